@@ -12564,6 +12564,7 @@ components:
               quota: {$ref: '#/components/schemas/PlanAmount'}
               model_tokens: {$ref: '#/components/schemas/PlanAmount'}
         api_keys: {type: boolean, description: Whether the API accepts API keys}
+        api_keys_only: {type: boolean, description: True if the API accepts no access tokens}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, with commas between them'}
         operations:
           type: array

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // CataloguePage is the JSON form of one API for developers, with what the list leaves out.
@@ -22,6 +23,7 @@ type CataloguePage struct {
 	DocumentationURL string               `json:"documentation_url,omitempty"`
 	HasDocument      bool                 `json:"has_document"`
 	APIKeys          bool                 `json:"api_keys"`
+	APIKeysOnly      bool                 `json:"api_keys_only,omitempty"`
 	APIKeyHeader     string               `json:"api_key_header,omitempty"`
 	Operations       []CatalogueOperation `json:"operations"`
 	Plans            []CataloguePlan      `json:"plans,omitempty"`
@@ -69,7 +71,8 @@ func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
 		CatalogueEntry: entry, Description: api.GetDescription(), DocumentationURL: api.GetDocumentationUrl(),
 		ContactName: api.GetContactName(), ContactEmail: api.GetContactEmail(), ContactURL: api.GetContactUrl(),
 		HasDocument: len(stored.GetDocument()) > 0, APIKeys: api.TakesKeys() && tenant.AllowsAPIKeys(), APIKeyHeader: api.GetKeyHeader(),
-		Operations: listOperations(api, docs), Plans: offered, DefaultPlan: api.GetDefaultPlan(),
+		APIKeysOnly: api.GetTokenHeader() == match.NoTokenHeader,
+		Operations:  listOperations(api, docs), Plans: offered, DefaultPlan: api.GetDefaultPlan(),
 	}, err
 }
 

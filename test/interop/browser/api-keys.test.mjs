@@ -69,3 +69,56 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
   await shown()
   await window.getByRole('cell', { name: api, exact: true }).waitFor()
 })
+
+const signIn = async (t, page) => {
+  const window = await visit(t)
+  await window.goto(`${address}/portal${page}`)
+  await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
+  await window.getByRole('button', { name: 'Use an admin token' }).click()
+  return window
+}
+
+// createKey sends the form for an API key, and checks that the example calls the API's resource.
+const createKey = async (window, api) => {
+  await window.getByRole('dialog', { name: 'New API key' }).getByRole('button', { name: 'Create' }).click()
+  const once = window.getByRole('dialog').filter({ hasText: 'This value is shown only once.' })
+  await once.getByText(`curl -sS -i -X POST https://llm.example/${api}/v1/messages`).waitFor()
+  const [key, curl] = await once.locator('pre').allInnerTexts()
+  assert.ok(curl.includes(`-H 'ApiKey: ${key}'`), curl)
+  await once.getByRole('button', { name: 'Close' }).last().click()
+}
+
+const createModelAPI = async (name, more) => {
+  await admin('POST', '/apis', { name, context: `/${name}`, address: `https://llm.example/${name}`, resources: [{ method: 'POST', path: '/v1/messages' }], ...more })
+  return name
+}
+
+test('an API that accepts only API keys leads to one', async (t) => {
+  const api = await createModelAPI(`only-${Date.now()}`, { token_header: 'none' })
+  const window = await signIn(t, `/catalogue?api=${api}`)
+  await window.getByText('API_KEY', { exact: true }).waitFor()
+  assert.deepEqual(await window.getByLabel('Call with').locator('option').allInnerTexts(), ['An API key'])
+
+  await window.getByRole('button', { name: 'Get a key for this API' }).click()
+  await window.getByRole('dialog').getByLabel(/^Name/).fill(api)
+  await window.getByRole('dialog').getByRole('button', { name: 'Create' }).click()
+  await createKey(window, api)
+  await window.getByText('The application uses API keys').waitFor()
+
+  await window.getByRole('button', { name: 'Get a key for this API' }).click()
+  await createKey(window, api)
+})
+
+test('an API that accepts tokens too offers an API key as a choice', async (t) => {
+  const api = await createModelAPI(`both-${Date.now()}`)
+  const window = await signIn(t, `/catalogue?api=${api}`)
+  await window.getByRole('button', { name: 'Get a key for this API' }).click()
+  await window.getByRole('dialog').getByLabel(/^Name/).fill(api)
+  await window.getByLabel('Get an API key instead').check()
+  await window.getByRole('dialog').getByRole('button', { name: 'Create' }).click()
+  await createKey(window, api)
+
+  await window.getByRole('button', { name: 'Get a key for this API' }).click()
+  await window.getByRole('button', { name: 'Get an API key instead' }).click()
+  await createKey(window, api)
+})

@@ -23,7 +23,6 @@ test('one form registers an MCP server and its scopes, and shows what to paste',
   await heading(window, 'Connect an MCP server')
   await window.getByLabel(/^Name/).fill(name)
   await window.getByLabel(/^Address/).fill(url)
-  await window.getByLabel('Subscription', { exact: true }).selectOption('open')
   await window.getByLabel('Accept clients by document').check()
   await window.getByLabel('Scopes for every request').fill(`${name}:read`)
   await window.getByRole('button', { name: 'Add a rule for a tool' }).click()

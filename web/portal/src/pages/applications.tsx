@@ -6,12 +6,12 @@ import { Link, Route, Switch as Routes, useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { BinLink } from '../parts/bin'
-import { APIKeys } from '../parts/api-keys'
+import { APIKeys, NewAPIKey, useAPIKeys } from '../parts/api-keys'
 import { ApplicationSettings } from '../parts/application-settings'
 import { ApplicationUsage } from '../parts/calls'
 import { Callbacks, written } from '../parts/callbacks'
 import { WouldPass } from '../parts/carried'
-import { adoptAudience, keyPage, scopesForKey, useCatalogueScopes, useEntry, type Entry } from '../parts/catalogue'
+import { adoptAudience, keyPage, scopesForKey, useCatalogueScopes, useEntry, type EntryPage } from '../parts/catalogue'
 import { Addresses, Examples, firstRequest, forExamples, serverOf, useOwnServer } from '../parts/examples'
 import { FewFields, type Values } from '../parts/fields'
 import { useForm } from '../parts/form'
@@ -150,7 +150,7 @@ const Theirs = ({ a }: { a: Application }) => {
   )
 }
 
-/** Ours shows an application of this tenant. ?api=orders starts getting a key for that API, and &type=SANDBOX one for its sandbox. */
+/** Ours shows an application of this tenant. ?api=orders starts getting a key for that API, &type=SANDBOX one for its sandbox, and &api-key an API key. */
 const Ours = ({ a }: { a: Application }) => {
   const t = useText()
   const [, go] = useLocation()
@@ -159,6 +159,9 @@ const Ours = ({ a }: { a: Application }) => {
   const forAPI = asked.get('api')
   const api = useEntry(forAPI)
   const [dialog, setDialog] = useState<'key' | 'map' | undefined>(forAPI ? 'key' : undefined)
+  const type = types.find((type) => type === asked.get('type'))
+  const wantsAPIKey = api.data?.api_keys_only || asked.has('api-key')
+  const hasAPIKeys = Boolean(useAPIKeys(id).data?.length)
   useOwnServer() // the dialog with the secret needs it at once
   const making = useWork(keyWork(id), async (k: KeyBody, tell: (made: Made) => void) => tell(await register(id, k)), lists)
   const keys = useKeys(id)
@@ -201,7 +204,8 @@ const Ours = ({ a }: { a: Application }) => {
         {a.suspended && <Alert color="yellow" variant="light" role="status">{t(a.enabled === false ? 'apps.disabled_help' : 'apps.suspended_help')}</Alert>}
         {a.known_secrets && <KnownSecrets of={a.known_secrets} page={at(id)} />}
         {revoked.map((one, i) => <Revoked key={i} of={one} />)}
-        {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} type={types.find((type) => type === asked.get('type'))} first={managers.data.items} onClose={shut} making={making} />}
+        {dialog === 'key' && !api.isLoading && wantsAPIKey && <NewAPIKey id={id} api={api.data?.name} type={type} onClose={shut} />}
+        {dialog === 'key' && !api.isLoading && !wantsAPIKey && managers.data && <NewKey id={id} api={api.data ?? undefined} type={type} first={managers.data.items} onClose={shut} making={making} />}
         {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
         {made?.consumer_secret && !dialog && !managers.isPending && <Secret made={made} managers={managers.data?.items} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
       </>}
@@ -224,7 +228,7 @@ const Ours = ({ a }: { a: Application }) => {
         </Group>
       )}>
         <Failure error={keys.error ?? managers.error ?? (dialog ? undefined : making.error)} />
-        {keys.data?.length === 0 ? <Empty>{t('apps.no_keys')}</Empty> : (
+        {keys.data?.length === 0 ? <Empty>{t(hasAPIKeys ? 'api_keys.only_these' : 'apps.no_keys')}</Empty> : (
           <Rows rows={keys.data ?? []} rowKey={(k) => k.id} columns={[
             { head: t('explain.key_manager'), cell: (k) => <Anchor component={Link} href={at(id, k.id)}>{managerName(t, k.key_manager, managers.data?.items.find((m) => m.name === k.key_manager)?.display_name)}</Anchor> },
             { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
@@ -404,9 +408,10 @@ const registers = (m: Manager) => m.registration
 const maps = (m: Manager) => m.out_of_band
 
 type Making = { running: boolean; run: (k: KeyBody) => Promise<void> }
-type NewKeyProps = { id: string; api?: Entry; type?: KeyMembers['key_type']; first: Manager[]; onClose: () => void; making: Making }
+type NewKeyProps = { id: string; api?: EntryPage; type?: KeyMembers['key_type']; first: Manager[]; onClose: () => void; making: Making }
 const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKeyProps) => {
   const t = useText()
+  const [, go] = useLocation()
   const fitting = first.filter((m) => registers(m) && (!api || api.key_managers.includes(m.name)))
   const scopes = scopesForKey(api)
   const [manager, setManager] = useState(fitting.find((m) => m.type === builtIn) ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
@@ -420,6 +425,11 @@ const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKey
   }, [], onClose)
   return (
     <Dialog opened title={t('apps.new_key')} onClose={onClose}>
+      {api?.api_keys && (
+        <Alert variant="light" role="note" p="sm" mb="md">
+          {t('api_keys.also')} <Anchor component="button" onClick={() => go(keyPage(id, api.name, v.key_type, true), { replace: true })} inherit underline="always">{t('api_keys.instead')}</Anchor>
+        </Alert>
+      )}
       {!manager ? <Text>{t('apps.no_manager')}</Text> : (
         <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
           <Stack>

@@ -6,6 +6,7 @@ import type { EntryPage, Operation } from '../parts/catalogue'
 import { forExamples, serverOf, useOwnServer } from '../parts/examples'
 import { builtIn } from '../parts/mapping'
 import { Copyable, Failure, Section } from '../parts/parts'
+import { anyPath, firstToTry, metSet, requestFor, setsOf } from '../parts/request'
 import { useRights } from '../parts/session'
 import { examplesFor, quote } from '../parts/snippets'
 import { useText } from '../text/text'
@@ -31,41 +32,6 @@ const findKeys = async (api: EntryPage, admin: boolean, signal: AbortSignal) =>
       .map((key) => ({ application, key, manager: managers.items.find((m) => m.name === key.key_manager) }))
   }))).flat()
 
-/** requestFor returns a curl command for an operation. A value without an example comes from the environment. */
-const requestFor = (address: string | undefined, context: string, o: Operation, credential?: string) => {
-  const variables = address ? [] : ['API_HOST']
-  const valueOf = (place: string, name: string, encode = encodeURIComponent) => {
-    const example = o.parameters?.find((p) => p.in === place && p.name === name)?.example
-    if (example) return quote(encode(example))
-    // The prefix keeps a parameter such as path from getting the value of a variable that the shell has set.
-    const variable = `PARAM_${name.replace(/([a-z])([A-Z])/g, '$1_$2').replace(/\W/g, '_').toUpperCase()}`
-    variables.push(variable)
-    return `"\${${variable}:?}"`
-  }
-  const required = (place: string) => (o.parameters ?? []).filter((p) => p.in === place && p.required).map((p) => p.name)
-  const [start, ...rest] = o.target.replace(/\/\*$/, '/').split(/\{([^{}]+)\}/)
-  const url = [
-    address ? quote(address.replace(/\/$/, '') + start) : `"https://\${API_HOST:?}"${quote(context.replace(/\/$/, '') + start)}`,
-    ...rest.map((part, i) => (i % 2 === 0 ? valueOf('path', part) : part && quote(part))),
-    ...required('query').map((name, i) => quote(`${i ? '&' : '?'}${encodeURIComponent(name)}=`) + valueOf('query', name)),
-  ].join('')
-  const method = { '*': '', GET: '', HEAD: '--head ' }[o.method] ?? `-X ${quote(o.method)} `
-  const code = [
-    `curl -sS -i ${method}${url}`,
-    ...(credential && !o.public ? [`-H ${credential}`] : []),
-    ...required('header').filter((name) => /^[\w-]+$/.test(name) && !/^authorization$/i.test(name)).map((name) => `-H ${quote(`${name}: `)}${valueOf('header', name, String)}`),
-    ...(o.body ? [`-H ${quote(`Content-Type: ${o.body}`)} --data-binary @body`] : []),
-  ].join(' \\\n  ')
-  return { code, variables }
-}
-
-const setsOf = (o: Operation) => o.scope_sets ?? o.scopes.map((name) => [name])
-
-/** isSimple reports whether a call changes nothing, and needs no values. */
-const isSimple = (o: Operation) => ['GET', '*'].includes(o.method) && !o.users_only && requestFor('/', '', o).variables.length === 0
-
-const anyPath: Operation = { method: '*', target: '/*', scopes: [] }
-
 /** Call shows a command that gets a token with one of the user's keys and calls the API, or calls it with an API key. */
 export const Call = ({ api }: { api: EntryPage }) => {
   const t = useText()
@@ -79,22 +45,21 @@ export const Call = ({ api }: { api: EntryPage }) => {
     const server = serverOf(own, found.manager)
     return server && examplesFor(server, forExamples(found.key, found.manager)).length ? [{ ...found, server, value: `${found.application.id} ${found.key.id}` }] : []
   })
-  const choices = [
+  const withAPIKey = { value: 'api key', label: t('catalogue.with_api_key') }
+  const choices = api.api_keys_only ? [withAPIKey] : [
     ...usable.map(({ value, application, key }) => ({ value, label: [application.name, t(`catalogue.key.${key.key_type}`), key.key_manager !== builtIn && key.key_manager].filter(Boolean).join(' · ') })),
     { value: 'token', label: t('catalogue.with_token') },
-    ...(api.api_keys ? [{ value: 'api key', label: t('catalogue.with_api_key') }] : []),
+    ...(api.api_keys ? [withAPIKey] : []),
   ]
   const credential = chosenKey ?? choices[0].value
   const found = usable.find((k) => k.value === credential)
   const operations = api.operations.length ? api.operations : [anyPath]
   const nameOf = (o: Operation) => `${o.method} ${o.target}`
   const has = [...(found?.application.subscription?.scopes ?? []), ...(found?.key.scopes ?? [])]
-  const metSet = (o: Operation) => (setsOf(o).length ? setsOf(o).find((set) => set.every((name) => has.includes(name))) : [])
-  const simple = operations.filter((o) => isSimple(o) && !o.public)
-  const o = operations.find((one) => nameOf(one) === chosenOperation) ?? simple.find(metSet) ?? simple.at(0) ?? operations.find((one) => one.method === 'GET') ?? operations[0]
+  const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, has)
 
   const parameters = found?.key.key_manager === builtIn && api.audience ? { audience: api.audience[0] } : found?.server.parameters
-  const examples = found && !o.public ? examplesFor({ ...found.server, parameters }, { ...forExamples(found.key, found.manager), scopes: metSet(o) ?? setsOf(o)[0] }) : []
+  const examples = found && !o.public ? examplesFor({ ...found.server, parameters }, { ...forExamples(found.key, found.manager), scopes: metSet(o, has) ?? setsOf(o)[0] }) : []
   const token = examples.find((e) => !o.users_only || e.grant !== 'client_credentials') ?? examples.at(0)
   const isAPIKey = credential === 'api key'
   const header = (isAPIKey && api.api_key_header?.split(',')[0].trim()) || 'Authorization'
@@ -112,7 +77,7 @@ export const Call = ({ api }: { api: EntryPage }) => {
           <NativeSelect label={t('catalogue.with')} data={choices} value={credential} onChange={(e) => chooseKey(e.currentTarget.value)} />
           {operations.length > 1 && <NativeSelect label={t('catalogue.operation')} data={operations.map(nameOf)} value={nameOf(o)} onChange={(e) => chooseOperation(e.currentTarget.value)} />}
         </SimpleGrid>
-        {found && !metSet(o) && <Text size="sm">{t('catalogue.lacks_scope', { scopes: setsOf(o)[0].join(' ') })}</Text>}
+        {found && !metSet(o, has) && <Text size="sm">{t('catalogue.lacks_scope', { scopes: setsOf(o)[0].join(' ') })}</Text>}
         {o.users_only && (isAPIKey || token?.grant === 'client_credentials') && <Text size="sm">{t('catalogue.needs_user')}</Text>}
         {variables.length > 0 && <Text size="sm">{t('examples.variables')} <Code style={{ overflowWrap: 'anywhere' }}>{variables.join(' ')}</Code></Text>}
         {o.body && <Text size="sm">{t('catalogue.body_file')} <Code>body</Code></Text>}

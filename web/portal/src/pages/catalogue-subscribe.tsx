@@ -3,7 +3,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query'
 import { useRef, type ReactNode } from 'react'
 import { Link, useLocation } from 'wouter'
 import { call, collect } from '../api/client'
-import { adoptAudience, isSubscribable, keyPage, scopesForKey, type Entry } from '../parts/catalogue'
+import { adoptAudience, isSubscribable, keyPage, scopesForKey, type Entry, type EntryPage } from '../parts/catalogue'
 import { useForm } from '../parts/form'
 import { builtIn } from '../parts/mapping'
 import { Dialog, Failure, Rows, Section, Submit, useAct } from '../parts/parts'
@@ -51,7 +51,7 @@ const createUsualKey = async (id: string, api: Entry, key_type: 'PRODUCTION' | '
 }
 
 /** Subscribe subscribes an application to the API. If that is active at once, a new application continues with its first key. */
-export const Subscribe = ({ api, application, onClose }: { api: Entry; application: string; onClose: () => void }) => {
+export const Subscribe = ({ api, application, onClose }: { api: EntryPage; application: string; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
   const queries = useQueryClient()
@@ -62,7 +62,7 @@ export const Subscribe = ({ api, application, onClose }: { api: Entry; applicati
   const existing = useQuery({ queryKey: ['applications', 'choices'], queryFn: ({ signal }) => listApplications(signal) }).data ?? []
   const offered = isOpen ? [] : api.scopes.filter((s) => isSubscribable(s.name))
   const usual = offered.filter((s) => !s.assigned_only).map((s) => s.name)
-  const form = useForm({ application, name: '', keys: 'all' as 'all' | 'sandbox', custom: !hasBuiltIn, scopes: usual, message: '' })
+  const form = useForm({ application, name: '', keys: 'all' as 'all' | 'sandbox', custom: !hasBuiltIn, apiKey: Boolean(api.api_keys_only), scopes: usual, message: '' })
   const v = form.values
   const subscribe = async (application: string) => {
     const ask = (scopes?: string[]) => call('post', '/devportal/v1/subscriptions', { body: { application, api: api.name, keys: v.keys, scopes, message: v.message.trim() } })
@@ -79,6 +79,7 @@ export const Subscribe = ({ api, application, onClose }: { api: Entry; applicati
     const isAdmitted = isOpen || (await subscribe(id)).state === 'active'
     if (!isAdmitted || (v.application && !isOpen)) return pageOf(id)
     const type = v.keys === 'sandbox' ? 'SANDBOX' : 'PRODUCTION'
+    if (v.apiKey) return keyPage(id, api.name, type, true)
     // If the usual key is refused, the full form says why, and offers the other choices.
     const key = !v.custom && !v.application && await createUsualKey(id, api, type).catch(() => undefined)
     if (!key) return keyPage(id, api.name, type)
@@ -86,6 +87,7 @@ export const Subscribe = ({ api, application, onClose }: { api: Entry; applicati
     return pageOf(id)
   }, subscriptionLists, (page) => go(page))
   const choices = [{ value: '', label: t('apps.new') }, ...existing.map((a) => ({ value: a.id, label: a.name }))]
+  const startsKey = !waits && !v.application
   const label = waits ? 'subs.ask' : !v.application ? 'common.create' : isOpen ? 'apps.new_key' : 'subs.subscribe'
   return (
     <Dialog opened title={t(waits ? 'subs.ask' : 'catalogue.get_key')} onClose={onClose}>
@@ -100,7 +102,8 @@ export const Subscribe = ({ api, application, onClose }: { api: Entry; applicati
               choices={offered.map((s) => ({ name: s.name, note: s.assigned_only ? t('catalogue.assigned') : s.display_name ?? s.description }))} />
           )}
           {waits && <Textarea label={t('subs.message')} description={t('subs.message_help')} autosize minRows={2} maxRows={8} {...form.text('message')} />}
-          {hasBuiltIn && !waits && !v.application && <Checkbox label={t('catalogue.custom')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
+          {startsKey && api.api_keys && !api.api_keys_only && <Checkbox label={t('api_keys.instead')} description={t('api_keys.instead_help')} {...form.flag('apiKey')} />}
+          {startsKey && hasBuiltIn && !v.apiKey && <Checkbox label={t('catalogue.custom')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
           <Submit error={form.rest} busy={create.isPending} label={t(label)} />
         </Stack>
       </form>

@@ -49,7 +49,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const form = useForm({
     name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), open: false, documents: false,
     ...aboutOf(now), backend: now?.backend ?? '', sandbox_backend: now?.sandbox_backend ?? '',
-    ...accessOf(now),
+    ...accessOf(now ?? { subscription: 'open' }),
     resources: (now?.resources ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
   const v = form.values

@@ -1,18 +1,20 @@
-import { Button, Checkbox, Group, NativeSelect, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { Button, Checkbox, Code, Group, NativeSelect, Stack, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQueries, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
-import { useEntry } from './catalogue'
+import { useEntry, type EntryPage } from './catalogue'
 import { useForm } from './form'
 import { Danger, Dialog, Empty, Failure, Once, Rows, Section, State, Submit, useAct } from './parts'
 import { ListPicker } from './picker'
 import { Receipt } from './receipt'
 import { refs } from './record'
 import { finder } from './references'
+import { anyPath, firstToTry, metSet, requestFor } from './request'
 import { quote } from './snippets'
 
+type KeyType = components['schemas']['APIKey']['key_type']
 type NewKey = components['schemas']['NewAPIKey']
 type Revocation = components['schemas']['Revocation']
 
@@ -27,13 +29,16 @@ const useOffered = (id: string, names: string[]) => useQueries({
   })),
 }).flatMap((found, i) => found.data?.items.filter((a) => a.name === names[i]) ?? [])
 
+export const useAPIKeys = (id: string) =>
+  useQuery({ queryKey: ['applications', id, 'api-keys'], queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items })
+
 /** APIKeys lists an application's API keys, and creates, regenerates and revokes them. */
 export const APIKeys = ({ id }: { id: string }) => {
   const t = useText()
   const [creating, setCreating] = useState(false)
   const [made, setMade] = useState<NewKey>()
   const [receipt, setReceipt] = useState<Revocation>()
-  const keys = useQuery({ queryKey: ['applications', id, 'api-keys'], queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items })
+  const keys = useAPIKeys(id)
   const regenerate = async (key: string) => setMade(await call('post', '/devportal/v1/applications/{id}/api-keys/{key}/regenerate', { path: { id, key } }))
   const revoke = async (key: string) => setReceipt((await call('delete', '/devportal/v1/applications/{id}/api-keys/{key}', { path: { id, key }, query: { wait: 'gateways' } })) as Revocation | undefined)
   return (
@@ -66,15 +71,23 @@ export const APIKeys = ({ id }: { id: string }) => {
         )}
       </Section>
       {receipt && <Receipt of={receipt} waiting={false} />}
-      {creating && <Create id={id} onClose={() => setCreating(false)} done={(key) => { setCreating(false); setMade(key) }} />}
+      {creating && <NewAPIKey id={id} onClose={() => setCreating(false)} />}
       {made && <Shown made={made} onClose={() => setMade(undefined)} />}
     </>
   )
 }
 
-const Create = ({ id, onClose, done }: { id: string; onClose: () => void; done: (key: NewKey) => void }) => {
+type NewProps = { id: string; api?: string; type?: KeyType; onClose: () => void }
+
+/** NewAPIKey creates an API key of the application `id`, at first only for `api` if that is given, and shows it once. */
+export const NewAPIKey = (props: NewProps) => {
+  const [made, setMade] = useState<NewKey>()
+  return made ? <Shown made={made} onClose={props.onClose} /> : <Create {...props} done={setMade} />
+}
+
+const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { done: (key: NewKey) => void }) => {
   const t = useText()
-  const form = useForm({ apis: [] as string[], name: '', key_type: 'PRODUCTION' as components['schemas']['APIKey']['key_type'], expires_in: '90', networks: [] as string[], scopes: undefined as string[] | undefined })
+  const form = useForm({ apis: api ? [api] : [], name: '', key_type: type, expires_in: '90', networks: [] as string[], scopes: undefined as string[] | undefined })
   const v = form.values
   const find = finder((r) => call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, ...r }), (a) => ({ value: a.name, name: a.name }))
   const scopes = [...new Set(useOffered(id, v.apis).flatMap((a) => a.scopes))]
@@ -104,6 +117,14 @@ const Create = ({ id, onClose, done }: { id: string; onClose: () => void; done: 
   )
 }
 
+/** exampleFor returns an operation that an API key with these scopes may call, if there is one, and the address that it is below. */
+const exampleFor = (api: EntryPage | null | undefined, scopes: string[]) => {
+  if (api?.kind === 'mcp') return { address: api.audience?.[0], operation: { ...anyPath, target: '' } }
+  const all = api?.operations.length ? api.operations : [anyPath]
+  const allowed = all.filter((o) => !o.public && !o.users_only && metSet(o, scopes))
+  return { address: api?.address, operation: firstToTry(allowed.length ? allowed : all, scopes) }
+}
+
 /** Shown shows a new key once, with a command that uses it. */
 const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
   const t = useText()
@@ -114,7 +135,12 @@ const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
   const api = useEntry(made.apis[0] ?? first).data
   const header = api?.api_key_header?.split(',')[0].trim() || made.header
   const value = header.toLowerCase() === 'authorization' ? `Bearer ${made.key}` : made.key
-  const address = api?.address
-  const curl = `curl -H '${header}: ${value}' ${quote(address ?? `https://api.example.com${api?.context ?? '/'}`)}`
-  return <Once title={t('api_keys.key')} values={[{ label: t('api_keys.key'), value: made.key ?? '' }, { label: t(address ? 'gateways.request' : 'api_keys.curl'), value: curl }]} onClose={onClose} />
+  const { address, operation } = exampleFor(api, made.scopes)
+  const { code, variables } = requestFor(address, api?.context ?? '', operation, quote(`${header}: ${value}`))
+  return (
+    <Once title={t('api_keys.key')} values={[{ label: t('api_keys.key'), value: made.key ?? '' }, { label: t('gateways.request'), value: code }]} onClose={onClose}>
+      {variables.length > 0 && <Text size="sm">{t('examples.variables')} <Code>{variables.join(' ')}</Code></Text>}
+      {operation.body && <Text size="sm">{t('catalogue.body_file')} <Code>body</Code></Text>}
+    </Once>
+  )
 }

@@ -26,8 +26,8 @@ export const useCatalogueScopes = () => useQuery({
 export const entryPage = (name: string) => `/catalogue?${new URLSearchParams({ api: name })}`
 
 /** keyPage returns the path of an application's page, with the form that gets credentials for an API. */
-export const keyPage = (application: string, api: string, type: 'PRODUCTION' | 'SANDBOX') =>
-  `/applications/${encodeURIComponent(application)}?${new URLSearchParams({ api, type })}`
+export const keyPage = (application: string, api: string, type: 'PRODUCTION' | 'SANDBOX', isAPIKey = false) =>
+  `/applications/${encodeURIComponent(application)}?${new URLSearchParams({ api, type })}${isAPIKey ? '&api-key' : ''}`
 
 /** adoptAudience makes an API's audience the default of an application, unless that would change tokens which are in use. */
 export const adoptAudience = async (id: string, api: Entry) => {

@@ -5,7 +5,7 @@ export const mcp = {
   'mcp.server': 'MCP-Server',
   'mcp.address': 'Adresse',
   'mcp.address_help': 'Die öffentliche URL, mit der sich Clients verbinden. Tokens gelten nur für diese Adresse.',
-  'mcp.needs_open': 'Die meisten MCP-Clients registrieren sich selbst und haben daher kein Abonnement. Um sie zuzulassen, wählen Sie „offen“. Benutzer müssen sich weiterhin anmelden und zustimmen.',
+  'mcp.needs_open': 'Die meisten MCP-Clients registrieren sich selbst und haben daher kein Abonnement. Nur „offen“ lässt sie zu. Benutzer müssen sich weiterhin anmelden und zustimmen.',
   'mcp.documents': 'Clients per Dokument annehmen',
   'mcp.documents_help': 'Neuere MCP-Clients brauchen das. Der ganze Mandant nimmt dann Clients von jedem Host an, und Benutzer müssen weiterhin jedem zustimmen. Einzelne Hosts erlauben Sie auf der Seite „Token-Regeln“.',
   'mcp.open': 'Clients dürfen sich selbst registrieren',

@@ -5,7 +5,7 @@ export const mcp = {
   'mcp.server': 'MCP server',
   'mcp.address': 'Address',
   'mcp.address_help': 'The public URL that clients connect to. Tokens are valid only for this address.',
-  'mcp.needs_open': 'Most MCP clients register themselves, so they have no subscription. To admit them, choose “open”. Users must still sign in and consent.',
+  'mcp.needs_open': 'Most MCP clients register themselves, so they have no subscription. Only “open” admits them. Users must still sign in and consent.',
   'mcp.documents': 'Accept clients by document',
   'mcp.documents_help': 'Newer MCP clients need this. The whole tenant then accepts clients from every host, and users must still consent to each. To allow only some hosts, use the page “Token policy”.',
   'mcp.open': 'Let clients register themselves',
