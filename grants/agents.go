@@ -149,7 +149,7 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 		}
 		for _, c := range chain {
 			if !c.IsApproved() || !oauth.HasAudience(c.GetExchangeAudiences(), target) {
-				return oauth.InvalidTarget.Withf("the token comes from an agent that may not reach %.200s; ask the tenant's administrator to add it to that agent's token_exchange_audiences", target)
+				return oauth.InvalidTarget.Withf("the token comes from an agent that may not reach %.200s; ask the tenant's administrator to add it to both that agent's resources and its token_exchange_audiences", target)
 			}
 		}
 	}

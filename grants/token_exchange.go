@@ -465,7 +465,8 @@ func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
 			continue
 		}
 		if !oauth.HasAudience(s.audience, a) && !mayExchangeFor(in.Client, a) {
-			return nil, oauth.InvalidTarget.Withf("%.200s is neither an audience of the subject token nor one that the client may exchange tokens for", a)
+			return nil, oauth.InvalidTarget.Withf("%.200s is neither an audience of the subject token nor one that the client may exchange tokens for; "+
+				"ask the tenant's administrator to add it to both the client's resources and its token_exchange_audiences", a)
 		}
 	}
 	return in.Audience, nil

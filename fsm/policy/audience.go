@@ -30,7 +30,7 @@ func (r *APIRefusal) Error() string {
 	case subscription.NoSandbox:
 		return fmt.Sprintf("the API %.100s has no sandbox; use a production key", name)
 	}
-	return fmt.Sprintf("the API %.100s needs an active subscription that covers this key; ask for one, or wait for its approval", name)
+	return fmt.Sprintf("the API %.100s needs an active subscription that covers this caller; ask the API's owner for one, or wait for its approval", name)
 }
 
 // Caller lists whose subscriptions count for a token or a key.

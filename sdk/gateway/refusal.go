@@ -173,7 +173,7 @@ func newRefusal(reason Reason) *Refusal {
 	case KeyManagerNotAtAPI:
 		r.Status, r.Message = 403, "the token's key manager may not be used at this API"
 	case NotSubscribed:
-		r.Status, r.Message = 403, "this API needs an active subscription that covers the token's key; ask for one, or wait for its approval"
+		r.Status, r.Message = 403, "this API needs an active subscription that covers this caller; ask the API's owner for one, or wait for its approval"
 	case SubscriptionBlocked:
 		r.Status, r.Message = 403, "the subscription to this API is blocked; ask its developer"
 	case NoSandbox:

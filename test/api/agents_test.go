@@ -332,7 +332,7 @@ func testAgentExchanges(_ *testing.T, f agentFixture) {
 	agent.expectRefusal("invalid_grant", "/oauth2/token", agentExchangeForm(f.userToken(f.newPerson("stranger"), "", agent.id)))
 }
 
-func testAgentAudiences(_ *testing.T, f agentFixture) {
+func testAgentAudiences(t *testing.T, f agentFixture) {
 	agent := f.newAgent("router", "alice",
 		map[string]any{"resources": []string{"mcp", "orders", "mail"}, "token_exchange_audiences": []string{"mcp", "orders"}})
 	server := f.asAgent(f.create("clients", map[string]any{
@@ -342,6 +342,8 @@ func testAgentAudiences(_ *testing.T, f agentFixture) {
 	user := f.userToken("alice", "", agent.id)
 	held := agent.exchange(user, "audience", "mcp")
 	agent.expectRefusal("invalid_target", "/oauth2/token", agentExchangeForm(user, "audience", "mail"))
+	assert.Contains(t, agent.Expect(400, "POST", "/oauth2/token", agentExchangeForm(user, "audience", "mail")).Body,
+		"add it to both the client's resources and its token_exchange_audiences")
 	agent.expectRefusal("invalid_target", "/oauth2/token", agentExchangeForm(held, "audience", "orders"))
 	agent.startChild().expectRefusal("invalid_target", "/oauth2/token", agentExchangeForm(held, "audience", "orders"))
 	server.exchange(held, "audience", "orders")

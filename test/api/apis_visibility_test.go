@@ -56,7 +56,7 @@ func TestAHiddenAPIIsLikeOneThatDoesNotExist(t *testing.T) {
 	assert.Empty(t, pat.listAll("/admin/v1/apis?limit=5", "name"))
 	machine := s.createMachine("worker", object{"resources": []string{"https://work.example"}})
 	refusal := machine.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&resource=https://work.example").Body
-	assert.Contains(t, refusal, "the API with this audience needs an active subscription")
+	assert.Contains(t, refusal, "the API with this audience needs an active subscription that covers this caller")
 
 	admin.Expect(200, "GET", cataloguePath+"/tasks", nil)
 	admin.Expect(200, "PATCH", "/admin/v1/apis/tasks", object{"owner": "pat", "contact_email": "pat@example.com"})

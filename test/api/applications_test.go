@@ -189,6 +189,21 @@ func TestRetryWithIdempotencyKeyHasNoFurtherEffect(t *testing.T) {
 	assert.Equal(t, 1, n, "%d clients are at the third party", n)
 }
 
+func TestMappingASecondClientSaysHowToKeepBoth(t *testing.T) {
+	t.Parallel()
+	d := adminOf(t, apitest.StartDev(t))
+	app := text(d.expectJSON(201, "POST", apps, object{"name": "Search"}), "id")
+	mapClient := func(status int, id string) map[string]any {
+		secret := text(d.expectJSON(201, "POST", "/admin/v1/clients", object{"client_id": id}), "client_secret")
+		return d.expectJSON(status, "POST", apps+"/"+app+"/map-keys",
+			object{"key_type": "PRODUCTION", "consumer_key": id, "consumer_secret": secret})
+	}
+	mapClient(201, "first")
+	refusal := mapClient(409, "second")
+	assert.Equal(t, "exists", refusal["code"])
+	assert.Contains(t, refusal["detail"], "set the client's application to "+app)
+}
+
 // TestApplicationKeysSurviveEmergencyRotation checks that key manager connections and application keys stay readable
 // after an emergency rotation of the cluster's sealing key.
 func TestApplicationKeysSurviveEmergencyRotation(t *testing.T) {
