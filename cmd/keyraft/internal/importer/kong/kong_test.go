@@ -2,12 +2,84 @@ package kong
 
 import (
 	"os"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer/routes"
 )
+
+const head = "_format_version: '3.0'\n"
+
+func TestAFileThatMayHideARestrictionIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ name, text, want string }{
+		{"the plugins are no list", head + "plugins: {name: key-auth}", "a list of objects"},
+		{"a member is repeated", head + "plugins: []\nplugins: []", "line 3 repeats"},
+		{"a plugin names a service from another file", head + "plugins: [{name: acl, service: elsewhere}]", "does not have it"},
+		{"it is a dump of some tags", head + "_info: {select_tags: [shop]}", "some tags"},
+		{"it has a variable of decK", head + "acls:\n- group: ${{ env \"DECK_GROUP\" }}", "line 3 has a variable"},
+		{"it has a second document", head + "---\nplugins: [name: key-auth]", "several documents"},
+		{"a quote is not closed", head + "consumers: [{key: 'not-a-real-password}]", "not valid YAML"},
+		{"an alias contains itself", head + "services: &a [*a]", "too deeply"},
+		{"it is a file of APISIX", "routes: [{uri: /*, upstream: {nodes: {'a.example': 1}}}]", "_format_version"},
+	} {
+		_, err := Parse([]byte(tt.text), routes.Options{})
+		require.ErrorContains(t, err, tt.want, tt.name)
+		assert.NotContains(t, err.Error(), "not-a-real-password", tt.name)
+	}
+}
+
+// describeAccess returns who may call a route.
+func describeAccess(r *routes.Route) string {
+	switch {
+	case r.Closed != "":
+		return "closed"
+	case r.IsPublic:
+		return "public"
+	}
+	var callers []string
+	for consumer := range r.Callers {
+		callers = append(callers, consumer.Name)
+	}
+	slices.Sort(callers)
+	return strings.Join(callers, " ")
+}
+
+func TestWhomARouteAdmits(t *testing.T) {
+	t.Parallel()
+	const file = head + `
+consumer_groups: [name: gold]
+consumers: [{username: ann, acls: [group: staff]}, {username: bob, groups: [name: gold]}]
+services: [{name: orders, url: "http://orders.internal", routes: [name: list]}, {name: other, url: "http://other.internal"}]
+plugins: `
+	acl := func(config string) string { return "name: key-auth, {name: acl, config: {" + config + "}}" }
+	for _, tt := range []struct{ name, plugins, want string }{
+		{"without a plugin it is public", "", "public"},
+		{"key-auth admits every consumer", "name: key-auth", "ann bob"},
+		{"a disabled plugin does not count", "{name: key-auth, enabled: false}", "public"},
+		{"nor does that of another service", "{name: key-auth, service: other}", "public"},
+		{"an unknown plugin closes it", "name: ip-restriction", "closed"},
+		{"so does an unknown setting", "{name: key-auth, config: {new_setting: 1}}", "closed"},
+		{"so does an acl without key-auth", "{name: acl, config: {allow: [staff]}}", "closed"},
+		{"an unknown plugin of a consumer keeps out only that one", "name: key-auth, {name: ip-restriction, consumer: ann}", "bob"},
+		{"an acl allows a group", acl("allow: [staff]"), "ann"},
+		{"an acl denies a group", acl("deny: [staff]"), "bob"},
+		{"an empty acl admits nobody", acl(""), ""},
+		{"a consumer group is no group of an acl", acl("allow: [gold]"), ""},
+		{"an acl may say that it is", acl("allow: [gold], include_consumer_groups: true"), "bob"},
+		{"the route's acl replaces the service's",
+			"name: key-auth, {name: acl, route: list, config: {deny: [staff]}}, {name: acl, service: orders, config: {allow: [staff]}}", "bob"},
+	} {
+		g, err := Parse([]byte(file+"["+tt.plugins+"]"), routes.Options{})
+		require.NoError(t, err, tt.name)
+		require.Len(t, g.Routes, 1, tt.name)
+		assert.Equal(t, tt.want, describeAccess(g.Routes[0]), tt.name)
+	}
+}
 
 func FuzzParse(f *testing.F) {
 	text, err := os.ReadFile("testdata/kong.yaml")
