@@ -5335,6 +5335,7 @@ paths:
         - $ref: '#/components/parameters/Limit'
         - $ref: '#/components/parameters/Cursor'
         - $ref: '#/components/parameters/Search'
+        - {name: unconfirmed, in: query, description: Return only APIs that wait for an administrator's confirmation, schema: {type: boolean}}
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
@@ -12713,6 +12714,7 @@ components:
         not_ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What cannot be ended there. A receipt is then not complete}
         warnings: {type: array, items: {type: string}}
         owned_apis: {$ref: '#/components/schemas/Party'}
+        shared_applications: {$ref: '#/components/schemas/Party'}
         suspends:
           description: For a user, the applications that disabling or deleting her would suspend. Omitted if there are none. A revocation suspends nothing
           type: object
@@ -13633,7 +13635,7 @@ components:
         undeleted: {type: boolean, description: 'It is disabled only because it has come from the bin, so its developers can enable it'}
         suspended: {type: boolean, description: 'It is disabled, or has no enabled owner and no group, so its clients get no tokens. Set `enabled`, `owner` or `groups`'}
         known_secrets: {$ref: '#/components/schemas/KnownSecrets'}
-        warnings: {type: array, items: {type: string}, description: 'Only in the response to a change that ends a suspension. It names the keys whose new tokens are still refused'}
+        warnings: {type: array, items: {type: string}, description: 'After a change that ends a suspension, it names the keys whose new tokens are still refused. After an undeletion, it names the keys that are gone'}
         access_token_format: {type: string, enum: [jwt, opaque], description: Default token format for the application's keys at the built-in key manager}
         default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}
         owner_tenant: {type: string, description: 'The owning tenant, if another tenant shares this application'}
@@ -13939,6 +13941,7 @@ components:
       properties:
         id: {type: string}
         api: {type: string}
+        api_disabled: {type: boolean, description: 'The API is disabled, so gateways refuse every call, whatever the state'}
         application: {type: string, description: Its ID}
         application_name: {type: string}
         shared_by: {type: string, description: 'The tenant that owns the application, if it is another'}

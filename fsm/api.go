@@ -47,6 +47,9 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	holdBackUnconfirmed(old, c)
 	next.AssignedScopes = s.listAssignedScopes(next)
 	noteConfirmations(old, c)
+	if old == nil && !s.isUndeletion { // those of a deleted API are not the new one's
+		s.DeleteCounts(next.GetTenant(), next.GetName())
+	}
 	s.PutAPI(old, next)
 	s.PutAPIDocumentation(next, c.GetDocumentation())
 	s.noteLeftPlace(old, next)
@@ -115,7 +118,9 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 	s.noteDeletedAPI(old)
 	s.DeleteAPI(old)
 	s.DeleteAPIDocumentation(old)
-	s.DeleteCounts(old.GetTenant(), old.GetName())
+	if c.GetPurge() { // otherwise they wait for an undeletion
+		s.DeleteCounts(old.GetTenant(), old.GetName())
+	}
 	s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
 	s.closeToKeys(old, nil)
 	err = errors.Join(s.followAudiences(old, nil), s.dropSubscriptionsTo(old), s.passScopesOn(old))

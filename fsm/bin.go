@@ -46,11 +46,19 @@ func (s step) findInBin(tenant, kind, id string, expect uint64) (*state.BinEntry
 
 func (s step) purge(c *command.Purge) (command.Result, error) {
 	e, verdict := s.findInBin(c.GetTenant(), c.GetRecordKind(), c.GetId(), c.GetExpect())
-	if verdict == command.Accepted {
-		s.forgetKeyManager(e.GetKeyManager())
-		s.RemoveFromBin(c.GetTenant(), c.GetRecordKind(), c.GetId())
+	if verdict != command.Accepted {
+		return reject(verdict)
 	}
-	return reject(verdict)
+	s.forgetKeyManager(e.GetKeyManager())
+	s.RemoveFromBin(c.GetTenant(), c.GetRecordKind(), c.GetId())
+	if e.GetKind() != state.BinAPI {
+		return command.Result{}, nil
+	}
+	successor, err := s.API(c.GetTenant(), c.GetId())
+	if successor == nil {
+		s.DeleteCounts(c.GetTenant(), c.GetId())
+	}
+	return command.Result{}, err
 }
 
 // makeRoomFor purges the owner's oldest deleted applications, until at most room of them are left beside the new app.
@@ -64,7 +72,8 @@ func (s step) makeRoomFor(app *state.Application, room int) {
 }
 
 // binApplication keeps an application with its subscriptions, its API keys, and the clients that were created for it at the
-// built-in key manager. A mapped client lives on, and one at another server is deleted there.
+// built-in key manager. A mapped client lives on, and one at another server is deleted there; of their keys it keeps only the names,
+// so that an undeletion can say what is gone.
 func (s step) binApplication(c deletion, app *state.Application, keys []*state.ApplicationKey) {
 	tenant := app.GetTenant()
 	parts := s.subscriptionParts(tenant, app.HolderIn(tenant))
@@ -72,6 +81,10 @@ func (s step) binApplication(c deletion, app *state.Application, keys []*state.A
 		if client, ok := s.residentClient(k); ok && !k.GetMapped() && isKeptInBin(client) {
 			parts = append(parts, &state.BinPart{Key: k, Client: client})
 			parts = append(parts, s.partsOfClient(client)...)
+		} else if k.HasClient() {
+			parts = append(parts, &state.BinPart{Key: &state.ApplicationKey{
+				KeyManager: k.GetKeyManager(), KeyType: k.GetKeyType(), Mapped: k.GetMapped(),
+			}})
 		}
 	}
 	for _, k := range s.listLiveAPIKeys(tenant, app.GetId()) {

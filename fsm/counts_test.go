@@ -139,15 +139,47 @@ func TestOfferedPlanMustExistAndCannotBeDeleted(t *testing.T) {
 	n.mustReject(&command.PutAPI{Api: other}, command.Stale)
 	n.mustReject(&command.DeletePlan{Tenant: "default", Name: "gold"}, command.Conflict)
 
-	n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "metered"})
-	n.must(recordCalls(1, 2, callsAt(t0/1000, 2)))
-	assert.Nil(t, n.meteredCount(), "counts go with their API")
 	n.must(&command.DeletePlan{Tenant: "default", Name: "gold"})
 	n.undelete("default", state.BinAPI, "metered")
 	api, err := n.View().API("default", "metered")
 	require.NoError(t, err)
 	assert.Empty(t, api.GetPlans())
+}
+
+func TestCountsLastAsLongAsTheirAPICanComeBack(t *testing.T) {
+	remove := func(n *testNode, purge bool) {
+		n.must(&command.DeleteAPI{Tenant: "default", Name: "metered", Purge: purge})
+	}
+	create := func(n *testNode) { n.must(&command.PutAPI{Api: apiWithPlans("gold")}) }
+	purge := func(n *testNode) {
+		entry := n.binEntry("default", state.BinAPI, "metered")
+		n.must(&command.Purge{Tenant: "default", RecordKind: state.BinAPI, Id: "metered", Expect: entry.GetGeneration()})
+	}
+	for name, c := range map[string]struct {
+		afterDeletion func(*testNode)
+		accepted      int64
+	}{
+		"undeleted": {func(n *testNode) { n.undelete("default", state.BinAPI, "metered") }, 2},
+		"purged":    {purge, 0},
+		"undeleted, and purged at once": {func(n *testNode) {
+			n.undelete("default", state.BinAPI, "metered")
+			remove(n, true)
+		}, 0},
+		"another takes its name": {create, 0},
+		"purged beside another of its name": {func(n *testNode) {
+			create(n)
+			n.must(recordCalls(2, 3, callsAt(t0/1000, 5)))
+			purge(n)
+		}, 5},
+	} {
+		n := newMeteredNode(t)
+		n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
+		remove(n, false)
+		n.must(recordCalls(1, 2, callsAt(t0/1000, 7))) // nothing is counted for a deleted API
+		c.afterDeletion(n)
+		assert.Equal(t, c.accepted, n.meteredCount().GetHour().GetAccepted(), name)
+	}
 }
 
 func TestUsageKeepsHoursDaysAndMonthsForTheirTimes(t *testing.T) {

@@ -209,6 +209,8 @@ type step struct {
 	index uint64
 	now   int64 // cluster time, milliseconds
 	key   command.Key
+
+	isUndeletion bool // the command creates a record that comes back from the bin
 }
 
 func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []command.Result, error) {

@@ -26,6 +26,7 @@ func (s step) undelete(c *command.Undelete) (command.Result, error) {
 	if err != nil {
 		return command.Result{}, err
 	}
+	s.isUndeletion = true
 	u := undeletion{s, e, parts}
 	switch e.GetKind() {
 	case state.BinApplication:
@@ -73,7 +74,7 @@ func (u undeletion) presentOwner() string {
 
 // undeleteApplication leaves the clients enabled, because the application's suspension stops them until it is enabled.
 func (u undeletion) undeleteApplication(app *state.Application, limit uint32) command.Reject {
-	keys := slices.DeleteFunc(slices.Clone(u.parts), func(p *state.BinPart) bool { return p.GetKey() == nil })
+	keys := slices.DeleteFunc(slices.Clone(u.parts), func(p *state.BinPart) bool { return p.GetClient() == nil })
 	for _, p := range keys {
 		isSubject, errSubject := u.IsSubject(app.GetTenant(), p.GetClient().GetId())
 		verdict, errReferences := u.checkReferences(&command.PutClient{Client: p.GetClient()})

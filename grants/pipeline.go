@@ -311,6 +311,9 @@ func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tok
 	if d.Authorization != nil && d.SubjectClient != client.GetId() {
 		lifetime = tokens.UserLifetime(tenant, client)
 	}
+	if interval := portalRecheckInterval(x); interval > 0 {
+		lifetime = min(lifetime, interval+1) // exp is rounded down, and the recheck must be due by then
+	}
 	if d.Until != 0 {
 		if lifetime = min(lifetime, d.Until-now); lifetime < 1 {
 			return oauth.InvalidRequest.With("the presented token has expired in the meantime; get a new one")

@@ -60,6 +60,11 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 	if d.Rotated != nil {
 		return p.checkPresentedRefreshToken(ctx, x)
 	}
+	if portalRecheckInterval(x) > 0 && !x.in.inOutage { // or signing in again with the browser's session would avoid the recheck
+		if err := p.cfg.Recheck(ctx, x.in.View, d.Authorization); err != nil {
+			return err
+		}
+	}
 	if d.Grant == "" && d.SubjectClient == "" { // a client's own token has its jti as gid
 		d.Grant = tokens.NewGrantID()
 		if d.Authorization.GetUser() == "" { // an external subject without a local account
@@ -83,6 +88,16 @@ func (p *Pipeline) checkPresentedRefreshToken(ctx context.Context, x *tokenReque
 		return err
 	}
 	return p.cfg.Recheck(ctx, x.in.View, a)
+}
+
+// portalRecheckInterval returns the recheck_after of the user's identity provider if the request is the portal's, and otherwise 0.
+// The portal refreshes only when its access token has expired, so that token must not outlast the interval.
+func portalRecheckInterval(x *tokenRequest) (seconds int64) {
+	if x.in.Client.GetId() != oauth.PortalClient {
+		return 0
+	}
+	provider, _ := x.in.View.IdentityProviderByID(x.in.Tenant.GetId(), x.out.Authorization.GetProvider())
+	return provider.GetRecheckAfter()
 }
 
 // commitGrant stores the effects of a token request. It marks the code or assertion as used and stores the new

@@ -31,6 +31,8 @@ type SubscriptionInfo struct {
 	ID  string `json:"id"`
 	API string `json:"api"`
 
+	APIDisabled bool `json:"api_disabled,omitempty"` // gateways refuse every call, whatever the state
+
 	Application     string `json:"application,omitempty"`
 	ApplicationName string `json:"application_name,omitempty"`
 	SharedBy        string `json:"shared_by,omitempty"` // the tenant that owns the application, if it is another
@@ -101,6 +103,7 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 	info.Scopes, info.AllScopes, info.RequestedScopes = policy.ListScopesOf(v, s), !s.GetLimited(), s.GetWantedScopes()
 	api, _ := v.API(s.GetTenant(), s.GetApi()) // without it, there is no plan
 	plan, _ := v.PlanOf(api, s)
+	info.APIDisabled = api.GetDisabled()
 	info.Plan, info.EffectivePlan = s.GetPlan(), plan.Rule()
 	return info
 }

@@ -99,8 +99,11 @@ func (b *Batch) setExpiring(key, value []byte, expiredAt, expiresAt int64) {
 // DeleteCounts removes the counts and the usage of an API, so that a later one of its name has none.
 func (b *Batch) DeleteCounts(tenant, api string) {
 	for _, table := range []byte{tableCounts, tableUsage} {
-		prefix := storage.Key(table, tenant, api)
-		b.deleteRange(prefix, storage.PrefixEnd(prefix))
+		callers, err := lastParts(b.w.Scan, table, "", 1, tenant, api)
+		if b.Fail(err); len(callers) > 0 { // most calls find none, and each deleted range slows reads
+			prefix := storage.Key(table, tenant, api)
+			b.deleteRange(prefix, storage.PrefixEnd(prefix))
+		}
 	}
 }
 

@@ -91,7 +91,7 @@ func (a *api) apiEndpoints() []endpoint {
 			endpoints[i].maxBody = maxAPIBody
 		}
 		if e.method == "GET" && e.path == apisPath {
-			endpoints[i].serve = a.listAPIs
+			endpoints[i].serve, endpoints[i].query = a.listAPIs, append(e.query, "unconfirmed")
 			continue
 		}
 		endpoints[i].serve = func(r *request) error { // do not report a read error as "not found"
@@ -113,11 +113,15 @@ func (a *api) apiEndpoints() []endpoint {
 }
 
 func (a *api) listAPIs(r *request) error {
+	onlyUnconfirmed, err := r.boolParam("unconfirmed")
+	if err != nil {
+		return err
+	}
 	viewer := r.viewer()
-	err := writeListPage(a, r, "apis", access.Listing[*state.API]{
+	err = writeListPage(a, r, "apis", access.Listing[*state.API]{
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.tenant, q) },
 		Cursor: (*state.API).GetName,
-		Filter: viewer.Sees,
+		Filter: func(s *state.API) bool { return (!onlyUnconfirmed || s.AwaitsConfirmation()) && viewer.Sees(s) },
 	}, func(s *state.API) row[apiBody] { return apiRow(r.view, s) })
 	return cmp.Or(err, viewer.Err())
 }

@@ -45,6 +45,8 @@ type revocationImpact struct {
 	access.ExternalRevocations
 	// Suspends lists the applications that disabling or deleting the user would suspend. A revocation does not.
 	Suspends *suspensions `json:"suspends,omitempty"`
+	// SharedApplications lists the user's applications that have a group. Their secrets and API keys work without her.
+	SharedApplications *nameCount `json:"shared_applications,omitempty"`
 	// OwnedAPIs lists the APIs that only administrators could manage without the user.
 	OwnedAPIs *nameCount `json:"owned_apis,omitempty"`
 
@@ -179,7 +181,7 @@ func (a *api) previewRevocation(r *request) error {
 	for _, p := range n.people {
 		n.elsewhere = append(n.elsewhere, r.view.ExternalRevocations(p.Principal)...)
 	}
-	if err := errors.Join(a.countAffected(x, t, n), x.addSuspended(n.user), x.addOwnedAPIs(n.user)); err != nil {
+	if err := errors.Join(a.countAffected(x, t, n), x.addSuspended(n.user), x.addShared(n.user), x.addOwnedAPIs(n.user)); err != nil {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, x)
@@ -196,6 +198,36 @@ func (x *revocationImpact) addOwnedAPIs(u *state.User) error {
 		x.OwnedAPIs.add(name, func() string { return name })
 	}
 	return err
+}
+
+// addShared counts the working applications that this user, who may be nil, owns together with a group or has through one.
+func (x *revocationImpact) addShared(u *state.User) error {
+	if u == nil {
+		return nil
+	}
+	holders := []string{state.HeldByOwner(u.GetId())}
+	for _, group := range u.GetGroups() {
+		holders = append(holders, state.HeldByGroup(group))
+	}
+	left := x.limit
+	for _, holder := range holders {
+		ids, err := x.r.view.ApplicationsHeldBy(x.r.tenant, holder, "", left)
+		if err != nil {
+			return err
+		}
+		left -= len(ids)
+		for _, id := range ids {
+			app, err := x.r.view.Application(x.r.tenant, id)
+			if err != nil && !errors.Is(err, state.ErrNotFound) {
+				return err
+			}
+			if len(app.GetGroups()) > 0 && !app.GetSuspended() {
+				x.SharedApplications = cmp.Or(x.SharedApplications, &nameCount{seen: map[string]bool{}})
+				x.SharedApplications.add(id, app.GetName)
+			}
+		}
+	}
+	return nil
 }
 
 // addSuspended counts the applications that have only this user, who may be nil, to answer for them.

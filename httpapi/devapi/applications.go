@@ -68,7 +68,7 @@ type applicationLine struct {
 	Own          bool          `json:"own,omitempty"`           // the caller is its owner
 	Suspended    bool          `json:"suspended,omitempty"`     // it is disabled, or has no enabled owner and no group
 	Undeleted    bool          `json:"undeleted,omitempty"`     // the bin has disabled it, so its developers may enable it
-	Warnings     []string      `json:"warnings,omitempty"`      // only after a change that ends a suspension
+	Warnings     []string      `json:"warnings,omitempty"`      // only after an undeletion, or a change that ends a suspension
 	KnownSecrets *knownSecrets `json:"known_secrets,omitempty"` // not in lists
 	Shares       []shareLine   `json:"shares,omitempty"`
 	Tenant       string        `json:"owner_tenant,omitempty"` // set if another tenant shares the application

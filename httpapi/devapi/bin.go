@@ -1,6 +1,9 @@
 package devapi
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -27,8 +30,34 @@ func (a *api) listBin(r *request) error {
 }
 
 func (a *api) undeleteApplication(r *request) error {
+	warnings, err := warnOfLostKeys(r)
+	if err != nil {
+		return err
+	}
 	if err := a.binOf(r).Undelete(r.ctx, state.BinApplication, r.applicationID()); err != nil {
 		return err
 	}
-	return a.writeChanged(r, false)
+	app, err := a.latestApplication(r)
+	if err != nil {
+		return err
+	}
+	return a.writeApplication(r, fasthttp.StatusOK, app, warnings...)
+}
+
+// warnOfLostKeys returns a warning for each key that does not come back with the application in the bin.
+func warnOfLostKeys(r *request) (warnings []string, err error) {
+	parts, err := r.view.BinParts(&state.BinEntry{Tenant: r.developer.Tenant, Kind: state.BinApplication, Id: r.applicationID()})
+	for _, part := range parts {
+		k := part.GetKey()
+		if k == nil || part.GetClient() != nil {
+			continue
+		}
+		remedy := "create a new one"
+		if k.GetMapped() {
+			remedy = "map its client again"
+		}
+		warnings = append(warnings, fmt.Sprintf("the %s key at %s has not come back; %s", k.GetKeyType(), k.GetKeyManager(), remedy))
+	}
+	slices.Sort(warnings)
+	return warnings, err
 }

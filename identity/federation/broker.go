@@ -72,6 +72,8 @@ type Broker struct {
 	keySets   verify.RemoteSets
 	rechecks  *fairshare.Queue              // by provider ID
 	failures  bounded.Map[string, *failure] // of the last login, by provider ID
+	// missingRoles has the roles_claim that the last login has lacked, by provider ID.
+	missingRoles bounded.Map[string, string]
 }
 
 // failure is an identity provider's last login error, kept in memory for the configuration check.
@@ -267,6 +269,10 @@ func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, clai
 		return nil, l.rejectResponse(p, errors.New("it contains no valid user identifier (sub, the NameID, or the claim set in subject_claim)"))
 	}
 	l.failures.Delete(p.GetId())
+	l.missingRoles.Delete(p.GetId())
+	if claim := p.GetRolesClaim(); claim != "" && findRoles(p, claims) == nil {
+		l.missingRoles.Store(p.GetId(), claim)
+	}
 	return a, nil
 }
 

@@ -35,7 +35,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 		return nil, err
 	}
 	if p.GetKind() == KindSAML {
-		out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkSAMLProvider(ctx, p), l.lastLogin(p))
+		out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkSAMLProvider(ctx, p), l.lastLogin(p), l.checkRolesClaim(p))
 		metadataURL := oauth.EndpointURL(issuer, saml.MetadataPath)
 		return append(out, Finding{
 			"registration", true,
@@ -43,7 +43,7 @@ func (l *Broker) Check(ctx context.Context, v *state.View, p *state.IdentityProv
 			fmt.Sprintf("give it the metadata at %s", metadataURL),
 		}), nil
 	}
-	out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkOIDC(ctx, v, p), l.lastLogin(p))
+	out := slices.Concat(CheckEnabled(p.GetDisabled()), l.checkOIDC(ctx, v, p), l.lastLogin(p), l.checkRolesClaim(p))
 	return append(out, Finding{
 		"registration", true,
 		fmt.Sprintf("the provider must have the client %q with the redirect URI %s", p.GetClientId(), oauth.EndpointURL(issuer, CallbackPath)+p.GetName()),
@@ -62,6 +62,18 @@ func (l *Broker) lastLogin(p *state.IdentityProvider) []Finding {
 		{"login", false, fmt.Sprintf("the last login through this node failed %s ago: %s", l.cfg.Now().Sub(f.at).Round(time.Second), f.reason),
 			"fix the problem and sign in again; a successful login clears this finding"},
 	}
+}
+
+// checkRolesClaim returns a finding if the last login on this node had no roles claim. It is no failure, since some providers leave
+// the claim out for a user without roles.
+func (l *Broker) checkRolesClaim(p *state.IdentityProvider) []Finding {
+	if claim, ok := l.missingRoles.Load(p.GetId()); !ok || claim != p.GetRolesClaim() {
+		return nil
+	}
+	return []Finding{{
+		"roles", true, fmt.Sprintf("the last login through this node had no claim %q, so its user got no roles", p.GetRolesClaim()),
+		"if that user has roles at the provider, correct roles_claim, or let the provider send this claim",
+	}}
 }
 
 // CheckEnabled returns a finding if a provider or an issuer is disabled.

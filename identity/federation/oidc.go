@@ -188,6 +188,7 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if err := l.mergeUserinfo(ctx, p, d, issued.Access, claims); err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
+	mergeAccessTokenRoles(p, issued.Access, claims)
 	out, err := l.newExternalLogin(p, k, claims)
 	if err != nil {
 		return nil, err
@@ -366,6 +367,24 @@ func (l *Broker) mergeUserinfo(
 		}
 	}
 	return nil
+}
+
+// mergeAccessTokenRoles adds the roles claim from the provider's access token if claims lack it, because Keycloak has its roles only
+// there by default. The token must be the provider's JWT about the same user. Like userinfo, it needs no check of a signature: it has
+// come straight from the provider, and never through the browser.
+func mergeAccessTokenRoles(p *state.IdentityProvider, access string, claims map[string]json.RawMessage) {
+	if p.GetRolesClaim() == "" || oauth.FindClaim(claims, p.GetRolesClaim()) != nil {
+		return
+	}
+	t, err := verify.Parse(access)
+	var fields map[string]json.RawMessage
+	if err != nil || json.Unmarshal([]byte(t.Claims.Raw), &fields) != nil {
+		return
+	}
+	isAboutHer := textOf(fields["iss"]) == p.GetIssuer() && textOf(fields["sub"]) == textOf(claims["sub"])
+	if roles := findRoles(p, fields); roles != nil && isAboutHer {
+		claims[p.GetRolesClaim()] = roles
+	}
 }
 
 // secondsOf decodes a NumericDate claim (RFC 7519 §2) to whole seconds. It returns 0 for invalid values.

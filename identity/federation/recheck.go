@@ -236,6 +236,7 @@ func (l *Logins) readRoles(
 		return roles, true, nil
 	}
 	err = l.mergeUserinfo(ctx, p, d, got.Access, claims)
+	mergeAccessTokenRoles(p, got.Access, claims)
 	return findRoles(p, claims), true, err
 }
 

@@ -26,6 +26,8 @@ type fakeKeycloak struct {
 	t               *testing.T
 	scopes, clients contract.Table
 
+	defaults []string // the optional scopes that the realm gives every new client
+
 	mu     sync.Mutex
 	roles  []string            // roles that the connection may bind
 	bound  map[string][]string // bound roles, by scope ID
@@ -58,8 +60,13 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 	mux.HandleFunc("GET "+keycloakBase+"/client-scopes/{id}/scope-mappings/realm/available", func(w http.ResponseWriter, req *http.Request) {
 		r.writeRoles(w, func(name string) bool { return !slices.Contains(r.bound[req.PathValue("id")], name) })
 	})
-	mux.HandleFunc("GET "+keycloakBase+"/default-optional-client-scopes",
-		func(w http.ResponseWriter, _ *http.Request) { contract.WriteJSON(w, http.StatusOK, []any{}) })
+	mux.HandleFunc("GET "+keycloakBase+"/default-optional-client-scopes", func(w http.ResponseWriter, _ *http.Request) {
+		all := []any{}
+		for _, name := range r.defaults {
+			all = append(all, map[string]any{"name": name})
+		}
+		contract.WriteJSON(w, http.StatusOK, all)
+	})
 	mux.HandleFunc("GET "+keycloakBase+"/clients", func(w http.ResponseWriter, _ *http.Request) {
 		contract.WriteJSON(w, http.StatusOK, r.clients.All())
 	})
@@ -152,6 +159,7 @@ func (r *fakeKeycloak) createClient(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	r.clients.Set(id, map[string]any{"id": id, "consentRequired": false, "fullScopeAllowed": body["consentRequired"] != true})
+	r.clients.Set(id, map[string]any{"optionalClientScopes": r.defaults})
 	r.clients.Set(id, body)
 	w.WriteHeader(http.StatusCreated)
 }
@@ -362,6 +370,21 @@ func TestKeycloakKeysCannotChooseTheirSubjects(t *testing.T) {
 	for _, f := range keycloak.Vendor().Application {
 		assert.NotEqual(t, "subject_type", f.Name)
 	}
+}
+
+func TestKeycloakKeyShowsNoneOfTheRealmsDefaultScopes(t *testing.T) {
+	t.Parallel()
+	r, c := startKeycloak(t)
+	r.defaults = []string{"address", "microprofile-jwt"}
+	want := keymanagers.Client{Name: "app", GrantTypes: []string{"client_credentials"}}
+	got, err := c.Create(t.Context(), want)
+	require.NoError(t, err)
+	assert.Empty(t, got.Scopes)
+
+	want.ID, want.Scopes = got.ID, []string{"profile"}
+	got, err = c.Update(t.Context(), want)
+	require.NoError(t, err)
+	assert.Equal(t, want.Scopes, got.Scopes)
 }
 
 // TestKeycloakNeverMixesOldAndNewRights looks at every state in which a change could fail. Create changes a client, too, if an

@@ -3850,7 +3850,8 @@ type RevocationPreview struct {
 	RefreshTokens int `json:"refresh_tokens"`
 
 	// Sessions The user's sessions that would end
-	Sessions int `json:"sessions"`
+	Sessions           int   `json:"sessions"`
+	SharedApplications Party `json:"shared_applications,omitzero"`
 
 	// Suspends For a user, the applications that disabling or deleting her would suspend. Omitted if there are none. A revocation suspends nothing
 	Suspends struct {
@@ -4462,6 +4463,9 @@ type Subscription struct {
 	// AllScopes True if it has all that are not `assigned_only`, also later ones. For a client without an application, it then limits nothing
 	AllScopes bool   `json:"all_scopes"`
 	API       string `json:"api"`
+
+	// APIDisabled The API is disabled, so gateways refuse every call, whatever the state
+	APIDisabled *bool `json:"api_disabled,omitzero"`
 
 	// Application Its ID
 	Application     string `json:"application,omitzero"`
@@ -6371,6 +6375,9 @@ type ListAPIsParams struct {
 
 	// Search Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`
 	Search Search `form:"search,omitempty" json:"search,omitzero"`
+
+	// Unconfirmed Return only APIs that wait for an administrator's confirmation
+	Unconfirmed bool `form:"unconfirmed,omitempty" json:"unconfirmed,omitzero"`
 }
 
 // DeleteAPIParams defines parameters for DeleteAPI.
@@ -7270,6 +7277,7 @@ func ListAPIs(params *ListAPIsParams) Call[APIList] {
 		setQuery(&req, "limit", params.Limit)
 		setQuery(&req, "cursor", params.Cursor)
 		setQuery(&req, "search", params.Search)
+		setQuery(&req, "unconfirmed", params.Unconfirmed)
 	}
 	return Call[APIList]{req}
 }

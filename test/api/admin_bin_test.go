@@ -170,7 +170,9 @@ func TestADeletedApplicationComesBack(t *testing.T) {
 	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, apiKey}})
 	b.Await(200, "POST", "/admin/v1/revocations", object{"api_key": leakedID})
 
-	b.Await(200, "POST", b.app+"/undelete", nil)
+	told := b.runCLI("application", "undelete", path.Base(b.app)).err
+	assert.Contains(t, told, "warning: the PRODUCTION key at corp has not come back; create a new one\n")
+	assert.NotContains(t, told, "resident")
 	assert.Len(t, b.Expect(200, "GET", b.app+"/keys", nil).JSON["items"], 1, "the client at the other server is deleted")
 	client.Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
 	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, revoked, leaked}, gateway.APIKeySuspended: {apiKey}})

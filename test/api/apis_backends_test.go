@@ -122,7 +122,9 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 	ann.Expect(200, "POST", orders+"/undelete", nil)
 	ann.Expect(200, "PATCH", orders, object{"enabled": true})
 	assert.Equal(t, "unknown_api", s.getCurrent(proxy, "/orders/5"), "after an administrator's edit, and the way through the bin")
+	assert.Contains(t, s.Expect(200, "GET", "/admin/v1/apis?unconfirmed=true", nil).Body, `"name":"orders"`)
 	s.Expect(200, "POST", confirmation, nil)
+	assert.NotContains(t, s.Expect(200, "GET", "/admin/v1/apis?unconfirmed=true", nil).Body, `"name":"orders"`)
 	const before = "one /orders/5 "
 	require.Equal(t, before, s.getCurrent(proxy, "/orders/5"))
 

@@ -768,6 +768,34 @@ func TestALoginFromBeforeARecheckDoesNotEnableItsUserAgain(t *testing.T) {
 	f.loginAtCorp(object{"iat": ahead, "auth_time": ahead})
 }
 
+func TestThePortalAsksTheProviderAgain(t *testing.T) {
+	t.Parallel()
+	for name, isRefused := range map[string]func(*testing.T, *signalFixture) bool{
+		"when it renews its token": func(t *testing.T, f *signalFixture) bool {
+			if status, _ := sendAsPortal(t, f.Browser, "GET", "/devportal/v1/applications", ""); status != 401 {
+				return false
+			}
+			_, who := sendAsPortal(t, f.Browser, "POST", "/portal/session", "")
+			return who["signed_in"] == false
+		},
+		"when she signs in with her browser's session": func(t *testing.T, f *signalFixture) bool {
+			return f.Open(t, "/portal/login").URL.Query().Get("error") == "login_failed"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newSignalFixture(t, object{"recheck_after": 1, "make_developers": true})
+			grant, _ := f.loginAtCorp(nil)
+			require.Empty(t, f.Open(t, "/portal/login").URL.RawQuery)
+			f.corp.Change(func(s *testpeer.ProviderState) {
+				s.Refusal = map[string]string{"error": "invalid_grant", "error_description": "User disabled"}
+			})
+			testwait.Until(t, "the portal refuses her", func() bool { return isRefused(t, f) })
+			assert.Equal(t, false, f.Expect(200, "GET", "/admin/v1/users/"+subjectOf(t, grant), nil).JSON["enabled"])
+		})
+	}
+}
+
 func TestOwnerIsRecheckedWithoutARefresh(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1})

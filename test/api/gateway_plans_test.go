@@ -201,6 +201,26 @@ func TestSubscriberCannotEscapeHerPlanBySubscribingAgain(t *testing.T) {
 	assert.Equal(t, "free", dev.Await(200, "POST", subscriptions, request).Field("plan"))
 }
 
+func TestUsageStillNamesASubscriberWhoHasLeft(t *testing.T) {
+	t.Parallel()
+	b := newPlanFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "self_service"})
+	dev := b.createDeveloper()
+	app := dev.createApp("Shop")
+	b.linkAtAcme(app, "PRODUCTION", "shop")
+	one := subscriptions + "/" + dev.Await(201, "POST", subscriptions, object{"api": "ledger", "application": path.Base(app)}).Field("id")
+	require.Equal(t, 3, b.countAdmitted(b.getAcmeToken("shop")))
+	b.awaitUsage("/admin/v1/apis/ledger", plans.Figures{Accepted: 3, Throttled: 1})
+
+	assert.Nil(t, dev.Await(200, "GET", one, nil).JSON["api_disabled"])
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"enabled": false})
+	assert.Equal(t, true, dev.Await(200, "GET", one, nil).JSON["api_disabled"])
+	dev.Await(204, "DELETE", one, nil)
+	subscribers := b.expectJSON(200, "GET", "/admin/v1/apis/ledger/usage?by=month", nil)["subscribers"].([]any)
+	require.Len(t, subscribers, 1)
+	assert.Subset(t, subscribers[0], object{"application_name": "Shop", "accepted": 3.0})
+}
+
 func TestGatewayReportsOnlyForItsOwnTenants(t *testing.T) {
 	t.Parallel()
 	b := newPlanFixture(t)

@@ -297,6 +297,11 @@ func TestApplicationIsSuspendedUntilSomebodyTakesItOver(t *testing.T) {
 	token, ofGroup, byHerRole := ownToken(alone, "read"), ownToken(shared, "read"), ownToken(shared, "pay")
 	preview := w.admin.Expect(200, "POST", "/admin/v1/revocations/preview", `{"subject":"ann"}`)
 	assert.Equal(t, map[string]any{"count": 1.0, "names": []any{"Orders"}}, preview.JSON["suspends"])
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+w.addPerson("eve", `"roles":[]`), `{"groups":["team"]}`)
+	for name, count := range map[string]any{"ann": 1.0, "eve": 1.0, "bob": nil} {
+		found, _ := w.admin.Expect(200, "POST", "/admin/v1/revocations/preview", object{"subject": name}).JSON["shared_applications"].(object)
+		assert.Equal(t, count, found["count"], "the shared applications of %s", name)
+	}
 	suspended := func() []any { return w.admin.Expect(200, "GET", apps+"?suspended=true", nil).JSON["items"].([]any) }
 	require.Empty(t, suspended())
 
@@ -591,6 +596,41 @@ func TestARecheckWithoutAnIDTokenReadsOnlyTheRolesOfUserinfo(t *testing.T) {
 		testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(earlier) == 200 && f.corp.State().Refreshes > asked })
 		assert.Equal(t, inIDToken != nil, strings.Contains(f.Expect(200, "GET", user, nil).Body, "developer"), inIDToken)
 	}
+}
+
+func TestRolesComeFromTheProvidersAccessTokenIfNowhereElse(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "realm_access.roles"})
+	issue := func(changes object) {
+		token := f.sign("k1", object{"aud": "account", "realm_access": object{"roles": []string{"developer"}}}, changes)
+		f.corp.Change(func(s *testpeer.ProviderState) { s.AccessToken = token })
+	}
+	rolesOf := func(grant object) any {
+		return f.Expect(200, "GET", "/admin/v1/users/"+subjectOf(t, grant), nil).JSON["roles"]
+	}
+	check := func() string { return f.Expect(200, "POST", "/admin/v1/"+corpProvider+"/check", nil).Body }
+	for _, changes := range []object{{"sub": "eve"}, {"iss": "https://other.example"}, {"realm_access": nil}} {
+		issue(changes)
+		grant, _ := f.loginAtCorp(nil)
+		assert.Empty(t, rolesOf(grant), changes)
+		assert.Contains(t, check(), `had no claim \"realm_access.roles\"`, changes)
+	}
+	issue(nil)
+	grant, _ := f.loginAtCorp(object{"realm_access": object{"roles": []string{}}})
+	assert.Empty(t, rolesOf(grant), "the ID token comes first")
+	_, grant = f.loginAtCorp(nil)
+	assert.Equal(t, []any{"developer"}, rolesOf(grant))
+	assert.NotContains(t, check(), "had no claim")
+
+	recheck := func() {
+		asked := f.corp.State().Refreshes
+		testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(grant) == 200 && f.corp.State().Refreshes > asked })
+	}
+	recheck()
+	assert.Equal(t, []any{"developer"}, rolesOf(grant))
+	issue(object{"realm_access": nil})
+	recheck()
+	assert.Empty(t, rolesOf(grant))
 }
 
 func TestALoginToALinkedAccountTakesLostRolesFromHerFirstOne(t *testing.T) {

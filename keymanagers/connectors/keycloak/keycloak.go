@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -190,6 +191,8 @@ func (c *Connector) updateClient(ctx context.Context, want keymanagers.Client) (
 		return keymanagers.Client{}, "", err
 	}
 	client, err = c.Read(ctx, want)
+	// What is left beside the wanted scopes are the realm's defaults. Every client has them, so they say nothing about this one.
+	client.Scopes = slices.DeleteFunc(client.Scopes, func(name string) bool { return !slices.Contains(want.Scopes, name) })
 	return client, current.Secret, err
 }
 

@@ -103,6 +103,9 @@ test('subscriptions', async (t) => {
     await pia.dialog.getByText(/Atlas .*the API is disabled/).waitFor()
     await pia.confirm('Disable')
     assert.equal((await admin('GET', '/apis/maps')).enabled, false)
+    await bob.go(`/applications/${atlas.application}`, 'Atlas')
+    await bob.row('maps').getByText('API disabled').waitFor()
+    assert.deepEqual(await bob.row('maps').locator('a, button').allInnerTexts(), ['Unsubscribe'])
     await pia.button('Enable')
     await pia.main.getByText('enabled', { exact: true }).waitFor()
   })
@@ -190,6 +193,38 @@ test('subscriptions', async (t) => {
     await pia.go('/access/scopes/notes:write', 'notes:write')
     await pia.tab('Settings')
     await pia.picture('scope-of-api')
+  })
+
+  await t.test('Enter in a list of scopes saves nothing, and the overview names an API that awaits confirmation', async () => {
+    await pia.go('/apis/new', 'Add an API')
+    await pia.field('Name').fill('tides')
+    await pia.button('Add operation')
+    await pia.window.evaluate(() => addEventListener('submit', () => (window.isSubmitted = true), true))
+    await pia.main.getByRole('combobox', { name: 'Scopes' }).press('Enter')
+    assert.equal(await pia.window.evaluate(() => window.isSubmitted), undefined)
+    await pia.field('Backend').first().fill('https://tides.example')
+    await pia.button('Save')
+    await heading(pia.window, 'tides')
+    await ada.go('', 'Welcome')
+    await ada.main.getByText(/wait for your confirmation: .*tides/).waitFor()
+  })
+
+  await t.test('a developer learns how to share an application, and an administrator that its keys outlast her', async () => {
+    const [{ application }] = (await admin('GET', '/subscriptions?api=notes')).items
+    await bob.go(`/applications/${application}?tab=settings`, 'Diary')
+    await bob.main.getByText('ask an administrator to put both of you into a group').waitFor()
+    await admin('POST', '/groups', { name: 'globex' })
+    await admin('PATCH', `/users/${developer.id}`, { groups: ['globex'] })
+    await bob.window.reload()
+    await bob.main.getByRole('combobox', { name: 'Shared with groups' }).press('ArrowDown')
+    await bob.window.getByRole('option', { name: 'globex' }).click()
+    await bob.window.keyboard.press('Escape')
+    await bob.button('Save')
+    await bob.window.getByText('Saved.').waitFor()
+    await ada.go(`/users/${developer.id}`, developer.name)
+    await ada.button('Disable')
+    await ada.dialog.getByText(/shared applications \(1\) go on working.*Diary/).waitFor()
+    await ada.confirm('Cancel')
   })
 
   await t.test('disabling a user first names the applications that it suspends', async () => {

@@ -27,6 +27,7 @@ type ProviderState struct {
 	Forbidden     []string          // paths with their queries that answer 403
 	Refusal       map[string]string // the answer to every refresh
 	RefreshedID   string            // the ID token in the answer to a refresh
+	AccessToken   string            // in the answers of its token endpoint; "": one that is no JWT
 	Userinfo      map[string]any    // the answer of its userinfo endpoint; nil: it has none
 	Refreshes     int
 	Stream        map[string]any
@@ -157,5 +158,7 @@ func (p *Provider) issueTokens(r *http.Request) (status int, body any) {
 	}
 	delete(p.codes, grant)
 	p.codes[next] = ""
-	return http.StatusOK, map[string]string{"access_token": "access", "id_token": cmp.Or(idToken, p.state.RefreshedID), "refresh_token": next}
+	return http.StatusOK, map[string]string{
+		"access_token": cmp.Or(p.state.AccessToken, "access"), "id_token": cmp.Or(idToken, p.state.RefreshedID), "refresh_token": next,
+	}
 }

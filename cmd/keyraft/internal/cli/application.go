@@ -181,7 +181,8 @@ func newApplicationDeleteCommand(c console, dial dialer) *cobra.Command {
 		Use: "delete APPLICATION", Short: "Delete an application and its keys, or stop sharing it with this tenant",
 		Example: "  keyraft application delete Orders --yes", Args: requireArgs("APPLICATION"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			const consequence = "Deleting the application immediately invalidates its clients and their tokens, here and at every key manager."
+			const consequence = "Deleting the application immediately invalidates its clients and their tokens, here and at every key manager. " +
+				"Its keys at other key managers do not come back if you undelete it."
 			if err := prompt.confirm(c, consequence+describeUndo(cmd)); err != nil {
 				return err
 			}

@@ -156,8 +156,17 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 					return err
 				}
 			}
-			if err := api.run(cmd.Context(), req, asSummary("undeleted "+args[0])); err != nil {
+			answer, err := api.send(cmd.Context(), req)
+			if err != nil {
 				return err
+			}
+			if err := api.printSummary(answer, "undeleted "+args[0]); err != nil {
+				return err
+			}
+			var record struct{ Warnings []string }
+			_ = json.Unmarshal(answer, &record) // the record is back, with or without warnings
+			for _, warning := range record.Warnings {
+				api.suggest(cmd, "warning: "+oneLine(warning))
 			}
 			api.suggest(cmd, "It is disabled. To enable it: "+k.commandLine(cmd, "enable", id))
 			return nil

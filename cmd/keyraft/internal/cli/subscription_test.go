@@ -253,6 +253,7 @@ func TestAUsersDepartureSaysWhatItCannotEnd(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode(t, map[string][]fakeResponse{
 		"POST /admin/v1/revocations/preview": {{200, `{"ended":[{"key_manager":"corp","kind":"subject","target":"s1"}],
+			"shared_applications":{"count":1,"names":["Team"]},
 			"suspends":{"count":1,"names":["Shop"],
 			"not_ended":[{"key_manager":"kc","kind":"client","target":"c1","detail":"its tokens name no client"}]}}`, nil}},
 		"DELETE /admin/v1/users/u1": {{204, "", nil}},
@@ -260,7 +261,9 @@ func TestAUsersDepartureSaysWhatItCannotEnd(t *testing.T) {
 	})
 	for _, line := range []string{"user delete u1", "user update u1 --enabled=false"} {
 		warning := n.runCLI(t, cliCall{args: strings.Fields(line)}).err
-		assert.Contains(t, warning, "Shop.\nNOT ended at kc: client c1", line)
+		assert.Contains(t, warning, "takes them over: Shop.\n", line)
+		assert.Contains(t, warning, "go on working, even if no member is left: Team.", line)
+		assert.Contains(t, warning, "\nNOT ended at kc: client c1", line)
 		assert.Contains(t, warning, "ends their tokens at corp too", line)
 	}
 }

@@ -139,7 +139,7 @@ func newUserDeleteCommand(c console, dial dialer) *cobra.Command {
 }
 
 // describeDeparture says at which other key managers the user's tokens end as she is disabled or deleted, which applications
-// that suspends, and which APIs she leaves behind. It is "" if there are none, or if the server does not tell.
+// that suspends, and which applications and APIs go on without her. It is "" if there are none, or if the server does not tell.
 func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 	api, err := dial(cmd)
 	if err != nil {
@@ -149,6 +149,7 @@ func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 		Ended     []admin.ExternalRevocation
 		NotEnded  []admin.ExternalRevocation `json:"not_ended"`
 		OwnedAPIs admin.Party                `json:"owned_apis"`
+		Shared    admin.Party                `json:"shared_applications"`
 		Suspends  struct {
 			admin.Party
 			NotEnded []admin.ExternalRevocation `json:"not_ended"`
@@ -167,6 +168,10 @@ func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 	if found.Count > 0 {
 		lines = append(lines, fmt.Sprintf("This suspends their applications (%d) until somebody takes them over: %s.",
 			found.Count, oneLine(strings.Join(found.Names, ", "))))
+	}
+	if shared := preview.Shared; shared.Count > 0 {
+		lines = append(lines, fmt.Sprintf("The keys and API keys of their shared applications (%d) go on working, even if no member is left: %s. "+
+			"Replace the secrets, or end the access with 'keyraft application disable NAME'.", shared.Count, oneLine(strings.Join(shared.Names, ", "))))
 	}
 	if apis := preview.OwnedAPIs; apis.Count > 0 {
 		lines = append(lines, fmt.Sprintf("Their APIs (%d) go on, but only administrators can manage them: %s. "+

@@ -202,6 +202,7 @@ export const save = async (path: string, name: string) => {
  */
 export const saveLarge = async (path: string, name: string) => {
   if (!isSecureContext) return save(path, name)
+  await renew() // a download cannot be repeated if the token has expired
   Object.assign(document.createElement('a'), { href: base + path, download: name }).click()
 }
 

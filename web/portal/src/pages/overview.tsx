@@ -6,7 +6,7 @@ import { base, call } from '../api/client'
 import { Loading, Page, State } from '../parts/parts'
 import { QuorumWarning, useStatus } from '../parts/quorum'
 import { useRights, type Right } from '../parts/session'
-import { WaitingNotice } from '../parts/waiting'
+import { UnconfirmedNotice, WaitingNotice } from '../parts/waiting'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
 import { Dashboard } from './dashboard'
@@ -77,6 +77,7 @@ const Overview = () => {
     <Page title={t('overview.title')}>
       {quorum}
       <WaitingNotice />
+      <UnconfirmedNotice />
       {leads && steps}
       {admin && <Dashboard />}
       {!leads && steps}

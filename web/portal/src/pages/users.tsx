@@ -114,7 +114,7 @@ const browserOf = (agent: string) => {
   return browser ? [browser, first(['Android', 'iPhone', 'iPad', 'Windows', 'CrOS=ChromeOS', 'Mac OS X=macOS', 'Linux'])].filter(Boolean).join(', ') : agent
 }
 
-/** Suspends says which applications end with a user, and what ends or cannot be ended at other key managers. */
+/** Suspends says which applications end with a user and which go on, and what ends or cannot be ended at other key managers. */
 const Suspends = ({ id }: { id: string }) => {
   const t = useText()
   const { data, error } = useQuery({
@@ -127,6 +127,7 @@ const Suspends = ({ id }: { id: string }) => {
       {data?.ended?.map((e, i) => <Text size="sm" key={i}>{t('users.ends_elsewhere', { name: e.key_manager })}</Text>)}
       <Endings of={{ not_ended: data?.not_ended }} />
       {of && <><Text size="sm">{t('users.suspends', { n: of.count, names: of.names.join(', ') })}</Text><Endings of={of} /></>}
+      {data?.shared_applications && <Text size="sm">{t('users.leaves_shared', { n: data.shared_applications.count, names: data.shared_applications.names.join(', ') })}</Text>}
       {data?.owned_apis && <Text size="sm">{t('users.leaves_apis', { n: data.owned_apis.count, names: data.owned_apis.names.join(', ') })}</Text>}
     </Stack>
   )

@@ -42,7 +42,7 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
             <TextInput label={t('common.name')} required {...form.text('name')} />
             <Textarea label={t('common.description')} autosize {...form.text('description')} />
             {admin ? <ListPicker of="groups" label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />
-              : groups.length > 0 && <MultiSelect data={groups} label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />}
+              : <MultiSelect data={groups} disabled={!groups.length} label={t('apps.groups')} description={t(groups.length ? 'apps.groups_help' : 'apps.no_groups')} {...form.pick('groups')} />}
             <NativeSelect label={t('clients.format')} description={t('apps.format_help')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} error={form.errorOf('access_token_format')} />
             <AudiencePicker {...form.pick('default_audience')} />
             {admin && <Picker of="users" label={t('apps.owner')} placeholder={t('apps.no_owner')} known={now.owner_name ?? now.owner} {...form.pick('owner')} />}

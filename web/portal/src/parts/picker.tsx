@@ -1,7 +1,7 @@
 import { Combobox, TagsInput, TextInput, useCombobox, type TagsInputProps, type TextInputProps } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
-import { useEffect, useId, useState } from 'react'
+import { useEffect, useId, useState, type KeyboardEvent } from 'react'
 import { useText } from '../text/text'
 import { words } from './form'
 import { builtIn } from './mapping'
@@ -85,6 +85,13 @@ export const Picker = ({ of, value, onChange, find, known, takesNames, several, 
     ask(true)
     store.resetSelectedOption()
   }
+  const press = (e: KeyboardEvent) => {
+    if (e.key === 'ArrowDown') ask(true)
+    if (e.key === 'Enter' && several) { // in a list of names, people press it to end a name
+      e.preventDefault()
+      ask(false)
+    }
+  }
   return (
     <Combobox store={store} onOptionSubmit={choose} keepMounted={false} shadow="md">
       <Combobox.Target withExpandedAttribute>
@@ -92,7 +99,7 @@ export const Picker = ({ of, value, onChange, find, known, takesNames, several, 
           autoComplete="off" spellCheck={false} inputWrapperOrder={['label', 'error', 'input', 'description']}
           rightSection={<Combobox.Chevron />} rightSectionPointerEvents="none" {...rest}
           value={text} onChange={(e) => type(e.currentTarget.value)} onClick={() => ask(true)}
-          onKeyDown={(e) => e.key === 'ArrowDown' && ask(true)} onBlur={() => ask(false)}
+          onKeyDown={press} onBlur={() => ask(false)}
         />
       </Combobox.Target>
       <Combobox.Dropdown>

@@ -35,7 +35,9 @@ export const useStateColumns = (): Column<Subscription>[] => {
     ) },
     { head: t('common.status'), cell: (s) => (
       <>
-        <Badge variant="light" color={colours[s.state]} autoContrast>{t(`subs.state.${s.state}`)}</Badge>
+        {s.api_disabled && s.state === 'active'
+          ? <Badge variant="light" color="gray" autoContrast>{t('subs.api_disabled')}</Badge>
+          : <Badge variant="light" color={colours[s.state]} autoContrast>{t(`subs.state.${s.state}`)}</Badge>}
         {s.effective_plan && s.state !== 'blocked' && <Text size="xs" c="dimmed">{t('plans.plan')}: {s.effective_plan.name}</Text>}
         {s.reason && <Text size="xs" maw={280} style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>{t('subs.declined_for', { reason: s.reason })}</Text>}
         {s.role && <Text size="xs" c="dimmed">{t('subs.by_role', { role: s.role })}</Text>}
@@ -58,14 +60,19 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
   })
   const widen = useAct((api: string) => call('post', '/devportal/v1/subscriptions', { body: { application: id, api, keys: 'all' } }), subscriptionLists)
   const leave = async (s: Subscription) => setReceipt(await call('delete', '/devportal/v1/subscriptions/{id}', { path: { id: s.id }, query: { wait: s.state === 'active' ? 'gateways' : undefined } }))
-  const actions = (s: Subscription) => s.state !== 'blocked' && (
-    <Group gap={4} display="inline-flex" justify="flex-end">
+  const offers = (s: Subscription) => (
+    <>
       {s.state === 'active' && <Button size="compact-sm" variant="subtle" onClick={() => getKey(s)}>{t('catalogue.get_key')}</Button>}
       {s.state === 'declined' && <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>{t('subs.ask_again')}</Button>}
       {s.state !== 'declined' && s.keys === 'sandbox' && !s.production_requested && (
         <Button size="compact-sm" variant="subtle" loading={widen.isPending && widen.variables === s.api} onClick={() => widen.mutate(s.api)}>{t('subs.ask_production')}</Button>
       )}
       {s.state === 'active' && !s.all_scopes && <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>{t('subs.ask_scopes')}</Button>}
+    </>
+  )
+  const actions = (s: Subscription) => s.state !== 'blocked' && (
+    <Group gap={4} display="inline-flex" justify="flex-end">
+      {!s.api_disabled && offers(s)}
       <Danger subtle label={t('subs.leave')} title={s.api} text={t('subs.delete_help')} act={() => leave(s)} changes={subscriptionLists} />
     </Group>
   )
@@ -77,7 +84,7 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
         {list.data?.length === 0 && <Empty>{t('subs.empty')}</Empty>}
         {list.data && list.data.length > 0 && (
           <Rows rows={list.data} rowKey={(s) => s.id} columns={[
-            { head: t('api_keys.api'), cell: (s) => <Anchor component={Link} href={entryPage(s.api)}>{s.api}</Anchor> },
+            { head: t('api_keys.api'), cell: (s) => (s.api_disabled ? s.api : <Anchor component={Link} href={entryPage(s.api)}>{s.api}</Anchor>) },
             ...states,
             { head: `!${t('common.actions')}`, end: true, cell: actions },
           ]} />

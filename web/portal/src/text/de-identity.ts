@@ -35,6 +35,7 @@ export const identity = {
   'users.reset_link': 'Link zum Zurücksetzen des Passworts',
   'users.ends_elsewhere': 'Das beendet auch die Tokens bei {name}. Dort kann der Benutzer neue bekommen; deaktivieren Sie ihn deshalb auch dort.',
   'users.leaves_apis': 'Seine APIs ({n}) laufen weiter, aber bis sie einen neuen Eigentümer haben, können nur Administratoren sie verwalten: {names}.',
+  'users.leaves_shared': 'Die Schlüssel und API-Schlüssel seiner geteilten Anwendungen ({n}) gelten weiter, auch wenn kein Mitglied übrig ist: {names}. Ersetzen Sie die Secrets, oder deaktivieren Sie die Anwendung, um ihren Zugriff zu beenden.',
   'users.suspends': 'Wird dieser Benutzer deaktiviert oder gelöscht, sind seine Anwendungen ({n}) ausgesetzt, bis jemand sie übernimmt: {names}.',
   'users.delete_help': 'Benutzer, Sitzungen und Einwilligungen verschwinden, und jedes Token wird sofort abgelehnt.',
   'users.factor.totp': 'Authenticator',

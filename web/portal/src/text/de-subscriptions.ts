@@ -38,6 +38,7 @@ export const subscriptions = {
   'subs.owner_group': 'Zuständige Gruppe',
   'subs.owner_group_help': 'Ihre API-Entwickler verwalten die API gemeinsam, anstelle eines einzelnen Besitzers.',
   'subs.state.active': 'aktiv',
+  'subs.api_disabled': 'API deaktiviert',
   'subs.state.blocked': 'gesperrt',
   'subs.approve_all': 'Alle Schlüssel genehmigen',
   'subs.approve_sandbox': 'Sandbox genehmigen',

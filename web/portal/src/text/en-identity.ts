@@ -35,6 +35,7 @@ export const identity = {
   'users.reset_link': 'Password reset link',
   'users.ends_elsewhere': 'This ends their tokens at {name} too. It can still give them new ones, so also disable them there.',
   'users.leaves_apis': 'Their APIs ({n}) go on, but only administrators can manage them until they get a new owner: {names}.',
+  'users.leaves_shared': 'The keys and API keys of their shared applications ({n}) go on working, even if no member is left: {names}. Replace the secrets, or disable the application to end its access.',
   'users.suspends': 'Disabling or deleting this user suspends their applications ({n}) until somebody takes them over: {names}.',
   'users.delete_help': 'This deletes the user with their sessions and consents, and revokes all their tokens.',
   'users.factor.totp': 'authenticator',

@@ -38,6 +38,7 @@ export const subscriptions = {
   'subs.owner_group': 'Owning group',
   'subs.owner_group_help': 'Its API developers manage the API together, in place of one owner.',
   'subs.state.active': 'active',
+  'subs.api_disabled': 'API disabled',
   'subs.state.blocked': 'blocked',
   'subs.approve_all': 'Approve all keys',
   'subs.approve_sandbox': 'Approve sandbox',

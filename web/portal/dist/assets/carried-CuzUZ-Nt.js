@@ -1,1 +1,0 @@
-import{Ct as e,St as t,cr as n,nn as r,pr as i,yt as a,zn as o}from"./index-7u88AluS.js";var s=i(n(),1),c=o(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:n})=>{let i=a();return t().apis&&c.jsx(r,{component:e,href:`/explain`,variant:`light`,onClick:()=>l=n,children:i(`explain.title`)})};export{u as n,d as t};

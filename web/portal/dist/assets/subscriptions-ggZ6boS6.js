@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-Zoy2431t.js";import{O as t,yt as n,zn as r}from"./index-7u88AluS.js";var i=r(),a=()=>{let r=n();return i.jsx(t,{title:r(`subs.title`),intro:r(`subs.intro`),children:i.jsx(e,{})})};export{a as default};

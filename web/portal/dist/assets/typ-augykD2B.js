@@ -1,1 +1,0 @@
-import{Zt as e,yt as t,zn as n}from"./index-7u88AluS.js";var r=n(),i=({value:n,onChange:i,error:a})=>{let o=t(),s=[{value:``,label:o(`common.default`)},`at+jwt`,`JWT`];return r.jsx(e,{label:o(`typ.label`),description:o(n===`JWT`?`typ.risk`:`typ.help`),data:s,value:n,onChange:e=>i(e.currentTarget.value),error:a})};export{i as t};
