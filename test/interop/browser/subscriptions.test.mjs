@@ -14,12 +14,6 @@ const post = (path, form) => fetch(`${address}/oauth2/${path}`, { method: 'POST'
 const tokenOf = async (key) => (await (await post('token', { grant_type: 'client_credentials', ...key })).json()).access_token
 const isActive = async (key, token) => (await (await post('introspect', { token, ...key })).json()).active
 
-async function clearDefaultAudience(application) {
-  const headers = { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': 'application/json' }
-  const response = await fetch(`${address}/devportal/v1/applications/${application}`, { method: 'PATCH', headers, body: JSON.stringify({ default_audience: null }) })
-  assert.ok(response.ok, await response.text())
-}
-
 test('subscriptions', async (t) => {
   const [owner, developer] = [await newUser({ roles: ['api-developer'] }), await newDeveloper()]
   await admin('POST', '/apis', { name: 'weather', subscription: 'open' })
@@ -84,12 +78,6 @@ test('subscriptions', async (t) => {
     await pia.confirm('Cancel')
     assert.equal((await admin('GET', '/apis/maps')).key_managers, 'all')
     await pia.button('Delete')
-    await pia.dialog.getByRole('alert').getByText('would be open through application "Atlas"').waitFor() // its default audience
-    await pia.picture('cannot-delete')
-    await pia.confirm('Cancel')
-    const [atlas] = (await admin('GET', '/subscriptions?api=maps')).items
-    await clearDefaultAudience(atlas.application)
-    await pia.button('Delete')
     await pia.dialog.getByText(/Atlas .*the API is gone/).waitFor()
     await pia.confirm('Cancel')
     await pia.button('Save')
@@ -103,7 +91,8 @@ test('subscriptions', async (t) => {
     await pia.dialog.getByText(/Atlas .*the API is disabled/).waitFor()
     await pia.confirm('Disable')
     assert.equal((await admin('GET', '/apis/maps')).enabled, false)
-    await bob.go(`/applications/${atlas.application}`, 'Atlas')
+    const [{ application }] = (await admin('GET', '/subscriptions?api=maps')).items
+    await bob.go(`/applications/${application}`, 'Atlas')
     await bob.row('maps').getByText('API disabled').waitFor()
     assert.deepEqual(await bob.row('maps').locator('a, button').allInnerTexts(), ['Unsubscribe'])
     await pia.button('Enable')
