@@ -24,11 +24,11 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 		}
 		namespace, end, cutoff := e.Namespace(p), s.externalExpiry(p, &e, until), s.externalCutoff(&e, issuedBefore)
 		for _, e.Target = range targetsOf(p, &e) {
-			linked, err := s.revokeExchanged(p, &e, end)
+			exchanged, err := s.revokeExchanged(p, &e, end)
 			if err != nil {
 				return 0, err
 			}
-			seq = max(seq, linked, s.recordRevocation(&state.Event{
+			seq = max(seq, exchanged, s.recordRevocation(&state.Event{
 				Tenant: namespace.Tenant, Issuer: namespace.Issuer, Kind: e.Kind, Target: e.Target, IssuedBefore: cutoff, ExpiresAt: end,
 			}))
 		}
@@ -48,7 +48,7 @@ func targetsOf(p *state.Principal, e *state.ExternalRevocation) []string {
 	return []string{e.Target}
 }
 
-// endAccountsElsewhere ends a user's tokens so far at the key managers at which she signs in. It reads her linked accounts, so call
+// endAccountsElsewhere ends a user's tokens so far at the key managers at which she signs in. It reads her exchanged accounts, so call
 // it before they are removed.
 func (s step) endAccountsElsewhere(u *state.User) {
 	credentials, err := s.CredentialsOf(u.GetTenant(), u.GetId())

@@ -96,7 +96,7 @@ func TestGlobalIsFixedAtCreation(t *testing.T) {
 func TestOwnersRevocationOfACreatedClientCountsEverywhere(t *testing.T) {
 	t.Parallel()
 	revokeClients := func(n *testNode, tenant string) {
-		for _, client := range []string{"created", "linked"} {
+		for _, client := range []string{"created", "mapped"} {
 			n.must(&command.Revoke{Tenant: tenant, KeyManager: "world", TargetKind: "client", Target: client, ByAdmin: true, OnlyHere: true})
 		}
 	}
@@ -119,9 +119,9 @@ func TestOwnersRevocationOfACreatedClientCountsEverywhere(t *testing.T) {
 		application := sharedApplication("a1", "beta", state.ShareActive)
 		application.Tenant, application.Groups = "acme", nil
 		n.must(&command.PutApplication{Application: application})
-		created, linked := applicationKey("created", "world", world.GetId()), applicationKey("linked", "world", world.GetId())
-		linked.Mapped, linked.KeyType = true, "SANDBOX"
-		for _, k := range []*state.ApplicationKey{created, linked} {
+		created, mapped := applicationKey("created", "world", world.GetId()), applicationKey("mapped", "world", world.GetId())
+		mapped.Mapped, mapped.KeyType = true, "SANDBOX"
+		for _, k := range []*state.ApplicationKey{created, mapped} {
 			k.Tenant = "acme"
 			n.must(&command.PutApplicationKey{Key: k})
 		}
@@ -131,7 +131,7 @@ func TestOwnersRevocationOfACreatedClientCountsEverywhere(t *testing.T) {
 
 		end(n)
 		assert.True(t, n.isEnded("default", "world", "client", "created"), name)
-		assert.False(t, n.isEnded("default", "world", "client", "linked"), name)
+		assert.False(t, n.isEnded("default", "world", "client", "mapped"), name)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// usedIssuers remembers the Raft index from which a tenant's record of a linked issuer is known to exist.
+// usedIssuers remembers the Raft index from which a tenant's record of a used issuer is known to exist.
 type usedIssuers = bounded.Map[usedIssuer, uint64]
 
 type usedIssuer struct {

@@ -209,7 +209,7 @@ func (a *api) stopExternalTree(ctx context.Context, r *request, token string, cl
 		return tokens.Revoked{}, invalidField("token", "its issuer is neither a key manager nor a trusted issuer of this tenant, so there is nothing to stop")
 	}
 	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: tokenExpiry(token, a.Now())}
-	if managed { // the state machine also revokes the link
+	if managed { // the state machine also revokes the marker
 		c.KeyManager, c.TargetKind, c.Target = m.GetName(), verify.KindToken, claims.TokenID()
 		c.ByAdmin, c.OnlyHere = true, true
 	} else {
