@@ -206,7 +206,7 @@ func TestAnEmergencyRotationIgnoresTheLimitOfVersions(t *testing.T) {
 	n.must(rotation(maxKeyVersions+1, true))
 }
 
-func TestATenantGetsNoSAMLKeyOfANamesake(t *testing.T) {
+func TestATenantGetsNoSAMLKeyOfAnotherWithItsName(t *testing.T) {
 	t.Parallel()
 	const name = "saml/acme"
 	create := &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}}

@@ -84,7 +84,7 @@ func TestOnlyTheFirstPollIsAWrite(t *testing.T) {
 	assert.Equal(t, 409, n.get(credential, pollPath+"?since=0&instance=two").status)
 }
 
-func TestAProcessDoesNotConfirmForItsNamesake(t *testing.T) {
+func TestAProcessDoesNotConfirmForAnotherOfItsName(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})

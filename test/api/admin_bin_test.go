@@ -451,7 +451,7 @@ func TestASubscriptionOutlivesBothItsAPIAndItsHolder(t *testing.T) {
 	}
 }
 
-func TestOnlyABlockPassesToANamesakeOfItsAPI(t *testing.T) {
+func TestOnlyABlockPassesToANewAPIOfTheSameName(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("apis", object{"name": "bank"})
@@ -482,7 +482,7 @@ func TestAClientDoesNotComeBackWithoutItsKey(t *testing.T) {
 	assert.Contains(t, s.Expect(409, "POST", client+"/undelete", nil).Body, "generate a new key")
 }
 
-func TestANamesakeGetsNoRecordThatComesBack(t *testing.T) {
+func TestANewOwnerOfTheSameNameGetsNoRecordThatComesBack(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	const scopes = "keyraft:applications keyraft:apis"

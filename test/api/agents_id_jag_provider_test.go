@@ -475,7 +475,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	assert.False(t, isActive(alice.token), "the token for the ID-JAG of a revoked client is active")
 }
 
-func TestANewTenantInheritsNothingFromADeletedNamesake(t *testing.T) {
+func TestANewTenantInheritsNothingFromADeletedOneOfItsName(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.turnOn("id_jag", "default")

@@ -43,7 +43,7 @@ func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
 	b.Await(400, "PATCH", "/admin/v1/apis/me", `{"resources":[{"path":"/me","public":true,"users_only":true}]}`)
 }
 
-func TestNoUpdateTrustsTheNamesakeOfADeletedKeyManager(t *testing.T) {
+func TestNoUpdateTrustsANewKeyManagerWithADeletedOnesName(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	const path = "/admin/v1/apis/orders"

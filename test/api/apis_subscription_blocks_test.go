@@ -101,7 +101,7 @@ func TestAClientInTheMiddleOfAChainGetsRoundNoLimit(t *testing.T) {
 	assert.Contains(t, exchange(400, last, second, ledger).Body, "sandbox key")
 }
 
-func TestAStaleKeyLeavesANamesakeInItsApplication(t *testing.T) {
+func TestAStaleKeyLeavesANewClientOfItsIDInItsApplication(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
 	_, key := b.linkOwnClient(&b.Client, b.createApp("Shop"), "till", "PRODUCTION")
@@ -186,7 +186,7 @@ func TestARestoreKeepsTheLinksOfADisabledApplication(t *testing.T) {
 
 func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
 	const bearer = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 	gate := f.createMachine("gate", object{
@@ -220,7 +220,7 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 
 func TestABlockCountsForAClientAssertionFromAnotherServer(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
 	f.subscribe("ledger", object{"client_id": "shop", "key_manager": "world", "state": "blocked"})
 	f.createMachine("job", object{"resources": []string{ledger}})
@@ -237,7 +237,7 @@ func TestABlockCountsForAClientAssertionFromAnotherServer(t *testing.T) {
 
 func TestNothingIsIssuedForAnAccessTokenThatNamesNoClient(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
 	f.createMachine("job", object{"resources": []string{ledger}})
 	f.create("trusted-issuers", object{

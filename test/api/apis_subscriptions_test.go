@@ -372,7 +372,7 @@ func TestAnExchangeIssuesOnlyWhatGatewaysAdmit(t *testing.T) {
 
 func TestAnExchangedTokenKeepsTheLimitsOfAnotherServersKey(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.create("apis", object{"name": "ledger", "audience": ledger})
 	app := f.addKey(&f.Client, "default", "shop", false)
 	key, _ := f.node.LocalView().ApplicationKey("default", app, "k")
@@ -399,7 +399,7 @@ func TestAnExchangedTokenKeepsTheLimitsOfAnotherServersKey(t *testing.T) {
 
 func TestAnExchangedTokenEndsWithAScopeOfAnotherServersKey(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "claim_mappings": []object{{"remote": "rr", "local": "roles"}}})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts", "claim_mappings": []object{{"remote": "rr", "local": "roles"}}})
 	f.create("roles", object{"name": "buyer"})
 	f.create("scopes", object{"name": "pay", "roles": []string{"buyer"}})
 	owner := text(f.create("users", object{"username": "olga", "roles": []string{"buyer"}}), "id")
@@ -439,7 +439,7 @@ func TestAnExchangedTokenEndsWithAScopeOfAnotherServersKey(t *testing.T) {
 
 func TestAStreamEndsWhenItsClientBecomesASandboxKey(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	stopped := make(chan *gateway.Refusal, 1)
 	_, err := f.g.Watch(t.Context(), gateway.Request{Token: f.jwt(object{"azp": "shop"})}, func(r *gateway.Refusal) { stopped <- r })
 	require.NoError(t, err)

@@ -24,9 +24,9 @@ func (c *Client) createDeveloper() *Client {
 	return c.As("Bearer " + token)
 }
 
-// TestMappingTakesNoStrangersClient checks that a developer must present a client's secret to map it. Client
+// TestMappingTakesNobodyElsesClient checks that a developer must present a client's secret to map it. Client
 // IDs are public, so an ID alone must give no access.
-func TestMappingTakesNoStrangersClient(t *testing.T) {
+func TestMappingTakesNobodyElsesClient(t *testing.T) {
 	t.Parallel()
 	root, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	root.addOkta("corp", other.URL)

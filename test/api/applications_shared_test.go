@@ -151,13 +151,13 @@ func TestOnlyAKeysOwnClientIsShared(t *testing.T) {
 		return owner.expectJSON(status, "POST", app+"/map-keys", object{"key_manager": "resident", "key_type": keyType, "consumer_key": id})
 	}
 	first := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
-	namesake := "/admin/v1/clients/" + text(first, "consumer_key")
-	owner.expectJSON(204, "DELETE", namesake, nil)
+	sameID := "/admin/v1/clients/" + text(first, "consumer_key")
+	owner.expectJSON(204, "DELETE", sameID, nil)
 	register(text(first, "consumer_key"))
 	acme.expectJSON(200, "POST", app+"/accept", nil)
-	acme.Expect(404, "GET", namesake, nil)
+	acme.Expect(404, "GET", sameID, nil)
 	owner.expectJSON(204, "DELETE", app+"/keys/"+text(first, "id"), nil)
-	owner.Expect(200, "GET", namesake, nil)
+	owner.Expect(200, "GET", sameID, nil)
 
 	const document = "https://app.example/client.json"
 	register(document)

@@ -369,7 +369,7 @@ func TestAnEventByHerSCIMNamesEndsALoginThatIsUnderWay(t *testing.T) {
 	}
 }
 
-func TestAnEventFromBeforeHerFirstLoginLetsNoStrangersSubjectEnableHer(t *testing.T) {
+func TestAnEventFromBeforeHerFirstLoginLetsNoOtherSubjectEnableHer(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
 	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`, `"join_by":"userName"`)

@@ -16,7 +16,7 @@ import (
 )
 
 // countAsks makes world give an answer for a token, and returns how often it was asked.
-func (f *endingFixture) countAsks(token string, answer object) *atomic.Int64 {
+func (f *foreignFixture) countAsks(token string, answer object) *atomic.Int64 {
 	asks := new(atomic.Int64)
 	f.answers.Store(token, lateAnswer(func() object {
 		asks.Add(1)
@@ -26,7 +26,7 @@ func (f *endingFixture) countAsks(token string, answer object) *atomic.Int64 {
 }
 
 // askNode sends the request with which a gateway has a token of world introspected, and reports whether the token is active.
-func (f *endingFixture) askNode(token string, hasPassed string) bool {
+func (f *foreignFixture) askNode(token string, hasPassed string) bool {
 	form := url.Values{"tenant": {"default"}, "key_manager": {"world"}, "token": {token}, "has_passed": {hasPassed}}
 	answer := f.As("Bearer "+f.credential).Send("POST", "/gateway/v1/introspect", form)
 	return answer.JSON["active"] == true
@@ -34,7 +34,7 @@ func (f *endingFixture) askNode(token string, hasPassed string) bool {
 
 func TestAMadeUpTokenIsAskedAboutOnce(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	var token string
 	testwait.Until(t, "neither gateway nor node asks twice", func() bool { // on a slow machine, they may have forgotten
 		token = "world_" + rand.Text()
@@ -51,7 +51,7 @@ func TestAMadeUpTokenIsAskedAboutOnce(t *testing.T) {
 
 func TestATokenThatHasPassedGoesBeforeJunk(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.close()
 	f.foreignTTL = time.Second
 	f.startGateway()

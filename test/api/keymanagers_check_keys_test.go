@@ -519,7 +519,7 @@ func TestAKeyAtAnotherServerKeepsItsLastScope(t *testing.T) {
 
 func TestABlankSecretLinksNoClient(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	developer := f.As("Bearer " + ownToken(f.createMachine("ci", object{"scope": "keyraft:applications"}), "keyraft:applications"))
 	refusal := developer.Expect(400, "POST", developer.createApp("Shop")+"/map-keys", object{
 		"key_manager": "world", "key_type": "SANDBOX", "consumer_key": "shop", "consumer_secret": " ",

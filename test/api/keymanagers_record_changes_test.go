@@ -16,7 +16,7 @@ import (
 
 func TestANewRecordGetsNoRevocationsOfAnother(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"jwts_without_iss": true})
+	f := newForeignFixture(t, object{"jwts_without_iss": true})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "1001"})
 	other := testpeer.NewIssuer(t, "other", "none")
 	f.create("key-managers", other.KeyManager(object{"kind": "reference", "value": "other_"}))
@@ -25,14 +25,14 @@ func TestANewRecordGetsNoRevocationsOfAnother(t *testing.T) {
 	for _, iat := range []any{time.Now().Unix() - 60, nil} {
 		claims := object{"sub": "1001", "iat": iat}
 		f.expect(gateway.Revoked, f.jwt(claims), "the revoked user")
-		f.expect("", other.Token("k1", claims), "her namesake at another server")
+		f.expect("", other.Token("k1", claims), "a user of her name at another server")
 	}
 }
 
 func TestRevocationsAndBlocksHoldWhenARecordGetsAnotherIssuer(t *testing.T) {
 	t.Parallel()
 	const moved = "https://moved.example"
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.create("apis", object{"name": "open", "subscription": "open", "audience": []string{"urn:open"}})
 	f.create("subscriptions", object{"api": "open", "key_manager": "world", "client_id": "shop", "state": "blocked"})
 	ann, bob := f.jwt(object{"iss": moved, "sub": "ann"}), f.jwt(object{"iss": moved, "sub": "bob"})
@@ -54,7 +54,7 @@ func TestChangingAClaimThatNamesClientOrUserRefusesEarlierTokens(t *testing.T) {
 		`{"client_claims":["cid","azp"]}`: gateway.Revoked, `{"subject_claim":"employee"}`: gateway.Revoked,
 		`{"subject_claim":"sub","scope_claims":["scp"],"max_token_lifetime":7200,"description":"x"}`: "",
 	} {
-		f := newEndingFixture(t, object{"global": true})
+		f := newForeignFixture(t, object{"global": true})
 		f.addTenant("acme")
 		earlier := f.jwt(object{"azp": "shop", "cid": "shop"})
 		f.expectIn("acme", "", earlier, "before")
@@ -69,7 +69,7 @@ func TestChangingAClaimThatNamesClientOrUserRefusesEarlierTokens(t *testing.T) {
 // The claims are those that league/oauth2-server writes for Laravel Passport, read from its source.
 func TestOneKeyManagerTakesTheJWTsWithoutIss(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"client_claims": []string{"aud", "azp"}})
+	f := newForeignFixture(t, object{"client_claims": []string{"aud", "azp"}})
 	passport := func(subject string) string {
 		return f.jwt(object{"iss": nil, "azp": nil, "client_id": nil, "aud": "shop", "sub": subject, "scopes": []string{"read"}})
 	}
@@ -89,7 +89,7 @@ func TestOneKeyManagerTakesTheJWTsWithoutIss(t *testing.T) {
 
 func TestAGlobalKeyManagerStaysGlobalAndKeepsItsName(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	assert.Contains(t, f.Expect(400, "PATCH", "/admin/v1/key-managers/world", `{"global":false}`).Body, "fixed at creation")
 	acme := f.addTenant("acme")
 	own := testpeer.NewIssuer(t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"})
@@ -104,7 +104,7 @@ func TestAGlobalKeyManagerStaysGlobalAndKeepsItsName(t *testing.T) {
 
 func TestOwnersRevocationOfACreatedClientReachesAllTenants(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	owner := f.addTenant("own")
 	f.addTenant("acme")
 	f.addKey(owner, "own", "shop", false)
@@ -117,7 +117,7 @@ func TestOwnersRevocationOfACreatedClientReachesAllTenants(t *testing.T) {
 
 func TestAKeyThatGetsAnotherClientEndsTheFirst(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	application, token := f.addKey(&f.Client, "default", "shop", false), f.jwt(object{"azp": "shop"})
 	f.expect("", token, "before")
 	key, err := f.node.LocalView().ApplicationKey("default", application, "k")
@@ -131,7 +131,7 @@ func TestAKeyThatGetsAnotherClientEndsTheFirst(t *testing.T) {
 
 func TestADeletionWaitsForTheClientThatReplacesALostOne(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	application := f.addKey(&f.Client, "default", "shop", false)
 	key, err := f.node.LocalView().ApplicationKey("default", application, "k")
 	require.NoError(t, err)
@@ -144,7 +144,7 @@ func TestADeletionWaitsForTheClientThatReplacesALostOne(t *testing.T) {
 
 func TestTokenFromDuringASuspensionStaysRefused(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	path := apps + "/" + f.addKey(&f.Client, "default", "shop", false)
 	f.Expect(200, "PATCH", path, `{"enabled":false}`)
 	suspendedAt := time.Now().Unix()

@@ -11,7 +11,7 @@ import (
 
 func TestAnUnreadableAnswerIsARefusalWithItsReason(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	for name, tt := range map[string]struct {
 		answer object
 		want   gateway.Reason
@@ -32,7 +32,7 @@ func TestAnUnreadableAnswerIsARefusalWithItsReason(t *testing.T) {
 
 func TestATokensAgeFollowsFromItsExpiry(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"fixed_token_lifetime": "1h"})
+	f := newForeignFixture(t, object{"fixed_token_lifetime": "1h"})
 	tokens := func(name string, left int64) []string {
 		exp := time.Now().Unix() + left
 		return []string{f.jwt(object{"iat": nil, "exp": exp}), f.opaque(name, object{"client_id": "shop", "scope": "read", "exp": exp})}
@@ -49,7 +49,7 @@ func TestATokensAgeFollowsFromItsExpiry(t *testing.T) {
 
 func TestTheRecordSuppliesTheAudienceAndTellsUsersApart(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.create("apis", object{
 		"name": "me", "subscription": "open", "audience": []string{"https://me.example"}, "key_managers": []string{"world"},
 		"resources": []any{object{"path": "/*", "users_only": true}},
@@ -70,7 +70,7 @@ func TestTheRecordSuppliesTheAudienceAndTellsUsersApart(t *testing.T) {
 
 func TestARecordShowsHowItsTokensAreRead(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	const path = "/admin/v1/key-managers/world"
 	assert.Equal(t, []any{"client_id", "azp"}, f.expectJSON(200, "GET", path, nil)["client_claims"])
 	assert.Equal(t, []any{"sub"}, f.expectJSON(200, "PATCH", path, `{"user_marks":["sub"]}`)["user_marks"])

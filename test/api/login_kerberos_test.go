@@ -288,7 +288,7 @@ func TestATicketOpensOnlyItsOwnAccount(t *testing.T) {
 	addAndSignIn("newcomer")
 	awaitNextSecond()
 	directory.ApplyLDIF(t, "dn: uid=newcomer,ou=people,"+testpeer.BaseDN+"\nchangetype: add\nobjectClass: inetOrgPerson\ncn: N\nsn: N\n")
-	ask(400) // it may be that of an earlier namesake
+	ask(400) // it may be that of an earlier user of that name
 	awaitNextSecond()
 	kdc.SignIn(t, "newcomer", "10m")
 	user := text(jwtClaims(t, text(ask(200), "access_token")), "sub")

@@ -160,7 +160,7 @@ func checkResetRecipients(t *testing.T, s *mailFixture) {
 		s.addUser(name, map[string]any{"password_hash": oldHash, "email": "twins@example.com", "email_verified": true})
 	}
 	s.addUser("twins@example.com", map[string]any{
-		"password_hash": oldHash, "email": "namesake@example.com", "email_verified": true, "locale": "de_AT",
+		"password_hash": oldHash, "email": "other@example.com", "email_verified": true, "locale": "de_AT",
 	})
 
 	want := s.forget("nobody")
@@ -178,7 +178,7 @@ func checkResetRecipients(t *testing.T, s *mailFixture) {
 	}
 	assert.Contains(t, pages, "twin1", "each account of an address needs its own link")
 	assert.Contains(t, pages, "twin2", "each account of an address needs its own link")
-	s.nextLink("namesake@example.com", "Neues Passwort für id.example")
+	s.nextLink("other@example.com", "Neues Passwort für id.example")
 	s.expectNoMail("unverified@example.com", "disabled@example.com", "kiosk@example.com", "twins@example.com", "x@example.com")
 }
 

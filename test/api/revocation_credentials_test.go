@@ -158,15 +158,15 @@ func credentialRows() []credentialRow {
 	}
 }
 
-// ending is one way to end access. Whatever can be switched on again is, because that must revive nothing.
-type ending struct {
+// wayToEnd is one way to end access. Whatever can be switched on again is, because that must revive nothing.
+type wayToEnd struct {
 	name  string
 	parts string // separated by spaces
 	end   func(w *world)
 }
 
-func endings() []ending {
-	return []ending{
+func waysToEnd() []wayToEnd {
+	return []wayToEnd{
 		{"revoke a refresh token", "grant", func(w *world) { w.revoke("token", w.login.Field("refresh_token")) }},
 		{"revoke an API key", "apikey", func(w *world) { w.revoke("api_key", w.keyID) }},
 		{"revoke a signing key", "key", func(w *world) { w.revoke("key_id", keyIDOf(w.t, w.login.Field("access_token"))) }},
@@ -248,7 +248,7 @@ func TestEveryCredentialHasARow(t *testing.T) {
 	}
 	for _, row := range rows {
 		for part := range strings.FieldsSeq(row.from) {
-			assert.True(t, slices.ContainsFunc(endings(), func(e ending) bool { return sharePart(e.parts, part) }),
+			assert.True(t, slices.ContainsFunc(waysToEnd(), func(e wayToEnd) bool { return sharePart(e.parts, part) }),
 				"nothing ends the part %q of the %s", part, row.name)
 		}
 	}
@@ -324,7 +324,7 @@ func TestEveryWayToEndAccessOnEveryCredential(t *testing.T) {
 	edge.awaitReason(gateway.Malformed, gateway.Request{Token: "a.b.c"})
 	idp, rows := testsaml.New(t, "urn:idp"), credentialRows()
 
-	for round, e := range endings() {
+	for round, e := range waysToEnd() {
 		w := newWorld(provider, edge, idp, round)
 		requests, checks := make([]gateway.Request, len(rows)), make([]func() bool, len(rows))
 		for i, row := range rows {

@@ -22,7 +22,7 @@ import (
 
 func TestStoppingATreeByItsIDReachesAnotherServersToken(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.trustWorld(otherIssuer)
 	gate := f.addExchanger()
 	for _, path := range []string{"stops", "revocations"} {
@@ -48,7 +48,7 @@ func (c *Client) exchangeJWT(status int, jwt string) string {
 
 func TestNoReceiptIsCompleteForATokenThatItsServerDoesNotKnow(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	token := f.opaque("abc", object{"scope": "read", "exp": time.Now().Unix() + 600})
 	got := revokeAndWait(&f.Client, object{"key_manager": "world", "token": "world_ab"})
 	assert.Equal(t, false, got["complete"])
@@ -59,7 +59,7 @@ func TestNoReceiptIsCompleteForATokenThatItsServerDoesNotKnow(t *testing.T) {
 
 func TestANoticeEndsItsTokenWhateverTypeItNames(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	server, gate := f.As("Bearer "+text(f.create("key-managers/world/notify-credential", nil), "credential")), f.addExchanger()
 	for _, kind := range []string{"JWT", "Default", ""} {
 		jwt, opaque := f.jwt(object{"jti": "id" + kind, "aud": "sts"}), f.opaque("a"+kind, object{"scope": "read"})
@@ -80,7 +80,7 @@ func TestANoticeEndsItsTokenWhateverTypeItNames(t *testing.T) {
 
 func TestANoticePublishesNoTokenThatAPatternKnows(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_handling": []object{{"kind": "custom", "value": "world_.+"}}})
+	f := newForeignFixture(t, object{"token_handling": []object{{"kind": "custom", "value": "world_.+"}}})
 	server := f.As("Bearer " + text(f.create("key-managers/world/notify-credential", nil), "credential"))
 	token := f.opaque("a", object{"scope": "read"})
 	f.expect("", token, "before the notice")
@@ -98,7 +98,7 @@ func withAlgorithm(jwt, alg string) string {
 
 func TestAJWTThatOnlyItsServerCanVerifyKeepsItsLimitsAndItsID(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false,"token_handling":[{"kind":"reference","value":"eyJ"}]}`)
 	active := func(jwt, alg string) string {
 		jwt = withAlgorithm(jwt, alg)
@@ -123,7 +123,7 @@ func TestAJWTThatOnlyItsServerCanVerifyKeepsItsLimitsAndItsID(t *testing.T) {
 
 func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "bob"})
 	later := time.Now().Unix() + 20
@@ -136,7 +136,7 @@ func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {
 
 func TestAnIntrospectionMakesNoJWTLookNewerOrValidSooner(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	now := time.Now().Unix()
 	older, early := f.jwt(object{"sub": "ann", "iat": now - 100}), f.jwt(object{"nbf": now + 300})
@@ -149,7 +149,7 @@ func TestAnIntrospectionMakesNoJWTLookNewerOrValidSooner(t *testing.T) {
 
 func TestAJWTWithAVeryLongIDCanBeRevoked(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	jwt := f.jwt(object{"jti": strings.Repeat("x", 1025)})
 	f.expect("", jwt, "before")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": jwt})
@@ -158,7 +158,7 @@ func TestAJWTWithAVeryLongIDCanBeRevoked(t *testing.T) {
 
 func TestAnIntrospectionDoesNotProlongAJWT(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	end := time.Now().Unix() + 300
 	for told, want := range map[int64]int64{end + 100: end, end - 100: end - 100} {
@@ -173,7 +173,7 @@ func TestAnIntrospectionDoesNotProlongAJWT(t *testing.T) {
 
 func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	gate, app := f.addExchanger(), f.createApp("Shop")
 	tokenOf := func(client string) string {
@@ -206,7 +206,7 @@ func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
 }
 
 // addWorldAs adds another key manager with world's keys, and waits until the gateway has them.
-func (f *endingFixture) addWorldAs(name, issuer string, isGlobal bool) {
+func (f *foreignFixture) addWorldAs(name, issuer string, isGlobal bool) {
 	f.t.Helper()
 	f.create("key-managers", object{
 		"name": name, "type": "oidc", "issuer": issuer, "global": isGlobal,
@@ -216,7 +216,7 @@ func (f *endingFixture) addWorldAs(name, issuer string, isGlobal bool) {
 }
 
 // addIDJAGClient returns a client, and a function that signs ID-JAGs of otherIssuer for it.
-func (f *endingFixture) addIDJAGClient() (*Client, func(subject string, ahead int64) string) {
+func (f *foreignFixture) addIDJAGClient() (*Client, func(subject string, ahead int64) string) {
 	f.turnOn("id_jag", "default")
 	f.trustWorld(otherIssuer)
 	made := f.create("clients", object{"client_id": "editor", "grant_types": []oauth.GrantType{oauth.GrantJWTBearer}})
@@ -229,7 +229,7 @@ func (f *endingFixture) addIDJAGClient() (*Client, func(subject string, ahead in
 
 func TestRevokingAllRefusesEarlierIDJAGs(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	editor, sign := f.addIDJAGClient()
 	gate, jag, jwt := f.addExchanger(), sign("ann", 0), f.jwt(object{"iss": otherIssuer, "aud": "sts"})
 	revokeAndWait(&f.Client, object{"all": true, "key_manager": "resident"})
@@ -243,7 +243,7 @@ func TestRevokingAllRefusesEarlierIDJAGs(t *testing.T) {
 
 func TestATokenFromAFastClockStaysRevokedWhenItLeavesTheCache(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.close()
 	f.foreignTTL = time.Second
 	f.startGateway()
@@ -261,7 +261,7 @@ func TestATokenFromAFastClockStaysRevokedWhenItLeavesTheCache(t *testing.T) {
 
 func TestAGlobalKeyManagerIsAskedAboutATenantsAssertions(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	acme := f.addTenant("acme")
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	acme.Await(201, "POST", "/admin/v1/clients",
@@ -290,7 +290,7 @@ func TestAGlobalKeyManagerIsAskedAboutATenantsAssertions(t *testing.T) {
 func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testing.T) {
 	t.Parallel()
 	for _, tokenType := range []string{"both", "direct"} {
-		f := newEndingFixture(t, object{"global": true, "token_type": tokenType, "alias": "sts"})
+		f := newForeignFixture(t, object{"global": true, "token_type": tokenType, "alias": "sts"})
 		acme := f.addTenant("acme")
 		trusted := []string{otherIssuer}
 		if tokenType == "direct" {
@@ -324,7 +324,7 @@ func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testi
 
 func TestRevokingASubjectWithoutAnAccountRefusesHerEarlierIDJAGs(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	editor, sign := f.addIDJAGClient()
 	ann, bea := sign("ann", 0), sign("bea", 0)
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(ann))
@@ -349,18 +349,18 @@ func TestRevokingASubjectWithoutAnAccountRefusesHerEarlierIDJAGs(t *testing.T) {
 
 func TestAQualifiedSubjectMeansHerPlainNameToo(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	editor, sign := f.addIDJAGClient()
 	token := editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 0))).Field("access_token")
 	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": f.world.URL + "#ann"})
-	f.expect("", token, "a namesake at another issuer")
+	f.expect("", token, "the same subject at another issuer")
 	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": otherIssuer + "#ann"})
 	f.expect(gateway.Revoked, token, "her own issuer")
 }
 
 func TestARepeatedRevocationWaitsForTheIDThatItHasLearned(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	target := object{"key_manager": "world", "token": "world_abc"}
 	first := f.expectJSON(200, "POST", "/admin/v1/revocations", target)
 	f.opaque("abc", object{"jti": "1", "scope": "read"})
@@ -374,7 +374,7 @@ func (a lateAnswer) MarshalJSON() ([]byte, error) { return json.Marshal(a()) }
 
 func TestAnIntrospectionInFlightIsNotKeptUnderNewSettings(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	changed := make(chan struct{})
 	change := sync.OnceFunc(func() {
 		defer close(changed)
@@ -392,7 +392,7 @@ func TestAnIntrospectionInFlightIsNotKeptUnderNewSettings(t *testing.T) {
 
 func TestAValidTokenPassesIfItsKeyManagerChangesDuringItsIntrospection(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	testwait.Until(t, "an introspection that outlasts a change", func() bool { // on a slow machine, one may time out
 		name := strings.ToLower(rand.Text())
 		change := sync.OnceFunc(func() {
@@ -409,7 +409,7 @@ func TestAValidTokenPassesIfItsKeyManagerChangesDuringItsIntrospection(t *testin
 
 func TestAnIssuerThatAdmitsLessEndsItsTokens(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.trustWorld(otherIssuer)
 	gate := f.addExchanger()
 	for _, step := range []struct {

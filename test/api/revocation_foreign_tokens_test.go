@@ -25,15 +25,15 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// endingFixture has a gateway and the key manager world, whose introspection gives the answers that a test sets.
-type endingFixture struct {
+// foreignFixture has a gateway and the key manager world, whose introspection gives the answers that a test sets.
+type foreignFixture struct {
 	*gatewayFixture
 	world   *testpeer.Issuer
 	answers sync.Map
 }
 
-func newEndingFixture(t *testing.T, members object) *endingFixture {
-	f := &endingFixture{gatewayFixture: &gatewayFixture{fixture: newFixture(t)}, world: testpeer.NewIssuer(t, "world", "none")}
+func newForeignFixture(t *testing.T, members object) *foreignFixture {
+	f := &foreignFixture{gatewayFixture: &gatewayFixture{fixture: newFixture(t)}, world: testpeer.NewIssuer(t, "world", "none")}
 	introspection := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer, _ := f.answers.LoadOrStore(r.PostFormValue("token"), object{"active": false})
 		w.Header().Set("Content-Type", "application/json")
@@ -54,10 +54,10 @@ func newEndingFixture(t *testing.T, members object) *endingFixture {
 	return f
 }
 
-func (f *endingFixture) jwt(claims object) string { return f.world.Token("k1", claims) }
+func (f *foreignFixture) jwt(claims object) string { return f.world.Token("k1", claims) }
 
 // opaque returns a token for which introspection gives this answer, by default with the client shop.
-func (f *endingFixture) opaque(name string, answer object) string {
+func (f *foreignFixture) opaque(name string, answer object) string {
 	if _, ok := answer["client_id"]; !ok {
 		answer["client_id"] = "shop"
 	}
@@ -67,14 +67,14 @@ func (f *endingFixture) opaque(name string, answer object) string {
 }
 
 // addTenant returns the administrator of a new tenant, once the gateway serves it.
-func (f *endingFixture) addTenant(id string) *Client {
+func (f *foreignFixture) addTenant(id string) *Client {
 	admin := f.createTenant(id)
 	f.awaitReason("", gateway.Request{Tenant: id, Token: f.jwt(nil)})
 	return admin
 }
 
 // expectIn checks what the gateway and the node say of a token in a tenant.
-func (f *endingFixture) expectIn(tenant string, want gateway.Reason, token, what string) {
+func (f *foreignFixture) expectIn(tenant string, want gateway.Reason, token, what string) {
 	f.t.Helper()
 	testwait.Until(f.t, "the gateway has all events", func() bool { return f.g.Status().Head == f.node.LocalView().Head() })
 	assert.Equal(f.t, want, f.reason(gateway.Request{Tenant: tenant, Token: token}), "the gateway in %s: %s", tenant, what)
@@ -86,13 +86,13 @@ func (f *endingFixture) expectIn(tenant string, want gateway.Reason, token, what
 	assert.Equal(f.t, string(want), explained.Field("reason"), "the node in %s: %s", tenant, what)
 }
 
-func (f *endingFixture) expect(want gateway.Reason, token, what string) {
+func (f *foreignFixture) expect(want gateway.Reason, token, what string) {
 	f.t.Helper()
 	f.expectIn("default", want, token, what)
 }
 
 // addKey gives a new application of the tenant a client of world, and returns the application's ID.
-func (f *endingFixture) addKey(admin *Client, tenant, client string, isLinked bool) string {
+func (f *foreignFixture) addKey(admin *Client, tenant, client string, isLinked bool) string {
 	f.t.Helper()
 	id := admin.createApp(client)[len(apps)+1:]
 	m, _ := f.node.LocalView().KeyManager(tenant, "world")
@@ -103,7 +103,7 @@ func (f *endingFixture) addKey(admin *Client, tenant, client string, isLinked bo
 	return id
 }
 
-func (f *endingFixture) commit(c command.Command) {
+func (f *foreignFixture) commit(c command.Command) {
 	f.t.Helper()
 	r, err := f.node.Propose(f.t.Context(), c)
 	require.NoError(f.t, err)
@@ -117,7 +117,7 @@ func revokeAndWait(admin *Client, target object) object {
 
 func TestATenantsRevocationCountsOnlyThere(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	admins := map[string]*Client{
 		"acme": f.addTenant("acme"), "default": f.As("Bearer " + text(f.create("tenants/default/admin-tokens", object{"name": "a"}), "token")),
 	}
@@ -157,7 +157,7 @@ func TestATenantsRevocationCountsOnlyThere(t *testing.T) {
 
 func TestRevokingAllEndsEveryKeyManagersTokens(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	now := time.Now().Unix()
 	client := f.create("clients", object{"client_id": "gate", "grant_types": []oauth.GrantType{oauth.GrantTokenExchange}, "scope": "read"})
 	gate, source := f.AsClient("gate", text(client, "client_secret")), f.jwt(object{"aud": "sts", "scope": "read"})
@@ -181,7 +181,7 @@ func TestRevokingAllEndsEveryKeyManagersTokens(t *testing.T) {
 
 func TestTokensAreReadAsTheirServersWriteThem(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	now := time.Now().Unix()
 	f.expect(gateway.WrongType, f.opaque("refresh", object{"client_id": "shop", "iat": now, "exp": now + 600}), "Spring's refresh token")
 	f.expect("", f.opaque("typed", object{"client_id": "shop", "token_type": "Bearer"}), "a token with a type")
@@ -200,7 +200,7 @@ func TestTokensAreReadAsTheirServersWriteThem(t *testing.T) {
 
 func TestARecordMayFindTheClientInTheAudience(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"subject_claim": "uid", "client_claims": []string{"aud", "azp"}})
+	f := newForeignFixture(t, object{"subject_claim": "uid", "client_claims": []string{"aud", "azp"}})
 	spring := func(client string) string { return f.jwt(object{"azp": nil, "aud": []string{client}}) }
 	shop, mine := spring("shop"), spring("mine")
 	f.commit(&command.DeleteApplication{Tenant: "default", Id: f.addKey(&f.Client, "default", "mine", false), ByDeveloper: true})
@@ -218,7 +218,7 @@ func TestARecordMayFindTheClientInTheAudience(t *testing.T) {
 
 func TestRevocationsReachTokensThatNameTheirTargetOddly(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	for what, c := range map[string]struct{ claims, target object }{
 		"an unverified address":    {object{"email": "eve@x.com", "email_verified": false}, object{"subject": "eve@x.com"}},
 		"an address with capitals": {object{"email": "Bob@X.com", "email_verified": true}, object{"subject": "Bob@X.com"}},
@@ -234,7 +234,7 @@ func TestRevocationsReachTokensThatNameTheirTargetOddly(t *testing.T) {
 
 func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	gate := f.AsClient("gate", text(f.create("clients", object{"client_id": "gate", "grant_types": []string{agentExchange}}), "client_secret"))
 	exchange := func(status int, answer object) string {
@@ -255,7 +255,7 @@ func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
 
 func TestATrustedIssuersAccessTokenIsIntrospectedAtItsKeyManager(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	f.trustWorld(f.world.URL)
 	gate := f.addExchanger()
@@ -274,7 +274,7 @@ func TestATrustedIssuersAccessTokenIsIntrospectedAtItsKeyManager(t *testing.T) {
 func TestATrustedIssuerGivesNoMoreForAKeyManagersToken(t *testing.T) {
 	t.Parallel()
 	const grant = "urn:ietf:params:oauth:grant-type:jwt-bearer"
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.trustWorld(f.world.URL)
 	f.create("scopes", object{"name": "write"})
 	made := f.create("clients", object{"client_id": "gate", "grant_types": []string{grant}, "scope": "read write"})
@@ -286,7 +286,7 @@ func TestATrustedIssuerGivesNoMoreForAKeyManagersToken(t *testing.T) {
 
 func TestAnIDTokenDoesNotShedTheScopesOfAKeyManagersToken(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.create("trusted-issuers", object{
 		"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "map_to_user": true,
 	})
@@ -302,19 +302,19 @@ func TestAnIDTokenDoesNotShedTheScopesOfAKeyManagersToken(t *testing.T) {
 func TestATrustedIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	t.Parallel()
 	const other = "https://other.example"
-	deleteWorld := func(f *endingFixture, _ string) { f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil) }
+	deleteWorld := func(f *foreignFixture, _ string) { f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil) }
 	for name, c := range map[string]struct {
 		takeOver string // by which world gets the JWTs of other
-		remove   func(f *endingFixture, backup string)
+		remove   func(f *foreignFixture, backup string)
 	}{
 		"issuer, deleted": {`{"further_issuers":["` + other + `"]}`, deleteWorld},
-		"restored": {`{"further_issuers":["` + other + `"]}`, func(f *endingFixture, backup string) {
+		"restored": {`{"further_issuers":["` + other + `"]}`, func(f *foreignFixture, backup string) {
 			f.restoreBackup(backup, "?exact=true")
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newEndingFixture(t, nil)
+			f := newForeignFixture(t, nil)
 			f.trustWorld(other)
 			gate, backup := f.addExchanger(), f.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 			jwt := f.jwt(object{"iss": other, "aud": "sts", "sub": "ann", "realm": "world"})
@@ -331,7 +331,7 @@ func TestATrustedIssuerBringsNoRevokedJWTBack(t *testing.T) {
 func TestDeletingADisabledKeyManagerBringsNoJWTBack(t *testing.T) {
 	t.Parallel()
 	const other = "https://other.example"
-	f := newEndingFixture(t, object{"further_issuers": []string{other}})
+	f := newForeignFixture(t, object{"further_issuers": []string{other}})
 	f.trustWorld(other)
 	gate, form := f.addExchanger(), agentExchangeForm(f.jwt(object{"iss": other, "aud": "sts", "sub": "ann"}), "subject_token_type", agentJWT)
 	gate.Await(200, "POST", "/oauth2/token", form)
@@ -341,20 +341,20 @@ func TestDeletingADisabledKeyManagerBringsNoJWTBack(t *testing.T) {
 }
 
 // trustWorld adds a trusted issuer with world's keys, whose tokens for the audience sts can be exchanged.
-func (f *endingFixture) trustWorld(issuer string) {
+func (f *foreignFixture) trustWorld(issuer string) {
 	f.create("trusted-issuers", object{
 		"issuer": issuer, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "token_exchange": true,
 	})
 }
 
-func (f *endingFixture) addExchanger() *Client {
+func (f *foreignFixture) addExchanger() *Client {
 	made := f.create("clients", object{"client_id": "gate", "grant_types": []string{agentExchange}, "scope": "read"})
 	return f.AsClient("gate", text(made, "client_secret"))
 }
 
 func TestNoKeyThatGatewaysRefuseCountsForAnExchange(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	gate := f.addExchanger()
 	form := agentExchangeForm(f.jwt(object{"aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
 	gate.Await(200, "POST", "/oauth2/token", form)
@@ -368,7 +368,7 @@ func TestNoKeyThatGatewaysRefuseCountsForAnExchange(t *testing.T) {
 func TestExchangedTokensEndWhenOtherClaimsNameTheirClient(t *testing.T) {
 	t.Parallel()
 	const other = "https://other.example"
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.trustWorld(other)
 	gate := f.addExchanger()
 	for _, c := range []struct {
@@ -395,7 +395,7 @@ func TestExchangedTokensEndWhenOtherClaimsNameTheirClient(t *testing.T) {
 
 func TestExchangedTokensEndWhenAThiefsKeysAreTakenFromATrustedIssuer(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.trustWorld(otherIssuer)
 	gate, thief := f.addExchanger(), testpeer.NewIssuer(t, "thief", "none")
 	setKeys := func(url string) {
@@ -411,7 +411,7 @@ func TestExchangedTokensEndWhenAThiefsKeysAreTakenFromATrustedIssuer(t *testing.
 
 func TestDisablingAKeyManagerEndsWhatWasExchangedBeforeExchangesWereTurnedOff(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	form := agentExchangeForm(f.jwt(object{"aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
 	token := f.addExchanger().Await(200, "POST", "/oauth2/token", form).Field("access_token")
 	f.patch("key-managers/world", 200, `{"token_type":"direct"}`)
@@ -422,7 +422,7 @@ func TestDisablingAKeyManagerEndsWhatWasExchangedBeforeExchangesWereTurnedOff(t 
 
 func TestExchangedTokensEndWhenATrustedIssuerTakesTheirKeyManagersPlace(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	form := agentExchangeForm(f.jwt(object{"aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
 	gate := f.addExchanger()
 	token := gate.Await(200, "POST", "/oauth2/token", form).Field("access_token")
@@ -434,7 +434,7 @@ func TestExchangedTokensEndWhenATrustedIssuerTakesTheirKeyManagersPlace(t *testi
 func TestAnExchangedTokenStaysLinkedWhenItsKeyManagerMovesToAnotherIssuer(t *testing.T) {
 	t.Parallel()
 	const next = "https://next.example"
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "further_issuers": []string{next}})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts", "further_issuers": []string{next}})
 	gate := f.AsClient("gate", text(f.create("clients", object{"client_id": "gate", "grant_types": []string{agentExchange}}), "client_secret"))
 	jwt := f.jwt(object{"iss": next, "aud": "sts", "scp": nil})
 	token := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT)).Field("access_token")
@@ -446,7 +446,7 @@ func TestAnExchangedTokenStaysLinkedWhenItsKeyManagerMovesToAnotherIssuer(t *tes
 
 func TestAnExchangeGivesNoScopeThatTheTokenLacks(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "scope_claims": []string{"permissions"}})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts", "scope_claims": []string{"permissions"}})
 	f.create("scopes", object{"name": "write"})
 	gate := f.AsClient("gate", text(f.create("clients", object{
 		"client_id": "gate", "grant_types": []string{agentExchange}, "scope": "read write",
@@ -465,7 +465,7 @@ func TestAnExchangeGivesNoScopeThatTheTokenLacks(t *testing.T) {
 
 func TestAnIntrospectedScopeDoesNotStandInForRoles(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false,"scope_claims":["realm_access.roles"]}`)
 	roles := func(name string) object { return object{"realm_access": object{"roles": []string{name}}} }
 	for want, told := range map[string]object{"": {}, "clerk": roles("clerk")} {
@@ -481,7 +481,7 @@ func TestAnIntrospectedScopeDoesNotStandInForRoles(t *testing.T) {
 
 func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	for want, claims := range map[gateway.Reason]object{
 		"":                       nil,
@@ -506,7 +506,7 @@ func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
 
 func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	stranger := testpeer.NewIssuer(t, "other", "none")
 	f.create("key-managers", stranger.KeyManager(object{"kind": "reference", "value": "other_"}))
 	for _, text := range []string{
@@ -528,7 +528,7 @@ func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 
 func TestARevokedTokenWithoutAnIDPassesInNoOtherSpelling(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	now := time.Now().Unix()
 	for _, date := range []string{"iat", "exp"} {
 		at := map[string]int64{"iat": now - 10, "exp": now + 600}[date]
@@ -552,7 +552,7 @@ func TestARevokedTokenWithoutAnIDPassesInNoOtherSpelling(t *testing.T) {
 
 func TestARevokedJWTDoesNotPassAsItsID(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	for name, target := range map[string]func(id string) object{
 		"token": func(id string) object { return object{"key_manager": "world", "token": f.jwt(object{"jti": id})} },
 		"root":  func(id string) object { return object{"root": id} },
@@ -567,7 +567,7 @@ func TestARevokedJWTDoesNotPassAsItsID(t *testing.T) {
 func TestAWholeRestoreGivesADeletedKeyManagerNoEarlierTokenBack(t *testing.T) {
 	t.Parallel()
 	for _, query := range []string{"", "?exact=true"} {
-		f := newEndingFixture(t, nil)
+		f := newForeignFixture(t, nil)
 		token, backup := f.jwt(nil), f.takeBackup()
 		f.Await(204, "DELETE", "/admin/v1/key-managers/world", nil)
 		f.restoreBackup(backup, query)
@@ -578,7 +578,7 @@ func TestAWholeRestoreGivesADeletedKeyManagerNoEarlierTokenBack(t *testing.T) {
 
 func TestARestoreKeepsANewerKeyManagerThatIsDisabled(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	backup, token := f.takeBackup(), f.jwt(object{"iss": "https://other.example"})
 	f.addWorldAs("other", "https://other.example", false)
 	f.patch("key-managers/other", 200, `{"enabled":false}`)
@@ -588,7 +588,7 @@ func TestARestoreKeepsANewerKeyManagerThatIsDisabled(t *testing.T) {
 
 func TestARestoreThatEndsASuspensionEndsTheTokensFromDuringIt(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	app := apps + "/" + f.addKey(&f.Client, "default", "shop", false)
 	backup := f.takeBackup()
 	f.Await(200, "PATCH", app, object{"enabled": false})
@@ -602,7 +602,7 @@ func TestARestoreThatEndsASuspensionEndsTheTokensFromDuringIt(t *testing.T) {
 
 func TestKeyManagerIsTheSameAfterAWSO2ScriptSendsItBack(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"subject_claim": "employee", "max_token_lifetime": 3600})
+	f := newForeignFixture(t, object{"subject_claim": "employee", "max_token_lifetime": 3600})
 	f.patch("tenants/default", 200, `{"wso2_compatibility":true}`)
 	f.patch("key-managers/world", 200, `{"endpoints":{"jwks":"`+f.world.URL+`/jwks"},"token_handling":[{"kind":"reference","value":"a.b"}],
 		"constraints":{"token_endpoint_auth_method":{"kind":"enum","values":["client_secret_basic"]}}}`)
@@ -620,7 +620,7 @@ func TestKeyManagerIsTheSameAfterAWSO2ScriptSendsItBack(t *testing.T) {
 func TestStopReachesAJWTOfAnIssuerThatHasNotNamedThePersonYet(t *testing.T) {
 	t.Parallel()
 	const other = "https://other.example"
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.trustWorld(other)
 	f.create("users", object{"username": "heidi", "email": "heidi@mail.example", "email_verified": true})
 	gate, issuedAt := f.addExchanger(), time.Now().Unix()-5
@@ -638,7 +638,7 @@ func TestStopReachesAJWTOfAnIssuerThatHasNotNamedThePersonYet(t *testing.T) {
 
 func TestStopOutlastsAnotherNameForItsSubject(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	gate := f.addExchanger()
 	f.patch("clients/gate", 200, `{"skip_consent":true}`)
 	trust := func(name, issuer string, mapsToUser bool) string {
@@ -682,7 +682,7 @@ func TestStopOutlastsAnotherNameForItsSubject(t *testing.T) {
 
 func TestStopEndsATokenWhoseSubjectHasBecomeAClientID(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.create("users", object{"username": "eve"})
 	gate, form := f.addExchanger(), agentExchangeForm(f.jwt(object{"sub": "eve", "aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
 	token := newForm("token", gate.Await(200, "POST", "/oauth2/token", form).Field("access_token"))
@@ -694,7 +694,7 @@ func TestStopEndsATokenWhoseSubjectHasBecomeAClientID(t *testing.T) {
 
 func TestStoppedJWTAuthenticatesNoClient(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	gate := f.addExchanger()
 	f.create("users", object{"username": "eve"})
 	f.create("trusted-issuers", object{
@@ -715,7 +715,7 @@ func TestStoppedJWTAuthenticatesNoClient(t *testing.T) {
 
 func TestStopFindsAProvisionedUserByHerSubjectAtTheProvider(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "subject_claim": "uid"})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts", "subject_claim": "uid"})
 	f.commit(&command.PutUser{User: &state.User{
 		Tenant: "default", Id: "u1", Username: "corp/eve", Key: "corp/eve", Store: "corp", StoreUser: "00u1",
 	}})
@@ -727,9 +727,9 @@ func TestStopFindsAProvisionedUserByHerSubjectAtTheProvider(t *testing.T) {
 	gate.Expect(400, "POST", "/oauth2/token", form)
 }
 
-func TestAssertionOfADeletedUserDoesNotOpenHerNamesakesAccount(t *testing.T) {
+func TestAssertionOfADeletedUserDoesNotOpenANewAccountOfHerName(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	editor, sign := f.addIDJAGClient()
 	f.patch("trusted-issuers/~"+base64.RawURLEncoding.EncodeToString([]byte(otherIssuer)), 200, `{"map_to_user":true}`)
 	id, earlier := text(f.create("users", object{"username": "ann"}), "id"), sign("ann", 0)
@@ -739,9 +739,9 @@ func TestAssertionOfADeletedUserDoesNotOpenHerNamesakesAccount(t *testing.T) {
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
 }
 
-func TestWhatATenantHasSignedNeverCountsAsAStrangers(t *testing.T) {
+func TestWhatATenantHasSignedNeverCountsAsAnOutsideIssuers(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	gate := f.addExchanger()
 	cluster, _ := f.node.LocalView().Cluster()
 	exchange := func(status int, host string) {
@@ -757,7 +757,7 @@ func TestWhatATenantHasSignedNeverCountsAsAStrangers(t *testing.T) {
 
 func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"user_claims": []string{"none"}})
+	f := newForeignFixture(t, object{"user_claims": []string{"none"}})
 	nobody := f.jwt(object{"sub": nil})
 	got := revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "alice"})
 	assert.Equal(t, false, got["complete"])
@@ -773,7 +773,7 @@ func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {
 
 func TestRevokingAUserEndsWhatHerLoginsAtAnotherServerStillGive(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	now := time.Now().Unix()
 	tokensOf := func(subject string, login any) map[string]string {
 		answer := object{"sub": subject, "client_id": "shop", "iat": now, "auth_time": login}
@@ -802,7 +802,7 @@ func TestRevokingAUserEndsWhatHerLoginsAtAnotherServerStillGive(t *testing.T) {
 
 func TestTokensThatLiveTooLongAreRefused(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"max_token_lifetime": "1h", "token_type": "both", "alias": "sts"})
+	f := newForeignFixture(t, object{"max_token_lifetime": "1h", "token_type": "both", "alias": "sts"})
 	now := time.Now().Unix()
 	long := f.jwt(object{"exp": now + 7200, "aud": "sts", "scope": "read"})
 	all := map[string]string{
@@ -826,7 +826,7 @@ func TestTokensThatLiveTooLongAreRefused(t *testing.T) {
 
 func TestAKeyManagersReportCountsInASuspendedTenantAndByItsOwnClock(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	acme, own := f.addTenant("acme"), testpeer.NewIssuer(t, "own", "none")
 	acme.Await(201, "POST", "/admin/v1/key-managers", own.KeyManager(object{"kind": "reference", "value": "own_"}))
 	server := f.As("Bearer " + acme.Await(201, "POST", "/admin/v1/key-managers/own/notify-credential", nil).Field("credential"))
@@ -843,7 +843,7 @@ func TestAKeyManagersReportCountsInASuspendedTenantAndByItsOwnClock(t *testing.T
 // WSO2's own JWT validator compares the entityId of a revocation event with the claim entity_id.
 func TestARevocationFindsASubjectByItsOtherNames(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{
+	f := newForeignFixture(t, object{
 		"type": "wso2is7", "connection": object{"Username": "admin", "Password": "s3cret"}, "access_token_marks": []string{"scp"},
 		"token_handling": nil, "endpoints": object{
 			"register": "https://is.example:9443/api/identity/oauth2/dcr/v1.1/register", "token": "https://is.example:9443/oauth2/token",
@@ -859,7 +859,7 @@ func TestARevocationFindsASubjectByItsOtherNames(t *testing.T) {
 
 func TestASuspendedTenantsApplicationsStopWhereTheyAreShared(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	acme := f.addTenant("acme")
 	app := apps + "/" + f.addKey(acme, "acme", "shop", false)
 	key := acme.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
@@ -880,9 +880,9 @@ func TestASuspendedTenantsApplicationsStopWhereTheyAreShared(t *testing.T) {
 	f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "resumed")
 }
 
-func TestANewTenantGetsNeitherRecordsNorTokensOfADeletedNamesake(t *testing.T) {
+func TestANewTenantGetsNeitherRecordsNorTokensOfADeletedOneOfItsName(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	create := func() (*Client, *Client) {
 		acme := f.createTenant("acme")
 		made := acme.Await(201, "POST", "/admin/v1/clients", `{"client_id":"ci","access_token_format":"opaque","scope":"keyraft:admin"}`)

@@ -26,7 +26,7 @@ func revokeAtWorld(admin *Client, subject string) (answer, ending object) {
 
 func TestAPersonIsRevokedByAnyOfHerNamesInAnyCase(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"user_claims": []string{"preferred_username"}})
+	f := newForeignFixture(t, object{"user_claims": []string{"preferred_username"}})
 	other := f.jwt(object{"sub": "ERIN"})
 	for typed, hers := range map[string]string{"erin": "erin", "Finn": "finn", "gail": "Gail", "HUGO": "Hugo"} {
 		token := f.jwt(object{"sub": "id-of-" + hers, "preferred_username": hers})
@@ -45,8 +45,8 @@ func TestAPersonIsRevokedByAnyOfHerNamesInAnyCase(t *testing.T) {
 }
 
 // addOkta makes world the tokens of an Okta organisation.
-func addOkta(t *testing.T, isGlobal bool) (*endingFixture, *testokta.Organisation) {
-	f, okta := newEndingFixture(t, nil), testokta.Start(t)
+func addOkta(t *testing.T, isGlobal bool) (*foreignFixture, *testokta.Organisation) {
+	f, okta := newForeignFixture(t, nil), testokta.Start(t)
 	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?purge=true", nil)
 	f.create("key-managers", object{
 		"name": "world", "type": "okta", "global": isGlobal, "issuer": okta.URL + "/oauth2/default", "further_issuers": []string{f.world.URL},
@@ -101,7 +101,7 @@ func TestOnlyAnOperatorSignsAPersonOutAtAGlobalKeyManager(t *testing.T) {
 }
 
 // addProviderAtWorld lets users sign in at world too, under the name corp.
-func (f *endingFixture) addProviderAtWorld() {
+func (f *foreignFixture) addProviderAtWorld() {
 	f.commit(&command.PutIdentityProvider{Provider: &state.IdentityProvider{
 		Tenant: "default", Name: "corp", Id: "p1", Kind: "oidc", Issuer: f.world.URL, ClientId: "keyraft",
 	}})
@@ -109,7 +109,7 @@ func (f *endingFixture) addProviderAtWorld() {
 
 func TestEndingAnAccountReachesTheKeyManagerAtWhichSheSignsIn(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	f.addTenant("acme")
 	f.addProviderAtWorld()
 	stranger := f.jwt(object{"sub": "stranger"})
@@ -173,14 +173,14 @@ func TestALeaverIsSignedOutAtHerKeyManager(t *testing.T) {
 	assert.True(t, colleague.IsSignedIn())
 }
 
-func (f *endingFixture) createAdminOfDefault(name string) *Client {
+func (f *foreignFixture) createAdminOfDefault(name string) *Client {
 	return f.As("Bearer " + text(f.create("tenants/default/admin-tokens", object{"name": name}), "token"))
 }
 
 func TestASCIMSourcesLeaverLosesHerTokensAtTheKeyManager(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"externalId", "userName"} {
-		f := newEndingFixture(t, nil)
+		f := newForeignFixture(t, nil)
 		f.addProviderAtWorld()
 		s := newSCIMClient(&f.Client, "hr", `"identity_provider":"corp","join_by":"`+key+`"`)
 		for name, end := range map[string]func(path string){

@@ -388,7 +388,7 @@ func TestAMappedClientLosesItsOwnersScopesWithTheApplication(t *testing.T) {
 
 func TestGatewayRefusesNewTokensOfASuspendedApplicationFromAnotherKeyManager(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	f.addTenant("acme")
 	ann := f.Expect(201, "POST", "/admin/v1/users", `{"username":"ann"}`).Field("id")
 	app := apps + "/" + f.addKey(&f.Client, "default", "shop", false)
@@ -440,7 +440,7 @@ func TestASuspendedApplicationGivesNoTestTokenOfALinkedClient(t *testing.T) {
 
 func TestATokenEndsWithTheRolesThatAnotherIssuerGave(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "claim_mappings": []object{{"remote": "r", "local": "roles"}}})
+	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts", "claim_mappings": []object{{"remote": "r", "local": "roles"}}})
 	f.create("roles", object{"name": "payer"})
 	f.create("scopes", object{"name": "pay", "roles": []string{"payer"}})
 	const bearer = "urn:ietf:params:oauth:grant-type:jwt-bearer"

@@ -76,7 +76,7 @@ func TestASourceChoosesAnAdoptedAccountsKeyOnlyWithAdoptExisting(t *testing.T) {
 	})
 }
 
-func TestAdoptionAndANewProviderChangeTheMaster(t *testing.T) {
+func TestAdoptionAndANewProviderChangeTheIdentitySource(t *testing.T) {
 	t.Parallel()
 	p := newFakeProvider(t, nil)
 	s := newSCIMClient(&p.fixture.Client, "hr", `"adopt_existing":true`)
@@ -98,7 +98,7 @@ func TestAdoptionAndANewProviderChangeTheMaster(t *testing.T) {
 
 	app := s.admin.createApp("Orders", map[string]any{"owner": bob})
 	p.patch("identity-providers/corp", 200, `{"enabled":false}`)
-	assert.Equal(t, true, s.admin.Expect(200, "GET", app, nil).JSON["suspended"], "it ends with her master")
+	assert.Equal(t, true, s.admin.Expect(200, "GET", app, nil).JSON["suspended"], "it ends with her provider")
 }
 
 func TestOnlyItsAuthorOrAnAdministratorLiftsADisabling(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 )
 
 // loadAsWSO2 decodes a list that WSO2's gateways load. They name no tenant when they ask for revocations.
-func (f *endingFixture) loadAsWSO2(list, tenant string, into any) {
+func (f *foreignFixture) loadAsWSO2(list, tenant string, into any) {
 	f.t.Helper()
 	for _, item := range f.Expect(200, "GET", "/admin/v1/tenants", nil).JSON["items"].([]any) {
 		f.turnOn("wso2_gateways", text(item.(object), "id"))
@@ -24,7 +24,7 @@ func (f *endingFixture) loadAsWSO2(list, tenant string, into any) {
 
 // isRevokedAtWSO2 decides on a JWT like a WSO2 gateway that has just started. That ignores issuers and organizations, and keeps
 // the last entry for each name.
-func (f *endingFixture) isRevokedAtWSO2(tenant, jwt string) bool {
+func (f *foreignFixture) isRevokedAtWSO2(tenant, jwt string) bool {
 	f.t.Helper()
 	type entry struct {
 		EntityID, EntityType, ConsumerKey string
@@ -58,7 +58,7 @@ func TestWSO2GatewaysLearnThatOwnTokensHaveEnded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newEndingFixture(t, nil)
+			f := newForeignFixture(t, nil)
 			application := f.createApp("Shop")[len(apps)+1:]
 			client := f.create("clients", object{"client_id": "orders", "access_token_profile": "wso2", "application": application})
 			token := f.RequestToken("", "orders", text(client, "client_secret"), "").Field("access_token")
@@ -72,7 +72,7 @@ func TestWSO2GatewaysLearnThatOwnTokensHaveEnded(t *testing.T) {
 
 func TestWSO2GatewaysLearnOfARestore(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	secret := f.Expect(201, "POST", "/admin/v1/clients", object{"client_id": "till", "access_token_profile": "wso2"}).Field("client_secret")
 	backup := f.takeBackup()
 	token := f.RequestToken("", "till", secret, "").Field("access_token")
@@ -82,22 +82,22 @@ func TestWSO2GatewaysLearnOfARestore(t *testing.T) {
 
 func TestWSO2GatewaysLearnThatOtherServersTokensHaveEnded(t *testing.T) {
 	t.Parallel()
-	revoke := func(target object) func(*endingFixture, string) {
-		return func(f *endingFixture, _ string) { revokeAndWait(&f.Client, target) }
+	revoke := func(target object) func(*foreignFixture, string) {
+		return func(f *foreignFixture, _ string) { revokeAndWait(&f.Client, target) }
 	}
 	for name, c := range map[string]struct {
-		end       func(f *endingFixture, application string)
+		end       func(f *foreignFixture, application string)
 		endsLater bool // also the tokens that the server issues afterwards
 	}{
 		"all":               {end: revoke(object{"all": true})},
 		"all of the server": {end: revoke(object{"all": true, "key_manager": "world"})},
 		"client":            {end: revoke(object{"client_id": "shop", "key_manager": "world"})},
 		"client as subject": {end: revoke(object{"subject": "shop", "key_manager": "world"})},
-		"suspension":        {func(f *endingFixture, id string) { f.Expect(200, "PATCH", apps+"/"+id, object{"enabled": false}) }, true},
-		"deleted key": {func(f *endingFixture, id string) {
+		"suspension":        {func(f *foreignFixture, id string) { f.Expect(200, "PATCH", apps+"/"+id, object{"enabled": false}) }, true},
+		"deleted key": {func(f *foreignFixture, id string) {
 			f.commit(&command.DeleteApplicationKey{Tenant: "default", Application: id, Id: "k"})
 		}, true},
-		"client, and a namesake for an earlier time": {end: func(f *endingFixture, _ string) {
+		"client, and another of its ID for an earlier time": {end: func(f *foreignFixture, _ string) {
 			f.addWorldAs("other", otherIssuer+"/with/a/name/that/is/stored/later", false)
 			revokeAndWait(&f.Client, object{"client_id": "shop", "key_manager": "world"})
 			revokeAndWait(&f.Client, object{"client_id": "shop", "key_manager": "other", "issued_before": 1000})
@@ -105,7 +105,7 @@ func TestWSO2GatewaysLearnThatOtherServersTokensHaveEnded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newEndingFixture(t, nil)
+			f := newForeignFixture(t, nil)
 			application := f.addKey(&f.Client, "default", "shop", false)
 			issue := func(ahead int64) string {
 				return f.jwt(object{"azp": "shop", "sub": "shop", "entity_id": "shop", "iat": time.Now().Unix() + ahead})
@@ -122,7 +122,7 @@ func TestWSO2GatewaysLearnThatOtherServersTokensHaveEnded(t *testing.T) {
 
 func TestWSO2GatewaysLearnOfRevocationsInOtherTenants(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	acme := f.addTenant("acme")
 	issue := func(client string) string {
 		return f.jwt(object{"azp": client, "entity_id": "kim", "iat": time.Now().Unix() - 5})
@@ -137,7 +137,7 @@ func TestWSO2GatewaysLearnOfRevocationsInOtherTenants(t *testing.T) {
 
 func TestWSO2GatewaysSeeNoKeyManagerOfASuspendedTenantEnabled(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	f.addTenant("acme")
 	listEnabled := func(tenant string) (enabled []bool) {
 		var managers []struct{ Enabled bool }
@@ -154,7 +154,7 @@ func TestWSO2GatewaysSeeNoKeyManagerOfASuspendedTenantEnabled(t *testing.T) {
 }
 
 // apiAtWSO2 returns the status and the key managers of the only API.
-func (f *endingFixture) apiAtWSO2() (status string, managers []string) {
+func (f *foreignFixture) apiAtWSO2() (status string, managers []string) {
 	f.t.Helper()
 	var apis struct {
 		List []struct {
@@ -169,7 +169,7 @@ func (f *endingFixture) apiAtWSO2() (status string, managers []string) {
 
 func TestWSO2GatewaysSeeAnAPIWithABlockAsBlocked(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newForeignFixture(t, nil)
 	f.create("apis", object{"name": "open", "subscription": "open"})
 	for _, block := range []object{{"application": f.addKey(&f.Client, "default", "shop", false)}, {"client_id": "web"}} {
 		block["api"], block["state"] = "open", "blocked"
@@ -182,9 +182,9 @@ func TestWSO2GatewaysSeeAnAPIWithABlockAsBlocked(t *testing.T) {
 	}
 }
 
-func TestWSO2GatewaysAdmitNoNamesakeOfAnAPIsKeyManager(t *testing.T) {
+func TestWSO2GatewaysAdmitNoNewKeyManagerWithTheNameOfAnAPIs(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
+	f := newForeignFixture(t, object{"global": true})
 	acme := f.addTenant("acme")
 	acme.Expect(201, "POST", "/admin/v1/apis", object{"name": "open", "subscription": "open", "key_managers": []string{"world"}})
 	status, managers := f.apiAtWSO2()

@@ -22,7 +22,7 @@ func (w *testEnv) disableClient(id string) {
 	w.mustApply(&command.PutClient{Client: c, Expect: c.GetGeneration()})
 }
 
-func TestAnOvertakenRequestDoesNotUndoItsCallersEnding(t *testing.T) {
+func TestAnOvertakenRequestDoesNotUndoItsCallersRevocation(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")
@@ -87,7 +87,7 @@ func TestACreateInFlightDoesNotUndoItsCallersDeletion(t *testing.T) {
 	w.expectJSON(404, "GET", "/admin/v1/clients/ops", "")
 }
 
-func TestARequestOfSeveralWritesGivesNothingAfterItsCallersEnding(t *testing.T) {
+func TestARequestOfSeveralWritesGivesNothingAfterItsCallersRevocation(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createSigningKey("")

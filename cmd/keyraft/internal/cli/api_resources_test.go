@@ -25,7 +25,7 @@ func TestOnlyItsOwnFlagChangesWhetherAResourceIsForUsers(t *testing.T) {
 	e.run(1, "api", "update", "shop", "--users-only", "GET /other").says("has no resource")
 }
 
-func TestAnExportTrustsNoNamesakeOfADeletedKeyManager(t *testing.T) {
+func TestAnExportTrustsNoNewKeyManagerWithADeletedOnesName(t *testing.T) {
 	t.Parallel()
 	source := startWatchedNode(t).newEnv(t)
 	const manager = `{"name":"k","type":"oidc","issuer":"https://k.example","certificates":{"kind":"jwks","value":"https://k.example/jwks"}}`

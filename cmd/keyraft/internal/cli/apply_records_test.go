@@ -138,7 +138,7 @@ func TestADeletedDevelopersAPIIsExportedButNotPrunedByHerRecord(t *testing.T) {
 	root.apply(0, root.run(0, "export", "--kind", "API", "--owner", "team-a").out)
 }
 
-func TestApplyGivesNoAPIToTheNamesakeOfItsDeletedDeveloper(t *testing.T) {
+func TestApplyGivesNoAPIToANewUserWithItsDevelopersName(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)
 	root.shortenOpenAPI(t)

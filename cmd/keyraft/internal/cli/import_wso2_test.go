@@ -191,7 +191,7 @@ func TestASandboxKeyNeedsItsApplication(t *testing.T) {
 	o.Expect(404, "GET", "/admin/v1/clients/test", nil)
 }
 
-func TestWSO2sImportGivesNothingToNamesakes(t *testing.T) {
+func TestWSO2sImportGivesNothingToOtherRecordsOfTheSameName(t *testing.T) {
 	t.Parallel()
 	s := startSite(t)
 	s.admin.Expect(201, "POST", "/admin/v1/roles", `{"name":"manager"}`)

@@ -67,7 +67,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestANamesakeThatSomebodyElseControlsDiffers(t *testing.T) {
+func TestARecordThatSomebodyElseControlsDiffers(t *testing.T) {
 	t.Parallel()
 	row := &Row{Body: map[string]any{"name": "refund"}}
 	for _, member := range []string{"owner", "shared_by"} {
