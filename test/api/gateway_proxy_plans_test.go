@@ -217,7 +217,7 @@ func TestCallerWhoHangsUpIsChargedAnEstimate(t *testing.T) {
 	f.serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), `"include_usage":true`) {
 			w.Header().Set("Content-Type", "text/event-stream")
-			_, _ = fmt.Fprintln(w, event)
+			_, _ = fmt.Fprintf(w, "%s\n", event)
 			_ = http.NewResponseController(w).Flush()
 		}
 		arrived <- struct{}{}

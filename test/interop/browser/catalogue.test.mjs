@@ -43,6 +43,7 @@ test('catalogue', async (t) => {
   await admin('PATCH', '/apis/parcels', { backend: `${origin}/production`, sandbox_backend: `${origin}/sandbox` })
   const [ada, bob] = [await signedIn(t), await signedIn(t, await newDeveloper(), clipboard)]
   const openPage = () => bob.go('/catalogue?api=parcels', 'parcels')
+  const secrets = {}
   let subscription
 
   await t.test('the page shows the document, and nothing that its author could attack with', async () => {
@@ -77,6 +78,7 @@ test('catalogue', async (t) => {
     for (const place of ['production', 'sandbox']) {
       const key_type = place.toUpperCase()
       const client = await create('keys', { key_manager: 'resident', key_type, grant_types: ['client_credentials'] })
+      secrets[place] = client.consumer_secret
       const apiKey = await create('api-keys', { key_type })
       await openPage()
       for (const [label, env] of [[`Tracker · ${place}`, { CLIENT_SECRET: client.consumer_secret }], ['An API key', { API_KEY: apiKey.key }]]) {
@@ -86,6 +88,19 @@ test('catalogue', async (t) => {
         await becomes(lastLine, `reached /${place}/7?note=it's%20%24(id)`)
       }
     }
+  })
+
+  await t.test("the command for an API without an audience works although the application has another API's as its default", async (t) => {
+    await admin('POST', '/apis', { name: 'stamps', context: '/stamps', address: `http://${proxy_listen}/stamps`, backend: origin, subscription: 'open' })
+    const changed = await fetch(`${process.env.KEYRAFT_ADDR}/devportal/v1/applications/${subscription.application}`, {
+      method: 'PATCH', headers: { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': 'application/json' }, body: JSON.stringify({ default_audience: 'https://parcels.example' }),
+    })
+    assert.ok(changed.ok)
+    await bob.go('/catalogue?api=stamps', 'stamps')
+    await bob.field('Call with').selectOption({ label: 'Tracker · production' })
+    const command = await copy(bob.main.getByRole('button', { name: /^Cop(y|ied): Command$/ }))
+    const lastLine = async () => (await paste(t, command, { env: { CLIENT_SECRET: secrets.production } }).output).split('\n').at(-1)
+    await becomes(async () => (await lastLine()).startsWith('reached /stamps'), true)
   })
 
   await t.test('the form hides the API from those without a subscription', async () => {

@@ -25,11 +25,13 @@ const findAdmitted = async (api: EntryPage, admin: boolean, signal: AbortSignal)
 const findKeys = async (api: EntryPage, admin: boolean, signal: AbortSignal) =>
   (await Promise.all((await findAdmitted(api, admin, signal)).slice(0, mostApplications).map(async (application) => {
     const asked = { path: { id: application.id }, signal }
-    const [keys, managers] = await Promise.all([call('get', '/devportal/v1/applications/{id}/keys', asked), call('get', '/devportal/v1/applications/{id}/key-managers', asked)])
+    const [{ default_audience: defaultAudience }, keys, managers] = await Promise.all([
+      call('get', '/devportal/v1/applications/{id}', asked), call('get', '/devportal/v1/applications/{id}/keys', asked), call('get', '/devportal/v1/applications/{id}/key-managers', asked),
+    ])
     return keys.items
       .filter((key) => key.consumer_key && api.key_managers.includes(key.key_manager))
       .filter((key) => (key.key_type === 'SANDBOX' ? api.sandbox : application.subscription?.keys !== 'sandbox'))
-      .map((key) => ({ application, key, manager: managers.items.find((m) => m.name === key.key_manager) }))
+      .map((key) => ({ application, defaultAudience, key, manager: managers.items.find((m) => m.name === key.key_manager) }))
   }))).flat()
 
 /** Call shows a command that gets a token with one of the user's keys and calls the API, or calls it with an API key. */
@@ -58,7 +60,9 @@ export const Call = ({ api }: { api: EntryPage }) => {
   const has = [...(found?.application.subscription?.scopes ?? []), ...(found?.key.scopes ?? [])]
   const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, has)
 
-  const parameters = found?.key.key_manager === builtIn && api.audience ? { audience: api.audience[0] } : found?.server.parameters
+  // An API without an audience takes tokens for the issuer, and the application's default would take its place.
+  const audience = api.audience?.[0] ?? (found?.defaultAudience && found.server.issuer)
+  const parameters = found?.key.key_manager === builtIn && audience ? { audience } : found?.server.parameters
   const examples = found && !o.public ? examplesFor({ ...found.server, parameters }, { ...forExamples(found.key, found.manager), scopes: metSet(o, has) ?? setsOf(o)[0] }) : []
   const token = examples.find((e) => !o.users_only || e.grant !== 'client_credentials') ?? examples.at(0)
   const isAPIKey = credential === 'api key'
