@@ -66,41 +66,27 @@ func (s step) withdrawChosenScopes(api *state.API) error {
 	return err
 }
 
-// revokeAssignedScopes ends the tokens in which an application may have an assigned_only scope that its subscription to api has lost,
-// if an open API names that scope. Gateways count every scope there. old and next may be nil.
+// revokeAssignedScopes ends an application's tokens with an assigned_only scope that its subscription to api has lost, because
+// gateways count every scope at an open API. old and next may be nil.
 func (s step) revokeAssignedScopes(api *state.API, old, next *state.Subscription) {
 	_, application := subscription.ApplicationIn(old.GetHolder())
-	if application == "" || old.GetState() != state.SubscriptionActive {
+	if application == "" || old.GetState() != state.SubscriptionActive || api.GetUnconfirmed() {
 		return
 	}
-	lost := old.ScopesAt(api)
+	lost := slices.DeleteFunc(old.ScopesAt(api), func(scope string) bool { return !slices.Contains(api.GetAssignedScopes(), scope) })
 	if next.GetState() == state.SubscriptionActive {
 		lost = without(lost, next.ScopesAt(api))
 	}
-	tenant := old.GetTenant()
-	lost = slices.DeleteFunc(lost, func(scope string) bool {
-		return !slices.Contains(api.GetAssignedScopes(), scope) || !s.isAtOpenAPI(tenant, scope)
-	})
 	if len(lost) == 0 {
 		return
 	}
+	tenant := old.GetTenant()
 	needs, end := needsOf(nil, s.WithIncluded(tenant, lost)), s.accessTokensEnd(tenant)
-	markers := appendMarkers(nil, state.APIKeySubject(application), needs)
-	for _, client := range s.LookUp(tenant, state.ClientsByApplication, application) {
-		markers = append(appendMarkers(markers, client, needs), state.AdmissionMarker(client))
+	for _, holder := range append(s.LookUp(tenant, state.ClientsByApplication, application), state.APIKeySubject(application)) {
+		for _, marker := range appendMarkers(nil, holder, needs) {
+			s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
+		}
 	}
-	for _, marker := range markers {
-		s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
-	}
-}
-
-// isAtOpenAPI reports whether an open API names a scope, or one that it includes.
-func (s step) isAtOpenAPI(tenant, scope string) bool {
-	return slices.ContainsFunc(s.WithIncluded(tenant, []string{scope}), func(name string) bool {
-		apis, err := s.listAPIsWith(tenant, name)
-		s.Fail(err)
-		return slices.ContainsFunc(apis, (*state.API).IsOpen)
-	})
 }
 
 // reserveAPIName keeps other API developers from a free name to which a scope belongs, as if the owner had deleted that API.

@@ -262,6 +262,7 @@ func (s step) dropSubscriptionsTo(api *state.API) error {
 		if err != nil {
 			return err
 		}
+		s.revokeAssignedScopes(api, old, nil)
 		s.dropSubscription(old)
 	}
 	return err

@@ -31,6 +31,9 @@ var (
 	wordsForm     = regexp.MustCompile(`^([a-z]{1,16}(_[a-z]{1,16}){0,5}|[A-Z]{1,16}(_[A-Z]{1,16}){0,5})$`) // such as rate_limit_error
 	segmentForm   = regexp.MustCompile(`^([a-z_-]{0,16}\d{0,19}|v\d\d?[a-z]{1,5}\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
+	// A key has only such characters, and some languages have no spaces.
+	wordForm = regexp.MustCompile(`[!-~]+`)
+
 	// Up to twelve short words and numbers with punctuation between them, such as max_completion_tokens or gpt-4o-2024-08-06.
 	plainNameForm = regexp.MustCompile(`^\W*(([A-Z]?[a-z]{1,16}\d?|\d{1,8}[a-z]?)([\W_]+|$)){1,12}$`)
 
@@ -51,10 +54,12 @@ var contentHeaders = map[string]bool{
 type answerFilter struct {
 	request *http.Request
 	key     string // its skeleton
+	isBasic bool   // the backend may repeat the decoded password, which can look like any word
 }
 
 func newAnswerFilter(request *http.Request, credential string) answerFilter {
-	return answerFilter{request, skeleton(credential[strings.LastIndexByte(credential, ' ')+1:])}
+	scheme, _, _ := strings.Cut(credential, " ")
+	return answerFilter{request, skeleton(credential[strings.LastIndexByte(credential, ' ')+1:]), strings.EqualFold(scheme, "Basic")}
 }
 
 // apply returns the response to pass on. It is a copy, because the transport adds trailers to the original.
@@ -155,16 +160,17 @@ func findMessage(value any) string {
 	return ""
 }
 
-// maskMessage returns a message without the words that could be the key, or "" if the key is still in it. A word's form decides, and not
-// its likeness to the key, so the rule holds for encoded keys and confirms no guess.
+// maskMessage returns a message without the words that could be the key, or "" if the key may still be in it. A word's form decides, and
+// not its likeness to the key, so the rule holds for encoded keys and confirms no guess.
 func (f answerFilter) maskMessage(message string) string {
-	words := strings.Fields(message)
-	for i, word := range words {
-		if len(word) >= min(longWord, len(f.key)) && !plainNameForm.MatchString(word) {
-			words[i] = "[hidden]"
+	message = wordForm.ReplaceAllStringFunc(message, func(word string) string {
+		isLong := len(word) >= min(longWord, len(f.key)) || len(word) >= longWord/2 && strings.Contains(word, "...")
+		if isLong && !plainNameForm.MatchString(word) {
+			return "[hidden]"
 		}
-	}
-	if message = strings.Join(words, " "); f.holdsKey(message) {
+		return word
+	})
+	if f.isBasic || f.holdsKey(message) {
 		return ""
 	}
 	return message

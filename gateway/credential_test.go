@@ -140,6 +140,7 @@ func TestOrdinaryErrorsKeepTheirMessage(t *testing.T) {
 		"Unsupported parameter: 'max_tokens'. Use 'max_completion_tokens' instead.",
 		"The model `gpt-4o-mini-2024-07-18` does not exist; see https://platform.openai.com/docs/models.",
 		"messages.0.content.0.type: Field required",
+		"请求的模型不存在，请检查模型名称",
 	} {
 		for _, form := range []string{
 			`{"error":{"message":"%s"}}`, `{"error":"%s"}`, `{"message":"%s"}`, `{"detail":"%s"}`, `{"detail":[{"msg":"%s"}]}`,
@@ -158,6 +159,8 @@ func TestAMessageHidesACredentialThatIsCutOrSpreadOut(t *testing.T) {
 	assert.Equal(t, "key [hidden] is spent", mask("key "+providerKey[:20]+"... is spent"))
 	assert.Equal(t, "key [hidden] is spent", mask("key "+providerKey[15:]+" is spent"))
 	assert.Empty(t, mask(providerKey[:12]+"\n"+providerKey[12:24]+"\n"+providerKey[24:]))
+	assert.Equal(t, "key [hidden] is spent", mask("key "+providerKey[:12]+"... is spent"))
+	assert.Empty(t, newAnswerFilter(nil, "Basic YW5uOnRlYXBvdA==").maskMessage("the password teapot has expired"))
 }
 
 func TestARefusalOfTheCredentialLosesItsMessage(t *testing.T) {

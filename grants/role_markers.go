@@ -47,6 +47,9 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 	case d.Scope != "" && in.Client.NeedsRolesForItself():
 		entries = p.markClient(in.Client.GetId(), d.Scope)
 	}
+	if (d.user != nil || in.assertedUser != nil) && in.Client.BelongsToApplication() {
+		entries = x.markAssignedScopes(entries)
+	}
 	for _, l := range named.OfClients {
 		if entry := markerEntry(state.NeedOfAll(l.List).MarkerOf(l.Client)); !slices.Contains(entries, entry) {
 			entries = append(slices.Clip(entries), entry)
@@ -216,6 +219,18 @@ func (x *tokenRequest) markUser(user *state.User, holder string, named claims.Na
 		entries = append(entries, x.markAPIsOf(scopes)...)
 	}
 	return appendNeeds(entries, holder, needs)
+}
+
+// markAssignedScopes adds an entry for each assigned_only scope of a user's token, by which it ends when the subscription that gave
+// the client this scope loses it.
+func (x *tokenRequest) markAssignedScopes(entries []string) []string {
+	var needs []state.Need
+	for name := range strings.FieldsSeq(x.out.Scope) {
+		if scope, _ := x.in.View.Scope(x.in.Tenant.GetId(), name); scope.GetAssignedOnly() {
+			needs = append(needs, state.NeedOfScope(name))
+		}
+	}
+	return appendNeeds(entries, x.in.Client.GetId(), needs)
 }
 
 // markAPIsOf returns an entry for each API to which one of the scopes belongs.

@@ -72,7 +72,10 @@ func sameBackends(a, b *API) bool {
 	return a.GetBackend() == b.GetBackend() && a.GetSandboxBackend() == b.GetSandboxBackend()
 }
 
-func sameAudiences(a, b *API) bool { return slices.Equal(a.GetAudience(), b.GetAudience()) }
+// sameAudiences also compares the contexts of MCP servers, which follow from their audiences unless one is given.
+func sameAudiences(a, b *API) bool {
+	return slices.Equal(a.GetAudience(), b.GetAudience()) && (!a.IsMCP() || a.GetContext() == b.GetContext())
+}
 
 func sameScopes(a, b *API) bool { return slices.Equal(a.AllScopes(), b.AllScopes()) }
 

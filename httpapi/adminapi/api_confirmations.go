@@ -91,6 +91,8 @@ func nameWaiting(s *state.API) string {
 	}
 	if !slices.Equal(written.GetAudience(), s.GetAudience()) {
 		names = append(names, "audiences")
+	} else if written.GetContext() != s.GetContext() {
+		names = append(names, "context")
 	}
 	if !slices.Equal(written.AllScopes(), s.AllScopes()) {
 		names = append(names, "scopes", "resources")

@@ -175,3 +175,14 @@ func TestAProxyMustNameTheAPI(t *testing.T) {
 		}
 	}
 }
+
+func TestADevelopersNewContextOfAnMCPServerWaitsForAnAdministrator(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	ann := s.createAPIDeveloper("ann")
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "tools", "kind": "mcp", "audience": mcp, "backend": "http://tools.internal"})
+	s.confirmAPIs("tools")
+	moved := ann.Expect(200, "PATCH", "/admin/v1/apis/tools", object{"context": "/internal"})
+	assert.Equal(t, true, moved.JSON["unconfirmed"])
+	assert.Contains(t, moved.Body, "the change of context waits")
+}

@@ -467,5 +467,5 @@ func TestAnAPIDeveloperTakesNothingThatAnotherAPIHasLeft(t *testing.T) {
 	kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "hers", "audience": []string{"urn:pay"}})
 
 	b.patch("apis/pay", 200, `{"owner":"`+b.userID("kim")+`"}`)
-	kim.Expect(201, "POST", "/admin/v1/apis", object{"name": "hers", "context": "/pay/v1/x"})
+	kim.Expect(200, "PATCH", "/admin/v1/apis/pay", object{"audience": []string{"urn:pay"}})
 }

@@ -282,3 +282,26 @@ func TestAnAPIDeveloperCannotAskInADevelopersName(t *testing.T) {
 	made := f.publisher.Expect(201, "POST", "/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(f.app)})
 	assert.NotContains(t, f.decide("/admin/v1/subscriptions/"+made.Field("id"), object{"state": "requested"}).Body, "requester")
 }
+
+func TestAUsersTokenEndsOnlyWithTheAssignedScopeThatItHas(t *testing.T) {
+	t.Parallel()
+	f := newScopeFixture(t)
+	_, at := f.ask(nil)
+	f.decide(at, object{"state": "active", "scopes": []string{"ledger:read", "ledger:erase"}})
+	key := f.partner.Expect(200, "GET", f.app+"/keys", nil).JSON["items"].([]any)[0].(object)
+	f.partner.Expect(200, "PUT", f.app+"/keys/"+text(key, "id"),
+		object{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback}})
+	signIn := func(scope string) string {
+		code := idJAGProvider{f.fixture}.signInAs(f.newBrowser(), "alice", "client_id", text(key, "consumer_key"), "scope", scope)
+		return f.key.Expect(200, "POST", "/oauth2/token", codeForm(code)).Field("access_token")
+	}
+	isActive := func(token string) any {
+		return f.key.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON["active"]
+	}
+	erasing, reading := signIn("ledger:erase"), signIn("ledger:read")
+	require.Equal(t, true, isActive(erasing))
+
+	f.decide(at, object{"scopes": []string{"ledger:read"}})
+	assert.Equal(t, false, isActive(erasing))
+	assert.Equal(t, true, isActive(reading))
+}

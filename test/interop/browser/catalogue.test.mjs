@@ -101,6 +101,7 @@ test('catalogue', async (t) => {
     const command = await copy(bob.main.getByRole('button', { name: /^Cop(y|ied): Command$/ }))
     const lastLine = async () => (await paste(t, command, { env: { CLIENT_SECRET: secrets.production } }).output).split('\n').at(-1)
     await becomes(async () => (await lastLine()).startsWith('reached /stamps'), true)
+    await admin('DELETE', '/apis/stamps')
   })
 
   await t.test('the form hides the API from those without a subscription', async () => {

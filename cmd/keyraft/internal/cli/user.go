@@ -71,7 +71,7 @@ func (f *userFlags) requestFields(cmd *cobra.Command, c console) (map[string]any
 		{"must-change-password", "must_change_password", f.mustChange},
 	})
 	if slices.ContainsFunc(f.set, func(pair string) bool { return strings.HasPrefix(pair, "password=") }) {
-		return nil, usage.Errorf("do not pass a password as an argument, because other users of this machine can see it; use --password-file, or --password-file - for standard input")
+		return nil, usage.Errorf("do not pass a password as an argument, because other users of this machine can see it; use --password-file of user create or user set-password")
 	}
 	return m, setFields(m, f.set, admin.UserProfile{}, "locale=de")
 }
