@@ -61,6 +61,9 @@ func allowsPlainPKCE(tenant *state.Tenant, client *state.Client) bool {
 // checkResponseType checks that tenant and client allow the request's response_type, and the grants behind it.
 func checkResponseType(r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client) *oauth.Error {
 	asked, registered := r.GetResponseType(), client.GetResponseTypes()
+	if len(ResponseTypes(tenant)) == 0 {
+		return oauth.UnsupportedResponseType.With("signing in is off; an administrator can add authorization_code to the tenant's grant_types")
+	}
 	if !slices.Contains(ResponseTypes(tenant), asked) {
 		return oauth.UnsupportedResponseType.Withf("response_type must be one of: %s", strings.Join(ResponseTypes(tenant), ", "))
 	}
