@@ -14,6 +14,7 @@ import (
 const (
 	indexPage = "../../docs/integrations/README.md"
 	tableHead = "| program | version | result | checks |\n|---|---|---|---|\n"
+	indexHead = "| program | tested version |\n|---|---|\n"
 )
 
 var update = flag.Bool("update", false, "write the rows of the passed pages into docs/integrations/README.md")
@@ -58,25 +59,25 @@ func (r *result) formatRow() string {
 
 // updateTable replaces the rows of the passed pages in the table at the end of the index page. Other rows stay.
 func updateTable(index string, results []*result) string {
-	text, table, _ := strings.Cut(index, tableHead)
+	text, table, _ := strings.Cut(index, indexHead)
 	rows := slices.Collect(strings.Lines(table))
 	for _, r := range results {
 		if !r.failed && r.skipped == "" {
 			rows = slices.DeleteFunc(rows, func(row string) bool { return strings.Contains(row, r.link()) })
-			rows = append(rows, r.formatRow())
+			rows = append(rows, fmt.Sprintf("| [%s]%s | %s |\n", r.title, r.link(), r.version))
 		}
 	}
 	slices.SortFunc(rows, func(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) })
-	return text + tableHead + strings.Join(rows, "")
+	return text + indexHead + strings.Join(rows, "")
 }
 
 func TestUpdateTable(t *testing.T) {
-	kept := "| [B](b.md) | 1 | passed | x |\n"
-	got := updateTable("Text\n"+tableHead+"| [A](a.md) | 1 | passed | x |\n"+kept, []*result{
+	kept := "| [B](b.md) | 1 |\n"
+	got := updateTable("Text\n"+indexHead+"| [A](a.md) | 1 |\n"+kept, []*result{
 		{page: "a", title: "A", version: "2", checks: []string{"x", "y"}},
 		{page: "b", title: "B", skipped: "install b"},
 	})
-	want := "Text\n" + tableHead + "| [A](a.md) | 2 | passed | x, y |\n" + kept
+	want := "Text\n" + indexHead + "| [A](a.md) | 2 |\n" + kept
 	assert.Equal(t, want, got)
 }
 
