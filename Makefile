@@ -11,7 +11,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = $(if $(filter build,$^),KEYRAFT_BIN="$(CURDIR)/bin/keyraft") $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench performance regions scale test cluster-test race fuzz lint loadtest integrations proxy-latency proxy-cost conformance portal proto admin-client clean
+.PHONY: help build run cluster bench performance regions scale test tools-test cluster-test race fuzz lint loadtest integrations proxy-latency proxy-cost conformance portal proto admin-client clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -85,6 +85,8 @@ scale: bin/bench ## measure rate, latency and memory with growing numbers of cli
 
 # The tests of these packages start whole clusters, so they run with no other package beside them.
 CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/upgrade ./test/sim
+# The tests of these packages check our tools for testing and measuring, and not Keyraft.
+TOOL_PACKAGES = ./loadtest/... ./tools/... ./test/chaos ./test/conformance ./test/integrations ./test/interop/... ./test/sim/simulate ./test/soak
 # Tests spend much of their time waiting, so more of them run at once than a small machine has cores.
 PARALLEL ?= 8
 
@@ -94,18 +96,25 @@ AREA_TESTS := $(or $(shell tools/area.sh '$(AREA)'),$(error unknown AREA))
 endif
 
 # A run of chosen packages builds only what they need.
+PACKAGES =
+RUN =
 BUILD_FOR_ALL := $(if $(PACKAGES),,build)
 
-test: PACKAGES ?= $(filter-out $(shell $(GO) list $(CLUSTER_PACKAGES)),$(shell $(GO) list ./...))
+test: PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER_PACKAGES) $(TOOL_PACKAGES)),$(shell $(GO) list ./...))
 test: $(BUILD_FOR_ALL) ## run the quick tests, which need only Go; PACKAGES=./fsm or AREA=saml chooses some, GOFLAGS=-count=1 ignores cached results
 	@$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(if $(AREA),-run '$(AREA_TESTS)' ./test/api,$(PACKAGES))
+
+tools-test: build ## run the tests of the tools for testing and measuring
+	$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(TOOL_PACKAGES)
 
 cluster-test: build ## run the tests of whole clusters, in one process and as real processes
 	$(GOTEST) -timeout 30m -parallel $(PARALLEL) -p 1 $(CLUSTER_PACKAGES)
 
-race: PACKAGES ?= ./...
-race: $(BUILD_FOR_ALL) ## run the tests with the race detector (needs a C compiler); PACKAGES=./fsm chooses some
-	CGO_ENABLED=1 $(GOTEST) -timeout 60m -race $(PACKAGES)
+# By default, the race detector sleeps for a second when a process ends, and many tests have a process of their own.
+race: export GORACE += atexit_sleep_ms=0
+race: PACKAGES = ./...
+race: $(BUILD_FOR_ALL) ## run the tests with the race detector (needs a C compiler); PACKAGES=./fsm and RUN=Snapshot choose some
+	CGO_ENABLED=1 $(GOTEST) -timeout 60m -race $(if $(RUN),-run '$(RUN)') $(PACKAGES)
 
 # Seconds for each fuzz function.
 FUZZ ?= 10

@@ -120,6 +120,8 @@ type Config struct {
 	// BeforeApply runs before each entry.
 	LogFault    func(op string) error
 	BeforeApply func(index uint64)
+	// UnsafeNoSync lets a test skip the fsync of the Raft log. No setting reaches it.
+	UnsafeNoSync bool
 	// CommitTimeout is how long an idle leader waits until it repeats its commit index, in case a commit notice
 	// was lost. 0: 50 ms, or HeartbeatTimeout/20 if that is less.
 	CommitTimeout time.Duration

@@ -123,7 +123,7 @@ func (n *Node) openStores(salvage bool) error {
 		Latch: n.folder.latch, Stall: n.cfg.Storage.Stall, Logger: raftLogger(n.log),
 		Observe: n.observeDisk,
 		Fault:   n.cfg.LogFault,
-		Salvage: salvage,
+		Salvage: salvage, UnsafeNoSync: n.cfg.UnsafeNoSync,
 	}
 	var err error
 	if n.folder.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, logFile), logs); err != nil {

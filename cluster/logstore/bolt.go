@@ -110,9 +110,9 @@ func withChecksum(key, value []byte) []byte {
 }
 
 // openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking.
-func openBolt(path string, salvage bool) (*boltEngine, error) {
-	transaction, err := verifyPages(path, salvage)
-	if last, ok := readStamp(path); err == nil && ok && !salvage {
+func openBolt(path string, o Options) (*boltEngine, error) {
+	transaction, err := verifyPages(path, o.Salvage)
+	if last, ok := readStamp(path); err == nil && ok && !o.Salvage {
 		err = verifyStamp(path, last, transaction)
 	}
 	if err != nil {
@@ -123,10 +123,12 @@ func openBolt(path string, salvage bool) (*boltEngine, error) {
 		e.BoltStore, err = raftboltdb.New(raftboltdb.Options{
 			Path:                    path,
 			MsgpackUseNewTimeFormat: true,
+			NoSync:                  o.UnsafeNoSync,
 			BoltOptions: &bbolt.Options{
 				Timeout:        lockWait,
 				NoFreelistSync: true,                  // avoids writing the freelist with each commit
 				FreelistType:   bbolt.FreelistMapType, // stays fast when there are many free pages
+				NoGrowSync:     o.UnsafeNoSync,
 				OpenFile:       open,
 			},
 		})

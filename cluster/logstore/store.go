@@ -62,6 +62,7 @@ type Options struct {
 	CacheEntries int                   // recent entries kept in memory; 0: 1,024
 	Logger       hclog.Logger          // for the file snapshot store; nil discards logs
 	Salvage      bool                  // opens a log that may have lost its last writes; no node may vote with it
+	UnsafeNoSync bool                  // for tests: entries and votes survive the process, but not a power failure
 }
 
 func (o Options) withDefaults() (Options, error) {
@@ -116,7 +117,7 @@ func Open(path string, o Options) (*Store, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fmt.Errorf("create the directory of the raft log: %w", err)
 	}
-	bolt, err := openBolt(path, o.Salvage)
+	bolt, err := openBolt(path, o)
 	if err != nil {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ type Service struct {
 
 // New returns a Service. It starts no goroutine.
 func New(cfg Config) (*Service, error) {
-	texts, err := loadTexts()
+	texts, err := sharedTexts()
 	if err != nil {
 		return nil, err
 	}

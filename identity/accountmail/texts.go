@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -40,6 +41,9 @@ type texts struct {
 	} `json:"mails"`
 	AlertEnd []string `json:"alert_end"` // the last paragraphs of every alert
 }
+
+// sharedTexts returns the texts that all services of a process share. They must not be changed.
+var sharedTexts = sync.OnceValues(loadTexts)
 
 // loadTexts reads the texts of all languages. A language without a file is left out.
 func loadTexts() (map[string]*texts, error) {

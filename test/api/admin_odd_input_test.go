@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 // oddValues are unusual values for JSON fields.
@@ -131,6 +132,7 @@ func schemaFields(ref *openapi3.SchemaRef) []string {
 // TestOddJSONValuesCauseNoServerError puts unusual values into every documented JSON field and path parameter. Each must be
 // accepted or rejected with a reason, without a server error. Accepted objects must be readable.
 func TestOddJSONValuesCauseNoServerError(t *testing.T) {
+	testsuite.Join(t, "sweeps")
 	t.Parallel()
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)
@@ -200,6 +202,7 @@ func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 // TestOddFormValuesCauseNoServerError puts unusual values into every documented form and query parameter, with and without
 // client credentials. Rejections must have a reason and must not be server errors.
 func TestOddFormValuesCauseNoServerError(t *testing.T) {
+	testsuite.Join(t, "sweeps")
 	t.Parallel()
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)

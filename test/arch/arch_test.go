@@ -83,7 +83,7 @@ var libraryOwners = map[string][]string{
 	"github.com/hashicorp/raft":        {"cluster", "cluster/transport", "cluster/logstore", "test/testutil/testcluster"},
 	"github.com/hashicorp/raft-boltdb": {"cluster/logstore"},
 	"go.etcd.io/bbolt":                 {"cluster/logstore"},
-	"github.com/cockroachdb/pebble":    {"storage", "test/sim", "test/testutil/testnode"},
+	"github.com/cockroachdb/pebble":    {"storage", "test/sim", "test/testutil/testnode", "test/testutil/apitest"},
 	"github.com/cockroachdb/errors":    {"storage"},
 	"github.com/hashicorp/memberlist":  {"internal/net/gossip"},
 	"github.com/valyala/fasthttp": {"httpapi", "httpapi/access", "httpapi/wso2", "httpapi/devapi", "httpapi/oauthapi",

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/assert"
@@ -44,7 +45,7 @@ func TestLinesReadAtOnce(t *testing.T) {
 func TestCodeCitesNoThreatLabel(t *testing.T) {
 	for _, f := range parse(t) {
 		for i, line := range strings.Split(string(f.text), "\n") {
-			if !strings.ContainsAny(line, "0123456789") { // most lines, and the pattern is slow
+			if !mayCiteLabel(line) { // most lines, and the pattern is slow
 				continue
 			}
 			line = strings.ReplaceAll(line, "S3", "") // the object store
@@ -53,6 +54,16 @@ func TestCodeCitesNoThreatLabel(t *testing.T) {
 			}
 		}
 	}
+}
+
+// mayCiteLabel reports whether a capital or a dash comes before a digit, as in every threatLabel.
+func mayCiteLabel(line string) bool {
+	for i := 1; i < len(line); i++ {
+		if before := rune(line[i-1]); unicode.IsDigit(rune(line[i])) && (unicode.IsUpper(before) || before == '-') {
+			return true
+		}
+	}
+	return false
 }
 
 func TestDenseLinesAreFound(t *testing.T) {

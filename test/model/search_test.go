@@ -67,7 +67,9 @@ func startStage(t *testing.T, others *peers) *stage {
 		c.Stderr = io.Discard // every jump of the clock is an error
 		c.Hooks = server.Hooks{
 			Listen: s.network.Listen, Probe: func(context.Context) { runtime.Gosched() },
-			ConfigureNode: func(c *cluster.Config) { c.Listen, c.Dial, c.Disk = s.network.Listen, s.network.Dial, nil },
+			ConfigureNode: func(c *cluster.Config) {
+				c.Listen, c.Dial, c.Disk, c.UnsafeNoSync = s.network.Listen, s.network.Dial, nil, true
+			},
 		}
 	})
 	transport := &http.Transport{DialContext: s.dial, MaxIdleConnsPerHost: 8, DisableCompression: true}

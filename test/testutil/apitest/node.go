@@ -12,6 +12,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
@@ -42,6 +43,7 @@ type Node struct {
 
 // Start runs a node with the given flags of "keyraft server" and waits until it is ready.
 // The node stops when the test ends. It uses the cheap keys and password hashes of package testkey.
+// It does not sync its log, and keeps its store in memory unless the flags name a data folder.
 func Start(t *testing.T, flags map[string]string) *Node {
 	t.Helper()
 	return StartWith(t, flags, func(*server.Config) {})
@@ -59,6 +61,12 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 	cfg.Stdout = in
 	cfg.RSAKeys = testkey.GenerateRSA
 	cfg.PasswordCost = testkey.PasswordCost
+	cfg.Hooks.ConfigureNode = func(c *cluster.Config) {
+		c.UnsafeNoSync = true
+		if flags["data-dir"] == "" {
+			c.Storage.FS = vfs.NewMem()
+		}
+	}
 	change(&cfg)
 	s, err := server.New(t.Context(), cfg)
 	require.NoError(t, err)

@@ -26,6 +26,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 type members = map[string]any
@@ -273,6 +274,7 @@ func (b *fieldBench) checkUndone(o managed, field string, fields map[string]memb
 
 // TestApplyNoticesAChangeByHandToEveryField takes the fields from the server's OpenAPI document, so it covers new ones.
 func TestApplyNoticesAChangeByHandToEveryField(t *testing.T) {
+	testsuite.Join(t, "sweeps")
 	t.Parallel()
 	b := newFieldBench(t)
 	for _, kind := range apply.Kinds() {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/assert"
@@ -107,6 +108,7 @@ func TestEveryIDHasAKindOrNoName(t *testing.T) {
 }
 
 func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
+	testsuite.Join(t, "sweeps")
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
 	e.line(0, "user create alice --no-password")
