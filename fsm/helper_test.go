@@ -54,7 +54,7 @@ type testNode struct {
 
 	mu    sync.Mutex
 	halts []error
-	seen  []*state.View
+	seen  []*state.View // only the first ones, because each keeps its rows in memory
 }
 
 func smallStoreOptions() storage.Options {
@@ -83,7 +83,11 @@ func (n *testNode) open() error {
 			defer n.mu.Unlock()
 			n.halts = append(n.halts, err)
 		},
-		Observe: func(v *state.View) { n.seen = append(n.seen, v) },
+		Observe: func(v *state.View) {
+			if len(n.seen) < 10 {
+				n.seen = append(n.seen, v)
+			}
+		},
 	})
 	if err == nil {
 		n.FSM, n.index = f, f.View().Index()

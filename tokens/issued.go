@@ -23,6 +23,9 @@ const issuedSlots = 1 << 18
 // older one, whose signature is then checked as usual. issuedTokens is lock-free and safe for concurrent use.
 type issuedTokens [issuedSlots][2]atomic.Uint64
 
+// issuedByProcess serves all SigningKeys, so that a dry run needs no table of its own. Their fingerprints have different keys.
+var issuedByProcess issuedTokens
+
 // locate returns the slot and the fingerprint of token.
 func (t *issuedTokens) locate(key *seal.Key, token []byte) (slot *[2]atomic.Uint64, fingerprint [2]uint64) {
 	sum := highwayhash.Sum(token, key[:])

@@ -39,6 +39,7 @@ func newTokenEnv(t testing.TB, rotation tokens.KeyJobConfig) *tokenEnv {
 	t.Helper()
 	w := newTestEnv(t)
 	k := &tokenEnv{testEnv: w, keys: tokens.NewSigningKeys(w.ring), shared: tokens.NewClusterKeys(w.ring)}
+	k.keys.KeepOwnFingerprints()
 	var errs [6]error
 	k.minter, errs[0] = tokens.NewMinter(k.keys, "n1")
 	k.opaque, errs[1] = tokens.NewOpaque(k.minter, k.shared, w.Propose)

@@ -37,7 +37,7 @@ type SigningKeys struct {
 
 // NewSigningKeys returns an empty signing key cache. ring decrypts the stored private keys.
 func NewSigningKeys(ring *seal.Keyring) *SigningKeys {
-	return &SigningKeys{ring: ring, rsaQueue: newRSAQueue(), issued: new(issuedTokens)}
+	return &SigningKeys{ring: ring, rsaQueue: newRSAQueue(), issued: &issuedByProcess}
 }
 
 // RSALoad returns the number of RSA signatures in progress or queued on this node, and the total number
