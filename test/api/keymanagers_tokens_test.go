@@ -44,6 +44,7 @@ func newGatewayFixture(t *testing.T) *gatewayFixture {
 	b.credential, b.file = edge["credential"].(string), filepath.Join(t.TempDir(), "gateway.cache")
 	b.startGateway()
 	t.Cleanup(func() { b.close() })
+	testwait.Until(t, "the first sync, before which no receipt waits for the gateway", b.g.IsFresh)
 	return b
 }
 
