@@ -103,13 +103,17 @@ func (r Rules) admitsMore(a, b *API) (bool, error) {
 		return true, nil
 	}
 	all, err := r.subscriptionsTo(a)
+	ruleOfB := b.Rule()
+	if b.GetDisabled() { // only its blocks keep a's subscribers from their audience
+		ruleOfB = subscription.Rule{HasSandbox: true}
+	}
 	isRefusedByB := func(s *Subscription) bool {
 		found, errRead := scanRecords[Subscription](r.scan, tableSubscriptions, r.tenant, b.GetName(), s.GetHolder())
 		err = errors.Join(err, errRead)
 		atB := cmp.Or(found...)
 		return slices.ContainsFunc([]bool{false, true}, func(isSandbox bool) bool {
 			isAdmitted := a.Rule().Decide(s.Access(), isSandbox) == subscription.Admitted
-			return isAdmitted && b.Rule().Decide(atB.Access(), isSandbox) != subscription.Admitted
+			return isAdmitted && ruleOfB.Decide(atB.Access(), isSandbox) != subscription.Admitted
 		})
 	}
 	isWider := slices.ContainsFunc(all, isRefusedByB)

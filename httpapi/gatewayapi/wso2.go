@@ -54,7 +54,7 @@ func (a *api) requestedTenants(c *fasthttp.RequestCtx, v *state.View, gw *caller
 		}
 	}
 	if len(out) == 0 {
-		return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "tenantDomain", detail)
+		return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "tenantDomain", "%s", detail)
 	}
 	return out, nil
 }

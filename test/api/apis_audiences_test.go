@@ -432,8 +432,10 @@ func TestARetiredVersionKeepsNoSubscriberOfTheNewOneFromItsAudience(t *testing.T
 	for _, name := range []string{"v1", "v2"} {
 		s.create("apis", object{"name": name, "audience": mcp})
 	}
-	moved, blocked, other := s.createMachine("moved", object{}), s.createMachine("blocked", object{}), s.createMachine("other", object{})
+	moved, blocked := s.createMachine("moved", object{}), s.createMachine("blocked", object{})
+	s.createMachine("other", object{})
 	s.create("subscriptions", object{"api": "v2", "client_id": "moved"})
+	s.create("subscriptions", object{"api": "v1", "client_id": "other"})
 	s.create("subscriptions", object{"api": "v2", "client_id": "blocked"})
 	s.create("subscriptions", object{"api": "v1", "client_id": "blocked", "state": "blocked"})
 	moved.expectAudience("invalid_target", "resource", mcp)
@@ -442,5 +444,10 @@ func TestARetiredVersionKeepsNoSubscriberOfTheNewOneFromItsAudience(t *testing.T
 	moved.expectAudience(mcp, "resource", mcp)
 	blocked.expectAudience("invalid_target", "resource", mcp)
 	s.patch("apis/v2", 200, `{"subscription":"open"}`)
-	other.expectAudience("invalid_target", "resource", mcp)
+	s.createMachine("new", object{}).expectAudience("invalid_target", "resource", mcp)
+
+	s.patch("apis/v2", 200, `{"subscription":"approval"}`)
+	s.Expect(409, "DELETE", "/admin/v1/apis/v1", nil) // its block would end
+	s.Expect(204, "DELETE", "/admin/v1/clients/blocked?purge=true", nil)
+	s.Expect(204, "DELETE", "/admin/v1/apis/v1", nil)
 }

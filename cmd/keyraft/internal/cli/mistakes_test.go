@@ -20,8 +20,8 @@ import (
 // edit is a request that changes a tenant's configuration. The server may refuse it.
 type edit struct{ method, path, body string }
 
-// liftings are the only edits that may give access: each removes a restriction explicitly.
-var liftings = []edit{
+// openings are the only edits that may give access: each removes a restriction explicitly.
+var openings = []edit{
 	{"PATCH", "scopes/buy", `{"roles":[]}`},
 	{"PATCH", "apis/shop", `{"subscription":"open"}`},
 	{"PATCH", "apis/bank", `{"resources":[]}`},
@@ -137,6 +137,17 @@ func (r *randomTenant) listAccess() (access []string) {
 	return access
 }
 
+// retiresVersion reports whether an edit disables one of two APIs that share an audience, if the other needs subscriptions. Its
+// subscribers then get that audience.
+func (r *randomTenant) retiresVersion(e edit) bool {
+	if !strings.HasPrefix(e.path, "apis/") || e.body != `{"enabled":false}` {
+		return false
+	}
+	other := r.Send("GET", map[string]string{"apis/shop": "apis/bank", "apis/bank": "apis/shop"}[e.path], nil).JSON
+	isClosed := other["enabled"] == true && other["subscription"] != "open"
+	return isClosed && assert.ObjectsAreEqual(other["audience"], r.Send("GET", e.path, nil).JSON["audience"])
+}
+
 // copyTo exports the tenant, and applies the files to another one.
 func (r *randomTenant) copyTo(other *randomTenant) {
 	dir := r.t.TempDir()
@@ -180,7 +191,7 @@ func TestMistakesNeverGiveAccess(t *testing.T) {
 		source.copyTo(copied)
 		assertNoGain("export and apply", copied.listAccess())
 
-		edits := append(listMistakes(), liftings[seed%len(liftings)])
+		edits := append(listMistakes(), openings[seed%len(openings)])
 		for _, i := range random.Perm(len(edits)) {
 			e := edits[i]
 			answer := source.Send(e.method, e.path, e.body)
@@ -189,7 +200,7 @@ func TestMistakesNeverGiveAccess(t *testing.T) {
 				continue
 			}
 			after := source.listAccess()
-			if !slices.Contains(liftings, e) {
+			if !slices.Contains(openings, e) && !source.retiresVersion(e) {
 				assertNoGain(e, after)
 			}
 			before = after
