@@ -11,7 +11,7 @@ LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
 GOTEST   = $(if $(filter build,$^),KEYRAFT_BIN="$(CURDIR)/bin/keyraft") $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
-.PHONY: help build run cluster bench performance regions scale test tools-test cluster-test race fuzz lint loadtest integrations proxy-latency proxy-cost conformance portal proto admin-client clean
+.PHONY: help build run cluster bench performance regions scale test server-test tools-test cluster-test race fuzz lint loadtest integrations proxy-latency proxy-cost conformance portal proto admin-client clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
@@ -85,8 +85,11 @@ scale: bin/bench ## measure rate, latency and memory with growing numbers of cli
 
 # The tests of these packages start whole clusters, so they run with no other package beside them.
 CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/upgrade ./test/sim
+# The tests of these packages tell stories through a whole server.
+SERVER_PACKAGES = ./test/api ./test/interop ./test/model
 # The tests of these packages check our tools for testing and measuring, and not Keyraft.
-TOOL_PACKAGES = ./loadtest/... ./tools/... ./test/chaos ./test/conformance ./test/integrations ./test/interop/... ./test/sim/simulate ./test/soak
+TOOL_PACKAGES = ./loadtest/... ./tools/... ./test/chaos ./test/conformance ./test/integrations ./test/interop/followers \
+	./test/interop/verifiers ./test/sim/simulate ./test/soak ./test/testutil/...
 # Tests spend much of their time waiting, so more of them run at once than a small machine has cores.
 PARALLEL ?= 8
 
@@ -100,9 +103,12 @@ PACKAGES =
 RUN =
 BUILD_FOR_ALL := $(if $(PACKAGES),,build)
 
-test: PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER_PACKAGES) $(TOOL_PACKAGES)),$(shell $(GO) list ./...))
-test: $(BUILD_FOR_ALL) ## run the quick tests, which need only Go; PACKAGES=./fsm or AREA=saml chooses some, GOFLAGS=-count=1 ignores cached results
+test: PACKAGES = $(filter-out $(shell $(GO) list $(SERVER_PACKAGES) $(CLUSTER_PACKAGES) $(TOOL_PACKAGES)),$(shell $(GO) list ./...))
+test: $(BUILD_FOR_ALL) ## run each package's own tests, which need only Go; PACKAGES=./fsm chooses some, AREA=saml an area of test/api, GOFLAGS=-count=1 ignores cached results
 	@$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(if $(AREA),-run '$(AREA_TESTS)' ./test/api,$(PACKAGES))
+
+server-test: build ## run the stories through a whole server, which need only Go
+	$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(SERVER_PACKAGES)
 
 tools-test: build ## run the tests of the tools for testing and measuring
 	$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(TOOL_PACKAGES)

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// TestTokensAndRevocationsOutliveTheLeader is the story of three real processes that every "make test" tells.
+// TestTokensAndRevocationsOutliveTheLeader is the story of three real processes that every "make server-test" tells.
 func TestTokensAndRevocationsOutliveTheLeader(t *testing.T) {
 	c := startThreeNodes(t, "--storage-stall-limit", "1m", "--shutdown-timeout", "1m") // a slow disk must not end a node
 	var opaque proc.Client
