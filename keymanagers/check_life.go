@@ -517,7 +517,9 @@ func (l *life) askTooMuch(ctx context.Context) {
 	}
 	var extras []string
 	if l.isOurs { // the scopes of another client are not known
-		extras = slices.DeleteFunc(union(l.likelyScopes(), l.client.Scopes), func(scope string) bool { // the server may have added some
+		// The server may have added some. A connector leaves those that every client has out of its other answers.
+		present, _ := l.connector.Read(ctx, l.client) // if it cannot, the others must do
+		extras = slices.DeleteFunc(union(union(l.likelyScopes(), l.client.Scopes), present.Scopes), func(scope string) bool {
 			return slices.Contains(l.asked, scope) || slices.Contains(userScopes, scope)
 		})
 	}
