@@ -109,7 +109,7 @@ func (w *world) linkClient() {
 	}
 	c := &client{name: w.newName("client"), tenant: w.in, manager: k}
 	c.id = strings.ReplaceAll(c.name, " ", "")
-	w.tell("%s links %s, which exists at %s", a.name, c.name, managerID(k))
+	w.tell("%s maps %s, which exists at %s", a.name, c.name, managerID(k))
 	secret := "the-secret-of-" + c.id
 	if k == nil {
 		secret = w.do(w.here().admin, "createClient", object{"client_id": c.id, "scope": "read"}).Field("client_secret")
@@ -121,10 +121,10 @@ func (w *world) linkClient() {
 	w.clients = append(w.clients, c)
 	body := object{"key_manager": managerID(k), "key_type": keyType, "consumer_key": c.id, "consumer_secret": secret}
 	c.key = w.do(w.here().admin, "mapApplicationKey", body, a.id).Field("id")
-	c.app, c.keyType, c.linked = a, keyType, true
+	c.app, c.keyType, c.mapped = a, keyType, true
 	w.acceptKeys(a)
 	for _, api := range where(w.apis, func(api *api) bool { return api.find(holder{app: a}).state == blocked }) {
-		w.end(subscriptionOf(holder{client: c}, api, false)) // from before the link
+		w.end(subscriptionOf(holder{client: c}, api, false)) // from before it was mapped
 	}
 }
 
@@ -204,7 +204,7 @@ func (w *world) removeKey() {
 	a := w.pickApplication(anyApplication)
 	c := pick(w, w.clientsOf(a))
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes the key "+c.name+" of "+a.name)
-	if isDeveloper && c.linked { // by an administrator
+	if isDeveloper && c.mapped { // by an administrator
 		w.attempt(as, "deleteApplicationKey", nil, a.id, c.key)
 		return
 	}
@@ -215,7 +215,7 @@ func (w *world) removeKey() {
 func (w *world) removeApplication() {
 	a := w.pickApplication(anyApplication)
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
-	if isDeveloper && slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.linked }) {
+	if isDeveloper && slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped }) {
 		w.attempt(as, "deleteApplication", nil, a.id)
 		return
 	}
@@ -240,7 +240,7 @@ func (w *world) handOver() {
 
 func (w *world) share() {
 	a := w.pickApplication(func(a *application) bool {
-		return !a.wasShared && !slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.linked && c.manager == nil })
+		return !a.wasShared && !slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped && c.manager == nil })
 	})
 	other := pick(w, where(w.tenants, func(t *tenant) bool { return t != w.in }))
 	w.tell("an administrator shares %s with tenant %s, which accepts it", a.name, other.name)

@@ -68,6 +68,9 @@ func (w *world) keepSubscriptions(h holder) func() {
 	}
 	return func() {
 		for i, a := range apis {
+			if kept[i].byRole && a.policy != selfService { // its developer could not see this one when she closed the API
+				kept[i].state, kept[i].byRole = requested, false
+			}
 			w.setSubscription(a, kept[i])
 		}
 	}
@@ -96,9 +99,9 @@ func (w *world) binClient() {
 }
 
 func (w *world) binApplication() {
-	isLinked := func(c *client) bool { return c.linked }
+	isLinked := func(c *client) bool { return c.mapped }
 	a := w.pickApplication(anyApplication)
-	own := where(w.clientsOf(a), func(c *client) bool { return c.manager == nil && !c.linked })
+	own := where(w.clientsOf(a), func(c *client) bool { return c.manager == nil && !c.mapped })
 	apiKeys := where(w.credentials, func(c *credential) bool { return c.kind == apiKey && c.app == a && c.endedWith == "" })
 	returnSubscriptions := w.keepSubscriptions(holder{app: a})
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)

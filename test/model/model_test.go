@@ -117,7 +117,7 @@ type client struct {
 	key      string // its ID in the application
 	keyType  string
 	mayPay   bool // it is registered for the scope pay
-	linked   bool // it was there before the application
+	mapped   bool // it was there before the application
 	disabled bool
 	deleted  bool
 	secrets  []string // the current one is last
@@ -129,7 +129,7 @@ func (c *client) existsIn(t *tenant) bool {
 }
 
 // wasMadeIn reports whether the client was made as a key of an application of t.
-func (c *client) wasMadeIn(t *tenant) bool { return c.app != nil && !c.linked && c.tenant == t }
+func (c *client) wasMadeIn(t *tenant) bool { return c.app != nil && !c.mapped && c.tenant == t }
 
 // reach returns the tenants that a revocation by the client's own tenant reaches beyond what any tenant's would.
 func (c *client) reach() []*tenant {
@@ -292,7 +292,7 @@ func (m *model) newGrant(login *credential, to *client, offline, pays bool) *cre
 func (m *model) newAccessToken(c *credential, life int64, payer *user, parents ...*credential) *credential {
 	c.kind, c.payer = accessToken, payer
 	m.issue(c, life, parents...)
-	if c.client.linked { // it may leave the application, which its token still names
+	if c.client.mapped { // it may leave the application, which its token still names
 		c.perhaps = append(c.perhaps, issuedFor(c.client.app))
 	}
 	if payer != nil && c.pays {
@@ -578,9 +578,9 @@ func (m *model) endTokensOfApplication(a *application, t *tenant) {
 
 // deleteKey deletes a client that was made for an application. A linked one only leaves the application.
 func (m *model) deleteKey(c *client) {
-	if c.linked {
+	if c.mapped {
 		m.passBlocksOn(c, c.app.tenant)
-		c.app, c.linked = nil, false
+		c.app, c.mapped = nil, false
 		return
 	}
 	m.endClient(c, c.tenant)
@@ -596,7 +596,7 @@ func (m *model) deleteApplication(a *application, byDeveloper bool) {
 		m.end(issuedFor(a))
 	}
 	for _, c := range m.clientsOf(a) {
-		if c.linked && !byDeveloper {
+		if c.mapped && !byDeveloper {
 			m.endClient(c, a.tenant)
 		}
 		m.deleteKey(c)

@@ -145,8 +145,8 @@ func (m *model) setSubscription(a *api, next subscription) {
 		}
 	}
 	if next.state == blocked && next.app != nil {
-		for _, c := range where(m.clientsOf(next.app), func(c *client) bool { return c.linked && c.existsIn(a.tenant) }) {
-			m.end(subscriptionOf(holder{client: c}, a, false)) // from before the link
+		for _, c := range where(m.clientsOf(next.app), func(c *client) bool { return c.mapped && c.existsIn(a.tenant) }) {
+			m.end(subscriptionOf(holder{client: c}, a, false)) // from before it was mapped
 		}
 	}
 }
