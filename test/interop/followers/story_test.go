@@ -41,9 +41,8 @@ func TestDeactivationBySCIMEndsEverythingEverywhere(t *testing.T) {
 	for origin, token := range ann.tokens {
 		s.assertRefused("the token of her "+origin, token)
 	}
-	accepted, err := s.services["edge"].Accepts(ann.key)
-	require.NoError(t, err)
-	assert.False(t, accepted, "the gateway accepts her API key")
+	_, err := s.services["edge"].Accepts(ann.key)
+	assert.ErrorContains(t, err, "api_key_suspended")
 	for origin, renew := range ann.renewals {
 		_, err := renew()
 		assert.Contains(t, []int{http.StatusBadRequest, http.StatusUnauthorized}, proc.StatusOf(err), "a new token for her %s", origin)
