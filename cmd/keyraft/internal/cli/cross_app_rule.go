@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -37,6 +38,9 @@ func newCrossAppRuleCommand(dial dialer) *cobra.Command {
 			f.Bool("all-users", false, "cover all users, instead of --role and --group (all_users)")
 			f.Bool("include-email", false, "put the user's verified e-mail address into the ID-JAG (include_email)")
 			f.Bool("enabled", true, "set to false to turn the rule off (enabled)")
+		},
+		nextStep: func(json.RawMessage) string {
+			return "ID-JAGs are a preview. If the tenant has not turned them on yet, run: keyraft tenant set TENANT id_jag=true"
 		},
 		more: copySwitches("all-users", "include-email", "enabled"),
 	}.buildCommand(dial)
