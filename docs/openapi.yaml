@@ -5410,7 +5410,7 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
       responses:
         '200':
-          description: The backends, audiences and scopes, and the key managers
+          description: The context, backends, audiences and scopes, and the key managers
           headers: *etag
           content:
             application/json:
@@ -5419,9 +5419,9 @@ paths:
     post:
       operationId: confirmAPI
       tags: [APIs]
-      summary: Confirm an API's backends, audiences and scopes
+      summary: Confirm an API's context, backends, audiences and scopes
       description: |-
-        For administrators. An API developer's new API admits nobody until then, and her later changes of these three wait.
+        For administrators. An API developer's new API admits nobody until then, and her later changes of these wait.
         The call also creates the scopes at the API's other key managers, and prepares the keys of all subscribers there. At a
         global key manager, only a cluster operator can do that. Send `If-Match`, so that you confirm only what you have seen.
       x-keyraft-tenanted: true
@@ -10957,6 +10957,7 @@ components:
       description: What stays in force while a change waits
       required: [audience, scopes]
       properties:
+        context: {type: string, description: With the version filled in}
         backend: {type: string}
         sandbox_backend: {type: string}
         audience: {type: array, items: {type: string}}
@@ -10967,6 +10968,7 @@ components:
       properties:
         unconfirmed: {type: boolean, description: 'The API is new and admits nobody, or a change of it waits'}
         in_force: {$ref: '#/components/schemas/APIConfirmedMembers'}
+        context: {type: string, description: With the version filled in}
         backend: {type: string}
         sandbox_backend: {type: string}
         audience: {type: array, items: {type: string}}

@@ -108,24 +108,24 @@ func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
 }
 
 // CheckAudience applies CheckAPI to every API with the audience, because each would accept the token. But a subscriber of one
-// needs no subscription to a dormant one, such as a retired version. isOffered is true if one of them takes our tokens at present.
+// needs no subscription to a disabled one, such as a retired version. isOffered is true if one of them takes our tokens at present.
 func (c *Caller) CheckAudience(audience string) (isOffered bool, err error) {
-	var errDormant error
+	var errDisabled error
 	isSubscriber := false
 	c.v.EachAudienceRule(c.tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
 		isOffered = isOffered || !api.GetDormant()
-		isSubscriber = isSubscriber || !api.GetDormant() && !api.GetOpen()
+		isSubscriber = isSubscriber || !api.GetDisabled() && !api.GetOpen()
 		err = c.CheckAPI(api.GetApi(), api.Rule())
 		if refusal, ok := errors.AsType[*APIRefusal](err); ok {
 			refusal.isHidden = api.GetHidden()
-			if api.GetDormant() && refusal.Verdict != subscription.IsBlocked {
-				errDormant, err = err, nil
+			if api.GetDisabled() && refusal.Verdict != subscription.IsBlocked {
+				errDisabled, err = err, nil
 			}
 		}
 		return err == nil
 	})
 	if err == nil && !isSubscriber {
-		err = errDormant
+		err = errDisabled
 	}
 	return isOffered, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 func TestWhoGetsATokenForAnAudience(t *testing.T) {
@@ -72,5 +73,31 @@ func TestWhichAudiencesADeveloperMayName(t *testing.T) {
 		got, err := holder.IsAudienceOffered(tt.audience)
 		require.NoError(t, err, tt.name)
 		assert.Equal(t, tt.want, got, tt.name)
+	}
+}
+
+func TestOnlyADisabledVersionSharesItsAudienceWithoutASubscription(t *testing.T) {
+	t.Parallel()
+	ours, theirs := []*state.KeyManagerRef{{}}, []*state.KeyManagerRef{{Id: corpID}}
+	for name, tt := range map[string]struct {
+		v1, v2     []*state.KeyManagerRef
+		isDisabled bool // v1
+	}{
+		"v1 is enabled":                        {ours, ours, false},
+		"v1 is disabled":                       {ours, ours, true},
+		"v1 takes another server's tokens":     {theirs, ours, false},
+		"v1 is disabled, and neither has ours": {theirs, theirs, true},
+	} {
+		shop := &state.Application{Tenant: tenantID, Id: shopID}
+		v := teststate.New(t, func(b *state.Batch) {
+			shared := []string{audience}
+			b.PutAPI(nil, &state.API{Tenant: tenantID, Name: "v1", NormalAudience: shared, KeyManagers: tt.v1, Disabled: tt.isDisabled})
+			b.PutAPI(nil, &state.API{Tenant: tenantID, Name: "v2", NormalAudience: shared, KeyManagers: tt.v2})
+			b.PutSubscription(nil, &state.Subscription{
+				Tenant: tenantID, Api: "v2", Holder: shop.HolderIn(tenantID), State: state.SubscriptionActive,
+			})
+		})
+		_, err := CallerOf(v, tenantID, shop, false).CheckAudience(audience)
+		assert.Equal(t, tt.isDisabled, err == nil, "%s: %v", name, err)
 	}
 }

@@ -456,16 +456,17 @@ func (x *API) GetGeneration() uint64 {
 	return 0
 }
 
-// APIChange holds an API's backends, audiences and scopes as they were last written. The fields are those of API.
+// APIChange holds an API's context, backends, audiences and scopes as they were last written. The fields are those of API.
 type APIChange struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Backend        string                 `protobuf:"bytes,1,opt,name=backend,proto3" json:"backend,omitempty"`
 	SandboxBackend string                 `protobuf:"bytes,2,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`
 	Audience       []string               `protobuf:"bytes,3,rep,name=audience,proto3" json:"audience,omitempty"`
 	NormalAudience []string               `protobuf:"bytes,4,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`
-	Context        string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"` // only of an MCP server, where it follows the audience
+	Context        string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
 	Scopes         []string               `protobuf:"bytes,6,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	Resources      []*APIResource         `protobuf:"bytes,7,rep,name=resources,proto3" json:"resources,omitempty"`
+	Version        string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -547,6 +548,13 @@ func (x *APIChange) GetResources() []*APIResource {
 		return x.Resources
 	}
 	return nil
+}
+
+func (x *APIChange) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // KeyManagerRef refers to a key manager by name and id, so it does not match a recreated key manager with the same
@@ -883,7 +891,8 @@ type AudienceRule struct {
 	AccessTokenTyp string     `protobuf:"bytes,4,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`
 	Mcp            *MCPScopes `protobuf:"bytes,5,opt,name=mcp,proto3" json:"mcp,omitempty"`
 	Dormant        bool       `protobuf:"varint,6,opt,name=dormant,proto3" json:"dormant,omitempty"` // the API takes none of our tokens now: its rule refuses, but gives nothing
-	Scopes         []string   `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"`   // that a subscription can give, sorted; only in the row by its name
+	Disabled       bool       `protobuf:"varint,12,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Scopes         []string   `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"` // that a subscription can give, sorted; only in the row by its name
 	// Of an application.
 	DefaultAudience  string        `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
 	AudienceNeedsApi bool          `protobuf:"varint,9,opt,name=audience_needs_api,json=audienceNeedsApi,proto3" json:"audience_needs_api,omitempty"`
@@ -968,6 +977,13 @@ func (x *AudienceRule) GetMcp() *MCPScopes {
 func (x *AudienceRule) GetDormant() bool {
 	if x != nil {
 		return x.Dormant
+	}
+	return false
+}
+
+func (x *AudienceRule) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
 	}
 	return false
 }
@@ -1449,7 +1465,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1a \x01(\x04R\n" +
-	"generation\"\x82\x02\n" +
+	"generation\"\x9c\x02\n" +
 	"\tAPIChange\x12\x18\n" +
 	"\abackend\x18\x01 \x01(\tR\abackend\x12'\n" +
 	"\x0fsandbox_backend\x18\x02 \x01(\tR\x0esandboxBackend\x12\x1a\n" +
@@ -1457,7 +1473,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x0fnormal_audience\x18\x04 \x03(\tR\x0enormalAudience\x12\x18\n" +
 	"\acontext\x18\x05 \x01(\tR\acontext\x12\x16\n" +
 	"\x06scopes\x18\x06 \x03(\tR\x06scopes\x12;\n" +
-	"\tresources\x18\a \x03(\v2\x1d.keyraft.state.v1.APIResourceR\tresources\"3\n" +
+	"\tresources\x18\a \x03(\v2\x1d.keyraft.state.v1.APIResourceR\tresources\x12\x18\n" +
+	"\aversion\x18\b \x01(\tR\aversion\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\"\xa9\x02\n" +
@@ -1485,7 +1502,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x01 \x01(\fR\n" +
 	"operations\x12\x1a\n" +
-	"\bdocument\x18\x02 \x01(\fR\bdocument\"\xac\x03\n" +
+	"\bdocument\x18\x02 \x01(\fR\bdocument\"\xc8\x03\n" +
 	"\fAudienceRule\x12\x10\n" +
 	"\x03api\x18\x01 \x01(\tR\x03api\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x18\n" +
@@ -1493,7 +1510,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06hidden\x182 \x01(\bR\x06hidden\x12(\n" +
 	"\x10access_token_typ\x18\x04 \x01(\tR\x0eaccessTokenTyp\x12-\n" +
 	"\x03mcp\x18\x05 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x18\n" +
-	"\adormant\x18\x06 \x01(\bR\adormant\x12\x16\n" +
+	"\adormant\x18\x06 \x01(\bR\adormant\x12\x1a\n" +
+	"\bdisabled\x18\f \x01(\bR\bdisabled\x12\x16\n" +
 	"\x06scopes\x18\n" +
 	" \x03(\tR\x06scopes\x12)\n" +
 	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12,\n" +

@@ -86,7 +86,8 @@ func (b *Batch) indexAudiences(old, next *API) {
 	}
 	// A dormant rule stays, because a token from the meantime would be good once the API is back.
 	rule := &AudienceRule{
-		Api: next.GetName(), Open: next.IsOpen(), Sandbox: next.GetSandbox(), Dormant: !next.AcceptsOwnTokens(), Hidden: next.IsHidden(),
+		Api: next.GetName(), Open: next.IsOpen(), Sandbox: next.GetSandbox(), Hidden: next.IsHidden(),
+		Dormant: !next.AcceptsOwnTokens(), Disabled: next.GetDisabled(),
 	}
 	if !rule.GetDormant() {
 		rule.AccessTokenTyp, rule.Mcp = next.GetAccessTokenTyp(), next.mcpScopes()

@@ -33,35 +33,28 @@ func (a *API) AsWritten() *API {
 	out.Backend, out.SandboxBackend = w.GetBackend(), w.GetSandboxBackend()
 	out.Audience, out.NormalAudience = w.GetAudience(), w.GetNormalAudience()
 	out.Scopes, out.Resources = w.GetScopes(), w.GetResources()
-	if a.IsMCP() {
-		out.Context = w.GetContext()
-	}
+	out.Context, out.Version = w.GetContext(), w.GetVersion()
 	return out
 }
 
-// HoldBack prepares a, which replaces the confirmed API old. An API developer's change of the backends, audiences or scopes moves
-// to Waiting, and those of old stay in force. An administrator's change of them is in force at once, unless a developer's
+// HoldBack prepares a, which replaces the confirmed API old. An API developer's change of the context, backends, audiences or
+// scopes moves to Waiting, and those of old stay in force. An administrator's change of them is in force at once, unless a developer's
 // change of the same waits, which she would otherwise confirm unawares.
 func (a *API) HoldBack(old *API, byDeveloper bool) {
 	written := &APIChange{
 		Backend: a.GetBackend(), SandboxBackend: a.GetSandboxBackend(), Audience: a.GetAudience(), NormalAudience: a.GetNormalAudience(),
-		Scopes: a.GetScopes(), Resources: a.GetResources(),
+		Scopes: a.GetScopes(), Resources: a.GetResources(), Context: a.GetContext(), Version: a.GetVersion(),
 	}
 	before := old.AsWritten()
 	waits := func(isSame func(a, b *API) bool) bool {
 		return !isSame(a, old) && (byDeveloper || !isSame(before, old))
 	}
-	if a.IsMCP() {
-		written.Context = a.GetContext()
-	}
 	if waits(sameBackends) {
 		a.Waiting, a.Backend, a.SandboxBackend = written, old.GetBackend(), old.GetSandboxBackend()
 	}
-	if waits(sameAudiences) {
+	if waits(sameAddresses) {
 		a.Waiting, a.Audience, a.NormalAudience = written, old.GetAudience(), old.GetNormalAudience()
-		if a.IsMCP() {
-			a.Context = old.GetContext()
-		}
+		a.Context, a.Version = old.GetContext(), old.GetVersion()
 	}
 	if waits(sameScopes) { // the resources wait too, or they would need scopes that nobody gets
 		a.Waiting, a.Scopes, a.Resources = written, old.GetScopes(), old.GetResources()
@@ -72,9 +65,10 @@ func sameBackends(a, b *API) bool {
 	return a.GetBackend() == b.GetBackend() && a.GetSandboxBackend() == b.GetSandboxBackend()
 }
 
-// sameAudiences also compares the contexts of MCP servers, which follow from their audiences unless one is given.
-func sameAudiences(a, b *API) bool {
-	return slices.Equal(a.GetAudience(), b.GetAudience()) && (!a.IsMCP() || a.GetContext() == b.GetContext())
+// sameAddresses compares the audiences and the contexts, which wait together because an MCP server's context follows its audience.
+// A backend without a path gets the context as its path, so a new context could lead to another service on that server.
+func sameAddresses(a, b *API) bool {
+	return slices.Equal(a.GetAudience(), b.GetAudience()) && a.GetContext() == b.GetContext() && a.BasePath() == b.BasePath()
 }
 
 func sameScopes(a, b *API) bool { return slices.Equal(a.AllScopes(), b.AllScopes()) }

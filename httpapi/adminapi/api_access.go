@@ -6,11 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/valyala/fasthttp"
-
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 )
@@ -40,20 +37,6 @@ func (r *request) checkAccess(in *apiBody, old *state.API) (err error) {
 	in.byDeveloper = !r.caller.IsAdmin()
 	in.Owner, err = r.resolveOwner(in.Owner, old.GetOwner())
 	return err
-}
-
-// checkStaysInPlace refuses an API developer's new context for a confirmed API. A backend without a path gets the context as its
-// path, so she could reach other services on that server. An MCP server's context waits for the confirmation with its address.
-func (r *request) checkStaysInPlace(old, next *state.API) error {
-	isConfirmed := old != nil && !old.GetUnconfirmed()
-	if r.caller.IsAdmin() || !isConfirmed || old.IsMCP() {
-		return nil
-	}
-	if old.BasePath() != next.BasePath() {
-		return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "context",
-			"only an administrator can move a confirmed API to another path; ask one, or publish a new API there")
-	}
-	return nil
 }
 
 // resolveOwner returns the owner to store for an API. An API developer owns what she writes. An administrator

@@ -21,8 +21,8 @@ import (
 // preparationTime is how long a confirmation goes on preparing the keys of subscribers.
 const preparationTime = time.Minute
 
-// confirmationEndpoints returns the endpoints by which an administrator puts an API's backends, audiences and scopes in force,
-// and lets Keyraft give these audiences and scopes to clients at other servers.
+// confirmationEndpoints returns the endpoints by which an administrator puts an API's context, backends, audiences and scopes in
+// force, and lets Keyraft give these audiences and scopes to clients at other servers.
 func (a *api) confirmationEndpoints() []endpoint {
 	const path = apisPath + "/{id}/confirmation"
 	return []endpoint{
@@ -33,6 +33,7 @@ func (a *api) confirmationEndpoints() []endpoint {
 
 // confirmedMembers holds the members of an API that an administrator confirms.
 type confirmedMembers struct {
+	Context        string   `json:"context,omitempty"`
 	Backend        string   `json:"backend,omitempty"`
 	SandboxBackend string   `json:"sandbox_backend,omitempty"`
 	Audience       []string `json:"audience"`
@@ -40,7 +41,11 @@ type confirmedMembers struct {
 }
 
 func confirmedMembersOf(s *state.API) confirmedMembers {
-	return confirmedMembers{s.GetBackend(), s.GetSandboxBackend(), access.NonNil(s.GetAudience()), access.NonNil(s.AllScopes())}
+	return confirmedMembers{
+		Context: strings.ReplaceAll(s.GetContext(), "{version}", s.GetVersion()),
+		Backend: s.GetBackend(), SandboxBackend: s.GetSandboxBackend(),
+		Audience: access.NonNil(s.GetAudience()), Scopes: access.NonNil(s.AllScopes()),
+	}
 }
 
 // confirmationBody is the JSON form of what an administrator confirms, and for which key managers that is done.
@@ -64,7 +69,7 @@ func otherServersOf(v *state.View, s *state.API) []*state.KeyManager {
 // warnOfConfirmation returns a warning if the API, a change of it, or its use at another server waits for an administrator.
 func warnOfConfirmation(v *state.View, s *state.API) []string {
 	if s.GetUnconfirmed() {
-		return []string{"the API admits nobody until an administrator has confirmed its backends, audiences and scopes"}
+		return []string{"the API admits nobody until an administrator has confirmed its context, backends, audiences and scopes"}
 	}
 	if s.GetWaiting() != nil {
 		return []string{fmt.Sprintf("the change of %s waits for an administrator to confirm it; until then, the API works as before", nameWaiting(s))}
@@ -91,7 +96,8 @@ func nameWaiting(s *state.API) string {
 	}
 	if !slices.Equal(written.GetAudience(), s.GetAudience()) {
 		names = append(names, "audiences")
-	} else if written.GetContext() != s.GetContext() {
+	}
+	if written.GetContext() != s.GetContext() || written.BasePath() != s.BasePath() {
 		names = append(names, "context")
 	}
 	if !slices.Equal(written.AllScopes(), s.AllScopes()) {

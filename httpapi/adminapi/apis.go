@@ -241,7 +241,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 	in.lastImport = cmp.Or(in.lastImport, old.GetLastImport())
 	record := in.toRecord(r.tenant, name)
-	if err := cmp.Or(checkEffect(old, record), r.checkStaysInPlace(old, record)); err != nil {
+	if err := checkEffect(old, record); err != nil {
 		return err
 	}
 	if err := cmp.Or(r.checkAPISize(&command.PutAPI{Api: record}), r.checkAPIScopes(old, record)); err != nil {

@@ -133,6 +133,9 @@ type APIConfirmation struct {
 	// ConfirmedFor The key managers whose clients get them
 	ConfirmedFor []string `json:"confirmed_for"`
 
+	// Context With the version filled in
+	Context string `json:"context,omitzero"`
+
 	// Generation The version number in the API's ETag
 	Generation int64 `json:"generation"`
 
@@ -159,8 +162,11 @@ type APIConfirmationRequest struct {
 
 // APIConfirmedMembers What stays in force while a change waits
 type APIConfirmedMembers struct {
-	Audience       []string `json:"audience"`
-	Backend        string   `json:"backend,omitzero"`
+	Audience []string `json:"audience"`
+	Backend  string   `json:"backend,omitzero"`
+
+	// Context With the version filled in
+	Context        string   `json:"context,omitzero"`
 	SandboxBackend string   `json:"sandbox_backend,omitzero"`
 	Scopes         []string `json:"scopes"`
 }
@@ -7326,7 +7332,7 @@ func GetAPIConfirmation(id string) Call[APIConfirmation] {
 	return Call[APIConfirmation]{req}
 }
 
-// ConfirmAPI is POST /admin/v1/apis/{id}/confirmation: Confirm an API's backends, audiences and scopes.
+// ConfirmAPI is POST /admin/v1/apis/{id}/confirmation: Confirm an API's context, backends, audiences and scopes.
 func ConfirmAPI(id string, body APIConfirmationRequest) Call[APIConfirmation] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "POST", Path: "/admin/v1/apis/" + segment0 + "/confirmation", Body: body}

@@ -128,7 +128,6 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 	const before = "one /orders/5 "
 	require.Equal(t, before, s.getCurrent(proxy, "/orders/5"))
 
-	ann.Expect(403, "PATCH", orders, object{"context": "/internal"})
 	ann.Expect(200, "PATCH", orders, object{"backend": two})
 	s.Expect(200, "PATCH", orders, object{"sandbox": true, "sandbox_backend": one})
 	assert.Equal(t, before, s.getCurrent(proxy, "/orders/5"), "after an administrator's edit of the other backend")
@@ -140,6 +139,7 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 		want         string
 	}{
 		{object{"backend": two}, object{"backend": one}, "two /orders/5 "},
+		{object{"context": "/internal"}, object{"context": "/orders"}, "unknown_api"},
 		{object{"audience": "https://orders.example"}, object{"audience": nil}, "wrong_audience"},
 		{object{"resources": []object{{"path": "/*", "scopes": []string{"orders:read"}}}}, object{"resources": nil}, "insufficient_scope"},
 	} {
@@ -176,13 +176,29 @@ func TestAProxyMustNameTheAPI(t *testing.T) {
 	}
 }
 
-func TestADevelopersNewContextOfAnMCPServerWaitsForAnAdministrator(t *testing.T) {
+func TestAnAdministratorSeesTheContextThatSheConfirms(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	ann := s.createAPIDeveloper("ann")
-	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "tools", "kind": "mcp", "audience": mcp, "backend": "http://tools.internal"})
-	s.confirmAPIs("tools")
-	moved := ann.Expect(200, "PATCH", "/admin/v1/apis/tools", object{"context": "/internal"})
-	assert.Equal(t, true, moved.JSON["unconfirmed"])
-	assert.Contains(t, moved.Body, "the change of context waits")
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "tools", "kind": "mcp", "audience": mcp, "context": "/tools"})
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "pay", "context": "/pay/{version}", "version": "v1"})
+	s.confirmAPIs("tools", "pay")
+	for _, step := range []struct {
+		api       string
+		change    object
+		now, next string
+	}{
+		{"tools", object{"context": "/internal"}, "/tools", "/internal"},
+		{"pay", object{"version": "internal"}, "/pay/v1", "/pay/internal"},
+	} {
+		path := "/admin/v1/apis/" + step.api
+		assert.Contains(t, ann.Expect(200, "PATCH", path, step.change).Body, "the change of context waits")
+		seen := s.Expect(200, "GET", path+"/confirmation", nil).JSON
+		assert.Equal(t, step.now, seen["in_force"].(object)["context"])
+		assert.Equal(t, step.next, seen["context"])
+
+		confirmed := s.Expect(200, "POST", path+"/confirmation", nil).JSON
+		assert.Equal(t, step.next, confirmed["context"])
+		assert.Nil(t, confirmed["in_force"])
+	}
 }

@@ -15,9 +15,9 @@ import (
 func newAPIConfirmCommand(dial dialer) *cobra.Command {
 	var managers []string
 	cmd := &cobra.Command{
-		Use: "confirm NAME", Short: "Confirm an API's backends, audiences and scopes",
-		Long: `Confirm an API's backends, audiences and scopes. An API developer's new API admits nobody until
-then, and her later changes of these three wait. Check that the backends are hers, and that the
+		Use: "confirm NAME", Short: "Confirm an API's context, backends, audiences and scopes",
+		Long: `Confirm an API's context, backends, audiences and scopes. An API developer's new API admits nobody
+until then, and her later changes of these wait. Check that the backends are hers, and that the
 names mean nothing else, here or at another key manager, because every subscriber gets them.
 
 The command also creates the scopes at the other key managers, and prepares the keys of all
@@ -47,18 +47,18 @@ You can repeat it for any API. The exit code is 1 if something is left to do.`,
 
 // describeConfirmation lists what an administrator is about to confirm, and what it replaces.
 func describeConfirmation(name string, seen admin.APIConfirmation) string {
-	listOf := func(m admin.APIConfirmedMembers) [4]string {
-		return [4]string{m.Backend, m.SandboxBackend, strings.Join(m.Audience, " "), strings.Join(m.Scopes, " ")}
+	listOf := func(m admin.APIConfirmedMembers) [5]string {
+		return [5]string{m.Context, m.Backend, m.SandboxBackend, strings.Join(m.Audience, " "), strings.Join(m.Scopes, " ")}
 	}
 	next := listOf(admin.APIConfirmedMembers{
-		Backend: seen.Backend, SandboxBackend: seen.SandboxBackend, Audience: seen.Audience, Scopes: seen.Scopes,
+		Context: seen.Context, Backend: seen.Backend, SandboxBackend: seen.SandboxBackend, Audience: seen.Audience, Scopes: seen.Scopes,
 	})
 	now := next
 	if seen.InForce.Scopes != nil { // a change waits
 		now = listOf(seen.InForce)
 	}
 	text := oneLine(fmt.Sprintf("The API %s gets these:", name))
-	for i, label := range []string{"backend:        ", "sandbox backend:", "audiences:      ", "scopes:         "} {
+	for i, label := range []string{"context:        ", "backend:        ", "sandbox backend:", "audiences:      ", "scopes:         "} {
 		text += "\n  " + label + " " + oneLine(cmp.Or(next[i], "none"))
 		if now[i] != next[i] {
 			text += " (until now: " + oneLine(cmp.Or(now[i], "none")) + ")"

@@ -54,9 +54,9 @@ export const Confirmation = ({ id }: { id: string }) => {
   const confirm = useAct(() => call('post', '/admin/v1/apis/{id}/confirmation', { path, match: `"${seen?.generation}"`, body: {} }), ['apis'])
   const warnings = confirm.data?.warnings?.map((text) => <Text key={text} size="sm" lang="en">{text}</Text>)
   if (!seen?.unconfirmed && !seen?.waiting_for.length) return warnings && <Alert color="yellow" variant="light" role="status">{warnings}</Alert>
-  const listOf = (m: components['schemas']['APIConfirmedMembers']) => [m.backend ?? '', m.sandbox_backend ?? '', m.audience.join(', '), m.scopes.join(', ')]
+  const listOf = (m: components['schemas']['APIConfirmedMembers']) => [m.context ?? '', m.backend ?? '', m.sandbox_backend ?? '', m.audience.join(', '), m.scopes.join(', ')]
   const [next, now] = [listOf(seen), listOf(seen.in_force ?? seen)]
-  const labels = [t('apis.backend_url'), t('apis.sandbox_backend'), t('catalogue.audience'), t('apis.scopes')]
+  const labels = [t('apis.context'), t('apis.backend_url'), t('apis.sandbox_backend'), t('catalogue.audience'), t('apis.scopes')]
   const names = seen.waiting_for.join(', ')
   return (
     <Alert color="yellow" variant="light" role="status" title={t(seen.unconfirmed ? 'apis.to_confirm' : 'apis.unconfirmed', { names })}>

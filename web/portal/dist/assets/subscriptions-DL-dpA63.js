@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-E-11WduP.js";import{Bn as t,O as n,bt as r}from"./index-ConV-Fku.js";var i=t(),a=()=>{let t=r();return i.jsx(n,{title:t(`subs.title`),intro:t(`subs.intro`),children:i.jsx(e,{})})};export{a as default};
