@@ -6,6 +6,7 @@ import (
 	"math"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -282,7 +283,17 @@ func (w *revocationModel) isRevoked(m *modelToken) bool {
 	return false
 }
 
-var generations = regexp.MustCompile(` ?(generation|\brun):\d+`)
+var (
+	generations = regexp.MustCompile(` ?(generation|\brun):\d+`)
+	binPartKeys = regexp.MustCompile(`(?m)^(bin part .*) [0-9a-f]{32} =`)
+)
+
+// withoutIndexes returns the sorted rows of a dump without what depends on entry indexes. That includes the key of a part in the
+// bin, which is a hash of the part with its generation.
+func withoutIndexes(dump string) []string {
+	rows := binPartKeys.ReplaceAllString(generations.ReplaceAllString(rowsOnly(dump), ""), "$1 =")
+	return slices.Sorted(strings.Lines(rows))
+}
 
 // TestGroupingChangesNothing checks that commands give the same rows, sequence numbers and results in one
 // entry as in many. Only generations and the runs of webhooks differ, because they are entry indexes.
@@ -314,8 +325,7 @@ func TestGroupingChangesNothing(t *testing.T) {
 				require.Equal(rt, singleResults[i].Seq, r.Seq, "command %d: %+v", i, r)
 				require.Equal(rt, singleResults[i].Head, r.Head, "command %d: %+v", i, r)
 			}
-			a, b := generations.ReplaceAllString(rowsOnly(together.dump()), ""), generations.ReplaceAllString(rowsOnly(apart.dump()), "")
-			require.Equal(rt, b, a, "together")
+			require.Equal(rt, withoutIndexes(apart.dump()), withoutIndexes(together.dump()), "together")
 			require.Equal(rt, apart.View().Counters(), together.View().Counters())
 		}
 	})
