@@ -123,7 +123,7 @@ x-keyraft-sets:
       '403': {$ref: '#/components/responses/P403'}
       '500': {$ref: '#/components/responses/P500'}
       '503': {$ref: '#/components/responses/P503'}
-    # It names a tenant or a resource.
+    # It names a tenant or a record.
     - &read-problems
       <<: *problems
       '404': {$ref: '#/components/responses/P404'}
@@ -4855,7 +4855,7 @@ paths:
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: The objects that use this resource
+          description: The objects that use this record
           headers: *index
           content:
             application/json:
@@ -5044,7 +5044,7 @@ paths:
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
-          description: The objects that use this resource
+          description: The objects that use this record
           headers: *index
           content:
             application/json:
@@ -5303,7 +5303,7 @@ paths:
       tags: [APIs]
       summary: Register an API
       description: |-
-        For this API, gateways then accept tokens from the listed key managers and require the scopes of its resources.
+        For this API, gateways then accept tokens from the listed key managers and require the scopes of its operations.
         The list may include a disabled key manager, whose tokens are accepted after it is enabled.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
@@ -10721,7 +10721,7 @@ components:
     UsageKeyType:
       name: key_type
       in: query
-      description: Only the calls with this type of key. The default is both.
+      description: Only the calls with this key type. The default is both.
       schema: {type: string, enum: [PRODUCTION, SANDBOX]}
     SCIMId: {name: id, in: path, required: true, schema: {type: string}}
     SCIMFilter: {name: filter, in: query, schema: {type: string}, description: RFC 7644 §3.4.2.2}
@@ -10758,7 +10758,7 @@ components:
     Search: {name: search, in: query, description: 'Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`', schema: {type: string}}
     Consistency: {name: consistency, in: query, description: 'With `stale`, the node reads its local state, which may be out of date', schema: {type: string, enum: [stale, linearizable]}}
     IdempotencyKey: {name: Idempotency-Key, in: header, description: 'A retry with the same key returns the first response, including any secret. The key is scoped to the tenant, caller, method and path without the query. Reusing it with a different body returns 422. Use a new key, such as a random UUID, for each request. Responses are not stored for node removals, node promotions, leadership transfers, gossip key rotations and restores.', schema: {type: string, minLength: 1, maxLength: 255, pattern: '^[!-~]+$'}}
-    IfMatch: {name: If-Match, in: header, description: The ETag that the update is based on. The server returns 412 if the resource has changed since then, schema: {type: string}}
+    IfMatch: {name: If-Match, in: header, description: The ETag that the update is based on. The server returns 412 if the record has changed since then, schema: {type: string}}
     WaitGateways: {name: wait, in: query, description: 'With `gateways`, the server waits for gateway acknowledgements and returns a receipt', schema: {type: string, enum: [gateways]}}
     Timeout: {name: timeout, in: query, description: How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s, schema: {type: string}}
     DryRun: {name: dry_run, in: query, description: 'With `true`, nothing changes. The request passes all checks on a copy of the state, and the answer is 200 with a `DryRunResult`: who would lose or gain an API', schema: {type: string, enum: ['true']}}
@@ -10885,10 +10885,10 @@ components:
     P400: {description: The request is invalid. `field` names the invalid input, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P401: {description: The bearer token is missing or invalid, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, DPoP-Nonce: {$ref: '#/components/headers/DPoPNonce'}, WWW-Authenticate: {$ref: '#/components/headers/Challenge'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P403: {description: The token does not permit this operation, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
-    P404: {description: The resource does not exist, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
+    P404: {description: The record does not exist, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P409: {description: The request conflicts with the current state. `code` gives the reason, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P410: {description: '`compacted`: the log no longer has all events after `since`. Load the snapshot', headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
-    P412: {description: The resource has changed since it was read, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
+    P412: {description: The record has changed since it was read, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P413: {description: The body is too large, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P415: {description: The content type is not supported, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
     P422: {description: 'The Idempotency-Key was used for a different request, or the snapshot is invalid', headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
@@ -10944,7 +10944,7 @@ components:
         state: {type: string}
         step: {type: string}
         retry_after: {type: integer, description: 'Seconds to wait before a retry, as requested by the key manager'}
-        used_by: {type: array, description: The first few objects that use the resource, items: {type: object, required: [kind, name], properties: {kind: {type: string}, tenant: {type: string}, name: {type: string}}}}
+        used_by: {type: array, description: The first few objects that use the record, items: {type: object, required: [kind, name], properties: {kind: {type: string}, tenant: {type: string}, name: {type: string}}}}
         missing: {type: array, description: 'The scopes, roles and groups that the request names and that do not exist', items: {type: object, required: [kind, name], properties: {kind: {type: string}, name: {type: string}, api: {type: string, description: The API that a scope would belong to}}}}
     Empty: {type: object, properties: {}}
     APIConfirmationRequest:
@@ -11378,13 +11378,13 @@ components:
               requires:
                 type: array
                 items: {type: string}
-                description: 'The features without which the API must not be served: `mcp`, `subscription`, `tokens_off`, `scope_sets`, `closed_resources`, `partial_segments`, `users_only` and `claim_headers`, and in events also `resources_gzip`. Refuse every request if you lack one'
+                description: 'The features without which the API must not be served: `mcp`, `subscription`, `tokens_off`, `scope_sets`, `closed_operations`, `partial_segments`, `users_only` and `claim_headers`, and in events also `operations_gzip`. Refuse every request if you lack one'
               mcp:
                 type: object
                 description: The rules of an MCP server
                 properties:
                   scopes: {type: array, items: {type: string}, description: Every request needs all of these scopes}
-                  rules: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
+                  rules: {type: array, items: {$ref: '#/components/schemas/APIOperation'}}
               key_managers: {description: '"all", or a list of names'}
               key_manager_ids: {type: array, items: {type: integer, format: int64}, description: 'IDs of the key managers in `key_managers`, in the same order'}
               subscription:
@@ -11424,7 +11424,7 @@ components:
                   audience: {type: string, description: Of the JWT in WSO2's form}
                   pass_token: {type: boolean}
               audience: {type: array, items: {type: string}}
-              resources: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
+              operations: {type: array, items: {$ref: '#/components/schemas/APIOperation'}}
         next_cursor: {type: string}
     GatewayIntrospection:
       type: object
@@ -12523,7 +12523,7 @@ components:
         name: {type: string}
         kind: {type: string, enum: [mcp]}
         version: {type: string}
-        context: {type: string, description: The base path}
+        context: {type: string, description: The path below which the API is served}
         summary: {type: string, description: 'The start of the description, as plain text'}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         audience: {type: array, items: {type: string}, description: A token must have one of these audiences}
@@ -12741,7 +12741,7 @@ components:
         token: {type: string}
         api: {type: string, description: 'The API where the token is used. If omitted, the token is checked without the rules of an API'}
         method: {type: string, description: 'HTTP method of the API request. If omitted, the token must be valid for every method'}
-        url: {type: string, description: 'The full URL or path, as the client sent it. If omitted, the token must be valid for every resource'}
+        url: {type: string, description: 'The full URL or path, as the client sent it. If omitted, the token must be valid for every operation'}
         mcp_method: {type: string, description: 'The method of a request to an MCP server. If omitted, only the server-wide scopes apply'}
         mcp_name: {type: string, description: 'The tool, prompt or resource URI, plain or encoded as in the header Mcp-Name'}
         tool: {type: string, description: 'Short for the `mcp_method` tools/call with this `mcp_name`'}
@@ -13331,7 +13331,7 @@ components:
         values: {type: array, items: {type: string}, description: The allowed values}
         multiple: {type: boolean}
         fixed_after_creation: {type: boolean}
-    APIResource:
+    APIOperation:
       type: object
       additionalProperties: false
       description: 'Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`'
@@ -13342,9 +13342,9 @@ components:
         method: {type: string, maxLength: 20, description: The HTTP method. Omit it or use * to match any method}
         path: {type: string, minLength: 1, maxLength: 1000, description: 'A path pattern such as /orders/{id} or /orders/{id}:cancel. /orders/* matches all paths under /orders'}
         scopes: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'A token needs one of these scopes. If omitted, no scope is required'}
-        public: {type: boolean, description: 'If true, a request needs no token. A public resource cannot have scopes'}
+        public: {type: boolean, description: 'If true, a request needs no token. A public operation cannot have scopes'}
         scope_sets: {$ref: '#/components/schemas/ScopeSets'}
-        closed: {type: boolean, description: 'If true, every request is refused, even if a wider resource would allow it'}
+        closed: {type: boolean, description: 'If true, every request is refused, even if a wider operation would allow it'}
         users_only: {type: boolean, description: 'If true, the token must stand for a user. API keys and the tokens of clients and workloads are refused'}
     ScopeSets:
       description: Instead of `scopes`. A token needs all scopes of any one set
@@ -13358,7 +13358,7 @@ components:
       properties:
         document: {type: string, description: 'The text of the file, in JSON or YAML, up to 24 MiB'}
         name: {type: string, maxLength: 255, description: "The API to create or update. By default, it is made from the document's title, and another version of the API is never replaced"}
-        context: {type: string, description: Replaces the document's base path}
+        context: {type: string, description: Replaces the context that the document gives}
         address: {type: string, description: Replaces the document's address}
         audience: {type: array, maxItems: 100, items: {type: string}}
         key_managers: {type: array, maxItems: 100, items: {type: string}}
@@ -13412,7 +13412,7 @@ components:
         scopes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Only for an MCP server. Every request needs all of these scopes}
         name: {type: string, minLength: 1, maxLength: 255, description: Required on creation}
         version: {type: string, maxLength: 255}
-        context: {type: string, maxLength: 1000, description: "The base path of the API. {version} is replaced with the API's version"}
+        context: {type: string, maxLength: 1000, description: "The path below which the API is served. {version} is replaced with the API's version"}
         description: {type: string, maxLength: 65536, description: 'For the catalogue, in Markdown. HTML and images are not shown'}
         contact_name: {type: string, maxLength: 255, description: Whom developers can ask}
         contact_email: {type: string, maxLength: 255}
@@ -13433,7 +13433,7 @@ components:
           oneOf:
             - {type: string, minLength: 1, maxLength: 255}
             - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
-        resources: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
+        operations: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIOperation'}, description: 'If the list is not empty, requests that match no operation are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client'}
         subscription_role: {type: string, maxLength: 255, description: "With `self_service`: the role that an application's owner needs. Others need an approval"}
@@ -13462,7 +13462,7 @@ components:
         scopes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Only for an MCP server. Every request needs all of these scopes}
         name: {type: string, minLength: 1, maxLength: 255}
         version: {type: string, maxLength: 255}
-        context: {type: string, maxLength: 1000, description: "The base path of the API. {version} is replaced with the API's version"}
+        context: {type: string, maxLength: 1000, description: "The path below which the API is served. {version} is replaced with the API's version"}
         description: {type: string, maxLength: 65536, description: 'For the catalogue, in Markdown. HTML and images are not shown'}
         contact_name: {type: string, maxLength: 255, description: Whom developers can ask}
         contact_email: {type: string, maxLength: 255}
@@ -13479,7 +13479,7 @@ components:
             - {type: string, enum: [all]}
             - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
         audience: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A token needs one of these audiences. If omitted, the audience setting of the gateway decides'}
-        resources: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
+        operations: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIOperation'}, description: 'If the list is not empty, requests that match no operation are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client'}
         subscription_role: {type: string, maxLength: 255, description: "With `self_service`: the role that an application's owner needs. Others need an approval"}
@@ -14054,7 +14054,7 @@ components:
         estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
     UsageLimit:
       type: object
-      description: What is left of a quota or a budget for one type of key.
+      description: What is left of a quota or a budget for one key type.
       required: [key_type, kind, limit, per, used, remaining, resets_at]
       properties:
         key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
@@ -14081,7 +14081,7 @@ components:
         intervals: {type: array, items: {$ref: '#/components/schemas/UsageInterval'}, description: 'Oldest first, without gaps'}
         plan: {$ref: '#/components/schemas/PlanLimits'}
         limits: {type: array, items: {$ref: '#/components/schemas/UsageLimit'}}
-        refusals: {type: array, items: {$ref: '#/components/schemas/UsageRefusal'}, description: 'The latest for each of up to five reasons and each type of key, newest first'}
+        refusals: {type: array, items: {$ref: '#/components/schemas/UsageRefusal'}, description: 'The latest for each of up to five reasons and each key type, newest first'}
     SubscriberUsage:
       type: object
       description: The sum of one subscription's intervals. It may have been deleted since.
@@ -14110,7 +14110,7 @@ components:
         others: {$ref: '#/components/schemas/UsageFigures'}
     GatewayCount:
       type: object
-      description: What one caller has done at an API, with one type of key and within one hour.
+      description: What one caller has done at an API, with one key type and within one hour.
       required: [tenant, api, hour, figures]
       properties:
         tenant: {type: string}

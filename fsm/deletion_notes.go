@@ -32,11 +32,11 @@ func (s step) noteDeletedAPI(api *state.API) {
 // old may be nil.
 func (s step) noteLeftPlace(old, next *state.API) {
 	left := &state.API{Name: old.GetName(), Owner: next.GetOwner(), NormalAudience: old.AudiencesBeyond(next)}
-	if old.BasePath() != next.BasePath() {
+	if old.ExpandedContext() != next.ExpandedContext() {
 		left.Context, left.Version = old.GetContext(), old.GetVersion()
 	}
 	if left.GetContext() != "" || len(left.GetNormalAudience()) > 0 {
-		place := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", left.GetName(), left.BasePath(), left.GetNormalAudience()))
+		place := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", left.GetName(), left.ExpandedContext(), left.GetNormalAudience()))
 		s.noteDeletion(old.GetTenant(), state.LeftByAPI, fmt.Sprintf("%x", place[:8]), &state.Deletion{Api: left})
 	}
 }

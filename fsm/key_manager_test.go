@@ -49,7 +49,7 @@ func api(name, manager string, id uint64) *state.API {
 	return &state.API{Tenant: "default", Name: name, Version: "v1", Context: "/" + name,
 		KeyManagers: []*state.KeyManagerRef{{Name: manager, Id: id}, {Name: "resident"}},
 		Audience:    []string{"https://orders.example"}, Subscription: state.Open,
-		Resources: []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
+		Operations: []*state.Operation{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
 }
 
 // TestIssuerBelongsToOneKeyManagerPerTenant checks that an issuer is unique among a tenant's own and global key

@@ -98,9 +98,9 @@ func TestAnAPIAndItsNewScopesAreStoredTogether(t *testing.T) {
 	n.refuseUnknownScopes()
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "old"}})
 	put := func(change func(*command.PutAPI)) command.Reject {
-		resource := &state.APIResource{Path: "/", ScopeSets: []*state.ScopeSet{{Scopes: []string{"old", "pay"}}}}
+		operation := &state.Operation{Path: "/", ScopeSets: []*state.ScopeSet{{Scopes: []string{"old", "pay"}}}}
 		c := &command.PutAPI{
-			Api:       &state.API{Tenant: "default", Name: "bank", EveryKeyManager: true, Resources: []*state.APIResource{resource}},
+			Api:       &state.API{Tenant: "default", Name: "bank", EveryKeyManager: true, Operations: []*state.Operation{operation}},
 			NewScopes: []*state.Scope{{Name: "pay", Roles: []string{"clerk"}}}, NewRoles: []string{"clerk"},
 		}
 		change(c)

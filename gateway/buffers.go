@@ -21,21 +21,21 @@ func newCopyBuffers() copyBuffers {
 func (b copyBuffers) Get() []byte       { return b.pool.Get().(*[copyBufferSize]byte)[:] }
 func (b copyBuffers) Put(buffer []byte) { b.pool.Put((*[copyBufferSize]byte)(buffer)) }
 
-// dial connects to an upstream. A plain connection would allocate a buffer for each body that it sends.
+// dial connects to a backend. A plain connection would allocate a buffer for each body that it sends.
 func (b copyBuffers) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: readTimeout}).DialContext(ctx, network, address)
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		return &upstreamConn{tcp, b}, nil
+		return &backendConn{tcp, b}, nil
 	}
 	return conn, err
 }
 
-type upstreamConn struct {
+type backendConn struct {
 	*net.TCPConn
 	buffers copyBuffers
 }
 
-func (c *upstreamConn) ReadFrom(body io.Reader) (int64, error) {
+func (c *backendConn) ReadFrom(body io.Reader) (int64, error) {
 	buffer := c.buffers.Get()
 	defer c.buffers.Put(buffer)
 	return io.CopyBuffer(struct{ io.Writer }{c.TCPConn}, body, buffer)

@@ -32,7 +32,7 @@ var (
 	accountProtocols  = []string{"openai-organization.", "openai-project."}                      // prefixes, in OpenAI's Realtime API
 )
 
-var errCredentialRefused = errors.New("the upstream answers 401; check upstream_credential_file and upstream_credential_header")
+var errCredentialRefused = errors.New("the backend answers 401; check backend_credential_file and backend_credential_header")
 
 // Credential is the key with which the reverse proxy authenticates to one backend. It is safe for concurrent use.
 type Credential struct {
@@ -89,7 +89,7 @@ func (c *Credential) readValue() string {
 	value, err := c.readFile()
 	if wasFailing := c.failing.Swap(err != nil); err != nil {
 		if !wasFailing {
-			c.log.Warn("the credential file of an upstream is unusable; the last key stays in use", "file", c.file, "error", err)
+			c.log.Warn("the credential file of a backend is unusable; the last key stays in use", "file", c.file, "error", err)
 		}
 		return *c.value.Load()
 	}
@@ -99,8 +99,8 @@ func (c *Credential) readValue() string {
 
 // keyRing finds the key of a backend by its address. A key never follows an API's name, since the API's record can change.
 type keyRing struct {
-	ofUpstream map[*url.URL]*Credential // two upstreams may have one URL and different keys
-	byAddress  []addressedCredential    // the longest path first
+	ofBackend map[*url.URL]*Credential // two backends may have one URL and different keys
+	byAddress []addressedCredential    // the longest path first
 }
 
 type addressedCredential struct {
@@ -110,11 +110,11 @@ type addressedCredential struct {
 }
 
 // newKeyRing arranges the keys of ProxyConfig.Credentials or SandboxCredentials.
-func newKeyRing(all map[string]*Credential, upstreams map[string]*url.URL) keyRing {
-	c := keyRing{ofUpstream: map[*url.URL]*Credential{}}
+func newKeyRing(all map[string]*Credential, backends map[string]*url.URL) keyRing {
+	c := keyRing{ofBackend: map[*url.URL]*Credential{}}
 	for key, credential := range all {
-		if upstream := upstreams[key]; upstream != nil {
-			c.ofUpstream[upstream] = credential
+		if backend := backends[key]; backend != nil {
+			c.ofBackend[backend] = credential
 		} else if address, err := match.ParseBackend(key); err == nil {
 			c.byAddress = append(c.byAddress, addressedCredential{credential, match.PatternOf(address), address.EscapedPath()})
 		}
@@ -125,7 +125,7 @@ func newKeyRing(all map[string]*Credential, upstreams map[string]*url.URL) keyRi
 
 // find returns nil if the backend has no key.
 func (c keyRing) find(backend *url.URL) *Credential {
-	if credential := c.ofUpstream[backend]; credential != nil {
+	if credential := c.ofBackend[backend]; credential != nil {
 		return credential
 	}
 	for _, credential := range c.byAddress {

@@ -26,9 +26,9 @@ const ShuttingDown sdk.Reason = "shutting_down"
 
 // The reasons for which the reverse proxy cannot serve a request that it has accepted.
 const (
-	UpstreamDown         sdk.Reason = "upstream_down"
-	UpstreamUnauthorized sdk.Reason = "upstream_unauthorized" // the backend refuses the gateway's Credential
-	UnknownSession       sdk.Reason = "unknown_session"       // of MCP's HTTP+SSE transport
+	BackendDown         sdk.Reason = "backend_down"
+	BackendUnauthorized sdk.Reason = "backend_unauthorized" // the backend refuses the gateway's Credential
+	UnknownSession      sdk.Reason = "unknown_session"      // of MCP's HTTP+SSE transport
 )
 
 // retryAfter is the Retry-After value of a 503, in seconds. A gateway polls more often than that.

@@ -33,19 +33,19 @@ const (
 
 // guard ends a proxied request, in both directions, when its token no longer allows it.
 type guard struct {
-	ctx      context.Context // of the request to the upstream; its cause may be a *sdk.Refusal
-	cancel   context.CancelCauseFunc
-	proxy    *proxy
-	upstream upstream
-	client   *http.ResponseController
-	request  sdk.Request
-	caller   *sdk.Identity // of call
-	release  func()
-	freeIDs  func()            // ends the claim on the request's JSON-RPC IDs
-	cuts     []func() bool     // each undoes a call of cutAfter
-	call     *http.Request     // to an MCP server that does not notice a closed connection; else nil
-	done     chan struct{}     // closed when the request has ended at both peers
-	stopped  chan *sdk.Refusal // gets the first reason from stop
+	ctx     context.Context // of the request to the backend; its cause may be a *sdk.Refusal
+	cancel  context.CancelCauseFunc
+	proxy   *proxy
+	backend backend
+	client  *http.ResponseController
+	request sdk.Request
+	caller  *sdk.Identity // of call
+	release func()
+	freeIDs func()            // ends the claim on the request's JSON-RPC IDs
+	cuts    []func() bool     // each undoes a call of cutAfter
+	call    *http.Request     // to an MCP server that does not notice a closed connection; else nil
+	done    chan struct{}     // closed when the request has ended at both peers
+	stopped chan *sdk.Refusal // gets the first reason from stop
 
 	mu      sync.Mutex
 	ended   bool // client must not be used any more
@@ -56,16 +56,16 @@ type guard struct {
 
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
 // error is a *sdk.Refusal.
-func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, backend upstream, request sdk.Request) (*guard, error) {
+func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, backend backend, request sdk.Request) (*guard, error) {
 	g := &guard{
 		proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *sdk.Refusal, 1),
 	}
 	var err error
-	if g.freeIDs, err = p.calls.claim(backend.route.Upstream.Host, r.Header, request.MCP.RequestIDs()); err != nil {
+	if g.freeIDs, err = p.calls.claim(backend.route.Backend.Host, r.Header, request.MCP.RequestIDs()); err != nil {
 		return nil, err
 	}
 	g.ctx, g.cancel = context.WithCancelCause(r.Context())
-	g.upstream = backend
+	g.backend = backend
 	if g.release, err = p.Gateway.Watch(g.ctx, request, g.stop); err != nil {
 		g.cancel(nil)
 		g.freeIDs()
@@ -81,7 +81,7 @@ func (g *guard) cutAfter(phase context.Context) {
 	g.cuts = append(g.cuts, context.AfterFunc(phase, func() { g.interrupt(newShutdownRefusal()) }))
 }
 
-func (g *guard) isMCP() bool { return g.upstream.route.API.MCP != nil }
+func (g *guard) isMCP() bool { return g.backend.route.API.MCP != nil }
 
 // stop ends the request and waits for that.
 func (g *guard) stop(refused *sdk.Refusal) {
@@ -97,7 +97,7 @@ func (g *guard) stop(refused *sdk.Refusal) {
 	}
 }
 
-// interrupt wakes everything that waits for the upstream or the client.
+// interrupt wakes everything that waits for the backend or the client.
 func (g *guard) interrupt(cause error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -121,7 +121,7 @@ func (g *guard) setReading(reading bool) {
 	}
 }
 
-// endUpload drops what is left of a body that the upstream did not wait for. net/http would wait for it without
+// endUpload drops what is left of a body that the backend did not wait for. net/http would wait for it without
 // a limit.
 func (g *guard) endUpload(body io.Closer) {
 	if g.upload.Load() && g.ctx.Err() == nil {
@@ -193,7 +193,7 @@ func (g *guard) cancelCalls(reason string) {
 		if notice.Header.Get("Mcp-Method") != "" {
 			notice.Header.Set("Mcp-Method", method)
 		}
-		response, err := g.upstream.RoundTrip(notice)
+		response, err := g.backend.RoundTrip(notice)
 		if err == nil {
 			if _ = response.Body.Close(); response.StatusCode >= http.StatusMultipleChoices {
 				err = fmt.Errorf("it answered with status %d", response.StatusCode)
@@ -226,7 +226,7 @@ func (g *guard) recheck() error {
 	return context.Cause(g.ctx)
 }
 
-// watchRequest guards the body of the request to the upstream.
+// watchRequest guards the body of the request to the backend.
 func (g *guard) watchRequest(out *http.Request, caller *sdk.Identity) {
 	switch {
 	case g.isMCP() && len(g.request.MCP.IDsToCancel()) > 0:
@@ -309,7 +309,7 @@ func (b *guardedBody) Read(into []byte) (int, error) {
 		b.guard.freeIDs()
 	}
 	if err != nil && err != io.EOF && !errors.Is(err, net.ErrClosed) {
-		b.guard.proxy.server.cfg.Logger.Warn("an upstream broke off its response", "api", b.guard.request.API, "error", err)
+		b.guard.proxy.server.cfg.Logger.Warn("a backend broke off its response", "api", b.guard.request.API, "error", err)
 	}
 	return n, err
 }
@@ -348,7 +348,7 @@ func (s *mcpStream) Read(into []byte) (int, error) {
 	return s.trailer.Read(into)
 }
 
-// guardedSocket is the upstream's side of a WebSocket.
+// guardedSocket is the backend's side of a WebSocket.
 type guardedSocket struct {
 	guardedBody
 	backend io.Writer

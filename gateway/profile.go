@@ -61,22 +61,22 @@ func wso2FaultOf(reason sdk.Reason) wso2Fault {
 		return wso2Fault{"900903", "Access Token Expired", "Get a new access token and try again"}
 	case sdk.Inactive:
 		return wso2Fault{"900904", "Access Token Inactive", "Get a new access token and try again"}
-	case sdk.UnknownResource, sdk.AmbiguousPath:
+	case sdk.UnknownOperation, sdk.AmbiguousPath:
 		return wso2Fault{"900906", "No matching resource found for given API Request", "Check the API's documentation for the method and the path"}
 	case sdk.APIDisabled, sdk.APIUnsupported, sdk.SubscriptionBlocked:
 		return wso2Fault{"900907", "The requested API is temporarily blocked", "Try again later, or ask its publisher"}
 	case sdk.UnknownAPI:
 		return wso2Fault{"900908", "Resource forbidden", "The gateway knows no such API"}
 	case sdk.NotSubscribed, sdk.NoSandbox:
-		return wso2Fault{"900908", "Resource forbidden", "The application has no active subscription to this API for this type of key"}
+		return wso2Fault{"900908", "Resource forbidden", "The application has no active subscription to this API for this key type"}
 	case sdk.WrongAPI, sdk.APIKeysOff, sdk.APIKeySuspended, sdk.WrongNetwork:
 		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
 	case sdk.UsersOnly:
 		return wso2Fault{"900905", "Incorrect Access Token Type is provided", "Send a token for which a user has signed in"}
 	case sdk.InsufficientScope:
-		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the resource needs"}
+		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the operation needs"}
 	case sdk.NotSynced, sdk.Stale, sdk.Unreachable, sdk.Internal, sdk.ProofsFull, ShuttingDown,
-		UpstreamDown, UpstreamUnauthorized:
+		BackendDown, BackendUnauthorized:
 		return wso2Fault{"900900", "Unclassified Authentication Failure", "Try again shortly"}
 	}
 	return wso2Fault{"900901", "Invalid Credentials", "Make sure you have provided the correct security credentials"}

@@ -36,7 +36,7 @@ const (
 	// maxReserved is the most memory in bytes that a body gets before it has arrived.
 	maxReserved = 256 << 10
 	bodyTimeout = time.Minute // for reading the body of a request to an MCP server or a model
-	maxIdle     = 256         // idle connections to each upstream
+	maxIdle     = 256         // idle connections to each backend
 
 	// JSON-RPC error codes.
 	codeHeaderMismatch = -32020 // MCP 2026-07-28, Streamable HTTP, "Server Validation"
@@ -48,15 +48,15 @@ const (
 type ProxyConfig struct {
 	// Gateway finds the API of each request, and watches the tokens and API keys of open responses.
 	Gateway *sdk.Gateway
-	// AllowedBackends describes the backends that an API's record may name. Without it, only Upstreams are served.
+	// AllowedBackends describes the backends that an API's record may name. Without it, only Backends are served.
 	AllowedBackends []match.BackendPattern
-	// Upstreams maps API names to backends that take the place of those in their records. A path in the URL replaces the API's context.
-	Upstreams map[string]*url.URL
-	// Credentials holds the keys of the backends that need one, each under a name of Upstreams, or else under a URL. That covers
+	// Backends maps API names to backends that take the place of those in their records. A path in the URL replaces the API's context.
+	Backends map[string]*url.URL
+	// Credentials holds the keys of the backends that need one, each under a name of Backends, or else under a URL. That covers
 	// the backends at or below it, and the longest counts.
 	Credentials map[string]*Credential
-	// SandboxUpstreams and SandboxCredentials take the place of both for sandbox keys.
-	SandboxUpstreams   map[string]*url.URL
+	// SandboxBackends and SandboxCredentials take the place of both for sandbox keys.
+	SandboxBackends    map[string]*url.URL
 	SandboxCredentials map[string]*Credential
 	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB. A model call may have 32 MiB in any case.
 	MaxBody int64
@@ -84,14 +84,14 @@ type proxy struct {
 }
 
 func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
-	if cfg.Gateway == nil || cfg.Upstreams[""] != nil {
-		return nil, errors.New("gateway: the proxy needs a gateway, and each upstream the name of its API")
+	if cfg.Gateway == nil || cfg.Backends[""] != nil {
+		return nil, errors.New("gateway: the proxy needs a gateway, and each backend the name of its API")
 	}
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
 	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers(), bodies: &sync.Pool{New: func() any { return new(bytes.Buffer) }}}
 	p.serving, p.cutAll = context.WithCancel(context.Background())
-	p.router = cfg.Gateway.NewRouter(sdk.Upstreams{Allowed: cfg.AllowedBackends, Production: cfg.Upstreams, Sandbox: cfg.SandboxUpstreams})
-	p.keys, p.sandboxKeys = newKeyRing(cfg.Credentials, cfg.Upstreams), newKeyRing(cfg.SandboxCredentials, cfg.SandboxUpstreams)
+	p.router = cfg.Gateway.NewRouter(sdk.Backends{Allowed: cfg.AllowedBackends, Production: cfg.Backends, Sandbox: cfg.SandboxBackends})
+	p.keys, p.sandboxKeys = newKeyRing(cfg.Credentials, cfg.Backends), newKeyRing(cfg.SandboxCredentials, cfg.SandboxBackends)
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), routingHeaders, []string{
 		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
 		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",
@@ -199,13 +199,13 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.forward(w, r, route, who, in)
 }
 
-// chooseBackend returns the route for the caller's type of key, at the API whose rules the request has passed.
+// chooseBackend returns the route for the caller's key type, at the API whose rules the request has passed.
 func (p *proxy) chooseBackend(r *http.Request, checked sdk.Route, who *sdk.Identity) (sdk.Route, *sdk.Refusal) {
 	switch isSandbox := who.KeyType == sdk.KeyTypeSandbox; {
 	case isSandbox == checked.IsSandbox:
 		return checked, nil
 	case !isSandbox:
-		return checked, &sdk.Refusal{Reason: UpstreamDown, Status: http.StatusBadGateway, Message: "this API has only a sandbox; use a sandbox key"}
+		return checked, &sdk.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "this API has only a sandbox; use a sandbox key"}
 	}
 	route, err := p.router.FindRoute(r.Host, r.URL.EscapedPath(), true)
 	switch {
@@ -293,7 +293,7 @@ func (p *proxy) readMCPCall(w http.ResponseWriter, r *http.Request, in *inputs, 
 	return refused == nil
 }
 
-// readBody returns a request's body of at most limit bytes, and keeps it for the upstream.
+// readBody returns a request's body of at most limit bytes, and keeps it for the backend.
 func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody, limit int64) ([]byte, *sdk.Refusal) {
 	limited := http.MaxBytesReader(w, r.Body, limit)
 	body := new(bytes.Buffer)
@@ -342,7 +342,7 @@ func (p *proxy) checkToken(ctx context.Context, in *inputs) *sdk.Refusal {
 	}
 	request.MCP = nil
 	request.Preflight = false
-	request.URL = "" // no public resource applies
+	request.URL = "" // no public operation applies
 	if err := p.Gateway.Recheck(ctx, request); err != nil {
 		if reason := sdk.ReasonOf(err); reason != sdk.InsufficientScope && reason != sdk.UsersOnly { // these depend on body and path
 			return asRefusal(err)
@@ -351,7 +351,7 @@ func (p *proxy) checkToken(ctx context.Context, in *inputs) *sdk.Refusal {
 	return nil
 }
 
-// forward sends an accepted request to its upstream, and streams the response for as long as the token is valid.
+// forward sends an accepted request to its backend, and streams the response for as long as the token is valid.
 func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route, who *sdk.Identity, in *inputs) {
 	request, _ := p.server.buildRequest(in) // decide has accepted it
 	if who.Anonymous {                      // the request has passed without its credentials, so their end must not stop it
@@ -363,7 +363,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		p.writeRefusal(w, in, refused)
 		return
 	}
-	backend := upstream{p.server.cfg.Tracer.WrapTransport(p.transport), route, endpoint != nil}
+	backend := backend{p.server.cfg.Tracer.WrapTransport(p.transport), route, endpoint != nil}
 	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
 		backend.transport = credentialTransport{backend.transport, credential}
 	}
@@ -388,7 +388,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		}
 	}()
 	reverse := httputil.ReverseProxy{
-		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
+		Transport: guard.backend, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
 		ModifyResponse: func(response *http.Response) error {
 			replaceFigures(response, in)
 			if meter != nil {
@@ -401,7 +401,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			return guard.watchResponse(response)
 		},
 		Rewrite: func(pr *httputil.ProxyRequest) {
-			target := route.UpstreamURL()
+			target := route.BackendURL()
 			target.RawQuery = pr.Out.URL.RawQuery
 			pr.Out.URL = cmp.Or(endpoint, target)
 			pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
@@ -434,7 +434,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 				p.writeRefusal(w, in, refused)
 				return
 			}
-			p.writeUpstreamError(w, r, in, route, err)
+			p.writeBackendError(w, r, in, route, err)
 		},
 	}
 	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
@@ -452,20 +452,20 @@ func mayStayUnread(r *http.Request, who *sdk.Identity) bool {
 // findCredential returns the key of a route's backend, or nil.
 func (p *proxy) findCredential(route sdk.Route) *Credential {
 	if route.IsSandbox {
-		return p.sandboxKeys.find(route.Upstream)
+		return p.sandboxKeys.find(route.Backend)
 	}
-	return p.keys.find(route.Upstream)
+	return p.keys.find(route.Backend)
 }
 
-func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, in *inputs, route sdk.Route, err error) {
-	failure := &sdk.Refusal{Reason: UpstreamDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
+func (p *proxy) writeBackendError(w http.ResponseWriter, r *http.Request, in *inputs, route sdk.Route, err error) {
+	failure := &sdk.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
 	switch {
 	case errors.Is(err, errCredentialRefused):
-		failure.Reason = UpstreamUnauthorized
+		failure.Reason = BackendUnauthorized
 		failure.Message = "the API's server refuses the gateway's own credential; tell the gateway's operator"
-		p.server.cfg.Logger.Warn("an upstream refuses its credential", "api", route.API.Name, "error", err)
+		p.server.cfg.Logger.Warn("a backend refuses its credential", "api", route.API.Name, "error", err)
 	case r.Context().Err() == nil:
-		p.server.cfg.Logger.Warn("an upstream does not answer", "api", route.API.Name, "error", err)
+		p.server.cfg.Logger.Warn("a backend does not answer", "api", route.API.Name, "error", err)
 	default:
 		in.isLogged = true // the client has gone, and nobody has refused it
 	}
@@ -473,7 +473,7 @@ func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, in *i
 }
 
 // resetConnection aborts a response in HTTP/1.0, where an orderly close means that the body is complete. nginx
-// speaks that version to its upstreams by default.
+// speaks that version to its backends by default.
 func resetConnection(client *http.ResponseController) {
 	conn, _, err := client.Hijack()
 	if err != nil {

@@ -130,7 +130,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	return errors.Join(err, shutdownErr)
 }
 
-// warnOfUnservedAPIs logs each time that an upstream turns out to have no API, or an API a backend that is not allowed, until ctx ends.
+// warnOfUnservedAPIs logs each time that a backend turns out to have no API, or an API a backend that is not allowed, until ctx ends.
 func warnOfUnservedAPIs(ctx context.Context, g *sdk.Gateway, router *sdk.Router, log *slog.Logger) {
 	warnOfNew := func(names, reported []string, text string) {
 		for _, name := range slices.Compact(slices.Clone(names)) {
@@ -150,7 +150,7 @@ func warnOfUnservedAPIs(ctx context.Context, g *sdk.Gateway, router *sdk.Router,
 			continue
 		}
 		unknown, notAllowed := router.Unserved()
-		warnOfNew(unknown, wasUnknown, "an upstream names an API that does not exist, and gets no requests; create the API, or correct --upstream")
+		warnOfNew(unknown, wasUnknown, "a backend names an API that does not exist, and gets no requests; create the API, or correct --backend")
 		warnOfNew(notAllowed, wasNotAllowed, "an API names a backend that gets no requests from this gateway; if it should, add it to --allow-backend")
 		wasUnknown, wasNotAllowed = unknown, notAllowed
 	}
@@ -165,22 +165,22 @@ func newProxyConfig(cfg config.Gateway, g *sdk.Gateway, log *slog.Logger) (*Prox
 	if proxy.AllowedBackends, err = cfg.AllowedBackends(); err != nil {
 		return nil, err
 	}
-	if proxy.Upstreams, err = cfg.Upstreams(); err != nil {
+	if proxy.Backends, err = cfg.Backends(); err != nil {
 		return nil, err
 	}
-	if proxy.SandboxUpstreams, err = cfg.SandboxUpstreams(); err != nil {
+	if proxy.SandboxBackends, err = cfg.SandboxBackends(); err != nil {
 		return nil, err
 	}
-	production, sandbox := cfg.UpstreamCredentials()
-	if proxy.Credentials, err = loadCredentials("upstream_credential_file", production, log); err != nil {
+	production, sandbox := cfg.BackendCredentials()
+	if proxy.Credentials, err = loadCredentials("backend_credential_file", production, log); err != nil {
 		return nil, err
 	}
-	proxy.SandboxCredentials, err = loadCredentials("sandbox_upstream_credential_file", sandbox, log)
+	proxy.SandboxCredentials, err = loadCredentials("sandbox_backend_credential_file", sandbox, log)
 	return proxy, err
 }
 
 // loadCredentials reads the files that the setting key names.
-func loadCredentials(key string, sources map[string]config.UpstreamCredential, log *slog.Logger) (map[string]*Credential, error) {
+func loadCredentials(key string, sources map[string]config.BackendCredential, log *slog.Logger) (map[string]*Credential, error) {
 	credentials := map[string]*Credential{}
 	for name, source := range sources {
 		var err error

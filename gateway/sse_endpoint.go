@@ -25,11 +25,11 @@ const (
 	maxSessionTokens = 100     // that may post to one stream
 )
 
-// sseSession identifies a stream. Only the caller who has opened it can use its endpoint, and only at that upstream.
-type sseSession struct{ id, api, upstream, path, issuer, subject, client, keyType string }
+// sseSession identifies a stream. Only the caller who has opened it can use its endpoint, and only at that backend.
+type sseSession struct{ id, api, backend, path, issuer, subject, client, keyType string }
 
 func newSSESession(id string, route sdk.Route, who *sdk.Identity) sseSession {
-	s := sseSession{id: id, api: route.API.Name, upstream: route.Upstream.String(), path: route.Path}
+	s := sseSession{id: id, api: route.API.Name, backend: route.Backend.String(), path: route.Path}
 	if who.Anonymous {
 		return s
 	}
@@ -79,9 +79,9 @@ func (s *sseStream) endWith(request sdk.Request) *sdk.Refusal {
 // sseEndpoints holds the *sseStream of each open sseSession.
 type sseEndpoints struct{ open sync.Map }
 
-// publish returns what the client is told in place of the upstream's endpoint. It works until the stream of g ends.
+// publish returns what the client is told in place of the backend's endpoint. It works until the stream of g ends.
 func (e *sseEndpoints) publish(g *guard, endpoint string, who *sdk.Identity) string {
-	route := g.upstream.route
+	route := g.backend.route
 	target, isInside := route.ResolveOwn(endpoint)
 	if target == nil || who.Anonymous && !isInside {
 		return route.PublicLocation(endpoint)
@@ -92,7 +92,7 @@ func (e *sseEndpoints) publish(g *guard, endpoint string, who *sdk.Identity) str
 	return route.Path + "?" + sessionParameter + "=" + session.id
 }
 
-// admit ties a message to the stream whose endpoint it is for, and returns the upstream's URL. Both results are nil for
+// admit ties a message to the stream whose endpoint it is for, and returns the backend's URL. Both results are nil for
 // other requests.
 func (e *sseEndpoints) admit(r *http.Request, route sdk.Route, who *sdk.Identity, request sdk.Request) (*url.URL, *sdk.Refusal) {
 	if route.API.MCP == nil || r.Method != http.MethodPost || !r.URL.Query().Has(sessionParameter) {

@@ -64,7 +64,7 @@ func FuzzEndpointStream(f *testing.F) {
 // The MCP SDK for Python 2.4.1 gets a new client ID for a step-up, as TestGuideMCPPython shows.
 func TestASessionBelongsToOneSubjectAndKeyType(t *testing.T) {
 	t.Parallel()
-	route := sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop"}, Upstream: &url.URL{Host: "production"}}}
+	route := sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop"}, Backend: &url.URL{Host: "production"}}}
 	of := func(subject, client, keyType string) sseSession {
 		return newSSESession("1", route, &sdk.Identity{Subject: subject, ClientID: client, KeyType: keyType})
 	}
@@ -77,7 +77,7 @@ func TestASessionBelongsToOneSubjectAndKeyType(t *testing.T) {
 func TestASandboxKeyCannotPostToAnAnonymousStreamOfProduction(t *testing.T) {
 	t.Parallel()
 	at := func(host string) sdk.Route {
-		return sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop", MCP: &match.MCPServer{}}, Upstream: &url.URL{Host: host}}}
+		return sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop", MCP: &match.MCPServer{}}, Backend: &url.URL{Host: host}}}
 	}
 	var endpoints sseEndpoints
 	stream := &sseStream{target: &url.URL{Host: "production"}, tokens: map[[2]string]bool{{}: true}}

@@ -149,7 +149,7 @@ func recipientsOf(c *verify.Claims) []string {
 	})
 }
 
-// callAsMachine calls an API with the machine's token, which a resource for users must refuse.
+// callAsMachine calls an API with the machine's token, which an operation for users must refuse.
 func (l *life) callAsMachine(ctx context.Context) {
 	if l.machine.token == "" {
 		l.skip(bringClient, "there is no token of a machine", stepAPI)
@@ -175,7 +175,7 @@ func (l *life) callAsMachine(ctx context.Context) {
 		l.reportCall(ctx, stepAPI, l.machine, call, first)
 		return
 	}
-	const detail = "a resource with users_only takes the machine's token"
+	const detail = "an operation with users_only takes the machine's token"
 	if l.tryChange(ctx, patch{"user_marks": l.vendor.DefaultReading().UserMarks}, isRefused) {
 		l.propose(stepAPI, l.takeProposal(), detail)
 		return
@@ -242,7 +242,7 @@ func (l *life) reportCall(ctx context.Context, step string, s sample, call Trial
 	case verdict.Accepted && call.UsersOnly:
 		l.add(step, WorksYes, "", "her token passes at an API %s", call)
 	case verdict.Accepted:
-		l.add(step, WorksYes, "", "the token passes at an API %s, but not at a resource with users_only", call)
+		l.add(step, WorksYes, "", "the token passes at an API %s, but not at an operation with users_only", call)
 	default:
 		l.proposePart(step, change)
 		f = l.fail(step, "", refused, call, verdict.Reason, verdict.Detail)

@@ -162,7 +162,7 @@ func (l *life) addUserClaims(change patch, claims, values, known []string) {
 	}
 }
 
-// callAsUser calls a resource for users with her token.
+// callAsUser calls an operation for users with her token.
 func (l *life) callAsUser(ctx context.Context) {
 	const step = stepUserAPI
 	token := l.judge(ctx, l.draft, l.user.token).Claims

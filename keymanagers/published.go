@@ -130,8 +130,8 @@ func publishedOperations(a *state.API) wire.API {
 			out.KeyManagers, out.KeyManagerIDs = append(out.KeyManagers, ref.GetName()), append(out.KeyManagerIDs, ref.GetId())
 		}
 	}
-	for _, r := range a.GetResources() {
-		out.Resources = append(out.Resources, wire.Resource{
+	for _, r := range a.GetOperations() {
+		out.Operations = append(out.Operations, wire.Operation{
 			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
 			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(), UsersOnly: r.GetUsersOnly(),
 		})
@@ -139,8 +139,8 @@ func publishedOperations(a *state.API) wire.API {
 	if a.IsMCP() {
 		return withMCPRules(out, a)
 	}
-	if len(a.GetScopes()) > 0 && !slices.ContainsFunc(out.Resources, func(r wire.Resource) bool { return r.Path == "/*" && r.Method == "*" }) {
-		out.Resources = append(out.Resources, wire.Resource{Method: "*", Path: "/*", Scopes: a.GetScopes()})
+	if len(a.GetScopes()) > 0 && !slices.ContainsFunc(out.Operations, func(r wire.Operation) bool { return r.Path == "/*" && r.Method == "*" }) {
+		out.Operations = append(out.Operations, wire.Operation{Method: "*", Path: "/*", Scopes: a.GetScopes()})
 	}
 	return out
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// withMCPRules completes the published form of an MCP server. out has all of a's resources. The rules for MCP
+// withMCPRules completes the published form of an MCP server. out has all of a's operations. The rules for MCP
 // operations, which have no path, move to out.MCP.
 func withMCPRules(out wire.API, a *state.API) wire.API {
 	out.MCP = &wire.MCP{Scopes: a.GetScopes()}
-	out.Resources = slices.DeleteFunc(out.Resources, func(r wire.Resource) bool { return r.Path == "" })
-	for _, r := range a.GetResources() {
+	out.Operations = slices.DeleteFunc(out.Operations, func(r wire.Operation) bool { return r.Path == "" })
+	for _, r := range a.GetOperations() {
 		if r.GetPath() == "" {
 			out.MCP.Rules = append(out.MCP.Rules, wire.MCPRule{
 				Method: cmp.Or(r.GetMcpMethod(), match.ToolsCall),

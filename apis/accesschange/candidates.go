@@ -79,7 +79,7 @@ func accessMembers(a *state.API) *state.API {
 		Name: a.GetName(), Kind: a.GetKind(), Disabled: a.GetDisabled(), Unconfirmed: a.GetUnconfirmed(),
 		Audience: a.GetAudience(), Scopes: a.GetScopes(),
 		EveryKeyManager: a.GetEveryKeyManager(), KeyManagers: a.GetKeyManagers(), KeysOff: a.GetKeysOff(),
-		Subscription: a.GetSubscription(), Sandbox: a.GetSandbox(), Resources: a.GetResources(),
+		Subscription: a.GetSubscription(), Sandbox: a.GetSandbox(), Operations: a.GetOperations(),
 	}
 }
 

@@ -88,13 +88,13 @@ func (s *side) readVersion(name string) (*version, error) {
 
 // listOperations leaves out the public ones, which no caller can lose.
 func listOperations(api *state.API) (all []operation) {
-	resources := api.GetResources()
+	operations := api.GetOperations()
 	if api.IsMCP() {
-		resources = append([]*state.APIResource{{McpMethod: "initialize"}}, resources...)
-	} else if len(resources) == 0 {
-		resources = []*state.APIResource{{Path: "/*"}}
+		operations = append([]*state.Operation{{McpMethod: "initialize"}}, operations...)
+	} else if len(operations) == 0 {
+		operations = []*state.Operation{{Path: "/*"}}
 	}
-	for _, r := range resources {
+	for _, r := range operations {
 		method := cmp.Or(r.GetMethod(), "GET")
 		op := operation{method + " " + r.GetPath(), match.Request{Method: method, URL: match.SamplePath(r.GetPath()), ContextRemoved: true}}
 		if r.GetPath() == "" {

@@ -30,8 +30,8 @@ const (
 type Definition struct {
 	// Settings has the names of the admin API. "" is the default, and a list has one item in each line. A setting that
 	// the document's format cannot express is missing.
-	Settings  map[string]string
-	Resources []match.Resource
+	Settings   map[string]string
+	Operations []match.Operation
 }
 
 // Result is a converted document.
@@ -112,10 +112,10 @@ func FindMismatch(in Import) string {
 		return text != stored[name] && hash(text) != cmp.Or(last[hash(name)], hash(""))
 	}
 	imported, remaining, wanted := 0, 0, map[string]bool{}
-	for _, r := range in.Document.Resources {
+	for _, r := range in.Document.Operations {
 		wanted[keyOf(r.Method, r.Path)] = true
 	}
-	for _, r := range in.Stored.Resources {
+	for _, r := range in.Stored.Operations {
 		if key := keyOf(r.Method, r.Path); last[hash(key)] != "" {
 			if imported++; wanted[key] {
 				remaining++
@@ -124,7 +124,7 @@ func FindMismatch(in Import) string {
 	}
 	switch {
 	case hasMoved("context"):
-		return "has another base path"
+		return "has another context"
 	case imported > 0 && remaining == 0:
 		return "has none of these operations"
 	case 2*remaining < imported && (hasMoved("address") || hasMoved("backend")):
@@ -210,12 +210,12 @@ func IsAddress(text string) bool {
 		u.Hostname() != "" && u.User == nil
 }
 
-// checkContext returns a base path without a slash at its end, and fails if no API can have it.
+// checkContext returns a context without a slash at its end, and fails if no API can have it.
 func checkContext(at value, path string) string {
 	path = strings.TrimSuffix("/"+strings.TrimPrefix(path, "/"), "/")
-	sample := match.Resource{Path: cmp.Or(path, "/")}
+	sample := match.Operation{Path: cmp.Or(path, "/")}
 	if sample.Check() != nil || strings.ContainsAny(strings.ReplaceAll(path, "{version}", ""), "{}*") {
-		at.fail("the base path must be a plain path, such as /orders/v1")
+		at.fail("the context must be a plain path, such as /orders/v1")
 	}
 	return path
 }

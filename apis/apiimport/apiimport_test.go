@@ -48,7 +48,7 @@ func mustConvert(t *testing.T, document string) *Result {
 
 func (d Definition) summarize() string {
 	var lines []string
-	for _, r := range d.Resources {
+	for _, r := range d.Operations {
 		lines = append(lines, r.Method+" "+r.Path+": "+describe(r))
 	}
 	return strings.Join(lines, "; ")
@@ -414,9 +414,9 @@ func TestBombsAreBounded(t *testing.T) {
 func TestMergeKeepsWhatWasSetByHand(t *testing.T) {
 	t.Parallel()
 	withScope := func(scope string) Definition {
-		d := Definition{Settings: map[string]string{"version": scope}, Resources: []match.Resource{{Path: "/other"}}}
+		d := Definition{Settings: map[string]string{"version": scope}, Operations: []match.Operation{{Path: "/other"}}}
 		if scope != "" {
-			d.Resources = append(d.Resources, match.Resource{Path: "/a", Scopes: []string{scope}})
+			d.Operations = append(d.Operations, match.Operation{Path: "/a", Scopes: []string{scope}})
 		}
 		return d
 	}
@@ -432,7 +432,7 @@ func TestMergeKeepsWhatWasSetByHand(t *testing.T) {
 		again := Merge(Import{Stored: got.Definition, Document: in.Document, Baseline: got.Baseline})
 		assert.Equal(t, got.Definition, again.Definition, "%+v again", tt)
 		in.Overwrite = true
-		assert.Equal(t, in.Document.Resources, Merge(in).Resources, "%+v overwritten", tt)
+		assert.Equal(t, in.Document.Operations, Merge(in).Operations, "%+v overwritten", tt)
 	}
 }
 
@@ -448,8 +448,8 @@ func FuzzConvert(f *testing.F) {
 		if err != nil {
 			return
 		}
-		assert.NotEmpty(t, got.Resources)
-		for _, r := range got.Resources {
+		assert.NotEmpty(t, got.Operations)
+		for _, r := range got.Operations {
 			assert.NoError(t, r.Check())
 		}
 		if d := got.Document(room); d != nil && d.Document != nil {

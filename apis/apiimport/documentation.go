@@ -44,7 +44,7 @@ type Parameter struct {
 // OperationDocs holds the texts of an API's operations.
 type OperationDocs map[string]OperationDoc
 
-// Find returns the texts for a resource of the API, or the zero value.
+// Find returns the texts for an operation of the API, or the zero value.
 func (d OperationDocs) Find(method, path string) OperationDoc { return d[keyOf(method, path)] }
 
 // ParseOperationDocs reads Documentation.Operations, which may be empty.

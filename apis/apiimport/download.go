@@ -138,8 +138,8 @@ func (p *publisher) writeObject(node *yaml.Node, at position) error {
 	return cmp.Or(err, p.encoder.WriteToken(jsontext.EndObject))
 }
 
-// WriteDocument writes Documentation.Document as JSON. Its server is address, or the base path alone if address is "".
-func WriteDocument(w io.Writer, stored []byte, address, basePath string) error {
+// WriteDocument writes Documentation.Document as JSON. Its server is address, or the context alone if address is "".
+func WriteDocument(w io.Writer, stored []byte, address, context string) error {
 	packed, err := gzip.NewReader(bytes.NewReader(stored))
 	if err != nil {
 		return fmt.Errorf("read the document: %w", err)
@@ -148,7 +148,7 @@ func WriteDocument(w io.Writer, stored []byte, address, basePath string) error {
 	if err != nil {
 		return fmt.Errorf("read the document: %w", err)
 	}
-	address = cmp.Or(address, basePath, "/")
+	address = cmp.Or(address, context, "/")
 	server := map[string]any{"servers": []any{map[string]string{"url": address}}}
 	if !bytes.Contains(text, []byte("\n  \"openapi\": ")) { // only a member of the root has this indentation
 		u, err := url.Parse(address)

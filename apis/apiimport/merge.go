@@ -46,8 +46,8 @@ func hash(text string) string {
 
 func keyOf(method, path string) string { return cmp.Or(method, "*") + " " + match.Shape(path) }
 
-// describe says who may use a resource, as in "read + write, admin". It returns "" for the zero value.
-func describe(r match.Resource) string {
+// describe says who may use an operation, as in "read + write, admin". It returns "" for the zero value.
+func describe(r match.Operation) string {
 	switch {
 	case r.Path == "":
 		return ""
@@ -97,20 +97,20 @@ func Merge(in Import) Merged {
 			m.Settings[name] = change.After
 		}
 	}
-	m.mergeResources(in)
+	m.mergeOperations(in)
 	slices.Sort(m.next)
 	m.Baseline = []byte(strings.Join(m.next, ""))
 	return m.Merged
 }
 
-func (m *merger) mergeResources(in Import) {
+func (m *merger) mergeOperations(in Import) {
 	var keys []string
-	pairs := map[string]*[2]match.Resource{}
-	for side, resources := range [][]match.Resource{in.Stored.Resources, in.Document.Resources} {
-		for _, r := range resources {
+	pairs := map[string]*[2]match.Operation{}
+	for side, operations := range [][]match.Operation{in.Stored.Operations, in.Document.Operations} {
+		for _, r := range operations {
 			key := keyOf(r.Method, r.Path)
 			if pairs[key] == nil {
-				keys, pairs[key] = append(keys, key), new([2]match.Resource)
+				keys, pairs[key] = append(keys, key), new([2]match.Operation)
 			}
 			if pairs[key][side].Path == "" { // of two equal paths, the first counts
 				pairs[key][side] = r
@@ -118,19 +118,19 @@ func (m *merger) mergeResources(in Import) {
 		}
 	}
 	for _, key := range keys {
-		resource, wanted := pairs[key][0], pairs[key][1]
-		name := cmp.Or(wanted.Method, resource.Method, "*") + " " + cmp.Or(wanted.Path, resource.Path)
-		change := Change{Kind: "operation", Name: name, Before: describe(resource), After: describe(wanted)}
+		operation, wanted := pairs[key][0], pairs[key][1]
+		name := cmp.Or(wanted.Method, operation.Method, "*") + " " + cmp.Or(wanted.Path, operation.Path)
+		change := Change{Kind: "operation", Name: name, Before: describe(operation), After: describe(wanted)}
 		m.remember(key, change.After)
-		if m.decide(key, change, in.Overwrite || len(in.Stored.Resources) == 0) {
-			resource = wanted
+		if m.decide(key, change, in.Overwrite || len(in.Stored.Operations) == 0) {
+			operation = wanted
 		}
-		if resource.Path != "" {
-			m.Resources = append(m.Resources, resource)
+		if operation.Path != "" {
+			m.Operations = append(m.Operations, operation)
 		}
 	}
-	if len(m.Resources) == 0 { // that would allow every path
-		m.Resources = []match.Resource{{Path: "/*", Closed: true}}
+	if len(m.Operations) == 0 { // that would allow every path
+		m.Operations = []match.Operation{{Path: "/*", Closed: true}}
 	}
 }
 

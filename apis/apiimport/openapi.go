@@ -68,12 +68,12 @@ func (c *converter) convertOpenAPI() {
 			}
 		}
 	}
-	if len(c.operations) == 0 { // an API without resources allows every path
+	if len(c.operations) == 0 { // an API without operations allows every path
 		root.get("paths").fail("the document has no operations")
 	}
 }
 
-// findServer returns the API's address, which may be "", and its base path.
+// findServer returns the API's address, which may be "", and its context.
 func (c *converter) findServer() (address, base string) {
 	at := c.root.get("host")
 	if c.root.has("openapi") {
@@ -92,7 +92,7 @@ func (c *converter) findServer() (address, base string) {
 	return address, base
 }
 
-// readServers returns the address and base path of the first server in a list.
+// readServers returns the address and context of the first server in a list.
 func readServers(list value) (address, base string) {
 	for i, server := range list.items() {
 		text := serverVariable.ReplaceAllStringFunc(server.get("url").text(), func(variable string) string {
@@ -104,7 +104,7 @@ func readServers(list value) (address, base string) {
 		parts := serverURL.FindStringSubmatch(text)
 		if i > 0 {
 			if strings.Trim(parts[3], "/") != strings.Trim(base, "/") {
-				server.note("this server has another base path than the first, which is the one that counts")
+				server.note("this server has another context than the first, which is the one that counts")
 			}
 			continue
 		}
@@ -179,7 +179,7 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 		case match.IsBelow(ownBase, base):
 			o.path, o.meant = ownBase[len(base):]+o.path, ownBase[len(base):]+o.meant
 		default:
-			servers.note("this server lies outside the API's base path, so the operation is closed")
+			servers.note("this server lies outside the API's context, so the operation is closed")
 			o.rule = rule{}
 		}
 		c.addOperation(o)

@@ -183,7 +183,7 @@ func findForeignSyntax(path string) int {
 }
 
 func (c *converter) addOperation(o operation) {
-	if err := (&match.Resource{Method: o.method, Path: o.path}).Check(); err != nil {
+	if err := (&match.Operation{Method: o.method, Path: o.path}).Check(); err != nil {
 		o.at.fail(err.Error())
 	}
 	if len(c.operations) == MaxOperations {
@@ -198,7 +198,7 @@ func (c *converter) addOperation(o operation) {
 	}
 }
 
-// combineOperations sets c.Resources. A request that may be meant for several operations must satisfy them all.
+// combineOperations sets c.Operations. A request that may be meant for several operations must satisfy them all.
 func (c *converter) combineOperations() {
 	var distinct []operation
 	positions := map[string]int{}
@@ -224,7 +224,7 @@ func (c *converter) combineOperations() {
 		if strings.HasSuffix(o.path, "/*") {
 			o.rule = c.tightenWildcard(o)
 		}
-		c.Resources = append(c.Resources, o.toResource())
+		c.Operations = append(c.Operations, o.toOperation())
 	}
 	c.closeBarePaths(positions)
 }
@@ -238,8 +238,8 @@ func (c *converter) closeBarePaths(known map[string]int) {
 			_, hasMethod := known[keyOf(o.method, t.path)]
 			if _, hasAny := known[keyOf("", t.path)]; !hasMethod && !hasAny {
 				o.at.note("this path is closed without its last parameter; to open it, list it in the document")
-				known[keyOf(o.method, t.path)] = len(c.Resources)
-				c.Resources = append(c.Resources, match.Resource{Method: o.method, Path: t.path, Closed: true})
+				known[keyOf(o.method, t.path)] = len(c.Operations)
+				c.Operations = append(c.Operations, match.Operation{Method: o.method, Path: t.path, Closed: true})
 			}
 		}
 	}
@@ -260,9 +260,9 @@ func (c *converter) tightenWildcard(wildcard operation) rule {
 	return wildcard.rule
 }
 
-// toResource uses scope sets only where a plain list of scopes cannot say the same.
-func (o operation) toResource() match.Resource {
-	out := match.Resource{Method: o.method, Path: o.path, Public: o.public, Closed: !o.public && len(o.sets) == 0}
+// toOperation uses scope sets only where a plain list of scopes cannot say the same.
+func (o operation) toOperation() match.Operation {
+	out := match.Operation{Method: o.method, Path: o.path, Public: o.public, Closed: !o.public && len(o.sets) == 0}
 	var ofUsers, ofAll [][]string
 	for _, set := range o.sets {
 		if len(set) > 0 && set[0] == ofUser {

@@ -117,11 +117,11 @@ func (c *converter) readEndpoints(config value) {
 		c.Settings["sandbox"] = "true"
 	}
 	if kind == "failover" || kind == "load_balance" {
-		config.note("an API has one backend for each type of key, so it gets the first; name a load balancer instead")
+		config.note("an API has one backend for each key type, so it gets the first; name a load balancer instead")
 	}
 	for _, keys := range []string{"production", "sandbox"} {
 		if security := config.find("endpoint_security", keys, "enabled"); security.prose(maxName) == "true" {
-			security.note("the backend's credential is not converted; give it to the gateways, in their setting upstream_credential_file")
+			security.note("the backend's credential is not converted; give it to the gateways, in their setting backend_credential_file")
 		}
 	}
 }

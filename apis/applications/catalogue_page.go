@@ -78,7 +78,7 @@ func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
 
 func listOperations(api *state.API, docs apiimport.OperationDocs) []CatalogueOperation {
 	published, all := keymanagers.PublishedAPI(api), []CatalogueOperation{}
-	for _, r := range published.Resources {
+	for _, r := range published.Operations {
 		if !r.Closed {
 			all = append(all, CatalogueOperation{
 				Method: cmp.Or(r.Method, "*"), Target: r.Path, Scopes: append([]string{}, r.Scopes...), Public: r.Public, ScopeSets: r.ScopeSets,

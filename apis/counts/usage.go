@@ -73,7 +73,7 @@ type SubscriptionUsage struct {
 	Refusals []Refusal   `json:"refusals"` // the latest for each reason, newest first
 }
 
-// Limit says what is left of a quota or a budget for one type of key.
+// Limit says what is left of a quota or a budget for one key type.
 type Limit struct {
 	KeyType   string       `json:"key_type"`
 	Kind      string       `json:"kind"` // quota or model_tokens
@@ -231,7 +231,7 @@ func (r *reading) listRefusals() {
 	slices.SortStableFunc(r.out.Refusals, func(a, b Refusal) int { return cmp.Compare(b.At, a.At) })
 }
 
-// describeLimits adds the subscription's plan, and what is left of it for each type of key that the API admits.
+// describeLimits adds the subscription's plan, and what is left of it for each key type that the API admits.
 func (r *reading) describeLimits(v *state.View, t *tally) error {
 	api, err := v.API(r.Tenant, r.API)
 	if errors.Is(err, state.ErrNotFound) {

@@ -78,7 +78,7 @@ func (e *OthersScopeError) Error() string {
 // The error is an *OthersScopeError, a *state.MissingError, or a failed read.
 func CheckAPIScopes(v *state.View, old, next *state.API, created []*state.Scope, byAdmin bool) error {
 	tenant, kept := next.GetTenant(), old.AllScopes()
-	missing := &state.MissingError{Field: "resources", API: next.GetName()}
+	missing := &state.MissingError{Field: "operations", API: next.GetName()}
 	for _, name := range next.AllScopes() {
 		_, isKept := slices.BinarySearch(kept, name)
 		isCreated := slices.ContainsFunc(created, func(s *state.Scope) bool { return s.GetName() == name })

@@ -72,7 +72,7 @@ func (h *Holder) findSourceAt(api *state.AudienceRule, name string) source {
 	return open
 }
 
-// isCoveredBy reports whether a subscription with this access covers the holder's type of key. A failed read counts as a no.
+// isCoveredBy reports whether a subscription with this access covers the holder's key type. A failed read counts as a no.
 func (h *Holder) isCoveredBy(access subscription.Access) bool {
 	if access == subscription.SandboxKeys && !h.hasKeyType {
 		row, _ := h.v.Subscriber(state.ClientRef{Tenant: h.tenant.GetId(), ID: h.client.GetId()})

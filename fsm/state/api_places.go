@@ -25,13 +25,13 @@ func (a *API) listPlaces(in places, add func(by Lookup, names ...string)) {
 	add(in.audience, a.GetNormalAudience()...)
 	add(in.scope, a.AllScopes()...)
 	if a.GetContext() != "" {
-		path := foldPath(a.BasePath())
+		path := foldPath(a.ExpandedContext())
 		add(in.path, path)
 		add(in.above, pathsAbove(path)...)
 	}
 }
 
-// foldPath returns a base path in a form that all its spellings share.
+// foldPath returns a context in a form that all its spellings share.
 func foldPath(path string) string {
 	if decoded, err := url.PathUnescape(path); err == nil {
 		path = decoded
@@ -79,7 +79,7 @@ func (v *View) idsNear(tenant string, in places, like *API) (ids []string, err e
 	find(in.audience, like.GetNormalAudience()...)
 	find(in.scope, like.AllScopes()...)
 	if like.GetContext() != "" {
-		path := foldPath(like.BasePath())
+		path := foldPath(like.ExpandedContext())
 		find(in.path, append(pathsAbove(path), path)...)
 		find(in.above, path)
 	}

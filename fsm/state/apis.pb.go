@@ -30,7 +30,7 @@ type API struct {
 	Name        string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Version     string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	Kind        string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`               // "" or "mcp"
-	Context     string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`         // base path
+	Context     string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`         // the path below which it is served
 	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue, in Markdown
 	Address     string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
 	Disabled    bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
@@ -67,9 +67,9 @@ type API struct {
 	Plans       []string `protobuf:"bytes,60,rep,name=plans,proto3" json:"plans,omitempty"`                                // that it offers; empty: there is no limit
 	DefaultPlan string   `protobuf:"bytes,61,opt,name=default_plan,json=defaultPlan,proto3" json:"default_plan,omitempty"` // one of them
 	// What they need.
-	Resources      []*APIResource `protobuf:"bytes,15,rep,name=resources,proto3" json:"resources,omitempty"`
-	Scopes         []string       `protobuf:"bytes,16,rep,name=scopes,proto3" json:"scopes,omitempty"`                                       // required if no resource matches; an MCP server always requires all of them
-	AssignedScopes []string       `protobuf:"bytes,34,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"` // those of its scopes that are assigned_only, sorted; set by the state machine
+	Operations     []*Operation `protobuf:"bytes,15,rep,name=operations,proto3" json:"operations,omitempty"`
+	Scopes         []string     `protobuf:"bytes,16,rep,name=scopes,proto3" json:"scopes,omitempty"`                                       // required if no operation matches; an MCP server always requires all of them
+	AssignedScopes []string     `protobuf:"bytes,34,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"` // those of its scopes that are assigned_only, sorted; set by the state machine
 	// API keys.
 	KeysOff   bool   `protobuf:"varint,17,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`      // API keys are refused
 	KeyHeader string `protobuf:"bytes,18,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"` // header that holds an API key; "": the gateway decides
@@ -344,9 +344,9 @@ func (x *API) GetDefaultPlan() string {
 	return ""
 }
 
-func (x *API) GetResources() []*APIResource {
+func (x *API) GetOperations() []*Operation {
 	if x != nil {
-		return x.Resources
+		return x.Operations
 	}
 	return nil
 }
@@ -465,7 +465,7 @@ type APIChange struct {
 	NormalAudience []string               `protobuf:"bytes,4,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`
 	Context        string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
 	Scopes         []string               `protobuf:"bytes,6,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Resources      []*APIResource         `protobuf:"bytes,7,rep,name=resources,proto3" json:"resources,omitempty"`
+	Operations     []*Operation           `protobuf:"bytes,7,rep,name=operations,proto3" json:"operations,omitempty"`
 	Version        string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -543,9 +543,9 @@ func (x *APIChange) GetScopes() []string {
 	return nil
 }
 
-func (x *APIChange) GetResources() []*APIResource {
+func (x *APIChange) GetOperations() []*Operation {
 	if x != nil {
-		return x.Resources
+		return x.Operations
 	}
 	return nil
 }
@@ -611,8 +611,8 @@ func (x *KeyManagerRef) GetId() uint64 {
 	return 0
 }
 
-// APIResource lists the scopes that a part of an API requires.
-type APIResource struct {
+// Operation lists the scopes that a part of an API requires.
+type Operation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`                          // "" or *: any
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                              // for example /orders/{id} or /orders/*
@@ -628,20 +628,20 @@ type APIResource struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *APIResource) Reset() {
-	*x = APIResource{}
+func (x *Operation) Reset() {
+	*x = Operation{}
 	mi := &file_fsm_state_apis_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *APIResource) String() string {
+func (x *Operation) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*APIResource) ProtoMessage() {}
+func (*Operation) ProtoMessage() {}
 
-func (x *APIResource) ProtoReflect() protoreflect.Message {
+func (x *Operation) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_state_apis_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -653,75 +653,75 @@ func (x *APIResource) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use APIResource.ProtoReflect.Descriptor instead.
-func (*APIResource) Descriptor() ([]byte, []int) {
+// Deprecated: Use Operation.ProtoReflect.Descriptor instead.
+func (*Operation) Descriptor() ([]byte, []int) {
 	return file_fsm_state_apis_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *APIResource) GetMethod() string {
+func (x *Operation) GetMethod() string {
 	if x != nil {
 		return x.Method
 	}
 	return ""
 }
 
-func (x *APIResource) GetPath() string {
+func (x *Operation) GetPath() string {
 	if x != nil {
 		return x.Path
 	}
 	return ""
 }
 
-func (x *APIResource) GetMcpMethod() string {
+func (x *Operation) GetMcpMethod() string {
 	if x != nil {
 		return x.McpMethod
 	}
 	return ""
 }
 
-func (x *APIResource) GetMcpName() string {
+func (x *Operation) GetMcpName() string {
 	if x != nil {
 		return x.McpName
 	}
 	return ""
 }
 
-func (x *APIResource) GetTool() string {
+func (x *Operation) GetTool() string {
 	if x != nil {
 		return x.Tool
 	}
 	return ""
 }
 
-func (x *APIResource) GetScopes() []string {
+func (x *Operation) GetScopes() []string {
 	if x != nil {
 		return x.Scopes
 	}
 	return nil
 }
 
-func (x *APIResource) GetScopeSets() []*ScopeSet {
+func (x *Operation) GetScopeSets() []*ScopeSet {
 	if x != nil {
 		return x.ScopeSets
 	}
 	return nil
 }
 
-func (x *APIResource) GetPublic() bool {
+func (x *Operation) GetPublic() bool {
 	if x != nil {
 		return x.Public
 	}
 	return false
 }
 
-func (x *APIResource) GetClosed() bool {
+func (x *Operation) GetClosed() bool {
 	if x != nil {
 		return x.Closed
 	}
 	return false
 }
 
-func (x *APIResource) GetUsersOnly() bool {
+func (x *Operation) GetUsersOnly() bool {
 	if x != nil {
 		return x.UsersOnly
 	}
@@ -1442,7 +1442,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\asandbox\x18\x16 \x01(\bR\asandbox\x12\x14\n" +
 	"\x05plans\x18< \x03(\tR\x05plans\x12!\n" +
 	"\fdefault_plan\x18= \x01(\tR\vdefaultPlan\x12;\n" +
-	"\tresources\x18\x0f \x03(\v2\x1d.keyraft.state.v1.APIResourceR\tresources\x12\x16\n" +
+	"\n" +
+	"operations\x18\x0f \x03(\v2\x1b.keyraft.state.v1.OperationR\n" +
+	"operations\x12\x16\n" +
 	"\x06scopes\x18\x10 \x03(\tR\x06scopes\x12'\n" +
 	"\x0fassigned_scopes\x18\" \x03(\tR\x0eassignedScopes\x12\x19\n" +
 	"\bkeys_off\x18\x11 \x01(\bR\akeysOff\x12\x1d\n" +
@@ -1473,12 +1475,14 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x0fnormal_audience\x18\x04 \x03(\tR\x0enormalAudience\x12\x18\n" +
 	"\acontext\x18\x05 \x01(\tR\acontext\x12\x16\n" +
 	"\x06scopes\x18\x06 \x03(\tR\x06scopes\x12;\n" +
-	"\tresources\x18\a \x03(\v2\x1d.keyraft.state.v1.APIResourceR\tresources\x12\x18\n" +
+	"\n" +
+	"operations\x18\a \x03(\v2\x1b.keyraft.state.v1.OperationR\n" +
+	"operations\x12\x18\n" +
 	"\aversion\x18\b \x01(\tR\aversion\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\xa9\x02\n" +
-	"\vAPIResource\x12\x16\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\xa7\x02\n" +
+	"\tOperation\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
@@ -1580,7 +1584,7 @@ var file_fsm_state_apis_proto_goTypes = []any{
 	(*API)(nil),              // 0: keyraft.state.v1.API
 	(*APIChange)(nil),        // 1: keyraft.state.v1.APIChange
 	(*KeyManagerRef)(nil),    // 2: keyraft.state.v1.KeyManagerRef
-	(*APIResource)(nil),      // 3: keyraft.state.v1.APIResource
+	(*Operation)(nil),        // 3: keyraft.state.v1.Operation
 	(*ScopeSet)(nil),         // 4: keyraft.state.v1.ScopeSet
 	(*APIImport)(nil),        // 5: keyraft.state.v1.APIImport
 	(*APIDocumentation)(nil), // 6: keyraft.state.v1.APIDocumentation
@@ -1593,10 +1597,10 @@ var file_fsm_state_apis_proto_goTypes = []any{
 var file_fsm_state_apis_proto_depIdxs = []int32{
 	2,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
 	1,  // 1: keyraft.state.v1.API.waiting:type_name -> keyraft.state.v1.APIChange
-	3,  // 2: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
+	3,  // 2: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
 	5,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	3,  // 4: keyraft.state.v1.APIChange.resources:type_name -> keyraft.state.v1.APIResource
-	4,  // 5: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	3,  // 4: keyraft.state.v1.APIChange.operations:type_name -> keyraft.state.v1.Operation
+	4,  // 5: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
 	11, // 6: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
 	8,  // 7: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
 	9,  // 8: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription

@@ -32,7 +32,7 @@ func (a *API) AsWritten() *API {
 	out.Waiting = nil
 	out.Backend, out.SandboxBackend = w.GetBackend(), w.GetSandboxBackend()
 	out.Audience, out.NormalAudience = w.GetAudience(), w.GetNormalAudience()
-	out.Scopes, out.Resources = w.GetScopes(), w.GetResources()
+	out.Scopes, out.Operations = w.GetScopes(), w.GetOperations()
 	out.Context, out.Version = w.GetContext(), w.GetVersion()
 	return out
 }
@@ -43,7 +43,7 @@ func (a *API) AsWritten() *API {
 func (a *API) HoldBack(old *API, byDeveloper bool) {
 	written := &APIChange{
 		Backend: a.GetBackend(), SandboxBackend: a.GetSandboxBackend(), Audience: a.GetAudience(), NormalAudience: a.GetNormalAudience(),
-		Scopes: a.GetScopes(), Resources: a.GetResources(), Context: a.GetContext(), Version: a.GetVersion(),
+		Scopes: a.GetScopes(), Operations: a.GetOperations(), Context: a.GetContext(), Version: a.GetVersion(),
 	}
 	before := old.AsWritten()
 	waits := func(isSame func(a, b *API) bool) bool {
@@ -56,8 +56,8 @@ func (a *API) HoldBack(old *API, byDeveloper bool) {
 		a.Waiting, a.Audience, a.NormalAudience = written, old.GetAudience(), old.GetNormalAudience()
 		a.Context, a.Version = old.GetContext(), old.GetVersion()
 	}
-	if waits(sameScopes) { // the resources wait too, or they would need scopes that nobody gets
-		a.Waiting, a.Scopes, a.Resources = written, old.GetScopes(), old.GetResources()
+	if waits(sameScopes) { // the operations wait too, or they would need scopes that nobody gets
+		a.Waiting, a.Scopes, a.Operations = written, old.GetScopes(), old.GetOperations()
 	}
 }
 
@@ -68,7 +68,7 @@ func sameBackends(a, b *API) bool {
 // sameAddresses compares the audiences and the contexts, which wait together because an MCP server's context follows its audience.
 // A backend without a path gets the context as its path, so a new context could lead to another service on that server.
 func sameAddresses(a, b *API) bool {
-	return slices.Equal(a.GetAudience(), b.GetAudience()) && a.GetContext() == b.GetContext() && a.BasePath() == b.BasePath()
+	return slices.Equal(a.GetAudience(), b.GetAudience()) && a.GetContext() == b.GetContext() && a.ExpandedContext() == b.ExpandedContext()
 }
 
 func sameScopes(a, b *API) bool { return slices.Equal(a.AllScopes(), b.AllScopes()) }

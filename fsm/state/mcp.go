@@ -30,22 +30,22 @@ func (v *View) IsMCPScope(tenant string, scopes ...string) bool {
 	return found
 }
 
-// AllScopes returns the scopes that the API and its resources name, sorted.
+// AllScopes returns the scopes that the API and its operations name, sorted.
 func (a *API) AllScopes() []string {
 	all := slices.Clone(a.GetScopes())
-	for _, r := range a.GetResources() {
+	for _, r := range a.GetOperations() {
 		all = append(all, r.allScopes()...)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-func (r *APIResource) allScopes() []string {
+func (r *Operation) allScopes() []string {
 	return slices.Concat(append(r.ListScopeSets(), r.GetScopes())...)
 }
 
-// ListScopeSets returns the resource's scope sets as plain lists.
-func (r *APIResource) ListScopeSets() (sets [][]string) {
+// ListScopeSets returns the operation's scope sets as plain lists.
+func (r *Operation) ListScopeSets() (sets [][]string) {
 	for _, set := range r.GetScopeSets() {
 		sets = append(sets, set.GetScopes())
 	}

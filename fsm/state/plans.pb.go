@@ -177,7 +177,7 @@ func (x *Limit) GetPer() string {
 	return ""
 }
 
-// Count holds what one caller has lately done at an API with one type of key. Times are seconds.
+// Count holds what one caller has lately done at an API with one key type. Times are seconds.
 type Count struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What counts against its plan; see plans.Used.

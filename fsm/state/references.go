@@ -103,8 +103,8 @@ func (a *API) references() []reference {
 		return all
 	}
 	all = append(all, reference{"scopes", RefScope, a.GetScopes()})
-	for _, r := range a.GetResources() {
-		all = append(all, reference{"resources", RefScope, r.allScopes()})
+	for _, r := range a.GetOperations() {
+		all = append(all, reference{"operations", RefScope, r.allScopes()})
 	}
 	return all
 }
@@ -347,7 +347,7 @@ func (r Rules) CheckDeletion(target Ref) (err error) {
 
 // encloses reports whether a would get the requests for inner if that were gone.
 func (a *API) encloses(inner *API) bool {
-	return a.GetContext() != "" && strings.HasPrefix(inner.BasePath(), a.BasePath()+"/")
+	return a.GetContext() != "" && strings.HasPrefix(inner.ExpandedContext(), a.ExpandedContext()+"/")
 }
 
 func (m *KeyManager) deniesMembersOf(group *Group) bool {
@@ -474,7 +474,7 @@ func (r Rules) readAPI(name string) (*API, error) {
 
 // listHeirs returns the other APIs that are online and have one of an API's audiences, or may enclose it.
 func (r Rules) listHeirs(api *API) (others []*API, err error) {
-	paths := pathsAbove(api.BasePath())
+	paths := pathsAbove(api.ExpandedContext())
 	for i, path := range paths {
 		paths[i] = foldPath(path)
 	}
@@ -484,7 +484,7 @@ func (r Rules) listHeirs(api *API) (others []*API, err error) {
 	for _, name := range SortedIDs(append(above, beside...)) {
 		other, errOther := r.readAPI(name)
 		if err = cmp.Or(err, errOther); other != nil && name != api.GetName() && !other.IsOffline() {
-			other.Resources = nil // they can be large
+			other.Operations = nil // they can be large
 			others = append(others, other)
 		}
 	}
@@ -535,7 +535,7 @@ func (r Rules) GivesClaims(scope string) bool {
 	return found || isAtClient || err != nil
 }
 
-// BasePath returns the API's context with its version, and without a slash at the end.
-func (a *API) BasePath() string {
+// ExpandedContext returns the API's context with its version, and without a slash at the end.
+func (a *API) ExpandedContext() string {
 	return strings.TrimSuffix(strings.ReplaceAll(a.GetContext(), "{version}", a.GetVersion()), "/")
 }

@@ -227,8 +227,8 @@ func (b Bin) findAPIAtContext(e *state.BinEntry) (obstacle string, err error) {
 	like := &state.API{Context: e.GetApi().GetContext(), Version: e.GetApi().GetVersion()}
 	err = b.View.EachAPINear(b.Tenant, like, func(api *state.API) error {
 		isNewer := api.GetName() != e.GetId() && api.GetGeneration() > e.GetGeneration()
-		if obstacle == "" && isNewer && api.BasePath() == like.BasePath() {
-			obstacle = fmt.Sprintf("the API %s has the context %s", api.GetName(), api.BasePath())
+		if obstacle == "" && isNewer && api.ExpandedContext() == like.ExpandedContext() {
+			obstacle = fmt.Sprintf("the API %s has the context %s", api.GetName(), api.ExpandedContext())
 		}
 		return nil
 	})

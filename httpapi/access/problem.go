@@ -115,11 +115,11 @@ const KeyReused = "idempotency_key_reused"
 func rejectProblem(r command.Reject) error {
 	switch r {
 	case command.Exists:
-		return ConflictError("exists", "", "the resource already exists; update it or choose another id")
+		return ConflictError("exists", "", "the record already exists; update it or choose another id")
 	case command.NotFound:
-		return NotFound("the resource does not exist; it may have been deleted")
+		return NotFound("the record does not exist; it may have been deleted")
 	case command.Stale:
-		return ConflictError("conflict", "", "the resource was changed concurrently; read it and try again")
+		return ConflictError("conflict", "", "the record was changed concurrently; read it and try again")
 	case command.KeyReused:
 		return httpapi.NewProblem(fasthttp.StatusUnprocessableEntity, KeyReused, "Idempotency-Key", "the key was used for another request; use a new key for each request")
 	case command.EpochChanged:

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrChanged is the 412 error returned when If-Match does not match the current version.
-var ErrChanged = httpapi.NewProblem(fasthttp.StatusPreconditionFailed, "precondition_failed", "If-Match", "the resource has changed since it was read; read it again and repeat the change")
+var ErrChanged = httpapi.NewProblem(fasthttp.StatusPreconditionFailed, "precondition_failed", "If-Match", "the record has changed since it was read; read it again and repeat the change")
 
 // EntityTag returns the ETag for a record. generation is the record's version number.
 func EntityTag(generation uint64) string { return `"` + strconv.FormatUint(generation, 10) + `"` }

@@ -97,11 +97,11 @@ func nameWaiting(s *state.API) string {
 	if !slices.Equal(written.GetAudience(), s.GetAudience()) {
 		names = append(names, "audiences")
 	}
-	if written.GetContext() != s.GetContext() || written.BasePath() != s.BasePath() {
+	if written.GetContext() != s.GetContext() || written.ExpandedContext() != s.ExpandedContext() {
 		names = append(names, "context")
 	}
 	if !slices.Equal(written.AllScopes(), s.AllScopes()) {
-		names = append(names, "scopes", "resources")
+		names = append(names, "scopes", "operations")
 	}
 	return strings.Join(names, ", ")
 }

@@ -37,11 +37,11 @@ func checkEffect(old, next *state.API) error {
 	return checkRulesMatch(next)
 }
 
-// checkRulesMatch refuses a resource that would miss the requests it is meant for, and leave them to a weaker one.
+// checkRulesMatch refuses an operation that would miss the requests it is meant for, and leave them to a weaker one.
 func checkRulesMatch(a *state.API) error {
 	shapes := map[string][]string{} // to methods
-	for i, x := range a.GetResources() {
-		field := fmt.Sprintf("resources[%d]", i)
+	for i, x := range a.GetOperations() {
+		field := fmt.Sprintf("operations[%d]", i)
 		if suggestion := findMistyped(x.GetMethod(), httpMethods) + findMistyped(x.GetMcpMethod(), mcpMethods); suggestion != "" {
 			return invalidField(field, "no request has this method; did you mean %s?", suggestion)
 		}
@@ -54,18 +54,18 @@ func checkRulesMatch(a *state.API) error {
 		}
 		shapes[shape] = append(shapes[shape], x.GetMethod())
 	}
-	for i, x := range a.GetResources() {
+	for i, x := range a.GetOperations() {
 		if suggestion := withoutContext(a, x); suggestion != "" && shapes[match.Shape("/*")] != nil && shapes[match.Shape(suggestion)] == nil {
-			return invalidField(fmt.Sprintf("resources[%d]", i), "paths are relative to the context, so write %s; if the context really appears twice, add a resource for that path too", suggestion)
+			return invalidField(fmt.Sprintf("operations[%d]", i), "paths are relative to the context, so write %s; if the context really appears twice, add an operation for that path too", suggestion)
 		}
 	}
 	return nil
 }
 
-// withoutContext returns the rest of a resource's path if it begins with the API's context, and "" otherwise.
-func withoutContext(a *state.API, x *state.APIResource) string {
-	rest, repeats := strings.CutPrefix(x.GetPath()+"/", a.BasePath()+"/")
-	if !repeats || a.BasePath() == "" {
+// withoutContext returns the rest of an operation's path if it begins with the API's context, and "" otherwise.
+func withoutContext(a *state.API, x *state.Operation) string {
+	rest, repeats := strings.CutPrefix(x.GetPath()+"/", a.ExpandedContext()+"/")
+	if !repeats || a.ExpandedContext() == "" {
 		return ""
 	}
 	return "/" + strings.TrimSuffix(rest, "/")
@@ -98,13 +98,13 @@ func warnOfAPI(a *state.API) (warnings []string) {
 	if a.IsMCP() && len(a.GetScopes()) == 0 {
 		warnings = append(warnings, "scopes: without a server-wide scope, many MCP clients ask users for every scope of the issuer, including phone and address; give the server a scope")
 	}
-	mayHaveParameter := func(x *state.APIResource) bool { return possibleParameter.MatchString(x.GetPath()) }
-	if i := slices.IndexFunc(a.GetResources(), mayHaveParameter); i >= 0 {
-		warnings = append(warnings, fmt.Sprintf("resources: in %s, the word after : or $ matches only itself; write a parameter as {id}", a.GetResources()[i].GetPath()))
+	mayHaveParameter := func(x *state.Operation) bool { return possibleParameter.MatchString(x.GetPath()) }
+	if i := slices.IndexFunc(a.GetOperations(), mayHaveParameter); i >= 0 {
+		warnings = append(warnings, fmt.Sprintf("operations: in %s, the word after : or $ matches only itself; write a parameter as {id}", a.GetOperations()[i].GetPath()))
 	}
-	for _, x := range a.GetResources() {
+	for _, x := range a.GetOperations() {
 		if suggestion := withoutContext(a, x); suggestion != "" {
-			return append(warnings, fmt.Sprintf("resources: paths are relative to the context, so %s matches %s; you may mean %s", x.GetPath(), a.BasePath()+x.GetPath(), suggestion))
+			return append(warnings, fmt.Sprintf("operations: paths are relative to the context, so %s matches %s; you may mean %s", x.GetPath(), a.ExpandedContext()+x.GetPath(), suggestion))
 		}
 	}
 	return warnings

@@ -256,7 +256,7 @@ func (x *apiImport) planAPI() error {
 	}
 	record := body.toRecord(x.tenant, x.report.Name)
 	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper}
-	x.report.Result, x.report.DryRun, x.report.Operations = "created", x.in.DryRun, len(body.Resources)
+	x.report.Result, x.report.DryRun, x.report.Operations = "created", x.in.DryRun, len(body.Operations)
 	x.report.Changes = append([]apiimport.Change{}, merged.Changes...)
 	x.report.Notes = append([]apiimport.Note{}, x.document.Notes...)
 	if x.old != nil {
@@ -313,14 +313,14 @@ func (x *apiImport) note(detail string) {
 	x.report.Notes = append(x.report.Notes, apiimport.Note{Detail: detail})
 }
 
-// nameOperation replaces the index in an error about a resource, which says nothing to the author of a document.
+// nameOperation replaces the index in an error about an operation, which says nothing to the author of a document.
 func (b *apiBody) nameOperation(err error) error {
 	problem, _ := httpapi.AsProblem(err)
 	var i int
-	if count, _ := fmt.Sscanf(problem.Detail, "resources[%d]", &i); count == 0 || problem.Status != fasthttp.StatusBadRequest {
+	if count, _ := fmt.Sscanf(problem.Detail, "operations[%d]", &i); count == 0 || problem.Status != fasthttp.StatusBadRequest {
 		return err
 	}
-	return invalidField("document", "%s %s: %s", b.Resources[i].Method, b.Resources[i].Path, problem.Detail)
+	return invalidField("document", "%s %s: %s", b.Operations[i].Method, b.Operations[i].Path, problem.Detail)
 }
 
 // planScopes adds the scopes that the API needs and the tenant lacks. It changes no scope that exists.
@@ -415,8 +415,8 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 	if b.keysOff() {
 		d.Settings["api_keys"] = "false"
 	}
-	for _, r := range b.Resources {
-		d.Resources = append(d.Resources, match.Resource{
+	for _, r := range b.Operations {
+		d.Operations = append(d.Operations, match.Operation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
 		})
 	}
@@ -443,9 +443,9 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	default:
 		b.KeyManagers = strings.Split(names, "\n")
 	}
-	b.Resources = nil
-	for _, r := range d.Resources {
-		b.Resources = append(b.Resources, apiResource{
+	b.Operations = nil
+	for _, r := range d.Operations {
+		b.Operations = append(b.Operations, apiOperation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
 		})
 	}

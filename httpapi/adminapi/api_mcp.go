@@ -21,8 +21,8 @@ const (
 	maxMCPScopes = 200
 )
 
-// isMCPRule reports whether the resource names an MCP operation instead of a path.
-func (x *apiResource) isMCPRule() bool { return x.MCPMethod != "" || x.MCPName != "" || x.Tool != "" }
+// isMCPRule reports whether the operation names an MCP method instead of a path.
+func (x *apiOperation) isMCPRule() bool { return x.MCPMethod != "" || x.MCPName != "" || x.Tool != "" }
 
 // checkKind validates the members that belong to an MCP server, and sets its default context.
 func (r *request) checkKind(name string, in *apiBody) error {
@@ -33,9 +33,9 @@ func (r *request) checkKind(name string, in *apiBody) error {
 	case in.Kind != "" && in.Kind != state.KindMCP:
 		return invalidField("kind", `must be "http" or "mcp"`)
 	case in.Kind == "" && len(in.Scopes) > 0:
-		return invalidField("scopes", `only an MCP server has server-wide scopes; set kind to "mcp", or add a resource with the path /*`)
-	case in.Kind == "" && slices.ContainsFunc(in.Resources, func(x apiResource) bool { return x.isMCPRule() }):
-		return invalidField("resources", `only an MCP server has rules for tools and MCP methods; set kind to "mcp"`)
+		return invalidField("scopes", `only an MCP server has server-wide scopes; set kind to "mcp", or add an operation with the path /*`)
+	case in.Kind == "" && slices.ContainsFunc(in.Operations, func(x apiOperation) bool { return x.isMCPRule() }):
+		return invalidField("operations", `only an MCP server has rules for tools and MCP methods; set kind to "mcp"`)
 	case in.Kind == "":
 		return nil
 	}
@@ -67,7 +67,7 @@ func (r *request) checkAddresses(addresses []string) error {
 		isWebURL := err == nil && oauth.ValidAudience(address) &&
 			(u.Scheme == "https" || u.Scheme == "http") &&
 			u.Hostname() != "" && u.User == nil
-		if !isWebURL || strings.ContainsAny(address, "?{}*") || (&match.Resource{Path: cmp.Or(path, "/")}).Check() != nil {
+		if !isWebURL || strings.ContainsAny(address, "?{}*") || (&match.Operation{Path: cmp.Or(path, "/")}).Check() != nil {
 			return invalidField("audience", "the address of an MCP server is an https or http URL without user, query and fragment")
 		}
 		if contextOf(address) != contextOf(addresses[0]) {
@@ -87,8 +87,8 @@ func (in *apiBody) checkMCPRules() error {
 		return err
 	}
 	seen := map[[2]string]bool{}
-	for i, x := range in.Resources {
-		field := fmt.Sprintf("resources[%d]", i)
+	for i, x := range in.Operations {
+		field := fmt.Sprintf("operations[%d]", i)
 		if err := checkMCPScopes(field+".scopes", x.Scopes, all); err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (in *apiBody) checkMCPRules() error {
 		}
 		hasHTTPFields := x.Method != "" || x.Path != "" || x.Public
 		if hasHTTPFields || x.Tool != "" && x.MCPMethod+x.MCPName != "" {
-			return invalidField(field, "a resource has either tool, or mcp_method and mcp_name, or method and path; only a path can be public")
+			return invalidField(field, "an operation has either tool, or mcp_method and mcp_name, or method and path; only a path can be public")
 		}
 		if err := rule.Check(); err != nil {
 			return invalidField(field, "%s", err)
@@ -157,7 +157,7 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 		return api.IsPublic(match.Request{Method: method, URL: in.Audience[0]})
 	}
 	if slices.ContainsFunc([]string{"POST", "GET", "DELETE"}, isPublic) {
-		return invalidField("resources", "a public resource covers the MCP server's address, so no rule would apply; make only other paths public")
+		return invalidField("operations", "a public operation covers the MCP server's address, so no rule would apply; make only other paths public")
 	}
 	return nil
 }

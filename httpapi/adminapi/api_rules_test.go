@@ -16,7 +16,7 @@ import (
 
 const mcpServer = `"kind":"mcp","audience":"https://mcp.example/mcp",`
 
-func resources(list string) string { return `"resources":[` + list + `]` }
+func operations(list string) string { return `"operations":[` + list + `]` }
 
 // newAPIChecker returns a function that checks the members of a new API, as an operator sends them.
 func newAPIChecker(t *testing.T) func(members string) (*apiBody, error) {
@@ -55,42 +55,42 @@ func TestAPIsThatCannotWorkAreRefused(t *testing.T) {
 		{"it gives it a dot segment", `"context":"/{version}","version":".."`, "version", "fit for a path"},
 		{"it gives it a wildcard", `"context":"/{version}","version":"*"`, "version", "fit for a path"},
 
-		{"a wildcard is part of a segment", resources(`{"path":"/a*"}`), "resources[0]", ""},
-		{"a parameter is written as in Express", resources(`{"path":"/:id"}`), "resources[0]", "{id}"},
-		{"a parameter is written as in Flask", resources(`{"path":"/<int:id>/pay"}`), "resources[0]", "{id}"},
-		{"a method lacks a letter", resources(`{"method":"DELTE","path":"/"}`), "resources[0]", "DELETE"},
-		{"a method has two letters swapped", resources(`{"method":"PSOT","path":"/"}`), "resources[0]", "POST"},
-		{"a path is repeated for every method", resources(`{"path":"/a"},{"path":"/a","method":"*"}`), "resources[1]", "twice"},
-		{"it is repeated with another parameter", resources(`{"path":"/{id}"},{"path":"/{name}/"}`), "resources[1]", "twice"},
-		{"it is repeated with an escape", resources(`{"path":"/{id}:cancel"},{"path":"/{other}%3Acancel"}`), "resources[1]", "twice"},
-		{"a path repeats the context, and so falls to a wider rule", `"context":"/a",` + resources(`{"path":"/*"},{"path":"/a/{id}"}`),
-			"resources[1]", "relative to the context"},
-		{"a scope has a space", resources(`{"path":"/a","scopes":["a b"]}`), "resources[0].scopes", ""},
-		{"a set of scopes is empty", resources(`{"path":"/a","scope_sets":[[]]}`), "resources[0].scope_sets", ""},
-		{"there are both scopes and sets", resources(`{"path":"/a","scope_sets":[["a"]],"scopes":["b"]}`), "resources[0]", "only one"},
-		{"a public resource has sets", resources(`{"path":"/a","scope_sets":[["a"]],"public":true}`), "resources[0]", "only one"},
-		{"a public resource is closed", resources(`{"path":"/a","closed":true,"public":true}`), "resources[0]", "only one"},
-		{"a public resource has scopes", resources(`{"path":"/a","scopes":["a"],"public":true}`), "resources[0].public", ""},
-		{"a public resource is for users only", resources(`{"path":"/a","users_only":true,"public":true}`), "resources[0].users_only", ""},
+		{"a wildcard is part of a segment", operations(`{"path":"/a*"}`), "operations[0]", ""},
+		{"a parameter is written as in Express", operations(`{"path":"/:id"}`), "operations[0]", "{id}"},
+		{"a parameter is written as in Flask", operations(`{"path":"/<int:id>/pay"}`), "operations[0]", "{id}"},
+		{"a method lacks a letter", operations(`{"method":"DELTE","path":"/"}`), "operations[0]", "DELETE"},
+		{"a method has two letters swapped", operations(`{"method":"PSOT","path":"/"}`), "operations[0]", "POST"},
+		{"a path is repeated for every method", operations(`{"path":"/a"},{"path":"/a","method":"*"}`), "operations[1]", "twice"},
+		{"it is repeated with another parameter", operations(`{"path":"/{id}"},{"path":"/{name}/"}`), "operations[1]", "twice"},
+		{"it is repeated with an escape", operations(`{"path":"/{id}:cancel"},{"path":"/{other}%3Acancel"}`), "operations[1]", "twice"},
+		{"a path repeats the context, and so falls to a wider rule", `"context":"/a",` + operations(`{"path":"/*"},{"path":"/a/{id}"}`),
+			"operations[1]", "relative to the context"},
+		{"a scope has a space", operations(`{"path":"/a","scopes":["a b"]}`), "operations[0].scopes", ""},
+		{"a set of scopes is empty", operations(`{"path":"/a","scope_sets":[[]]}`), "operations[0].scope_sets", ""},
+		{"there are both scopes and sets", operations(`{"path":"/a","scope_sets":[["a"]],"scopes":["b"]}`), "operations[0]", "only one"},
+		{"a public operation has sets", operations(`{"path":"/a","scope_sets":[["a"]],"public":true}`), "operations[0]", "only one"},
+		{"a public operation is closed", operations(`{"path":"/a","closed":true,"public":true}`), "operations[0]", "only one"},
+		{"a public operation has scopes", operations(`{"path":"/a","scopes":["a"],"public":true}`), "operations[0].public", ""},
+		{"a public operation is for users only", operations(`{"path":"/a","users_only":true,"public":true}`), "operations[0].users_only", ""},
 
 		{"an HTTP API has server-wide scopes", `"scopes":["a"]`, "scopes", "set kind"},
-		{"an HTTP API has a rule for a tool", resources(`{"tool":"a"}`), "resources", "set kind"},
+		{"an HTTP API has a rule for a tool", operations(`{"tool":"a"}`), "operations", "set kind"},
 		{"an MCP server has no address", `"kind":"mcp"`, "audience", ""},
 		{"its address is no URL", `"kind":"mcp","audience":"orders"`, "audience", ""},
 		{"its address has a query", `"kind":"mcp","audience":"https://a.example/mcp?x"`, "audience", ""},
 		{"its addresses have different paths", `"kind":"mcp","audience":["https://a.example/a","https://a.example/b"]`, "audience", "same path"},
 		{"its address is our own", `"kind":"mcp","audience":"https://STS.example/"`, "audience", "Keyraft itself"},
 		{"it needs one of our scopes", mcpServer + `"scopes":["keyraft:admin"]`, "scopes", ""},
-		{"a rule has a tool and a path", mcpServer + resources(`{"tool":"a","path":"/a"}`), "resources[0]", ""},
-		{"a wildcard stands within a tool's name", mcpServer + resources(`{"tool":"a*b"}`), "resources[0]", ""},
-		{"a name has no MCP method", mcpServer + resources(`{"mcp_name":"a"}`), "resources[0]", ""},
-		{"its MCP method takes no name", mcpServer + resources(`{"mcp_method":"tools/list","mcp_name":"a"}`), "resources[0]", ""},
-		{"an MCP method is mistyped", mcpServer + resources(`{"mcp_method":"tool/call"}`), "resources[0]", "tools/call"},
-		{"all tools have two rules", mcpServer + resources(`{"tool":"*"},{"mcp_method":"tools/call"}`), "resources[1]", "twice"},
-		{"a public wildcard covers the server", mcpServer + resources(`{"tool":"a"},{"path":"/*","public":true}`), "resources", "public"},
-		{"its calls are public", mcpServer + resources(`{"tool":"a","scopes":["a"]},{"method":"POST","path":"/","public":true}`),
-			"resources", "public"},
-		{"its events are public", mcpServer + resources(`{"method":"GET","path":"/","public":true}`), "resources", "public"},
+		{"a rule has a tool and a path", mcpServer + operations(`{"tool":"a","path":"/a"}`), "operations[0]", ""},
+		{"a wildcard stands within a tool's name", mcpServer + operations(`{"tool":"a*b"}`), "operations[0]", ""},
+		{"a name has no MCP method", mcpServer + operations(`{"mcp_name":"a"}`), "operations[0]", ""},
+		{"its MCP method takes no name", mcpServer + operations(`{"mcp_method":"tools/list","mcp_name":"a"}`), "operations[0]", ""},
+		{"an MCP method is mistyped", mcpServer + operations(`{"mcp_method":"tool/call"}`), "operations[0]", "tools/call"},
+		{"all tools have two rules", mcpServer + operations(`{"tool":"*"},{"mcp_method":"tools/call"}`), "operations[1]", "twice"},
+		{"a public wildcard covers the server", mcpServer + operations(`{"tool":"a"},{"path":"/*","public":true}`), "operations", "public"},
+		{"its calls are public", mcpServer + operations(`{"tool":"a","scopes":["a"]},{"method":"POST","path":"/","public":true}`),
+			"operations", "public"},
+		{"its events are public", mcpServer + operations(`{"method":"GET","path":"/","public":true}`), "operations", "public"},
 	} {
 		_, err := check(tt.members)
 		problem, _ := httpapi.AsProblem(err)
@@ -106,13 +106,13 @@ func TestAPIsThatCanWorkAreAccepted(t *testing.T) {
 	check := newAPIChecker(t)
 	for _, tt := range []struct{ name, members, warning string }{
 		{"the version has dots", `"context":"/{version}","version":"1.0.0"`, ""},
-		{"a method is far from all known ones", resources(`{"method":"PROPFIND","path":"/"}`), ""},
-		{"a path has a rule for each method", resources(`{"method":"GET","path":"/a"},{"path":"/a"}`), ""},
-		{"an MCP server has another public path", mcpServer + `"scopes":["a"],` + resources(`{"path":"/health","public":true}`), ""},
-		{"an MCP server has no scope", mcpServer + resources(``), "give the server a scope"},
-		{"a path repeats the context, but no wider rule takes its calls", `"context":"/b",` + resources(`{"path":"/b/{id}"}`),
+		{"a method is far from all known ones", operations(`{"method":"PROPFIND","path":"/"}`), ""},
+		{"a path has a rule for each method", operations(`{"method":"GET","path":"/a"},{"path":"/a"}`), ""},
+		{"an MCP server has another public path", mcpServer + `"scopes":["a"],` + operations(`{"path":"/health","public":true}`), ""},
+		{"an MCP server has no scope", mcpServer + operations(``), "give the server a scope"},
+		{"a path repeats the context, but no wider rule takes its calls", `"context":"/b",` + operations(`{"path":"/b/{id}"}`),
 			"matches /b/b/{id}"},
-		{"a word may be meant as a parameter", resources(`{"path":"/$metadata"}`), "matches only itself"},
+		{"a word may be meant as a parameter", operations(`{"path":"/$metadata"}`), "matches only itself"},
 	} {
 		in, err := check(tt.members)
 		require.NoError(t, err, tt.name)

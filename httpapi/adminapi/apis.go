@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	apisPath     = "/admin/v1/apis"
-	maxResources = apiimport.MaxOperations
-	maxAPIBody   = 4 << 20 // bytes
+	apisPath      = "/admin/v1/apis"
+	maxOperations = apiimport.MaxOperations
+	maxAPIBody    = 4 << 20 // bytes
 )
 
 // apiBody is the JSON form of an API that gateways protect.
@@ -37,7 +37,7 @@ type apiBody struct {
 	KeyManagers wire.KeyManagers `json:"key_managers"`
 	Audience    stringList       `json:"audience,omitempty"`
 	Typ         string           `json:"access_token_typ,omitempty"`
-	Resources   []apiResource    `json:"resources,omitempty"`
+	Operations  []apiOperation   `json:"operations,omitempty"`
 	Enabled     *bool            `json:"enabled,omitempty"`
 	Warnings    []string         `json:"warnings,omitempty"`    // read-only
 	Unconfirmed bool             `json:"unconfirmed,omitempty"` // read-only
@@ -52,7 +52,7 @@ type apiBody struct {
 	byDeveloper bool                   // set during validation
 }
 
-type apiResource struct {
+type apiOperation struct {
 	Method string   `json:"method,omitempty"`
 	Path   string   `json:"path,omitempty"`
 	Scopes []string `json:"scopes"`
@@ -145,8 +145,8 @@ func apiRow(v *state.View, stored *state.API) row[apiBody] {
 	for _, name := range deleted {
 		b.Warnings = append(b.Warnings, fmt.Sprintf("key_managers: %s was deleted; to trust a new key manager of this name, add it again", name))
 	}
-	for _, x := range s.GetResources() {
-		b.Resources = append(b.Resources, apiResource{
+	for _, x := range s.GetOperations() {
+		b.Operations = append(b.Operations, apiOperation{
 			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(), x.GetUsersOnly(),
 			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
@@ -183,12 +183,12 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	b.storeBackendSettings(s)
 	b.storeCatalogueSettings(s)
 	s.Plans, s.DefaultPlan = b.Plans, b.DefaultPlan
-	for _, x := range b.Resources {
+	for _, x := range b.Operations {
 		var sets []*state.ScopeSet
 		for _, set := range x.ScopeSets {
 			sets = append(sets, &state.ScopeSet{Scopes: set})
 		}
-		s.Resources = append(s.Resources, &state.APIResource{
+		s.Operations = append(s.Operations, &state.Operation{
 			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
 			ScopeSets: sets, Closed: x.Closed, UsersOnly: x.UsersOnly,
 		})
@@ -211,11 +211,11 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 	if in.Context != "" {
 		unversioned := strings.ReplaceAll(in.Context, "{version}", "")
-		sample := &match.Resource{Path: in.Context}
+		sample := &match.Operation{Path: in.Context}
 		if sample.Check() != nil || strings.ContainsAny(unversioned, "{}*") {
 			return invalidField("context", "the path below which the API is served, such as /orders or /orders/{version}")
 		}
-		filled := &match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", cmp.Or(in.Version, "v"))}
+		filled := &match.Operation{Path: strings.ReplaceAll(in.Context, "{version}", cmp.Or(in.Version, "v"))}
 		if filled.Check() != nil || strings.ContainsAny(filled.Path, "{}*") {
 			return invalidField("version", "the context contains it, so it must be fit for a path, such as v1 or 1.0.0")
 		}
@@ -236,7 +236,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := r.checkKeyManagers(old, in); err != nil {
 		return err
 	}
-	if err := in.checkResources(); err != nil {
+	if err := in.checkOperations(); err != nil {
 		return err
 	}
 	in.lastImport = cmp.Or(in.lastImport, old.GetLastImport())
@@ -258,7 +258,7 @@ func (r *request) checkAPIScopes(old, next *state.API) error {
 	}
 	err := policy.CheckAPIScopes(r.view, old, next, nil, true)
 	if refusal, ok := errors.AsType[*policy.OthersScopeError](err); ok {
-		return conflictError("exists", "resources", "%s", refusal)
+		return conflictError("exists", "operations", "%s", refusal)
 	}
 	return err
 }
@@ -309,27 +309,27 @@ func (r *request) keyManagerNames() string {
 	return strings.Join(names, ", ")
 }
 
-func (in *apiBody) checkResources() error {
-	if len(in.Resources) > maxResources {
-		return invalidField("resources", "at most %d resources; a path may end in * for all below it", maxResources)
+func (in *apiBody) checkOperations() error {
+	if len(in.Operations) > maxOperations {
+		return invalidField("operations", "at most %d operations; a path may end in * for all below it", maxOperations)
 	}
-	for i := range in.Resources {
-		x := &in.Resources[i]
+	for i := range in.Operations {
+		x := &in.Operations[i]
 		if x.isMCPRule() {
 			continue // see checkMCPRules
 		}
-		field := fmt.Sprintf("resources[%d]", i)
-		if err := (&match.Resource{Method: x.Method, Path: x.Path}).Check(); err != nil {
+		field := fmt.Sprintf("operations[%d]", i)
+		if err := (&match.Operation{Method: x.Method, Path: x.Path}).Check(); err != nil {
 			return invalidField(field, "%s", err)
 		}
 		if x.Method == "*" {
 			x.Method = ""
 		}
 		if x.Public && len(x.Scopes) > 0 {
-			return invalidField(field+".public", "a public resource needs no token, so it cannot require scopes; remove public or the scopes")
+			return invalidField(field+".public", "a public operation needs no token, so it cannot require scopes; remove public or the scopes")
 		}
 		if x.UsersOnly && (x.Public || x.Closed) {
-			return invalidField(field+".users_only", "a public or closed resource cannot be for users only; remove one of the two")
+			return invalidField(field+".users_only", "a public or closed operation cannot be for users only; remove one of the two")
 		}
 		if err := x.checkScopes(field); err != nil {
 			return err
@@ -338,7 +338,7 @@ func (in *apiBody) checkResources() error {
 	return nil
 }
 
-func (x *apiResource) checkScopes(field string) error {
+func (x *apiOperation) checkScopes(field string) error {
 	isInvalid := func(scopes []string) bool {
 		isBadName := func(s string) bool { return !oauth.ValidScope(s) || len(s) > maxNameLength }
 		return len(scopes) > maxListed || slices.ContainsFunc(scopes, isBadName)
@@ -368,7 +368,7 @@ func (r *request) checkAPISize(c *command.PutAPI) error {
 	}
 	record.AssignedScopes = record.SubscribableScopes() // the most that the state machine fills in
 	if _, fits := wire.EncodeAPI(keymanagers.PublishedAPI(record)); !fits || proto.Size(c) > command.MaxAPI {
-		return invalidField("resources", "the API definition is too large; split the API, or combine paths by ending them in *")
+		return invalidField("operations", "the API definition is too large; split the API, or combine paths by ending them in *")
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (q *explainQuery) record(v *state.View, name string) *state.KeyManager {
 	return m
 }
 
-// apiRequest returns the parts of the query that select a resource of the API.
+// apiRequest returns the parts of the query that select an operation of the API.
 func (q *explainQuery) apiRequest() match.Request {
 	return match.Request{Method: q.Method, URL: q.URL, ContextRemoved: q.ContextRemoved, MCP: match.NewMCPRequest(q.MCPMethod, q.MCPName)}
 }
@@ -301,20 +301,20 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 		if verdict == match.InsufficientScope && caller.Scope != c.Scope {
 			return refusal.withDetail("of the token's scopes, its key may have only %q", caller.Scope)
 		}
-		if verdict == match.UnknownResource && q.repeatsContext() {
-			return refusal.withDetail("paths of resources begin after the API's context; leave the context out of them")
+		if verdict == match.UnknownOperation && q.repeatsContext() {
+			return refusal.withDetail("paths of operations begin after the API's context; leave the context out of them")
 		}
 		return refusal
 	}
 	return e
 }
 
-// repeatsContext reports whether a resource path starts with the API's context (its base path), which is a
+// repeatsContext reports whether an operation path starts with the API's context, which is a
 // common mistake.
 func (q *explainQuery) repeatsContext() bool {
 	context := strings.TrimSuffix(q.api.Context, "/")
-	isInContext := func(r match.Resource) bool { return strings.HasPrefix(r.Path+"/", context+"/") }
-	return context != "" && slices.ContainsFunc(q.api.Resources, isInContext)
+	isInContext := func(r match.Operation) bool { return strings.HasPrefix(r.Path+"/", context+"/") }
+	return context != "" && slices.ContainsFunc(q.api.Operations, isInContext)
 }
 
 func (a *api) explainOpaque(r *request, q *explainQuery) (explanation, error) {

@@ -131,7 +131,7 @@ func (q *explainQuery) setTrialAPI(tenant string, call keymanagers.TrialCall) {
 	q.Method, q.URL = fasthttp.MethodGet, "/"
 	q.api = &match.API{
 		Tenant: tenant, Name: "the check", Audience: call.Audience, Scopes: call.Scopes, Subscription: match.SubscriptionRule{HasSandbox: true},
-		Resources: []match.Resource{{Path: "/*", UsersOnly: call.UsersOnly}},
+		Operations: []match.Operation{{Path: "/*", UsersOnly: call.UsersOnly}},
 	}
 	if slices.Contains(call.Audience, match.AnyAudience) { // only a gateway can have that
 		q.Audience, q.api.Audience = call.Audience, nil

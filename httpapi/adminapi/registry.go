@@ -168,7 +168,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	case errors.Is(err, command.Exists):
 		return conflictError("exists", key, "another %s with this name already exists; update it, or choose another name", g.noun)
 	case errors.Is(err, command.NotReady):
-		return conflictError("conflict", "", "the tenant has reached its limit for this kind of resource; delete one first")
+		return conflictError("conflict", "", "the tenant has reached its limit for this kind of record; delete one first")
 	case err != nil:
 		return err
 	}
@@ -196,7 +196,7 @@ func (g *collection[T]) writeRow(a *api, r *request, status int, name string) er
 	}
 	line, ok := g.row(r.view, r.tenant, name)
 	if !ok {
-		return conflictError("gone", "name", "the resource has been deleted in the meantime")
+		return conflictError("gone", "name", "the record has been deleted in the meantime")
 	}
 	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(line.Generation))
 	if len(r.warnings)+len(r.shownOnce) == 0 {

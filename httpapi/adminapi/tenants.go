@@ -206,7 +206,7 @@ func (a *api) createTenant(r *request) error {
 	}
 	tenant, ok := r.view.Tenant(id)
 	if !ok {
-		return conflictError("gone", "id", "the resource has been deleted in the meantime")
+		return conflictError("gone", "id", "the record has been deleted in the meantime")
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, httpapi.BasePath(r.RequestCtx)+tenantsPath+"/"+id)
 	return a.writeTenant(r, fasthttp.StatusCreated, tenant)

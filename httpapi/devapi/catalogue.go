@@ -101,7 +101,7 @@ func (a *api) downloadDocument(r *request) error {
 	if len(stored.GetDocument()) == 0 {
 		return access.NotFound("this API has no OpenAPI document to download")
 	}
-	if err := apiimport.WriteDocument(r.RequestCtx, stored.GetDocument(), found.GetAddress(), found.BasePath()); err != nil {
+	if err := apiimport.WriteDocument(r.RequestCtx, stored.GetDocument(), found.GetAddress(), found.ExpandedContext()); err != nil {
 		return err
 	}
 	h := &r.Response.Header

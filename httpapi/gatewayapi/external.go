@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// upstreamTimeout limits requests that call an external key manager.
-const upstreamTimeout = 12 * time.Second
+// keyManagerTimeout limits requests that call an external key manager.
+const keyManagerTimeout = 12 * time.Second
 
 // introspection is the RFC 7662 response that a gateway gets for a token from an external issuer. It uses the
 // standard claim names, even if that issuer uses others.
@@ -100,7 +100,7 @@ func (a *api) handleIntrospect(c *fasthttp.RequestCtx, v *state.View, m *state.K
 	claims, active, err := a.Introspect(httpapi.Context(c), v, m, token, form.Get("has_passed") == "true")
 	if err != nil && !keymanagers.IsRefusal(err) {
 		a.Log.Warn("token introspection at a key manager failed", "tenant", m.GetTenant(), "key_manager", m.GetName(), "error", err)
-		return httpapi.NewProblem(fasthttp.StatusBadGateway, wire.Upstream, "key_manager", "the request to the key manager's server failed; see this node's log")
+		return httpapi.NewProblem(fasthttp.StatusBadGateway, wire.KeyManagerFailed, "key_manager", "the request to the key manager's server failed; see this node's log")
 	}
 	c.Response.Header.Set("Cache-Control", "no-store")
 	if err != nil {

@@ -152,11 +152,11 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		{Method: "GET", Path: "/gateway/v1/apis", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleAPIs)},
 		{
 			Method: "POST", Path: "/gateway/v1/introspect", Class: httpapi.Gateway, NoView: true,
-			Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleIntrospect),
+			Timeout: keyManagerTimeout, Serve: a.withKeyManager(a.handleIntrospect),
 		},
 		{
 			Method: "POST", Path: "/gateway/v1/key-managers/refresh", Class: httpapi.Gateway, NoView: true,
-			Timeout: upstreamTimeout, Serve: a.withKeyManager(a.handleRefresh),
+			Timeout: keyManagerTimeout, Serve: a.withKeyManager(a.handleRefresh),
 		},
 		{Method: "GET", Path: wso2Path + "keymanagers", Class: httpapi.Gateway, NoView: true, Serve: a.withWSO2Caller(wso2Data.KeyManagers)},
 		{

@@ -44,7 +44,7 @@ func apiInfoOf(a *state.API) apiInfo {
 		kind = "MCP"
 	}
 	summary := applications.Summarize(a.GetDescription())
-	return apiInfo{a.GetName(), a.GetName(), summary, a.BasePath(), a.GetVersion(), kind, "PUBLISHED", tiers, tiers}
+	return apiInfo{a.GetName(), a.GetName(), summary, a.ExpandedContext(), a.GetVersion(), kind, "PUBLISHED", tiers, tiers}
 }
 
 // writePage responds with the part of all that limit and offset select, each in the form that describe gives it.

@@ -160,7 +160,7 @@ func gatewayAPIOf(f wire.API) gatewayAPI {
 	if !f.Enabled || len(f.Requires) > 0 { // WSO2's format cannot express any of those features
 		api.Status = "BLOCKED"
 	}
-	for _, r := range f.Resources {
+	for _, r := range f.Operations {
 		authScheme := "Any"
 		if r.Public {
 			authScheme = "None"

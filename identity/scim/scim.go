@@ -45,7 +45,7 @@ const (
 var (
 	errNotFound = oauth.Code("not_found").With("this source has provisioned no resource with this id").
 			WithStatus(http.StatusNotFound)
-	errChanged = oauth.Code("precondition_failed").With("the resource has changed since it was read; read it again and repeat the change").
+	errChanged = oauth.Code("precondition_failed").With("the record has changed since it was read; read it again and repeat the change").
 			WithStatus(http.StatusPreconditionFailed)
 )
 

@@ -137,7 +137,7 @@ func (t *largeTenant) createRole(ctx context.Context, name string) error {
 func (t *largeTenant) createAPI(ctx context.Context, name, scope string) error {
 	return t.send(ctx, http.MethodPost, apisPath, object{
 		"name": name, "context": "/" + name, "audience": []string{"https://" + name + ".example.com"},
-		"resources": []object{{"method": "GET", "path": "/items", "scopes": []string{scope}}},
+		"operations": []object{{"method": "GET", "path": "/items", "scopes": []string{scope}}},
 	})
 }
 

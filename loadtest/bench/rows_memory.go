@@ -61,7 +61,7 @@ func memoryMetrics(o options) []metricSpec {
 			cpuMetric("validate_uncached"), cpuMetric("raw_verify"), "raw_verify", "validate_uncached"),
 		costMetric("gateway_validate_cached", "ns CPU", "hash of the token", 1.0/7,
 			ns("validate_cached"), ns("token_hash"), "token_hash", "validate_cached"),
-		// For one of 100,000 APIs, including the checks of its subscription and a resource's scope.
+		// For one of 100,000 APIs, including the checks of its subscription and an operation's scope.
 		costMetric("gateway_validate_100_key_managers", "ns CPU", "with one", 0.8,
 			ns("validate_100_key_managers"), ns("validate_key_manager"), "validate_key_manager", "validate_100_key_managers"),
 		costMetric("revocation_bytes_each", "B", "64 B", 1, rowMetric("revocation_bytes", "each_bytes"), constantMetric(64), "revocation_bytes"),

@@ -72,7 +72,7 @@ func (s *testbed) prepareMetered(ctx context.Context) (runner, error) {
 		}),
 		admin.CreateAPI(admin.APIMembers{
 			Name: "metered", Context: "/metered", Subscription: "open", Audience: proxiedOrigin + "/metered", Plans: []string{"ample"},
-			Resources: []admin.APIResource{{Path: "/", Scopes: []string{"notes"}}},
+			Operations: []admin.APIOperation{{Path: "/", Scopes: []string{"notes"}}},
 		}),
 	} {
 		if err := node.api.WriteAdmin(ctx, op, nil); err != nil {

@@ -61,15 +61,15 @@ func (s *testbed) proxyGateway(ctx context.Context, node *runningServer) (*runni
 		admin.CreateScope(admin.ScopeMembers{Name: "notes"}),
 		admin.CreateAPI(admin.APIMembers{
 			Name: "orders", Context: "/orders", Subscription: "open", Audience: proxiedOrigin + "/orders",
-			Resources: []admin.APIResource{{Path: "/", Scopes: []string{"notes"}}},
+			Operations: []admin.APIOperation{{Path: "/", Scopes: []string{"notes"}}},
 		}),
 		admin.CreateAPI(admin.APIMembers{
 			Name: "signed", Context: "/signed", Subscription: "open", Audience: proxiedOrigin + "/signed", BackendJWT: &yes,
-			Resources: []admin.APIResource{{Path: "/", Scopes: []string{"notes"}}},
+			Operations: []admin.APIOperation{{Path: "/", Scopes: []string{"notes"}}},
 		}),
 		admin.CreateAPI(admin.APIMembers{
 			Name: "tools", Kind: "mcp", Subscription: "open", Audience: proxiedOrigin + "/mcp",
-			Resources: []admin.APIResource{{Tool: "save", Scopes: []string{"notes"}}},
+			Operations: []admin.APIOperation{{Tool: "save", Scopes: []string{"notes"}}},
 		}),
 	} {
 		if err := node.api.WriteAdmin(ctx, op, nil); err != nil {
@@ -84,7 +84,7 @@ func (s *testbed) proxyGateway(ctx context.Context, node *runningServer) (*runni
 	s.cleanups = append(s.cleanups, backend.Close)
 	v, err := s.start(ctx, name, s.o.bin, "gateway", "--nodes", node.ready.URL, "--credential-file", credential, "--log-level", "warn",
 		"--listen", "127.0.0.1:0", "--proxy-listen", "127.0.0.1:0",
-		"--upstream", fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s", backend.URL))
+		"--backend", fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s", backend.URL))
 	if err != nil {
 		return nil, err
 	}

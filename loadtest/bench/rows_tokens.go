@@ -125,7 +125,7 @@ func (s *testbed) prepareSubscriber(ctx context.Context) (runner, error) {
 	post(scopesPath, object{"name": scopes[0]}, nil)
 	post(apisPath, object{
 		"name": "orders", "context": "/orders", "audience": []string{audience},
-		"resources": []object{{"method": "GET", "path": "/items", "scopes": scopes}},
+		"operations": []object{{"method": "GET", "path": "/items", "scopes": scopes}},
 	}, nil)
 	post(applicationsPath, object{"name": "Shop"}, &application)
 	post(subscriptionsPath, object{"api": "orders", "application": application.ID, "state": "active"}, nil)

@@ -45,7 +45,7 @@ type API struct {
 	// ContactURL A web page at which developers get help
 	ContactURL string `json:"contact_url,omitzero"`
 
-	// Context The base path of the API. {version} is replaced with the API's version
+	// Context The path below which the API is served. {version} is replaced with the API's version
 	Context   string `json:"context,omitzero"`
 	CreatedAt int64  `json:"created_at"`
 
@@ -68,6 +68,9 @@ type API struct {
 	Kind string `json:"kind,omitzero"`
 	Name string `json:"name"`
 
+	// Operations If the list is not empty, requests that match no operation are rejected
+	Operations []APIOperation `json:"operations,omitzero"`
+
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
 
@@ -76,9 +79,6 @@ type API struct {
 
 	// Plans The plans that it offers. Without any there is no limit
 	Plans []string `json:"plans,omitzero"`
-
-	// Resources If the list is not empty, requests that match no resource are rejected
-	Resources []APIResource `json:"resources,omitzero"`
 
 	// Sandbox Whether the API takes sandbox keys
 	Sandbox *bool `json:"sandbox,omitzero"`
@@ -177,7 +177,7 @@ type APIImport struct {
 	Address  string   `json:"address,omitzero"`
 	Audience []string `json:"audience,omitzero"`
 
-	// Context Replaces the document's base path
+	// Context Replaces the context that the document gives
 	Context string `json:"context,omitzero"`
 
 	// Document The text of the file, in JSON or YAML, up to 24 MiB
@@ -312,7 +312,7 @@ type APIMembers struct {
 	// ContactURL A web page at which developers get help
 	ContactURL string `json:"contact_url,omitzero"`
 
-	// Context The base path of the API. {version} is replaced with the API's version
+	// Context The path below which the API is served. {version} is replaced with the API's version
 	Context string `json:"context,omitzero"`
 
 	// CreatedAt Read-only. An update may repeat the value that a GET returns
@@ -339,6 +339,9 @@ type APIMembers struct {
 	// Name Required on creation
 	Name string `json:"name,omitzero"`
 
+	// Operations If the list is not empty, requests that match no operation are rejected
+	Operations []APIOperation `json:"operations,omitzero"`
+
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
 
@@ -347,9 +350,6 @@ type APIMembers struct {
 
 	// Plans The plans that it offers. Without any there is no limit
 	Plans []string `json:"plans,omitzero"`
-
-	// Resources If the list is not empty, requests that match no resource are rejected
-	Resources []APIResource `json:"resources,omitzero"`
 
 	// Sandbox Whether the API takes sandbox keys
 	Sandbox *bool `json:"sandbox,omitzero"`
@@ -386,9 +386,9 @@ type APIMembers struct {
 	WebsocketToken *bool `json:"websocket_token,omitzero"`
 }
 
-// APIResource Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`
-type APIResource struct {
-	// Closed If true, every request is refused, even if a wider resource would allow it
+// APIOperation Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`
+type APIOperation struct {
+	// Closed If true, every request is refused, even if a wider operation would allow it
 	Closed *bool `json:"closed,omitzero"`
 
 	// MCPMethod An MCP method. A token needs all scopes of such a rule, and the server-wide scopes
@@ -403,7 +403,7 @@ type APIResource struct {
 	// Path A path pattern such as /orders/{id} or /orders/{id}:cancel. /orders/* matches all paths under /orders
 	Path string `json:"path,omitzero"`
 
-	// Public If true, a request needs no token. A public resource cannot have scopes
+	// Public If true, a request needs no token. A public operation cannot have scopes
 	Public *bool `json:"public,omitzero"`
 
 	// ScopeSets Instead of `scopes`. A token needs all scopes of any one set
@@ -2491,7 +2491,7 @@ type ExplainRequest struct {
 	// Tool Short for the `mcp_method` tools/call with this `mcp_name`
 	Tool string `json:"tool,omitzero"`
 
-	// URL The full URL or path, as the client sent it. If omitted, the token must be valid for every resource
+	// URL The full URL or path, as the client sent it. If omitted, the token must be valid for every operation
 	URL string `json:"url,omitzero"`
 }
 
@@ -3624,7 +3624,7 @@ type Problem struct {
 	// Type `urn:keyraft:error:` followed by the error code
 	Type string `json:"type"`
 
-	// UsedBy The first few objects that use the resource
+	// UsedBy The first few objects that use the record
 	UsedBy []struct {
 		Kind   string `json:"kind"`
 		Name   string `json:"name"`
@@ -4616,7 +4616,7 @@ type SubscriptionUsage struct {
 	// Plan A plan that counts for a subscription, or that an API offers.
 	Plan PlanLimits `json:"plan,omitzero"`
 
-	// Refusals The latest for each of up to five reasons and each type of key, newest first
+	// Refusals The latest for each of up to five reasons and each key type, newest first
 	Refusals []UsageRefusal `json:"refusals"`
 	Total    UsageFigures   `json:"total"`
 }
@@ -5750,7 +5750,7 @@ type UsageInterval struct {
 	Throttled int64 `json:"throttled"`
 }
 
-// UsageLimit What is left of a quota or a budget for one type of key.
+// UsageLimit What is left of a quota or a budget for one key type.
 type UsageLimit struct {
 	KeyType   string `json:"key_type"`
 	Kind      string `json:"kind"`
@@ -6397,7 +6397,7 @@ type GetAPIUsageParams struct {
 	// By The length of the intervals, in UTC. There are 48 hours, 90 days or 24 months.
 	By UsageBy `form:"by,omitempty" json:"by,omitzero"`
 
-	// KeyType Only the calls with this type of key. The default is both.
+	// KeyType Only the calls with this key type. The default is both.
 	KeyType UsageKeyType `form:"key_type,omitempty" json:"key_type,omitzero"`
 
 	// Limit The most subscribers to list
@@ -6980,7 +6980,7 @@ type GetSubscriptionUsageParams struct {
 	// By The length of the intervals, in UTC. There are 48 hours, 90 days or 24 months.
 	By UsageBy `form:"by,omitempty" json:"by,omitzero"`
 
-	// KeyType Only the calls with this type of key. The default is both.
+	// KeyType Only the calls with this key type. The default is both.
 	KeyType UsageKeyType `form:"key_type,omitempty" json:"key_type,omitzero"`
 }
 

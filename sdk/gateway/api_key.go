@@ -177,7 +177,7 @@ func ExplainAPIKey(reason Reason, scope string) Explanation {
 	case e.Accepted:
 		e.Detail = "the API key is active, and all checks pass"
 	case scope != "":
-		e.Detail = fmt.Sprintf("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the operation requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	default:
 		e.Detail = newAPIKeyRefusal(reason).Message
 	}

@@ -29,8 +29,8 @@ const (
 // errCredential means that a node rejected the gateway's credential.
 var errCredential = errors.New("the node refuses this gateway's credential; register the gateway again, and install the new credential")
 
-// errUpstream means that a node's request to a third-party key manager failed.
-var errUpstream = errors.New("the key manager's server does not respond; see the node's log")
+// errKeyManager means that a node's request to a third-party key manager failed.
+var errKeyManager = errors.New("the key manager's server does not respond; see the node's log")
 
 // client is the HTTP client for requests to nodes. It disables redirects and compression, and limits each
 // response's size and duration.
@@ -349,7 +349,7 @@ func (c *client) postForm(ctx context.Context, address string, form url.Values, 
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("the node answered %d", resp.StatusCode)
 		if resp.StatusCode == http.StatusBadGateway {
-			err = errUpstream
+			err = errKeyManager
 		}
 	}
 	return body, err

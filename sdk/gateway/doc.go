@@ -42,7 +42,7 @@
 // certificate (RFC 8705). A proof needs no nonce. It is valid for one minute and one use per process.
 //
 // Validate refuses a token that is meant for somebody else; see Config.Audience. A request for a public
-// resource of an API, or a CORS preflight, needs no token and gets an anonymous Identity.
+// operation of an API, or a CORS preflight, needs no token and gets an anonymous Identity.
 //
 // At shutdown, Deregister tells the cluster that revocation receipts need not wait for this process.
 //

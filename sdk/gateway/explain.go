@@ -85,7 +85,7 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 		e.Detail = "the token is meant for another audience; to accept it, add its aud value to the audience of the API or of the gateway"
 	case api == nil:
 	case reason == UsersOnly && keyManager != match.Resident:
-		e.Detail = "this resource is for users only, and the token is a client's, or has no claim that shows a login, such as auth_time or sid"
+		e.Detail = "this operation is for users only, and the token is a client's, or has no claim that shows a login, such as auth_time or sid"
 	case reason == KeyManagerNotAtAPI && api.Token.Off:
 		e.Detail = "the API accepts no tokens, because its token_header is none"
 	case reason == KeyManagerNotAtAPI && slices.Contains(api.KeyManagers, keyManager):
@@ -97,17 +97,17 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 	case reason == InsufficientScope && api.MCP != nil:
 		e.Detail = fmt.Sprintf("the client must ask for all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	case reason == InsufficientScope && isScopeSet(api, scope):
-		e.Detail = fmt.Sprintf("the resource accepts a token with all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the operation accepts a token with all of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	case reason == InsufficientScope && scope != "":
-		e.Detail = fmt.Sprintf("the resource requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
+		e.Detail = fmt.Sprintf("the operation requires one of these scopes: %s", strings.ReplaceAll(scope, " ", ", "))
 	}
 	return e
 }
 
-// isScopeSet reports whether one of the API's resources requires the space-separated scopes together.
+// isScopeSet reports whether one of the API's operations requires the space-separated scopes together.
 func isScopeSet(api *match.API, scope string) bool {
 	names := strings.Fields(scope)
-	return slices.ContainsFunc(api.Resources, func(r match.Resource) bool {
+	return slices.ContainsFunc(api.Operations, func(r match.Operation) bool {
 		return slices.ContainsFunc(r.ScopeSets, func(set []string) bool { return slices.Equal(set, names) })
 	})
 }
@@ -161,7 +161,7 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 	}
 	e, refusal = g.decideRequest(ctx, r)
 	if refusal != nil && refusal.Reason == NoToken && g.TokenSource(r.Tenant, r.API).Off {
-		refusal.Message = "this resource is closed, or accepts only API keys; if you have one, send it as the API's documentation says"
+		refusal.Message = "this operation is closed, or accepts only API keys; if you have one, send it as the API's documentation says"
 	}
 	return e, refusal
 }
@@ -182,7 +182,7 @@ var checks = map[Reason]string{
 	Inactive:      "introspection", Unreachable: "introspection",
 	Revoked: "revocation",
 	Bound:   "possession", Unbound: "possession", BadProof: "possession", ProofUsed: "possession", ProofsFull: "possession",
-	AmbiguousPath: "resource", UnknownResource: "resource", BadMCPRequest: "resource", UsersOnly: "resource",
+	AmbiguousPath: "operation", UnknownOperation: "operation", BadMCPRequest: "operation", UsersOnly: "operation",
 	InsufficientScope: "scope",
 	Internal:          "internal",
 }

@@ -10,13 +10,13 @@ import (
 )
 
 // Request describes a token and the HTTP request that presented it. Token or APIKey is required, except
-// for a public resource and a CORS preflight. The other fields enable further checks.
+// for a public operation and a CORS preflight. The other fields enable further checks.
 type Request struct {
 	Scheme string // Authorization scheme: Bearer (the default) or DPoP
 	Token  string // an access token, or an API key that came in its place
 	API    string // name of the requested API
 	Tenant string // tenant of the API and key managers; default Config.Tenant
-	Method string // HTTP method, for resource matching and DPoP
+	Method string // HTTP method, for operation matching and DPoP
 	URL    string // the URL that the client requested; a path is enough except for DPoP
 	// APIKey is the value of another header that Gateway.APIKeyHeaders names, or of the API's query parameter for keys.
 	// It is ignored if the request has a token.
@@ -45,7 +45,7 @@ type Request struct {
 
 // Identity describes the subject and client of a valid token. It is shared and must not be modified.
 type Identity struct {
-	// Anonymous is true if a public resource or a CORS preflight was requested without a valid token. All
+	// Anonymous is true if a public operation or a CORS preflight was requested without a valid token. All
 	// other fields are then empty.
 	Anonymous bool `json:"anonymous,omitempty"`
 

@@ -47,7 +47,7 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 		tell(wire.KindAPI, name, wire.API{
 			Tenant: "acme", Name: name, Enabled: true, KeyManagers: wire.KeyManagers{fmt.Sprint("m", managers/2)},
 			KeyManagerIDs: []uint64{uint64(managers/2 + 1)},
-			Resources:     []wire.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
+			Operations:    []wire.Operation{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
 			Subscription:  match.SubscriptionRule{Required: true},
 		})
 		holder := subscription.OfApplication("", "shop")
@@ -102,7 +102,7 @@ func benchmarkManagers(b *testing.B, managers, apis int) {
 	end(1)
 }
 
-// BenchmarkValidateOneKeyManager measures an API request, including resource scopes, with one key manager and
+// BenchmarkValidateOneKeyManager measures an API request, including operation scopes, with one key manager and
 // one API. The next benchmark uses 100 key managers, and 100,000 APIs and subscriptions.
 func BenchmarkValidateOneKeyManager(b *testing.B)      { benchmarkManagers(b, 1, 1) }
 func BenchmarkValidateHundredKeyManagers(b *testing.B) { benchmarkManagers(b, 100, 100_000) }

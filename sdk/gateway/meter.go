@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// meter counts the calls of one caller at one API, with one type of key (ADR 49).
+// meter counts the calls of one caller at one API, with one key type (ADR 49).
 type meter struct {
 	key plans.Key
 

@@ -242,7 +242,7 @@ func (g *Gateway) queryNodes(
 			return answer, err
 		}
 		g.cfg.Logger.Warn("introspection failed", "node", n, "error", err)
-		if errors.Is(err, errUpstream) {
+		if errors.Is(err, errKeyManager) {
 			break
 		}
 	}

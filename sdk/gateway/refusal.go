@@ -33,13 +33,13 @@ const (
 	WrongAudience      Reason = "wrong_audience"
 	Inactive           Reason = "inactive" // introspection reports the token as not active
 	Revoked            Reason = "revoked"
-	Bound              Reason = "bound_token"      // the required DPoP proof or certificate is missing
-	Unbound            Reason = "unbound_token"    // sent with the scheme DPoP, but bound to no key
-	BadProof           Reason = "bad_proof"        // the DPoP proof is invalid for this request or token
-	ProofUsed          Reason = "proof_used"       // the DPoP proof was replayed
-	ProofsFull         Reason = "proofs_full"      // the DPoP replay cache is full
-	AmbiguousPath      Reason = "ambiguous_path"   // servers could read the path as different resources
-	UnknownResource    Reason = "unknown_resource" // matches none of the API's resources
+	Bound              Reason = "bound_token"       // the required DPoP proof or certificate is missing
+	Unbound            Reason = "unbound_token"     // sent with the scheme DPoP, but bound to no key
+	BadProof           Reason = "bad_proof"         // the DPoP proof is invalid for this request or token
+	ProofUsed          Reason = "proof_used"        // the DPoP proof was replayed
+	ProofsFull         Reason = "proofs_full"       // the DPoP replay cache is full
+	AmbiguousPath      Reason = "ambiguous_path"    // servers could read the path as different operations
+	UnknownOperation   Reason = "unknown_operation" // matches none of the API's operations
 	InsufficientScope  Reason = "insufficient_scope"
 	UsersOnly          Reason = "users_only"  // the token does not show that it stands for a user
 	Unreachable        Reason = "unreachable" // an opaque token, and no node answered
@@ -115,7 +115,7 @@ const (
 func allReasons() []Reason {
 	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, APIKeySuspended, NotSubscribed, SubscriptionBlocked, NoSandbox, WrongNetwork,
 		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, APIUnsupported, UnknownIssuer, KeyManagerDisabled,
-		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType,
+		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownOperation, UnknownKey, BadSignature, WrongType,
 		Expired, NotYetValid, LifetimeExceeded, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, UsersOnly, Unreachable, Internal,
 		RateLimited, QuotaExceeded, BudgetExceeded}
@@ -158,10 +158,10 @@ func newRefusal(reason Reason) *Refusal {
 		r.Status = 403
 		r.Code = codeInvalidRequest
 		r.Message = "the path is ambiguous; send it without encoded slashes, empty segments, dot segments or semicolons"
-	case UnknownResource:
+	case UnknownOperation:
 		r.Status = 403
 		r.Code = codeInvalidRequest
-		r.Message = "the API has no resource with this method and path, or has closed it; check them and the version in the catalogue"
+		r.Message = "the API has no operation with this method and path, or has closed it; check them and the version in the catalogue"
 	case BadMCPRequest:
 		r.Status = 403
 		r.Code = codeInvalidRequest
@@ -218,7 +218,7 @@ func newRefusal(reason Reason) *Refusal {
 		r.Message = "the access token lacks a scope that this API needs"
 	case UsersOnly:
 		r.Status = 403
-		r.Message = "this resource is for users only; send an access token for which a user has signed in"
+		r.Message = "this operation is for users only; send an access token for which a user has signed in"
 	case Unreachable:
 		r.Status = 503
 		r.Code = codeUnavailable

@@ -16,10 +16,10 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
-// putAPI publishes an enabled API with the resources /orders and, for everybody, /health. members adds to its JSON.
+// putAPI publishes an enabled API with the operations /orders and, for everybody, /health. members adds to its JSON.
 func (c *fakeCluster) putAPI(name, members string) {
 	const form = `{"tenant":"default","name":%q,"enabled":true,"key_managers":"all",%s,
-		"resources":[{"method":"*","path":"/orders"},{"method":"*","path":"/health","public":true}]}`
+		"operations":[{"method":"*","path":"/orders"},{"method":"*","path":"/health","public":true}]}`
 	c.append(wire.Event{Tenant: "default", Kind: wire.KindAPI, Target: name, Data: fmt.Appendf(nil, form, name, members)})
 }
 
@@ -48,10 +48,10 @@ func TestAnAPIThatRequiresAnUnknownFeatureIsClosed(t *testing.T) {
 		waitForSync(t, g, c)
 		assert.Equal(t, gateway.APIUnsupported, reasonAtAPI(t, g, "metered", "/orders", token), "a cached token")
 		assert.Equal(t, gateway.APIUnsupported, reasonAtAPI(t, g, "metered", "/orders", c.mint(nil)), "a new token")
-		assert.Equal(t, gateway.NoToken, reasonAtAPI(t, g, "metered", "/health", ""), "a public resource")
+		assert.Equal(t, gateway.NoToken, reasonAtAPI(t, g, "metered", "/health", ""), "a public operation")
 		assert.Contains(t, said.String(), `upgrade the gateway" tenant=default name=metered features=[quota]`)
 		assert.Empty(t, reasonAtAPI(t, g, "plain", "/orders", token), "another API, with a member that is not required")
-		assert.Empty(t, reasonAtAPI(t, g, "plain", "/health", ""), "another API's public resource")
+		assert.Empty(t, reasonAtAPI(t, g, "plain", "/health", ""), "another API's public operation")
 
 		c.putAPI("metered", `"requires":[]`)
 		waitForSync(t, g, c)

@@ -13,8 +13,8 @@ import (
 // is shared and must not be modified.
 type Route = match.Route
 
-// Upstreams says where a reverse proxy may send the requests for the APIs of the gateway's tenant.
-type Upstreams struct {
+// Backends says where a reverse proxy may send the requests for the APIs of the gateway's tenant.
+type Backends struct {
 	// Allowed describes the backends that an API's record may name.
 	Allowed []match.BackendPattern
 	// Production and Sandbox map the names of APIs to backends that take the place of those in their records.
@@ -23,9 +23,9 @@ type Upstreams struct {
 
 // Router finds the backends of requests. It follows the changes of APIs, and is safe for concurrent use.
 type Router struct {
-	g         *Gateway
-	upstreams Upstreams
-	latest    atomic.Pointer[mounts]
+	g        *Gateway
+	backends Backends
+	latest   atomic.Pointer[mounts]
 }
 
 // mounts holds the APIs of one table that have a backend. Both lists have all of them, and differ in which backend they prefer.
@@ -36,8 +36,8 @@ type mounts struct {
 	unknown, notAllowed []string
 }
 
-// NewRouter returns the router of a reverse proxy. It keeps the maps and the list in upstreams.
-func (g *Gateway) NewRouter(upstreams Upstreams) *Router { return &Router{g: g, upstreams: upstreams} }
+// NewRouter returns the router of a reverse proxy. It keeps the maps and the list in backends.
+func (g *Gateway) NewRouter(backends Backends) *Router { return &Router{g: g, backends: backends} }
 
 func (r *Router) currentMounts() *mounts {
 	keys := r.g.view.Load().keys
@@ -45,7 +45,7 @@ func (r *Router) currentMounts() *mounts {
 		return latest
 	}
 	tenant, _ := r.g.resolveTenant(keys, "")
-	names := slices.AppendSeq(slices.Collect(maps.Keys(r.upstreams.Production)), maps.Keys(r.upstreams.Sandbox))
+	names := slices.AppendSeq(slices.Collect(maps.Keys(r.backends.Production)), maps.Keys(r.backends.Sandbox))
 	for api := range keys.table.EachAPI {
 		if api.Tenant == tenant && api.Backend.URL+api.Backend.SandboxURL != "" {
 			names = append(names, api.Name)
@@ -54,14 +54,14 @@ func (r *Router) currentMounts() *mounts {
 	slices.Sort(names)
 	next := &mounts{table: keys.table}
 	for _, name := range slices.Compact(names) {
-		next.add(name, keys.table.API(tenant, name), &r.upstreams)
+		next.add(name, keys.table.API(tenant, name), &r.backends)
 	}
 	r.latest.Store(next)
 	return next
 }
 
-// add mounts an API, which is nil if only an upstream has its name.
-func (m *mounts) add(name string, api *match.API, upstreams *Upstreams) {
+// add mounts an API, which is nil if only a backend has its name.
+func (m *mounts) add(name string, api *match.API, backends *Backends) {
 	var recorded match.Backend
 	if api != nil {
 		recorded = api.Backend
@@ -73,28 +73,28 @@ func (m *mounts) add(name string, api *match.API, upstreams *Upstreams) {
 			return override
 		}
 		backend, err := match.ParseBackend(address)
-		if err != nil || !slices.ContainsFunc(upstreams.Allowed, func(p match.BackendPattern) bool { return p.Covers(backend) }) {
+		if err != nil || !slices.ContainsFunc(backends.Allowed, func(p match.BackendPattern) bool { return p.Covers(backend) }) {
 			m.notAllowed = append(m.notAllowed, name)
 			return nil
 		}
 		return backend
 	}
-	production := match.Mount{API: api, Upstream: choose(upstreams.Production[name], recorded.URL)}
-	sandbox := match.Mount{API: api, Upstream: choose(upstreams.Sandbox[name], recorded.SandboxURL), IsSandbox: true}
-	production.Standby, sandbox.Standby = sandbox.Upstream, production.Upstream
+	production := match.Mount{API: api, Backend: choose(backends.Production[name], recorded.URL)}
+	sandbox := match.Mount{API: api, Backend: choose(backends.Sandbox[name], recorded.SandboxURL), IsSandbox: true}
+	production.Standby, sandbox.Standby = sandbox.Backend, production.Backend
 	switch {
-	case production.Upstream == nil && sandbox.Upstream == nil:
+	case production.Backend == nil && sandbox.Backend == nil:
 		return
-	case production.Upstream == nil:
+	case production.Backend == nil:
 		production = sandbox
-	case sandbox.Upstream == nil:
+	case sandbox.Backend == nil:
 		sandbox = production
 	}
 	m.production, m.sandbox, m.names = append(m.production, production), append(m.sandbox, sandbox), append(m.names, name)
 }
 
 // FindRoute returns the route for a request's host and escaped path. sandbox is true for a sandbox key. If the API has a backend
-// only for the other type of key, the route leads there, so compare its IsSandbox before you pass a request on.
+// only for the other key type, the route leads there, so compare its IsSandbox before you pass a request on.
 //
 // The error is a *Refusal. Its reason is UnknownAPI unless exactly one API fits. It is AmbiguousPath if a server
 // could take the path for that of another API.
@@ -111,7 +111,7 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 		refusal := newRefusal(AmbiguousPath)
 		refusal.Message += ", and check that no other API of its backend covers it"
 		if slices.ContainsFunc(all, match.Mount.HasUnknownPath) {
-			refusal.Message = "the path could belong to another API; an --upstream names an API that does not exist, so create it or correct the flag"
+			refusal.Message = "the path could belong to another API; an --backend names an API that does not exist, so create it or correct the flag"
 		}
 		return Route{}, refusal
 	}
@@ -119,13 +119,13 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 		return Route{}, newRefusal(outdated)
 	}
 	refusal := newRefusal(UnknownAPI)
-	refusal.Message = "the gateway has no upstream for this path; check the path and its version, or give the API a backend that is " +
+	refusal.Message = "the gateway has no backend for this path; check the path and its version, or give the API a backend that is " +
 		"confirmed and that --allow-backend covers"
 	isAtPath := func(m match.Mount) bool { return m.Serves(path) }
 	if slices.ContainsFunc(all, func(m match.Mount) bool { return m.LacksContext(len(all)) }) {
-		refusal.Message = "the gateway has no API for this path; with several upstreams, each API needs a context, such as /"
+		refusal.Message = "the gateway has no API for this path; with several backends, each API needs a context, such as /"
 	} else if slices.ContainsFunc(all, isAtPath) {
-		refusal.Message = "the gateway has several APIs for this path; they need different hosts and upstreams"
+		refusal.Message = "the gateway has several APIs for this path; they need different hosts and backends"
 	}
 	return Route{}, refusal
 }
@@ -133,7 +133,7 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 // APIs returns the sorted names of the APIs that have a backend here. Do not modify the result.
 func (r *Router) APIs() []string { return r.currentMounts().names }
 
-// Unserved returns the names that Upstreams has although there is no such API, and those of the APIs that name a backend which
+// Unserved returns the names that Backends has although there is no such API, and those of the APIs that name a backend which
 // is not allowed. Do not modify the results.
 func (r *Router) Unserved() (unknown, notAllowed []string) {
 	current := r.currentMounts()

@@ -21,7 +21,7 @@ const maxTargets = 8 // kinds that a JWT can be revoked by
 // type *Refusal. It contacts a node only to introspect an uncached token, or to refresh keys for an unknown
 // kid (at most every five seconds).
 //
-// A request for a public resource is accepted with any token or none. Its identity is anonymous unless the
+// A request for a public operation is accepted with any token or none. Its identity is anonymous unless the
 // token is valid.
 //
 // A request that names an API counts as one call of its caller, and is refused with the status 429 if the caller's plan has no room
@@ -82,7 +82,7 @@ func (g *Gateway) resolveTenant(k *keyring, requested string) (tenant string, op
 }
 
 // decideRequest validates the request's token and checks that it allows the request. It returns the token's
-// cache entry, and a refusal if the request is denied. If a public resource is requested without an
+// cache entry, and a refusal if the request is denied. If a public operation is requested without an
 // acceptable token, it returns the placeholder entry g.anonymous.
 func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refusal) {
 	u := resolvedRequest{Request: *r, now: g.cfg.Clock.Now()}
@@ -100,7 +100,7 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	}
 	unknownAPI := r.API != "" && u.api == nil
 	refusal := checkTokenPresent(r)
-	needsFreshData := refusal == nil || unknownAPI // an unknown API may be new, and may have public resources
+	needsFreshData := refusal == nil || unknownAPI // an unknown API may be new, and may have public operations
 	switch {
 	case outdated != "" && (needsFreshData || g.needsNoToken(&u)):
 		return nil, newRefusal(outdated)
@@ -132,7 +132,7 @@ func checkTokenPresent(r *Request) *Refusal {
 	return nil
 }
 
-// needsNoToken reports whether the request is a CORS preflight or asks for a public resource.
+// needsNoToken reports whether the request is a CORS preflight or asks for a public operation.
 func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 	if u.isRecheck && (u.Token != "" || u.APIKey != "") {
 		return false
@@ -145,7 +145,7 @@ func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 	return u.api.IsPublic(g.apiRequest(&u.Request)) || preflight && u.api.AllowsPreflight(g.apiRequest(&u.Request))
 }
 
-// apiRequest returns the parts of a request that select a resource of its API.
+// apiRequest returns the parts of a request that select an operation of its API.
 func (g *Gateway) apiRequest(u *Request) match.Request {
 	return match.Request{
 		Method: u.Method, Override: u.MethodOverride, URL: u.URL, ContextRemoved: g.cfg.ContextRemoved,

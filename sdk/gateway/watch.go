@@ -16,7 +16,7 @@ const recheckPause = 500 * time.Millisecond
 // Recheck reports whether the token or API key of a request still allows it. It returns nil or a *Refusal, and
 // is not counted as a decision in the metrics.
 //
-// Recheck refuses an invalid token or key even for a public resource, because the response may be meant for
+// Recheck refuses an invalid token or key even for a public operation, because the response may be meant for
 // that identity. If Validate has returned an anonymous identity, leave both out.
 //
 // Recheck does not replace Validate, because it checks no DPoP proof or certificate: a proof works only once.

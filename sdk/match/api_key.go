@@ -228,7 +228,7 @@ func (t *Table) admitAPIKey(k *APIKey, caller *Caller, u APIKeyUse) Verdict {
 func (a *API) namesScope(name string) bool {
 	a.routes.scopesOnce.Do(func() {
 		all := slices.Clone(a.Scopes)
-		for _, r := range a.Resources {
+		for _, r := range a.Operations {
 			all = append(append(all, r.Scopes...), slices.Concat(r.ScopeSets...)...)
 		}
 		if a.MCP != nil {

@@ -18,7 +18,7 @@ func Example() {
 			Tenant:      "shop",
 			Name:        "orders",
 			KeyManagers: []string{"staff"},
-			Resources: []match.Resource{
+			Operations: []match.Operation{
 				{Method: "GET", Path: "/orders/{id}", Scopes: []string{"orders:read"}},
 				{Method: "DELETE", Path: "/orders/{id}", Scopes: []string{"orders:write"}},
 			},

@@ -35,11 +35,11 @@ const (
 	APIUnsupported     Verdict = "api_unsupported" // the API requires a feature that the gateway lacks
 	KeyManagerDisabled Verdict = "key_manager_disabled"
 	KeyManagerNotAtAPI Verdict = "key_manager_not_at_api"
-	ExchangeNeeded     Verdict = "exchange_needed"  // the token must first be exchanged for a Keyraft token
-	AmbiguousPath      Verdict = "ambiguous_path"   // servers could read the path as different resources
-	UnknownResource    Verdict = "unknown_resource" // the request matches none of the API's resources
+	ExchangeNeeded     Verdict = "exchange_needed"   // the token must first be exchanged for a Keyraft token
+	AmbiguousPath      Verdict = "ambiguous_path"    // servers could read the path as different operations
+	UnknownOperation   Verdict = "unknown_operation" // the request matches none of the API's operations
 	InsufficientScope  Verdict = "insufficient_scope"
-	UsersOnly          Verdict = "users_only" // the resource needs a token that stands for a user
+	UsersOnly          Verdict = "users_only" // the operation needs a token that stands for a user
 )
 
 // Manager describes a key manager (authorization server), so that tokens can be attributed to it. The Own
@@ -70,13 +70,13 @@ type API struct {
 	Name        string
 	Address     string // the URL at which clients call it, if known
 	Disabled    bool
-	Unsupported bool       // it is disabled because it requires a feature that the gateway lacks
-	KeyManagers []string   // names; empty: all
-	IDs         []uint64   // IDs of KeyManagers, in the same order; empty: match by name only
-	Audience    []string   // a token needs one of these audiences; empty: see AcceptsAudience
-	Scopes      []string   // a token must have all of them
-	Context     string     // path below which it is served
-	Resources   []Resource // empty: every path is allowed
+	Unsupported bool        // it is disabled because it requires a feature that the gateway lacks
+	KeyManagers []string    // names; empty: all
+	IDs         []uint64    // IDs of KeyManagers, in the same order; empty: match by name only
+	Audience    []string    // a token needs one of these audiences; empty: see AcceptsAudience
+	Scopes      []string    // a token must have all of them
+	Context     string      // path below which it is served
+	Operations  []Operation // empty: every path is allowed
 	Keys        APIKeyRule
 
 	Version string

@@ -262,7 +262,7 @@ func BenchmarkDecide(b *testing.B) {
 			for i := range apis {
 				apis[i] = match.API{
 					Tenant: "acme", Name: fmt.Sprint("api-", i),
-					Resources: []match.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
+					Operations: []match.Operation{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
 				}
 			}
 			table := mustBuildTable(b, managers, apis)

@@ -106,7 +106,7 @@ func (a *API) mcpRoutes() *mcpRoutes {
 			t.scopes = appendMissing(t.scopes, r.Scopes...)
 		}
 		t.strictest = slices.Clip(appendMissing(slices.Clip(a.Scopes), t.scopes...))
-		for _, r := range a.Resources {
+		for _, r := range a.Operations {
 			t.scopes = appendMissing(t.scopes, r.Scopes...)
 		}
 	})
@@ -211,7 +211,7 @@ func (a *API) checkMCP(scope string, r Request) (needs []string, v Verdict) {
 	if r.mayHideCalls() {
 		needs = a.mcpRoutes().strictest
 	}
-	ofPath, v := a.checkResources(scope, r)
+	ofPath, v := a.checkOperations(scope, r)
 	if v != Allowed && v != InsufficientScope {
 		return nil, v
 	}

@@ -26,7 +26,7 @@ func newMCPServer(t testing.TB) *API {
 			{"resources/read", "docs://why/a%3Fb", []string{"secret"}},
 			{"prompts/get", "review", []string{"audit"}},
 			{"logging/setLevel", "", []string{"logs"}},
-		}}, Resources: []Resource{{Path: "/*"}, {Path: "/health", Public: true}}}})
+		}}, Operations: []Operation{{Path: "/*"}, {Path: "/health", Public: true}}}})
 	require.NoError(t, err)
 	return table.API("", "shop")
 }

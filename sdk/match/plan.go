@@ -28,7 +28,7 @@ func (p *Plans) find(name string) *Plan {
 }
 
 // FindSubscriber returns the holder of the subscription under which c calls an API, or "" if it has none. One that covers the
-// caller's type of key comes first.
+// caller's key type comes first.
 func (t *Table) FindSubscriber(a *API, c *Caller) (holder string) {
 	for _, candidate := range c.holders {
 		s := t.findSubscription(a, candidate)

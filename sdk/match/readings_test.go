@@ -14,7 +14,7 @@ import (
 
 func newFilesAPI(t *testing.T) *match.API {
 	t.Helper()
-	return mustBuildTable(t, nil, []match.API{{Name: "files", Context: "/v1", Resources: []match.Resource{
+	return mustBuildTable(t, nil, []match.API{{Name: "files", Context: "/v1", Operations: []match.Operation{
 		{Path: "/files/*", Scopes: []string{"read"}},
 		{Path: "/files/secret/*", Scopes: []string{"admin"}},
 		{Method: "GET", Path: "/items/{id}", Scopes: []string{"read"}},
@@ -27,7 +27,7 @@ func newFilesAPI(t *testing.T) *match.API {
 }
 
 // TestAmbiguityMattersOnlyWhereVerdictsDiffer checks that a path is refused only if servers could read it as
-// resources with different verdicts.
+// operations with different verdicts.
 func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 	t.Parallel()
 	api := newFilesAPI(t)
@@ -48,7 +48,7 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "/v1/items/5;jsessionid=1", match.Allowed},
 		{"read admin", "/v1/files/secret%2Fa", match.Allowed},
 		{"", "/v1/files/a%2Fb", match.InsufficientScope},
-		{"read", "/v1/none%2Fb", match.UnknownResource},
+		{"read", "/v1/none%2Fb", match.UnknownOperation},
 
 		{"read", "/v1/files/secret%2Fa", match.AmbiguousPath},
 		{"read", "/v1/files/SECRET%2Fa", match.AmbiguousPath},
@@ -68,7 +68,7 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "/v1/files/secret/../a", match.AmbiguousPath},
 		{"read", "/v1/files/../../v2/files/a", match.AmbiguousPath},
 		{"read", "/v1/files/../../../v1/files/a", match.AmbiguousPath},
-		{"read", "/v1/items/a%2Fb", match.AmbiguousPath}, // one reading is no resource of the API
+		{"read", "/v1/items/a%2Fb", match.AmbiguousPath}, // one reading is no operation of the API
 		{"read", "/v1/files/caf%C3%A9", match.Allowed},
 		{"read", "/v1/files/100%25acrylic", match.Allowed},
 		{"read", "/v1/files/café", match.Allowed},
@@ -89,8 +89,8 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 	}
 }
 
-// TestPublicResourcesNeedNoToken checks which requests need no token.
-func TestPublicResourcesNeedNoToken(t *testing.T) {
+// TestPublicOperationsNeedNoToken checks which requests need no token.
+func TestPublicOperationsNeedNoToken(t *testing.T) {
 	t.Parallel()
 	api := newFilesAPI(t)
 	for _, tt := range []struct {
@@ -121,14 +121,14 @@ func TestPublicResourcesNeedNoToken(t *testing.T) {
 	}
 	api.Disabled = true
 	r := (match.Request{Method: "GET", URL: "/v1/health"})
-	assert.False(t, api.IsPublic(r), "a disabled API has a public resource")
-	assert.False(t, api.AllowsPreflight(r), "a disabled API has a public resource")
+	assert.False(t, api.IsPublic(r), "a disabled API has a public operation")
+	assert.False(t, api.AllowsPreflight(r), "a disabled API has a public operation")
 }
 
 func TestAPathNeedsEveryRuleThatAPartOfItFitsInAnotherCase(t *testing.T) {
 	t.Parallel()
-	api := apiWith(t, match.Resource{Path: "/*", Public: true}, match.Resource{Path: "/menu/*", Scopes: []string{"read"}},
-		match.Resource{Path: "/menu/café", Public: true}, match.Resource{Path: "/menu/open/*", Public: true})
+	api := apiWith(t, match.Operation{Path: "/*", Public: true}, match.Operation{Path: "/menu/*", Scopes: []string{"read"}},
+		match.Operation{Path: "/menu/café", Public: true}, match.Operation{Path: "/menu/open/*", Public: true})
 	for path, isPublic := range map[string]bool{
 		"/menu/café": true, "/menu/open/Tea": true, "/École": true, "/Menu/cafÉ": false, "/Menu/Open/tea": false,
 	} {
@@ -142,9 +142,9 @@ func TestAPathNeedsEveryRuleThatAPartOfItFitsInAnotherCase(t *testing.T) {
 func TestAPathNeedsAllRulesThatDifferOnlyInCase(t *testing.T) {
 	t.Parallel()
 	read := []string{"read"}
-	api := apiWith(t, match.Resource{Path: "/*", Public: true},
-		match.Resource{Path: "/README/{a}", Public: true}, match.Resource{Path: "/readme/{b}", Scopes: read},
-		match.Resource{Method: "GET", Path: "/users/{userId}", Public: true}, match.Resource{Path: "/users/{userID}", Scopes: read})
+	api := apiWith(t, match.Operation{Path: "/*", Public: true},
+		match.Operation{Path: "/README/{a}", Public: true}, match.Operation{Path: "/readme/{b}", Scopes: read},
+		match.Operation{Method: "GET", Path: "/users/{userId}", Public: true}, match.Operation{Path: "/users/{userID}", Scopes: read})
 	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Readme/1"}))
 	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/users/Ann"}), "the names of placeholders do not count")
 }
@@ -155,12 +155,12 @@ func TestCapitalLettersAvoidNoRuleAndAddNone(t *testing.T) {
 	patterns := []string{"/*", "/a", "/a/", "/a/*", "/a/b", "/a/b/", "/a/{x}", "/a/{x}/", "/{x}", "/{x}/", "/{x}/b", "/{x}/{y}", "/{x}/b/{y}"}
 	for _, pattern := range patterns {
 		for _, method := range []string{"", "GET"} {
-			protected := match.Resource{Method: method, Path: pattern, Scopes: []string{"admin"}}
+			protected := match.Operation{Method: method, Path: pattern, Scopes: []string{"admin"}}
 			for i, first := range patterns {
 				for j, second := range patterns[:i] {
 					for _, third := range patterns[:j] {
-						checkCapitalLetters(t, protected, match.Resource{Method: "GET", Path: first},
-							match.Resource{Method: "GET", Path: second}, match.Resource{Method: "GET", Path: third})
+						checkCapitalLetters(t, protected, match.Operation{Method: "GET", Path: first},
+							match.Operation{Method: "GET", Path: second}, match.Operation{Method: "GET", Path: third})
 					}
 				}
 			}
@@ -168,7 +168,7 @@ func TestCapitalLettersAvoidNoRuleAndAddNone(t *testing.T) {
 	}
 }
 
-func checkCapitalLetters(t *testing.T, rules ...match.Resource) {
+func checkCapitalLetters(t *testing.T, rules ...match.Operation) {
 	api := apiWith(t, rules...)
 	check := func(path string) match.Verdict {
 		_, verdict := api.CheckScopes("", match.Request{Method: "GET", URL: path})
@@ -214,7 +214,7 @@ func FuzzReadings(f *testing.F) {
 
 func TestNoPreflightReachesAPathThatIsClosedToAll(t *testing.T) {
 	t.Parallel()
-	api := apiWith(t, []match.Resource{
+	api := apiWith(t, []match.Operation{
 		{Path: "/*"}, {Path: "/internal/*", Closed: true}, {Method: "GET", Path: "/internal/status"},
 		{Method: "OPTIONS", Path: "/dav", Closed: true}, {Method: "DELETE", Path: "/orders", Closed: true},
 	}...)

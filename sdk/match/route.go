@@ -11,13 +11,13 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// Mount connects an API to its upstream in a reverse proxy.
+// Mount connects an API to its backend in a reverse proxy.
 type Mount struct {
-	API      *API     // nil if the API does not exist
-	Upstream *url.URL // its path, if it has one, replaces the API's context
-	// Standby is the API's upstream for the other type of key, or nil. No path of the request may lead there.
+	API     *API     // nil if the API does not exist
+	Backend *url.URL // its path, if it has one, replaces the API's context
+	// Standby is the API's backend for the other key type, or nil. No path of the request may lead there.
 	Standby *url.URL
-	// IsSandbox says that Upstream is the one for sandbox keys.
+	// IsSandbox says that Backend is the one for sandbox keys.
 	IsSandbox bool
 }
 
@@ -25,7 +25,7 @@ type Mount struct {
 func withStandbys(mounts []Mount) iter.Seq[Mount] {
 	return func(yield func(Mount) bool) {
 		for _, m := range mounts {
-			if !yield(m) || m.Standby != nil && !yield(Mount{API: m.API, Upstream: m.Standby}) {
+			if !yield(m) || m.Standby != nil && !yield(Mount{API: m.API, Backend: m.Standby}) {
 				return
 			}
 		}
@@ -37,8 +37,8 @@ func (m Mount) context() string { return strings.TrimSuffix(m.API.Context, "/") 
 // Serves reports whether an escaped path lies within the context of the API.
 func (m Mount) Serves(path string) bool { return m.API != nil && IsBelow(path, m.context()) }
 
-// HasUnknownPath reports whether neither an API nor the upstream says which of the server's paths are the mount's.
-func (m Mount) HasUnknownPath() bool { return m.API == nil && m.Upstream.Path == "" }
+// HasUnknownPath reports whether neither an API nor the backend says which of the server's paths are the mount's.
+func (m Mount) HasUnknownPath() bool { return m.API == nil && m.Backend.Path == "" }
 
 // LacksContext reports whether the API gets no requests in a proxy with so many mounts. Only a context, even if it is
 // "/", keeps the developers of the other APIs from moving theirs onto its paths.
@@ -46,38 +46,38 @@ func (m Mount) LacksContext(mounts int) bool {
 	return mounts > 1 && m.API != nil && m.API.Context == ""
 }
 
-// base returns the escaped path below which the upstream serves the API, without a slash at its end.
+// base returns the escaped path below which the backend serves the API, without a slash at its end.
 func (m Mount) base() string {
-	if m.Upstream.Path == "" && m.API != nil {
+	if m.Backend.Path == "" && m.API != nil {
 		return m.context()
 	}
-	return strings.TrimSuffix(m.Upstream.EscapedPath(), "/")
+	return strings.TrimSuffix(m.Backend.EscapedPath(), "/")
 }
 
-// Route is the one reading of a request's host and path. It selects the rules, and it is what the upstream gets.
+// Route is the one reading of a request's host and path. It selects the rules, and it is what the backend gets.
 type Route struct {
 	Mount
-	Origin       string // the registered origin of an MCP server, such as https://mcp.example
-	Path         string // escaped as by the client, whose DPoP proof has this spelling
-	UpstreamPath string // Path without needless escapes, and with the upstream's path in place of the context
+	Origin      string // the registered origin of an MCP server, such as https://mcp.example
+	Path        string // escaped as by the client, whose DPoP proof has this spelling
+	BackendPath string // Path without needless escapes, and with the backend's path in place of the context
 }
 
 // FindRoute selects the mount for a request's host and escaped path (ADR 38). The longest context wins. The
-// client chooses the host, so it decides only between equal contexts with different upstreams.
+// client chooses the host, so it decides only between equal contexts with different backends.
 //
-// The verdict is UnknownResource unless exactly one API fits. It is AmbiguousPath if a server could read the
+// The verdict is UnknownOperation unless exactly one API fits. It is AmbiguousPath if a server could read the
 // path as that of another API, before or after the context is replaced.
 func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 	route, found := pickMount(mounts, host, path)
 	if !found {
-		return Route{}, UnknownResource
+		return Route{}, UnknownOperation
 	}
 	context, base := route.context(), route.base()
 	rest := decodeOnly(path[len(context):], isUnreserved)
 	route.Path = path
-	route.UpstreamPath = base + rest
+	route.BackendPath = base + rest
 	if rest == "" {
-		route.UpstreamPath = cmp.Or(route.Upstream.EscapedPath(), context)
+		route.BackendPath = cmp.Or(route.Backend.EscapedPath(), context)
 	}
 	var contexts, bases []string
 	for other := range withStandbys(mounts) {
@@ -87,22 +87,22 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 		if other.API != nil && isDeeper(other.context(), context) {
 			contexts = append(contexts, other.context())
 		}
-		if !isSameServer(other.Upstream, route.Upstream) {
+		if !isSameServer(other.Backend, route.Backend) {
 			continue
 		}
 		if other.HasUnknownPath() && len(rest) > len("/") { // it could lie anywhere below base
 			return Route{}, AmbiguousPath
 		}
 		if other.API != nil && other.context() == context && other.base() == base {
-			return Route{}, UnknownResource
+			return Route{}, UnknownOperation
 		}
 		// An API's developer chooses its context, and so must not reach the paths that the operator has given to another.
-		isTaken := other.API != route.API && other.Upstream.Path != "" && route.Upstream.Path == ""
+		isTaken := other.API != route.API && other.Backend.Path != "" && route.Backend.Path == ""
 		if isTaken || isDeeper(other.base(), base) {
 			bases = append(bases, other.base())
 		}
 	}
-	if !avoids(path, contexts) || !avoids(route.UpstreamPath, bases) {
+	if !avoids(path, contexts) || !avoids(route.BackendPath, bases) {
 		return Route{}, AmbiguousPath
 	}
 	return route, Allowed
@@ -150,7 +150,7 @@ func avoids(path string, others []string) bool {
 	return len(readings) > 0
 }
 
-// PublicLocation converts a URL in the upstream's response, such as a Location, to a reference that leads through
+// PublicLocation converts a URL in the backend's response, such as a Location, to a reference that leads through
 // the proxy. The result has no origin, so the client keeps the one that it uses. URLs of other servers stay as they are.
 func (r Route) PublicLocation(location string) string {
 	target, err := url.Parse(location)
@@ -158,13 +158,13 @@ func (r Route) PublicLocation(location string) string {
 		return location
 	}
 	hasOrigin := target.Scheme != "" || target.Host != ""
-	if hasOrigin && !isSameServer(target, r.Upstream) {
+	if hasOrigin && !isSameServer(target, r.Backend) {
 		return location
 	}
 	if !hasOrigin && r.base() == r.context() {
 		return location
 	}
-	path := cmp.Or(r.UpstreamURL().ResolveReference(target).EscapedPath(), "/")
+	path := cmp.Or(r.BackendURL().ResolveReference(target).EscapedPath(), "/")
 	if IsBelow(path, r.base()) {
 		path = cmp.Or(r.context()+path[len(r.base()):], "/")
 	}
@@ -177,15 +177,15 @@ func (r Route) PublicLocation(location string) string {
 	return path
 }
 
-// ResolveOwn returns the upstream's URL for one by which it names itself, under its own or a registered origin, or nil for
+// ResolveOwn returns the backend's URL for one by which it names itself, under its own or a registered origin, or nil for
 // any other. isInside reports whether a path below the API's context leads there.
 func (r Route) ResolveOwn(location string) (own *url.URL, isInside bool) {
-	target, err := r.UpstreamURL().Parse(location)
+	target, err := r.BackendURL().Parse(location)
 	if err != nil || !oauth.IsHTTPURL(target) {
 		return nil, false
 	}
 	path, base := target.EscapedPath(), r.base()
-	if !isSameServer(target, r.Upstream) {
+	if !isSameServer(target, r.Backend) {
 		isItsOrigin := func(address string) bool {
 			origin, _ := oauth.SplitAddress(address)
 			return oauth.SameAudience(target.Scheme+"://"+target.Host, origin)
@@ -198,13 +198,13 @@ func (r Route) ResolveOwn(location string) (own *url.URL, isInside bool) {
 	if isInside = IsBelow(path, base); isInside {
 		path = r.base() + path[len(base):]
 	}
-	own = &url.URL{Scheme: r.Upstream.Scheme, Host: r.Upstream.Host, Path: decodeAll(path), RawPath: path, RawQuery: target.RawQuery}
+	own = &url.URL{Scheme: r.Backend.Scheme, Host: r.Backend.Host, Path: decodeAll(path), RawPath: path, RawQuery: target.RawQuery}
 	return own, isInside
 }
 
-// UpstreamURL returns a new URL, without a query, for the request to the upstream.
-func (r Route) UpstreamURL() *url.URL {
-	return &url.URL{Scheme: r.Upstream.Scheme, Host: r.Upstream.Host, Path: decodeAll(r.UpstreamPath), RawPath: r.UpstreamPath}
+// BackendURL returns a new URL, without a query, for the request to the backend.
+func (r Route) BackendURL() *url.URL {
+	return &url.URL{Scheme: r.Backend.Scheme, Host: r.Backend.Host, Path: decodeAll(r.BackendPath), RawPath: r.BackendPath}
 }
 
 // isSameServer compares hosts and ports. It ignores the schemes, which servers take from X-Forwarded-Proto.

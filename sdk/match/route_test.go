@@ -12,12 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func newMount(name, context, upstream string, addresses ...string) Mount {
+func newMount(name, context, backend string, addresses ...string) Mount {
 	mount := Mount{API: &API{Name: name, Context: context, Audience: addresses}}
 	if len(addresses) > 0 {
 		mount.API.MCP = &MCPServer{}
 	}
-	mount.Upstream, _ = url.Parse(upstream)
+	mount.Backend, _ = url.Parse(backend)
 	return mount
 }
 
@@ -28,24 +28,24 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 		newMount("a", "/mcp", "http://localhost:1/a", "https://a.example/mcp"), newMount("b", "/mcp", "http://b/b", "https://b.example/mcp"),
 		newMount("weak", "/twin", "http://c", "https://a.example/twin"), newMount("strong", "/twin",
 			"http://C:80/twin", "https://b.example/twin"),
-		{Upstream: newMount("", "", "http://127.0.0.1:1/deleted").Upstream},
+		{Backend: newMount("", "", "http://127.0.0.1:1/deleted").Backend},
 	}
 	for request, want := range map[string]string{
 		"root.example /admin/users": "admin /admin/users", "root.example /%62/x%2Fy": "root /b/x%2Fy",
-		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_resource", "a.example /twin": "unknown_resource",
+		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_operation", "a.example /twin": "unknown_operation",
 		"root.example /a": "ambiguous_path", "root.example /deleted": "ambiguous_path", "root.example /adm%C4%B1n": "ambiguous_path",
 	} {
 		host, target, _ := strings.Cut(request, " ")
 		route, verdict := FindRoute(mounts, host, target)
 		got := string(verdict)
 		if verdict == Allowed {
-			got = route.API.Name + " " + route.UpstreamPath
+			got = route.API.Name + " " + route.BackendPath
 		}
 		assert.Equal(t, want, got, request)
 	}
 }
 
-func TestAContextReachesNoPathThatAnotherUpstreamNames(t *testing.T) {
+func TestAContextReachesNoPathThatAnotherBackendNames(t *testing.T) {
 	t.Parallel()
 	for context, want := range map[string]Verdict{"/v2": AmbiguousPath, "/V2/accounts": AmbiguousPath, "/v20": Allowed} {
 		mounts := []Mount{newMount("bank", "/bank", "http://backend/v2"), newMount("mine", context, "http://backend")}
@@ -56,7 +56,7 @@ func TestAContextReachesNoPathThatAnotherUpstreamNames(t *testing.T) {
 
 func TestPathThatNamesAHostIsAmbiguous(t *testing.T) {
 	t.Parallel()
-	table, err := New(nil, []API{{Name: "bare"}, {Name: "open", Resources: []Resource{{Path: "/*", Public: true}}}})
+	table, err := New(nil, []API{{Name: "bare"}, {Name: "open", Operations: []Operation{{Path: "/*", Public: true}}}})
 	require.NoError(t, err)
 	for _, api := range []*API{table.API("", "bare"), table.API("", "open")} {
 		for _, target := range []string{"//x/mcp", `/\x/mcp`, "https://api.example///x/mcp"} {
@@ -78,7 +78,7 @@ func FuzzRoute(f *testing.F) {
 	} {
 		f.Add("root.example", seed)
 	}
-	table, err := New(nil, []API{{Name: "root", Resources: []Resource{{Path: "/*", Public: true}, {Path: "/private/*"}}}})
+	table, err := New(nil, []API{{Name: "root", Operations: []Operation{{Path: "/*", Public: true}, {Path: "/private/*"}}}})
 	require.NoError(f, err)
 	mounts := []Mount{
 		newMount("root", "/", "http://backend/", "https://root.example"), newMount("root", "/alias", "http://backend/"),
@@ -98,12 +98,12 @@ func FuzzRoute(f *testing.F) {
 		if verdict != Allowed {
 			return
 		}
-		sent := route.UpstreamURL().RequestURI()
+		sent := route.BackendURL().RequestURI()
 		byGo, goErr := url.ParseRequestURI(sent)
 		byStandard, err := whatwg.ParseRef("http://backend", sent)
 		require.NoError(t, goErr, "%q is sent as %q", target, sent)
 		require.NoError(t, err, "%q is sent as %q", target, sent)
-		require.Equal(t, route.UpstreamPath, sent, "%q", target)
+		require.Equal(t, route.BackendPath, sent, "%q", target)
 		require.Equal(t, "http://backend"+sent, byStandard.Href(false))
 		isPublic := route.API == mounts[0].API && table.API("", "root").IsPublic(Request{Method: "GET", URL: route.Path})
 		for _, reading := range []*url.URL{byGo, {Path: byStandard.Pathname()}, {Path: path.Clean(byGo.Path)}} {
@@ -116,8 +116,8 @@ func FuzzRoute(f *testing.F) {
 	})
 }
 
-// FuzzResourceURI checks that a URI never passes without the scope if a URL parser turns it into a guarded one.
-func FuzzResourceURI(f *testing.F) {
+// FuzzOperationURI checks that a URI never passes without the scope if a URL parser turns it into a guarded one.
+func FuzzOperationURI(f *testing.F) {
 	for _, seed := range []string{
 		"file:///open/a", "file:/hr/pay", "file:hr/pay", "file://localhost/hr/pay", "file://x/hr/pay",
 		`file:///hr\pay`, " file:///hr/pay", "file:///a/%2e./hr/pay",
@@ -161,7 +161,7 @@ func FuzzResourceURI(f *testing.F) {
 func TestAMissingAPIKeepsItsPossiblePathsClosed(t *testing.T) {
 	t.Parallel()
 	mounts := []Mount{
-		newMount("shop", "/shop", "http://a"), newMount("wiki", "/wiki", "http://b"), {Upstream: &url.URL{Scheme: "http", Host: "a"}},
+		newMount("shop", "/shop", "http://a"), newMount("wiki", "/wiki", "http://b"), {Backend: &url.URL{Scheme: "http", Host: "a"}},
 	}
 	for target, want := range map[string]Verdict{"/shop/admin": AmbiguousPath, "/shop": Allowed, "/wiki/admin": Allowed} {
 		_, got := FindRoute(mounts, "", target)
@@ -175,5 +175,5 @@ func TestAnAPIWithoutAContextSharesNoProxy(t *testing.T) {
 	_, alone := FindRoute([]Mount{bare}, "", "/pay/1")
 	assert.Equal(t, Allowed, alone)
 	_, shared := FindRoute([]Mount{bare, newMount("hers", "/hers", "http://b")}, "", "/pay/1")
-	assert.Equal(t, UnknownResource, shared, "the other API could move to /pay, and get these requests")
+	assert.Equal(t, UnknownOperation, shared, "the other API could move to /pay, and get these requests")
 }

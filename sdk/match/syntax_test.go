@@ -12,18 +12,18 @@ func TestOtherRoutersSyntaxIsRefused(t *testing.T) {
 		"/:id", "/user-:id", "/a.:ext", "/@:user", "/${id}", "/<id>.json", "/a<id>", "/[id]", "/a-[id]", "/(a)", "/a|b", "/^a",
 		"/a$", "/a/.+", "/a/...",
 	} {
-		assert.Error(t, (&Resource{Path: path}).Check(), path)
+		assert.Error(t, (&Operation{Path: path}).Check(), path)
 	}
 	for _, path := range []string{
 		"/{id}", "/{user-id}", "/{user.id}", "/{größe}", "/{id}:cancel", "/users:search", "/{a}.{b}", "/$metadata", "/Users('{id}')", "/c++",
 		"/%3Aid", "/root:/{path}:/content",
 	} {
-		assert.NoError(t, (&Resource{Path: path}).Check(), path)
+		assert.NoError(t, (&Operation{Path: path}).Check(), path)
 	}
 }
 
-func TestAResourceForUsersRefusesOthersByEveryWay(t *testing.T) {
-	api := &API{Name: "a", Resources: []Resource{{Path: "/*"}, {Method: "POST", Path: "/me", Scopes: []string{"w"}, UsersOnly: true}}}
+func TestAOperationForUsersRefusesOthersByEveryWay(t *testing.T) {
+	api := &API{Name: "a", Operations: []Operation{{Path: "/*"}, {Method: "POST", Path: "/me", Scopes: []string{"w"}, UsersOnly: true}}}
 	_, err := new(Table).WithChange(Change{APIs: []*API{api}})
 	assert.NoError(t, err)
 	for _, r := range []Request{

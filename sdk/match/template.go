@@ -54,7 +54,7 @@ func shapeOf(segment string) string {
 	return segment
 }
 
-// Shape returns a key that is the same for all valid resource paths that match the same requests.
+// Shape returns a key that is the same for all valid operation paths that match the same requests.
 func Shape(path string) string {
 	segments := strings.Split(path, "/")
 	for i, segment := range segments {
@@ -66,7 +66,7 @@ func Shape(path string) string {
 	return strings.TrimSuffix(strings.Join(segments, "/"), "/")
 }
 
-// HasPartialSegment reports whether a resource's path has a parameter beside other text, as in /{id}:cancel.
+// HasPartialSegment reports whether an operation's path has a parameter beside other text, as in /{id}:cancel.
 func HasPartialSegment(path string) bool {
 	for segment := range strings.SplitSeq(path, "/") {
 		if strings.Contains(segment, "{") && !isName(segment) {
@@ -116,23 +116,23 @@ func (p *partial) matchesWith(segment string, minBytes int) bool {
 
 // findPartial is find for the partial segments. {name}.json is a special case of {name}.{ext}, and replaces
 // it. But backends differ on whether a.b:cancel is {name}.{ext} or {id}:cancel, so there a refusal by either counts.
-func (n *node) findPartial(s search, segment, rest string) (found *Resource) {
+func (n *node) findPartial(s search, segment, rest string) (found *Operation) {
 	closer := make([]string, 0, 8)
 	for _, branch := range n.partials {
 		if !branch.matchesWith(segment, 0) || slices.ContainsFunc(closer, branch.matches) {
 			continue
 		}
-		resource := branch.find(s, rest)
-		if resource == nil {
+		operation := branch.find(s, rest)
+		if operation == nil {
 			continue
 		}
-		if !s.who.mayUse(resource) {
-			return resource
+		if !s.who.mayUse(operation) {
+			return operation
 		}
 		if !branch.matches(segment) { // only some routers take an empty value, so it allows nothing
 			continue
 		}
-		found = resource
+		found = operation
 		if len(closer) < cap(closer) { // bounds the work; a forgotten shape only makes more rules apply
 			closer = append(closer, branch.shape)
 		}
@@ -140,7 +140,7 @@ func (n *node) findPartial(s search, segment, rest string) (found *Resource) {
 	return found
 }
 
-// SamplePath returns a request path that a resource's path matches.
+// SamplePath returns a request path that an operation's path matches.
 func SamplePath(path string) string {
 	return strings.ReplaceAll(parameter.ReplaceAllLiteralString(path, "0"), "*", "0")
 }

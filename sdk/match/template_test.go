@@ -11,21 +11,21 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-func apiWith(t testing.TB, resources ...match.Resource) *match.API {
-	table, err := match.New(nil, []match.API{{Name: "a", Resources: resources}})
+func apiWith(t testing.TB, operations ...match.Operation) *match.API {
+	table, err := match.New(nil, []match.API{{Name: "a", Operations: operations}})
 	assert.NoError(t, err)
 	return table.API("", "a")
 }
 
 func TestPartialSegmentsSelectTheirRule(t *testing.T) {
 	t.Parallel()
-	var resources []match.Resource
+	var operations []match.Operation
 	for path, scope := range map[string]string{
 		"/{id}": "id", "/{id}:cancel": "cancel", "/all:cancel": "all", "/{name}.{ext}": "file", "/{name}.json": "json", "/v{n}/x": "v",
 	} {
-		resources = append(resources, match.Resource{Path: path, Scopes: []string{scope}})
+		operations = append(operations, match.Operation{Path: path, Scopes: []string{scope}})
 	}
-	api := apiWith(t, resources...)
+	api := apiWith(t, operations...)
 	for _, tt := range []struct {
 		url, scope string
 		want       match.Verdict
@@ -53,7 +53,7 @@ func TestPartialSegmentsSelectTheirRule(t *testing.T) {
 		{"/a.b:cancel", "cancel", match.InsufficientScope},
 		{"/a.b:cancel", "file cancel", match.Allowed},
 		{"/v1.2/x", "v", match.Allowed},
-		{"/v/x", "v", match.UnknownResource},
+		{"/v/x", "v", match.UnknownOperation},
 	} {
 		_, got := api.CheckScopes(tt.scope, match.Request{Method: "POST", URL: tt.url})
 		assert.Equal(t, tt.want, got, "%q at %s", tt.scope, tt.url)
@@ -62,7 +62,7 @@ func TestPartialSegmentsSelectTheirRule(t *testing.T) {
 
 func TestAnOverrideGetsTheVerdictOfItsMethod(t *testing.T) {
 	t.Parallel()
-	api := apiWith(t, match.Resource{Path: "/{id}:cancel"}, match.Resource{Method: "GET", Path: "/{id}", Scopes: []string{"id"}})
+	api := apiWith(t, match.Operation{Path: "/{id}:cancel"}, match.Operation{Method: "GET", Path: "/{id}", Scopes: []string{"id"}})
 	for url, want := range map[string]match.Verdict{"/5:cancel": match.Allowed, "/5%3acancel": match.AmbiguousPath} {
 		for _, request := range []match.Request{{Method: "GET", URL: url}, {Method: "POST", Override: "GET", URL: url}} {
 			_, got := api.CheckScopes("", request)
@@ -73,7 +73,7 @@ func TestAnOverrideGetsTheVerdictOfItsMethod(t *testing.T) {
 
 func TestATokenNeedsOneWholeScopeSet(t *testing.T) {
 	t.Parallel()
-	api := apiWith(t, match.Resource{Method: "GET", Path: "/a", ScopeSets: [][]string{{"a", "b"}, {"c", "d"}}})
+	api := apiWith(t, match.Operation{Method: "GET", Path: "/a", ScopeSets: [][]string{{"a", "b"}, {"c", "d"}}})
 	for scope, want := range map[string][]string{"b a": nil, "c d": nil, "": {"a", "b"}, "a d": {"a", "b"}, "d": {"c", "d"}} {
 		for _, request := range []match.Request{{Method: "GET", URL: "/a"}, {URL: "/a"}, {}} {
 			needs, verdict := api.CheckScopes(scope, request)
@@ -83,14 +83,14 @@ func TestATokenNeedsOneWholeScopeSet(t *testing.T) {
 	}
 }
 
-func TestAClosedResourceOverrulesWiderOnes(t *testing.T) {
+func TestAClosedOperationOverrulesWiderOnes(t *testing.T) {
 	t.Parallel()
-	api := apiWith(t, match.Resource{Path: "/*", Public: true}, match.Resource{Method: "GET", Path: "/a", Closed: true})
+	api := apiWith(t, match.Operation{Path: "/*", Public: true}, match.Operation{Method: "GET", Path: "/a", Closed: true})
 	for _, request := range []match.Request{
 		{Method: "GET", URL: "/a"}, {Method: "HEAD", URL: "/A"}, {Method: "POST", Override: "GET", URL: "/a"}, {URL: "/a"}, {},
 	} {
 		_, verdict := api.CheckScopes("any", request)
-		assert.Equal(t, match.UnknownResource, verdict, "%v", request)
+		assert.Equal(t, match.UnknownOperation, verdict, "%v", request)
 		assert.False(t, api.IsPublic(request), "%v", request)
 	}
 }
@@ -103,21 +103,21 @@ func FuzzPartialSegment(f *testing.F) {
 	f.Add("{p}:{p}:{p}", "a::b")
 	valid := regexp.MustCompile(`^([a-z:]|\{p\})+ [a-z:]+$`)
 	f.Fuzz(func(t *testing.T, template, segment string) {
-		resource := match.Resource{Path: "/" + template}
-		if !valid.MatchString(template+" "+segment) || resource.Check() != nil {
+		operation := match.Operation{Path: "/" + template}
+		if !valid.MatchString(template+" "+segment) || operation.Check() != nil {
 			return
 		}
-		_, verdict := apiWith(t, resource).CheckScopes("", match.Request{Method: "GET", URL: "/" + segment})
+		_, verdict := apiWith(t, operation).CheckScopes("", match.Request{Method: "GET", URL: "/" + segment})
 		assert.Equal(t, regexp.MustCompile("^"+strings.ReplaceAll(template, "{p}", ".+")+"$").MatchString(segment), verdict == match.Allowed)
 	})
 }
 
 func BenchmarkThousandsOfOperations(b *testing.B) {
-	var resources []match.Resource
+	var operations []match.Operation
 	for i := range 2000 {
-		resources = append(resources, match.Resource{Path: fmt.Sprintf("/r%d/{id}:do%d", i/5, i%5), ScopeSets: [][]string{{"a", "b"}}})
+		operations = append(operations, match.Operation{Path: fmt.Sprintf("/r%d/{id}:do%d", i/5, i%5), ScopeSets: [][]string{{"a", "b"}}})
 	}
-	api := apiWith(b, resources...)
+	api := apiWith(b, operations...)
 	b.ReportAllocs()
 	for b.Loop() {
 		api.CheckScopes("a b", match.Request{Method: "POST", URL: "/r399/5:do4"})

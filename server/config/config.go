@@ -196,19 +196,19 @@ type Gateway struct {
 	ExtAuthzPrefix     string `key:"ext_authz_prefix" default:"/validate" help:"The path_prefix of Envoy or Istio. The gateway removes it from the paths that arrive at ext_authz_listen. Set it to / if the proxy adds no prefix."`
 	ExtAuthzGRPCListen string `key:"ext_authz_grpc_listen" help:"Address for the gRPC ext_authz requests of Envoy and Istio. If empty, there is no such listener."`
 
-	ProxyListen  string   `key:"proxy_listen" help:"Address on which the gateway serves clients as a reverse proxy. It checks each request, and passes it to an upstream without the token. If empty, there is no such listener."`
+	ProxyListen  string   `key:"proxy_listen" help:"Address on which the gateway serves clients as a reverse proxy. It checks each request, and passes it to a backend without the token. If empty, there is no such listener."`
 	AllowBackend []string `key:"allow_backend" help:"Addresses that an API's backend may have, each as a URL such as https://*.shop.internal or http://127.0.0.1:*. The reverse proxy serves every confirmed API whose backend one of them covers."`
-	Upstream     []string `key:"upstream" help:"Backends of the reverse proxy that override those of the APIs, each as NAME=URL with the name of an API. A path in the URL replaces the API's base path."`
+	Backend      []string `key:"backend" help:"Backends of the reverse proxy that override those of the APIs, each as NAME=URL with the name of an API. A path in the URL replaces the API's context."`
 	ProxyMaxBody Bytes    `key:"proxy_max_body" default:"4MiB" min:"64KiB" max:"1GiB" help:"Largest body of a request that the reverse proxy passes to an MCP server. A model call may have this much or 32 MiB. The proxy holds the body in memory to check it."`
 
-	OutboundProxy   Secret   `key:"outbound_proxy" help:"Forward proxy for HTTPS requests to nodes and upstreams, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off."`
+	OutboundProxy   Secret   `key:"outbound_proxy" help:"Forward proxy for HTTPS requests to nodes and backends, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off."`
 	OutboundNoProxy []string `key:"outbound_no_proxy" help:"Domains, addresses and networks (CIDR) that are reached without the forward proxy. The default is the variable NO_PROXY."`
 
-	UpstreamCredentialFile   []string `key:"upstream_credential_file" help:"Files with the keys that backends demand, each as URL=FILE for the backends at or below that URL, or as NAME=FILE with a name from upstream. The reverse proxy reads the file for each request, so a new key needs no restart."`
-	UpstreamCredentialHeader []string `key:"upstream_credential_header" help:"Headers in which backends expect their keys, each as URL=HEADER or NAME=HEADER like its file, such as https://api.anthropic.com=X-API-Key. The default is Authorization, with the scheme Bearer unless the file begins with another."`
+	BackendCredentialFile   []string `key:"backend_credential_file" help:"Files with the keys that backends demand, each as URL=FILE for the backends at or below that URL, or as NAME=FILE with a name from backend. The reverse proxy reads the file for each request, so a new key needs no restart."`
+	BackendCredentialHeader []string `key:"backend_credential_header" help:"Headers in which backends expect their keys, each as URL=HEADER or NAME=HEADER like its file, such as https://api.anthropic.com=X-API-Key. The default is Authorization, with the scheme Bearer unless the file begins with another."`
 
-	SandboxUpstream               []string `key:"sandbox_upstream" help:"Like upstream, for the requests of sandbox keys. The reverse proxy refuses these keys at an API that has no backend for them."`
-	SandboxUpstreamCredentialFile []string `key:"sandbox_upstream_credential_file" help:"Like upstream_credential_file, for the requests of sandbox keys. These never get a key from upstream_credential_file."`
+	SandboxBackend               []string `key:"sandbox_backend" help:"Like backend, for the requests of sandbox keys. The reverse proxy refuses these keys at an API that has no backend for them."`
+	SandboxBackendCredentialFile []string `key:"sandbox_backend_credential_file" help:"Like backend_credential_file, for the requests of sandbox keys. These never get a key from backend_credential_file."`
 
 	BackendKeyFile string `key:"backend_key_file" help:"PEM file with the private key (RSA or P-256) that signs the JWTs for backends. Further keys in the file, and the certificates of its keys, are published. Without backend_key_file, each process generates its own key."`
 
@@ -229,7 +229,7 @@ type Gateway struct {
 	DecisionCache Bytes         `key:"decision_cache" default:"64MiB" min:"1MiB" max:"1TiB" help:"Memory for the cache of verified tokens."`
 
 	Tenant         string        `key:"tenant" help:"Tenant whose APIs this gateway protects. The default is the tenant of the gateway's credential, or the tenant named default if the credential covers several tenants. If no tenant is set and a request names no API, the gateway accepts tokens of every tenant that its credential covers."`
-	ContextRemoved bool          `key:"context_removed" help:"Set to true if the proxy removes the API's base path (its context) before it calls the gateway. Without context_removed, the gateway rejects paths outside the API's base path."`
+	ContextRemoved bool          `key:"context_removed" help:"Set to true if the proxy removes the API's context before it calls the gateway. Without context_removed, the gateway rejects paths outside the API's context."`
 	TenantHeader   string        `key:"tenant_header" help:"Header in which a multi-tenant proxy passes the tenant of the requested API. The proxy must overwrite the tenant header in client requests. Without tenant_header, the gateway reads no tenant from any header."`
 	ForeignTTL     time.Duration `key:"foreign_ttl" default:"30s" min:"1s" max:"30s" help:"How long a third-party server's introspection result is cached. Revoking a token invalidates its cached result immediately."`
 	ErrorProfile   string        `key:"error_profile" default:"json" oneof:"json none wso2" help:"Format of error responses. The profile json sends the reason and a message in the body. The profile wso2 sends WSO2's error codes (900900 and up) in the X-Keyraft-Code header and in the body. The profile none sends no body."`

@@ -122,8 +122,8 @@ func (r *row) encodeLine() []byte {
 	return escapeControls(out)
 }
 
-// dropUnchangedItems replaces a list that has changed, such as "resources", by "resources_removed" in Before and
-// "resources_added" in After. One changed item among thousands would otherwise be cut off.
+// dropUnchangedItems replaces a list that has changed, such as "operations", by "operations_removed" in Before and
+// "operations_added" in After. One changed item among thousands would otherwise be cut off.
 func (r *row) dropUnchangedItems() {
 	for _, name := range slices.Collect(maps.Keys(r.Before)) {
 		before, wasList := r.Before[name].([]any)

@@ -318,7 +318,7 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 
 // checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests.
 func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
-	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.BasePath() != next.BasePath())
+	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.ExpandedContext() != next.ExpandedContext())
 	path := foldPath(next)
 	check := func(other *state.API, which string) error {
 		if other.GetGeneration() < d.since {
@@ -352,9 +352,9 @@ func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 	return cmp.Or(d.eachOtherAPI(like, check), d.v.EachDeletedAPINear(next.GetTenant(), state.LeftByAPI, like, checkLeft))
 }
 
-// foldPath returns an API's base path as the most lenient backend reads it, with a slash at the end.
+// foldPath returns an API's context as the most lenient backend reads it, with a slash at the end.
 func foldPath(api *state.API) string {
-	path := api.BasePath()
+	path := api.ExpandedContext()
 	if decoded, err := url.PathUnescape(path); err == nil {
 		path = decoded
 	}

@@ -284,8 +284,8 @@ func (c *Client) checkKeyManagers(node *apitest.Node) {
 
 	for name, lists := range map[string]string{"apia": `"key_managers":"all","audience":"https://api.example"`, "apib": `"key_managers":["partner","resident"],"audience":["https://api.example"]`} {
 		c.expectFields(201, "POST", "/admin/v1/apis",
-			`{"name":"`+name+`","version":"v1","subscription":"open","context":"/`+name+`",`+lists+`,"resources":[{"method":"GET","path":"/orders/*","scopes":["read"]}]}`,
-			"name", "version", "context", "key_managers", "audience", "resources")
+			`{"name":"`+name+`","version":"v1","subscription":"open","context":"/`+name+`",`+lists+`,"operations":[{"method":"GET","path":"/orders/*","scopes":["read"]}]}`,
+			"name", "version", "context", "key_managers", "audience", "operations")
 	}
 	c.expectFields(409, "DELETE", "/admin/v1/key-managers/partner", "", "used_by")
 	c.expectFields(200, "PATCH", "/admin/v1/apis/apia", `{"enabled":false}`, "enabled")

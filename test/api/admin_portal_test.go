@@ -297,7 +297,7 @@ func (h *openAPISuite) checkPortal() {
 func TestAPIsScopeManagesOnlyAPIs(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	const api = `{"name":"orders","key_managers":"all","resources":[{"path":"/*","scopes":["orders:read"]}]}`
+	const api = `{"name":"orders","key_managers":"all","operations":[{"path":"/*","scopes":["orders:read"]}]}`
 	calls := []struct{ method, path, body string }{
 		{"GET", "/admin/v1/apis", ""},
 		{"GET", "/admin/v1/key-managers", ""},

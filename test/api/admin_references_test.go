@@ -69,10 +69,10 @@ func TestRulesThatCannotWorkAreRefused(t *testing.T) {
 	shop := newShop(t)
 	const mcp = `"kind":"mcp","audience":"https://mcp.example/mcp"`
 	for members, want := range map[string]string{
-		mcp + `,"resources":[{"tool":"delete_order","scopes":["pya"]}]`: `"missing":[{"kind":"scope","name":"pya","api":"a"}]`,
+		mcp + `,"operations":[{"tool":"delete_order","scopes":["pya"]}]`: `"missing":[{"kind":"scope","name":"pya","api":"a"}]`,
 		mcp + `,"scopes":["pya"]`:                                 `"missing"`,
 		`"subscription":"self_service","subscription_role":"bos"`: `"missing"`,
-		`"resources":[{"method":"DELTE","path":"/"}]`:             "DELETE",
+		`"operations":[{"method":"DELTE","path":"/"}]`:            "DELETE",
 	} {
 		shop.expectSaying(400, "POST", "/admin/v1/apis", `{"name":"a",`+members+`}`, want)
 	}
@@ -85,7 +85,7 @@ func TestDeletingAndDisablingGiveNoAccess(t *testing.T) {
 	t.Parallel()
 	shop := newShop(t)
 	app, asBob := shop.addShopper(`"resources":["bank"]`)
-	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"bank","context":"/bank","audience":"bank","subscription":"self_service","subscription_role":"boss","resources":[{"path":"/*","scopes":["pay"]}]}`)
+	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"bank","context":"/bank","audience":"bank","subscription":"self_service","subscription_role":"boss","operations":[{"path":"/*","scopes":["pay"]}]}`)
 	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","context":"/bank/vault"}`)
 	shop.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"teller"}`)
 	for _, api := range []string{"bank", "vault"} { // a new API without subscribers can be taken back

@@ -49,7 +49,7 @@ func createOneOfEachKind(t *testing.T, s *fixture) []string {
 	add("clients", object{"client_id": "signs", "token_endpoint_auth_method": "private_key_jwt", "jwks": jwks})
 	add("apis", object{
 		"name": "orders", "audience": mcp, "subscription": "self_service", "subscription_role": "clerk", "sandbox": true,
-		"access_token_typ": "JWT", "resources": []object{{"path": "/*", "scopes": []string{"orders:read"}}},
+		"access_token_typ": "JWT", "operations": []object{{"path": "/*", "scopes": []string{"orders:read"}}},
 	})
 	add("apis", object{"name": "closed", "audience": "closed"})
 	add("tenants", object{"id": "acme", "hosts": []string{"login.acme.example"}, "branding": object{"name": "Acme"}, "settings": object{

@@ -82,7 +82,7 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 		"tenant-header": "X-Tenant", "shutdown-timeout": "1m",
 		"listen": free, "ext-authz-listen": free, "ext-authz-grpc-listen": free, "proxy-listen": free,
 		"proxy-max-body": "128KiB", "api-key-header": "ApiKey,X-Flag-Key",
-		"upstream": fmt.Sprintf("shop=%s/shop,other=%[1]s/other,plain=%[1]s,inner=%[1]s", backend.URL),
+		"backend": fmt.Sprintf("shop=%s/shop,other=%[1]s/other,plain=%[1]s,inner=%[1]s", backend.URL),
 	}
 	for i := 0; i < len(more); i += 2 {
 		flags[more[i]] = strings.ReplaceAll(more[i+1], "BACKEND", backend.URL)
@@ -327,7 +327,7 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 	})
 	t.Run("metadata", f.checkMetadata)
 	t.Run("bodies", f.checkBodies)
-	t.Run("upstreams", f.checkUpstreams)
+	t.Run("backends", f.checkBackends)
 	t.Run("API keys", f.checkAPIKeys)
 	t.Run("streams", f.checkStreams) // stops the gateway
 	t.Run("expiry", f.checkExpiry)
@@ -374,7 +374,7 @@ func (f *mcpFixture) checkBodies(t *testing.T) {
 	}
 }
 
-func (f *mcpFixture) checkUpstreams(t *testing.T) {
+func (f *mcpFixture) checkBackends(t *testing.T) {
 	proxy := f.at(t, "proxy_listen")
 	key := testproof.New(t)
 	proof := func(url string, more map[string]any) string {
@@ -451,9 +451,9 @@ func (f *mcpFixture) checkStreams(t *testing.T) {
 	expectStreamEnd(t, stream)
 }
 
-func TestMistypedUpstreamIsLogged(t *testing.T) {
+func TestMistypedBackendIsLogged(t *testing.T) {
 	t.Parallel()
-	f := newMCPFixture(t, "log-level", "warn", "upstream", "shop=BACKEND/shop,ohter=http://127.0.0.1:1/other")
+	f := newMCPFixture(t, "log-level", "warn", "backend", "shop=BACKEND/shop,ohter=http://127.0.0.1:1/other")
 	testwait.Until(t, "the warning", func() bool {
 		log, err := os.ReadFile(f.logFile)
 		return err == nil && strings.Contains(string(log), "ohter")

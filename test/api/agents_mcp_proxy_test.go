@@ -60,7 +60,7 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 	require.NoError(t, err)
 	s, err := gateway.New(gateway.Config{
 		Check: g.Check, Status: g.Status, APIKeyHeaders: g.APIKeyHeaders, TrustedHops: 2,
-		Proxy: &gateway.ProxyConfig{Gateway: g, Upstreams: map[string]*url.URL{"shop": backend}},
+		Proxy: &gateway.ProxyConfig{Gateway: g, Backends: map[string]*url.URL{"shop": backend}},
 	})
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -16,7 +16,7 @@ import (
 
 const (
 	otherMCP = "https://other.example.com/mcp"
-	shopAPI  = `{"name":"shop","subscription":"open","kind":"mcp","audience":"` + mcp + `","scopes":["orders:read"],"resources":[
+	shopAPI  = `{"name":"shop","subscription":"open","kind":"mcp","audience":"` + mcp + `","scopes":["orders:read"],"operations":[
 		{"tool":"delete_order","scopes":["orders:admin"]},{"tool":"add_order","scopes":["orders:write"]},
 		{"mcp_method":"resources/read","mcp_name":"file:///staff/*","scopes":["staff","teams"]},{"method":"GET","path":"/health","public":true}]}`
 	otherAPI = `{"name":"other","subscription":"open","kind":"mcp","audience":"` + otherMCP + `","scopes":["other:use"]}`
@@ -42,7 +42,7 @@ func TestMCPServersAreValidated(t *testing.T) {
 		b.awaitReason(gateway.InsufficientScope, deletion)
 		b.checkDecision("the server-wide rule", gateway.Request{Token: token, API: "shop", Method: "GET", URL: mcp}, "")
 		b.checkDecision("an unknown call", gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp}, gateway.InsufficientScope)
-		b.checkDecision("another path", gateway.Request{Token: token, API: "shop", Method: "POST", URL: "/admin"}, gateway.UnknownResource)
+		b.checkDecision("another path", gateway.Request{Token: token, API: "shop", Method: "POST", URL: "/admin"}, gateway.UnknownOperation)
 		b.close()
 		b.startGateway()
 	}
@@ -161,7 +161,7 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	assert.Equal(t, "orders:read", narrowed.Field("scope"), "the user lacks the role for staff")
 
 	params, _ = authorize(id, "orders:read orders:write", mcp)
-	s.Await(200, "PATCH", "/admin/v1/apis/shop", `{"resources":[]}`)
+	s.Await(200, "PATCH", "/admin/v1/apis/shop", `{"operations":[]}`)
 	got := client.Await(200, "POST", "/oauth2/token",
 		newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
 	assert.Equal(t, "orders:read", got.Field("scope"), "after the server has lost a scope")

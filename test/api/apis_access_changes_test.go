@@ -50,7 +50,7 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 	b.create("scopes", object{"name": "pay", "api": "ledger"})
 	reads := object{"method": "GET", "path": "/*", "scopes": []string{"read"}}
 	pays := object{"method": "POST", "path": "/*", "scopes": []string{"pay"}}
-	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"resources": []object{reads, pays}})
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"operations": []object{reads, pays}})
 	b.create("apis", object{"name": "next"})
 	shop, till := b.createApp("Shop"), b.createApp("Till")
 	b.linkAtAcme(shop, "PRODUCTION", "shop")
@@ -72,7 +72,7 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 		{"PATCH", api, object{"audience": []string{"books"}},
 			[]string{"-Shop ledger audience_changed books", "-job ledger audience_changed books"}, true},
 		{"PATCH", api, object{"audience": []string{ledger, "books"}}, nil, false},
-		{"PATCH", api, object{"resources": []object{{"method": "GET", "path": "/*", "scopes": []string{"pay"}}, pays}},
+		{"PATCH", api, object{"operations": []object{{"method": "GET", "path": "/*", "scopes": []string{"pay"}}, pays}},
 			[]string{"-job ledger operation_refused GET /*"}, true},
 		{"PATCH", ofShop, object{"scopes": []string{"read"}}, []string{"-Shop ledger operation_refused POST /*"}, true},
 		{"PATCH", ofJob, object{"state": "blocked"}, []string{"-job ledger subscription_blocked"}, false},

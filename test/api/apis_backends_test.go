@@ -75,8 +75,8 @@ func TestTheProxyServesAllowedBackendsWithoutARestart(t *testing.T) {
 	s := newFixture(t)
 	one, two, other := startBackend(t, "one"), startBackend(t, "two"), startBackend(t, "other")
 	proxy := s.runGateway(map[string]string{
-		"proxy-listen": "127.0.0.1:0", "allow-backend": one + "," + two, "upstream": "stock=" + other,
-		"upstream-credential-file": one + "=" + s.writeFile("wide") + "," + one + "/v2=" + s.writeFile("narrow"),
+		"proxy-listen": "127.0.0.1:0", "allow-backend": one + "," + two, "backend": "stock=" + other,
+		"backend-credential-file": one + "=" + s.writeFile("wide") + "," + one + "/v2=" + s.writeFile("narrow"),
 	})["proxy_listen"].As("Bearer " + ownToken(s.createMachine("shop", object{}), ""))
 	s.create("apis", object{"name": "orders", "context": "/orders", "subscription": "open"})
 	assert.Equal(t, "unknown_api", s.getCurrent(proxy, "/orders/5"), "without a backend")
@@ -92,7 +92,7 @@ func TestTheProxyServesAllowedBackendsWithoutARestart(t *testing.T) {
 	assert.Equal(t, "other /stock/5 ", s.getCurrent(proxy, "/stock/5"), "the flag overrides the record")
 
 	s.create("apis", object{"name": "trial", "context": "/trial", "subscription": "open", "sandbox": true, "sandbox_backend": two})
-	assert.Equal(t, "upstream_down", s.getCurrent(proxy, "/trial/5"), "a production key at an API that has only a sandbox")
+	assert.Equal(t, "backend_down", s.getCurrent(proxy, "/trial/5"), "a production key at an API that has only a sandbox")
 
 	s.Expect(400, "PATCH", "/admin/v1/apis/orders", object{"backend": "orders:3000"})
 	s.Expect(400, "POST", "/admin/v1/apis", object{"name": "bare", "backend": one})
@@ -106,12 +106,12 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 	one, two := startBackend(t, "one"), startBackend(t, "two")
 	proxy := s.runGateway(map[string]string{
 		"proxy-listen": "127.0.0.1:0", "allow-backend": "http://127.0.0.1:*",
-		"upstream": "model=" + startBackend(t, "model"), "upstream-credential-file": "model=" + s.writeFile("paid"),
+		"backend": "model=" + startBackend(t, "model"), "backend-credential-file": "model=" + s.writeFile("paid"),
 	})["proxy_listen"].As("Bearer " + ownToken(s.createMachine("shop", object{}), ""))
 
 	open := []object{{"path": "/*", "public": true}}
-	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "model", "context": "/model", "subscription": "open", "resources": open})
-	assert.Equal(t, "api_disabled", s.getCurrent(proxy, "/model/5"), "she has taken the name of an upstream")
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "model", "context": "/model", "subscription": "open", "operations": open})
+	assert.Equal(t, "api_disabled", s.getCurrent(proxy, "/model/5"), "she has taken the name of a backend")
 
 	made := ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "orders", "context": "/orders", "subscription": "open", "backend": one})
 	assert.Equal(t, true, made.JSON["unconfirmed"])
@@ -141,7 +141,7 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 		{object{"backend": two}, object{"backend": one}, "two /orders/5 "},
 		{object{"context": "/internal"}, object{"context": "/orders"}, "unknown_api"},
 		{object{"audience": "https://orders.example"}, object{"audience": nil}, "wrong_audience"},
-		{object{"resources": []object{{"path": "/*", "scopes": []string{"orders:read"}}}}, object{"resources": nil}, "insufficient_scope"},
+		{object{"operations": []object{{"path": "/*", "scopes": []string{"orders:read"}}}}, object{"operations": nil}, "insufficient_scope"},
 	} {
 		assert.Equal(t, true, ann.Expect(200, "PATCH", orders, step.change).JSON["unconfirmed"])
 		assert.Nil(t, ann.Expect(200, "PATCH", orders, step.undo).JSON["unconfirmed"], "she has withdrawn %v", step.change)

@@ -49,7 +49,7 @@ func TestCatalogueShowsOnlyUsableAPIs(t *testing.T) {
 	}
 	alice, bob := developer("alice"), developer("bob")
 	for _, api := range []object{
-		{"name": "orders", "version": "v2", "subscription": "open", "context": "/orders/{version}", "resources": []object{
+		{"name": "orders", "version": "v2", "subscription": "open", "context": "/orders/{version}", "operations": []object{
 			{"method": "GET", "path": "/*", "scopes": []string{"read"}}, {"method": "POST", "path": "/pay", "scopes": []string{"pay"}}}},
 		{"name": "by-role", "audience": []string{"https://role.example"}, "subscription": "self_service", "subscription_role": "treasurer"},
 		{"name": "by-approval"},
@@ -57,7 +57,7 @@ func TestCatalogueShowsOnlyUsableAPIs(t *testing.T) {
 		{"name": "off", "enabled": false},
 		{
 			"name": "tools", "kind": "mcp", "audience": []string{"https://tools.example/mcp"}, "scopes": []string{"use"},
-			"resources": []object{{"tool": "wipe", "scopes": []string{"wipe"}}},
+			"operations": []object{{"tool": "wipe", "scopes": []string{"wipe"}}},
 		},
 	} {
 		s.create("apis", api)

@@ -48,7 +48,7 @@ func TestGatewaysEnforceAnImportedDocument(t *testing.T) {
 		b.expectAtTasks("", "/5:cancel", "stop run")
 		b.expectAtTasks("", "/5:cancel", "boss")
 		b.expectAtTasks(gateway.InsufficientScope, "/5:cancel", "run")
-		b.expectAtTasks(gateway.UnknownResource, "/purge", "run stop boss")
+		b.expectAtTasks(gateway.UnknownOperation, "/purge", "run stop boss")
 		b.close()
 		b.startGateway()
 	}
@@ -124,7 +124,7 @@ func TestEveryNodeTakesALargeImport(t *testing.T) {
 	for i, node := range nodes {
 		name := fmt.Sprint("tasks", i)
 		node.Await(200, "POST", apiImports, object{"document": newLargeDocument(), "name": name})
-		assert.Len(t, nodes[(i+1)%len(nodes)].Await(200, "GET", "/admin/v1/apis/"+name, nil).JSON["resources"], 2003)
+		assert.Len(t, nodes[(i+1)%len(nodes)].Await(200, "GET", "/admin/v1/apis/"+name, nil).JSON["operations"], 2003)
 	}
 }
 

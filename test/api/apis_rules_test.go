@@ -8,11 +8,11 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
-func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
+func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("apis", object{
-		"name": "me", "subscription": "open", "resources": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}},
+		"name": "me", "subscription": "open", "operations": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}},
 	})
 	at := func(token, path string) gateway.Request {
 		return gateway.Request{Token: token, API: "me", Method: "GET", URL: path}
@@ -40,7 +40,7 @@ func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
 		b.checkDecision(name, at(token, "/other"), "")
 		b.checkDecision(name, at(token, "/me"), gateway.UsersOnly)
 	}
-	b.Await(400, "PATCH", "/admin/v1/apis/me", `{"resources":[{"path":"/me","public":true,"users_only":true}]}`)
+	b.Await(400, "PATCH", "/admin/v1/apis/me", `{"operations":[{"path":"/me","public":true,"users_only":true}]}`)
 }
 
 func TestNoUpdateTrustsANewKeyManagerWithADeletedOnesName(t *testing.T) {

@@ -87,8 +87,8 @@ func TestANewVersionTakesOverTheSubscribers(t *testing.T) {
 	for _, scope := range []string{"read", "write", "old"} {
 		s.create("scopes", object{"name": scope})
 	}
-	s.create("apis", object{"name": "v1", "sandbox": true, "resources": []object{{"path": "/*", "scopes": []string{"read", "write", "old"}}}})
-	s.create("apis", object{"name": "v2", "sandbox": true, "resources": []object{{"path": "/*", "scopes": []string{"read", "write"}}}})
+	s.create("apis", object{"name": "v1", "sandbox": true, "operations": []object{{"path": "/*", "scopes": []string{"read", "write", "old"}}}})
+	s.create("apis", object{"name": "v2", "sandbox": true, "operations": []object{{"path": "/*", "scopes": []string{"read", "write"}}}})
 	stranger.Expect(201, "POST", "/admin/v1/apis", object{"name": "hers"})
 	for name, members := range map[string]object{
 		"all": {}, "reader": {"scopes": []string{"read", "old"}, "keys": "sandbox"}, "blocked": {"state": "blocked"},

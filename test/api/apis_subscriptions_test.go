@@ -296,7 +296,7 @@ func TestAnAPIDeveloperCannotTouchAnothersAPI(t *testing.T) {
 	s.createMachine("shop", nil)
 	pat.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay", "api": "ledger"})
 	pays := []object{{"path": "/*", "scopes": []string{"pay"}}}
-	pat.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "context": "/ledger", "audience": ledger, "resources": pays})
+	pat.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "context": "/ledger", "audience": ledger, "operations": pays})
 	subscription := pat.subscribe("ledger", object{"client_id": "shop"})
 	for _, c := range []struct {
 		method, path string
@@ -310,7 +310,7 @@ func TestAnAPIDeveloperCannotTouchAnothersAPI(t *testing.T) {
 		{"POST", "apis", object{"name": "inner", "context": "/ledger/accounts"}},
 		{"POST", "apis", object{"name": "encoded", "context": "/%6Cedger/accounts"}},
 		{"POST", "apis", object{"name": "Ledger"}},
-		{"POST", "apis", object{"name": "lure", "subscription": "open", "resources": pays}},
+		{"POST", "apis", object{"name": "lure", "subscription": "open", "operations": pays}},
 		{"POST", "apis", object{"name": "gift", "owner": "pat"}},
 		{"POST", "scopes", object{"name": "wide", "api": "hers", "includes": []string{"pay"}}},
 		{"POST", "scopes", object{"name": "email", "api": "hers"}},

@@ -40,7 +40,7 @@ func TestOneAPIKeyFollowsAllSubscriptions(t *testing.T) {
 	t.Parallel()
 	b := newAPIKeyFixture(t)
 	for _, name := range []string{"stock", "prices"} {
-		b.create("apis", object{"name": name, "context": "/" + name, "sandbox": true, "audience": []string{"urn:" + name}, "resources": []object{
+		b.create("apis", object{"name": name, "context": "/" + name, "sandbox": true, "audience": []string{"urn:" + name}, "operations": []object{
 			{"method": "GET", "path": "/*", "scopes": []string{name + ":read"}},
 			{"method": "PUT", "path": "/*", "scopes": []string{name + ":write"}},
 		}})
@@ -233,7 +233,7 @@ func TestABlockedSubscriptionGivesAnAPIKeyNoScopeAtAnotherAPI(t *testing.T) {
 	b := newAPIKeyFixture(t)
 	b.create("scopes", object{"name": "read"})
 	for _, name := range []string{"ledger", "vault"} {
-		b.create("apis", object{"name": name, "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"read"}}}})
+		b.create("apis", object{"name": name, "subscription": "open", "operations": []object{{"path": "/*", "scopes": []string{"read"}}}})
 	}
 	vault := b.subscribe("vault", object{"application": path.Base(b.app)})
 	_, key := b.newKey(&b.Client, b.app, object{})

@@ -269,7 +269,7 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 	b.create("apis", object{"name": "off", "subscription": "open", "api_keys": false})
 	b.create("apis", object{
 		"name": "stock", "context": "/stock", "subscription": "open",
-		"resources": []object{{"method": "GET", "path": "/{id}", "scopes": []string{"write"}}},
+		"operations": []object{{"method": "GET", "path": "/{id}", "scopes": []string{"write"}}},
 	})
 	for _, body := range []object{
 		{"apis": []string{"closed"}}, {"apis": []string{"off"}}, {"apis": []string{"orders", "nowhere"}},

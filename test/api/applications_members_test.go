@@ -17,7 +17,7 @@ func newTeamFixture(t *testing.T) teamFixture {
 	b.create("groups", object{"name": "team"})
 	b.create("roles", object{"name": "boss"})
 	b.create("scopes", object{"name": "pay", "roles": []string{"boss"}})
-	b.create("apis", object{"name": "bank", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"pay"}}}})
+	b.create("apis", object{"name": "bank", "subscription": "open", "operations": []object{{"path": "/*", "scopes": []string{"pay"}}}})
 	b.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
 	tool := object{"grant_types": []string{"password"}, "scope": "keyraft:applications", "skip_consent": true}
 	return teamFixture{b, b.createMachine("tool", tool)}

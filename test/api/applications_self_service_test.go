@@ -76,10 +76,10 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 		s.create("scopes", object{"name": name, "assigned_only": name == "pay:write"})
 	}
 	s.create("apis", object{
-		"name": "pay", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"pay:read", "pay:write"}}},
+		"name": "pay", "subscription": "open", "operations": []object{{"path": "/*", "scopes": []string{"pay:read", "pay:write"}}},
 	})
 	s.create("apis", object{
-		"name": "ledger", "resources": []object{{"path": "/*", "scopes": []string{"closed"}}}, "audience": []string{ledger},
+		"name": "ledger", "operations": []object{{"path": "/*", "scopes": []string{"closed"}}}, "audience": []string{ledger},
 	})
 	developer := s.createDeveloper()
 	app := developer.createApp("Shop")

@@ -138,7 +138,7 @@ func TestTheBackendLearnsWhoCallsAtEveryDoor(t *testing.T) {
 	f.acme.Await(200, "PATCH", "/admin/v1/clients/machine", object{"access_token_format": "opaque"})
 	opaque := "Bearer " + f.issue("other:use", mcp+"/plain")
 	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"claim_headers":["org","shop.sizes","given_name","application"],"backend_jwt":true,
-		"resources":[{"path":"/*"},{"path":"/open","public":true}]}`)
+		"operations":[{"path":"/*"},{"path":"/open","public":true}]}`)
 	testwait.Until(t, "the new rules", func() bool { return doors["proxy"]("/plain/open").status == 200 })
 
 	var forged []string

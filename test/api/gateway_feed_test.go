@@ -91,8 +91,8 @@ func TestTokenForAnAPIKeyIsLimitedByItAndEndsWithIt(t *testing.T) {
 	t.Parallel()
 	const stock = "https://stock.example"
 	b := newAPIKeyFixture(t)
-	resources := []object{{"method": "GET", "path": "/*", "scopes": []string{"read"}}}
-	b.create("apis", object{"name": "stock", "audience": stock, "subscription": "open", "resources": resources})
+	operations := []object{{"method": "GET", "path": "/*", "scopes": []string{"read"}}}
+	b.create("apis", object{"name": "stock", "audience": stock, "subscription": "open", "operations": operations})
 	newClient := func(subjects ...string) testAgent {
 		return b.asAgent(b.create("clients", object{
 			"grant_types": []string{agentExchange}, "scope": "read write", "token_exchange_subjects": subjects, "resources": []string{"urn:other"},
@@ -139,7 +139,7 @@ func TestTokenForAnAPIKeyOpensNoMoreThanTheKey(t *testing.T) {
 	b.create("scopes", object{"name": "count", "includes": []string{"audit"}})
 	b.create("apis", object{
 		"name": "stock", "audience": []string{"urn:stock", "urn:payroll"}, "subscription": "open",
-		"resources": []object{{"method": "GET", "path": "/*", "scopes": []string{"count"}}},
+		"operations": []object{{"method": "GET", "path": "/*", "scopes": []string{"count"}}},
 	})
 	b.create("apis", object{"name": "payroll", "audience": "urn:payroll"})
 	service := b.asAgent(b.create("clients", object{

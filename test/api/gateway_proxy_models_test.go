@@ -83,13 +83,13 @@ func TestAGoProgramRefusesLikeTheGateway(t *testing.T) {
 	assert.Contains(t, response.Body.String(), `{"type":"permission_error","code":"insufficient_scope","message":"ask for more"}`)
 }
 
-func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
+func TestOnlyItsBackendSeesACredential(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "key")
 	write := func(content string) { require.NoError(t, os.WriteFile(file, []byte(content), 0o600)) }
 	write("sk-hidden-1\n")
 	f := newMCPFixture(t, "api-key-header", "", "log-level", "debug",
-		"upstream-credential-file", "inner="+file+",shop="+file, "upstream-credential-header", "shop=x-vendor-key")
+		"backend-credential-file", "inner="+file+",shop="+file, "backend-credential-header", "shop=x-vendor-key")
 	key, _ := f.createKey("chat", object{"apis": []string{"inner"}})
 	const models = "/plain/inner/models"
 	proxy := f.at(t, "proxy_listen")
@@ -130,7 +130,7 @@ func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
 		encoding, body string
 	}{
 		{429, 429, "", "answers 429"}, {307, 307, "", "answers 307"},
-		{401, 502, "", "upstream_unauthorized"}, {500, 500, "br", "api_error"},
+		{401, 502, "", "backend_unauthorized"}, {500, 500, "br", "api_error"},
 	} {
 		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Seen", r.Header.Get("Authorization"))
@@ -145,7 +145,7 @@ func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
 	}
 	log := f.readLog(t)
 	assert.Equal(t, 1, strings.Count(log, "the last key stays in use"))
-	assert.Contains(t, log, "an upstream refuses its credential")
+	assert.Contains(t, log, "a backend refuses its credential")
 	assert.NotContains(t, log, "hidden")
 }
 

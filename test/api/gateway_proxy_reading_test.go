@@ -20,13 +20,13 @@ func (f *mcpFixture) serve(t *testing.T, handler http.HandlerFunc) {
 
 func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 	t.Parallel()
-	f := newMCPFixture(t, "upstream", "shop=BACKEND/shop,second=BACKEND/second/,plain=BACKEND,site=BACKEND", "trust-mcp-headers", "true")
+	f := newMCPFixture(t, "backend", "shop=BACKEND/shop,second=BACKEND/second/,plain=BACKEND,site=BACKEND", "trust-mcp-headers", "true")
 	proxy := f.at(t, "proxy_listen")
 	token := "Bearer " + f.issue("orders:read", mcp)
 	reader := proxy.As(token)
 
 	t.Run("a public API on the same backend", func(t *testing.T) {
-		f.acme.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"site","context":"/","resources":[{"path":"/*","public":true}]}`)
+		f.acme.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"site","context":"/","operations":[{"path":"/*","public":true}]}`)
 		defer f.acme.Send("DELETE", "/admin/v1/apis/site", nil)
 		testwait.Until(t, "the public API", func() bool { return proxy.Send("GET", "/a", nil).Status == 200 })
 		for _, path := range []string{"//x/mcp", "///x/plain", "/%5Cx/plain", "/%2570lain", "/a/%252e%252e/plain", "/shop", "/SHOP/"} {

@@ -37,7 +37,7 @@ func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
 		Check:  b.g.Check,
 		Proxy: &gateway.ProxyConfig{
 			Gateway: b.g, Credentials: map[string]*gateway.Credential{"orders": credential},
-			Upstreams: map[string]*url.URL{"orders": at("/o/live"), "stock": at("/s")}, SandboxUpstreams: map[string]*url.URL{"orders": at("/o")},
+			Backends: map[string]*url.URL{"orders": at("/o/live"), "stock": at("/s")}, SandboxBackends: map[string]*url.URL{"orders": at("/o")},
 		},
 	})
 	require.NoError(t, err)

@@ -43,7 +43,7 @@ func newPrepareFixture(t *testing.T, h habits, members, settings object) *prepar
 }
 
 func ordersAPI(scopes ...string) object {
-	return object{"name": "orders", "key_managers": []string{"corp"}, "resources": []object{{"path": "/*", "scopes": scopes}}}
+	return object{"name": "orders", "key_managers": []string{"corp"}, "operations": []object{{"path": "/*", "scopes": scopes}}}
 }
 
 // approve subscribes the application to the API orders, and returns the answer to the approval.
@@ -143,14 +143,14 @@ func TestADevelopersAPIReachesAnotherServerOnlyAsConfirmed(t *testing.T) {
 	require.Nil(t, f.registered(key, "scope"), "an administrator's edit is no confirmation")
 
 	seen := f.Expect(200, "GET", ordersConfirmation, nil).Header.Get("ETag")
-	pia.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"resources": ordersAPI("read", "write")["resources"]})
+	pia.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"operations": ordersAPI("read", "write")["operations"]})
 	f.Expect(412, "POST", ordersConfirmation, nil, "If-Match", seen)
 	assert.Equal(t, []any{"corp"}, f.Expect(200, "POST", ordersConfirmation, nil).JSON["confirmed_for"])
 	assert.Equal(t, "read write", f.registered(key, "scope"), "the confirmation prepares the subscribers")
 
 	pia.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"description": "All orders"})
 	assert.NotContains(t, f.developer.Expect(200, "GET", at, nil).JSON, "not_ready", "a description needs no confirmation")
-	pia.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"resources": ordersAPI("read", "write", "root")["resources"]})
+	pia.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"operations": ordersAPI("read", "write", "root")["operations"]})
 	assert.NotContains(t, f.developer.Expect(200, "POST", at+"/prepare", nil).JSON, "not_ready", "the API works as before")
 	f.developer.Expect(200, "PUT", at, object{"redirect_uris": []string{"https://shop.example/cb"}})
 	assert.Equal(t, "read write", f.registered(key, "scope"), "what was confirmed stays, and nothing is added")

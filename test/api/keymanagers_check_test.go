@@ -92,7 +92,7 @@ func newShapeFixture(t *testing.T, machine tokenShape) (*habitFixture, *shapeSer
 	f, server := &habitFixture{Client: adminOf(t, apitest.StartDev(t))}, startShapeServer(t, machine)
 	f.expectCLI(0, "key-manager", "create", "corp", server.URL, "--connection", "client_id=shop", "--connection", "client_secret=secret")
 	f.Expect(201, "POST", "/admin/v1/scopes", `{"name":"read"}`)
-	f.Expect(201, "POST", "/admin/v1/apis", `{"name":"orders","audience":"https://orders.example","resources":[{"path":"/*","scopes":["read"]}]}`)
+	f.Expect(201, "POST", "/admin/v1/apis", `{"name":"orders","audience":"https://orders.example","operations":[{"path":"/*","scopes":["read"]}]}`)
 	return f, server
 }
 

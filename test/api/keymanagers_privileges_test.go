@@ -54,7 +54,7 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 		root.Expect(201, "POST", "/admin/v1/scopes", map[string]any{"name": name})
 	}
 	root.Expect(201, "POST", "/admin/v1/apis", map[string]any{
-		"name": "orders", "key_managers": "all", "subscription": "open", "resources": []any{map[string]any{"path": "/*", "scopes": offered}},
+		"name": "orders", "key_managers": "all", "subscription": "open", "operations": []any{map[string]any{"path": "/*", "scopes": offered}},
 		"audience": []string{
 			"https://orders.example/api/v2/", "https://acme.eu.auth0.com/API/v2", server.URL + "/api/v2/", "https://login.example/me/",
 		},

@@ -34,7 +34,7 @@ func TestGatewayAcceptsOnlyAccessTokensOfAKeyManager(t *testing.T) {
 func TestGatewayAndNodeReadPathsAlike(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", map[string]any{"name": "users", "subscription": "open", "context": "/users", "resources": []any{
+	b.create("apis", map[string]any{"name": "users", "subscription": "open", "context": "/users", "operations": []any{
 		map[string]any{"path": "/admin", "scopes": []string{}},
 		map[string]any{"path": "/users/admin", "scopes": []string{"admin"}}, map[string]any{"path": "/*", "scopes": []string{}},
 	}})
@@ -48,7 +48,7 @@ func TestGatewayAndNodeReadPathsAlike(t *testing.T) {
 		"/users/users/%61dmin": gateway.InsufficientScope,
 		"/users/users/ADMIN":   gateway.InsufficientScope, "/users//users/admin": gateway.AmbiguousPath,
 		"/users/x/../users/admin": gateway.AmbiguousPath,
-		"/users/admin":            "", "/users": "", "/users-2/x": gateway.UnknownResource, "/x": gateway.UnknownResource,
+		"/users/admin":            "", "/users": "", "/users-2/x": gateway.UnknownOperation, "/x": gateway.UnknownOperation,
 	} {
 		b.checkDecision(path, at(path), want)
 	}

@@ -37,7 +37,7 @@ func TestBothVersionsOfEntraTokens(t *testing.T) {
 		"connection": object{"azure_ad_client_id": "keyraft", "azure_ad_client_secret": "s3cret"},
 	})
 	b.create("apis", object{
-		"name": "orders", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"Orders.Read"}}},
+		"name": "orders", "subscription": "open", "operations": []object{{"path": "/*", "scopes": []string{"Orders.Read"}}},
 	})
 	// The defaults come back in the answer. Saving them must change nothing.
 	b.Await(200, "PATCH", "/admin/v1/key-managers/entra", `{"client_claims":["azp","appid"],"scope_claims":["scp","roles"]}`)

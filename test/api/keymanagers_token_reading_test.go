@@ -52,7 +52,7 @@ func TestTheRecordSuppliesTheAudienceAndTellsUsersApart(t *testing.T) {
 	f := newForeignFixture(t, nil)
 	f.create("apis", object{
 		"name": "me", "subscription": "open", "audience": []string{"https://me.example"}, "key_managers": []string{"world"},
-		"resources": []any{object{"path": "/*", "users_only": true}},
+		"operations": []any{object{"path": "/*", "users_only": true}},
 	})
 	expect := func(want gateway.Reason, subject string) {
 		t.Helper()

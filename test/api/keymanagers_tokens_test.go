@@ -108,7 +108,7 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 	for name, members := range map[string]map[string]any{
 		"open": {}, "closed": {"enabled": false}, "acme-alone": {"key_managers": []string{"acme"}},
 		"others":  {"audience": []string{"https://others.example"}},
-		"writers": {"resources": []any{map[string]any{"path": "/*", "scopes": []string{"write", "admin"}}}},
+		"writers": {"operations": []any{map[string]any{"path": "/*", "scopes": []string{"write", "admin"}}}},
 	} {
 		members["name"], members["subscription"] = name, "open"
 		b.create("apis", members)
@@ -146,7 +146,7 @@ func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
-	b.create("apis", map[string]any{"name": "orders", "subscription": "open", "key_managers": []string{"acme", "resident"}, "resources": []any{
+	b.create("apis", map[string]any{"name": "orders", "subscription": "open", "key_managers": []string{"acme", "resident"}, "operations": []any{
 		map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}, map[string]any{
 			"method": "DELETE", "path": "/orders/{id}", "scopes": []string{"admin"},
 		},
@@ -255,7 +255,7 @@ func TestChangesReachGateways(t *testing.T) {
 	}{
 		{"key-managers/acme", `{"enabled":false}`, `{"enabled":true}`, gateway.KeyManagerDisabled},
 		{"apis/orders", `{"key_managers":["globex","resident"]}`, `{"key_managers":"all"}`, gateway.KeyManagerNotAtAPI},
-		{"apis/orders", `{"resources":[{"method":"GET","path":"/{id}","scopes":["admin"]}]}`, `{"resources":null}`, gateway.InsufficientScope},
+		{"apis/orders", `{"operations":[{"method":"GET","path":"/{id}","scopes":["admin"]}]}`, `{"operations":null}`, gateway.InsufficientScope},
 	}
 	for _, c := range changes {
 		for _, step := range []struct {

@@ -32,7 +32,7 @@ func checkDocumentAtMCPServers(t *testing.T, w *documentWorld) {
 	const notes, files = "https://notes.example/mcp", "https://files.example/mcp"
 	for name, address := range map[string]string{"notes": notes, "files": files} {
 		w.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"`+name+`","kind":"mcp","audience":"`+address+`",
-			"scopes":["mcp:use"],"resources":[{"tool":"erase","scopes":["mcp:erase"]}]}`)
+			"scopes":["mcp:use"],"operations":[{"tool":"erase","scopes":["mcp:erase"]}]}`)
 	}
 	id := w.publish("/mcp-client", `{"scope":"mcp:use unknown"}`)
 	w.expectRefusal(w.ask(id, "scope", "mcp:use"), 400, "invalid_scope") // the document's list alone gives nothing

@@ -10,15 +10,15 @@ func (h *openAPISuite) checkAPIs() {
 	const path, one = "apis", "apis/orders"
 	body := map[string]any{
 		"name": "orders", "version": "v1", "context": "/orders/{version}", "key_managers": []string{"resident"},
-		"audience":  []string{"https://api.example"},
-		"resources": []map[string]any{{"method": "GET", "path": "/{id}", "scopes": []string{"read", "admin"}}, {"path": "/health"}},
+		"audience":   []string{"https://api.example"},
+		"operations": []map[string]any{{"method": "GET", "path": "/{id}", "scopes": []string{"read", "admin"}}, {"path": "/health"}},
 	}
 	h.checkAdmin("POST", path, body, 201)
 	h.checkAdmin("POST", path, body, 409)
 	a := h.checkAdmin("POST", path, map[string]any{"name": "x", "key_managers": []string{"okta"}}, 400)
 	assert.Equal(h.t, "key_managers", a.Field("field"), "an unknown key manager: %s", a.Body)
 	h.checkAdmin("POST", path, map[string]any{
-		"name": "inner", "subscription": "open", "resources": []map[string]any{{"path": "/*", "scopes": []string{"admin"}}},
+		"name": "inner", "subscription": "open", "operations": []map[string]any{{"path": "/*", "scopes": []string{"admin"}}},
 	}, 201)
 	token := h.check(apiCall{
 		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read",

@@ -154,7 +154,7 @@ func TestAScopeThatIsClosedOrDeletedEndsItsTokens(t *testing.T) {
 	for name, closeScope := range map[string]func(admin *Client){
 		"assigned only": func(admin *Client) { admin.Expect(200, "PATCH", "/admin/v1/scopes/later", `{"assigned_only":true}`) },
 		"deleted": func(admin *Client) {
-			admin.Expect(200, "PATCH", "/admin/v1/apis/shop", `{"resources":[{"method":"GET","path":"/*","scopes":["read"]}]}`)
+			admin.Expect(200, "PATCH", "/admin/v1/apis/shop", `{"operations":[{"method":"GET","path":"/*","scopes":["read"]}]}`)
 			admin.Expect(204, "DELETE", "/admin/v1/scopes/later", nil)
 		},
 	} {
@@ -162,7 +162,7 @@ func TestAScopeThatIsClosedOrDeletedEndsItsTokens(t *testing.T) {
 		w.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"settings":{"refuse_unknown_scopes":true}}`)
 		w.addPerson("ann", `"roles":[]`)
 		w.admin.Expect(201, "POST", "/admin/v1/apis",
-			`{"name":"shop","context":"/shop","subscription":"open","resources":[{"method":"GET","path":"/*","scopes":["read","later"]}]}`)
+			`{"name":"shop","context":"/shop","subscription":"open","operations":[{"method":"GET","path":"/*","scopes":["read","later"]}]}`)
 		dev := w.admin.createDeveloper()
 		owned := dev.As(keyAuth(dev.expectJSON(201, "POST", dev.createApp("Mine")+"/keys",
 			`{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["read","later"]}`)))

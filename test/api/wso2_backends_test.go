@@ -283,7 +283,7 @@ func TestAClaimArrivesInTheHeaderThatTheAPINames(t *testing.T) {
 	f.acme.Await(200, "PATCH", "/admin/v1/clients/machine", `{"claim_rules":[{"claim":"org","value":"north"}]}`)
 	token := "Bearer " + f.issue("other:use", mcp+"/plain")
 	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"claim_headers":["org=X-Org-ID","client_id=X-Forwarded-User","email=X-User-Email"],
-		"resources":[{"path":"/*"},{"path":"/open","public":true}]}`)
+		"operations":[{"path":"/*"},{"path":"/open","public":true}]}`)
 	testwait.Until(t, "the new rules", func() bool { return doors["proxy"]("/plain/open").status == 200 })
 	for _, name := range []string{"proxy", "gRPC"} {
 		got := doors[name]("/plain/a", "Authorization", token, "X-Org-ID", "forged").header
@@ -317,7 +317,7 @@ func TestTheProxyPassesOnOnlyATokenThatItHasChecked(t *testing.T) {
 	testwait.Until(t, "the API key", func() bool { return send("/plain/a", "X-Plain-Key", shop.apiKey).status == 200 })
 	assert.Empty(t, send("/plain/a", "Authorization", token).header.Get("Authorization"))
 	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"pass_token":true,"token_header":"X-Token","websocket_token":true,
-		"api_key_header":"X-Plain-Key,Authorization","resources":[{"path":"/*"},{"path":"/open","public":true}]}`)
+		"api_key_header":"X-Plain-Key,Authorization","operations":[{"path":"/*"},{"path":"/open","public":true}]}`)
 	testwait.Until(t, "the new rules", func() bool { return send("/plain/open").status == 200 })
 
 	assert.Equal(t, token, send("/plain/a", "Authorization", token).header.Get("Authorization"))
@@ -400,7 +400,7 @@ func TestAPartnersFirstMistakesNameTheNextStep(t *testing.T) {
 	secret := f.acme.Await(201, "POST", "/admin/v1/clients", `{"client_id":"partner"}`).Field("client_secret")
 	assert.Contains(t, proxy.As("Bearer "+secret).Expect(401, "GET", "/plain/a", nil).Body, "that the token endpoint gives")
 
-	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"resources":[{"path":"/v1/*"}]}`)
+	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"operations":[{"path":"/v1/*"}]}`)
 	caller := proxy.As("Bearer " + token)
 	testwait.Until(t, "the new rules", func() bool { return caller.Send("GET", "/plain/v2/a", nil).Status != 200 })
 	for _, path := range []string{"/plain/v2/a", "/plane/v1/a"} {

@@ -96,7 +96,7 @@ func wso2ManagerRows() []wso2Row {
 			m.expectContains(m.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil), `"target":"jti-1"`)
 		}},
 		{name: "codes of gateways, 900900 to 900918", on: func(m *wso2Fixture) {
-			m.Expect(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"pizza","version":"v1","context":"/pizza","resources":[{"method":"GET","path":"/menu","scopes":["write"]}]}`)
+			m.Expect(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"pizza","version":"v1","context":"/pizza","operations":[{"method":"GET","path":"/menu","scopes":["write"]}]}`)
 			for profile, codes := range map[string]map[string]string{
 				"none": {"": ""}, "wso2": {"": "900902", "Bearer nonsense": "900901", "Bearer " + m.clientToken(): "900910"},
 			} {

@@ -66,7 +66,7 @@ func TestCommandLine(t *testing.T) {
 	assert.Equal(t, "Orders", m["client_name"], "client get")
 	assert.Nil(t, m["client_secret"], "client get")
 	run(1, "client", "get", "nobody")
-	run(1, "api", "create", "mistyped", "--resource", "GET /*=raed")
+	run(1, "api", "create", "mistyped", "--operation", "GET /*=raed")
 	run(0, "client", "update", "orders", "--replace-scope", "read", "--token-lifetime", "10m")
 	m = object("client", "get", "orders")
 	assert.Equal(t, "read", m["scope"], "after the update")

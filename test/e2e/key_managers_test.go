@@ -53,7 +53,7 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		api := map[string]any{"name": fmt.Sprint("api-", i), "context": fmt.Sprint("/api-", i), "subscription": "open"}
 		if i == 7 {
 			api["key_managers"] = []string{"globex"}
-			api["resources"] = []any{map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}}
+			api["operations"] = []any{map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}}
 		}
 		w.adminWrite(n, http.MethodPost, "apis", api)
 	}
@@ -76,7 +76,7 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		{"an API that does not", "/api-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
 		{"the same API by a detour", "/api-8/../api-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
 		{"the same API in other letters", "/%61pi-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
-		{"a resource that it has not", "/api-7/admin", tokens["globex"][1], "unknown_resource"},
+		{"an operation that it has not", "/api-7/admin", tokens["globex"][1], "unknown_operation"},
 		{"no API", "/", tokens["globex"][0], "unknown_api"},
 		{"an API that nginx does not list", "/unlisted/orders/5", tokens["globex"][0], "unknown_api"},
 		{"nobody's format", "/api-8/orders/5", "0123", "malformed"},

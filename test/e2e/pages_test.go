@@ -38,7 +38,7 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 			"the client is gone", "Our partner", "prt_", "Nobody loses access", "enabled             false", "deleted partner",
 		}},
 		{"guides/apis/apis", 8, []string{
-			"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api",
+			"accepted\nrule:        issuer\nkey manager: partner", "the operation requires one of these scopes: admin", "refused: key_manager_not_at_api",
 		}},
 		{"guides/apis/subscriptions", 12, []string{"requested", "requested_scopes", "revoked: seq"}},
 		{"guides/apis/catalogue", 3, []string{"billing@example.com", "Lists your invoices."}},

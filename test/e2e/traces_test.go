@@ -87,7 +87,7 @@ func checkTraces(t *testing.T, protocol, endpoint string, received func() []byte
 	}))
 	defer backend.Close()
 	const free = "127.0.0.1:0"
-	edge := w.startGateway("edge", []*node{follower}, "--region", "west", "--upstream", "orders="+backend.URL,
+	edge := w.startGateway("edge", []*node{follower}, "--region", "west", "--backend", "orders="+backend.URL,
 		"--proxy-listen", free, "--ext-authz-listen", free, "--ext-authz-grpc-listen", free)
 	var addr map[string]string
 	require.NoError(t, json.Unmarshal([]byte(edge.ready.Line), &addr))

@@ -74,7 +74,7 @@ type guardedProxy struct {
 func guardedProxies() []guardedProxy {
 	return []guardedProxy{
 		{"Keyraft's own proxy", "nginx", func(p *proxyGuide) []*proc.Process {
-			flags := fmt.Sprintf(" --proxy-listen %s --upstream orders=http://%s", p.addr(proxyPort), p.addr(apiPort))
+			flags := fmt.Sprintf(" --proxy-listen %s --backend orders=http://%s", p.addr(proxyPort), p.addr(apiPort))
 			return []*proc.Process{p.startScript("exec "+strings.TrimSpace(p.commands("Start the gateway"))+flags, proxyPort)}
 		}},
 		{"nginx and the gateway that it asks", "nginx", func(p *proxyGuide) []*proc.Process {

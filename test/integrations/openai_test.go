@@ -74,8 +74,8 @@ func TestGuideOpenAI(t *testing.T) {
 // checkBudget compares the usage with what the libraries have seen, and then lowers the budget to that.
 func (g *guide) checkBudget() {
 	g.startHealthy("Start the model server", 8000, "/health")
-	g.runScript(`keyraft api update llama --resource "POST /chat/completions" --resource "POST /messages" --resource "POST /completions" \
-		--resource "POST /responses" --resource "POST /embeddings"`)
+	g.runScript(`keyraft api update llama --operation "POST /chat/completions" --operation "POST /messages" --operation "POST /completions" \
+		--operation "POST /responses" --operation "POST /embeddings"`)
 	g.runScript("keyraft client create --id barrier --name Barrier --secret-out barrier.secret")
 	setBudget := func(t *testing.T, tokens int64) {
 		g.offerPlan(t, "llama", object{"model_tokens": object{"limit": tokens, "per": "month"}})

@@ -196,7 +196,7 @@ func (p *proxyGuide) checkRules() {
 	p.checkFronts("scopes by method", func(t *testing.T, base string) {
 		assertPassed(t, send(t, "DELETE", base+"/orders/5", admin), "DELETE /orders/5", p.identity("admin"))
 		assertRefused(t, send(t, "DELETE", base+"/orders/5", reader), 403, `scope="admin"`)
-		assertRefused(t, send(t, "POST", base+"/orders/5", admin), 403, "unknown_resource")
+		assertRefused(t, send(t, "POST", base+"/orders/5", admin), 403, "unknown_operation")
 		assertRefused(t, send(t, "GET", base+"/orders/5", ""), 401, `Bearer realm="keyraft"`)
 		assertPassed(t, send(t, "GET", base+"/orders/a%2Fb?api=other", reader), "GET /orders/a%2Fb?api=other", p.identity("read"))
 	})

@@ -23,7 +23,7 @@ func TestGuideSquid(t *testing.T) {
 	g.requireDebian("squid")
 	g.replace("/etc/squid", g.dir)
 
-	// One server plays an issuer, an upstream and the node's front. Only Squid finds it as example.com.
+	// One server plays an issuer, a backend and the node's front. Only Squid finds it as example.com.
 	keys, mux := testproof.New(t).JWKS(t, "k1"), http.NewServeMux()
 	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) { w.Write(keys) })
 	mux.HandleFunc("/orders/", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "an order") })
@@ -57,12 +57,12 @@ func TestGuideSquid(t *testing.T) {
 		_, err := checkKeys("inside", "https://192.168.0.1")
 		assert.ErrorContains(t, err, "outbound_allow")
 	})
-	g.check("gateway reaches node and upstream", func(t *testing.T) {
+	g.check("gateway reaches node and backend", func(t *testing.T) {
 		g.runScript(`keyraft gateway register edge --credential-out gateway.cred
-			keyraft api create orders --subscription open --context /orders --key-manager resident --resource "GET /*=read"
+			keyraft api create orders --subscription open --context /orders --key-manager resident --operation "GET /*=read"
 			keyraft client create --id shop --scope read --secret-out shop.secret
 			TOKEN=$(curl -s -u "shop:$(cat shop.secret)" -d grant_type=client_credentials $KEYRAFT_ADDR/oauth2/token | jq -r .access_token)`)
-		g.startScript("exec keyraft gateway --nodes $SITE --credential-file gateway.cred --upstream orders=$SITE --listen "+g.addr(9768)+
+		g.startScript("exec keyraft gateway --nodes $SITE --credential-file gateway.cred --backend orders=$SITE --listen "+g.addr(9768)+
 			" --proxy-listen "+g.addr(8080), 8080)
 		assert.Contains(t, g.runScript(`curl -s --retry 7 -H "Authorization: Bearer $TOKEN" http://`+g.addr(8080)+"/orders/1"), "an order")
 	})

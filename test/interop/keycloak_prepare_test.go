@@ -24,7 +24,7 @@ func (r *keycloakRealm) testPreparation(t *testing.T) {
 		s.do(http.MethodPost, "/admin/v1/scopes", map[string]any{"name": name + ":read"}, nil)
 		s.do(http.MethodPost, "/admin/v1/apis", map[string]any{
 			"name": name, "audience": "https://" + name + ".example", "sandbox": true,
-			"resources": []map[string]any{{"path": "/*", "scopes": []string{name + ":read"}}},
+			"operations": []map[string]any{{"path": "/*", "scopes": []string{name + ":read"}}},
 		}, nil)
 	}
 	var app struct{ ID string }
@@ -54,7 +54,7 @@ func (r *keycloakRealm) testPreparation(t *testing.T) {
 		require.NoError(t, err, what)
 		status := 0
 		passes := testwait.Poll(func() bool { // changes reach the gateway with a short delay
-			status = s.askForResource(token, api)
+			status = s.askForOperation(token, api)
 			return status == http.StatusNoContent
 		})
 		require.True(t, passes, "%s: the gateway says %d", what, status)
@@ -64,7 +64,7 @@ func (r *keycloakRealm) testPreparation(t *testing.T) {
 	out, err := s.shell("keyraft key-manager check corp --scope crates:read").CombinedOutput()
 	require.NoError(t, err, "a check with a scope that nobody has subscribed to: %s", out)
 	assert.Regexp(t, `(?m)^access_token +true +yes .*crates:read`, string(out))
-	out, err = s.shell(`keyraft api create boxes --key-manager corp --resource "GET /*=boxes:read" &&
+	out, err = s.shell(`keyraft api create boxes --key-manager corp --operation "GET /*=boxes:read" &&
 		keyraft key-manager check corp --scope boxes:read`).CombinedOutput()
 	require.NoError(t, err, "a check with a scope that has no record here: %s", out)
 	out, err = s.shell("keyraft key-manager check corp --scope nowhere").CombinedOutput()
@@ -100,8 +100,8 @@ func (r *keycloakRealm) testPreparation(t *testing.T) {
 	s.do(http.MethodDelete, keys+"/"+narrow.ID, nil, nil)
 }
 
-// askForResource returns the status with which the gateway answers a request for a resource of an API.
-func (s *scenario) askForResource(token, api string) int {
+// askForOperation returns the status with which the gateway answers a request for an operation of an API.
+func (s *scenario) askForOperation(token, api string) int {
 	status, _ := s.askGateway(token, api, "/1")
 	return status
 }

@@ -58,8 +58,8 @@ func (s *scenario) prove(c candidate) {
 	s.do(http.MethodPost, "/admin/v1/key-managers", manager, nil)
 	for name, api := range map[string]map[string]any{
 		"plain":   {},
-		"orders":  {"audience": ordersAudience, "resources": []map[string]any{{"path": "/*", "scopes": []string{"read"}}}},
-		"profile": {"audience": ordersAudience, "resources": []map[string]any{{"path": "/*", "scopes": []string{"read"}, "users_only": true}}},
+		"orders":  {"audience": ordersAudience, "operations": []map[string]any{{"path": "/*", "scopes": []string{"read"}}}},
+		"profile": {"audience": ordersAudience, "operations": []map[string]any{{"path": "/*", "scopes": []string{"read"}, "users_only": true}}},
 	} {
 		api["name"], api["subscription"], api["key_managers"] = name, "open", []string{"corp"}
 		s.do(http.MethodPost, "/admin/v1/apis", api, nil)
@@ -242,7 +242,7 @@ func (s *scenario) compareWithKey(report checkReport, endpoint string) {
 // compareWithGateway sends a machine's token to the real gateway.
 func (s *scenario) compareWithGateway(report checkReport, token string) {
 	s.compareAt("orders", report["api"], token)
-	assert.NotEqual(s.t, http.StatusNoContent, s.askForResource(token, "profile"), "a machine at a resource for users")
+	assert.NotEqual(s.t, http.StatusNoContent, s.askForOperation(token, "profile"), "a machine at an operation for users")
 	status, reason, err := s.validateToken(s.t.Context(), token, "plain")
 	require.NoError(s.t, err)
 	assert.Equal(s.t, report.works("gateway"), status == http.StatusNoContent || reason == "wrong_audience", "%d %s", status, reason)

@@ -56,7 +56,7 @@ func (s *scenario) subscribe(at storyServer) *subscriber {
 	s.do(http.MethodPost, "/admin/v1/scopes", map[string]any{"name": "invoices:read"}, nil)
 	s.do(http.MethodPost, "/admin/v1/scopes", map[string]any{"name": "invoices:audit"}, nil)
 	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{
-		"name": "invoices", "audience": storyAudience, "resources": []map[string]any{
+		"name": "invoices", "audience": storyAudience, "operations": []map[string]any{
 			{"path": "/open", "scopes": []string{"invoices:read"}},
 			{"path": "/mine", "scopes": []string{"invoices:read"}, "users_only": true},
 			{"path": "/all", "scopes": []string{"invoices:audit"}},

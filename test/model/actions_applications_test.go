@@ -53,7 +53,7 @@ func (w *world) addApplication() {
 	w.createKey(a, nil, production)
 }
 
-// pickSlot returns a key manager, or nil for Keyraft, and a type of key that an application does not have there.
+// pickSlot returns a key manager, or nil for Keyraft, and a key type that an application does not have there.
 func (w *world) pickSlot(a *application) (k *manager, keyType string) {
 	k = pick(w, append(where(w.managersHere(), func(k *manager) bool { return !k.disabled }), nil))
 	return k, pick(w, where([]string{production, sandbox}, func(keyType string) bool {

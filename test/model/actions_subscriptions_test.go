@@ -37,8 +37,8 @@ func (w *world) publishAPIs() {
 		}
 		w.do(w.asAPIDeveloper("publisher"), "createAPI", body)
 		w.do(w.here().admin, "confirmAPI", nil, a.name)
-		resources := []object{{"path": "/", "scopes": []string{}}, {"path": "/read", "scopes": []string{"read"}}}
-		w.do(w.here().admin, "patchAPI", object{"resources": resources}, a.name)
+		operations := []object{{"path": "/", "scopes": []string{}}, {"path": "/read", "scopes": []string{"read"}}}
+		w.do(w.here().admin, "patchAPI", object{"operations": operations}, a.name)
 		w.apis = append(w.apis, a)
 	}
 }

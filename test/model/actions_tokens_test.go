@@ -251,7 +251,7 @@ func (w *world) distrust() {
 }
 
 func (w *world) createAPI() {
-	w.do(w.here().admin, "createAPI", object{"name": "shop", "subscription": open, "sandbox": true, "resources": []object{
+	w.do(w.here().admin, "createAPI", object{"name": "shop", "subscription": open, "sandbox": true, "operations": []object{
 		{"method": "GET", "path": "/read", "scopes": []string{"read"}}, {"method": "GET", "path": "/pay", "scopes": []string{"pay"}},
 		{"method": "GET", "path": "/", "scopes": []string{}},
 	}})

@@ -4,7 +4,7 @@ tenant: shop
 spec:
   context: /orders
   audience: https://orders.shop.example
-  resources:
+  operations:
     - {method: GET, path: /*, scopes: ["orders:read"]}
     - {method: POST, path: /*, scopes: ["orders:admin"]}
     - {method: GET, path: /health, public: true}

@@ -21,20 +21,20 @@ func TestAPIsAreStoredAndValidated(t *testing.T) {
 	w.MustPropose(t, &command.PutKeyManager{
 		KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Disabled: true},
 	})
-	resp := w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders","key_managers":["resident","okta"],"resources":[{"method":"*","path":"/a","scopes":["read"]}]}`)
+	resp := w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders","key_managers":["resident","okta"],"operations":[{"method":"*","path":"/a","scopes":["read"]}]}`)
 	got, _ := json.Marshal(resp["key_managers"])
 	assert.Equal(t, `["resident","okta"]`, string(got), "a disabled key manager may be named")
 	assert.Equal(t, true, resp["enabled"], "a disabled key manager may be named")
 	afterPatch := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`)
 	assert.Equal(t, "all", afterPatch["key_managers"])
-	assert.NotNil(t, afterPatch["resources"], "PATCH keeps omitted fields")
+	assert.NotNil(t, afterPatch["operations"], "PATCH keeps omitted fields")
 	afterPut := w.expectJSON(200, "PUT", "/admin/v1/apis/orders", `{"version":"2"}`)
 	assert.Equal(t, "all", afterPut["key_managers"])
-	assert.Nil(t, afterPut["resources"], "PUT resets omitted fields")
+	assert.Nil(t, afterPut["operations"], "PUT resets omitted fields")
 	for _, tt := range []struct{ field, body string }{
 		{"name", `{}`},
 		{"key_managers", `{"name":"x","key_managers":["nobody"]}`},
-		{"resources[0].scopes", `{"name":"x","resources":[{"path":"/a","scopes":["a b"]}]}`},
+		{"operations[0].scopes", `{"name":"x","operations":[{"path":"/a","scopes":["a b"]}]}`},
 	} {
 		w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/apis", tt.body)
 	}

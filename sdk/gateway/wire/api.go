@@ -32,8 +32,8 @@ type API struct {
 	Token   match.TokenSource `json:"token,omitzero"`
 	Backend match.Backend     `json:"backend,omitzero"`
 
-	Resources []Resource `json:"resources,omitempty"`
-	MCP       *MCP       `json:"mcp,omitempty"` // nil unless the API is an MCP server
+	Operations []Operation `json:"operations,omitempty"`
+	MCP        *MCP        `json:"mcp,omitempty"` // nil unless the API is an MCP server
 }
 
 // MCP holds the rules of an API that is an MCP server.
@@ -49,8 +49,8 @@ type MCPRule struct {
 	Scopes []string `json:"scopes"`
 }
 
-// Resource lists the scopes for one method and path of an API. A token needs any one of them.
-type Resource struct {
+// Operation lists the scopes for one method and path of an API. A token needs any one of them.
+type Operation struct {
 	Method string   `json:"method"`
 	Path   string   `json:"path"`
 	Scopes []string `json:"scopes"`
@@ -95,16 +95,16 @@ func (k *KeyManagers) UnmarshalJSON(data []byte) error {
 	return nil
 }
 
-// maxUnpacked limits the bytes of an API's resources as JSON.
+// maxUnpacked limits the bytes of an API's operations as JSON.
 const maxUnpacked = 8 << 20
 
-// packedAPI is an API whose resources would not fit an event as plain JSON.
+// packedAPI is an API whose operations would not fit an event as plain JSON.
 type packedAPI struct {
 	API
-	Packed []byte `json:"resources_gzip"`
+	Packed []byte `json:"operations_gzip"`
 }
 
-// EncodeAPI encodes an API for Event.Data, and compresses its resources if it would exceed MaxData. If it is still too
+// EncodeAPI encodes an API for Event.Data, and compresses its operations if it would exceed MaxData. If it is still too
 // large, fits is false and data describes a disabled API.
 func EncodeAPI(a API) (data []byte, fits bool) {
 	if data, fits = EncodeData(a); fits {
@@ -112,10 +112,10 @@ func EncodeAPI(a API) (data []byte, fits bool) {
 	}
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
-	_ = json.NewEncoder(packer).Encode(a.Resources) // strings into memory cannot fail
+	_ = json.NewEncoder(packer).Encode(a.Operations) // strings into memory cannot fail
 	_ = packer.Close()
-	a.Resources = nil
-	a.Requires = append(slices.Clip(a.Requires), FeaturePackedResources)
+	a.Operations = nil
+	a.Requires = append(slices.Clip(a.Requires), FeaturePackedOperations)
 	if data, fits = EncodeData(packedAPI{a, packed.Bytes()}); !fits {
 		data, _ = EncodeData(API{Tenant: a.Tenant, Name: a.Name})
 	}
@@ -128,18 +128,18 @@ func ParseAPI(data []byte) (API, error) {
 	if err := json.Unmarshal(data, &a); err != nil {
 		return API{}, err
 	}
-	if !slices.Contains(a.Requires, FeaturePackedResources) {
+	if !slices.Contains(a.Requires, FeaturePackedOperations) {
 		return a.API, nil
 	}
 	unpacker, err := gzip.NewReader(bytes.NewReader(a.Packed))
 	if err != nil {
 		return API{}, err
 	}
-	a.Resources = nil
+	a.Operations = nil
 	text, err := io.ReadAll(io.LimitReader(unpacker, maxUnpacked))
-	if err != nil || json.Unmarshal(text, &a.Resources) != nil {
-		return API{}, invalidError("resources_gzip is damaged or too large")
+	if err != nil || json.Unmarshal(text, &a.Operations) != nil {
+		return API{}, invalidError("operations_gzip is damaged or too large")
 	}
-	a.Requires = slices.DeleteFunc(a.Requires, func(feature string) bool { return feature == FeaturePackedResources })
+	a.Requires = slices.DeleteFunc(a.Requires, func(feature string) bool { return feature == FeaturePackedOperations })
 	return a.API, nil
 }

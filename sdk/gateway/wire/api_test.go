@@ -11,25 +11,25 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-var manyResources = slices.Repeat([]wire.Resource{{Path: "/a"}}, 10_000)
+var manyOperations = slices.Repeat([]wire.Operation{{Path: "/a"}}, 10_000)
 
 func TestAnAPINamesTheFeaturesThatItUses(t *testing.T) {
 	t.Parallel()
 	mcp := &wire.MCP{Scopes: []string{"a"}, Rules: []wire.MCPRule{{Method: "tools/call", Name: "delete", Scopes: []string{"b"}}}}
-	everyPath := []wire.Resource{{Method: "*", Path: "/*"}}
+	everyPath := []wire.Operation{{Method: "*", Path: "/*"}}
 	for name, c := range map[string]struct {
 		api  wire.API
 		want []string
 	}{
-		"plain":        {wire.API{Resources: []wire.Resource{{Path: "/{id}", Scopes: []string{"a"}}, {Path: "/b", Public: true}}}, nil},
-		"MCP":          {wire.API{MCP: mcp, Resources: everyPath}, []string{"mcp"}},
+		"plain":        {wire.API{Operations: []wire.Operation{{Path: "/{id}", Scopes: []string{"a"}}, {Path: "/b", Public: true}}}, nil},
+		"MCP":          {wire.API{MCP: mcp, Operations: everyPath}, []string{"mcp"}},
 		"subscription": {wire.API{Subscription: match.SubscriptionRule{Required: true, HasSandbox: true}}, []string{"subscription"}},
-		"scope sets":   {wire.API{Resources: []wire.Resource{{Path: "/a", ScopeSets: [][]string{{"a", "b"}}}}}, []string{"scope_sets"}},
+		"scope sets":   {wire.API{Operations: []wire.Operation{{Path: "/a", ScopeSets: [][]string{{"a", "b"}}}}}, []string{"scope_sets"}},
 		"no tokens":    {wire.API{Token: match.TokenSource{Off: true}}, []string{"tokens_off"}},
-		"closed":       {wire.API{Resources: []wire.Resource{{Path: "/a", Closed: true}}}, []string{"closed_resources"}},
-		"partial":      {wire.API{Resources: []wire.Resource{{Path: "/{id}:cancel"}}}, []string{"partial_segments"}},
+		"closed":       {wire.API{Operations: []wire.Operation{{Path: "/a", Closed: true}}}, []string{"closed_operations"}},
+		"partial":      {wire.API{Operations: []wire.Operation{{Path: "/{id}:cancel"}}}, []string{"partial_segments"}},
 		"large and two": {
-			wire.API{MCP: mcp, Subscription: match.SubscriptionRule{Required: true}, Resources: slices.Concat(manyResources, everyPath)},
+			wire.API{MCP: mcp, Subscription: match.SubscriptionRule{Required: true}, Operations: slices.Concat(manyOperations, everyPath)},
 			[]string{"mcp", "subscription"},
 		},
 	} {
@@ -48,23 +48,23 @@ func TestAnAPINamesTheFeaturesThatItUses(t *testing.T) {
 	}
 }
 
-func TestCompressedResourcesAreRequired(t *testing.T) {
+func TestCompressedOperationsAreRequired(t *testing.T) {
 	t.Parallel()
-	data, fits := wire.EncodeAPI(wire.API{Enabled: true, Resources: manyResources})
+	data, fits := wire.EncodeAPI(wire.API{Enabled: true, Operations: manyOperations})
 	require.True(t, fits)
-	assert.Contains(t, string(data), `"requires":["resources_gzip"]`, "a gateway that sees no resources would allow every path")
+	assert.Contains(t, string(data), `"requires":["operations_gzip"]`, "a gateway that sees no operations would allow every path")
 	got, err := wire.ParseAPI(data)
 	require.NoError(t, err)
-	assert.Equal(t, manyResources, got.Resources)
+	assert.Equal(t, manyOperations, got.Operations)
 
-	_, err = wire.ParseAPI([]byte(`{"enabled":true,"requires":["resources_gzip"]}`))
-	assert.Error(t, err, "the resources are missing")
+	_, err = wire.ParseAPI([]byte(`{"enabled":true,"requires":["operations_gzip"]}`))
+	assert.Error(t, err, "the operations are missing")
 }
 
 func FuzzParseAPI(f *testing.F) {
-	large, _ := wire.EncodeAPI(wire.API{Enabled: true, Resources: manyResources})
+	large, _ := wire.EncodeAPI(wire.API{Enabled: true, Operations: manyOperations})
 	f.Add(large)
-	f.Add([]byte(`{"enabled":true,"requires":["resources_gzip"],"resources_gzip":"H4sIAAAAAAAA/w=="}`))
+	f.Add([]byte(`{"enabled":true,"requires":["operations_gzip"],"operations_gzip":"H4sIAAAAAAAA/w=="}`))
 	f.Add([]byte(`{"enabled":true,"requires":["mcp","quota"]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if api, err := wire.ParseAPI(data); err != nil || len(api.UnknownFeatures()) > 0 {

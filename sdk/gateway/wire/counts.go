@@ -17,7 +17,7 @@ const (
 	MaxReportAge = time.Hour
 )
 
-// CountKey identifies a count by its tenant, API, caller and type of key.
+// CountKey identifies a count by its tenant, API, caller and key type.
 type CountKey = plans.Key
 
 // Figures holds accepted, refused and throttled calls, and model tokens.
@@ -39,7 +39,7 @@ type CountReport struct {
 	Items    []Count `json:"items,omitempty"`
 }
 
-// Count says what one caller has done at an API, with one type of key and within one hour.
+// Count says what one caller has done at an API, with one key type and within one hour.
 type Count struct {
 	CountKey
 	Hour     int64           `json:"hour"` // its start, in Unix seconds

@@ -8,19 +8,19 @@ import (
 
 // The features that API.Requires can name. A gateway that ignored one of them would misread the API.
 const (
-	FeatureMCP             = "mcp"
-	FeatureSubscription    = "subscription"
-	FeatureScopeSets       = "scope_sets"
-	FeatureClosedResources = "closed_resources"
-	FeaturePartialSegments = "partial_segments" // a path such as /{id}:cancel
-	FeaturePackedResources = "resources_gzip"
-	FeatureUsersOnly       = "users_only"
-	FeatureClaimHeaders    = "claim_headers" // otherwise callers could forge them
-	FeatureTokensOff       = "tokens_off"
+	FeatureMCP              = "mcp"
+	FeatureSubscription     = "subscription"
+	FeatureScopeSets        = "scope_sets"
+	FeatureClosedOperations = "closed_operations"
+	FeaturePartialSegments  = "partial_segments" // a path such as /{id}:cancel
+	FeaturePackedOperations = "operations_gzip"
+	FeatureUsersOnly        = "users_only"
+	FeatureClaimHeaders     = "claim_headers" // otherwise callers could forge them
+	FeatureTokensOff        = "tokens_off"
 )
 
 var apiFeatures = []string{
-	FeatureMCP, FeatureSubscription, FeatureScopeSets, FeatureClosedResources, FeaturePartialSegments, FeaturePackedResources,
+	FeatureMCP, FeatureSubscription, FeatureScopeSets, FeatureClosedOperations, FeaturePartialSegments, FeaturePackedOperations,
 	FeatureUsersOnly, FeatureClaimHeaders, FeatureTokensOff,
 }
 
@@ -33,10 +33,10 @@ func (a *API) UsedFeatures() (features []string) {
 	}
 	add(FeatureMCP, a.MCP != nil)
 	add(FeatureSubscription, a.Subscription.Required)
-	add(FeatureScopeSets, slices.ContainsFunc(a.Resources, func(r Resource) bool { return len(r.ScopeSets) > 0 }))
-	add(FeatureClosedResources, slices.ContainsFunc(a.Resources, func(r Resource) bool { return r.Closed }))
-	add(FeaturePartialSegments, slices.ContainsFunc(a.Resources, func(r Resource) bool { return match.HasPartialSegment(r.Path) }))
-	add(FeatureUsersOnly, slices.ContainsFunc(a.Resources, func(r Resource) bool { return r.UsersOnly }))
+	add(FeatureScopeSets, slices.ContainsFunc(a.Operations, func(r Operation) bool { return len(r.ScopeSets) > 0 }))
+	add(FeatureClosedOperations, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.Closed }))
+	add(FeaturePartialSegments, slices.ContainsFunc(a.Operations, func(r Operation) bool { return match.HasPartialSegment(r.Path) }))
+	add(FeatureUsersOnly, slices.ContainsFunc(a.Operations, func(r Operation) bool { return r.UsersOnly }))
 	add(FeatureClaimHeaders, len(a.Backend.Claims) > 0)
 	add(FeatureTokensOff, a.Token.Off)
 	return features

@@ -59,8 +59,8 @@ func (a *API) BuildRules() *match.API {
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 		AssignedOnly: a.AssignedOnly, Plans: a.Plans,
 	}
-	for _, r := range a.Resources {
-		out.Resources = append(out.Resources, match.Resource(r))
+	for _, r := range a.Operations {
+		out.Operations = append(out.Operations, match.Operation(r))
 	}
 	if a.MCP == nil {
 		return out
@@ -70,9 +70,9 @@ func (a *API) BuildRules() *match.API {
 	for _, r := range a.MCP.Rules {
 		out.MCP.Rules = append(out.MCP.Rules, match.MCPRule(r))
 	}
-	// Paths without a resource of their own get the server-wide rule.
-	if !slices.ContainsFunc(out.Resources, func(r match.Resource) bool { return r.Method == "*" && r.Path == "/*" }) {
-		out.Resources = append(out.Resources, match.Resource{Method: "*", Path: "/*"})
+	// Paths without an operation of their own get the server-wide rule.
+	if !slices.ContainsFunc(out.Operations, func(r match.Operation) bool { return r.Method == "*" && r.Path == "/*" }) {
+		out.Operations = append(out.Operations, match.Operation{Method: "*", Path: "/*"})
 	}
 	return out
 }
@@ -85,8 +85,8 @@ func DescribeAPI(a *match.API) API {
 		KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 		AssignedOnly: a.AssignedOnly, Plans: a.Plans,
 	}
-	for _, r := range a.Resources {
-		out.Resources = append(out.Resources, Resource(r))
+	for _, r := range a.Operations {
+		out.Operations = append(out.Operations, Operation(r))
 	}
 	if a.MCP != nil {
 		out.MCP = &MCP{Scopes: a.Scopes}

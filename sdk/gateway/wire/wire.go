@@ -118,9 +118,9 @@ const MaxSpread = 5 * time.Second
 // reject the tenant's tokens. If Data or Tenant is empty, the gateway must fetch all keys again.
 const KindKeys = "keys"
 
-// Upstream is the error code of a 502 response. A third-party server failed, so trying another node does not
+// KeyManagerFailed is the error code of a 502 response. A third-party server failed, so trying another node does not
 // help.
-const Upstream = "upstream"
+const KeyManagerFailed = "key_manager_failed"
 
 // ErrInvalid is wrapped by all parse errors. The caller should discard the response and use another node.
 var ErrInvalid = errors.New("invalid response")

@@ -33,7 +33,7 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
     return key
   }
   await window.getByRole('button', { name: 'New API key' }).click()
-  await dialog.getByLabel('Environment').selectOption('sandbox')
+  await dialog.getByLabel('Key type').selectOption('sandbox')
   await dialog.getByRole('button', { name: 'Create' }).click()
   const first = await shown()
   await window.getByRole('cell', { name: 'sandbox', exact: true }).waitFor()
@@ -61,7 +61,7 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
   await window.getByText('No API keys yet.').waitFor()
 
   await window.getByRole('button', { name: 'New API key' }).click()
-  await dialog.getByLabel('Environment').selectOption('sandbox')
+  await dialog.getByLabel('Key type').selectOption('sandbox')
   await dialog.getByRole('combobox', { name: 'Only for these APIs' }).fill(api)
   await window.getByRole('option', { name: api }).click()
   await dialog.getByLabel('Name', { exact: true }).click()
@@ -78,7 +78,7 @@ const signIn = async (t, page) => {
   return window
 }
 
-// createKey sends the form for an API key, and checks that the example calls the API's resource.
+// createKey sends the form for an API key, and checks that the example calls the API's operation.
 const createKey = async (window, api) => {
   await window.getByRole('dialog', { name: 'New API key' }).getByRole('button', { name: 'Create' }).click()
   const once = window.getByRole('dialog').filter({ hasText: 'This value is shown only once.' })
@@ -89,7 +89,7 @@ const createKey = async (window, api) => {
 }
 
 const createModelAPI = async (name, more) => {
-  await admin('POST', '/apis', { name, context: `/${name}`, address: `https://llm.example/${name}`, resources: [{ method: 'POST', path: '/v1/messages' }], ...more })
+  await admin('POST', '/apis', { name, context: `/${name}`, address: `https://llm.example/${name}`, operations: [{ method: 'POST', path: '/v1/messages' }], ...more })
   return name
 }
 

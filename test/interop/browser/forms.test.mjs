@@ -70,7 +70,7 @@ test('forms', async (t) => {
   })
 
   await t.test('a mistyped scope at an API is not saved, and a new one can be registered', async () => {
-    const stored = async () => (await ask('GET', '/apis')).items.flatMap((api) => api.resources[0].scopes)
+    const stored = async () => (await ask('GET', '/apis')).items.flatMap((api) => api.operations[0].scopes)
     await open(window, 'APIs')
     await window.getByRole('link', { name: 'Add an API' }).click()
     await window.getByLabel(/^Name/).fill('orders')

@@ -27,7 +27,7 @@ const jobs = {
   async 'API catalogue'(by, window) {
     const name = own('birds')
     await registerScopes('sing')
-    await admin('POST', '/apis', { name, resources: [{ path: '/*', scopes: ['sing'] }] })
+    await admin('POST', '/apis', { name, operations: [{ path: '/*', scopes: ['sing'] }] })
     await window.reload()
     await by.link(name)
     await by.button('Get a key for this API')
@@ -164,7 +164,7 @@ const jobs = {
     await window.locator('tr', { hasText: id }).getByText('unknown client').waitFor()
   },
   async 'Audit log'(by, window) {
-    await by.write({ Action: 'create', 'Resource type': 'signing key' })
+    await by.write({ Action: 'create', 'Record type': 'signing key' })
     await by.button('Search')
     await window.locator('summary', { hasText: /^create client/ }).first().waitFor({ state: 'detached' })
     await window.locator('summary', { hasText: /^create signing key/ }).first().waitFor()

@@ -41,7 +41,7 @@ before(async () => {
   await admin('POST', '/scopes', { name: 'notes:write', display_name: 'Change your notes' })
   await admin('POST', '/apis', {
     name: 'Notes', kind: 'mcp', audience: mcp.resource, subscription: 'open',
-    resources: [{ tool: 'search', scopes: ['notes:read'] }, { tool: 'edit', scopes: ['notes:write'] }],
+    operations: [{ tool: 'search', scopes: ['notes:read'] }, { tool: 'edit', scopes: ['notes:write'] }],
   })
   const assistant = await register({ client_name: 'Assistant', redirect_uris: [mcp.redirect_uri], token_endpoint_auth_method: 'none', scope: mcp.scope })
   mcp.client_id = assistant.client_id

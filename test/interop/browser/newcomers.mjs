@@ -154,7 +154,7 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
   await admin('POST', '/roles', { name: 'treasurer' })
   await admin('POST', '/scopes', { name: 'bills:read', display_name: 'See your bills' })
   await admin('POST', '/scopes', { name: 'bills:pay', display_name: 'Pay your bills', roles: ['treasurer'] })
-  await admin('POST', '/apis', { name: 'bills', subscription: 'self_service', context: '/bills', audience: ['https://bills.example'], resources: [{ method: 'GET', path: '/*', scopes: ['bills:read'] }, { method: 'POST', path: '/{id}/pay', scopes: ['bills:pay'] }] })
+  await admin('POST', '/apis', { name: 'bills', subscription: 'self_service', context: '/bills', audience: ['https://bills.example'], operations: [{ method: 'GET', path: '/*', scopes: ['bills:read'] }, { method: 'POST', path: '/{id}/pay', scopes: ['bills:pay'] }] })
   await admin('POST', '/apis', { name: 'salaries', audience: ['https://salaries.example'], subscription: 'self_service', subscription_role: 'treasurer' })
   const site = createServer((_, response) => response.end('The developer’s program'))
   await new Promise((done) => site.listen(0, '127.0.0.1', done))

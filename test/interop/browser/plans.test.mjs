@@ -14,7 +14,7 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   const [owner, developer] = [await newUser({ roles: ['api-developer'] }), await newDeveloper()]
   await admin('POST', '/plans', { name: 'free', description: 'To try it out', quota: { limit: 1, per: 'month' } })
   await admin('POST', '/apis', {
-    name: 'orders', context: '/orders', subscription: 'self_service', audience: 'urn:orders', resources: [{ path: '/{id}', scopes: [] }], owner: owner.id,
+    name: 'orders', context: '/orders', subscription: 'self_service', audience: 'urn:orders', operations: [{ path: '/{id}', scopes: [] }], owner: owner.id,
   })
   const [ada, pia, bob] = [await signedIn(t, undefined, { allowed: /status of 400/ }), await signedIn(t, owner), await signedIn(t, developer)]
   const save = async (who) => {

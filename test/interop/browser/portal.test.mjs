@@ -207,7 +207,7 @@ test('the roles of a scope are changed, and who would delete it hears first what
   const [role, scope] = ['clerk', 'pets'].map((name) => `${name}-${Date.now()}`)
   await admin('POST', '/roles', { name: role })
   await admin('POST', '/scopes', { name: scope })
-  await admin('POST', '/apis', { name: scope, key_managers: 'all', resources: [{ path: '/*', scopes: [scope] }] })
+  await admin('POST', '/apis', { name: scope, key_managers: 'all', operations: [{ path: '/*', scopes: [scope] }] })
   const window = await byAccount(t, boss, { allowed: /status of 409/ }) // for the deletion's dry run
   await open(window, 'Scopes and roles')
   await window.getByRole('link', { name: scope, exact: true }).click()
@@ -251,7 +251,7 @@ test('an uploaded document becomes an API, whose form keeps the rules that it do
 test('a token that was decoded is held against an API, and stands in no address', async (t) => {
   const name = `birds-${Date.now()}`
   await registerScopes('sing', 'fly')
-  await admin('POST', '/apis', { name, key_managers: 'all', subscription: 'open', resources: [{ path: '/*', scopes: ['sing'] }] })
+  await admin('POST', '/apis', { name, key_managers: 'all', subscription: 'open', operations: [{ path: '/*', scopes: ['sing'] }] })
   const c = await admin('POST', '/clients', { client_id: name, grant_types: ['client_credentials'], scope: 'fly' })
   const answer = await fetch(`${address}/oauth2/token`, { method: 'POST', headers: { authorization: `Basic ${btoa(`${name}:${c.client_secret}`)}` }, body: new URLSearchParams({ grant_type: 'client_credentials' }) })
   const { access_token } = await answer.json()

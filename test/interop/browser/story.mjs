@@ -157,7 +157,7 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await open(ada, 'APIs')
   await picture(ada, 'no-apis')
   await boss.link('Add an API')
-  await boss.write({ Name: 'orders', 'Base path': '/orders' })
+  await boss.write({ Name: 'orders', 'Context': '/orders' })
   await boss.tick('All key managers', false)
   await boss.pick('Key managers', 'partner')
   await boss.button('Add operation')

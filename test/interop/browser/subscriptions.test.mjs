@@ -17,7 +17,7 @@ const isActive = async (key, token) => (await (await post('introspect', { token,
 test('subscriptions', async (t) => {
   const [owner, developer] = [await newUser({ roles: ['api-developer'] }), await newDeveloper()]
   await admin('POST', '/apis', { name: 'weather', subscription: 'open' })
-  await admin('POST', '/apis', { name: 'maps', subscription: 'self_service', audience: 'https://maps.example', resources: [{ path: '/*', scopes: [] }], owner: owner.id })
+  await admin('POST', '/apis', { name: 'maps', subscription: 'self_service', audience: 'https://maps.example', operations: [{ path: '/*', scopes: [] }], owner: owner.id })
   await admin('POST', '/key-managers', {
     name: 'other', type: 'oidc', issuer: 'https://other.example', endpoints: { jwks: 'https://other.example/jwks' }, registration: false, token_generation: false, out_of_band: false,
   })
@@ -142,7 +142,7 @@ test('subscriptions', async (t) => {
 
   await t.test('an approver gives read only, and the key follows each decision', async () => {
     for (const name of ['notes:read', 'notes:write']) await admin('POST', '/scopes', { name, api: 'notes' })
-    await admin('POST', '/apis', { name: 'notes', owner: owner.id, resources: [{ method: 'GET', path: '/*', scopes: ['notes:read'] }, { method: 'POST', path: '/*', scopes: ['notes:write'] }] })
+    await admin('POST', '/apis', { name: 'notes', owner: owner.id, operations: [{ method: 'GET', path: '/*', scopes: ['notes:read'] }, { method: 'POST', path: '/*', scopes: ['notes:write'] }] })
     await bob.go('/catalogue?api=notes', 'notes')
     await bob.picture('catalogue-scopes')
     await bob.button('Ask for access')

@@ -89,7 +89,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
     await open(pia.window, 'APIs')
     await pia.link('Import a document')
     await pia.field('Name').fill('trains')
-    await pia.field('Base path').fill('/trains')
+    await pia.field('Context').fill('/trains')
     const add = async (label, value) => {
       await pia.main.getByRole('combobox', { name: label }).fill(value)
       await pia.window.keyboard.press('Enter')
@@ -165,7 +165,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
         await bob.window.goto(shop)
         await bob.button('Get a key for this API')
         await bob.field('Key manager').selectOption(manager)
-        await bob.field('Environment').selectOption(place)
+        await bob.field('Key type').selectOption(place)
         if (place === 'sandbox') await bob.picture(`roles-11-key-${manager}`)
         await bob.button('Get a key', bob.dialog)
         const key = keys[`${manager} ${place}`] = { manager, ...await bob.keepSecret() }

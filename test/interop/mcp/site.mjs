@@ -48,13 +48,13 @@ export async function startSite(name) {
   const { credential } = await admin('POST', '/gateways', { name: `edge-${name}`, tenants: [name] })
   await writeFile(credentialFile, credential, { mode: 0o600 })
   const servers = {
-    orders: { host: '127.0.0.1', scopes: ['orders:read'], resources: [{ tool: 'delete_order', scopes: ['orders:admin'] }] },
+    orders: { host: '127.0.0.1', scopes: ['orders:read'], operations: [{ tool: 'delete_order', scopes: ['orders:admin'] }] },
     billing: { host: 'localhost', scopes: ['orders:read'] },
     open: { host: 'localhost' },
   }
   const gateway = new Program(keyraft, [
     'gateway', '--nodes', address, '--credential-file', credentialFile, '--listen', '127.0.0.1:0', '--proxy-listen', '127.0.0.1:0',
-    ...Object.keys(servers).flatMap((api) => ['--upstream', `${api}=http://127.0.0.1:${upstream.address().port}`]),
+    ...Object.keys(servers).flatMap((api) => ['--backend', `${api}=http://127.0.0.1:${upstream.address().port}`]),
   ])
   const stop = async () => {
     await gateway.stop()

@@ -277,7 +277,7 @@ func TestPasswordsInURLsAreNotShown(t *testing.T) {
 func FuzzDocuments(f *testing.F) {
 	for _, seed := range []string{
 		"kind: Client\nname: a\nspec:\n  client_secret: {env: A, version: 1}\n  jwks: {keys: [{kty: EC}]}\n  access_token_lifetime: 1h",
-		"{kind: API, name: a, spec: {subscription_role: a, resources: [{path: /}], enabled: null}}\n---\n{kind: Owner, name: a}",
+		"{kind: API, name: a, spec: {subscription_role: a, operations: [{path: /}], enabled: null}}\n---\n{kind: Owner, name: a}",
 		"kind: Tenant\nname: a\nspec: &s {branding: *s}", "kind: Role\nname: a\nspec: {<<: {a: .inf}}", "? [a]\n: b", "",
 		"{items: [{kind: TrustedIssuer, name: a, spec: {bound_claims: {a: [123456789012345678901234567890, .5, false]}, jwks: {a: 1e-7}}}]}",
 	} {

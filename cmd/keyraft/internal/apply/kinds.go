@@ -113,8 +113,8 @@ var kinds = []*kind{
 		name: kindAPI, noun: "API", path: "/admin/v1/apis", schema: "APIMembers", key: "name",
 		zeroCounts: []string{"api_keys"},
 		references: []reference{
-			{"subscription_role", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"resources.scopes", kindScope},
-			{"resources.scope_sets", kindScope}, {"owner", kindUser}, {"visible_roles", kindRole}, {"plans", kindPlan},
+			{"subscription_role", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"operations.scopes", kindScope},
+			{"operations.scope_sets", kindScope}, {"owner", kindUser}, {"visible_roles", kindRole}, {"plans", kindPlan},
 		},
 	},
 	{

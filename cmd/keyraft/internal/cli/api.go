@@ -15,12 +15,12 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 	cmd := resourceKind{
 		noun: "API", use: "api", path: "/admin/v1/apis",
 		schema:  admin.APIMembers{},
-		example: "orders --context /orders --key-manager resident --key-manager okta --resource \"GET /{id}=orders:read\"",
+		example: "orders --context /orders --key-manager resident --key-manager okta --operation \"GET /{id}=orders:read\"",
 		fields: []resourceFlag{
 			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
 			{"scope", "scopes", "scopes that every request to an MCP server requires", true},
 			{"version", "version", "API version; replaces {version} in the context", false},
-			{"context", "context", "base path of the API", false},
+			{"context", "context", "path below which the API is served, such as /orders", false},
 			{"description", "description", "text for the catalogue, in Markdown", false},
 			{"contact-name", "contact_name", "whom developers can ask", false},
 			{"contact-email", "contact_email", "mail address at which developers get help", false},
@@ -54,10 +54,10 @@ func addAPIFlags(cmd *cobra.Command) {
 	addAccessFlags(cmd)
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
-	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (resources)`)
-	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated (resources)`)
-	f.StringArray("closed", nil, `"METHOD PATH": a resource that refuses every request; may be repeated (resources)`)
-	f.StringArray(usersOnlyFlag, nil, `"METHOD PATH" or "METHOD PATH=SCOPE,SCOPE": a resource that needs the token of a user; may be repeated (resources)`)
+	f.StringArray("operation", nil, `"METHOD PATH=SCOPE,SCOPE": an operation that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (operations)`)
+	f.StringArray("public", nil, `"METHOD PATH": an operation that needs no token; may be repeated (operations)`)
+	f.StringArray("closed", nil, `"METHOD PATH": an operation that refuses every request; may be repeated (operations)`)
+	f.StringArray(usersOnlyFlag, nil, `"METHOD PATH" or "METHOD PATH=SCOPE,SCOPE": an operation that needs the token of a user; may be repeated (operations)`)
 	f.Bool("websocket-token", false, "accept the token in the query or a subprotocol of a WebSocket handshake (websocket_token)")
 	f.Bool("backend-jwt", false, "give the backend a short JWT that the gateway signs (backend_jwt)")
 	f.Bool("pass-token", false, "let the gateway's proxy pass the caller's access token to the backend (pass_token)")
@@ -94,10 +94,10 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			members[field] = strings.Join(valuesOf(cmd.Flag(flag)), ",")
 		}
 	}
-	if !slices.ContainsFunc([]string{"resource", "public", "closed", usersOnlyFlag, "tool", "mcp-rule"}, f.Changed) {
+	if !slices.ContainsFunc([]string{"operation", "public", "closed", usersOnlyFlag, "tool", "mcp-rule"}, f.Changed) {
 		return nil
 	}
-	resources, err := parseResources(cmd)
+	operations, err := parseOperations(cmd)
 	if err != nil {
 		return err
 	}
@@ -107,24 +107,24 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			if !ok || !strings.HasPrefix(path, "/") || strings.Contains(path, "=") {
 				return usage.Errorf("--%s %q is not \"METHOD PATH\", such as \"GET /health\"", flag, text)
 			}
-			resources = append(resources, map[string]any{"method": method, "path": path, "scopes": []string{}, flag: true})
+			operations = append(operations, map[string]any{"method": method, "path": path, "scopes": []string{}, flag: true})
 		}
 	}
-	members["resources"], err = appendMCPRules(cmd, resources)
+	members["operations"], err = appendMCPRules(cmd, operations)
 	return err
 }
 
-// newResource returns the JSON form of a resource whose scopes are written like "read + write,admin".
-func newResource(method, path, scopes string) map[string]any {
-	resource := map[string]any{"method": method, "path": path, "scopes": []string{}}
+// newOperation returns the JSON form of an operation whose scopes are written like "read + write,admin".
+func newOperation(method, path, scopes string) map[string]any {
+	operation := map[string]any{"method": method, "path": path, "scopes": []string{}}
 	if strings.Contains(scopes, " + ") {
 		var sets [][]string
 		for set := range strings.SplitSeq(scopes, ",") {
 			sets = append(sets, strings.Split(strings.TrimSpace(set), " + "))
 		}
-		resource["scope_sets"] = sets
+		operation["scope_sets"] = sets
 	} else if scopes != "" {
-		resource["scopes"] = strings.Split(scopes, ",")
+		operation["scopes"] = strings.Split(scopes, ",")
 	}
-	return resource
+	return operation
 }

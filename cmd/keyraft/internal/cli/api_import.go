@@ -60,7 +60,7 @@ hand stays. An administrator's import stops at an API that belongs to a develope
 	addAccessFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&body.Name, "name", "", "name of the API; by default, it is made from the document's title")
-	f.StringVar(&body.Context, "context", "", "base path of the API, instead of the document's")
+	f.StringVar(&body.Context, "context", "", "path below which the API is served, instead of the document's")
 	f.StringVar(&body.Address, "address", "", "URL that the catalogue shows, instead of the document's")
 	f.StringSliceVar(&body.Audience, "audience", nil, "accepted token audiences")
 	f.StringSliceVar(&body.KeyManagers, "key-manager", nil, "key managers whose tokens the API accepts")

@@ -24,7 +24,7 @@ paths:
 	e.run(0, "api", "import", file, "--scheme", "key=write", "--context", "/shop").says("+ scope write\n", "orders created")
 	e.run(0, "api", "import", file).says("orders unchanged")
 	e.run(0, "api", "update", "orders", "--audience", "urn:orders", "--enabled=false", "--closed", "* /own",
-		"--resource", "GET /a=read", "--resource", "PUT /a=write", "--resource", "POST /a=read + write", "--resource", "GET /old=")
+		"--operation", "GET /a=read", "--operation", "PUT /a=write", "--operation", "POST /a=read + write", "--operation", "GET /old=")
 
 	writeTestFile(t, file, strings.NewReplacer("/old", "/new", "read", "list").Replace(document))
 	e.run(0, "api", "import", file).says("~ operation GET /a: read -> list", "- operation GET /old", "+ operation GET /new",

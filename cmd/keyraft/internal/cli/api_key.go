@@ -46,13 +46,13 @@ func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
 		body := map[string]any{}
 		setChangedFields(cmd, body, []flagField{
 			{"name", "name", name}, {"scope", "scopes", scopes}, {"network", "networks", networks}, {"ttl", "expires_in", lifetime.String()},
-			{"api", "apis", apis}, {"type", "key_type", strings.ToUpper(keyType)}, {"key-sha256", "key_sha256", sum},
+			{"api", "apis", apis}, {"key-type", "key_type", strings.ToUpper(keyType)}, {"key-sha256", "key_sha256", sum},
 		})
 		return applicationRequest("POST", body, args[0], "api-keys"), nil
 	})
 	f := cmd.Flags()
 	f.StringSliceVar(&apis, "api", nil, "the only APIs at which the API key works; by default, all that admit the application (apis)")
-	f.StringVar(&keyType, "type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
+	f.StringVar(&keyType, "key-type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
 	f.StringVar(&name, "name", "", "where the API key is used, for your own records (name)")
 	f.StringSliceVar(&scopes, "scope", nil, "scopes of the API key; by default, those of the application's subscriptions (scopes)")
 	f.StringSliceVar(&networks, "network", nil, "addresses or CIDR networks from which the API key may be used; by default, all (networks)")
@@ -78,7 +78,7 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 			}
 			return admin.ListAPIKeys(&admin.ListAPIKeysParams{API: api, Application: args[0]})
 		}, []column{
-			{"ID", "id", nil}, {"NAME", "name", nil}, {"APPLICATION", "application", nil}, {"APIS", "apis", nil}, {"TYPE", "key_type", nil},
+			{"ID", "id", nil}, {"NAME", "name", nil}, {"APPLICATION", "application", nil}, {"APIS", "apis", nil}, {"KEY TYPE", "key_type", nil},
 			{"STATE", "state", nil}, {"SUSPENDED BY", "suspended_by", nil}, {"NETWORKS", "networks", nil},
 			{"EXPIRES", "expires_at", formatUnixTime}, {"LAST USED", "last_used_at", formatUnixTime},
 		}, "no API keys; create one with 'keyraft api-key create'"),

@@ -10,12 +10,12 @@ import (
 
 func addMCPFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArray("tool", nil, `"NAME=SCOPE,SCOPE": a tool of an MCP server that requires all of the scopes; NAME may end in *; may be repeated (resources)`)
-	f.StringArray("mcp-rule", nil, `"METHOD=SCOPE,SCOPE" or "METHOD NAME=SCOPE,SCOPE": like --tool, for any MCP method, such as resources/read (resources)`)
+	f.StringArray("tool", nil, `"NAME=SCOPE,SCOPE": a tool of an MCP server that requires all of the scopes; NAME may end in *; may be repeated (operations)`)
+	f.StringArray("mcp-rule", nil, `"METHOD=SCOPE,SCOPE" or "METHOD NAME=SCOPE,SCOPE": like --tool, for any MCP method, such as resources/read (operations)`)
 }
 
-// appendMCPRules appends the resources that --tool and --mcp-rule describe.
-func appendMCPRules(cmd *cobra.Command, resources []map[string]any) ([]map[string]any, error) {
+// appendMCPRules appends the operations that --tool and --mcp-rule describe.
+func appendMCPRules(cmd *cobra.Command, operations []map[string]any) ([]map[string]any, error) {
 	for _, flag := range []string{"tool", "mcp-rule"} {
 		values, err := cmd.Flags().GetStringArray(flag)
 		if err != nil {
@@ -37,8 +37,8 @@ func appendMCPRules(cmd *cobra.Command, resources []map[string]any) ([]map[strin
 			default:
 				rule["mcp_method"] = method
 			}
-			resources = append(resources, rule)
+			operations = append(operations, rule)
 		}
 	}
-	return resources, nil
+	return operations, nil
 }

@@ -53,7 +53,7 @@ The table leaves out intervals without calls, while CSV has them all.`,
 	}
 	f.who.add(cmd)
 	cmd.Flags().StringVar(&f.by, "by", "hour", "length of an interval: hour (for 48 hours), day (for 90 days) or month (for 24 months)")
-	cmd.Flags().StringVar(&f.keyType, "type", "", "count only the calls of production or sandbox keys")
+	cmd.Flags().StringVar(&f.keyType, "key-type", "", "count only the calls of production or sandbox keys")
 	cmd.Flags().BoolVar(&f.isCSV, "csv", false, "print the intervals as CSV, or with --subscribers the subscribers")
 	cmd.Flags().BoolVar(&f.onlySubscribers, "subscribers", false, "print only the sum of the last 48 hours for each subscriber")
 	addClientFlags(cmd)
@@ -67,7 +67,7 @@ func (f *usageFlags) check(out printer) error {
 	case usageSpans[f.by] == "":
 		return usage.Errorf("--by %q is not known; use hour, day or month", f.by)
 	case !slices.Contains([]string{"", "PRODUCTION", "SANDBOX"}, strings.ToUpper(f.keyType)):
-		return usage.Errorf("--type %q is not known; use production or sandbox", f.keyType)
+		return usage.Errorf("--key-type %q is not known; use production or sandbox", f.keyType)
 	case f.isCSV && out.json:
 		return usage.Errorf("give either --csv or --output json")
 	case f.namesSubscriber() && f.onlySubscribers:

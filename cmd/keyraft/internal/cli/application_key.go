@@ -40,7 +40,7 @@ func newApplicationKeyListCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft application key list Shop",
 		Args:    requireArgs("APPLICATION"),
 		RunE: runListFor(dial, func(args []string) admin.Operation { return applicationRequest("GET", nil, args[0], "keys") }, []column{
-			{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"TYPE", "key_type", nil}, {"STATE", "state", nil},
+			{"ID", "id", nil}, {"KEY MANAGER", "key_manager", nil}, {"KEY TYPE", "key_type", nil}, {"STATE", "state", nil},
 			{"CLIENT ID", "consumer_key", nil}, {"ERROR", "error", nil}, {"NOT READY", "not_ready", nil},
 		}, "no keys; get one with 'keyraft application key create'"),
 	}
@@ -62,7 +62,7 @@ func (f *keyFlags) add(cmd *cobra.Command) {
 
 func (f *keyFlags) addTargetFlags(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.manager, "key-manager", "", "name of the key manager; defaults to the built-in key manager (key_manager)")
-	cmd.Flags().StringVar(&f.kind, "type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
+	cmd.Flags().StringVar(&f.kind, "key-type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
 }
 
 func (f *keyFlags) requestFields() (map[string]any, error) {

@@ -112,7 +112,7 @@ func checkApplyMistakes(e *applyEnv) {
 	for file, want := range map[string]string{
 		"kind: Client\nname: a\nspec:\n  scope: a\n  redirect_uri: [x]":                              "a.yaml:7: redirect_uri: there is no such member; did you mean redirect_uris?",
 		"{kind: Tenant, name: for-mistakes, spec: {branding: {naem: x}}}":                            "a.yaml:3: branding.naem: there is no such member",
-		"{kind: API, name: a, spec: {resources: [{path: /, scope: [a]}]}}":                           "resources[0].scope: there is no such member",
+		"{kind: API, name: a, spec: {operations: [{path: /, scope: [a]}]}}":                          "operations[0].scope: there is no such member",
 		"{kind: API, name: a, spec: {version: 1.0}}":                                                 "version: the value must be a text",
 		"{kind: Role, name: a, spec: {created_at: 1}}":                                               "created_at: only the server sets",
 		"{kind: Client, name: a, spec: {access_token_lifetime: ten minutes}}":                        "access_token_lifetime: a number of seconds or a duration",

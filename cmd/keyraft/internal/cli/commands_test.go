@@ -150,7 +150,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			name: "application update", args: "application update a1 --name Other", method: "PATCH",
 			target: "/devportal/v1/applications/a1", sends: `{"name":"Other"}`, answer: `{"id":"a1"}`, shows: []string{"a1"},
 		},
-		{name: "application key create", args: "application key create a1 --key-manager kc --type SANDBOX --grant client_credentials --scope read --set pkceMandatory=true", method: "POST", target: "/devportal/v1/applications/a1/keys",
+		{name: "application key create", args: "application key create a1 --key-manager kc --key-type SANDBOX --grant client_credentials --scope read --set pkceMandatory=true", method: "POST", target: "/devportal/v1/applications/a1/keys",
 			sends:  `{"key_manager":"kc","key_type":"SANDBOX","grant_types":["client_credentials"],"redirect_uris":null,"scopes":["read"],"additional_properties":{"pkceMandatory":true}}`,
 			status: 201, answer: `{"id":"k1","consumer_secret":"s3cr3t"}`, shows: []string{"consumer_secret  s3cr3t"}},
 		{
@@ -425,7 +425,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			name:   "api for an MCP server",
 			args:   "api create shop --kind mcp --audience https://mcp.example/mcp --scope read --tool delete=admin,write --mcp-rule resources/read=files",
 			method: "POST", target: "/admin/v1/apis",
-			sends: `{"audience":["https://mcp.example/mcp"],"kind":"mcp","name":"shop","resources":[{"scopes":["admin","write"],"tool":"delete"},{"mcp_method":"resources/read","scopes":["files"]}],"scopes":["read"]}`, status: 201, answer: `{"name":"shop","kind":"mcp"}`, shows: []string{"mcp"},
+			sends: `{"audience":["https://mcp.example/mcp"],"kind":"mcp","name":"shop","operations":[{"scopes":["admin","write"],"tool":"delete"},{"mcp_method":"resources/read","scopes":["files"]}],"scopes":["read"]}`, status: 201, answer: `{"name":"shop","kind":"mcp"}`, shows: []string{"mcp"},
 		},
 		{
 			name: "token explain for a tool", args: "token explain abc --api shop --tool delete", method: "POST",
@@ -496,8 +496,8 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			answer: `{"items":[{"only":"there","consumer_key":"c9","error":"refused"}],"both_sides":true}`, shows: []string{"refused", "1 of 1 differences"}, code: 1,
 		},
 		{
-			name: "api create with a public resource", args: "api create shop --public GET|/health", method: "POST",
-			target: "/admin/v1/apis", sends: `{"name":"shop","resources":[{"method":"GET","path":"/health","scopes":[],"public":true}]}`, answer: `{"name":"shop"}`, shows: []string{"shop"},
+			name: "api create with a public operation", args: "api create shop --public GET|/health", method: "POST",
+			target: "/admin/v1/apis", sends: `{"name":"shop","operations":[{"method":"GET","path":"/health","scopes":[],"public":true}]}`, answer: `{"name":"shop"}`, shows: []string{"shop"},
 		},
 		{
 			name: "token explain for a gateway with an audience", args: "token explain t --audience a",

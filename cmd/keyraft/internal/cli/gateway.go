@@ -19,7 +19,7 @@ func newGatewayCommand(io console, dial dialer, d deps) *cobra.Command {
 		Short: "Run the reference gateway, or register gateways",
 		Long: `Run the reference gateway. GET /validate checks the token of a request and returns 204, 401,
 403 or 503, for nginx, Traefik, Caddy, HAProxy and APISIX. Envoy and Istio use the listeners
---ext-authz-listen and --ext-authz-grpc-listen. With --proxy-listen and --upstream, the gateway
+--ext-authz-listen and --ext-authz-grpc-listen. With --proxy-listen and --backend, the gateway
 is itself the reverse proxy of an API or an MCP server. It receives revocations automatically.
 
 Every setting is available as a flag, a KEYRAFT_GATEWAY_... variable and a key in the YAML

@@ -127,7 +127,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		}
 	}
 	e.line(0, "api create tools --kind mcp --audience https://mcp.example/mcp")
-	e.line(0, "api create marked --resource GET|/one= --resource GET|/two=")
+	e.line(0, "api create marked --operation GET|/one= --operation GET|/two=")
 	e.line(0, "cross-app-rule update chat --all-users=false --role own")
 	e.line(0, "identity-provider update public --roles-claim roles")
 	e.line(0, "trusted-issuer update east --roles-claim roles")
@@ -144,7 +144,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 	}
 	samples := map[string]string{
 		"grant": "password refresh_token", "grant-type": "password refresh_token", "id-token-claim": "email name", "host": "#.test",
-		"redirect-uri": "https://#.example/cb", "resource": "urn:#", "api resource": "GET|/#=#", "public": "PUT|/#", "closed": "POST|/#",
+		"redirect-uri": "https://#.example/cb", "operation": "urn:#", "api operation": "GET|/#=#", "public": "PUT|/#", "closed": "POST|/#",
 		"tool": "#=#", "mcp-rule": "prompts/get|#=#", "url": "ldaps://#.example", "service": "HTTP/#",
 		"token-claim": "t#=roles", "fixed-claim": "f#=1", "claim": "#=#", "scope claim": "#", "attribute": "#=1", "bound-claim": "#=1",
 		"client-rule": "#:sub=#", "connection": "client_id=a initial_access_token=b", "kerberos-realm role": "S-1-5-32-1=one S-1-5-32-2=two",
@@ -206,7 +206,7 @@ func TestListsChangeOnlyAsNamed(t *testing.T) {
 	e.line(0, "api create shop --kind mcp --audience https://mcp.example/mcp --tool a=x --tool b=x --mcp-rule prompts/get=x")
 	e.line(2, "api update shop --tool=").wroteNothing()
 	const prompts = "map[mcp_method:prompts/get scopes:[x]]"
-	rules := func(flags string) string { return fmt.Sprint(e.object("api update shop " + flags)["resources"]) }
+	rules := func(flags string) string { return fmt.Sprint(e.object("api update shop " + flags)["operations"]) }
 	assert.Equal(t, "[map[scopes:[x] tool:a] map[scopes:[y] tool:b] "+prompts+"]", rules("--tool b=y"))
 	assert.Equal(t, "["+prompts+" map[scopes:[x] tool:c]]", rules("--replace-tool c=x"))
 
@@ -226,11 +226,11 @@ func TestNoRestrictionIsLiftedByAccident(t *testing.T) {
 	e.line(2, "client update web --only-role=").says("all users are allowed", "--replace-only-role").wroteNothing()
 
 	e.line(0, "scope create pay")
-	e.line(0, "api create shop --context /shop --resource GET|/a=pay --closed GET|/b")
+	e.line(0, "api create shop --context /shop --operation GET|/a=pay --closed GET|/b")
 	e.line(1, "api update shop --remove-public GET|/b").says("has no entry").wroteNothing()
 	e.line(0, "api update shop --remove-closed GET|/b")
-	e.line(1, "api update shop --remove-resource GET|/a").says("every path").wroteNothing()
-	assert.Nil(t, e.object("api update shop --replace-resource=")["resources"])
+	e.line(1, "api update shop --remove-operation GET|/a").says("every path").wroteNothing()
+	assert.Nil(t, e.object("api update shop --replace-operation=")["operations"])
 }
 
 func TestNamesStandForIDs(t *testing.T) {

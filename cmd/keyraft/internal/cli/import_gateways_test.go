@@ -498,7 +498,7 @@ func TestASecondImportReportsARouteThatIsNoLongerPublic(t *testing.T) {
 	o := apitest.StartDev(t).Admin(t)
 	text := kongFile(gatewayKeys["shop"], `{name: orders, url: 'http://a.example', routes: [paths: [/orders]]}`)
 	runMigration(t, o, 0, "kong", writeTempCSV(t, strings.Replace(text, "name: key-auth", "", 1)))
-	expectGaps(t, runMigration(t, o, 1, "kong", writeTempCSV(t, text)), map[string][]string{"kong": {"orders keeps public resources"}})
+	expectGaps(t, runMigration(t, o, 1, "kong", writeTempCSV(t, text)), map[string][]string{"kong": {"orders keeps public operations"}})
 }
 
 func TestAPluginThatGuardsAccessCannotBeIgnored(t *testing.T) {

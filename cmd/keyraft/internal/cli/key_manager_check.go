@@ -33,7 +33,7 @@ audience and a scope as a gateway would. Then it asks for a scope too many, revo
 updates the client, renews its secret, and deletes it. If it cannot delete the client, it names it.
 
 With --sign-in it prints a URL at which you sign in as a user of that server. It then tries her
-access token at a resource for users, and looks whether her other tokens are refused. You can
+access token at an operation for users, and looks whether her other tokens are refused. You can
 also give it her tokens in files.
 
 With --client-id it uses that client instead of new ones, and neither changes nor deletes it.`,

@@ -204,8 +204,8 @@ func mergeField(stored, given any, edits []listEdit, isPatch bool) (any, error) 
 		return mergeText(stored, given, " ", edits)
 	case field == "api_key_header", field == "api_key_query":
 		return mergeText(stored, given, ",", edits)
-	case field == "resources":
-		return mergeResources(stored, given, edits)
+	case field == "operations":
+		return mergeOperations(stored, given, edits)
 	case isWord: // such as "all"
 		return given, nil
 	case field == "signals":
@@ -375,7 +375,7 @@ func identifyEntry(entry any) entryID {
 				return named(flag, name)
 			}
 		}
-		return named("resource", name, name+scopes)
+		return named("operation", name, name+scopes)
 	}
 	return named("", fmt.Sprint(entry))
 }

@@ -24,7 +24,7 @@ type edit struct{ method, path, body string }
 var openings = []edit{
 	{"PATCH", "scopes/buy", `{"roles":[]}`},
 	{"PATCH", "apis/shop", `{"subscription":"open"}`},
-	{"PATCH", "apis/bank", `{"resources":[]}`},
+	{"PATCH", "apis/bank", `{"operations":[]}`},
 }
 
 // listMistakes returns the edits that delete, disable, mistype or narrow something.
@@ -45,14 +45,14 @@ func listMistakes() []edit {
 		for _, rule := range [][3]string{
 			{"DELETE", "/{id}", "pya"}, {"DELETE", "/:id", "pay"}, {"DELTE", "/{id}", "pay"}, {"DELETE", "/v1/{id}", "pay"},
 		} {
-			all = append(all, edit{"PATCH", api, `{` + resourcesWith(rule[0], rule[1], rule[2]) + `}`})
+			all = append(all, edit{"PATCH", api, `{` + operationsWith(rule[0], rule[1], rule[2]) + `}`})
 		}
 	}
 	return all
 }
 
-func resourcesWith(method, path, scope string) string {
-	return fmt.Sprintf(`"resources":[{"path":"/*","scopes":["see"]},{"method":%q,"path":%q,"scopes":[%q]}]`, method, path, scope)
+func operationsWith(method, path, scope string) string {
+	return fmt.Sprintf(`"operations":[{"path":"/*","scopes":["see"]},{"method":%q,"path":%q,"scopes":[%q]}]`, method, path, scope)
 }
 
 const shopperPassword = "a long enough phrase"
@@ -84,7 +84,7 @@ func (r *randomTenant) configure(pick func(...string) string) {
 	r.Expect(201, "POST", "clients", `{"client_id":"regular"}`)
 	for _, api := range []string{"shop", "bank"} {
 		r.Expect(201, "POST", "apis", fmt.Sprintf(`{"name":%q,"context":"/v1","audience":%q,"subscription":%q,%s}`, api, pick(api, api, "shop"),
-			pick("open", "approval", "self_service"), resourcesWith("DELETE", "/{id}", "pay")))
+			pick("open", "approval", "self_service"), operationsWith("DELETE", "/{id}", "pay")))
 		// Deleting a new API without subscribers is no mistake, but takes one back.
 		r.Expect(201, "POST", "subscriptions", map[string]string{"api": api, "client_id": "regular"})
 	}
@@ -237,14 +237,14 @@ func TestPlansShareTheChecksOfRules(t *testing.T) {
 	w.shortenOpenAPI(t)
 	e := w.inTenant(t, "shop")
 	e.apply(0, joinDocuments(ownerA, "{kind: Role, name: boss}", "{kind: Scope, name: pay, spec: {roles: [boss]}}",
-		"{kind: API, name: inside, spec: {resources: [{path: /*, scopes: [pay, email]}]}}"))
-	e.Expect(201, "POST", "apis", `{"name":"outside","resources":[{"path":"/*","scopes":["pay"]}]}`)
+		"{kind: API, name: inside, spec: {operations: [{path: /*, scopes: [pay, email]}]}}"))
+	e.Expect(201, "POST", "apis", `{"name":"outside","operations":[{"path":"/*","scopes":["pay"]}]}`)
 	e.apply(2, ownerA, "--prune", "--dry-run").says(`cannot delete scope "pay"`, `"outside"`)
 	e.apply(2, ownerA, "--prune").wroteNothing()
 	for spec, want := range map[string]string{
-		"{resources: [{path: /*, scopes: [pya]}]}":     `no scope "pya"`,
-		"{resources: [{path: '/:id', scopes: [pay]}]}": "{id}",
-		"{subscription_role: boss}":                    "self_service",
+		"{operations: [{path: /*, scopes: [pya]}]}":     `no scope "pya"`,
+		"{operations: [{path: '/:id', scopes: [pay]}]}": "{id}",
+		"{subscription_role: boss}":                     "self_service",
 	} {
 		e.apply(2, "{kind: API, name: other, spec: "+spec+"}", "--dry-run").says(want)
 	}

@@ -136,7 +136,7 @@ const unmatchedName = "unmatched name"
 
 // explainNotFound replaces the server's most general 404, which does not say what is missing.
 func explainNotFound(cmd *cobra.Command, err error) string {
-	if codeOf(err) == "not_found" && strings.HasPrefix(err.Error(), "the resource does not exist") {
+	if codeOf(err) == "not_found" && strings.HasPrefix(err.Error(), "the record does not exist") {
 		return cmp.Or(cmd.Annotations[unmatchedName], err.Error())
 	}
 	return err.Error()

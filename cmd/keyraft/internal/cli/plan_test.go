@@ -44,7 +44,7 @@ func TestThreeRolesUsePlans(t *testing.T) {
 	ann.line(0, "subscription reset orders --application Shop").says("zero")
 	dev.line(1, "subscription reset orders --application Shop")
 	dev.line(0, "usage orders").says("no calls in the last 48 hours", "1000/day", "LEFT")
-	ann.line(0, "usage orders --application Shop --by day --type production").says("90 days", "LEFT")
+	ann.line(0, "usage orders --application Shop --by day --key-type production").says("90 days", "LEFT")
 	ann.line(0, "usage orders --subscribers").says("no calls")
 	dev.line(1, "usage orders --subscribers")
 	assert.Len(t, strings.Fields(ann.line(0, "usage orders --by month --csv").out), 1+24)

@@ -42,7 +42,7 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	has(dev.object("subscription request orders --application Shop"), "requested", "all")
 	dev.line(1, "subscription approve orders --application Shop")
 	has(ann.object("subscription approve orders --application Shop --sandbox"), "active", "sandbox")
-	dev.line(0, "api-key create Shop --api orders --type sandbox").says("SANDBOX")
+	dev.line(0, "api-key create Shop --api orders --key-type sandbox").says("SANDBOX")
 	for _, e := range []*applyEnv{root, ann, dev} {
 		e.line(0, "subscription list --state requested --application Shop").says(shop)
 		e.line(0, "subscription list --state blocked").says("no such subscriptions")
@@ -79,8 +79,8 @@ func TestAnApproverGivesSomeScopes(t *testing.T) {
 	root := startWatchedNode(t).newEnv(t)
 	root.shortenOpenAPI(t)
 	ann, dev := root.asUser("ann", "api-developer", "keyraft:apis"), root.asUser("dev", "developer", "keyraft:applications")
-	ann.line(0, "api create orders --create-missing --resource GET|/*=read --resource POST|/*=write")
-	ann.line(0, "api create a-v2 --resource GET|/*=read")
+	ann.line(0, "api create orders --create-missing --operation GET|/*=read --operation POST|/*=write")
+	ann.line(0, "api create a-v2 --operation GET|/*=read")
 	root.line(0, "api confirm orders --yes")
 	dev.line(0, "application create Shop")
 	assert.Equal(t, []any{"read", "write"}, dev.object("subscription request orders --application Shop")["scopes"])
@@ -134,7 +134,7 @@ func TestDevelopersApplyFiles(t *testing.T) {
 	other := root.asUser("other", "api-developer", "keyraft:apis")
 	const grant = "{kind: Subscription, spec: {api: a/b, client_id: of-dev}}"
 	hers := joinDocuments(ownerA, "{kind: Scope, name: pay, spec: {api: a/b}}", grant,
-		"{kind: API, name: a/b, spec: {sandbox: true, resources: [{path: /*, scopes: [pay]}]}}")
+		"{kind: API, name: a/b, spec: {sandbox: true, operations: [{path: /*, scopes: [pay]}]}}")
 	ann.apply(0, hers).says("Applied 3 of 3")
 	ann.apply(0, hers).says("No changes").wroteNothing()
 	root.line(0, "api confirm a/b")
@@ -220,7 +220,7 @@ func TestAChangeFirstSaysWhomItLocksOut(t *testing.T) {
 		assert.NotContains(t, e.line(0, line).says(loss).out, loss)
 	}
 
-	e.line(0, "client create --id batch --set resources=[\"ledger\"]")
+	e.line(0, "client create --id batch --set operations=[\"ledger\"]")
 	e.line(1, "api create ledger --audience ledger").says(`client "batch" loses access`, "add --yes").wroteNothing()
 	e.line(0, "api create ledger --audience ledger --yes").says("Only subscribers can call it")
 	e.line(0, "subscription create ledger --client-id job").says(`client "job" gains access to "ledger"`)

@@ -45,7 +45,7 @@ the required scopes. TOKEN may also be an API key.`,
 	}
 	cmd.Flags().StringVar(&body.API, "api", "", "name of the API that receives the token")
 	cmd.Flags().StringVar(&body.Method, "method", "", "HTTP method of the API request")
-	cmd.Flags().StringVar(&body.URL, "url", "", "URL or path of the API request; if omitted, the token must be valid for every resource")
+	cmd.Flags().StringVar(&body.URL, "url", "", "URL or path of the API request; if omitted, the token must be valid for every operation")
 	cmd.Flags().StringVar(&body.Tool, "tool", "", "tool that the request calls at an MCP server")
 	cmd.Flags().StringVar(&body.MCPMethod, "mcp-method", "", "MCP method of the request, such as resources/read; if omitted, only the server-wide scopes apply")
 	cmd.Flags().StringVar(&body.MCPName, "mcp-name", "", "name of the tool or prompt, or URI of the resource, for --mcp-method")

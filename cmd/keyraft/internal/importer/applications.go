@@ -145,21 +145,21 @@ type API struct {
 	Backend                string
 	Plans                  []string
 	Sandbox                bool
-	Resources              []match.Resource
+	Operations             []match.Operation
 }
 
-// BasePath returns the context with its version, and without a slash at its end.
-func (a API) BasePath() string {
+// ExpandedContext returns the context with its version, and without a slash at its end.
+func (a API) ExpandedContext() string {
 	return strings.TrimSuffix(strings.ReplaceAll(a.Context, "{version}", a.Version), "/")
 }
 
-// RefuseWithoutAPI is RefuseWithout for a subscription. An API that differs will do if it has the export's base path and backend.
+// RefuseWithoutAPI is RefuseWithout for a subscription. An API that differs will do if it has the export's context and backend.
 // Otherwise it may be another service of the same name.
 func (r *Row) RefuseWithoutAPI(api *Row, here, inExport API) bool {
 	if api == nil || api.Result != ResultDiffers {
 		return r.RefuseWithout("API", api)
 	}
-	if here.BasePath() != inExport.BasePath() || here.Backend != inExport.Backend {
+	if here.ExpandedContext() != inExport.ExpandedContext() || here.Backend != inExport.Backend {
 		r.Refuse("its API has another context or backend here, and may be another service",
 			"if it is the same, set those with 'keyraft api update', and import again")
 	}
@@ -171,13 +171,13 @@ func (m *Importer) ListAPIs(ctx context.Context) ([]API, error) {
 	return listAll[API](ctx, m, collectionOf(KindAPI), url.Values{})
 }
 
-// RefuseTakeover refuses the row of a new API that would get requests of one of the tenant's. own lists the base paths of all APIs of
+// RefuseTakeover refuses the row of a new API that would get requests of one of the tenant's. own lists the contexts of all APIs of
 // the export, among which a wider one expects that.
-func (r *Row) RefuseTakeover(basePath string, existing []API, own []string) {
+func (r *Row) RefuseTakeover(context string, existing []API, own []string) {
 	for _, api := range existing {
-		base := api.BasePath()
-		isWider := match.IsBelow(basePath, base) && !slices.Contains(own, base)
-		if api.Context != "" && (base == basePath || isWider) {
+		base := api.ExpandedContext()
+		isWider := match.IsBelow(context, base) && !slices.Contains(own, base)
+		if api.Context != "" && (base == context || isWider) {
 			r.Refuse(fmt.Sprintf("it would take requests from the API %s at %s", api.Name, cmp.Or(base, "/")),
 				"give one of them another context, or import into another tenant")
 		}

@@ -80,7 +80,7 @@ const One = ({ id }: { id: string }) => {
   const { name } = a
   const isMCP = a.kind === 'mcp'
   const version = JSON.stringify(a)
-  const scopes = [...new Set([...(a.scopes ?? []), ...(a.resources ?? []).flatMap((r) => r.scope_sets?.flat() ?? r.scopes ?? [])])]
+  const scopes = [...new Set([...(a.scopes ?? []), ...(a.operations ?? []).flatMap((r) => r.scope_sets?.flat() ?? r.scopes ?? [])])]
   return (
     <RecordPage
       title={name} intro={isOneLine(a.description) ? a.description : undefined} back={apiList} state={<State on={a.enabled} />}
@@ -101,13 +101,13 @@ const One = ({ id }: { id: string }) => {
         [t('managers.title'), <Managers of={a} />], [t('subs.policy'), <Policy of={a} />], [t('subs.sandbox'), t(a.sandbox ? 'common.yes' : 'common.no')],
         [t('catalogue.visibility'), a.visibility === 'roles' ? refs('roles', a.visible_roles) : t(`catalogue.visibility.${a.visibility ?? 'all'}`)],
         [t('plans.title'), a.plans?.map((plan) => (plan === a.default_plan ? `${plan} (${t('plans.is_default')})` : plan)).join(', ')],
-        [t('apis.resources'), !isMCP && count(t, a.resources?.length ?? 0)],
+        [t('apis.operations'), !isMCP && count(t, a.operations?.length ?? 0)],
         [t('apis.scopes'), scopes.length > 0 && <>{refs('scopes', scopes.slice(0, mostScopes))}{scopes.length > mostScopes && ' …'}</>],
       ]}
       tabs={[
         owns(a) && { id: 'subscriptions', label: 'subs.title', content: <Decisions api={name} /> },
         owns(a) && { id: 'usage', label: 'calls.title', content: <APIUsage name={name} /> },
-        !isMCP && { id: 'operations', label: 'apis.resources', content: <>
+        !isMCP && { id: 'operations', label: 'apis.operations', content: <>
           <Edit now={a} part="operations" key={version} />
           {owns(a) && <NextStep text={t('import.intro')} label={t('import.title')} to={`/apis/new/import?${new URLSearchParams({ name, ...(a.owner && { owner: a.owner }) })}`} />}
         </> },
@@ -124,7 +124,7 @@ const One = ({ id }: { id: string }) => {
 /** isOneLine reports whether a description fits below a title. The catalogue shows longer ones. */
 const isOneLine = (text = '') => text.length <= 200 && !text.includes('\n')
 
-/** pathFor suggests a base path for a new API. */
+/** pathFor suggests a context for a new API. */
 const pathFor = (name: string) => (/^\w[\w.-]*$/.test(name) ? `/${name}` : '')
 
 const mostScopes = 12 // in the summary
@@ -141,7 +141,7 @@ const ruleOf = (r: { scopes: string; public: boolean; closed: boolean }) => {
 type Part = 'operations' | 'access' | 'settings'
 
 const partOf = (field: string): Part =>
-  (field.startsWith('resources') ? 'operations' : /^(subscription|plans|default_plan|visib|sandbox|owner|key_managers|audience|access_token_typ)/.test(field) ? 'access' : 'settings')
+  (field.startsWith('operations') ? 'operations' : /^(subscription|plans|default_plan|visib|sandbox|owner|key_managers|audience|access_token_typ)/.test(field) ? 'access' : 'settings')
 
 /** Edit shows one part of an API's form, or all parts for a new API. */
 const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled'> & Partial<API>; part?: Part }) => {
@@ -154,31 +154,31 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const form = useForm({
     ...accessOf(now), access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
-    audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false, users_only: r.users_only ?? false })),
+    audience: now.audience ?? [], operations: (now.operations ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false, users_only: r.users_only ?? false })),
     ...backendOf(now),
     api_keys: now.api_keys ?? true, api_key_header: now.api_key_header ?? '', api_key_query: now.api_key_query ?? '', ...aboutOf(now), address: now.address ?? '',
     backend: now.backend ?? '', sandbox_backend: now.sandbox_backend ?? '',
   })
   const v = form.values
-  const resource = (i: number, change: Partial<(typeof v.resources)[number]>) => form.set('resources', v.resources.map((r, at) => (at === i ? { ...r, ...change } : r)))
+  const operation = (i: number, change: Partial<(typeof v.operations)[number]>) => form.set('operations', v.operations.map((r, at) => (at === i ? { ...r, ...change } : r)))
   const [search, setSearch] = useState('')
   const [edited, setEdited] = useState<number>() // it stays visible while its path changes
-  const rows = v.resources.map((r, i) => ({ r, i }))
+  const rows = v.operations.map((r, i) => ({ r, i }))
   const found = rows.filter(({ r }) => r.path.includes(search)).slice(0, mostShown)
   const shown = rows.filter((row) => row.i === edited || found.includes(row))
   const scopes = [...new Set(shown.flatMap(({ r }) => (r.public || r.closed ? [] : setsOf(r.scopes).flat())))]
   const [added, setAdded] = useState<number>() // the operation that gets the focus
   const add = () => {
-    setAdded(v.resources.length)
-    setEdited(v.resources.length)
-    form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false }])
+    setAdded(v.operations.length)
+    setEdited(v.operations.length)
+    form.set('operations', [...v.operations, { method: 'GET', path: v.operations.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false }])
   }
   const bodyOf = (v: typeof form.values) => ({
     name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
     ...accessBody(v), access_token_typ: v.access_token_typ || undefined,
     api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, api_key_query: v.api_key_query || undefined, ...aboutBody(v), address: v.address || undefined,
     backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined,
-    resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
+    operations: v.operations.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
     ...backendOf(v),
   })
   const save = useAct(
@@ -192,7 +192,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const isElsewhere = save.error instanceof Problem && !shows(partOf(save.error.field))
   const replaceScope = (name: string, by: string) => {
     form.setProblem(undefined)
-    form.set('resources', v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })))
+    form.set('operations', v.operations.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })))
   }
   const rename = (name: string) => {
     if (v.context === pathFor(v.name)) form.set('context', pathFor(name))
@@ -221,22 +221,22 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
           </Section>
         </>}
         {shows('operations') && <>
-          <Section title={t('apis.resources')} intro={t('apis.resources_help')}>
+          <Section title={t('apis.operations')} intro={t('apis.operations_help')}>
             <Stack>
               {(search || rows.length > mostShown) && <TextInput type="search" label={t('apis.find')} description={t('apis.shown', { shown: shown.length, count: rows.length })} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />}
               {shown.map(({ r, i }) => (
                 <Group key={i} onFocus={() => setEdited(i)} align="flex-end" wrap="wrap">
-                  <NativeSelect label={t('apis.method')} data={[...new Set(['*', ...methods, r.method])]} value={r.method} onChange={(e) => resource(i, { method: e.currentTarget.value })} />
-                  <TextInput label={t('apis.path')} placeholder="/{id}" required autoFocus={i === added && i > 0} value={r.path} onChange={(e) => resource(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
-                  <Picker of="scopes" several label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public || r.closed} value={r.public || r.closed ? '' : r.scopes} onChange={(scopes) => resource(i, { scopes })} style={{ flex: 1, minWidth: 160 }} />
-                  <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked, closed: false })} pb={8} />
-                  <Checkbox label={t('apis.closed')} checked={r.closed} onChange={(e) => resource(i, { closed: e.currentTarget.checked, public: false })} pb={8} />
-                  <Checkbox label={t('apis.users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} onChange={(e) => resource(i, { users_only: e.currentTarget.checked })} pb={8} />
-                  <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))} />
+                  <NativeSelect label={t('apis.method')} data={[...new Set(['*', ...methods, r.method])]} value={r.method} onChange={(e) => operation(i, { method: e.currentTarget.value })} />
+                  <TextInput label={t('apis.path')} placeholder="/{id}" required autoFocus={i === added && i > 0} value={r.path} onChange={(e) => operation(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
+                  <Picker of="scopes" several label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public || r.closed} value={r.public || r.closed ? '' : r.scopes} onChange={(scopes) => operation(i, { scopes })} style={{ flex: 1, minWidth: 160 }} />
+                  <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => operation(i, { public: e.currentTarget.checked, closed: false })} pb={8} />
+                  <Checkbox label={t('apis.closed')} checked={r.closed} onChange={(e) => operation(i, { closed: e.currentTarget.checked, public: false })} pb={8} />
+                  <Checkbox label={t('apis.users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} onChange={(e) => operation(i, { users_only: e.currentTarget.checked })} pb={8} />
+                  <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('operations', v.operations.filter((_, at) => at !== i))} />
                 </Group>
               ))}
               <MissingNames of="scopes" api={v.name} names={scopes} replace={replaceScope} />
-              {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
+              {form.errorOf('operations') && <Text c="red" size="sm" role="alert">{form.errorOf('operations')}</Text>}
               <Group><Button variant="default" onClick={add}>{t('apis.add')}</Button></Group>
             </Stack>
           </Section>

@@ -14,7 +14,7 @@ export const Operations = ({ api }: { api: EntryPage }) => {
   const all = api.operations
   const shown = all.filter((o) => `${o.method} ${o.target} ${o.summary ?? ''}`.toLowerCase().includes(search.toLowerCase())).slice(0, mostShown)
   return (
-    <Section title={t('apis.resources')} intro={t(api.kind === 'mcp' ? 'catalogue.all_scopes' : 'catalogue.one_scope')}>
+    <Section title={t('apis.operations')} intro={t(api.kind === 'mcp' ? 'catalogue.all_scopes' : 'catalogue.one_scope')}>
       {all.length > mostShown / 4 && <TextInput type="search" mb="sm" label={t('apis.find')} description={t('apis.shown', { shown: shown.length, count: all.length })} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />}
       {shown.map((o) => <One key={`${o.method} ${o.target}`} o={o} />)}
     </Section>

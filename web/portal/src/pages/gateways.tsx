@@ -112,7 +112,7 @@ const canTry = (api: API) => api.enabled && api.kind !== 'mcp'
 
 /** requestFor returns a command that asks a gateway about $TOKEN, for the API's first operation that needs a token. */
 const requestFor = (api: API) => {
-  const operation = api.resources?.find((r) => !r.public && !r.closed)
+  const operation = api.operations?.find((r) => !r.public && !r.closed)
   const path = (api.context ?? '').replaceAll('{version}', api.version ?? '').replace(/\/$/, '') + (operation?.path ?? '/').replace(/\{[^}]*\}|\*/g, '1')
   return [
     `curl -sSi ${quote(`http://127.0.0.1:9768/validate?api=${encodeURIComponent(api.name)}`)}`, '-H "Authorization: Bearer ${TOKEN:?}"',

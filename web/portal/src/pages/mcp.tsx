@@ -36,7 +36,7 @@ const createScope = async (name: string, api: string) => {
 
 const usePolicy = () => useQuery({ queryKey: ['registration'], queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
 
-const resourceOf = ({ method, name, scopes }: Rule) => ({ ...(method === toolsCall && name ? { tool: name } : { mcp_method: method, mcp_name: name || undefined }), scopes: words(scopes) })
+const operationOf = ({ method, name, scopes }: Rule) => ({ ...(method === toolsCall && name ? { tool: name } : { mcp_method: method, mcp_name: name || undefined }), scopes: words(scopes) })
 
 /** MCPForm connects a new MCP server, or edits the server `now`. Settings that the form does not show are kept. */
 export const MCPForm = ({ now }: { now?: API }) => {
@@ -45,30 +45,30 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const [, go] = useLocation()
   const isOwner = useOwns()(now ?? {}) || !now
   const access = useAccessCheck(Boolean(now))
-  const paths = (now?.resources ?? []).filter((r) => r.path)
+  const paths = (now?.operations ?? []).filter((r) => r.path)
   const form = useForm({
     name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), open: false, documents: false,
     ...aboutOf(now), backend: now?.backend ?? '', sandbox_backend: now?.sandbox_backend ?? '',
     ...accessOf(now ?? { subscription: 'open' }),
-    resources: (now?.resources ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
+    operations: (now?.operations ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
   const v = form.values
   const policy = usePolicy()
   const path = { id: useContext(SessionContext).tenant }
   const tenant = useQuery({ queryKey: ['tenants', path.id], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path, signal }) })
-  const change = (i: number, part: Partial<Rule>) => form.set('resources', v.resources.with(i, { ...v.resources[i], ...part }))
+  const change = (i: number, part: Partial<Rule>) => form.set('operations', v.operations.with(i, { ...v.operations[i], ...part }))
   // A later step can fail after the server is stored. The next attempt must then update it.
   const [stored, setStored] = useState(Boolean(now))
   const bodyOf = (v: typeof form.values) => ({
     name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes),
-    resources: [...v.resources.map(resourceOf), ...paths], ...aboutBody(v), ...accessBody(v),
+    operations: [...v.operations.map(operationOf), ...paths], ...aboutBody(v), ...accessBody(v),
     backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined,
   })
   const save = useAct(
     async () => {
       const body = bodyOf(v)
       // A likely typing mistake is not created, so the server refuses it.
-      const missing = await findMissing('scopes', [...body.scopes, ...v.resources.flatMap((r) => words(r.scopes))])
+      const missing = await findMissing('scopes', [...body.scopes, ...v.operations.flatMap((r) => words(r.scopes))])
       for (const { name } of missing.filter((m) => !m.similar)) await createScope(name, v.name)
       const at = { path: { id: idOf(v.name) } }
       if (now) await access.write('patch', '/admin/v1/apis/{id}', { ...at, body: form.patch(bodyOf) })
@@ -98,19 +98,19 @@ export const MCPForm = ({ now }: { now?: API }) => {
         <Section title={t('apis.scopes')} intro={t('mcp.scopes_created')}>
           <Stack>
             <Picker of="scopes" several label={t('mcp.wide')} description={t('mcp.wide_help')} placeholder="orders:read" {...form.pick('scopes')} />
-            {v.resources.map((r, i) => (
+            {v.operations.map((r, i) => (
               <Group key={i} align="flex-end" wrap="wrap" pt="sm" style={ruled}>
                 <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} style={wide} />
                 <TextInput label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')} placeholder={t('mcp.any')} value={r.name} onChange={(e) => change(i, { name: e.currentTarget.value })} style={wide} />
                 <Picker of="scopes" several label={t('mcp.further')} placeholder="orders:admin" value={r.scopes} onChange={(scopes) => change(i, { scopes })} style={wide} />
-                <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))} />
+                <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('operations', v.operations.toSpliced(i, 1))} />
               </Group>
             ))}
-            <MissingNames of="scopes" api={v.name} onlyTypos names={[v.scopes, ...v.resources.map((r) => r.scopes)].flatMap(words)}
-              replace={(name, by) => form.setValues({ ...v, scopes: replaceWord(v.scopes, name, by), resources: v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })) })} />
-            {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
+            <MissingNames of="scopes" api={v.name} onlyTypos names={[v.scopes, ...v.operations.map((r) => r.scopes)].flatMap(words)}
+              replace={(name, by) => form.setValues({ ...v, scopes: replaceWord(v.scopes, name, by), operations: v.operations.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })) })} />
+            {form.errorOf('operations') && <Text c="red" size="sm" role="alert">{form.errorOf('operations')}</Text>}
             <Group>
-              <Button variant="default" onClick={() => form.set('resources', [...v.resources, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
+              <Button variant="default" onClick={() => form.set('operations', [...v.operations, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
               {now && isOwner && <Anchor component={Link} href="/access" size="sm">{t('mcp.roles')}</Anchor>}
             </Group>
           </Stack>
@@ -132,7 +132,7 @@ export const Setup = ({ api }: { api: API }) => {
   const gateway = [
     `keyraft gateway register mcp --tenants ${tenant} --credential-out gateway.cred`,
     `keyraft gateway --nodes ${location.origin + root} --credential-file gateway.cred --tenant ${tenant} \\`,
-    `    --proxy-listen 127.0.0.1:8080 ${api.backend ? `--allow-backend ${quote(api.backend)}` : `--upstream ${quote(`${api.name}=http://127.0.0.1:3000`)}`}`,
+    `    --proxy-listen 127.0.0.1:8080 ${api.backend ? `--allow-backend ${quote(api.backend)}` : `--backend ${quote(`${api.name}=http://127.0.0.1:3000`)}`}`,
   ].join('\n')
   return (
     <Section title={t('mcp.setup')} intro={t('mcp.setup_help', { address })}>

@@ -19,14 +19,14 @@ export const ScopeBoxes = ({ choices, ...group }: { choices: Choice[] } & Omit<C
   </Checkbox.Group>
 )
 
-const scopesIn = (resources: API['resources'] = []) => resources.flatMap((r) => [...r.scopes ?? [], ...r.scope_sets?.flat() ?? []])
+const scopesIn = (operations: API['operations'] = []) => operations.flatMap((r) => [...r.scopes ?? [], ...r.scope_sets?.flat() ?? []])
 
 /** scopesOfAPI returns the scopes that a subscription to an API can give. */
-export const scopesOfAPI = (api: API) => [...new Set([...api.scopes ?? [], ...scopesIn(api.resources)])].filter(isSubscribable).sort()
+export const scopesOfAPI = (api: API) => [...new Set([...api.scopes ?? [], ...scopesIn(api.operations)])].filter(isSubscribable).sort()
 
 /** readingScopes returns the scopes that an API names only for GET and HEAD. */
 const readingScopes = (api: API) => {
-  const others = [...api.scopes ?? [], ...scopesIn(api.resources?.filter((r) => r.method !== 'GET' && r.method !== 'HEAD'))]
+  const others = [...api.scopes ?? [], ...scopesIn(api.operations?.filter((r) => r.method !== 'GET' && r.method !== 'HEAD'))]
   return scopesOfAPI(api).filter((name) => !others.includes(name))
 }
 

@@ -9,7 +9,7 @@ export const webhooks = {
   'hooks.url_help': 'An https address that is public, or in a network that the operator allows. Redirects are not followed.',
   'hooks.events': 'Events',
   'hooks.all_events': 'All',
-  'hooks.events_help': 'Resource type and action as in the audit log, such as subscription.request. * matches any text, and a leading ! excludes. Leave this empty for all events.',
+  'hooks.events_help': 'Record type and action as in the audit log, such as subscription.request. * matches any text, and a leading ! excludes. Leave this empty for all events.',
   'hooks.tls': 'Private CA and mutual TLS',
   'hooks.lag': 'Lag',
   'hooks.up_to_date': 'Up to date',

@@ -9,7 +9,7 @@ needs:
   - {kind: Group, name: other}
   - {kind: Scope, name: other}
   - {kind: Plan, name: other}
-  - {kind: API, name: other, spec: {audience: other, sandbox: true, plans: [other, second], resources: [{path: /*, scopes: [other]}]}}
+  - {kind: API, name: other, spec: {audience: other, sandbox: true, plans: [other, second], operations: [{path: /*, scopes: [other]}]}}
   - {kind: Plan, name: second}
   - kind: Client
     name: other
@@ -153,7 +153,7 @@ kinds:
     fixed: [name]
     changes:
       owner: {owner: user-other}
-      resources: {resources: [{method: GET, path: /*, public: true}]}
+      operations: {operations: [{method: GET, path: /*, public: true}]}
       key_managers: {key_managers: [resident]}
       subscription_role: {subscription: self_service, subscription_role: other}
       visible_roles: {visibility: roles, visible_roles: [other]}

@@ -50,7 +50,7 @@ spec:
   subscription_role: developer
   sandbox: true
   owner: client backend
-  resources: [{method: "*", path: /*}]
+  operations: [{method: "*", path: /*}]
 ---
 kind: Plan
 name: free

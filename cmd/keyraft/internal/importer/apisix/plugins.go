@@ -145,7 +145,7 @@ func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]strin
 				r.Close("it has a consumer-restriction without key-auth")
 			}
 			if len(p.limits) > 0 {
-				r.NoteGap("a public resource has no limit", "limit its calls at a proxy or in the backend")
+				r.NoteGap("a public operation has no limit", "limit its calls at a proxy or in the backend")
 			}
 			if p.ignored != "" {
 				r.NotePublicWithout(p.ignored)
@@ -154,7 +154,7 @@ func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]strin
 		return
 	}
 	if auth.hasAnonymous {
-		r.NoteGap("callers without a key do not get in", "make its resources public if they should")
+		r.NoteGap("callers without a key do not get in", "make its operations public if they should")
 	}
 	r.KeyHeaders, r.KeyQueries, r.Callers = []string{auth.header}, []string{auth.query}, map[*routes.Consumer]routes.Grant{}
 	for _, c := range f.consumers {

@@ -116,7 +116,7 @@ func (f *file) readSettings(p *plugin, config importer.Members) {
 			p.gaps = append(p.gaps, importer.Gap{What: "a key in the body is not read", Fix: "let its callers send it in a header"})
 		}
 		if config.Text("anonymous") != "" {
-			p.gaps = append(p.gaps, importer.Gap{What: "callers without a key do not get in", Fix: "make its resources public if they should"})
+			p.gaps = append(p.gaps, importer.Gap{What: "callers without a key do not get in", Fix: "make its operations public if they should"})
 		}
 	case acl:
 		p.allow = append(f.Texts(config, "allow"), f.Texts(config, "whitelist")...)
@@ -165,7 +165,7 @@ func (f *file) applyPlugins(r *routes.Route, e *entity) {
 			r.Close("it has an acl without key-auth")
 		}
 		if common[rateLimiting] != nil {
-			r.NoteGap("a public resource has no limit", "limit its calls at a proxy or in the backend")
+			r.NoteGap("a public operation has no limit", "limit its calls at a proxy or in the backend")
 		}
 		for _, name := range slices.Sorted(maps.Keys(common)) {
 			if common[name].isIgnored {

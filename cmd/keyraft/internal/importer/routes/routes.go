@@ -319,8 +319,8 @@ func findContenders(near []*Route, method, path string) []*Route {
 	})
 }
 
-// findRule returns the rule for a resource, which gets the requests for these paths. Among them, those of the API's own routes count.
-func (a *api) findRule(near []*Route, method, resource string, paths ...string) rule {
+// findRule returns the rule for an operation, which gets the requests for these paths. Among them, those of the API's own routes count.
+func (a *api) findRule(near []*Route, method, operation string, paths ...string) rule {
 	var contenders []*Route
 	for i, p := range paths {
 		found := findContenders(near, method, p)
@@ -329,7 +329,7 @@ func (a *api) findRule(near []*Route, method, resource string, paths ...string) 
 			contenders = append(contenders, slices.DeleteFunc(found, func(r *Route) bool { return slices.Contains(contenders, r) })...)
 		}
 	}
-	out := rule{method: method, path: resource}
+	out := rule{method: method, path: operation}
 	if a.accept(contenders) {
 		a.intersect(&out, contenders)
 	}
@@ -407,6 +407,6 @@ func (a *api) intersect(out *rule, contenders []*Route) {
 	}
 	if len(out.callers) < len(votes) || len(keyed) > 0 && len(keyed) < len(contenders) {
 		a.NoteGap(fmt.Sprintf("where the routes %s overlap, only those get in whom all admit", strings.Join(importer.SortedSet(names), ", ")),
-			"change the API's resources or subscriptions if that is too strict")
+			"change the API's operations or subscriptions if that is too strict")
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// otherMethod stands for the methods that no resource names.
+// otherMethod stands for the methods that no operation names.
 const otherMethod = "OTHER"
 
 // counterpart is the tenant's API that has the name of one of the file's. The gateways' own rules say what each of the two allows.
 type counterpart struct {
 	importer.API
 	here, inFile   *match.API
-	methods, paths []string // of the resources of both
+	methods, paths []string // of the operations of both
 }
 
 // findCounterparts compares the APIs with those of the tenant, after they were stored.
@@ -29,34 +29,34 @@ func (g *Gateway) findCounterparts(ctx context.Context, m *importer.Migration, a
 	}
 	byName, isServed := map[string]importer.API{}, map[string]bool{}
 	for _, other := range existing {
-		byName[other.Name], isServed[other.BasePath()] = other, true
+		byName[other.Name], isServed[other.ExpandedContext()] = other, true
 	}
 	// The requests of a narrower route that has its own API never reach a wider one.
 	unserved := slices.DeleteFunc(slices.Clone(g.Routes), func(r *Route) bool { return isServed[r.context()] })
 	for _, a := range apis {
 		if other, exists := byName[a.Name]; exists {
-			if a.counterpart, err = newCounterpart(other, a.listResources(unserved)); err != nil {
+			if a.counterpart, err = newCounterpart(other, a.listOperations(unserved)); err != nil {
 				return fmt.Errorf("compare the API %s: %w", a.Name, err)
 			}
-			if a.counterpart.isOnlyPublicHere() && other.BasePath() == a.context {
-				m.NoteServerGap(g.Product, fmt.Sprintf("the API %s keeps public resources that are not public in the export", a.Name),
-					"to end that, change its resources with 'keyraft api update "+a.Name+"'")
+			if a.counterpart.isOnlyPublicHere() && other.ExpandedContext() == a.context {
+				m.NoteServerGap(g.Product, fmt.Sprintf("the API %s keeps public operations that are not public in the export", a.Name),
+					"to end that, change its operations with 'keyraft api update "+a.Name+"'")
 			}
 		}
 	}
 	return nil
 }
 
-func newCounterpart(here importer.API, inFile []match.Resource) (*counterpart, error) {
+func newCounterpart(here importer.API, inFile []match.Operation) (*counterpart, error) {
 	const tenant = "any"
 	table, err := match.New(nil, []match.API{
-		{Tenant: tenant, Name: "here", Resources: here.Resources}, {Tenant: tenant, Name: "file", Resources: inFile},
+		{Tenant: tenant, Name: "here", Operations: here.Operations}, {Tenant: tenant, Name: "file", Operations: inFile},
 	})
 	if err != nil {
 		return nil, err
 	}
 	methods, paths := []string{otherMethod}, []string{"/"}
-	for _, r := range slices.Concat(here.Resources, inFile) {
+	for _, r := range slices.Concat(here.Operations, inFile) {
 		methods, paths = append(methods, cmp.Or(strings.Trim(r.Method, "*"), otherMethod)), append(paths, r.Path)
 	}
 	return &counterpart{
@@ -95,7 +95,7 @@ func (a *api) findExcess(c *Consumer, scopes ...string) string {
 			}
 		}
 		if len(methods) > 0 {
-			return strings.Join(importer.SortedSet(methods), ", ") + " at " + other.BasePath() + path
+			return strings.Join(importer.SortedSet(methods), ", ") + " at " + other.ExpandedContext() + path
 		}
 	}
 	return ""
@@ -113,12 +113,12 @@ func (a *api) fitSubscription(r *importer.Row, c *Consumer) {
 		return
 	}
 	if excess := a.findExcess(c); excess != "" {
-		r.Refuse("here its API would also allow it "+excess, "give the API the file's resources with 'keyraft api update', and import again")
+		r.Refuse("here its API would also allow it "+excess, "give the API the file's operations with 'keyraft api update', and import again")
 		return
 	}
 	var scopes []string
-	for _, resource := range here.Resources {
-		scopes = append(scopes, resource.Scopes...)
+	for _, operation := range here.Operations {
+		scopes = append(scopes, operation.Scopes...)
 	}
 	if delete(r.Body, "scopes"); len(scopes) > 0 {
 		r.Body["scopes"] = a.keepGiven(c, scopes)
@@ -181,7 +181,7 @@ func (g *Gateway) noteExcess(m *importer.Migration, a *api, c importedConsumer, 
 	scopes := cmp.Or(strings.Join(a.keepGiven(c.Consumer, s.Scopes), ","), `""`)
 	command := fmt.Sprintf("keyraft subscription approve %s --application %s --scope %s", s.API, c.id, scopes)
 	if a.findExcess(c.Consumer) != "" { // it needs no scope for that
-		command = "keyraft api update " + s.API + " --resource \"METHOD PATH=SCOPE\""
+		command = "keyraft api update " + s.API + " --operation \"METHOD PATH=SCOPE\""
 	}
 	m.NoteKeptAccess(g.Product, "the consumer "+c.Name, a.findExcess(c.Consumer, s.Scopes...), command)
 }

@@ -117,34 +117,34 @@ func (a *api) listScopes() (rows []*importer.Row) {
 	return rows
 }
 
-// listResources returns the API's resources. Those for the paths of narrower routes among all are closed.
-func (a *api) listResources(all []*Route) (resources []match.Resource) {
+// listOperations returns the API's operations. Those for the paths of narrower routes among all are closed.
+func (a *api) listOperations(all []*Route) (operations []match.Operation) {
 	for _, r := range a.rules {
-		resources = append(resources, match.Resource{
+		operations = append(operations, match.Operation{
 			Method: r.method, Path: r.path, Scopes: strings.Fields(r.scope), Public: r.isPublic, Closed: r.isClosed(),
 		})
 	}
 	for _, path := range a.listNarrower(all) {
-		resources = append(resources, match.Resource{Path: path, Closed: true})
+		operations = append(operations, match.Operation{Path: path, Closed: true})
 	}
-	return resources
+	return operations
 }
 
 // describe sets the fields of the API's record, apart from its plans.
 func (a *api) describe(all []*Route) {
-	var resources []map[string]any
-	for _, r := range a.listResources(all) {
-		resource := map[string]any{"path": r.Path, "scopes": importer.SortedSet(r.Scopes)}
+	var operations []map[string]any
+	for _, r := range a.listOperations(all) {
+		operation := map[string]any{"path": r.Path, "scopes": importer.SortedSet(r.Scopes)}
 		if r.Method != "" {
-			resource["method"] = r.Method
+			operation["method"] = r.Method
 		}
 		switch {
 		case r.Public:
-			resource["public"] = true
+			operation["public"] = true
 		case r.Closed:
-			resource["closed"] = true
+			operation["closed"] = true
 		}
-		resources = append(resources, resource)
+		operations = append(operations, operation)
 	}
 	// A request for the bare context goes where it went before, or else where the one with a final slash did.
 	path := a.backend + "/"
@@ -156,7 +156,7 @@ func (a *api) describe(all []*Route) {
 	}
 	a.address = a.lead.Origin + path
 	a.Body = map[string]any{
-		"name": a.Name, "context": cmp.Or(a.context, "/"), "backend": a.address, "resources": resources, "subscription": "approval",
+		"name": a.Name, "context": cmp.Or(a.context, "/"), "backend": a.address, "operations": operations, "subscription": "approval",
 		"token_header": match.NoTokenHeader, "pass_token": true, // the source has left Authorization to the backend
 	}
 	headers, queries := listKeyPlaces(all) // clients send their key to public routes too, and no backend must get it
@@ -186,7 +186,7 @@ func listMostCommon(names []string, isFit func(string) bool) []string {
 	return sorted[:min(len(sorted), match.MaxKeyPlaces)]
 }
 
-// listNarrower returns the resources for the paths of narrower routes. They stay closed here, even if their own API is refused.
+// listNarrower returns the operations for the paths of narrower routes. They stay closed here, even if their own API is refused.
 func (a *api) listNarrower(all []*Route) (paths []string) {
 	for _, r := range all {
 		rest, isBelow := strings.CutPrefix(r.context(), a.context+"/")

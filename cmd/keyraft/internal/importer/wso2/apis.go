@@ -139,7 +139,7 @@ func newProject(file, document string) *project {
 // adviceForImport fits the advice in a document's notes to this command, which has no options for single APIs.
 var adviceForImport = strings.NewReplacer(
 	"use the option schemes ", "unzip the project and run 'keyraft api import FOLDER' with --scheme ",
-	"upstream_credential_file", "upstream_credential_file; see docs/guides/apis/reverse-proxy.md",
+	"backend_credential_file", "backend_credential_file; see docs/guides/apis/reverse-proxy.md",
 )
 
 // importAPIs imports the projects one by one, because the name of a version depends on those before it.
@@ -150,12 +150,12 @@ func importAPIs(ctx context.Context, m *importer.Importer, projects []*project) 
 	}
 	var own []string
 	for _, p := range projects {
-		own = append(own, p.inWSO2.BasePath())
+		own = append(own, p.inWSO2.ExpandedContext())
 	}
 	byName := map[string][]*project{}
 	for _, p := range projects {
 		name, err := m.ImportDocument(ctx, p.Row, p.document, func(notes []string) {
-			p.RefuseTakeover(p.inWSO2.BasePath(), existing, own)
+			p.RefuseTakeover(p.inWSO2.ExpandedContext(), existing, own)
 			for _, note := range notes {
 				if note != apiimport.NoSubscribers {
 					what, fix, _ := strings.Cut(note, "; ")

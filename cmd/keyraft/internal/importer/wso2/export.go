@@ -319,8 +319,8 @@ func (m *migration) convertSubscription(r *importer.Row, s subscription, api imp
 			"import with --tiers, or offer that plan with 'keyraft api update --plan', and import again")
 	}
 	var all []string
-	for _, resource := range api.Resources {
-		all = slices.Concat(all, resource.Scopes, slices.Concat(resource.ScopeSets...))
+	for _, operation := range api.Operations {
+		all = slices.Concat(all, operation.Scopes, slices.Concat(operation.ScopeSets...))
 	}
 	all = slices.DeleteFunc(importer.SortedSet(all), oauth.IsStandardScope)
 	// An application without an owner has all roles here.

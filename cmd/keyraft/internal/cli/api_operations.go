@@ -16,38 +16,38 @@ const (
 	usersOnlyMember = "users_only"
 )
 
-// parseResources returns the resources of --resource and --users-only. Without "=", the second only marks a resource,
+// parseOperations returns the operations of --operation and --users-only. Without "=", the second only marks an operation,
 // and has no member for scopes.
-func parseResources(cmd *cobra.Command) ([]map[string]any, error) {
-	resources := []map[string]any{}
-	for _, flag := range []string{"resource", usersOnlyFlag} {
+func parseOperations(cmd *cobra.Command) ([]map[string]any, error) {
+	operations := []map[string]any{}
+	for _, flag := range []string{"operation", usersOnlyFlag} {
 		for _, text := range valuesOf(cmd.Flag(flag)) {
 			at, scopes, hasScopes := strings.Cut(text, "=")
 			method, path, ok := strings.Cut(strings.TrimSpace(at), " ")
 			if !ok || !strings.HasPrefix(path, "/") {
 				return nil, usage.Errorf("--%s %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", flag, text)
 			}
-			resource := newResource(method, path, scopes)
+			operation := newOperation(method, path, scopes)
 			if flag == usersOnlyFlag && !hasScopes {
-				isSame := func(other map[string]any) bool { return identifyEntry(other).key == identifyEntry(resource).key }
-				if i := slices.IndexFunc(resources, isSame); i >= 0 {
-					resources[i][usersOnlyMember] = true
+				isSame := func(other map[string]any) bool { return identifyEntry(other).key == identifyEntry(operation).key }
+				if i := slices.IndexFunc(operations, isSame); i >= 0 {
+					operations[i][usersOnlyMember] = true
 					continue
 				}
-				delete(resource, "scopes")
+				delete(operation, "scopes")
 			}
 			if flag == usersOnlyFlag {
-				resource[usersOnlyMember] = true
+				operation[usersOnlyMember] = true
 			}
-			resources = append(resources, resource)
+			operations = append(operations, operation)
 		}
 	}
-	return resources, nil
+	return operations, nil
 }
 
-// mergeResources is mergeList for the resources of an API. Only --users-only changes whether one is for users only, and
+// mergeOperations is mergeList for the operations of an API. Only --users-only changes whether one is for users only, and
 // without scopes it changes nothing else.
-func mergeResources(stored, given any, edits []listEdit) ([]any, error) {
+func mergeOperations(stored, given any, edits []listEdit) ([]any, error) {
 	old, _ := stored.([]any)
 	isForUsers := map[string]bool{}
 	for _, entry := range old {
@@ -66,7 +66,7 @@ func mergeResources(stored, given any, edits []listEdit) ([]any, error) {
 		for _, name := range e.removed {
 			key, _, _ := strings.Cut(name, "=")
 			if !isForUsers[key] {
-				return nil, fmt.Errorf("nothing was changed: no resource %q is for users only; 'get' shows the entries", key)
+				return nil, fmt.Errorf("nothing was changed: no operation %q is for users only; 'get' shows the entries", key)
 			}
 			isForUsers[key] = false
 		}
@@ -92,7 +92,7 @@ func mergeResources(stored, given any, edits []listEdit) ([]any, error) {
 		key := identifyEntry(mark).key
 		switch i := slices.IndexFunc(merged, func(entry any) bool { return identifyEntry(entry).key == key }); {
 		case i < 0:
-			return nil, fmt.Errorf("nothing was changed: the API has no resource %q; to add it, write \"%[1]s=SCOPE\", or \"%[1]s=\" for any user", key)
+			return nil, fmt.Errorf("nothing was changed: the API has no operation %q; to add it, write \"%[1]s=SCOPE\", or \"%[1]s=\" for any user", key)
 		case identifyEntry(merged[i]).flag == "closed":
 			return nil, fmt.Errorf("nothing was changed: %q is closed; to open it for users, write \"%[1]s=SCOPE\"", key)
 		case identifyEntry(merged[i]).flag == "public":
@@ -100,7 +100,7 @@ func mergeResources(stored, given any, edits []listEdit) ([]any, error) {
 		}
 	}
 	for i, entry := range merged {
-		if id := identifyEntry(entry); id.flag == "resource" {
+		if id := identifyEntry(entry); id.flag == "operation" {
 			members, _ := entry.(map[string]any)
 			members = maps.Clone(members)
 			if delete(members, usersOnlyMember); isForUsers[id.key] {

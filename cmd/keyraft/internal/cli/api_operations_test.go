@@ -8,21 +8,21 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
-func TestOnlyItsOwnFlagChangesWhetherAResourceIsForUsers(t *testing.T) {
+func TestOnlyItsOwnFlagChangesWhetherAOperationIsForUsers(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
-	e.run(0, "api", "create", "shop", "--resource", "GET /me=a", "--users-only", "GET /me", "--create-missing")
+	e.run(0, "api", "create", "shop", "--operation", "GET /me=a", "--users-only", "GET /me", "--create-missing")
 	for _, step := range []struct{ flag, value, want string }{
-		{"--resource", "GET /me=b", `[{"method":"GET","path":"/me","scopes":["b"],"users_only":true}]`},
+		{"--operation", "GET /me=b", `[{"method":"GET","path":"/me","scopes":["b"],"users_only":true}]`},
 		{"--remove-users-only", "GET /me", `[{"method":"GET","path":"/me","scopes":["b"]}]`},
 		{"--users-only", "GET /me", `[{"method":"GET","path":"/me","scopes":["b"],"users_only":true}]`},
-		{"--replace-resource", "GET /me=a", `[{"method":"GET","path":"/me","scopes":["a"],"users_only":true}]`},
+		{"--replace-operation", "GET /me=a", `[{"method":"GET","path":"/me","scopes":["a"],"users_only":true}]`},
 		{"--replace-users-only", "* /b=b", `[{"method":"GET","path":"/me","scopes":["a"]},{"path":"/b","scopes":["b"],"users_only":true}]`},
 	} {
 		e.run(0, "api", "update", "shop", step.flag, step.value, "--create-missing")
-		assert.JSONEq(t, step.want, apitest.ToJSON(e.Expect(200, "GET", "/admin/v1/apis/shop", nil).JSON["resources"]), step.flag)
+		assert.JSONEq(t, step.want, apitest.ToJSON(e.Expect(200, "GET", "/admin/v1/apis/shop", nil).JSON["operations"]), step.flag)
 	}
-	e.run(1, "api", "update", "shop", "--users-only", "GET /other").says("has no resource")
+	e.run(1, "api", "update", "shop", "--users-only", "GET /other").says("has no operation")
 }
 
 func TestAnExportTrustsNoNewKeyManagerWithADeletedOnesName(t *testing.T) {

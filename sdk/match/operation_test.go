@@ -12,7 +12,7 @@ import (
 
 func TestRequestSelectsRequiredScopes(t *testing.T) {
 	t.Parallel()
-	table := mustBuildTable(t, nil, []match.API{{Name: "orders", Context: "/shop/v1", Resources: []match.Resource{
+	table := mustBuildTable(t, nil, []match.API{{Name: "orders", Context: "/shop/v1", Operations: []match.Operation{
 		{Method: "GET", Path: "/orders", Scopes: []string{"read", "admin"}},
 		{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}},
 		{Method: "GET", Path: "/orders/export", Scopes: []string{"export"}},
@@ -29,21 +29,21 @@ func TestRequestSelectsRequiredScopes(t *testing.T) {
 		{"none is not", "write", "GET", "/shop/v1/orders", match.InsufficientScope},
 		{"a part of a scope is none", "rea", "GET", "/shop/v1/orders", match.InsufficientScope},
 		{"a whole URL with a query", "read", "GET", "https://api.example/shop/v1/orders?x=/pay", ""},
-		{"not below the context", "read", "GET", "/orders/5", match.UnknownResource},
-		{"below a longer text than the context", "read", "GET", "/shop/v10/orders/5", match.UnknownResource},
-		{"the context in another case", "read", "GET", "/Shop/v1/orders/5", match.UnknownResource},
+		{"not below the context", "read", "GET", "/orders/5", match.UnknownOperation},
+		{"below a longer text than the context", "read", "GET", "/shop/v10/orders/5", match.UnknownOperation},
+		{"the context in another case", "read", "GET", "/Shop/v1/orders/5", match.UnknownOperation},
 		{"a text goes before a name", "read", "GET", "/shop/v1/orders/export", match.InsufficientScope},
 		{"encoded text is the same text", "read", "GET", "/shop/v1/orders/%65xport", match.InsufficientScope},
 		{"HEAD is GET", "read", "HEAD", "/shop/v1/orders/5", ""},
 		{"the method in another case is the same", "read", "get", "/shop/v1/orders/5", ""},
 		{"an end of * is all below", "read", "DELETE", "/shop/v1/orders/5/lines/6", match.InsufficientScope},
 		{"and the place itself", "read", "DELETE", "/shop/v1/orders", match.InsufficientScope},
-		{"a slash at the end makes no other resource", "write", "GET", "/shop/v1/orders/", match.InsufficientScope},
+		{"a slash at the end makes no other operation", "write", "GET", "/shop/v1/orders/", match.InsufficientScope},
 		{"no scope needed", "", "PUT", "/shop/v1/health", ""},
-		{"the context twice", "pay", "POST", "/shop/v1/shop/v1/pay", match.UnknownResource},
+		{"the context twice", "pay", "POST", "/shop/v1/shop/v1/pay", match.UnknownOperation},
 		{"a name in capital letters avoids no scope", "read", "GET", "/shop/v1/orders/EXPORT", match.InsufficientScope},
-		{"a method without a resource", "read", "PATCH", "/shop/v1/orders/5", match.UnknownResource},
-		{"another path", "read", "GET", "/shop/v1/secret", match.UnknownResource},
+		{"a method without an operation", "read", "PATCH", "/shop/v1/orders/5", match.UnknownOperation},
+		{"another path", "read", "GET", "/shop/v1/secret", match.UnknownOperation},
 		{"an encoded slash", "read", "GET", "/shop/v1/orders%2fexport", match.AmbiguousPath},
 		{"dots", "read", "GET", "/shop/v1/health/../orders/export", match.AmbiguousPath},
 		{"encoded dots", "read", "GET", "/shop/v1/health/%2e%2e/orders/export", match.AmbiguousPath},
@@ -65,21 +65,21 @@ func TestRequestSelectsRequiredScopes(t *testing.T) {
 		})
 	}
 	_, v := table.API("default", "whole").CheckScopes("", match.Request{Method: "GET", URL: "/a//b%2Fc"})
-	assert.Empty(t, v, "an API without resources asks for its paths")
+	assert.Empty(t, v, "an API without operations asks for its paths")
 }
 
 // TestPathsAreReadBelowTheContext checks that a path has only one interpretation, regardless of context and
-// resource names.
+// operation names.
 func TestPathsAreReadBelowTheContext(t *testing.T) {
 	t.Parallel()
-	guarded := []match.Resource{
+	guarded := []match.Operation{
 		{Path: "/users/admin", Scopes: []string{"admin"}}, {Method: "DELETE", Path: "/*", Scopes: []string{"admin"}},
 		{Path: "/caf%C3%A9", Scopes: []string{"admin"}}, {Path: "/*"},
 	}
 	table := mustBuildTable(t, nil, []match.API{
-		{Name: "users", Context: "/users", Resources: guarded}, {Name: "slash", Context: "/users/", Resources: guarded},
-		{Name: "root", Context: "/", Resources: guarded}, {Name: "none", Resources: guarded},
-		{Name: "coded", Context: "/caf%C3%A9", Resources: guarded}, {Name: "version", Context: "/users/1.0", Resources: guarded},
+		{Name: "users", Context: "/users", Operations: guarded}, {Name: "slash", Context: "/users/", Operations: guarded},
+		{Name: "root", Context: "/", Operations: guarded}, {Name: "none", Operations: guarded},
+		{Name: "coded", Context: "/caf%C3%A9", Operations: guarded}, {Name: "version", Context: "/users/1.0", Operations: guarded},
 	})
 	tests := []struct {
 		api  string
@@ -101,8 +101,8 @@ func TestPathsAreReadBelowTheContext(t *testing.T) {
 		{"users", match.Request{URL: "/users/café"}, match.InsufficientScope},
 		{"users", match.Request{URL: "/users/admin"}, match.Allowed},
 		{"users", match.Request{URL: "/users"}, match.Allowed},
-		{"users", match.Request{URL: "/users-2/x"}, match.UnknownResource},
-		{"users", match.Request{URL: "/x"}, match.UnknownResource},
+		{"users", match.Request{URL: "/users-2/x"}, match.UnknownOperation},
+		{"users", match.Request{URL: "/x"}, match.UnknownOperation},
 		{"users", match.Request{URL: "/users/admin", ContextRemoved: true}, match.InsufficientScope},
 		{"users", match.Request{URL: "/users/users/admin", ContextRemoved: true}, match.Allowed},
 		{"users", match.Request{Method: "POST", Override: "DELETE", URL: "/users/5"}, match.InsufficientScope},
@@ -115,7 +115,7 @@ func TestPathsAreReadBelowTheContext(t *testing.T) {
 		{"none", match.Request{URL: "/users/users/admin"}, match.Allowed},
 		{"coded", match.Request{URL: "/caf%c3%a9/users/admin"}, match.InsufficientScope},
 		{"version", match.Request{URL: "/users/1.0/users/admin"}, match.InsufficientScope},
-		{"version", match.Request{URL: "/users/users/admin"}, match.UnknownResource},
+		{"version", match.Request{URL: "/users/users/admin"}, match.UnknownOperation},
 	}
 	for _, tt := range tests {
 		if tt.r.Method == "" {
@@ -129,7 +129,7 @@ func TestPathsAreReadBelowTheContext(t *testing.T) {
 // TestAnUnknownMethodIsAnyMethod checks that a token must be valid for all methods if the proxy sends none.
 func TestAnUnknownMethodIsAnyMethod(t *testing.T) {
 	t.Parallel()
-	api := mustBuildTable(t, nil, []match.API{{Name: "a", Resources: []match.Resource{
+	api := mustBuildTable(t, nil, []match.API{{Name: "a", Operations: []match.Operation{
 		{Method: "DELETE", Path: "/x", Scopes: []string{"admin"}}, {Path: "/*"}, {Method: "GET", Path: "/y", Scopes: []string{"read"}},
 	}}}).API("default", "a")
 	for _, tt := range []struct {
@@ -144,23 +144,23 @@ func TestAnUnknownMethodIsAnyMethod(t *testing.T) {
 	}
 }
 
-func TestResourceCheck(t *testing.T) {
+func TestOperationCheck(t *testing.T) {
 	t.Parallel()
 	for path, ok := range map[string]bool{
 		"/": true, "/a/{id}/b": true, "/a/*": true, "/*/b": true, "": false, "a": false, "/a*": false, "/{id}.json": true, "/a/../b": false,
 		"/{a}{b}": false, "/{a}:{": false, "/{a}*": false, "/{a/b}": false,
 		"/a//b": false, "/a?x": false, "/{}": false, "/" + strings.Repeat("a/", 60): false,
 	} {
-		err := (&match.Resource{Path: path}).Check()
+		err := (&match.Operation{Path: path}).Check()
 		assert.Equal(t, ok, err == nil, "%q: %v", path, err)
 	}
 	for method, ok := range map[string]bool{"GET": true, "*": true, "": true, "get": false, "GET /": false, "M-SEARCH": true} {
-		err := (&match.Resource{Method: method, Path: "/"}).Check()
+		err := (&match.Operation{Method: method, Path: "/"}).Check()
 		assert.Equal(t, ok, err == nil, "method %q: %v", method, err)
 	}
 }
 
-// FuzzPermits checks that no URL or pattern causes a panic, and that a valid resource without parameters
+// FuzzPermits checks that no URL or pattern causes a panic, and that a valid operation without parameters
 // matches its own path.
 func FuzzPermits(f *testing.F) {
 	f.Add("/orders/{id}", "/orders/5")
@@ -168,11 +168,11 @@ func FuzzPermits(f *testing.F) {
 	f.Add("/*", "/%2e%2e/")
 	f.Add("/{a}/{b}", "x")
 	f.Fuzz(func(t *testing.T, path, url string) {
-		r := match.Resource{Path: path, Scopes: []string{"s"}}
+		r := match.Operation{Path: path, Scopes: []string{"s"}}
 		if r.Check() != nil {
 			return
 		}
-		table := mustBuildTable(t, nil, []match.API{{Name: "a", Resources: []match.Resource{r}}})
+		table := mustBuildTable(t, nil, []match.API{{Name: "a", Operations: []match.Operation{r}}})
 		api := table.API("", "a")
 		_, v := api.CheckScopes("", match.Request{Method: "GET", URL: url})
 		require.NotEqual(t, match.Allowed, v, "%q gets by without a scope at %q", url, path)
@@ -199,7 +199,7 @@ func FuzzHandling(f *testing.F) {
 func TestAnEncodedCapitalInARuleIsFoldedToo(t *testing.T) {
 	t.Parallel()
 	for rule, url := range map[string]string{"/%41dmin": "/admin", "/%c3%89tat": "/%c3%a9tat", "/{id}.%4aSON": "/5.json"} {
-		api := apiWith(t, match.Resource{Path: "/*"}, match.Resource{Path: rule, Scopes: []string{"admin"}})
+		api := apiWith(t, match.Operation{Path: "/*"}, match.Operation{Path: rule, Scopes: []string{"admin"}})
 		_, got := api.CheckScopes("read", match.Request{Method: "GET", URL: url, ContextRemoved: true})
 		assert.Equal(t, match.InsufficientScope, got, rule)
 	}
@@ -222,7 +222,7 @@ func TestAnotherSpellingOfAnOpenPathNeedsTheRightsOfAWiderRule(t *testing.T) {
 		{"/users/!me", "/users/{id}", "/users/!me", "/%75sers/%21me"},
 		{"/", "/*", "/", "/a"},
 	} {
-		api := mustBuildTable(t, nil, []match.API{{Name: "docs", Resources: []match.Resource{
+		api := mustBuildTable(t, nil, []match.API{{Name: "docs", Operations: []match.Operation{
 			{Path: c.open, Public: true}, {Path: "/pub/*", Public: true}, {Path: c.guarded, Scopes: []string{"admin"}},
 		}}}).API("default", "docs")
 		assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: c.plain}), c)
@@ -232,7 +232,7 @@ func TestAnotherSpellingOfAnOpenPathNeedsTheRightsOfAWiderRule(t *testing.T) {
 	}
 }
 
-func TestARuleForAResourceHasNoQuery(t *testing.T) {
+func TestARuleForAOperationHasNoQuery(t *testing.T) {
 	t.Parallel()
 	assert.ErrorContains(t, (&match.MCPRule{Method: "resources/read", Name: "db://hr/doc?pay"}).Check(), "query")
 }
@@ -240,7 +240,7 @@ func TestARuleForAResourceHasNoQuery(t *testing.T) {
 func TestNoAPITakesAPathWithADotSegment(t *testing.T) {
 	t.Parallel()
 	for _, api := range []match.API{
-		{Name: "orders"}, {Name: "orders", Context: "/orders"}, {Name: "orders", Resources: []match.Resource{{Path: "/*"}}},
+		{Name: "orders"}, {Name: "orders", Context: "/orders"}, {Name: "orders", Operations: []match.Operation{{Path: "/*"}}},
 	} {
 		api := mustBuildTable(t, nil, []match.API{api}).API("default", "orders")
 		for url, want := range map[string]match.Verdict{
@@ -257,12 +257,12 @@ func TestNoAPITakesAPathWithADotSegment(t *testing.T) {
 	}
 }
 
-func TestAnOverrideThatIsNoMethodMatchesNoResource(t *testing.T) {
+func TestAnOverrideThatIsNoMethodMatchesNoOperation(t *testing.T) {
 	t.Parallel()
-	api := mustBuildTable(t, nil, []match.API{{Name: "items", Resources: []match.Resource{
+	api := mustBuildTable(t, nil, []match.API{{Name: "items", Operations: []match.Operation{
 		{Path: "/*"}, {Method: "DELETE", Path: "/*", Scopes: []string{"admin"}},
 	}}}).API("default", "items")
-	for override, want := range map[string]match.Verdict{"put": match.Allowed, "PUT!": match.UnknownResource} {
+	for override, want := range map[string]match.Verdict{"put": match.Allowed, "PUT!": match.UnknownOperation} {
 		_, got := api.CheckScopes("", match.Request{Method: "POST", Override: override, URL: "/1"})
 		assert.Equal(t, want, got, override)
 	}
@@ -270,7 +270,7 @@ func TestAnOverrideThatIsNoMethodMatchesNoResource(t *testing.T) {
 
 func TestAMethodThatABackendMayNotKnowNeedsTheRuleForAnyMethod(t *testing.T) {
 	t.Parallel()
-	api := mustBuildTable(t, nil, []match.API{{Name: "shop", Resources: []match.Resource{
+	api := mustBuildTable(t, nil, []match.API{{Name: "shop", Operations: []match.Operation{
 		{Method: "GET", Path: "/items", Public: true}, {Path: "/*", Scopes: []string{"admin"}},
 		{Method: "GET", Path: "/health", Public: true}, {Method: "HEAD", Path: "/health", Public: true},
 	}}}).API("default", "shop")

@@ -10,30 +10,30 @@ import (
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 )
 
-// upstream sends the requests of one route, and keeps the backend's own address out of the responses.
-type upstream struct {
+// backend sends the requests of one route, and keeps the backend's own address out of the responses.
+type backend struct {
 	transport http.RoundTripper
 	route     sdk.Route
 	isMessage bool // the requests go to the endpoint of an HTTP+SSE stream, which the client must not learn
 }
 
-func (u upstream) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := u.transport.RoundTrip(r)
+func (b backend) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := b.transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	if retry := cloneFor(r, u.findRedirect(r, response)); retry != nil {
+	if retry := cloneFor(r, b.findRedirect(r, response)); retry != nil {
 		_ = response.Body.Close()
-		if response, err = u.transport.RoundTrip(retry); err != nil {
+		if response, err = b.transport.RoundTrip(retry); err != nil {
 			return nil, err
 		}
 	}
 	for _, name := range [...]string{"Location", "Content-Location"} {
-		if u.isMessage {
+		if b.isMessage {
 			response.Header.Del(name)
 		}
 		for i, location := range response.Header[name] {
-			response.Header[name][i] = u.route.PublicLocation(location)
+			response.Header[name][i] = b.route.PublicLocation(location)
 		}
 	}
 	return response, nil
@@ -41,17 +41,17 @@ func (u upstream) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // findRedirect returns where the backend redirects a request, if the client cannot follow. That is so for a message, and if
 // the backend's configured URL ends in a slash that the client has not sent. Otherwise it returns nil.
-func (u upstream) findRedirect(r *http.Request, response *http.Response) *url.URL {
+func (b backend) findRedirect(r *http.Request, response *http.Response) *url.URL {
 	if response.StatusCode != http.StatusTemporaryRedirect && response.StatusCode != http.StatusPermanentRedirect {
 		return nil
 	}
 	location := response.Header.Get("Location")
-	if target, err := r.URL.Parse(location); err == nil && u.isMessage {
-		own, _ := u.route.ResolveOwn(target.String())
+	if target, err := r.URL.Parse(location); err == nil && b.isMessage {
+		own, _ := b.route.ResolveOwn(target.String())
 		return own
 	}
-	path, _, _ := strings.Cut(u.route.PublicLocation(location), "?")
-	if path != u.route.Path || strings.HasSuffix(path, "/") || !strings.HasSuffix(u.route.UpstreamPath, "/") {
+	path, _, _ := strings.Cut(b.route.PublicLocation(location), "?")
+	if path != b.route.Path || strings.HasSuffix(path, "/") || !strings.HasSuffix(b.route.BackendPath, "/") {
 		return nil
 	}
 	target := *r.URL

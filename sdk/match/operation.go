@@ -10,28 +10,28 @@ import (
 	"sync"
 )
 
-// Resource defines the scopes required for a method and path of an API.
-type Resource struct {
+// Operation defines the scopes required for a method and path of an API.
+type Operation struct {
 	Method string   // "" or *: any
 	Path   string   // such as /orders/{id}, /orders/{id}:cancel or /orders/*, relative to the API's context
 	Scopes []string // a token needs any one of these; empty: no scope required
 	Public bool     // a request needs no token
 
 	ScopeSets [][]string // instead of Scopes: a token needs all scopes of any one set
-	Closed    bool       // every request is refused, even if a wider resource would allow it
+	Closed    bool       // every request is refused, even if a wider operation would allow it
 	UsersOnly bool       // the token must stand for a user
 }
 
-// closedResource is reported as UnknownResource. Unlike that verdict, it overrules what another reading of the request allows.
-const closedResource Verdict = "closed"
+// closedOperation is reported as UnknownOperation. Unlike that verdict, it overrules what another reading of the request allows.
+const closedOperation Verdict = "closed"
 
 const (
 	maxPath     = 1000
 	maxSegments = 50
 )
 
-// Check validates the resource's method and path. The error explains how to fix it.
-func (r *Resource) Check() error {
+// Check validates the operation's method and path. The error explains how to fix it.
+func (r *Operation) Check() error {
 	if r.Method != "*" && strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" || len(r.Method) > 20 {
 		return errors.New("method must be an HTTP method in capital letters, or * for any")
 	}
@@ -82,7 +82,7 @@ type Request struct {
 	// must be permitted.
 	Override string
 	// URL is the full URL or path as the client sent it. If it is empty, the token must be valid for every
-	// resource.
+	// operation.
 	URL string
 	// ContextRemoved is true if a proxy has stripped the API's context from URL.
 	ContextRemoved bool
@@ -95,7 +95,7 @@ type Request struct {
 	User bool
 }
 
-// routes holds an API's resources (methods and paths) as a tree of path segments. The tree is built on first
+// routes holds an API's operations (methods and paths) as a tree of path segments. The tree is built on first
 // use, because a gateway usually serves only a few of the registered APIs.
 type routes struct {
 	scopesOnce sync.Once
@@ -106,9 +106,9 @@ type routes struct {
 	top     *node    // tree of the path segments as written
 	folded  *node    // the same in lower case
 	upper   bool     // a path has a capital letter
-	public  bool     // a resource is public
-	users   bool     // a resource is for users only
-	methods []string // the methods that resources name
+	public  bool     // an operation is public
+	users   bool     // an operation is for users only
+	methods []string // the methods that operations name
 	mcp     mcpRoutes
 }
 
@@ -116,8 +116,8 @@ type routes struct {
 type node struct {
 	next map[string]*node // by literal segment
 	name *node            // {id}
-	here []Resource       // the path ends here
-	rest []Resource       // *: this path and everything below it
+	here []Operation      // the path ends here
+	rest []Operation      // *: this path and everything below it
 
 	partials []*partial // {id}:cancel
 }
@@ -130,7 +130,7 @@ func (a *API) routeTree() *routes {
 		if plain, ok := decodePath(t.context); ok { // it was checked when it was saved
 			t.context = plain
 		}
-		for _, r := range a.Resources {
+		for _, r := range a.Operations {
 			t.top.add(r.Path, r, shapeOf)
 			t.folded.add(r.Path, r, func(segment string) string { return foldCase(shapeOf(segment)) })
 			t.upper = t.upper || hasUpper(Shape(r.Path))
@@ -144,11 +144,11 @@ func (a *API) routeTree() *routes {
 	return a.routes
 }
 
-// HasUsersOnly reports whether one of the API's resources is for users only.
-func (a *API) HasUsersOnly() bool { return len(a.Resources) > 0 && a.routeTree().users }
+// HasUsersOnly reports whether one of the API's operations is for users only.
+func (a *API) HasUsersOnly() bool { return len(a.Operations) > 0 && a.routeTree().users }
 
 // add puts r into the tree. shape returns the form in which a segment is compared.
-func (n *node) add(path string, r Resource, shape func(segment string) string) {
+func (n *node) add(path string, r Operation, shape func(segment string) string) {
 	segment, rest := cutSegment(path)
 	switch {
 	case segment == "":
@@ -178,15 +178,15 @@ func (n *node) add(path string, r Resource, shape func(segment string) string) {
 type search struct {
 	who    caller
 	method string
-	exact  bool // the method fits only a resource that names it in the same letters
+	exact  bool // the method fits only an operation that names it in the same letters
 	strict bool // a final slash counts, and may end in an empty value of {name}
-	// written, if set, is the resource of the path as it was written. A backend may ignore the case of only some segments or
-	// letters, so the walk passes over closer resources unless they refuse.
-	written *Resource
+	// written, if set, is the operation of the path as it was written. A backend may ignore the case of only some segments or
+	// letters, so the walk passes over closer operations unless they refuse.
+	written *Operation
 }
 
-// pick returns the resource among those of one path pattern at which the walk ends, or nil.
-func (s search) pick(all []Resource) *Resource {
+// pick returns the operation among those of one path pattern at which the walk ends, or nil.
+func (s search) pick(all []Operation) *Operation {
 	r := s.pickByMethod(all)
 	if r == nil || s.written == nil || !s.who.mayUse(r) {
 		return r
@@ -196,7 +196,7 @@ func (s search) pick(all []Resource) *Resource {
 			continue
 		}
 		shape := Shape(all[i].Path) // it may differ from r's in case
-		alike := slices.DeleteFunc(slices.Clone(all), func(other Resource) bool { return Shape(other.Path) != shape })
+		alike := slices.DeleteFunc(slices.Clone(all), func(other Operation) bool { return Shape(other.Path) != shape })
 		if twin := s.pickByMethod(alike); twin != nil && !s.who.mayUse(twin) {
 			return twin
 		}
@@ -209,9 +209,9 @@ func (s search) pick(all []Resource) *Resource {
 
 func hasFinalSlash(path string) bool { return strings.HasSuffix(path, "/") }
 
-// find returns the most specific resource for a path: literals, then partial segments, then {name}, then *. It visits each
+// find returns the most specific operation for a path: literals, then partial segments, then {name}, then *. It visits each
 // node at most once.
-func (n *node) find(s search, path string) *Resource {
+func (n *node) find(s search, path string) *Operation {
 	segment, rest := cutSegment(path)
 	if segment == "" {
 		return cmp.Or(n.findHere(s, path), s.pick(n.rest))
@@ -234,22 +234,22 @@ func (n *node) find(s search, path string) *Resource {
 	return s.pick(n.rest)
 }
 
-// findHere returns the resource of a path that ends at n. end is "" or "/".
-func (n *node) findHere(s search, end string) *Resource {
+// findHere returns the operation of a path that ends at n. end is "" or "/".
+func (n *node) findHere(s search, end string) *Operation {
 	if !s.strict {
 		return s.pick(n.here)
 	}
-	alike := slices.DeleteFunc(slices.Clone(n.here), func(r Resource) bool { return hasFinalSlash(r.Path) != hasFinalSlash(end) })
+	alike := slices.DeleteFunc(slices.Clone(n.here), func(r Operation) bool { return hasFinalSlash(r.Path) != hasFinalSlash(end) })
 	if r := s.pick(alike); r != nil || end == "" || n.name == nil {
 		return r
 	}
 	return n.name.findHere(s, "")
 }
 
-// pickByMethod returns the resource that names the method, or else the resource for any method, or nil. Unless the search is
-// exact, a GET resource also matches HEAD.
-func (s search) pickByMethod(all []Resource) *Resource {
-	var found *Resource
+// pickByMethod returns the operation that names the method, or else the operation for any method, or nil. Unless the search is
+// exact, a GET operation also matches HEAD.
+func (s search) pickByMethod(all []Operation) *Operation {
+	var found *Operation
 	best := 0
 	for i := range all {
 		rank := 0
@@ -276,10 +276,10 @@ type caller struct {
 	preflight bool   // a browser asks whether it may send a request
 }
 
-// mayUse reports whether the caller may access the API resource r. Anyone may access a public resource.
+// mayUse reports whether the caller may access the API operation r. Anyone may access a public operation.
 // Others need a token with one of r's scopes or sets, if r lists any. A CORS preflight needs no token, unless r is
 // closed, or for the method OPTIONS.
-func (c caller) mayUse(r *Resource) bool {
+func (c caller) mayUse(r *Operation) bool {
 	switch {
 	case r.Public && !r.Closed:
 		return true
@@ -304,14 +304,14 @@ func (c caller) countMissing(set []string) (count int) {
 	return count
 }
 
-// refuseAt returns the verdict for a resource that the caller may not use. A challenge has room for one set of scopes
+// refuseAt returns the verdict for an operation that the caller may not use. A challenge has room for one set of scopes
 // (RFC 6750 §3), so it gets the one of which the caller lacks least.
-func (c caller) refuseAt(r *Resource) (needs []string, v Verdict) {
+func (c caller) refuseAt(r *Operation) (needs []string, v Verdict) {
 	switch {
 	case c.preflight && r.Method != "OPTIONS": // another method may be open
-		return nil, UnknownResource
+		return nil, UnknownOperation
 	case r.Closed:
-		return nil, closedResource
+		return nil, closedOperation
 	case r.UsersOnly && !c.user:
 		return nil, UsersOnly
 	case len(r.ScopeSets) > 0:
@@ -321,7 +321,7 @@ func (c caller) refuseAt(r *Resource) (needs []string, v Verdict) {
 }
 
 // CheckScopes checks whether a token with the space-separated scope may make the request r to this API. It
-// applies the API's own scopes and then the rules for r's path, relative to the API's base path. If the
+// applies the API's own scopes and then the rules for r's path, relative to the API's context. If the
 // verdict is InsufficientScope, needs lists the required scopes.
 func (a *API) CheckScopes(scope string, r Request) (needs []string, v Verdict) {
 	if a.MCP != nil {
@@ -332,12 +332,12 @@ func (a *API) CheckScopes(scope string, r Request) (needs []string, v Verdict) {
 			return a.Scopes, InsufficientScope
 		}
 	}
-	return a.checkResources(scope, r)
+	return a.checkOperations(scope, r)
 }
 
-// checkResources applies the rules for the method and path of r.
-func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict) {
-	if len(a.Resources) == 0 {
+// checkOperations applies the rules for the method and path of r.
+func (a *API) checkOperations(scope string, r Request) (needs []string, v Verdict) {
+	if len(a.Operations) == 0 {
 		if !hasReadings(r.URL) {
 			return nil, AmbiguousPath
 		}
@@ -345,11 +345,11 @@ func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict
 	}
 	who := caller{scope: scope, user: r.User}
 	if r.URL == "" {
-		for i := range a.Resources {
-			if resource := &a.Resources[i]; resource.Closed {
-				return nil, UnknownResource
-			} else if !who.mayUse(resource) {
-				return who.refuseAt(resource)
+		for i := range a.Operations {
+			if operation := &a.Operations[i]; operation.Closed {
+				return nil, UnknownOperation
+			} else if !who.mayUse(operation) {
+				return who.refuseAt(operation)
 			}
 		}
 		return nil, Allowed
@@ -367,7 +367,7 @@ func hasReadings(url string) bool {
 	return isClean || listReadings(path) != nil
 }
 
-// IsPublic reports whether the request r needs no token. Every resource that r may reach must be public, and
+// IsPublic reports whether the request r needs no token. Every operation that r may reach must be public, and
 // the API must be enabled.
 func (a *API) IsPublic(r Request) bool {
 	if a.Disabled || r.URL == "" || !a.routeTree().public {
@@ -386,13 +386,13 @@ func (a *API) IsPublic(r Request) bool {
 }
 
 // AllowsPreflight reports whether a CORS preflight for the URL of r may reach the API without a token. The
-// path must match one of the API's resources (routes), if it defines any. A matching resource for the method
+// path must match one of the API's operations (routes), if it defines any. A matching operation for the method
 // OPTIONS must be public.
 func (a *API) AllowsPreflight(r Request) bool {
-	if a.Disabled || len(a.Resources) == 0 || r.URL == "" {
-		return !a.Disabled && len(a.Resources) == 0 && hasReadings(r.URL)
+	if a.Disabled || len(a.Operations) == 0 || r.URL == "" {
+		return !a.Disabled && len(a.Operations) == 0 && hasReadings(r.URL)
 	}
-	r.Method = "" // a resource for any method will do
+	r.Method = "" // an operation for any method will do
 	_, v := a.routeTree().checkURL(caller{preflight: true}, r)
 	return v == Allowed
 }
@@ -404,7 +404,7 @@ func (t *routes) checkURL(who caller, r Request) (needs []string, v Verdict) {
 		return needs, v
 	}
 	if !IsMethod(r.Override) { // a backend may trim it to any
-		return nil, UnknownResource
+		return nil, UnknownOperation
 	}
 	r.Method = strings.ToUpper(r.Override)
 	return t.checkDecodings(who, r)
@@ -414,8 +414,8 @@ func (t *routes) checkURL(who caller, r Request) (needs []string, v Verdict) {
 func (t *routes) checkDecodings(who caller, r Request) (needs []string, v Verdict) {
 	raw := pathOf(r.URL)
 	needs, v = t.checkReadings(who, r, raw)
-	if v == closedResource {
-		return nil, UnknownResource
+	if v == closedOperation {
+		return nil, UnknownOperation
 	}
 	if v != Allowed || !strings.Contains(raw, "%") {
 		return needs, v
@@ -425,7 +425,7 @@ func (t *routes) checkDecodings(who caller, r Request) (needs []string, v Verdic
 		if undecoded == raw {
 			continue
 		}
-		if _, other := t.checkReadings(who, r, undecoded); other != Allowed && other != UnknownResource {
+		if _, other := t.checkReadings(who, r, undecoded); other != Allowed && other != UnknownOperation {
 			return nil, AmbiguousPath
 		}
 	}
@@ -464,7 +464,7 @@ func (t *routes) checkPath(who caller, r Request, path string) (needs []string, 
 	if !r.ContextRemoved {
 		var ok bool
 		if path, ok = strings.CutPrefix(path, t.context); !ok || path != "" && path[0] != '/' {
-			return nil, UnknownResource // it is not below the API's context
+			return nil, UnknownOperation // it is not below the API's context
 		}
 	}
 	if r.Method == "" {
@@ -475,7 +475,7 @@ func (t *routes) checkPath(who caller, r Request, path string) (needs []string, 
 		return needs, v
 	}
 	s.exact = true // FastAPI, for one, gives HEAD and get not to its route for GET, but to one for any method
-	if needs, v = t.checkMethod(s, path); v != UnknownResource {
+	if needs, v = t.checkMethod(s, path); v != UnknownOperation {
 		return needs, v
 	}
 	return nil, Allowed
@@ -495,9 +495,9 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 	}
 	for _, method := range t.methods {
 		switch scopes, verdict := t.checkMethod(search{who: who, method: method}, path); {
-		case verdict == InsufficientScope, verdict == UsersOnly, verdict == closedResource:
+		case verdict == InsufficientScope, verdict == UsersOnly, verdict == closedOperation:
 			return scopes, verdict
-		case verdict == Allowed && v == UnknownResource:
+		case verdict == Allowed && v == UnknownOperation:
 			v = Allowed
 		}
 	}
@@ -510,7 +510,7 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 func (t *routes) checkMethod(s search, path string) (needs []string, v Verdict) {
 	r := t.top.find(s, path)
 	if r == nil {
-		return nil, UnknownResource
+		return nil, UnknownOperation
 	}
 	refusing := t.findRefusing(s, path, r)
 	if refusing == nil && path != "" { // an API's context alone stands for its path /
@@ -526,9 +526,9 @@ func (t *routes) checkMethod(s search, path string) (needs []string, v Verdict) 
 	return nil, Allowed
 }
 
-// findRefusing returns the resource that keeps the caller from a path, or nil. written is the one that fits the path as it is. If
+// findRefusing returns the operation that keeps the caller from a path, or nil. written is the one that fits the path as it is. If
 // that has a wildcard, the path is also checked in lower case, because some backends ignore case.
-func (t *routes) findRefusing(s search, path string, written *Resource) *Resource {
+func (t *routes) findRefusing(s search, path string, written *Operation) *Operation {
 	switch {
 	case !s.who.mayUse(written):
 		return written
