@@ -143,8 +143,8 @@ type Client struct {
 	// the client existed before its key.
 	ApprovedBy string
 	Mapped     bool
-	Generation uint64 // for Update at the built-in key manager: that of the client which was checked, or 0 for any
-	Resource   string // the API that a test token is for (RFC 8707), or ""
+	Checked    *state.Client // for Update at the built-in key manager: the version that was checked, or nil for any
+	Resource   string        // the API that a test token is for (RFC 8707), or ""
 
 	// Management holds the data needed to change the client later, such as an RFC 7592 token and URI or an
 	// object ID. It is stored sealed and passed back unchanged. Create, Read and Update may return new data.

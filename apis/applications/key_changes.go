@@ -156,7 +156,9 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	defer s.unlockKey(ctx, r.key, remainingLock)
 	send := func(ctx context.Context, present keymanagers.Client) (keymanagers.Client, error) {
 		want := clientOf(r.app.GetName(), next, &keySecrets{})
-		want.Secret, want.Management, want.Generation = present.Secret, present.Management, builtInClient(v, next).GetGeneration()
+		want.Secret = present.Secret
+		want.Management = present.Management
+		want.Checked = builtInClient(v, next)
 		if err := s.keepPreparedScopes(v, r.manager, next, &want); err != nil {
 			return keymanagers.Client{}, err
 		}

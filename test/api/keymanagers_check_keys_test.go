@@ -384,11 +384,7 @@ func TestBuiltInKeyGetsANewSecretBesideAnUpdate(t *testing.T) {
 	path := keys + "/" + key.Field("id")
 	for range 5 {
 		var update sync.WaitGroup
-		update.Go(func() {
-			if updated := s.Send("PUT", path, body); updated.Status != 200 { // it may lose the race, but the new secret never does
-				assert.Contains(t, updated.Body, "the client has just been changed")
-			}
-		})
+		update.Go(func() { assert.Equal(t, 200, s.Send("PUT", path, body).Status) })
 		renewed := s.Send("POST", path+"/regenerate-secret", nil)
 		update.Wait()
 		require.Equal(t, 200, renewed.Status, renewed.Body)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -191,15 +193,35 @@ func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keyman
 }
 
 // Update applies a developer's changes (want) to the OAuth client of an application key. Client settings that
-// only an administrator can edit keep their values.
+// only an administrator can edit keep their values. The error is command.Stale if more than the secrets has changed since want.Checked.
 func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+	const attempts = 3 // a new secret can come between the read and the write
+	for attempt := 1; ; attempt++ {
+		updated, err := c.tryUpdate(ctx, want)
+		if !errors.Is(err, command.Stale) || attempt == attempts {
+			return updated, err
+		}
+	}
+}
+
+// haveSameSettings reports whether two versions of a client differ in no more than their secrets.
+func haveSameSettings(a, b *state.Client) bool {
+	a = proto.CloneOf(a)
+	a.Secrets = b.GetSecrets()
+	a.UpdatedAt = b.GetUpdatedAt()
+	a.Generation = b.GetGeneration()
+	return proto.Equal(a, b)
+}
+
+func (c *Connector) tryUpdate(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	current, err := c.findOwnedClient(ctx, want)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	if want.Generation != 0 && want.Generation != current.GetGeneration() {
-		return keymanagers.Client{}, fmt.Errorf("%w: the client has just been changed; look at it, then try again", keymanagers.ErrRefused)
+	if want.Checked != nil && !haveSameSettings(want.Checked, current.Client) {
+		return keymanagers.Client{}, command.Stale
 	}
+
 	reg := clients.FromClient(current.Client).Registration
 	reg.Application = want.Application
 	reg.ResponseTypes = nil
