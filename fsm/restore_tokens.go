@@ -10,10 +10,32 @@ import (
 // keepRevocations adds the revocations that the backup lacks. Those of other servers' tokens and assertions still matter.
 func (r *restore) keepRevocations() error {
 	return r.running.EachRevocation("", func(e *state.Event) {
-		if isRevocationKind(e.GetKind()) && !r.backup.HasRevocation(e) {
-			r.recordRevocation(e)
+		if !isRevocationKind(e.GetKind()) || r.backup.HasRevocation(e) {
+			return
 		}
+		if e.GetKind() == revokedAPIKey || e.GetKind() == "application" { // see isRevokedSince
+			e.FirstSeq = r.firstSeq(r.running, e.GetSeq())
+		}
+		r.recordRevocation(e)
 	})
+}
+
+// firstSeq is View.FirstSeq. A failed read fails the restore.
+func (r *restore) firstSeq(v *state.View, seq uint64) uint64 {
+	first, err := v.FirstSeq(seq)
+	r.Fail(err)
+	return first
+}
+
+// isRevokedSince reports whether the running cluster has a revocation that the backup lacks. One that an earlier restore has only
+// recorded again does not count.
+func (r *restore) isRevokedSince(tenant, kind, target string, issuedBefore int64) bool {
+	running, ok := r.running.Revocation(tenant, "", kind, target, issuedBefore)
+	if !ok {
+		return false
+	}
+	backed, ok := r.backup.Revocation(tenant, "", kind, target, issuedBefore)
+	return !ok || r.firstSeq(r.running, running.Seq) != r.firstSeq(r.backup, backed.Seq)
 }
 
 // endTokens revokes all tokens that a tenant has issued so far, in this history or any other. Sessions, codes
@@ -120,18 +142,23 @@ func (r *restore) renewAPIKeys() error {
 // removes a key without a revocation, and that tells for as long as those are stored. So an undo returns such keys.
 func (r *restore) mayReturn(k *state.APIKey) bool {
 	tenant := k.GetTenant()
-	isRevokedSince := func(kind, target string, issuedBefore int64) bool {
-		was, _ := r.backup.Revocation(tenant, "", kind, target, issuedBefore)
-		is, _ := r.running.Revocation(tenant, "", kind, target, issuedBefore)
-		return is.ExpiresAt > was.ExpiresAt
+	if r.isRevokedSince(tenant, revokedAPIKey, k.GetId(), 0) {
+		return false
 	}
+	if !r.isKnown {
+		return true
+	}
+
 	older, _ := r.backup.Tenant(tenant)
 	newer, _ := r.running.Tenant(tenant)
-	hasEnded := isRevokedSince("application", k.GetApplication(), 0) || isRevokedSince("application", k.GetApplication(), 1) ||
-		newer.GetSessionsAfter() > older.GetSessionsAfter()
-	isRecent := r.isOwnPast && r.continues(tenant) && r.now < r.backup.Clock()+state.APIKeyRetention*1000
-	wasOnlyRemoved := isRecent && !hasEnded
-	return !isRevokedSince(revokedAPIKey, k.GetId(), 0) && (wasOnlyRemoved || !r.isKnown)
+	if newer.GetSessionsHead() > older.GetSessionsHead() || newer.GetSessionsAfter() > older.GetSessionsAfter() {
+		return false
+	}
+	if r.isRevokedSince(tenant, "application", k.GetApplication(), 0) || r.isRevokedSince(tenant, "application", k.GetApplication(), 1) {
+		return false
+	}
+
+	return r.isOwnPast && r.continues(tenant) && r.now < r.backup.Clock()+state.APIKeyRetention*1000
 }
 
 // outlastRestore prolongs the revocation of an application while an undo can return API keys that it covers.

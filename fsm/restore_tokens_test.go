@@ -158,6 +158,50 @@ func TestAPIKeysGoOnUnlessTheyWereEnded(t *testing.T) {
 	}
 }
 
+func TestARestoreKeepsAnAPIKeyRevokedThatWasAlsoRevokedInTheSecondOfTheBackup(t *testing.T) {
+	t.Parallel()
+	regenerate := putAPIKeyCommand("newer")
+	regenerate.Key.Replaces = "older"
+	for name, since := range map[string]command.Command{
+		"it is regenerated":          regenerate,
+		"its application is revoked": revocation("application", "a1", 0, seconds(600)),
+	} {
+		n := newNodeForAPIKeys(t)
+		n.must(putAPIKeyCommand("older"))
+		n.deleteAndUndeleteApplication("a1")
+		backup := n.snapshot()
+		n.must(since)
+
+		n.restoreWith(t, backup, nil)
+		assert.False(t, n.hasLiveAPIKey("older"), name)
+	}
+}
+
+func TestAnUndoReturnsAnAPIKeyThatHadComeBackFromTheBin(t *testing.T) {
+	t.Parallel()
+	n := newNodeForAPIKeys(t)
+	backup := n.snapshot()
+	n.must(putAPIKeyCommand("newer"))
+	n.deleteAndUndeleteApplication("a1")
+	safety := n.snapshot()
+
+	n.restoreWith(t, backup, exactly)
+	require.False(t, n.hasLiveAPIKey("newer"))
+	n.restoreWith(t, safety, exactly)
+	assert.True(t, n.hasLiveAPIKey("newer"))
+}
+
+// deleteAndUndeleteApplication leaves the application enabled, and revocations of it and of its API keys behind.
+func (n *testNode) deleteAndUndeleteApplication(id string) {
+	n.must(&command.DeleteApplication{Tenant: "default", Id: id})
+	n.undelete("default", state.BinApplication, id)
+
+	app, err := n.View().Application("default", id)
+	require.NoError(n.t, err)
+	app.Disabled = false
+	n.must(&command.PutApplication{Application: app, Expect: app.GetGeneration()})
+}
+
 func TestANewerAPIKeyGoesOnUnlessTheRestoreIsExact(t *testing.T) {
 	t.Parallel()
 	n := newNodeForAPIKeys(t)

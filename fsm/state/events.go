@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -95,6 +96,20 @@ func eachEvent(fn func(*Event) bool) func(key, value []byte) error {
 // revocations of that kind are included. It reads only memory, so the result matches this view exactly.
 func (v *View) EachRevocation(kind string, fn func(*Event)) error {
 	return v.eachRevocationAt([]byte{tableRevocations}, kind, fn)
+}
+
+// FirstSeq returns the number under which the stored event seq was first recorded. See Event.FirstSeq.
+func (v *View) FirstSeq(seq uint64) (uint64, error) {
+	raw, err := v.db.Get(eventKey(seq))
+	if err != nil {
+		return 0, err
+	}
+
+	var e Event
+	if err := proto.Unmarshal(raw, &e); err != nil {
+		return 0, fmt.Errorf("event %d: %w", seq, err)
+	}
+	return cmp.Or(e.GetFirstSeq(), seq), nil
 }
 
 // HasEventsOf reports whether the log has an event of the tenant with one of these kinds. A failed read fails the batch.

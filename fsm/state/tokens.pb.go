@@ -448,6 +448,7 @@ type Event struct {
 	IssuedBefore  int64                  `protobuf:"varint,6,opt,name=issued_before,json=issuedBefore,proto3" json:"issued_before,omitempty"` // seconds; 0: no limit
 	ExpiresAt     int64                  `protobuf:"varint,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds; 0: stays until it is replaced
 	Data          []byte                 `protobuf:"bytes,8,opt,name=data,proto3" json:"data,omitempty"`
+	FirstSeq      uint64                 `protobuf:"varint,9,opt,name=first_seq,json=firstSeq,proto3" json:"first_seq,omitempty"` // of a revocation of API keys that a restore has recorded again: its number before any restore
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -536,6 +537,13 @@ func (x *Event) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+func (x *Event) GetFirstSeq() uint64 {
+	if x != nil {
+		return x.FirstSeq
+	}
+	return 0
 }
 
 // Consumed marks a one-time value as used, for example an assertion's jti or a code.
@@ -667,7 +675,7 @@ const file_fsm_state_tokens_proto_rawDesc = "" +
 	"\tdevice_id\x18\r \x01(\fR\bdeviceId\x12\x19\n" +
 	"\bknown_at\x18\x0e \x01(\x03R\aknownAt\x12\x1d\n" +
 	"\n" +
-	"kept_until\x18\x0f \x01(\x03R\tkeptUntil\"\xcd\x01\n" +
+	"kept_until\x18\x0f \x01(\x03R\tkeptUntil\"\xea\x01\n" +
 	"\x05Event\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -677,7 +685,8 @@ const file_fsm_state_tokens_proto_rawDesc = "" +
 	"\rissued_before\x18\x06 \x01(\x03R\fissuedBefore\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\a \x01(\x03R\texpiresAt\x12\x12\n" +
-	"\x04data\x18\b \x01(\fR\x04data\"\x84\x01\n" +
+	"\x04data\x18\b \x01(\fR\x04data\x12\x1b\n" +
+	"\tfirst_seq\x18\t \x01(\x04R\bfirstSeq\"\x84\x01\n" +
 	"\bConsumed\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x01 \x01(\x03R\texpiresAt\x12\x1a\n" +

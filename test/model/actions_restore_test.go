@@ -30,7 +30,6 @@ func (w *world) backUpAndRestore() {
 	w.tell("an operator takes a backup of the cluster")
 	file, saved := w.stage.operator.Send("GET", "/admin/v1/cluster/snapshot", nil), w.save()
 	w.check()
-	w.nextSecond() // a restore tells by their seconds which revocations of API keys are newer than the backup
 	for range w.dice.IntN(12) {
 		w.play(action{run: pick(w, actionsAfterBackup(exact))})
 	}
