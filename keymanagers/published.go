@@ -139,7 +139,8 @@ func publishedOperations(a *state.API) wire.API {
 	if a.IsMCP() {
 		return withMCPRules(out, a)
 	}
-	if len(a.GetScopes()) > 0 && !slices.ContainsFunc(out.Operations, func(r wire.Operation) bool { return r.Path == "/*" && r.Method == "*" }) {
+	coversAll := func(o wire.Operation) bool { return o.Path == "/*" && o.Method == "*" }
+	if len(a.GetScopes()) > 0 && !slices.ContainsFunc(out.Operations, coversAll) {
 		out.Operations = append(out.Operations, wire.Operation{Method: "*", Path: "/*", Scopes: a.GetScopes()})
 	}
 	return out

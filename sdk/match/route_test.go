@@ -32,7 +32,8 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 	}
 	for request, want := range map[string]string{
 		"root.example /admin/users": "admin /admin/users", "root.example /%62/x%2Fy": "root /b/x%2Fy",
-		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_operation", "a.example /twin": "unknown_operation",
+		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_operation",
+		"a.example /twin": "unknown_operation",
 		"root.example /a": "ambiguous_path", "root.example /deleted": "ambiguous_path", "root.example /adm%C4%B1n": "ambiguous_path",
 	} {
 		host, target, _ := strings.Cut(request, " ")
@@ -116,8 +117,8 @@ func FuzzRoute(f *testing.F) {
 	})
 }
 
-// FuzzOperationURI checks that a URI never passes without the scope if a URL parser turns it into a guarded one.
-func FuzzOperationURI(f *testing.F) {
+// FuzzResourceURI checks that a URI never passes without the scope if a URL parser turns it into a guarded one.
+func FuzzResourceURI(f *testing.F) {
 	for _, seed := range []string{
 		"file:///open/a", "file:/hr/pay", "file:hr/pay", "file://localhost/hr/pay", "file://x/hr/pay",
 		`file:///hr\pay`, " file:///hr/pay", "file:///a/%2e./hr/pay",

@@ -146,7 +146,7 @@ func TestAScopeOfOneVersionDoesNotCountAtAnother(t *testing.T) {
 
 	foreign := f.partners["acme"].Token("k1", object{"aud": ledger, "azp": "shop", "scp": "ledger:read ledger:erase"})
 	assert.Equal(t, "GET", f.listMethods(gateway.Request{Token: foreign}))
-	ask := newForm("grant_type", "client_credentials", "operation", ledger)
+	ask := newForm("grant_type", "client_credentials", "resource", ledger)
 	assert.Equal(t, "ledger:read ledger:write", f.key.Expect(200, "POST", "/oauth2/token", ask).Field("scope"))
 	ask.Set("scope", "ledger:erase")
 	assert.Equal(t, "invalid_scope", f.key.Expect(400, "POST", "/oauth2/token", ask).Field("error"))
@@ -188,7 +188,8 @@ func TestAScopeBelongsToItsAPI(t *testing.T) {
 	refusal := eve.Expect(403, "POST", apiImports, object{"document": ledgerDocument, "name": "lure"})
 	assert.Contains(t, refusal.Body, "belongs to the API ledger")
 	eve.Expect(403, "POST", "/admin/v1/apis", object{"name": "lure", "operations": needing("shared")})
-	unknown := eve.Expect(400, "POST", "/admin/v1/apis", object{"name": "lure", "key_managers": []string{"acme"}, "operations": needing("pay")})
+	unknown := eve.Expect(400, "POST", "/admin/v1/apis",
+		object{"name": "lure", "key_managers": []string{"acme"}, "operations": needing("pay")})
 	assert.Equal(t, []any{object{"kind": "scope", "name": "pay", "api": "lure"}}, unknown.JSON["missing"], "it could become anybody's")
 
 	eve.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay", "api": "lure"})
@@ -252,7 +253,7 @@ func TestAnOpenAPIRefusesTheAssignedScopeThatASubscriptionHasLost(t *testing.T) 
 			_, at := f.ask(nil)
 			f.decide(at, object{"state": "active", "scopes": []string{"ledger:read", "ledger:erase"}})
 			ask := func(scope string) gateway.Request {
-				form := newForm("grant_type", "client_credentials", "scope", scope, "operation", ledger)
+				form := newForm("grant_type", "client_credentials", "scope", scope, "resource", ledger)
 				return gateway.Request{Token: f.key.Expect(200, "POST", "/oauth2/token", form).Field("access_token")}
 			}
 			erasing, reading := ask("ledger:erase"), ask("ledger:read")

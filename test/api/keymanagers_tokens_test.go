@@ -146,7 +146,7 @@ func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
-	b.create("apis", map[string]any{"name": "orders", "subscription": "open", "key_managers": []string{"acme", "resident"}, "operations": []any{
+	b.create("apis", object{"name": "orders", "subscription": "open", "key_managers": []string{"acme", "resident"}, "operations": []any{
 		map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}, map[string]any{
 			"method": "DELETE", "path": "/orders/{id}", "scopes": []string{"admin"},
 		},

@@ -85,7 +85,8 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 	h.check(apiCall{method: "POST", path: refresh, body: "tenant=default&key_manager=acme&kid=k9", auth: auth, status: 200})
 	h.check(apiCall{method: "POST", path: refresh, body: "tenant=nobody&key_manager=acme", auth: auth, status: 404})
 	p.Close()
-	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=acme_2", auth: auth, status: 502, code: "key_manager_failed"})
+	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=acme_2", auth: auth,
+		status: 502, code: "key_manager_failed"})
 
 	const data = "/internal/data/v1/"
 	h.checkAdmin("PATCH", "tenants/default", object{"wso2_gateways": true}, 200)

@@ -17,7 +17,7 @@ func TestAnExportShowsAndUndoesLaterChanges(t *testing.T) {
 	exported := e.run(0, "export").out
 	e.run(0, "api", "update", "stock", "--public", "GET /*", "--sandbox", "--yes")
 	e.line(0, "client update till --scope read --set skip_consent=true")
-	e.apply(3, exported, "--dry-run").says("clear resources", "clear sandbox", "clear scope", "clear skip_consent").wroteNothing()
+	e.apply(3, exported, "--dry-run").says("clear operations", "clear sandbox", "clear scope", "clear skip_consent").wroteNothing()
 	e.apply(0, exported, "--yes")
 	assert.Equal(t, exported, e.run(0, "export").out)
 }

@@ -144,7 +144,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 	}
 	samples := map[string]string{
 		"grant": "password refresh_token", "grant-type": "password refresh_token", "id-token-claim": "email name", "host": "#.test",
-		"redirect-uri": "https://#.example/cb", "operation": "urn:#", "api operation": "GET|/#=#", "public": "PUT|/#", "closed": "POST|/#",
+		"redirect-uri": "https://#.example/cb", "resource": "urn:#", "api operation": "GET|/#=#", "public": "PUT|/#", "closed": "POST|/#",
 		"tool": "#=#", "mcp-rule": "prompts/get|#=#", "url": "ldaps://#.example", "service": "HTTP/#",
 		"token-claim": "t#=roles", "fixed-claim": "f#=1", "claim": "#=#", "scope claim": "#", "attribute": "#=1", "bound-claim": "#=1",
 		"client-rule": "#:sub=#", "connection": "client_id=a initial_access_token=b", "kerberos-realm role": "S-1-5-32-1=one S-1-5-32-2=two",

@@ -220,7 +220,7 @@ func TestAChangeFirstSaysWhomItLocksOut(t *testing.T) {
 		assert.NotContains(t, e.line(0, line).says(loss).out, loss)
 	}
 
-	e.line(0, "client create --id batch --set operations=[\"ledger\"]")
+	e.line(0, "client create --id batch --set resources=[\"ledger\"]")
 	e.line(1, "api create ledger --audience ledger").says(`client "batch" loses access`, "add --yes").wroteNothing()
 	e.line(0, "api create ledger --audience ledger --yes").says("Only subscribers can call it")
 	e.line(0, "subscription create ledger --client-id job").says(`client "job" gains access to "ledger"`)
