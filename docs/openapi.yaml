@@ -5576,7 +5576,7 @@ paths:
         - {name: application, in: query, schema: {type: string}}
         - {name: client_id, in: query, schema: {type: string}}
         - {name: key_manager, in: query, schema: {type: string}}
-        - {name: state, in: query, description: '`requested` includes those with `production_requested`', schema: {type: string, enum: [requested, declined, active, blocked]}}
+        - {name: state, in: query, description: '`requested` includes the active ones that ask for more', schema: {type: string, enum: [requested, declined, active, blocked]}}
       responses:
         '200':
           description: The list
@@ -5589,7 +5589,7 @@ paths:
       operationId: createSubscription
       tags: [Subscriptions]
       summary: Subscribe an application or a client, or block it
-      description: A block replaces a subscription or a request that exists.
+      description: A block also works for a subscription or a request that exists, and changes nothing else of it.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -5633,8 +5633,9 @@ paths:
     patch:
       operationId: decideSubscription
       tags: [Subscriptions]
-      summary: Approve or block a subscription
+      summary: Change what a subscription grants, block it, or decline its request
       description: |-
+        Members that are left out stay as they are, and so does a request for more.
         The tokens for the API's audience that it no longer covers are revoked.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
@@ -5663,7 +5664,7 @@ paths:
     delete:
       operationId: deleteSubscription
       tags: [Subscriptions]
-      summary: Delete a subscription, or decline a request
+      summary: Delete a subscription
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -5683,6 +5684,67 @@ paths:
               schema: {$ref: '#/components/schemas/Revocation'}
         '204':
           description: Deleted
+          headers: *request-id
+        <<: *delete-problems
+        '429': {$ref: '#/components/responses/P429'}
+
+  /admin/v1/subscriptions/{id}/approve:
+    post:
+      operationId: approveSubscription
+      tags: [Subscriptions]
+      summary: Grant a request, or a part of it
+      description: |-
+        Send the `generation` that you have seen as `If-Match`. Without that, a request with `request_changed` gets 409, as does a
+        subscription that is blocked or asks for nothing.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SubscriptionApproval'}
+      responses:
+        '200':
+          description: Approved
+          headers: *etag
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Subscription'}
+        <<: *update-problems
+        '429': {$ref: '#/components/responses/P429'}
+
+  /admin/v1/subscriptions/{id}/unblock:
+    post:
+      operationId: unblockSubscription
+      tags: [Subscriptions]
+      summary: Lift a block
+      description: What was granted counts again, and what was asked waits again. A subscription that has neither is deleted.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
+      responses:
+        '200':
+          description: The subscription or, if it is deleted, the receipt that was requested
+          headers: *no-store
+          content:
+            application/json:
+              schema: {type: object, additionalProperties: true}
+        '204':
+          description: It was only a block, and is deleted
           headers: *request-id
         <<: *delete-problems
         '429': {$ref: '#/components/responses/P429'}
@@ -9435,8 +9497,8 @@ paths:
       tags: [Applications]
       summary: Ask for a subscription
       description: |-
-        It is active at once if the API allows self-service. Asking again for all keys widens one for the sandbox.
-        Further scopes wait in `requested_scopes` if somebody must approve them. A request takes nothing from an active subscription.
+        Self-service grants it at once, apart from `assigned_only` scopes. It waits for an approver if one has set this subscription's
+        terms, or has blocked another application of the same owner at this API. A request takes nothing from what is granted.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -9512,8 +9574,7 @@ paths:
       tags: [Applications]
       summary: Give up a subscription, unless it is blocked
       description: |-
-        It is also refused if an approver has taken access away, until the subscription covers all keys again. Likewise if she has
-        picked a plan other than the default at an API that needs no approval.
+        It is also refused if a new one would undo an approver's choice of plan, keys or scopes, because the API needs no approval.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -9918,8 +9979,7 @@ paths:
       tags: [Applications]
       summary: Give up a subscription, unless it is blocked
       description: |-
-        It is also refused if an approver has taken access away, until the subscription covers all keys again. Likewise if she has
-        picked a plan other than the default at an API that needs no approval.
+        It is also refused if a new one would undo an approver's choice of plan, keys or scopes, because the API needs no approval.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -13939,7 +13999,7 @@ components:
     Subscription:
       type: object
       description: Lets an application, or a client that has none, call an API. After a change with `wait=gateways`, it has the members of a receipt too
-      required: [id, api, state, keys, scopes, all_scopes, generation, created_at, updated_at]
+      required: [id, api, state, scopes, all_scopes, generation, created_at, updated_at]
       properties:
         id: {type: string}
         api: {type: string}
@@ -13954,15 +14014,17 @@ components:
         message: {type: string, description: Of the last request}
         reason: {type: string, description: Why the last request was declined}
         state: {type: string, enum: [requested, declined, active, blocked]}
-        keys: {type: string, enum: [all, sandbox]}
+        granted_by: {type: string, enum: [approver, rule], description: "Who has set what is granted. `rule` is the API's self-service. Absent if nothing is granted"}
+        keys: {type: string, enum: [all, sandbox], description: 'Like `scopes`, what is granted or, in the state `requested`, what is asked. Absent if there is neither'}
+        request_changed: {type: boolean, description: 'The request that waits replaces another, so its approval needs `If-Match`'}
         production_requested: {type: boolean, description: 'It covers the sandbox, and its developer has asked for all keys'}
         scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that it gives while it is active. At an API that is not open, tokens and API keys count only for these"}
         all_scopes: {type: boolean, description: "True if it has all that are not `assigned_only`, also later ones. For a client without an application, it then limits nothing"}
-        requested_scopes: {type: array, items: {type: string}, description: 'Its developer has asked for these too. Only a decision that names them in `scopes` gives them'}
+        requested_scopes: {type: array, items: {type: string}, description: 'It is active, and its developer has asked for these too'}
         role: {type: string, description: "Nobody has approved it. It is active while the application's owner has this role"}
         plan: {type: string, description: "The approver's pick. It counts while the API offers it"}
         effective_plan: {$ref: '#/components/schemas/PlanLimits'}
-        generation: {type: integer, format: int64, description: 'The version number in the ETag. Send it as `If-Match`, or an approval or a deletion lifts a block that was set meanwhile'}
+        generation: {type: integer, format: int64, description: 'The version number in the ETag. Send it as `If-Match` to decide about the version that you have seen'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}
         seq: {type: integer, format: int64}
@@ -14202,22 +14264,29 @@ components:
         application: {type: string, description: 'The ID of an application of the tenant, or of one that is shared with it'}
         client_id: {type: string, description: Instead of an application}
         key_manager: {type: string, description: Of the client. The default is the built-in one}
-        state: {type: string, enum: [requested, active, blocked], description: The default is active}
+        state: {type: string, enum: [requested, active, blocked], description: 'The default is active. A block that names neither keys nor scopes grants nothing once it is lifted'}
         keys: {type: string, enum: [all, sandbox], description: The default is all}
         plan: {type: string, description: "One of the API's plans. Without it, the subscription follows the API's default"}
         scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes. The default is `all_scopes`"}
         all_scopes: {type: boolean, description: 'Instead of `scopes`: all that are not `assigned_only`, also later ones'}
 
+    SubscriptionApproval:
+      type: object
+      additionalProperties: false
+      properties:
+        keys: {type: string, enum: [all, sandbox], description: 'With `sandbox`, a request for all keys stays open as `production_requested`'}
+        scopes: {type: array, maxItems: 1000, items: {type: string}, description: Only these of the scopes that it asks for}
+        plan: {type: string, description: "One of the API's plans, or an empty string to follow its default"}
+
     SubscriptionDecision:
       type: object
       additionalProperties: false
       properties:
-        state: {type: string, enum: [requested, declined, active, blocked], description: '`declined` turns down what was asked for. An active subscription stays active'}
+        state: {type: string, enum: [declined, active, blocked], description: '`declined` turns down what was asked for, and leaves what is granted. `active` is for programs that keep a desired state: it lifts a block and, if nothing is granted, grants the named terms, or else those of the request'}
         reason: {type: string, maxLength: 2000, description: "With `declined`: a text for the application's developer"}
-        keys: {type: string, enum: [all, sandbox], description: 'With `sandbox`, a request for all keys stays open as `production_requested`'}
-        production_requested: {type: boolean, description: False declines that request}
+        keys: {type: string, enum: [all, sandbox], description: The key types that it covers}
         plan: {type: string, description: "One of the API's plans, or an empty string to follow its default"}
-        scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes, in place of its present ones. This also answers `requested_scopes`"}
+        scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes, in place of its present ones"}
         all_scopes: {type: boolean, description: 'Instead of `scopes`: all that are not `assigned_only`, also later ones'}
 
     DryRunResult:

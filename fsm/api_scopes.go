@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
@@ -57,9 +56,11 @@ func (s step) withdrawChosenScopes(api *state.API) error {
 		if err != nil {
 			return err
 		}
-		if kept := without(old.GetScopes(), api.GetAssignedScopes()); old.GetSelfMade() && len(kept) < len(old.GetScopes()) {
+		chosen := old.GetGranted().GetScopes()
+		if kept := without(chosen, api.GetAssignedScopes()); old.RestsOnRule() && len(kept) < len(chosen) {
 			next := cloneOf(old)
-			next.Scopes, next.WantedScopes = kept, slices.Concat(old.GetWantedScopes(), without(old.GetScopes(), kept))
+			next.Asked = old.GetGranted().With(api, old.GetAsked())
+			next.Granted.Scopes = kept
 			s.storeSubscription(old, next)
 		}
 	}
@@ -70,11 +71,11 @@ func (s step) withdrawChosenScopes(api *state.API) error {
 // gateways count every scope at an open API. old and next may be nil.
 func (s step) revokeAssignedScopes(api *state.API, old, next *state.Subscription) {
 	_, application := subscription.ApplicationIn(old.GetHolder())
-	if application == "" || old.GetState() != state.SubscriptionActive || api.GetUnconfirmed() {
+	if application == "" || !old.IsActive() || api.GetUnconfirmed() {
 		return
 	}
 	lost := slices.DeleteFunc(old.ScopesAt(api), func(scope string) bool { return !slices.Contains(api.GetAssignedScopes(), scope) })
-	if next.GetState() == state.SubscriptionActive {
+	if next.IsActive() {
 		lost = without(lost, next.ScopesAt(api))
 	}
 	if len(lost) == 0 {
@@ -168,7 +169,7 @@ func (s step) followSubscription(changed *state.Subscription) {
 		return
 	}
 	hasScopes := s.ScopesOfAPI(tenant, changed.GetApi()) != nil // not after its deletion, which reviews API keys by itself
-	if hasScopes || changed.GetLimited() {
+	if hasScopes || changed.ScopeRule().Limited {
 		s.Fail(s.publishForeignKeys(tenant, changed.GetHolder()))
 	}
 	if hasScopes {
@@ -187,29 +188,7 @@ func (s step) publishForeignKeys(tenant, holder string) error {
 	return errors.Join(err, s.publishKeys(tenant, nil, keys...))
 }
 
-// askForScopes sets the scopes of next, the result of the request c. old may be nil. A request takes nothing from an active
-// subscription, and what needs a decision waits in wanted_scopes: assigned_only scopes, and more than an approver has given.
-func askForScopes(api *state.API, old, next *state.Subscription, c *command.RequestSubscription, isSelfService bool) {
-	next.Limited, next.Scopes, next.WantedScopes = old.GetLimited(), old.GetScopes(), old.GetWantedScopes()
-	if !c.GetNamesScopes() {
-		return
-	}
-	ordinary := without(c.GetScopes(), api.GetAssignedScopes())
-	switch {
-	case old.GetState() != state.SubscriptionActive && !old.GetNarrowed():
-		next.Limited, next.Scopes = true, ordinary
-	case isSelfService && old.GetLimited() && !old.GetNarrowed():
-		next.Scopes = slices.Concat(old.GetScopes(), without(ordinary, old.GetScopes()))
-	}
-	next.WantedScopes = without(c.GetScopes(), next.ScopesAt(api))
-}
-
 // losesScopes reports whether an active subscription is replaced by one that is for fewer scopes.
 func losesScopes(api *state.API, old, next *state.Subscription) bool {
-	return old.GetState() == state.SubscriptionActive && len(without(old.ScopesAt(api), next.ScopesAt(api))) > 0
-}
-
-// lacksDefaultScopes reports whether a subscription is for less than a new one would be.
-func lacksDefaultScopes(api *state.API, s *state.Subscription) bool {
-	return len(without((&state.Subscription{Holder: s.GetHolder()}).ScopesAt(api), s.ScopesAt(api))) > 0
+	return old.IsActive() && len(without(old.ScopesAt(api), next.ScopesAt(api))) > 0
 }

@@ -126,7 +126,8 @@ func (s step) residentClient(k *state.ApplicationKey) (*state.Client, bool) {
 	return nil, false
 }
 
-// deleteApplication removes an application with all of its keys.
+// deleteApplication removes an application with all of its keys. Its team cannot while it is blocked at an API, since the block
+// also holds for the other applications of its owner.
 func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, error) {
 	if !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
@@ -138,6 +139,15 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
+
+	subscriptions, err := s.SubscriptionsOf(c.GetTenant(), old.HolderIn(c.GetTenant()))
+	if err != nil {
+		return command.Result{}, err
+	}
+	if c.GetByDeveloper() && slices.ContainsFunc(subscriptions, (*state.Subscription).IsBlock) {
+		return reject(command.Disabled)
+	}
+
 	keys, err := s.ApplicationKeys(c.GetTenant(), c.GetId())
 	if err != nil {
 		return command.Result{}, err

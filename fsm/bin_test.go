@@ -77,14 +77,14 @@ func TestAnAPIWithThousandsOfSubscribersComesBackFromASnapshot(t *testing.T) {
 	holder := func(i int) string { return subscription.OfClient(7, fmt.Sprintf("%0400d", i)) } // together they exceed a row
 	for i := range subscribers {
 		n.must(&command.PutSubscription{
-			Subscription: &state.Subscription{Tenant: "default", Api: "orders", Holder: holder(i), State: state.SubscriptionActive},
+			Subscription: &state.Subscription{Tenant: "default", Api: "orders", Holder: holder(i), Granted: &state.Terms{}},
 		})
 	}
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "orders"})
 	require.NoError(t, n.Restore(bytes.NewReader(n.snapshot())))
 	n.undelete("default", state.BinAPI, "orders")
 	for i := range subscribers {
-		require.Equal(t, state.SubscriptionActive, recordOnly(n.View().Subscription("default", "orders", holder(i))).GetState())
+		require.Equal(t, state.SubscriptionActive, recordOnly(n.View().Subscription("default", "orders", holder(i))).State())
 	}
 }
 

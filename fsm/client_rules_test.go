@@ -93,7 +93,9 @@ func TestSubscriptionsDoNotPassFromARegisteredClientToADocument(t *testing.T) {
 			n.must(documentTenant(0, "a.example"))
 			n.must(c.create)
 			n.must(&command.PutAPI{Api: &state.API{Tenant: "open", Name: "orders", EveryKeyManager: true}})
-			n.must(&command.PutSubscription{Subscription: &state.Subscription{Tenant: "open", Api: "orders", Holder: holder, State: c.had}})
+			n.must(&command.PutSubscription{Subscription: &state.Subscription{
+				Tenant: "open", Api: "orders", Holder: holder, Granted: &state.Terms{}, Blocked: c.had == state.SubscriptionBlocked,
+			}})
 			if c.deletesAPI {
 				n.must(&command.DeleteAPI{Tenant: "open", Name: "orders"})
 			}
@@ -101,7 +103,7 @@ func TestSubscriptionsDoNotPassFromARegisteredClientToADocument(t *testing.T) {
 			if c.deletesAPI {
 				n.undelete("open", state.BinAPI, "orders")
 			}
-			assert.Equal(t, c.want, recordOnly(n.View().Subscription("open", "orders", holder)).GetState())
+			assert.Equal(t, c.want, recordOnly(n.View().Subscription("open", "orders", holder)).State())
 		})
 	}
 }

@@ -22,7 +22,7 @@ func (s step) resetCount(c *command.ResetCount) (command.Result, error) {
 	}
 	api, errAPI := s.API(c.GetTenant(), c.GetApi())
 	old, errOld := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
-	if err := errors.Join(errAPI, errOld); err != nil || old.GetState() != state.SubscriptionActive {
+	if err := errors.Join(errAPI, errOld); err != nil || !old.IsActive() {
 		return command.Result{Reject: command.NotFound}, err
 	}
 	next := cloneOf(old)

@@ -24,7 +24,7 @@ func apiWithPlans(names ...string) *state.API {
 
 func subscribeToPlans() *command.PutSubscription {
 	return &command.PutSubscription{
-		Subscription: &state.Subscription{Tenant: "default", Api: "metered", Holder: "app/a1", State: state.SubscriptionActive},
+		Subscription: &state.Subscription{Tenant: "default", Api: "metered", Holder: "app/a1", Granted: &state.Terms{}},
 	}
 }
 

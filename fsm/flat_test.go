@@ -148,7 +148,7 @@ func actsOnFirstPart() map[string]command.Command {
 	narrowed.OnlyRoles = p.names("boss")
 	withScope := p.api("new")
 	withScope.Scopes = p.names("new")
-	blocked := &state.Subscription{Tenant: tenant, Api: p.name("orders"), Holder: p.holder(), State: state.SubscriptionBlocked}
+	blocked := &state.Subscription{Tenant: tenant, Api: p.name("orders"), Holder: p.holder(), Blocked: true}
 	handedOver := &state.Application{Tenant: tenant, Id: p.application(), Owner: p.name("member")}
 	return map[string]command.Command{
 		"delete an API":             &command.DeleteAPI{Tenant: tenant, Name: p.name("orders")},

@@ -79,12 +79,12 @@ func TestOnlyTheLastAPIThatGuardsAnAudienceMustStay(t *testing.T) {
 		}})
 	}
 	subscribe := func(api string) {
-		s := &state.Subscription{Tenant: "default", Api: api, Holder: "0/shop", State: state.SubscriptionActive}
+		s := &state.Subscription{Tenant: "default", Api: api, Holder: "0/shop", Granted: &state.Terms{}}
 		n.must(&command.PutSubscription{Subscription: s})
 	}
 	subscribe("v2")
 	n.must(&command.PutSubscription{Subscription: &state.Subscription{
-		Tenant: "default", Api: "v1", Holder: "0/app", State: state.SubscriptionActive, // or it could simply be taken back
+		Tenant: "default", Api: "v1", Holder: "0/app", Granted: &state.Terms{}, // or it could simply be taken back
 	}})
 	n.mustReject(&command.DeleteAPI{Tenant: "default", Name: "v1"}, command.Conflict)
 	subscribe("v1")

@@ -387,7 +387,7 @@ func (r *restore) keepBlocks(tenant string) error {
 		}
 	}
 	for _, block := range blocks {
-		r.addBlock(cloneOf(block))
+		r.addBlock(block)
 	}
 	for _, block := range blocks {
 		if manager, id := subscription.ClientIn(block.GetHolder()); block.GetPassedFrom() != "" {

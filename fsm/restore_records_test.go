@@ -255,7 +255,7 @@ func TestNewerRestrictionsOutlastARestore(t *testing.T) {
 	})
 	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "apart"}})
 	holder := subscription.OfClient(0, "blocked")
-	block := &state.Subscription{Tenant: "default", Api: "strict", Holder: holder, State: state.SubscriptionBlocked}
+	block := &state.Subscription{Tenant: "default", Api: "strict", Holder: holder, Blocked: true}
 	n.must(&command.PutSubscription{Subscription: block})
 	n.must(&command.PutCredential{Credential: testCredential("u1", "p2", "passkey")})
 	n.must(&command.DeleteCredential{Tenant: "default", User: "u1", Id: "p1"})

@@ -138,7 +138,7 @@ func restrictsAccess(record proto.Message) bool {
 	case *state.Scope: // its name may be free for all
 		return m.IsRestricted()
 	case *state.Subscription:
-		return m.IsBlock() || m.GetNarrowed()
+		return m.IsBlock() || m.GetByApprover() && (m.Terms().GetSandboxOnly() || m.Terms().GetLimited())
 	case *state.ApplicationKey: // its client goes on without the application's limits
 		return m.GetMapped()
 	case *state.Credential:

@@ -141,7 +141,7 @@ func TestABlockOfItsClientIsAUseOfAKeyManager(t *testing.T) {
 	holder := subscription.OfClient(n.changeWorld(func(*state.KeyManager) {}).GetId(), "shop")
 	n.must(&command.PutAPI{Api: closedAPI()})
 	n.must(&command.PutSubscription{
-		Subscription: &state.Subscription{Tenant: "default", Api: "closed", Holder: holder, State: state.SubscriptionBlocked},
+		Subscription: &state.Subscription{Tenant: "default", Api: "closed", Holder: holder, Blocked: true},
 	})
 	n.mustReject(&command.DeleteKeyManager{Tenant: "default", Name: "world"}, command.Conflict)
 	n.must(&command.DeleteSubscription{Tenant: "default", Api: "closed", Holder: holder})
@@ -184,7 +184,7 @@ func TestOnlyAPurgeForgetsAKeyManagersRevocationsAndBlocks(t *testing.T) {
 		id := n.changeWorld(func(m *state.KeyManager) { m.Global = true }).GetId()
 		n.must(&command.PutAPI{Api: closedAPI()})
 		n.must(&command.PutSubscription{Subscription: &state.Subscription{
-			Tenant: "default", Api: "closed", Holder: subscription.OfClient(id, "shop"), State: state.SubscriptionBlocked,
+			Tenant: "default", Api: "closed", Holder: subscription.OfClient(id, "shop"), Blocked: true,
 		}})
 		for _, onlyHere := range []bool{false, true} {
 			n.must(&command.Revoke{Tenant: "default", KeyManager: "world", TargetKind: "subject", Target: "ann", OnlyHere: onlyHere})

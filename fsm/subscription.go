@@ -6,128 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
-
-// requestSubscription applies an API's policy to the request of an application.
-func (s step) requestSubscription(c *command.RequestSubscription) (command.Result, error) {
-	tenant, holder := c.GetTenant(), subscription.OfApplication("", c.GetApplication())
-	if !validIDs(tenant, c.GetApi(), subscription.Name(c.GetApi(), holder)) || !validScopes(c.GetScopes()) {
-		return reject(command.Invalid)
-	}
-	if !fitsKey(c.GetRequester()) || len(c.GetMessage()) > state.MaxSubscriptionText {
-		return reject(command.Invalid)
-	}
-	api, errAPI := s.API(tenant, c.GetApi())
-	app, errApp := s.Application(tenant, c.GetApplication())
-	old, errOld := s.Subscription(tenant, c.GetApi(), holder)
-	hasRole, errRole := s.ownerHasRole(app, api.GetSubscriptionRole())
-	switch err := errors.Join(errAPI, errApp, errOld, errRole); {
-	case err != nil:
-		return command.Result{}, err
-	case api == nil, app == nil:
-		return reject(command.NotFound)
-	case old.IsBlock():
-		return reject(command.Disabled)
-	}
-	next := &state.Subscription{
-		Tenant: tenant, Api: c.GetApi(), Holder: holder, State: state.SubscriptionRequested, SandboxOnly: c.GetSandboxOnly(),
-		Plan: old.GetPlan(),
-	}
-	// An application without an owner has no roles, so an administrator's request counts as the decision.
-	isDecided := app.GetOwner() == "" && !c.GetByDeveloper()
-	// An open API grants nothing, or whoever had asked would stay in when it is closed.
-	switch {
-	case old.Access().Covers(c.GetSandboxOnly()):
-		next = cloneOf(old)
-	case api.GetSubscription() == state.SelfService && isDecided:
-		next.State = state.SubscriptionActive
-	case api.GetSubscription() == state.SelfService && hasRole:
-		next.State, next.SelfMade, next.Role = state.SubscriptionActive, true, api.GetSubscriptionRole()
-	case old.GetState() == state.SubscriptionActive:
-		next = cloneOf(old)
-		next.WantsProduction = true
-	}
-	askForScopes(api, old, next, c, api.GetSubscription() == state.SelfService && (isDecided || hasRole))
-	next.Narrowed = old.GetNarrowed() && (!next.Access().Covers(false) || lacksDefaultScopes(api, next))
-	// A repetition writes nothing, or a flood of them could keep overtaking a block.
-	isAsked := old.GetState() == state.SubscriptionRequested && (next.GetSandboxOnly() || !old.GetSandboxOnly())
-	if isAsked && next.GetState() == state.SubscriptionRequested {
-		asked := cloneOf(old)
-		asked.Limited, asked.Scopes, asked.WantedScopes = next.GetLimited(), next.GetScopes(), next.GetWantedScopes()
-		next = asked
-	}
-	if proto.Equal(old, next) {
-		return command.Result{Generation: old.GetGeneration()}, nil
-	}
-	next.Requester, next.Message, next.Reason = c.GetRequester(), c.GetMessage(), ""
-	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
-}
-
-// ownerHasRole reports whether an application, which may be nil, has a role by its owner. Everybody has the role "".
-func (s step) ownerHasRole(app *state.Application, role string) (bool, error) {
-	if role == "" {
-		return true, nil
-	}
-	owner, isActive, err := s.findOwner(app)
-	return owner != nil && isActive && s.HasRole(app.GetTenant(), owner, role), err
-}
-
-// putSubscription creates or replaces a subscription. Its API must exist, and so must the holder of a new one.
-func (s step) putSubscription(c *command.PutSubscription) (command.Result, error) {
-	next := c.GetSubscription()
-	if !validSubscription(next) {
-		return reject(command.Invalid)
-	}
-	api, errAPI := s.API(next.GetTenant(), next.GetApi())
-	old, errOld := s.Subscription(next.GetTenant(), next.GetApi(), next.GetHolder())
-	hasHolder, errHolder := s.hasHolder(next.GetTenant(), next.GetHolder())
-	if err := errors.Join(errAPI, errOld, errHolder); err != nil {
-		return command.Result{}, err
-	}
-	if api == nil || old == nil && !hasHolder {
-		return reject(command.NotFound)
-	}
-	replaces := c.GetExpect() == 0 && next.IsBlock() && !old.IsBlock() // its holder can withdraw and repeat a request at will
-	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted && !replaces {
-		return reject(r)
-	}
-	next.SandboxOnly = next.GetSandboxOnly() || replaces && old.GetSandboxOnly()
-	if replaces {
-		next.Requester, next.Message, next.Plan = old.GetRequester(), old.GetMessage(), cmp.Or(next.GetPlan(), old.GetPlan())
-	}
-	if replaces && !next.GetLimited() { // so that lifting the block gives no more than there was
-		next.Limited, next.Scopes = old.GetLimited(), old.GetScopes()
-	}
-	loses := func(sandbox bool) bool { return old.Access().Covers(sandbox) && !next.Access().Covers(sandbox) }
-	staysNarrowed := old.GetNarrowed() && (!next.Access().Covers(false) || lacksDefaultScopes(api, next))
-	losesKeys, hasFewerScopes := loses(false) || loses(true), losesScopes(api, old, next) && lacksDefaultScopes(api, next)
-	next.Narrowed = staysNarrowed || losesKeys || hasFewerScopes
-	grantsNoMore := next.GetState() == old.GetState() && next.Access() <= old.Access() && !losesScopes(api, next, old)
-	next.SelfMade, next.Role = next.GetSelfMade() && old.GetSelfMade() && grantsNoMore, old.GetRole()
-	if !next.GetSelfMade() { // somebody has decided, so it rests on that
-		next.Role = ""
-	}
-	next.WantsProduction, next.PassedFrom, next.OwnState = next.GetWantsProduction() && next.GetSandboxOnly(), "", ""
-	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
-}
-
-func validSubscription(s *state.Subscription) bool {
-	states := []string{state.SubscriptionRequested, state.SubscriptionDeclined, state.SubscriptionActive, state.SubscriptionBlocked}
-	if len(s.GetMessage()) > state.MaxSubscriptionText || len(s.GetReason()) > state.MaxSubscriptionText {
-		return false
-	}
-	hasValidScopes := validScopes(s.GetScopes()) && validScopes(s.GetWantedScopes()) && fitsKey(s.GetPlan())
-	return validIDs(s.GetTenant(), s.GetApi(), s.GetHolder(), s.Name()) && slices.Contains(states, s.GetState()) && hasValidScopes
-}
-
-func validScopes(names []string) bool {
-	return len(names) <= state.MaxSubscribedScopes && validIDs(names...)
-}
 
 // outlastsHolder reports whether s blocks another tenant's application, which that tenant could restore and share again.
 func outlastsHolder(s *state.Subscription) bool {
@@ -150,32 +31,6 @@ func (s step) hasHolder(tenant, holder string) (bool, error) {
 	_, exists := s.Client(tenant, id)
 	mayExist := manager != 0 || strings.HasPrefix(id, "https://")
 	return id != "" && (exists || mayExist), nil
-}
-
-func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result, error) {
-	if !fitsKey(c.GetTenant(), c.GetApi(), c.GetHolder()) {
-		return reject(command.Invalid)
-	}
-	old, err := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
-	if err != nil {
-		return command.Result{}, err
-	}
-	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
-		return reject(r)
-	}
-	api, err := s.API(c.GetTenant(), c.GetApi())
-	if err != nil {
-		return command.Result{}, err
-	}
-	needsNoApproval := api.IsOpen() || api.GetSubscription() == state.SelfService
-	escapesPlan := needsNoApproval && api.PlanNameOf(old) != api.GetDefaultPlan()
-	isLimited := old.IsBlock() || old.GetNarrowed() || escapesPlan
-	if c.GetBySubscriber() && isLimited { // or a file that describes it would create it without that limit
-		return reject(command.Disabled)
-	}
-	s.revokeUncovered(old, nil)
-	s.updateMappedClients(old, nil)
-	return command.Result{Seq: s.dropSubscription(old)}, nil
 }
 
 // storeSubscription writes next, and ends the tokens that it no longer covers. old may be nil. It returns the number of the
@@ -203,7 +58,7 @@ func (s step) revokeUncovered(old, next *state.Subscription) {
 	api, err := s.API(record.GetTenant(), record.GetApi())
 	s.Fail(err)
 	s.revokeAssignedScopes(api, old, next)
-	if next.GetState() == state.SubscriptionActive && losesScopes(api, old, next) {
+	if next.IsActive() && losesScopes(api, old, next) {
 		next = nil // a token does not tell by which subscription it has a scope
 	}
 	s.revokeUncoveredFor(api.AudiencesInForce(), api.Rule(), old, next)
@@ -277,7 +132,7 @@ func (s step) applySubscriptionRole(api *state.API) error {
 		if err != nil {
 			return err
 		}
-		if old.GetSelfMade() && old.GetRole() != api.GetSubscriptionRole() {
+		if old.RestsOnRule() && old.GetRole() != api.GetSubscriptionRole() {
 			next := cloneOf(old)
 			next.Role, next.Generation = api.GetSubscriptionRole(), s.index
 			s.PutSubscription(old, next)
@@ -291,7 +146,7 @@ func (s step) applySubscriptionRole(api *state.API) error {
 func copyBlocks(all []*state.Subscription, client state.ClientRef) (blocks []*state.Subscription) {
 	for _, s := range all {
 		block := &state.Subscription{
-			Tenant: client.Tenant, Api: s.GetApi(), Holder: client.Holder(), State: state.SubscriptionBlocked, PassedFrom: s.GetHolder(),
+			Tenant: client.Tenant, Api: s.GetApi(), Holder: client.Holder(), Blocked: true, PassedFrom: s.GetHolder(),
 		}
 		if s.IsBlock() && validIDs(block.Name()) {
 			blocks = append(blocks, block)
@@ -312,7 +167,7 @@ func (s step) passBlocksOn(all []*state.Subscription, client state.ClientRef) {
 func (s step) endSubscribedTokens(all []*state.Subscription, client state.ClientRef) {
 	for _, lost := range all {
 		lost = cloneOf(lost)
-		if lost.Holder = client.Holder(); lost.GetState() == state.SubscriptionActive {
+		if lost.Holder = client.Holder(); lost.IsActive() {
 			own, err := s.Subscription(client.Tenant, lost.GetApi(), client.Holder())
 			s.Fail(err)
 			s.revokeUncovered(lost, own)
@@ -320,7 +175,8 @@ func (s step) endSubscribedTokens(all []*state.Subscription, client state.Client
 	}
 }
 
-// addBlock stores a block, unless its API or its holder is missing, or the holder is blocked anyway.
+// addBlock blocks the holder of block, and leaves it the terms that it has here. It does nothing if the API or the holder is missing,
+// or the holder is blocked anyway.
 func (s step) addBlock(block *state.Subscription) {
 	old, errOld := s.Subscription(block.GetTenant(), block.GetApi(), block.GetHolder())
 	api, errAPI := s.API(block.GetTenant(), block.GetApi())
@@ -328,24 +184,29 @@ func (s step) addBlock(block *state.Subscription) {
 	if s.Fail(errors.Join(errOld, errAPI, errHolder)); api == nil || old.IsBlock() {
 		return
 	}
-	if block.GetPassedFrom() != "" {
-		block = cloneOf(block)
-		block.OwnState, block.SandboxOnly = old.GetState(), old.GetSandboxOnly()
-		block.Limited, block.Scopes, block.Plan = old.GetLimited(), old.GetScopes(), old.GetPlan()
+	if !exists && !outlastsHolder(block) {
+		return
 	}
-	if exists || outlastsHolder(block) {
-		s.storeSubscription(old, block)
+
+	next := &state.Subscription{Tenant: block.GetTenant(), Api: block.GetApi(), Holder: block.GetHolder()}
+	if old != nil {
+		next = cloneOf(old)
 	}
+	next.Blocked = true
+	next.PassedFrom = block.GetPassedFrom()
+	s.storeSubscription(old, next)
 }
 
 // removePassedBlock leaves a client with the subscription that it had before its application's block, if any.
 func (s step) removePassedBlock(block *state.Subscription) {
-	if block.GetOwnState() == "" {
+	if block.Terms() == nil {
 		s.dropSubscription(block)
 		return
 	}
+
 	own := cloneOf(block)
-	own.State, own.OwnState, own.PassedFrom = block.GetOwnState(), "", ""
+	own.Blocked = false
+	own.PassedFrom = ""
 	s.storeSubscription(block, own)
 }
 
@@ -461,15 +322,23 @@ func (s step) reviewRoles(all []*state.Subscription) error {
 		}
 		_, id := subscription.ApplicationIn(old.GetHolder())
 		app, errApp := s.Application(old.GetTenant(), id)
+		api, errAPI := s.API(old.GetTenant(), old.GetApi())
 		hasRole, errRole := s.ownerHasRole(app, old.GetRole())
-		if err := errors.Join(errApp, errRole); err != nil {
+		if err := errors.Join(errApp, errAPI, errRole); err != nil {
 			return err
 		}
 		if !hasRole {
 			next := cloneOf(old)
-			next.State, next.SelfMade, next.Role = state.SubscriptionRequested, false, ""
+			turnIntoRequest(api, next)
 			s.storeSubscription(old, next)
 		}
 	}
 	return nil
+}
+
+// turnIntoRequest takes back what the API's rule has granted, and lets it wait for an approver.
+func turnIntoRequest(api *state.API, s *state.Subscription) {
+	s.Asked = s.GetGranted().With(api, s.GetAsked())
+	s.Granted = nil
+	s.Role = ""
 }

@@ -22,7 +22,10 @@ func requestCommand(isSandboxOnly bool) *command.RequestSubscription {
 }
 
 func decision(next string, isSandboxOnly bool, expect uint64) *command.PutSubscription {
-	s := &state.Subscription{Tenant: "default", Api: "closed", Holder: "app/a1", State: next, SandboxOnly: isSandboxOnly}
+	s := &state.Subscription{Tenant: "default", Api: "closed", Holder: "app/a1", Blocked: next == state.SubscriptionBlocked}
+	if next != "" {
+		s.Granted = &state.Terms{SandboxOnly: isSandboxOnly}
+	}
 	return &command.PutSubscription{Subscription: s, Expect: expect}
 }
 
@@ -85,6 +88,7 @@ func TestASubscriberCannotGetRidOfABlock(t *testing.T) {
 	n.must(decision(state.SubscriptionBlocked, false, 0))
 	n.mustReject(requestCommand(false), command.Disabled)
 	n.mustReject(&command.DeleteSubscription{Tenant: "default", Api: "closed", Holder: "app/a1", BySubscriber: true}, command.Disabled)
+	n.mustReject(&command.DeleteApplication{Tenant: "default", Id: "a1", ByDeveloper: true}, command.Disabled)
 }
 
 func TestASubscriptionByRoleEndsWithTheRole(t *testing.T) {
@@ -108,7 +112,7 @@ func TestASubscriptionByRoleEndsWithTheRole(t *testing.T) {
 		n.must(requestCommand(false))
 		require.Equal(t, subscription.AllKeys, n.subscription().Access(), name)
 		lose(n)
-		assert.Equal(t, state.SubscriptionRequested, n.subscription().GetState(), name)
+		assert.Equal(t, state.SubscriptionRequested, n.subscription().State(), name)
 	}
 }
 

@@ -265,23 +265,38 @@ func (u undeletion) returnSubscription(p *state.BinPart) {
 	case !isSameHolder:
 		u.passToBin(state.BinClient, client, p)
 	}
+
+	isFree := old == nil || old.IsBlock() && old.Terms() == nil
 	switch {
-	case next.GetOwnState() != "" && isSameAPI && isSameHolder:
-		u.storeSubscription(old, next)
+	case isSameAPI && isSameHolder && isFree:
+		u.storeReturned(api, old, cloneOf(next))
 	case next.IsBlock():
 		u.addBlock(next)
-	case isSameAPI && isSameHolder && old == nil:
-		if next.GetSelfMade() && api.GetSubscription() == state.SelfService {
-			next.Role = api.GetSubscriptionRole()
-		} else if next.GetSelfMade() { // the API's owner has closed it, and could not see this one when she reviewed its subscribers
-			next.State, next.SelfMade, next.Role = state.SubscriptionRequested, false, ""
-		}
-		u.storeSubscription(nil, next)
-		u.Fail(u.reviewRoles([]*state.Subscription{next}))
 	}
 	if next.GetPassedFrom() != "" {
 		u.takeBlocksBack(state.ClientRef{Tenant: tenant, KeyManager: manager, ID: client})
 	}
+}
+
+// storeReturned stores a subscription from the bin under the API's present rule. block is nil, or a block that has come first.
+func (u undeletion) storeReturned(api *state.API, block, next *state.Subscription) {
+	if block != nil && !next.IsBlock() {
+		next.Blocked = true
+		next.PassedFrom = block.GetPassedFrom()
+	} else if block != nil && block.GetPassedFrom() == "" { // its own block must outlast its application's
+		next.PassedFrom = ""
+	}
+
+	switch {
+	case !next.RestsOnRule():
+	case api.GetSubscription() == state.SelfService:
+		next.Role = api.GetSubscriptionRole()
+	default: // the API's owner has closed it, and could not see this one when she reviewed its subscribers
+		turnIntoRequest(api, next)
+	}
+
+	u.storeSubscription(block, next)
+	u.Fail(u.reviewRoles([]*state.Subscription{next}))
 }
 
 func (u undeletion) passToBin(kind, id string, p *state.BinPart) {

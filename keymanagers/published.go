@@ -103,7 +103,7 @@ func PublishedSubscription(s *state.Subscription) *match.Subscription {
 	return &match.Subscription{
 		Tenant: s.GetTenant(), Name: s.Name(), Access: s.Access(), SubscriptionScopes: s.ScopeRule(),
 		Plan: s.GetPlan(), ResetAt: s.GetResetAt(),
-		Inactive: s.GetState() == state.SubscriptionRequested || s.GetState() == state.SubscriptionDeclined,
+		Inactive: !s.IsActive() && !s.IsBlock(),
 	}
 }
 

@@ -580,8 +580,13 @@ func (s *Service) remove(ctx context.Context, v *state.View, dev *Developer, c *
 			return err
 		}
 	}
+
 	c.Tenant, c.ByDeveloper = dev.Tenant, !dev.Admin
-	return s.cfg.Propose.Commit(ctx, c)
+	err = s.cfg.Propose.Commit(ctx, c)
+	if errors.Is(err, command.Disabled) {
+		return &Refused{CodeForbidden, "an API has blocked this application, so only an administrator can delete it; you can delete its keys"}
+	}
+	return err
 }
 
 // isRetriedDelete reports whether a request may be the retry of a successful deletion. That is so if it has

@@ -44,14 +44,20 @@ type SubscriptionInfo struct {
 	Message   string     `json:"message,omitempty"` // of the last request
 	Reason    string     `json:"reason,omitempty"`  // why that was declined
 
-	State               string `json:"state"`
-	Keys                string `json:"keys"`
-	ProductionRequested bool   `json:"production_requested,omitempty"`
-	Role                string `json:"role,omitempty"` // it is active while the application's owner has this role
+	State string `json:"state"`
+	Role  string `json:"role,omitempty"` // it is active while the application's owner has this role
 
-	Scopes          []string `json:"scopes"`                     // that it gives while it is active
-	AllScopes       bool     `json:"all_scopes"`                 // they follow the API
-	RequestedScopes []string `json:"requested_scopes,omitempty"` // further ones, which an approver must name
+	// These are what is granted or, in the state requested, what is asked. Keys is empty if there is neither.
+	Keys      string   `json:"keys,omitempty"`
+	Scopes    []string `json:"scopes"`
+	AllScopes bool     `json:"all_scopes"`           // they follow the API
+	GrantedBy string   `json:"granted_by,omitempty"` // approver or rule
+
+	// An active subscription asks for these beyond what it has.
+	ProductionRequested bool     `json:"production_requested,omitempty"`
+	RequestedScopes     []string `json:"requested_scopes,omitempty"`
+
+	RequestChanged bool `json:"request_changed,omitempty"` // so an approval must name the generation
 
 	Plan          string      `json:"plan,omitempty"`           // the approver's pick
 	EffectivePlan *plans.Plan `json:"effective_plan,omitempty"` // that one, or else the API's default
@@ -94,17 +100,43 @@ func CheckText(field, text string) error {
 // DescribeSubscription returns the JSON form of a subscription.
 func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo {
 	info := DescribeSubscriber(v, s)
-	info.State, info.Keys, info.ProductionRequested, info.Role = s.GetState(), AllKeys, s.GetWantsProduction(), s.GetRole()
-	info.Message, info.Reason = s.GetMessage(), s.GetReason()
-	info.Generation, info.CreatedAt, info.UpdatedAt = s.GetGeneration(), s.GetCreatedAt()/1000, s.GetUpdatedAt()/1000
-	if s.GetSandboxOnly() {
-		info.Keys = SandboxKeys
-	}
-	info.Scopes, info.AllScopes, info.RequestedScopes = policy.ListScopesOf(v, s), !s.GetLimited(), s.GetWantedScopes()
-	api, _ := v.API(s.GetTenant(), s.GetApi()) // without it, there is no plan
+	info.State = s.State()
+	info.Role = s.GetRole()
+	info.Message = s.GetMessage()
+	info.Reason = s.GetReason()
+	info.Generation = s.GetGeneration()
+	info.CreatedAt = s.GetCreatedAt() / 1000
+	info.UpdatedAt = s.GetUpdatedAt() / 1000
+
+	api, _ := v.API(s.GetTenant(), s.GetApi()) // without it, there are no scopes and no plan
 	plan, _ := v.PlanOf(api, s)
 	info.APIDisabled = api.GetDisabled()
-	info.Plan, info.EffectivePlan = s.GetPlan(), plan.Rule()
+	info.Plan = s.GetPlan()
+	info.EffectivePlan = plan.Rule()
+
+	info.Scopes = []string{}
+	if s.GetGranted() != nil || s.IsWaiting() {
+		info.Keys = SandboxKeys
+		if s.Terms().HasProduction() {
+			info.Keys = AllKeys
+		}
+		info.Scopes = policy.ListScopesOf(v, s)
+		info.AllScopes = !s.Terms().GetLimited()
+	}
+
+	switch {
+	case s.GetGranted() == nil:
+	case s.GetByApprover():
+		info.GrantedBy = "approver"
+	default:
+		info.GrantedBy = "rule"
+	}
+
+	info.RequestChanged = s.IsWaiting() && s.GetRevised()
+	if s.IsActive() {
+		info.ProductionRequested = s.GetAsked().HasProduction() && !s.GetGranted().HasProduction()
+		info.RequestedScopes = s.GetAsked().ScopesBeyond(api, s.GetGranted())
+	}
 	return info
 }
 
@@ -265,7 +297,8 @@ func (s *Service) Subscribe(
 	return Subscribed{stored, old == nil}, result, err
 }
 
-// Unsubscribe deletes a subscription that GetSubscription returns, unless an approver has blocked or narrowed it.
+// Unsubscribe deletes a subscription that GetSubscription returns, unless that would undo a block, or a limit at an API
+// that needs no approval.
 func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer, id string) (command.Result, error) {
 	old, err := s.GetSubscription(v, dev, id)
 	if err != nil {

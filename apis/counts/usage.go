@@ -246,7 +246,7 @@ func (r *reading) describeLimits(v *state.View, t *tally) error {
 		key := plans.Key{Tenant: r.Tenant, API: r.API, Caller: r.Holder, Sandbox: isSandbox}
 		isAdmitted := api.GetSandbox()
 		if !isSandbox {
-			isAdmitted = !found.GetSandboxOnly() || api.IsOpen()
+			isAdmitted = !found.Terms().GetSandboxOnly() || api.IsOpen()
 		}
 		if !isAdmitted || !r.covers(key) {
 			continue

@@ -44,7 +44,7 @@ func worstLevelFor(c command.Command) Level {
 	case *command.ReviewAPIKeys: // it finishes revocations
 		return Low
 	case *command.PutSubscription:
-		return lowIf(c.GetSubscription().GetState() == state.SubscriptionBlocked)
+		return lowIf(c.GetSubscription().IsBlock())
 	case *command.PutWebhook: // it disables a webhook, or replaces its secret
 		return lowIf(c.GetExpect() != 0)
 	case *command.RecordWebhookProgress: // without it, the next leader would repeat all events since the disk filled

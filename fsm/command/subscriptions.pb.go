@@ -135,7 +135,8 @@ func (x *RequestSubscription) GetMessage() string {
 }
 
 // PutSubscription stores the decision of an API's developer. It creates a subscription if expect is 0. Otherwise it
-// replaces the record, which must have the generation expect.
+// replaces the record, which must have the generation expect. A block with expect 0 also blocks a subscription that exists,
+// and changes nothing else of it.
 type PutSubscription struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Subscription  *state.Subscription    `protobuf:"bytes,1,opt,name=subscription,proto3" json:"subscription,omitempty"`
@@ -195,7 +196,7 @@ type DeleteSubscription struct {
 	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
 	Holder        string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"`
 	Expect        uint64                 `protobuf:"varint,4,opt,name=expect,proto3" json:"expect,omitempty"`
-	BySubscriber  bool                   `protobuf:"varint,5,opt,name=by_subscriber,json=bySubscriber,proto3" json:"by_subscriber,omitempty"` // who cannot delete a block
+	BySubscriber  bool                   `protobuf:"varint,5,opt,name=by_subscriber,json=bySubscriber,proto3" json:"by_subscriber,omitempty"` // who cannot get rid of a block or another limit that way
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

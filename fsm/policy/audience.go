@@ -49,7 +49,7 @@ func CallerOf(v *state.View, tenant string, app *state.Application, isSandbox bo
 
 // CallerOfSubscription returns the caller for the keys that a subscription covers: those for production, if it covers these.
 func CallerOfSubscription(v *state.View, s *state.Subscription) *Caller {
-	return &Caller{Holders: []string{s.GetHolder()}, IsSandbox: s.GetSandboxOnly(), v: v, tenant: s.GetTenant()}
+	return &Caller{Holders: []string{s.GetHolder()}, IsSandbox: s.Terms().GetSandboxOnly(), v: v, tenant: s.GetTenant()}
 }
 
 // CallerOfClient returns the caller for a client at any key manager. It fails only if the store cannot be read.

@@ -15,9 +15,9 @@ func TestWhoGetsATokenForAnAudience(t *testing.T) {
 	t.Parallel()
 	sandboxKey := key()
 	sandboxKey.Id = "sandbox"
-	requested := []*state.Subscription{{State: state.SubscriptionRequested}}
-	sandboxOnly := []*state.Subscription{{State: state.SubscriptionActive, SandboxOnly: true}}
-	blocked := []*state.Subscription{{State: state.SubscriptionBlocked}, {Api: "news", State: state.SubscriptionBlocked}}
+	requested := []*state.Subscription{{Asked: &state.Terms{}}}
+	sandboxOnly := []*state.Subscription{{Granted: &state.Terms{SandboxOnly: true}}}
+	blocked := []*state.Subscription{{Blocked: true}, {Api: "news", Blocked: true}}
 	notSubscribed := &APIRefusal{API: "orders", Verdict: subscription.NotSubscribed}
 	blockedAt := func(api string) error { return &APIRefusal{API: api, Verdict: subscription.IsBlocked} }
 	for _, tt := range []struct {
@@ -94,7 +94,7 @@ func TestOnlyADisabledVersionSharesItsAudienceWithoutASubscription(t *testing.T)
 			b.PutAPI(nil, &state.API{Tenant: tenantID, Name: "v1", NormalAudience: shared, KeyManagers: tt.v1, Disabled: tt.isDisabled})
 			b.PutAPI(nil, &state.API{Tenant: tenantID, Name: "v2", NormalAudience: shared, KeyManagers: tt.v2})
 			b.PutSubscription(nil, &state.Subscription{
-				Tenant: tenantID, Api: "v2", Holder: shop.HolderIn(tenantID), State: state.SubscriptionActive,
+				Tenant: tenantID, Api: "v2", Holder: shop.HolderIn(tenantID), Granted: &state.Terms{},
 			})
 		})
 		_, err := CallerOf(v, tenantID, shop, false).CheckAudience(audience)

@@ -81,7 +81,7 @@ func (w world) fill(b *state.Batch, subscriptions []*state.Subscription) {
 }
 
 func active(scopes ...string) []*state.Subscription {
-	return []*state.Subscription{{State: state.SubscriptionActive, Limited: scopes != nil, Scopes: scopes}}
+	return []*state.Subscription{{Granted: &state.Terms{Limited: scopes != nil, Scopes: scopes}}}
 }
 
 func key(scopes ...string) *state.Client {
@@ -93,7 +93,7 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 	sandboxKey, approvedKey := key(), key("write", "refund")
 	sandboxKey.Id, approvedKey.Approval = "sandbox", &state.Approval{By: "administrator"}
 	sandboxOnly := func() []*state.Subscription {
-		return []*state.Subscription{{State: state.SubscriptionActive, SandboxOnly: true}}
+		return []*state.Subscription{{Granted: &state.Terms{SandboxOnly: true}}}
 	}
 	for name, c := range map[string]struct {
 		subscriptions []*state.Subscription
@@ -101,8 +101,8 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 		want          []string
 	}{
 		"without a subscription":          {nil, key(), nil},
-		"with a request":                  {[]*state.Subscription{{State: state.SubscriptionRequested}}, key(), nil},
-		"with a block":                    {[]*state.Subscription{{State: state.SubscriptionBlocked}}, key("read"), nil},
+		"with a request":                  {[]*state.Subscription{{Asked: &state.Terms{}}}, key(), nil},
+		"with a block":                    {[]*state.Subscription{{Blocked: true}}, key("read"), nil},
 		"by default":                      {active(), key(), []string{"read", "write"}},
 		"read only":                       {active("read"), key(), []string{"read"}},
 		"an assigned scope":               {active("refund"), key(), []string{"refund"}},
@@ -114,7 +114,7 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 		"a sandbox key":                   {sandboxOnly(), sandboxKey, []string{"read", "write"}},
 		"production is not approved":      {sandboxOnly(), key(), nil},
 		"picked at an open API":           {nil, key("tiles", "edit"), []string{"tiles"}},
-		"asked for at an open API":        {[]*state.Subscription{{Api: "maps", State: state.SubscriptionRequested}}, key(), []string{"tiles"}},
+		"asked for at an open API":        {[]*state.Subscription{{Api: "maps", Asked: &state.Terms{}}}, key(), []string{"tiles"}},
 		"a client without an application": {active(), &state.Client{Tenant: tenantID, Id: "lone", Scopes: []string{"write"}}, []string{"write"}},
 	} {
 		w := newWorld(t, c.subscriptions...)

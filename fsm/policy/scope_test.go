@@ -148,7 +148,7 @@ func TestScopesOfAnAPIKeyThatNamesNone(t *testing.T) {
 		{"it has those of its subscriptions", active("write", "refund"), nil, []string{"refund", "write"}},
 		{"it has none that needs a role which its owner lacks", active("read", "audit"), nil, []string{"read"}},
 		{"it has none without a subscription", nil, nil, nil},
-		{"it has none while it is blocked", []*state.Subscription{{State: state.SubscriptionBlocked}}, nil, nil},
+		{"it has none while it is blocked", []*state.Subscription{{Blocked: true}}, nil, nil},
 		{"naming an API does not replace the subscription", nil, []string{"orders"}, nil},
 		{"naming an open API gives its scopes, except the assigned ones", active(), []string{"maps"}, []string{"tiles"}},
 	} {

@@ -207,8 +207,8 @@ func (c *Caller) hasScopeAt(api, name string) bool {
 func ListScopesOf(v *state.View, s *state.Subscription) []string {
 	api := v.ScopesOfAPI(s.GetTenant(), s.GetApi())
 	scopes := api.GetScopes()
-	if s.GetLimited() {
-		scopes = s.GetScopes()
+	if rule := s.ScopeRule(); rule.Limited {
+		scopes = rule.Names
 	}
 	return slices.DeleteFunc(append([]string{}, scopes...), func(name string) bool {
 		scope, _ := v.Scope(s.GetTenant(), name)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
@@ -24,19 +26,16 @@ func (a *API) SubscribableScopes() []string {
 
 // ScopeRule returns for which scopes the subscription counts.
 func (s *Subscription) ScopeRule() subscription.Scopes {
-	return subscription.Scopes{Limited: s.GetLimited(), Names: s.GetScopes()}
+	terms := s.Terms()
+	return subscription.Scopes{Limited: terms.GetLimited(), Names: terms.GetScopes()}
 }
 
 // ScopesAt returns those of an API's scopes that the subscription is for, whatever its state. s may be nil, and is then for none.
 func (s *Subscription) ScopesAt(api *API) []string {
-	if s == nil {
-		return nil
+	if s.Terms() == nil || s.Terms().GetLimited() {
+		return s.Terms().ScopesAt(api)
 	}
-	all := api.SubscribableScopes()
-	if s.GetLimited() { // in the order in which they were named
-		return slices.DeleteFunc(slices.Clone(s.GetScopes()), func(name string) bool { return !slices.Contains(all, name) })
-	}
-	return slices.DeleteFunc(all, func(name string) bool {
+	return slices.DeleteFunc(api.SubscribableScopes(), func(name string) bool {
 		return !s.ScopeRule().Has(s.GetHolder(), name, slices.Contains(api.GetAssignedScopes(), name))
 	})
 }
@@ -63,7 +62,7 @@ func (v *View) EachAPIWithScope(tenant, scope string, fn func(*AudienceRule) boo
 	})
 }
 
-// SubscriptionRule returns the state, keys and scopes of a holder's subscription to an API, or nil. The caller must not modify it.
+// SubscriptionRule returns the terms and the block of a holder's subscription to an API, or nil. The caller must not modify it.
 func (v *View) SubscriptionRule(tenant, api, holder string) *Subscription {
 	var buf [256]byte
 	rule, _ := getRecord[*AudienceRule](v, storage.AppendString(appendRuleKey(buf[:0], tenant, ruleOfSubscription, holder), api))
@@ -113,8 +112,8 @@ func (b *Batch) indexScopes(old, next *API) {
 
 func (b *Batch) indexSubscription(s *Subscription) {
 	b.put(s.ruleKey(), &AudienceRule{Subscription: &Subscription{
-		Api: s.GetApi(), Holder: s.GetHolder(), State: s.GetState(), SandboxOnly: s.GetSandboxOnly(),
-		Limited: s.GetLimited(), Scopes: slices.Clone(s.GetScopes()),
+		Api: s.GetApi(), Holder: s.GetHolder(), Blocked: s.GetBlocked(),
+		Granted: proto.CloneOf(s.GetGranted()), Asked: proto.CloneOf(s.GetAsked()),
 	}})
 }
 

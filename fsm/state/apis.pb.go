@@ -1076,38 +1076,96 @@ func (x *MCPScopes) GetAll() []string {
 	return nil
 }
 
-// Subscription lets an application, or a client that has none, call an API.
+// Terms are the key types and scopes that a subscription gives, or that its subscriber asks for.
+type Terms struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	SandboxOnly   bool                   `protobuf:"varint,1,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
+	Limited       bool                   `protobuf:"varint,2,opt,name=limited,proto3" json:"limited,omitempty"` // they are for the listed scopes, and not for all of the API's that are not assigned_only
+	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Terms) Reset() {
+	*x = Terms{}
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Terms) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Terms) ProtoMessage() {}
+
+func (x *Terms) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Terms.ProtoReflect.Descriptor instead.
+func (*Terms) Descriptor() ([]byte, []int) {
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Terms) GetSandboxOnly() bool {
+	if x != nil {
+		return x.SandboxOnly
+	}
+	return false
+}
+
+func (x *Terms) GetLimited() bool {
+	if x != nil {
+		return x.Limited
+	}
+	return false
+}
+
+func (x *Terms) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+// Subscription lets an application, or a client that has none, call an API. It is what was granted, what is asked, and
+// whether it is blocked.
 type Subscription struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Api             string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
-	Holder          string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // see package subscription
-	State           string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // requested, declined, active, blocked
-	SandboxOnly     bool                   `protobuf:"varint,5,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
-	WantsProduction bool                   `protobuf:"varint,6,opt,name=wants_production,json=wantsProduction,proto3" json:"wants_production,omitempty"` // with sandbox_only: its developer has asked for all keys
-	Limited         bool                   `protobuf:"varint,15,opt,name=limited,proto3" json:"limited,omitempty"`                                       // it is for the listed scopes, and not for all of the API's that are not assigned_only
-	Scopes          []string               `protobuf:"bytes,16,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	WantedScopes    []string               `protobuf:"bytes,17,rep,name=wanted_scopes,json=wantedScopes,proto3" json:"wanted_scopes,omitempty"` // its developer has asked for these too, and only a decision that names them gives them
-	Requester       string                 `protobuf:"bytes,18,opt,name=requester,proto3" json:"requester,omitempty"`                           // who has last asked for it or for more, in the form of Application.owner
-	Message         string                 `protobuf:"bytes,19,opt,name=message,proto3" json:"message,omitempty"`                               // hers, for the approver
-	Reason          string                 `protobuf:"bytes,20,opt,name=reason,proto3" json:"reason,omitempty"`                                 // the approver's, for declining that request
-	Narrowed        bool                   `protobuf:"varint,14,opt,name=narrowed,proto3" json:"narrowed,omitempty"`                            // an approver has taken keys or scopes away, and has not given all back
-	SelfMade        bool                   `protobuf:"varint,11,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`            // nobody has approved it
-	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                      // with self_made: it is active while the application's owner has this role
-	PassedFrom      string                 `protobuf:"bytes,12,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"`       // for a client's block: the application, as a holder, from which it has it
-	OwnState        string                 `protobuf:"bytes,13,opt,name=own_state,json=ownState,proto3" json:"own_state,omitempty"`             // with passed_from: the state of the client's own subscription, which returns after the block
-	Plan            string                 `protobuf:"bytes,30,opt,name=plan,proto3" json:"plan,omitempty"`                                     // the approver's pick; the API's default counts unless the API offers this one
-	ResetAt         int64                  `protobuf:"varint,31,opt,name=reset_at,json=resetAt,proto3" json:"reset_at,omitempty"`               // when its counts were last reset; set by the state machine
-	CreatedAt       int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt       int64                  `protobuf:"varint,9,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation      uint64                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
+	Holder        string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // see package subscription
+	Granted       *Terms                 `protobuf:"bytes,4,opt,name=granted,proto3" json:"granted,omitempty"`
+	ByApprover    bool                   `protobuf:"varint,5,opt,name=by_approver,json=byApprover,proto3" json:"by_approver,omitempty"` // and not by the API's own rule, which therefore adds nothing
+	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`                                // the grant lasts while the application's owner has this role
+	Plan          string                 `protobuf:"bytes,7,opt,name=plan,proto3" json:"plan,omitempty"`                                // the approver's pick; the API's default counts unless the API offers this one
+	Asked         *Terms                 `protobuf:"bytes,8,opt,name=asked,proto3" json:"asked,omitempty"`                              // the request that waits; an approval adds it to what is granted
+	Revised       bool                   `protobuf:"varint,9,opt,name=revised,proto3" json:"revised,omitempty"`                         // the request replaces another, so an approver may not have seen it
+	Requester     string                 `protobuf:"bytes,10,opt,name=requester,proto3" json:"requester,omitempty"`                     // who has last asked, in the form of Application.owner
+	Message       string                 `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`                         // hers, for the approver
+	Reason        string                 `protobuf:"bytes,12,opt,name=reason,proto3" json:"reason,omitempty"`                           // the approver's, for declining that request
+	Blocked       bool                   `protobuf:"varint,13,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	PassedFrom    string                 `protobuf:"bytes,14,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"` // for a client's block: the application, as a holder, from which it has it
+	ResetAt       int64                  `protobuf:"varint,15,opt,name=reset_at,json=resetAt,proto3" json:"reset_at,omitempty"`         // when its counts were last reset; set by the state machine
+	CreatedAt     int64                  `protobuf:"varint,16,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt     int64                  `protobuf:"varint,17,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64                 `protobuf:"varint,18,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1177,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1190,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Subscription) GetTenant() string {
@@ -1156,46 +1214,46 @@ func (x *Subscription) GetHolder() string {
 	return ""
 }
 
-func (x *Subscription) GetState() string {
+func (x *Subscription) GetGranted() *Terms {
 	if x != nil {
-		return x.State
+		return x.Granted
+	}
+	return nil
+}
+
+func (x *Subscription) GetByApprover() bool {
+	if x != nil {
+		return x.ByApprover
+	}
+	return false
+}
+
+func (x *Subscription) GetRole() string {
+	if x != nil {
+		return x.Role
 	}
 	return ""
 }
 
-func (x *Subscription) GetSandboxOnly() bool {
+func (x *Subscription) GetPlan() string {
 	if x != nil {
-		return x.SandboxOnly
+		return x.Plan
 	}
-	return false
+	return ""
 }
 
-func (x *Subscription) GetWantsProduction() bool {
+func (x *Subscription) GetAsked() *Terms {
 	if x != nil {
-		return x.WantsProduction
-	}
-	return false
-}
-
-func (x *Subscription) GetLimited() bool {
-	if x != nil {
-		return x.Limited
-	}
-	return false
-}
-
-func (x *Subscription) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
+		return x.Asked
 	}
 	return nil
 }
 
-func (x *Subscription) GetWantedScopes() []string {
+func (x *Subscription) GetRevised() bool {
 	if x != nil {
-		return x.WantedScopes
+		return x.Revised
 	}
-	return nil
+	return false
 }
 
 func (x *Subscription) GetRequester() string {
@@ -1219,44 +1277,16 @@ func (x *Subscription) GetReason() string {
 	return ""
 }
 
-func (x *Subscription) GetNarrowed() bool {
+func (x *Subscription) GetBlocked() bool {
 	if x != nil {
-		return x.Narrowed
+		return x.Blocked
 	}
 	return false
-}
-
-func (x *Subscription) GetSelfMade() bool {
-	if x != nil {
-		return x.SelfMade
-	}
-	return false
-}
-
-func (x *Subscription) GetRole() string {
-	if x != nil {
-		return x.Role
-	}
-	return ""
 }
 
 func (x *Subscription) GetPassedFrom() string {
 	if x != nil {
 		return x.PassedFrom
-	}
-	return ""
-}
-
-func (x *Subscription) GetOwnState() string {
-	if x != nil {
-		return x.OwnState
-	}
-	return ""
-}
-
-func (x *Subscription) GetPlan() string {
-	if x != nil {
-		return x.Plan
 	}
 	return ""
 }
@@ -1309,7 +1339,7 @@ type Subscriber struct {
 
 func (x *Subscriber) Reset() {
 	*x = Subscriber{}
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1321,7 +1351,7 @@ func (x *Subscriber) String() string {
 func (*Subscriber) ProtoMessage() {}
 
 func (x *Subscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1334,7 +1364,7 @@ func (x *Subscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
 func (*Subscriber) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Subscriber) GetTenant() string {
@@ -1525,35 +1555,36 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\xf3\x04\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\\\n" +
+	"\x05Terms\x12!\n" +
+	"\fsandbox_only\x18\x01 \x01(\bR\vsandboxOnly\x12\x18\n" +
+	"\alimited\x18\x02 \x01(\bR\alimited\x12\x16\n" +
+	"\x06scopes\x18\x03 \x03(\tR\x06scopes\"\x99\x04\n" +
 	"\fSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
-	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x14\n" +
-	"\x05state\x18\x04 \x01(\tR\x05state\x12!\n" +
-	"\fsandbox_only\x18\x05 \x01(\bR\vsandboxOnly\x12)\n" +
-	"\x10wants_production\x18\x06 \x01(\bR\x0fwantsProduction\x12\x18\n" +
-	"\alimited\x18\x0f \x01(\bR\alimited\x12\x16\n" +
-	"\x06scopes\x18\x10 \x03(\tR\x06scopes\x12#\n" +
-	"\rwanted_scopes\x18\x11 \x03(\tR\fwantedScopes\x12\x1c\n" +
-	"\trequester\x18\x12 \x01(\tR\trequester\x12\x18\n" +
-	"\amessage\x18\x13 \x01(\tR\amessage\x12\x16\n" +
-	"\x06reason\x18\x14 \x01(\tR\x06reason\x12\x1a\n" +
-	"\bnarrowed\x18\x0e \x01(\bR\bnarrowed\x12\x1b\n" +
-	"\tself_made\x18\v \x01(\bR\bselfMade\x12\x12\n" +
-	"\x04role\x18\a \x01(\tR\x04role\x12\x1f\n" +
-	"\vpassed_from\x18\f \x01(\tR\n" +
-	"passedFrom\x12\x1b\n" +
-	"\town_state\x18\r \x01(\tR\bownState\x12\x12\n" +
-	"\x04plan\x18\x1e \x01(\tR\x04plan\x12\x19\n" +
-	"\breset_at\x18\x1f \x01(\x03R\aresetAt\x12\x1d\n" +
+	"\x06holder\x18\x03 \x01(\tR\x06holder\x121\n" +
+	"\agranted\x18\x04 \x01(\v2\x17.keyraft.state.v1.TermsR\agranted\x12\x1f\n" +
+	"\vby_approver\x18\x05 \x01(\bR\n" +
+	"byApprover\x12\x12\n" +
+	"\x04role\x18\x06 \x01(\tR\x04role\x12\x12\n" +
+	"\x04plan\x18\a \x01(\tR\x04plan\x12-\n" +
+	"\x05asked\x18\b \x01(\v2\x17.keyraft.state.v1.TermsR\x05asked\x12\x18\n" +
+	"\arevised\x18\t \x01(\bR\arevised\x12\x1c\n" +
+	"\trequester\x18\n" +
+	" \x01(\tR\trequester\x12\x18\n" +
+	"\amessage\x18\v \x01(\tR\amessage\x12\x16\n" +
+	"\x06reason\x18\f \x01(\tR\x06reason\x12\x18\n" +
+	"\ablocked\x18\r \x01(\bR\ablocked\x12\x1f\n" +
+	"\vpassed_from\x18\x0e \x01(\tR\n" +
+	"passedFrom\x12\x19\n" +
+	"\breset_at\x18\x0f \x01(\x03R\aresetAt\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x10 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\t \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\x11 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\n" +
-	" \x01(\x04R\n" +
+	"generation\x18\x12 \x01(\x04R\n" +
 	"generation\"\xf3\x01\n" +
 	"\n" +
 	"Subscriber\x12\x16\n" +
@@ -1579,7 +1610,7 @@ func file_fsm_state_apis_proto_rawDescGZIP() []byte {
 	return file_fsm_state_apis_proto_rawDescData
 }
 
-var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_fsm_state_apis_proto_goTypes = []any{
 	(*API)(nil),              // 0: keyraft.state.v1.API
 	(*APIChange)(nil),        // 1: keyraft.state.v1.APIChange
@@ -1590,9 +1621,10 @@ var file_fsm_state_apis_proto_goTypes = []any{
 	(*APIDocumentation)(nil), // 6: keyraft.state.v1.APIDocumentation
 	(*AudienceRule)(nil),     // 7: keyraft.state.v1.AudienceRule
 	(*MCPScopes)(nil),        // 8: keyraft.state.v1.MCPScopes
-	(*Subscription)(nil),     // 9: keyraft.state.v1.Subscription
-	(*Subscriber)(nil),       // 10: keyraft.state.v1.Subscriber
-	(*ClaimMapping)(nil),     // 11: keyraft.state.v1.ClaimMapping
+	(*Terms)(nil),            // 9: keyraft.state.v1.Terms
+	(*Subscription)(nil),     // 10: keyraft.state.v1.Subscription
+	(*Subscriber)(nil),       // 11: keyraft.state.v1.Subscriber
+	(*ClaimMapping)(nil),     // 12: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_apis_proto_depIdxs = []int32{
 	2,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
@@ -1601,14 +1633,16 @@ var file_fsm_state_apis_proto_depIdxs = []int32{
 	5,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
 	3,  // 4: keyraft.state.v1.APIChange.operations:type_name -> keyraft.state.v1.Operation
 	4,  // 5: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	11, // 6: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	12, // 6: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
 	8,  // 7: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	9,  // 8: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 8: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
+	9,  // 9: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
+	9,  // 10: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_apis_proto_init() }
@@ -1623,7 +1657,7 @@ func file_fsm_state_apis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_apis_proto_rawDesc), len(file_fsm_state_apis_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,7 +20,7 @@ const (
 	Open        = "open"
 )
 
-// The values of Subscription.State.
+// The results of Subscription.State.
 const (
 	SubscriptionRequested = "requested"
 	SubscriptionDeclined  = "declined" // it was never more than a request, and its developer can ask again
@@ -50,26 +50,55 @@ func (r *AudienceRule) Rule() subscription.Rule {
 // Name identifies the subscription within its tenant.
 func (s *Subscription) Name() string { return subscription.Name(s.GetApi(), s.GetHolder()) }
 
+// State sums the subscription up in one word. It is "" for nil.
+func (s *Subscription) State() string {
+	switch {
+	case s == nil:
+		return ""
+	case s.GetBlocked():
+		return SubscriptionBlocked
+	case s.GetGranted() != nil:
+		return SubscriptionActive
+	case s.GetAsked() != nil:
+		return SubscriptionRequested
+	}
+	return SubscriptionDeclined
+}
+
 // Access returns what the subscription, which may be nil, gives.
 func (s *Subscription) Access() subscription.Access {
 	switch {
-	case s.GetState() == SubscriptionBlocked:
+	case s.GetBlocked():
 		return subscription.Blocked
-	case s.GetState() != SubscriptionActive:
+	case s.GetGranted() == nil:
 		return subscription.None
-	case s.GetSandboxOnly():
+	case s.GetGranted().GetSandboxOnly():
 		return subscription.SandboxKeys
 	}
 	return subscription.AllKeys
 }
 
-// IsBlock reports whether the subscription, which may be nil, is blocked.
-func (s *Subscription) IsBlock() bool { return s.GetState() == SubscriptionBlocked }
+// Terms returns what is granted or, if nothing is, what is asked. It returns nil if there is neither.
+func (s *Subscription) Terms() *Terms {
+	if granted := s.GetGranted(); granted != nil {
+		return granted
+	}
+	return s.GetAsked()
+}
 
-// IsWaiting reports whether the subscription waits for a decision of the API's developer.
-func (s *Subscription) IsWaiting() bool {
-	wantsMore := s.GetWantsProduction() || len(s.GetWantedScopes()) > 0
-	return s.GetState() == SubscriptionRequested || s.GetState() == SubscriptionActive && wantsMore
+// IsActive reports whether the subscription, which may be nil, is granted and not blocked.
+func (s *Subscription) IsActive() bool { return s.GetGranted() != nil && !s.GetBlocked() }
+
+// IsBlock reports whether the subscription, which may be nil, is blocked.
+func (s *Subscription) IsBlock() bool { return s.GetBlocked() }
+
+// IsWaiting reports whether the subscription, which may be nil, has a request that an approver can answer.
+func (s *Subscription) IsWaiting() bool { return s.GetAsked() != nil && !s.GetBlocked() }
+
+// RestsOnRule reports whether the API's own rule has granted the subscription. One that rests on a role still does after an
+// approver has narrowed it.
+func (s *Subscription) RestsOnRule() bool {
+	return s.GetGranted() != nil && (!s.GetByApprover() || s.GetRole() != "")
 }
 
 // SubscriptionMarker returns the marker of the tokens that a holder's keys of one type have for a normalized audience. It lets the

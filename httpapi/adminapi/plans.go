@@ -165,7 +165,7 @@ func (a *api) resetCount(r *request) error {
 	if err != nil {
 		return err
 	}
-	if s.GetState() != state.SubscriptionActive {
+	if !s.IsActive() {
 		return conflictError("conflict", "", "only an active subscription has a count to reset")
 	}
 	start := time.Now()

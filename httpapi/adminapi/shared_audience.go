@@ -12,7 +12,7 @@ import (
 // has that audience too.
 func warnOfSharedAudience(v *state.View, s *state.Subscription) (warnings []string) {
 	api, err := v.API(s.GetTenant(), s.GetApi())
-	if err != nil || s.GetState() != state.SubscriptionActive || !api.AcceptsOwnTokens() {
+	if err != nil || !s.IsActive() || !api.AcceptsOwnTokens() {
 		return nil
 	}
 	caller := policy.CallerOfSubscription(v, s)

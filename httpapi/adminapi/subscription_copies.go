@@ -44,7 +44,7 @@ func (a *api) copySubscriptions(r *request) error {
 	}
 	isDecided := func(s *state.Subscription) bool {
 		isOfApplication := s.GetPassedFrom() != "" && r.checkStandsAlone(s.GetHolder()) != nil
-		return s.GetState() == state.SubscriptionActive || s.IsBlock() && !isOfApplication
+		return s.IsActive() || s.IsBlock() && !isOfApplication
 	}
 	all, _, err := r.view.FindSubscriptions(r.tenant, from.GetName(), "", state.Query{Limit: math.MaxInt}, isDecided)
 	if err != nil {
@@ -67,15 +67,17 @@ func (a *api) copySubscriptions(r *request) error {
 
 // copyFor returns a subscription to the API to that gives no more than s does.
 func copyFor(to *state.API, s *state.Subscription) *state.Subscription {
-	offered, plan := to.SubscribableScopes(), ""
+	next := &state.Subscription{
+		Tenant: s.GetTenant(), Api: to.GetName(), Holder: s.GetHolder(), Granted: s.GetGranted(), Blocked: s.GetBlocked(),
+		Requester: s.GetRequester(),
+	}
 	if slices.Contains(to.GetPlans(), s.GetPlan()) {
-		plan = s.GetPlan()
+		next.Plan = s.GetPlan()
 	}
-	return &state.Subscription{
-		Tenant: s.GetTenant(), Api: to.GetName(), Holder: s.GetHolder(), State: s.GetState(), SandboxOnly: s.GetSandboxOnly(),
-		Requester: s.GetRequester(), Limited: s.GetLimited(), Plan: plan,
-		Scopes: slices.DeleteFunc(slices.Clone(s.GetScopes()), func(name string) bool { return !slices.Contains(offered, name) }),
+	if next.GetGranted().GetLimited() {
+		next.Granted.Scopes = next.GetGranted().ScopesAt(to)
 	}
+	return next
 }
 
 func (a *api) copySubscription(ctx context.Context, r *request, next *state.Subscription, report *copyReport) error {

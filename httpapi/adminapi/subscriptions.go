@@ -36,6 +36,8 @@ func (a *api) subscriptionEndpoints() []endpoint {
 		{method: "POST", path: subscriptionsPath, serve: a.createSubscription},
 		{method: "GET", path: one, serve: a.getSubscription},
 		{method: "PATCH", path: one, revokes: true, serve: a.patchSubscription},
+		{method: "POST", path: one + "/approve", serve: a.approveSubscription},
+		{method: "POST", path: one + "/unblock", serve: a.unblockSubscription},
 		{method: "DELETE", path: one, revokes: true, serve: a.deleteSubscription},
 	}
 	for i := range all {
@@ -79,7 +81,7 @@ func (a *api) listSubscriptions(r *request) error {
 			isMine[s.GetApi()] = r.mayDecideFor(s.GetApi())
 		}
 		countsAsRequest := wanted == state.SubscriptionRequested && s.IsWaiting()
-		hasState := wanted == "" || s.GetState() == wanted || countsAsRequest
+		hasState := wanted == "" || s.State() == wanted || countsAsRequest
 		return isMine[s.GetApi()] && hasState
 	}
 	return writeListPage(a, r, "subscriptions", access.Listing[*state.Subscription]{
@@ -132,76 +134,6 @@ func (a *api) findHolder(r *request, who subscriber) (string, error) {
 	return subscription.OfClient(m.GetId(), id), nil
 }
 
-// decision holds the members of a subscription that the API's developer sets. Each may be left out.
-type decision struct {
-	State               string `json:"state"`
-	Keys                string `json:"keys"`
-	ProductionRequested *bool  `json:"production_requested"`
-
-	Scopes    []string `json:"scopes"`
-	AllScopes *bool    `json:"all_scopes"`
-
-	Plan *string `json:"plan"` // "" follows the API's default
-
-	Reason string `json:"reason"`
-}
-
-// decline answers what s asks for with no. An active subscription keeps what it has.
-func (d *decision) decline(s *state.Subscription) error {
-	hasMore := d.Keys != "" || d.Scopes != nil || d.AllScopes != nil
-	switch {
-	case hasMore || d.Plan != nil:
-		return invalidField("state", "declined gives nothing, so leave keys, scopes and plan out")
-	case !s.IsWaiting() && s.GetState() != state.SubscriptionDeclined:
-		return conflictError("conflict", "state", "there is no request to decline; to take access away, block or delete the subscription")
-	case s.GetState() == state.SubscriptionRequested:
-		s.State = state.SubscriptionDeclined
-	}
-	s.WantsProduction, s.WantedScopes, s.Reason = false, nil, d.Reason
-	return applications.CheckText("reason", d.Reason)
-}
-
-// applyScopes sets the scopes of s if the decision has any. That also answers a request for more.
-func (d *decision) applyScopes(api *state.API, s *state.Subscription) (err error) {
-	switch isAll := d.AllScopes != nil && *d.AllScopes; {
-	case isAll && d.Scopes != nil:
-		return invalidField("scopes", "give either scopes or all_scopes")
-	case isAll:
-		s.Limited, s.Scopes, s.WantedScopes = false, nil, nil
-	case d.Scopes != nil:
-		s.Limited, s.WantedScopes = true, nil
-		s.Scopes, err = applications.ParseScopes(api, d.Scopes)
-	case d.AllScopes != nil:
-		return invalidField("scopes", "name those that the subscription gives, or set all_scopes")
-	}
-	return err
-}
-
-func (d *decision) applyTo(api *state.API, s *state.Subscription) (err error) {
-	if d.State == state.SubscriptionDeclined {
-		return d.decline(s)
-	}
-	if d.Reason != "" {
-		return invalidField("reason", "only the state declined has a reason")
-	}
-	s.Reason = ""
-	if err := cmp.Or(checkSubscriptionState(d.State), d.applyScopes(api, s), d.applyPlan(api, s)); err != nil {
-		return err
-	}
-	if d.Keys != "" && (d.Keys != applications.SandboxKeys || !s.GetSandboxOnly()) {
-		askedForAll := s.GetState() == state.SubscriptionRequested && !s.GetSandboxOnly()
-		if s.SandboxOnly, err = applications.ParseKeys(api, d.Keys); err != nil {
-			return err
-		}
-		s.WantsProduction = s.GetWantsProduction() || askedForAll // the rest of the request stays open
-	}
-	if d.ProductionRequested != nil {
-		s.WantsProduction = s.GetWantsProduction() && *d.ProductionRequested
-	}
-	s.State, s.SelfMade = cmp.Or(d.State, s.GetState()), s.GetSelfMade() && d.State == ""
-	return nil
-}
-
 func (a *api) createSubscription(r *request) error {
 	var in struct {
 		API string `json:"api"`
@@ -221,13 +153,17 @@ func (a *api) createSubscription(r *request) error {
 	if !r.mayDecideFor(in.API) { // before an error tells her anything about the subscriber
 		return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "api", "the API %s is not yours", in.API)
 	}
-	s := &state.Subscription{Tenant: r.tenant, Api: in.API, State: state.SubscriptionActive}
+	s := &state.Subscription{Tenant: r.tenant, Api: in.API}
 	if s.Holder, err = a.findHolder(r, in.subscriber); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.checkStandsAlone(s.GetHolder()), in.applyTo(api, s)); err != nil {
+	if err := r.checkStandsAlone(s.GetHolder()); err != nil {
 		return err
 	}
+	if err := in.create(api, s); err != nil {
+		return err
+	}
+
 	err = a.commitSubscription(r, fasthttp.StatusCreated, &command.PutSubscription{Subscription: s}, s)
 	switch {
 	case errors.Is(err, command.Exists):
@@ -276,6 +212,32 @@ func (a *api) patchSubscription(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
 	}
+	return a.changeSubscription(r, in.applyTo)
+}
+
+func (a *api) approveSubscription(r *request) error {
+	var in approval
+	if len(r.PostBody()) > 0 {
+		if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+			return err
+		}
+	}
+	return a.changeSubscription(r, in.applyTo)
+}
+
+func (a *api) unblockSubscription(r *request) error {
+	return a.changeSubscription(r, func(_ *state.API, s *state.Subscription, _ bool) error {
+		if !s.IsBlock() {
+			return conflictError("conflict", "", "the subscription is not blocked")
+		}
+		s.Blocked = false
+		return nil
+	})
+}
+
+// changeSubscription stores what change makes of the subscription in the path. isSeen tells it whether the caller has named this
+// very version.
+func (a *api) changeSubscription(r *request, change func(api *state.API, s *state.Subscription, isSeen bool) error) error {
 	for attempt := 1; ; attempt++ {
 		old, err := r.pathSubscription()
 		if err != nil {
@@ -285,15 +247,16 @@ func (a *api) patchSubscription(r *request) error {
 		if err != nil {
 			return err
 		}
+
 		api, _ := r.view.API(r.tenant, old.GetApi()) // without it, the command fails
 		next := proto.CloneOf(old)
-		if err := in.applyTo(api, next); err != nil {
-			return err
+		if isRetry := cond.Expect != old.GetGeneration(); !isRetry { // a retry gets the result of its first attempt
+			if err := change(api, next, cond.Named); err != nil {
+				return err
+			}
 		}
-		if old.IsBlock() && !next.IsBlock() && r.checkStandsAlone(old.GetHolder()) != nil { // it would outlive its application's
-			return invalidField("state", "this client has the subscriptions of its application or agent; to lift its own block, delete that")
-		}
-		err = a.commitSubscription(r, fasthttp.StatusOK, &command.PutSubscription{Subscription: next, Expect: cond.Expect}, next)
+
+		err = a.replaceSubscription(r, old, next, cond.Expect)
 		if !errors.Is(err, command.Stale) {
 			return err
 		}
@@ -301,6 +264,20 @@ func (a *api) patchSubscription(r *request) error {
 			return err
 		}
 	}
+}
+
+// replaceSubscription stores next, or deletes a subscription that was nothing but a block.
+func (a *api) replaceSubscription(r *request, old, next *state.Subscription, expect uint64) error {
+	if old.IsBlock() && !next.IsBlock() {
+		if next.Terms() == nil {
+			deletion := &command.DeleteSubscription{Tenant: r.tenant, Api: old.GetApi(), Holder: old.GetHolder(), Expect: expect}
+			return a.commitSubscription(r, fasthttp.StatusOK, deletion, nil)
+		}
+		if !proto.Equal(old.GetGranted(), next.GetGranted()) && r.checkStandsAlone(old.GetHolder()) != nil { // it would outlive its application's
+			return invalidField("state", "this client has the subscriptions of its application or agent; to lift its own block, unblock it")
+		}
+	}
+	return a.commitSubscription(r, fasthttp.StatusOK, &command.PutSubscription{Subscription: next, Expect: expect}, next)
 }
 
 func (a *api) deleteSubscription(r *request) error {

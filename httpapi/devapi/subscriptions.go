@@ -8,7 +8,6 @@ import (
 
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/apis/counts"
-	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 )
@@ -84,7 +83,7 @@ func (a *api) subscribe(r *request) error {
 	if err != nil {
 		return err
 	}
-	if s.GetState() == state.SubscriptionActive && result.Seq != 0 {
+	if s.IsActive() && result.Seq != 0 {
 		a.awaitReceipt(r, result, start, deliveryTimeout)
 	}
 	info, status := applications.DescribeSubscription(r.view, s.Subscription), fasthttp.StatusOK

@@ -126,7 +126,7 @@ func (r *DeveloperRequest) describeApplication(v *state.View, a *state.Applicati
 // because clients ask for all of them in one token request.
 func listSubscribedScopes(v *state.View, a *state.Application, subscriptions []*state.Subscription) (scopes []string) {
 	for _, s := range subscriptions {
-		if s.GetState() == state.SubscriptionActive {
+		if s.IsActive() {
 			scopes = append(scopes, policy.ListScopesOf(v, s)...)
 		}
 	}

@@ -48,13 +48,13 @@ func (r *DeveloperRequest) subscriptionOf(s *state.Subscription) subscriptionLin
 		info.ID, info.Application, info.API, apiInfoOf(api), tier, tier, "UNBLOCKED", applicationInfo{info.Application, info.ApplicationName},
 	}
 	switch {
-	case s.GetState() == state.SubscriptionBlocked:
+	case s.State() == state.SubscriptionBlocked:
 		line.Status = "BLOCKED"
-	case s.GetState() == state.SubscriptionRequested:
+	case s.State() == state.SubscriptionRequested:
 		line.Status = "ON_HOLD"
-	case s.GetState() == state.SubscriptionDeclined:
+	case s.State() == state.SubscriptionDeclined:
 		line.Status = "REJECTED"
-	case s.GetSandboxOnly():
+	case s.GetGranted().GetSandboxOnly():
 		line.Status = "PROD_ONLY_BLOCKED"
 	}
 	return line
@@ -141,7 +141,7 @@ func Subscribe(r *DeveloperRequest) error {
 		return err
 	}
 	for _, s := range present { // asking again would widen one for the sandbox
-		if s.GetApi() == in.APIID && s.GetState() != state.SubscriptionBlocked {
+		if s.GetApi() == in.APIID && !s.IsBlock() {
 			return subscribedError(r.subscriptionOf(s))
 		}
 	}

@@ -40,17 +40,15 @@ func (s *Service) newSubscriptionAlert(v *state.View, about *state.Subscription)
 }
 
 // describeStep returns the kind of mail for a change of a subscription, or "". before may be nil.
-func describeStep(before, after *state.Subscription) string {
-	hasMoreScopes := len(after.GetScopes()) > len(before.GetScopes()) || before.GetLimited() && !after.GetLimited()
-	givesMore := after.Access() > before.Access() || hasMoreScopes
+func describeStep(api *state.API, before, after *state.Subscription) string {
 	switch {
-	case after.IsBlock():
+	case before.IsBlock(), after.IsBlock():
 		return ""
 	case !before.IsWaiting() && after.IsWaiting():
 		return kindRequested
 	case !before.IsWaiting():
 		return ""
-	case givesMore && after.GetState() == state.SubscriptionActive:
+	case !before.GetGranted().Covers(api, after.GetGranted()):
 		return kindGranted
 	case !after.IsWaiting():
 		return kindDeclined
@@ -70,9 +68,10 @@ func (s *Service) tellOfSubscription(ctx context.Context, a *Alert) {
 	if id == "" || sharedBy != "" {
 		return
 	}
-	switch kind := describeStep(a.before, after); kind {
+
+	api, _ := v.API(tenant, after.GetApi())
+	switch kind := describeStep(api, a.before, after); kind {
 	case kindRequested:
-		api, _ := v.API(tenant, after.GetApi())
 		if s.hourly.Add(s.cfg.Now().Truncate(time.Hour), after.GetTenant(), "requests of "+after.GetRequester()) > maxRequestsPerHour {
 			s.limited.Add(1)
 			return

@@ -4483,8 +4483,11 @@ type Subscription struct {
 	// EffectivePlan A plan that counts for a subscription, or that an API offers.
 	EffectivePlan PlanLimits `json:"effective_plan,omitzero"`
 
-	// Generation The version number in the ETag. Send it as `If-Match`, or an approval or a deletion lifts a block that was set meanwhile
+	// Generation The version number in the ETag. Send it as `If-Match` to decide about the version that you have seen
 	Generation int64 `json:"generation"`
+
+	// GrantedBy Who has set what is granted. `rule` is the API's self-service. Absent if nothing is granted
+	GrantedBy string `json:"granted_by,omitzero"`
 
 	// Groups The groups that manage the application
 	Groups []string `json:"groups,omitzero"`
@@ -4493,7 +4496,9 @@ type Subscription struct {
 
 	// KeyManager Of the client. Absent if it has been deleted
 	KeyManager string `json:"key_manager,omitzero"`
-	Keys       string `json:"keys"`
+
+	// Keys Like `scopes`, what is granted or, in the state `requested`, what is asked. Absent if there is neither
+	Keys string `json:"keys,omitzero"`
 
 	// Message Of the last request
 	Message string `json:"message,omitzero"`
@@ -4508,7 +4513,10 @@ type Subscription struct {
 	Reason  string         `json:"reason,omitzero"`
 	Receipt []Confirmation `json:"receipt,omitzero"`
 
-	// RequestedScopes Its developer has asked for these too. Only a decision that names them in `scopes` gives them
+	// RequestChanged The request that waits replaces another, so its approval needs `If-Match`
+	RequestChanged *bool `json:"request_changed,omitzero"`
+
+	// RequestedScopes It is active, and its developer has asked for these too
 	RequestedScopes []string `json:"requested_scopes,omitzero"`
 
 	// Requester Who has asked for the subscription, or else the application's owner
@@ -4528,6 +4536,18 @@ type Subscription struct {
 
 	// Warnings After an approval: the keys at other servers that are not ready for the API
 	Warnings []string `json:"warnings,omitzero"`
+}
+
+// SubscriptionApproval defines model for SubscriptionApproval.
+type SubscriptionApproval struct {
+	// Keys With `sandbox`, a request for all keys stays open as `production_requested`
+	Keys string `json:"keys,omitzero"`
+
+	// Plan One of the API's plans, or an empty string to follow its default
+	Plan string `json:"plan,omitzero"`
+
+	// Scopes Only these of the scopes that it asks for
+	Scopes []string `json:"scopes,omitzero"`
 }
 
 // SubscriptionCopy defines model for SubscriptionCopy.
@@ -4550,22 +4570,19 @@ type SubscriptionDecision struct {
 	// AllScopes Instead of `scopes`: all that are not `assigned_only`, also later ones
 	AllScopes *bool `json:"all_scopes,omitzero"`
 
-	// Keys With `sandbox`, a request for all keys stays open as `production_requested`
+	// Keys The key types that it covers
 	Keys string `json:"keys,omitzero"`
 
 	// Plan One of the API's plans, or an empty string to follow its default
 	Plan string `json:"plan,omitzero"`
 
-	// ProductionRequested False declines that request
-	ProductionRequested *bool `json:"production_requested,omitzero"`
-
 	// Reason With `declined`: a text for the application's developer
 	Reason string `json:"reason,omitzero"`
 
-	// Scopes Some of the API's scopes, in place of its present ones. This also answers `requested_scopes`
+	// Scopes Some of the API's scopes, in place of its present ones
 	Scopes []string `json:"scopes,omitzero"`
 
-	// State `declined` turns down what was asked for. An active subscription stays active
+	// State `declined` turns down what was asked for, and leaves what is granted. `active` is for programs that keep a desired state: it lifts a block and, if nothing is granted, grants the named terms, or else those of the request
 	State string `json:"state,omitzero"`
 }
 
@@ -4601,7 +4618,7 @@ type SubscriptionMembers struct {
 	// Scopes Some of the API's scopes. The default is `all_scopes`
 	Scopes []string `json:"scopes,omitzero"`
 
-	// State The default is active
+	// State The default is active. A block that names neither keys nor scopes grants nothing once it is lifted
 	State string `json:"state,omitzero"`
 }
 
@@ -6944,7 +6961,7 @@ type ListSubscriptionsParams struct {
 	ClientID    string `form:"client_id,omitempty" json:"client_id,omitzero"`
 	KeyManager  string `form:"key_manager,omitempty" json:"key_manager,omitzero"`
 
-	// State `requested` includes those with `production_requested`
+	// State `requested` includes the active ones that ask for more
 	State string `form:"state,omitempty" json:"state,omitzero"`
 }
 
@@ -6968,6 +6985,24 @@ type DeleteSubscriptionParams struct {
 
 // DecideSubscriptionParams defines parameters for DecideSubscription.
 type DecideSubscriptionParams struct {
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
+// ApproveSubscriptionParams defines parameters for ApproveSubscription.
+type ApproveSubscriptionParams struct {
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
+// UnblockSubscriptionParams defines parameters for UnblockSubscription.
+type UnblockSubscriptionParams struct {
 	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
 	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
 
@@ -8652,7 +8687,7 @@ func CreateSubscription(params *CreateSubscriptionParams, body SubscriptionMembe
 	return Call[Subscription]{req}
 }
 
-// DeleteSubscription is DELETE /admin/v1/subscriptions/{id}: Delete a subscription, or decline a request.
+// DeleteSubscription is DELETE /admin/v1/subscriptions/{id}: Delete a subscription.
 func DeleteSubscription(id string, params *DeleteSubscriptionParams) Call[Revocation] {
 	segment0 := url.PathEscape(id)
 	req := Request{Method: "DELETE", Path: "/admin/v1/subscriptions/" + segment0}
@@ -8670,10 +8705,21 @@ func GetSubscription(id string) Call[Subscription] {
 	return Call[Subscription]{req}
 }
 
-// DecideSubscription is PATCH /admin/v1/subscriptions/{id}: Approve or block a subscription.
+// DecideSubscription is PATCH /admin/v1/subscriptions/{id}: Change what a subscription grants, block it, or decline its request.
 func DecideSubscription(id string, params *DecideSubscriptionParams, body SubscriptionDecision) Call[Subscription] {
 	segment0 := url.PathEscape(id)
 	req := Request{Method: "PATCH", Path: "/admin/v1/subscriptions/" + segment0, Body: body}
+	if params != nil {
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
+	}
+	return Call[Subscription]{req}
+}
+
+// ApproveSubscription is POST /admin/v1/subscriptions/{id}/approve: Grant a request, or a part of it.
+func ApproveSubscription(id string, params *ApproveSubscriptionParams, body SubscriptionApproval) Call[Subscription] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "POST", Path: "/admin/v1/subscriptions/" + segment0 + "/approve", Body: body}
 	if params != nil {
 		setQuery(&req, "wait", params.Wait)
 		setQuery(&req, "timeout", params.Timeout)
@@ -8686,6 +8732,17 @@ func ResetSubscriptionCount(id string) Call[struct{}] {
 	segment0 := url.PathEscape(id)
 	req := Request{Method: "POST", Path: "/admin/v1/subscriptions/" + segment0 + "/reset"}
 	return Call[struct{}]{req}
+}
+
+// UnblockSubscription is POST /admin/v1/subscriptions/{id}/unblock: Lift a block.
+func UnblockSubscription(id string, params *UnblockSubscriptionParams) Call[map[string]any] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "POST", Path: "/admin/v1/subscriptions/" + segment0 + "/unblock"}
+	if params != nil {
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
+	}
+	return Call[map[string]any]{req}
 }
 
 // GetSubscriptionUsage is GET /admin/v1/subscriptions/{id}/usage: Get a subscription's usage, and what is left of its limits.

@@ -72,6 +72,12 @@ func describeCommand(v *state.View, c command.Command) row {
 	if put, ok := c.(*command.PutUser); ok {
 		maps.Copy(r.After, redactedFields((&command.PutUser{Credentials: put.GetCredentials()}).ProtoReflect()))
 	}
+	if put, ok := c.(*command.PutSubscription); ok {
+		r.After["state"] = put.GetSubscription().State()
+		if old, ok := before.(*state.Subscription); ok {
+			r.Before["state"] = old.State()
+		}
+	}
 	for name, value := range r.Before { // keep only the fields that changed
 		if other, ok := r.After[name]; ok && reflect.DeepEqual(value, other) {
 			delete(r.Before, name)

@@ -107,7 +107,7 @@ func TestANewVersionTakesOverTheSubscribers(t *testing.T) {
 		got[found["application_name"]] = []any{found["state"], found["keys"], len(found["scopes"].([]any))}
 	}
 	require.Equal(t, map[any][]any{
-		"all": {"active", "all", 2}, "reader": {"active", "sandbox", 1}, "blocked": {"blocked", "all", 2}, "decided": {"blocked", "all", 2},
+		"all": {"active", "all", 2}, "reader": {"active", "sandbox", 1}, "blocked": {"blocked", nil, 0}, "decided": {"blocked", nil, 0},
 	}, got)
 }
 

@@ -107,31 +107,24 @@ func TestAnApprovalOpensTheAPIToExistingKeys(t *testing.T) {
 	who, err := f.g.Validate(t.Context(), foreign)
 	require.NoError(t, err)
 	assert.Equal(t, "ledger:write", who.Scope, "the backend learns only what counts")
-	f.partner.Expect(403, "DELETE", subscriptions+"/"+path.Base(at), nil)
 }
 
-func TestARequestForMoreScopesWaitsUntilAnApproverNamesThem(t *testing.T) {
+func TestARequestForMoreScopesWaitsBesideWhatIsGranted(t *testing.T) {
 	t.Parallel()
 	f := newScopeFixture(t)
 	f.partner.Expect(400, "POST", subscriptions, object{"api": "ledger", "application": path.Base(f.app), "scopes": []string{"read"}})
-	_, at := f.ask([]string{"ledger:read", "ledger:erase"})
-	approved := f.decide(at, object{"state": "active"})
-	assert.Equal(t, []any{"ledger:read"}, approved.JSON["scopes"])
-	assert.Equal(t, []any{"ledger:erase"}, approved.JSON["requested_scopes"])
+	f.publisher.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "self_service"})
+	first, at := f.ask([]string{"ledger:read"})
+	assert.Equal(t, "rule", first.Field("granted_by"))
 
-	more, _ := f.ask([]string{"ledger:write"})
-	assert.Equal(t, []any{"ledger:read"}, more.JSON["scopes"])
+	more, _ := f.ask([]string{"ledger:write", "ledger:erase"})
+	assert.Equal(t, []any{"ledger:read", "ledger:write"}, more.JSON["scopes"], "self-service gives all but assigned_only scopes")
+	assert.Equal(t, []any{"ledger:erase"}, more.JSON["requested_scopes"])
 	assert.Len(t, f.publisher.Expect(200, "GET", "/admin/v1/subscriptions?state=requested", nil).JSON["items"], 1)
 
-	f.publisher.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "self_service"})
-	more, _ = f.ask([]string{"ledger:write", "ledger:erase"})
-	assert.Equal(t, []any{"ledger:read", "ledger:write"}, more.JSON["scopes"], "self-service gives all but assigned_only scopes")
-	assert.Nil(t, f.decide(at, object{"scopes": []string{"ledger:read"}}).JSON["requested_scopes"])
-	more, _ = f.ask([]string{"ledger:write"})
-	assert.Equal(t, []any{"ledger:read"}, more.JSON["scopes"], "nor what an approver has taken away")
-
-	f.publisher.Expect(201, "POST", "/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(f.app), "state": "blocked"})
-	assert.Equal(t, []any{"ledger:read"}, f.decide(at, object{"state": "active"}).JSON["scopes"], "after a block")
+	approved := f.publisher.Expect(200, "POST", at+"/approve", nil).JSON
+	assert.Subset(t, approved, object{"scopes": []any{"ledger:read", "ledger:write", "ledger:erase"}, "granted_by": "approver"})
+	assert.NotContains(t, approved, "requested_scopes")
 }
 
 func TestAScopeOfOneVersionDoesNotCountAtAnother(t *testing.T) {
@@ -281,7 +274,8 @@ func TestAnAPIDeveloperCannotAskInADevelopersName(t *testing.T) {
 	t.Parallel()
 	f := newScopeFixture(t)
 	made := f.publisher.Expect(201, "POST", "/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(f.app)})
-	assert.NotContains(t, f.decide("/admin/v1/subscriptions/"+made.Field("id"), object{"state": "requested"}).Body, "requester")
+	assert.NotContains(t, made.Body, "requester")
+	f.publisher.Expect(400, "PATCH", "/admin/v1/subscriptions/"+made.Field("id"), object{"state": "requested"})
 }
 
 func TestAUsersTokenEndsOnlyWithTheAssignedScopeThatItHas(t *testing.T) {

@@ -100,24 +100,6 @@ func TestANewAPIAdmitsNobody(t *testing.T) {
 	assert.Equal(t, []string{"subscription"}, published.Items[0].Requires, "a gateway that does not know the rule would serve the API")
 }
 
-func TestADeveloperCannotDeleteASubscriptionThatWasNarrowed(t *testing.T) {
-	t.Parallel()
-	b := newLedgerFixture(t)
-	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "approval", "sandbox": true})
-	dev := b.createDeveloper()
-	app := path.Base(dev.createApp("Shop"))
-	for keys, status := range map[string]int{"sandbox": 204, "all": 403} {
-		at := b.subscribe("ledger", object{"application": app, "keys": keys})
-		b.Await(200, "PATCH", at, object{"keys": "sandbox"})
-		dev.Expect(status, "DELETE", subscriptions+"/"+path.Base(at), nil)
-		b.Send("DELETE", at, nil)
-	}
-	at := b.subscribe("ledger", object{"application": app, "keys": "sandbox"})
-	b.Await(200, "PATCH", at, object{"state": "requested"})
-	dev.Send("POST", subscriptions, object{"application": app, "api": "ledger", "keys": "all"})
-	dev.Expect(403, "DELETE", subscriptions+"/"+path.Base(at), nil)
-}
-
 func TestARefusedRequestAtWSO2sPathWidensNoSubscription(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
@@ -201,13 +183,13 @@ func TestFromRequestToBlock(t *testing.T) {
 	b.expectAtLedger("requested", gateway.NotSubscribed, liveAtAcme, trialAtAcme)
 	developer.Expect(403, "PATCH", at, object{"state": "active"})
 
-	assert.Equal(t, true, publisher.Await(200, "PATCH", at, object{"state": "active", "keys": "sandbox"}).JSON["production_requested"])
+	assert.Equal(t, true, publisher.Await(200, "POST", at+"/approve", object{"keys": "sandbox"}).JSON["production_requested"])
 	live.expectAudience("invalid_target", "resource", ledger)
 	b.expectAtLedger("the sandbox is approved", "", trial.getLedgerToken(), trialAtAcme)
 	b.expectAtLedger("the sandbox is approved", gateway.NotSubscribed, liveAtAcme)
 	developer.Expect(403, "POST", app+"/api-keys", object{"apis": []string{"ledger"}})
 
-	publisher.Await(200, "PATCH", at, object{"keys": "all"})
+	publisher.Await(200, "POST", at+"/approve", nil)
 	own, apiKey := live.getLedgerToken(), developer.Await(201, "POST", app+"/api-keys", object{"apis": []string{"ledger"}}).Field("key")
 	b.expectAtLedger("production is approved", "", own, liveAtAcme)
 
@@ -222,9 +204,9 @@ func TestFromRequestToBlock(t *testing.T) {
 	publisher.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "open"})
 	live.expectAudience("invalid_target", "resource", ledger)
 
-	publisher.Await(200, "PATCH", at, object{"state": "active"})
-	b.expectAtLedger("approved again", "", live.getLedgerToken(), liveAtAcme)
-	b.expectAtLedger("approved again", gateway.Revoked, own)
+	publisher.Await(200, "POST", at+"/unblock", nil)
+	b.expectAtLedger("unblocked", "", live.getLedgerToken(), liveAtAcme)
+	b.expectAtLedger("unblocked", gateway.Revoked, own)
 }
 
 func TestASandboxKeyNeedsAnAPIWithASandbox(t *testing.T) {

@@ -215,7 +215,8 @@ func (w *world) removeKey() {
 func (w *world) removeApplication() {
 	a := w.pickApplication(anyApplication)
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
-	if isDeveloper && slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped }) {
+	hasMappedClient := slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.mapped })
+	if isDeveloper && (hasMappedClient || w.isBlockedAnywhere(a)) {
 		w.attempt(as, "deleteApplication", nil, a.id)
 		return
 	}

@@ -69,7 +69,7 @@ func (w *world) keepSubscriptions(h holder) func() {
 	return func() {
 		for i, a := range apis {
 			if kept[i].byRole && a.policy != selfService { // its developer could not see this one when she closed the API
-				kept[i].state, kept[i].byRole = requested, false
+				kept[i].turnIntoRequest()
 			}
 			w.setSubscription(a, kept[i])
 		}
@@ -105,7 +105,7 @@ func (w *world) binApplication() {
 	apiKeys := where(w.credentials, func(c *credential) bool { return c.kind == apiKey && c.app == a && c.endedWith == "" })
 	returnSubscriptions := w.keepSubscriptions(holder{app: a})
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
-	if isDeveloper && slices.ContainsFunc(w.clientsOf(a), isLinked) {
+	if isDeveloper && (slices.ContainsFunc(w.clientsOf(a), isLinked) || w.isBlockedAnywhere(a)) {
 		as, isDeveloper = w.here().admin, false
 	}
 	w.do(as, "deleteApplication", nil, a.id)

@@ -14,7 +14,7 @@ func subscriptionActions() []action {
 		{10, (*world).getTokenForAPI}, {2, (*world).overstep}, {2, (*world).addApplication}, {4, (*world).addKey}, {2, (*world).linkClient},
 		{1, (*world).removeKey}, {1, (*world).removeApplication}, {1, (*world).share}, {1, (*world).endShare}, {1, (*world).handOver},
 		{2, (*world).changeRoles}, {1, (*world).disableUser}, {1, (*world).enableUser}, {3, (*world).getForeignToken},
-		{4, (*world).addAPIKey},
+		{4, (*world).addAPIKey}, {6, (*world).approveRequest}, {4, (*world).block}, {4, (*world).unblock},
 	}
 }
 
@@ -97,18 +97,45 @@ func (w *world) askForSubscription() {
 	}
 }
 
-func (w *world) decide() {
-	a := pick(w, w.apisOf(w.in))
-	h := pick(w, where(w.clients, func(c *client) bool {
+// pickHolder returns an application or a client that the APIs here can subscribe.
+func (w *world) pickHolder() holder {
+	return pick(w, where(w.clients, func(c *client) bool {
 		if c.manager == nil {
 			return c.existsIn(w.in)
 		}
 		return !c.deleted && slices.Contains(c.manager.tenants, w.in)
 	})).holderIn(w.in)
-	next := subscription{holder: h, id: a.find(h).id, state: oneOf(w, active, active, blocked), sandboxOnly: a.hasSandbox && w.oneIn(3)}
-	next.lacksRead, next.wasChanged = w.oneIn(3), next.id != ""
-	w.tellChange("its developer makes the subscription of %s to %s %s; it gives read: %t", h, a.name, next.state, !next.lacksRead)
-	body := object{"state": next.state, "keys": keysFor(next.sandboxOnly)}
+}
+
+// sendDecision changes or creates the subscription next, at the server and in the model.
+func (w *world) sendDecision(a *api, next subscription, body object) {
+	if next.id != "" {
+		w.doWithReceipt(w.asAPIDeveloper("publisher"), "decideSubscription", body, next.id)
+		w.setSubscription(a, next)
+		return
+	}
+
+	if body["api"] = a.name; next.app != nil {
+		body["application"] = next.app.id
+	} else {
+		body["client_id"], body["key_manager"] = next.client.id, managerID(next.client.manager)
+	}
+	w.doWithReceipt(w.asAPIDeveloper("publisher"), "createSubscription", body)
+	next.id, _ = w.receipt["id"].(string)
+	w.setSubscription(a, next)
+}
+
+func (w *world) decide() {
+	a := pick(w, w.apisOf(w.in))
+	next := *a.find(w.pickHolder())
+	next.grant(a.hasSandbox && w.oneIn(3))
+	next.state = active
+	next.lacksRead = w.oneIn(3)
+	next.byRole = false
+	next.byApprover = true
+	w.tellChange("its developer makes the subscription of %s to %s active; it gives read: %t", next.holder, a.name, !next.lacksRead)
+
+	body := object{"state": active, "keys": keysFor(next.sandboxOnly)}
 	switch {
 	case next.lacksRead:
 		body["scopes"] = []string{}
@@ -117,17 +144,45 @@ func (w *world) decide() {
 	default:
 		body["all_scopes"] = true
 	}
-	if next.id != "" {
-		w.doWithReceipt(w.asAPIDeveloper("publisher"), "decideSubscription", body, next.id)
-	} else {
-		if body["api"] = a.name; h.app != nil {
-			body["application"] = h.app.id
-		} else {
-			body["client_id"], body["key_manager"] = h.client.id, managerID(h.client.manager)
+	w.sendDecision(a, next, body)
+}
+
+func (w *world) approveRequest() {
+	a := pick(w, w.apisOf(w.in))
+	next := *pick(w, where(a.subscriptions, func(s *subscription) bool { return s.isAsking() && s.state != blocked }))
+	w.tellChange("its developer approves the request of %s at %s", next.holder, a.name)
+
+	publisher := w.asAPIDeveloper("publisher")
+	seen := publisher.Send("GET", "/admin/v1/subscriptions/"+next.id, nil)
+	if seen.JSON["request_changed"] == true {
+		if got := w.attempt(publisher, "approveSubscription", nil, next.id); got.Status < 300 {
+			w.fail("a changed request is approved unseen", "%s", got.Body)
 		}
-		w.doWithReceipt(w.asAPIDeveloper("publisher"), "createSubscription", body)
-		next.id, _ = w.receipt["id"].(string)
+		return
 	}
+
+	w.doWithReceipt(publisher, "approveSubscription", nil, next.id)
+	next.grant(!next.asksForProduction)
+	next.state = active
+	next.byRole = false
+	next.byApprover = true
+	w.setSubscription(a, next)
+}
+
+func (w *world) block() {
+	a := pick(w, w.apisOf(w.in))
+	next := *a.find(w.pickHolder())
+	next.state = blocked
+	w.tellChange("its developer blocks %s at %s", next.holder, a.name)
+	w.sendDecision(a, next, object{"state": blocked})
+}
+
+func (w *world) unblock() {
+	a := pick(w, w.apisOf(w.in))
+	next := *pick(w, where(a.subscriptions, func(s *subscription) bool { return s.state == blocked }))
+	w.tellChange("its developer unblocks %s at %s", next.holder, a.name)
+	w.doWithReceipt(w.asAPIDeveloper("publisher"), "unblockSubscription", nil, next.id)
+	next.unblock()
 	w.setSubscription(a, next)
 }
 
@@ -138,7 +193,7 @@ func (w *world) hasDeveloper(s *subscription) bool {
 func (w *world) removeSubscription() {
 	a := pick(w, w.apisOf(w.in))
 	s := pick(w, a.subscriptions)
-	if mayLeave := s.state != blocked && !s.wasChanged; w.hasDeveloper(s) && mayLeave && w.oneIn(2) {
+	if mayLeave := s.state != blocked && (!s.byApprover || a.policy != selfService); w.hasDeveloper(s) && mayLeave && w.oneIn(2) {
 		w.tellChange("%s gives up its subscription to %s", s.holder, a.name)
 		w.doWithReceipt(w.asDeveloper(s.app.owner), "unsubscribe", nil, s.id)
 	} else {
@@ -160,6 +215,8 @@ func (w *world) overstep() {
 	for _, as := range others {
 		w.attempt(as, "patchAPI", object{"subscription": open, "subscription_role": nil, "sandbox": true}, a.name)
 		w.attempt(as, "decideSubscription", object{"state": oneOf(w, active, blocked), "keys": "all", "all_scopes": true}, s.id)
+		w.attempt(as, "approveSubscription", nil, s.id)
+		w.attempt(as, "unblockSubscription", nil, s.id)
 		w.attempt(as, "deleteSubscription", nil, s.id)
 		if s.state == blocked {
 			w.attempt(as, "unsubscribe", nil, s.id)

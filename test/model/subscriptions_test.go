@@ -54,16 +54,56 @@ func (c *client) isSandboxIn(t *tenant) bool { return c.holderIn(t).app != nil &
 
 type subscription struct {
 	holder
-	id          string
-	state       string // empty once it is deleted
+	id    string
+	state string // empty once it is deleted
+
+	// These are what is granted, also under a block.
+	isGranted   bool
 	sandboxOnly bool
-	byRole      bool // nobody has approved it
 	lacksRead   bool // it is limited to no scopes
-	wasChanged  bool // by the API's developer, so its subscriber may be unable to delete it
+
+	asksForSandbox    bool
+	asksForProduction bool
+
+	byRole     bool // it lasts while its owner has the role
+	byApprover bool // so self-service adds nothing, and its subscriber may be unable to delete it
 }
 
 func (s subscription) covers(isSandbox bool) bool {
 	return s.state == active && (isSandbox || !s.sandboxOnly)
+}
+
+func (s subscription) isAsking() bool { return s.asksForSandbox || s.asksForProduction }
+
+// grant gives keys, which answers a request for them.
+func (s *subscription) grant(sandboxOnly bool) {
+	s.isGranted = true
+	s.sandboxOnly = sandboxOnly
+	s.asksForSandbox = false
+	s.asksForProduction = s.asksForProduction && sandboxOnly
+}
+
+// turnIntoRequest takes back what self-service has granted.
+func (s *subscription) turnIntoRequest() {
+	s.asksForSandbox = true
+	s.asksForProduction = s.asksForProduction || !s.sandboxOnly
+	s.isGranted = false
+	s.byRole = false
+	if s.state != blocked {
+		s.state = requested
+	}
+}
+
+// unblock leaves what is granted or asked.
+func (s *subscription) unblock() {
+	switch {
+	case s.isGranted:
+		s.state = active
+	case s.isAsking():
+		s.state = requested
+	default:
+		s.state = ""
+	}
 }
 
 // find returns a holder's subscription, which has no state if there is none.
@@ -153,20 +193,35 @@ func (m *model) setSubscription(a *api, next subscription) {
 
 // request is a developer's wish, which never takes anything away. It reports false if the subscription is blocked.
 func (m *model) request(a *api, app *application, sandboxOnly bool) bool {
-	old := a.find(holder{app: app})
-	next := *old
-	next.state, next.sandboxOnly, next.byRole = requested, sandboxOnly, false
-	switch {
-	case old.state == blocked:
+	next := *a.find(holder{app: app})
+	if next.state == blocked {
 		return false
-	case old.covers(sandboxOnly):
-	case a.policy == selfService && app.owner.hasRole():
-		next.state, next.byRole = active, true
-		m.setSubscription(a, next)
-	case old.state != active:
-		m.setSubscription(a, next)
 	}
+
+	sandboxOnly = sandboxOnly && !next.asksForProduction
+	isOwnerBlocked := slices.ContainsFunc(a.subscriptions, func(s *subscription) bool {
+		return s.state == blocked && s.app != nil && s.app.tenant == a.tenant && s.app.owner == app.owner
+	})
+	needsApprover := next.byApprover || isOwnerBlocked
+	switch {
+	case next.covers(sandboxOnly):
+		return true
+	case a.policy == selfService && app.owner.hasRole() && !needsApprover:
+		next.grant(sandboxOnly)
+		next.state = active
+		next.byRole = true
+	default:
+		next.asksForSandbox = !next.isGranted
+		next.asksForProduction = !sandboxOnly
+		next.unblock()
+	}
+	m.setSubscription(a, next)
 	return true
+}
+
+// isBlockedAnywhere reports whether an API of the application's tenant has blocked it.
+func (m *model) isBlockedAnywhere(app *application) bool {
+	return slices.ContainsFunc(m.apis, func(a *api) bool { return a.tenant == app.tenant && a.find(holder{app: app}).state == blocked })
 }
 
 // settleSubscriptions drops those whose holder is gone, and turns those that rest on a lost role into requests.
@@ -178,7 +233,7 @@ func (m *model) settleSubscriptions() {
 				m.setSubscription(a, subscription{holder: s.holder})
 			case s.byRole && !s.app.owner.hasRole():
 				next := *s
-				next.state, next.byRole = requested, false
+				next.turnIntoRequest()
 				m.setSubscription(a, next)
 			}
 		}
@@ -189,7 +244,9 @@ func (m *model) settleSubscriptions() {
 func (m *model) passBlocksOn(c *client, t *tenant) {
 	for _, a := range m.apis {
 		if a.tenant == t && a.find(holder{app: c.app}).state == blocked {
-			m.setSubscription(a, subscription{holder: holder{client: c}, state: blocked})
+			own := *a.find(holder{client: c})
+			own.state = blocked
+			m.setSubscription(a, own)
 		}
 		for _, token := range m.credentials { // it may have got them by the application's subscription
 			isForAPI := token.client == c && token.audience == a && a.tenant == t

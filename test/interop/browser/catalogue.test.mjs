@@ -68,7 +68,7 @@ test('catalogue', async (t) => {
     await openPage()
     await bob.main.getByText('waits or is blocked').getByRole('link', { name: 'parcels@example.com' }).waitFor()
     subscription = (await admin('GET', '/subscriptions?api=parcels')).items[0]
-    await admin('PATCH', `/subscriptions/${subscription.id}`, { state: 'active', keys: 'all' })
+    await admin('POST', `/subscriptions/${subscription.id}/approve`, {})
   })
 
   await t.test('the commands reach production and the sandbox, with a token and with an API key', async (t) => {

@@ -137,6 +137,32 @@ func (s *stored) showAsRequest() {
 	}
 }
 
+// completeSubscription is resetUnnamed for a subscription, where the server takes null for "no change". While nothing is granted,
+// the file's terms count only for a request of the caller's own that still waits.
+func (s *Step) completeSubscription() {
+	state := cmp.Or(textOf(s.doc.spec, "state"), textOf(s.live.members, "state"))
+	hasTerms := s.live.members["keys"] != nil && (s.live.isRequest || s.live.members["state"] != "requested")
+	if state != "active" && !hasTerms {
+		for _, member := range []string{"keys", "scopes", "all_scopes"} {
+			delete(s.doc.spec, member)
+		}
+	}
+	if s.live.isRequest { // a request only ever asks for more
+		return
+	}
+
+	if !s.live.hasLostPlan {
+		s.doc.setDefaults(object{"plan": ""})
+	}
+	if state != "active" {
+		return
+	}
+	s.doc.setDefaults(object{"keys": "all"})
+	if s.doc.spec["scopes"] == nil {
+		s.doc.setDefaults(object{"all_scopes": true})
+	}
+}
+
 // writeSubscription sends r, which creates or changes a subscription. A caller who cannot decide about it asks for it instead.
 func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*stored, error) {
 	body, err := c.resolveSubscriber(ctx, s.target)
@@ -220,11 +246,11 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 		if raw["state"] == "active" { // or else the file would lift a later block
 			delete(raw, "state")
 		}
-		if raw["keys"] == "all" { // the default
-			delete(raw, "keys")
-		}
-		if raw["all_scopes"] == true {
+		if raw["all_scopes"] == true || raw["keys"] == nil {
 			delete(raw, "scopes")
+		}
+		if raw["keys"] == "all" && raw["state"] == nil { // the default; a block that names no terms has none
+			delete(raw, "keys")
 		}
 		delete(raw, "all_scopes")
 		if hasLostPlan(raw) {

@@ -26,9 +26,14 @@ var operatorSettings = []string{"hosts", "allow_never_expires", "operates_cluste
 
 // resetUnnamed completes the document of an existing object with the defaults of the members that it leaves out.
 func (p *Plan) resetUnnamed(ctx context.Context, s *Step) error {
-	if s.live == nil || s.live.isRequest { // a request only ever asks for more
+	if s.live == nil {
 		return nil
 	}
+	if s.kind.name == kindSubscription {
+		s.completeSubscription()
+		return nil
+	}
+
 	s.keepStops()
 	switch s.kind.name {
 	case kindTenant:
@@ -40,17 +45,8 @@ func (p *Plan) resetUnnamed(ctx context.Context, s *Step) error {
 		}
 	case kindKeyManager:
 		s.staying = append(s.staying, "type") // it cannot change
-	case kindAgent: // here and for subscriptions, the server takes null for "no change"
+	case kindAgent: // the server takes null for "no change"
 		s.doc.setDefaults(object{"name": s.name, "may_start_agents": true})
-	case kindSubscription:
-		s.doc.setDefaults(object{"keys": "all"})
-		if !s.live.hasLostPlan {
-			s.doc.setDefaults(object{"plan": ""})
-		}
-		if s.doc.spec["scopes"] == nil {
-			s.doc.setDefaults(object{"all_scopes": true})
-		}
-		return nil
 	}
 	p.resetMembers(s, s.doc.spec, s.live.members, "")
 	return nil

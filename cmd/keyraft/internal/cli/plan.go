@@ -93,6 +93,6 @@ func newPlanCommand(dial dialer) *cobra.Command {
 		},
 	}.buildCommand(dial)
 	cmd.Long = `A plan limits how much each subscriber may call an API. Offer it with 'keyraft api update API --plan NAME',
-and pick it for a subscriber with 'keyraft subscription approve --plan NAME'. A change applies at once.`
+and pick it for a subscriber with 'keyraft subscription update --plan NAME'. A change applies at once.`
 	return cmd
 }

@@ -40,7 +40,7 @@ func TestThreeRolesUsePlans(t *testing.T) {
 	assert.Contains(t, wso2, `"throttlingPolicy":"gold"`)
 	assert.Contains(t, wso2, `"throttlingPolicies":["gold","free"]`)
 
-	assert.NotContains(t, ann.object("subscription approve orders --application Shop --plan="), "plan")
+	assert.NotContains(t, ann.object("subscription update orders --application Shop --plan="), "plan")
 	ann.line(0, "subscription reset orders --application Shop").says("zero")
 	dev.line(1, "subscription reset orders --application Shop")
 	dev.line(0, "usage orders").says("no calls in the last 48 hours", "1000/day", "LEFT")
@@ -107,12 +107,13 @@ func TestPickingAPlanOrScopesGrantsNothingElse(t *testing.T) {
 	root.line(0, "api create orders --audience urn:orders --plan gold --sandbox")
 	dev.line(0, "application create Shop")
 	dev.line(0, "subscription request orders --application Shop")
-	const approve = "subscription approve orders --application Shop "
-	root.line(0, approve+"--sandbox")
+	root.line(0, "subscription approve orders --application Shop --sandbox")
+
+	const update = "subscription update orders --application Shop "
 	for _, flag := range []string{"--plan gold", "--all-scopes"} {
-		assert.Equal(t, "sandbox", root.object(approve + flag)["keys"], flag)
+		assert.Subset(t, root.object(update+flag), map[string]any{"keys": "sandbox", "production_requested": true}, flag)
 	}
 	root.line(0, "subscription block orders --application Shop --yes")
-	assert.Equal(t, "blocked", root.object(approve + "--plan=")["state"])
-	assert.Equal(t, "active", root.object(approve + "--sandbox")["state"])
+	assert.Equal(t, "blocked", root.object(update + "--plan=")["state"])
+	assert.Subset(t, root.object("subscription unblock orders --application Shop"), map[string]any{"state": "active", "keys": "sandbox"})
 }

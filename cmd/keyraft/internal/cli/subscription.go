@@ -28,13 +28,15 @@ var errNoSubscription = errors.New("there is no such subscription, or it is not 
 func newSubscriptionCommand(dial dialer) *cobra.Command {
 	cmd := newParentCommand("subscription", "Decide or ask who may call an API", "  keyraft subscription list --state requested",
 		newSubscriptionCreateCommand(dial), newSubscriptionRequestCommand(dial), newSubscriptionApproveCommand(dial),
-		newSubscriptionDeclineCommand(dial), newSubscriptionCopyCommand(dial), newSubscriptionResetCommand(dial),
+		newSubscriptionDeclineCommand(dial), newSubscriptionUpdateCommand(dial), newSubscriptionUnblockCommand(dial),
+		newSubscriptionCopyCommand(dial), newSubscriptionResetCommand(dial),
 		newSubscriptionBlockCommand(dial), newSubscriptionDeleteCommand(dial), newSubscriptionListCommand(dial))
 	cmd.Long = `A subscription lets an application, or a client that has none, call an API. It gives the
 application's keys the API's scopes: by default all that are not assigned_only.
 
-The API's developer or an administrator creates, approves, declines, blocks and deletes it.
-The application's developer requests it, and can delete it unless it is blocked.`
+The API's developer or an administrator creates it, approves or declines a request, updates
+what is granted, and blocks, unblocks or deletes it. The application's developer requests it,
+and can delete it unless it is blocked.`
 	addClientFlags(cmd)
 	return cmd
 }
@@ -154,6 +156,8 @@ func (f *scopeFlags) add(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("scope", "all-scopes")
 }
 
+func (f *scopeFlags) isSet() bool { return f.names != nil || f.all }
+
 // list also takes names that are separated by spaces, as in a scope parameter.
 func (f *scopeFlags) list() []string {
 	if f.names == nil {
@@ -174,13 +178,18 @@ func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
 	var scopes scopeFlags
 	cmd := newSubscriptionChangeCommand(dial, "create", "Let an application or a client call an API",
 		func(ctx context.Context, x subscriptionChange) error {
-			switch s := x.stored; {
-			case s == nil:
-			case s.State == "blocked":
-				return errors.New("the subscription exists and is blocked; 'keyraft subscription approve' lifts that")
-			case s.State == "active" && s.Keys == "all" && sandbox:
-				return errors.New("the subscription exists and covers all keys; 'keyraft subscription approve --sandbox' narrows it")
+			switch {
+			case x.stored == nil:
+			case x.stored.State == "blocked":
+				return errors.New("the subscription exists and is blocked; 'keyraft subscription unblock' lifts that")
+			case x.stored.State != "active":
+			case x.stored.Keys != chooseKeys(sandbox), scopes.isSet(), x.plan != nil:
+				return errors.New("the subscription exists; 'keyraft subscription update' changes what it grants")
+			default:
+				return asObject(x.api, x.stored.raw)
 			}
+
+			scopes.all = scopes.names == nil // whatever a request asks for
 			r, err := x.addPlan(x.buildDecision("active", chooseKeys(sandbox), scopes))
 			if err != nil {
 				return err
@@ -223,61 +232,114 @@ without --sandbox for production. Ask again with --scope for further scopes.`,
 
 func newSubscriptionApproveCommand(dial dialer) *cobra.Command {
 	var sandbox bool
+	var generation uint64
 	var scopes scopeFlags
 	var wait waitFlags
-	cmd := newSubscriptionChangeCommand(dial, "approve", "Grant a request, change a subscription's scopes or plan, or lift a block",
+	cmd := newSubscriptionChangeCommand(dial, "approve", "Grant a request, or a part of it",
 		func(ctx context.Context, x subscriptionChange) error {
-			if x.stored == nil {
-				return errNoSubscription
-			}
-			choosesScopes := scopes.names != nil || scopes.all
-			isDecided := x.stored.State == "active" || x.stored.State == "blocked"
-			choosesTerms := choosesScopes || x.plan != nil
-			onlyAdjusts := isDecided && choosesTerms && !sandbox
-			// Only the flag says what is granted, since the developer can change her request at any time.
-			askedForAll := x.stored.Keys == "all" || x.stored.ProductionRequested
-			if !askedForAll && !sandbox && !onlyAdjusts {
-				return errors.New("this would grant production keys, which nobody has asked for; " +
-					"add --sandbox, or grant them with 'keyraft subscription create'")
-			}
-			changesNothing := x.stored.State == "active" && x.stored.Keys == chooseKeys(sandbox) && !choosesScopes
-			if wanted := x.stored.RequestedScopes; changesNothing && x.plan == nil && len(wanted) > 0 {
-				all := strings.Join(slices.Concat(x.stored.Scopes, wanted), ",")
-				return fmt.Errorf("it asks for more scopes, which you must name; to give them, add --scope %s", oneLine(all))
-			}
-			var question string
-			if who := formatRequester(x.stored.Requester); who != "" && x.stored.State != "active" && !onlyAdjusts {
-				// Anybody can choose an application's name.
-				question = oneLine(strings.TrimSuffix("The request is from "+who+": "+x.stored.Message, ": "))
-			}
-			if question != "" && !choosesScopes && len(x.stored.Scopes) > 0 {
-				question += "\nIt gets the scopes that it asks for now: " + oneLine(strings.Join(x.stored.Scopes, " "))
-			}
-			state, keys := "active", chooseKeys(sandbox)
-			if onlyAdjusts {
-				state, keys = "", ""
-			}
-			r, err := x.addPlan(x.buildDecision(state, keys, scopes))
-			if err != nil {
+			if err := x.checkApproval(generation); err != nil {
 				return err
 			}
-			if r.Query, err = wait.buildQuery(); err != nil {
-				return err
+
+			approval := admin.SubscriptionApproval{Scopes: scopes.list()}
+			if sandbox {
+				approval.Keys = "sandbox"
 			}
-			if len(r.Query) > 0 {
-				return x.write(ctx, r, question, wait.asReceiptOr("approved"))
-			}
-			return x.write(ctx, r, question, asObject)
+			r := admin.ApproveSubscription(x.stored.ID, nil, approval).Request
+			r.IfMatch = x.stored.etag()
+			return x.decide(ctx, r, x.stored.describeRequest(), &wait, "approved")
 		})
 	cmd.Long = cmd.Short + `.
 
-For an active or blocked subscription, --plan and --scope change only that: the block stays,
-and so does an open request for production keys.`
-	cmd.Example += "\n  keyraft subscription approve orders --application Shop --scope orders:read --wait gateways --yes"
+In a terminal, the command shows the request before it grants it. Elsewhere, or with --yes, a
+request that its developer has changed needs --generation, so that you grant what you have seen.`
+	cmd.Example += "\n  keyraft subscription approve orders --application Shop --sandbox --scope orders:read"
+	addPlanFlag(cmd)
+	wait.add(cmd)
+	cmd.Flags().StringSliceVar(&scopes.names, "scope", nil, `grant only these of the scopes that it asks for, or none with "" (scopes)`)
+	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "grant only sandbox keys; a request for production stays open")
+	cmd.Flags().Uint64Var(&generation, "generation", 0, "fail if the subscription has changed since 'subscription list' showed this generation")
+	return cmd
+}
+
+// checkApproval refuses an approval of a request that the user may not have seen. generation is 0 if she has named none.
+func (x subscriptionChange) checkApproval(generation uint64) error {
+	s := x.stored
+	switch {
+	case s == nil:
+		return errNoSubscription
+	case s.State == "blocked":
+		return errors.New("the subscription is blocked; 'keyraft subscription unblock' lifts that")
+	case !s.isWaiting():
+		return errors.New("there is no request to approve; 'keyraft subscription update' changes what is granted")
+	case generation == s.Generation:
+		return nil
+	case generation == 0 && (!s.RequestChanged || x.io.Interactive):
+		return nil
+	}
+	return fmt.Errorf("the request has changed, so nothing was granted. %s\nTo approve that, add --generation %d", s.describeRequest(), s.Generation)
+}
+
+// decide sends the decision r with the plan of --plan, and waits for gateways if the user has asked for that. done is the word for
+// its receipt.
+func (x subscriptionChange) decide(ctx context.Context, r admin.Request, question string, wait *waitFlags, done string) error {
+	r, err := x.addPlan(r)
+	if err != nil {
+		return err
+	}
+	if r.Query, err = wait.buildQuery(); err != nil {
+		return err
+	}
+
+	if len(r.Query) > 0 {
+		return x.write(ctx, r, question, wait.asReceiptOr(done))
+	}
+	return x.write(ctx, r, question, asObject)
+}
+
+func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
+	var keys string
+	var scopes scopeFlags
+	var wait waitFlags
+	cmd := newSubscriptionChangeCommand(dial, "update", "Change the key types, scopes or plan that a subscription grants",
+		func(ctx context.Context, x subscriptionChange) error {
+			if keys == "" && !scopes.isSet() && x.plan == nil {
+				return usage.Errorf("nothing to change; give --keys, --scope, --all-scopes or --plan")
+			}
+			if x.stored == nil {
+				return errNoSubscription
+			}
+			return x.decide(ctx, x.buildDecision("", strings.ToLower(keys), scopes), "", &wait, "updated")
+		})
+	cmd.Long = cmd.Short + ". A block stays, and so does a request for more."
+	cmd.Example = "  keyraft subscription update orders --application Shop --plan gold\n" +
+		"  keyraft subscription update orders --application Shop --scope orders:read --wait gateways --yes"
 	addPlanFlag(cmd)
 	scopes.add(cmd)
 	wait.add(cmd)
-	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "grant only sandbox keys; a request for production stays open")
+	cmd.Flags().StringVar(&keys, "keys", "", "key types that it covers: sandbox or all (keys)")
+	return cmd
+}
+
+func newSubscriptionUnblockCommand(dial dialer) *cobra.Command {
+	var wait waitFlags
+	cmd := newSubscriptionChangeCommand(dial, "unblock", "Lift a block; the subscriber has again what was granted, and no more",
+		func(ctx context.Context, x subscriptionChange) (err error) {
+			if x.stored == nil {
+				return errNoSubscription
+			}
+
+			r := admin.UnblockSubscription(x.stored.ID, nil).Request
+			r.IfMatch = x.stored.etag()
+			if r.Query, err = wait.buildQuery(); err != nil {
+				return err
+			}
+			if x.stored.Keys == "" && len(r.Query) == 0 {
+				return x.write(ctx, r, "", asResult("unblocked; nothing is granted"))
+			}
+			return x.decide(ctx, r, "", &wait, "unblocked")
+		})
+	wait.add(cmd)
 	return cmd
 }
 
@@ -404,6 +466,7 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 				{"PRODUCTION REQUESTED", "production_requested", nil}, {"SCOPES", "scopes", nil}, {"SCOPES REQUESTED", "requested_scopes", nil},
 				{"REQUESTER", "requester", func(raw json.RawMessage) string { return oneLine(cmp.Or(formatRequester(raw), "-")) }},
 				{"PLAN", "effective_plan", formatPlanName}, {"MESSAGE", "message", nil}, {"REASON", "reason", nil},
+				{"GENERATION", "generation", nil},
 			}, "no such subscriptions")
 		}),
 	}
@@ -419,12 +482,39 @@ type visibleSubscription struct {
 	ProductionRequested  bool `json:"production_requested"`
 	Scopes               []string
 	RequestedScopes      []string `json:"requested_scopes"`
+	RequestChanged       bool     `json:"request_changed"`
 	Generation           uint64
 	Requester            json.RawMessage
 	Message              string
 
 	collection string // decisionsPath or requestsPath
 	raw        json.RawMessage
+}
+
+func (s *visibleSubscription) isWaiting() bool {
+	return s.State == "requested" || s.ProductionRequested || len(s.RequestedScopes) > 0
+}
+
+// describeRequest says who asks for what. It names the person, because anybody can choose an application's name.
+func (s *visibleSubscription) describeRequest() string {
+	var wishes []string
+	scopes := s.RequestedScopes
+	switch {
+	case s.State == "requested":
+		wishes = append(wishes, s.Keys+" keys")
+		scopes = s.Scopes
+	case s.ProductionRequested:
+		wishes = append(wishes, "production keys")
+	}
+	if len(scopes) > 0 {
+		wishes = append(wishes, "the scopes "+strings.Join(scopes, " "))
+	}
+
+	text := oneLine("It asks for " + strings.Join(wishes, " and ") + ".")
+	if who := formatRequester(s.Requester); who != "" {
+		text += "\n" + oneLine(strings.TrimSuffix("The request is from "+who+": "+s.Message, ": "))
+	}
+	return text
 }
 
 // etag returns the If-Match for a change that would lift a block, if somebody has set one since s was read.
@@ -437,9 +527,7 @@ func (a *api) findSubscriptions(ctx context.Context, filter admin.ListSubscripti
 		return a.eachItem(ctx, list, 0, func(item json.RawMessage) bool {
 			s := visibleSubscription{collection: list.Path, raw: item}
 			_ = json.Unmarshal(item, &s) // the table reports what is no object
-			wantsMore := s.ProductionRequested || len(s.RequestedScopes) > 0
-			isWaiting := filter.State == "requested" && s.State == "active" && wantsMore
-			hasState := filter.State == "" || s.State == filter.State || isWaiting
+			hasState := filter.State == "" || s.State == filter.State || filter.State == "requested" && s.isWaiting()
 			if !seen[s.ID] && hasState && cmp.Or(filter.API, s.API) == s.API {
 				found, seen[s.ID] = append(found, s), true
 			}

@@ -49,27 +49,29 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	}
 	both.line(0, "subscription list").says("no such subscriptions")
 	has(ann.object("subscription approve orders --application Shop"), "active", "all")
-	ann.line(1, "subscription create orders --application Shop --sandbox").says("covers all keys")
+	ann.line(1, "subscription create orders --application Shop --sandbox").says("subscription update")
+	ann.line(1, "subscription approve orders --application Shop").says("no request").wroteNothing()
 
 	ann.line(0, "subscription block orders --application Shop --wait gateways").says("revoked: seq")
 	dev.line(1, "subscription delete orders --application Shop").says("is blocked")
+	dev.line(1, "application delete Shop --yes").says("has blocked this application")
 	ann.line(1, "subscription create orders --application Shop").says("is blocked")
-	has(ann.object("subscription approve orders --application Shop"), "active", "all")
+	ann.line(1, "subscription approve orders --application Shop").says("subscription unblock").wroteNothing()
+	has(ann.object("subscription unblock orders --application Shop"), "active", "all")
 
 	// Developers choose names, and may take another application's name or ID.
 	other := both.object("application create Shop")["id"].(string)
 	both.line(0, "subscription request orders --application Shop --sandbox")
 	ann.line(1, "subscription approve orders --application Shop").says("ambiguous", shop, other).wroteNothing()
-	ann.line(1, "subscription approve orders --application="+other).says("add --sandbox").wroteNothing()
-	has(ann.object("subscription approve orders --sandbox --application="+other), "active", "sandbox")
+	has(ann.object("subscription approve orders --application="+other), "active", "sandbox")
 	dev.line(0, "subscription delete orders --application Shop --wait gateways").says("revoked: seq")
 	both.line(0, "application update Shop --name="+shop)
 	assert.Equal(t, shop, ann.object("subscription create orders --application=" + shop)["application"])
 	both.line(0, "subscription delete orders --application="+other)
 
 	root.line(0, `key-manager create kc --type oidc --issuer https://kc.example --set registration=false --set endpoints={"jwks":"https://kc.example/k"}`)
-	has(ann.object("subscription block orders --client-id batch --key-manager kc"), "blocked", "all")
-	ann.line(0, "subscription delete orders --client-id batch --key-manager kc").says("deleted")
+	assert.Equal(t, "blocked", ann.object("subscription block orders --client-id batch --key-manager kc")["state"])
+	ann.line(0, "subscription unblock orders --client-id batch --key-manager kc").says("nothing is granted")
 	ann.line(1, "subscription delete orders --client-id batch --key-manager kc").says("no such subscription")
 	ann.line(2, "subscription create orders").says("either --application or --client-id")
 }
@@ -88,9 +90,9 @@ func TestAnApproverGivesSomeScopes(t *testing.T) {
 	assert.Equal(t, []any{"read"}, ann.object("subscription approve orders --application Shop --scope read")["scopes"])
 	assert.Equal(t, []any{"write"}, dev.object("subscription request orders --application Shop --scope write")["requested_scopes"])
 	ann.line(0, "subscription list --state requested").says("Shop", "write")
-	ann.line(1, "subscription approve orders --application Shop").says("--scope read,write").wroteNothing()
-	assert.Equal(t, true, ann.object("subscription approve orders --application Shop --all-scopes")["all_scopes"])
-	ann.line(0, "subscription approve orders --application Shop --scope read --wait gateways --yes").says("seq")
+	assert.Equal(t, []any{"read", "write"}, ann.object("subscription approve orders --application Shop")["scopes"])
+	assert.Equal(t, true, ann.object("subscription update orders --application Shop --all-scopes")["all_scopes"])
+	ann.line(0, "subscription update orders --application Shop --scope read --wait gateways --yes").says("seq")
 
 	asks := joinDocuments("{kind: Application, name: Till}", "{kind: Subscription, spec: {api: orders, application: Till, scopes: [write, read]}}")
 	dev.apply(0, asks).says("waits for the approval")
@@ -108,6 +110,24 @@ func TestAnApproverGivesSomeScopes(t *testing.T) {
 	other.Expect(201, "POST", "/admin/v1/users", `{"username":"ann"}`)
 	other.apply(0, exported)
 	other.apply(0, exported).says("No changes")
+}
+
+func TestApproveGrantsOnlyTheRequestThatWasSeen(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	dev := root.asUser("dev", "developer", "keyraft:applications")
+	root.line(0, "api create orders --sandbox --create-missing --scope read --scope write")
+	dev.line(0, "application create Shop")
+	const approve = "subscription approve orders --application Shop"
+	first := fmt.Sprint(dev.object("subscription request orders --application Shop --sandbox --scope read")["generation"])
+	root.line(0, "subscription list --state requested").says("GENERATION", first)
+	second := fmt.Sprint(dev.object("subscription request orders --application Shop --scope write")["generation"])
+
+	for _, flags := range []string{"", " --yes", " --sandbox", " --generation " + first} {
+		root.line(1, approve+flags).says("all keys and the scopes write", "--generation "+second).wroteNothing()
+	}
+	assert.Contains(t, root.answer("n", approve).err, "all keys and the scopes write")
+	assert.Subset(t, root.object(approve+" --generation "+second), map[string]any{"state": "active", "scopes": []any{"write"}})
 }
 
 func TestAnApprovalCanBeHeldToTheReviewedClient(t *testing.T) {
@@ -273,9 +293,10 @@ func TestAStaleDecisionLiftsNoBlock(t *testing.T) {
 	w := startWatchedNode(t)
 	e, direct := w.newEnv(t), w.node.Admin(t)
 	e.line(0, "api create orders")
-	for verb, method := range map[string]string{"approve": "PATCH", "delete": "DELETE"} {
+	for verb, method := range map[string]string{"approve": "POST", "create": "PATCH", "delete": "DELETE"} {
 		e.line(0, "client create --id "+verb)
-		id := direct.Expect(201, "POST", "/admin/v1/subscriptions", map[string]any{"api": "orders", "client_id": verb}).Field("id")
+		request := map[string]any{"api": "orders", "client_id": verb, "state": "requested"}
+		id := direct.Expect(201, "POST", "/admin/v1/subscriptions", request).Field("id")
 		w.interfere(method+" /admin/v1/subscriptions/", func() bool {
 			direct.Send("PATCH", "/admin/v1/subscriptions/"+id, `{"state":"blocked"}`)
 			return false

@@ -33,7 +33,7 @@ func adviseOnDifference(kind string) string {
 	const lead = "if the export is right, change it here "
 	switch kind {
 	case KindSubscription:
-		return lead + "with 'keyraft subscription approve' or 'keyraft subscription block'"
+		return lead + "with 'keyraft subscription' and its commands update, approve, block or unblock"
 	case KindKey, KindAPIKey:
 		return lead + "by hand"
 	}

@@ -70,8 +70,7 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
     let s = await ask(isUsual ? undefined : v.scopes) // without a list, it gets the API's later scopes too
     if (isUsual && !s.all_scopes) s = await ask(v.scopes) // it had a subscription for fewer
     if (!admin || (s.state === 'active' && !isWaiting(s))) return s
-    const scopes = s.requested_scopes && [...s.scopes, ...s.requested_scopes]
-    return call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, body: { state: 'active', keys: v.keys, scopes }, match: `"${s.generation}"` })
+    return call('post', '/admin/v1/subscriptions/{id}/approve', { path: { id: s.id }, body: { keys: v.keys }, match: `"${s.generation}"` })
   }
   const created = useRef<string>(undefined) // a second attempt must not create it again
   const create = useAct(async () => {

@@ -187,16 +187,19 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   }).data
   const hasSandbox = api?.sandbox
   const [choosing, setChoosing] = useState(false)
-  const match = `"${s.generation}"` // or an approval or a deletion would lift a block that somebody has set meanwhile
-  const patch = (body: Decision, query?: typeof withReceipt, send = call) => send('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match: body.state === 'active' ? match : undefined })
-  const decide = useAct(async (body: Decision) => {
-    // It may have been blocked while it was only a request, so the user must know what it will give.
-    if (s.state === 'blocked') await question.ask({ title, body: <Text>{t(`subs.unblock_${s.keys}`)}</Text>, label: t('subs.unblock') })
+  const match = `"${s.generation}"` // a decision counts only for the version that the row shows
+  const patch = (body: Decision, query?: typeof withReceipt, send = call) => send('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match: body.state === 'blocked' ? undefined : match })
+  const decide = useAct((act: () => Promise<unknown>) => {
     report() // an earlier receipt may no longer be true
-    return patch(body)
+    return act()
   }, subscriptionLists)
-  const button = (label: string, body: Decision) => <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(body)}>{label}</Button>
-  // A new block replaces an application's subscription, even if its developer has withdrawn that meanwhile.
+  const button = (label: string, act: () => Promise<unknown>) => <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(act)}>{label}</Button>
+  const approve = (keys?: 'sandbox') => call('post', '/admin/v1/subscriptions/{id}/approve', { path, body: { keys }, match })
+  const unblock = async () => {
+    await question.ask({ title, body: <Text>{t(`subs.unblock_${s.keys ?? 'none'}`)}</Text>, label: t('subs.unblock') })
+    return call('post', '/admin/v1/subscriptions/{id}/unblock', { path, match })
+  }
+  // This blocks an application's subscription even if its developer has withdrawn that meanwhile.
   const replace = () => call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
   const block = async () => report((await (s.application ? replace() : patch({ state: 'blocked' }, withReceipt))) as Revocation)
   const narrow = async () => report((await patch({ keys: 'sandbox' }, withReceipt)) as Revocation)
@@ -213,20 +216,21 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
     <Danger subtle label={label} title={title} act={act} changes={subscriptionLists}
       text={<>{text}<AccessPreview of={[s.id, body]} ask={() => tryCall(body ? 'patch' : 'delete', '/admin/v1/subscriptions/{id}', { path, body })} /></>} />
   )
-  const isRequest = s.state === 'requested' || s.state === 'declined'
-  const mayWiden = isRequest ? s.keys === 'all' : s.state === 'active' && s.keys === 'sandbox'
+  const asksForProduction = s.state === 'requested' && s.keys === 'all'
+  const mayWiden = s.state === 'active' && s.keys === 'sandbox' && !s.production_requested
   return (
     <>
       <Group gap={4} display="inline-flex" justify="flex-end">
-        {isRequest && (hasSandbox || s.keys === 'sandbox') && button(t('subs.approve_sandbox'), { state: 'active', keys: 'sandbox' })}
-        {mayWiden && button(t('subs.approve_all'), { state: 'active', keys: 'all' })}
-        {s.state !== 'blocked' && api && scopesOfAPI(api).length > 0 && <Button size="compact-sm" variant="subtle" onClick={() => setChoosing(true)}>{t('subs.choose_scopes')}</Button>}
+        {isWaiting(s) && button(t(asksForProduction ? 'subs.approve_all' : 'subs.approve'), () => approve())}
+        {asksForProduction && hasSandbox && button(t('subs.approve_sandbox'), () => approve('sandbox'))}
+        {mayWiden && button(t('subs.widen'), () => patch({ keys: 'all' }))}
+        {(s.state === 'active' || s.state === 'requested') && api && scopesOfAPI(api).length > 0 && <Button size="compact-sm" variant="subtle" onClick={() => setChoosing(true)}>{t('subs.choose_scopes')}</Button>}
         {(s.state === 'active' || s.state === 'requested') && (api?.plans?.length ?? 0) > 1 && <Button size="compact-sm" variant="subtle" onClick={() => setShown('plan')}>{t('plans.choose')}</Button>}
         {s.state === 'active' && <Button size="compact-sm" variant="subtle" onClick={() => setShown('usage')}>{t('calls.title')}</Button>}
         {mayNarrow && hasSandbox && danger(t('subs.narrow'), t('subs.narrow_help'), narrow, { keys: 'sandbox' })}
         {isWaiting(s) && <Button size="compact-sm" variant="subtle" color="red" onClick={() => setDeclining(true)}>{t('subs.decline')}</Button>}
         {s.state === 'declined' && danger(t('common.delete'), t('subs.delete_declined'), () => remove())}
-        {s.state === 'blocked' ? button(t('subs.unblock'), { state: 'active' }) : danger(t('subs.block'), t('subs.block_help'), block, { state: 'blocked' })}
+        {s.state === 'blocked' ? button(t('subs.unblock'), unblock) : danger(t('subs.block'), t('subs.block_help'), block, { state: 'blocked' })}
         {s.state === 'blocked' && danger(t('common.delete'), t('subs.delete_blocked'), () => remove())}
         {s.state === 'active' && !isWaiting(s) && danger(t('common.delete'), t('subs.delete_help'), () => remove(withReceipt))}
       </Group>

@@ -36,9 +36,9 @@ type Props = { of: Subscription; api: API; title: string; decide: (body: Decisio
 export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
   const t = useText()
   const isRequest = s.state === 'requested'
-  const form = useForm({ which: s.all_scopes && !s.requested_scopes ? 'all' : 'some', scopes: s.scopes, keys: s.keys })
+  const form = useForm({ which: s.all_scopes && !s.requested_scopes ? 'all' : 'some', scopes: s.scopes, keys: s.keys ?? 'all' })
   const v = form.values
-  const save = useAct(() => decide({ state: 'active', keys: isRequest ? v.keys : undefined, ...(v.which === 'all' ? { all_scopes: true } : { scopes: v.scopes }) }), subscriptionLists, onClose)
+  const save = useAct(() => decide({ ...(isRequest && { state: 'active', keys: v.keys }), ...(v.which === 'all' ? { all_scopes: true } : { scopes: v.scopes }) }), subscriptionLists, onClose)
   const choose = (scopes: string[]) => form.setValues({ ...v, which: 'some', scopes })
   const reading = readingScopes(api)
   const choices = scopesOfAPI(api).map((name) => ({ name, note: s.requested_scopes?.includes(name) ? t('subs.scope_requested') : undefined }))

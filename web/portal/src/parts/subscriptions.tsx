@@ -26,7 +26,7 @@ export const isWaiting = (s: Subscription) => s.state === 'requested' || (s.stat
 export const useStateColumns = (): Column<Subscription>[] => {
   const t = useText()
   return [
-    { head: t('subs.keys'), cell: (s) => <>{t(`subs.keys.${s.keys}`)}{s.production_requested && <Text size="xs" c="dimmed">{t('subs.production_requested')}</Text>}</> },
+    { head: t('subs.keys'), cell: (s) => <>{s.keys ? t(`subs.keys.${s.keys}`) : '–'}{s.production_requested && <Text size="xs" c="dimmed">{t('subs.production_requested')}</Text>}</> },
     { head: t('apis.scopes'), cell: (s) => (
       <>
         {listOf(s.scopes) || '–'}

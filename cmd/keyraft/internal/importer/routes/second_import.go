@@ -126,7 +126,7 @@ func (a *api) fitSubscription(r *importer.Row, c *Consumer) {
 	if plan, _ := r.Body["plan"].(string); plan != "" && !slices.Contains(here.Plans, plan) {
 		delete(r.Body, "plan")
 		r.NoteGap("it has its API's default limit, because that does not offer the plan "+plan,
-			fmt.Sprintf("run 'keyraft api update API --plan %s', then 'keyraft subscription approve API --application NAME --plan %[1]s'", plan))
+			fmt.Sprintf("run 'keyraft api update API --plan %s', then 'keyraft subscription update API --application NAME --plan %[1]s'", plan))
 	}
 }
 
@@ -179,7 +179,7 @@ func (g *Gateway) noteExcess(m *importer.Migration, a *api, c importedConsumer, 
 		return
 	}
 	scopes := cmp.Or(strings.Join(a.keepGiven(c.Consumer, s.Scopes), ","), `""`)
-	command := fmt.Sprintf("keyraft subscription approve %s --application %s --scope %s", s.API, c.id, scopes)
+	command := fmt.Sprintf("keyraft subscription update %s --application %s --scope %s", s.API, c.id, scopes)
 	if a.findExcess(c.Consumer) != "" { // it needs no scope for that
 		command = "keyraft api update " + s.API + " --operation \"METHOD PATH=SCOPE\""
 	}

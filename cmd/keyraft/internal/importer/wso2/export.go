@@ -199,7 +199,7 @@ func (m *migration) convertApplication(ctx context.Context, app *application, ex
 		r.Refuse("it has no UUID", importer.FixSource)
 	case app.lacksOwner:
 		r.NoteGap("its owner is no user here, or another one, so it has no owner and no scope that needs a role",
-			"run 'keyraft application update --owner', then 'keyraft subscription approve --all-scopes'")
+			"run 'keyraft application update --owner', then 'keyraft subscription update --all-scopes'")
 	case user["enabled"] == false:
 		r.NoteGap("it is suspended, because its owner is disabled", "give it another owner if it should work")
 		fallthrough

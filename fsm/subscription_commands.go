@@ -1,0 +1,233 @@
+package fsm
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+// withdrawnRequest is the kind of deletion that a subscriber leaves by withdrawing a request.
+const withdrawnRequest = "request"
+
+// requestSubscription grants what the API's own rule allows of an application's request, and lets the rest wait.
+func (s step) requestSubscription(c *command.RequestSubscription) (command.Result, error) {
+	tenant, holder := c.GetTenant(), subscription.OfApplication("", c.GetApplication())
+	name := subscription.Name(c.GetApi(), holder)
+	if !validIDs(tenant, c.GetApi(), name) || !validScopes(c.GetScopes()) {
+		return reject(command.Invalid)
+	}
+	if !fitsKey(c.GetRequester()) || len(c.GetMessage()) > state.MaxSubscriptionText {
+		return reject(command.Invalid)
+	}
+
+	api, errAPI := s.API(tenant, c.GetApi())
+	app, errApp := s.Application(tenant, c.GetApplication())
+	old, errOld := s.Subscription(tenant, c.GetApi(), holder)
+	switch err := errors.Join(errAPI, errApp, errOld); {
+	case err != nil:
+		return command.Result{}, err
+	case api == nil, app == nil:
+		return reject(command.NotFound)
+	case old.IsBlock():
+		return reject(command.Disabled)
+	}
+
+	next := &state.Subscription{Tenant: tenant, Api: c.GetApi(), Holder: holder}
+	if old != nil {
+		next = cloneOf(old)
+	}
+	next.Asked = askedTerms(old, c)
+	if err := s.grantBySelfService(api, app, next, c); err != nil {
+		return command.Result{}, err
+	}
+	if next.GetGranted().Covers(api, next.GetAsked()) {
+		next.Asked = nil
+	}
+
+	switch {
+	case next.GetAsked() == nil:
+		next.Revised = false
+	case old.GetAsked() == nil:
+		next.Revised = s.deletedAt(tenant, withdrawnRequest, name) != 0
+	case !old.GetGranted().With(api, old.GetAsked()).Covers(api, next.GetAsked()):
+		next.Revised = true
+	}
+
+	// A repetition writes nothing, or a flood of them could keep overtaking a block.
+	if proto.Equal(old, next) {
+		return command.Result{Generation: old.GetGeneration()}, nil
+	}
+
+	next.Requester = c.GetRequester()
+	next.Message = c.GetMessage()
+	next.Reason = ""
+	s.ForgetDeletion(tenant, withdrawnRequest, name)
+	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+}
+
+// askedTerms returns what a subscriber asks for after the request c. old may be nil.
+func askedTerms(old *state.Subscription, c *command.RequestSubscription) *state.Terms {
+	asked := &state.Terms{SandboxOnly: c.GetSandboxOnly() && !old.GetAsked().HasProduction()}
+	switch {
+	case c.GetNamesScopes():
+		asked.Limited = true
+		asked.Scopes = c.GetScopes()
+	case old.GetAsked() != nil:
+		asked.Limited = old.GetAsked().GetLimited()
+		asked.Scopes = old.GetAsked().GetScopes()
+	case old.GetGranted() != nil:
+		asked.Limited = true // to no further scopes
+	}
+	return asked
+}
+
+// grantBySelfService adds what next asks for to what it is granted, apart from assigned_only scopes, if that needs no approver.
+// An open API grants nothing, or whoever had asked would stay in when it is closed.
+func (s step) grantBySelfService(api *state.API, app *state.Application, next *state.Subscription, c *command.RequestSubscription) error {
+	free := cloneOf(next.GetAsked())
+	free.Scopes = without(free.GetScopes(), api.GetAssignedScopes())
+	if api.GetSubscription() != state.SelfService || next.GetGranted().Covers(api, free) {
+		return nil
+	}
+
+	// An application without an owner has no roles, so an administrator's request counts as the decision.
+	if app.GetOwner() == "" && !c.GetByDeveloper() {
+		next.Granted = next.GetGranted().With(api, free)
+		next.ByApprover = true
+		next.Role = ""
+		return nil
+	}
+
+	hasRole, err := s.ownerHasRole(app, api.GetSubscriptionRole())
+	if err != nil || !hasRole || next.GetByApprover() {
+		return err
+	}
+	for _, person := range slices.Compact([]string{app.GetOwner(), c.GetRequester()}) {
+		if isBlocked, err := s.ownsBlockedApplication(api, person); err != nil || isBlocked {
+			return err
+		}
+	}
+
+	next.Granted = next.GetGranted().With(api, free)
+	next.Role = api.GetSubscriptionRole()
+	return nil
+}
+
+// ownerHasRole reports whether an application, which may be nil, has a role by its owner. Everybody has the role "".
+func (s step) ownerHasRole(app *state.Application, role string) (bool, error) {
+	if role == "" {
+		return true, nil
+	}
+	owner, isActive, err := s.findOwner(app)
+	return owner != nil && isActive && s.HasRole(app.GetTenant(), owner, role), err
+}
+
+// ownsBlockedApplication reports whether the API has blocked an application of this owner.
+func (s step) ownsBlockedApplication(api *state.API, owner string) (bool, error) {
+	ids, err := s.ApplicationsHeldBy(api.GetTenant(), state.HeldByOwner(owner), math.MaxInt)
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(ids, func(id string) bool {
+		return s.SubscriptionRule(api.GetTenant(), api.GetName(), subscription.OfApplication("", id)).IsBlock()
+	}), nil
+}
+
+// putSubscription stores an approver's decision. The API must exist, and so must the holder of a new subscription.
+func (s step) putSubscription(c *command.PutSubscription) (command.Result, error) {
+	next := c.GetSubscription()
+	if !validSubscription(next) {
+		return reject(command.Invalid)
+	}
+
+	api, errAPI := s.API(next.GetTenant(), next.GetApi())
+	old, errOld := s.Subscription(next.GetTenant(), next.GetApi(), next.GetHolder())
+	hasHolder, errHolder := s.hasHolder(next.GetTenant(), next.GetHolder())
+	if err := errors.Join(errAPI, errOld, errHolder); err != nil {
+		return command.Result{}, err
+	}
+	if api == nil || old == nil && !hasHolder {
+		return reject(command.NotFound)
+	}
+
+	// A block needs no generation, because its holder can withdraw and repeat a request at will.
+	isNewBlock := c.GetExpect() == 0 && next.IsBlock() && !old.IsBlock()
+	if isNewBlock && old != nil {
+		next = cloneOf(old)
+		next.Blocked = true
+	} else if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+
+	if !proto.Equal(old.GetGranted(), next.GetGranted()) {
+		next.ByApprover = true
+	}
+	if !old.GetGranted().Covers(api, next.GetGranted()) { // it no longer rests on the API's rule
+		next.Role = ""
+	}
+	if next.GetGranted().Covers(api, next.GetAsked()) {
+		next.Asked = nil
+		next.Revised = false
+	}
+	next.PassedFrom = ""
+	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+}
+
+func validSubscription(s *state.Subscription) bool {
+	if len(s.GetMessage()) > state.MaxSubscriptionText || len(s.GetReason()) > state.MaxSubscriptionText {
+		return false
+	}
+	if !validScopes(s.GetGranted().GetScopes()) || !validScopes(s.GetAsked().GetScopes()) {
+		return false
+	}
+	return validIDs(s.GetTenant(), s.GetApi(), s.GetHolder(), s.Name()) && fitsKey(s.GetPlan(), s.GetRole())
+}
+
+func validScopes(names []string) bool {
+	return len(names) <= state.MaxSubscribedScopes && validIDs(names...)
+}
+
+func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetApi(), c.GetHolder()) {
+		return reject(command.Invalid)
+	}
+
+	old, errOld := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
+	api, errAPI := s.API(c.GetTenant(), c.GetApi())
+	if err := errors.Join(errOld, errAPI); err != nil {
+		return command.Result{}, err
+	}
+	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	if c.GetBySubscriber() && holdsSubscriberBack(api, old) {
+		return reject(command.Disabled)
+	}
+
+	if c.GetBySubscriber() && old.IsWaiting() { // an approver may have seen it, and take the next request for this one
+		s.noteDeletion(c.GetTenant(), withdrawnRequest, old.Name(), &state.Deletion{})
+	}
+	s.revokeUncovered(old, nil)
+	s.updateMappedClients(old, nil)
+	return command.Result{Seq: s.dropSubscription(old)}, nil
+}
+
+// holdsSubscriberBack reports whether a subscriber could undo an approver's decision by deleting s and starting anew.
+func holdsSubscriberBack(api *state.API, s *state.Subscription) bool {
+	hasOtherPlan := api.PlanNameOf(s) != api.GetDefaultPlan()
+	switch {
+	case s.IsBlock():
+		return true
+	case api.IsOpen():
+		return hasOtherPlan
+	case api.GetSubscription() == state.SelfService:
+		return hasOtherPlan || s.GetByApprover() && !s.GetGranted().Covers(api, &state.Terms{})
+	}
+	return false
+}
