@@ -9515,7 +9515,7 @@ paths:
                 application: {type: string, description: Its ID}
                 api: {type: string}
                 message: {type: string, maxLength: 2000, description: For the API's developer}
-                keys: {type: string, enum: [all, sandbox], description: The default is all}
+                key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'The default is `PRODUCTION`, which covers sandbox keys too'}
                 scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes. By default, a new subscription is for all that are not `assigned_only`, and another keeps its own"}
       responses:
         '200':
@@ -14015,7 +14015,7 @@ components:
         reason: {type: string, description: Why the last request was declined}
         state: {type: string, enum: [requested, declined, active, blocked]}
         granted_by: {type: string, enum: [approver, rule], description: "Who has set what is granted. `rule` is the API's self-service. Absent if nothing is granted"}
-        keys: {type: string, enum: [all, sandbox], description: 'Like `scopes`, what is granted or, in the state `requested`, what is asked. Absent if there is neither'}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'Like `scopes`, what is granted or, in the state `requested`, what is asked. Absent if there is neither. `PRODUCTION` covers sandbox keys too'}
         request_changed: {type: boolean, description: 'The request that waits replaces another, so its approval needs `If-Match`'}
         production_requested: {type: boolean, description: 'It covers the sandbox, and its developer has asked for all keys'}
         scopes: {type: array, items: {type: string}, description: "Those of the API's scopes that it gives while it is active. At an API that is not open, tokens and API keys count only for these"}
@@ -14264,8 +14264,8 @@ components:
         application: {type: string, description: 'The ID of an application of the tenant, or of one that is shared with it'}
         client_id: {type: string, description: Instead of an application}
         key_manager: {type: string, description: Of the client. The default is the built-in one}
-        state: {type: string, enum: [requested, active, blocked], description: 'The default is active. A block that names neither keys nor scopes grants nothing once it is lifted'}
-        keys: {type: string, enum: [all, sandbox], description: The default is all}
+        state: {type: string, enum: [requested, active, blocked], description: 'The default is active. A block that names neither a key type nor scopes grants nothing once it is lifted'}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'The default is `PRODUCTION`, which covers sandbox keys too'}
         plan: {type: string, description: "One of the API's plans. Without it, the subscription follows the API's default"}
         scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes. The default is `all_scopes`"}
         all_scopes: {type: boolean, description: 'Instead of `scopes`: all that are not `assigned_only`, also later ones'}
@@ -14274,7 +14274,7 @@ components:
       type: object
       additionalProperties: false
       properties:
-        keys: {type: string, enum: [all, sandbox], description: 'With `sandbox`, a request for all keys stays open as `production_requested`'}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'With `SANDBOX`, a request for production stays open as `production_requested`'}
         scopes: {type: array, maxItems: 1000, items: {type: string}, description: Only these of the scopes that it asks for}
         plan: {type: string, description: "One of the API's plans, or an empty string to follow its default"}
 
@@ -14284,7 +14284,7 @@ components:
       properties:
         state: {type: string, enum: [declined, active, blocked], description: '`declined` turns down what was asked for, and leaves what is granted. `active` is for programs that keep a desired state: it lifts a block and, if nothing is granted, grants the named terms, or else those of the request'}
         reason: {type: string, maxLength: 2000, description: "With `declined`: a text for the application's developer"}
-        keys: {type: string, enum: [all, sandbox], description: The key types that it covers}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: '`PRODUCTION` covers sandbox keys too'}
         plan: {type: string, description: "One of the API's plans, or an empty string to follow its default"}
         scopes: {type: array, maxItems: 1000, items: {type: string}, description: "Some of the API's scopes, in place of its present ones"}
         all_scopes: {type: boolean, description: 'Instead of `scopes`: all that are not `assigned_only`, also later ones'}

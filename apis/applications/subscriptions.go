@@ -20,12 +20,6 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// The values of SubscriptionInfo.Keys.
-const (
-	SandboxKeys = "sandbox"
-	AllKeys     = "all"
-)
-
 // SubscriptionInfo is the JSON form of a subscription. It has either an application or a client. Times are Unix seconds.
 type SubscriptionInfo struct {
 	ID  string `json:"id"`
@@ -47,8 +41,8 @@ type SubscriptionInfo struct {
 	State string `json:"state"`
 	Role  string `json:"role,omitempty"` // it is active while the application's owner has this role
 
-	// These are what is granted or, in the state requested, what is asked. Keys is empty if there is neither.
-	Keys      string   `json:"keys,omitempty"`
+	// These are what is granted or, in the state requested, what is asked. KeyType is empty if there is neither.
+	KeyType   string   `json:"key_type,omitempty"`
 	Scopes    []string `json:"scopes"`
 	AllScopes bool     `json:"all_scopes"`           // they follow the API
 	GrantedBy string   `json:"granted_by,omitempty"` // approver or rule
@@ -116,10 +110,7 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 
 	info.Scopes = []string{}
 	if s.GetGranted() != nil || s.IsWaiting() {
-		info.Keys = SandboxKeys
-		if s.Terms().HasProduction() {
-			info.Keys = AllKeys
-		}
+		info.KeyType = subscription.KeyType(s.Terms().GetSandboxOnly())
 		info.Scopes = policy.ListScopesOf(v, s)
 		info.AllScopes = !s.Terms().GetLimited()
 	}
@@ -179,15 +170,16 @@ func FindSubscription(v *state.View, tenant, id string) (*state.Subscription, er
 	return s, err
 }
 
-// ParseKeys reports whether the member keys of a request means the sandbox alone. "" means all keys.
-func ParseKeys(api *state.API, keys string) (sandboxOnly bool, err error) {
+// ParseSubscribedKeyType reports whether the key type of a subscription means the sandbox alone. Production, which is the default,
+// covers sandbox keys too.
+func ParseSubscribedKeyType(api *state.API, keyType string) (sandboxOnly bool, err error) {
 	switch {
-	case keys != "" && keys != AllKeys && keys != SandboxKeys:
-		return false, validation.Errorf("keys", "%s or %s", AllKeys, SandboxKeys)
-	case keys == SandboxKeys && !api.GetSandbox():
-		return false, validation.Errorf("keys", "the API has no sandbox, so this would cover no key")
+	case keyType != "" && keyType != Production && keyType != Sandbox:
+		return false, validation.Errorf("key_type", "%s or %s", Production, Sandbox)
+	case keyType == Sandbox && !api.GetSandbox():
+		return false, validation.Errorf("key_type", "the API has no sandbox, so this would cover no key")
 	}
-	return keys == SandboxKeys, nil
+	return keyType == Sandbox, nil
 }
 
 // ParseScopes returns the member scopes of a request without repetitions, or a *validation.FieldError unless all are the API's.
@@ -243,7 +235,7 @@ type Subscribed struct {
 type Request struct {
 	Application string   `json:"application"`
 	API         string   `json:"api"`
-	Keys        string   `json:"keys"`
+	KeyType     string   `json:"key_type"`
 	Scopes      []string `json:"scopes"`
 	Message     string   `json:"message"`
 }
@@ -269,7 +261,7 @@ func (s *Service) Subscribe(
 	c := &command.RequestSubscription{
 		Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin, Requester: dev.Owner, Message: in.Message,
 	}
-	if c.SandboxOnly, err = ParseKeys(api, in.Keys); err != nil {
+	if c.SandboxOnly, err = ParseSubscribedKeyType(api, in.KeyType); err != nil {
 		return out, result, err
 	}
 	c.NamesScopes = in.Scopes != nil

@@ -17,7 +17,7 @@ var errUnseenRequest = conflictError("request_changed", "",
 type decision struct {
 	State string `json:"state"`
 
-	Keys      string   `json:"keys"`
+	KeyType   string   `json:"key_type"`
 	Scopes    []string `json:"scopes"`
 	AllScopes *bool    `json:"all_scopes"`
 
@@ -28,9 +28,9 @@ type decision struct {
 
 func (d *decision) namesScopes() bool { return d.Scopes != nil || d.AllScopes != nil }
 
-func (d *decision) namesTerms() bool { return d.Keys != "" || d.namesScopes() }
+func (d *decision) namesTerms() bool { return d.KeyType != "" || d.namesScopes() }
 
-// editTerms returns a copy of terms with the keys and scopes that d names. For nil, it starts from all keys and the usual scopes.
+// editTerms returns a copy of terms with the key type and scopes that d names. For nil, it starts from all keys and the usual scopes.
 func (d *decision) editTerms(api *state.API, terms *state.Terms) (*state.Terms, error) {
 	next := &state.Terms{}
 	if terms != nil {
@@ -38,8 +38,8 @@ func (d *decision) editTerms(api *state.API, terms *state.Terms) (*state.Terms, 
 	}
 
 	// The API may have lost its sandbox since, which must not keep the other members from changing.
-	if d.Keys != "" && (d.Keys != applications.SandboxKeys || !next.GetSandboxOnly()) {
-		sandboxOnly, err := applications.ParseKeys(api, d.Keys)
+	if d.KeyType != "" && (d.KeyType != applications.Sandbox || !next.GetSandboxOnly()) {
+		sandboxOnly, err := applications.ParseSubscribedKeyType(api, d.KeyType)
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +131,7 @@ func (d *decision) applyTo(api *state.API, s *state.Subscription, isSeen bool) e
 
 // grantFirst grants the terms that d names, and takes those that it leaves out from the request, if there is one.
 func (d *decision) grantFirst(api *state.API, s *state.Subscription, isSeen bool) error {
-	namesAll := d.Keys != "" && d.namesScopes()
+	namesAll := d.KeyType != "" && d.namesScopes()
 	if s.GetRevised() && !isSeen && !namesAll {
 		return errUnseenRequest
 	}
@@ -147,7 +147,7 @@ func (d *decision) grantFirst(api *state.API, s *state.Subscription, isSeen bool
 // decline answers what s asks for with no. It keeps what is granted.
 func (d *decision) decline(s *state.Subscription) error {
 	if d.namesTerms() || d.Plan != nil {
-		return invalidField("state", "declined gives nothing, so leave keys, scopes and plan out")
+		return invalidField("state", "declined gives nothing, so leave key_type, scopes and plan out")
 	}
 	if !s.IsWaiting() && s.State() != state.SubscriptionDeclined {
 		return conflictError("conflict", "state", "there is no request to decline; to take access away, block or delete the subscription")
@@ -159,11 +159,11 @@ func (d *decision) decline(s *state.Subscription) error {
 	return applications.CheckText("reason", d.Reason)
 }
 
-// approval grants a request, or the part of it that Keys and Scopes name.
+// approval grants a request, or the part of it that KeyType and Scopes name.
 type approval struct {
-	Keys   string   `json:"keys"`
-	Scopes []string `json:"scopes"`
-	Plan   *string  `json:"plan"`
+	KeyType string   `json:"key_type"`
+	Scopes  []string `json:"scopes"`
+	Plan    *string  `json:"plan"`
 }
 
 func (a *approval) applyTo(api *state.API, s *state.Subscription, isSeen bool) error {
@@ -176,14 +176,14 @@ func (a *approval) applyTo(api *state.API, s *state.Subscription, isSeen bool) e
 		return errUnseenRequest
 	}
 
-	d := decision{Keys: a.Keys, Scopes: a.Scopes, Plan: a.Plan}
+	d := decision{KeyType: a.KeyType, Scopes: a.Scopes, Plan: a.Plan}
 	part, err := d.editTerms(api, s.GetAsked())
 	if err != nil {
 		return err
 	}
 	whole := s.GetGranted().With(api, s.GetAsked())
 	if part.HasProduction() && !whole.HasProduction() {
-		return invalidField("keys", "the request is only for the sandbox; approve that, and then update the subscription")
+		return invalidField("key_type", "the request is only for the sandbox; approve that, and then update the subscription")
 	}
 	if more := part.ScopesBeyond(api, whole); len(more) > 0 {
 		return invalidField("scopes", "the request is not for %.200s; approve it, and then update the subscription", strings.Join(more, ", "))

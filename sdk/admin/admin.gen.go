@@ -4497,8 +4497,8 @@ type Subscription struct {
 	// KeyManager Of the client. Absent if it has been deleted
 	KeyManager string `json:"key_manager,omitzero"`
 
-	// Keys Like `scopes`, what is granted or, in the state `requested`, what is asked. Absent if there is neither
-	Keys string `json:"keys,omitzero"`
+	// KeyType Like `scopes`, what is granted or, in the state `requested`, what is asked. Absent if there is neither. `PRODUCTION` covers sandbox keys too
+	KeyType string `json:"key_type,omitzero"`
 
 	// Message Of the last request
 	Message string `json:"message,omitzero"`
@@ -4540,8 +4540,8 @@ type Subscription struct {
 
 // SubscriptionApproval defines model for SubscriptionApproval.
 type SubscriptionApproval struct {
-	// Keys With `sandbox`, a request for all keys stays open as `production_requested`
-	Keys string `json:"keys,omitzero"`
+	// KeyType With `SANDBOX`, a request for production stays open as `production_requested`
+	KeyType string `json:"key_type,omitzero"`
 
 	// Plan One of the API's plans, or an empty string to follow its default
 	Plan string `json:"plan,omitzero"`
@@ -4570,8 +4570,8 @@ type SubscriptionDecision struct {
 	// AllScopes Instead of `scopes`: all that are not `assigned_only`, also later ones
 	AllScopes *bool `json:"all_scopes,omitzero"`
 
-	// Keys The key types that it covers
-	Keys string `json:"keys,omitzero"`
+	// KeyType `PRODUCTION` covers sandbox keys too
+	KeyType string `json:"key_type,omitzero"`
 
 	// Plan One of the API's plans, or an empty string to follow its default
 	Plan string `json:"plan,omitzero"`
@@ -4609,8 +4609,8 @@ type SubscriptionMembers struct {
 	// KeyManager Of the client. The default is the built-in one
 	KeyManager string `json:"key_manager,omitzero"`
 
-	// Keys The default is all
-	Keys string `json:"keys,omitzero"`
+	// KeyType The default is `PRODUCTION`, which covers sandbox keys too
+	KeyType string `json:"key_type,omitzero"`
 
 	// Plan One of the API's plans. Without it, the subscription follows the API's default
 	Plan string `json:"plan,omitzero"`
@@ -4618,7 +4618,7 @@ type SubscriptionMembers struct {
 	// Scopes Some of the API's scopes. The default is `all_scopes`
 	Scopes []string `json:"scopes,omitzero"`
 
-	// State The default is active. A block that names neither keys nor scopes grants nothing once it is lifted
+	// State The default is active. A block that names neither a key type nor scopes grants nothing once it is lifted
 	State string `json:"state,omitzero"`
 }
 

@@ -335,7 +335,7 @@ func TestOnlyADecisionFreesASubscriptionFromItsRole(t *testing.T) {
 	ann := text(b.create("users", object{"username": "ann"}), "id")
 	app := b.createApp("Shop", object{"owner": ann})
 	for _, step := range []struct{ patch, want string }{
-		{`{}`, "requested"}, {`{"keys":"sandbox"}`, "requested"}, {`{"state":"active"}`, "active"},
+		{`{}`, "requested"}, {`{"key_type":"SANDBOX"}`, "requested"}, {`{"state":"active"}`, "active"},
 	} {
 		b.patch("users/"+ann, 200, `{"roles":["boss"]}`)
 		id := b.Send("POST", subscriptions, object{"api": "ledger", "application": path.Base(app)}).Field("id")

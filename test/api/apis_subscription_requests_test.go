@@ -49,9 +49,9 @@ func TestARequestShowsWhoAsksAndCanBeDeclined(t *testing.T) {
 	again := ann.Expect(200, "POST", subscriptions, object{"application": app, "api": "orders"}).JSON
 	assert.Subset(t, again, object{"state": "requested", "requester": object{"username": "ann"}})
 	assert.NotContains(t, again, "reason")
-	pia.Expect(200, "PATCH", at, object{"state": "active", "keys": "sandbox"})
+	pia.Expect(200, "PATCH", at, object{"state": "active", "key_type": "SANDBOX"})
 	declined := pia.Expect(200, "PATCH", at, object{"state": "declined", "reason": "Test first"}).JSON
-	assert.Subset(t, declined, object{"state": "active", "keys": "sandbox", "reason": "Test first"})
+	assert.Subset(t, declined, object{"state": "active", "key_type": "SANDBOX", "reason": "Test first"})
 	assert.NotContains(t, declined, "production_requested")
 	pia.Expect(409, "PATCH", at, object{"state": "declined"})
 }
@@ -91,7 +91,7 @@ func TestANewVersionTakesOverTheSubscribers(t *testing.T) {
 	s.create("apis", object{"name": "v2", "sandbox": true, "operations": []object{{"path": "/*", "scopes": []string{"read", "write"}}}})
 	stranger.Expect(201, "POST", "/admin/v1/apis", object{"name": "hers"})
 	for name, members := range map[string]object{
-		"all": {}, "reader": {"scopes": []string{"read", "old"}, "keys": "sandbox"}, "blocked": {"state": "blocked"},
+		"all": {}, "reader": {"scopes": []string{"read", "old"}, "key_type": "SANDBOX"}, "blocked": {"state": "blocked"},
 		"asking": {"state": "requested"}, "decided": {},
 	} {
 		members["application"] = path.Base(s.createApp(name))
@@ -104,10 +104,10 @@ func TestANewVersionTakesOverTheSubscribers(t *testing.T) {
 	got := map[any][]any{}
 	for _, item := range s.Expect(200, "GET", "/admin/v1/subscriptions?api=v2", nil).JSON["items"].([]any) {
 		found := item.(object)
-		got[found["application_name"]] = []any{found["state"], found["keys"], len(found["scopes"].([]any))}
+		got[found["application_name"]] = []any{found["state"], found["key_type"], len(found["scopes"].([]any))}
 	}
 	require.Equal(t, map[any][]any{
-		"all": {"active", "all", 2}, "reader": {"active", "sandbox", 1}, "blocked": {"blocked", nil, 0}, "decided": {"blocked", nil, 0},
+		"all": {"active", "PRODUCTION", 2}, "reader": {"active", "SANDBOX", 1}, "blocked": {"blocked", nil, 0}, "decided": {"blocked", nil, 0},
 	}, got)
 }
 

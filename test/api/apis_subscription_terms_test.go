@@ -25,9 +25,9 @@ func newTermsFixture(t *testing.T, policy string) *termsFixture {
 }
 
 // ask sends the developer's request, and returns the answer with the path at which an approver decides.
-func (f *termsFixture) ask(app, keys string, scopes ...string) (answer Response, at string) {
+func (f *termsFixture) ask(app, keyType string, scopes ...string) (answer Response, at string) {
 	f.t.Helper()
-	answer = f.dev.Send("POST", subscriptions, object{"api": "orders", "application": app, "keys": keys, "scopes": scopes})
+	answer = f.dev.Send("POST", subscriptions, object{"api": "orders", "application": app, "key_type": keyType, "scopes": scopes})
 	require.Less(f.t, answer.Status, 300, answer.Body)
 	return answer, "/admin/v1/subscriptions/" + answer.Field("id")
 }
@@ -38,21 +38,21 @@ func TestAnApprovalGrantsNoRequestUnseen(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newTermsFixture(t, "approval")
-			_, at := f.ask(f.app, "sandbox", "read")
+			_, at := f.ask(f.app, "SANDBOX", "read")
 			seen := f.Expect(200, "GET", at, nil).Header.Get("ETag")
 			if withdraws {
 				f.dev.Expect(204, "DELETE", subscriptions+"/"+path.Base(at), nil)
 			}
-			f.ask(f.app, "all", "write")
+			f.ask(f.app, "PRODUCTION", "write")
 
 			assert.Equal(t, 412, f.Send("POST", at+"/approve", nil, "If-Match", seen).Status)
 			assert.Equal(t, "request_changed", f.Expect(409, "POST", at+"/approve", nil).Field("code"))
-			f.Expect(409, "POST", at+"/approve", object{"keys": "sandbox"})
+			f.Expect(409, "POST", at+"/approve", object{"key_type": "SANDBOX"})
 			f.Expect(409, "PATCH", at, object{"state": "active"})
 
 			seen = f.Expect(200, "GET", at, nil).Header.Get("ETag")
 			approved := f.Send("POST", at+"/approve", nil, "If-Match", seen)
-			assert.Subset(t, approved.JSON, object{"state": "active", "keys": "all", "scopes": []any{"write"}})
+			assert.Subset(t, approved.JSON, object{"state": "active", "key_type": "PRODUCTION", "scopes": []any{"write"}})
 		})
 	}
 }
@@ -60,10 +60,10 @@ func TestAnApprovalGrantsNoRequestUnseen(t *testing.T) {
 func TestEachDecisionDoesOneThing(t *testing.T) {
 	t.Parallel()
 	f := newTermsFixture(t, "approval")
-	_, at := f.ask(f.app, "sandbox", "read")
-	f.Expect(409, "PATCH", at, object{"keys": "all"})
+	_, at := f.ask(f.app, "SANDBOX", "read")
+	f.Expect(409, "PATCH", at, object{"key_type": "PRODUCTION"})
 	f.Expect(409, "POST", at+"/unblock", nil)
-	f.Expect(400, "POST", at+"/approve", object{"keys": "all"})
+	f.Expect(400, "POST", at+"/approve", object{"key_type": "PRODUCTION"})
 	f.Expect(400, "POST", at+"/approve", object{"scopes": []string{"write"}})
 
 	f.Expect(200, "PATCH", at, object{"state": "blocked"})
@@ -72,14 +72,14 @@ func TestEachDecisionDoesOneThing(t *testing.T) {
 
 	f.Expect(200, "POST", at+"/approve", nil)
 	f.Expect(409, "POST", at+"/approve", nil)
-	f.ask(f.app, "all", "write")
+	f.ask(f.app, "PRODUCTION", "write")
 	assert.Subset(t, f.Expect(200, "PATCH", at, object{"scopes": []string{}}).JSON,
-		object{"keys": "sandbox", "production_requested": true, "requested_scopes": []any{"write"}}, "an update answers no request")
-	assert.Subset(t, f.Expect(200, "POST", at+"/approve", nil).JSON, object{"keys": "all", "scopes": []any{"write"}})
+		object{"key_type": "SANDBOX", "production_requested": true, "requested_scopes": []any{"write"}}, "an update answers no request")
+	assert.Subset(t, f.Expect(200, "POST", at+"/approve", nil).JSON, object{"key_type": "PRODUCTION", "scopes": []any{"write"}})
 
 	f.Expect(201, "POST", "/admin/v1/subscriptions", object{"api": "orders", "application": f.app, "state": "blocked"})
-	assert.Equal(t, "blocked", f.Expect(200, "PATCH", at, object{"keys": "sandbox"}).Field("state"))
-	assert.Subset(t, f.Expect(200, "POST", at+"/unblock", nil).JSON, object{"state": "active", "keys": "sandbox", "scopes": []any{"write"}})
+	assert.Equal(t, "blocked", f.Expect(200, "PATCH", at, object{"key_type": "SANDBOX"}).Field("state"))
+	assert.Subset(t, f.Expect(200, "POST", at+"/unblock", nil).JSON, object{"state": "active", "key_type": "SANDBOX", "scopes": []any{"write"}})
 	f.dev.Expect(204, "DELETE", subscriptions+"/"+path.Base(at), nil)
 
 	f.subscribe("orders", object{"application": f.app, "state": "blocked"})
@@ -89,15 +89,15 @@ func TestEachDecisionDoesOneThing(t *testing.T) {
 
 func TestSelfServiceGivesNothingBackThatAnApproverTook(t *testing.T) {
 	t.Parallel()
-	for name, less := range map[string]object{"production": {"keys": "sandbox"}, "a scope": {"scopes": []string{"read"}}} {
+	for name, less := range map[string]object{"production": {"key_type": "SANDBOX"}, "a scope": {"scopes": []string{"read"}}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newTermsFixture(t, "self_service")
-			_, at := f.ask(f.app, "all")
+			_, at := f.ask(f.app, "PRODUCTION")
 			narrowed := f.Expect(200, "PATCH", at, less).JSON
 
-			again, _ := f.ask(f.app, "all", "read", "write")
-			assert.Subset(t, again.JSON, object{"keys": narrowed["keys"], "scopes": narrowed["scopes"]})
+			again, _ := f.ask(f.app, "PRODUCTION", "read", "write")
+			assert.Subset(t, again.JSON, object{"key_type": narrowed["key_type"], "scopes": narrowed["scopes"]})
 			assert.Len(t, f.listAll("/admin/v1/subscriptions?state=requested", "id"), 1)
 			f.dev.Expect(403, "DELETE", subscriptions+"/"+path.Base(at), nil)
 
@@ -113,7 +113,7 @@ func TestABlockFollowsTheOwnerOfTheApplication(t *testing.T) {
 	f.create("apis", object{"name": "news", "subscription": "self_service"})
 	shop := apps + "/" + f.app
 	key := f.dev.Expect(201, "POST", shop+"/keys", object{"key_type": "PRODUCTION"}).Field("id")
-	_, block := f.ask(f.app, "all")
+	_, block := f.ask(f.app, "PRODUCTION")
 	f.Expect(200, "PATCH", block, object{"state": "blocked"})
 
 	assert.Contains(t, f.dev.Expect(403, "DELETE", shop, nil).Body, "you can delete its keys")
@@ -121,12 +121,12 @@ func TestABlockFollowsTheOwnerOfTheApplication(t *testing.T) {
 	f.dev.Expect(204, "DELETE", shop+"/keys/"+key, nil)
 
 	other := path.Base(f.dev.createApp("Other"))
-	request, _ := f.ask(other, "all")
+	request, _ := f.ask(other, "PRODUCTION")
 	assert.Equal(t, "requested", request.Field("state"))
 	assert.Equal(t, "active", f.dev.Expect(201, "POST", subscriptions, object{"api": "news", "application": other}).Field("state"))
 
 	f.Expect(200, "POST", block+"/unblock", nil)
-	request, _ = f.ask(other, "all")
+	request, _ = f.ask(other, "PRODUCTION")
 	assert.Equal(t, "active", request.Field("state"))
 	f.dev.Expect(204, "DELETE", shop, nil)
 }

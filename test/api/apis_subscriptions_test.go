@@ -107,9 +107,9 @@ func TestARefusedRequestAtWSO2sPathWidensNoSubscription(t *testing.T) {
 	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"wso2_compatibility": true})
 	dev := b.createDeveloper()
 	app := path.Base(dev.createApp("Shop"))
-	id := dev.Await(201, "POST", subscriptions, object{"application": app, "api": "ledger", "keys": "sandbox"}).Field("id")
+	id := dev.Await(201, "POST", subscriptions, object{"application": app, "api": "ledger", "key_type": "SANDBOX"}).Field("id")
 	dev.Expect(409, "POST", "/api/am/devportal/v3/subscriptions", object{"applicationId": app, "apiId": "ledger"})
-	assert.Equal(t, "sandbox", dev.Expect(200, "GET", subscriptions+"/"+id, nil).Field("keys"))
+	assert.Equal(t, "SANDBOX", dev.Expect(200, "GET", subscriptions+"/"+id, nil).Field("key_type"))
 }
 
 func TestSubscriptionsCountForEveryKeyManager(t *testing.T) {
@@ -183,7 +183,7 @@ func TestFromRequestToBlock(t *testing.T) {
 	b.expectAtLedger("requested", gateway.NotSubscribed, liveAtAcme, trialAtAcme)
 	developer.Expect(403, "PATCH", at, object{"state": "active"})
 
-	assert.Equal(t, true, publisher.Await(200, "POST", at+"/approve", object{"keys": "sandbox"}).JSON["production_requested"])
+	assert.Equal(t, true, publisher.Await(200, "POST", at+"/approve", object{"key_type": "SANDBOX"}).JSON["production_requested"])
 	live.expectAudience("invalid_target", "resource", ledger)
 	b.expectAtLedger("the sandbox is approved", "", trial.getLedgerToken(), trialAtAcme)
 	b.expectAtLedger("the sandbox is approved", gateway.NotSubscribed, liveAtAcme)

@@ -9,7 +9,7 @@ func (h *openAPISuite) checkSubscriptions() {
 	h.checkAdmin("POST", "apis", object{"name": "books", "sandbox": true}, 201)
 	app := call("POST", apps, object{"name": "Reader"}, 201).Field("id")
 
-	request := object{"application": app, "api": "books", "keys": "sandbox"}
+	request := object{"application": app, "api": "books", "key_type": "SANDBOX"}
 	id := call("POST", subscriptions, request, 201).Field("id")
 	call("POST", subscriptions, request, 200)
 	call("POST", subscriptions, object{"application": app}, 400)
@@ -28,11 +28,11 @@ func (h *openAPISuite) checkSubscriptions() {
 	h.checkAdmin("GET", "subscriptions?state=asleep", nil, 400)
 	h.checkAdmin("GET", one, nil, 200)
 	h.checkAdmin("PATCH", one+brief, object{"state": "blocked"}, 200)
-	h.checkAdmin("PATCH", one, object{"keys": "some"}, 400)
+	h.checkAdmin("PATCH", one, object{"key_type": "some"}, 400)
 	h.checkAdmin("POST", one+"/unblock", nil, 200)
 	h.checkAdmin("POST", one+"/unblock", nil, 409)
 	call("POST", subscriptions, object{"application": app, "api": "books"}, 200)
-	h.checkAdmin("POST", one+"/approve"+brief, object{"keys": "all"}, 200)
+	h.checkAdmin("POST", one+"/approve"+brief, object{"key_type": "PRODUCTION"}, 200)
 	h.checkAdmin("POST", one+"/approve", nil, 409)
 	h.checkAdmin("DELETE", one, nil, 204)
 	h.checkAdmin("DELETE", one, nil, 404)

@@ -78,18 +78,18 @@ func (w *world) learnIDs() {
 	}
 }
 
-func keysFor(sandboxOnly bool) string {
+func keyTypeFor(sandboxOnly bool) string {
 	if sandboxOnly {
-		return "sandbox"
+		return sandbox
 	}
-	return "all"
+	return production
 }
 
 func (w *world) askForSubscription() {
 	a, app := pick(w, w.apisOf(w.in)), w.pickApplication(hasOwner)
 	sandboxOnly := a.hasSandbox && w.oneIn(2)
 	as, _ := w.byOwnerOrAdministrator(app, "asks for a subscription of "+app.name+" to "+a.name)
-	got := w.attempt(as, "subscribe", object{"api": a.name, "application": app.id, "keys": keysFor(sandboxOnly)})
+	got := w.attempt(as, "subscribe", object{"api": a.name, "application": app.id, "key_type": keyTypeFor(sandboxOnly)})
 	if want := w.request(a, app, sandboxOnly); want != (got.Status < 300) {
 		w.fail(fmt.Sprintf("the request is taken: %t, want %t", !want, want), "%s", got.Body)
 	} else if want {
@@ -135,7 +135,7 @@ func (w *world) decide() {
 	next.byApprover = true
 	w.tellChange("its developer makes the subscription of %s to %s active; it gives read: %t", next.holder, a.name, !next.lacksRead)
 
-	body := object{"state": active, "keys": keysFor(next.sandboxOnly)}
+	body := object{"state": active, "key_type": keyTypeFor(next.sandboxOnly)}
 	switch {
 	case next.lacksRead:
 		body["scopes"] = []string{}
@@ -214,7 +214,7 @@ func (w *world) overstep() {
 	}
 	for _, as := range others {
 		w.attempt(as, "patchAPI", object{"subscription": open, "subscription_role": nil, "sandbox": true}, a.name)
-		w.attempt(as, "decideSubscription", object{"state": oneOf(w, active, blocked), "keys": "all", "all_scopes": true}, s.id)
+		w.attempt(as, "decideSubscription", object{"state": oneOf(w, active, blocked), "key_type": "PRODUCTION", "all_scopes": true}, s.id)
 		w.attempt(as, "approveSubscription", nil, s.id)
 		w.attempt(as, "unblockSubscription", nil, s.id)
 		w.attempt(as, "deleteSubscription", nil, s.id)

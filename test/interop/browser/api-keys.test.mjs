@@ -14,7 +14,7 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
   await admin('POST', '/apis', { name: api, context: `/${api}`, sandbox: true })
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
   const app = await (await fetch(`${address}/devportal/v1/applications`, { method: 'POST', headers, body: JSON.stringify({ name: api }) })).json()
-  await admin('POST', '/subscriptions', { api, application: app.id, keys: 'sandbox' })
+  await admin('POST', '/subscriptions', { api, application: app.id, key_type: 'SANDBOX' })
 
   const window = await visit(t)
   await window.goto(`${address}/portal/applications/${app.id}?tab=api-keys`)

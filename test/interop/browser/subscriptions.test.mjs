@@ -115,7 +115,7 @@ test('subscriptions', async (t) => {
     await pia.confirm('Limit to sandbox')
     await pia.row('Atlas').getByText('sandbox only').waitFor()
     await pia.main.getByText(/^Revoked \(event/).waitFor()
-    assert.deepEqual((await admin('GET', '/subscriptions?api=maps')).items.map((s) => [s.keys, s.production_requested]), [['sandbox', undefined]])
+    assert.deepEqual((await admin('GET', '/subscriptions?api=maps')).items.map((s) => [s.key_type, s.production_requested]), [['SANDBOX', undefined]])
   })
 
   await t.test('a client is subscribed, blocked and unblocked, and a request is declined', async () => {

@@ -127,7 +127,7 @@ func (c *cluster) findSubscription(ctx context.Context, t target) (string, error
 func (s *stored) showAsRequest() {
 	s.isRequest = true
 	if s.wantsProduction {
-		s.members["keys"] = "all"
+		s.members["key_type"] = "PRODUCTION"
 	}
 	if scopes, _ := s.members["scopes"].([]any); len(s.wantedScopes) > 0 {
 		s.members["scopes"] = slices.Concat(scopes, s.wantedScopes)
@@ -141,9 +141,9 @@ func (s *stored) showAsRequest() {
 // the file's terms count only for a request of the caller's own that still waits.
 func (s *Step) completeSubscription() {
 	state := cmp.Or(textOf(s.doc.spec, "state"), textOf(s.live.members, "state"))
-	hasTerms := s.live.members["keys"] != nil && (s.live.isRequest || s.live.members["state"] != "requested")
+	hasTerms := s.live.members["key_type"] != nil && (s.live.isRequest || s.live.members["state"] != "requested")
 	if state != "active" && !hasTerms {
-		for _, member := range []string{"keys", "scopes", "all_scopes"} {
+		for _, member := range []string{"key_type", "scopes", "all_scopes"} {
 			delete(s.doc.spec, member)
 		}
 	}
@@ -157,7 +157,7 @@ func (s *Step) completeSubscription() {
 	if state != "active" {
 		return
 	}
-	s.doc.setDefaults(object{"keys": "all"})
+	s.doc.setDefaults(object{"key_type": "PRODUCTION"})
 	if s.doc.spec["scopes"] == nil {
 		s.doc.setDefaults(object{"all_scopes": true})
 	}
@@ -169,7 +169,7 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*s
 	if err != nil {
 		return nil, err
 	}
-	for _, member := range []string{"state", "keys", "scopes", "all_scopes", "plan"} {
+	for _, member := range []string{"state", "key_type", "scopes", "all_scopes", "plan"} {
 		if value := s.doc.spec[member]; value != nil {
 			body[member] = value
 		}
@@ -246,11 +246,11 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 		if raw["state"] == "active" { // or else the file would lift a later block
 			delete(raw, "state")
 		}
-		if raw["all_scopes"] == true || raw["keys"] == nil {
+		if raw["all_scopes"] == true || raw["key_type"] == nil {
 			delete(raw, "scopes")
 		}
-		if raw["keys"] == "all" && raw["state"] == nil { // the default; a block that names no terms has none
-			delete(raw, "keys")
+		if raw["key_type"] == "PRODUCTION" && raw["state"] == nil { // the default; a block that names no terms has none
+			delete(raw, "key_type")
 		}
 		delete(raw, "all_scopes")
 		if hasLostPlan(raw) {

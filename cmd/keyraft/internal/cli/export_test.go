@@ -103,7 +103,7 @@ func compareClusters(a, b *applyEnv) {
 		assert.Equal(a.t, both[1], both[0], "%s differs", path)
 	}
 	partner := b.Expect(200, "GET", "/t/shop/devportal/v1/applications", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
-	expectFields(a.t, b.Client, "/t/shop/admin/v1/subscriptions", partner, `"keys":"sandbox"`, `"client_id":"a/b","key_manager":"okta"`)
+	expectFields(a.t, b.Client, "/t/shop/admin/v1/subscriptions", partner, `"key_type":"SANDBOX"`, `"client_id":"a/b","key_manager":"okta"`)
 	expectFields(a.t, b.Client, "/admin/v1/subscriptions", partner, `"shared_by":"shop"`, `"state":"blocked"`)
 	expectFields(a.t, b.Client, "/t/shop/admin/v1/apis/stock", `"owner":"client backend"`)
 	expectFields(a.t, b.Client, "/admin/v1/apis/closed", `"owner"`)

@@ -107,13 +107,13 @@ func TestPickingAPlanOrScopesGrantsNothingElse(t *testing.T) {
 	root.line(0, "api create orders --audience urn:orders --plan gold --sandbox")
 	dev.line(0, "application create Shop")
 	dev.line(0, "subscription request orders --application Shop")
-	root.line(0, "subscription approve orders --application Shop --sandbox")
+	root.line(0, "subscription approve orders --application Shop --key-type sandbox")
 
 	const update = "subscription update orders --application Shop "
 	for _, flag := range []string{"--plan gold", "--all-scopes"} {
-		assert.Subset(t, root.object(update+flag), map[string]any{"keys": "sandbox", "production_requested": true}, flag)
+		assert.Subset(t, root.object(update+flag), map[string]any{"key_type": "SANDBOX", "production_requested": true}, flag)
 	}
 	root.line(0, "subscription block orders --application Shop --yes")
 	assert.Equal(t, "blocked", root.object(update + "--plan=")["state"])
-	assert.Subset(t, root.object("subscription unblock orders --application Shop"), map[string]any{"state": "active", "keys": "sandbox"})
+	assert.Subset(t, root.object("subscription unblock orders --application Shop"), map[string]any{"state": "active", "key_type": "SANDBOX"})
 }

@@ -109,14 +109,14 @@ func (x subscriptionChange) write(ctx context.Context, r admin.Request, question
 	return x.run(ctx, r, show)
 }
 
-// buildDecision returns the request that creates or changes the subscription. An empty state or keys stays as it is.
-func (x subscriptionChange) buildDecision(state, keys string, scopes scopeFlags) admin.Request {
+// buildDecision returns the request that creates or changes the subscription. An empty state or key type stays as it is.
+func (x subscriptionChange) buildDecision(state, keyType string, scopes scopeFlags) admin.Request {
 	var all *bool
 	if scopes.all {
 		all = new(true)
 	}
 	if x.stored != nil {
-		decision := admin.SubscriptionDecision{State: state, Keys: keys, Scopes: scopes.list(), AllScopes: all}
+		decision := admin.SubscriptionDecision{State: state, KeyType: keyType, Scopes: scopes.list(), AllScopes: all}
 		r := admin.DecideSubscription(x.stored.ID, nil, decision).Request
 		if state != "blocked" {
 			r.IfMatch = x.stored.etag()
@@ -125,7 +125,7 @@ func (x subscriptionChange) buildDecision(state, keys string, scopes scopeFlags)
 	}
 	return admin.CreateSubscription(nil, admin.SubscriptionMembers{
 		API: x.filter.API, Application: x.filter.Application, ClientID: x.filter.ClientID, KeyManager: x.filter.KeyManager,
-		State: state, Keys: keys, Scopes: scopes.list(), AllScopes: all,
+		State: state, KeyType: keyType, Scopes: scopes.list(), AllScopes: all,
 	}).Request
 }
 
@@ -166,15 +166,17 @@ func (f *scopeFlags) list() []string {
 	return append([]string{}, strings.Fields(strings.Join(f.names, " "))...)
 }
 
-func chooseKeys(sandboxOnly bool) string {
-	if sandboxOnly {
-		return "sandbox"
-	}
-	return "all"
+// keyTypeFlag holds --key-type, which takes its values in any case.
+type keyTypeFlag struct{ text string }
+
+func (f *keyTypeFlag) add(cmd *cobra.Command, value, help string) {
+	cmd.Flags().StringVar(&f.text, "key-type", value, help+" (key_type)")
 }
 
+func (f *keyTypeFlag) value() string { return strings.ToUpper(f.text) }
+
 func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
-	var sandbox bool
+	var keyType keyTypeFlag
 	var scopes scopeFlags
 	cmd := newSubscriptionChangeCommand(dial, "create", "Let an application or a client call an API",
 		func(ctx context.Context, x subscriptionChange) error {
@@ -183,14 +185,14 @@ func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
 			case x.stored.State == "blocked":
 				return errors.New("the subscription exists and is blocked; 'keyraft subscription unblock' lifts that")
 			case x.stored.State != "active":
-			case x.stored.Keys != chooseKeys(sandbox), scopes.isSet(), x.plan != nil:
+			case x.stored.KeyType != keyType.value(), scopes.isSet(), x.plan != nil:
 				return errors.New("the subscription exists; 'keyraft subscription update' changes what it grants")
 			default:
 				return asObject(x.api, x.stored.raw)
 			}
 
 			scopes.all = scopes.names == nil // whatever a request asks for
-			r, err := x.addPlan(x.buildDecision("active", chooseKeys(sandbox), scopes))
+			r, err := x.addPlan(x.buildDecision("active", keyType.value(), scopes))
 			if err != nil {
 				return err
 			}
@@ -198,25 +200,25 @@ func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
 		})
 	addPlanFlag(cmd)
 	scopes.add(cmd)
-	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "cover only sandbox keys")
+	keyType.add(cmd, "PRODUCTION", "SANDBOX, or PRODUCTION, which covers sandbox keys too")
 	return cmd
 }
 
 func newSubscriptionRequestCommand(dial dialer) *cobra.Command {
 	var application, message string
-	var sandbox bool
+	var keyType keyTypeFlag
 	var scopes scopeFlags
 	cmd := &cobra.Command{
 		Use: "request API", Short: "Ask for a subscription of your application", Args: requireArgs("API"),
 		Long: `Ask for a subscription of your application. It is active at once if the API allows
 self-service, and otherwise waits for an approval. If it covers only the sandbox, ask again
-without --sandbox for production. Ask again with --scope for further scopes.`,
-		Example: "  keyraft subscription request orders --application Shop --sandbox",
+without --key-type for production. Ask again with --scope for further scopes.`,
+		Example: "  keyraft subscription request orders --application Shop --key-type sandbox",
 		RunE: runRequest(dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			if application == "" {
 				return nil, usage.Errorf("--application is missing; name the application that will call the API")
 			}
-			body := map[string]any{"api": args[0], "application": application, "keys": chooseKeys(sandbox), "message": message}
+			body := map[string]any{"api": args[0], "application": application, "key_type": keyType.value(), "message": message}
 			if scopes.names != nil {
 				body["scopes"] = scopes.list()
 			}
@@ -225,13 +227,13 @@ without --sandbox for production. Ask again with --scope for further scopes.`,
 	}
 	cmd.Flags().StringVar(&application, "application", "", "name or ID of the application (application)")
 	cmd.Flags().StringVar(&message, "message", "", "tell the API's developer what you need it for (message)")
-	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "ask only for sandbox keys")
+	keyType.add(cmd, "PRODUCTION", "SANDBOX, or PRODUCTION, which covers sandbox keys too")
 	cmd.Flags().StringSliceVar(&scopes.names, "scope", nil, "ask for these of the API's scopes; by default for all that are not assigned_only (scopes)")
 	return cmd
 }
 
 func newSubscriptionApproveCommand(dial dialer) *cobra.Command {
-	var sandbox bool
+	var keyType keyTypeFlag
 	var generation uint64
 	var scopes scopeFlags
 	var wait waitFlags
@@ -241,10 +243,7 @@ func newSubscriptionApproveCommand(dial dialer) *cobra.Command {
 				return err
 			}
 
-			approval := admin.SubscriptionApproval{Scopes: scopes.list()}
-			if sandbox {
-				approval.Keys = "sandbox"
-			}
+			approval := admin.SubscriptionApproval{KeyType: keyType.value(), Scopes: scopes.list()}
 			r := admin.ApproveSubscription(x.stored.ID, nil, approval).Request
 			r.IfMatch = x.stored.etag()
 			return x.decide(ctx, r, x.stored.describeRequest(), &wait, "approved")
@@ -253,11 +252,11 @@ func newSubscriptionApproveCommand(dial dialer) *cobra.Command {
 
 In a terminal, the command shows the request before it grants it. Elsewhere, or with --yes, a
 request that its developer has changed needs --generation, so that you grant what you have seen.`
-	cmd.Example += "\n  keyraft subscription approve orders --application Shop --sandbox --scope orders:read"
+	cmd.Example += "\n  keyraft subscription approve orders --application Shop --key-type sandbox --scope orders:read"
 	addPlanFlag(cmd)
 	wait.add(cmd)
 	cmd.Flags().StringSliceVar(&scopes.names, "scope", nil, `grant only these of the scopes that it asks for, or none with "" (scopes)`)
-	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "grant only sandbox keys; a request for production stays open")
+	keyType.add(cmd, "", "with SANDBOX, grant only that; a request for production stays open")
 	cmd.Flags().Uint64Var(&generation, "generation", 0, "fail if the subscription has changed since 'subscription list' showed this generation")
 	return cmd
 }
@@ -298,18 +297,18 @@ func (x subscriptionChange) decide(ctx context.Context, r admin.Request, questio
 }
 
 func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
-	var keys string
+	var keyType keyTypeFlag
 	var scopes scopeFlags
 	var wait waitFlags
-	cmd := newSubscriptionChangeCommand(dial, "update", "Change the key types, scopes or plan that a subscription grants",
+	cmd := newSubscriptionChangeCommand(dial, "update", "Change the key type, scopes or plan that a subscription grants",
 		func(ctx context.Context, x subscriptionChange) error {
-			if keys == "" && !scopes.isSet() && x.plan == nil {
-				return usage.Errorf("nothing to change; give --keys, --scope, --all-scopes or --plan")
+			if keyType.value() == "" && !scopes.isSet() && x.plan == nil {
+				return usage.Errorf("nothing to change; give --key-type, --scope, --all-scopes or --plan")
 			}
 			if x.stored == nil {
 				return errNoSubscription
 			}
-			return x.decide(ctx, x.buildDecision("", strings.ToLower(keys), scopes), "", &wait, "updated")
+			return x.decide(ctx, x.buildDecision("", keyType.value(), scopes), "", &wait, "updated")
 		})
 	cmd.Long = cmd.Short + ". A block stays, and so does a request for more."
 	cmd.Example = "  keyraft subscription update orders --application Shop --plan gold\n" +
@@ -317,7 +316,7 @@ func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
 	addPlanFlag(cmd)
 	scopes.add(cmd)
 	wait.add(cmd)
-	cmd.Flags().StringVar(&keys, "keys", "", "key types that it covers: sandbox or all (keys)")
+	keyType.add(cmd, "", "SANDBOX, or PRODUCTION, which covers sandbox keys too")
 	return cmd
 }
 
@@ -334,7 +333,7 @@ func newSubscriptionUnblockCommand(dial dialer) *cobra.Command {
 			if r.Query, err = wait.buildQuery(); err != nil {
 				return err
 			}
-			if x.stored.Keys == "" && len(r.Query) == 0 {
+			if x.stored.KeyType == "" && len(r.Query) == 0 {
 				return x.write(ctx, r, "", asResult("unblocked; nothing is granted"))
 			}
 			return x.decide(ctx, r, "", &wait, "unblocked")
@@ -462,7 +461,7 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 			}
 			return api.out.printTable(items, []column{
 				{"API", "api", nil}, {"APPLICATION", "application_name", nil}, {"APPLICATION ID", "application", nil},
-				{"CLIENT ID", "client_id", nil}, {"KEY MANAGER", "key_manager", nil}, {"STATE", "state", nil}, {"KEYS", "keys", nil},
+				{"CLIENT ID", "client_id", nil}, {"KEY MANAGER", "key_manager", nil}, {"STATE", "state", nil}, {"KEY TYPE", "key_type", nil},
 				{"PRODUCTION REQUESTED", "production_requested", nil}, {"SCOPES", "scopes", nil}, {"SCOPES REQUESTED", "requested_scopes", nil},
 				{"REQUESTER", "requester", func(raw json.RawMessage) string { return oneLine(cmp.Or(formatRequester(raw), "-")) }},
 				{"PLAN", "effective_plan", formatPlanName}, {"MESSAGE", "message", nil}, {"REASON", "reason", nil},
@@ -478,14 +477,15 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 
 // visibleSubscription is a subscription that the caller may see.
 type visibleSubscription struct {
-	ID, API, State, Keys string
-	ProductionRequested  bool `json:"production_requested"`
-	Scopes               []string
-	RequestedScopes      []string `json:"requested_scopes"`
-	RequestChanged       bool     `json:"request_changed"`
-	Generation           uint64
-	Requester            json.RawMessage
-	Message              string
+	ID, API, State      string
+	KeyType             string `json:"key_type"`
+	ProductionRequested bool   `json:"production_requested"`
+	Scopes              []string
+	RequestedScopes     []string `json:"requested_scopes"`
+	RequestChanged      bool     `json:"request_changed"`
+	Generation          uint64
+	Requester           json.RawMessage
+	Message             string
 
 	collection string // decisionsPath or requestsPath
 	raw        json.RawMessage
@@ -501,7 +501,7 @@ func (s *visibleSubscription) describeRequest() string {
 	scopes := s.RequestedScopes
 	switch {
 	case s.State == "requested":
-		wishes = append(wishes, s.Keys+" keys")
+		wishes = append(wishes, strings.ToLower(s.KeyType)+" keys")
 		scopes = s.Scopes
 	case s.ProductionRequested:
 		wishes = append(wishes, "production keys")

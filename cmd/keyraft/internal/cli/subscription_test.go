@@ -30,26 +30,26 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	root := startWatchedNode(t).newEnv(t)
 	ann, dev := root.asUser("ann", "api-developer", "keyraft:apis"), root.asUser("dev", "developer", "keyraft:applications")
 	both := root.asUser("both", "developer api-developer", "keyraft:applications keyraft:apis")
-	has := func(got map[string]any, state, keys string) {
+	has := func(got map[string]any, state, keyType string) {
 		t.Helper()
-		assert.Subset(t, got, map[string]any{"state": state, "keys": keys})
+		assert.Subset(t, got, map[string]any{"state": state, "key_type": keyType})
 	}
 	ann.line(0, "api create orders --audience urn:orders --sandbox").says("admits nobody until")
 	ann.line(0, "api list").says("approval")
 	ann.line(1, "api confirm orders")
 	root.line(0, "api confirm orders")
 	shop := dev.object("application create Shop")["id"].(string)
-	has(dev.object("subscription request orders --application Shop"), "requested", "all")
+	has(dev.object("subscription request orders --application Shop"), "requested", "PRODUCTION")
 	dev.line(1, "subscription approve orders --application Shop")
-	has(ann.object("subscription approve orders --application Shop --sandbox"), "active", "sandbox")
+	has(ann.object("subscription approve orders --application Shop --key-type sandbox"), "active", "SANDBOX")
 	dev.line(0, "api-key create Shop --api orders --key-type sandbox").says("SANDBOX")
 	for _, e := range []*applyEnv{root, ann, dev} {
 		e.line(0, "subscription list --state requested --application Shop").says(shop)
 		e.line(0, "subscription list --state blocked").says("no such subscriptions")
 	}
 	both.line(0, "subscription list").says("no such subscriptions")
-	has(ann.object("subscription approve orders --application Shop"), "active", "all")
-	ann.line(1, "subscription create orders --application Shop --sandbox").says("subscription update")
+	has(ann.object("subscription approve orders --application Shop"), "active", "PRODUCTION")
+	ann.line(1, "subscription create orders --application Shop --key-type sandbox").says("subscription update")
 	ann.line(1, "subscription approve orders --application Shop").says("no request").wroteNothing()
 
 	ann.line(0, "subscription block orders --application Shop --wait gateways").says("revoked: seq")
@@ -57,13 +57,13 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	dev.line(1, "application delete Shop --yes").says("has blocked this application")
 	ann.line(1, "subscription create orders --application Shop").says("is blocked")
 	ann.line(1, "subscription approve orders --application Shop").says("subscription unblock").wroteNothing()
-	has(ann.object("subscription unblock orders --application Shop"), "active", "all")
+	has(ann.object("subscription unblock orders --application Shop"), "active", "PRODUCTION")
 
 	// Developers choose names, and may take another application's name or ID.
 	other := both.object("application create Shop")["id"].(string)
-	both.line(0, "subscription request orders --application Shop --sandbox")
+	both.line(0, "subscription request orders --application Shop --key-type sandbox")
 	ann.line(1, "subscription approve orders --application Shop").says("ambiguous", shop, other).wroteNothing()
-	has(ann.object("subscription approve orders --application="+other), "active", "sandbox")
+	has(ann.object("subscription approve orders --application="+other), "active", "SANDBOX")
 	dev.line(0, "subscription delete orders --application Shop --wait gateways").says("revoked: seq")
 	both.line(0, "application update Shop --name="+shop)
 	assert.Equal(t, shop, ann.object("subscription create orders --application=" + shop)["application"])
@@ -119,14 +119,14 @@ func TestApproveGrantsOnlyTheRequestThatWasSeen(t *testing.T) {
 	root.line(0, "api create orders --sandbox --create-missing --scope read --scope write")
 	dev.line(0, "application create Shop")
 	const approve = "subscription approve orders --application Shop"
-	first := fmt.Sprint(dev.object("subscription request orders --application Shop --sandbox --scope read")["generation"])
+	first := fmt.Sprint(dev.object("subscription request orders --application Shop --key-type sandbox --scope read")["generation"])
 	root.line(0, "subscription list --state requested").says("GENERATION", first)
 	second := fmt.Sprint(dev.object("subscription request orders --application Shop --scope write")["generation"])
 
-	for _, flags := range []string{"", " --yes", " --sandbox", " --generation " + first} {
-		root.line(1, approve+flags).says("all keys and the scopes write", "--generation "+second).wroteNothing()
+	for _, flags := range []string{"", " --yes", " --key-type sandbox", " --generation " + first} {
+		root.line(1, approve+flags).says("production keys and the scopes write", "--generation "+second).wroteNothing()
 	}
-	assert.Contains(t, root.answer("n", approve).err, "all keys and the scopes write")
+	assert.Contains(t, root.answer("n", approve).err, "production keys and the scopes write")
 	assert.Subset(t, root.object(approve+" --generation "+second), map[string]any{"state": "active", "scopes": []any{"write"}})
 }
 
@@ -169,12 +169,12 @@ func TestDevelopersApplyFiles(t *testing.T) {
 	}
 	dev.apply(2, asks("state: active")).says("leave it out to ask").wroteNothing()
 	dev.apply(2, joinDocuments(ownerB, asks(""))).says("remove the Owner")
-	dev.apply(0, asks("keys: sandbox")).says("waits for the approval")
-	ann.line(0, "subscription approve a/b --application Shop --sandbox")
-	dev.apply(0, asks("keys: sandbox")).says("No changes").wroteNothing()
-	dev.apply(0, asks("keys: all")).says("waits for the approval")
-	dev.apply(0, asks("keys: all")).says("No changes").wroteNothing()
-	expectFields(t, root.Client, "subscriptions", `"keys":"sandbox","production_requested":true`)
+	dev.apply(0, asks("key_type: SANDBOX")).says("waits for the approval")
+	ann.line(0, "subscription approve a/b --application Shop --key-type sandbox")
+	dev.apply(0, asks("key_type: SANDBOX")).says("No changes").wroteNothing()
+	dev.apply(0, asks("key_type: PRODUCTION")).says("waits for the approval")
+	dev.apply(0, asks("key_type: PRODUCTION")).says("No changes").wroteNothing()
+	expectFields(t, root.Client, "subscriptions", `"key_type":"SANDBOX","production_requested":true`)
 
 	exported := ann.run(0, "export", "--kind", "Scope,API,Subscription").says("client_id: of-dev", "APIs that are not yours", "the owner").out
 	ann.apply(0, exported).says("No changes")

@@ -178,7 +178,7 @@ const Ours = ({ a }: { a: Application }) => {
     if (failed) throw failed.reason
   }
   const getKey = (s: Subscription) => {
-    go(keyPage(id, s.api, s.keys === 'sandbox' ? 'SANDBOX' : 'PRODUCTION'), { replace: true })
+    go(keyPage(id, s.api, s.key_type ?? 'PRODUCTION'), { replace: true })
     setDialog('key')
   }
   const shut = () => {

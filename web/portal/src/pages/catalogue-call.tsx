@@ -30,7 +30,7 @@ const findKeys = async (api: EntryPage, admin: boolean, signal: AbortSignal) =>
     ])
     return keys.items
       .filter((key) => key.consumer_key && api.key_managers.includes(key.key_manager))
-      .filter((key) => (key.key_type === 'SANDBOX' ? api.sandbox : application.subscription?.keys !== 'sandbox'))
+      .filter((key) => (key.key_type === 'SANDBOX' ? api.sandbox : application.subscription?.key_type !== 'SANDBOX'))
       .map((key) => ({ application, defaultAudience, key, manager: managers.items.find((m) => m.name === key.key_manager) }))
   }))).flat()
 

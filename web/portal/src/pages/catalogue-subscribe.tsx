@@ -62,22 +62,22 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
   const existing = useQuery({ queryKey: ['applications', 'choices'], queryFn: ({ signal }) => listApplications(signal) }).data ?? []
   const offered = isOpen ? [] : api.scopes.filter((s) => isSubscribable(s.name))
   const usual = offered.filter((s) => !s.assigned_only).map((s) => s.name)
-  const form = useForm({ application, name: '', keys: 'all' as 'all' | 'sandbox', custom: !hasBuiltIn, apiKey: Boolean(api.api_keys_only), scopes: usual, message: '' })
+  const form = useForm({ application, name: '', key_type: 'PRODUCTION' as 'PRODUCTION' | 'SANDBOX', custom: !hasBuiltIn, apiKey: Boolean(api.api_keys_only), scopes: usual, message: '' })
   const v = form.values
   const subscribe = async (application: string) => {
-    const ask = (scopes?: string[]) => call('post', '/devportal/v1/subscriptions', { body: { application, api: api.name, keys: v.keys, scopes, message: v.message.trim() } })
+    const ask = (scopes?: string[]) => call('post', '/devportal/v1/subscriptions', { body: { application, api: api.name, key_type: v.key_type, scopes, message: v.message.trim() } })
     const isUsual = v.scopes.length === usual.length && v.scopes.every((name) => usual.includes(name))
     let s = await ask(isUsual ? undefined : v.scopes) // without a list, it gets the API's later scopes too
     if (isUsual && !s.all_scopes) s = await ask(v.scopes) // it had a subscription for fewer
     if (!admin || (s.state === 'active' && !isWaiting(s))) return s
-    return call('post', '/admin/v1/subscriptions/{id}/approve', { path: { id: s.id }, body: { keys: v.keys }, match: `"${s.generation}"` })
+    return call('post', '/admin/v1/subscriptions/{id}/approve', { path: { id: s.id }, body: { key_type: v.key_type }, match: `"${s.generation}"` })
   }
   const created = useRef<string>(undefined) // a second attempt must not create it again
   const create = useAct(async () => {
     const id = v.application || (created.current ??= (await call('post', '/devportal/v1/applications', { body: { name: v.name } })).id)
     const isAdmitted = isOpen || (await subscribe(id)).state === 'active'
     if (!isAdmitted || (v.application && !isOpen)) return pageOf(id)
-    const type = v.keys === 'sandbox' ? 'SANDBOX' : 'PRODUCTION'
+    const type = v.key_type
     if (v.apiKey) return keyPage(id, api.name, type, true)
     // If the usual key is refused, the full form says why, and offers the other choices.
     const key = !v.custom && !v.application && await createUsualKey(id, api, type).catch(() => undefined)
@@ -95,7 +95,7 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
           {!api.self_service && <Text size="sm">{t(admin ? 'subs.approved_at_once' : 'subs.needs_approval')}</Text>}
           {!v.application && <TextInput label={t('common.name')} description={t('catalogue.application_help', { api: api.name })} required data-autofocus {...form.text('name')} />}
           {existing.length > 0 && <NativeSelect label={t('subs.application')} data={choices} {...form.text('application')} />}
-          {api.sandbox && <NativeSelect label={t('subs.keys')} data={(['all', 'sandbox'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('keys')} />}
+          {api.sandbox && <NativeSelect label={t('subs.keys')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('key_type')} />}
           {offered.length > 0 && (
             <ScopeBoxes label={t('apis.scopes')} description={t('subs.ask_scopes_help')} value={v.scopes} onChange={(chosen) => form.set('scopes', chosen)} error={form.errorOf('scopes')}
               choices={offered.map((s) => ({ name: s.name, note: s.assigned_only ? t('catalogue.assigned') : s.display_name ?? s.description }))} />

@@ -180,7 +180,7 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const title = `${nameOf(s)} · ${s.api}`
   const question = useQuestion()
   const access = useAccessCheck()
-  const mayNarrow = s.state === 'active' && s.keys === 'all'
+  const mayNarrow = s.state === 'active' && s.key_type === 'PRODUCTION'
   const api = useQuery({
     queryKey: ['apis', 'of subscription', s.api], enabled: s.state !== 'blocked',
     queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path: { id: idOf(s.api) }, signal }),
@@ -194,15 +194,15 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
     return act()
   }, subscriptionLists)
   const button = (label: string, act: () => Promise<unknown>) => <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(act)}>{label}</Button>
-  const approve = (keys?: 'sandbox') => call('post', '/admin/v1/subscriptions/{id}/approve', { path, body: { keys }, match })
+  const approve = (key_type?: 'SANDBOX') => call('post', '/admin/v1/subscriptions/{id}/approve', { path, body: { key_type }, match })
   const unblock = async () => {
-    await question.ask({ title, body: <Text>{t(`subs.unblock_${s.keys ?? 'none'}`)}</Text>, label: t('subs.unblock') })
+    await question.ask({ title, body: <Text>{t(`subs.unblock_${s.key_type ?? 'none'}`)}</Text>, label: t('subs.unblock') })
     return call('post', '/admin/v1/subscriptions/{id}/unblock', { path, match })
   }
   // This blocks an application's subscription even if its developer has withdrawn that meanwhile.
   const replace = () => call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
   const block = async () => report((await (s.application ? replace() : patch({ state: 'blocked' }, withReceipt))) as Revocation)
-  const narrow = async () => report((await patch({ keys: 'sandbox' }, withReceipt)) as Revocation)
+  const narrow = async () => report((await patch({ key_type: 'SANDBOX' }, withReceipt)) as Revocation)
   const setScopes = async (body: Decision) => {
     const isActive = s.state === 'active' // so it may lose something
     const answer = await (isActive ? patch(body, withReceipt, access.write) : patch(body))
@@ -216,18 +216,18 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
     <Danger subtle label={label} title={title} act={act} changes={subscriptionLists}
       text={<>{text}<AccessPreview of={[s.id, body]} ask={() => tryCall(body ? 'patch' : 'delete', '/admin/v1/subscriptions/{id}', { path, body })} /></>} />
   )
-  const asksForProduction = s.state === 'requested' && s.keys === 'all'
-  const mayWiden = s.state === 'active' && s.keys === 'sandbox' && !s.production_requested
+  const asksForProduction = s.state === 'requested' && s.key_type === 'PRODUCTION'
+  const mayWiden = s.state === 'active' && s.key_type === 'SANDBOX' && !s.production_requested
   return (
     <>
       <Group gap={4} display="inline-flex" justify="flex-end">
         {isWaiting(s) && button(t(asksForProduction ? 'subs.approve_all' : 'subs.approve'), () => approve())}
-        {asksForProduction && hasSandbox && button(t('subs.approve_sandbox'), () => approve('sandbox'))}
-        {mayWiden && button(t('subs.widen'), () => patch({ keys: 'all' }))}
+        {asksForProduction && hasSandbox && button(t('subs.approve_sandbox'), () => approve('SANDBOX'))}
+        {mayWiden && button(t('subs.widen'), () => patch({ key_type: 'PRODUCTION' }))}
         {(s.state === 'active' || s.state === 'requested') && api && scopesOfAPI(api).length > 0 && <Button size="compact-sm" variant="subtle" onClick={() => setChoosing(true)}>{t('subs.choose_scopes')}</Button>}
         {(s.state === 'active' || s.state === 'requested') && (api?.plans?.length ?? 0) > 1 && <Button size="compact-sm" variant="subtle" onClick={() => setShown('plan')}>{t('plans.choose')}</Button>}
         {s.state === 'active' && <Button size="compact-sm" variant="subtle" onClick={() => setShown('usage')}>{t('calls.title')}</Button>}
-        {mayNarrow && hasSandbox && danger(t('subs.narrow'), t('subs.narrow_help'), narrow, { keys: 'sandbox' })}
+        {mayNarrow && hasSandbox && danger(t('subs.narrow'), t('subs.narrow_help'), narrow, { key_type: 'SANDBOX' })}
         {isWaiting(s) && <Button size="compact-sm" variant="subtle" color="red" onClick={() => setDeclining(true)}>{t('subs.decline')}</Button>}
         {s.state === 'declined' && danger(t('common.delete'), t('subs.delete_declined'), () => remove())}
         {s.state === 'blocked' ? button(t('subs.unblock'), unblock) : danger(t('subs.block'), t('subs.block_help'), block, { state: 'blocked' })}
@@ -248,18 +248,18 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
 const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: () => void }) => {
   const t = useText()
   const owns = useOwns()
-  const form = useForm({ api: api ?? '', kind: 'application', application: '', client_id: '', key_manager: '', gives: 'all' as 'all' | 'sandbox' | 'blocked' })
+  const form = useForm({ api: api ?? '', kind: 'application', application: '', client_id: '', key_manager: '', gives: 'PRODUCTION' as 'PRODUCTION' | 'SANDBOX' | 'blocked' })
   const v = form.values
   const findOwn = finder((r) => call('get', '/admin/v1/apis', r), (a) => (owns(a) ? { value: a.name, name: a.name } : []))
   const isOurs = [builtIn, ''].includes(v.key_manager)
   const access = useAccessCheck()
   const create = useAct(async () => {
     const who = v.kind === 'application' ? { application: v.application.trim() } : { client_id: v.client_id.trim(), key_manager: isOurs ? undefined : v.key_manager }
-    const body = { api: v.api, ...who, ...(v.gives === 'blocked' ? { state: v.gives } : { keys: v.gives }) }
+    const body = { api: v.api, ...who, ...(v.gives === 'blocked' ? { state: v.gives } : { key_type: v.gives }) }
     const made = await access.write('post', '/admin/v1/subscriptions', { body, query: v.gives === 'blocked' ? withReceipt : undefined })
     report(v.gives === 'blocked' ? (made as Revocation) : undefined)
   }, subscriptionLists, onClose)
-  const gives = [{ value: 'all', label: t('subs.keys.all') }, { value: 'sandbox', label: t('subs.keys.sandbox') }, { value: 'blocked', label: t('subs.gives_nothing') }]
+  const gives = [{ value: 'PRODUCTION', label: t('subs.keys.PRODUCTION') }, { value: 'SANDBOX', label: t('subs.keys.SANDBOX') }, { value: 'blocked', label: t('subs.gives_nothing') }]
   return (
     <Dialog opened title={t('subs.new')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>

@@ -36,9 +36,9 @@ type Props = { of: Subscription; api: API; title: string; decide: (body: Decisio
 export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
   const t = useText()
   const isRequest = s.state === 'requested'
-  const form = useForm({ which: s.all_scopes && !s.requested_scopes ? 'all' : 'some', scopes: s.scopes, keys: s.keys ?? 'all' })
+  const form = useForm({ which: s.all_scopes && !s.requested_scopes ? 'all' : 'some', scopes: s.scopes, key_type: s.key_type ?? 'PRODUCTION' })
   const v = form.values
-  const save = useAct(() => decide({ ...(isRequest && { state: 'active', keys: v.keys }), ...(v.which === 'all' ? { all_scopes: true } : { scopes: v.scopes }) }), subscriptionLists, onClose)
+  const save = useAct(() => decide({ ...(isRequest && { state: 'active', key_type: v.key_type }), ...(v.which === 'all' ? { all_scopes: true } : { scopes: v.scopes }) }), subscriptionLists, onClose)
   const choose = (scopes: string[]) => form.setValues({ ...v, which: 'some', scopes })
   const reading = readingScopes(api)
   const choices = scopesOfAPI(api).map((name) => ({ name, note: s.requested_scopes?.includes(name) ? t('subs.scope_requested') : undefined }))
@@ -56,8 +56,8 @@ export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
           {reading.length > 0 && reading.length < choices.length && (
             <Group><Button size="xs" variant="default" onClick={() => choose(reading.filter((name) => s.scopes.includes(name) || s.requested_scopes?.includes(name)))}>{t('subs.read_only')}</Button></Group>
           )}
-          {isRequest && api.sandbox && s.keys === 'all' && (
-            <NativeSelect label={t('subs.keys')} data={(['all', 'sandbox'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('keys')} />
+          {isRequest && api.sandbox && s.key_type === 'PRODUCTION' && (
+            <NativeSelect label={t('subs.keys')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('key_type')} />
           )}
           {api.subscription === 'open' ? <Text size="sm">{t('subs.open_limits_nothing')}</Text> : !isRequest && <Text size="sm">{t('subs.scopes_at_once')}</Text>}
           <Submit error={form.rest} busy={save.isPending} label={isRequest ? t('subs.approve') : undefined} />

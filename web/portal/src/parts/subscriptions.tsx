@@ -26,7 +26,7 @@ export const isWaiting = (s: Subscription) => s.state === 'requested' || (s.stat
 export const useStateColumns = (): Column<Subscription>[] => {
   const t = useText()
   return [
-    { head: t('subs.keys'), cell: (s) => <>{s.keys ? t(`subs.keys.${s.keys}`) : '–'}{s.production_requested && <Text size="xs" c="dimmed">{t('subs.production_requested')}</Text>}</> },
+    { head: t('subs.keys'), cell: (s) => <>{s.key_type ? t(`subs.keys.${s.key_type}`) : '–'}{s.production_requested && <Text size="xs" c="dimmed">{t('subs.production_requested')}</Text>}</> },
     { head: t('apis.scopes'), cell: (s) => (
       <>
         {listOf(s.scopes) || '–'}
@@ -58,13 +58,13 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
     queryKey: ['applications', id, 'subscriptions'], queryFn: ({ signal }) => listSubscriptions(id, signal),
     refetchInterval: (now) => (now.state.data?.some(isWaiting) ? 15_000 : false),
   })
-  const widen = useAct((api: string) => call('post', '/devportal/v1/subscriptions', { body: { application: id, api, keys: 'all' } }), subscriptionLists)
+  const widen = useAct((api: string) => call('post', '/devportal/v1/subscriptions', { body: { application: id, api, key_type: 'PRODUCTION' } }), subscriptionLists)
   const leave = async (s: Subscription) => setReceipt(await call('delete', '/devportal/v1/subscriptions/{id}', { path: { id: s.id }, query: { wait: s.state === 'active' ? 'gateways' : undefined } }))
   const offers = (s: Subscription) => (
     <>
       {s.state === 'active' && <Button size="compact-sm" variant="subtle" onClick={() => getKey(s)}>{t('catalogue.get_key')}</Button>}
       {s.state === 'declined' && <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>{t('subs.ask_again')}</Button>}
-      {s.state !== 'declined' && s.keys === 'sandbox' && !s.production_requested && (
+      {s.state !== 'declined' && s.key_type === 'SANDBOX' && !s.production_requested && (
         <Button size="compact-sm" variant="subtle" loading={widen.isPending && widen.variables === s.api} onClick={() => widen.mutate(s.api)}>{t('subs.ask_production')}</Button>
       )}
       {s.state === 'active' && !s.all_scopes && <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>{t('subs.ask_scopes')}</Button>}

@@ -66,7 +66,7 @@ spec: {audience: shared}
 ---
 kind: Subscription
 tenant: shop
-spec: {api: stock, application: Partner, keys: sandbox}
+spec: {api: stock, application: Partner, key_type: SANDBOX}
 ---
 kind: Subscription
 tenant: shop

@@ -301,10 +301,10 @@ func (m *migration) importSubscriptions(ctx context.Context) error {
 }
 
 func (m *migration) convertSubscription(r *importer.Row, s subscription, api importer.API, lacksOwner bool) {
-	r.Body["state"], r.Body["keys"] = "active", "all"
+	r.Body["state"], r.Body["key_type"] = "active", "PRODUCTION"
 	switch {
 	case s.status == "PROD_ONLY_BLOCKED" && api.Sandbox:
-		r.Body["keys"] = "sandbox"
+		r.Body["key_type"] = "SANDBOX"
 	case s.status == "PROD_ONLY_BLOCKED", s.status == "BLOCKED":
 		r.Body["state"] = "blocked"
 	case s.status == "ON_HOLD":
