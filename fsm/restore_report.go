@@ -138,7 +138,8 @@ func restrictsAccess(record proto.Message) bool {
 	case *state.Scope: // its name may be free for all
 		return m.IsRestricted()
 	case *state.Subscription:
-		return m.IsBlock() || m.GetByApprover() && (m.Terms().GetSandboxOnly() || m.Terms().GetLimited())
+		isNarrow := m.Terms().GetSandboxOnly() || m.Terms().GetLimited()
+		return m.IsBlock() || m.GetByApprover() && isNarrow
 	case *state.ApplicationKey: // its client goes on without the application's limits
 		return m.GetMapped()
 	case *state.Credential:

@@ -176,6 +176,8 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 		next.Revised = false
 	}
 	next.PassedFrom = ""
+
+	s.ForgetDeletion(next.GetTenant(), withdrawnRequest, next.Name())
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"path"
 	"testing"
 
@@ -333,11 +334,11 @@ func TestOnlyADecisionFreesASubscriptionFromItsRole(t *testing.T) {
 	b := newLedgerFixture(t)
 	b.patch("apis/ledger", 200, `{"subscription":"self_service","subscription_role":"boss","sandbox":true}`)
 	ann := text(b.create("users", object{"username": "ann"}), "id")
-	app := b.createApp("Shop", object{"owner": ann})
-	for _, step := range []struct{ patch, want string }{
+	for i, step := range []struct{ patch, want string }{
 		{`{}`, "requested"}, {`{"key_type":"SANDBOX"}`, "requested"}, {`{"state":"active"}`, "active"},
 	} {
 		b.patch("users/"+ann, 200, `{"roles":["boss"]}`)
+		app := b.createApp(fmt.Sprint("Shop ", i), object{"owner": ann})
 		id := b.Send("POST", subscriptions, object{"api": "ledger", "application": path.Base(app)}).Field("id")
 		b.patch("subscriptions/"+id, 200, step.patch)
 		b.patch("users/"+ann, 200, `{"roles":[]}`)

@@ -18,7 +18,8 @@ type termsFixture struct {
 func newTermsFixture(t *testing.T, policy string) *termsFixture {
 	f := &termsFixture{fixture: newFixture(t)}
 	f.register("scopes", "read", "write")
-	f.create("apis", object{"name": "orders", "subscription": policy, "sandbox": true, "scopes": []string{"read", "write"}})
+	operations := []object{{"path": "/*", "scopes": []string{"read", "write"}}}
+	f.create("apis", object{"name": "orders", "subscription": policy, "sandbox": true, "operations": operations})
 	f.dev = f.createDeveloper()
 	f.app = path.Base(f.dev.createApp("Shop"))
 	return f
@@ -79,7 +80,8 @@ func TestEachDecisionDoesOneThing(t *testing.T) {
 
 	f.Expect(201, "POST", "/admin/v1/subscriptions", object{"api": "orders", "application": f.app, "state": "blocked"})
 	assert.Equal(t, "blocked", f.Expect(200, "PATCH", at, object{"key_type": "SANDBOX"}).Field("state"))
-	assert.Subset(t, f.Expect(200, "POST", at+"/unblock", nil).JSON, object{"state": "active", "key_type": "SANDBOX", "scopes": []any{"write"}})
+	assert.Subset(t, f.Expect(200, "POST", at+"/unblock", nil).JSON,
+		object{"state": "active", "key_type": "SANDBOX", "scopes": []any{"write"}})
 	f.dev.Expect(204, "DELETE", subscriptions+"/"+path.Base(at), nil)
 
 	f.subscribe("orders", object{"application": f.app, "state": "blocked"})

@@ -302,6 +302,11 @@ var createSuffixes = map[string]string{
 	"/api/am/devportal/v3/applications/{id}/oauth-keys": "/generate-keys",
 }
 
+// statesBeforeDecisions has the state that a subscription needs for each of these routes.
+var statesBeforeDecisions = map[string]string{
+	"/admin/v1/subscriptions/{id}/approve": "requested", "/admin/v1/subscriptions/{id}/unblock": "blocked",
+}
+
 // fixedObjects lists objects that always exist, or that the test does not need to create.
 var fixedObjects = map[string]string{
 	"/scim/v2/Users": "x", "/scim/v2/Groups": "x", "/scim/v2/Schemas": "x", "/scim/v2/ResourceTypes": "User",
@@ -409,6 +414,12 @@ func (w *permissionEnv) pathOf(at *permissionTenant, row *permission, maker *pri
 			last = w.createObject(at, pattern, path, maker)
 			deleted := w.send("DELETE", at.path+path+"/"+encodePathID(last.id), "", "Authorization", "Bearer "+maker.bearer)
 			require.Equal(w.t, http.StatusNoContent, deleted.status, deleted.body)
+		} else if before, isDecision := statesBeforeDecisions[row.path]; isDecision {
+			body := w.fillPlaceholders(`{"api":"{api}","client_id":"{spare}","state":"`+before+`"}`, &permissionRequest{at: at, who: maker, own: true})
+			made := w.send("POST", at.path+path, body, "Authorization", "Bearer "+maker.bearer)
+			var record struct{ ID string }
+			require.NoError(w.t, json.Unmarshal([]byte(made.body), &record), made.body)
+			last = pathObject{id: record.ID}
 		} else if !ok || fresh {
 			last = w.createObject(at, pattern, path, maker)
 			if !fresh {

@@ -200,7 +200,7 @@ func (m *model) request(a *api, app *application, sandboxOnly bool) bool {
 
 	sandboxOnly = sandboxOnly && !next.asksForProduction
 	isOwnerBlocked := slices.ContainsFunc(a.subscriptions, func(s *subscription) bool {
-		return s.state == blocked && s.app != nil && s.app.tenant == a.tenant && s.app.owner == app.owner
+		return s.state == blocked && s.app != nil && s.app.owner == app.owner
 	})
 	needsApprover := next.byApprover || isOwnerBlocked
 	switch {

@@ -527,7 +527,8 @@ func (a *api) findSubscriptions(ctx context.Context, filter admin.ListSubscripti
 		return a.eachItem(ctx, list, 0, func(item json.RawMessage) bool {
 			s := visibleSubscription{collection: list.Path, raw: item}
 			_ = json.Unmarshal(item, &s) // the table reports what is no object
-			hasState := filter.State == "" || s.State == filter.State || filter.State == "requested" && s.isWaiting()
+			countsAsRequest := filter.State == "requested" && s.isWaiting()
+			hasState := filter.State == "" || s.State == filter.State || countsAsRequest
 			if !seen[s.ID] && hasState && cmp.Or(filter.API, s.API) == s.API {
 				found, seen[s.ID] = append(found, s), true
 			}

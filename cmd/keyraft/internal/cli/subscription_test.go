@@ -116,7 +116,7 @@ func TestApproveGrantsOnlyTheRequestThatWasSeen(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)
 	dev := root.asUser("dev", "developer", "keyraft:applications")
-	root.line(0, "api create orders --sandbox --create-missing --scope read --scope write")
+	root.line(0, "api create orders --sandbox --create-missing --operation GET|/*=read --operation POST|/*=write")
 	dev.line(0, "application create Shop")
 	const approve = "subscription approve orders --application Shop"
 	first := fmt.Sprint(dev.object("subscription request orders --application Shop --key-type sandbox --scope read")["generation"])
@@ -174,7 +174,7 @@ func TestDevelopersApplyFiles(t *testing.T) {
 	dev.apply(0, asks("key_type: SANDBOX")).says("No changes").wroteNothing()
 	dev.apply(0, asks("key_type: PRODUCTION")).says("waits for the approval")
 	dev.apply(0, asks("key_type: PRODUCTION")).says("No changes").wroteNothing()
-	expectFields(t, root.Client, "subscriptions", `"key_type":"SANDBOX","production_requested":true`)
+	expectFields(t, root.Client, "subscriptions", `"key_type":"SANDBOX"`, `"production_requested":true`)
 
 	exported := ann.run(0, "export", "--kind", "Scope,API,Subscription").says("client_id: of-dev", "APIs that are not yours", "the owner").out
 	ann.apply(0, exported).says("No changes")
