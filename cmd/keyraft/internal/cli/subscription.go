@@ -276,7 +276,7 @@ func (x subscriptionChange) checkApproval(generation uint64) error {
 	case generation == 0 && (!s.RequestChanged || x.io.Interactive):
 		return nil
 	}
-	return fmt.Errorf("the request has changed, so nothing was granted. %s\nTo approve that, add --generation %d", s.describeRequest(), s.Generation)
+	return fmt.Errorf("the request has changed; to approve it as it is now, add --generation %d. %s", s.Generation, s.describeRequest())
 }
 
 // decide sends the decision r with the plan of --plan, and waits for gateways if the user has asked for that. done is the word for

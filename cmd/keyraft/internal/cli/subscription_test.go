@@ -119,9 +119,13 @@ func TestApproveGrantsOnlyTheRequestThatWasSeen(t *testing.T) {
 	root.line(0, "api create orders --sandbox --create-missing --operation GET|/*=read --operation POST|/*=write")
 	dev.line(0, "application create Shop")
 	const approve = "subscription approve orders --application Shop"
-	first := fmt.Sprint(dev.object("subscription request orders --application Shop --key-type sandbox --scope read")["generation"])
+	ask := func(flags string) (generation string) {
+		id := dev.object("subscription request orders --application Shop " + flags)["id"].(string)
+		return fmt.Sprint(root.Expect(200, "GET", "/admin/v1/subscriptions/"+id, nil).JSON["generation"])
+	}
+	first := ask("--key-type sandbox --scope read")
 	root.line(0, "subscription list --state requested").says("GENERATION", first)
-	second := fmt.Sprint(dev.object("subscription request orders --application Shop --scope write")["generation"])
+	second := ask("--scope write")
 
 	for _, flags := range []string{"", " --yes", " --key-type sandbox", " --generation " + first} {
 		root.line(1, approve+flags).says("production keys and the scopes write", "--generation "+second).wroteNothing()
