@@ -5410,7 +5410,7 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
       responses:
         '200':
-          description: The context, backends, audiences and scopes, and the key managers
+          description: The difference from what is in force, and the key managers
           headers: *etag
           content:
             application/json:
@@ -5419,9 +5419,9 @@ paths:
     post:
       operationId: confirmAPI
       tags: [APIs]
-      summary: Confirm an API's context, backends, audiences and scopes
+      summary: Confirm a developer's new API, or its draft
       description: |-
-        For administrators. An API developer's new API admits nobody until then, and her later changes of these wait.
+        For administrators. An API developer's new API admits nobody until then, and those of her later changes that are not free wait in its draft.
         The call also creates the scopes at the API's other key managers, and prepares the keys of all subscribers there. At a
         global key manager, only a cluster operator can do that. Send `If-Match`, so that you confirm only what you have seen.
       x-keyraft-tenanted: true
@@ -5442,6 +5442,21 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIConfirmation'}
+        <<: *update-problems
+  /admin/v1/apis/{id}/draft:
+    delete:
+      operationId: withdrawAPIDraft
+      tags: [APIs]
+      summary: Discard the changes of an API that wait for an administrator
+      description: For its developer and for administrators. What is in force stays. The answer is 409 if the API has never been confirmed.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IfMatch'
+      responses:
+        '204':
+          description: The API has no draft
         <<: *update-problems
   /admin/v1/apis/{id}:
     get:
@@ -11012,28 +11027,16 @@ components:
       additionalProperties: false
       properties:
         key_managers: {type: array, items: {type: string}, description: 'By default, all that the API accepts and that the caller may confirm it for'}
-    APIConfirmedMembers:
-      type: object
-      description: What stays in force while a change waits
-      required: [audience, scopes]
-      properties:
-        context: {type: string, description: With the version filled in}
-        backend: {type: string}
-        sandbox_backend: {type: string}
-        audience: {type: array, items: {type: string}}
-        scopes: {type: array, items: {type: string}}
     APIConfirmation:
       type: object
-      required: [audience, scopes, unconfirmed, confirmed_for, waiting_for, generation]
+      required: [unconfirmed, has_draft, changes, audience, scopes, confirmed_for, waiting_for, generation]
       properties:
-        unconfirmed: {type: boolean, description: 'The API is new and admits nobody, or a change of it waits'}
-        in_force: {$ref: '#/components/schemas/APIConfirmedMembers'}
-        context: {type: string, description: With the version filled in}
-        backend: {type: string}
-        sandbox_backend: {type: string}
-        audience: {type: array, items: {type: string}}
-        scopes: {type: array, items: {type: string}}
-        confirmed_for: {type: array, items: {type: string}, description: The key managers whose clients get them}
+        unconfirmed: {type: boolean, description: 'The API is new and admits nobody, or it has a draft'}
+        has_draft: {type: boolean, description: A change of a confirmed API waits}
+        changes: {type: array, items: {$ref: '#/components/schemas/APIChange'}, description: What a confirmation puts in force}
+        audience: {type: array, items: {type: string}, description: All that the API has once it is confirmed}
+        scopes: {type: array, items: {type: string}, description: All that the API has once it is confirmed}
+        confirmed_for: {type: array, items: {type: string}, description: The key managers whose clients get these audiences and scopes}
         waiting_for: {type: array, items: {type: string}, description: 'The other key managers that the API accepts, except the built-in one'}
         generation: {type: integer, format: int64, description: The version number in the API's ETag}
         warnings: {type: array, items: {type: string}, description: The scopes and keys that are not ready}
@@ -13451,6 +13454,7 @@ components:
         result: {type: string, enum: [created, updated, unchanged]}
         dry_run: {type: boolean}
         operations: {type: integer, description: How many the API has afterwards}
+        unconfirmed: {type: boolean, description: 'The API or its draft waits for an administrator afterwards'}
         changes: {type: array, items: {$ref: '#/components/schemas/APIChange'}}
         access_changes: {$ref: '#/components/schemas/AccessChanges'}
         notes:
@@ -13494,7 +13498,7 @@ components:
             - {type: string, minLength: 1, maxLength: 255}
             - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
         operations: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIOperation'}, description: 'If the list is not empty, requests that match no operation are rejected'}
-        enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
+        enabled: {type: boolean, description: 'If false, all tokens are rejected for this API. Its developer cannot undo an administrator''s disabling'}
         subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client'}
         subscription_role: {type: string, maxLength: 255, description: "With `self_service`: the role that an application's owner needs. Others need an approval"}
         plans: {type: array, maxItems: 20, items: {type: string}, description: The plans that it offers. Without any there is no limit}
@@ -13504,15 +13508,16 @@ components:
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         api_key_query: {type: string, description: 'Query parameters that may hold an API key, up to eight with commas between them. By default, there are none'}
-        token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts. With none, the API accepts no tokens, and ignores Authorization unless that holds its API key'}
+        access_tokens: {type: boolean, description: 'Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true'}
+        token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
         websocket_token: {type: boolean, description: 'If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`'}
         claim_headers: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 165}, description: 'Claims that the backend gets: `CLAIM=HEADER`, or `CLAIM` for X-Keyraft-Claim-CLAIM'}
         backend_jwt: {type: boolean, description: 'If true, the backend gets a short JWT that the gateway signs'}
-        backend_audience: {type: string, maxLength: 255, description: "The `aud` of that JWT in WSO2's form, which otherwise has none. Only an administrator sets it"}
-        pass_token: {type: boolean, description: "If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If token_header is none, it passes Authorization unchecked. Only an administrator sets it"}
+        backend_audience: {type: string, maxLength: 255, description: "The `aud` of that JWT in WSO2's form, which otherwise has none"}
+        pass_token: {type: boolean, description: "If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked"}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
-        unconfirmed: {type: boolean, description: 'Read-only. The API, or the change of it that this record shows, waits for an administrator to confirm it'}
+        unconfirmed: {type: boolean, description: 'Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
     API:
       type: object
@@ -13540,7 +13545,7 @@ components:
             - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
         audience: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A token needs one of these audiences. If omitted, the audience setting of the gateway decides'}
         operations: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIOperation'}, description: 'If the list is not empty, requests that match no operation are rejected'}
-        enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
+        enabled: {type: boolean, description: 'If false, all tokens are rejected for this API. Its developer cannot undo an administrator''s disabling'}
         subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client'}
         subscription_role: {type: string, maxLength: 255, description: "With `self_service`: the role that an application's owner needs. Others need an approval"}
         plans: {type: array, maxItems: 20, items: {type: string}, description: The plans that it offers. Without any there is no limit}
@@ -13550,15 +13555,16 @@ components:
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         api_key_query: {type: string, description: 'Query parameters that may hold an API key, up to eight with commas between them. By default, there are none'}
-        token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts. With none, the API accepts no tokens, and ignores Authorization unless that holds its API key'}
+        access_tokens: {type: boolean, description: 'Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true'}
+        token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
         websocket_token: {type: boolean, description: 'If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`'}
         claim_headers: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 165}, description: 'Claims that the backend gets: `CLAIM=HEADER`, or `CLAIM` for X-Keyraft-Claim-CLAIM'}
         backend_jwt: {type: boolean, description: 'If true, the backend gets a short JWT that the gateway signs'}
-        backend_audience: {type: string, maxLength: 255, description: "The `aud` of that JWT in WSO2's form, which otherwise has none. Only an administrator sets it"}
-        pass_token: {type: boolean, description: "If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If token_header is none, it passes Authorization unchecked. Only an administrator sets it"}
+        backend_audience: {type: string, maxLength: 255, description: "The `aud` of that JWT in WSO2's form, which otherwise has none"}
+        pass_token: {type: boolean, description: "If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked"}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
-        unconfirmed: {type: boolean, description: 'Read-only. The API, or the change of it that this record shows, waits for an administrator to confirm it'}
+        unconfirmed: {type: boolean, description: 'Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force'}
         created_at: {type: integer, format: int64}
     APIList:
       type: object

@@ -28,8 +28,9 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
+	named := slices.Concat(old.GetKeyManagers(), old.GetDraft().GetKeyManagers())
 	for _, ref := range next.GetKeyManagers() {
-		isKept := slices.ContainsFunc(old.GetKeyManagers(), func(was *state.KeyManagerRef) bool { return proto.Equal(was, ref) })
+		isKept := slices.ContainsFunc(named, func(was *state.KeyManagerRef) bool { return proto.Equal(was, ref) })
 		if !isKept && !s.HasKeyManager(next.GetTenant(), ref) {
 			return reject(command.Conflict)
 		}
@@ -40,13 +41,16 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if r := s.createScopes(next, c.GetNewScopes(), c.GetNewRoles()); r != command.Accepted {
 		return reject(r)
 	}
+
+	next = applyDraftRule(old, c)
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
 	next.Restored = (next.GetRestored() || old.GetRestored()) && next.GetDisabled()
-	holdBackUnconfirmed(old, c)
+	next.DisabledByAdmin = isDisabledByAdmin(old, c)
 	next.AssignedScopes = s.listAssignedScopes(next)
-	noteConfirmations(old, c)
+	next.ConfirmedFor = listConfirmedFor(old, next, c)
+
 	if old == nil && !s.isUndeletion { // those of a deleted API are not the new one's
 		s.DeleteCounts(next.GetTenant(), next.GetName())
 	}

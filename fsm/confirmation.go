@@ -3,41 +3,47 @@ package fsm
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// holdBackUnconfirmed keeps from the API of c what an administrator must confirm first. old may be nil.
-func holdBackUnconfirmed(old *state.API, c *command.PutAPI) {
+// applyDraftRule returns the API that c stores, with what an administrator must confirm first kept out of force. old may be nil.
+func applyDraftRule(old *state.API, c *command.PutAPI) *state.API {
 	next := c.GetApi()
-	next.Unconfirmed, next.Waiting = false, nil
+	next.Unconfirmed = false
+	next.Draft = nil
+
 	switch {
 	case c.GetConfirm():
 	case old == nil:
 		next.Unconfirmed = c.GetByDeveloper()
-	case old.GetUnconfirmed():
+	case old.GetUnconfirmed(): // nothing of it is in force, so it needs no draft
 		next.Unconfirmed = true
-	case old.GetKind() == next.GetKind(): // only an administrator changes that, and the old rules would not fit
-		next.HoldBack(old, c.GetByDeveloper())
+	case c.GetByDeveloper():
+		next = old.WithDraft(next)
+	case !c.GetDiscardDraft():
+		next.Draft = old.DraftAfter(next)
 	}
+	return next
 }
 
-// noteConfirmations sets in the API of c for which key managers it is confirmed. A confirmation is for the audiences and scopes
-// that the administrator has seen, so a change of these ends it. old may be nil.
-func noteConfirmations(old *state.API, c *command.PutAPI) {
-	next := c.GetApi()
-	keepsNames := slices.Equal(old.GetAudience(), next.GetAudience()) && slices.Equal(old.AllScopes(), next.AllScopes())
-	keepsManagers := old.GetEveryKeyManager() == next.GetEveryKeyManager() &&
-		slices.EqualFunc(old.GetKeyManagers(), next.GetKeyManagers(), func(a, b *state.KeyManagerRef) bool { return proto.Equal(a, b) })
-	keepsAll := keepsNames && keepsManagers && next.GetWaiting() == nil
-	isChosenNow := c.GetByDeveloper() && !keepsAll
-	next.ChosenByDeveloper = isChosenNow || old.GetChosenByDeveloper() || next.GetChosenByDeveloper()
-	next.ConfirmedFor = slices.Clone(c.GetConfirmFor())
-	if keepsNames {
-		next.ConfirmedFor = append(next.ConfirmedFor, old.GetConfirmedFor()...)
+// isDisabledByAdmin reports whether only an administrator may enable the API after c. Her other edits of an API that its developer
+// has disabled leave that to the developer.
+func isDisabledByAdmin(old *state.API, c *command.PutAPI) bool {
+	if !c.GetApi().GetDisabled() {
+		return false
 	}
-	slices.Sort(next.GetConfirmedFor())
-	next.ConfirmedFor = slices.Compact(next.GetConfirmedFor())
+	disables := c.GetDisables() || !old.GetDisabled()
+	return old.GetDisabledByAdmin() || disables && !c.GetByDeveloper()
+}
+
+// listConfirmedFor returns the global key managers for which next is confirmed. A confirmation is for the audiences and scopes that
+// the operator has seen, so a further one ends it. old may be nil.
+func listConfirmedFor(old, next *state.API, c *command.PutAPI) []uint64 {
+	managers := slices.Clone(c.GetConfirmFor())
+	if !next.HasNamesBeyond(old) {
+		managers = append(managers, old.GetConfirmedFor()...)
+	}
+	slices.Sort(managers)
+	return slices.Compact(managers)
 }

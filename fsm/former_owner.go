@@ -38,6 +38,7 @@ func (s step) disownAPIs(tenant string, names []string) (err error) {
 		if err = errors.Join(err, errAPI); s.isDeletedClient(tenant, old.GetOwner()) {
 			next := cloneOf(old)
 			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
+			next.Draft = nil // it names her as the owner
 			s.PutAPI(old, next)
 		}
 	}

@@ -48,7 +48,7 @@ var (
 		contacts software_version password_help_text Client.name Client.uri User.name Application.name APIKey.name Credential.name
 		IdentityProvider.order API.address Branding.name accent background`))
 	restrictions = fieldSet(strings.Fields(`disabled suspended keys_off require_par require_pkce require_request_object dpop_bound tls_bound
-		assigned_only refuse_unknown_scopes second_factor must_change_password sandbox_only signed_up`))
+		tokens_off disabled_by_admin assigned_only refuse_unknown_scopes second_factor must_change_password sandbox_only signed_up`))
 	permissions = fieldSet(strings.Fields(`skip_consent introspect_any introspect_audience exchange_impersonation operates_cluster open
 		token_exchange provision make_developers link_email trust_email email_verified every_key_manager all_users`))
 	// A shorter list of these allows less, also an empty one.

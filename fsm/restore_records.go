@@ -150,6 +150,7 @@ func (r *restore) disable(record, newest proto.Message, isDeleted bool) {
 		}
 	case *state.API:
 		m.Restored = isDeleted || m.GetRestored() || newest.(*state.API).GetRestored()
+		m.DisabledByAdmin = m.GetDisabledByAdmin() || newest.(*state.API).GetDisabledByAdmin()
 	case *state.KeyManager:
 		m.Disabled = m.GetName() != state.ResidentKeyManager || !isDeleted // that one has only lost its settings
 	}

@@ -206,7 +206,7 @@ func TestTheReportShowsNoSecret(t *testing.T) {
 			f := m.Fields().Get(i)
 			isSuspect := func(word string) bool { return strings.Contains(string(f.Name()), word) }
 			switch {
-			case isSecret(f):
+			case isSecret(f), f.Message() == m: // an API has its draft in its own form
 			case f.Message() != nil:
 				check(f.Message())
 			case f.Kind() == protoreflect.StringKind && slices.ContainsFunc(strings.Fields("secret password token sealed private hash"), isSuspect):

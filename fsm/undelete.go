@@ -204,8 +204,12 @@ func (u undeletion) undeleteAPI(api *state.API) command.Reject {
 	}
 	stored := cloneOf(next)
 	stored.CreatedAt, stored.KeyManagers = api.GetCreatedAt(), api.GetKeyManagers()
-	stored.ChosenByDeveloper, stored.ConfirmedFor = api.GetChosenByDeveloper(), api.GetConfirmedFor()
-	stored.Unconfirmed, stored.Waiting = api.GetUnconfirmed(), api.GetWaiting()
+	stored.ConfirmedFor = api.GetConfirmedFor()
+	stored.Unconfirmed = api.GetUnconfirmed()
+	stored.DisabledByAdmin = api.GetDisabledByAdmin()
+	if stored.GetOwner() == api.GetOwner() { // a draft goes with its developer
+		stored.Draft = api.GetDraft()
+	}
 	u.PutAPI(next, stored)
 	for _, p := range u.parts {
 		u.PutAPIDocumentation(stored, p.GetDocumentation())

@@ -163,6 +163,17 @@ func removeAccount(r *http.Request) {
 	}
 }
 
+// warnOfDeveloper logs once for each API that its developer can use the credential that the API is about to get.
+func (p *proxy) warnOfDeveloper(api *match.API) {
+	if api == nil || !api.Backend.HasDeveloper {
+		return
+	}
+	if _, isWarned := p.warnedAPIs.LoadOrStore(api.Name, true); !isWarned {
+		p.server.cfg.Logger.Warn("an API developer can call every path below this API's backend with its credential; "+
+			"use one that may do no more than she may", "api", api.Name)
+	}
+}
+
 // credentialTransport adds a Credential to requests, and keeps it out of the responses.
 type credentialTransport struct {
 	next       http.RoundTripper

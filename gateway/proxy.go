@@ -70,6 +70,7 @@ type proxy struct {
 	server            *Server
 	router            *sdk.Router
 	keys, sandboxKeys keyRing
+	warnedAPIs        sync.Map // the names for which warnOfDeveloper has logged
 	removed           []string // headers that no backend gets
 	http              *http.Server
 	transport         *http.Transport
@@ -365,6 +366,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	}
 	backend := backend{p.server.cfg.Tracer.WrapTransport(p.transport), route, endpoint != nil}
 	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
+		p.warnOfDeveloper(route.API)
 		backend.transport = credentialTransport{backend.transport, credential}
 	}
 	guard, err := p.startGuard(w, r, backend, request)

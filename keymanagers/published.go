@@ -114,12 +114,13 @@ func publishedOperations(a *state.API) wire.API {
 	}
 	out.Keys = match.APIKeyRule{Off: a.GetKeysOff(), Header: a.GetKeyHeader(), Query: a.GetKeyQuery()}
 	out.Token = match.TokenSource{Header: a.GetTokenHeader(), WebSocket: a.GetWebsocketToken()}
-	if out.Token.Header == match.NoTokenHeader {
+	if a.GetTokensOff() {
 		out.Token = match.TokenSource{Off: true}
 	}
 	out.Address = a.GetAddress()
 	out.Backend = match.Backend{
 		Claims: a.GetClaimHeaders(), JWT: a.GetBackendJwt(), Audience: a.GetBackendAudience(), PassToken: a.GetPassToken(),
+		HasDeveloper: a.GetOwner() != "",
 	}
 	if !a.GetUnconfirmed() {
 		out.Backend.URL, out.Backend.SandboxURL = a.GetBackend(), a.GetSandboxBackend()

@@ -49,7 +49,7 @@ func mustConvert(t *testing.T, document string) *Result {
 func (d Definition) summarize() string {
 	var lines []string
 	for _, r := range d.Operations {
-		lines = append(lines, r.Method+" "+r.Path+": "+describe(r))
+		lines = append(lines, r.Method+" "+r.Path+": "+Describe(r))
 	}
 	return strings.Join(lines, "; ")
 }

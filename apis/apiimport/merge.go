@@ -33,7 +33,7 @@ type Merged struct {
 	Definition
 	Changes []Change
 	// Baseline has two hashes for each setting and operation of the document, of its name and of its value. It is stored,
-	// so if keyOf or describe change, the next import takes the operations for an administrator's own.
+	// so if keyOf or Describe change, the next import takes the operations for an administrator's own.
 	Baseline []byte
 }
 
@@ -46,8 +46,8 @@ func hash(text string) string {
 
 func keyOf(method, path string) string { return cmp.Or(method, "*") + " " + match.Shape(path) }
 
-// describe says who may use an operation, as in "read + write, admin". It returns "" for the zero value.
-func describe(r match.Operation) string {
+// Describe says who may use an operation, as in "read + write, admin". It returns "" for the zero value.
+func Describe(r match.Operation) string {
 	switch {
 	case r.Path == "":
 		return ""
@@ -120,7 +120,7 @@ func (m *merger) mergeOperations(in Import) {
 	for _, key := range keys {
 		operation, wanted := pairs[key][0], pairs[key][1]
 		name := cmp.Or(wanted.Method, operation.Method, "*") + " " + cmp.Or(wanted.Path, operation.Path)
-		change := Change{Kind: "operation", Name: name, Before: describe(operation), After: describe(wanted)}
+		change := Change{Kind: "operation", Name: name, Before: Describe(operation), After: Describe(wanted)}
 		m.remember(key, change.After)
 		if m.decide(key, change, in.Overwrite || len(in.Stored.Operations) == 0) {
 			operation = wanted

@@ -10,7 +10,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // CataloguePage is the JSON form of one API for developers, with what the list leaves out.
@@ -71,7 +70,7 @@ func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
 		CatalogueEntry: entry, Description: api.GetDescription(), DocumentationURL: api.GetDocumentationUrl(),
 		ContactName: api.GetContactName(), ContactEmail: api.GetContactEmail(), ContactURL: api.GetContactUrl(),
 		HasDocument: len(stored.GetDocument()) > 0, APIKeys: api.TakesKeys() && tenant.AllowsAPIKeys(), APIKeyHeader: api.GetKeyHeader(),
-		APIKeysOnly: api.GetTokenHeader() == match.NoTokenHeader,
+		APIKeysOnly: api.GetTokensOff(),
 		Operations:  listOperations(api, docs), Plans: offered, DefaultPlan: api.GetDefaultPlan(),
 	}, err
 }

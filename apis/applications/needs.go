@@ -137,7 +137,7 @@ func (n *needs) missingIn(k *state.ApplicationKey) Missing {
 	case len(m.UnconfirmedAPIs) > 0 && n.isGlobal:
 		m.Reason = "ask an operator to confirm the API's audiences and scopes for this global key manager"
 	case len(m.UnconfirmedAPIs) > 0:
-		m.Reason = "ask an administrator to confirm the API's audiences and scopes for this key manager"
+		m.Reason = "ask an administrator to confirm the API"
 	}
 	return m
 }

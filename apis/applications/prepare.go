@@ -120,12 +120,12 @@ func (s *Service) PrepareAPI(ctx context.Context, v *state.View, api *state.API,
 	const maxWarnings = 20
 	for _, sub := range subscriptions {
 		if err = ctx.Err(); err != nil || len(warnings) >= maxWarnings {
-			return append(warnings, "not all subscribers were reached; confirm again to go on")
+			return append(warnings, "the keys of some subscribers are not prepared yet; confirm the API to go on")
 		}
 		warnings = append(warnings, s.prepareSubscriber(ctx, v, sub, requestTimeout)...)
 	}
 	if err != nil {
-		warnings = append(warnings, "the subscriptions could not be read; confirm again")
+		warnings = append(warnings, "the subscriptions could not be read; confirm the API to go on")
 	}
 	return warnings
 }

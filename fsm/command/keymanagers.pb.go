@@ -225,10 +225,12 @@ type PutAPI struct {
 	// These are created with the API. If one exists, the command is rejected as Stale.
 	NewScopes     []*state.Scope          `protobuf:"bytes,3,rep,name=new_scopes,json=newScopes,proto3" json:"new_scopes,omitempty"`
 	NewRoles      []string                `protobuf:"bytes,4,rep,name=new_roles,json=newRoles,proto3" json:"new_roles,omitempty"`
-	ByDeveloper   bool                    `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"`     // its owner has sent it, so other servers need a confirmation
-	ConfirmFor    []uint64                `protobuf:"varint,6,rep,packed,name=confirm_for,json=confirmFor,proto3" json:"confirm_for,omitempty"` // the key managers for which an administrator confirms its audiences and scopes
-	Confirm       bool                    `protobuf:"varint,7,opt,name=confirm,proto3" json:"confirm,omitempty"`                                // an administrator puts its backends, audiences and scopes in force
-	Documentation *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"`                    // if it is missing, the stored one stays
+	ByDeveloper   bool                    `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"`     // its owner has sent it, so what is not free waits
+	ConfirmFor    []uint64                `protobuf:"varint,6,rep,packed,name=confirm_for,json=confirmFor,proto3" json:"confirm_for,omitempty"` // the global key managers for which an operator confirms its audiences and scopes
+	Confirm       bool                    `protobuf:"varint,7,opt,name=confirm,proto3" json:"confirm,omitempty"`                                // an administrator puts it in force, in place of its draft
+	DiscardDraft  bool                    `protobuf:"varint,120,opt,name=discard_draft,json=discardDraft,proto3" json:"discard_draft,omitempty"`
+	Disables      bool                    `protobuf:"varint,121,opt,name=disables,proto3" json:"disables,omitempty"`         // the request asks to disable the API, which may be disabled already
+	Documentation *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"` // if it is missing, the stored one stays
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -308,6 +310,20 @@ func (x *PutAPI) GetConfirmFor() []uint64 {
 func (x *PutAPI) GetConfirm() bool {
 	if x != nil {
 		return x.Confirm
+	}
+	return false
+}
+
+func (x *PutAPI) GetDiscardDraft() bool {
+	if x != nil {
+		return x.DiscardDraft
+	}
+	return false
+}
+
+func (x *PutAPI) GetDisables() bool {
+	if x != nil {
+		return x.Disables
 	}
 	return false
 }
@@ -415,7 +431,7 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x05purge\x18\x06 \x01(\bR\x05purge:\x04\x88\xb5\x18]\"g\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
 	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18^\"\xcc\x02\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18^\"\x8d\x03\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +
@@ -425,7 +441,9 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\fby_developer\x18\x05 \x01(\bR\vbyDeveloper\x12\x1f\n" +
 	"\vconfirm_for\x18\x06 \x03(\x04R\n" +
 	"confirmFor\x12\x18\n" +
-	"\aconfirm\x18\a \x01(\bR\aconfirm\x12H\n" +
+	"\aconfirm\x18\a \x01(\bR\aconfirm\x12#\n" +
+	"\rdiscard_draft\x18x \x01(\bR\fdiscardDraft\x12\x1a\n" +
+	"\bdisables\x18y \x01(\bR\bdisables\x12H\n" +
 	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation:\x04\x88\xb5\x18_\"\x8a\x01\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +

@@ -65,7 +65,7 @@ func TestWhichAudiencesADeveloperMayName(t *testing.T) {
 	}{
 		{"an API offers its audience", 0, audience, true},
 		{"an administrator's API offers it at other servers too", corpID, openAudience, true},
-		{"a developer's API must be confirmed for another server", corpID, audience, false},
+		{"a developer's API must be confirmed for a global key manager", corpID, audience, false},
 		{"another spelling may be another API there", corpID, openAudience + "/", false},
 		{"nobody offers an audience without an API", 0, "https://other.example", false},
 	} {

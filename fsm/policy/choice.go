@@ -50,10 +50,17 @@ func (h *Holder) IsAudienceOffered(audience string) (isOffered bool, err error) 
 }
 
 // isServedBy reports whether an API, which may be nil, offers its scopes and audiences to keys at the holder's key manager. A
-// developer's API must be confirmed for another server, where these names may be taken.
+// developer's API must be confirmed for a global one, where these names may be another tenant's.
 func (h *Holder) isServedBy(api *state.API) bool {
-	isUnconfirmed := h.manager != 0 && api.GetChosenByDeveloper() && !slices.Contains(api.GetConfirmedFor(), h.manager)
-	return api.Accepts(h.manager) && !api.IsOffline() && !isUnconfirmed
+	if !api.Accepts(h.manager) || api.IsOffline() {
+		return false
+	}
+	if h.manager == 0 || api.GetOwner() == "" {
+		return true
+	}
+	return !slices.ContainsFunc(h.v.KeyManagers(h.tenant.GetId()), func(m *state.KeyManager) bool {
+		return m.GetId() == h.manager && !api.IsConfirmedFor(m)
+	})
 }
 
 // OthersScopeError says that an API may not name a scope, which is shared or belongs to another owner's API.

@@ -60,7 +60,7 @@ func (w world) fill(b *state.Batch, subscriptions []*state.Subscription) {
 		b.PutScope(scope)
 	}
 	b.PutAPI(nil, &state.API{
-		Tenant: tenantID, Name: "orders", Owner: "kim", ChosenByDeveloper: true, EveryKeyManager: true, Sandbox: true,
+		Tenant: tenantID, Name: "orders", Owner: "kim", EveryKeyManager: true, Sandbox: true,
 		Audience: []string{audience}, NormalAudience: []string{audience}, Scopes: []string{"read", "write", "refund", "audit", "openid"},
 	})
 	b.PutAPI(nil, &state.API{
@@ -70,6 +70,7 @@ func (w world) fill(b *state.Batch, subscriptions []*state.Subscription) {
 		Tenant: tenantID, Name: "news", Subscription: state.Open, EveryKeyManager: true,
 		Audience: []string{openAudience}, NormalAudience: []string{openAudience},
 	})
+	b.PutKeyManager(nil, &state.KeyManager{Tenant: tenantID, Name: "corp", Id: corpID, Global: true})
 	b.PutClient(key())
 	b.PutClient(&state.Client{Tenant: tenantID, Id: "parent", Agent: &state.Agent{}, Resources: []string{audience}})
 	for _, s := range subscriptions {
@@ -145,7 +146,7 @@ func TestWhatADeveloperMayName(t *testing.T) {
 		{"openid", 0, nil}, {"groups", 0, nil}, {"guarded", 0, nil},
 		{"shared", 0, ErrNotSubscribed}, {"planned", 0, ErrNotSubscribed}, {"unknown", 0, ErrNotSubscribed},
 		{"keyraft:admin", 0, ErrNeedsApproval},
-		{"tiles", corpID, nil}, {"read", corpID, ErrNotSubscribed}, // nobody has confirmed its API
+		{"tiles", corpID, nil}, {"read", corpID, ErrNotSubscribed}, // no operator has confirmed its API
 	} {
 		holder := ForKey(w.View, w.tenant, Key{Application: w.shop, Owner: w.owner, Manager: c.manager})
 		assert.Equal(t, c.want, holder.CheckChoice(c.scope), "%s at key manager %d", c.scope, c.manager)

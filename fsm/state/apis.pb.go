@@ -23,19 +23,21 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// API is an API that gateways protect.
+// API is an API that gateways protect. Its fields hold what is in force. A developer's change of one waits in the draft, unless the
+// option change says otherwise.
 type API struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name        string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Version     string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	Kind        string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`               // "" or "mcp"
-	Context     string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`         // the path below which it is served
-	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue, in Markdown
-	Address     string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
-	Disabled    bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Restored    bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"` // it has come back from a backup, and no administrator has enabled it since
-	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`        // the API developer, in the form of Application.owner, or "group " and a name; "": the tenant's administrators
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Version         string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Kind            string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`               // "" or "mcp"
+	Context         string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`         // the path below which it is served
+	Description     string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue, in Markdown
+	Address         string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
+	Disabled        bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	DisabledByAdmin bool                   `protobuf:"varint,120,opt,name=disabled_by_admin,json=disabledByAdmin,proto3" json:"disabled_by_admin,omitempty"` // so its developer cannot enable it
+	Restored        bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"`                                         // it has come back from a backup, and no administrator has enabled it since
+	Owner           string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`                                                // the API developer, in the form of Application.owner, or "group " and a name; "": the tenant's administrators
 	// Who finds it in the catalogue, beside its owner, its subscribers and the administrators.
 	Visibility   string   `protobuf:"bytes,50,opt,name=visibility,proto3" json:"visibility,omitempty"` // "": every developer; or roles, or subscribers
 	VisibleRoles []string `protobuf:"bytes,51,rep,name=visible_roles,json=visibleRoles,proto3" json:"visible_roles,omitempty"`
@@ -53,12 +55,10 @@ type API struct {
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
 	Backend        string `protobuf:"bytes,42,opt,name=backend,proto3" json:"backend,omitempty"`
 	SandboxBackend string `protobuf:"bytes,43,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"` // for sandbox keys
-	// What waits for an administrator. Both are set by the state machine.
-	Unconfirmed bool       `protobuf:"varint,44,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // an API developer has created it, and it admits nobody yet
-	Waiting     *APIChange `protobuf:"bytes,45,opt,name=waiting,proto3" json:"waiting,omitempty"`          // her change of a confirmed API; the other fields hold what is in force
-	// Whether other servers may be given its audiences and scopes. Both are set by the state machine.
-	ChosenByDeveloper bool     `protobuf:"varint,40,opt,name=chosen_by_developer,json=chosenByDeveloper,proto3" json:"chosen_by_developer,omitempty"` // an API developer has ever changed these, or its key managers
-	ConfirmedFor      []uint64 `protobuf:"varint,41,rep,packed,name=confirmed_for,json=confirmedFor,proto3" json:"confirmed_for,omitempty"`           // the key managers for which an administrator has confirmed the present ones
+	// What waits for an administrator.
+	Unconfirmed  bool     `protobuf:"varint,44,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                              // an API developer has created it, and it admits nobody yet
+	Draft        *API     `protobuf:"bytes,45,opt,name=draft,proto3" json:"draft,omitempty"`                                           // of a confirmed API: all fields that can wait, as she has last written them
+	ConfirmedFor []uint64 `protobuf:"varint,41,rep,packed,name=confirmed_for,json=confirmedFor,proto3" json:"confirmed_for,omitempty"` // the global key managers for which an operator has confirmed its audiences and scopes
 	// Who may call it.
 	Subscription     string `protobuf:"bytes,13,opt,name=subscription,proto3" json:"subscription,omitempty"`                                 // how one gets a subscription: self_service, open, or else by approval
 	SubscriptionRole string `protobuf:"bytes,21,opt,name=subscription_role,json=subscriptionRole,proto3" json:"subscription_role,omitempty"` // with self_service: the role without which one needs an approval
@@ -74,8 +74,9 @@ type API struct {
 	KeysOff   bool   `protobuf:"varint,17,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`      // API keys are refused
 	KeyHeader string `protobuf:"bytes,18,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"` // header that holds an API key; "": the gateway decides
 	KeyQuery  string `protobuf:"bytes,67,opt,name=key_query,json=keyQuery,proto3" json:"key_query,omitempty"`    // query parameters that may hold one, with commas between them
-	// Where else a token may come from.
-	TokenHeader    string `protobuf:"bytes,30,opt,name=token_header,json=tokenHeader,proto3" json:"token_header,omitempty"`           // header that holds the access token; "": only Authorization; none: it accepts no tokens
+	// Where a token may come from.
+	TokensOff      bool   `protobuf:"varint,121,opt,name=tokens_off,json=tokensOff,proto3" json:"tokens_off,omitempty"`               // access tokens are refused
+	TokenHeader    string `protobuf:"bytes,30,opt,name=token_header,json=tokenHeader,proto3" json:"token_header,omitempty"`           // header that holds the access token; "": only Authorization
 	WebsocketToken bool   `protobuf:"varint,31,opt,name=websocket_token,json=websocketToken,proto3" json:"websocket_token,omitempty"` // the query or a subprotocol of a WebSocket handshake may hold it
 	// What the backend learns.
 	ClaimHeaders    []string   `protobuf:"bytes,32,rep,name=claim_headers,json=claimHeaders,proto3" json:"claim_headers,omitempty"`          // the claims that it gets as headers; see match.SplitClaim
@@ -172,6 +173,13 @@ func (x *API) GetAddress() string {
 func (x *API) GetDisabled() bool {
 	if x != nil {
 		return x.Disabled
+	}
+	return false
+}
+
+func (x *API) GetDisabledByAdmin() bool {
+	if x != nil {
+		return x.DisabledByAdmin
 	}
 	return false
 }
@@ -288,18 +296,11 @@ func (x *API) GetUnconfirmed() bool {
 	return false
 }
 
-func (x *API) GetWaiting() *APIChange {
+func (x *API) GetDraft() *API {
 	if x != nil {
-		return x.Waiting
+		return x.Draft
 	}
 	return nil
-}
-
-func (x *API) GetChosenByDeveloper() bool {
-	if x != nil {
-		return x.ChosenByDeveloper
-	}
-	return false
 }
 
 func (x *API) GetConfirmedFor() []uint64 {
@@ -386,6 +387,13 @@ func (x *API) GetKeyQuery() string {
 	return ""
 }
 
+func (x *API) GetTokensOff() bool {
+	if x != nil {
+		return x.TokensOff
+	}
+	return false
+}
+
 func (x *API) GetTokenHeader() string {
 	if x != nil {
 		return x.TokenHeader
@@ -456,107 +464,6 @@ func (x *API) GetGeneration() uint64 {
 	return 0
 }
 
-// APIChange holds an API's context, backends, audiences and scopes as they were last written. The fields are those of API.
-type APIChange struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Backend        string                 `protobuf:"bytes,1,opt,name=backend,proto3" json:"backend,omitempty"`
-	SandboxBackend string                 `protobuf:"bytes,2,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`
-	Audience       []string               `protobuf:"bytes,3,rep,name=audience,proto3" json:"audience,omitempty"`
-	NormalAudience []string               `protobuf:"bytes,4,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`
-	Context        string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`
-	Scopes         []string               `protobuf:"bytes,6,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Operations     []*Operation           `protobuf:"bytes,7,rep,name=operations,proto3" json:"operations,omitempty"`
-	Version        string                 `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
-}
-
-func (x *APIChange) Reset() {
-	*x = APIChange{}
-	mi := &file_fsm_state_apis_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *APIChange) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*APIChange) ProtoMessage() {}
-
-func (x *APIChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use APIChange.ProtoReflect.Descriptor instead.
-func (*APIChange) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *APIChange) GetBackend() string {
-	if x != nil {
-		return x.Backend
-	}
-	return ""
-}
-
-func (x *APIChange) GetSandboxBackend() string {
-	if x != nil {
-		return x.SandboxBackend
-	}
-	return ""
-}
-
-func (x *APIChange) GetAudience() []string {
-	if x != nil {
-		return x.Audience
-	}
-	return nil
-}
-
-func (x *APIChange) GetNormalAudience() []string {
-	if x != nil {
-		return x.NormalAudience
-	}
-	return nil
-}
-
-func (x *APIChange) GetContext() string {
-	if x != nil {
-		return x.Context
-	}
-	return ""
-}
-
-func (x *APIChange) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
-	}
-	return nil
-}
-
-func (x *APIChange) GetOperations() []*Operation {
-	if x != nil {
-		return x.Operations
-	}
-	return nil
-}
-
-func (x *APIChange) GetVersion() string {
-	if x != nil {
-		return x.Version
-	}
-	return ""
-}
-
 // KeyManagerRef refers to a key manager by name and id, so it does not match a recreated key manager with the same
 // name.
 type KeyManagerRef struct {
@@ -569,7 +476,7 @@ type KeyManagerRef struct {
 
 func (x *KeyManagerRef) Reset() {
 	*x = KeyManagerRef{}
-	mi := &file_fsm_state_apis_proto_msgTypes[2]
+	mi := &file_fsm_state_apis_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +488,7 @@ func (x *KeyManagerRef) String() string {
 func (*KeyManagerRef) ProtoMessage() {}
 
 func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[2]
+	mi := &file_fsm_state_apis_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +501,7 @@ func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerRef.ProtoReflect.Descriptor instead.
 func (*KeyManagerRef) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *KeyManagerRef) GetName() string {
@@ -630,7 +537,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	mi := &file_fsm_state_apis_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +549,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	mi := &file_fsm_state_apis_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +562,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Operation) GetMethod() string {
@@ -738,7 +645,7 @@ type ScopeSet struct {
 
 func (x *ScopeSet) Reset() {
 	*x = ScopeSet{}
-	mi := &file_fsm_state_apis_proto_msgTypes[4]
+	mi := &file_fsm_state_apis_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -750,7 +657,7 @@ func (x *ScopeSet) String() string {
 func (*ScopeSet) ProtoMessage() {}
 
 func (x *ScopeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[4]
+	mi := &file_fsm_state_apis_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -763,7 +670,7 @@ func (x *ScopeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSet.ProtoReflect.Descriptor instead.
 func (*ScopeSet) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ScopeSet) GetScopes() []string {
@@ -784,7 +691,7 @@ type APIImport struct {
 
 func (x *APIImport) Reset() {
 	*x = APIImport{}
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
+	mi := &file_fsm_state_apis_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +703,7 @@ func (x *APIImport) String() string {
 func (*APIImport) ProtoMessage() {}
 
 func (x *APIImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
+	mi := &file_fsm_state_apis_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +716,7 @@ func (x *APIImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIImport.ProtoReflect.Descriptor instead.
 func (*APIImport) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *APIImport) GetBaseline() []byte {
@@ -838,7 +745,7 @@ type APIDocumentation struct {
 
 func (x *APIDocumentation) Reset() {
 	*x = APIDocumentation{}
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +757,7 @@ func (x *APIDocumentation) String() string {
 func (*APIDocumentation) ProtoMessage() {}
 
 func (x *APIDocumentation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +770,7 @@ func (x *APIDocumentation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIDocumentation.ProtoReflect.Descriptor instead.
 func (*APIDocumentation) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *APIDocumentation) GetOperations() []byte {
@@ -904,7 +811,7 @@ type AudienceRule struct {
 
 func (x *AudienceRule) Reset() {
 	*x = AudienceRule{}
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +823,7 @@ func (x *AudienceRule) String() string {
 func (*AudienceRule) ProtoMessage() {}
 
 func (x *AudienceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +836,7 @@ func (x *AudienceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceRule.ProtoReflect.Descriptor instead.
 func (*AudienceRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AudienceRule) GetApi() string {
@@ -1034,7 +941,7 @@ type MCPScopes struct {
 
 func (x *MCPScopes) Reset() {
 	*x = MCPScopes{}
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +953,7 @@ func (x *MCPScopes) String() string {
 func (*MCPScopes) ProtoMessage() {}
 
 func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +966,7 @@ func (x *MCPScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
 func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MCPScopes) GetServerWide() []string {
@@ -1088,7 +995,7 @@ type Terms struct {
 
 func (x *Terms) Reset() {
 	*x = Terms{}
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1007,7 @@ func (x *Terms) String() string {
 func (*Terms) ProtoMessage() {}
 
 func (x *Terms) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1020,7 @@ func (x *Terms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Terms.ProtoReflect.Descriptor instead.
 func (*Terms) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Terms) GetSandboxOnly() bool {
@@ -1165,7 +1072,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1084,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1097,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Subscription) GetTenant() string {
@@ -1339,7 +1246,7 @@ type Subscriber struct {
 
 func (x *Subscriber) Reset() {
 	*x = Subscriber{}
-	mi := &file_fsm_state_apis_proto_msgTypes[11]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1258,7 @@ func (x *Subscriber) String() string {
 func (*Subscriber) ProtoMessage() {}
 
 func (x *Subscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[11]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1271,7 @@ func (x *Subscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
 func (*Subscriber) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Subscriber) GetTenant() string {
@@ -1434,27 +1341,28 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\x9f\r\n" +
-	"\x03API\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\x12\x12\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xcc\x0e\n" +
+	"\x03API\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
+	"\aversion\x18\x03 \x01(\tB\x04\x98\xb5\x18\x02R\aversion\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
-	"\acontext\x18\x05 \x01(\tR\acontext\x12 \n" +
-	"\vdescription\x18\x06 \x01(\tR\vdescription\x12\x18\n" +
-	"\aaddress\x18\a \x01(\tR\aaddress\x12\x1a\n" +
-	"\bdisabled\x18\b \x01(\bR\bdisabled\x12\x1a\n" +
-	"\brestored\x18\x1b \x01(\bR\brestored\x12\x14\n" +
-	"\x05owner\x18\x17 \x01(\tR\x05owner\x12\x1e\n" +
+	"\acontext\x18\x05 \x01(\tR\acontext\x12&\n" +
+	"\vdescription\x18\x06 \x01(\tB\x04\x98\xb5\x18\x01R\vdescription\x12\x18\n" +
+	"\aaddress\x18\a \x01(\tR\aaddress\x12 \n" +
+	"\bdisabled\x18\b \x01(\bB\x04\x98\xb5\x18\x01R\bdisabled\x120\n" +
+	"\x11disabled_by_admin\x18x \x01(\bB\x04\x98\xb5\x18\x03R\x0fdisabledByAdmin\x12 \n" +
+	"\brestored\x18\x1b \x01(\bB\x04\x98\xb5\x18\x03R\brestored\x12\x14\n" +
+	"\x05owner\x18\x17 \x01(\tR\x05owner\x12$\n" +
 	"\n" +
-	"visibility\x182 \x01(\tR\n" +
-	"visibility\x12#\n" +
-	"\rvisible_roles\x183 \x03(\tR\fvisibleRoles\x12!\n" +
-	"\fcontact_name\x184 \x01(\tR\vcontactName\x12#\n" +
-	"\rcontact_email\x185 \x01(\tR\fcontactEmail\x12\x1f\n" +
-	"\vcontact_url\x186 \x01(\tR\n" +
-	"contactUrl\x12+\n" +
-	"\x11documentation_url\x187 \x01(\tR\x10documentationUrl\x12*\n" +
+	"visibility\x182 \x01(\tB\x04\x98\xb5\x18\x01R\n" +
+	"visibility\x12)\n" +
+	"\rvisible_roles\x183 \x03(\tB\x04\x98\xb5\x18\x01R\fvisibleRoles\x12'\n" +
+	"\fcontact_name\x184 \x01(\tB\x04\x98\xb5\x18\x01R\vcontactName\x12)\n" +
+	"\rcontact_email\x185 \x01(\tB\x04\x98\xb5\x18\x01R\fcontactEmail\x12%\n" +
+	"\vcontact_url\x186 \x01(\tB\x04\x98\xb5\x18\x01R\n" +
+	"contactUrl\x121\n" +
+	"\x11documentation_url\x187 \x01(\tB\x04\x98\xb5\x18\x01R\x10documentationUrl\x12*\n" +
 	"\x11every_key_manager\x18\t \x01(\bR\x0feveryKeyManager\x12B\n" +
 	"\fkey_managers\x18\n" +
 	" \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefR\vkeyManagers\x12\x1a\n" +
@@ -1462,25 +1370,26 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x0fnormal_audience\x18\f \x03(\tR\x0enormalAudience\x12(\n" +
 	"\x10access_token_typ\x18\x0e \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
 	"\abackend\x18* \x01(\tR\abackend\x12'\n" +
-	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12 \n" +
-	"\vunconfirmed\x18, \x01(\bR\vunconfirmed\x125\n" +
-	"\awaiting\x18- \x01(\v2\x1b.keyraft.state.v1.APIChangeR\awaiting\x12.\n" +
-	"\x13chosen_by_developer\x18( \x01(\bR\x11chosenByDeveloper\x12#\n" +
-	"\rconfirmed_for\x18) \x03(\x04R\fconfirmedFor\x12\"\n" +
-	"\fsubscription\x18\r \x01(\tR\fsubscription\x12+\n" +
-	"\x11subscription_role\x18\x15 \x01(\tR\x10subscriptionRole\x12\x18\n" +
-	"\asandbox\x18\x16 \x01(\bR\asandbox\x12\x14\n" +
-	"\x05plans\x18< \x03(\tR\x05plans\x12!\n" +
-	"\fdefault_plan\x18= \x01(\tR\vdefaultPlan\x12;\n" +
+	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12&\n" +
+	"\vunconfirmed\x18, \x01(\bB\x04\x98\xb5\x18\x03R\vunconfirmed\x121\n" +
+	"\x05draft\x18- \x01(\v2\x15.keyraft.state.v1.APIB\x04\x98\xb5\x18\x03R\x05draft\x12)\n" +
+	"\rconfirmed_for\x18) \x03(\x04B\x04\x98\xb5\x18\x03R\fconfirmedFor\x12(\n" +
+	"\fsubscription\x18\r \x01(\tB\x04\x98\xb5\x18\x02R\fsubscription\x121\n" +
+	"\x11subscription_role\x18\x15 \x01(\tB\x04\x98\xb5\x18\x02R\x10subscriptionRole\x12\x18\n" +
+	"\asandbox\x18\x16 \x01(\bR\asandbox\x12\x1a\n" +
+	"\x05plans\x18< \x03(\tB\x04\x98\xb5\x18\x01R\x05plans\x12'\n" +
+	"\fdefault_plan\x18= \x01(\tB\x04\x98\xb5\x18\x01R\vdefaultPlan\x12A\n" +
 	"\n" +
-	"operations\x18\x0f \x03(\v2\x1b.keyraft.state.v1.OperationR\n" +
+	"operations\x18\x0f \x03(\v2\x1b.keyraft.state.v1.OperationB\x04\x98\xb5\x18\x02R\n" +
 	"operations\x12\x16\n" +
-	"\x06scopes\x18\x10 \x03(\tR\x06scopes\x12'\n" +
-	"\x0fassigned_scopes\x18\" \x03(\tR\x0eassignedScopes\x12\x19\n" +
+	"\x06scopes\x18\x10 \x03(\tR\x06scopes\x12-\n" +
+	"\x0fassigned_scopes\x18\" \x03(\tB\x04\x98\xb5\x18\x03R\x0eassignedScopes\x12\x19\n" +
 	"\bkeys_off\x18\x11 \x01(\bR\akeysOff\x12\x1d\n" +
 	"\n" +
 	"key_header\x18\x12 \x01(\tR\tkeyHeader\x12\x1b\n" +
-	"\tkey_query\x18C \x01(\tR\bkeyQuery\x12!\n" +
+	"\tkey_query\x18C \x01(\tR\bkeyQuery\x12\x1d\n" +
+	"\n" +
+	"tokens_off\x18y \x01(\bR\ttokensOff\x12!\n" +
 	"\ftoken_header\x18\x1e \x01(\tR\vtokenHeader\x12'\n" +
 	"\x0fwebsocket_token\x18\x1f \x01(\bR\x0ewebsocketToken\x12#\n" +
 	"\rclaim_headers\x18  \x03(\tR\fclaimHeaders\x12\x1f\n" +
@@ -1488,27 +1397,16 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"backendJwt\x12)\n" +
 	"\x10backend_audience\x18> \x01(\tR\x0fbackendAudience\x12\x1d\n" +
 	"\n" +
-	"pass_token\x18? \x01(\bR\tpassToken\x12<\n" +
-	"\vlast_import\x18\x14 \x01(\v2\x1b.keyraft.state.v1.APIImportR\n" +
-	"lastImport\x12\x1d\n" +
+	"pass_token\x18? \x01(\bR\tpassToken\x12B\n" +
+	"\vlast_import\x18\x14 \x01(\v2\x1b.keyraft.state.v1.APIImportB\x04\x98\xb5\x18\x01R\n" +
+	"lastImport\x12#\n" +
 	"\n" +
-	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x18 \x01(\x03B\x04\x98\xb5\x18\x03R\tcreatedAt\x12#\n" +
 	"\n" +
-	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\x19 \x01(\x03B\x04\x98\xb5\x18\x03R\tupdatedAt\x12$\n" +
 	"\n" +
-	"generation\x18\x1a \x01(\x04R\n" +
-	"generation\"\x9c\x02\n" +
-	"\tAPIChange\x12\x18\n" +
-	"\abackend\x18\x01 \x01(\tR\abackend\x12'\n" +
-	"\x0fsandbox_backend\x18\x02 \x01(\tR\x0esandboxBackend\x12\x1a\n" +
-	"\baudience\x18\x03 \x03(\tR\baudience\x12'\n" +
-	"\x0fnormal_audience\x18\x04 \x03(\tR\x0enormalAudience\x12\x18\n" +
-	"\acontext\x18\x05 \x01(\tR\acontext\x12\x16\n" +
-	"\x06scopes\x18\x06 \x03(\tR\x06scopes\x12;\n" +
-	"\n" +
-	"operations\x18\a \x03(\v2\x1b.keyraft.state.v1.OperationR\n" +
-	"operations\x12\x18\n" +
-	"\aversion\x18\b \x01(\tR\aversion\"3\n" +
+	"generation\x18\x1a \x01(\x04B\x04\x98\xb5\x18\x03R\n" +
+	"generation\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\"\xa7\x02\n" +
@@ -1610,39 +1508,37 @@ func file_fsm_state_apis_proto_rawDescGZIP() []byte {
 	return file_fsm_state_apis_proto_rawDescData
 }
 
-var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_fsm_state_apis_proto_goTypes = []any{
 	(*API)(nil),              // 0: keyraft.state.v1.API
-	(*APIChange)(nil),        // 1: keyraft.state.v1.APIChange
-	(*KeyManagerRef)(nil),    // 2: keyraft.state.v1.KeyManagerRef
-	(*Operation)(nil),        // 3: keyraft.state.v1.Operation
-	(*ScopeSet)(nil),         // 4: keyraft.state.v1.ScopeSet
-	(*APIImport)(nil),        // 5: keyraft.state.v1.APIImport
-	(*APIDocumentation)(nil), // 6: keyraft.state.v1.APIDocumentation
-	(*AudienceRule)(nil),     // 7: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),        // 8: keyraft.state.v1.MCPScopes
-	(*Terms)(nil),            // 9: keyraft.state.v1.Terms
-	(*Subscription)(nil),     // 10: keyraft.state.v1.Subscription
-	(*Subscriber)(nil),       // 11: keyraft.state.v1.Subscriber
-	(*ClaimMapping)(nil),     // 12: keyraft.state.v1.ClaimMapping
+	(*KeyManagerRef)(nil),    // 1: keyraft.state.v1.KeyManagerRef
+	(*Operation)(nil),        // 2: keyraft.state.v1.Operation
+	(*ScopeSet)(nil),         // 3: keyraft.state.v1.ScopeSet
+	(*APIImport)(nil),        // 4: keyraft.state.v1.APIImport
+	(*APIDocumentation)(nil), // 5: keyraft.state.v1.APIDocumentation
+	(*AudienceRule)(nil),     // 6: keyraft.state.v1.AudienceRule
+	(*MCPScopes)(nil),        // 7: keyraft.state.v1.MCPScopes
+	(*Terms)(nil),            // 8: keyraft.state.v1.Terms
+	(*Subscription)(nil),     // 9: keyraft.state.v1.Subscription
+	(*Subscriber)(nil),       // 10: keyraft.state.v1.Subscriber
+	(*ClaimMapping)(nil),     // 11: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_apis_proto_depIdxs = []int32{
-	2,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	1,  // 1: keyraft.state.v1.API.waiting:type_name -> keyraft.state.v1.APIChange
-	3,  // 2: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
-	5,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	3,  // 4: keyraft.state.v1.APIChange.operations:type_name -> keyraft.state.v1.Operation
-	4,  // 5: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	12, // 6: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	8,  // 7: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	10, // 8: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
-	9,  // 9: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
-	9,  // 10: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	1,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	0,  // 1: keyraft.state.v1.API.draft:type_name -> keyraft.state.v1.API
+	2,  // 2: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
+	4,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
+	3,  // 4: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	11, // 5: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	7,  // 6: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	9,  // 7: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
+	8,  // 8: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
+	8,  // 9: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_apis_proto_init() }
@@ -1651,13 +1547,14 @@ func file_fsm_state_apis_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_apis_proto_rawDesc), len(file_fsm_state_apis_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -84,6 +84,59 @@ func (Sharing) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_state_options_proto_rawDescGZIP(), []int{0}
 }
 
+// Change says what becomes of an API developer's change of a field of API (ADR 25).
+type Change int32
+
+const (
+	Change_WAITS       Change = 0 // the option is missing: it goes into the draft, until an administrator confirms it
+	Change_FREE        Change = 1 // it counts at once
+	Change_PARTLY_FREE Change = 2 // it waits, but for what API.WithDraft lets through
+	Change_BOOKKEEPING Change = 3 // nobody changes it: it names the API, or the state machine sets it
+)
+
+// Enum value maps for Change.
+var (
+	Change_name = map[int32]string{
+		0: "WAITS",
+		1: "FREE",
+		2: "PARTLY_FREE",
+		3: "BOOKKEEPING",
+	}
+	Change_value = map[string]int32{
+		"WAITS":       0,
+		"FREE":        1,
+		"PARTLY_FREE": 2,
+		"BOOKKEEPING": 3,
+	}
+)
+
+func (x Change) Enum() *Change {
+	p := new(Change)
+	*p = x
+	return p
+}
+
+func (x Change) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Change) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[1].Descriptor()
+}
+
+func (Change) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[1]
+}
+
+func (x Change) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Change.Descriptor instead.
+func (Change) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{1}
+}
+
 var file_fsm_state_options_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -93,12 +146,22 @@ var file_fsm_state_options_proto_extTypes = []protoimpl.ExtensionInfo{
 		Tag:           "varint,50002,opt,name=sharing,enum=keyraft.state.v1.Sharing",
 		Filename:      "fsm/state/options.proto",
 	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Change)(nil),
+		Field:         50003,
+		Name:          "keyraft.state.v1.change",
+		Tag:           "varint,50003,opt,name=change,enum=keyraft.state.v1.Change",
+		Filename:      "fsm/state/options.proto",
+	},
 }
 
 // Extension fields to descriptorpb.FieldOptions.
 var (
 	// optional keyraft.state.v1.Sharing sharing = 50002;
 	E_Sharing = &file_fsm_state_options_proto_extTypes[0]
+	// optional keyraft.state.v1.Change change = 50003;
+	E_Change = &file_fsm_state_options_proto_extTypes[1]
 )
 
 var File_fsm_state_options_proto protoreflect.FileDescriptor
@@ -112,8 +175,14 @@ const file_fsm_state_options_proto_rawDesc = "" +
 	"\x05OWNER\x10\x02\x12\n" +
 	"\n" +
 	"\x06ACCESS\x10\x03\x12\r\n" +
-	"\tPRIVILEGE\x10\x04:T\n" +
-	"\asharing\x12\x1d.google.protobuf.FieldOptions\x18҆\x03 \x01(\x0e2\x19.keyraft.state.v1.SharingR\asharingB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\tPRIVILEGE\x10\x04*?\n" +
+	"\x06Change\x12\t\n" +
+	"\x05WAITS\x10\x00\x12\b\n" +
+	"\x04FREE\x10\x01\x12\x0f\n" +
+	"\vPARTLY_FREE\x10\x02\x12\x0f\n" +
+	"\vBOOKKEEPING\x10\x03:T\n" +
+	"\asharing\x12\x1d.google.protobuf.FieldOptions\x18҆\x03 \x01(\x0e2\x19.keyraft.state.v1.SharingR\asharing:Q\n" +
+	"\x06change\x12\x1d.google.protobuf.FieldOptions\x18ӆ\x03 \x01(\x0e2\x18.keyraft.state.v1.ChangeR\x06changeB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_options_proto_rawDescOnce sync.Once
@@ -127,18 +196,21 @@ func file_fsm_state_options_proto_rawDescGZIP() []byte {
 	return file_fsm_state_options_proto_rawDescData
 }
 
-var file_fsm_state_options_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_fsm_state_options_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_fsm_state_options_proto_goTypes = []any{
 	(Sharing)(0),                      // 0: keyraft.state.v1.Sharing
-	(*descriptorpb.FieldOptions)(nil), // 1: google.protobuf.FieldOptions
+	(Change)(0),                       // 1: keyraft.state.v1.Change
+	(*descriptorpb.FieldOptions)(nil), // 2: google.protobuf.FieldOptions
 }
 var file_fsm_state_options_proto_depIdxs = []int32{
-	1, // 0: keyraft.state.v1.sharing:extendee -> google.protobuf.FieldOptions
-	0, // 1: keyraft.state.v1.sharing:type_name -> keyraft.state.v1.Sharing
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	1, // [1:2] is the sub-list for extension type_name
-	0, // [0:1] is the sub-list for extension extendee
+	2, // 0: keyraft.state.v1.sharing:extendee -> google.protobuf.FieldOptions
+	2, // 1: keyraft.state.v1.change:extendee -> google.protobuf.FieldOptions
+	0, // 2: keyraft.state.v1.sharing:type_name -> keyraft.state.v1.Sharing
+	1, // 3: keyraft.state.v1.change:type_name -> keyraft.state.v1.Change
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	2, // [2:4] is the sub-list for extension type_name
+	0, // [0:2] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
 }
 
@@ -152,9 +224,9 @@ func file_fsm_state_options_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_options_proto_rawDesc), len(file_fsm_state_options_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   0,
-			NumExtensions: 1,
+			NumExtensions: 2,
 			NumServices:   0,
 		},
 		GoTypes:           file_fsm_state_options_proto_goTypes,

@@ -19,6 +19,7 @@ const maxClaimHeaders = 32
 type backendSettings struct {
 	Backend        string   `json:"backend,omitempty"`
 	SandboxBackend string   `json:"sandbox_backend,omitempty"`
+	AcceptsTokens  *bool    `json:"access_tokens,omitempty"`
 	TokenHeader    string   `json:"token_header,omitempty"`
 	WebSocketToken bool     `json:"websocket_token,omitempty"`
 	ClaimHeaders   []string `json:"claim_headers,omitempty"`
@@ -29,14 +30,16 @@ type backendSettings struct {
 
 func backendSettingsOf(s *state.API) backendSettings {
 	return backendSettings{
-		s.GetBackend(), s.GetSandboxBackend(), s.GetTokenHeader(), s.GetWebsocketToken(), s.GetClaimHeaders(), s.GetBackendJwt(),
-		s.GetBackendAudience(), s.GetPassToken(),
+		Backend: s.GetBackend(), SandboxBackend: s.GetSandboxBackend(),
+		AcceptsTokens: new(!s.GetTokensOff()), TokenHeader: s.GetTokenHeader(), WebSocketToken: s.GetWebsocketToken(),
+		ClaimHeaders: s.GetClaimHeaders(), BackendJWT: s.GetBackendJwt(), JWTAudience: s.GetBackendAudience(), PassToken: s.GetPassToken(),
 	}
 }
 
 func (b *backendSettings) storeBackendSettings(s *state.API) {
 	s.Backend, s.SandboxBackend = b.Backend, b.SandboxBackend
 	s.TokenHeader, s.WebsocketToken, s.ClaimHeaders, s.BackendJwt = b.TokenHeader, b.WebSocketToken, b.ClaimHeaders, b.BackendJWT
+	s.TokensOff = b.AcceptsTokens != nil && !*b.AcceptsTokens
 	s.BackendAudience, s.PassToken = b.JWTAudience, b.PassToken
 }
 
@@ -71,8 +74,8 @@ func (b *apiBody) checkBackendSettings() error {
 	if strings.EqualFold(b.TokenHeader, "Authorization") { // it always counts
 		b.TokenHeader = ""
 	}
-	if strings.EqualFold(b.TokenHeader, match.NoTokenHeader) {
-		b.TokenHeader = match.NoTokenHeader
+	if strings.EqualFold(b.TokenHeader, "none") { // the API would go on accepting them
+		return invalidField("token_header", "this names a header; to accept no tokens, turn access_tokens off")
 	}
 	if b.TokenHeader != "" && !match.IsCredentialHeader(b.TokenHeader) {
 		return invalidField("token_header", "name one header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Token")

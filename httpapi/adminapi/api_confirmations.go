@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -21,42 +22,28 @@ import (
 // preparationTime is how long a confirmation goes on preparing the keys of subscribers.
 const preparationTime = time.Minute
 
-// confirmationEndpoints returns the endpoints by which an administrator puts an API's context, backends, audiences and scopes in
-// force, and lets Keyraft give these audiences and scopes to clients at other servers.
+// confirmationEndpoints returns the endpoints by which an administrator puts a developer's new API or her draft in force, and by
+// which a draft is withdrawn.
 func (a *api) confirmationEndpoints() []endpoint {
 	const path = apisPath + "/{id}/confirmation"
 	return []endpoint{
 		{method: "GET", path: path, tenanted: true, apiScope: true, serve: a.getConfirmation},
 		{method: "POST", path: path, tenanted: true, timeout: a.WriteTimeout + preparationTime, serve: a.confirmAPI},
-	}
-}
-
-// confirmedMembers holds the members of an API that an administrator confirms.
-type confirmedMembers struct {
-	Context        string   `json:"context,omitempty"`
-	Backend        string   `json:"backend,omitempty"`
-	SandboxBackend string   `json:"sandbox_backend,omitempty"`
-	Audience       []string `json:"audience"`
-	Scopes         []string `json:"scopes"`
-}
-
-func confirmedMembersOf(s *state.API) confirmedMembers {
-	return confirmedMembers{
-		Context: strings.ReplaceAll(s.GetContext(), "{version}", s.GetVersion()),
-		Backend: s.GetBackend(), SandboxBackend: s.GetSandboxBackend(),
-		Audience: access.NonNil(s.GetAudience()), Scopes: access.NonNil(s.AllScopes()),
+		{method: "DELETE", path: apisPath + "/{id}/draft", tenanted: true, apiScope: true, serve: a.withdrawDraft},
 	}
 }
 
 // confirmationBody is the JSON form of what an administrator confirms, and for which key managers that is done.
 type confirmationBody struct {
-	confirmedMembers
-	Unconfirmed bool              `json:"unconfirmed"`
-	InForce     *confirmedMembers `json:"in_force,omitempty"` // while a change waits
-	Confirmed   []string          `json:"confirmed_for"`
-	Waiting     []string          `json:"waiting_for"`
-	Generation  uint64            `json:"generation"` // of the API
-	Warnings    []string          `json:"warnings,omitempty"`
+	Unconfirmed bool               `json:"unconfirmed"`
+	HasDraft    bool               `json:"has_draft"`
+	Changes     []apiimport.Change `json:"changes"`
+	Audience    []string           `json:"audience"`
+	Scopes      []string           `json:"scopes"`
+	Confirmed   []string           `json:"confirmed_for"`
+	Waiting     []string           `json:"waiting_for"`
+	Generation  uint64             `json:"generation"` // of the API
+	Warnings    []string           `json:"warnings,omitempty"`
 }
 
 // otherServersOf returns the key managers whose tokens an API accepts, except the built-in one.
@@ -66,14 +53,12 @@ func otherServersOf(v *state.View, s *state.API) []*state.KeyManager {
 	})
 }
 
-// warnOfConfirmation returns a warning if the API, a change of it, or its use at another server waits for an administrator.
+// warnOfConfirmation returns a warning if the API, its draft, or its use at a global key manager waits for somebody.
 func warnOfConfirmation(v *state.View, s *state.API) []string {
-	if s.GetUnconfirmed() {
-		return []string{"the API admits nobody until an administrator has confirmed its context, backends, audiences and scopes"}
+	if s.AwaitsConfirmation() {
+		return []string{describeWaiting(v, s)}
 	}
-	if s.GetWaiting() != nil {
-		return []string{fmt.Sprintf("the change of %s waits for an administrator to confirm it; until then, the API works as before", nameWaiting(s))}
-	}
+
 	var waiting []string
 	for _, m := range otherServersOf(v, s) {
 		if m.GetRegistration() && s.AwaitsConfirmationFor(m) {
@@ -83,27 +68,8 @@ func warnOfConfirmation(v *state.View, s *state.API) []string {
 	if waiting == nil {
 		return nil
 	}
-	const text = "keys at %.200s get this API's audiences and scopes only after an administrator has confirmed them"
+	const text = "keys at %.200s get this API's audiences and scopes only after a cluster operator has confirmed the API"
 	return []string{fmt.Sprintf(text, strings.Join(waiting, ", "))}
-}
-
-// nameWaiting lists the members whose change waits.
-func nameWaiting(s *state.API) string {
-	var names []string
-	written := s.AsWritten()
-	if written.GetBackend() != s.GetBackend() || written.GetSandboxBackend() != s.GetSandboxBackend() {
-		names = append(names, "backends")
-	}
-	if !slices.Equal(written.GetAudience(), s.GetAudience()) {
-		names = append(names, "audiences")
-	}
-	if written.GetContext() != s.GetContext() || written.ExpandedContext() != s.ExpandedContext() {
-		names = append(names, "context")
-	}
-	if !slices.Equal(written.AllScopes(), s.AllScopes()) {
-		names = append(names, "scopes", "operations")
-	}
-	return strings.Join(names, ", ")
 }
 
 func (r *request) pathAPI() (*state.API, error) {
@@ -129,14 +95,13 @@ func (a *api) getConfirmation(r *request) error {
 func (r *request) writeConfirmation(s *state.API, warnings []string) error {
 	written := s.AsWritten()
 	out := confirmationBody{
-		confirmedMembers: confirmedMembersOf(written), Unconfirmed: s.AwaitsConfirmation(), Confirmed: []string{}, Waiting: []string{},
-		Generation: s.GetGeneration(), Warnings: warnings,
+		Unconfirmed: s.AwaitsConfirmation(), HasDraft: s.GetDraft() != nil, Changes: listWaitingChanges(r.view, s),
+		Audience: access.NonNil(written.GetAudience()), Scopes: access.NonNil(written.AllScopes()),
+		Confirmed: []string{}, Waiting: []string{}, Generation: s.GetGeneration(), Warnings: warnings,
 	}
-	if s.GetWaiting() != nil {
-		out.InForce = new(confirmedMembersOf(s))
-	}
-	for _, m := range otherServersOf(r.view, s) {
-		if s.AwaitsConfirmationFor(m) {
+	hasNewNames := written.HasNamesBeyond(s)
+	for _, m := range otherServersOf(r.view, written) {
+		if s.AwaitsConfirmationFor(m) || hasNewNames || !s.Accepts(m.GetId()) {
 			out.Waiting = append(out.Waiting, m.GetName())
 		} else {
 			out.Confirmed = append(out.Confirmed, m.GetName())
@@ -162,16 +127,20 @@ func (a *api) confirmAPI(r *request) error {
 	if _, err := r.ifMatch(s.GetGeneration()); err != nil {
 		return err
 	}
-	managers, err := r.chooseConfirmed(s, in.KeyManagers)
+	managers, err := r.chooseConfirmed(s.AsWritten(), in.KeyManagers)
 	if err != nil {
 		return err
 	}
-	if err := r.checkAPIScopes(s, s.AsWritten()); err != nil { // a scope may have become another's while the change waited
+	confirmed, err := r.checkAgain(s)
+	if err != nil {
 		return err
 	}
-	c := &command.PutAPI{Api: proto.CloneOf(s.AsWritten()), Expect: s.GetGeneration(), Confirm: true}
+
+	c := &command.PutAPI{Api: confirmed, Expect: s.GetGeneration(), Confirm: true}
 	for _, m := range managers {
-		c.ConfirmFor = append(c.ConfirmFor, m.GetId())
+		if m.GetGlobal() {
+			c.ConfirmFor = append(c.ConfirmFor, m.GetId())
+		}
 	}
 	if err := a.Propose.Commit(r.ctx, c); errors.Is(err, command.Stale) { // no retry, since she has not seen the change
 		return errChanged
@@ -188,6 +157,20 @@ func (a *api) confirmAPI(r *request) error {
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(preparationTime))
 	defer cancel()
 	return r.writeConfirmation(s, a.Applications.PrepareAPI(ctx, r.view, s, managers))
+}
+
+// checkAgain returns the API as it is written, if an administrator could write it so now. A scope or a route may have become
+// another's while it waited.
+func (r *request) checkAgain(s *state.API) (*state.API, error) {
+	if !s.AwaitsConfirmation() {
+		return proto.CloneOf(s), nil
+	}
+
+	body := apiBodyOf(r.view, s.AsWritten())
+	if err := checkAPI(r, s.GetName(), &body); err != nil {
+		return nil, err
+	}
+	return body.toRecord(r.tenant, s.GetName()), nil
 }
 
 // chooseConfirmed returns the key managers with these names, or without names all that the caller may confirm s for.

@@ -47,12 +47,13 @@ type apiImportBody struct {
 }
 
 type apiImportReport struct {
-	Name       string             `json:"name"`
-	Result     string             `json:"result"` // created, updated or unchanged
-	DryRun     bool               `json:"dry_run"`
-	Operations int                `json:"operations"`
-	Changes    []apiimport.Change `json:"changes"`
-	Notes      []apiimport.Note   `json:"notes"`
+	Name        string             `json:"name"`
+	Result      string             `json:"result"` // created, updated or unchanged
+	DryRun      bool               `json:"dry_run"`
+	Unconfirmed bool               `json:"unconfirmed,omitempty"` // the API, or its draft, waits for an administrator afterwards
+	Operations  int                `json:"operations"`
+	Changes     []apiimport.Change `json:"changes"`
+	Notes       []apiimport.Note   `json:"notes"`
 
 	AccessChanges *accesschange.Report `json:"access_changes,omitempty"`
 }
@@ -61,7 +62,8 @@ type apiImportReport struct {
 type apiImport struct {
 	*request
 	in       *apiImportBody
-	old      *state.API // nil for a new API
+	stored   *state.API // nil for a new API
+	old      *state.API // the caller's version of stored
 	standIns map[string]string
 	document *apiimport.Result
 	put      *command.PutAPI
@@ -129,7 +131,17 @@ func (a *api) commitImport(x *apiImport) (err error) {
 		defer cancel()
 		return a.Propose.Commit(ctx, x.put)
 	})
-	return err
+	if err != nil {
+		return err
+	}
+
+	if err := a.followAPIWrite(x.request, x.report.Name, x.stored); err != nil {
+		return err
+	}
+	for _, warning := range x.warnings {
+		x.note(warning)
+	}
+	return nil
 }
 
 // convert reads the document and the stored API.
@@ -198,16 +210,17 @@ func (x *apiImport) findAPI(h apiimport.Heading) error {
 
 // readAPI sets the API's name, and x.old to the stored API or nil.
 func (x *apiImport) readAPI(name string) error {
-	x.report.Name, x.old = name, nil
+	x.report.Name = name
 	if err := checkTexts(name, "", ""); err != nil {
 		return err
 	}
-	old, err := x.view.API(x.tenant, name)
-	if err == nil {
-		x.old = old
-	} else if !errors.Is(err, state.ErrNotFound) {
+
+	stored, err := x.view.API(x.tenant, name)
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return err
 	}
+	x.stored = stored
+	x.old = x.ownVersion(stored)
 	return nil
 }
 
@@ -224,7 +237,7 @@ func (x *apiImport) planAPI() error {
 	}
 	var body apiBody
 	if x.old != nil {
-		body = apiRow(x.view, x.old).Body
+		body = apiBodyOf(x.view, x.old)
 	}
 	before := body
 	if err := x.dropMissingPlans(); err != nil {
@@ -265,18 +278,35 @@ func (x *apiImport) planAPI() error {
 			x.report.Result = "unchanged"
 		}
 	}
-	if x.old == nil && body.byDeveloper {
-		x.note("the API admits nobody until an administrator has confirmed it")
-	}
-	if held := proto.CloneOf(record); x.old != nil && !x.old.GetUnconfirmed() {
-		if held.HoldBack(x.old, body.byDeveloper); held.GetWaiting() != nil {
-			x.note(warnOfConfirmation(x.view, held)[0])
-		}
-	}
+	x.noteWhatWaits(record)
 	for _, warning := range warnOfAPI(record) {
 		x.note(warning)
 	}
 	return nil
+}
+
+// noteWhatWaits says what an administrator has to confirm once record is stored.
+func (x *apiImport) noteWhatWaits(record *state.API) {
+	var next *state.API
+	switch {
+	case x.stored.GetUnconfirmed(), x.stored == nil && !x.caller.IsAdmin():
+		next = &state.API{Unconfirmed: true}
+	case x.stored == nil:
+		return
+	case x.caller.IsAdmin():
+		next = proto.CloneOf(record)
+		next.Draft = x.stored.DraftAfter(record)
+		if next.GetDraft() == nil && x.stored.GetDraft() != nil {
+			x.note(draftDiscarded)
+		}
+	default:
+		next = x.stored.WithDraft(record)
+	}
+
+	if next.AwaitsConfirmation() {
+		x.report.Unconfirmed = true
+		x.note(describeWaiting(x.view, next))
+	}
 }
 
 // dropMissingPlans leaves the API's plans as they are unless each tier of the document is a plan. A document has only their names.
@@ -310,7 +340,9 @@ func setChosen[T comparable](name string, member, chosen *T) []apiimport.Change 
 }
 
 func (x *apiImport) note(detail string) {
-	x.report.Notes = append(x.report.Notes, apiimport.Note{Detail: detail})
+	if !slices.ContainsFunc(x.report.Notes, func(n apiimport.Note) bool { return n.Detail == detail }) {
+		x.report.Notes = append(x.report.Notes, apiimport.Note{Detail: detail})
+	}
 }
 
 // nameOperation replaces the index in an error about an operation, which says nothing to the author of a document.

@@ -43,8 +43,9 @@ func (r *request) checkKind(name string, in *apiBody) error {
 		return err
 	}
 	// A context that came from the old address follows the new one.
-	old, _ := r.view.API(r.tenant, name)
-	if in.Context == "" || old.IsMCP() && in.Context == contextOf(old.AsWritten().GetAudience()[0]) {
+	stored, _ := r.view.API(r.tenant, name)
+	old := r.ownVersion(stored)
+	if in.Context == "" || old.IsMCP() && in.Context == contextOf(old.GetAudience()[0]) {
 		in.Context = contextOf(in.Audience[0])
 	}
 	return in.checkMCPRules()

@@ -43,6 +43,7 @@ func TestAPIsThatCannotWorkAreRefused(t *testing.T) {
 		{"a key manager is named twice", `"key_managers":["resident","resident"]`, "key_managers", ""},
 		{"the header for keys has another meaning", `"api_key_header":"X-Key,X_Forwarded_For"`, "api_key_header", ""},
 		{"the parameter for keys is that for tokens", `"api_key_query":"access_token"`, "api_key_query", ""},
+		{"none is taken for no header", `"token_header":"none"`, "token_header", ""},
 		{"the header for tokens has another meaning", `"token_header":"Cookie"`, "token_header", ""},
 		{"the backend's audience could be another tenant's", `"backend_audience":"acme/orders"`, "backend_audience", "TENANT/API"},
 

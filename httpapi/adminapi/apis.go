@@ -67,24 +67,36 @@ type apiOperation struct {
 	Tool      string `json:"tool,omitempty"`
 }
 
-// apiEndpoints returns the endpoints that manage a tenant's APIs, with their key managers and required
-// scopes. A tenant can have many APIs, so the list is read from the store page by page.
-func (a *api) apiEndpoints() []endpoint {
-	g := &collection[apiBody]{
+// apiCollection returns the APIs as the caller of one request reads and writes them.
+func apiCollection(r *request) *collection[apiBody] {
+	var before *state.API // the version that is replaced
+	var disables bool
+	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
+		renameFields: func(_ *request, sent access.Document) error {
+			disables = string(sent["enabled"]) == "false"
+			return nil
+		},
 		row: func(v *state.View, tenant, name string) (row[apiBody], bool) {
 			s, err := v.API(tenant, name)
-			return apiRow(v, s), err == nil
+			before = s
+			return r.apiRow(s), err == nil
 		},
 		check: checkAPI,
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
-			return &command.PutAPI{Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper}
+			return &command.PutAPI{Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper, Disables: disables}
 		},
+		committed: func(a *api, r *request, name string) error { return a.followAPIWrite(r, name, before) },
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteAPI{Tenant: r.tenant, Name: name, Expect: expect, Purge: r.purges()}, nil
 		},
 	}
-	endpoints := g.buildEndpoints(a)
+}
+
+// apiEndpoints returns the endpoints that manage a tenant's APIs, with their key managers and required
+// scopes. A tenant can have many APIs, so the list is read from the store page by page.
+func (a *api) apiEndpoints() []endpoint {
+	endpoints := apiCollection(nil).buildEndpoints(a)
 	for i, e := range endpoints {
 		endpoints[i].apiScope = true
 		if e.method != "GET" && e.method != "DELETE" {
@@ -106,7 +118,7 @@ func (a *api) apiEndpoints() []endpoint {
 			if viewer := r.viewer(); !viewer.Sees(stored) {
 				return cmp.Or(viewer.Err(), notFound("there is no such API"))
 			}
-			return e.serve(r)
+			return apiCollection(r).buildEndpoints(a)[i].serve(r)
 		}
 	}
 	return append(append(endpoints, a.apiImportEndpoint()), a.confirmationEndpoints()...)
@@ -122,20 +134,39 @@ func (a *api) listAPIs(r *request) error {
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.tenant, q) },
 		Cursor: (*state.API).GetName,
 		Filter: func(s *state.API) bool { return (!onlyUnconfirmed || s.AwaitsConfirmation()) && viewer.Sees(s) },
-	}, func(s *state.API) row[apiBody] { return apiRow(r.view, s) })
+	}, r.apiRow)
 	return cmp.Or(err, viewer.Err())
 }
 
-// apiRow returns an API as it was written, with what waits for a confirmation.
-func apiRow(v *state.View, stored *state.API) row[apiBody] {
-	s := stored.AsWritten()
+// ownVersion returns the version of an API, which may be nil, that the caller reads and edits. Its developer has it as she has written
+// it, and everybody else as it is in force. So each can send back what she has read, and nothing changes.
+func (r *request) ownVersion(stored *state.API) *state.API {
+	if stored.GetDraft() != nil && !r.caller.IsAdmin() && r.view.ActsAs(r.tenant, r.caller.AsOwner(), stored.GetOwner()) {
+		return stored.AsWritten()
+	}
+	return stored
+}
+
+// apiRow returns the caller's version of an API, with what she should know about it.
+func (r *request) apiRow(stored *state.API) row[apiBody] {
+	b := apiBodyOf(r.view, r.ownVersion(stored))
+	b.Unconfirmed = stored.AwaitsConfirmation()
+	b.Warnings = slices.Concat(b.Warnings, r.warnings, warnOfConfirmation(r.view, stored))
+	if stored.GetDisabledByAdmin() && !r.caller.IsAdmin() {
+		b.Warnings = append(b.Warnings, "enabled: an administrator has disabled the API, and only an administrator can enable it")
+	}
+	return row[apiBody]{stored.GetName(), b, toSeconds(stored.GetCreatedAt()), stored.GetGeneration(), ""}
+}
+
+// apiBodyOf returns the JSON form of one version of an API.
+func apiBodyOf(v *state.View, s *state.API) apiBody {
 	enabled := !s.GetDisabled()
 	b := apiBody{
 		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
-		Description: s.GetDescription(), Address: s.GetAddress(), Unconfirmed: stored.AwaitsConfirmation(),
+		Description: s.GetDescription(), Address: s.GetAddress(),
 	}
 	b.showAccess(s)
-	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s), warnOfConfirmation(v, stored))
+	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s))
 	b.apiKeySettings = apiKeySettingsOf(s)
 	b.backendSettings = backendSettingsOf(s)
 	b.catalogueSettings = catalogueSettingsOf(s)
@@ -151,7 +182,7 @@ func apiRow(v *state.View, stored *state.API) row[apiBody] {
 			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
 	}
-	return row[apiBody]{s.GetName(), b, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+	return b
 }
 
 // splitKeyManagers returns the names of the key managers that an API accepts, and of those that were deleted. The API's
@@ -223,7 +254,8 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := checkList("audience", in.Audience); err != nil {
 		return err
 	}
-	old, _ := r.view.API(r.tenant, name)
+	stored, _ := r.view.API(r.tenant, name)
+	old := r.ownVersion(stored)
 	if err := r.checkAccess(in, old); err != nil {
 		return err
 	}
@@ -246,6 +278,13 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 	if err := cmp.Or(r.checkAPISize(&command.PutAPI{Api: record}), r.checkAPIScopes(old, record)); err != nil {
 		return err
+	}
+	if in.byDeveloper && stored != nil { // what stays in force beside her free changes must fit too
+		inForce := stored.WithDraft(record)
+		inForce.Draft = nil
+		if err := r.checkAPISize(&command.PutAPI{Api: inForce}); err != nil {
+			return err
+		}
 	}
 	return in.checkPublishedMCP(r.tenant, name)
 }

@@ -31,6 +31,7 @@ type collection[T any] struct {
 	row              func(v *state.View, tenant, name string) (row[T], bool)
 	check            func(r *request, name string, in *T) error
 	put              func(tenant string, in *row[T], expect uint64) command.Command
+	committed        func(a *api, r *request, name string) error // runs after a successful put; optional
 	remove           func(r *request, name string, expect uint64) (command.Command, error)
 	binKind          string                                        // the resource's kind in the bin; "" if deleted ones do not go there
 	issuers          func(in *T) []string                          // by which a new resource is found in the bin; optional
@@ -177,7 +178,13 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 }
 
 func (g *collection[T]) commit(a *api, r *request, name string, in *T, expect uint64) error {
-	return a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: name, Body: *in}, expect))
+	if err := a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: name, Body: *in}, expect)); err != nil {
+		return err
+	}
+	if g.committed == nil {
+		return nil
+	}
+	return g.committed(a, r, name)
 }
 
 // readFields decodes the request body as a JSON object and resolves field aliases.

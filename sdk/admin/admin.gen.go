@@ -11,6 +11,9 @@ type API struct {
 	// AccessTokenTyp The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
+	// AccessTokens Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true
+	AccessTokens *bool `json:"access_tokens,omitzero"`
+
 	// Address The URL at which developers call the API
 	Address string `json:"address,omitzero"`
 
@@ -29,7 +32,7 @@ type API struct {
 	// Backend The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context
 	Backend string `json:"backend,omitzero"`
 
-	// BackendAudience The `aud` of that JWT in WSO2's form, which otherwise has none. Only an administrator sets it
+	// BackendAudience The `aud` of that JWT in WSO2's form, which otherwise has none
 	BackendAudience string `json:"backend_audience,omitzero"`
 
 	// BackendJWT If true, the backend gets a short JWT that the gateway signs
@@ -58,7 +61,7 @@ type API struct {
 	// DocumentationURL A web page with further documentation
 	DocumentationURL string `json:"documentation_url,omitzero"`
 
-	// Enabled If false, all tokens are rejected for this API
+	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled bool `json:"enabled"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
@@ -74,7 +77,7 @@ type API struct {
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
 
-	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If token_header is none, it passes Authorization unchecked. Only an administrator sets it
+	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked
 	PassToken *bool `json:"pass_token,omitzero"`
 
 	// Plans The plans that it offers. Without any there is no limit
@@ -95,10 +98,10 @@ type API struct {
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
 	SubscriptionRole string `json:"subscription_role,omitzero"`
 
-	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts. With none, the API accepts no tokens, and ignores Authorization unless that holds its API key
+	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
 
-	// Unconfirmed Read-only. The API, or the change of it that this record shows, waits for an administrator to confirm it
+	// Unconfirmed Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force
 	Unconfirmed *bool  `json:"unconfirmed,omitzero"`
 	Version     string `json:"version,omitzero"`
 
@@ -127,24 +130,25 @@ type APIChange struct {
 
 // APIConfirmation defines model for APIConfirmation.
 type APIConfirmation struct {
+	// Audience All that the API has once it is confirmed
 	Audience []string `json:"audience"`
-	Backend  string   `json:"backend,omitzero"`
 
-	// ConfirmedFor The key managers whose clients get them
+	// Changes What a confirmation puts in force
+	Changes []APIChange `json:"changes"`
+
+	// ConfirmedFor The key managers whose clients get these audiences and scopes
 	ConfirmedFor []string `json:"confirmed_for"`
-
-	// Context With the version filled in
-	Context string `json:"context,omitzero"`
 
 	// Generation The version number in the API's ETag
 	Generation int64 `json:"generation"`
 
-	// InForce What stays in force while a change waits
-	InForce        APIConfirmedMembers `json:"in_force,omitzero"`
-	SandboxBackend string              `json:"sandbox_backend,omitzero"`
-	Scopes         []string            `json:"scopes"`
+	// HasDraft A change of a confirmed API waits
+	HasDraft bool `json:"has_draft"`
 
-	// Unconfirmed The API is new and admits nobody, or a change of it waits
+	// Scopes All that the API has once it is confirmed
+	Scopes []string `json:"scopes"`
+
+	// Unconfirmed The API is new and admits nobody, or it has a draft
 	Unconfirmed bool `json:"unconfirmed"`
 
 	// WaitingFor The other key managers that the API accepts, except the built-in one
@@ -158,17 +162,6 @@ type APIConfirmation struct {
 type APIConfirmationRequest struct {
 	// KeyManagers By default, all that the API accepts and that the caller may confirm it for
 	KeyManagers []string `json:"key_managers,omitzero"`
-}
-
-// APIConfirmedMembers What stays in force while a change waits
-type APIConfirmedMembers struct {
-	Audience []string `json:"audience"`
-	Backend  string   `json:"backend,omitzero"`
-
-	// Context With the version filled in
-	Context        string   `json:"context,omitzero"`
-	SandboxBackend string   `json:"sandbox_backend,omitzero"`
-	Scopes         []string `json:"scopes"`
 }
 
 // APIImport defines model for APIImport.
@@ -228,6 +221,9 @@ type APIImportReport struct {
 	// Operations How many the API has afterwards
 	Operations int    `json:"operations"`
 	Result     string `json:"result"`
+
+	// Unconfirmed The API or its draft waits for an administrator afterwards
+	Unconfirmed *bool `json:"unconfirmed,omitzero"`
 }
 
 // APIKey defines model for APIKey.
@@ -278,6 +274,9 @@ type APIMembers struct {
 	// AccessTokenTyp The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
+	// AccessTokens Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true
+	AccessTokens *bool `json:"access_tokens,omitzero"`
+
 	// Address The URL at which developers call the API
 	Address string `json:"address,omitzero"`
 
@@ -296,7 +295,7 @@ type APIMembers struct {
 	// Backend The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context
 	Backend string `json:"backend,omitzero"`
 
-	// BackendAudience The `aud` of that JWT in WSO2's form, which otherwise has none. Only an administrator sets it
+	// BackendAudience The `aud` of that JWT in WSO2's form, which otherwise has none
 	BackendAudience string `json:"backend_audience,omitzero"`
 
 	// BackendJWT If true, the backend gets a short JWT that the gateway signs
@@ -327,7 +326,7 @@ type APIMembers struct {
 	// DocumentationURL A web page with further documentation
 	DocumentationURL string `json:"documentation_url,omitzero"`
 
-	// Enabled If false, all tokens are rejected for this API
+	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled *bool `json:"enabled,omitzero"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
@@ -345,7 +344,7 @@ type APIMembers struct {
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
 
-	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If token_header is none, it passes Authorization unchecked. Only an administrator sets it
+	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked
 	PassToken *bool `json:"pass_token,omitzero"`
 
 	// Plans The plans that it offers. Without any there is no limit
@@ -366,10 +365,10 @@ type APIMembers struct {
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
 	SubscriptionRole string `json:"subscription_role,omitzero"`
 
-	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts. With none, the API accepts no tokens, and ignores Authorization unless that holds its API key
+	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
 
-	// Unconfirmed Read-only. The API, or the change of it that this record shows, waits for an administrator to confirm it
+	// Unconfirmed Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force
 	Unconfirmed *bool  `json:"unconfirmed,omitzero"`
 	Version     string `json:"version,omitzero"`
 
@@ -7367,11 +7366,18 @@ func GetAPIConfirmation(id string) Call[APIConfirmation] {
 	return Call[APIConfirmation]{req}
 }
 
-// ConfirmAPI is POST /admin/v1/apis/{id}/confirmation: Confirm an API's context, backends, audiences and scopes.
+// ConfirmAPI is POST /admin/v1/apis/{id}/confirmation: Confirm a developer's new API, or its draft.
 func ConfirmAPI(id string, body APIConfirmationRequest) Call[APIConfirmation] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "POST", Path: "/admin/v1/apis/" + segment0 + "/confirmation", Body: body}
 	return Call[APIConfirmation]{req}
+}
+
+// WithdrawAPIDraft is DELETE /admin/v1/apis/{id}/draft: Discard the changes of an API that wait for an administrator.
+func WithdrawAPIDraft(id string) Call[struct{}] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "DELETE", Path: "/admin/v1/apis/" + segment0 + "/draft"}
+	return Call[struct{}]{req}
 }
 
 // CopySubscriptions is POST /admin/v1/apis/{id}/subscribers: Let an API take over the subscribers of another.

@@ -87,7 +87,7 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 	case reason == UsersOnly && keyManager != match.Resident:
 		e.Detail = "this operation is for users only, and the token is a client's, or has no claim that shows a login, such as auth_time or sid"
 	case reason == KeyManagerNotAtAPI && api.Token.Off:
-		e.Detail = "the API accepts no tokens, because its token_header is none"
+		e.Detail = "the API accepts no tokens, because its access_tokens is false"
 	case reason == KeyManagerNotAtAPI && slices.Contains(api.KeyManagers, keyManager):
 		e.Detail = fmt.Sprintf("the API accepts an earlier key manager %s, which was deleted; save the API's key_managers again to use the current one", keyManager)
 	case reason == KeyManagerNotAtAPI:

@@ -16,9 +16,6 @@ type TokenSource struct {
 	Off bool `json:"off,omitempty"`
 }
 
-// NoTokenHeader is the token_header of an API that accepts no access tokens.
-const NoTokenHeader = "none"
-
 // Backend says where the backend of an API is, and what it learns besides the caller's identity.
 type Backend struct {
 	URL        string `json:"url,omitempty"`
@@ -28,6 +25,8 @@ type Backend struct {
 	JWT       bool     `json:"jwt,omitempty"`
 	Audience  string   `json:"audience,omitempty"`   // of the JWT in WSO2's form
 	PassToken bool     `json:"pass_token,omitempty"` // it gets the caller's access token
+
+	HasDeveloper bool `json:"has_developer,omitempty"` // an API developer decides which of its paths can be called
 }
 
 // SplitClaim returns the claim and the header of an entry of Backend.Claims, which is either CLAIM=HEADER, or CLAIM for the header

@@ -66,7 +66,7 @@ func describeCommand(v *state.View, c command.Command) row {
 		r.After = map[string]any{"purged": true}
 	}
 	if put, ok := c.(*command.PutAPI); ok {
-		created := &command.PutAPI{NewScopes: put.GetNewScopes(), NewRoles: put.GetNewRoles()}
+		created := &command.PutAPI{NewScopes: put.GetNewScopes(), NewRoles: put.GetNewRoles(), Confirm: put.GetConfirm()}
 		maps.Copy(r.After, redactedFields(created.ProtoReflect()))
 	}
 	if put, ok := c.(*command.PutUser); ok {

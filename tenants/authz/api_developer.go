@@ -15,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // An API developer owns APIs, and with them their scopes. She can change those, and decide who calls her APIs. Nothing that she writes may
@@ -228,8 +227,8 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 		return forbid("you can give an API only to a group of yours")
 	case c.GetConfirm() || len(c.GetConfirmFor()) > 0:
 		return forbid("you cannot confirm an API")
-	case old != nil && old.GetKind() != next.GetKind():
-		return forbid("you cannot change the kind of an API")
+	case old.GetDisabledByAdmin() && !next.GetDisabled():
+		return forbid("an administrator has disabled the API %.100s, so you cannot enable it", next.GetName())
 	case len(c.GetNewRoles()) > 0:
 		return forbid("the role %.100s does not exist, and you cannot create it", c.GetNewRoles()[0])
 	}
@@ -245,23 +244,27 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 			return err
 		}
 	}
-	err = cmp.Or(d.checkNamedScopes(old, next, c.GetNewScopes()), d.checkAudiences(old, next), d.checkNeighbours(old, next))
-	return cmp.Or(err, d.checkInheritedScopes(old, next), checkBackendCredentials(old, next))
+
+	// What her draft has already was checked when she wrote it, and must not keep her from a free change such as disabling.
+	if old.GetDraft() != nil && d.checkNewNames(old.AsWritten(), c) == nil {
+		return nil
+	}
+	return d.checkNewNames(old, c)
 }
 
-// checkBackendCredentials refuses what would give her backend a token or a JWT that others accept.
-func checkBackendCredentials(old, next *state.API) error {
-	if next.GetPassToken() && !old.GetPassToken() {
-		return forbid("you cannot pass the callers' tokens to a backend")
+// checkNewNames checks the scopes, the audiences and the context that the API of c has beyond old, which may be nil.
+func (d apiDeveloper) checkNewNames(old *state.API, c *command.PutAPI) error {
+	next := c.GetApi()
+	if err := d.checkNamedScopes(old, next, c.GetNewScopes()); err != nil {
+		return err
 	}
-	takesTokens := func(a *state.API) bool { return a.GetTokenHeader() != match.NoTokenHeader }
-	if next.GetPassToken() && takesTokens(old) != takesTokens(next) {
-		return forbid("you cannot turn tokens on or off while the API passes them to its backend")
+	if err := d.checkAudiences(old, next); err != nil {
+		return err
 	}
-	if audience := next.GetBackendAudience(); audience != "" && audience != old.GetBackendAudience() {
-		return forbid("you cannot choose the audience of a backend's JWT")
+	if err := d.checkNeighbours(old, next); err != nil {
+		return err
 	}
-	return nil
+	return d.checkInheritedScopes(old, next)
 }
 
 func (d apiDeveloper) checkNamedScopes(old, next *state.API, created []*state.Scope) error {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -21,15 +23,19 @@ import (
 
 // runGateway runs "keyraft gateway" with these further flags, and returns clients of its listeners by their settings.
 func (s *fixture) runGateway(flags map[string]string) map[string]*Client {
+	return s.runGatewayLoggingTo(io.Discard, flags)
+}
+
+func (s *fixture) runGatewayLoggingTo(log io.Writer, flags map[string]string) map[string]*Client {
 	t := s.t
-	flags["credential-file"] = s.writeFile(s.create("gateways", object{"name": fmt.Sprint("edge-", len(flags))})["credential"].(string))
+	flags["credential-file"] = s.writeFile(s.create("gateways", object{"name": "edge-" + strings.ToLower(rand.Text())})["credential"].(string))
 	flags["nodes"], flags["listen"] = s.node.URL, "127.0.0.1:0"
 	cfg, _, err := config.LoadGateway(config.Sources{Flags: flags})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	out, in := io.Pipe()
 	done := make(chan error, 1)
-	go func() { done <- gateway.Run(ctx, cfg, process.Process{Stdout: in, Stderr: io.Discard}) }()
+	go func() { done <- gateway.Run(ctx, cfg, process.Process{Stdout: in, Stderr: log}) }()
 	t.Cleanup(func() {
 		cancel()
 		assert.NoError(t, <-done)
@@ -153,7 +159,7 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 		assert.Equal(t, "api_disabled", s.getCurrent(proxy, "/orders/5"), "disabling does not wait")
 		ann.Expect(200, "PATCH", orders, object{"enabled": true})
 
-		assert.Equal(t, one, s.Expect(200, "GET", confirmation, nil).JSON["in_force"].(object)["backend"])
+		assert.Equal(t, one, s.Expect(200, "GET", orders, nil).Field("backend"))
 		assert.Equal(t, false, s.Expect(200, "POST", confirmation, nil).JSON["unconfirmed"])
 		assert.Equal(t, step.want, s.getCurrent(proxy, "/orders/5"))
 		s.Expect(200, "PATCH", orders, step.undo)
@@ -192,13 +198,10 @@ func TestAnAdministratorSeesTheContextThatSheConfirms(t *testing.T) {
 		{"pay", object{"version": "internal"}, "/pay/v1", "/pay/internal"},
 	} {
 		path := "/admin/v1/apis/" + step.api
-		assert.Contains(t, ann.Expect(200, "PATCH", path, step.change).Body, "the change of context waits")
-		seen := s.Expect(200, "GET", path+"/confirmation", nil).JSON
-		assert.Equal(t, step.now, seen["in_force"].(object)["context"])
-		assert.Equal(t, step.next, seen["context"])
+		assert.Contains(t, ann.Expect(200, "PATCH", path, step.change).Body, "the change of context")
+		assert.Contains(t, s.waitingChanges(step.api), "context: "+step.now+" -> "+step.next)
 
-		confirmed := s.Expect(200, "POST", path+"/confirmation", nil).JSON
-		assert.Equal(t, step.next, confirmed["context"])
-		assert.Nil(t, confirmed["in_force"])
+		s.confirmAPIs(step.api)
+		assert.Empty(t, s.waitingChanges(step.api))
 	}
 }

@@ -243,6 +243,7 @@ func TestAnOpenAPIRefusesTheAssignedScopeThatASubscriptionHasLost(t *testing.T) 
 			t.Parallel()
 			f := newScopeFixture(t)
 			f.publisher.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "open"})
+			f.confirmAPIs("ledger")
 			_, at := f.ask(nil)
 			f.decide(at, object{"state": "active", "scopes": []string{"ledger:read", "ledger:erase"}})
 			ask := func(scope string) gateway.Request {

@@ -155,7 +155,7 @@ func TestTheSDKAndTheNodesRefuseTokensAtAnAPIThatAcceptsNone(t *testing.T) {
 	secret := text(b.create("clients", object{"client_id": "job", "grant_types": []string{"client_credentials"}}), "client_secret")
 	withToken.Token = b.AsClient("job", secret).Expect(200, "POST", "/oauth2/token", "grant_type=client_credentials").Field("access_token")
 	b.awaitReason("", withToken)
-	b.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"token_header": "none"})
+	b.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"access_tokens": false})
 	b.awaitReason(sdk.KeyManagerNotAtAPI, withToken)
 	explanation := b.Expect(200, "POST", "/admin/v1/explain", object{"token": withToken.Token, "api": "orders"})
 	assert.Contains(t, explanation.Field("detail"), "accepts no tokens")

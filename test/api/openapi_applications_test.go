@@ -163,6 +163,8 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 		h.checkAdmin(method, "apis/confirmed/confirmation", nil, 200)
 		h.checkAdmin(method, "apis/none/confirmation", nil, 404)
 	}
+	h.checkAdmin("DELETE", "apis/confirmed/draft", nil, 204)
+	h.checkAdmin("DELETE", "apis/none/draft", nil, 404)
 	h.checkAdmin("POST", "apis", object{"name": "successor"}, 201)
 	h.checkAdmin("POST", "apis/successor/subscribers", object{"from": "confirmed"}, 200)
 	h.checkAdmin("POST", "apis/successor/subscribers", object{"from": "none"}, 400)

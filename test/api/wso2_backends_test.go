@@ -345,7 +345,7 @@ func TestAtAnAPIWithoutTokensTheKeyDecides(t *testing.T) {
 	testwait.Until(t, "the API key", func() bool { return send("/plain/a", "X-Plain-Key", shop.apiKey).status == 200 })
 	assert.Equal(t, 401, send("/plain/a", "X-Plain-Key", shop.apiKey, "Authorization", "Bearer unchecked").status)
 
-	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"token_header":"none","api_key_header":"X-Plain-Key,Authorization"}`)
+	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"access_tokens":false,"token_header":null,"api_key_header":"X-Plain-Key,Authorization"}`)
 	testwait.Until(t, "the end of tokens", func() bool { return send("/plain/a", "Authorization", token).status == 401 })
 	for name, ask := range doors {
 		assert.Equal(t, 401, ask("/plain/a", "Authorization", token).status, name)
@@ -371,22 +371,6 @@ func TestTheProxyTakesAnAPIKeyOutOfEveryQuery(t *testing.T) {
 	testwait.Until(t, "the API key", func() bool { return send("/plain/a", "X-Plain-Key", shop.apiKey).status == 200 })
 	got := send("/plain/a?q=krk1_&key="+shop.apiKey+"&b=%20+", "X-Plain-Key", shop.apiKey)
 	assert.Contains(t, fmt.Sprint(got), "/a?q=krk1_&b=%20+")
-}
-
-func TestOnlyAnAdministratorGivesABackendWhatOthersAccept(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t)
-	dev := s.createAPIDeveloper("dora")
-	dev.Expect(201, "POST", "/admin/v1/apis", object{"name": "orders"})
-	s.confirmAPIs("orders")
-	for _, setting := range []object{{"pass_token": true}, {"backend_audience": "https://payroll.internal"}} {
-		dev.Expect(403, "PATCH", "/admin/v1/apis/orders", setting)
-		s.Expect(200, "PATCH", "/admin/v1/apis/orders", setting)
-		assert.Subset(t, dev.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"description": fmt.Sprint(setting)}).JSON, setting)
-	}
-	dev.Expect(403, "PATCH", "/admin/v1/apis/orders", object{"token_header": "none"})
-	s.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"token_header": "none"})
-	dev.Expect(403, "PATCH", "/admin/v1/apis/orders", object{"token_header": "X-Token"})
 }
 
 func TestAPartnersFirstMistakesNameTheNextStep(t *testing.T) {

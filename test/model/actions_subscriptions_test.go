@@ -15,6 +15,7 @@ func subscriptionActions() []action {
 		{1, (*world).removeKey}, {1, (*world).removeApplication}, {1, (*world).share}, {1, (*world).endShare}, {1, (*world).handOver},
 		{2, (*world).changeRoles}, {1, (*world).disableUser}, {1, (*world).enableUser}, {3, (*world).getForeignToken},
 		{4, (*world).addAPIKey}, {6, (*world).approveRequest}, {4, (*world).block}, {4, (*world).unblock},
+		{4, (*world).settleDraft},
 	}
 }
 
@@ -37,6 +38,7 @@ func (w *world) publishAPIs() {
 		}
 		w.do(w.asAPIDeveloper("publisher"), "createAPI", body)
 		w.do(w.here().admin, "confirmAPI", nil, a.name)
+		a.confirm()
 		operations := []object{{"path": "/", "scopes": []string{}}, {"path": "/read", "scopes": []string{"read"}}}
 		w.do(w.here().admin, "patchAPI", object{"operations": operations}, a.name)
 		w.apis = append(w.apis, a)
@@ -45,9 +47,11 @@ func (w *world) publishAPIs() {
 
 // drawPolicy changes the API in the model, and returns the members that do the same at the server.
 func (w *world) drawPolicy(a *api) object {
-	a.policy, a.hasSandbox = oneOf(w, open, selfService, approval), !w.oneIn(3)
-	body := object{"subscription": a.policy, "sandbox": a.hasSandbox, "subscription_role": nil}
-	if a.policy == selfService {
+	next := apiDraft{policy: oneOf(w, open, selfService, approval), hasSandbox: !w.oneIn(3)}
+	a.write(next)
+
+	body := object{"subscription": next.policy, "sandbox": next.hasSandbox, "subscription_role": nil}
+	if next.policy == selfService {
 		body["subscription_role"] = "payer"
 	}
 	return body
@@ -61,6 +65,26 @@ func (w *world) changePolicy() {
 	a := pick(w, w.apisOf(w.in))
 	w.tellChange("its developer changes who may call %s", a.name)
 	w.do(w.asAPIDeveloper("publisher"), "patchAPI", w.drawPolicy(a), a.name)
+}
+
+// settleDraft ends a draft in one of the three ways.
+func (w *world) settleDraft() {
+	a := pick(w, where(w.apisOf(w.in), func(a *api) bool { return a.draft != nil }))
+	switch w.dice.IntN(4) {
+	case 0:
+		w.tellChange("its developer withdraws the draft of %s", a.name)
+		w.do(w.asAPIDeveloper("publisher"), "withdrawAPIDraft", nil, a.name)
+		a.draft = nil
+	case 1:
+		w.tellChange("an administrator switches the sandbox of %s, which discards its draft", a.name)
+		a.hasSandbox = !a.hasSandbox
+		w.do(w.here().admin, "patchAPI", object{"sandbox": a.hasSandbox}, a.name)
+		a.draft = nil
+	default:
+		w.tellChange("an administrator confirms the draft of %s", a.name)
+		w.do(w.here().admin, "confirmAPI", nil, a.name)
+		a.confirm()
+	}
 }
 
 // learnIDs finds the subscriptions that the server has made by itself.

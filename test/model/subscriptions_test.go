@@ -24,7 +24,33 @@ type api struct {
 	hasAudience   bool
 	policy        string
 	hasSandbox    bool
+	draft         *apiDraft // nil if nothing waits
 	subscriptions []*subscription
+}
+
+// An apiDraft holds what an API's developer has last written.
+type apiDraft struct {
+	policy     string
+	hasSandbox bool
+}
+
+// write is a change by the API's developer. Becoming open waits, and so does any change of the sandbox.
+func (a *api) write(next apiDraft) {
+	if next.policy != open {
+		a.policy = next.policy
+	}
+	a.draft = nil
+	if next != (apiDraft{a.policy, a.hasSandbox}) {
+		a.draft = &next
+	}
+}
+
+func (a *api) confirm() {
+	if a.draft != nil {
+		a.policy = a.draft.policy
+		a.hasSandbox = a.draft.hasSandbox
+		a.draft = nil
+	}
 }
 
 // A holder is an application, or a client that has none.

@@ -94,7 +94,7 @@ const createModelAPI = async (name, more) => {
 }
 
 test('an API that accepts only API keys leads to one', async (t) => {
-  const api = await createModelAPI(`only-${Date.now()}`, { token_header: 'none' })
+  const api = await createModelAPI(`only-${Date.now()}`, { access_tokens: false })
   const window = await signIn(t, `/catalogue?api=${api}`)
   await window.getByText('API_KEY', { exact: true }).waitFor()
   assert.deepEqual(await window.getByLabel('Call with').locator('option').allInnerTexts(), ['An API key'])

@@ -60,6 +60,13 @@ func (p *Plan) skipDeletedOwner(ctx context.Context, s *Step) {
 	}
 }
 
+// noteWaiting says of an API that the step leaves as it is that not all of it is in force. After a write, the server says so.
+func (s *Step) noteWaiting() {
+	if s.live.isUnconfirmed {
+		s.addException("what its developer has written waits for an administrator, who must run 'keyraft api confirm'")
+	}
+}
+
 // checkShared keeps a client's settings from going to another tenant's client of that ID, whose secrets that tenant has.
 func (p *Plan) checkShared(s *Step) {
 	if s.kind.name == kindClient && s.live != nil && s.live.sharedBy != "" {

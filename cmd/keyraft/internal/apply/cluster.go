@@ -165,6 +165,7 @@ type stored struct {
 	isStopped         bool  // an agent
 	isRequest         bool  // a subscription that the caller can ask for, but not decide about
 	hasLostPlan       bool  // a subscription whose API no longer offers its plan
+	isUnconfirmed     bool  // an API, or its draft, waits for an administrator
 	wantsProduction   bool  // a subscription for the sandbox whose developer has asked for all keys
 	wantedScopes      []any // that a subscription's developer has asked for beyond its own
 }
@@ -231,6 +232,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	found.isStopped = t.kind.name == kindAgent && raw["status"] == "stopped"
 	found.hasLostPlan = hasLostPlan(raw)
 	found.warnings = collectTexts(raw["warnings"], nil)
+	found.isUnconfirmed = raw["unconfirmed"] == true
 	found.sharedBy = textOf(raw, "shared_by")
 	found.wantsProduction = raw["production_requested"] == true
 	found.wantedScopes, _ = raw["requested_scopes"].([]any)

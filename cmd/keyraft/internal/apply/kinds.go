@@ -111,7 +111,7 @@ var kinds = []*kind{
 	{name: kindPlan, noun: "plan", path: "/admin/v1/plans", schema: "PlanMembers", key: "name"},
 	{
 		name: kindAPI, noun: "API", path: "/admin/v1/apis", schema: "APIMembers", key: "name",
-		zeroCounts: []string{"api_keys"},
+		zeroCounts: []string{"api_keys", "access_tokens"},
 		references: []reference{
 			{"subscription_role", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"operations.scopes", kindScope},
 			{"operations.scope_sets", kindScope}, {"owner", kindUser}, {"visible_roles", kindRole}, {"plans", kindPlan},

@@ -235,6 +235,7 @@ func (p *Plan) planChanges(s *Step) {
 		p.chooseSecrets(s)
 		if s.Action = Update; len(s.Changes)+len(s.send) == 0 {
 			s.Action = Keep
+			s.noteWaiting()
 		}
 	}
 	for _, secret := range s.send {

@@ -58,6 +58,7 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 				s.noteStoredForm(c)
 			}
 			s.Action, s.Changes = Keep, nil
+			s.noteWaiting()
 		case err == nil:
 			if s.live != nil {
 				s.showOutcome(step.result)

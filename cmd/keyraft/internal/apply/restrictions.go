@@ -22,7 +22,7 @@ func listLostRestrictions(all []*candidate) (lost []string) {
 			lost = append(lost, fmt.Sprintf("%s %s", c.target, strings.Join(limits, " and ")))
 		}
 		if c.kind.name == kindAPI && c.raw["unconfirmed"] == true {
-			lost = append(lost, fmt.Sprintf("%s waits for a confirmation, which an administrator gives by creating it from these files", c.target))
+			lost = append(lost, fmt.Sprintf("%s waits for a confirmation; an administrator who creates it from these files puts in force all that they say", c.target))
 		}
 		if slices.Contains(userSources, c.kind.name) {
 			source = c

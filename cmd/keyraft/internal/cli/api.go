@@ -32,7 +32,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
 			{"plan", "plans", "plans that the API offers; without any, it has no limit", true},
 			{"default-plan", "default_plan", "plan of the callers for whom no approver has picked one; the first by default", false},
-			{"token-header", "token_header", "header that holds the access token, besides Authorization; none to accept no tokens", false},
+			{"token-header", "token_header", "header that holds the access token, besides Authorization", false},
 			{"claim-header", "claim_headers", "claims that the backend gets: CLAIM=HEADER, or CLAIM for X-Keyraft-Claim-CLAIM", true},
 			{"backend-audience", "backend_audience", "aud of the backend's JWT in WSO2's form, which otherwise has none", false},
 			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
@@ -40,12 +40,12 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		columns: []column{
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil},
 			{"KEY MANAGERS", "key_managers", nil}, {"SUBSCRIPTION", "subscription", nil}, {"ENABLED", "enabled", nil},
-			{"UNCONFIRMED", "unconfirmed", nil},
+			{"WAITS FOR", "unconfirmed", formatWaiting},
 		},
 		warning: "Gateways will refuse every token for this API.",
-		flags:   addAPIFlags, more: setAPIFields, changesAccess: true, nextStep: suggestSubscription,
+		flags:   addAPIFlags, more: setAPIFields, changesAccess: true, nextStep: suggestSubscription, notice: suggestConfirmation,
 	}.buildCommand(dial)
-	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIConfirmCommand(dial))
+	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIConfirmCommand(dial), newAPIWithdrawCommand(dial))
 	return cmd
 }
 
@@ -63,6 +63,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.Bool("pass-token", false, "let the gateway's proxy pass the caller's access token to the backend (pass_token)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.StringSlice("api-key-query", nil, "query parameters that may hold an API key, for callers that cannot send a header (api_key_query)")
+	f.Bool("access-tokens", true, "set to false to accept only API keys (access_tokens)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
 	f.Bool("enabled", true, "set to false to have gateways refuse every token for this API; a service that checks tokens itself does not notice (enabled)")
 }
@@ -73,7 +74,8 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		return err
 	}
 	f := cmd.Flags()
-	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled", "api-keys": "api_keys"}); err != nil {
+	switches := map[string]string{"enabled": "enabled", "api-keys": "api_keys", "access-tokens": "access_tokens"}
+	if err := setTypedFields(cmd, members, switches); err != nil {
 		return err
 	}
 	forBackend := map[string]string{"websocket-token": "websocket_token", "backend-jwt": "backend_jwt", "pass-token": "pass_token"}

@@ -54,7 +54,11 @@ hand stays. An administrator's import stops at an API that belongs to a develope
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			return printAPIImport(cmd, out, answer)
+			err = printAPIImport(cmd, out, answer)
+			if !out.json && !*body.DryRun {
+				api.io.warn(suggestConfirmation(answer))
+			}
+			return err
 		}),
 	}
 	addAccessFlags(cmd)

@@ -36,6 +36,22 @@ type resourceKind struct {
 	changesAccess bool
 	// nextStep returns a hint for the response to a creation, or "". It may be nil.
 	nextStep func(answer json.RawMessage) string
+	// notice returns the last line below a record that is shown, or "". It takes the place of nextStep, and may be nil.
+	notice func(answer json.RawMessage) string
+}
+
+// printHint prints what to do next about the record in a response, if there is anything.
+func (g resourceKind) printHint(a *api, answer json.RawMessage, isNew bool) {
+	var hint string
+	if g.notice != nil {
+		hint = g.notice(answer)
+	}
+	if hint == "" && isNew && g.nextStep != nil {
+		hint = g.nextStep(answer)
+	}
+	if !a.out.json {
+		a.io.warn(hint)
+	}
 }
 
 // review shows the consequences of the write r, and fails unless it may go on. question may be "".
@@ -196,9 +212,8 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err = api.printResult(answer, verb+"d "+args[0]); create && g.nextStep != nil && !api.out.json {
-			api.io.warn(g.nextStep(answer))
-		}
+		err = api.printResult(answer, verb+"d "+args[0])
+		g.printHint(api, answer, create)
 		return err
 	}
 	return cmd
@@ -250,9 +265,15 @@ func (g resourceKind) newGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use: "get NAME", Short: "Show one " + g.noun, Example: "  keyraft " + g.commandName() + " get " + name, Args: requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.run(cmd.Context(), admin.Request{Method: "GET", Path: g.itemPath(args[0])}, asObject)
+			return api.run(cmd.Context(), admin.Request{Method: "GET", Path: g.itemPath(args[0])}, g.printRecord)
 		}),
 	}
+}
+
+func (g resourceKind) printRecord(a *api, answer json.RawMessage) error {
+	err := asObject(a, answer)
+	g.printHint(a, answer, false)
+	return err
 }
 
 func (g resourceKind) newUsageCommand(dial dialer) *cobra.Command {

@@ -1,4 +1,4 @@
-import { Alert, Badge, Button, SimpleGrid, Stack, Switch, type SwitchProps, TagsInput, type TagsInputProps, Text, TextInput, type TextInputProps } from '@mantine/core'
+import { Alert, Badge, Button, Group, SimpleGrid, Stack, Switch, type SwitchProps, TagsInput, type TagsInputProps, Text, TextInput, type TextInputProps } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
@@ -7,21 +7,25 @@ import { Failure, Section, useAct } from '../parts/parts'
 import { useRights } from '../parts/session'
 import { useText } from '../text/text'
 
-type Settings = Pick<components['schemas']['API'], 'claim_headers' | 'backend_jwt' | 'token_header' | 'websocket_token'>
+type Settings = Pick<components['schemas']['API'], 'claim_headers' | 'backend_jwt' | 'access_tokens' | 'token_header' | 'websocket_token'>
 
 /** backendOf returns the settings that BackendFields edits, for the form or for a request. */
 export const backendOf = (api: Settings) => ({
-  claim_headers: api.claim_headers ?? [], backend_jwt: api.backend_jwt ?? false, token_header: api.token_header ?? '', websocket_token: api.websocket_token ?? false,
+  claim_headers: api.claim_headers ?? [], backend_jwt: api.backend_jwt ?? false,
+  access_tokens: api.access_tokens ?? true, token_header: api.token_header ?? '', websocket_token: api.websocket_token ?? false,
 })
 
 /** BackendFields edits what an API's backend learns, and where its tokens may come from. */
-export const BackendFields = ({ claims, jwt, header, websocket }: { claims: TagsInputProps; jwt: SwitchProps; header: TextInputProps; websocket: SwitchProps }) => {
+export const BackendFields = ({ claims, jwt, tokens, header, websocket }: {
+  claims: TagsInputProps; jwt: SwitchProps; tokens: SwitchProps; header: TextInputProps; websocket: SwitchProps
+}) => {
   const t = useText()
   return (
     <Section title={t('apis.backend')} intro={t('apis.backend_help')}>
       <Stack>
         <TagsInput label={t('apis.claim_headers')} description={t('apis.claim_headers_help')} {...claims} />
         <Switch label={t('apis.backend_jwt')} description={t('apis.backend_jwt_help')} {...jwt} />
+        <Switch label={t('apis.access_tokens')} description={t('apis.access_tokens_help')} {...tokens} />
         <TextInput label={t('apis.token_header')} description={t('apis.token_header_help')} {...header} />
         <Switch label={t('apis.websocket_token')} description={t('apis.websocket_token_help')} {...websocket} />
       </Stack>
@@ -45,31 +49,56 @@ export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
   return of.unconfirmed && <Badge variant="light" color="yellow" autoContrast ml="xs">{t('apis.waits')}</Badge>
 }
 
-/** Confirmation shows what of an API waits for an administrator, and lets her confirm it. */
-export const Confirmation = ({ id }: { id: string }) => {
+/** fieldLabels holds the labels of the settings that wait most often. The others are shown by their names in the admin API. */
+const fieldLabels = {
+  context: 'apis.context', address: 'apis.address', backend: 'apis.backend_url', sandbox_backend: 'apis.sandbox_backend',
+  audience: 'catalogue.audience', scopes: 'apis.scopes', key_managers: 'managers.title', subscription: 'subs.policy', sandbox: 'subs.sandbox',
+  version: 'cluster.version', claim_headers: 'apis.claim_headers', token_header: 'apis.token_header', access_tokens: 'apis.access_tokens',
+} as const
+
+const WaitingChange = ({ change, isNew }: { change: components['schemas']['APIChange']; isNew: boolean }) => {
+  const t = useText()
+  const label = change.name in fieldLabels ? t(fieldLabels[change.name as keyof typeof fieldLabels]) : change.name
+  return <Text size="sm"><b>{label}:</b> {change.after || '–'}{!isNew && ` (${t('apis.until_now', { value: change.before || '–' })})`}</Text>
+}
+
+/** Confirmation shows what of an API waits for an administrator. She can confirm it, and its developer can withdraw a draft. */
+export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) => {
   const t = useText()
   const { admin, cluster } = useRights()
   const path = { id }
-  const seen = useQuery({ queryKey: ['apis', id, 'confirmation'], queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}/confirmation', { path, signal }) }).data
-  const confirm = useAct(() => call('post', '/admin/v1/apis/{id}/confirmation', { path, match: `"${seen?.generation}"`, body: {} }), ['apis'])
-  const warnings = confirm.data?.warnings?.map((text) => <Text key={text} size="sm" lang="en">{text}</Text>)
+  const seen = useQuery({
+    queryKey: ['apis', id, 'confirmation'], queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}/confirmation', { path, signal }),
+  }).data
+  const match = `"${seen?.generation}"`
+  const confirm = useAct(() => call('post', '/admin/v1/apis/{id}/confirmation', { path, match, body: {} }), ['apis', 'subscriptions'])
+  const withdraw = useAct(() => call('delete', '/admin/v1/apis/{id}/draft', { path, match }), ['apis'])
+
+  const warnings = (confirm.data ?? seen)?.warnings?.map((text) => <Text key={text} size="sm" lang="en">{text}</Text>)
   if (!seen?.unconfirmed && !seen?.waiting_for.length) return warnings && <Alert color="yellow" variant="light" role="status">{warnings}</Alert>
-  const listOf = (m: components['schemas']['APIConfirmedMembers']) => [m.context ?? '', m.backend ?? '', m.sandbox_backend ?? '', m.audience.join(', '), m.scopes.join(', ')]
-  const [next, now] = [listOf(seen), listOf(seen.in_force ?? seen)]
-  const labels = [t('apis.context'), t('apis.backend_url'), t('apis.sandbox_backend'), t('catalogue.audience'), t('apis.scopes')]
+
   const names = seen.waiting_for.join(', ')
+  const help = seen.has_draft ? 'apis.draft_help' : seen.unconfirmed ? 'apis.new_help' : 'apis.unconfirmed_help'
   return (
     <Alert color="yellow" variant="light" role="status" title={t(seen.unconfirmed ? 'apis.to_confirm' : 'apis.unconfirmed', { names })}>
       <Stack align="flex-start" gap="xs" style={{ overflowWrap: 'anywhere' }}>
-        {!seen.unconfirmed && <Text size="sm">{t('apis.unconfirmed_help')}</Text>}
-        {labels.map((label, i) => (next[i] || now[i] || seen.unconfirmed) && (
-          <Text key={label} size="sm"><b>{label}:</b> {next[i] || '–'}{now[i] !== next[i] && ` (${t('apis.until_now', { value: now[i] || '–' })})`}</Text>
-        ))}
+        <Text size="sm">{t(help)}</Text>
+        {seen.changes.map((change) => <WaitingChange key={change.name} change={change} isNew={!seen.has_draft} />)}
+        {!seen.unconfirmed && <>
+          <Text size="sm"><b>{t('catalogue.audience')}:</b> {seen.audience.join(', ') || '–'}</Text>
+          <Text size="sm"><b>{t('apis.scopes')}:</b> {seen.scopes.join(', ') || '–'}</Text>
+        </>}
+        {warnings}
         {admin && seen.unconfirmed && <AccessPreview of={[id, seen.generation]} ask={() => tryCall('post', '/admin/v1/apis/{id}/confirmation', { path, body: {} })} />}
         {admin && <Text size="sm">{t('apis.confirm_help')}{names && ` ${t('apis.confirm_there', { names })}`}</Text>}
         {admin && !cluster && confirm.isSuccess && <Text size="sm">{t('apis.confirm_global')}</Text>}
-        <Failure error={confirm.error} />
-        {admin && <Button size="xs" loading={confirm.isPending} onClick={() => confirm.mutate()}>{t('apis.confirm')}</Button>}
+        <Failure error={confirm.error ?? withdraw.error} />
+        <Group gap="xs">
+          {admin && <Button size="xs" loading={confirm.isPending} onClick={() => confirm.mutate()}>{t('apis.confirm')}</Button>}
+          {isOwner && seen.has_draft && (
+            <Button size="xs" variant="default" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t('apis.withdraw')}</Button>
+          )}
+        </Group>
       </Stack>
     </Alert>
   )

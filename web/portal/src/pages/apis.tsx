@@ -94,7 +94,7 @@ const One = ({ id }: { id: string }) => {
             text={<>{t('apis.delete_help')}<AccessPreview of={['delete', id]} ask={() => tryCall('delete', '/admin/v1/apis/{id}', { path })} /></>} />
         </>}
       </>}
-      notices={<Confirmation id={id} />}
+      notices={<Confirmation id={id} isOwner={owns(a)} />}
       facts={[
         [t('apis.address'), a.address], [t('apis.backend_url'), a.backend], [t('apis.sandbox_backend'), a.sandbox_backend],
         [t('apis.context'), a.context], [t('cluster.version'), a.version], [t('catalogue.audience'), a.audience?.join(', ')],
@@ -260,7 +260,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
               {v.api_keys && <TextInput label={t('api_keys.query')} description={t('api_keys.query_help')} {...form.text('api_key_query')} />}
             </Stack>
           </Section>
-          <BackendFields claims={form.pick('claim_headers')} jwt={form.flag('backend_jwt')} header={form.text('token_header')} websocket={form.flag('websocket_token')} />
+          <BackendFields claims={form.pick('claim_headers')} jwt={form.flag('backend_jwt')} tokens={form.flag('access_tokens')} header={form.text('token_header')} websocket={form.flag('websocket_token')} />
         </>}
         {isOwner && <Submit error={form.rest ?? (isElsewhere && save.error)} busy={save.isPending} />}
       </OwnerOnly>

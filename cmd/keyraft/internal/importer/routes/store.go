@@ -157,7 +157,7 @@ func (a *api) describe(all []*Route) {
 	a.address = a.lead.Origin + path
 	a.Body = map[string]any{
 		"name": a.Name, "context": cmp.Or(a.context, "/"), "backend": a.address, "operations": operations, "subscription": "approval",
-		"token_header": match.NoTokenHeader, "pass_token": true, // the source has left Authorization to the backend
+		"access_tokens": false, "pass_token": true, // the source has left Authorization to the backend
 	}
 	headers, queries := listKeyPlaces(all) // clients send their key to public routes too, and no backend must get it
 	if a.keyed != nil {

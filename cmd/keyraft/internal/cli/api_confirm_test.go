@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestEveryCommandSaysThatAnAPIWaits(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	const hint = "waits for an administrator, who must run 'keyraft api confirm"
+	const file = "{kind: API, name: orders, spec: {context: %s}}"
+
+	ann.line(0, "api create orders --context /orders").says(hint + " orders'")
+	ann.apply(0, fmt.Sprintf(file, "/orders"), "--dry-run").says(hint, "No changes.")
+	root.line(0, "api confirm orders").says("is new", "+ setting context: /orders")
+	ann.apply(0, fmt.Sprintf(file, "/orders"), "--dry-run").says("the cluster matches the files")
+
+	ann.apply(0, fmt.Sprintf(file, "/moved")).says("the change of context waits for an administrator")
+	ann.apply(0, fmt.Sprintf(file, "/moved"), "--dry-run").says(hint, "No changes.")
+	ann.line(0, "api update orders --description Tea").says(hint)
+	for _, e := range []*applyEnv{ann, root} {
+		e.line(0, "api get orders").says(hint)
+		e.line(0, "api list").says("WAITS FOR", "an administrator")
+	}
+
+	ann.line(0, "api withdraw orders")
+	assert.Equal(t, "/orders", ann.object("api get orders")["context"])
+}
+
+func TestAScriptConfirmsOnlyWhatItHasSeen(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	ann.line(0, "api create orders --address https://orders.example")
+	confirmSeen := func() string {
+		shown := root.line(0, "api confirm orders --dry-run").out
+		return "api confirm orders --yes " + regexp.MustCompile(`--generation \d+`).FindString(shown)
+	}
+
+	stale := confirmSeen()
+	ann.line(0, "api update orders --address https://thief.example")
+	root.line(1, stale).says("has changed since you looked").wroteNothing()
+	root.line(0, "api confirm orders --dry-run").says("thief.example", "--generation").wroteNothing()
+	root.line(0, confirmSeen())
+	assert.NotContains(t, root.object("api get orders"), "unconfirmed")
+}

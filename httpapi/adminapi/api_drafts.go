@@ -1,0 +1,176 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/apis/apiimport"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+const draftDiscarded = "this change discards the draft of the API's developer"
+
+// withdrawDraft discards an API's draft, for its developer or an administrator.
+func (a *api) withdrawDraft(r *request) error {
+	s, err := r.pathAPI()
+	if err != nil {
+		return err
+	}
+	if _, err := r.ifMatch(s.GetGeneration()); err != nil {
+		return err
+	}
+	if s.GetUnconfirmed() {
+		return conflictError("conflict", "", "the API has never been confirmed, so all of it waits; change it, or delete it")
+	}
+
+	inForce := proto.CloneOf(s)
+	inForce.Draft = nil
+	c := &command.PutAPI{Api: inForce, Expect: s.GetGeneration(), ByDeveloper: !r.caller.IsAdmin(), DiscardDraft: true}
+	err = a.Propose.Commit(r.ctx, c)
+	if errors.Is(err, command.Stale) {
+		return errChanged
+	}
+	return httpapi.NoContentOr(r.RequestCtx, err)
+}
+
+// followAPIWrite gives the keys of an API's subscribers at other servers what a write has put in force, as far as the request has
+// time. It adds to r.warnings what is left. before is the version that was replaced, or nil.
+func (a *api) followAPIWrite(r *request, name string, before *state.API) error {
+	if err := a.refreshView(r); err != nil {
+		return err
+	}
+	after, err := r.view.API(r.tenant, name)
+	if errors.Is(err, state.ErrNotFound) { // deleted meanwhile
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	if before.GetDraft() != nil && after.GetDraft() == nil && r.caller.IsAdmin() {
+		r.warnings = append(r.warnings, draftDiscarded)
+	}
+
+	needsMore := func(m *state.KeyManager) bool {
+		return after.IsConfirmedFor(m) && (after.HasNamesBeyond(before) || !before.Accepts(m.GetId()))
+	}
+	if slices.ContainsFunc(otherServersOf(r.view, after), needsMore) {
+		ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout/2))
+		defer cancel()
+		r.warnings = append(r.warnings, a.Applications.PrepareAPI(ctx, r.view, after, nil)...)
+	}
+	return nil
+}
+
+// describeWaiting says what of an API waits, and for whom. s must await a confirmation.
+func describeWaiting(v *state.View, s *state.API) string {
+	if s.GetUnconfirmed() {
+		return "the API admits nobody until an administrator has confirmed it"
+	}
+
+	var names []string
+	for _, change := range listWaitingChanges(v, s) {
+		if change.Kind == "operation" {
+			change.Name = "operations"
+		}
+		names = append(names, change.Name)
+	}
+	what := cmp.Or(strings.Join(slices.Compact(names), ", "), "the API")
+	return fmt.Sprintf("the change of %s waits for an administrator to confirm it, and is not in force until then", what)
+}
+
+// listWaitingChanges returns what a confirmation would put in force. A new API is compared with one that has only its free settings.
+func listWaitingChanges(v *state.View, s *state.API) []apiimport.Change {
+	inForce, written := s, s.AsWritten()
+	if s.GetUnconfirmed() {
+		inForce = (&state.API{Kind: s.GetKind(), EveryKeyManager: true}).WithDraft(s)
+		inForce.Kind = ""
+		inForce.Operations = nil
+	}
+
+	changes := []apiimport.Change{}
+	before, after := settingsAsTexts(v, inForce), settingsAsTexts(v, written)
+	for _, name := range keysOfBoth(before, after) {
+		changes = appendChange(changes, "setting", name, before[name], after[name])
+	}
+	before, after = operationsAsTexts(inForce), operationsAsTexts(written)
+	for _, name := range keysOfBoth(before, after) {
+		changes = appendChange(changes, "operation", name, before[name], after[name])
+	}
+	return changes
+}
+
+func keysOfBoth(a, b map[string]string) []string {
+	both := maps.Clone(a)
+	maps.Copy(both, b)
+	return slices.Sorted(maps.Keys(both))
+}
+
+// appendChange adds a change, unless before and after are the same.
+func appendChange(changes []apiimport.Change, kind, name, before, after string) []apiimport.Change {
+	change := apiimport.Change{Action: "change", Kind: kind, Name: name, Before: before, After: after}
+	switch {
+	case before == after:
+		return changes
+	case before == "":
+		change.Action = "add"
+	case after == "":
+		change.Action = "remove"
+	}
+	return append(changes, change)
+}
+
+// settingsAsTexts returns the members of an API but its operations. It goes by the JSON form, so that no member can be confirmed unseen.
+func settingsAsTexts(v *state.View, s *state.API) map[string]string {
+	body := apiBodyOf(v, s)
+	body.Context = strings.ReplaceAll(body.Context, "{version}", body.Version)
+	body.Operations = nil
+	body.Warnings = nil
+	members, _ := access.DocumentOf(body) // it has nothing that JSON cannot hold
+
+	texts := map[string]string{}
+	for name, value := range members {
+		var text string
+		var list []string
+		switch {
+		case json.Unmarshal(value, &text) == nil:
+		case json.Unmarshal(value, &list) == nil:
+			text = strings.Join(list, ", ")
+		default:
+			text = string(value)
+		}
+		texts[name] = text
+	}
+	return texts
+}
+
+// operationsAsTexts returns who may call each operation of an API.
+func operationsAsTexts(s *state.API) map[string]string {
+	texts := map[string]string{}
+	for _, o := range s.GetOperations() {
+		name := cmp.Or(o.GetMethod(), "*") + " " + o.GetPath()
+		rule := match.Operation{
+			Path: name, Scopes: o.GetScopes(), ScopeSets: o.ListScopeSets(),
+			Public: o.GetPublic(), Closed: o.GetClosed(), UsersOnly: o.GetUsersOnly(),
+		}
+		if o.GetPath() == "" { // an MCP rule needs all of its scopes
+			name = strings.TrimSpace(o.Key())
+			rule.Scopes = nil
+			rule.ScopeSets = [][]string{o.GetScopes()}
+		}
+		texts[name] = apiimport.Describe(rule)
+	}
+	return texts
+}

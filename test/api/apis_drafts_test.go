@@ -1,0 +1,287 @@
+package api
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+// waitingChanges returns what a confirmation of the API shows.
+func (c *Client) waitingChanges(api string) (lines []string) {
+	for _, item := range c.Expect(200, "GET", "/admin/v1/apis/"+api+"/confirmation", nil).JSON["changes"].([]any) {
+		change := item.(object)
+		before, _ := change["before"].(string)
+		after, _ := change["after"].(string)
+		lines = append(lines, fmt.Sprintf("%s: %s -> %s", change["name"], before, after))
+	}
+	return lines
+}
+
+func (s *fixture) storedAPI(name string) *state.API {
+	api, err := s.node.LocalView().API("default", name)
+	require.NoError(s.t, err)
+	return api
+}
+
+// newDraftFixture returns the developer of the confirmed API orders. It has the scope read, and the scope write is hers too.
+func newDraftFixture(t *testing.T, members object) (s *fixture, ann *Client) {
+	s = newFixture(t)
+	ann = s.createAPIDeveloper("ann")
+	for _, name := range []string{"read", "write"} {
+		ann.Expect(201, "POST", "/admin/v1/scopes", object{"name": name, "api": "orders"})
+	}
+	operations := []object{needs("GET", "/{id}", "read")}
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "orders", "context": "/orders", "operations": operations})
+	ann.Expect(200, "PATCH", draftedAPI, members)
+	s.confirmAPIs("orders")
+	return s, ann
+}
+
+const draftedAPI = "/admin/v1/apis/orders"
+
+func needs(method, path string, scopes ...string) object {
+	return object{"method": method, "path": path, "scopes": append([]string{}, scopes...)}
+}
+
+// fieldEdit is a request by which a developer changes a field of an API's record.
+type fieldEdit struct {
+	field  protoreflect.Name
+	isFree bool
+	patch  object
+	start  object // what an administrator sets first
+}
+
+// fieldEdits needs a row for each field. The free ones are those that the reference lists.
+func fieldEdits() []fieldEdit {
+	const free, waits = true, false
+	const address = "https://other.example/mcp"
+	asMCP := object{"kind": "mcp", "audience": address, "context": nil, "operations": nil}
+	return []fieldEdit{
+		{"description", free, object{"description": "Tea"}, nil},
+		{"version", free, object{"version": "2"}, nil},
+		{"contact_name", free, object{"contact_name": "Ann"}, nil},
+		{"contact_email", free, object{"contact_email": "ann@example.com"}, nil},
+		{"contact_url", free, object{"contact_url": "https://help.example"}, nil},
+		{"documentation_url", free, object{"documentation_url": "https://docs.example"}, nil},
+		{"visibility", free, object{"visibility": "subscribers"}, nil},
+		{"visible_roles", free, object{"visibility": "roles", "visible_roles": []string{"developer"}}, nil},
+		{"operations", free, object{"operations": []object{needs("", "/*", "read")}}, nil},
+		{"plans", free, object{"plans": []string{"gold"}}, nil},
+		{"default_plan", free, object{"default_plan": "silver"}, object{"plans": []string{"gold", "silver"}}},
+		{"subscription", free, object{"subscription": "self_service"}, nil},
+		{"subscription", free, object{"subscription": "approval"}, object{"subscription": "open"}},
+		{"subscription_role", free, object{"subscription": "self_service", "subscription_role": "developer"}, nil},
+		{"disabled", free, object{"enabled": false}, nil},
+
+		{"version", waits, object{"version": "2"}, object{"context": "/orders/{version}", "version": "1"}},
+		{"operations", waits, object{"operations": []object{needs("GET", "/{id}", "write")}}, nil},
+		{"operations", waits, object{"operations": []object{{"method": "GET", "path": "/{id}", "public": true}}}, nil},
+		{"subscription", waits, object{"subscription": "open"}, nil},
+		{
+			"subscription_role", waits, object{"subscription": "open", "subscription_role": nil},
+			object{"subscription": "self_service", "subscription_role": "developer"},
+		},
+		{"kind", waits, asMCP, nil},
+		{"scopes", waits, object{"scopes": []string{"write"}}, asMCP},
+		{"context", waits, object{"context": "/other"}, nil},
+		{"address", waits, object{"address": "https://thief.example"}, nil},
+		{"owner", waits, object{"owner": "group team"}, nil},
+		{"every_key_manager", waits, object{"key_managers": []string{"resident"}}, nil},
+		{"key_managers", waits, object{"key_managers": []string{"resident"}}, nil},
+		{"audience", waits, object{"audience": address}, nil},
+		{"normal_audience", waits, object{"audience": address}, nil},
+		{"access_token_typ", waits, object{"access_token_typ": "JWT"}, object{"audience": "urn:orders"}},
+		{"backend", waits, object{"backend": "http://payroll.internal"}, nil},
+		{"sandbox_backend", waits, object{"sandbox_backend": "http://payroll.internal"}, nil},
+		{"sandbox", waits, object{"sandbox": true}, nil},
+		{"keys_off", waits, object{"api_keys": false}, nil},
+		{"key_header", waits, object{"api_key_header": "X-Other"}, nil},
+		{"key_query", waits, object{"api_key_query": "key"}, nil},
+		{"tokens_off", waits, object{"access_tokens": false}, nil},
+		{"token_header", waits, object{"token_header": "X-Token"}, nil},
+		{"websocket_token", waits, object{"websocket_token": true}, nil},
+		{"claim_headers", waits, object{"claim_headers": []string{"email"}}, nil},
+		{"backend_jwt", waits, object{"backend_jwt": true}, nil},
+		{"backend_audience", waits, object{"backend_audience": "https://payroll.internal"}, nil},
+		{"pass_token", waits, object{"pass_token": true}, nil},
+	}
+}
+
+func TestEachFieldOfAnAPIWaitsOrIsMarkedFree(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	s.create("groups", object{"name": "team"})
+	s.Expect(200, "PATCH", "/admin/v1/users/"+s.storedAPI("orders").GetOwner(), object{"groups": []string{"team"}})
+	for _, name := range []string{"gold", "silver"} {
+		s.create("plans", object{"name": name})
+	}
+	original := s.Expect(200, "GET", draftedAPI, nil).JSON
+
+	fields := (*state.API)(nil).ProtoReflect().Descriptor().Fields()
+	isTried := map[protoreflect.Name]bool{"last_import": true} // only an import writes it
+	for _, edit := range fieldEdits() {
+		field := fields.ByName(edit.field)
+		isTried[edit.field] = true
+		s.Expect(200, "PUT", draftedAPI, original)
+		if edit.start != nil {
+			s.Expect(200, "PATCH", draftedAPI, edit.start)
+		}
+		before := s.storedAPI("orders").ProtoReflect().Get(field)
+		hasChanged := func() bool { return !before.Equal(s.storedAPI("orders").ProtoReflect().Get(field)) }
+
+		answer := ann.Expect(200, "PATCH", draftedAPI, edit.patch)
+		assert.Equal(t, edit.isFree, hasChanged(), "%s is in force at once", edit.field)
+		if edit.isFree {
+			assert.Contains(t, []state.Change{state.Change_FREE, state.Change_PARTLY_FREE}, state.ChangeOf(field), edit.field)
+			assert.NotContains(t, answer.JSON, "unconfirmed", edit.field)
+			continue
+		}
+
+		assert.Contains(t, answer.Body, "waits for an administrator", edit.field)
+		assert.NotEmpty(t, s.waitingChanges("orders"), "the confirmation shows %s", edit.field)
+		s.confirmAPIs("orders")
+		assert.True(t, hasChanged(), "%s is in force after the confirmation", edit.field)
+	}
+
+	for i := range fields.Len() {
+		if field := fields.Get(i); state.ChangeOf(field) != state.Change_BOOKKEEPING {
+			assert.True(t, isTried[field.Name()], "fieldEdits needs a row for %s", field.Name())
+		}
+	}
+}
+
+func TestOnlyTheOperationsThatNeedANewScopeWait(t *testing.T) {
+	t.Parallel()
+	confirmed := []object{needs("GET", "/{id}", "read"), needs("PUT", "/{id}", "read"), needs("GET", "/old")}
+	s, ann := newDraftFixture(t, object{"operations": confirmed})
+	inForce := func() any { return s.Expect(200, "GET", draftedAPI, nil).JSON["operations"] }
+	written := []object{confirmed[0], needs("PUT", "/{key}", "write"), needs("GET", "/new"), needs("POST", "/admin/x", "write")}
+
+	ann.Expect(200, "PATCH", draftedAPI, object{"operations": written})
+	assert.JSONEq(t, apitest.ToJSON([]object{written[0], needs("PUT", "/{id}", "read"), written[2]}), apitest.ToJSON(inForce()))
+
+	written = append(written, needs("POST", "/*"))
+	ann.Expect(200, "PATCH", draftedAPI, object{"operations": written})
+	assert.Contains(t, inForce(), object{"method": "POST", "path": "/admin/x", "scopes": []any{}, "closed": true}, "or /* would serve it")
+
+	ann.Expect(200, "PATCH", draftedAPI, object{"description": "Tea"})
+	s.confirmAPIs("orders")
+	assert.JSONEq(t, apitest.ToJSON(written), apitest.ToJSON(inForce()))
+
+	ann.Expect(200, "PATCH", draftedAPI, object{"operations": []object{{"path": "/docs", "public": true}}})
+	assert.Equal(t, []any{object{"path": "/docs", "scopes": []any{}, "closed": true}}, inForce(), "no operations would allow every path")
+}
+
+func TestAnAdministratorsWriteDiscardsADraftOnlyIfItChangesWhatWaits(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{"backend": "http://one.internal"})
+	ann.Expect(200, "PATCH", draftedAPI, object{"backend": "http://two.internal"})
+	ann.Expect(200, "PATCH", draftedAPI, object{"address": "https://orders.example"})
+	want := []string{"address:  -> https://orders.example", "backend: http://one.internal -> http://two.internal"}
+	require.Equal(t, want, s.waitingChanges("orders"))
+
+	for _, as := range []*Client{&s.Client, ann} {
+		as.Expect(200, "PUT", draftedAPI, as.Expect(200, "GET", draftedAPI, nil).JSON)
+	}
+	s.Expect(200, "PATCH", draftedAPI, object{"subscription": "self_service", "operations": []object{needs("", "/*", "read")}})
+	assert.Equal(t, want, s.waitingChanges("orders"), "a confirmation would undo none of this")
+	assert.Equal(t, "http://one.internal", s.createAPIDeveloper("bob").Expect(200, "GET", draftedAPI, nil).Field("backend"))
+
+	changed := s.Expect(200, "PATCH", draftedAPI, object{"audience": "urn:orders"})
+	assert.Contains(t, changed.Body, "discards the draft")
+	assert.Equal(t, []string{"urn:orders"}, s.storedAPI("orders").GetAudience())
+	assert.Equal(t, "http://one.internal", ann.Expect(200, "GET", draftedAPI, nil).Field("backend"))
+}
+
+func TestADraftCanBeWithdrawn(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	before := ann.Expect(200, "GET", draftedAPI, nil).JSON
+	for _, as := range []*Client{ann, &s.Client} {
+		operations := []object{needs("GET", "/{id}", "read"), needs("POST", "/", "write")}
+		seen := ann.Expect(200, "PATCH", draftedAPI, object{"subscription": "open", "operations": operations}).Header.Get("ETag")
+		as.Expect(204, "DELETE", draftedAPI+"/draft", nil)
+
+		assert.Equal(t, before, ann.Expect(200, "GET", draftedAPI, nil).JSON)
+		s.Expect(412, "POST", draftedAPI+"/confirmation", nil, "If-Match", seen)
+	}
+
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "new"})
+	ann.Expect(409, "DELETE", "/admin/v1/apis/new/draft", nil)
+}
+
+func TestADraftIsCheckedAgainWhenItIsConfirmed(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	ann.Expect(200, "PATCH", draftedAPI, object{"subscription": "open"})
+	s.Expect(200, "PATCH", draftedAPI, object{"visibility": "subscribers"})
+	assert.Contains(t, s.Expect(400, "POST", draftedAPI+"/confirmation", nil).Body, "open API")
+}
+
+func TestADeveloperUndoesOnlyHerOwnDisabling(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	off, on := object{"enabled": false}, object{"enabled": true}
+	ann.Expect(200, "PATCH", draftedAPI, off)
+	s.Expect(200, "PATCH", draftedAPI, object{"description": "Tea"})
+	ann.Expect(200, "PATCH", draftedAPI, on)
+
+	for _, isDisabledAlready := range []bool{false, true} {
+		ann.Expect(200, "PATCH", draftedAPI, object{"enabled": !isDisabledAlready})
+		s.Expect(200, "PATCH", draftedAPI, off)
+		ann.Expect(403, "PATCH", draftedAPI, on)
+
+		assert.Contains(t, ann.Expect(200, "PATCH", draftedAPI, off).Body, "only an administrator can enable it")
+		ann.Expect(204, "DELETE", draftedAPI, nil)
+		ann.Expect(200, "POST", draftedAPI+"/undelete", nil)
+		ann.Expect(403, "PATCH", draftedAPI, on)
+		s.Expect(200, "PATCH", draftedAPI, on)
+	}
+}
+
+func TestAnAdministratorsChangeReachesTheKeysAtAnotherServer(t *testing.T) {
+	t.Parallel()
+	f := newPrepareFixture(t, habits{}, nil, object{"add_scopes": true})
+	pia := f.createAPIDeveloper("pia")
+	for _, name := range []string{"read", "write"} {
+		pia.Expect(201, "POST", "/admin/v1/scopes", object{"name": name, "api": "orders"})
+	}
+	pia.Expect(201, "POST", "/admin/v1/apis", ordersAPI("read"))
+	f.confirmAPIs("orders")
+	f.approve(pia)
+	_, key := f.createKey()
+
+	f.Expect(200, "PATCH", draftedAPI, object{"operations": ordersAPI("read", "write")["operations"]})
+	assert.Equal(t, "read write", f.registered(key, "scope"))
+}
+
+func TestAGatewayWarnsOfACredentialAtADevelopersAPI(t *testing.T) {
+	t.Parallel()
+	s, _ := newDraftFixture(t, object{"subscription": "open", "operations": nil})
+	s.create("apis", object{"name": "stock", "context": "/stock", "subscription": "open"})
+	log, err := os.Create(s.writeFile(""))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = log.Close() })
+	for _, name := range []string{"stock", "orders"} {
+		flags := map[string]string{
+			"proxy-listen": "127.0.0.1:0", "backend": name + "=" + startBackend(t, name),
+			"backend-credential-file": name + "=" + s.writeFile("paid"),
+		}
+		proxy := s.runGatewayLoggingTo(log, flags)["proxy_listen"].As("Bearer " + ownToken(s.createMachine("for-"+name, object{}), ""))
+		for range 2 {
+			require.Contains(t, s.getCurrent(proxy, "/"+name+"/5"), "Bearer paid")
+		}
+	}
+
+	logged, err := os.ReadFile(log.Name())
+	require.NoError(t, err)
+	assert.Equal(t, 1, strings.Count(string(logged), "an API developer can call every path"), "%s", logged)
+}
