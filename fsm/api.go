@@ -56,6 +56,9 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	}
 	s.PutAPI(old, next)
 	s.PutAPIDocumentation(next, c.GetDocumentation())
+	if old != nil && old.GetOwner() != next.GetOwner() {
+		s.handOverVersions(next)
+	}
 	s.noteLeftPlace(old, next)
 	s.adoptScopes(old, next)
 	s.closeToKeys(old, next)
@@ -127,6 +130,7 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 	}
 	s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
 	s.closeToKeys(old, nil)
+	s.clearDefaultAudiences(old)
 	err = errors.Join(s.followAudiences(old, nil), s.dropSubscriptionsTo(old), s.passScopesOn(old))
 	return command.Result{Seq: s.Head()}, err
 }

@@ -67,29 +67,6 @@ func (s step) withdrawChosenScopes(api *state.API) error {
 	return err
 }
 
-// revokeAssignedScopes ends an application's tokens with an assigned_only scope that its subscription to api has lost, because
-// gateways count every scope at an open API. old and next may be nil.
-func (s step) revokeAssignedScopes(api *state.API, old, next *state.Subscription) {
-	_, application := subscription.ApplicationIn(old.GetHolder())
-	if application == "" || !old.IsActive() || api.GetUnconfirmed() {
-		return
-	}
-	lost := slices.DeleteFunc(old.ScopesAt(api), func(scope string) bool { return !slices.Contains(api.GetAssignedScopes(), scope) })
-	if next.IsActive() {
-		lost = without(lost, next.ScopesAt(api))
-	}
-	if len(lost) == 0 {
-		return
-	}
-	tenant := old.GetTenant()
-	needs, end := needsOf(nil, s.WithIncluded(tenant, lost)), s.accessTokensEnd(tenant)
-	for _, holder := range append(s.LookUp(tenant, state.ClientsByApplication, application), state.APIKeySubject(application)) {
-		for _, marker := range appendMarkers(nil, holder, needs) {
-			s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
-		}
-	}
-}
-
 // reserveAPIName keeps other API developers from a free name to which a scope belongs, as if the owner had deleted that API.
 func (s step) reserveAPIName(tenant, name, owner string) {
 	api, errAPI := s.API(tenant, name)

@@ -78,16 +78,12 @@ func TestOnlyTheLastAPIThatGuardsAnAudienceMustStay(t *testing.T) {
 			Tenant: "default", Name: name, EveryKeyManager: true, Audience: holder.Resources, NormalAudience: holder.Resources,
 		}})
 	}
-	subscribe := func(api string) {
-		s := &state.Subscription{Tenant: "default", Api: api, Holder: "0/shop", Granted: &state.Terms{}}
-		n.must(&command.PutSubscription{Subscription: s})
+	for _, api := range []string{"v1", "v2"} { // or they could simply be taken back
+		n.must(&command.PutSubscription{Subscription: &state.Subscription{
+			Tenant: "default", Api: api, Holder: "0/app", Granted: &state.Terms{},
+		}})
 	}
-	subscribe("v2")
-	n.must(&command.PutSubscription{Subscription: &state.Subscription{
-		Tenant: "default", Api: "v1", Holder: "0/app", Granted: &state.Terms{}, // or it could simply be taken back
-	}})
-	n.mustReject(&command.DeleteAPI{Tenant: "default", Name: "v1"}, command.Conflict)
-	subscribe("v1")
+
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "v1"})
 	n.mustReject(&command.DeleteAPI{Tenant: "default", Name: "v2"}, command.Conflict)
 }

@@ -51,39 +51,6 @@ func (s step) dropSubscription(old *state.Subscription) uint64 {
 	return s.emitDeleted(old.GetTenant(), state.KindSubscription, old.Name())
 }
 
-// revokeUncovered revokes the tokens for an API's audience that it admits with the subscription old, but not with next, or
-// only for fewer scopes. One of them may be nil. Gateways need none of this, but other services know only revocations.
-func (s step) revokeUncovered(old, next *state.Subscription) {
-	record := cmp.Or(next, old)
-	api, err := s.API(record.GetTenant(), record.GetApi())
-	s.Fail(err)
-	s.revokeAssignedScopes(api, old, next)
-	if next.IsActive() && losesScopes(api, old, next) {
-		next = nil // a token does not tell by which subscription it has a scope
-	}
-	s.revokeUncoveredFor(api.AudiencesInForce(), api.Rule(), old, next)
-}
-
-// revokeUncoveredFor is revokeUncovered for these audiences, under this rule.
-func (s step) revokeUncoveredFor(audiences []string, rule subscription.Rule, old, next *state.Subscription) {
-	if len(audiences) == 0 {
-		return
-	}
-	changed := cmp.Or(next, old)
-	end := s.accessTokensEnd(changed.GetTenant())
-	// The tokens may be from before the API's last change, so its present rule tells only who keeps them.
-	for _, isSandbox := range [...]bool{false, true} {
-		mayHaveTokens := old.Access().Covers(isSandbox) || next.Access() == subscription.Blocked && old.Access() != subscription.Blocked
-		if !mayHaveTokens || rule.Decide(next.Access(), isSandbox) == subscription.Admitted || next.Access().Covers(isSandbox) {
-			continue
-		}
-		for _, audience := range audiences {
-			marker := state.SubscriptionMarker(audience, changed.GetHolder(), isSandbox)
-			s.recordRevocation(&state.Event{Tenant: changed.GetTenant(), Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
-		}
-	}
-}
-
 // followAudiences makes an API's blocks reach the tokens for the audiences that it gains. Its subscribers lose their tokens for
 // those that it gives up, since no later block would reach them. next is stored already, or nil after a deletion.
 func (s step) followAudiences(old, next *state.API) error {
@@ -97,7 +64,7 @@ func (s step) followAudiences(old, next *state.API) error {
 		if err != nil {
 			return err
 		}
-		s.revokeUncoveredFor(lost, subscription.Rule{Required: true}, found, nil)
+		s.revokeGivenUp(old, lost, found)
 		if !found.IsBlock() || len(gained) == 0 {
 			continue
 		}

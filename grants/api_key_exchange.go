@@ -72,20 +72,15 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	return err
 }
 
-// isSharedAudience reports whether more than one API may accept a token for the audience, or a client may take it for its ID token.
-// APIs without an audience take the issuer and the tenant's default.
+// isSharedAudience reports whether APIs without an audience accept a token for this one, as they do for the issuer and the tenant's
+// default, or a client may take it for its ID token.
 func isSharedAudience(in *Input, audience string) bool {
 	if policy := in.audiencePolicy(); policy.posesAsIDToken(audience) {
 		return true
 	}
-	apis := 0
-	in.View.EachAudienceRule(in.Tenant.GetId(), oauth.NormalizeAudience(audience), func(*state.AudienceRule) bool {
-		apis++
-		return true
-	})
 	cluster, _ := in.View.Cluster()
 	defaults := []string{tokens.IssuerOf(cluster, in.Tenant.GetId()), in.Tenant.GetSettings().GetDefaultAudience()}
-	return apis > 1 || oauth.HasAudience(slices.Concat(defaults, tokens.OtherIssuers(cluster, in.Tenant)), audience)
+	return oauth.HasAudience(slices.Concat(defaults, tokens.OtherIssuers(cluster, in.Tenant)), audience)
 }
 
 var errInactiveAPIKey = errNotExchangeable("subject", "is not an active API key for this API; an administrator can have it explained")
@@ -113,34 +108,49 @@ func findActiveAPIKey(in *Input, now int64) (*state.APIKey, error) {
 	return key, nil
 }
 
-// chooseAPIOfKey returns the API that the token is for, if a gateway would accept the key there. That is the key's only API, or else
-// the one whose audience the request names, or else the one that the client stands for.
-func chooseAPIOfKey(in *Input, key *state.APIKey) (*state.API, error) {
-	tenant, names := in.Tenant.GetId(), key.GetApis()
-	if len(names) != 1 {
-		audiences := in.Audience
-		if len(audiences) == 0 {
-			audiences = slices.Concat(in.Client.GetExchangeSubjects(), []string{in.Client.GetId()})
+// chooseAPIOfKey returns the API that the token is for, if a gateway would accept the key there. Of several versions with one
+// audience, it takes the first that does.
+func chooseAPIOfKey(in *Input, key *state.APIKey) (chosen *state.API, err error) {
+	errNotNamed := oauth.InvalidTarget.With("name the API that the token is for; send its audience in resource")
+	names := listAPIsOfKey(in, key)
+	if len(names) == 0 {
+		return nil, errNotNamed
+	}
+
+	for _, name := range names {
+		switch api, err := in.View.API(in.Tenant.GetId(), name); {
+		case err != nil && !errors.Is(err, state.ErrNotFound):
+			return nil, err
+		case err != nil, !in.View.AdmitsAPIKey(api, key):
+		case chosen == nil:
+			chosen = api
+		case !oauth.ShareAudience(chosen.GetAudience(), api.GetAudience()):
+			return nil, errNotNamed
 		}
-		names = nil
-		for _, audience := range audiences {
-			in.View.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
-				if key.IsFor(rule.GetApi()) && !slices.Contains(names, rule.GetApi()) {
-					names = append(names, rule.GetApi())
-				}
-				return true
-			})
-		}
 	}
-	if len(names) != 1 {
-		return nil, oauth.InvalidTarget.With("name the API that the token is for; send an audience that only it has in resource")
-	}
-	api, err := in.View.API(tenant, names[0])
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		return nil, err
-	}
-	if err != nil || !in.View.AdmitsAPIKey(api, key) {
+	if chosen == nil {
 		return nil, errInactiveAPIKey
 	}
-	return api, nil
+	return chosen, nil
+}
+
+// listAPIsOfKey returns the key's only API, or else those whose audience the request names, or else those that the client stands for.
+func listAPIsOfKey(in *Input, key *state.APIKey) (names []string) {
+	if len(key.GetApis()) == 1 {
+		return key.GetApis()
+	}
+
+	audiences := in.Audience
+	if len(audiences) == 0 {
+		audiences = slices.Concat(in.Client.GetExchangeSubjects(), []string{in.Client.GetId()})
+	}
+	for _, audience := range audiences {
+		in.View.EachAudienceRule(in.Tenant.GetId(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
+			if key.IsFor(rule.GetApi()) && !slices.Contains(names, rule.GetApi()) {
+				names = append(names, rule.GetApi())
+			}
+			return true
+		})
+	}
+	return names
 }

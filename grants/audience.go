@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -164,10 +165,18 @@ func (x *tokenRequest) listDefaultAudiences(policy *audiencePolicy) (defaults []
 }
 
 // applyDefaultAudience sets the access token's audience when neither the request nor the grant names one. It
-// uses the default of the client, its application or the tenant, and checks that the client may have it.
+// uses those that the scopes bring, or the default of the client, its application or the tenant, and checks that the client may have it.
 func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy) error {
+	brought, needsDefault, err := x.findAudiencesOfScopes(policy)
+	if err != nil {
+		return err
+	}
+	if len(brought) > 0 && !needsDefault {
+		x.out.Audience = brought
+		return x.addAudiences(policy, false)
+	}
+
 	audience, from := policy.defaultAudience(x.out.Scope)
-	var err error
 	switch from {
 	case fromServer:
 		if audience != policy.issuer { // the recipient of encrypted tokens
@@ -191,8 +200,93 @@ func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy) error {
 	if err != nil {
 		return err
 	}
-	return x.addAudiences(policy, from != fromClient && audience == policy.issuer)
+
+	for _, target := range brought {
+		if !oauth.SameAudience(target, audience) {
+			x.out.Audience = append(x.out.Audience, target)
+		}
+	}
+	return x.addAudiences(policy, len(brought) == 0 && from != fromClient && audience == policy.issuer)
 }
+
+// findAudiencesOfScopes returns the audiences of the APIs that use the scopes which the request has named, as far as the client may
+// have them (RFC 9068 §3). needsDefault is true if one of these APIs has no audience.
+func (x *tokenRequest) findAudiencesOfScopes(policy *audiencePolicy) (brought []string, needsDefault bool, err error) {
+	offered, err := x.listAudiencesOfScopes(policy)
+	if err != nil {
+		return nil, false, err
+	}
+
+	for _, target := range offered {
+		if target == state.DefaultAudience {
+			needsDefault = true
+			continue
+		}
+		if oauth.HasAudience(brought, target) {
+			continue
+		}
+		mayAdd, err := x.mayAdd(policy, target)
+		if err != nil {
+			return nil, false, err
+		}
+		if mayAdd {
+			brought = append(brought, target)
+		}
+		if len(brought) > maxTargets {
+			return nil, false, errTooManyAudiences
+		}
+	}
+	return brought, needsDefault, nil
+}
+
+// listAudiencesOfScopes returns what policy.Caller.AppendAudiencesOf does for all the token's scopes, if the request has named them.
+func (x *tokenRequest) listAudiencesOfScopes(p *audiencePolicy) (offered []string, err error) {
+	d := &x.out
+	if x.in.Scope == "" && !d.Authorization.GetScopeGiven() || hasOwnScope(d.Scope) {
+		return nil, nil
+	}
+
+	var caller *policy.Caller
+	for name := range strings.FieldsSeq(d.Scope) {
+		if !p.v.IsScopeOfAPI(p.tenant.GetId(), name) {
+			continue
+		}
+		if caller == nil {
+			holder := p.holder()
+			if caller, err = holder.Caller(); err != nil {
+				return nil, err
+			}
+		}
+		offered = caller.AppendAudiencesOf(offered, name)
+	}
+
+	// Where APIs share their scopes, one that gives only read must not cost the token its write at the others.
+	costsScope := func(target string) bool {
+		return caller.NarrowScope(oauth.NormalizeAudience(target), d.Scope) != d.Scope
+	}
+	if fitting := slices.DeleteFunc(slices.Clone(offered), costsScope); len(fitting) > 0 {
+		return fitting, nil
+	}
+	return offered, nil
+}
+
+// mayAdd reports whether the token may get an audience that its request has not named.
+func (x *tokenRequest) mayAdd(policy *audiencePolicy, target string) (bool, error) {
+	if x.out.passesOn && !mayExchangeFor(policy.client, target) {
+		return false, nil
+	}
+	if holder := policy.holder(); !canDecrypt(policy.v, policy.client, target) || holder.ExceedsAgent(target) {
+		return false, nil
+	}
+
+	err := policy.checkTarget(target, true)
+	if isRefusal(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+var errTooManyAudiences = oauth.InvalidScope.Withf("the token would have more than %d audiences; name a resource, or ask for fewer scopes", maxTargets)
 
 // addAudiences adds the client's extra_audiences and those of scopes and roles to the default audience, or
 // replaces it if it is only a fallback. It leaves out what an API's rule refuses. A token for Keyraft's own APIs gets
@@ -211,18 +305,15 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) err
 	}
 	token := x.describeToken()
 	offered = append(offered, token.Audiences()...)
-	if d.passesOn {
-		offered = slices.DeleteFunc(offered, func(target string) bool { return !mayExchangeFor(client, target) })
-	}
-	if len(offered) == 0 || hasOwnScope(d.Scope) {
+	if hasOwnScope(d.Scope) {
 		return nil
 	}
-	holder := policy.holder()
+
 	for _, target := range offered {
-		switch err := policy.checkTarget(target, true); {
-		case isRefusal(err), !canDecrypt(policy.v, client, target), holder.ExceedsAgent(target):
+		switch mayAdd, err := x.mayAdd(policy, target); {
 		case err != nil:
 			return err
+		case !mayAdd:
 		case isFallback:
 			d.Audience, isFallback = []string{target}, false
 		case !oauth.HasAudience(d.Audience, target):
@@ -230,7 +321,7 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) err
 		}
 	}
 	if len(d.Audience) > maxTargets {
-		return oauth.InvalidScope.Withf("the token would have more than %d audiences; ask for fewer scopes, or name a resource", maxTargets)
+		return errTooManyAudiences
 	}
 	return nil
 }
@@ -248,7 +339,7 @@ func (x *tokenRequest) checkConsented(policy *audiencePolicy, target string) err
 		return nil
 	}
 	for name := range strings.FieldsSeq(d.Scope) {
-		if scope, _ := policy.v.Scope(policy.tenant.GetId(), name); oauth.HasAudience(scope.GetAudiences(), target) {
+		if policy.standsFor(name, target) {
 			return nil
 		}
 	}

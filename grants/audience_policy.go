@@ -126,6 +126,18 @@ func (p *audiencePolicy) posesAsIDToken(audience string) (hasOwner bool) {
 	return hasOwner
 }
 
+// standsFor reports whether a scope names the audience, or an API with that audience uses it.
+func (p *audiencePolicy) standsFor(name, audience string) (found bool) {
+	if scope, _ := p.v.Scope(p.tenant.GetId(), name); oauth.HasAudience(scope.GetAudiences(), audience) {
+		return true
+	}
+	p.v.EachAudienceRule(p.tenant.GetId(), oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
+		found = p.v.ScopesOfAPI(p.tenant.GetId(), api.GetApi()).HasScope(name)
+		return !found
+	})
+	return found
+}
+
 func (p *audiencePolicy) holder() policy.Holder {
 	holder := policy.ForClient(p.v, p.tenant, p.client)
 	holder.RootClient = p.rootClient

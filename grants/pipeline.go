@@ -238,6 +238,9 @@ func (p *Pipeline) authorize(
 	if err := grant.Authorize(ctx, &x.in, &x.out); err != nil {
 		return err
 	}
+	if a := x.out.Authorization; a != nil && req.Scope != "" && x.out.Rotated == nil { // so that its refreshes get the same audiences
+		a.ScopeGiven = true
+	}
 	if err := p.confineDecision(ctx, x); err != nil {
 		return err
 	}

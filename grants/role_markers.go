@@ -47,9 +47,6 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 	case d.Scope != "" && in.Client.NeedsRolesForItself():
 		entries = p.markClient(in.Client.GetId(), d.Scope)
 	}
-	if (d.user != nil || in.assertedUser != nil) && in.Client.BelongsToApplication() {
-		entries = x.markAssignedScopes(entries)
-	}
 	for _, l := range named.OfClients {
 		if entry := markerEntry(state.NeedOfAll(l.List).MarkerOf(l.Client)); !slices.Contains(entries, entry) {
 			entries = append(slices.Clip(entries), entry)
@@ -105,9 +102,13 @@ func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 	isForService := slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer })
 	behind, err := x.findCallersBehind()
 	standsAlone := !in.Client.BelongsToApplication() && d.RootClient == "" && behind == nil
-	if x.isSandbox = false; err != nil || standsAlone && !isForService {
+	if err != nil {
 		return nil, err
 	}
+	if x.isSandbox = false; standsAlone && !isForService && x.listSubscribedScopes(false) == nil {
+		return nil, nil
+	}
+
 	holder := policy.ForClient(in.View, in.Tenant, in.Client)
 	holder.RootClient = d.RootClient
 	caller, err := holder.Caller()
@@ -122,8 +123,9 @@ func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 		return nil, oauth.InvalidGrant.With("the presented token comes from a sandbox key, so only a sandbox key can get another for it")
 	}
 	if x.isSandbox = caller.IsSandbox; !isForService {
-		return nil, nil
+		return x.markSubscribedScopes(nil, caller, false), nil
 	}
+
 	for _, audience := range d.Audience {
 		audience = oauth.NormalizeAudience(audience)
 		if err := x.narrowScopeAt(caller, audience); err != nil {
@@ -144,7 +146,7 @@ func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return entries, nil
+	return x.markSubscribedScopes(entries, caller, true), nil
 }
 
 // narrowScopeAt leaves the token the scopes that count at the APIs with a normalized audience. A service that checks tokens by
@@ -221,16 +223,26 @@ func (x *tokenRequest) markUser(user *state.User, holder string, named claims.Na
 	return appendNeeds(entries, holder, needs)
 }
 
-// markAssignedScopes adds an entry for each assigned_only scope of a user's token, by which it ends when the subscription that gave
-// the client this scope loses it.
-func (x *tokenRequest) markAssignedScopes(entries []string) []string {
-	var needs []state.Need
+// listSubscribedScopes returns a need for each of the token's scopes with which it must end, when a subscription no longer gives it.
+// In a token for Keyraft's issuer these are only the assigned_only ones, since only gateways take it, and they know the subscriptions.
+func (x *tokenRequest) listSubscribedScopes(isForService bool) (needs []state.Need) {
+	v, tenant := x.in.View, x.in.Tenant.GetId()
 	for name := range strings.FieldsSeq(x.out.Scope) {
-		if scope, _ := x.in.View.Scope(x.in.Tenant.GetId(), name); scope.GetAssignedOnly() {
+		if scope, _ := v.Scope(tenant, name); scope.GetAssignedOnly() || isForService && v.IsScopeOfAPI(tenant, name) {
 			needs = append(needs, state.NeedOfScope(name))
 		}
 	}
-	return appendNeeds(entries, x.in.Client.GetId(), needs)
+	return needs
+}
+
+// markSubscribedScopes adds the entries of listSubscribedScopes for each holder that has subscriptions.
+func (x *tokenRequest) markSubscribedScopes(entries []string, caller *policy.Caller, isForService bool) []string {
+	for _, holder := range caller.Holders {
+		if x.in.View.HasSubscriptions(x.in.Tenant.GetId(), holder) {
+			entries = appendNeeds(entries, state.SubscriberOf(holder), x.listSubscribedScopes(isForService))
+		}
+	}
+	return entries
 }
 
 // markAPIsOf returns an entry for each API to which one of the scopes belongs.

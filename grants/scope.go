@@ -102,15 +102,12 @@ func (r *scopeRequest) limitTo(allows func(scope string) bool) {
 	}
 }
 
-// decide returns the part of the asked scope that the holder may have. An empty request gets the client's scopes, or those of
+// decide returns the part of the asked scope that the holder may have. An empty request gets the client's scopes, and those of
 // its subscriptions, as far as they are allowed, but not openid and offline_access (OpenID Connect Core §3.1.2.1, §11).
 func (r *scopeRequest) decide(asked string) (string, error) {
 	if asked == "" {
 		var space [16]string
-		scopes := r.client.GetScopes()
-		if r.client.TakesSubscribedScopes() {
-			scopes = r.AppendScopes(space[:0])
-		}
+		scopes := r.AppendScopes(space[:0])
 		return r.keepAllowed(scopes, func(name string) bool { return isUserOnlyScope(name) || needsRequest(r.client, name) })
 	}
 	// Programs often ask for openid in every grant, so a client's scopes that need a user are passed over.
@@ -185,6 +182,8 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 		return oauth.InvalidScope.Withf("no user of this tenant can have the scope %s; leave it out", name)
 	case denial == policy.ErrNeedsRole && r.forUser:
 		return oauth.InvalidScope.Withf("the user may not have the scope %.100s; ask for less, or ask the tenant's administrator for a role that it needs", name)
+	case denial == policy.ErrNeedsRole && !r.client.NeedsRolesForItself():
+		return oauth.InvalidScope.Withf("the scope %.100s needs a role, so a subscription does not give it to a client that acts for itself; an administrator can add it to the client's scope", name)
 	case denial == policy.ErrNeedsRole:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s, which needs a role of its application's owner; ask for less, or ask the tenant's administrator", name)
 	case r.forUser && !isRegistered && seemsStandard:
@@ -196,7 +195,7 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 	case isListed:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s: %s", name, denial)
 	}
-	return oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less or register it", name)
+	return oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less, register it, or have a subscription give it", name)
 }
 
 // remainingScope returns the part of a previously granted scope that the client and the user may still have.

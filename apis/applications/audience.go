@@ -64,27 +64,29 @@ func checkAudienceFields(
 		if !f.Audience || audience == "" || audience == kept.Get(f.Name) {
 			continue
 		}
-		holder, err := holderOf(v, app, policy.Key{Manager: managerID(m)})
+		isOffered, err := isOfferedToKey(v, app, m, in.KeyType, audience)
 		if err != nil {
 			return err
 		}
-		isOffered, err := holder.IsAudienceOffered(audience)
-		if err != nil {
-			return err
-		}
-		isAdmitted := false
-		for _, isSandbox := range [...]bool{false, in.KeyType == Sandbox} { // by every API with that audience
-			_, err := policy.CallerOf(v, app.GetTenant(), app, isSandbox).CheckAudience(audience)
-			if _, isRefused := errors.AsType[*policy.APIRefusal](err); err != nil && !isRefused {
-				return err
-			}
-			isAdmitted = isAdmitted || err == nil
-		}
-		if !isOffered || !isAdmitted {
+		if !isOffered {
 			return errNotAdmitted("additional_properties."+f.Name, audience)
 		}
 	}
 	return nil
+}
+
+// isOfferedToKey reports whether an API offers the audience at m, and admits the application's production keys or those of this type.
+func isOfferedToKey(v *state.View, app *state.Application, m *state.KeyManager, keyType, audience string) (bool, error) {
+	for _, isSandbox := range [...]bool{false, keyType == Sandbox} {
+		holder, err := holderOf(v, app, policy.Key{Manager: managerID(m), IsSandbox: isSandbox})
+		if err != nil {
+			return false, err
+		}
+		if isOffered, err := holder.IsAudienceOffered(audience); isOffered || err != nil {
+			return isOffered, err
+		}
+	}
+	return false, nil
 }
 
 // checkAdmitted returns a *validation.FieldError unless the audience is an API's, and some key of the application can get it.

@@ -56,14 +56,7 @@ func (s *Service) findGiven(v *state.View, m *state.KeyManager, k *state.Applica
 			continue
 		}
 		n.offered = append(n.offered, given...)
-		for _, audience := range api.GetAudience() {
-			_, err := caller.CheckAudience(audience) // a service that checks tokens itself sees only the audience
-			if err == nil {
-				n.audiences = append(n.audiences, audience)
-			} else if !isAPIRefusal(err) {
-				return n, err
-			}
-		}
+		n.audiences = append(n.audiences, api.GetAudience()...)
 	}
 	n.audiences, n.offered = sortedSet(n.audiences), sortedSet(n.offered)
 	n.audiences = n.audiences[:min(len(n.audiences), maxAudiences)]

@@ -76,8 +76,8 @@ func deletionOf(tenant, kind, name string) RuleChange {
 	return RuleChange{Tenant: tenant, deleted: state.Ref{Kind: kind, Name: name}}
 }
 
-// Check returns a *state.MissingError or a *state.InUseError if the change would break a reference among the
-// rules of its tenant. Any other error is a failed read.
+// Check returns a *state.MissingError, a *state.InUseError or a *state.OthersAudienceError if the change would break a reference among
+// the rules of its tenant. Any other error is a failed read.
 func (c RuleChange) Check(rules state.Rules) error {
 	if api, ok := c.written.(*state.API); ok {
 		if err := rules.CheckAudiences(api); err != nil {

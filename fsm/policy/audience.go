@@ -47,9 +47,9 @@ func CallerOf(v *state.View, tenant string, app *state.Application, isSandbox bo
 	return &Caller{Holders: []string{app.HolderIn(tenant)}, IsSandbox: isSandbox, v: v, tenant: tenant}
 }
 
-// CallerOfSubscription returns the caller for the keys that a subscription covers: those for production, if it covers these.
-func CallerOfSubscription(v *state.View, s *state.Subscription) *Caller {
-	return &Caller{Holders: []string{s.GetHolder()}, IsSandbox: s.Terms().GetSandboxOnly(), v: v, tenant: s.GetTenant()}
+// CallerOfHolder returns the caller for the keys of one type that have only this holder's subscriptions.
+func CallerOfHolder(v *state.View, tenant, holder string, isSandbox bool) *Caller {
+	return &Caller{Holders: []string{holder}, IsSandbox: isSandbox, v: v, tenant: tenant}
 }
 
 // CallerOfClient returns the caller for a client at any key manager. It fails only if the store cannot be read.
@@ -107,27 +107,66 @@ func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
 	return nil
 }
 
-// CheckAudience applies CheckAPI to every API with the audience, because each would accept the token. But a subscriber of one
-// needs no subscription to a disabled one, such as a retired version. isOffered is true if one of them takes our tokens at present.
+// CheckAudience returns an *APIRefusal unless one of the APIs with the audience admits the caller. Gateways then decide for each API.
+// isOffered is true if an API with the audience takes our tokens at present, and then only such APIs count. Any other error is a
+// failed read.
 func (c *Caller) CheckAudience(audience string) (isOffered bool, err error) {
-	var errDisabled error
-	isSubscriber := false
-	c.v.EachAudienceRule(c.tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
-		isOffered = isOffered || !api.GetDormant()
-		isSubscriber = isSubscriber || !api.GetDisabled() && !api.GetOpen()
-		err = c.CheckAPI(api.GetApi(), api.Rule())
-		if refusal, ok := errors.AsType[*APIRefusal](err); ok {
-			refusal.isHidden = api.GetHidden()
-			if api.GetDisabled() && refusal.Verdict != subscription.IsBlocked {
-				errDisabled, err = err, nil
-			}
-		}
-		return err == nil
+	audience = oauth.NormalizeAudience(audience)
+	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
+		isOffered = !api.GetDormant()
+		return !isOffered
 	})
-	if err == nil && !isSubscriber {
-		err = errDisabled
-	}
+
+	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
+		if isOffered && api.GetDormant() {
+			return true
+		}
+		err = c.CheckAPI(api.GetApi(), api.Rule())
+		refusal, isRefused := errors.AsType[*APIRefusal](err)
+		if isRefused {
+			refusal.isHidden = api.GetHidden()
+		}
+		return isRefused
+	})
 	return isOffered, err
+}
+
+// KeepsAudience reports whether the caller gets a normalized audience without the API named ended, and which of these scopes it can
+// then no longer have there.
+func (c *Caller) KeepsAudience(audience, ended string, scopes []string) (keeps bool, lost []string) {
+	lost = slices.Clone(scopes)
+	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
+		if api.GetApi() == ended || api.GetDormant() || c.CheckAPI(api.GetApi(), api.Rule()) != nil {
+			return true
+		}
+		keeps = true
+		named := c.v.ScopesOfAPI(c.tenant, api.GetApi())
+		lost = slices.DeleteFunc(lost, func(name string) bool { return named.HasScope(name) && c.CountsScope(api.GetApi(), name) })
+		return true
+	})
+	return keeps, lost
+}
+
+// AppendAudiencesOf appends the audiences of the enabled APIs that use a scope, admit the caller, and count that scope for it
+// (RFC 9068 §3). An API that has none adds state.DefaultAudience. An audience may be repeated.
+func (c *Caller) AppendAudiencesOf(audiences []string, scope string) []string {
+	add := func(api *state.AudienceRule) bool {
+		if c.CheckAPI(api.GetApi(), api.Rule()) == nil && c.CountsScope(api.GetApi(), scope) {
+			audiences = append(audiences, api.GetBrings()...)
+		}
+		return true
+	}
+
+	// Thousands of APIs may share a scope, of which only these can admit the caller.
+	for _, holder := range c.Holders {
+		c.v.EachSubscriptionRule(c.tenant, holder, func(s *state.Subscription) {
+			if api := c.v.ScopesOfAPI(c.tenant, s.GetApi()); api.HasScope(scope) {
+				add(api)
+			}
+		})
+	}
+	c.v.EachOpenAPIWithScope(c.tenant, scope, add)
+	return audiences
 }
 
 // CheckBlocks returns an *APIRefusal if an API with the audience has blocked the caller. Any other error is a failed read.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
@@ -56,7 +57,7 @@ func TestWhoGetsATokenForAnAudience(t *testing.T) {
 
 func TestWhichAudiencesADeveloperMayName(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newWorld(t, active()...)
 	for _, tt := range []struct {
 		name     string
 		manager  uint64
@@ -76,28 +77,35 @@ func TestWhichAudiencesADeveloperMayName(t *testing.T) {
 	}
 }
 
-func TestOnlyADisabledVersionSharesItsAudienceWithoutASubscription(t *testing.T) {
+func TestOneEnabledAPIIsEnoughForItsAudience(t *testing.T) {
 	t.Parallel()
 	ours, theirs := []*state.KeyManagerRef{{}}, []*state.KeyManagerRef{{Id: corpID}}
 	for name, tt := range map[string]struct {
-		v1, v2     []*state.KeyManagerRef
-		isDisabled bool // v1
+		subscribed, other *state.API
+		want              bool
 	}{
-		"v1 is enabled":                        {ours, ours, false},
-		"v1 is disabled":                       {ours, ours, true},
-		"v1 takes another server's tokens":     {theirs, ours, false},
-		"v1 is disabled, and neither has ours": {theirs, theirs, true},
+		"the other needs a subscription":    {&state.API{KeyManagers: ours}, &state.API{KeyManagers: ours}, true},
+		"the other is disabled":             {&state.API{KeyManagers: ours}, &state.API{KeyManagers: ours, Disabled: true}, true},
+		"the other takes none of ours":      {&state.API{KeyManagers: ours}, &state.API{KeyManagers: theirs}, true},
+		"hers is disabled":                  {&state.API{KeyManagers: ours, Disabled: true}, &state.API{KeyManagers: ours}, false},
+		"hers takes another server's only":  {&state.API{KeyManagers: theirs}, &state.API{KeyManagers: ours}, false},
+		"hers is disabled, the other open":  {&state.API{Disabled: true}, &state.API{KeyManagers: ours, Subscription: state.Open}, true},
+		"both are disabled, so none counts": {&state.API{Disabled: true}, &state.API{Disabled: true}, true},
 	} {
-		shop := &state.Application{Tenant: tenantID, Id: shopID}
-		v := teststate.New(t, func(b *state.Batch) {
-			shared := []string{audience}
-			b.PutAPI(nil, &state.API{Tenant: tenantID, Name: "v1", NormalAudience: shared, KeyManagers: tt.v1, Disabled: tt.isDisabled})
-			b.PutAPI(nil, &state.API{Tenant: tenantID, Name: "v2", NormalAudience: shared, KeyManagers: tt.v2})
-			b.PutSubscription(nil, &state.Subscription{
-				Tenant: tenantID, Api: "v2", Holder: shop.HolderIn(tenantID), Granted: &state.Terms{},
+		for _, names := range [][2]string{{"v1", "v2"}, {"v2", "v1"}} {
+			shop := &state.Application{Tenant: tenantID, Id: shopID}
+			v := teststate.New(t, func(b *state.Batch) {
+				for i, api := range []*state.API{proto.CloneOf(tt.subscribed), proto.CloneOf(tt.other)} {
+					api.Tenant = tenantID
+					api.Name = names[i]
+					api.NormalAudience = []string{audience}
+					b.PutAPI(nil, api)
+				}
+				b.PutSubscription(nil, &state.Subscription{Tenant: tenantID, Api: names[0], Holder: shop.HolderIn(tenantID), Granted: &state.Terms{}})
 			})
-		})
-		_, err := CallerOf(v, tenantID, shop, false).CheckAudience(audience)
-		assert.Equal(t, tt.isDisabled, err == nil, "%s: %v", name, err)
+
+			_, err := CallerOf(v, tenantID, shop, false).CheckAudience(audience)
+			assert.Equal(t, tt.want, err == nil, "%s, and hers is %s: %v", name, names[0], err)
+		}
 	}
 }

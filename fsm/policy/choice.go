@@ -37,13 +37,14 @@ func (h *Holder) CheckChoice(name string) (err error) {
 	return ErrNotSubscribed
 }
 
-// IsAudienceOffered reports whether an API offers the audience at the key manager of the key that h describes. The spelling must
-// match, because another server may have another API under a similar one. It fails only if the store cannot be read.
+// IsAudienceOffered reports whether an API offers the audience at the key manager of the key that h describes, and admits that key.
+// The spelling must match, because another server may have another API under a similar one. It fails only if the store cannot be read.
 func (h *Holder) IsAudienceOffered(audience string) (isOffered bool, err error) {
+	caller := CallerOf(h.v, h.tenant.GetId(), h.app, h.isSandbox)
 	h.v.EachAudienceRule(h.tenant.GetId(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
 		var api *state.API
 		api, err = h.v.API(h.tenant.GetId(), rule.GetApi())
-		isOffered = h.isServedBy(api) && slices.Contains(api.GetAudience(), audience)
+		isOffered = h.isServedBy(api) && slices.Contains(api.GetAudience(), audience) && caller.CheckAPI(api.GetName(), api.Rule()) == nil
 		return err == nil && !isOffered
 	})
 	return isOffered, err

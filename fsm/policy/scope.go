@@ -31,11 +31,16 @@ func IsDenial(err error) bool { return errors.As(err, new(Denial)) }
 // CheckScope returns nil if the holder may have the scope, and otherwise a Denial. Any other error is a failed read, which
 // can happen only for an application's client that acts for itself.
 func (h *Holder) CheckScope(name string) error {
-	switch {
-	case !h.v.KnowsScope(h.tenant, name):
+	if !h.v.KnowsScope(h.tenant, name) {
 		return ErrUnknown
-	case !h.isRegisteredFor(name):
+	}
+
+	isRegistered := h.isRegisteredFor(name)
+	switch {
+	case !isRegistered && !h.isSubscribedTo(name):
 		return ErrNotRegistered
+	case !isRegistered && h.lacksOwnerFor(name):
+		return ErrNeedsRole
 	case h.lacksApproval(name):
 		return ErrNeedsApproval
 	case !h.forUser && NeedsUser(name):
@@ -65,13 +70,21 @@ func (h *Holder) isRegisteredFor(name string) bool {
 		return true
 	case len(scopes) == 0 && h.forUser && oauth.IsStandardScope(name): // OpenID Connect Core §5.4, §11
 		return true
-	case h.client.TakesSubscribedScopes() && h.findSource(name) == subscribed:
-		return true
 	case isOwn(name) && (!h.isApproved || isChild): // it must not reach Keyraft's APIs through another scope
 		return false
 	}
 	includesName := func(wide string) bool { return h.v.ScopeImplies(h.tenant.GetId(), wide, name) }
 	return slices.ContainsFunc(scopes, includesName) || h.takesAsWSO2(name)
+}
+
+// lacksOwnerFor reports whether a scope needs a role, and the client acts for itself without an owner who could have one. Only an
+// administrator gives such a client the scope, by registering it, or an API's developer could hand out what a role protects.
+func (h *Holder) lacksOwnerFor(name string) bool {
+	if h.forUser || h.client.NeedsRolesForItself() {
+		return false
+	}
+	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	return len(scope.GetRoles()) > 0
 }
 
 // takesAsWSO2 reports whether the client gets a scope such as device_x, which nobody has registered, as it does at WSO2.
@@ -94,7 +107,7 @@ func (h *Holder) lacksApproval(name string) bool {
 		return false
 	}
 	scope, _ := h.v.Scope(h.tenant.GetId(), name)
-	return scope.GetAssignedOnly() && h.findSource(name) != subscribed
+	return scope.GetAssignedOnly() && h.findSource(name) != subscribed && !h.hasOwnSubscriptionTo(name)
 }
 
 // checkRoles returns ErrNeedsRole unless the holder has a role for name, or for one of its scopes that includes name.

@@ -9,7 +9,8 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// A subscription gives scopes (ADR 47). An application's keys have those of its subscriptions, unless they name their own.
+// A subscription gives scopes (ADR 47). A client has those of its own subscriptions. An application's keys have those of
+// the application's, unless they name their own.
 
 // source says how an application stands to a scope. Of several APIs that name the scope, the highest counts.
 type source uint8
@@ -47,20 +48,49 @@ func (h *Holder) findSource(name string) source {
 	return best
 }
 
-// findSourceAt returns what one API, which names the scope, does for the application. Nobody needs to approve a request at an open
-// API, so there it gives what a developer could name.
-func (h *Holder) findSourceAt(api *state.AudienceRule, name string) source {
-	if api.GetDormant() && h.manager == 0 {
-		return noAPI
+// isSubscribedTo reports whether a subscription of the client, or of its application, gives it a scope that it does not name.
+func (h *Holder) isSubscribedTo(name string) bool {
+	return h.hasOwnSubscriptionTo(name) || h.client.TakesSubscribedScopes() && h.findSource(name) == subscribed
+}
+
+func (h *Holder) hasOwnSubscriptionTo(name string) (found bool) {
+	h.eachOwnSubscription(func(api *state.AudienceRule, s *state.Subscription) {
+		found = found || api.HasScope(name) && h.findSourceIn(s, api, name) == subscribed
+	})
+	return found
+}
+
+// eachOwnSubscription calls fn for the subscriptions that the client holds itself, with the scopes of their APIs. It leaves out those
+// of an agent, whose list of scopes is a limit.
+func (h *Holder) eachOwnSubscription(fn func(api *state.AudienceRule, s *state.Subscription)) {
+	if h.client == nil || h.client.GetAgent() != nil {
+		return
 	}
+	h.v.EachSubscriptionRule(h.tenant.GetId(), subscription.OfClient(0, h.client.GetId()), func(s *state.Subscription) {
+		fn(h.v.ScopesOfAPI(h.tenant.GetId(), s.GetApi()), s)
+	})
+}
+
+// findSourceAt returns what one API, which names the scope, does for the application.
+func (h *Holder) findSourceAt(api *state.AudienceRule, name string) source {
 	tenant := h.tenant.GetId()
 	sharedBy, id := h.application()
 	s := h.v.SubscriptionRule(tenant, api.GetApi(), subscription.OfApplication(sharedBy, id))
 	if h.client != nil && h.v.IsApplicationSuspended(cmp.Or(sharedBy, tenant), id) { // a mapped client goes on without it
 		s = nil
 	}
-	scope, _ := h.v.Scope(tenant, name)
-	isForScope := s != nil && s.ScopeRule().Has(s.GetHolder(), name, scope.GetAssignedOnly())
+	return h.findSourceIn(s, api, name)
+}
+
+// findSourceIn is findSourceAt for one subscription, which may be nil. Nobody needs to approve a request at an open API, so there it
+// gives what a developer could name.
+func (h *Holder) findSourceIn(s *state.Subscription, api *state.AudienceRule, name string) source {
+	if api.GetDormant() && h.manager == 0 {
+		return noAPI
+	}
+
+	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	isForScope := s != nil && s.ScopeRule().Has(name, scope.GetAssignedOnly())
 	switch {
 	case isForScope && h.isCoveredBy(s.Access()):
 		return subscribed
@@ -86,7 +116,7 @@ func (h *Holder) lacksSubscription(name string) bool {
 	if h.isApproved || h.isShared() { // an administrator has chosen or accepted its scopes
 		return false
 	}
-	return h.findSource(name) == refused && !h.isForEverybody(name)
+	return h.findSource(name) == refused && !h.isForEverybody(name) && !h.hasOwnSubscriptionTo(name)
 }
 
 // isForEverybody reports whether any client may have a scope: the registration policy lists it, or it only releases a user's
@@ -98,10 +128,18 @@ func (h *Holder) isForEverybody(name string) bool {
 	return oauth.IsStandardScope(name) || isAboutUser || slices.Contains(h.tenant.GetSettings().GetRegistration().GetScopes(), name)
 }
 
-// AppendScopes appends the scopes that the holder names and, unless these narrow it, those of its application's subscriptions. A
-// scope may be repeated, and CheckScope may refuse it.
+// AppendScopes appends the scopes that the holder names, those of its own subscriptions and, unless the first narrow it, those of its
+// application's subscriptions. A scope may be repeated, and CheckScope may refuse it.
 func (h *Holder) AppendScopes(scopes []string) []string {
 	scopes = append(scopes, h.namedScopes()...)
+	h.eachOwnSubscription(func(api *state.AudienceRule, s *state.Subscription) {
+		for _, name := range api.GetScopes() {
+			if h.findSourceIn(s, api, name) == subscribed {
+				scopes = append(scopes, name)
+			}
+		}
+	})
+
 	sharedBy, id := h.application()
 	if id == "" || h.client.GetAgent() != nil || state.NarrowsKey(h.namedScopes()) {
 		return scopes
@@ -199,8 +237,17 @@ func (c *Caller) hasScopeAt(api, name string) bool {
 	scope, _ := c.v.Scope(c.tenant, name)
 	return slices.ContainsFunc(c.Holders, func(holder string) bool {
 		s := c.v.SubscriptionRule(c.tenant, api, holder)
-		return s.Access().Covers(c.IsSandbox) && s.ScopeRule().Has(holder, name, scope.GetAssignedOnly())
+		return s.Access().Covers(c.IsSandbox) && s.ScopeRule().Has(name, scope.GetAssignedOnly())
 	})
+}
+
+// HasScopeBeside reports whether a subscription to another API than the one named ended gives the caller a scope.
+func (c *Caller) HasScopeBeside(ended, name string) (has bool) {
+	c.v.EachAPIWithScope(c.tenant, name, func(api *state.AudienceRule) bool {
+		has = api.GetApi() != ended && !api.GetDormant() && c.hasScopeAt(api.GetApi(), name)
+		return !has
+	})
+	return has
 }
 
 // ListScopesOf returns the scopes of its API that a subscription gives while it is active. The result is never nil.
@@ -212,6 +259,6 @@ func ListScopesOf(v *state.View, s *state.Subscription) []string {
 	}
 	return slices.DeleteFunc(append([]string{}, scopes...), func(name string) bool {
 		scope, _ := v.Scope(s.GetTenant(), name)
-		return !api.HasScope(name) || !s.ScopeRule().Has(s.GetHolder(), name, scope.GetAssignedOnly())
+		return !api.HasScope(name) || !s.ScopeRule().Has(name, scope.GetAssignedOnly())
 	})
 }

@@ -31,14 +31,7 @@ func (s *Subscription) ScopeRule() subscription.Scopes {
 }
 
 // ScopesAt returns those of an API's scopes that the subscription is for, whatever its state. s may be nil, and is then for none.
-func (s *Subscription) ScopesAt(api *API) []string {
-	if s.Terms() == nil || s.Terms().GetLimited() {
-		return s.Terms().ScopesAt(api)
-	}
-	return slices.DeleteFunc(api.SubscribableScopes(), func(name string) bool {
-		return !s.ScopeRule().Has(s.GetHolder(), name, slices.Contains(api.GetAssignedScopes(), name))
-	})
-}
+func (s *Subscription) ScopesAt(api *API) []string { return s.Terms().ScopesAt(api) }
 
 // HasScope reports whether the rule's API names the scope. The rule must come from ScopesOfAPI, and may be nil.
 func (r *AudienceRule) HasScope(name string) bool {
@@ -56,10 +49,36 @@ func (v *View) ScopesOfAPI(tenant, api string) *AudienceRule {
 
 // EachAPIWithScope calls fn with ScopesOfAPI for each API that names the scope, until fn returns false.
 func (v *View) EachAPIWithScope(tenant, scope string, fn func(*AudienceRule) bool) {
+	v.eachAPIIn(ruleOfScope, tenant, scope, fn)
+}
+
+// EachOpenAPIWithScope is EachAPIWithScope for the APIs that need no subscription.
+func (v *View) EachOpenAPIWithScope(tenant, scope string, fn func(*AudienceRule) bool) {
+	v.eachAPIIn(ruleOfOpenScope, tenant, scope, fn)
+}
+
+func (v *View) eachAPIIn(index, tenant, scope string, fn func(*AudienceRule) bool) {
 	var buf [256]byte
-	treeOf(v).Root().WalkPrefix(appendRuleKey(buf[:0], tenant, ruleOfScope, scope), func(_ []byte, rule any) bool {
+	treeOf(v).Root().WalkPrefix(appendRuleKey(buf[:0], tenant, index, scope), func(_ []byte, rule any) bool {
 		return !fn(v.ScopesOfAPI(tenant, rule.(*AudienceRule).GetApi()))
 	})
+}
+
+// IsScopeOfAPI reports whether any API names the scope.
+func (v *View) IsScopeOfAPI(tenant, scope string) bool { return v.hasRule(tenant, ruleOfScope, scope) }
+
+// HasSubscriptions reports whether a holder has a subscription to any API, in any state.
+func (v *View) HasSubscriptions(tenant, holder string) bool {
+	return v.hasRule(tenant, ruleOfSubscription, holder)
+}
+
+func (v *View) hasRule(tenant, kind, first string) (found bool) {
+	var buf [256]byte
+	treeOf(v).Root().WalkPrefix(appendRuleKey(buf[:0], tenant, kind, first), func([]byte, any) bool {
+		found = true
+		return true
+	})
+	return found
 }
 
 // SubscriptionRule returns the terms and the block of a holder's subscription to an API, or nil. The caller must not modify it.
@@ -93,21 +112,48 @@ func appendRuleKey(dst []byte, tenant, kind, first string) []byte {
 func (b *Batch) indexScopes(old, next *API) {
 	if scopes := old.SubscribableScopes(); len(scopes) > 0 {
 		b.delete(storage.Key(tableAudienceRules, old.GetTenant(), ruleOfScopes, "", old.GetName()))
-		for _, scope := range scopes {
-			b.delete(storage.Key(tableAudienceRules, old.GetTenant(), ruleOfScope, scope, old.GetName()))
+		for _, key := range old.keysByScope(scopes) {
+			b.delete(key)
 		}
 	}
+
 	scopes := next.SubscribableScopes()
 	if len(scopes) == 0 {
 		return
 	}
-	rule := &AudienceRule{Api: next.GetName(), Open: next.IsOpen(), Scopes: scopes}
-	rule.Dormant = !next.NamesBuiltIn() || next.GetUnconfirmed()
-	b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfScopes, "", next.GetName()), rule)
+	b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfScopes, "", next.GetName()), &AudienceRule{
+		Api: next.GetName(), Open: next.IsOpen(), Sandbox: next.GetSandbox(), Scopes: scopes, Brings: next.audiencesOfScopes(),
+		Dormant: !next.NamesBuiltIn() || next.GetUnconfirmed(),
+	})
+
 	pointer := &AudienceRule{Api: next.GetName()}
-	for _, scope := range scopes {
-		b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfScope, scope, next.GetName()), pointer)
+	for _, key := range next.keysByScope(scopes) {
+		b.put(key, pointer)
 	}
+}
+
+// keysByScope returns the keys under which the API is found by these scopes.
+func (a *API) keysByScope(scopes []string) (keys [][]byte) {
+	for _, scope := range scopes {
+		keys = append(keys, storage.Key(tableAudienceRules, a.GetTenant(), ruleOfScope, scope, a.GetName()))
+		if a.IsOpen() {
+			keys = append(keys, storage.Key(tableAudienceRules, a.GetTenant(), ruleOfOpenScope, scope, a.GetName()))
+		}
+	}
+	return keys
+}
+
+// DefaultAudience stands in AudienceRule.Brings for the audience that a token gets if its request names none.
+const DefaultAudience = ""
+
+func (a *API) audiencesOfScopes() []string {
+	switch {
+	case !a.AcceptsOwnTokens():
+		return nil
+	case len(a.GetAudience()) == 0:
+		return []string{DefaultAudience}
+	}
+	return slices.Clone(a.GetAudience())
 }
 
 func (b *Batch) indexSubscription(s *Subscription) {

@@ -798,8 +798,8 @@ type AudienceRule struct {
 	AccessTokenTyp string     `protobuf:"bytes,4,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`
 	Mcp            *MCPScopes `protobuf:"bytes,5,opt,name=mcp,proto3" json:"mcp,omitempty"`
 	Dormant        bool       `protobuf:"varint,6,opt,name=dormant,proto3" json:"dormant,omitempty"` // the API takes none of our tokens now: its rule refuses, but gives nothing
-	Disabled       bool       `protobuf:"varint,12,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Scopes         []string   `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"` // that a subscription can give, sorted; only in the row by its name
+	Scopes         []string   `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"`   // that a subscription can give, sorted; only in the row by its name
+	Brings         []string   `protobuf:"bytes,12,rep,name=brings,proto3" json:"brings,omitempty"`   // the audiences that these scopes bring, where "" is the default audience; none while it is offline
 	// Of an application.
 	DefaultAudience  string        `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
 	AudienceNeedsApi bool          `protobuf:"varint,9,opt,name=audience_needs_api,json=audienceNeedsApi,proto3" json:"audience_needs_api,omitempty"`
@@ -888,16 +888,16 @@ func (x *AudienceRule) GetDormant() bool {
 	return false
 }
 
-func (x *AudienceRule) GetDisabled() bool {
-	if x != nil {
-		return x.Disabled
-	}
-	return false
-}
-
 func (x *AudienceRule) GetScopes() []string {
 	if x != nil {
 		return x.Scopes
+	}
+	return nil
+}
+
+func (x *AudienceRule) GetBrings() []string {
+	if x != nil {
+		return x.Brings
 	}
 	return nil
 }
@@ -1434,7 +1434,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x01 \x01(\fR\n" +
 	"operations\x12\x1a\n" +
-	"\bdocument\x18\x02 \x01(\fR\bdocument\"\xc8\x03\n" +
+	"\bdocument\x18\x02 \x01(\fR\bdocument\"\xc4\x03\n" +
 	"\fAudienceRule\x12\x10\n" +
 	"\x03api\x18\x01 \x01(\tR\x03api\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x18\n" +
@@ -1442,10 +1442,10 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06hidden\x182 \x01(\bR\x06hidden\x12(\n" +
 	"\x10access_token_typ\x18\x04 \x01(\tR\x0eaccessTokenTyp\x12-\n" +
 	"\x03mcp\x18\x05 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x18\n" +
-	"\adormant\x18\x06 \x01(\bR\adormant\x12\x1a\n" +
-	"\bdisabled\x18\f \x01(\bR\bdisabled\x12\x16\n" +
+	"\adormant\x18\x06 \x01(\bR\adormant\x12\x16\n" +
 	"\x06scopes\x18\n" +
-	" \x03(\tR\x06scopes\x12)\n" +
+	" \x03(\tR\x06scopes\x12\x16\n" +
+	"\x06brings\x18\f \x03(\tR\x06brings\x12)\n" +
 	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12,\n" +
 	"\x12audience_needs_api\x18\t \x01(\bR\x10audienceNeedsApi\x12\x1c\n" +
 	"\tsuspended\x18\b \x01(\bR\tsuspended\x12B\n" +

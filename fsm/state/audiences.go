@@ -11,8 +11,9 @@ import (
 const (
 	ruleOfAPI          = "api"
 	ruleOfApplication  = "application"
-	ruleOfScopes       = "scopes" // an API, by its name
-	ruleOfScope        = "scope"  // the same, by each of its scopes
+	ruleOfScopes       = "scopes"     // an API, by its name
+	ruleOfScope        = "scope"      // the same, by each of its scopes
+	ruleOfOpenScope    = "open scope" // the same, if it is open
 	ruleOfSubscription = "subscription"
 )
 
@@ -87,7 +88,7 @@ func (b *Batch) indexAudiences(old, next *API) {
 	// A dormant rule stays, because a token from the meantime would be good once the API is back.
 	rule := &AudienceRule{
 		Api: next.GetName(), Open: next.IsOpen(), Sandbox: next.GetSandbox(), Hidden: next.IsHidden(),
-		Dormant: !next.AcceptsOwnTokens(), Disabled: next.GetDisabled(),
+		Dormant: !next.AcceptsOwnTokens(),
 	}
 	if !rule.GetDormant() {
 		rule.AccessTokenTyp, rule.Mcp = next.GetAccessTokenTyp(), next.mcpScopes()

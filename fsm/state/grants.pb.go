@@ -35,13 +35,14 @@ type Authorization struct {
 	Sector   string                 `protobuf:"bytes,5,opt,name=sector,proto3" json:"sector,omitempty"`   // sector of a pairwise subject
 	Grant    string                 `protobuf:"bytes,6,opt,name=grant,proto3" json:"grant,omitempty"`     // gid; also the id of the refresh token family, if there is one
 	// What was granted.
-	Scope     string   `protobuf:"bytes,7,opt,name=scope,proto3" json:"scope,omitempty"`
-	Resources []string `protobuf:"bytes,8,rep,name=resources,proto3" json:"resources,omitempty"`
-	Claims    []byte   `protobuf:"bytes,9,opt,name=claims,proto3" json:"claims,omitempty"`    // the claims parameter, JSON
-	Details   []byte   `protobuf:"bytes,10,opt,name=details,proto3" json:"details,omitempty"` // authorization_details, JSON
-	Nonce     string   `protobuf:"bytes,11,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	Jkt       string   `protobuf:"bytes,12,opt,name=jkt,proto3" json:"jkt,omitempty"` // DPoP key (RFC 9449 §6.1)
-	X5T       string   `protobuf:"bytes,13,opt,name=x5t,proto3" json:"x5t,omitempty"` // certificate, x5t#S256 (RFC 8705 §3.1)
+	Scope      string   `protobuf:"bytes,7,opt,name=scope,proto3" json:"scope,omitempty"`
+	ScopeGiven bool     `protobuf:"varint,29,opt,name=scope_given,json=scopeGiven,proto3" json:"scope_given,omitempty"` // the request has named its scopes, so they bring their APIs' audiences
+	Resources  []string `protobuf:"bytes,8,rep,name=resources,proto3" json:"resources,omitempty"`
+	Claims     []byte   `protobuf:"bytes,9,opt,name=claims,proto3" json:"claims,omitempty"`    // the claims parameter, JSON
+	Details    []byte   `protobuf:"bytes,10,opt,name=details,proto3" json:"details,omitempty"` // authorization_details, JSON
+	Nonce      string   `protobuf:"bytes,11,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Jkt        string   `protobuf:"bytes,12,opt,name=jkt,proto3" json:"jkt,omitempty"` // DPoP key (RFC 9449 §6.1)
+	X5T        string   `protobuf:"bytes,13,opt,name=x5t,proto3" json:"x5t,omitempty"` // certificate, x5t#S256 (RFC 8705 §3.1)
 	// The login.
 	Session        string   `protobuf:"bytes,14,opt,name=session,proto3" json:"session,omitempty"`                                      // sid; "": none
 	AtBrowser      bool     `protobuf:"varint,15,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"`                // granted in a browser session, which may have ended since
@@ -140,6 +141,13 @@ func (x *Authorization) GetScope() string {
 		return x.Scope
 	}
 	return ""
+}
+
+func (x *Authorization) GetScopeGiven() bool {
+	if x != nil {
+		return x.ScopeGiven
+	}
+	return false
 }
 
 func (x *Authorization) GetResources() []string {
@@ -1938,7 +1946,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\xf2\x05\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\x93\x06\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1946,7 +1954,9 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\asubject\x18\x04 \x01(\tR\asubject\x12\x16\n" +
 	"\x06sector\x18\x05 \x01(\tR\x06sector\x12\x14\n" +
 	"\x05grant\x18\x06 \x01(\tR\x05grant\x12\x14\n" +
-	"\x05scope\x18\a \x01(\tR\x05scope\x12\x1c\n" +
+	"\x05scope\x18\a \x01(\tR\x05scope\x12\x1f\n" +
+	"\vscope_given\x18\x1d \x01(\bR\n" +
+	"scopeGiven\x12\x1c\n" +
 	"\tresources\x18\b \x03(\tR\tresources\x12\x16\n" +
 	"\x06claims\x18\t \x01(\fR\x06claims\x12\x18\n" +
 	"\adetails\x18\n" +

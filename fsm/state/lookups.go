@@ -26,14 +26,15 @@ const (
 	UsersByRole  Lookup = "user role"
 	UsersByGroup Lookup = "user group"
 
-	ClientsByRole        Lookup = "client has role"
-	ClientsByGroup       Lookup = "client has group"
-	ClientsByApplication Lookup = "client app"  // also child agents, and the copies that other tenants share
-	ClientsByScope       Lookup = "client asks" // only those for which NeedsRolesForItself is true
-	otherClientsByScope  Lookup = "client given"
-	clientsByClaimScope  Lookup = "client claims"
-	clientsByAudience    Lookup = "client audience"
-	clientsByExchange    Lookup = "client exchange"
+	ClientsByRole            Lookup = "client has role"
+	ClientsByGroup           Lookup = "client has group"
+	ClientsByApplication     Lookup = "client app"  // also child agents, and the copies that other tenants share
+	ClientsByScope           Lookup = "client asks" // only those for which NeedsRolesForItself is true
+	otherClientsByScope      Lookup = "client given"
+	clientsByClaimScope      Lookup = "client claims"
+	clientsByAudience        Lookup = "client audience"
+	clientsByDefaultAudience Lookup = "client default"
+	clientsByExchange        Lookup = "client exchange"
 
 	ApplicationsByShare    Lookup = "app shared" // under the name "", if another tenant has accepted it
 	applicationsByAudience Lookup = "app audience"
@@ -85,9 +86,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 	case *Client:
 		r.listNames(add)
 	case *Application:
-		if !r.GetAudienceNeedsApi() {
-			add(applicationsByAudience, normalAudiences(r.GetDefaultAudience())...)
-		}
+		add(applicationsByAudience, normalAudiences(r.GetDefaultAudience())...)
 		if len(r.ActiveShares()) > 0 {
 			add(ApplicationsByShare, "")
 		}
@@ -130,7 +129,8 @@ func (c *Client) listNames(add func(by Lookup, names ...string)) {
 	for _, rule := range c.GetClaimRules() {
 		add(clientsByClaimScope, ifSet(rule.GetScope())...)
 	}
-	add(clientsByAudience, normalAudiences(append(ifSet(c.GetDefaultAudience()), c.GetResources()...)...)...)
+	add(clientsByAudience, normalAudiences(c.GetResources()...)...)
+	add(clientsByDefaultAudience, normalAudiences(c.GetDefaultAudience())...)
 	add(clientsByExchange, normalAudiences(c.GetExchangeSubjects()...)...)
 }
 

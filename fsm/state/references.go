@@ -393,13 +393,20 @@ func (r Rules) denyingMembersOf(target Ref) (users []Ref) {
 	return users
 }
 
-// CheckAudiences returns an *InUseError if next takes an audience off a stored API, and somebody would gain access by that.
-// Any other error is a failed read.
+// CheckAudiences returns an *OthersAudienceError if next takes the audience of another owner's API. It returns an *InUseError if next
+// takes an audience off a stored API, and somebody would gain access by that. Any other error is a failed read.
 func (r Rules) CheckAudiences(next *API) error {
 	stored, err := r.readAPI(next.GetName())
-	if err != nil || len(stored.AudiencesBeyond(next)) == 0 {
+	if err != nil {
 		return err
 	}
+	if err := r.checkAudienceOwners(stored, next); err != nil {
+		return err
+	}
+	if len(stored.AudiencesBeyond(next)) == 0 {
+		return nil
+	}
+
 	users, err := r.heldBackBy(next.GetName(), next)
 	if err != nil || len(users) == 0 {
 		return err
@@ -417,15 +424,12 @@ func (a *API) AudiencesBeyond(other *API) []string {
 // restores what held before.
 const undoTime = 24 * 60 * 60 * 1000
 
-// heldBackBy returns the records that would allow more if an API became next: whatever else has an audience that it ceases to
-// restrict. If next is nil, the API is deleted, so the APIs that would get its paths count too.
+// heldBackBy returns the records that would allow more if an API became next: whatever else has an audience that no API would
+// restrict any longer. If next is nil, the API is deleted. Then the APIs that would get its paths count too, but no default audience
+// does, since the deletion clears these.
 func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 	api, err := r.readAPI(name)
 	if err != nil || api == nil {
-		return nil, err
-	}
-	others, err := r.listHeirs(api)
-	if err != nil {
 		return nil, err
 	}
 	subscriptions, err := r.subscriptionsTo(api)
@@ -436,30 +440,17 @@ func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 	if r.v.Clock()-api.GetCreatedAt() < undoTime && !slices.ContainsFunc(subscriptions, isDecided) {
 		return nil, nil
 	}
-	lost := api.AudiencesBeyond(next)
-	restricts := !api.IsOpen() || slices.ContainsFunc(subscriptions, (*Subscription).IsBlock)
-	isGuarded := func(audience string) bool {
-		return restricts && slices.Contains(lost, oauth.NormalizeAudience(audience))
-	}
-	for _, other := range others {
-		encloses := next == nil && other.encloses(api)
-		isWider := false
-		if slices.ContainsFunc(other.GetAudience(), isGuarded) {
-			if isWider, err = r.admitsMore(other, api); err != nil {
-				return nil, err
-			}
-		}
-		if encloses || isWider {
-			users = append(users, Ref{RefAPI, other.GetName()})
+
+	if next == nil {
+		if users, err = r.listEnclosing(api); err != nil {
+			return nil, err
 		}
 	}
-	if !restricts {
+	if api.IsOpen() && !slices.ContainsFunc(subscriptions, (*Subscription).IsBlock) {
 		return users, nil
 	}
-	isTakenOver := func(audience string) bool { // an API that admits more is listed above
-		return slices.ContainsFunc(others, func(other *API) bool { return slices.Contains(other.GetNormalAudience(), audience) })
-	}
-	holders, err := r.holdersOf(slices.DeleteFunc(lost, isTakenOver), maxReported)
+
+	holders, err := r.holdersOf(r.v.AudiencesOnlyOf(api, api.AudiencesBeyond(next)), next != nil, maxReported)
 	return append(users, holders...), err
 }
 
@@ -472,40 +463,57 @@ func (r Rules) readAPI(name string) (*API, error) {
 	return cmp.Or(stored...), err
 }
 
-// listHeirs returns the other APIs that are online and have one of an API's audiences, or may enclose it.
-func (r Rules) listHeirs(api *API) (others []*API, err error) {
+// listEnclosing returns the APIs that are online, and would get the requests for an API if that were gone.
+func (r Rules) listEnclosing(api *API) (found []Ref, err error) {
 	paths := pathsAbove(api.ExpandedContext())
 	for i, path := range paths {
 		paths[i] = foldPath(path)
 	}
-	above, errAbove := lookUp(r.scan, r.tenant, livePlaces.path, math.MaxInt, paths...)
-	beside, errBeside := lookUp(r.scan, r.tenant, livePlaces.audience, math.MaxInt, api.GetNormalAudience()...)
-	err = cmp.Or(errAbove, errBeside)
-	for _, name := range SortedIDs(append(above, beside...)) {
-		other, errOther := r.readAPI(name)
-		if err = cmp.Or(err, errOther); other != nil && name != api.GetName() && !other.IsOffline() {
-			other.Operations = nil // they can be large
-			others = append(others, other)
+	above, err := lookUp(r.scan, r.tenant, livePlaces.path, math.MaxInt, paths...)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, name := range SortedIDs(above) {
+		other, err := r.readAPI(name)
+		if err != nil {
+			return nil, err
+		}
+		if !other.IsOffline() && other.encloses(api) {
+			found = append(found, Ref{RefAPI, name})
 		}
 	}
-	return others, err
+	return found, nil
 }
 
 // holdersOf returns the records that would get tokens for one of the normalized audiences if no API had a rule for it. It returns
-// up to limit of each kind.
-func (r Rules) holdersOf(audiences []string, limit int) (users []Ref, err error) {
-	if tenant, _ := r.v.Tenant(r.tenant); slices.Contains(audiences, oauth.NormalizeAudience(tenant.GetSettings().GetDefaultAudience())) {
-		users = append(users, Ref{"tenant", r.tenant})
-	}
+// up to limit of each kind. Those that have it as their default count only if withDefaults is set.
+func (r Rules) holdersOf(audiences []string, withDefaults bool, limit int) (users []Ref, err error) {
 	scopes, errScopes := r.find(RefScope, scopesByAudience, limit, audiences...)
 	clients, errClients := r.find("client", clientsByAudience, limit, audiences...)
-	ids, err := lookUp(r.scan, r.tenant, applicationsByAudience, limit, audiences...)
-	users = slices.Concat(users, scopes, clients)
-	for _, id := range ids {
-		apps, errApp := scanRecords[Application](r.scan, tableApplications, r.tenant, id)
-		users, err = append(users, Ref{"application", cmp.Or(apps...).GetName()}), cmp.Or(err, errApp)
+	if err := errors.Join(errScopes, errClients); err != nil || !withDefaults {
+		return slices.Concat(scopes, clients), err
 	}
-	return users, cmp.Or(errScopes, errClients, err)
+
+	defaults, err := r.DefaultsOf(audiences, limit)
+	if err != nil {
+		return nil, err
+	}
+	if defaults.Tenant {
+		users = append(users, Ref{"tenant", r.tenant})
+	}
+	users = slices.Concat(users, scopes, clients)
+	for _, id := range defaults.Clients {
+		if client := (Ref{"client", id}); !slices.Contains(clients, client) {
+			users = append(users, client)
+		}
+	}
+	for _, app := range defaults.Applications {
+		if !app.GetAudienceNeedsApi() {
+			users = append(users, Ref{"application", app.GetName()})
+		}
+	}
+	return users, nil
 }
 
 // NamesAudience reports whether a record gives a normalized audience a meaning: one that would get tokens for it, a client that may
@@ -517,7 +525,7 @@ func (r Rules) NamesAudience(audience string) (bool, error) {
 			return true, nil
 		}
 	}
-	if holders, err := r.holdersOf([]string{audience}, 1); len(holders) > 0 || err != nil {
+	if holders, err := r.holdersOf([]string{audience}, true, maxReported); len(holders) > 0 || err != nil {
 		return len(holders) > 0, err
 	}
 	return r.isIn(audience, clientsByExchange, crossAppByAudience)

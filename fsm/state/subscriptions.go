@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 
@@ -107,6 +106,9 @@ func SubscriptionMarker(audience, holder string, isSandbox bool) string {
 	return SourceMarker(audience, subscription.KeyType(isSandbox), holder)
 }
 
+// SubscriberOf returns the name by which Need.MarkerOf tells what a token has by the subscriptions of a holder.
+func SubscriberOf(holder string) string { return "subscriber " + holder }
+
 // Subscription returns a holder's subscription to an API, or nil.
 func (v *View) Subscription(tenant, api, holder string) (*Subscription, error) {
 	return nilIfNotFound(rowAt(v, &Subscription{}, tableSubscriptions, tenant, api, holder))
@@ -124,29 +126,6 @@ func (v *View) FindBlock(tenant, api string) (*Subscription, error) {
 // subscriptionsTo returns all subscriptions to an API.
 func (r Rules) subscriptionsTo(api *API) ([]*Subscription, error) {
 	return scanRecords[Subscription](r.scan, tableSubscriptions, r.tenant, api.GetName())
-}
-
-// admitsMore reports whether the API a may admit somebody whom b refuses.
-func (r Rules) admitsMore(a, b *API) (bool, error) {
-	if a.IsOpen() {
-		return true, nil
-	}
-	all, err := r.subscriptionsTo(a)
-	ruleOfB := b.Rule()
-	if b.GetDisabled() { // only its blocks keep a's subscribers from their audience
-		ruleOfB = subscription.Rule{HasSandbox: true}
-	}
-	isRefusedByB := func(s *Subscription) bool {
-		found, errRead := scanRecords[Subscription](r.scan, tableSubscriptions, r.tenant, b.GetName(), s.GetHolder())
-		err = errors.Join(err, errRead)
-		atB := cmp.Or(found...)
-		return slices.ContainsFunc([]bool{false, true}, func(isSandbox bool) bool {
-			isAdmitted := a.Rule().Decide(s.Access(), isSandbox) == subscription.Admitted
-			return isAdmitted && ruleOfB.Decide(atB.Access(), isSandbox) != subscription.Admitted
-		})
-	}
-	isWider := slices.ContainsFunc(all, isRefusedByB)
-	return isWider, err
 }
 
 // FindSubscriptions returns up to q.Limit subscriptions that keep accepts, ordered by API and holder. api and holder

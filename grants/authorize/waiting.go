@@ -109,6 +109,7 @@ func (e *Engine) newAuthorization(
 		Factors: login.Session.GetFactors(),
 		Scope:   r.GetScope(), Resources: r.GetResources(), Nonce: r.GetNonce(), Claims: r.GetClaims(), Details: r.GetDetails(), Jkt: r.GetJkt(),
 	}
+	a.ScopeGiven = r.GetScopeGiven()
 	a.SkippedConsent = client.SkipsConsent() && r.GetConsentedAt() == 0
 	a.Provider = login.Session.GetIdentityProvider()
 	a.ProviderLogin = login.Session.GetProviderLogin()

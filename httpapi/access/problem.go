@@ -60,6 +60,7 @@ func ResponseError(err error) error {
 	var cannot *applications.Refused
 	var missing *state.MissingError
 	var used *state.InUseError
+	var othersAudience *state.OthersAudienceError
 	var reject command.Reject
 	switch {
 	case err == nil:
@@ -68,6 +69,8 @@ func ResponseError(err error) error {
 		return missingProblem(missing)
 	case errors.As(err, &used):
 		return inUseProblem(used)
+	case errors.As(err, &othersAudience):
+		return ConflictError("exists", "audience", "%s", othersAudience)
 	case errors.As(err, &cannot):
 		return applicationProblem(cannot)
 	case errors.As(err, &undone):

@@ -41,7 +41,7 @@ func ExplainUse(e *state.InUseError) string {
 	case len(e.UsedBy) == 0:
 		return "this scope needs no registration, so deleting it would only lift its restriction; if you intend that, remove its roles and assigned_only first"
 	case e.Kind == state.RefAPI:
-		return fmt.Sprintf("without this API, its audience or its paths would be open through %s; first change the audience or context there, or keep the API and disable it. If that is another version, it may be enough to copy its subscriptions to this one", listRefs(e.UsedBy))
+		return fmt.Sprintf("without this API, its audience or its paths would be open through %s; first change the audience or context there, or keep the API and disable it", listRefs(e.UsedBy))
 	case e.Kind == state.RefAudience:
 		return fmt.Sprintf("an audience that this API gives up would be open through %s; keep it beside the new ones until you have removed it there", listRefs(e.UsedBy))
 	case e.Kind == state.RefIssuer:

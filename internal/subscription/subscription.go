@@ -77,16 +77,16 @@ type Scopes struct {
 	Names   []string `json:"scopes,omitempty"` // if it is limited
 }
 
-// Has reports whether the holder's tokens count for a scope. By default, an application's count for all that are not
-// assigned_only, and those of a client without an application for whatever it has. Built-in scopes are no API's to give.
-func (s Scopes) Has(holder, scope string, isAssignedOnly bool) bool {
+// Has reports whether the subscription counts for a scope. By default it does for all that are not assigned_only. Built-in scopes
+// are no API's to give.
+func (s Scopes) Has(scope string, isAssignedOnly bool) bool {
 	switch {
 	case oauth.IsBuiltInScope(scope):
 		return true
 	case s.Limited:
 		return slices.Contains(s.Names, scope)
 	}
-	return !isAssignedOnly || !strings.HasPrefix(holder, applicationPrefix)
+	return !isAssignedOnly
 }
 
 // Keep returns the items of a space-separated scope for which counts is true. It allocates only if one goes.

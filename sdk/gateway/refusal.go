@@ -86,6 +86,14 @@ func (r *Refusal) withUnsupportedAlg(err error) *Refusal {
 	return r
 }
 
+// withAudienceOf says how to get a token for the API, which may be nil, and returns r.
+func (r *Refusal) withAudienceOf(api *match.API) *Refusal {
+	if api != nil && len(api.Audience) > 0 {
+		r.Message += "; get one for " + api.Audience[0] + ", by asking for a scope of this API or by naming that audience"
+	}
+	return r
+}
+
 // withClient sets the client of an authentic token, and returns r.
 func (r *Refusal) withClient(tenant, id string) *Refusal {
 	r.Tenant, r.ClientID = tenant, id

@@ -200,8 +200,8 @@ func (t *Table) CountScopes(a *API, c *Caller) string {
 		}
 	}
 	return subscription.Keep(c.Scope, func(name string) bool {
-		for i, s := range found {
-			if s != nil && s.Has(c.holders[i], name, slices.Contains(a.AssignedOnly, name)) {
+		for _, s := range found {
+			if s != nil && s.Has(name, slices.Contains(a.AssignedOnly, name)) {
 				return true
 			}
 		}

@@ -55,7 +55,8 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 	shop, till := b.createApp("Shop"), b.createApp("Till")
 	b.linkAtAcme(shop, "PRODUCTION", "shop")
 	b.createMachine("job", object{"scope": "read"})
-	ofShop, ofJob := b.subscribe("ledger", object{"application": path.Base(shop)}), b.subscribe("ledger", object{"client_id": "job"})
+	ofShop := b.subscribe("ledger", object{"application": path.Base(shop)})
+	ofJob := b.subscribe("ledger", object{"client_id": "job", "scopes": []string{"read"}})
 	const api = "/admin/v1/apis/ledger"
 	stored := b.Await(200, "GET", api, nil).Body
 
@@ -80,7 +81,7 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 		{"POST", "/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(till)}, []string{"+Till ledger"}, false},
 		{"POST", "/admin/v1/apis/next/subscribers", object{"from": "ledger"}, []string{"+Shop next", "+job next"}, false},
 		{"PATCH", "/admin/v1/scopes/pay", object{"assigned_only": true}, []string{"-Shop ledger operation_refused POST /*"}, true},
-		{"PATCH", "/admin/v1/scopes/read", object{"includes": []string{"pay"}}, []string{"+job ledger POST /*"}, false},
+		{"PATCH", ofJob, object{"all_scopes": true}, []string{"+job ledger POST /*"}, false},
 	} {
 		got, what := b.tryWrite(c.method, c.target, c.body), fmt.Sprint(c.method, c.target, c.body)
 		assert.ElementsMatch(t, c.want, listChanges(got), what)
@@ -100,29 +101,6 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 	done = b.Await(200, "DELETE", ofJob+"?access_changes=true", nil)
 	assert.Equal(t, []string{"-job ledger not_subscribed"}, listChanges(decodeAccessChanges(t, done.Body)))
 	b.Expect(404, "GET", ofJob, nil)
-}
-
-func TestANewVersionListsWhomItLocksOutOfTheOld(t *testing.T) {
-	t.Parallel()
-	b := newLedgerFixture(t)
-	b.closeLedger()
-	job := b.createMachine("job", nil)
-	b.subscribe("ledger", object{"client_id": "job"})
-	v2, ask := object{"name": "v2", "audience": ledger}, newForm("grant_type", "client_credentials", "resource", ledger)
-	changes := b.tryWrite("POST", "/admin/v1/apis", v2)
-	assert.Equal(t, []string{"-job ledger audience_shared"}, listChanges(changes))
-	assert.True(t, changes.NeedsConfirmation)
-
-	b.create("apis", v2)
-	assert.Equal(t, "invalid_target", job.Expect(400, "POST", "/oauth2/token", ask).Field("error"))
-	undone := b.Await(200, "DELETE", "/admin/v1/apis/v2?access_changes=true", nil)
-	assert.Equal(t, []string{"+job ledger"}, listChanges(decodeAccessChanges(t, undone.Body)))
-	job.getLedgerToken()
-
-	b.create("apis", object{"name": "v3"})
-	b.Await(200, "POST", "/admin/v1/apis/v3/subscribers", object{"from": "ledger"})
-	b.Await(200, "PATCH", "/admin/v1/apis/v3", object{"audience": ledger})
-	job.getLedgerToken()
 }
 
 func TestAFirstAPIForAnAudienceListsItsClientsAndCanBeUndone(t *testing.T) {
@@ -173,33 +151,6 @@ func TestAnAPIDeveloperLearnsOnlyTheNamesOfHerSubscribers(t *testing.T) {
 	assert.Zero(t, pat.tryWrite("PATCH", api, object{"audience": "books"}).Loses.Count, "the change waits")
 	pat.Await(200, "PATCH", api, object{"audience": "books"})
 	assert.Equal(t, clients, s.tryWrite("POST", api+"/confirmation", nil).Loses.Count)
-}
-
-func TestAnUnconfirmedVersionLeavesTheOldOneAlone(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t)
-	pat, job := s.createAPIDeveloper("pat"), s.createMachine("job", nil)
-	pat.Await(201, "POST", "/admin/v1/apis", object{"name": "v1", "audience": ledger})
-	s.confirmAPIs("v1")
-	pat.subscribe("v1", object{"client_id": "job"})
-	v2 := object{"name": "v2", "audience": ledger}
-	assert.Empty(t, listChanges(pat.tryWrite("POST", "/admin/v1/apis", v2)))
-	pat.Await(201, "POST", "/admin/v1/apis", v2)
-	job.getLedgerToken()
-	const confirmation = "/admin/v1/apis/v2/confirmation"
-	assert.Equal(t, []string{"-job v1 audience_shared"}, listChanges(s.tryWrite("POST", confirmation, nil)))
-
-	pat.Await(200, "POST", "/admin/v1/apis/v2/subscribers", object{"from": "v1"})
-	assert.Equal(t, []string{"+job v2"}, listChanges(s.tryWrite("POST", confirmation, nil)))
-	s.confirmAPIs("v2")
-	job.getLedgerToken()
-
-	s.createMachine("late", nil)
-	approve := func(api string) string {
-		return pat.Await(201, "POST", "/admin/v1/subscriptions", object{"api": api, "client_id": "late"}).Body
-	}
-	assert.Contains(t, approve("v1"), "the API v2 needs an active subscription")
-	assert.NotContains(t, approve("v2"), "warnings")
 }
 
 func TestDevelopersCannotTakeEachOthersDryRuns(t *testing.T) {

@@ -283,6 +283,7 @@ func TestAUsersTokenEndsOnlyWithTheAssignedScopeThatItHas(t *testing.T) {
 	t.Parallel()
 	f := newScopeFixture(t)
 	f.patch("tenants/default", 200, `{"grant_types":null}`)
+	f.patch("apis/ledger", 200, `{"subscription":"open"}`) // elsewhere, a narrowing ends all tokens for the audience
 	_, at := f.ask(nil)
 	f.decide(at, object{"state": "active", "scopes": []string{"ledger:read", "ledger:erase"}})
 	key := f.partner.Expect(200, "GET", f.app+"/keys", nil).JSON["items"].([]any)[0].(object)

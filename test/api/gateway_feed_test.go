@@ -138,10 +138,10 @@ func TestTokenForAnAPIKeyOpensNoMoreThanTheKey(t *testing.T) {
 	b.create("scopes", object{"name": "audit"})
 	b.create("scopes", object{"name": "count", "includes": []string{"audit"}})
 	b.create("apis", object{
-		"name": "stock", "audience": []string{"urn:stock", "urn:payroll"}, "subscription": "open",
+		"name": "stock", "audience": "urn:stock", "subscription": "open",
 		"operations": []object{{"method": "GET", "path": "/*", "scopes": []string{"count"}}},
 	})
-	b.create("apis", object{"name": "payroll", "audience": "urn:payroll"})
+	b.create("apis", object{"name": "stock-v2", "audience": []string{"urn:stock", "urn:payroll"}, "subscription": "open"})
 	service := b.asAgent(b.create("clients", object{
 		"grant_types": []string{agentExchange}, "scope": "count audit", "token_exchange_subjects": []string{"urn:stock"},
 	}))
@@ -152,6 +152,9 @@ func TestTokenForAnAPIKeyOpensNoMoreThanTheKey(t *testing.T) {
 	assert.Equal(t, "count", claims["scope"])
 	assert.Contains(t, claims["aud"], "urn:stock")
 	assert.NotContains(t, claims["aud"], "urn:payroll")
+
+	_, forAll := b.newKey(&b.Client, b.app, object{"scopes": []string{"count"}})
+	service.Await(200, "POST", "/oauth2/token", agentExchangeForm(forAll.APIKey, "subject_token_type", form.Get("subject_token_type")))
 
 	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"default_audience": "urn:stock"})
 	service.expectRefusal("invalid_target", "/oauth2/token", form)

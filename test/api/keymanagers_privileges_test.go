@@ -251,10 +251,11 @@ func TestDeveloperNamesOnlyAnOfferedAudienceAtAuth0(t *testing.T) {
 			"additional_properties": map[string]any{"audience_of_api": "https://" + audience},
 		}
 	}
-	for _, audience := range []string{"ledger.example", "closed.example", "shared.example", "ours.example", "orders.example/"} {
+	for _, audience := range []string{"ledger.example", "closed.example", "ours.example", "orders.example/"} {
 		problems := dev.Expect(200, "POST", app+"/keys/preview", ask("client_credentials", audience)).JSON["problems"]
 		assert.Contains(t, apitest.ToJSON(problems), "audience_of_api", audience)
 	}
+	assert.Empty(t, dev.Expect(200, "POST", app+"/keys/preview", ask("client_credentials", "shared.example")).JSON["problems"])
 	key := app + "/keys/" + dev.Expect(201, "POST", app+"/keys", ask("authorization_code", "orders.example")).Field("id")
 	dev.Expect(400, "PUT", key, ask("authorization_code", "ledger.example"))
 	root.Expect(200, "PUT", key, ask("authorization_code", "ledger.example"))

@@ -69,7 +69,8 @@ func TestAnApplicationsDefaultAudienceDoesNotKeepItsAPI(t *testing.T) {
 			s.As(keyAuth(key)).expectAudience(mcp)
 
 			s.Expect(204, "DELETE", "/admin/v1/apis/orders", nil)
-			expectTokenError(s.As(keyAuth(key)), "once the API is gone", "invalid_target", newForm("grant_type", "client_credentials"))
+			s.As(keyAuth(key)).expectAudience(s.BaseURL)
+			assert.Empty(t, dev.Expect(200, "GET", app, nil).Field("default_audience"))
 		})
 	}
 }

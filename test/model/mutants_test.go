@@ -37,8 +37,8 @@ var mutants = []mutant{
 	{"follower-cannot-begin-after-an-expiry", "httpapi/gatewayapi/feed.go", "wantsAll: true", "wantsAll: !FAULT"},
 	{"restore-spares-tokens", "fsm/restore_tokens.go",
 		"endTokens(tenant string) error {", "endTokens(tenant string) error { if FAULT { return nil }"},
-	{"block-reaches-only-gateways", "fsm/subscription.go",
-		"record := cmp.Or(next, old)", "record := cmp.Or(next, old); if FAULT { return }"},
+	{"block-reaches-only-gateways", "fsm/subscribed_tokens.go",
+		"changed := cmp.Or(next, old)", "changed := cmp.Or(next, old); if FAULT { return }"},
 }
 
 const faultVariable = "KEYRAFT_MODEL_FAULT"
