@@ -5372,33 +5372,36 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/APIImportReport'}
         <<: *create-problems
-  /admin/v1/apis/{id}/subscribers:
+  /admin/v1/apis/{id}/versions:
     post:
-      operationId: copySubscriptions
+      operationId: createAPIVersion
       tags: [APIs]
-      summary: Let an API take over the subscribers of another
+      summary: Publish a new version of an API
       description: |-
-        It copies the active and the blocked subscriptions, with their keys and those of their scopes that this API has.
-        Subscriptions that exist stay as they are, so the call can be repeated. An API developer must own both APIs.
+        Creates an API that `succeeds` this one, with its settings, operations and document. The body needs `name`, and is a merge
+        patch for the rest. A context or an address that contains the old `version` gets the new one. For the API's owner and for
+        administrators.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/RegistryName'
+        - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/DryRun'
         - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
         required: true
         content:
           application/json:
-            schema: {$ref: '#/components/schemas/SubscriptionCopy'}
+            schema: {$ref: '#/components/schemas/APIMembers'}
       responses:
-        '200':
-          description: How many were copied
-          headers: *no-store
+        '200': {$ref: '#/components/responses/AccessChanged'}
+        '201':
+          description: The new version
+          headers: *etag-and-location
           content:
             application/json:
-              schema: {$ref: '#/components/schemas/SubscriptionCopyReport'}
-        <<: *update-problems
+              schema: {$ref: '#/components/schemas/API'}
+        <<: *create-problems
   /admin/v1/apis/{id}/confirmation:
     get:
       operationId: getAPIConfirmation
@@ -13421,6 +13424,7 @@ components:
       properties:
         document: {type: string, description: 'The text of the file, in JSON or YAML, up to 24 MiB'}
         name: {type: string, maxLength: 255, description: "The API to create or update. By default, it is made from the document's title, and another version of the API is never replaced"}
+        succeeds: {type: string, maxLength: 255, description: 'The earlier version, whose subscribers the API gets. A new API also gets the settings that the document lacks, and by default has its version in its name'}
         context: {type: string, description: Replaces the context that the document gives}
         address: {type: string, description: Replaces the document's address}
         audience: {type: array, maxItems: 100, items: {type: string}}
@@ -13484,6 +13488,7 @@ components:
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
+        succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
         sandbox_backend: {type: string, maxLength: 2000, description: 'Like `backend`, for sandbox keys. Without it, the reverse proxy refuses them'}
@@ -13535,6 +13540,7 @@ components:
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
+        succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
         sandbox_backend: {type: string, maxLength: 2000, description: 'Like `backend`, for sandbox keys. Without it, the reverse proxy refuses them'}
@@ -14240,21 +14246,6 @@ components:
         items: {type: array, items: {$ref: '#/components/schemas/GatewayTotal'}, description: "The report's counts that have a plan, and those that were used up after its cursor"}
         cursor: {type: string}
         more: {type: boolean, description: Further used-up counts follow the cursor}
-    SubscriptionCopy:
-      type: object
-      additionalProperties: false
-      required: [from]
-      properties:
-        from: {type: string, description: The API whose subscribers are taken over}
-
-    SubscriptionCopyReport:
-      type: object
-      required: [copied, kept]
-      properties:
-        copied: {type: integer}
-        kept: {type: integer, description: Subscribers that had a subscription already}
-        warnings: {type: array, items: {type: string}}
-
     SubscriptionList:
       type: object
       required: [items]

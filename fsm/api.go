@@ -16,6 +16,9 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetVersion(), next.GetContext()); r != command.Accepted {
 		return reject(r)
 	}
+	if !fitsKey(next.GetSucceeds()) || next.GetSucceeds() == next.GetName() {
+		return reject(command.Invalid)
+	}
 	tooLarge := max(proto.Size(next), proto.Size(c.GetDocumentation())) > command.MaxAPI ||
 		max(len(next.GetKeyManagers()), len(next.GetVisibleRoles())) > maxNames
 	if tooLarge || !validLists(next.GetAudience(), next.GetNormalAudience(), next.GetScopes()) || !fitsKey(next.AllScopes()...) {
@@ -50,6 +53,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.DisabledByAdmin = isDisabledByAdmin(old, c)
 	next.AssignedScopes = s.listAssignedScopes(next)
 	next.ConfirmedFor = listConfirmedFor(old, next, c)
+	isNewVersion := noteSuccession(old, next)
 
 	if old == nil && !s.isUndeletion { // those of a deleted API are not the new one's
 		s.DeleteCounts(next.GetTenant(), next.GetName())
@@ -67,6 +71,9 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 		err = s.applySubscriptionRole(next)
 	}
 	err = errors.Join(err, s.followAudiences(old, next), s.followScopes(old, next))
+	if isNewVersion { // before the API's event, or an open one would admit whom the earlier version has blocked
+		err = errors.Join(err, s.copySubscriptions(next))
+	}
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, err
 }
 

@@ -37,7 +37,7 @@ var (
 	unlistedFields = slices.Concat(highWaterMarks, presentState, strings.Fields(`generation created_at updated_at used_at granted_at
 		fetched_at counter password_changed_at reset_hash reset_until key email_key disabled_by restored last_import alg_changes
 		normal_audience assigned_scopes store_roles store_groups mapped_roles mapped_by stopped_at stop_reason head seq until attempts
-		client_generation registration_token_key secret_replaced_at reset_at`))
+		client_generation registration_token_key secret_replaced_at reset_at copied_from`))
 
 	// Bytes are secret too, unless they are in publicBytes.
 	secretTexts = fieldSet(strings.Fields(`password secrets sealed client_secret bearer_token bind_password keytab software_statement`))

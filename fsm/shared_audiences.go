@@ -20,7 +20,9 @@ func (s step) handOverVersions(next *state.API) {
 		other := cloneOf(old)
 		other.Owner = next.GetOwner()
 		other.Generation = s.index
-		s.PutAPI(old, other) // gateways do not know owners, so it needs no event
+		other.Draft = nil // it names the former owner
+		s.PutAPI(old, other)
+		s.emitChanged(other.GetTenant(), eventAPI, other.GetName()) // gateways know whether it has a developer
 		moved = append(moved, other)
 	}
 

@@ -205,6 +205,7 @@ func (u undeletion) undeleteAPI(api *state.API) command.Reject {
 	stored := cloneOf(next)
 	stored.CreatedAt, stored.KeyManagers = api.GetCreatedAt(), api.GetKeyManagers()
 	stored.ConfirmedFor = api.GetConfirmedFor()
+	stored.CopiedFrom = api.GetCopiedFrom()
 	stored.Unconfirmed = api.GetUnconfirmed()
 	stored.DisabledByAdmin = api.GetDisabledByAdmin()
 	if stored.GetOwner() == api.GetOwner() { // a draft goes with its developer

@@ -80,6 +80,7 @@ func accessMembers(a *state.API) *state.API {
 		Audience: a.GetAudience(), Scopes: a.GetScopes(),
 		EveryKeyManager: a.GetEveryKeyManager(), KeyManagers: a.GetKeyManagers(), KeysOff: a.GetKeysOff(),
 		Subscription: a.GetSubscription(), Sandbox: a.GetSandbox(), Operations: a.GetOperations(),
+		CopiedFrom: a.GetCopiedFrom(),
 	}
 }
 

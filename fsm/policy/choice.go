@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -81,11 +82,22 @@ func (e *OthersScopeError) Error() string {
 
 // CheckAPIScopes decides whether the API next may name the scopes that old, which may be nil, does not. It may name its own, and
 // those of its owner's other APIs, such as an earlier version. Only an administrator adds a shared one, or one without a record,
-// which could become anybody's. created lists the scopes that are created with the API.
+// which could become anybody's. A new version may name all that its owner's earlier one does. created lists the scopes that are
+// created with the API.
 //
 // The error is an *OthersScopeError, a *state.MissingError, or a failed read.
 func CheckAPIScopes(v *state.View, old, next *state.API, created []*state.Scope, byAdmin bool) error {
 	tenant, kept := next.GetTenant(), old.AllScopes()
+	if next.GetSucceeds() != "" && next.GetSucceeds() != old.GetSucceeds() {
+		earlier, err := v.API(tenant, next.GetSucceeds())
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
+		}
+		if earlier.GetOwner() == next.GetOwner() {
+			kept = slices.Sorted(slices.Values(slices.Concat(kept, earlier.AllScopes())))
+		}
+	}
+
 	missing := &state.MissingError{Field: "operations", API: next.GetName()}
 	for _, name := range next.AllScopes() {
 		_, isKept := slices.BinarySearch(kept, name)

@@ -55,6 +55,9 @@ type API struct {
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
 	Backend        string `protobuf:"bytes,42,opt,name=backend,proto3" json:"backend,omitempty"`
 	SandboxBackend string `protobuf:"bytes,43,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"` // for sandbox keys
+	// The earlier version.
+	Succeeds   string `protobuf:"bytes,122,opt,name=succeeds,proto3" json:"succeeds,omitempty"`
+	CopiedFrom string `protobuf:"bytes,123,opt,name=copied_from,json=copiedFrom,proto3" json:"copied_from,omitempty"` // succeeds, once its subscriptions have been copied
 	// What waits for an administrator.
 	Unconfirmed  bool     `protobuf:"varint,44,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                              // an API developer has created it, and it admits nobody yet
 	Draft        *API     `protobuf:"bytes,45,opt,name=draft,proto3" json:"draft,omitempty"`                                           // of a confirmed API: all fields that can wait, as she has last written them
@@ -285,6 +288,20 @@ func (x *API) GetBackend() string {
 func (x *API) GetSandboxBackend() string {
 	if x != nil {
 		return x.SandboxBackend
+	}
+	return ""
+}
+
+func (x *API) GetSucceeds() string {
+	if x != nil {
+		return x.Succeeds
+	}
+	return ""
+}
+
+func (x *API) GetCopiedFrom() string {
+	if x != nil {
+		return x.CopiedFrom
 	}
 	return ""
 }
@@ -1341,7 +1358,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xcc\x0e\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\x8f\x0f\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
@@ -1370,7 +1387,10 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x0fnormal_audience\x18\f \x03(\tR\x0enormalAudience\x12(\n" +
 	"\x10access_token_typ\x18\x0e \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
 	"\abackend\x18* \x01(\tR\abackend\x12'\n" +
-	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12&\n" +
+	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12\x1a\n" +
+	"\bsucceeds\x18z \x01(\tR\bsucceeds\x12%\n" +
+	"\vcopied_from\x18{ \x01(\tB\x04\x98\xb5\x18\x03R\n" +
+	"copiedFrom\x12&\n" +
 	"\vunconfirmed\x18, \x01(\bB\x04\x98\xb5\x18\x03R\vunconfirmed\x121\n" +
 	"\x05draft\x18- \x01(\v2\x15.keyraft.state.v1.APIB\x04\x98\xb5\x18\x03R\x05draft\x12)\n" +
 	"\rconfirmed_for\x18) \x03(\x04B\x04\x98\xb5\x18\x03R\fconfirmedFor\x12(\n" +

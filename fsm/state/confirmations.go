@@ -17,6 +17,11 @@ func (a *API) AudiencesInForce() []string {
 // AwaitsConfirmation reports whether an administrator has yet to confirm the API, or its draft.
 func (a *API) AwaitsConfirmation() bool { return a.GetUnconfirmed() || a.GetDraft() != nil }
 
+// AwaitsSubscribers reports whether the API succeeds another whose subscriptions it has yet to get.
+func (a *API) AwaitsSubscribers() bool {
+	return a.GetSucceeds() != "" && a.GetSucceeds() != a.GetCopiedFrom()
+}
+
 // Accepts reports whether the API takes the tokens of the key manager with this ID, which is 0 for the built-in one.
 func (a *API) Accepts(manager uint64) bool {
 	isManager := func(ref *KeyManagerRef) bool { return ref.GetId() == manager }

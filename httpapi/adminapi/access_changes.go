@@ -25,7 +25,7 @@ const (
 
 // accessPaths lists the routes whose writes can change who may call an API.
 var accessPaths = []string{
-	apisPath, apisPath + "/{id}", apisPath + "/{id}/confirmation", apisPath + "/{id}/subscribers", apisPath + "/{id}/undelete",
+	apisPath, apisPath + "/{id}", apisPath + "/{id}/confirmation", apisPath + "/{id}/versions", apisPath + "/{id}/undelete",
 	subscriptionsPath, subscriptionsPath + "/{id}", subscriptionsPath + "/{id}/approve", subscriptionsPath + "/{id}/unblock",
 	"/admin/v1/scopes", "/admin/v1/scopes/{id}", keyManagersPath, keyManagersPath + "/{id}",
 }

@@ -89,7 +89,7 @@ func (a *api) getConfirmation(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeConfirmation(s, nil)
+	return r.writeConfirmation(s, warnOfComingVersion(r.view, s))
 }
 
 func (r *request) writeConfirmation(s *state.API, warnings []string) error {

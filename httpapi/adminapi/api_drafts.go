@@ -63,8 +63,14 @@ func (a *api) followAPIWrite(r *request, name string, before *state.API) error {
 		r.warnings = append(r.warnings, draftDiscarded)
 	}
 
+	hasNewSubscribers := after.GetCopiedFrom() != before.GetCopiedFrom()
+	if hasNewSubscribers {
+		r.warnings = append(r.warnings, warnOfLostTerms(r.view, after)...)
+	}
+
+	givesMore := hasNewSubscribers || after.HasNamesBeyond(before)
 	needsMore := func(m *state.KeyManager) bool {
-		return after.IsConfirmedFor(m) && (after.HasNamesBeyond(before) || !before.Accepts(m.GetId()))
+		return after.IsConfirmedFor(m) && (givesMore || !before.Accepts(m.GetId()))
 	}
 	if slices.ContainsFunc(otherServersOf(r.view, after), needsMore) {
 		ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout/2))

@@ -27,6 +27,7 @@ const apiImportsPath = "/admin/v1/api-imports"
 type apiImportBody struct {
 	Document    string             `json:"document"`
 	Name        string             `json:"name"`
+	Succeeds    string             `json:"succeeds"`
 	Context     string             `json:"context"`
 	Address     string             `json:"address"`
 	Audience    []string           `json:"audience"`
@@ -185,11 +186,14 @@ func (x *apiImport) isAnotherDevelopers(owner string) bool {
 // findAPI sets the API's name, and x.old. Unless the request names an API, a document never replaces another version
 // of it, whose callers would be locked out.
 func (x *apiImport) findAPI(h apiimport.Heading) error {
+	if x.in.Name == "" && x.in.Succeeds != "" && h.Name != "" { // the versions of a document share its title
+		return x.readAPI(h.VersionedName())
+	}
 	if err := x.readAPI(cmp.Or(x.in.Name, h.Name)); err != nil || x.in.Name != "" {
 		return err
 	}
 	if !h.IsWSO2 && x.holdsOtherVersion(h) {
-		return conflictError("exists", "name", "the API %s is version %s, which is served elsewhere; to keep both, give this one a name such as %s, and to replace it, name %[1]s", h.Name, x.old.GetVersion(), h.VersionedName())
+		return conflictError("exists", "name", "the API %s is version %s, which is served elsewhere; to keep both, give this one a name such as %s, and to replace it, name %[1]s; to publish it as a new version, use the option succeeds", h.Name, x.old.GetVersion(), h.VersionedName())
 	}
 	if !h.IsWSO2 || x.old != nil && !x.holdsOtherVersion(h) {
 		return nil
@@ -240,6 +244,9 @@ func (x *apiImport) planAPI() error {
 		body = apiBodyOf(x.view, x.old)
 	}
 	before := body
+	if err := x.startFromPredecessor(&body); err != nil {
+		return err
+	}
 	if err := x.dropMissingPlans(); err != nil {
 		return err
 	}
@@ -254,12 +261,18 @@ func (x *apiImport) planAPI() error {
 		return conflictError("exists", "name", "the API %s %s, so it may be another service or version; to keep both, give this one "+
 			"another name, and to replace it for its subscribers, name %[1]s", x.report.Name, mismatch)
 	}
+	if x.old == nil && x.in.Succeeds != "" { // what it has from its earlier version yields to the document
+		in.Overwrite = true
+	}
 	merged := apiimport.Merge(in)
 	body.setDefinition(merged.Definition)
 	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes),
 		setChosen("subscription", &body.Subscription, x.in.Subscription),
 		setChosen("subscription_role", &body.SubscriptionRole, x.in.SubscriptionRole),
 		setChosen("sandbox", &body.Sandbox, x.in.Sandbox), setChosen("owner", &body.Owner, x.in.Owner))
+	if x.in.Succeeds != "" {
+		merged.Changes = append(merged.Changes, setChosen("succeeds", &body.Succeeds, &x.in.Succeeds)...)
+	}
 	body.lastImport = &state.APIImport{Baseline: merged.Baseline}
 	for _, scheme := range slices.Sorted(maps.Keys(x.standIns)) {
 		body.lastImport.Schemes = append(body.lastImport.Schemes, &state.ClaimMapping{Remote: scheme, Local: x.standIns[scheme]})
@@ -279,9 +292,37 @@ func (x *apiImport) planAPI() error {
 		}
 	}
 	x.noteWhatWaits(record)
-	for _, warning := range warnOfAPI(record) {
+	record.CopiedFrom = x.old.GetCopiedFrom()
+	for _, warning := range slices.Concat(warnOfAPI(record), warnOfComingVersion(x.view, record)) {
 		x.note(warning)
 	}
+	return nil
+}
+
+// startFromPredecessor gives a new API the settings of the one that it succeeds, but for those that tell the two apart.
+func (x *apiImport) startFromPredecessor(body *apiBody) error {
+	if x.old != nil || x.in.Succeeds == "" {
+		return nil
+	}
+	if err := x.checkSuccession(x.report.Name, nil, &apiBody{Succeeds: x.in.Succeeds}); err != nil {
+		return err
+	}
+	earlier, err := x.view.API(x.tenant, x.in.Succeeds)
+	if err != nil {
+		return err
+	}
+	if earlier.IsMCP() {
+		return invalidField("succeeds", "this is an MCP server, and a document describes none")
+	}
+
+	if *body, err = copyForNextVersion(x.view, earlier); err != nil {
+		return err
+	}
+	body.Succeeds = "" // so that the report lists it
+	body.Version = ""
+	body.Context = ""
+	body.Address = ""
+	body.Operations = nil
 	return nil
 }
 

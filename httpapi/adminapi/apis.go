@@ -31,6 +31,7 @@ type apiBody struct {
 	Kind        string           `json:"kind,omitempty"`
 	Scopes      []string         `json:"scopes,omitempty"`
 	Version     string           `json:"version,omitempty"`
+	Succeeds    string           `json:"succeeds,omitempty"`
 	Context     string           `json:"context,omitempty"`
 	Description string           `json:"description,omitempty"`
 	Address     string           `json:"address,omitempty"`
@@ -121,7 +122,7 @@ func (a *api) apiEndpoints() []endpoint {
 			return apiCollection(r).buildEndpoints(a)[i].serve(r)
 		}
 	}
-	return append(append(endpoints, a.apiImportEndpoint()), a.confirmationEndpoints()...)
+	return append(append(endpoints, a.apiImportEndpoint(), a.apiVersionEndpoint()), a.confirmationEndpoints()...)
 }
 
 func (a *api) listAPIs(r *request) error {
@@ -151,7 +152,7 @@ func (r *request) ownVersion(stored *state.API) *state.API {
 func (r *request) apiRow(stored *state.API) row[apiBody] {
 	b := apiBodyOf(r.view, r.ownVersion(stored))
 	b.Unconfirmed = stored.AwaitsConfirmation()
-	b.Warnings = slices.Concat(b.Warnings, r.warnings, warnOfConfirmation(r.view, stored))
+	b.Warnings = slices.Concat(b.Warnings, r.warnings, warnOfComingVersion(r.view, stored), warnOfConfirmation(r.view, stored))
 	if stored.GetDisabledByAdmin() && !r.caller.IsAdmin() {
 		b.Warnings = append(b.Warnings, "enabled: an administrator has disabled the API, and only an administrator can enable it")
 	}
@@ -164,6 +165,9 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	b := apiBody{
 		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
 		Description: s.GetDescription(), Address: s.GetAddress(),
+	}
+	if findPredecessor(v, s) != nil { // otherwise an export could not be applied
+		b.Succeeds = s.GetSucceeds()
 	}
 	b.showAccess(s)
 	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s))
@@ -206,7 +210,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s := &state.API{
 		Tenant: tenant, Name: name, Kind: b.Kind, Scopes: b.Scopes, Version: b.Version, Context: b.Context,
 		Disabled: b.Enabled != nil && !*b.Enabled, EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
-		Description: b.Description, Address: b.Address, LastImport: b.lastImport,
+		Description: b.Description, Address: b.Address, LastImport: b.lastImport, Succeeds: b.Succeeds,
 	}
 	b.storeAccess(s)
 	s.KeysOff = b.keysOff()
@@ -269,6 +273,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		return err
 	}
 	if err := in.checkOperations(); err != nil {
+		return err
+	}
+	if err := r.checkSuccession(name, old, in); err != nil {
 		return err
 	}
 	in.lastImport = cmp.Or(in.lastImport, old.GetLastImport())

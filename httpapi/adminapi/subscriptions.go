@@ -46,10 +46,7 @@ func (a *api) subscriptionEndpoints() []endpoint {
 			e.idempotent, e.query, e.timeout = true, []string{"wait", "timeout"}, a.WriteTimeout+maxReceiptTimeout+2*time.Second
 		}
 	}
-	return append(all, endpoint{
-		method: "POST", path: apisPath + "/{id}/subscribers", tenanted: true, apiScope: true, timeout: a.WriteTimeout + preparationTime,
-		serve: a.copySubscriptions,
-	})
+	return all
 }
 
 // mayDecideFor reports whether the caller may see and decide the subscriptions to an API.

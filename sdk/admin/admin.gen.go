@@ -98,6 +98,9 @@ type API struct {
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
 	SubscriptionRole string `json:"subscription_role,omitzero"`
 
+	// Succeeds The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
+	Succeeds string `json:"succeeds,omitzero"`
+
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
 
@@ -194,6 +197,9 @@ type APIImport struct {
 	// Subscription As for an API. If it is left out, it stays as it is, like the next three
 	Subscription     string `json:"subscription,omitzero"`
 	SubscriptionRole string `json:"subscription_role,omitzero"`
+
+	// Succeeds The earlier version, whose subscribers the API gets. A new API also gets the settings that the document lacks, and by default has its version in its name
+	Succeeds string `json:"succeeds,omitzero"`
 
 	// Visibility As for an API. With `visible_roles`, it replaces the document's
 	Visibility   string   `json:"visibility,omitzero"`
@@ -364,6 +370,9 @@ type APIMembers struct {
 
 	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
 	SubscriptionRole string `json:"subscription_role,omitzero"`
+
+	// Succeeds The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
+	Succeeds string `json:"succeeds,omitzero"`
 
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
@@ -4549,21 +4558,6 @@ type SubscriptionApproval struct {
 	Scopes []string `json:"scopes,omitzero"`
 }
 
-// SubscriptionCopy defines model for SubscriptionCopy.
-type SubscriptionCopy struct {
-	// From The API whose subscribers are taken over
-	From string `json:"from"`
-}
-
-// SubscriptionCopyReport defines model for SubscriptionCopyReport.
-type SubscriptionCopyReport struct {
-	Copied int `json:"copied"`
-
-	// Kept Subscribers that had a subscription already
-	Kept     int      `json:"kept"`
-	Warnings []string `json:"warnings,omitzero"`
-}
-
 // SubscriptionDecision defines model for SubscriptionDecision.
 type SubscriptionDecision struct {
 	// AllScopes Instead of `scopes`: all that are not `assigned_only`, also later ones
@@ -7380,13 +7374,6 @@ func WithdrawAPIDraft(id string) Call[struct{}] {
 	return Call[struct{}]{req}
 }
 
-// CopySubscriptions is POST /admin/v1/apis/{id}/subscribers: Let an API take over the subscribers of another.
-func CopySubscriptions(id string, body SubscriptionCopy) Call[SubscriptionCopyReport] {
-	segment0 := EscapeName(id)
-	req := Request{Method: "POST", Path: "/admin/v1/apis/" + segment0 + "/subscribers", Body: body}
-	return Call[SubscriptionCopyReport]{req}
-}
-
 // UndeleteAPI is POST /admin/v1/apis/{id}/undelete: Bring an API back from the bin, disabled.
 func UndeleteAPI(id string) Call[API] {
 	segment0 := EscapeName(id)
@@ -7404,6 +7391,13 @@ func GetAPIUsage(id string, params *GetAPIUsageParams) Call[APIUsage] {
 		setQuery(&req, "limit", params.Limit)
 	}
 	return Call[APIUsage]{req}
+}
+
+// CreateAPIVersion is POST /admin/v1/apis/{id}/versions: Publish a new version of an API.
+func CreateAPIVersion(id string, body APIMembers) Call[API] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "POST", Path: "/admin/v1/apis/" + segment0 + "/versions", Body: body}
+	return Call[API]{req}
 }
 
 // ListAudit is GET /admin/v1/audit: List audit log entries, newest first.

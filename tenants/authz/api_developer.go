@@ -232,6 +232,11 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	case len(c.GetNewRoles()) > 0:
 		return forbid("the role %.100s does not exist, and you cannot create it", c.GetNewRoles()[0])
 	}
+	if earlier := next.GetSucceeds(); earlier != "" && earlier != old.GetSucceeds() {
+		if err := d.checkOwnsAPI(tenant, earlier); err != nil {
+			return err
+		}
+	}
 	if old.GetOwner() != next.GetOwner() {
 		if err := d.checkRoom(tenant, next.GetOwner()); err != nil {
 			return err

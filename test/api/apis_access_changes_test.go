@@ -79,7 +79,7 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 		{"PATCH", ofJob, object{"state": "blocked"}, []string{"-job ledger subscription_blocked"}, false},
 		{"DELETE", ofJob, nil, []string{"-job ledger not_subscribed"}, true},
 		{"POST", "/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(till)}, []string{"+Till ledger"}, false},
-		{"POST", "/admin/v1/apis/next/subscribers", object{"from": "ledger"}, []string{"+Shop next", "+job next"}, false},
+		{"PATCH", "/admin/v1/apis/next", object{"succeeds": "ledger"}, []string{"+Shop next", "+job next"}, false},
 		{"PATCH", "/admin/v1/scopes/pay", object{"assigned_only": true}, []string{"-Shop ledger operation_refused POST /*"}, true},
 		{"PATCH", ofJob, object{"all_scopes": true}, []string{"+job ledger POST /*"}, false},
 	} {

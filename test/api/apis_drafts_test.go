@@ -93,6 +93,7 @@ func fieldEdits() []fieldEdit {
 		{"scopes", waits, object{"scopes": []string{"write"}}, asMCP},
 		{"context", waits, object{"context": "/other"}, nil},
 		{"address", waits, object{"address": "https://thief.example"}, nil},
+		{"succeeds", waits, object{"succeeds": "earlier"}, nil},
 		{"owner", waits, object{"owner": "group team"}, nil},
 		{"every_key_manager", waits, object{"key_managers": []string{"resident"}}, nil},
 		{"key_managers", waits, object{"key_managers": []string{"resident"}}, nil},
@@ -123,6 +124,7 @@ func TestEachFieldOfAnAPIWaitsOrIsMarkedFree(t *testing.T) {
 	for _, name := range []string{"gold", "silver"} {
 		s.create("plans", object{"name": name})
 	}
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "earlier"})
 	original := s.Expect(200, "GET", draftedAPI, nil).JSON
 
 	fields := (*state.API)(nil).ProtoReflect().Descriptor().Fields()

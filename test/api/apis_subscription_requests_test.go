@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
@@ -78,37 +77,6 @@ func TestAGroupOwnsAnAPI(t *testing.T) {
 	s.Expect(409, "DELETE", "/admin/v1/groups/shop", nil)
 	tom.Expect(204, "DELETE", orders, nil)
 	assert.Equal(t, "group shop", tom.Expect(200, "POST", orders+"/undelete", nil).Field("owner"))
-}
-
-func TestANewVersionTakesOverTheSubscribers(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t)
-	stranger := s.createAPIDeveloper("kim")
-	for _, scope := range []string{"read", "write", "old"} {
-		s.create("scopes", object{"name": scope})
-	}
-	s.create("apis", object{"name": "v1", "sandbox": true, "operations": []object{{"path": "/*", "scopes": []string{"read", "write", "old"}}}})
-	s.create("apis", object{"name": "v2", "sandbox": true, "operations": []object{{"path": "/*", "scopes": []string{"read", "write"}}}})
-	stranger.Expect(201, "POST", "/admin/v1/apis", object{"name": "hers"})
-	for name, members := range map[string]object{
-		"all": {}, "reader": {"scopes": []string{"read", "old"}, "key_type": "SANDBOX"}, "blocked": {"state": "blocked"},
-		"asking": {"state": "requested"}, "decided": {},
-	} {
-		members["application"] = path.Base(s.createApp(name))
-		if s.subscribe("v1", members); name == "decided" {
-			s.subscribe("v2", object{"application": members["application"], "state": "blocked"})
-		}
-	}
-	stranger.Expect(403, "POST", "/admin/v1/apis/hers/subscribers", object{"from": "v1"})
-	assert.Equal(t, object{"copied": 3.0, "kept": 1.0}, s.Expect(200, "POST", "/admin/v1/apis/v2/subscribers", object{"from": "v1"}).JSON)
-	got := map[any][]any{}
-	for _, item := range s.Expect(200, "GET", "/admin/v1/subscriptions?api=v2", nil).JSON["items"].([]any) {
-		found := item.(object)
-		got[found["application_name"]] = []any{found["state"], found["key_type"], len(found["scopes"].([]any))}
-	}
-	require.Equal(t, map[any][]any{
-		"all": {"active", "PRODUCTION", 2}, "reader": {"active", "SANDBOX", 1}, "blocked": {"blocked", nil, 0}, "decided": {"blocked", nil, 0},
-	}, got)
 }
 
 func TestBothSidesOfARequestGetAMail(t *testing.T) {

@@ -165,9 +165,9 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 	}
 	h.checkAdmin("DELETE", "apis/confirmed/draft", nil, 204)
 	h.checkAdmin("DELETE", "apis/none/draft", nil, 404)
-	h.checkAdmin("POST", "apis", object{"name": "successor"}, 201)
-	h.checkAdmin("POST", "apis/successor/subscribers", object{"from": "confirmed"}, 200)
-	h.checkAdmin("POST", "apis/successor/subscribers", object{"from": "none"}, 400)
+	h.checkAdmin("POST", "apis/confirmed/versions", object{"name": "successor"}, 201)
+	h.checkAdmin("POST", "apis/confirmed/versions", object{}, 400)
+	h.checkAdmin("DELETE", "apis/successor", nil, 204)
 	h.checkAdmin("DELETE", "apis/confirmed", nil, 204)
 	keys := "/devportal/v1/applications/" + application + "/keys"
 	key := adminOf(h.t, h.node).Expect(201, "POST", keys, keyRequest("corp", "SANDBOX"))

@@ -15,7 +15,7 @@ func subscriptionActions() []action {
 		{1, (*world).removeKey}, {1, (*world).removeApplication}, {1, (*world).share}, {1, (*world).endShare}, {1, (*world).handOver},
 		{2, (*world).changeRoles}, {1, (*world).disableUser}, {1, (*world).enableUser}, {3, (*world).getForeignToken},
 		{4, (*world).addAPIKey}, {6, (*world).approveRequest}, {4, (*world).block}, {4, (*world).unblock},
-		{4, (*world).settleDraft},
+		{4, (*world).settleDraft}, {2, (*world).publishVersion},
 	}
 }
 
@@ -67,6 +67,33 @@ func (w *world) changePolicy() {
 	w.do(w.asAPIDeveloper("publisher"), "patchAPI", w.drawPolicy(a), a.name)
 }
 
+// publishVersion gives an API a successor, by its developer or by an administrator. It has an audience of its own, if any.
+func (w *world) publishVersion() {
+	const mostAPIs = 4 // each credential is tried at each
+	all := w.apisOf(w.in)
+	earlier := pick(w, where(all, func(*api) bool { return len(all) < mostAPIs }))
+	a := &api{
+		name: fmt.Sprintf("%s-v%d", earlier.name, len(all)), tenant: w.in,
+		hasAudience: earlier.hasAudience, policy: earlier.policy, hasSandbox: earlier.hasSandbox,
+	}
+	body := object{"name": a.name}
+	if a.hasAudience {
+		body["audience"] = a.name
+	}
+
+	if w.oneIn(2) {
+		w.tellChange("an administrator publishes %s as a new version of %s", a.name, earlier.name)
+		w.do(w.here().admin, "createAPIVersion", body, earlier.name)
+	} else {
+		w.tellChange("its developer publishes %s as a new version of %s", a.name, earlier.name)
+		w.do(w.asAPIDeveloper("publisher"), "createAPIVersion", body, earlier.name)
+		w.check()
+		w.tellChange("an administrator confirms %s", a.name)
+		w.do(w.here().admin, "confirmAPI", nil, a.name)
+	}
+	w.succeed(a, earlier)
+}
+
 // settleDraft ends a draft in one of the three ways.
 func (w *world) settleDraft() {
 	a := pick(w, where(w.apisOf(w.in), func(a *api) bool { return a.draft != nil }))
@@ -91,7 +118,13 @@ func (w *world) settleDraft() {
 func (w *world) learnIDs() {
 	for _, a := range w.apis {
 		for _, s := range where(a.subscriptions, func(s *subscription) bool { return s.id == "" }) {
-			query := form("api", a.name, "client_id", s.client.id, "key_manager", managerID(s.client.manager))
+			query := form("api", a.name)
+			if s.app != nil {
+				query.Set("application", s.app.id)
+			} else {
+				query.Set("client_id", s.client.id)
+				query.Set("key_manager", managerID(s.client.manager))
+			}
 			got := w.sites[a.tenant].admin.Send("GET", "/admin/v1/subscriptions?"+query.Encode(), nil)
 			items, _ := got.JSON["items"].([]any)
 			if len(items) != 1 {

@@ -49,7 +49,7 @@ var leftOut = map[string]string{
 		createUserStore createKerberosRealm createServiceProvider importAPI registerClient registerClientDCR
 		registerClient017 wso2CreateClient wso2CreateScope wso2CreateKeyManager createWSO2Application authorizeByForm
 		pushAuthorizationRequest putRegistrationPolicy putScopesAtKeyManager gatewayReportUsage gatewayRefreshKeys
-		gatewayReportRefusals copySubscriptions prepareApplicationKey
+		gatewayReportRefusals prepareApplicationKey
 		createOwnership patchOwnership deleteOwnership unlockUser unlockName`,
 
 	"It is another door to a change that an action makes": `tokenAtOldPath revokeAtOldPath

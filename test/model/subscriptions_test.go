@@ -53,6 +53,16 @@ func (a *api) confirm() {
 	}
 }
 
+// succeed makes a the new version of earlier. The subscriptions and blocks are copied, and go their own ways from then on.
+func (m *model) succeed(a, earlier *api) {
+	for _, s := range earlier.subscriptions {
+		copied := *s
+		copied.id = ""
+		a.subscriptions = append(a.subscriptions, &copied)
+	}
+	m.apis = append(m.apis, a)
+}
+
 // A holder is an application, or a client that has none.
 type holder struct {
 	app    *application
@@ -188,6 +198,20 @@ func subscriptionOf(h holder, a *api, isSandbox bool) string {
 		keyType = sandbox
 	}
 	return "the " + keyType + " subscription of " + h.String() + " to " + a.name + " in tenant " + a.tenant.name
+}
+
+// noteBroughtAudiences is for a new token that names no audience. Its scope read can bring those of the APIs that admit it, and
+// it then ends with its subscription there.
+func (m *model) noteBroughtAudiences(c *credential) {
+	if c.audience != nil {
+		return
+	}
+	for _, a := range where(m.apis, func(a *api) bool { return a.tenant == c.tenant && a.hasAudience && a.admits(c) }) {
+		isSandbox, holders := a.holdersOf(c)
+		for _, h := range holders {
+			c.perhaps = append(c.perhaps, subscriptionOf(h, a, isSandbox))
+		}
+	}
 }
 
 // setSubscription stores next. The tokens for the API's audience end if that locks them out, or takes their scope away.

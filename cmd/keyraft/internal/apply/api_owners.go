@@ -188,11 +188,14 @@ func (s *Step) awaitsOwner(steps map[identity]*Step) bool {
 	return isClient && client != nil && client.live == nil
 }
 
-// listAPIsOfScopes returns the steps of the APIs to which the scopes of an API belong, such as its earlier version. They must
-// come first, because the server compares the owners of the two.
-func (s *Step) listAPIsOfScopes(steps map[identity]*Step) (apis []*Step) {
+// listEarlierAPIs returns the steps of an API's earlier version, and of the APIs to which its scopes belong. They must
+// come first, because the server compares their owners.
+func (s *Step) listEarlierAPIs(steps map[identity]*Step) (apis []*Step) {
 	if s.doc == nil || s.kind.name != kindAPI {
 		return nil
+	}
+	if earlier := steps[identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "succeeds")}]; earlier != nil {
+		apis = append(apis, earlier)
 	}
 	for _, r := range s.kind.references {
 		for _, name := range collectTexts(s.finalMembers(), strings.Split(r.path, ".")) {

@@ -78,7 +78,7 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 		if s.awaitsOwner(byIdentity) {
 			later = append(later, s.postpone("owner"))
 		}
-		for _, api := range s.listAPIsOfScopes(byIdentity) {
+		for _, api := range s.listEarlierAPIs(byIdentity) {
 			visit(api)
 		}
 		for _, r := range s.kind.references {

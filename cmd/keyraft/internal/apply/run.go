@@ -45,6 +45,9 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if s.doc == nil {
 		return nil
 	}
+	if err := p.adoptCopiedSubscription(ctx, s); err != nil {
+		return err
+	}
 	if s.first != nil {
 		s.record = s.first.record
 	}

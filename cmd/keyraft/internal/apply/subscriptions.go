@@ -204,6 +204,28 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*s
 	return result, err
 }
 
+// adoptCopiedSubscription plans the creation of a subscription anew if an earlier step has copied it to a new version of its API.
+func (p *Plan) adoptCopiedSubscription(ctx context.Context, s *Step) error {
+	if s.kind.name != kindSubscription || s.Action != Create {
+		return nil
+	}
+	api := p.described[identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "api")}]
+	if api == nil || !api.IsChange() || api.doc.spec["succeeds"] == nil {
+		return nil
+	}
+
+	copied, err := p.cluster.read(ctx, s.target)
+	if err != nil || copied == nil {
+		return err
+	}
+	s.live = copied
+	if err := p.resetUnnamed(ctx, s); err != nil {
+		return err
+	}
+	s.Changes = s.doc.compare(copied.members)
+	return nil
+}
+
 // checkSubscriptions spares blocks, and notes what a reader of the files would not expect.
 func (p *Plan) checkSubscriptions(context.Context, *Folder) error {
 	for _, s := range p.Steps {

@@ -12,7 +12,7 @@ import (
 
 // newAPICommand builds "keyraft api", which manages the APIs that gateways protect.
 func newAPICommand(c console, dial dialer) *cobra.Command {
-	cmd := resourceKind{
+	kind := resourceKind{
 		noun: "API", use: "api", path: "/admin/v1/apis",
 		schema:  admin.APIMembers{},
 		example: "orders --context /orders --key-manager resident --key-manager okta --operation \"GET /{id}=orders:read\"",
@@ -20,6 +20,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
 			{"scope", "scopes", "scopes that every request to an MCP server requires", true},
 			{"version", "version", "API version; replaces {version} in the context", false},
+			{"succeeds", "succeeds", "earlier version, whose subscriptions and blocks are copied once", false},
 			{"context", "context", "path below which the API is served, such as /orders", false},
 			{"description", "description", "text for the catalogue, in Markdown", false},
 			{"contact-name", "contact_name", "whom developers can ask", false},
@@ -44,8 +45,37 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		},
 		warning: "Gateways will refuse every token for this API.",
 		flags:   addAPIFlags, more: setAPIFields, changesAccess: true, nextStep: suggestSubscription, notice: suggestConfirmation,
-	}.buildCommand(dial)
-	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIConfirmCommand(dial), newAPIWithdrawCommand(dial))
+	}
+	cmd := kind.buildCommand(dial)
+	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIVersionCommand(kind, dial), newAPIConfirmCommand(dial), newAPIWithdrawCommand(dial))
+	return cmd
+}
+
+// newAPIVersionCommand builds "keyraft api new-version", which has the flags of "keyraft api create".
+func newAPIVersionCommand(kind resourceKind, dial dialer) *cobra.Command {
+	kind.fields = slices.DeleteFunc(slices.Clone(kind.fields), func(f resourceFlag) bool { return f.field == "succeeds" })
+	cmd := &cobra.Command{
+		Use: "new-version API NEW-NAME", Short: "Publish a new version of an API, with its settings and subscribers",
+		Long: `Publish a new version of an API. It gets the settings, operations and document of the old one,
+except those that you give here, and needs a context of its own. The subscriptions and blocks
+are copied once, when it comes into force. The old version and its callers stay as they are.`,
+		Example: "  keyraft api new-version orders orders-v2 --version v2 --context /v2/orders --backend http://orders-v2.internal",
+		Args:    requireArgs("API", "NEW-NAME"),
+	}
+	kind.addWriteFlags(cmd)
+	cmd.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+		members, err := kind.buildBody(cmd)
+		if err != nil {
+			return err
+		}
+		members["name"] = args[1]
+
+		r := admin.Request{Method: "POST", Path: kind.itemPath(args[0]) + "/versions", Body: members}
+		if err := kind.review(cmd.Context(), api, args[1], r, ""); err != nil {
+			return err
+		}
+		return api.run(cmd.Context(), r, kind.printRecord)
+	})
 	return cmd
 }
 

@@ -64,6 +64,7 @@ hand stays. An administrator's import stops at an API that belongs to a develope
 	addAccessFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&body.Name, "name", "", "name of the API; by default, it is made from the document's title")
+	f.StringVar(&body.Succeeds, "succeeds", "", "earlier version, whose subscribers it gets, and the settings that the document lacks")
 	f.StringVar(&body.Context, "context", "", "path below which the API is served, instead of the document's")
 	f.StringVar(&body.Address, "address", "", "URL that the catalogue shows, instead of the document's")
 	f.StringSliceVar(&body.Audience, "audience", nil, "accepted token audiences")

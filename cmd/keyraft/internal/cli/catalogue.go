@@ -119,9 +119,12 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 // suggestSubscription returns the next step after the creation of an API that admits nobody yet, or "".
 func suggestSubscription(answer json.RawMessage) string {
 	var created struct {
-		Name, Subscription string
+		Name, Subscription, Succeeds string
 	}
-	if json.Unmarshal(answer, &created) != nil || created.Subscription == "" || created.Subscription == "open" {
+	if json.Unmarshal(answer, &created) != nil || created.Succeeds != "" {
+		return ""
+	}
+	if created.Subscription == "" || created.Subscription == "open" {
 		return ""
 	}
 	name := "NAME"

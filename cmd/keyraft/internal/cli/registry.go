@@ -181,13 +181,7 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		example = "  keyraft " + g.commandName() + " update " + g.example
 	}
 	cmd := &cobra.Command{Use: verb + " NAME", Short: short, Example: example, Args: requireArgs("NAME")}
-	for _, m := range g.fields {
-		m.add(cmd)
-	}
-	cmd.Flags().StringArray("set", nil, setHelp)
-	if g.flags != nil {
-		g.flags(cmd)
-	}
+	g.addWriteFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		members, err := g.buildBody(cmd)
 		if err != nil {
@@ -217,6 +211,16 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		return err
 	}
 	return cmd
+}
+
+func (g resourceKind) addWriteFlags(cmd *cobra.Command) {
+	for _, m := range g.fields {
+		m.add(cmd)
+	}
+	cmd.Flags().StringArray("set", nil, setHelp)
+	if g.flags != nil {
+		g.flags(cmd)
+	}
 }
 
 // buildBody builds the request body from all flags that were given.

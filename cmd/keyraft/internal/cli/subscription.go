@@ -29,7 +29,7 @@ func newSubscriptionCommand(dial dialer) *cobra.Command {
 	cmd := newParentCommand("subscription", "Decide or ask who may call an API", "  keyraft subscription list --state requested",
 		newSubscriptionCreateCommand(dial), newSubscriptionRequestCommand(dial), newSubscriptionApproveCommand(dial),
 		newSubscriptionDeclineCommand(dial), newSubscriptionUpdateCommand(dial), newSubscriptionUnblockCommand(dial),
-		newSubscriptionCopyCommand(dial), newSubscriptionResetCommand(dial),
+		newSubscriptionResetCommand(dial),
 		newSubscriptionBlockCommand(dial), newSubscriptionDeleteCommand(dial), newSubscriptionListCommand(dial))
 	cmd.Long = `A subscription lets an application, or a client that has none, call an API. It gives the
 application's keys the API's scopes: by default all that are not assigned_only.
@@ -378,19 +378,6 @@ func newSubscriptionResetCommand(dial dialer) *cobra.Command {
 			}
 			return x.run(ctx, admin.ResetSubscriptionCount(x.stored.ID), asResult("the count starts again at zero"))
 		})
-}
-
-func newSubscriptionCopyCommand(dial dialer) *cobra.Command {
-	return &cobra.Command{
-		Use: "copy FROM TO", Short: "Let an API take over the subscribers of another, such as its earlier version", Args: requireArgs("FROM", "TO"),
-		Long: `Let an API take over the subscribers of another, such as its earlier version. Each gets the keys
-and scopes that it has there, and blocks come along. Subscriptions that exist stay as they are.`,
-		Example: "  keyraft subscription copy orders orders-v2",
-		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			call := admin.CopySubscriptions(args[1], admin.SubscriptionCopy{From: args[0]})
-			return subscriptionChange{api: api}.write(cmd.Context(), call.Untyped(), "", asObject)
-		}),
-	}
 }
 
 func newSubscriptionBlockCommand(dial dialer) *cobra.Command {

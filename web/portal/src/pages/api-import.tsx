@@ -7,7 +7,7 @@ import { AccessChanges } from '../parts/access-changes'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { Failure, Page, Rows, Section, Submit, useAct } from '../parts/parts'
-import { ListPicker } from '../parts/picker'
+import { ListPicker, Picker } from '../parts/picker'
 import { useText } from '../text/text'
 import { apiList } from './api-access'
 
@@ -29,7 +29,7 @@ export const APIImport = () => {
   const [file, setFile] = useState<File | null>(null)
   const query = new URLSearchParams(useSearch())
   const form = useForm({
-    name: query.get('name') ?? '', context: '', audience: [] as string[], schemes: [] as string[], key_managers: [] as string[], overwrite: false,
+    name: query.get('name') ?? '', succeeds: '', context: '', audience: [] as string[], schemes: [] as string[], key_managers: [] as string[], overwrite: false,
   })
   const settings = JSON.stringify(form.values)
   const preview = useAct(async (file: File) => {
@@ -37,7 +37,7 @@ export const APIImport = () => {
     const body: Import = { ...form.values, owner, schemes: Object.fromEntries(form.values.schemes.map(schemeOf)), document: await file.text() }
     return { file, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
   }, [])
-  const save = useAct((body: Import) => call('post', '/admin/v1/api-imports', { body }), ['apis', 'scopes', 'roles'], (report) => go(`/apis/${idOf(report.name)}`))
+  const save = useAct((body: Import) => call('post', '/admin/v1/api-imports', { body }), ['apis', 'scopes', 'roles', 'subscriptions'], (report) => go(`/apis/${idOf(report.name)}`))
   // Only what the user has seen can be imported.
   const seen = preview.data?.file === file && preview.data?.settings === settings ? preview.data : undefined
   return (
@@ -50,6 +50,7 @@ export const APIImport = () => {
               <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
               <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
             </SimpleGrid>
+            <Picker of="apis" label={t('apis.succeeds')} description={t('apis.succeeds_help')} {...form.pick('succeeds')} />
             <TagsInput label={t('apis.audience')} placeholder="https://api.example.com/orders" {...form.pick('audience')} />
             <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />
             <TagsInput label={t('import.schemes')} description={t('import.schemes_help')} {...form.pick('schemes')} />

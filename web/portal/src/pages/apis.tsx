@@ -23,6 +23,7 @@ import { count, useText } from '../text/text'
 import { aboutBody, AboutFields, aboutOf, accessBody, AccessFields, accessOf, apiList, OwnerOnly, Policy, Yours } from './api-access'
 import { AddressFields, BackendFields, backendOf, Confirmation, Unconfirmed } from './api-backend'
 import { APIImport } from './api-import'
+import { NewVersion } from './api-version'
 import { MCPForm, Setup } from './mcp'
 
 const lists = ['apis'] as const
@@ -88,6 +89,7 @@ const One = ({ id }: { id: string }) => {
         <Button component={Link} href={`/explain?${new URLSearchParams({ api: name })}`} variant="light">{t('apis.try')}</Button>
         {developer && a.enabled && !a.unconfirmed && <Button component={Link} href={entryPage(name)} variant="light">{t('catalogue.view')}</Button>}
         {owns(a) && <>
+          <NewVersion of={a} />
           <Toggle enabled={a.enabled} title={name} changes={lists} set={(enabled) => call('patch', '/admin/v1/apis/{id}', { path, body: { enabled } })}
             text={<>{t('apis.delete_help')}<AccessPreview of={['disable', id]} ask={() => tryCall('patch', '/admin/v1/apis/{id}', { path, body: { enabled: false } })} /></>} />
           <Delete toBin back={apiList} title={name} word={name} changes={['apis', 'subscriptions']} act={() => call('delete', '/admin/v1/apis/{id}', { path })}
@@ -98,6 +100,7 @@ const One = ({ id }: { id: string }) => {
       facts={[
         [t('apis.address'), a.address], [t('apis.backend_url'), a.backend], [t('apis.sandbox_backend'), a.sandbox_backend],
         [t('apis.context'), a.context], [t('cluster.version'), a.version], [t('catalogue.audience'), a.audience?.join(', ')],
+        [t('apis.succeeds'), a.succeeds && refs('apis', [a.succeeds])],
         [t('managers.title'), <Managers of={a} />], [t('subs.policy'), <Policy of={a} />], [t('subs.sandbox'), t(a.sandbox ? 'common.yes' : 'common.no')],
         [t('catalogue.visibility'), a.visibility === 'roles' ? refs('roles', a.visible_roles) : t(`catalogue.visibility.${a.visibility ?? 'all'}`)],
         [t('plans.title'), a.plans?.map((plan) => (plan === a.default_plan ? `${plan} (${t('plans.is_default')})` : plan)).join(', ')],

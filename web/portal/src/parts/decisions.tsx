@@ -42,7 +42,6 @@ export const Decisions = ({ api }: { api?: string }) => {
   const t = useText()
   const waiting = useWaiting(api)
   const [adding, setAdding] = useState(false)
-  const [copying, setCopying] = useState(false)
   const [receipt, setReceipt] = useState<Revocation>()
   const ofAPI: Column<Subscription> = { head: t('api_keys.api'), cell: (s) => <Ref of="apis" value={s.api} /> }
   const columns: Column<Subscription>[] = [
@@ -59,14 +58,10 @@ export const Decisions = ({ api }: { api?: string }) => {
       {waiting.data && waiting.data.length > 0 && (
         <Section title={t('subs.waiting')}><Rows rows={waiting.data.toSorted((a, b) => a.updated_at - b.updated_at)} rowKey={(s) => s.id} columns={columns} /></Section>
       )}
-      <Section title={t('subs.decided')} actions={<>
-        {api && <Button size="xs" variant="light" onClick={() => setCopying(true)}>{t('subs.copy')}</Button>}
-        <Button size="xs" variant="light" onClick={() => setAdding(true)}>{t('subs.new')}</Button>
-      </>}>
+      <Section title={t('subs.decided')} actions={<Button size="xs" variant="light" onClick={() => setAdding(true)}>{t('subs.new')}</Button>}>
         <Listing of={['subscriptions', 'decided', api]} ask={(page, signal) => listDecided(api, page, signal)} search={t('common.search_names')} rowKey={(s) => s.id} empty={t('subs.empty')} columns={columns} />
       </Section>
       {receipt && <Receipt of={receipt} waiting={false} />}
-      {copying && api && <Copy to={api} onClose={() => setCopying(false)} />}
       {adding && <New api={api} report={setReceipt} onClose={() => setAdding(false)} />}
     </>
   )
@@ -150,26 +145,6 @@ const Usage = ({ of: s, title, onClose }: { of: Subscription; title: string; onC
           <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate(undefined)}>{t('plans.reset')}</Button>
         </Group>
       )}
-    </Dialog>
-  )
-}
-
-/** Copy lets an API take over the subscribers of another. */
-const Copy = ({ to, onClose }: { to: string; onClose: () => void }) => {
-  const t = useText()
-  const owns = useOwns()
-  const form = useForm({ from: '' })
-  const findOther = finder((r) => call('get', '/admin/v1/apis', r), (a) => (owns(a) && a.name !== to ? { value: a.name, name: a.name } : []))
-  const copy = useAct(() => call('post', '/admin/v1/apis/{id}/subscribers', { path: { id: idOf(to) }, body: form.values }), subscriptionLists, onClose, 'notice.done')
-  return (
-    <Dialog opened title={t('subs.copy')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); copy.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          <Picker of="apis" find={findOther} label={t('subs.copy_from')} description={t('subs.copy_help')} required data-autofocus {...form.pick('from')} />
-          {form.values.from && <AccessPreview of={['copy', to, form.values.from]} ask={() => tryCall('post', '/admin/v1/apis/{id}/subscribers', { path: { id: idOf(to) }, body: form.values })} />}
-          <Submit error={form.rest} busy={copy.isPending} label={t('subs.copy')} />
-        </Stack>
-      </form>
     </Dialog>
   )
 }

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestANewVersionIsOneCommand(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	ann.line(0, "api create orders --context /orders/{version} --version v1 --audience urn:orders")
+	root.line(0, "api confirm orders")
+	ann.line(0, "subscription create orders --client-id of-ann")
+
+	ann.line(0, "api new-version orders orders-v2 --version v2").says("urn:orders", "keyraft api confirm orders-v2")
+	root.line(0, "api confirm orders-v2").says("succeeds: orders")
+	ann.line(0, "subscription list --api orders-v2").says("of-ann")
+}
+
+func TestANewVersionIsOneFieldInAFile(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	first := joinDocuments("{kind: Owner, name: shop}", "{kind: API, name: v1}", "{kind: Plan, name: gold}",
+		"{kind: Application, name: Shop}", "{kind: Subscription, spec: {api: v1, application: Shop}}",
+		"{kind: Application, name: Till}", "{kind: Subscription, spec: {api: v1, application: Till}}")
+	root.apply(0, first)
+
+	second := joinDocuments(first, "{kind: API, name: a2, spec: {succeeds: v1, plans: [gold]}}",
+		"{kind: Subscription, spec: {api: a2, application: Till, plan: gold}}")
+	root.apply(0, second, "--prune")
+	root.apply(0, second, "--prune").says("the cluster matches the files")
+	root.line(0, "subscription list --api a2").says("Shop", "Till")
+	root.line(0, "subscription list --api a2 --application Till --output json").says(`"plan": "gold"`)
+
+	root.line(0, "subscription delete a2 --application Shop --yes")
+	exported := root.line(0, "export --kind Plan,Application,API,Subscription").out
+	assert.Contains(t, exported, "succeeds: v1")
+	other := startWatchedNode(t).newEnv(t)
+	other.shortenOpenAPI(t)
+	other.apply(0, exported)
+	assert.Equal(t, exported, other.line(0, "export --kind Plan,Application,API,Subscription").out)
+}

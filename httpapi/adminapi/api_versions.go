@@ -1,0 +1,213 @@
+package adminapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+)
+
+func (a *api) apiVersionEndpoint() endpoint {
+	return endpoint{
+		method: "POST", path: apisPath + "/{id}/versions", tenanted: true, idempotent: true, apiScope: true, maxBody: maxAPIBody,
+		serve: a.createAPIVersion,
+	}
+}
+
+// createAPIVersion creates an API that succeeds the one in the path. The request is a merge patch for a copy of that one.
+func (a *api) createAPIVersion(r *request) error {
+	earlier, err := r.pathAPI()
+	if err != nil {
+		return err
+	}
+	documentation, err := r.view.APIDocumentation(r.tenant, earlier.GetName())
+	if err != nil {
+		return err
+	}
+	if !r.mayDecideFor(earlier.GetName()) {
+		return errNotYourVersion
+	}
+
+	var sent access.Document
+	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {
+		return err
+	}
+	members, err := planNextVersion(r.view, earlier, sent)
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(members)
+	if err != nil {
+		return err
+	}
+	r.Request.SetBodyRaw(body)
+
+	apis := apiCollection(r)
+	putPlain := apis.put
+	apis.put = func(tenant string, in *row[apiBody], expect uint64) command.Command {
+		c := putPlain(tenant, in, expect).(*command.PutAPI)
+		c.Api.LastImport = earlier.GetLastImport()                    // so that an import tells what was changed by hand
+		if proto.Size(c)+proto.Size(documentation) < command.MaxAPI { // otherwise it needs an import of its own
+			c.Documentation = documentation
+		}
+		return c
+	}
+	return apis.handleCreate(a, r)
+}
+
+var errNotYourVersion = httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "succeeds",
+	"only the owner of an API can publish a new version of it; ask an administrator")
+
+// copyForNextVersion returns the settings that a new version takes from an API. These are the ones in force, so that an
+// administrator's copy confirms nothing.
+func copyForNextVersion(v *state.View, earlier *state.API) (apiBody, error) {
+	if earlier.GetUnconfirmed() {
+		return apiBody{}, conflictError("conflict", "", "the API %s is not confirmed yet; change it, or have it confirmed", earlier.GetName())
+	}
+
+	body := apiBodyOf(v, earlier)
+	body.Succeeds = earlier.GetName()
+	body.Enabled = nil
+	body.Warnings = nil
+	return body, nil
+}
+
+// planNextVersion returns the members of a new version: those that were sent, and else those of the earlier one. Its context and
+// its address follow its version, if they had the earlier one's.
+func planNextVersion(v *state.View, earlier *state.API, sent access.Document) (access.Document, error) {
+	var version, path, succeeds string
+	_ = json.Unmarshal(sent["version"], &version) // the creation refuses other types
+	_ = json.Unmarshal(sent["context"], &path)
+	_ = json.Unmarshal(sent["succeeds"], &succeeds)
+	if sent["succeeds"] != nil && succeeds != earlier.GetName() {
+		return nil, invalidField("succeeds", "a new version succeeds the API that it is made from; leave this out")
+	}
+
+	body, err := copyForNextVersion(v, earlier)
+	if err != nil {
+		return nil, err
+	}
+	body.Version = cmp.Or(version, body.Version)
+	body.Context = cmp.Or(path, replaceSegment(body.Context, earlier.GetVersion(), body.Version))
+	if earlier.IsMCP() && earlier.GetContext() == contextOf(earlier.GetAudience()[0]) {
+		body.Context = "" // it follows the new address
+	}
+
+	before := earlier.ExpandedContext()
+	after := (&state.API{Context: body.Context, Version: body.Version}).ExpandedContext()
+	if host, hasContext := strings.CutSuffix(strings.TrimSuffix(body.Address, "/"), before); hasContext && body.Address != "" {
+		body.Address = host + after
+	} else {
+		body.Address = "" // the catalogue would send its callers to the earlier version
+	}
+
+	copied, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	merged, err := mergePatch(copied, sent)
+	if err != nil {
+		return nil, err
+	}
+	var members access.Document
+	err = json.Unmarshal(merged, &members)
+	return members, err
+}
+
+func replaceSegment(path, old, next string) string {
+	segments := strings.Split(path, "/")
+	if i := slices.Index(segments, old); i > 0 && old != "" {
+		segments[i] = next
+	}
+	return strings.Join(segments, "/")
+}
+
+// findPredecessor returns the API that s succeeds, or nil.
+func findPredecessor(v *state.View, s *state.API) *state.API {
+	if s.GetSucceeds() == "" {
+		return nil
+	}
+	earlier, _ := v.API(s.GetTenant(), s.GetSucceeds()) // it may have been deleted
+	return earlier
+}
+
+// checkSuccession validates the member succeeds. old is the caller's version of the stored API, or nil.
+func (r *request) checkSuccession(name string, old *state.API, in *apiBody) error {
+	if in.Succeeds == "" && findPredecessor(r.view, old) == nil { // the caller has not seen the name of a deleted one
+		in.Succeeds = old.GetSucceeds()
+	}
+	isKept := in.Succeeds == old.GetSucceeds()
+	if in.Succeeds == "" || isKept && !old.AwaitsSubscribers() {
+		return nil
+	}
+
+	earlier, err := r.view.API(r.tenant, in.Succeeds[:min(len(in.Succeeds), maxNameLength+1)])
+	switch {
+	case errors.Is(err, state.ErrNotFound) && isKept:
+		return nil
+	case errors.Is(err, state.ErrNotFound), in.Succeeds == name:
+		return invalidField("succeeds", "there is no other API %q; name the earlier version, or none", access.SanitizeName(in.Succeeds))
+	case err != nil:
+		return err
+	case !isKept && !r.mayDecideFor(in.Succeeds):
+		return errNotYourVersion
+	case takesRequestsOf(in.toRecord(r.tenant, name), earlier):
+		return invalidField("context", "the earlier version %s is served there; give the new one a context of its own", earlier.GetName())
+	}
+	return nil
+}
+
+// takesRequestsOf reports whether two APIs have the same context, and no addresses that could tell them apart.
+func takesRequestsOf(next, earlier *state.API) bool {
+	if next.GetContext() == "" || earlier.GetContext() == "" || next.ExpandedContext() != earlier.ExpandedContext() {
+		return false
+	}
+	if next.IsMCP() && earlier.IsMCP() {
+		return len(earlier.AudiencesBeyond(next)) < len(earlier.AudiencesInForce())
+	}
+	return next.GetAddress() == "" || earlier.GetAddress() == "" || next.GetAddress() == earlier.GetAddress()
+}
+
+// warnOfComingVersion is warnOfLostTerms for an API that has yet to get its subscribers.
+func warnOfComingVersion(v *state.View, stored *state.API) []string {
+	if written := stored.AsWritten(); written.AwaitsSubscribers() {
+		return warnOfLostTerms(v, written)
+	}
+	return nil
+}
+
+// warnOfLostTerms returns what the subscribers that a new version takes over will have otherwise there.
+func warnOfLostTerms(v *state.View, next *state.API) (warnings []string) {
+	earlier := findPredecessor(v, next)
+	if earlier == nil {
+		return nil
+	}
+
+	lost := slices.DeleteFunc(slices.Clone(earlier.GetPlans()), func(plan string) bool { return slices.Contains(next.GetPlans(), plan) })
+	instead := "no limit"
+	if next.GetDefaultPlan() != "" {
+		instead = "the plan " + next.GetDefaultPlan()
+	}
+	if len(lost) > 0 {
+		warnings = append(warnings, fmt.Sprintf("plans: subscribers who have %s at %s have %s here; offer their plans too",
+			strings.Join(lost, " or "), earlier.GetName(), instead))
+	} else if earlier.GetDefaultPlan() != "" && earlier.GetDefaultPlan() != next.GetDefaultPlan() {
+		warnings = append(warnings, fmt.Sprintf("default_plan: subscribers who have the default %s at %s have %s here",
+			earlier.GetDefaultPlan(), earlier.GetName(), instead))
+	}
+
+	if earlier.GetSandbox() && !next.GetSandbox() {
+		warnings = append(warnings, fmt.Sprintf("sandbox: sandbox keys work only at %s, until this has a sandbox too", earlier.GetName()))
+	}
+	return warnings
+}
