@@ -3376,6 +3376,8 @@ paths:
         - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
         required: true
         content:
@@ -3401,6 +3403,8 @@ paths:
         - $ref: '#/components/parameters/ClientIdOrUrl'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
         required: true
         content:
@@ -3430,7 +3434,10 @@ paths:
         - $ref: '#/components/parameters/Purge'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
       responses:
+        '200': {$ref: '#/components/responses/AccessChanged'}
         '204': {$ref: '#/components/responses/Deleted'}
         <<: *delete-problems
   /admin/v1/clients/{id}/undelete:
@@ -7059,6 +7066,8 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
         required: true
         content:
@@ -7084,6 +7093,8 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
         required: true
         content:
@@ -7716,8 +7727,11 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
         - {name: force, in: query, description: Delete the role even if a scope or group refers to it. Such a scope stays restricted, schema: {type: boolean}}
       responses:
+        '200': {$ref: '#/components/responses/AccessChanged'}
         '204': {$ref: '#/components/responses/Deleted'}
         <<: *delete-problems
   /admin/v1/groups:
@@ -7793,6 +7807,8 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
         - $ref: '#/components/parameters/ConfirmLockout'
       requestBody:
         required: true
@@ -7819,6 +7835,8 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
         - $ref: '#/components/parameters/ConfirmLockout'
       requestBody:
         required: true
@@ -7845,8 +7863,11 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
         - $ref: '#/components/parameters/ConfirmLockout'
       responses:
+        '200': {$ref: '#/components/responses/AccessChanged'}
         '204': {$ref: '#/components/responses/Deleted'}
         <<: *delete-problems
   /admin/v1/audit:
@@ -8075,6 +8096,8 @@ paths:
         - $ref: '#/components/parameters/ConfirmOperatorLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
         required: true
         content:
@@ -8103,6 +8126,8 @@ paths:
         - $ref: '#/components/parameters/ConfirmOperatorLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
+        - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
         required: true
         content:
@@ -8849,6 +8874,7 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -8872,6 +8898,7 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -8901,7 +8928,9 @@ paths:
         - $ref: '#/components/parameters/Purge'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
       responses:
+        '200': {$ref: '#/components/responses/AccessChanged'}
         '204': {$ref: '#/components/responses/Deleted'}
         <<: *delete-problems
   /devportal/v1/applications/{id}/undelete:
@@ -9099,6 +9128,7 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/KeyId'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
       requestBody:
         required: true
         content:
@@ -9125,7 +9155,9 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/KeyId'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
       responses:
+        '200': {$ref: '#/components/responses/AccessChanged'}
         '204':
           description: Deleted in Keyraft and at the key manager
           headers: *no-store
@@ -9598,6 +9630,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/DryRun'
         - $ref: '#/components/parameters/WaitGateways'
         - $ref: '#/components/parameters/Timeout'
       responses:
@@ -14299,7 +14332,7 @@ components:
       properties:
         loses: {$ref: '#/components/schemas/AccessChangeList'}
         gains: {$ref: '#/components/schemas/AccessChangeList'}
-        needs_confirmation: {type: boolean, description: 'Somebody loses an API, other than by a block or by disabling the API or a key manager. The command line then needs `--yes`'}
+        needs_confirmation: {type: boolean, description: 'Somebody may lose an API, other than by a block or because something is disabled. The command line then needs `--yes`'}
         incomplete: {type: boolean, description: There were too many callers to compare them all}
     AccessChangeList:
       type: object
@@ -14322,10 +14355,13 @@ components:
         application_name: {type: string}
         client_id: {type: string}
         key_manager: {type: string}
+        anonymous: {type: boolean, description: It stands for all who call public operations without a credential}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'If it has keys of both types, and only those of one lose'}
+        setting: {type: string, description: 'With `api_changed`, `key_manager_changed`, `caller_changed` or `tenant_changed`: the first setting that may hit it. Nobody can tell whether it does'}
         reason:
           type: string
           description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `audience_shared`, another API with its audience does not admit it
-          enum: [api_deleted, api_disabled, key_manager_disabled, key_manager_refused, api_keys_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, audience_shared, operation_refused]
+          enum: [api_deleted, api_disabled, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, audience_shared, operation_refused, caller_deleted, caller_disabled, limit_lowered, api_changed, key_manager_changed, caller_changed, tenant_changed]
         operation: {type: string, description: 'The first operation that it loses or gains, unless that is the whole API'}
         audience: {type: string, description: 'The audience that it now needs, or whose tokens it loses or gains'}
 

@@ -215,9 +215,10 @@ func (l *life) askForAudience(ctx context.Context, call TrialCall) bool {
 	return change != nil
 }
 
-// tryDefaultAudience gives the API's audience to tokens without one.
+// tryDefaultAudience gives the API's audience to tokens without one. That moves all of them to one API, so the check does not choose
+// the audience by itself.
 func (l *life) tryDefaultAudience(ctx context.Context, s sample, call TrialCall) {
-	if len(call.Audience) == 0 {
+	if len(l.in.Audience) == 0 {
 		return
 	}
 	l.tryChange(ctx, patch{"default_audience": union(l.draft.GetDefaultAudience(), call.Audience[:1])}, func() bool {
@@ -267,6 +268,10 @@ func (l *life) adviseOnCall(call TrialCall, refusal Verdict) (fix, command strin
 		return "let the server write the user's sub and auth_time into her access tokens, or into its introspection response", ""
 	case gateway.WrongAudience:
 		own := recipientsOf(refusal.Claims)
+		if len(own) == 0 && len(l.in.Audience) == 0 {
+			return "let the server put the API's audience into its tokens, or name the audience that its tokens without one shall have",
+				l.checkAgain(`--audience "$AUDIENCE"`)
+		}
 		if len(own) == 0 || len(l.apis) == 0 {
 			return "let the server put the API's audience into its tokens; until then, only an API without one takes them", ""
 		}

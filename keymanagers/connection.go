@@ -52,7 +52,7 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 		settings[f.Name] = values
 		s := &state.ConnectorSetting{Name: f.Name, Values: values}
 		if f.Secret {
-			if s.Sealed, err = r.seal(v, m, f.Name, values); err != nil {
+			if s.Sealed, err = r.sealUnlessKept(v, old, m, f.Name, values); err != nil {
 				return err
 			}
 			s.Values = nil

@@ -117,3 +117,17 @@ func (r *Registry) seal(v *state.View, m *state.KeyManager, field string, values
 	sealed, err := r.boundSecrets().Seal(v, sealLabel(m, field), r.secretDestination(m), plain)
 	return []byte(sealed), err
 }
+
+// sealUnlessKept returns the stored form of a secret that stays as it is, for the same servers, so that the record shows no change.
+// It seals any other. old may be nil.
+func (r *Registry) sealUnlessKept(v *state.View, old, m *state.KeyManager, field string, values []string) ([]byte, error) {
+	stored := settingOf(old, field)
+	if stored == nil || !r.secretDestination(old).IsSubsetOf(r.secretDestination(m)) {
+		return r.seal(v, m, field, values)
+	}
+
+	if kept, err := r.open(v, m, stored); err == nil && slices.Equal(kept, values) {
+		return stored.GetSealed(), nil
+	}
+	return r.seal(v, m, field, values)
+}

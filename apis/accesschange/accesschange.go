@@ -1,7 +1,8 @@
 // Package accesschange finds the applications and clients that lose or gain an API by a series of writes (ADR 42).
 //
-// It asks package policy and the gateways' rules about the state before and after them, and so has no rules of its own. It knows
-// what a caller could do, and not what it does. Users are left out: a client counts with what any of its users could have.
+// It asks package policy and the gateways' rules about the state before and after them. It knows what a caller could do, and not
+// what it does, so where the effect of a setting cannot be worked out, it lists all who may be hit. Users are left out: a client
+// counts with what any of its users could have.
 package accesschange
 
 import (
@@ -30,17 +31,30 @@ const (
 	managerDisabled    = "key_manager_disabled"
 	managerRefused     = "key_manager_refused"
 	apiKeysRefused     = "api_keys_refused"
+	tokensRefused      = "tokens_refused"
 	audienceChanged    = "audience_changed"
 	audienceRestricted = "audience_restricted"
 	audienceShared     = "audience_shared" // another API with the audience does not admit the caller
 	operationRefused   = "operation_refused"
+	callerDeleted      = "caller_deleted"
+	callerDisabled     = "caller_disabled"
+	limitLowered       = "limit_lowered"
+
+	// With these, the caller may be hit by a changed setting.
+	apiChanged     = "api_changed"
+	managerChanged = "key_manager_changed"
+	callerChanged  = "caller_changed"
+	tenantChanged  = "tenant_changed"
 )
+
+// urgentReasons need no confirmation, since nothing must delay somebody who shuts a caller out.
+var urgentReasons = []string{apiDisabled, managerDisabled, callerDisabled, string(subscription.IsBlocked)}
 
 // Report is the result of Find, in the form of the admin API.
 type Report struct {
 	Loses List `json:"loses"`
 	Gains List `json:"gains"`
-	// NeedsConfirmation is true if somebody loses an API, other than by a block or by disabling it or a key manager.
+	// NeedsConfirmation is true if somebody may lose an API, other than by a block or because something is disabled.
 	NeedsConfirmation bool `json:"needs_confirmation"`
 	Incomplete        bool `json:"incomplete"` // there were too many callers to compare them all
 }
@@ -60,6 +74,7 @@ type Entry struct {
 	ApplicationName string `json:"application_name,omitempty"`
 	ClientID        string `json:"client_id,omitempty"`
 	KeyManager      string `json:"key_manager,omitempty"`
+	Anonymous       bool   `json:"anonymous,omitempty"` // it stands for all who call public operations without a credential
 	change
 }
 
@@ -68,6 +83,8 @@ type change struct {
 	Reason    string `json:"reason,omitempty"`    // only of a loss
 	Operation string `json:"operation,omitempty"` // the first of those concerned
 	Audience  string `json:"audience,omitempty"`
+	Setting   string `json:"setting,omitempty"`  // the first of those that may hit the caller
+	KeyType   string `json:"key_type,omitempty"` // if the caller has keys of both types, and only those of one lose
 }
 
 // Reader is who gets the report. Unless she is an administrator, she sees only the subscribers of her own APIs, and the
@@ -97,6 +114,7 @@ func Find(ctx context.Context, before, after *state.View, writes *Writes, reader
 		switch err := x.run(written[tenant]); {
 		case errors.Is(err, errTooMany):
 			report.Incomplete = true
+			report.NeedsConfirmation = report.NeedsConfirmation || report.Loses.Count == 0
 			return report, nil
 		case err != nil:
 			return nil, err
@@ -115,13 +133,16 @@ type comparison struct {
 	report        *Report
 	budget        *int
 	before, after *side
+	managerRisks  map[uint64]string
 
 	questions map[string]*question // by API
 	callers   map[string][]caller  // by holder
 	everybody map[string][]caller  // the clients of all holders; nil until they are needed
+	apis      []*state.API         // all that exist before the writes; nil until they are needed
 }
 
 func (x *comparison) run(written []subject) error {
+	x.managerRisks = findManagerRisks(x.before, x.after)
 	for _, s := range written {
 		if err := x.ask(s); err != nil {
 			return err
@@ -144,26 +165,74 @@ func (x *comparison) compareAPI(name string, q *question) error {
 	if err != nil {
 		return err
 	}
+
 	for _, holder := range holders {
 		if *x.budget--; *x.budget < 0 {
 			return errTooMany
 		}
-		callers, err := x.callersAt(pair, holder)
-		if err := cmp.Or(err, x.ctx.Err()); err != nil {
+		if err := x.ctx.Err(); err != nil {
 			return err
 		}
-		var lost, gained *change
-		for _, c := range callers {
-			loss, gain, err := pair.compare(c)
-			if err != nil {
-				return err
-			}
-			lost, gained = cmp.Or(lost, loss), cmp.Or(gained, gain)
+		if err := x.compareHolder(pair, holder); err != nil {
+			return err
 		}
-		x.add(&x.report.Loses, pair, holder, lost)
-		x.add(&x.report.Gains, pair, holder, gained)
+	}
+
+	if q.isWhole {
+		x.add(&x.report.Loses, pair, anonymous, pair.findAnonymousLoss())
 	}
 	return nil
+}
+
+// compareHolder adds the first loss and the first gain among the holder's clients and API keys.
+func (x *comparison) compareHolder(pair *apiPair, holder string) error {
+	callers, err := x.callersAt(pair, holder)
+	if err != nil {
+		return err
+	}
+
+	var lost, gained *change
+	had, loses := map[string]bool{}, map[string]bool{} // by key type
+	for _, c := range callers {
+		result, err := pair.compare(c)
+		if err != nil {
+			return err
+		}
+		if result.had {
+			had[c.keyType()] = true
+		}
+		if result.loss != nil {
+			loses[c.keyType()] = true
+		}
+		lost = graver(lost, result.loss)
+		gained = cmp.Or(gained, result.gain)
+	}
+
+	if len(loses) == 1 && len(had) == 2 {
+		lost = new(*lost)
+		lost.KeyType = slices.Collect(maps.Keys(loses))[0]
+	}
+	if lost == nil && len(had) > 0 {
+		if lost, err = pair.comparePlans(holder); err != nil {
+			return err
+		}
+	}
+
+	x.add(&x.report.Loses, pair, holder, lost)
+	x.add(&x.report.Gains, pair, holder, gained)
+	return nil
+}
+
+// graver returns the first of two losses, unless only the second needs a confirmation. Each may be nil.
+func graver(first, second *change) *change {
+	if !first.needsConfirmation() && second.needsConfirmation() {
+		return second
+	}
+	return cmp.Or(first, second)
+}
+
+func (c *change) needsConfirmation() bool {
+	return c != nil && c.Reason != "" && !slices.Contains(urgentReasons, c.Reason)
 }
 
 // add counts a change unless it is nil.
@@ -171,36 +240,58 @@ func (x *comparison) add(list *List, pair *apiPair, holder string, c *change) {
 	if c == nil {
 		return
 	}
-	isAsked := slices.Contains([]string{"", apiDisabled, managerDisabled, string(subscription.IsBlocked)}, c.Reason)
-	x.report.NeedsConfirmation = x.report.NeedsConfirmation || !isAsked
-	if list.Count++; len(list.Items) == maxListed || !x.maySee(pair, holder) {
+
+	list.Count++
+	if c.needsConfirmation() {
+		x.report.NeedsConfirmation = true
+	}
+	if len(list.Items) == maxListed || !x.maySee(pair, holder) {
 		return
 	}
-	s := &state.Subscription{Tenant: x.tenant, Holder: holder}
-	now, earlier := applications.DescribeSubscription(x.after.v, s), applications.DescribeSubscription(x.before.v, s)
-	e := Entry{
-		API: pair.name, Application: now.Application, ApplicationName: now.ApplicationName, ClientID: now.ClientID,
-		KeyManager: cmp.Or(now.KeyManager, earlier.KeyManager), change: *c,
-	}
-	if e.ClientID == unknownClient {
-		e.ClientID = ""
-	}
+
+	e := x.describe(holder)
+	e.API = pair.name
+	e.change = *c
 	if x.tenant != x.reader.Tenant {
 		e.Tenant = x.tenant
 	}
 	list.Items = append(list.Items, e)
 }
 
+// describe returns an entry that names the holder, whose application or key manager may have been deleted.
+func (x *comparison) describe(holder string) Entry {
+	if holder == anonymous {
+		return Entry{Anonymous: true}
+	}
+
+	s := &state.Subscription{Tenant: x.tenant, Holder: holder}
+	now, earlier := applications.DescribeSubscription(x.after.v, s), applications.DescribeSubscription(x.before.v, s)
+	e := Entry{
+		Application: now.Application, ApplicationName: cmp.Or(now.ApplicationName, earlier.ApplicationName), ClientID: now.ClientID,
+		KeyManager: cmp.Or(now.KeyManager, earlier.KeyManager),
+	}
+	if e.ClientID == unknownClient {
+		e.ClientID = ""
+	}
+	return e
+}
+
 func (x *comparison) maySee(pair *apiPair, holder string) bool {
 	if x.reader.IsAdmin {
 		return true
 	}
-	if x.tenant != x.reader.Tenant || !x.isSubscribed(pair.name, holder) {
+	if x.tenant != x.reader.Tenant {
 		return false
 	}
-	owners := []string{cmp.Or(pair.after.api, pair.before.api).GetOwner()}
-	if sharedBy, id := subscription.ApplicationIn(holder); id != "" && sharedBy == "" {
-		app, _ := x.after.v.Application(x.tenant, id) // without it, she sees less
+
+	var owners []string
+	subscribed := x.isSubscribed(pair.name, holder)
+	if subscribed || holder == anonymous {
+		owners = append(owners, cmp.Or(pair.after.api, pair.before.api).GetOwner())
+	}
+	knowsAPI := subscribed || pair.before.api.IsOpen()
+	if sharedBy, id := subscription.ApplicationIn(holder); id != "" && sharedBy == "" && knowsAPI {
+		app, _ := x.before.v.Application(x.tenant, id) // without it, she sees less
 		owners = append(owners, app.GetOwner())
 		for _, group := range app.GetGroups() {
 			owners = append(owners, state.GroupOwner+group)

@@ -17,6 +17,9 @@ import (
 // unknownClient stands for the ID of any client at another key manager that Keyraft has no record of.
 const unknownClient = "\x00"
 
+// anonymous stands for the holder of those who call without a credential.
+const anonymous = ""
+
 // question says whom to compare at one API.
 type question struct {
 	holders map[string]bool
@@ -38,12 +41,21 @@ func (x *comparison) ask(s subject) error {
 		return nil
 	case s.manager != "":
 		return x.askAboutManager(s.manager)
+	case s.plan != "":
+		return x.askAboutPlan(s.plan)
+	case s.client != "":
+		return x.askAboutClient(s.client)
+	case s.api == "" && s.holder != "":
+		return x.askAboutHolder(s.holder)
+	case s.api == "":
+		return x.askAboutTenant(s)
 	}
+
 	old, errOld := x.before.readAPI(s.api)
 	next, errNext := x.after.readAPI(s.api)
 	holders, err := []string{s.holder}, errors.Join(errOld, errNext)
 	if s.holder == "" && err == nil {
-		if proto.Equal(accessMembers(old), accessMembers(next)) {
+		if (old == nil) == (next == nil) && len(listChangedFields(old, next, harmlessInAPI)) == 0 {
 			return nil
 		}
 		x.questionAbout(s.api).isWhole = true
@@ -73,21 +85,12 @@ func (x *comparison) ask(s subject) error {
 	return err
 }
 
-// accessMembers returns the members of an API, which may be nil, that decide who may call it.
-func accessMembers(a *state.API) *state.API {
-	return &state.API{
-		Name: a.GetName(), Kind: a.GetKind(), Disabled: a.GetDisabled(), Unconfirmed: a.GetUnconfirmed(),
-		Audience: a.GetAudience(), Scopes: a.GetScopes(),
-		EveryKeyManager: a.GetEveryKeyManager(), KeyManagers: a.GetKeyManagers(), KeysOff: a.GetKeysOff(),
-		Subscription: a.GetSubscription(), Sandbox: a.GetSandbox(), Operations: a.GetOperations(),
-		CopiedFrom: a.GetCopiedFrom(),
-	}
-}
-
 func (x *comparison) askAboutScope(name string) {
 	rulesOf := func(v *state.View) *state.Scope {
 		s, _ := v.Scope(x.tenant, name)
-		return &state.Scope{Name: s.GetName(), Roles: s.GetRoles(), Includes: s.GetIncludes(), AssignedOnly: s.GetAssignedOnly(), Api: s.GetApi()}
+		return &state.Scope{
+			Name: s.GetName(), Roles: s.GetRoles(), Includes: s.GetIncludes(), AssignedOnly: s.GetAssignedOnly(), Api: s.GetApi(),
+		}
 	}
 	if proto.Equal(rulesOf(x.before.v), rulesOf(x.after.v)) {
 		return
@@ -105,17 +108,89 @@ func (x *comparison) askAboutScope(name string) {
 func (x *comparison) askAboutManager(name string) error {
 	old, _ := x.before.v.KeyManager(x.tenant, name)
 	next, _ := x.after.v.KeyManager(x.tenant, name)
-	ids := slices.DeleteFunc([]uint64{idOf(old), idOf(next)}, func(id uint64) bool { return x.before.managers[id] == x.after.managers[id] })
-	for last := ""; len(ids) > 0; {
-		page, err := x.after.v.ListAPIs(x.tenant, last, 100)
-		if err != nil || len(page) == 0 {
+	ids := []uint64{idOf(old), idOf(next)}
+
+	if findManagerRisk(old, next) == "" {
+		ids = slices.DeleteFunc(ids, func(id uint64) bool { return x.before.managers[id] == x.after.managers[id] })
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return x.eachAPI(func(api *state.API) {
+		if slices.ContainsFunc(ids, api.Accepts) {
+			x.questionAbout(api.GetName()).isWhole = true
+		}
+	})
+}
+
+func (x *comparison) askAboutPlan(name string) error {
+	apis, err := x.after.v.APIsOffering(x.tenant, name)
+	for _, api := range apis {
+		x.questionAbout(api).isWhole = true
+	}
+	return err
+}
+
+// askAboutClient asks nothing about a new client, which has nothing to lose.
+func (x *comparison) askAboutClient(id string) error {
+	if _, existed := x.before.v.Client(x.tenant, id); !existed {
+		return nil
+	}
+
+	ref := state.ClientRef{Tenant: x.tenant, ID: id}
+	row, err := x.before.v.Subscriber(ref)
+	if err != nil {
+		return err
+	}
+	return x.askAboutHolder(cmp.Or(row.GetHolder(), ref.Holder()))
+}
+
+// askAboutHolder asks about each API that an application or a client could call so far.
+func (x *comparison) askAboutHolder(holder string) error {
+	x.before.v.EachSubscriptionRule(x.tenant, holder, func(s *state.Subscription) {
+		x.questionAbout(s.GetApi()).holders[holder] = true
+	})
+
+	callers, err := x.callersOf(holder)
+	if err != nil || !slices.ContainsFunc(callers, func(c caller) bool { return x.before.findAbsence(c) == "" }) {
+		return err
+	}
+	return x.eachAPI(func(api *state.API) {
+		if admitsEverybody(api) {
+			x.questionAbout(api.GetName()).holders[holder] = true
+		}
+	})
+}
+
+// askAboutTenant asks about everybody if a role, a group or the tenant's settings may have taken something away.
+func (x *comparison) askAboutTenant(s subject) error {
+	switch {
+	case s.role != "":
+	case s.group != "":
+		old, _ := x.before.v.Group(x.tenant, s.group)
+		next, _ := x.after.v.Group(x.tenant, s.group)
+		if old == nil || next != nil && keepsAll(old.GetRoles(), next.GetRoles()) {
+			return nil
+		}
+	default:
+		changed := listChangedFields(x.before.tenant.GetSettings(), x.after.tenant.GetSettings())
+		if !slices.ContainsFunc(changed, func(field string) bool { return slices.Contains(accessSettings, field) }) {
+			return nil
+		}
+	}
+	return x.eachAPI(func(api *state.API) { x.questionAbout(api.GetName()).isWhole = true })
+}
+
+// eachAPI calls fn for the APIs that exist before the writes.
+func (x *comparison) eachAPI(fn func(*state.API)) (err error) {
+	if x.apis == nil {
+		if x.apis, err = x.before.v.ListAPIs(x.tenant, "", math.MaxInt32); err != nil {
 			return err
 		}
-		for _, api := range page {
-			if last = api.GetName(); slices.ContainsFunc(ids, api.Accepts) {
-				x.questionAbout(last).isWhole = true
-			}
-		}
+	}
+
+	for _, api := range x.apis {
+		fn(api)
 	}
 	return nil
 }
@@ -157,19 +232,52 @@ func (x *comparison) readEverybody() error {
 	if x.everybody != nil {
 		return nil
 	}
-	v := x.after.v
 	x.everybody = map[string][]caller{}
 	clear(x.callers)
-	rows, err := v.FindSubscribers(x.tenant, "", maxComparisons)
-	holderOf := map[string]string{}
-	for _, row := range rows {
-		holderOf[row.GetName()] = row.GetHolder()
+
+	known := map[state.ClientRef]bool{}
+	for _, v := range []*state.View{x.after.v, x.before.v} {
+		if err := x.addClients(v, known); err != nil {
+			return err
+		}
 	}
+
+	for q := (state.Query{Limit: 1000}); ; {
+		keys, next, err := x.before.v.FindAPIKeys(x.tenant, "", "", q)
+		for _, k := range keys {
+			if holder := subscription.OfApplication("", k.GetApplication()); x.everybody[holder] == nil {
+				x.everybody[holder] = []caller{}
+			}
+		}
+		if err != nil || next == "" {
+			return err
+		}
+		q.After = next
+	}
+}
+
+// addClients adds the clients at all key managers to x.everybody, unless they are known.
+func (x *comparison) addClients(v *state.View, known map[state.ClientRef]bool) error {
+	rows, err := v.FindSubscribers(x.tenant, "", maxComparisons)
+	if err != nil {
+		return err
+	}
+	rowOf := map[string]*state.Subscriber{}
+	for _, row := range rows {
+		rowOf[row.GetName()] = row
+	}
+
 	add := func(manager uint64, id string) {
 		ref := state.ClientRef{Tenant: x.tenant, KeyManager: manager, ID: id}
-		holder := cmp.Or(holderOf[ref.Holder()], ref.Holder())
-		x.everybody[holder] = append(x.everybody[holder], caller{client: ref})
+		if known[ref] {
+			return
+		}
+		known[ref] = true
+		row := rowOf[ref.Holder()]
+		holder := cmp.Or(row.GetHolder(), ref.Holder())
+		x.everybody[holder] = append(x.everybody[holder], caller{client: ref, isSandbox: row.GetSandbox()})
 	}
+
 	v.EachClient(x.tenant, func(c *state.Client) {
 		if c.GetId() != oauth.PortalClient {
 			add(0, c.GetId())
@@ -180,48 +288,42 @@ func (x *comparison) readEverybody() error {
 			add(manager, id)
 		}
 	}
-	for _, m := range slices.Concat(x.before.v.KeyManagers(x.tenant), v.KeyManagers(x.tenant)) {
+	for _, m := range v.KeyManagers(x.tenant) {
 		if idOf(m) != 0 {
 			add(idOf(m), unknownClient)
 		}
 	}
-	for q := (state.Query{Limit: 1000}); err == nil; {
-		var keys []*state.APIKey
-		keys, q.After, err = v.FindAPIKeys(x.tenant, "", "", q)
-		for _, k := range keys {
-			if holder := subscription.OfApplication("", k.GetApplication()); x.everybody[holder] == nil {
-				x.everybody[holder] = []caller{}
-			}
-		}
-		if q.After == "" {
-			break
-		}
-	}
-	return err
+	return nil
 }
 
-// caller is a client at any key manager, an API key, or a key that an application has yet to make.
+// caller is a client at any key manager, an API key, a key that an application has yet to make, or anybody without a credential.
 type caller struct {
-	client state.ClientRef // unless app is set
+	client state.ClientRef // unless app or anonymous is set
 
 	app       *state.Application
 	apiKey    *state.APIKey
 	isSandbox bool
+	anonymous bool
+}
+
+func (c caller) keyType() string {
+	if c.isSandbox {
+		return subscription.Sandbox
+	}
+	return subscription.Production
 }
 
 // callersAt returns the holder's clients and API keys. A subscriber that has none counts with the keys that it could make.
-func (x *comparison) callersAt(pair *apiPair, holder string) (callers []caller, err error) {
-	callers, isKnown := x.callers[holder]
-	if !isKnown {
-		if callers, err = x.readCallers(holder); err != nil {
-			return nil, err
-		}
-		x.callers[holder] = callers
+func (x *comparison) callersAt(pair *apiPair, holder string) ([]caller, error) {
+	callers, err := x.callersOf(holder)
+	if err != nil {
+		return nil, err
 	}
 	isUseful := func(c caller) bool { return c.apiKey == nil || c.apiKey.IsFor(pair.name) }
 	if slices.ContainsFunc(callers, isUseful) || !x.isSubscribed(pair.name, holder) {
 		return callers, nil
 	}
+
 	app, err := x.readApplication(holder)
 	if app == nil {
 		return nil, err
@@ -229,17 +331,30 @@ func (x *comparison) callersAt(pair *apiPair, holder string) (callers []caller, 
 	return []caller{{app: app}, {app: app, isSandbox: true}}, nil
 }
 
-// readApplication returns nil if the holder is no application, or if that is gone or suspended.
+// readApplication returns nil if the holder is no application, or if that exists neither before nor after the writes.
 func (x *comparison) readApplication(holder string) (*state.Application, error) {
 	sharedBy, id := subscription.ApplicationIn(holder)
 	if id == "" {
 		return nil, nil
 	}
-	app, err := x.after.v.Application(cmp.Or(sharedBy, x.tenant), id)
-	if errors.Is(err, state.ErrNotFound) || app.GetSuspended() {
-		return nil, nil
+
+	for _, v := range []*state.View{x.after.v, x.before.v} {
+		if app, err := v.Application(cmp.Or(sharedBy, x.tenant), id); !errors.Is(err, state.ErrNotFound) {
+			return app, err
+		}
 	}
-	return app, err
+	return nil, nil
+}
+
+// callersOf returns the clients and API keys that the holder has before or after the writes.
+func (x *comparison) callersOf(holder string) ([]caller, error) {
+	if callers, ok := x.callers[holder]; ok {
+		return callers, nil
+	}
+
+	callers, err := x.readCallers(holder)
+	x.callers[holder] = callers
+	return callers, err
 }
 
 func (x *comparison) readCallers(holder string) ([]caller, error) {
@@ -251,22 +366,37 @@ func (x *comparison) readCallers(holder string) ([]caller, error) {
 	if app == nil {
 		return callers, err
 	}
-	if x.everybody == nil {
-		keys, err := x.after.v.ApplicationKeys(app.GetTenant(), app.GetId())
+
+	for _, v := range []*state.View{x.after.v, x.before.v} {
+		keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 		if err != nil {
 			return nil, err
 		}
 		for _, k := range keys {
-			if k.GetConsumerKey() != "" {
-				callers = append(callers, caller{client: k.ClientIn(x.tenant)})
+			c := caller{client: k.ClientIn(x.tenant), isSandbox: k.GetKeyType() == subscription.Sandbox}
+			if k.GetConsumerKey() != "" && !slices.Contains(callers, c) {
+				callers = append(callers, c)
 			}
 		}
 	}
+	if app.GetTenant() != x.tenant {
+		return callers, nil
+	}
+
+	assigned, err := x.before.v.ClientsAssignedTo(x.tenant, app.GetId())
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range assigned {
+		ref := state.ClientRef{Tenant: x.tenant, ID: id}
+		if !slices.ContainsFunc(callers, func(c caller) bool { return c.client == ref }) {
+			callers = append(callers, caller{client: ref})
+		}
+	}
+
 	apiKeys, err := x.before.v.APIKeysOf(x.tenant, app.GetId()) // a write may have ended some
 	for _, k := range apiKeys {
-		if app.GetTenant() == x.tenant {
-			callers = append(callers, caller{app: app, apiKey: k, isSandbox: k.GetSandbox()})
-		}
+		callers = append(callers, caller{app: app, apiKey: k, isSandbox: k.GetSandbox()})
 	}
 	return callers, err
 }

@@ -64,16 +64,12 @@ func (s *side) readAPI(name string) (*state.API, error) {
 // version is an API on one side.
 type version struct {
 	*side
-	api        *state.API // nil if it does not exist
-	scopes     []string
-	rules      *match.API
-	operations []operation
-}
+	api    *state.API // nil if it does not exist
+	scopes []string
+	rules  *match.API
 
-// operation is a sample request for one of an API's rules.
-type operation struct {
-	name    string
-	request match.Request
+	// Requests for its operations.
+	guarded, public []sample
 }
 
 func (s *side) readVersion(name string) (*version, error) {
@@ -81,64 +77,67 @@ func (s *side) readVersion(name string) (*version, error) {
 	if api == nil {
 		return &version{side: s}, err
 	}
-	rules := new(keymanagers.PublishedAPI(api)).BuildRules()
-	_, err = new(match.Table).WithChange(match.Change{APIs: []*match.API{rules}}) // only an API in a table can check paths
-	return &version{side: s, api: api, scopes: api.AllScopes(), rules: rules, operations: listOperations(api)}, err
-}
 
-// listOperations leaves out the public ones, which no caller can lose.
-func listOperations(api *state.API) (all []operation) {
-	operations := api.GetOperations()
-	if api.IsMCP() {
-		operations = append([]*state.Operation{{McpMethod: "initialize"}}, operations...)
-	} else if len(operations) == 0 {
-		operations = []*state.Operation{{Path: "/*"}}
+	rules := new(keymanagers.PublishedAPI(api)).BuildRules()
+	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{rules}}); err != nil { // only then can it check paths
+		return &version{side: s}, err
 	}
-	for _, r := range operations {
-		method := cmp.Or(r.GetMethod(), "GET")
-		op := operation{method + " " + r.GetPath(), match.Request{Method: method, URL: match.SamplePath(r.GetPath()), ContextRemoved: true}}
-		if r.GetPath() == "" {
-			method, name := cmp.Or(r.GetMcpMethod(), "tools/call"), cmp.Or(r.GetTool(), r.GetMcpName())
-			op.name = strings.TrimSpace(method + " " + name)
-			op.request = match.Request{Method: "POST", URL: "/", ContextRemoved: true, MCP: match.NewMCPRequest(method, name), TrustMCPHeaders: true}
-		}
-		if !r.GetPublic() {
-			all = append(all, op)
+
+	v := &version{side: s, api: api, scopes: api.AllScopes(), rules: rules}
+	for _, op := range listSamples(api) {
+		if rules.IsPublic(op.request) {
+			v.public = append(v.public, op)
+		} else {
+			v.guarded = append(v.guarded, op)
 		}
 	}
-	return all
+	return v, nil
 }
 
 // rights is what a caller has at a version of an API.
 type rights struct {
 	refusal string // why it is not admitted, or ""
-	scope   string // those that count there, separated by spaces
-	forUser bool   // it can have a user's token
+
+	// The scopes that count there, separated by spaces, if it can have a token of that kind.
+	ownScope, userScope string
+	forItself, forUser  bool
 }
 
-func (s *version) allows(r rights, op operation) bool {
+// allows reports whether the caller's own token passes, and whether that of a user does.
+func (s *version) allows(r rights, op sample) (own, user bool) {
 	if r.refusal != "" {
-		return false
+		return false, false
 	}
-	op.request.User = r.forUser
-	_, verdict := s.rules.CheckScopes(r.scope, op.request)
-	return verdict == match.Allowed
+
+	passes := func(scope string, forUser bool) bool {
+		op.request.User = forUser
+		_, verdict := s.rules.CheckScopes(scope, op.request)
+		return verdict == match.Allowed
+	}
+	return r.forItself && passes(r.ownScope, false), r.forUser && passes(r.userScope, true)
 }
 
 func (s *version) allowsAny(r rights) bool {
-	return slices.ContainsFunc(s.operations, func(op operation) bool { return s.allows(r, op) })
+	return slices.ContainsFunc(s.guarded, func(op sample) bool {
+		own, user := s.allows(r, op)
+		return own || user
+	})
 }
 
 // findRights asks the policy about a caller. known lists the scopes that another server's client is taken to have.
 func (s *version) findRights(c caller, known []string) (rights, error) {
 	manager := c.client.KeyManager
-	switch {
+	switch absence := s.findAbsence(c); {
+	case absence != "":
+		return rights{refusal: absence}, nil
 	case s.api == nil:
 		return rights{refusal: apiDeleted}, nil
 	case s.api.IsOffline():
 		return rights{refusal: apiDisabled}, nil
-	case c.apiKey != nil && !s.api.TakesKeys():
+	case c.apiKey != nil && (!s.api.TakesKeys() || !s.tenant.AllowsAPIKeys()):
 		return rights{refusal: apiKeysRefused}, nil
+	case c.apiKey == nil && s.api.GetTokensOff():
+		return rights{refusal: tokensRefused}, nil
 	case c.app != nil && c.apiKey == nil: // its key could be at any key manager
 	case s.managers[manager] == disabled:
 		return rights{refusal: managerDisabled}, nil
@@ -161,9 +160,25 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 	} else if err != nil {
 		return rights{}, err
 	}
-	scopes, forUser, err := s.listScopes(c, known)
-	scopes = slices.DeleteFunc(scopes, func(name string) bool { return !who.CountsScope(s.api.GetName(), name) })
-	return rights{scope: strings.Join(scopes, " "), forUser: forUser}, err
+
+	r := s.findTokenKinds(c)
+	own, user, err := s.listScopes(c, known)
+	isIgnored := func(name string) bool { return !who.CountsScope(s.api.GetName(), name) }
+	r.ownScope = strings.Join(slices.DeleteFunc(own, isIgnored), " ")
+	r.userScope = strings.Join(slices.DeleteFunc(user, isIgnored), " ")
+	return r, err
+}
+
+// findTokenKinds returns rights that say whether the caller can have a token for itself, and one for a user.
+func (s *side) findTokenKinds(c caller) rights {
+	if c.app != nil || c.client.KeyManager != 0 {
+		return rights{forItself: true, forUser: c.apiKey == nil}
+	}
+
+	client, _ := s.v.Client(s.id, c.client.ID)
+	const own = string(oauth.GrantClientCredentials)
+	forUser := slices.ContainsFunc(client.GetGrantTypes(), func(grant string) bool { return grant != own })
+	return rights{forItself: !forUser || slices.Contains(client.GetGrantTypes(), own), forUser: forUser}
 }
 
 func (s *side) findCaller(c caller) (*policy.Caller, error) {
@@ -183,43 +198,64 @@ func (s *version) checkAudiences(who *policy.Caller) (err error) {
 	return err
 }
 
-// listScopes returns those of the API's scopes that the caller can get, and whether it can have a user's token.
-func (s *version) listScopes(c caller, known []string) (scopes []string, forUser bool, err error) {
+// listScopes returns those of the API's scopes that the caller can get for itself, and for a user.
+func (s *version) listScopes(c caller, known []string) (own, user []string, err error) {
 	if c.app != nil {
-		app, owner, err := s.v.ApplicationAndOwner(c.app.GetTenant(), c.app.GetId())
-		if err != nil {
-			return nil, false, err
-		}
-		holder := policy.ForKey(s.v, s.tenant, policy.Key{Application: cmp.Or(app, c.app), Owner: owner, IsSandbox: c.isSandbox})
-		scopes, err = holder.ListScopesAt(s.api.GetName())
-		return slices.DeleteFunc(scopes, func(name string) bool { return !keyNames(c.apiKey, name) }), c.apiKey == nil, err
+		own, err = s.listScopesOfKey(c)
+		return own, slices.Clone(own), err
 	}
 	if c.client.KeyManager != 0 {
-		row, err := s.v.Subscriber(c.client)
-		if row.GetLimited() {
-			known = row.GetScopes()
-		} else if row != nil { // Keyraft gives a key the scopes of its subscriptions
-			known = s.scopes
-		}
-		return slices.DeleteFunc(slices.Clone(known), func(name string) bool { return slices.Contains(row.GetWithheld(), name) }), true, err
+		return s.listForeignScopes(c.client, known)
 	}
+
 	client, _ := s.v.Client(s.id, c.client.ID)
-	forUser = slices.ContainsFunc(client.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })
-	holder := policy.ForClient(s.v, s.tenant, client)
-	if forUser {
-		holder = policy.ForUser(s.v, s.tenant, client, nil)
+	if own, err = s.listScopesOfClient(client, policy.ForClient(s.v, s.tenant, client)); err != nil {
+		return nil, nil, err
 	}
+	user, err = s.listScopesOfClient(client, policy.ForUser(s.v, s.tenant, client, nil))
+	return own, user, err
+}
+
+func (s *version) listScopesOfKey(c caller) ([]string, error) {
+	app, owner, err := s.v.ApplicationAndOwner(c.app.GetTenant(), c.app.GetId())
+	if err != nil {
+		return nil, err
+	}
+
+	holder := policy.ForKey(s.v, s.tenant, policy.Key{Application: cmp.Or(app, c.app), Owner: owner, IsSandbox: c.isSandbox})
+	scopes, err := holder.ListScopesAt(s.api.GetName())
+	return slices.DeleteFunc(scopes, func(name string) bool { return !keyNames(c.apiKey, name) }), err
+}
+
+func (s *version) listForeignScopes(ref state.ClientRef, known []string) (own, user []string, err error) {
+	row, err := s.v.Subscriber(ref)
+	if row.GetLimited() {
+		known = row.GetScopes()
+	} else if row != nil { // Keyraft gives a key the scopes of its subscriptions
+		known = s.scopes
+	}
+
+	user = without(known, row.GetWithheld())
+	return without(user, row.GetForUsers()), user, err
+}
+
+func without(names, dropped []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(dropped, name) })
+}
+
+func (s *version) listScopesOfClient(client *state.Client, holder policy.Holder) (scopes []string, err error) {
 	if s.api.IsMCP() && client.GetSelfRegistered() {
 		holder.Offer = s.scopes
 	}
+
 	for _, name := range s.scopes {
 		if err := holder.CheckScope(name); err == nil {
 			scopes = append(scopes, name)
 		} else if !policy.IsDenial(err) {
-			return nil, false, err
+			return nil, err
 		}
 	}
-	return scopes, forUser, nil
+	return scopes, nil
 }
 
 // keyNames reports whether an API key, which may be nil, has not been narrowed to other scopes.
@@ -227,13 +263,29 @@ func keyNames(k *state.APIKey, scope string) bool {
 	return k == nil || k.GetAllScopes() || slices.Contains(k.GetScopes(), scope)
 }
 
-// isActive reports whether a client can get tokens at all.
-func (s *side) isActive(ref state.ClientRef) bool {
-	if ref.KeyManager != 0 {
-		return !s.v.IsSuspendedAt(s.id, ref.KeyManager, ref.ID)
+// findAbsence returns why a caller can call no API at all, or "".
+func (s *side) findAbsence(c caller) string {
+	exists, disabled := true, false
+	switch {
+	case c.app != nil:
+		app, err := s.v.Application(c.app.GetTenant(), c.app.GetId())
+		exists = !errors.Is(err, state.ErrNotFound)
+		disabled = app.GetSuspended()
+	case c.client.KeyManager != 0:
+		disabled = s.v.IsSuspendedAt(s.id, c.client.KeyManager, c.client.ID)
+	default:
+		var client *state.Client
+		client, exists = s.v.Client(s.id, c.client.ID)
+		disabled = exists && (client.GetDisabled() || s.v.IsSuspended(client))
 	}
-	client, exists := s.v.Client(s.id, ref.ID)
-	return exists && !client.GetDisabled() && !s.v.IsSuspended(client)
+
+	switch {
+	case !exists:
+		return callerDeleted
+	case disabled:
+		return callerDisabled
+	}
+	return ""
 }
 
 // defaultAudience returns that of one of our clients, or "".
@@ -246,13 +298,34 @@ type apiPair struct {
 	name          string
 	before, after *version
 	claimed       []string // its audiences that only one of the sides has any API for
-	verdicts      map[[2]rights][2]*change
+	risks         []risk
+	managerRisks  map[uint64]string
+	verdicts      map[[2]rights]outcome
+}
+
+// findManagerRisks returns, by the key manager's ID, a changed setting by which its tokens may be refused.
+func findManagerRisks(before, after *side) map[uint64]string {
+	risks := map[uint64]string{}
+	for _, old := range before.v.KeyManagers(before.id) {
+		next, _ := after.v.KeyManager(old.GetTenant(), old.GetName())
+		risks[idOf(old)] = findManagerRisk(old, next)
+	}
+	return risks
+}
+
+// outcome is what the writes do to one caller at one API. loss and gain may be nil.
+type outcome struct {
+	had        bool // it could call the API before
+	loss, gain *change
 }
 
 func (x *comparison) newPair(name string) (*apiPair, error) {
 	before, errBefore := x.before.readVersion(name)
 	after, errAfter := x.after.readVersion(name)
-	p := &apiPair{name: name, before: before, after: after, verdicts: map[[2]rights][2]*change{}}
+	p := &apiPair{
+		name: name, before: before, after: after, risks: listAPIRisks(before.api, after.api), managerRisks: x.managerRisks,
+		verdicts: map[[2]rights]outcome{},
+	}
 	for _, audience := range slices.Concat(before.api.GetAudience(), after.api.GetAudience()) {
 		if before.v.HasAPIWith(x.tenant, audience) != after.v.HasAPIWith(x.tenant, audience) {
 			p.claimed = append(p.claimed, audience)
@@ -261,60 +334,188 @@ func (x *comparison) newPair(name string) (*apiPair, error) {
 	return p, errors.Join(errBefore, errAfter)
 }
 
-// compare returns what a caller loses and gains. Each may be nil.
-func (p *apiPair) compare(c caller) (loss, gain *change, err error) {
-	isForOtherAPIs := c.apiKey != nil && !c.apiKey.IsFor(p.name)
-	if isForOtherAPIs || c.app == nil && !p.after.isActive(c.client) {
-		return nil, nil, nil
+// compare returns what a caller loses and gains.
+func (p *apiPair) compare(c caller) (outcome, error) {
+	if c.apiKey != nil && !c.apiKey.IsFor(p.name) {
+		return outcome{}, nil
 	}
+
 	known := p.before.scopes
 	if p.before.api == nil {
 		known = p.after.scopes
 	}
-	both := [2]rights{{refusal: string(subscription.NotSubscribed)}}
-	existed := c.app != nil || p.before.isActive(c.client)
-	if existed {
-		if both[0], err = p.before.findRights(c, known); err != nil {
-			return nil, nil, err
-		}
+	before, err := p.before.findRights(c, known)
+	if err != nil {
+		return outcome{}, err
 	}
-	if both[1], err = p.after.findRights(c, known); err != nil {
-		return nil, nil, err
+	after, err := p.after.findRights(c, known)
+	if err != nil {
+		return outcome{}, err
 	}
-	verdict, isKnown := p.verdicts[both]
-	if !isKnown {
-		verdict[0], verdict[1] = p.compareRights(both[0], both[1])
-		p.verdicts[both] = verdict
+	if p.losesForeignKey(c) {
+		after = rights{refusal: callerDeleted}
 	}
-	loss, gain = verdict[0], verdict[1]
-	if !existed || c.app != nil {
-		return loss, gain, nil
+
+	result, ok := p.verdicts[[2]rights{before, after}]
+	if !ok {
+		result = p.compareRights(before, after)
+		p.verdicts[[2]rights{before, after}] = result
 	}
-	if loss == nil && p.needsNewAudience(c.client) && p.before.allowsAny(both[0]) {
-		loss = &change{Reason: audienceChanged, Audience: p.after.api.GetAudience()[0]}
+	if result.had && result.loss == nil {
+		result.loss = p.findRisk(c)
+	}
+
+	if c.app != nil || p.before.findAbsence(c) != "" || p.after.findAbsence(c) != "" {
+		return result, nil
 	}
 	lost, gained, err := p.compareAudiences(c.client)
-	return cmp.Or(loss, lost), cmp.Or(gain, gained), err
+	result.loss = cmp.Or(result.loss, lost)
+	result.gain = cmp.Or(result.gain, gained)
+	return result, err
 }
 
-func (p *apiPair) compareRights(before, after rights) (loss, gain *change) {
-	switch could := p.before.allowsAny(before); {
-	case !could && p.after.allowsAny(after):
-		return nil, &change{}
-	case !could:
-		return nil, nil
-	case after.refusal != "":
-		return &change{Reason: after.refusal}, nil
+// losesForeignKey reports whether a client at another key manager stops being a key, while that key manager stays.
+func (p *apiPair) losesForeignKey(c caller) bool {
+	if c.client.KeyManager == 0 || p.after.managers[c.client.KeyManager] == refused {
+		return false
 	}
-	for _, op := range p.before.operations {
-		switch could, can := p.before.allows(before, op), p.after.allows(after, op); {
-		case could && !can && loss == nil:
-			loss = &change{Reason: operationRefused, Operation: op.name}
-		case can && !could && gain == nil:
-			gain = &change{Operation: op.name}
+
+	old, _ := p.before.v.Subscriber(c.client) // findRights has read both
+	next, _ := p.after.v.Subscriber(c.client)
+	return old != nil && next == nil
+}
+
+func (p *apiPair) compareRights(before, after rights) outcome {
+	had := p.before.allowsAny(before)
+	switch {
+	case !had && p.after.allowsAny(after):
+		return outcome{gain: &change{}}
+	case !had:
+		return outcome{}
+	case after.refusal != "":
+		return outcome{had: true, loss: &change{Reason: after.refusal}}
+	}
+
+	result := outcome{had: true}
+	for _, op := range slices.Concat(p.before.guarded, p.before.public, p.after.guarded) { // a new operation may narrow an old one
+		if narrows(p.before, before, p.after, after, op) {
+			result.loss = &change{Reason: operationRefused, Operation: op.operation}
+			break
 		}
 	}
-	return loss, gain
+	for _, op := range p.before.guarded {
+		if narrows(p.after, after, p.before, before, op) {
+			result.gain = &change{Operation: op.operation}
+			break
+		}
+	}
+	return result
+}
+
+// narrows reports whether a request passes at one version with the rights there, but not at another.
+func narrows(from *version, had rights, to *version, has rights, op sample) bool {
+	ownPassed, userPassed := from.allows(had, op)
+	ownPasses, userPasses := to.allows(has, op)
+	if ownPassed && !ownPasses {
+		return true
+	}
+	return userPassed && !userPasses
+}
+
+// findRisk returns a loss if a changed setting may hit a caller whose rights have stayed, or nil.
+func (p *apiPair) findRisk(c caller) *change {
+	if c.app == nil && !c.anonymous && p.needsNewAudience(c.client) {
+		return &change{Reason: audienceChanged, Audience: p.after.api.GetAudience()[0]}
+	}
+	for _, r := range p.risks {
+		if r.hits(c) {
+			return &change{Reason: apiChanged, Setting: r.setting}
+		}
+	}
+
+	if c.app != nil || c.anonymous {
+		return nil
+	}
+	if manager := c.client.KeyManager; manager != 0 {
+		return mayBeHit(managerChanged, p.managerRisks[manager])
+	}
+
+	old, _ := p.before.v.Client(c.client.Tenant, c.client.ID)
+	next, _ := p.after.v.Client(c.client.Tenant, c.client.ID)
+	if audience := p.before.defaultAudience(old); p.losesDefaultAudience(audience, p.after.defaultAudience(next)) {
+		return &change{Reason: callerChanged, Setting: "default_audience"}
+	}
+	if setting := findClientRisk(old, next); setting != "" {
+		return mayBeHit(callerChanged, setting)
+	}
+	return mayBeHit(tenantChanged, findTenantRisk(p.before.tenant, p.after.tenant, old))
+}
+
+// mayBeHit returns nil without a setting.
+func mayBeHit(reason, setting string) *change {
+	if setting == "" {
+		return nil
+	}
+	return &change{Reason: reason, Setting: setting}
+}
+
+// losesDefaultAudience reports whether the API may have taken tokens for a client's old default audience, but not for the new.
+func (p *apiPair) losesDefaultAudience(old, next string) bool {
+	takes := func(s *version, audience string) bool {
+		if len(s.api.GetAudience()) > 0 {
+			return oauth.HasAudience(s.api.GetAudience(), audience)
+		}
+		return audience == "" || audience == s.tenant.GetSettings().GetDefaultAudience()
+	}
+	if old == next || !takes(p.before, old) {
+		return false
+	}
+	return !takes(p.after, next) || !takes(p.after, old)
+}
+
+// findAnonymousLoss returns what those lose who call the API's public operations without a credential, or nil.
+func (p *apiPair) findAnonymousLoss() *change {
+	switch {
+	case len(p.before.public) == 0:
+		return nil
+	case p.after.api == nil:
+		return &change{Reason: apiDeleted}
+	case p.after.api.IsOffline():
+		return &change{Reason: apiDisabled}
+	}
+
+	for _, op := range slices.Concat(p.before.public, p.after.guarded) {
+		if p.before.rules.IsPublic(op.request) && !p.after.rules.IsPublic(op.request) {
+			return &change{Reason: operationRefused, Operation: op.operation}
+		}
+	}
+	return p.findRisk(caller{anonymous: true})
+}
+
+// comparePlans returns a loss if the holder gets a lower limit, or nil.
+func (p *apiPair) comparePlans(holder string) (*change, error) {
+	if len(p.after.api.GetPlans()) == 0 {
+		return nil, nil
+	}
+
+	old, err := p.before.findPlan(holder)
+	if err != nil {
+		return nil, err
+	}
+	next, err := p.after.findPlan(holder)
+	if err != nil || !lowersLimit(old, next) {
+		return nil, err
+	}
+	return &change{Reason: limitLowered}, nil
+}
+
+// findPlan returns nil if the API offers none.
+func (s *version) findPlan(holder string) (*state.Plan, error) {
+	subscribed, err := s.v.Subscription(s.id, s.api.GetName(), holder)
+	if err != nil {
+		return nil, err
+	}
+	return s.v.PlanOf(s.api, subscribed)
 }
 
 // needsNewAudience reports whether the API may refuse the audience that a client has asked for so far.

@@ -9,11 +9,11 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// subject is a written record: a scope, a key manager, an API, or with a holder a subscription to that.
-type subject struct{ tenant, scope, manager, api, holder string }
+// subject is a written record. An API with a holder is a subscription, a holder alone an application, and a tenant alone its settings.
+type subject struct{ tenant, scope, manager, api, holder, client, plan, role, group string }
 
-// Writes remembers which APIs, subscriptions, scopes and key managers commands have written. The zero value is ready, and it is
-// safe for concurrent use.
+// Writes remembers the records that commands have written, as far as they decide who may call an API. The zero value is ready, and
+// it is safe for concurrent use.
 type Writes struct {
 	mu       sync.Mutex
 	subjects map[subject]bool
@@ -48,10 +48,41 @@ func (w *Writes) Note(c command.Command) {
 		w.add(subject{tenant: c.GetKeyManager().GetTenant(), manager: c.GetKeyManager().GetName()})
 	case *command.DeleteKeyManager:
 		w.add(subject{tenant: c.GetTenant(), manager: c.GetName()})
+	case *command.PutPlan:
+		w.add(subject{tenant: c.GetPlan().GetTenant(), plan: c.GetPlan().GetName()})
 	case *command.Undelete:
 		if c.GetRecordKind() == state.BinAPI { // it comes back disabled, but restricts its audiences again
 			w.add(subject{tenant: c.GetTenant(), api: c.GetId()})
 		}
+	default:
+		w.noteCallers(c)
+	}
+}
+
+// noteCallers is Note for the commands that change callers, or what their owners may have.
+func (w *Writes) noteCallers(c command.Command) {
+	addApplication := func(tenant, id string) { w.add(subject{tenant: tenant, holder: subscription.OfApplication("", id)}) }
+	switch c := c.(type) {
+	case *command.PutClient:
+		w.add(subject{tenant: c.GetClient().GetTenant(), client: c.GetClient().GetId()})
+	case *command.DeleteClient:
+		w.add(subject{tenant: c.GetTenant(), client: c.GetId()})
+	case *command.PutApplication:
+		addApplication(c.GetApplication().GetTenant(), c.GetApplication().GetId())
+	case *command.DeleteApplication:
+		addApplication(c.GetTenant(), c.GetId())
+	case *command.PutApplicationKey:
+		addApplication(c.GetKey().GetTenant(), c.GetKey().GetApplication())
+	case *command.DeleteApplicationKey:
+		addApplication(c.GetTenant(), c.GetApplication())
+	case *command.DeleteRole:
+		w.add(subject{tenant: c.GetTenant(), role: c.GetName()})
+	case *command.PutGroup:
+		w.add(subject{tenant: c.GetGroup().GetTenant(), group: c.GetGroup().GetName()})
+	case *command.DeleteGroup:
+		w.add(subject{tenant: c.GetTenant(), group: c.GetName()})
+	case *command.PutTenant:
+		w.add(subject{tenant: c.GetTenant().GetId()})
 	}
 }
 

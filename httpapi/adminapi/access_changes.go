@@ -28,10 +28,18 @@ var accessPaths = []string{
 	apisPath, apisPath + "/{id}", apisPath + "/{id}/confirmation", apisPath + "/{id}/versions", apisPath + "/{id}/undelete",
 	subscriptionsPath, subscriptionsPath + "/{id}", subscriptionsPath + "/{id}/approve", subscriptionsPath + "/{id}/unblock",
 	"/admin/v1/scopes", "/admin/v1/scopes/{id}", keyManagersPath, keyManagersPath + "/{id}",
+	"/admin/v1/clients/{id}", "/admin/v1/groups/{id}",
+	"/devportal/v1/applications/{id}", "/devportal/v1/applications/{id}/keys/{key}", "/devportal/v1/subscriptions/{id}",
+}
+
+// accessRoutes lists further ones, where only some methods can.
+var accessRoutes = []string{
+	"PUT /admin/v1/plans/{id}", "PATCH /admin/v1/plans/{id}", "PUT /admin/v1/tenants/{id}", "PATCH /admin/v1/tenants/{id}",
+	"DELETE /admin/v1/roles/{id}",
 }
 
 func changesAccess(method, path string) bool {
-	return method != "GET" && slices.Contains(accessPaths, path)
+	return method != "GET" && slices.Contains(accessPaths, path) || slices.Contains(accessRoutes, method+" "+path)
 }
 
 type accessAnswer struct {

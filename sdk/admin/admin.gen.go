@@ -445,7 +445,9 @@ type APIUsage struct {
 
 // AccessChange An application, or a client that has none. With only a `key_manager`, it stands for the clients of that server which Keyraft does not know
 type AccessChange struct {
-	API string `json:"api"`
+	// Anonymous It stands for all who call public operations without a credential
+	Anonymous *bool  `json:"anonymous,omitzero"`
+	API       string `json:"api"`
 
 	// Application Its ID
 	Application     string `json:"application,omitzero"`
@@ -456,11 +458,17 @@ type AccessChange struct {
 	ClientID   string `json:"client_id,omitzero"`
 	KeyManager string `json:"key_manager,omitzero"`
 
+	// KeyType If it has keys of both types, and only those of one lose
+	KeyType string `json:"key_type,omitzero"`
+
 	// Operation The first operation that it loses or gains, unless that is the whole API
 	Operation string `json:"operation,omitzero"`
 
 	// Reason Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `audience_shared`, another API with its audience does not admit it
 	Reason string `json:"reason,omitzero"`
+
+	// Setting With `api_changed`, `key_manager_changed`, `caller_changed` or `tenant_changed`: the first setting that may hit it. Nobody can tell whether it does
+	Setting string `json:"setting,omitzero"`
 
 	// Tenant Only if it is not that of the request
 	Tenant string `json:"tenant,omitzero"`
@@ -483,7 +491,7 @@ type AccessChanges struct {
 	Incomplete bool             `json:"incomplete"`
 	Loses      AccessChangeList `json:"loses"`
 
-	// NeedsConfirmation Somebody loses an API, other than by a block or by disabling the API or a key manager. The command line then needs `--yes`
+	// NeedsConfirmation Somebody may lose an API, other than by a block or because something is disabled. The command line then needs `--yes`
 	NeedsConfirmation bool `json:"needs_confirmation"`
 }
 

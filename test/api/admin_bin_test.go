@@ -591,7 +591,8 @@ func TestTheCommandLineSaysHowToUndoADeletion(t *testing.T) {
 		s.expectCLI(0, kind, "enable", "it")
 		assert.Equal(t, true, s.Expect(200, "GET", paths[kind], nil).JSON["enabled"], kind)
 		s.expectCLI(0, kind, "delete", "it")
-		assert.Equal(t, "purged it\n", s.expectCLI(0, kind, "delete", "it", "--purge"))
+		assert.Contains(t, s.runCLI(kind, "delete", "it", "--purge").err, "add --yes")
+		assert.Equal(t, "purged it\n", s.expectCLI(0, kind, "delete", "it", "--purge", "--yes"))
 		assert.Contains(t, s.runCLI(kind, "undelete", "it").err, "the bin has no such")
 	}
 
@@ -600,7 +601,7 @@ func TestTheCommandLineSaysHowToUndoADeletion(t *testing.T) {
 	}
 	assert.Contains(t, s.runCLI("user", "undelete", "kim").err, "ambiguous")
 	s.create("users", object{"username": "kim"})
-	assert.Contains(t, s.runCLI("user", "delete", "kim", "--purge").err, "the bin still has an earlier user")
+	assert.Contains(t, s.runCLI("user", "delete", "kim", "--purge", "--yes").err, "the bin still has an earlier user")
 
 	dev := s.createDeveloper()
 	dev.createApp("Mine")
@@ -624,7 +625,7 @@ func TestForASourceAndForFilesADeletedRecordIsGone(t *testing.T) {
 		"registration: false, endpoints: {jwks: 'https://127.0.0.1:1'}}\n"
 	require.NoError(t, os.WriteFile(file, []byte(provider), 0o600))
 	for range 2 {
-		p.expectCLI(0, "apply", "-f", file)
+		p.expectCLI(0, "apply", "-f", file, "--yes")
 		p.Await(204, "DELETE", "/admin/v1/key-managers/partner", nil)
 	}
 }

@@ -185,7 +185,10 @@ func TestCheckProposesHowAServersTokensAreRead(t *testing.T) {
 			t.Parallel()
 			f, server := newShapeFixture(t, tt.machine)
 			signIn := func() object {
-				return object{"token": server.mint(tt.access), "id_token": server.mint(tt.id), "refresh_token": server.mint(tt.refresh)}
+				return object{
+					"token": server.mint(tt.access), "id_token": server.mint(tt.id), "refresh_token": server.mint(tt.refresh),
+					"audience": []string{"https://orders.example"},
+				}
 			}
 			proposed := object{}
 			for _, found := range f.listFindings(signIn()) {
@@ -239,6 +242,14 @@ func TestCheckCallsAnAPIUntestedWithoutAnAudience(t *testing.T) {
 	assert.Equal(t, "untested", found.Works, "%+v", found)
 	f.paste(found.Command+" --save", "AUDIENCE=https://parcels.example")
 	assert.Equal(t, []any{"https://parcels.example"}, f.Expect(200, "GET", corpManager, nil).JSON["default_audience"])
+}
+
+func TestCheckPicksNoDefaultAudienceByItself(t *testing.T) {
+	t.Parallel()
+	f, _ := newShapeFixture(t, tokenShape{jwt: `"iss":ISS,"iat":IAT,"exp":EXP,"client_id":"shop","scope":"read"`})
+	found := f.check(nil)["api"]
+	assert.Nil(t, found.Settings)
+	assert.Contains(t, found.Command, "--audience")
 }
 
 func TestCheckAsksForNoAudienceThatAwaitsConfirmation(t *testing.T) {

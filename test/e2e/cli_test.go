@@ -169,7 +169,8 @@ func testOperatorCommands(
 	m = object("operator", "snapshot", "inspect", snap)
 	assert.GreaterOrEqual(t, m["rows"].(float64), float64(5), "snapshot inspect")
 	run(1, "operator", "snapshot", "inspect", flipBit(t, snap))
-	says(run(0, "operator", "snapshot", "restore", snap), "epoch") // no terminal, so no prompt
+	run(1, "operator", "snapshot", "restore", snap)
+	says(run(0, "operator", "snapshot", "restore", snap, "--yes"), "epoch")
 
 	x := w.prepareJoin(nodes[0], "x1", "nonvoter").run()
 	says(run(0, "operator", "members"), "x1", "nonvoter")

@@ -291,7 +291,7 @@ func TestRestoreReachesEveryNode(t *testing.T) {
 		{"--dry-run", "comes back disabled", "nothing was changed"},
 		{"", "comes back disabled", "safety-backups/epoch-000001.snap"},
 	} {
-		got := w.cli(nodes[2], "", append([]string{"operator", "snapshot", "restore", file}, strings.Fields(run.flags)...)...)
+		got := w.cli(nodes[2], "", append([]string{"operator", "snapshot", "restore", file, "--yes"}, strings.Fields(run.flags)...)...)
 		listed := regexp.MustCompile(regexp.QuoteMeta(deleted.ID) + `\)? ` + run.outcome).MatchString(got.out)
 		require.Zero(t, got.code, "restore: %s %+v", got.err, run)
 		require.True(t, listed, "restore: %+v", run)

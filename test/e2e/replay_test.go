@@ -96,7 +96,7 @@ func TestOldRefreshTokensStayOld(t *testing.T) {
 		code := v.signIn(t)
 		a := v.redeem(t, v.nextNode(), code)
 		require.Equal(t, http.StatusOK, a.status, "%+v", a)
-		got = w.cli(nodes[2], "", "operator", "snapshot", "restore", file)
+		got = w.cli(nodes[2], "", "operator", "snapshot", "restore", file, "--yes")
 		require.Zero(t, got.code, "restore: %s", got.err)
 		w.equalChecksums(nodes...)
 		for what, token := range map[string]string{

@@ -5,6 +5,7 @@ import { Suspense, useEffect, useRef, useState } from 'react'
 import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
 import { Menu, pages, Tabs } from './menu'
+import { LossQuestion } from './parts/access-changes'
 import { Door, Person } from './parts/icons'
 import { Notice } from './parts/notice'
 import { Failure, IconButton, Loading, Page } from './parts/parts'
@@ -44,7 +45,7 @@ export const App = () => {
       <MantineThemeProvider theme={{ components: { PasswordInput: { defaultProps: { visibilityToggleButtonProps: { 'aria-label': text('common.show_password') } } } } }}>
         <Router base={`${base}/portal`}>
           {who.isPending ? <Loading /> : !who.data ? <Failure error={who.error} /> : who.data.signed_in ? (
-            <SessionContext value={who.data}><Shell who={who.data} language={remember} /></SessionContext>
+            <SessionContext value={who.data}><Shell who={who.data} language={remember} /><LossQuestion /></SessionContext>
           ) : <SignIn visitor={who.data} language={remember} />}
         </Router>
       </MantineThemeProvider>

@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/keyraft/keyraft/sdk/admin"
 )
@@ -13,20 +14,27 @@ var lossReasons = map[string]string{
 	"key_manager_disabled": "its key manager is disabled",
 	"key_manager_refused":  "the API no longer accepts its key manager",
 	"api_keys_refused":     "the API no longer accepts API keys",
-	"no_sandbox":           "the API no longer has a sandbox",
+	"tokens_refused":       "the API no longer accepts access tokens",
+	"no_sandbox":           "the API has no sandbox; give it one with 'sandbox: true' or --sandbox",
 	"not_subscribed":       "it has no subscription that covers its keys",
 	"subscription_blocked": "it is blocked",
 	"audience_changed":     "its tokens must now have the audience ",
 	"audience_restricted":  "it now needs a subscription to get tokens for ",
 	"audience_shared":      "another API with the same audience does not admit it",
 	"operation_refused":    "it can no longer call ",
+	"caller_deleted":       "it is deleted, or its key is",
+	"caller_disabled":      "it is disabled",
+	"limit_lowered":        "its plan has a lower limit",
+	"api_changed":          "a setting of the API changes: ",
+	"key_manager_changed":  "a setting of its key manager changes: ",
+	"caller_changed":       "a setting of its own changes: ",
+	"tenant_changed":       "a setting of the tenant changes: ",
 }
 
 // DescribeAccess returns a line for each caller that loses or gains an API, without control characters. The zero value has none.
 func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 	for _, e := range changes.Loses.Items {
-		reason := cmp.Or(lossReasons[e.Reason], e.Reason) + e.Operation + e.Audience
-		lines = append(lines, fmt.Sprintf("%s loses access to %s: %s", nameCaller(e), nameAPI(e), formatPath(reason)))
+		lines = append(lines, describeLoss(e))
 	}
 	lines = appendRest(lines, changes.Loses, "lose")
 	for _, e := range changes.Gains.Items {
@@ -44,6 +52,20 @@ func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 	return lines
 }
 
+func describeLoss(e admin.AccessChange) string {
+	verb := "loses"
+	if e.Setting != "" || e.Reason == "limit_lowered" {
+		verb = "may lose"
+	}
+	where := nameAPI(e)
+	if e.KeyType != "" {
+		where += " with its " + formatPath(strings.ToLower(e.KeyType)) + " keys"
+	}
+
+	reason := cmp.Or(lossReasons[e.Reason], e.Reason) + e.Operation + e.Audience + e.Setting
+	return fmt.Sprintf("%s %s access to %s: %s", nameCaller(e), verb, where, formatPath(reason))
+}
+
 func appendRest(lines []string, list admin.AccessChangeList, verb string) []string {
 	switch rest := list.Count - len(list.Items); {
 	case rest == 1:
@@ -56,6 +78,8 @@ func appendRest(lines []string, list admin.AccessChangeList, verb string) []stri
 
 func nameCaller(e admin.AccessChange) string {
 	switch {
+	case e.Anonymous != nil && *e.Anonymous:
+		return "anybody without a credential"
 	case e.Application != "":
 		return "application " + formatValue(e.ApplicationName) + " (" + formatPath(e.Application) + ")"
 	case e.ClientID == "":

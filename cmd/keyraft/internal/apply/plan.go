@@ -59,6 +59,8 @@ type Step struct {
 	planned []Change // that the request is made of, if Changes shows their outcome
 	differs bool     // the object does not match its file after the step, and a note says why
 
+	passesOverBin bool // it creates a key manager or an identity provider although a deleted one has its issuer
+
 	result *stored // the object once the step has written it
 
 	postponed string // a member that a second step sets, because it names an object that is created later
@@ -408,8 +410,13 @@ func (p *Plan) CountChanges() int {
 // MayEndAccess reports whether the plan has a step by which a caller could lose an API.
 func (p *Plan) MayEndAccess() bool {
 	return slices.ContainsFunc(p.Steps, func(s *Step) bool {
-		return s.IsChange() && slices.Contains([]string{kindAPI, kindSubscription, kindScope, kindKeyManager}, s.kind.name)
+		return s.IsChange() && (s.Action != Create || s.kind.name == kindAPI)
 	})
+}
+
+// PassesOverBin reports whether Rehearse has found that the plan creates anew what the bin has, and so forgets what that has revoked.
+func (p *Plan) PassesOverBin() bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.passesOverBin })
 }
 
 // ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. With onlyFiles, it leaves out

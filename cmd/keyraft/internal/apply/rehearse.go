@@ -49,6 +49,11 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 		}
 		doubtful, restore := s.provideSecrets(lookupEnv)
 		err := trial.runStep(ctx, &step)
+		if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "in_bin" {
+			s.noteBin()
+			step.passesOverBin = true
+			err = trial.runStep(ctx, &step)
+		}
 		failed[s.identify()] = err != nil
 		refusal, _ := errors.AsType[*Refusal](err)
 		switch {
@@ -81,6 +86,18 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 		restore()
 	}
 	return problems.orNil()
+}
+
+// noteBin lets the step create its object beside a deleted one with the same issuer, and says what that forgets.
+func (s *Step) noteBin() {
+	s.passesOverBin = true
+	if s.kind.name == kindKeyManager {
+		s.addNote("a deleted key manager in the bin has this issuer, and the new one gets none of its keys, blocks and revocations, " +
+			"so revoked tokens can pass again; to keep them, first run 'keyraft key-manager undelete'")
+		return
+	}
+	s.addNote("a deleted identity provider in the bin has this issuer, and its users get new accounts at the new one; " +
+		"to keep them, first run 'keyraft identity-provider undelete'")
 }
 
 // isIdle reports whether an update that ends in result leaves the object as it is. That happens if the file has a value in

@@ -84,7 +84,7 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 // writeObject creates or changes the object. It returns the object as it is afterwards, and the members it sent.
 func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error) {
 	r := Request{Method: http.MethodPost, Path: s.kind.collectionPath(s.tenant)}
-	if s.kind.name == kindKeyManager || s.kind.name == "IdentityProvider" { // for a file, what is deleted is gone
+	if s.passesOverBin {
 		r.Path += "?ignore_bin=true"
 	}
 	sent := s.buildCreation(s.send)

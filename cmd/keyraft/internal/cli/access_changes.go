@@ -10,11 +10,13 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-var errNeedsYes = errors.New("callers would lose access, so this was not done; to do it anyway, add --yes")
+var errNeedsYes = errors.New("callers may lose access, so this was not done; to do it anyway, add --yes")
 
 // reviewAccess tries a write in a dry run and prints who would lose or gain an API. It fails unless the write may go on. In a
 // terminal, it asks if somebody loses or if there is a question, which may be "".
@@ -44,6 +46,32 @@ func (a *api) reviewAccess(ctx context.Context, op admin.Operation, question str
 	return a.confirmAccess(changes, question)
 }
 
+// runReviewed is run for a write that can cost callers an API. question may be "".
+func (a *api) runReviewed(ctx context.Context, op admin.Operation, question string, show view) error {
+	if err := a.reviewAccess(ctx, op, question); err != nil {
+		return err
+	}
+	return a.run(ctx, op, show)
+}
+
+// runReviewedRequest is runRequest for such a write.
+func runReviewedRequest(dial dialer, build requestBuilder, question string, show view) runFunc {
+	return func(cmd *cobra.Command, args []string) error {
+		op, err := build(cmd, args)
+		if err != nil {
+			return err
+		}
+		api, err := dial(cmd)
+		if err != nil {
+			return err
+		}
+		return api.runReviewed(cmd.Context(), op, question, show)
+	}
+}
+
+// lacksYes reports whether the command runs in a script, where nobody can be asked, and has no --yes.
+func (a *api) lacksYes() bool { return !a.yes && !a.io.Interactive }
+
 // endsAccess reports whether a request blocks or disables, which must work even if its dry run does not.
 func endsAccess(r admin.Request) bool {
 	var members struct {
@@ -57,11 +85,11 @@ func endsAccess(r admin.Request) bool {
 
 // confirmAccess is the end of reviewAccess, for changes that have been shown.
 func (a *api) confirmAccess(changes admin.AccessChanges, question string) error {
-	if changes.NeedsConfirmation && !a.yes && !a.io.Interactive {
+	if changes.NeedsConfirmation && a.lacksYes() {
 		return errNeedsYes
 	}
 	if changes.Loses.Count > 0 {
-		question = strings.TrimSpace(fmt.Sprintf("%s\nCallers that lose access: %d.", question, changes.Loses.Count))
+		question = strings.TrimSpace(fmt.Sprintf("%s\nCallers that may lose access: %d.", question, changes.Loses.Count))
 	}
 	if question == "" {
 		return nil

@@ -44,7 +44,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"WAITS FOR", "unconfirmed", formatWaiting},
 		},
 		warning: "Gateways will refuse every token for this API.",
-		flags:   addAPIFlags, more: setAPIFields, changesAccess: true, nextStep: suggestSubscription, notice: suggestConfirmation,
+		flags:   addAPIFlags, more: setAPIFields, changesAccess: allWrites, nextStep: suggestSubscription, notice: suggestConfirmation,
 	}
 	cmd := kind.buildCommand(dial)
 	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIVersionCommand(kind, dial), newAPIConfirmCommand(dial), newAPIWithdrawCommand(dial))

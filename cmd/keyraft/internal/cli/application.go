@@ -18,8 +18,8 @@ import (
 func newApplicationCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("application", "Manage applications and their keys at any key manager", "  keyraft application list",
 		newApplicationCreateCommand(dial), newApplicationListCommand(dial), newApplicationGetCommand(dial),
-		newApplicationUpdateCommand(dial), newApplicationDeleteCommand(c, dial), newApplicationAcceptCommand(dial),
-		newApplicationManagersCommand(dial), newApplicationKeyCommand(c, dial), newPendingChangesCommand(c, dial),
+		newApplicationUpdateCommand(dial), newApplicationDeleteCommand(dial), newApplicationAcceptCommand(dial),
+		newApplicationManagersCommand(dial), newApplicationKeyCommand(dial), newPendingChangesCommand(c, dial),
 		newReconcileCommand(c, dial))
 	cmd.Long = `Manage applications and their keys at any key manager.
 
@@ -140,14 +140,18 @@ func newApplicationGetCommand(dial dialer) *cobra.Command {
 
 func newApplicationUpdateCommand(dial dialer) *cobra.Command {
 	var f applicationFlags
-	cmd := newCallCommand(dial, "update APPLICATION", "Update the given fields of an application", "update Orders --description \"Sells more\"", asApplication,
-		func(cmd *cobra.Command, args []string) (admin.Operation, error) {
-			m, err := f.requestFields(cmd)
-			if err == nil && len(m) == 0 {
-				err = usage.Errorf("nothing to change; set at least one field; see --help")
-			}
-			return applicationRequest("PATCH", m, args[0]), err
-		})
+	build := func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+		m, err := f.requestFields(cmd)
+		if err == nil && len(m) == 0 {
+			err = usage.Errorf("nothing to change; set at least one field; see --help")
+		}
+		return applicationRequest("PATCH", m, args[0]), err
+	}
+	cmd := &cobra.Command{
+		Use: "update APPLICATION", Short: "Update the given fields of an application", Args: requireArgs("APPLICATION"),
+		Example: "  keyraft application update Orders --description \"Sells more\"",
+		RunE:    runReviewedRequest(dial, build, "", asApplication),
+	}
 	f.add(cmd)
 	cmd.Flags().StringVar(&f.name, "name", "", "name of the application (name)")
 	return cmd
@@ -175,22 +179,16 @@ func withConfirmation(c console, cmd *cobra.Command, what string) *cobra.Command
 	return cmd
 }
 
-func newApplicationDeleteCommand(c console, dial dialer) *cobra.Command {
-	var prompt confirmation
-	cmd := &cobra.Command{
+func newApplicationDeleteCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
 		Use: "delete APPLICATION", Short: "Delete an application and its keys, or stop sharing it with this tenant",
 		Example: "  keyraft application delete Orders --yes", Args: requireArgs("APPLICATION"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			const consequence = "Deleting the application immediately invalidates its clients and their tokens, here and at every key manager. " +
 				"Its keys at other key managers do not come back if you undelete it."
-			if err := prompt.confirm(c, consequence+describeUndo(cmd)); err != nil {
-				return err
-			}
-			return api.deleteToBin(cmd, state.BinApplication, args[0], nil)
+			return api.deleteCaller(cmd, state.BinApplication, args[0], consequence)
 		}),
 	}
-	prompt.add(cmd)
-	return cmd
 }
 
 func newApplicationManagersCommand(dial dialer) *cobra.Command {

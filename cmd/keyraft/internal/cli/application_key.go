@@ -13,22 +13,24 @@ import (
 
 // newApplicationKeyCommand builds "keyraft application key". A key is an application's OAuth client at a key
 // manager.
-func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
+func newApplicationKeyCommand(dial dialer) *cobra.Command {
 	onKey := func(method string, rest ...string) requestBuilder {
 		return func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			return applicationRequest(method, nil, append([]string{args[0], "keys", args[1]}, rest...)...), nil
 		}
 	}
-	remove := newCallCommand(dial, "delete APPLICATION KEY", "Delete a key, and its client unless that was mapped",
-		"key delete Shop production", asResult("deleted"), onKey("DELETE"))
+	remove := &cobra.Command{
+		Use: "delete APPLICATION KEY", Short: "Delete a key, and its client unless that was mapped", Args: requireArgs("APPLICATION", "KEY"),
+		Example: "  keyraft application key delete Shop production --yes",
+		RunE:    runReviewedRequest(dial, onKey("DELETE"), "Deleting the key immediately invalidates its client and its tokens.", asResult("deleted")),
+	}
 	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list Shop",
 		newApplicationKeyListCommand(dial), newKeyCreateCommand(dial), newKeyMapCommand(dial),
 		newCallCommand(dial, "get APPLICATION KEY", "Show one key", "key get Shop production", asResult(""), onKey("GET")),
 		newKeyUpdateCommand(dial), newKeySecretCommand(dial), newKeyTokenCommand(dial), newKeyRevokeCommand(dial),
 		newCallCommand(dial, "prepare APPLICATION KEY", "Give a key at another server the audiences and scopes that it lacks",
 			"key prepare Shop production", failIfSet("not_ready", "the key still lacks something"), onKey("POST", "prepare")),
-		withConfirmation(c, remove,
-			"Deleting the key immediately invalidates its client and its tokens."),
+		remove,
 		newCallCommand(dial, "clean-up APPLICATION KEY", "Remove the leftovers of a key whose creation did not finish",
 			"key clean-up Shop production", asResult("cleaned up"), onKey("POST", "clean-up")))
 }
@@ -135,7 +137,7 @@ func newKeyUpdateCommand(dial dialer) *cobra.Command {
 			if !cmd.Flags().Changed("set") {
 				delete(m, "additional_properties")
 			}
-			return api.run(cmd.Context(), applicationRequest("PUT", m, args[0], "keys", args[1]), asResult(""))
+			return api.runReviewed(cmd.Context(), applicationRequest("PUT", m, args[0], "keys", args[1]), "", asResult(""))
 		}),
 	}
 	f.add(cmd)

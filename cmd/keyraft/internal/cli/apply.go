@@ -135,7 +135,7 @@ func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply
 	lacksRoom := admin.StatusOf(err) == http.StatusServiceUnavailable || errors.Is(err, apply.ErrTooLarge)
 	if lacksRoom && !flags.dryRun { // a real run does without
 		cmd.PrintErrln("warning: the server has not checked this plan: " + err.Error())
-		if plan.MayEndAccess() && !api.yes && !api.io.Interactive {
+		if plan.MayEndAccess() && api.lacksYes() {
 			return nil, errors.New("nobody can tell whether callers would lose access; to go on anyway, add --yes")
 		}
 		return plan, nil
@@ -167,6 +167,9 @@ func (a *api) rehearse(ctx context.Context, plan *apply.Plan) error {
 // runPlan asks for confirmation, makes the changes and prints each one. After an error, it lists what is left.
 func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 	total, out := plan.CountChanges(), a.out
+	if plan.PassesOverBin() && a.lacksYes() {
+		return errors.New("the plan forgets what a record in the bin holds, so nothing was done; undelete that, or add --yes")
+	}
 	if total > 0 {
 		if err := a.confirmAccess(plan.AccessChanges, fmt.Sprintf("This changes %d of the cluster's objects.", total)); err != nil {
 			return err

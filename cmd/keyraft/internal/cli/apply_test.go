@@ -212,7 +212,7 @@ func checkApplySubscriptions(e *applyEnv) {
 	e.apply(0, byID, "--prune").says("it stays, because the files describe it")
 	e.line(0, "subscription list").says("blocked")
 	e.apply(0, strings.Replace(byID, "blocked", "active", 1)).says(`change state from "blocked" to "active"`)
-	e.apply(0, joinDocuments(ownerA, api, app), "--prune").says("done: delete the subscription")
+	e.apply(0, joinDocuments(ownerA, api, app), "--prune", "--yes").says("done: delete the subscription")
 	e.line(0, "subscription list").says("no such subscriptions")
 }
 

@@ -214,6 +214,18 @@ func describeUndo(cmd *cobra.Command) string {
 	return " With --purge, this cannot be undone."
 }
 
+// deleteCaller is deleteToBin for an application or a client. It first lists the APIs that this loses.
+func (a *api) deleteCaller(cmd *cobra.Command, k binKind, id, consequence string) error {
+	req := k.deletionOf(id)
+	if isPurging(cmd) {
+		req.Query = url.Values{"purge": {"true"}}
+	}
+	if err := a.reviewAccess(cmd.Context(), req, consequence+describeUndo(cmd)); err != nil {
+		return err
+	}
+	return a.deleteToBin(cmd, k, id, nil)
+}
+
 // deleteToBin deletes or purges the record with this ID, and says how to undo that. query may be nil.
 func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Values) error {
 	ctx, req := cmd.Context(), k.deletionOf(id)
@@ -233,6 +245,10 @@ func (a *api) deleteToBin(cmd *cobra.Command, k binKind, id string, query url.Va
 
 // purge sends the deletion req with the option purge. If no record has that ID, it looks for the typed name in the bin.
 func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request) error {
+	if a.lacksYes() {
+		return errAlwaysNeedsYes
+	}
+
 	ctx, name := cmd.Context(), typedArg(cmd, 0)
 	req.Query = url.Values{"purge": {"true"}, "force": req.Query["force"]}
 	answer, err := a.send(ctx, req)

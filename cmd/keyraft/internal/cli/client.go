@@ -21,7 +21,7 @@ import (
 func newClientCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("client", "Register and manage OAuth clients", "  keyraft client list",
 		newClientCreateCommand(c, dial), newClientListCommand(dial), newClientGetCommand(dial), newClientUpdateCommand(c, dial),
-		newClientApproveCommand(dial), newClientDeleteCommand(c, dial), newClientRotateSecretCommand(c, dial),
+		newClientApproveCommand(dial), newClientDeleteCommand(dial), newClientRotateSecretCommand(c, dial),
 		newClientUsageCommand(dial), newRegistrationTokenCommand(c, dial), newRegistrationPolicyCommand(c, dial))
 	addClientFlags(cmd)
 	return cmd
@@ -217,7 +217,7 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 		Example: "  keyraft client update orders --scope read --remove-scope write\n" +
 			"  keyraft client update orders --replace --file client.json",
 		Args: requireArgs("CLIENT"),
-		RunE: runRequest(dial, build, asResult("updated")),
+		RunE: runReviewedRequest(dial, build, "", asResult("updated")),
 	}
 	f.add(cmd)
 	f.secret.addKeep(cmd)
@@ -255,9 +255,8 @@ its name, logo or links. With --generation, you approve only the version that yo
 	return cmd
 }
 
-func newClientDeleteCommand(c console, dial dialer) *cobra.Command {
-	var prompt confirmation
-	cmd := &cobra.Command{
+func newClientDeleteCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
 		Use:   "delete CLIENT",
 		Short: "Delete a client",
 		Long: `Delete a client, and revoke its tokens. Trusted issuers that name it show
@@ -266,14 +265,9 @@ deleted/ID instead, and cross-app rules that name it are disabled. It stays in t
 		Example: "  keyraft client delete orders\n  keyraft client delete orders --yes",
 		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			if err := prompt.confirm(c, "Deleting "+typedArg(cmd, 0)+" revokes all its tokens."+describeUndo(cmd)); err != nil {
-				return err
-			}
-			return api.deleteToBin(cmd, state.BinClient, args[0], nil)
+			return api.deleteCaller(cmd, state.BinClient, args[0], "Deleting "+typedArg(cmd, 0)+" revokes all its tokens.")
 		}),
 	}
-	prompt.add(cmd)
-	return cmd
 }
 
 // secretFile is a flag that writes a secret to a file instead of printing it.

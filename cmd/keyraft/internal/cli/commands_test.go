@@ -413,7 +413,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/tenants/acme?abandon=true", status: 202, answer: `{"id":"acme","state":"deleting"}`, shows: []string{"acme is being deleted"},
 		},
 		{
-			name: "tenant delete without waiting", args: "tenant delete acme --force --no-wait", method: "DELETE",
+			name: "tenant delete without waiting", args: "tenant delete acme --force --no-wait --yes", method: "DELETE",
 			target: "/admin/v1/tenants/acme?force=true", status: 202, answer: `{"id":"acme","state":"deleting"}`, shows: []string{"acme is being deleted"},
 		},
 		{

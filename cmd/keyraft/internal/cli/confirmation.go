@@ -10,7 +10,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const yesHelp = "ask no questions; a script needs this only for a change by which callers lose an API"
+const yesHelp = "ask no questions; a script needs this only to restore, to purge, or for a change that may cost callers an API"
+
+var errAlwaysNeedsYes = errors.New("this cannot be undone, so nothing was changed; to do it anyway, add --yes")
 
 // confirmation prompts before an irreversible command, unless --yes is given or there is no terminal. It is
 // only a convenience: the server itself rejects requests that would break the cluster.
@@ -40,6 +42,15 @@ func (prompt *confirmation) confirm(c console, consequence string) error {
 		return nil
 	}
 	return errors.New("not confirmed; nothing was changed")
+}
+
+// insist is confirm for a command that a script may run only with --yes.
+func (prompt *confirmation) insist(c console, consequence string) error {
+	if !prompt.yes && !c.Interactive {
+		c.warn(consequence)
+		return errAlwaysNeedsYes
+	}
+	return prompt.confirm(c, consequence)
 }
 
 // warn prints a consequence on standard error, unless it is "".

@@ -40,7 +40,7 @@ func keyManagers() resourceKind {
 			addPrivateKeyFlags(cmd, "connection.")
 			cmd.Flags().StringArray("connection", nil, connectionHelp)
 		},
-		more: setKeyManagerFields, explain: explainKeyManagerChange, changesAccess: true,
+		more: setKeyManagerFields, explain: explainKeyManagerChange, changesAccess: allWrites,
 	}
 }
 

@@ -77,7 +77,7 @@ func newPlanCommand(dial dialer) *cobra.Command {
 		schema:  admin.PlanMembers{},
 		fields:  []resourceFlag{{"description", "description", "text for the catalogue", false}},
 		columns: planColumns,
-		warning: "APIs can no longer offer it.",
+		warning: "APIs can no longer offer it.", changesAccess: []string{"PATCH"},
 		flags: func(cmd *cobra.Command) {
 			for _, f := range limitFlags {
 				cmd.Flags().String(f.flag, "", fmt.Sprintf("%s, such as %s, or none (%s)", f.help, f.example, f.field()))

@@ -32,8 +32,8 @@ type resourceKind struct {
 
 	// explain returns the consequence of the change r, of which the user must know first, or "". It may be nil.
 	explain func(name string, r request) string
-	// changesAccess says that applications and clients can lose or gain an API by its writes.
-	changesAccess bool
+	// changesAccess lists the methods of the writes by which applications and clients can lose or gain an API.
+	changesAccess []string
 	// nextStep returns a hint for the response to a creation, or "". It may be nil.
 	nextStep func(answer json.RawMessage) string
 	// notice returns the last line below a record that is shown, or "". It takes the place of nextStep, and may be nil.
@@ -54,6 +54,8 @@ func (g resourceKind) printHint(a *api, answer json.RawMessage, isNew bool) {
 	}
 }
 
+var allWrites = []string{"POST", "PATCH", "DELETE"}
+
 // review shows the consequences of the write r, and fails unless it may go on. question may be "".
 func (g resourceKind) review(ctx context.Context, a *api, name string, r admin.Request, question string) error {
 	if g.explain != nil {
@@ -63,7 +65,7 @@ func (g resourceKind) review(ctx context.Context, a *api, name string, r admin.R
 			a.io.warn(consequence) // a script's log must show it too
 		}
 	}
-	if g.changesAccess {
+	if slices.Contains(g.changesAccess, r.Method) {
 		return a.reviewAccess(ctx, r, question)
 	}
 	return a.confirmAccess(admin.AccessChanges{}, question)
@@ -112,7 +114,7 @@ func newScopeCommand(dial dialer) *cobra.Command {
 		columns: []column{
 			{"NAME", "name", nil}, {"API", "api", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil},
 		},
-		hasUsage: true, changesAccess: true,
+		hasUsage: true, changesAccess: allWrites,
 		warning: "New tokens and API keys no longer get this scope, unless the tenant allows it without registration.",
 	}.buildCommand(dial)
 }
@@ -126,9 +128,10 @@ func newRoleCommand(dial dialer) *cobra.Command {
 			{"description", "description", "description of the role", false},
 			{"keycloak-name", "keycloak_name", "its name in tokens of Keycloak's form, as ROLE or CLIENT/ROLE", false},
 		},
-		columns:   []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
-		forceHelp: "delete the role even if it is in use; a scope that requires it stays restricted",
-		warning:   "Users get no new tokens with the scopes that require this role. Access tokens that they already have stay valid until they expire.",
+		columns:       []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
+		changesAccess: []string{"DELETE"},
+		forceHelp:     "delete the role even if it is in use; a scope that requires it stays restricted",
+		warning:       "Users get no new tokens with the scopes that require this role. Access tokens that they already have stay valid until they expire.",
 	}.buildCommand(dial)
 }
 
@@ -140,8 +143,9 @@ func newGroupCommand(dial dialer) *cobra.Command {
 		fields: []resourceFlag{
 			{"description", "description", "description of the group", false}, {"role", "roles", "roles of its members", true},
 		},
-		columns: []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
-		warning: "Its members lose the roles that this group grants. Access tokens that they already have stay valid until they expire.",
+		columns:       []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
+		changesAccess: []string{"PATCH", "DELETE"},
+		warning:       "Its members lose the roles that this group grants. Access tokens that they already have stay valid until they expire.",
 	}.buildCommand(dial)
 }
 

@@ -20,7 +20,7 @@ tokens that have an expiry, join tokens and initial access tokens are deleted.`,
 		Example: "  keyraft operator reset-clock\n  keyraft operator reset-clock --yes",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			if err := prompt.confirm(io, "Resetting the cluster time at "+api.currentNode()+" ends all tokens, API keys and sessions of every tenant, and the admin tokens that have an expiry."); err != nil {
+			if err := prompt.insist(io, "Resetting the cluster time at "+api.currentNode()+" ends all tokens, API keys and sessions of every tenant, and the admin tokens that have an expiry."); err != nil {
 				return err
 			}
 			return api.run(cmd.Context(), admin.ResetClock(admin.Empty{}), asResult("the cluster time was set back; all tokens, API keys and sessions have ended"))

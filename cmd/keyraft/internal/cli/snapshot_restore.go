@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -35,7 +36,8 @@ was deleted since comes back, disabled if it can be. Only these never go back:
   - the roles and groups that a user has lost
 
 The command lists every other difference, first those that may give access, and asks before it
-goes on. The leader saves a safety backup, with which you can undo the restore.`,
+goes on; a script needs --yes. The leader saves a safety backup, with which you can undo the
+restore.`,
 		Example: "  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap",
 		Args:    requireArgs("FILE"),
 		RunE: dial.forCluster().withAPI(func(cmd *cobra.Command, api *api, args []string) error {
@@ -62,6 +64,10 @@ goes on. The leader saves a safety backup, with which you can undo the restore.`
 
 // restore sends the snapshot f. If somebody can confirm, it first shows her a dry run.
 func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, params restoreParams, prompt confirmation) error {
+	if !params.DryRun && a.lacksYes() {
+		return errors.New("a restore ends all sessions and tokens, so nothing was changed; see what it does with --dry-run, and then add --yes")
+	}
+
 	var shown member.RestoreResult
 	isAsked := !params.DryRun && prompt.isNeeded(a.io)
 	if isAsked {

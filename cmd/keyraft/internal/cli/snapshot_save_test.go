@@ -81,7 +81,7 @@ func TestOnlyAStoredSnapshotCountsAsABackup(t *testing.T) {
 	job.stdin = whole
 	job.run("snapshot confirm -")
 	assert.Equal(t, "-", operator.lastBackup())
-	assert.Contains(t, job.try("snapshot restore -").err, "may only take backups")
+	assert.Contains(t, job.try("snapshot restore --yes -").err, "may only take backups")
 
 	dir := t.TempDir()
 	file := filepath.Join(dir, "a.snap")
@@ -96,7 +96,7 @@ func TestOnlyAStoredSnapshotCountsAsABackup(t *testing.T) {
 	assert.Equal(t, os.FileMode(0o600), info.Mode().Perm())
 
 	operator.stdin = whole
-	operator.run("snapshot restore -")
+	operator.run("snapshot restore --yes -")
 	assert.Equal(t, job.listBackups(dir)[0], operator.lastBackup(), "a restore keeps the record")
 }
 
@@ -121,7 +121,7 @@ func TestBackupsInS3RestoreANewCluster(t *testing.T) {
 	old, fresh := newShell(t, first), newShell(t, second)
 	testwait.Until(t, "both clusters have a scheduled backup", func() bool { return old.lastBackup() != "" && fresh.lastBackup() != "" })
 	assert.ElementsMatch(t, []string{old.lastBackup(), fresh.lastBackup()}, old.listBackups(folder))
-	old.run("snapshot restore " + old.lastBackup())
+	old.run("snapshot restore --yes " + old.lastBackup())
 
 	secret := first.Admin(t).Expect(201, "POST", "/admin/v1/clients", `{"client_id":"shop"}`).Field("client_secret")
 	row := fmt.Appendf(nil, `{"actor":%q}`, bytes.Repeat([]byte("a"), 20_000))
@@ -145,6 +145,6 @@ func TestBackupsInS3RestoreANewCluster(t *testing.T) {
 	assert.Equal(t, stored, old.listBackups(folder))
 	assert.Equal(t, stored[0], old.lastBackup())
 
-	fresh.run("snapshot restore --foreign " + stored[0])
+	fresh.run("snapshot restore --yes --foreign " + stored[0])
 	second.Admin(t).AsClient("shop", secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 }

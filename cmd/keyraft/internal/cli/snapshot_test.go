@@ -69,7 +69,7 @@ func TestSnapshotRestore(t *testing.T) {
 		want   string
 	}{
 		{"--yes restores", snapshotCall("restore", good, "--yes"), done, true, 0, "the epoch is 2"},
-		{"without a terminal nobody is asked", snapshotCall("restore", good), done, true, 0, "the epoch is 2"},
+		{"a script needs --yes", snapshotCall("restore", good), done, false, 1, "add --yes"},
 		{"a damaged file is not sent", snapshotCall("restore", bad, "--yes"), done, false, 1, "bad.snap can't be restored: the trailer is missing; nothing was sent"},
 		{"a file that is not there", snapshotCall("restore", filepath.Join(dir, "none"), "--yes"), done, false, 2, "name a snapshot file"},
 		{"a refusal is shown", snapshotCall("restore", good, "--yes"),

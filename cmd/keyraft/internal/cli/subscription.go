@@ -411,13 +411,7 @@ func newSubscriptionDeleteCommand(dial dialer) *cobra.Command {
 			}
 			r := admin.Request{Method: http.MethodDelete, Path: x.stored.collection + "/" + url.PathEscape(x.stored.ID), Query: query}
 			r.IfMatch = x.stored.etag()
-			if x.stored.collection != requestsPath {
-				return x.write(ctx, r, consequence, wait.asReceiptOr("deleted"))
-			}
-			if err := x.confirmAccess(admin.AccessChanges{}, consequence); err != nil { // she gives up only her own access
-				return err
-			}
-			return x.run(ctx, r, wait.asReceiptOr("deleted"))
+			return x.write(ctx, r, consequence, wait.asReceiptOr("deleted"))
 		})
 	wait.add(cmd)
 	return cmd

@@ -64,7 +64,7 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	both.line(0, "subscription request orders --application Shop --key-type sandbox")
 	ann.line(1, "subscription approve orders --application Shop").says("ambiguous", shop, other).wroteNothing()
 	has(ann.object("subscription approve orders --application="+other), "active", "SANDBOX")
-	dev.line(0, "subscription delete orders --application Shop --wait gateways").says("revoked: seq")
+	dev.line(0, "subscription delete orders --application Shop --wait gateways --yes").says("revoked: seq")
 	both.line(0, "application update Shop --name="+shop)
 	assert.Equal(t, shop, ann.object("subscription create orders --application=" + shop)["application"])
 	both.line(0, "subscription delete orders --application="+other)

@@ -120,13 +120,13 @@ are described in docs/reference/tenant-settings.md.`,
 			"  keyraft tenant update default 'client_id_metadata_documents=[\"app.example\"]' refresh_grace=null\n" +
 			"  keyraft tenant update acme --host login.acme.example --logo https://acme.example/logo.svg",
 		Args: requireFirstArg("TENANT"),
-		RunE: runRequest(dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+		RunE: runReviewedRequest(dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 			members, err := flags.requestFields(cmd, args[1:])
 			if err == nil && len(members) == 0 {
 				err = usage.Errorf("nothing to change; set at least one field; see --help")
 			}
 			return admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members), err
-		}, asResult("updated")),
+		}, "", asResult("updated")),
 	}
 	flags.add(cmd)
 	return cmd
@@ -189,7 +189,11 @@ and records each in the audit log; you can also pass it later.`,
 				return err
 			}
 			params.Wait, params.Timeout = wait, limit
-			if err := prompt.confirm(c, "Deleting "+oneLine(args[0])+" and all its data. This cannot be undone; 'keyraft tenant suspend' is reversible."); err != nil {
+			confirm := prompt.confirm
+			if params.Force { // without it, only an empty tenant is deleted
+				confirm = prompt.insist
+			}
+			if err := confirm(c, "Deleting "+oneLine(args[0])+" and all its data. This cannot be undone; 'keyraft tenant suspend' is reversible."); err != nil {
 				return err
 			}
 			begun := args[0] + " is being deleted; 'keyraft tenant get " + args[0] + "' shows the progress"

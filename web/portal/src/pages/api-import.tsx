@@ -8,6 +8,7 @@ import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { Failure, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { ListPicker, Picker } from '../parts/picker'
+import { useQuestion } from '../parts/question'
 import { useText } from '../text/text'
 import { apiList } from './api-access'
 
@@ -37,7 +38,12 @@ export const APIImport = () => {
     const body: Import = { ...form.values, owner, schemes: Object.fromEntries(form.values.schemes.map(schemeOf)), document: await file.text() }
     return { file, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
   }, [])
-  const save = useAct((body: Import) => call('post', '/admin/v1/api-imports', { body }), ['apis', 'scopes', 'roles', 'subscriptions'], (report) => go(`/apis/${idOf(report.name)}`))
+  const { ask, dialog } = useQuestion()
+  const save = useAct(async (body: Import) => {
+    const changes = preview.data?.report.access_changes
+    if (changes?.needs_confirmation) await ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
+    return call('post', '/admin/v1/api-imports', { body })
+  }, ['apis', 'scopes', 'roles', 'subscriptions'], (report) => go(`/apis/${idOf(report.name)}`))
   // Only what the user has seen can be imported.
   const seen = preview.data?.file === file && preview.data?.settings === settings ? preview.data : undefined
   return (
@@ -59,6 +65,7 @@ export const APIImport = () => {
           </Stack>
         </form>
       </Section>
+      {dialog}
       {seen && (
         <Section title={seen.report.name}>
           <Stack>

@@ -5,6 +5,7 @@ import { useEffect, useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
+import { AccessPreview, tryCall } from '../parts/access-changes'
 import { BinLink } from '../parts/bin'
 import { APIKeys, NewAPIKey, useAPIKeys } from '../parts/api-keys'
 import { ApplicationSettings } from '../parts/application-settings'
@@ -197,7 +198,8 @@ const Ours = ({ a }: { a: Application }) => {
           <Toggle enabled={a.enabled !== false} title={a.name} text={t('apps.disable_help')} changes={lists}
             set={(enabled) => call('patch', '/devportal/v1/applications/{id}', { path: { id }, body: { enabled } })} />
         )}
-        <Delete toBin back={back} title={a.name} text={t('apps.delete_help')} word={a.name} changes={lists}
+        <Delete toBin back={back} title={a.name} word={a.name} changes={lists}
+          text={<>{t('apps.delete_help')}<AccessPreview of={['delete application', id]} ask={() => tryCall('delete', '/devportal/v1/applications/{id}', { path: { id } })} /></>}
           act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} />
       </>}
       notices={<>
@@ -496,7 +498,8 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
       state={<State on={k.state === 'created'} yes={t('apps.state.created')} no={t(`apps.state.${k.state}`)} />}
       actions={<>
         {k.consumer_key && revokeButton}
-        <Delete back={toApplication} title={k.consumer_key ?? keyId} text={t('apps.delete_key_help')} changes={lists}
+        <Delete back={toApplication} title={k.consumer_key ?? keyId} changes={lists}
+          text={<>{t('apps.delete_key_help')}<AccessPreview of={['delete key', path]} ask={() => tryCall('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })} /></>}
           act={() => call('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })} />
       </>}
       notices={<>

@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query'
 import { Fragment, useState } from 'react'
 import { Route, Switch as Routes, useLocation } from 'wouter'
 import { call, segmentOf } from '../api/client'
+import { AccessPreview, tryCall } from '../parts/access-changes'
 import { BinLink } from '../parts/bin'
 import { Callbacks, written } from '../parts/callbacks'
 import { ClientClaims, TokenPreview } from '../parts/claim-rules'
@@ -125,7 +126,8 @@ const One = ({ id }: { id: string }) => {
         <RevokeThese of={{ client_id: c.client_id }} />
         <Toggle enabled={c.enabled} title={title} text={t('clients.disable_help')} changes={lists}
           set={(enabled) => call('patch', '/admin/v1/clients/{id}', { path, body: { enabled } })} />
-        <Delete toBin={!c.self_registered && !byDocument} back={back} title={title} text={t('clients.delete_help')} word={c.client_id} changes={lists}
+        <Delete toBin={!c.self_registered && !byDocument} back={back} title={title} word={c.client_id} changes={lists}
+          text={<>{t('clients.delete_help')}<AccessPreview of={['delete client', path]} ask={() => tryCall('delete', '/admin/v1/clients/{id}', { path })} /></>}
           act={() => call('delete', '/admin/v1/clients/{id}', { path })} />
       </>}
       facts={[

@@ -1,6 +1,7 @@
 import { Box, List, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { call } from '../api/client'
+import { useEffect, useRef } from 'react'
+import { call, onWrite } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { builtIn } from './mapping'
@@ -12,7 +13,7 @@ type Changes = Schemas['AccessChanges']
 type Args = Parameters<typeof call>
 
 const tryAny = async (...[method, path, o]: Args) => {
-  const answer: unknown = await call(method, path, { ...o, query: { ...(o?.query as object | undefined), dry_run: true } } as never)
+  const answer: unknown = await call(method, path, { ...o, reviewed: true, query: { ...(o?.query as object | undefined), dry_run: true } } as never)
   return (answer as Schemas['DryRunResult']).access_changes
 }
 
@@ -25,12 +26,13 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
   const t = useText()
   if (!of.count) return null
   const nameOf = (e: Schemas['AccessChange']) => {
+    if (e.anonymous) return t('changes.anonymous')
     if (e.application) return e.application_name ?? e.application
     if (!e.client_id) return t('changes.others', { name: e.key_manager ?? '' })
     return e.key_manager === builtIn ? e.client_id : `${e.client_id} (${e.key_manager})`
   }
   const detailOf = (e: Schemas['AccessChange']) => {
-    const values = { operation: e.operation ?? '', audience: e.audience ?? '' }
+    const values = { operation: e.operation ?? '', audience: e.audience ?? '', setting: e.setting ?? '' }
     if (e.reason) return t(`changes.${e.reason}`, values)
     return e.operation ? t('changes.gains_operation', values) : e.audience && t('changes.gains_audience', values)
   }
@@ -38,7 +40,7 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
     <>
       <Text size="sm" fw={600}>{t(`changes.${kind}`, { n: of.count })}</Text>
       <List size="sm" style={{ overflowWrap: 'anywhere' }}>
-        {of.items.map((e, i) => <List.Item key={i}>{nameOf(e)} · {e.tenant && `${e.tenant}/`}{e.api}{detailOf(e) && `: ${detailOf(e)}`}</List.Item>)}
+        {of.items.map((e, i) => <List.Item key={i}>{nameOf(e)}{e.key_type && ` (${t(`changes.${e.key_type}`)})`} · {e.tenant && `${e.tenant}/`}{e.api}{detailOf(e) && `: ${detailOf(e)}`}</List.Item>)}
         {of.count > of.items.length && <List.Item>{t('changes.unlisted', { n: of.count - of.items.length })}</List.Item>}
       </List>
     </>
@@ -57,13 +59,23 @@ export const AccessChanges = ({ of }: { of: Changes }) => {
   )
 }
 
+/** inDialogs holds the lists of losses that open dialogs show, about which nobody needs to be asked again. */
+const inDialogs = new Set<string>()
+
 /** AccessPreview shows, where a write is confirmed, what `ask` finds with tryCall, or why the write would be refused. `of` identifies the write. */
 export const AccessPreview = ({ of, ask }: { of: unknown[]; ask: () => Promise<Changes> }) => {
   const t = useText()
   const { data, error } = useQuery({ queryKey: ['access changes', ...of], gcTime: 0, retry: false, refetchOnWindowFocus: false, queryFn: ask })
+  const box = useRef<HTMLDivElement>(null)
+  useEffect(() => {
+    if (!data || !box.current?.closest('[role=dialog]')) return
+    const losses = JSON.stringify(data.loses)
+    inDialogs.add(losses)
+    return () => void inDialogs.delete(losses)
+  }, [data])
   if (error) return <Box mt="sm"><Failure error={error} /></Box>
   return (
-    <Box mt="sm" aria-live="polite">
+    <Box ref={box} mt="sm" aria-live="polite">
       {data && !isEmpty(data) ? <AccessChanges of={data} /> : <Text size="sm">{t(data ? 'managers.loses_none' : 'common.looking')}</Text>}
     </Box>
   )
@@ -81,7 +93,40 @@ export const useAccessCheck = (asksOnGain = false) => {
     const body = <AccessChanges of={changes} />
     if (changes.loses.count) await ask({ title: t('managers.preview'), body, label: t('changes.save_anyway') })
     else if (asksOnGain && changes.gains.count) await ask({ title: t('changes.who_gains'), body, label: t('changes.save_and_admit') })
-    return call(...args)
+    return call(args[0], args[1], { ...args[2], reviewed: true } as never)
   }
   return { write: write as typeof call, dialog }
+}
+
+// The writes that can cost a caller an API. They are those with the parameter DryRun in docs/openapi.yaml.
+const costlyWrites = [
+  /^\w+ \/admin\/v1\/(apis|subscriptions|scopes|key-managers)(\/\{id\})?$/,
+  /^post \/admin\/v1\/apis\/\{id\}\/(confirmation|versions|undelete)$/,
+  /^post \/admin\/v1\/subscriptions\/\{id\}\/(approve|unblock)$/,
+  /^\w+ \/admin\/v1\/(clients|groups)\/\{id\}$/,
+  /^(put|patch) \/admin\/v1\/(plans|tenants)\/\{id\}$/,
+  /^delete \/admin\/v1\/roles\/\{id\}$/,
+  /^\w+ \/devportal\/v1\/(applications\/\{id\}(\/keys\/\{key\})?|subscriptions\/\{id\})$/,
+]
+
+/** shutsOut reports whether a write disables or blocks, which must work even if a dry run does not. */
+const shutsOut = (method: string, body: unknown) => {
+  const { enabled, state } = (body ?? {}) as { enabled?: boolean; state?: string }
+  return (method === 'patch' && enabled === false) || state === 'blocked'
+}
+
+/** LossQuestion asks before any write of the portal by which callers may lose an API. The shell renders it once. */
+export const LossQuestion = () => {
+  const t = useText()
+  const { ask, dialog } = useQuestion()
+  useEffect(() => {
+    onWrite(async (method, path, o) => {
+      if (!costlyWrites.some((form) => form.test(`${method} ${path}`)) || shutsOut(method, o.body)) return
+      const changes = await tryCall(method as Args[0], path as Args[1], o)
+      if (!changes.needs_confirmation || inDialogs.has(JSON.stringify(changes.loses))) return
+      await ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
+    })
+    return () => onWrite(undefined)
+  })
+  return dialog
 }

@@ -5,6 +5,7 @@ import { Link } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
+import { AccessPreview, tryCall } from './access-changes'
 import { entryPage } from './catalogue'
 import { Danger, Empty, Failure, Rows, Section, useAct, type Column } from './parts'
 import { Receipt } from './receipt'
@@ -73,7 +74,8 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
   const actions = (s: Subscription) => s.state !== 'blocked' && (
     <Group gap={4} display="inline-flex" justify="flex-end">
       {!s.api_disabled && offers(s)}
-      <Danger subtle label={t('subs.leave')} title={s.api} text={t('subs.delete_help')} act={() => leave(s)} changes={subscriptionLists} />
+      <Danger subtle label={t('subs.leave')} title={s.api} act={() => leave(s)} changes={subscriptionLists}
+        text={<>{t('subs.delete_help')}<AccessPreview of={['leave', s.id]} ask={() => tryCall('delete', '/devportal/v1/subscriptions/{id}', { path: { id: s.id } })} /></>} />
     </Group>
   )
   const find = <Button size="xs" variant="light" component={Link} href="/catalogue">{t('subs.find')}</Button>

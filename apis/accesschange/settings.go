@@ -1,0 +1,230 @@
+package accesschange
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// No record says which URL a caller uses, where it puts its credential, or what another server writes into its tokens. So a changed
+// field of an API or a key manager may hit every caller, unless this file knows better. That includes each future field.
+
+// The fields of an API that refuse no call, and those whose effect the comparison works out for each caller.
+var (
+	harmlessInAPI = []string{
+		"tenant", "name", "description", "restored", "owner", "visibility", "visible_roles", "contact_name", "contact_email",
+		"contact_url", "documentation_url", "draft", "disabled_by_admin", "confirmed_for", "last_import", "created_at", "updated_at",
+		"generation", "succeeds",
+	}
+	comparedInAPI = []string{
+		"disabled", "unconfirmed", "every_key_manager", "key_managers", "audience", "normal_audience", "subscription",
+		"subscription_role", "sandbox", "plans", "default_plan", "operations", "scopes", "assigned_scopes", "keys_off", "tokens_off",
+		"copied_from",
+	}
+)
+
+// The same for a key manager.
+var (
+	harmlessInManager = []string{
+		"tenant", "name", "display_name", "description", "registration", "token_generation", "out_of_band", "grant_types",
+		"constraints", "permission", "roles", "notify_credential", "signals", "created_at", "updated_at", "generation",
+	}
+	comparedInManager = []string{"id", "disabled", "token_type"}
+)
+
+// accessSettings lists the settings of a tenant that decide which tokens its clients get.
+var accessSettings = []string{"default_audience", "refuse_unknown_scopes", "scope_patterns", "grant_types", "dpop_bound", "registration"}
+
+// publicNames has the fields that the admin API calls otherwise.
+var publicNames = map[string]string{
+	"key_header": "api_key_header", "key_query": "api_key_query", "introspect": "self_validate_jwt", "certificates_kind": "certificates",
+}
+
+// risk is a changed setting that may cost callers an API.
+type risk struct {
+	setting string
+	hits    func(caller) bool
+}
+
+func anybody(caller) bool          { return true }
+func withToken(c caller) bool      { return c.apiKey == nil && !c.anonymous }
+func withAPIKey(c caller) bool     { return c.apiKey != nil }
+func withSandboxKey(c caller) bool { return c.isSandbox }
+func inProduction(c caller) bool   { return !c.isSandbox }
+
+// listAPIRisks returns the changed settings of an API whose effect cannot be worked out. Either side may be nil.
+func listAPIRisks(old, next *state.API) (risks []risk) {
+	if old == nil || next == nil {
+		return nil
+	}
+
+	for _, field := range listChangedFields(old, next, harmlessInAPI, comparedInAPI) {
+		if !takesNothing(field, old, next) {
+			risks = append(risks, risk{publicName(field), whomItHits(field)})
+		}
+	}
+	return risks
+}
+
+// takesNothing reports whether the change of an API's field leaves every call as it was.
+func takesNothing(field string, old, next *state.API) bool {
+	switch field {
+	case "context", "version":
+		return old.ExpandedContext() == next.ExpandedContext()
+	case "backend":
+		return old.GetBackend() == ""
+	case "sandbox_backend":
+		return old.GetSandboxBackend() == ""
+	case "token_header":
+		return old.GetTokenHeader() == ""
+	case "key_header": // without one, the gateway's headers count
+		return old.GetKeyHeader() != "" && keepsNames(old.GetKeyHeader(), next.GetKeyHeader())
+	case "key_query":
+		return old.GetKeyQuery() == "" || keepsNames(old.GetKeyQuery(), next.GetKeyQuery())
+	case "websocket_token":
+		return next.GetWebsocketToken()
+	case "claim_headers":
+		return keepsAll(old.GetClaimHeaders(), next.GetClaimHeaders())
+	case "backend_jwt":
+		return next.GetBackendJwt()
+	case "pass_token":
+		return next.GetPassToken()
+	}
+	return false
+}
+
+func whomItHits(field string) func(caller) bool {
+	switch field {
+	case "token_header", "websocket_token", "access_token_typ", "address": // DPoP proofs name the address
+		return withToken
+	case "key_header", "key_query":
+		return withAPIKey
+	case "backend":
+		return inProduction
+	case "sandbox_backend":
+		return withSandboxKey
+	}
+	return anybody
+}
+
+// findManagerRisk returns the first changed setting by which a key manager's tokens may be refused, or "".
+func findManagerRisk(old, next *state.KeyManager) string {
+	if idOf(old) == 0 || idOf(old) != idOf(next) {
+		return ""
+	}
+
+	for _, field := range listChangedFields(old, next, harmlessInManager, comparedInManager) {
+		if !acceptsAsBefore(field, old, next) {
+			return publicName(field)
+		}
+	}
+	return ""
+}
+
+// acceptsAsBefore reports whether the change of a key manager's field lets all tokens pass that have passed so far.
+func acceptsAsBefore(field string, old, next *state.KeyManager) bool {
+	switch field {
+	case "further_issuers":
+		return keepsAll(old.GetFurtherIssuers(), next.GetFurtherIssuers())
+	case "jwts_without_iss":
+		return next.GetJwtsWithoutIss()
+	case "max_token_lifetime":
+		return next.TokenLifetime() >= old.TokenLifetime()
+	case "default_audience": // with the first one, an API without an audience refuses these tokens
+		return len(old.GetDefaultAudience()) > 0 && keepsAll(old.GetDefaultAudience(), next.GetDefaultAudience())
+	case "token_handling":
+		return len(old.GetTokenHandling()) == 0
+	case "tls": // the key belongs to the certificate, and each write seals it anew
+		return len(listChangedFields(old.GetTls(), next.GetTls(), []string{"client_key"})) == 0
+	case "endpoints":
+		unused := []string{"authorize", "revoke", "register", "scopes", "display_token", "display_revoke"}
+		return len(listChangedFields(old.GetEndpoints(), next.GetEndpoints(), unused)) == 0
+	}
+	return false
+}
+
+// findTenantRisk returns the first changed setting of its tenant by which a client may get no token, or "".
+func findTenantRisk(old, next *state.Tenant, client *state.Client) string {
+	if next.GetSettings().GetDpopBound() && !old.GetSettings().GetDpopBound() {
+		return "dpop_bound_access_tokens"
+	}
+
+	for _, name := range client.GetGrantTypes() {
+		if grant := oauth.GrantType(name); grants.TenantAllows(old, grant) && !grants.TenantAllows(next, grant) {
+			return "grant_types"
+		}
+	}
+	return ""
+}
+
+// findClientRisk is findTenantRisk for the client's own settings.
+func findClientRisk(old, next *state.Client) string {
+	switch {
+	case !keepsAll(old.GetGrantTypes(), next.GetGrantTypes()):
+		return "grant_types"
+	case !keepsAll(old.GetResources(), next.GetResources()):
+		return "resources"
+	}
+	return ""
+}
+
+// lowersLimit reports whether a plan refuses calls that another has let through. nil stands for no limits.
+func lowersLimit(old, next *state.Plan) bool {
+	return isLower(old.GetRate(), next.GetRate()) || isLower(old.GetQuota(), next.GetQuota()) ||
+		isLower(old.GetModelTokens(), next.GetModelTokens())
+}
+
+var secondsIn = map[string]int64{"second": 1, "minute": 60, "hour": 3600, "day": 86400, "month": 31 * 86400}
+
+func isLower(old, next *state.Limit) bool {
+	if old == nil || next == nil {
+		return next != nil
+	}
+	oldPeriods := max(1, secondsIn[next.GetPer()]/max(1, secondsIn[old.GetPer()]))
+	return next.GetLimit()/oldPeriods < old.GetLimit()
+}
+
+// listChangedFields returns the names of the fields in which two records of one type differ, except the ignored ones.
+func listChangedFields(old, next proto.Message, ignored ...[]string) (names []string) {
+	a, b := old.ProtoReflect(), next.ProtoReflect()
+	skip := slices.Concat(ignored...)
+
+	fields := a.Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		if name := string(field.Name()); !slices.Contains(skip, name) && !isSame(a, b, field) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// isSame takes a missing message for an empty one.
+func isSame(a, b protoreflect.Message, field protoreflect.FieldDescriptor) bool {
+	if field.Message() != nil && !field.IsList() {
+		return len(listChangedFields(a.Get(field).Message().Interface(), b.Get(field).Message().Interface())) == 0
+	}
+	return a.Get(field).Equal(b.Get(field))
+}
+
+func publicName(field string) string {
+	if name, ok := publicNames[field]; ok {
+		return name
+	}
+	return field
+}
+
+func keepsAll(old, next []string) bool {
+	return !slices.ContainsFunc(old, func(value string) bool { return !slices.Contains(next, value) })
+}
+
+// keepsNames is keepsAll for names with commas between them.
+func keepsNames(old, next string) bool {
+	return keepsAll(match.SplitHeaders(old), match.SplitHeaders(next))
+}

@@ -1,0 +1,44 @@
+package accesschange
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func TestTheListsNameOnlyFieldsThatExist(t *testing.T) {
+	for record, names := range map[proto.Message][]string{
+		&state.API{}:            slices.Concat(harmlessInAPI, comparedInAPI),
+		&state.KeyManager{}:     slices.Concat(harmlessInManager, comparedInManager),
+		&state.TenantSettings{}: accessSettings,
+	} {
+		for _, name := range names {
+			assert.NotNil(t, record.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name)), "%T has no %s", record, name)
+		}
+	}
+}
+
+func TestALimitIsLowerIfItRefusesACallThatPassed(t *testing.T) {
+	limit := func(n int64, per string) *state.Limit { return &state.Limit{Limit: n, Per: per} }
+	for _, c := range []struct {
+		old, next *state.Limit
+		want      bool
+	}{
+		{nil, nil, false},
+		{nil, limit(1000, "second"), true},
+		{limit(10, "second"), nil, false},
+		{limit(10, "second"), limit(10, "second"), false},
+		{limit(10, "second"), limit(9, "second"), true},
+		{limit(10, "second"), limit(600, "minute"), false},
+		{limit(10, "second"), limit(599, "minute"), true},
+		{limit(600, "minute"), limit(10, "second"), true},
+		{limit(600, "minute"), limit(600, "second"), false},
+	} {
+		assert.Equal(t, c.want, isLower(c.old, c.next), "from %v to %v", c.old, c.next)
+	}
+}
