@@ -99,6 +99,10 @@ func (s *scenario) prove(c candidate) {
 }
 
 func (s *scenario) check(body map[string]any) checkReport {
+	if s.namesAudience {
+		body["audience"] = []string{ordersAudience}
+	}
+
 	var all []keymanagers.Finding
 	s.do(http.MethodPost, managerPath+"/check", body, &all)
 	report := checkReport{}
@@ -125,6 +129,14 @@ var stepsInOrder = strings.Fields(`token registration grant_types introspection 
 // more to propose.
 func (s *scenario) followCheck(needs map[string]bool, check func() checkReport) checkReport {
 	first := check()
+	asksForAudience := func(step string) bool {
+		return !first[step].OK && strings.Contains(first[step].Command, `--audience "$AUDIENCE"`)
+	}
+	if asksForAudience("api") || asksForAudience("user_api") {
+		s.namesAudience = true
+		first = check()
+	}
+
 	var advised []string
 	for _, step := range stepsInOrder {
 		f := first[step]
@@ -136,7 +148,7 @@ func (s *scenario) followCheck(needs map[string]bool, check func() checkReport) 
 			needs["the API's `audience`"] = true
 			f.Command += "; " + strings.Replace(f.Command, "orders", "profile", 1)
 		}
-		out, err := s.shell(f.Command).CombinedOutput()
+		out, err := s.shell(strings.ReplaceAll(f.Command, "keyraft ", "keyraft --yes ")).CombinedOutput()
 		require.NoError(s.t, err, "%s: %s", f.Command, out)
 		advised = append(advised, f.Step)
 		for name, value := range f.Settings {

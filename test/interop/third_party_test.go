@@ -28,6 +28,8 @@ import (
 type scenario struct {
 	t            *testing.T
 	api, gateway proc.API
+
+	namesAudience bool // the check has asked for one
 }
 
 func newScenario(t *testing.T) *scenario {

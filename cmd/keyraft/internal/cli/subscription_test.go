@@ -67,7 +67,7 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	dev.line(0, "subscription delete orders --application Shop --wait gateways --yes").says("revoked: seq")
 	both.line(0, "application update Shop --name="+shop)
 	assert.Equal(t, shop, ann.object("subscription create orders --application=" + shop)["application"])
-	both.line(0, "subscription delete orders --application="+other)
+	both.line(0, "subscription delete orders --yes --application="+other)
 
 	root.line(0, `key-manager create kc --type oidc --issuer https://kc.example --set registration=false --set endpoints={"jwks":"https://kc.example/k"}`)
 	assert.Equal(t, "blocked", ann.object("subscription block orders --client-id batch --key-manager kc")["state"])
