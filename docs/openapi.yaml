@@ -14332,6 +14332,9 @@ components:
       properties:
         loses: {$ref: '#/components/schemas/AccessChangeList'}
         gains: {$ref: '#/components/schemas/AccessChangeList'}
+        cleared_defaults:
+          allOf: [{$ref: '#/components/schemas/AccessChangeList'}]
+          description: Those whose `default_audience` is cleared, because its last API is deleted. An item that names nobody stands for the tenant
         needs_confirmation: {type: boolean, description: 'Somebody may lose an API, other than by a block or because something is disabled. The command line then needs `--yes`'}
         incomplete: {type: boolean, description: There were too many callers to compare them all}
     AccessChangeList:
@@ -14360,8 +14363,8 @@ components:
         setting: {type: string, description: 'With `api_changed`, `key_manager_changed`, `caller_changed` or `tenant_changed`: the first setting that may hit it. Nobody can tell whether it does'}
         reason:
           type: string
-          description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `audience_shared`, another API with its audience does not admit it
-          enum: [api_deleted, api_disabled, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, audience_shared, operation_refused, caller_deleted, caller_disabled, limit_lowered, api_changed, key_manager_changed, caller_changed, tenant_changed]
+          description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
+          enum: [api_deleted, api_disabled, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, api_changed, key_manager_changed, caller_changed, tenant_changed]
         operation: {type: string, description: 'The first operation that it loses or gains, unless that is the whole API'}
         audience: {type: string, description: 'The audience that it now needs, or whose tokens it loses or gains'}
 

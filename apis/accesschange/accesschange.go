@@ -34,7 +34,7 @@ const (
 	tokensRefused      = "tokens_refused"
 	audienceChanged    = "audience_changed"
 	audienceRestricted = "audience_restricted"
-	audienceShared     = "audience_shared" // another API with the audience does not admit the caller
+	scopeNeeded        = "scope_needed" // the caller can get the scope, but its tokens may lack it
 	operationRefused   = "operation_refused"
 	callerDeleted      = "caller_deleted"
 	callerDisabled     = "caller_disabled"
@@ -54,6 +54,8 @@ var urgentReasons = []string{apiDisabled, managerDisabled, callerDisabled, strin
 type Report struct {
 	Loses List `json:"loses"`
 	Gains List `json:"gains"`
+	// ClearedDefaults lists those whose default audience goes with a deleted API. An entry that names nobody stands for the tenant.
+	ClearedDefaults List `json:"cleared_defaults,omitzero"`
 	// NeedsConfirmation is true if somebody may lose an API, other than by a block or because something is disabled.
 	NeedsConfirmation bool `json:"needs_confirmation"`
 	Incomplete        bool `json:"incomplete"` // there were too many callers to compare them all
@@ -138,6 +140,7 @@ type comparison struct {
 	questions map[string]*question // by API
 	callers   map[string][]caller  // by holder
 	everybody map[string][]caller  // the clients of all holders; nil until they are needed
+	cleared   []string             // the audiences whose defaults are listed
 	apis      []*state.API         // all that exist before the writes; nil until they are needed
 }
 
@@ -178,8 +181,42 @@ func (x *comparison) compareAPI(name string, q *question) error {
 		}
 	}
 
-	if q.isWhole {
-		x.add(&x.report.Loses, pair, anonymous, pair.findAnonymousLoss())
+	if !q.isWhole {
+		return nil
+	}
+	x.add(&x.report.Loses, pair, anonymous, pair.findAnonymousLoss())
+	return x.addClearedDefaults(pair)
+}
+
+func (x *comparison) addClearedDefaults(pair *apiPair) error {
+	if pair.after.api != nil {
+		return nil
+	}
+
+	list := &x.report.ClearedDefaults
+	for _, audience := range pair.before.api.AudiencesInForce() {
+		if x.after.v.HasAPIWith(x.tenant, audience) || slices.Contains(x.cleared, audience) {
+			continue
+		}
+		x.cleared = append(x.cleared, audience)
+		defaults, err := x.before.v.Rules(x.tenant).DefaultsOf([]string{audience}, maxComparisons)
+		if err != nil {
+			return err
+		}
+
+		if list.Items == nil && (defaults.Tenant || len(defaults.Applications)+len(defaults.Clients) > 0) {
+			list.Items = []Entry{}
+		}
+		cleared := &change{Audience: audience}
+		if defaults.Tenant {
+			x.add(list, pair, wholeTenant, cleared)
+		}
+		for _, app := range defaults.Applications {
+			x.add(list, pair, app.HolderIn(x.tenant), cleared)
+		}
+		for _, id := range defaults.Clients {
+			x.add(list, pair, state.ClientRef{Tenant: x.tenant, ID: id}.Holder(), cleared)
+		}
 	}
 	return nil
 }
@@ -260,8 +297,8 @@ func (x *comparison) add(list *List, pair *apiPair, holder string, c *change) {
 
 // describe returns an entry that names the holder, whose application or key manager may have been deleted.
 func (x *comparison) describe(holder string) Entry {
-	if holder == anonymous {
-		return Entry{Anonymous: true}
+	if holder == anonymous || holder == wholeTenant {
+		return Entry{Anonymous: holder == anonymous}
 	}
 
 	s := &state.Subscription{Tenant: x.tenant, Holder: holder}

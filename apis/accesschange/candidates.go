@@ -17,8 +17,11 @@ import (
 // unknownClient stands for the ID of any client at another key manager that Keyraft has no record of.
 const unknownClient = "\x00"
 
-// anonymous stands for the holder of those who call without a credential.
-const anonymous = ""
+// These stand in the place of a holder.
+const (
+	anonymous   = ""       // those who call without a credential
+	wholeTenant = "tenant" // all who have no default audience of their own
+)
 
 // question says whom to compare at one API.
 type question struct {
@@ -61,23 +64,17 @@ func (x *comparison) ask(s subject) error {
 		x.questionAbout(s.api).isWhole = true
 		holders, err = x.listSubscribers(s.api)
 	}
-	// Every API with an audience must admit a caller, and a subscription gives a scope for every API that names it.
+
+	// A subscription gives a scope for every API that names it.
 	related := map[string]bool{s.api: true}
 	note := func(rule *state.AudienceRule) bool {
 		related[rule.GetApi()] = true
 		return true
 	}
-	for _, audience := range slices.Concat(old.AudiencesInForce(), next.AudiencesInForce()) {
-		x.after.v.EachAudienceRule(x.tenant, audience, note)
-	}
-	sharesAudience := maps.Clone(related)
 	for _, scope := range slices.Concat(old.SubscribableScopes(), next.SubscribableScopes()) {
 		x.after.v.EachAPIWithScope(x.tenant, scope, note)
 	}
 	for api := range related {
-		if s.holder == "" && sharesAudience[api] { // its callers need the written API's consent too
-			x.questionAbout(api).isWhole = true
-		}
 		for _, holder := range holders {
 			x.questionAbout(api).holders[holder] = true
 		}

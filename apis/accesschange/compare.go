@@ -9,7 +9,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -101,6 +100,7 @@ type rights struct {
 	// The scopes that count there, separated by spaces, if it can have a token of that kind.
 	ownScope, userScope string
 	forItself, forUser  bool
+	isAPIKey            bool // it has all these scopes at once, while a token has those that were asked for
 }
 
 // allows reports whether the caller's own token passes, and whether that of a user does.
@@ -148,14 +148,7 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 	if err == nil {
 		err = who.CheckAPI(s.api.GetName(), s.api.Rule())
 	}
-	needsAudience := err == nil && manager == 0 && c.apiKey == nil
-	if needsAudience {
-		err = s.checkAudiences(who)
-	}
 	if refusal, ok := errors.AsType[*policy.APIRefusal](err); ok {
-		if needsAudience && refusal.Verdict != subscription.IsBlocked {
-			return rights{refusal: audienceShared}, nil
-		}
 		return rights{refusal: string(refusal.Verdict)}, nil
 	} else if err != nil {
 		return rights{}, err
@@ -172,7 +165,7 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 // findTokenKinds returns rights that say whether the caller can have a token for itself, and one for a user.
 func (s *side) findTokenKinds(c caller) rights {
 	if c.app != nil || c.client.KeyManager != 0 {
-		return rights{forItself: true, forUser: c.apiKey == nil}
+		return rights{forItself: true, forUser: c.apiKey == nil, isAPIKey: c.apiKey != nil}
 	}
 
 	client, _ := s.v.Client(s.id, c.client.ID)
@@ -186,16 +179,6 @@ func (s *side) findCaller(c caller) (*policy.Caller, error) {
 		return policy.CallerOf(s.v, s.id, c.app, c.isSandbox), nil
 	}
 	return policy.CallerOfClient(s.v, c.client)
-}
-
-// checkAudiences returns a refusal unless the caller can get a token for one of the audiences of an API that admits it.
-func (s *version) checkAudiences(who *policy.Caller) (err error) {
-	for _, audience := range s.api.GetAudience() {
-		if _, err = who.CheckAudience(audience); err == nil {
-			break
-		}
-	}
-	return err
 }
 
 // listScopes returns those of the API's scopes that the caller can get for itself, and for a user.
@@ -403,6 +386,9 @@ func (p *apiPair) compareRights(before, after rights) outcome {
 			break
 		}
 	}
+	if result.loss == nil && !before.isAPIKey {
+		result.loss = p.findNeededScope(before)
+	}
 	for _, op := range p.before.guarded {
 		if narrows(p.after, after, p.before, before, op) {
 			result.gain = &change{Operation: op.operation}
@@ -410,6 +396,23 @@ func (p *apiPair) compareRights(before, after rights) outcome {
 		}
 	}
 	return result
+}
+
+// findNeededScope returns a loss if a token that the caller could get so far has just enough scopes for an operation, and then no more.
+func (p *apiPair) findNeededScope(before rights) *change {
+	held := strings.Fields(before.ownScope + " " + before.userScope)
+	for _, op := range slices.Concat(p.before.guarded, p.after.guarded) {
+		op.request.User = true
+		needs, _ := p.before.rules.CheckScopes("", op.request)
+
+		for _, scopes := range append([][]string{needs}, op.alternatives...) {
+			token := rights{userScope: strings.Join(scopes, " "), forUser: true}
+			if keepsAll(scopes, held) && narrows(p.before, token, p.after, token, op) {
+				return &change{Reason: scopeNeeded, Operation: op.operation}
+			}
+		}
+	}
+	return nil
 }
 
 // narrows reports whether a request passes at one version with the rights there, but not at another.

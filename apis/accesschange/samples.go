@@ -11,8 +11,9 @@ import (
 
 // sample is a request that reaches one of an API's operations.
 type sample struct {
-	operation string
-	request   match.Request
+	operation    string
+	request      match.Request
+	alternatives [][]string // the sets of scopes of which the operation takes any
 }
 
 // commonMethods stand for an operation that takes any method.
@@ -45,7 +46,7 @@ func sampleMCP(op *state.Operation) sample {
 	method := cmp.Or(op.GetMcpMethod(), "tools/call")
 	name := cmp.Or(op.GetTool(), op.GetMcpName())
 	request := match.Request{Method: "POST", URL: "/", ContextRemoved: true, MCP: match.NewMCPRequest(method, name), TrustMCPHeaders: true}
-	return sample{strings.TrimSpace(method + " " + name), request}
+	return sample{operation: strings.TrimSpace(method + " " + name), request: request}
 }
 
 // sampleHTTP returns several requests for an operation with a wildcard, since another may cover only some of them.
@@ -60,10 +61,15 @@ func sampleHTTP(op *state.Operation) (all []sample) {
 		paths = append(paths, op.GetPath()+"/*/*/*/*")
 	}
 
+	alternatives := op.ListScopeSets()
+	for _, scope := range op.GetScopes() {
+		alternatives = append(alternatives, []string{scope})
+	}
+
 	for _, method := range methods {
 		for _, path := range paths {
 			request := match.Request{Method: method, URL: match.SamplePath(path), ContextRemoved: true}
-			all = append(all, sample{method + " " + op.GetPath(), request})
+			all = append(all, sample{method + " " + op.GetPath(), request, alternatives})
 		}
 	}
 	return all

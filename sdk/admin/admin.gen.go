@@ -464,7 +464,7 @@ type AccessChange struct {
 	// Operation The first operation that it loses or gains, unless that is the whole API
 	Operation string `json:"operation,omitzero"`
 
-	// Reason Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `audience_shared`, another API with its audience does not admit it
+	// Reason Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
 	Reason string `json:"reason,omitzero"`
 
 	// Setting With `api_changed`, `key_manager_changed`, `caller_changed` or `tenant_changed`: the first setting that may hit it. Nobody can tell whether it does
@@ -485,7 +485,9 @@ type AccessChangeList struct {
 
 // AccessChanges The applications and clients that lose or gain an API. Users are not listed
 type AccessChanges struct {
-	Gains AccessChangeList `json:"gains"`
+	// ClearedDefaults Those whose `default_audience` is cleared, because its last API is deleted. An item that names nobody stands for the tenant
+	ClearedDefaults AccessChangeList `json:"cleared_defaults,omitzero"`
+	Gains           AccessChangeList `json:"gains"`
 
 	// Incomplete There were too many callers to compare them all
 	Incomplete bool             `json:"incomplete"`

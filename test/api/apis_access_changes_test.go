@@ -74,7 +74,7 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 			[]string{"-Shop ledger audience_changed books", "-job ledger audience_changed books"}, true},
 		{"PATCH", api, object{"audience": []string{ledger, "books"}}, nil, false},
 		{"PATCH", api, object{"operations": []object{{"method": "GET", "path": "/*", "scopes": []string{"pay"}}, pays}},
-			[]string{"-job ledger operation_refused GET /*"}, true},
+			[]string{"-job ledger operation_refused GET /*", "-Shop ledger scope_needed GET /*"}, true},
 		{"PATCH", ofShop, object{"scopes": []string{"read"}}, []string{"-Shop ledger operation_refused POST /*"}, true},
 		{"PATCH", ofJob, object{"state": "blocked"}, []string{"-job ledger subscription_blocked"}, false},
 		{"DELETE", ofJob, nil, []string{"-job ledger not_subscribed"}, true},

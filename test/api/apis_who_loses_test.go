@@ -254,6 +254,35 @@ func TestAChangeOfOneSubscriptionListsOnlyItsHolder(t *testing.T) {
 	assert.Equal(t, []string{"-late n1 not_subscribed"}, listChanges(f.tryWrite("DELETE", at, nil)))
 }
 
+func TestAnOperationThatNeedsAnotherScopeListsThoseWhoCouldGetIt(t *testing.T) {
+	t.Parallel()
+	f := newLossFixture(t)
+	scene := f.newScene()
+	f.create("scopes", object{"name": "n1:write", "api": "n1"})
+
+	listed, refused := f.change(scene, scene.api, "operations", []object{
+		{"method": "GET", "path": "/health", "public": true}, {"method": "GET", "path": "/read", "scopes": []string{"n1:write"}},
+		{"method": "*", "path": "/*"},
+	})
+	assert.NotZero(t, refused)
+	assert.True(t, listed["n1"])
+}
+
+func TestDeletingAnAPIListsTheDefaultsThatItClears(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("apis", object{"name": "ledger", "audience": ledger})
+	s.createMachine("job", object{"default_audience": ledger})
+	s.createApp("Shop", object{"default_audience": ledger})
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", object{"default_audience": ledger})
+
+	got := s.runCLI("api", "delete", "ledger")
+	require.Zero(t, got.code, got.err)
+	for _, who := range []string{"the tenant", `client "job"`, `application "Shop"`} {
+		assert.Contains(t, got.err, "the default audience "+ledger+" of "+who)
+	}
+}
+
 func TestALossNamesTheKeyTypeIfTheOtherGoesOn(t *testing.T) {
 	t.Parallel()
 	f := newLossFixture(t)

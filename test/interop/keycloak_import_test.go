@@ -35,7 +35,7 @@ func TestImportKeycloak(t *testing.T) {
 
 	s := newScenario(t)
 	t.Run("a gateway accepts Keycloak's tokens", func(t *testing.T) {
-		s := &scenario{t, s.api, s.gateway}
+		s := &scenario{t: t, api: s.api, gateway: s.gateway}
 		s.runCLI(0, "key-manager", "create", "keycloak", old.running.URL+shopPath, "--type", "keycloak",
 			"--connection", "client_id=keyraft", "--connection", "client_secret="+old.running.ClientSecret().Reveal())
 		s.runCLI(0, "api", "create", "orders", "--context", "/orders", "--audience", "https://orders.example",

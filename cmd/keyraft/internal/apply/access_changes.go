@@ -20,7 +20,7 @@ var lossReasons = map[string]string{
 	"subscription_blocked": "it is blocked",
 	"audience_changed":     "its tokens must now have the audience ",
 	"audience_restricted":  "it now needs a subscription to get tokens for ",
-	"audience_shared":      "another API with the same audience does not admit it",
+	"scope_needed":         "its tokens need another scope for ",
 	"operation_refused":    "it can no longer call ",
 	"caller_deleted":       "it is deleted, or its key is",
 	"caller_disabled":      "it is disabled",
@@ -46,7 +46,16 @@ func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 		}
 		lines = append(lines, line)
 	}
-	if lines = appendRest(lines, changes.Gains, "gain"); changes.Incomplete {
+	lines = appendRest(lines, changes.Gains, "gain")
+
+	for _, e := range changes.ClearedDefaults.Items {
+		lines = append(lines, "the default audience "+formatPath(e.Audience)+" of "+nameCaller(e)+" is cleared")
+	}
+	if rest := changes.ClearedDefaults.Count - len(changes.ClearedDefaults.Items); rest > 0 {
+		lines = append(lines, fmt.Sprintf("further default audiences that are cleared: %d", rest))
+	}
+
+	if changes.Incomplete {
 		lines = append(lines, "there are too many callers to compare them all, so more may lose or gain access")
 	}
 	return lines
@@ -54,7 +63,7 @@ func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 
 func describeLoss(e admin.AccessChange) string {
 	verb := "loses"
-	if e.Setting != "" || e.Reason == "limit_lowered" {
+	if e.Setting != "" || e.Reason == "limit_lowered" || e.Reason == "scope_needed" {
 		verb = "may lose"
 	}
 	where := nameAPI(e)
@@ -82,6 +91,8 @@ func nameCaller(e admin.AccessChange) string {
 		return "anybody without a credential"
 	case e.Application != "":
 		return "application " + formatValue(e.ApplicationName) + " (" + formatPath(e.Application) + ")"
+	case e.ClientID == "" && e.KeyManager == "":
+		return "the tenant"
 	case e.ClientID == "":
 		return "any other client of " + formatValue(e.KeyManager)
 	case e.KeyManager != residentManager:

@@ -20,19 +20,20 @@ const tryAny = async (...[method, path, o]: Args) => {
 /** tryCall takes the arguments of `call`. It changes nothing, and returns who would lose or gain an API by that write. */
 export const tryCall = tryAny as (method: Args[0], path: Args[1], o: object) => Promise<Changes>
 
-const isEmpty = (of: Changes) => !of.loses.count && !of.gains.count && !of.incomplete
+const isEmpty = (of: Changes) => !of.loses.count && !of.gains.count && !of.cleared_defaults && !of.incomplete
 
-const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' | 'gains' }) => {
+const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' | 'gains' | 'cleared_defaults' }) => {
   const t = useText()
   if (!of.count) return null
   const nameOf = (e: Schemas['AccessChange']) => {
     if (e.anonymous) return t('changes.anonymous')
     if (e.application) return e.application_name ?? e.application
-    if (!e.client_id) return t('changes.others', { name: e.key_manager ?? '' })
+    if (!e.client_id) return e.key_manager ? t('changes.others', { name: e.key_manager }) : t('changes.tenant')
     return e.key_manager === builtIn ? e.client_id : `${e.client_id} (${e.key_manager})`
   }
   const detailOf = (e: Schemas['AccessChange']) => {
     const values = { operation: e.operation ?? '', audience: e.audience ?? '', setting: e.setting ?? '' }
+    if (kind === 'cleared_defaults') return e.audience
     if (e.reason) return t(`changes.${e.reason}`, values)
     return e.operation ? t('changes.gains_operation', values) : e.audience && t('changes.gains_audience', values)
   }
@@ -54,6 +55,7 @@ export const AccessChanges = ({ of }: { of: Changes }) => {
     <Stack gap="xs">
       <Callers of={of.loses} kind="loses" />
       <Callers of={of.gains} kind="gains" />
+      {of.cleared_defaults && <Callers of={of.cleared_defaults} kind="cleared_defaults" />}
       {of.incomplete && <Text size="sm">{t('changes.incomplete')}</Text>}
     </Stack>
   )
