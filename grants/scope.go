@@ -183,7 +183,7 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 	case denial == policy.ErrNeedsRole && r.forUser:
 		return oauth.InvalidScope.Withf("the user may not have the scope %.100s; ask for less, or ask the tenant's administrator for a role that it needs", name)
 	case denial == policy.ErrNeedsRole && !r.client.NeedsRolesForItself():
-		return oauth.InvalidScope.Withf("the scope %.100s needs a role, so a subscription does not give it to a client that acts for itself; an administrator can add it to the client's scope", name)
+		return oauth.InvalidScope.Withf("the scope %.100s needs a role, so a subscription does not give it to a client that acts for itself; an administrator can register the client for all the scopes that it needs", name)
 	case denial == policy.ErrNeedsRole:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s, which needs a role of its application's owner; ask for less, or ask the tenant's administrator", name)
 	case r.forUser && !isRegistered && seemsStandard:
@@ -195,7 +195,7 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 	case isListed:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s: %s", name, denial)
 	}
-	return oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less, register it, or have a subscription give it", name)
+	return oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less, add it to the client's scope, or name it in the client's subscription", name)
 }
 
 // remainingScope returns the part of a previously granted scope that the client and the user may still have.

@@ -18,6 +18,9 @@ type APIRefusal struct {
 	isHidden bool // whoever has named its audience may not know its name
 }
 
+// isDormant is the verdict of an API that takes none of our tokens at present.
+const isDormant subscription.Verdict = "api_disabled"
+
 // Error says what to do next.
 func (r *APIRefusal) Error() string {
 	name := r.API
@@ -27,6 +30,8 @@ func (r *APIRefusal) Error() string {
 	switch r.Verdict {
 	case subscription.IsBlocked:
 		return fmt.Sprintf("the subscription to the API %.100s is blocked; ask its developer", name)
+	case isDormant:
+		return fmt.Sprintf("the API %.100s is disabled, or takes only the tokens of other key managers; ask its developer", name)
 	case subscription.NoSandbox:
 		return fmt.Sprintf("the API %.100s has no sandbox; use a production key", name)
 	}
@@ -107,21 +112,19 @@ func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
 	return nil
 }
 
-// CheckAudience returns an *APIRefusal unless one of the APIs with the audience admits the caller. Gateways then decide for each API.
-// isOffered is true if an API with the audience takes our tokens at present, and then only such APIs count. Any other error is a
-// failed read.
+// CheckAudience returns an *APIRefusal if APIs have the audience, and none of those that take our tokens at present admits the
+// caller. Gateways then decide for each API. isOffered is true if one admits her. Any other error is a failed read.
 func (c *Caller) CheckAudience(audience string) (isOffered bool, err error) {
-	audience = oauth.NormalizeAudience(audience)
-	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
-		isOffered = !api.GetDormant()
-		return !isOffered
-	})
-
-	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
-		if isOffered && api.GetDormant() {
+	c.v.EachAudienceRule(c.tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
+		if api.GetDormant() {
+			if err == nil { // another API's reason says more
+				err = &APIRefusal{API: api.GetApi(), Verdict: isDormant, isHidden: api.GetHidden()}
+			}
 			return true
 		}
+
 		err = c.CheckAPI(api.GetApi(), api.Rule())
+		isOffered = err == nil
 		refusal, isRefused := errors.AsType[*APIRefusal](err)
 		if isRefused {
 			refusal.isHidden = api.GetHidden()

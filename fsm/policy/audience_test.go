@@ -84,13 +84,13 @@ func TestOneEnabledAPIIsEnoughForItsAudience(t *testing.T) {
 		subscribed, other *state.API
 		want              bool
 	}{
-		"the other needs a subscription":    {&state.API{KeyManagers: ours}, &state.API{KeyManagers: ours}, true},
-		"the other is disabled":             {&state.API{KeyManagers: ours}, &state.API{KeyManagers: ours, Disabled: true}, true},
-		"the other takes none of ours":      {&state.API{KeyManagers: ours}, &state.API{KeyManagers: theirs}, true},
-		"hers is disabled":                  {&state.API{KeyManagers: ours, Disabled: true}, &state.API{KeyManagers: ours}, false},
-		"hers takes another server's only":  {&state.API{KeyManagers: theirs}, &state.API{KeyManagers: ours}, false},
-		"hers is disabled, the other open":  {&state.API{Disabled: true}, &state.API{KeyManagers: ours, Subscription: state.Open}, true},
-		"both are disabled, so none counts": {&state.API{Disabled: true}, &state.API{Disabled: true}, true},
+		"the other needs a subscription":   {&state.API{KeyManagers: ours}, &state.API{KeyManagers: ours}, true},
+		"the other is disabled":            {&state.API{KeyManagers: ours}, &state.API{KeyManagers: ours, Disabled: true}, true},
+		"the other takes none of ours":     {&state.API{KeyManagers: ours}, &state.API{KeyManagers: theirs}, true},
+		"hers is disabled":                 {&state.API{KeyManagers: ours, Disabled: true}, &state.API{KeyManagers: ours}, false},
+		"hers takes another server's only": {&state.API{KeyManagers: theirs}, &state.API{KeyManagers: ours}, false},
+		"hers is disabled, the other open": {&state.API{Disabled: true}, &state.API{KeyManagers: ours, Subscription: state.Open}, true},
+		"both are disabled":                {&state.API{Disabled: true}, &state.API{Disabled: true}, false},
 	} {
 		for _, names := range [][2]string{{"v1", "v2"}, {"v2", "v1"}} {
 			shop := &state.Application{Tenant: tenantID, Id: shopID}

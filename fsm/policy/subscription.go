@@ -61,13 +61,17 @@ func (h *Holder) hasOwnSubscriptionTo(name string) (found bool) {
 }
 
 // eachOwnSubscription calls fn for the subscriptions that the client holds itself, with the scopes of their APIs. It leaves out those
-// of an agent, whose list of scopes is a limit.
+// that add nothing: an agent keeps to the scopes that it is registered for, and so does any client that is registered for some of an
+// API's, unless the subscription names its own.
 func (h *Holder) eachOwnSubscription(fn func(api *state.AudienceRule, s *state.Subscription)) {
 	if h.client == nil || h.client.GetAgent() != nil {
 		return
 	}
 	h.v.EachSubscriptionRule(h.tenant.GetId(), subscription.OfClient(0, h.client.GetId()), func(s *state.Subscription) {
-		fn(h.v.ScopesOfAPI(h.tenant.GetId(), s.GetApi()), s)
+		api := h.v.ScopesOfAPI(h.tenant.GetId(), s.GetApi())
+		if s.ScopeRule().Limited || !slices.ContainsFunc(h.client.GetScopes(), api.HasScope) {
+			fn(api, s)
+		}
 	})
 }
 

@@ -814,7 +814,7 @@ type AudienceRule struct {
 	Hidden         bool       `protobuf:"varint,50,opt,name=hidden,proto3" json:"hidden,omitempty"` // a refusal must not name the API
 	AccessTokenTyp string     `protobuf:"bytes,4,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`
 	Mcp            *MCPScopes `protobuf:"bytes,5,opt,name=mcp,proto3" json:"mcp,omitempty"`
-	Dormant        bool       `protobuf:"varint,6,opt,name=dormant,proto3" json:"dormant,omitempty"` // the API takes none of our tokens now: its rule refuses, but gives nothing
+	Dormant        bool       `protobuf:"varint,6,opt,name=dormant,proto3" json:"dormant,omitempty"` // the API takes none of our tokens now, so its rule refuses everybody
 	Scopes         []string   `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"`   // that a subscription can give, sorted; only in the row by its name
 	Brings         []string   `protobuf:"bytes,12,rep,name=brings,proto3" json:"brings,omitempty"`   // the audiences that these scopes bring, where "" is the default audience; none while it is offline
 	// Of an application.

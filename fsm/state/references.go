@@ -446,7 +446,7 @@ func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 			return nil, err
 		}
 	}
-	if api.IsOpen() && !slices.ContainsFunc(subscriptions, (*Subscription).IsBlock) {
+	if api.IsOpen() && api.AcceptsOwnTokens() && !slices.ContainsFunc(subscriptions, (*Subscription).IsBlock) {
 		return users, nil
 	}
 

@@ -81,7 +81,7 @@ func TestAWriteListsWhoLosesOrGainsAnAPI(t *testing.T) {
 		{"POST", "/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(till)}, []string{"+Till ledger"}, false},
 		{"PATCH", "/admin/v1/apis/next", object{"succeeds": "ledger"}, []string{"+Shop next", "+job next"}, false},
 		{"PATCH", "/admin/v1/scopes/pay", object{"assigned_only": true}, []string{"-Shop ledger operation_refused POST /*"}, true},
-		{"PATCH", ofJob, object{"all_scopes": true}, []string{"+job ledger POST /*"}, false},
+		{"PATCH", ofJob, object{"scopes": []string{"read", "pay"}}, []string{"+job ledger POST /*"}, false},
 	} {
 		got, what := b.tryWrite(c.method, c.target, c.body), fmt.Sprint(c.method, c.target, c.body)
 		assert.ElementsMatch(t, c.want, listChanges(got), what)

@@ -50,6 +50,19 @@ func TestASubscriptionGivesAClientItsScopes(t *testing.T) {
 	assert.Equal(t, "audit", listScopes())
 }
 
+func TestAClientThatIsRegisteredForSomeScopesOfAnAPIKeepsToThose(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createAPIWithScopes(object{"name": "ledger", "audience": ledger}, "read", "write")
+	reader := s.createMachine("reader", object{"scope": "read"})
+
+	at := s.subscribe("ledger", object{"client_id": "reader"})
+	reader.expectAudience("invalid_scope", "scope", "write")
+
+	s.Await(200, "PATCH", at, object{"scopes": []string{"read", "write"}})
+	reader.expectAudience(ledger, "scope", "write")
+}
+
 func TestAClientsTokenEndsWithTheAssignedScopeOfItsSubscription(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

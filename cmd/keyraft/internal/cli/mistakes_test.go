@@ -137,17 +137,6 @@ func (r *randomTenant) listAccess() (access []string) {
 	return access
 }
 
-// retiresVersion reports whether an edit disables one of two APIs that share an audience, if the other needs subscriptions. Its
-// subscribers then get that audience.
-func (r *randomTenant) retiresVersion(e edit) bool {
-	if !strings.HasPrefix(e.path, "apis/") || e.body != `{"enabled":false}` {
-		return false
-	}
-	other := r.Send("GET", map[string]string{"apis/shop": "apis/bank", "apis/bank": "apis/shop"}[e.path], nil).JSON
-	isClosed := other["enabled"] == true && other["subscription"] != "open"
-	return isClosed && assert.ObjectsAreEqual(other["audience"], r.Send("GET", e.path, nil).JSON["audience"])
-}
-
 // copyTo exports the tenant, and applies the files to another one.
 func (r *randomTenant) copyTo(other *randomTenant) {
 	dir := r.t.TempDir()
@@ -200,7 +189,7 @@ func TestMistakesNeverGiveAccess(t *testing.T) {
 				continue
 			}
 			after := source.listAccess()
-			if !slices.Contains(openings, e) && !source.retiresVersion(e) {
+			if !slices.Contains(openings, e) {
 				assertNoGain(e, after)
 			}
 			before = after
