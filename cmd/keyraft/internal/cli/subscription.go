@@ -151,7 +151,8 @@ type scopeFlags struct {
 }
 
 func (f *scopeFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&f.names, "scope", nil, `give only these of the API's scopes, or none with "" (scopes)`)
+	// Its help names no field, which would make it add to the stored list in an update. "Read only" would then take nothing away.
+	cmd.Flags().StringSliceVar(&f.names, "scope", nil, `give only these of the API's scopes, or none with ""`)
 	cmd.Flags().BoolVar(&f.all, "all-scopes", false, "give all that are not assigned_only, also later ones, as a new subscription does (all_scopes)")
 	cmd.MarkFlagsMutuallyExclusive("scope", "all-scopes")
 }

@@ -93,6 +93,7 @@ func TestAnApproverGivesSomeScopes(t *testing.T) {
 	assert.Equal(t, []any{"read", "write"}, ann.object("subscription approve orders --application Shop")["scopes"])
 	assert.Equal(t, true, ann.object("subscription update orders --application Shop --all-scopes")["all_scopes"])
 	ann.line(0, "subscription update orders --application Shop --scope read --wait gateways --yes").says("seq")
+	assert.Equal(t, []any{"read"}, ann.object("subscription get orders --application Shop")["scopes"])
 
 	asks := joinDocuments("{kind: Application, name: Till}", "{kind: Subscription, spec: {api: orders, application: Till, scopes: [write, read]}}")
 	dev.apply(0, asks).says("waits for the approval")
