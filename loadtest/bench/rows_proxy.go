@@ -84,7 +84,7 @@ func (s *testbed) proxyGateway(ctx context.Context, node *runningServer) (*runni
 	s.cleanups = append(s.cleanups, backend.Close)
 	v, err := s.start(ctx, name, s.o.bin, "gateway", "--nodes", node.ready.URL, "--credential-file", credential, "--log-level", "warn",
 		"--listen", "127.0.0.1:0", "--proxy-listen", "127.0.0.1:0",
-		"--backend", fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s", backend.URL))
+		s.backendFlag(ctx), fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s", backend.URL))
 	if err != nil {
 		return nil, err
 	}
