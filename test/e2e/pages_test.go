@@ -1,6 +1,9 @@
 package e2e
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,8 +42,14 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 		}},
 		{"guides/apis/apis", 8, []string{
 			"accepted\nrule:        issuer\nkey manager: partner", "the operation requires one of these scopes: admin", "refused: key_manager_not_at_api",
+			"served /shop/catalog/tea",
 		}},
-		{"guides/apis/subscriptions", 12, []string{"requested", "requested_scopes", "revoked: seq"}},
+		{"guides/apis/subscriptions", 12, []string{"requested", "requested_scopes", "revoked: seq", "served /orders/1 to billing"}},
+		{"guides/apis/audiences", 8, []string{"served /orders/1 to billing", `"access_token"`}},
+		{"guides/apis/scopes", 10, []string{"served /orders/1 to billing"}},
+		{"guides/apis/api-keys", 5, []string{"served /orders/1 to ", "revoked: seq"}},
+		{"guides/apis/plans", 12, []string{"served /orders/1 to ", "X-Ratelimit-Remaining"}},
+		{"guides/apis/reverse-proxy", 6, []string{"served /orders/1 to billing"}},
 		{"guides/apis/catalogue", 3, []string{"billing@example.com", "Lists your invoices."}},
 		{"guides/apis/import", 4, []string{"would be created", "kept as set by hand", "operate, read + write -> cancel, read + write"}},
 		{"guides/migrate/from-wso2", 5, []string{
@@ -86,6 +95,10 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 		w.addOktaKeyManager(n, testokta.Start(t).URL)
 	}
 	var script strings.Builder
+	if strings.Contains(string(page), pageProxy) {
+		addresses = append(addresses, w.prepareProxy(n, string(page))...)
+		script.WriteString(strings.NewReplacer(addresses...).Replace(patientCurl + earlierSteps[name]))
+	}
 	for _, block := range regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
 		script.WriteString(strings.NewReplacer(addresses...).Replace(block[1]))
 	}
@@ -104,5 +117,46 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	require.NoError(t, err, "%s", out)
 	for _, word := range prints {
 		assert.Contains(t, string(out), word, "%q is missing in what it printed", word)
+	}
+}
+
+// The addresses at which the guides have the gateway's proxy, and the backend behind it.
+const (
+	pageProxy   = "127.0.0.1:8080"
+	pageBackend = "127.0.0.1:3000"
+)
+
+// patientCurl gives a change the moment to reach the gateway that it has while a reader types. It also ends what a page leaves
+// running.
+const patientCurl = `curl() { for _ in {1..300}; do command curl "$@" && return; sleep 0.1; done; return 1; }
+trap 'jobs -p | xargs -r kill' EXIT
+`
+
+// earlierSteps holds, by page, what a reader has done on the pages that it builds on.
+var earlierSteps = map[string]string{
+	"guides/apis/api-keys": createOrders,
+	"guides/apis/plans":    createOrders + "keyraft application create Shop\nkeyraft subscription create orders --application Shop\n",
+}
+
+const createOrders = `keyraft api create orders --context /orders --backend http://127.0.0.1:3000 \
+	--operation "GET /{id}=orders:read" --create-missing
+`
+
+// prepareProxy starts a backend, and a gateway before it unless the page starts its own. It returns pairs of a text in the page and
+// its replacement.
+func (w *testEnv) prepareProxy(n *node, page string) []string {
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "served %s to %s\n", r.URL.Path, r.Header.Get("X-Keyraft-Subject"))
+	}))
+	w.t.Cleanup(backend.Close)
+
+	proxy := freePort(w.t)
+	if !strings.Contains(page, "--proxy-listen") {
+		w.startGateway("edge", []*node{n}, "--proxy-listen", proxy, "--allow-backend", "http://127.0.0.1:*")
+	}
+	return []string{
+		pageBackend, backend.Listener.Addr().String(),
+		"--proxy-listen " + pageProxy, "--listen 127.0.0.1:0 --proxy-listen " + proxy,
+		pageProxy, proxy,
 	}
 }
