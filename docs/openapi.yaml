@@ -5343,6 +5343,7 @@ paths:
         - $ref: '#/components/parameters/Cursor'
         - $ref: '#/components/parameters/Search'
         - {name: unconfirmed, in: query, description: Return only APIs that wait for an administrator's confirmation, schema: {type: boolean}}
+        - {name: open, in: query, description: Return only the enabled APIs that need no subscription, schema: {type: boolean}}
         - $ref: '#/components/parameters/Consistency'
       responses:
         '200':
@@ -11023,7 +11024,7 @@ components:
         expires_in: {type: integer, format: int64, description: Seconds until the access token expires}
         no_users: {type: boolean, description: Only without a session. The tenant has no users yet}
         sign_up: {type: boolean, description: Only without a session. Strangers can create an account}
-        partners: {type: boolean, description: 'Only without a session. Strangers can sign up, or become developers at their first login'}
+        partners: {type: boolean, description: 'Only without a session. Strangers can sign up, or become partners or developers at their first login'}
     PortalSessionEnd:
       type: object
       properties:
@@ -12218,7 +12219,7 @@ components:
         claims: {type: object, additionalProperties: true, description: Additional claims of the user. Claims that have their own field or that the server sets are not allowed}
         second_factor: {type: boolean, description: Requires a second factor in addition to the password}
         must_change_password: {type: boolean, description: The user must choose a new password at the next password login}
-        signed_up: {type: boolean, description: 'The user has created the account herself. She can sign in only to the portal and to clients that name one of her roles, and owns at most five applications. An update keeps this unless it names it'}
+        signed_up: {type: boolean, description: 'The user has created the account herself, and stays a partner whatever her roles are. An update keeps this unless it names it'}
         id: {description: 'Read-only. An update may repeat the value that a GET returns'}
         has_password: {description: 'Read-only. An update may repeat the value that a GET returns'}
         old_password_hash: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -12330,7 +12331,7 @@ components:
         claims: {type: object, additionalProperties: true, description: Additional claims of the user. Claims that have their own field or that the server sets are not allowed}
         second_factor: {type: boolean, description: Requires a second factor in addition to the password}
         must_change_password: {type: boolean, description: The user must choose a new password at the next password login}
-        signed_up: {type: boolean, description: 'The user has created the account herself. She can sign in only to the portal and to clients that name one of her roles, and owns at most five applications. An update keeps this unless it names it'}
+        signed_up: {type: boolean, description: 'The user has created the account herself, and stays a partner whatever her roles are. An update keeps this unless it names it'}
         has_password: {type: boolean}
         old_password_hash: {type: boolean, description: The password hash was imported from another server. It is replaced when the user signs in}
         warnings: {type: array, items: {type: string}, description: 'Data that applications will reject or never see, such as an unverified email address or an unregistered group'}
@@ -13472,6 +13473,7 @@ components:
         owner: {type: string}
         visibility: {type: string, enum: [all, roles, subscribers], description: "As for an API. With `visible_roles`, it replaces the document's"}
         visible_roles: {type: array, maxItems: 100, items: {type: string}}
+        partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
         overwrite: {type: boolean, description: 'If true, the document also replaces what was changed by hand'}
         dry_run: {type: boolean, description: 'If true, nothing is stored'}
     APIChange:
@@ -13521,6 +13523,7 @@ components:
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
+        partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
@@ -13573,6 +13576,7 @@ components:
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
+        partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
@@ -14496,6 +14500,7 @@ components:
         trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}
         trust_auth_time: {type: boolean, description: 'Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)'}
         make_developers: {type: boolean, description: Gives the role `developer` to each account that a login creates}
+        make_partners: {type: boolean, description: 'Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`'}
         signals: {$ref: '#/components/schemas/Signals'}
         recheck_after: {description: 'A duration, in seconds or such as `15m`, after which a refresh asks the provider again. 0 or omitted means never'}
         recheck_disables: {type: boolean, description: 'Disables a user whom the provider refuses without a known cause, until she signs in there again'}
@@ -14531,6 +14536,7 @@ components:
         trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}
         trust_auth_time: {type: boolean, description: 'Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)'}
         make_developers: {type: boolean, description: Gives the role `developer` to each account that a login creates}
+        make_partners: {type: boolean, description: 'Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`'}
         signals: {$ref: '#/components/schemas/Signals'}
         recheck_after: {type: integer, format: int64, description: Seconds after which a refresh asks the provider again}
         recheck_disables: {type: boolean, description: 'Disables a user whom the provider refuses without a known cause, until she signs in there again'}

@@ -13,7 +13,8 @@ const (
 	pollSlack      = 1        // seconds that a poll may be early, for network jitter
 	maxWaitingText = 16 << 10 // total bytes of request parameters
 	maxUserCode    = 32
-	maxOpen        = 16 // CIBA requests that wait for one user
+	maxOpen        = 16 // CIBA requests of one client that wait for one user
+	maxOpenOfAll   = 64 // and those of all clients
 )
 
 // checkNewRequest validates a new device or CIBA request. Its tenant and client must be enabled, and the
@@ -290,11 +291,11 @@ func (s step) startBackchannel(c *command.StartBackchannel) (command.Result, err
 		}
 		return reject(command.Exists)
 	}
-	open, err := s.openBackchannels(r.GetTenant(), r.GetUser())
+	open, ofClient, err := s.openBackchannels(r.GetTenant(), r.GetUser(), r.GetClientId())
 	if err != nil {
 		return command.Result{}, err
 	}
-	if open == maxOpen {
+	if open == maxOpenOfAll || ofClient == maxOpen {
 		return reject(command.NotReady)
 	}
 	r.Status = state.StatusPending
@@ -308,27 +309,30 @@ func (s step) startBackchannel(c *command.StartBackchannel) (command.Result, err
 	return command.Result{Generation: s.index}, nil
 }
 
-// openBackchannels counts a user's pending CIBA requests and removes expired requests from the user's index.
-func (s step) openBackchannels(tenant, user string) (int, error) {
-	ids, err := s.BackchannelsOf(tenant, user, maxOpen)
+// openBackchannels counts a user's pending CIBA requests, and those of one client among them. It removes expired requests from the
+// user's index.
+func (s step) openBackchannels(tenant, user, client string) (open, ofClient int, err error) {
+	ids, err := s.BackchannelsOf(tenant, user, maxOpenOfAll)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	open := 0
 	for _, id := range ids {
 		hash, err := s.BackchannelHash(tenant, user, id)
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		r, err := s.BackchannelRequest(tenant, []byte(hash))
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 		if r == nil || s.hasExpired(r.GetExpiresAt()) {
 			s.UnlistBackchannel(tenant, user, id)
 			continue
 		}
 		open++
+		if r.GetClientId() == client {
+			ofClient++
+		}
 	}
-	return open, nil
+	return open, ofClient, nil
 }

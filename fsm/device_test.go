@@ -194,7 +194,7 @@ func TestPollsSlowDown(t *testing.T) {
 	assert.Equal(t, command.AlreadyExpired, poll("n1", false))
 }
 
-// TestRequestsToOneUserAreBounded checks that a user's pending CIBA requests are limited to the size of one list.
+// TestRequestsToOneUserAreBounded checks that a user's pending CIBA requests from one client are limited.
 // Expired requests do not count.
 func TestRequestsToOneUserAreBounded(t *testing.T) {
 	t.Parallel()

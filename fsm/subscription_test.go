@@ -29,12 +29,12 @@ func decision(next string, isSandboxOnly bool, expect uint64) *command.PutSubscr
 	return &command.PutSubscription{Subscription: s, Expect: expect}
 }
 
-// newNodeWithAPI returns a node with the API closed, and with the application a1 of a user who has the role partner.
+// newNodeWithAPI returns a node with the API closed, and with the application a1 of a user who has the role reseller.
 func newNodeWithAPI(t *testing.T, policy, role string) *testNode {
 	n := newBootedNode(t)
-	n.addRole("partner")
+	n.addRole("reseller")
 	user, api := testUser("u1", "alice"), closedAPI()
-	user.Roles, api.Subscription, api.SubscriptionRole = []string{"partner"}, policy, role
+	user.Roles, api.Subscription, api.SubscriptionRole = []string{"reseller"}, policy, role
 	n.must(&command.PutUser{User: user})
 	n.must(&command.PutApplication{Application: testApplication("a1")})
 	n.must(&command.PutAPI{Api: api})
@@ -106,9 +106,9 @@ func TestASubscriptionByRoleEndsWithTheRole(t *testing.T) {
 			api.SubscriptionRole = "boss"
 			n.must(&command.PutAPI{Api: api, Expect: api.GetGeneration()})
 		},
-		"it is deleted": func(n *testNode) { n.must(&command.DeleteRole{Tenant: "default", Name: "partner", Force: true}) },
+		"it is deleted": func(n *testNode) { n.must(&command.DeleteRole{Tenant: "default", Name: "reseller", Force: true}) },
 	} {
-		n := newNodeWithAPI(t, state.SelfService, "partner")
+		n := newNodeWithAPI(t, state.SelfService, "reseller")
 		n.must(requestCommand(false))
 		require.Equal(t, subscription.AllKeys, n.subscription().Access(), name)
 		lose(n)

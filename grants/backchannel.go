@@ -42,6 +42,9 @@ func (p *Pipeline) StartBackchannel(ctx context.Context, v *state.View, req *Sta
 	if client.GetAuthMethod() == string(oauth.AuthNone) {
 		return nil, oauth.UnauthorizedClient.With("only confidential clients may use backchannel authentication")
 	}
+	if client.BelongsToApplication() && !client.IsApproved() { // its answers tell who has an account, and it can prompt anybody
+		return nil, oauth.UnauthorizedClient.With("an application's key may use backchannel authentication once an administrator has approved its client")
+	}
 	form, err := p.resolveSignedRequest(ctx, &start, req.Form)
 	if err != nil {
 		return nil, err

@@ -40,6 +40,7 @@ type ExternalUser struct {
 
 	RolesInUserinfo bool // and not in the ID token
 	IsDeveloper     bool // a new account gets the role developer, which an administrator can then take away
+	IsPartner       bool // likewise the role partner, and it counts as signed up
 	// ProvedAt is set if all this comes from a ticket, which she may have kept for hours: it is when she signed in to her realm,
 	// in Unix seconds.
 	ProvedAt int64
@@ -208,6 +209,10 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	next.Roles, roles = splitBySource(old.GetRoles(), old.GetStoreRoles(), normalizeNames(p.Roles))
 	if old == nil && p.IsDeveloper {
 		next.Roles, roles = splitBySource([]string{oauth.RoleDeveloper}, nil, normalizeNames(p.Roles))
+	}
+	if old == nil && p.IsPartner {
+		next.Roles, roles = splitBySource([]string{oauth.RolePartner}, nil, normalizeNames(p.Roles))
+		next.SignedUp = new(true)
 	}
 	if p.ProvedAt < old.GetProvedAt() { // a newer ticket has shown which she still has
 		roles = slices.DeleteFunc(roles, func(role string) bool { return !slices.Contains(old.GetStoreRoles(), role) })

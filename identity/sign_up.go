@@ -50,11 +50,13 @@ func CheckSignUp(v *state.View, tenant, address string) error {
 	return nil
 }
 
-// HasAccount reports whether somebody signs in with this address, as her name or as her verified address. It fails only if the
-// store cannot be read.
+// HasAccount reports whether any account has this address, as its name or as its e-mail address. It fails only if the store cannot
+// be read.
 func HasAccount(v *state.View, tenant, address string) (bool, error) {
-	users, err := UsersByAddress(v, tenant, address, 1)
-	return len(users) > 0 || IsUserName(v, tenant, address), err
+	if IsUserName(v, tenant, address) {
+		return true, nil
+	}
+	return v.IsAddressInUse(tenant, address)
 }
 
 // NewSignUpLink creates the token of a link for a mail to address. It writes nothing.
@@ -99,7 +101,7 @@ func (s *Resets) OpenSignUpLink(v *state.View, tenant, token string) (*SignUp, e
 func (s *Resets) SignUp(ctx context.Context, v *state.View, tenant string, link *SignUp, name, password string) (*state.User, error) {
 	p := &Profile{Username: link.Address, Email: link.Address, EmailVerified: true, Name: name, Password: password, SignedUp: new(true)}
 	if t, _ := v.Tenant(tenant); t.GetSettings().GetSignUp() == state.SignUpOpen {
-		p.Roles = []string{oauth.RoleDeveloper}
+		p.Roles = []string{oauth.RolePartner}
 	}
 	row, err := p.toRecord(nil)
 	if err != nil {

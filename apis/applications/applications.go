@@ -137,6 +137,7 @@ type Developer struct {
 	Groups  []string // of the user
 	Roles   []string
 	Admin   bool // tenant administrator: sees all applications
+	Partner bool // has only what an administrator has opened to partners
 	Cluster bool // cluster operator: shares without the other tenant's consent
 	// Reload authenticates the same caller in a later state. It is nil if no request is behind the work.
 	Reload func(*state.View) (*Developer, error)
@@ -345,8 +346,8 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 		limit = MaxPerOwner(v, owner)
 	}
 	err = s.put(ctx, &command.PutApplication{Application: app, Limit: limit})
-	if errors.Is(err, command.NotReady) && owner.GetSignedUp() {
-		err = &Refused{CodeLimit, fmt.Sprintf("an account that has signed up owns at most %d applications; delete one", limit)}
+	if errors.Is(err, command.NotReady) && v.IsPartner(owner) {
+		err = &Refused{CodeLimit, fmt.Sprintf("a partner owns at most %d applications; delete one", limit)}
 	} else if errors.Is(err, command.NotReady) {
 		err = &Refused{CodeLimit, fmt.Sprintf("a user of this tenant owns at most %d applications; delete one, or ask an administrator to raise the tenant's max_applications", limit)}
 	}
@@ -357,8 +358,8 @@ const (
 	// defaultMaxApplications is the default limit of applications per user. It exceeds what anyone manages by
 	// hand.
 	defaultMaxApplications = 200
-	// maxOfSignedUp is the limit for a user who has signed up, and so could be anybody.
-	maxOfSignedUp = 5
+	// maxOfPartner is the limit for a partner, who could be anybody.
+	maxOfPartner = 5
 	// defaultMaxKeys is the default limit of keys per application: both key types at 25 key managers.
 	defaultMaxKeys = 50
 	// MaxKeysLimit is the highest limit of keys per application that a tenant may set and the state supports.
@@ -369,8 +370,8 @@ const (
 func MaxPerOwner(v *state.View, owner *state.User) uint32 {
 	t, _ := v.Tenant(owner.GetTenant())
 	limit := cmp.Or(t.GetSettings().GetMaxApplications(), defaultMaxApplications)
-	if owner.GetSignedUp() {
-		return min(limit, maxOfSignedUp)
+	if v.IsPartner(owner) {
+		return min(limit, maxOfPartner)
 	}
 	return limit
 }

@@ -46,6 +46,9 @@ func (s *Service) check(
 			break // one error is enough
 		}
 	}
+	if added := subtract(in.GrantTypes, present.GetGrantTypes()); dev.Partner && len(subtract(added, partnerGrants)) > 0 {
+		errs = append(errs, validation.Errorf("grant_types", "a partner can choose only %s; ask an administrator for others", strings.Join(partnerGrants, ", ")))
+	}
 	if allowed := m.GetGrantTypes(); len(in.GrantTypes) == 0 && len(allowed) > 0 && len(subtract(possibleDefaults(in), allowed)) > 0 {
 		errs = append(errs, validation.Errorf("grant_types", "name at least one; the key manager %q has %s", m.GetName(), strings.Join(allowed, ", ")))
 	}

@@ -22,12 +22,15 @@ func NewViewer(v *state.View, dev *Developer) *Viewer { return &Viewer{v: v, dev
 // Sees reports whether the API's visibility includes the developer. A subscription of one of her applications counts in every
 // state, because she needs the API's contact most while it waits or is blocked. Check Err afterwards.
 func (w *Viewer) Sees(api *state.API) bool {
-	if !api.IsHidden() || w.dev.Admin || w.v.ActsAs(w.dev.Tenant, w.dev.Owner, api.GetOwner()) {
+	if w.dev.Admin || w.v.ActsAs(w.dev.Tenant, w.dev.Owner, api.GetOwner()) {
 		return true
 	}
-	if slices.ContainsFunc(api.GetVisibleRoles(), w.hasRole) {
+
+	isForHer := !w.dev.Partner || api.GetPartners() || api.IsOpen()
+	if isForHer && (!api.IsHidden() || slices.ContainsFunc(api.GetVisibleRoles(), w.hasRole)) {
 		return true
 	}
+
 	if w.subscribed == nil {
 		w.readSubscriptions()
 	}

@@ -25,6 +25,7 @@ type Lookup string
 const (
 	UsersByRole  Lookup = "user role"
 	UsersByGroup Lookup = "user group"
+	usersByEmail Lookup = "user email" // in lower case
 
 	ClientsByRole            Lookup = "client has role"
 	ClientsByGroup           Lookup = "client has group"
@@ -83,6 +84,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 	case *User:
 		add(UsersByRole, r.GetRoles()...)
 		add(UsersByGroup, r.GetGroups()...)
+		add(usersByEmail, ifSet(strings.ToLower(r.GetEmail()))...)
 	case *Client:
 		r.listNames(add)
 	case *Application:

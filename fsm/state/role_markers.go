@@ -90,7 +90,7 @@ func (v *View) RolesForScope(tenant, name string) []string {
 	case name == oauth.ScopeAPIs:
 		return []string{oauth.RoleAPIDeveloper}
 	case name == oauth.ScopeApplications:
-		return append([]string{oauth.RoleDeveloper}, v.RolesForScope(tenant, oauth.ScopeAdmin)...)
+		return append([]string{oauth.RoleDeveloper, oauth.RolePartner}, v.RolesForScope(tenant, oauth.ScopeAdmin)...)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (v *View) Scopes(tenant string) []*Scope {
 }
 
 // builtInRoles exist in every tenant. One gets a row, and a generation, only when somebody describes it.
-var builtInRoles = []*Role{{Name: oauth.RoleAdmin}, {Name: oauth.RoleDeveloper}, {Name: oauth.RoleAPIDeveloper}}
+var builtInRoles = []*Role{{Name: oauth.RoleAdmin}, {Name: oauth.RoleDeveloper}, {Name: oauth.RoleAPIDeveloper}, {Name: oauth.RolePartner}}
 
 // Role returns one role of a tenant.
 func (v *View) Role(tenant, name string) (*Role, bool) {

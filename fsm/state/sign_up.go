@@ -1,6 +1,11 @@
 package state
 
-import "github.com/keyraft/keyraft/internal/oauth"
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+)
 
 // The values of TenantSettings.SignUp, besides "" for off.
 const (
@@ -8,21 +13,39 @@ const (
 	SignUpApproval = "approval" // the account gets no role, so an administrator approves it by giving it one
 )
 
+// OpensSignUp reports whether a change of the setting turns sign-up on, or drops its approval.
+func OpensSignUp(old, next string) bool {
+	modes := []string{SignUpApproval, SignUpOpen}
+	return slices.Index(modes, next) > slices.Index(modes, old)
+}
+
 // AwaitsApproval reports whether the user has signed up, and has not been given a role or a group yet.
 func (u *User) AwaitsApproval() bool {
 	return u.GetSignedUp() && len(u.GetRoles())+len(u.GetGroups()) == 0
 }
 
+// IsPartner reports whether a user, who may be nil, has only what an administrator has opened to partners. One who has signed up
+// stays a partner without the role, because losing a role must never give access. IsPartner reads only memory.
+func (v *View) IsPartner(user *User) bool {
+	return user != nil && (user.GetSignedUp() || v.HasRole(user.GetTenant(), user, oauth.RolePartner))
+}
+
+// IsAddressInUse reports whether any account of the tenant has this e-mail address, verified or not, and wherever it comes from.
+func (v *View) IsAddressInUse(tenant, address string) (bool, error) {
+	ids, err := lookUp(v.db.Scan, tenant, usersByEmail, 1, strings.ToLower(address))
+	return len(ids) > 0, err
+}
+
 // AdmitsByRole reports whether a user may sign in to an application that is only for these roles. Without roles, it is for everybody
-// but those who have signed up. user is nil if the subject's roles are unknown. AdmitsByRole reads only memory.
+// but partners. user is nil if the subject's roles are unknown. AdmitsByRole reads only memory.
 func (v *View) AdmitsByRole(tenant string, user *User, roles []string) bool {
 	if len(roles) == 0 {
-		return !user.GetSignedUp()
+		return !v.IsPartner(user)
 	}
 	return user != nil && v.HasRole(tenant, user, roles...)
 }
 
-// ClientAdmits applies AdmitsByRole to a client's only_roles. The portal needs to name no role for those who have signed up.
+// ClientAdmits applies AdmitsByRole to a client's only_roles. The portal needs to name no role for partners.
 func (v *View) ClientAdmits(c *Client, user *User) bool {
 	isOpenPortal := c.GetId() == oauth.PortalClient && len(c.GetOnlyRoles()) == 0
 	return isOpenPortal || v.AdmitsByRole(c.GetTenant(), user, c.GetOnlyRoles())

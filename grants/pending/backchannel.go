@@ -15,7 +15,7 @@ const authReqPrefix = "krb1_"
 
 // maxListed is the maximum number of pending CIBA requests listed for a user. The state machine allows no
 // more than this per user.
-const maxListed = 16
+const maxListed = 64
 
 // StartBackchannel stores the CIBA request b and returns its auth_req_id. It sets b's id, expiry and polling
 // interval; life is in seconds. It returns invalid_client, or access_denied if the user has too many pending

@@ -12,12 +12,14 @@ import (
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // catalogueSettings holds the members of an API that say who finds it in the catalogue, and where she gets help.
 type catalogueSettings struct {
 	Visibility       string   `json:"visibility,omitempty"`
 	VisibleRoles     []string `json:"visible_roles,omitempty"`
+	Partners         bool     `json:"partners,omitempty"`
 	ContactName      string   `json:"contact_name,omitempty"`
 	ContactEmail     string   `json:"contact_email,omitempty"`
 	ContactURL       string   `json:"contact_url,omitempty"`
@@ -27,11 +29,20 @@ type catalogueSettings struct {
 func catalogueSettingsOf(s *state.API) catalogueSettings {
 	return catalogueSettings{
 		Visibility: cmp.Or(s.GetVisibility(), state.VisibleToAll), VisibleRoles: s.GetVisibleRoles(), DocumentationURL: s.GetDocumentationUrl(),
-		ContactName: s.GetContactName(), ContactEmail: s.GetContactEmail(), ContactURL: s.GetContactUrl(),
+		ContactName: s.GetContactName(), ContactEmail: s.GetContactEmail(), ContactURL: s.GetContactUrl(), Partners: s.GetPartners(),
 	}
 }
 
+// warnOfVisibility returns the warnings about an API that its role partner does not show to partners.
+func warnOfVisibility(s *state.API) []string {
+	if s.GetPartners() || !slices.Contains(s.GetVisibleRoles(), oauth.RolePartner) {
+		return nil
+	}
+	return []string{"visible_roles: partners do not find this API until it is opened to them; set partners to true"}
+}
+
 func (c *catalogueSettings) storeCatalogueSettings(s *state.API) {
+	s.Partners = c.Partners
 	if c.Visibility != state.VisibleToAll {
 		s.Visibility, s.VisibleRoles = c.Visibility, c.VisibleRoles
 	}
@@ -73,6 +84,7 @@ func (r *request) viewer() *applications.Viewer {
 	}
 	if user := r.caller.User; !dev.Admin && user != nil {
 		dev.Groups, dev.Roles = user.GetGroups(), r.view.RolesOf(user)
+		dev.Partner = r.view.IsPartner(user)
 	}
 	return applications.NewViewer(r.view, dev)
 }

@@ -40,6 +40,7 @@ type apiImportBody struct {
 	Subscription     *string `json:"subscription"`
 	SubscriptionRole *string `json:"subscription_role"`
 	Sandbox          *bool   `json:"sandbox"`
+	Partners         *bool   `json:"partners"`
 	Owner            *string `json:"owner"`
 
 	// These replace the document's, if one is set.
@@ -269,7 +270,8 @@ func (x *apiImport) planAPI() error {
 	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes),
 		setChosen("subscription", &body.Subscription, x.in.Subscription),
 		setChosen("subscription_role", &body.SubscriptionRole, x.in.SubscriptionRole),
-		setChosen("sandbox", &body.Sandbox, x.in.Sandbox), setChosen("owner", &body.Owner, x.in.Owner))
+		setChosen("sandbox", &body.Sandbox, x.in.Sandbox), setChosen("owner", &body.Owner, x.in.Owner),
+		setChosen("partners", &body.Partners, x.in.Partners))
 	if x.in.Succeeds != "" {
 		merged.Changes = append(merged.Changes, setChosen("succeeds", &body.Succeeds, &x.in.Succeeds)...)
 	}

@@ -104,7 +104,7 @@ func (a *api) apiEndpoints() []endpoint {
 			endpoints[i].maxBody = maxAPIBody
 		}
 		if e.method == "GET" && e.path == apisPath {
-			endpoints[i].serve, endpoints[i].query = a.listAPIs, append(e.query, "unconfirmed")
+			endpoints[i].serve, endpoints[i].query = a.listAPIs, append(e.query, "unconfirmed", "open")
 			continue
 		}
 		endpoints[i].serve = func(r *request) error { // do not report a read error as "not found"
@@ -130,11 +130,21 @@ func (a *api) listAPIs(r *request) error {
 	if err != nil {
 		return err
 	}
+	onlyOpen, err := r.boolParam("open")
+	if err != nil {
+		return err
+	}
+
 	viewer := r.viewer()
 	err = writeListPage(a, r, "apis", access.Listing[*state.API]{
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.tenant, q) },
 		Cursor: (*state.API).GetName,
-		Filter: func(s *state.API) bool { return (!onlyUnconfirmed || s.AwaitsConfirmation()) && viewer.Sees(s) },
+		Filter: func(s *state.API) bool {
+			if onlyOpen && !isOpenToAll(s) {
+				return false
+			}
+			return (!onlyUnconfirmed || s.AwaitsConfirmation()) && viewer.Sees(s)
+		},
 	}, r.apiRow)
 	return cmp.Or(err, viewer.Err())
 }
@@ -170,7 +180,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 		b.Succeeds = s.GetSucceeds()
 	}
 	b.showAccess(s)
-	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s))
+	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s), warnOfVisibility(s))
 	b.apiKeySettings = apiKeySettingsOf(s)
 	b.backendSettings = backendSettingsOf(s)
 	b.catalogueSettings = catalogueSettingsOf(s)

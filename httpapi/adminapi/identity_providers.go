@@ -42,6 +42,7 @@ type providerBody struct {
 	RoleMapping    []claimMapping `json:"role_mapping,omitempty" store:"RoleMapping"`
 	ClaimMapping   []claimMapping `json:"claim_mapping,omitempty" store:"ClaimMapping"`
 	MakeDevelopers bool           `json:"make_developers,omitempty" store:"MakeDevelopers"`
+	MakePartners   bool           `json:"make_partners,omitempty" store:"MakePartners"`
 	TrustAuthTime  bool           `json:"trust_auth_time,omitempty" store:"TrustAuthTime"`
 	KeepAccounts   bool           `json:"keep_accounts,omitempty" store:"-"` // write-only
 

@@ -73,8 +73,13 @@ func (a *api) previewPermissions(r *request) error {
 }
 
 func (a *api) losesAccess(v *state.View, u *state.User, before, after *state.KeyManager) bool {
+	allows := a.KeyManagers.AllowsRoles
+	if v.IsPartner(u) {
+		allows = a.KeyManagers.AllowsPartner
+	}
+
 	roles := v.RolesOf(u)
-	return a.KeyManagers.AllowsRoles(before, roles) && !a.KeyManagers.AllowsRoles(after, roles)
+	return allows(before, roles) && !allows(after, roles)
 }
 
 // callingUser returns the caller if that is a user of this tenant. It returns nil for admin tokens, clients,

@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -52,4 +53,39 @@ func signUpSettings() map[string]setter {
 			return nil
 		}),
 	}
+}
+
+// isOpenToAll reports whether every client can call the API at present.
+func isOpenToAll(a *state.API) bool { return a.IsOpen() && !a.IsOffline() }
+
+// warnOfSignUp returns a warning that lists the open APIs, if a change of the tenant from old to next lets more people sign up.
+func warnOfSignUp(v *state.View, old, next *state.Tenant) ([]string, error) {
+	if !state.OpensSignUp(old.GetSettings().GetSignUp(), next.GetSettings().GetSignUp()) {
+		return nil, nil
+	}
+
+	var names []string
+	for query := (state.Query{Limit: 500}); ; {
+		page, after, err := v.FindAPIs(next.GetId(), query)
+		if err != nil {
+			return nil, err
+		}
+		for _, api := range page {
+			if isOpenToAll(api) {
+				names = append(names, api.GetName())
+			}
+		}
+		if query.After = after; after == "" {
+			break
+		}
+	}
+
+	if len(names) == 0 {
+		return nil, nil
+	}
+	list := strings.Join(names[:min(len(names), maxListed)], ", ")
+	if len(names) > maxListed {
+		list += fmt.Sprintf(" and %d more", len(names)-maxListed)
+	}
+	return []string{"sign_up: whoever signs up can call the open APIs " + list}, nil
 }

@@ -131,15 +131,18 @@ func (a *api) listTenants(r *request) error {
 
 var errNoTenant = notFound("there is no such tenant")
 
-func (a *api) getTenant(r *request) error {
+func (a *api) getTenant(r *request) error { return a.showTenant(r) }
+
+// showTenant answers with the tenant in the path, and with these warnings beside its own.
+func (a *api) showTenant(r *request, warnings ...string) error {
 	t, ok := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
 	if !ok {
 		return errNoTenant
 	}
-	return a.writeTenant(r, fasthttp.StatusOK, t)
+	return a.writeTenant(r, fasthttp.StatusOK, t, warnings...)
 }
 
-func (a *api) writeTenant(r *request, status int, t *state.Tenant) error {
+func (a *api) writeTenant(r *request, status int, t *state.Tenant, warnings ...string) error {
 	line := tenantOf(r.view, t)
 	line.Defaults = a.defaultSettings(r.view)
 	if delay := (state.AlgChoice{}).ExplainDelay(t, r.view.AlgStates(t)); delay != "" {
@@ -148,6 +151,7 @@ func (a *api) writeTenant(r *request, status int, t *state.Tenant) error {
 	if t.GetSettings().GetSignUp() != "" && !a.Mail.IsOn(r.view, t.GetId()) {
 		line.Warnings = append(line.Warnings, "sign_up: nobody can sign up, because this tenant can send no mail; ask an operator to set up smtp")
 	}
+	line.Warnings = append(line.Warnings, warnings...)
 	if d := t.GetDeletion(); d != nil {
 		counts, err := r.countResources(t.GetId())
 		if err != nil {
@@ -284,6 +288,11 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 				return err
 			}
 		}
+		warnings, err := warnOfSignUp(r.view, t, next)
+		if err != nil {
+			return err
+		}
+
 		err = a.proposeTenant(r, &command.PutTenant{Tenant: next, Expect: cond.Expect})
 		switch {
 		case err == nil:
@@ -293,7 +302,7 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 			if err := a.refreshView(r); err != nil {
 				return err
 			}
-			return a.getTenant(r)
+			return a.showTenant(r, warnings...)
 		case !errors.Is(err, command.Stale):
 			return err
 		}

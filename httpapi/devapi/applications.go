@@ -469,7 +469,8 @@ func (a *api) listKeyManagers(r *request) error {
 		e := m.GetEndpoints()
 		line := managerLine{
 			Name: m.GetName(), DisplayName: m.GetDisplayName(), Description: m.GetDescription(), Type: m.GetType(), Issuer: m.GetIssuer(),
-			GrantTypes: m.GetGrantTypes(), Registration: m.GetRegistration(), TokenGeneration: m.GetTokenGeneration(), OutOfBand: m.GetOutOfBand(),
+			GrantTypes:   r.developer.OfferedGrants(m),
+			Registration: m.GetRegistration(), TokenGeneration: m.GetTokenGeneration(), OutOfBand: m.GetOutOfBand(),
 			Endpoints: keymanagers.Endpoints{
 				Token: e.GetToken(), Authorize: e.GetAuthorize(), Revoke: e.GetRevoke(), Userinfo: e.GetUserinfo(), JWKS: e.GetJwks(),
 			},

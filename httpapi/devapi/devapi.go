@@ -223,6 +223,7 @@ func (a *api) developerOf(v *state.View, tenant string, c *access.Caller) (*appl
 	d.Owner = user.GetId()
 	d.Groups = user.GetGroups()
 	d.Roles = v.RolesOf(user)
+	d.Partner = !d.Admin && v.IsPartner(user)
 	return d, nil
 }
 

@@ -42,6 +42,10 @@ func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error
 		}
 		m.Elsewhere = append(m.Elsewhere, linkedAccount{c.GetId(), name, instant(c.GetCreatedAt())})
 	}
+
+	if user.GetSignedUp() {
+		return nil
+	}
 	for _, p := range x.p.Federation.OfferedProviders(x.view, x.tenant, "") {
 		query := url.Values{"provider": {p.GetName()}}
 		m.Providers = append(m.Providers, providerLink{providerName(p), x.tenantPath(connectPath) + "?" + query.Encode()})
@@ -59,7 +63,7 @@ func (p *pages) handleConnect(x *pageRequest) error {
 		return err
 	}
 	row, ok := x.view.IdentityProvider(x.tenant, provider)
-	if !ok || identity.NeedsExternalLogin(x.view, login.User) {
+	if !ok || identity.NeedsExternalLogin(x.view, login.User) || login.User.GetSignedUp() {
 		return x.redirectToPage(AccountPath)
 	}
 	token := x.csrfToken(login.Session)

@@ -162,7 +162,9 @@ type sessionInfo struct {
 func (p *Portal) describeVisitor(v *state.View, tenant string) sessionInfo {
 	users, _, err := v.FindUsers(tenant, state.UserQuery{Query: state.Query{Limit: 1}})
 	w := sessionInfo{Tenant: tenant, NoUsers: err == nil && len(users) == 0, SignUp: p.OffersSignUp(v, tenant)}
-	w.Partners = w.SignUp || slices.ContainsFunc(v.IdentityProviders(tenant), (*state.IdentityProvider).GetMakeDevelopers)
+	w.Partners = w.SignUp || slices.ContainsFunc(v.IdentityProviders(tenant), func(provider *state.IdentityProvider) bool {
+		return provider.GetMakePartners() || provider.GetMakeDevelopers()
+	})
 	return w
 }
 

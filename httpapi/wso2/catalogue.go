@@ -199,7 +199,7 @@ func ListOfferedManagers(r *DeveloperRequest) error {
 		}
 		lines = append(lines, offeredManager{
 			ID: name, Name: name, Type: kind, DisplayName: cmp.Or(m.GetDisplayName(), name), Description: m.GetDescription(), Enabled: true,
-			GrantTypes:    access.NonNil(m.GetGrantTypes()),
+			GrantTypes:    access.NonNil(r.Developer.OfferedGrants(m)),
 			TokenEndpoint: cmp.Or(e.GetDisplayToken(), e.GetToken()), RevokeEndpoint: cmp.Or(e.GetDisplayRevoke(), e.GetRevoke()),
 			TokenGeneration: m.GetTokenGeneration(), Registration: m.GetRegistration(), Mapping: m.GetOutOfBand(),
 		})

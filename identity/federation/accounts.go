@@ -103,7 +103,8 @@ func (l *Broker) linkedUser(v *state.View, p *state.IdentityProvider, subject st
 }
 
 // byEmail returns the local user whose username is the external login's verified email address, or nil. It
-// skips a user linked to another account at that provider, as the address may have a new owner.
+// skips a user linked to another account at that provider, as the address may have a new owner. It also skips one who
+// has signed up, or an employee who did that would sign in as a partner from then on.
 func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.ExternalUser) (*state.User, error) {
 	p := a.Provider
 	if !p.GetLinkEmail() || !person.EmailVerified || person.Email == "" {
@@ -119,7 +120,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case user.GetStore() != "" || !maySignInAt(v, user, p):
+	case user.GetStore() != "", user.GetSignedUp(), !maySignInAt(v, user, p):
 		return nil, nil
 	case !user.GetEmailVerified() || !identity.SameAddress(user.GetEmail(), person.Email):
 		return nil, nil
@@ -167,6 +168,9 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 	}
 	if identity.NeedsExternalLogin(v, user) {
 		return errProviderAccount
+	}
+	if user.GetSignedUp() {
+		return errLoginState // the account page offers her no provider
 	}
 	if !a.Fresh {
 		if a.AuthTime == 0 {
@@ -272,6 +276,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	p, names := a.Provider, claimAliases()
 	out := &identity.ExternalUser{Tenant: p.GetTenant(), Store: p.GetId(), ID: a.externalID, Claims: map[string]json.RawMessage{}}
 	out.IsDeveloper = p.GetMakeDevelopers()
+	out.IsPartner = p.GetMakePartners()
 	members := map[string]*string{
 		"email": &out.Email, "name": &out.Name, "given_name": &out.GivenName, "family_name": &out.FamilyName,
 		"phone_number": &out.PhoneNumber, "locale": &out.Locale,

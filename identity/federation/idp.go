@@ -249,7 +249,7 @@ func (l *Broker) AnswerSSO(
 	if err != nil {
 		return nil, err
 	}
-	if needsRole := len(p.GetRoles()) > 0 || user.GetSignedUp(); needsRole && !slices.ContainsFunc(p.GetRoles(), hasRole) {
+	if needsRole := len(p.GetRoles()) > 0 || v.IsPartner(user); needsRole && !slices.ContainsFunc(p.GetRoles(), hasRole) {
 		return nil, oauth.AccessDenied.With("your account may not use this application; ask the administrator").ShownAs("refusal.saml_not_allowed")
 	}
 	signer, err := l.cfg.Keys.EnsureSigner(ctx, v, w.Tenant)

@@ -52,8 +52,10 @@ func (s userStore) findByKey(userName, externalID string) ([]*state.User, error)
 func (s userStore) findAdoptable(doc Object) (*state.User, error) {
 	name := textOf(doc["userName"])
 	accounts, err := s.findByKey(name, textOf(doc["externalId"]))
-	if u := s.findByName(name); s.Source.GetAdoptExisting() && u != nil && u.GetStore() == "" {
-		accounts = append(accounts, u)
+	named := s.findByName(name)
+	isAdoptable := named != nil && named.GetStore() == "" && !named.GetSignedUp()
+	if s.Source.GetAdoptExisting() && isAdoptable {
+		accounts = append(accounts, named)
 	}
 	for _, u := range accounts {
 		if u.GetScim() == nil {
@@ -72,7 +74,10 @@ func (s userStore) needsOtherName(u *state.User, name string) bool {
 	}
 	owner := s.findByName(name)
 	isTaken := owner != nil && owner.GetId() != u.GetId()
-	return err != nil || isTaken && s.findAtProvider(name) != nil
+	if err != nil || !isTaken {
+		return err != nil
+	}
+	return owner.GetSignedUp() || s.findAtProvider(name) != nil
 }
 
 // takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.

@@ -23,11 +23,16 @@ const (
 	RoleAdmin        = "admin"         // ScopeAdmin
 	RoleAPIDeveloper = "api-developer" // ScopeAPIs
 	RoleDeveloper    = "developer"     // ScopeApplications
+	RolePartner      = "partner"       // ScopeApplications, and only what an administrator has opened to partners
 )
 
 // IsBuiltInRole reports whether every tenant has the role.
 func IsBuiltInRole(role string) bool {
-	return role == RoleAdmin || role == RoleAPIDeveloper || role == RoleDeveloper
+	switch role {
+	case RoleAdmin, RoleAPIDeveloper, RoleDeveloper, RolePartner:
+		return true
+	}
+	return false
 }
 
 // ScopeAPIs allows managing one's own APIs, with their scopes and subscriptions, and nothing else in the admin API.

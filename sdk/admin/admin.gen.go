@@ -77,6 +77,9 @@ type API struct {
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
 
+	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
+	Partners *bool `json:"partners,omitzero"`
+
 	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked
 	PassToken *bool `json:"pass_token,omitzero"`
 
@@ -189,7 +192,10 @@ type APIImport struct {
 	// Overwrite If true, the document also replaces what was changed by hand
 	Overwrite *bool  `json:"overwrite,omitzero"`
 	Owner     string `json:"owner,omitzero"`
-	Sandbox   *bool  `json:"sandbox,omitzero"`
+
+	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
+	Partners *bool `json:"partners,omitzero"`
+	Sandbox  *bool `json:"sandbox,omitzero"`
 
 	// Schemes The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null
 	Schemes map[string]*string `json:"schemes,omitzero"`
@@ -349,6 +355,9 @@ type APIMembers struct {
 
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
+
+	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
+	Partners *bool `json:"partners,omitzero"`
 
 	// PassToken If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked
 	PassToken *bool `json:"pass_token,omitzero"`
@@ -2740,6 +2749,9 @@ type IdentityProvider struct {
 	// MakeDevelopers Gives the role `developer` to each account that a login creates
 	MakeDevelopers *bool `json:"make_developers,omitzero"`
 
+	// MakePartners Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`
+	MakePartners *bool `json:"make_partners,omitzero"`
+
 	// Metadata The SAML metadata document or its HTTPS URL
 	Metadata string `json:"metadata,omitzero"`
 	Name     string `json:"name"`
@@ -2836,6 +2848,9 @@ type IdentityProviderMembers struct {
 
 	// MakeDevelopers Gives the role `developer` to each account that a login creates
 	MakeDevelopers *bool `json:"make_developers,omitzero"`
+
+	// MakePartners Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`
+	MakePartners *bool `json:"make_partners,omitzero"`
 
 	// Metadata The SAML metadata document or its HTTPS URL
 	Metadata string `json:"metadata,omitzero"`
@@ -5842,7 +5857,7 @@ type User struct {
 	// SecondFactor Requires a second factor in addition to the password
 	SecondFactor *bool `json:"second_factor,omitzero"`
 
-	// SignedUp The user has created the account herself. She can sign in only to the portal and to clients that name one of her roles, and owns at most five applications. An update keeps this unless it names it
+	// SignedUp The user has created the account herself, and stays a partner whatever her roles are. An update keeps this unless it names it
 	SignedUp  *bool `json:"signed_up,omitzero"`
 	UpdatedAt int64 `json:"updated_at"`
 
@@ -5939,7 +5954,7 @@ type UserProfile struct {
 	// SecondFactor Requires a second factor in addition to the password
 	SecondFactor *bool `json:"second_factor,omitzero"`
 
-	// SignedUp The user has created the account herself. She can sign in only to the portal and to clients that name one of her roles, and owns at most five applications. An update keeps this unless it names it
+	// SignedUp The user has created the account herself, and stays a partner whatever her roles are. An update keeps this unless it names it
 	SignedUp *bool `json:"signed_up,omitzero"`
 
 	// UpdatedAt Read-only. An update may repeat the value that a GET returns
@@ -6404,6 +6419,9 @@ type ListAPIsParams struct {
 
 	// Unconfirmed Return only APIs that wait for an administrator's confirmation
 	Unconfirmed bool `form:"unconfirmed,omitempty" json:"unconfirmed,omitzero"`
+
+	// Open Return only the enabled APIs that need no subscription
+	Open bool `form:"open,omitempty" json:"open,omitzero"`
 }
 
 // DeleteAPIParams defines parameters for DeleteAPI.
@@ -7322,6 +7340,7 @@ func ListAPIs(params *ListAPIsParams) Call[APIList] {
 		setQuery(&req, "cursor", params.Cursor)
 		setQuery(&req, "search", params.Search)
 		setQuery(&req, "unconfirmed", params.Unconfirmed)
+		setQuery(&req, "open", params.Open)
 	}
 	return Call[APIList]{req}
 }

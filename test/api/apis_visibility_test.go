@@ -69,23 +69,23 @@ func TestAnAPIStaysHiddenWhenItsRoleIsDeleted(t *testing.T) {
 	t.Parallel()
 	s, admin, alice := newCatalogueFixture(t)
 	const path = "/admin/v1/apis/tasks"
-	toPartners := object{"visibility": "roles", "visible_roles": []string{"partner"}}
-	admin.Expect(400, "PATCH", path, toPartners)
-	s.create("roles", object{"name": "partner"})
+	toResellers := object{"visibility": "roles", "visible_roles": []string{"reseller"}}
+	admin.Expect(400, "PATCH", path, toResellers)
+	s.create("roles", object{"name": "reseller"})
 	for _, bad := range []object{
-		{"visibility": "roles"}, {"visibility": "nobody"}, {"visible_roles": []string{"partner"}},
+		{"visibility": "roles"}, {"visibility": "nobody"}, {"visible_roles": []string{"reseller"}},
 		{"visibility": "subscribers", "subscription": "open"}, {"contact_url": "javascript:alert(1)"}, {"contact_email": "Pat <p@example.com>"},
 		{"documentation_url": "https://me:secret@example.com"}, {"description": strings.Repeat("x", 64<<10+1)},
 	} {
 		admin.Expect(400, "PATCH", path, bad)
 	}
-	admin.Expect(200, "PATCH", path, toPartners)
+	admin.Expect(200, "PATCH", path, toResellers)
 	alice.Expect(404, "GET", cataloguePath+"/tasks", nil)
 	id := admin.listAll("/admin/v1/users?username=alice", "id")[0]
-	admin.Expect(200, "PATCH", "/admin/v1/users/"+id, object{"roles": []string{"partner"}})
-	assert.NotContains(t, alice.Expect(200, "GET", cataloguePath+"/tasks", nil).Body, "partner")
-	admin.Expect(409, "DELETE", "/admin/v1/roles/partner", nil)
-	admin.Expect(204, "DELETE", "/admin/v1/roles/partner?force=true", nil)
+	admin.Expect(200, "PATCH", "/admin/v1/users/"+id, object{"roles": []string{"reseller"}})
+	assert.NotContains(t, alice.Expect(200, "GET", cataloguePath+"/tasks", nil).Body, "reseller")
+	admin.Expect(409, "DELETE", "/admin/v1/roles/reseller", nil)
+	admin.Expect(204, "DELETE", "/admin/v1/roles/reseller?force=true", nil)
 	alice.Expect(404, "GET", cataloguePath+"/tasks", nil)
 }
 

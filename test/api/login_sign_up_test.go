@@ -60,12 +60,17 @@ func TestAPartnerSignsUpAndArrivesWhereSheWasGoing(t *testing.T) {
 	user := "users/" + s.Expect(200, "GET", "/admin/v1/users?username="+pat, nil).JSON["items"].([]any)[0].(object)["id"].(string)
 	refusal := func() string { return callbackParams(t, b.Open(t, authorizePath("prompt", "none"))).Get("error") }
 	assert.Equal(t, "access_denied", refusal(), "at a client for all users")
-	s.Expect(200, "PUT", "/admin/v1/"+user, object{"username": pat, "roles": []string{"developer"}})
-	assert.Equal(t, "access_denied", refusal(), "after an update that does not name the mark")
 	s.patch("clients/web", 200, `{"only_roles":["developer"]}`)
+	assert.Equal(t, "access_denied", refusal(), "at a client for the staff's developers")
+	s.patch("clients/web", 200, `{"only_roles":["partner"]}`)
 	assert.NotEqual(t, "access_denied", refusal(), "at a client that names her role")
+
 	s.patch("clients/web", 200, `{"only_roles":[]}`)
-	s.patch(user, 200, `{"signed_up":false}`)
+	s.Expect(200, "PUT", "/admin/v1/"+user, object{"username": pat})
+	assert.Equal(t, "access_denied", refusal(), "after an update that takes the role, and does not name the mark")
+	s.patch(user, 200, `{"signed_up":false,"roles":["partner"]}`)
+	assert.Equal(t, "access_denied", refusal(), "with the role alone")
+	s.patch(user, 200, `{"roles":[]}`)
 	assert.NotEqual(t, "access_denied", refusal(), "as an ordinary user")
 }
 
@@ -84,7 +89,7 @@ func TestAPartnerWaitsForHerApproval(t *testing.T) {
 	require.Len(t, waiting, 1)
 	user := "users/" + waiting[0].(object)["id"].(string)
 	assert.Equal(t, "/portal/"+user, s.nextLink(desk, "waits for approval"))
-	s.patch(user, 200, `{"roles":["developer"]}`)
+	s.patch(user, 200, `{"roles":["partner"]}`)
 	assert.Equal(t, "/portal", s.nextLink(pat, "is approved"))
 	assert.Equal(t, "/portal/catalogue", b.Open(t, "/portal/login?to=/catalogue").URL.RequestURI())
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 const ownerHelp = `API developer who may change it: a user, "group NAME" or "client ID"; an API developer can name only a group of hers`
@@ -18,6 +19,7 @@ func addAccessFlags(cmd *cobra.Command) {
 	f.String("subscription-role", "", "with self_service: role that an application's owner needs; others need an approval (subscription_role)")
 	f.String("visibility", "", "who finds it in the catalogue: all (the default), roles, or only its subscribers (visibility)")
 	f.StringSlice("visible-role", nil, "roles that find it in the catalogue; implies --visibility roles (visible_roles)")
+	f.Bool("partners", false, "let partners find it and ask for it too; --visible-role partner implies this (partners)")
 	f.Bool("sandbox", false, "accept sandbox keys (sandbox)")
 	f.String("owner", "", ownerHelp+" (owner)")
 }
@@ -38,11 +40,14 @@ func setAccessFields(cmd *cobra.Command, members map[string]any) error {
 	}
 	if f := cmd.Flag("visible-role"); f.Changed {
 		members["visibility"], members["visible_roles"] = "roles", valuesOf(f)
+		if slices.Contains(valuesOf(f), oauth.RolePartner) {
+			members["partners"] = true
+		}
 	}
 	if f := cmd.Flag("visibility"); f.Changed {
 		if members["visibility"] = f.Value.String(); f.Value.String() != "roles" && members["visible_roles"] == nil {
 			members["visible_roles"] = []string{}
 		}
 	}
-	return setTypedFields(cmd, members, map[string]string{"sandbox": "sandbox"})
+	return setTypedFields(cmd, members, map[string]string{"sandbox": "sandbox", "partners": "partners"})
 }

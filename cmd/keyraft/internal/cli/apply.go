@@ -170,6 +170,9 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 	if plan.PassesOverBin() && a.lacksYes() {
 		return errors.New("the plan forgets what a record in the bin holds, so nothing was done; undelete that, or add --yes")
 	}
+	if plan.OpensSignUp() && a.lacksYes() {
+		return errSignUpNeedsYes
+	}
 	if total > 0 {
 		if err := a.confirmAccess(plan.AccessChanges, fmt.Sprintf("This changes %d of the cluster's objects.", total)); err != nil {
 			return err

@@ -15,8 +15,8 @@ func TestTheCatalogueOnTheCommandLine(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "orders.yaml")
 	writeTestFile(t, file, "openapi: 3.1.0\ninfo: {title: Orders, description: Takes **orders**.}\npaths: {/a: {get: {summary: Read one}}}")
-	e.line(0, "role create partner")
-	e.run(0, "api", "import", file, "--visible-role", "partner").says("visibility: roles partner")
+	e.line(0, "role create reseller")
+	e.run(0, "api", "import", file, "--visible-role", "reseller").says("visibility: roles reseller")
 	e.line(0, "api update orders --contact-email orders@example.com")
 	e.line(0, "export").says("visibility: roles", "contact_email: orders@example.com")
 	e.line(0, "api update orders --visibility subscribers")

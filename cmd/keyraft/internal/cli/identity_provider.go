@@ -42,6 +42,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			f.Bool("link-email", false, "link to the account named after the email address, if both sides have verified it (link_email)")
 			f.Bool("trust-email", false, "treat the provider's email addresses as verified (trust_email)")
 			f.Bool("make-developers", false, "give the role developer to each account that a login creates (make_developers)")
+			f.Bool("make-partners", false, "make each account that a login creates a partner, like one that has signed up (make_partners)")
 			f.Bool("trust-auth-time", false, "treat a login as fresh if the provider sends no authentication time (trust_auth_time)")
 			f.Bool("keep-accounts", false, "keep existing accounts when the issuer or subject claim changes (keep_accounts)")
 			f.Bool("enabled", true, "set to false to disable logins through the provider (enabled)")
@@ -65,6 +66,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			return setTypedFields(cmd, members, map[string]string{
 				"order": "order", "provision": "provision", "link-email": "link_email", "trust-email": "trust_email",
 				"trust-auth-time": "trust_auth_time", "make-developers": "make_developers", "keep-accounts": "keep_accounts", "enabled": "enabled",
+				"make-partners":      "make_partners",
 				"client-secret-file": "client_secret", "claim": "claim_mapping", "role": "role_mapping", "recheck-disables": "recheck_disables",
 			})
 		},

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -82,7 +83,17 @@ add settings in the same form as for 'keyraft tenant update'.`,
 				return err
 			}
 			members["id"] = args[0]
-			return dial.run(cmd, admin.CreateTenant(admin.TenantCreation{}).WithBody(members), asResult("created "+args[0]))
+
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			if mode, _ := members["sign_up"].(string); state.OpensSignUp("", mode) {
+				if err := api.confirmSignUp(); err != nil {
+					return err
+				}
+			}
+			return api.run(cmd.Context(), admin.CreateTenant(admin.TenantCreation{}).WithBody(members), asResult("created "+args[0]))
 		},
 	}
 	flags.add(cmd)
@@ -120,13 +131,25 @@ are described in docs/reference/tenant-settings.md.`,
 			"  keyraft tenant update default 'client_id_metadata_documents=[\"app.example\"]' refresh_grace=null\n" +
 			"  keyraft tenant update acme --host login.acme.example --logo https://acme.example/logo.svg",
 		Args: requireFirstArg("TENANT"),
-		RunE: runReviewedRequest(dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			members, err := flags.requestFields(cmd, args[1:])
-			if err == nil && len(members) == 0 {
-				err = usage.Errorf("nothing to change; set at least one field; see --help")
+			if err != nil {
+				return err
 			}
-			return admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members), err
-		}, "", asResult("updated")),
+			if len(members) == 0 {
+				return usage.Errorf("nothing to change; set at least one field; see --help")
+			}
+
+			api, err := dial(cmd)
+			if err != nil {
+				return err
+			}
+			if err := api.reviewSignUp(cmd.Context(), args[0], members); err != nil {
+				return err
+			}
+			change := admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members)
+			return api.runReviewed(cmd.Context(), change, "", asResult("updated"))
+		},
 	}
 	flags.add(cmd)
 	return cmd

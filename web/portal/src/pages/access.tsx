@@ -17,7 +17,7 @@ import { Uses } from '../parts/uses'
 import { moment, useText } from '../text/text'
 
 const lists = ['scopes', 'roles', 'groups'] as const
-const builtInRoles = ['admin', 'api-developer', 'developer']
+const builtInRoles = ['admin', 'api-developer', 'developer', 'partner']
 type Schemas = components['schemas']
 const back: Back = { to: '/access', label: 'access.title' }
 

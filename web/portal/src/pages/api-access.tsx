@@ -22,13 +22,13 @@ const visibilities = ['all', 'roles', 'subscribers'] as const
 /** accessOf returns the values of AccessFields for an API. */
 export const accessOf = (api: Partial<API> = {}) => ({
   subscription: api.subscription ?? 'approval', subscription_role: api.subscription_role ?? '', sandbox: api.sandbox ?? false, owner: api.owner ?? '',
-  visibility: api.visibility ?? 'all', visible_roles: api.visible_roles ?? [], plans: api.plans ?? [], default_plan: api.default_plan ?? '',
+  visibility: api.visibility ?? 'all', visible_roles: api.visible_roles ?? [], partners: api.partners ?? false, plans: api.plans ?? [], default_plan: api.default_plan ?? '',
 })
 type Access = ReturnType<typeof accessOf>
 
 /** accessBody reverses accessOf. */
-export const accessBody = ({ subscription, subscription_role, sandbox, owner, visibility, visible_roles, plans, default_plan }: Access) => ({
-  plans, default_plan: default_plan || undefined,
+export const accessBody = ({ subscription, subscription_role, sandbox, owner, visibility, visible_roles, partners, plans, default_plan }: Access) => ({
+  partners, plans, default_plan: default_plan || undefined,
   subscription, subscription_role: (subscription === 'self_service' && subscription_role) || undefined, sandbox, owner: owner || undefined,
   visibility: subscription === 'open' ? ('all' as const) : visibility, visible_roles: subscription !== 'open' && visibility === 'roles' ? visible_roles : undefined,
 })
@@ -65,6 +65,7 @@ export const AccessFields = ({ form, intro }: { form: AccessForm; intro?: string
               <MissingNames of="roles" names={v.visible_roles} replace={(name, by) => form.pick('visible_roles').onChange(v.visible_roles.map((role) => (role === name ? by : role)))} />
             </div>
           )}
+          {v.visibility !== 'subscribers' && <Switch label={t('catalogue.partners')} description={t('catalogue.partners_help')} {...form.flag('partners')} />}
         </>}
         <Switch label={t('subs.sandbox')} description={t('subs.sandbox_help')} {...form.flag('sandbox')} />
         {admin && !group && (

@@ -103,6 +103,7 @@ const One = ({ id }: { id: string }) => {
         [t('apis.succeeds'), a.succeeds && refs('apis', [a.succeeds])],
         [t('managers.title'), <Managers of={a} />], [t('subs.policy'), <Policy of={a} />], [t('subs.sandbox'), t(a.sandbox ? 'common.yes' : 'common.no')],
         [t('catalogue.visibility'), a.visibility === 'roles' ? refs('roles', a.visible_roles) : t(`catalogue.visibility.${a.visibility ?? 'all'}`)],
+        [t('catalogue.partners'), a.partners && t('common.yes')],
         [t('plans.title'), a.plans?.map((plan) => (plan === a.default_plan ? `${plan} (${t('plans.is_default')})` : plan)).join(', ')],
         [t('apis.operations'), !isMCP && count(t, a.operations?.length ?? 0)],
         [t('apis.scopes'), scopes.length > 0 && <>{refs('scopes', scopes.slice(0, mostScopes))}{scopes.length > mostScopes && ' …'}</>],
@@ -144,7 +145,7 @@ const ruleOf = (r: { scopes: string; public: boolean; closed: boolean }) => {
 type Part = 'operations' | 'access' | 'settings'
 
 const partOf = (field: string): Part =>
-  (field.startsWith('operations') ? 'operations' : /^(subscription|plans|default_plan|visib|sandbox|owner|key_managers|audience|access_token_typ)/.test(field) ? 'access' : 'settings')
+  (field.startsWith('operations') ? 'operations' : /^(subscription|plans|default_plan|visib|partners|sandbox|owner|key_managers|audience|access_token_typ)/.test(field) ? 'access' : 'settings')
 
 /** Edit shows one part of an API's form, or all parts for a new API. */
 const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled'> & Partial<API>; part?: Part }) => {

@@ -106,13 +106,13 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   const form = useForm({
     name: now.name ?? '', kind: now.kind ?? 'oidc', display_name: now.display_name ?? '', enabled: now.enabled ?? true, issuer: now.issuer ?? '', client_id: now.client_id ?? '', client_secret: '', metadata: now.metadata ?? '',
     ...tlsValues(now), private_key: '', private_key_id: now.private_key_id ?? '',
-    provision: now.provision ?? false, make_developers: now.make_developers ?? false, link_email: now.link_email ?? false, trust_auth_time: now.trust_auth_time ?? false, keep_accounts: false, roles_claim: now.roles_claim ?? '', role_mapping: now.role_mapping ?? [], claim_mapping: pairsToText(now.claim_mapping),
+    provision: now.provision ?? false, make_developers: now.make_developers ?? false, make_partners: now.make_partners ?? false, link_email: now.link_email ?? false, trust_auth_time: now.trust_auth_time ?? false, keep_accounts: false, roles_claim: now.roles_claim ?? '', role_mapping: now.role_mapping ?? [], claim_mapping: pairsToText(now.claim_mapping),
   })
   const v = form.values
   const saml = v.kind === 'saml'
   const path = { id: idOf(v.name) }
   const bodyOf = (v: typeof form.values) => ({
-    kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, make_developers: v.make_developers, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: v.role_mapping, claim_mapping: pairsOf(v.claim_mapping),
+    kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, make_developers: v.make_developers, make_partners: v.make_partners, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: v.role_mapping, claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }), ...(v.roles_claim && { roles_claim: v.roles_claim }), ...(v.issuer && { issuer: v.issuer }),
     ...tlsOf(v), ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, ...credentialOf(v) }),
   })
@@ -141,6 +141,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
           <Stack>
             <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
             <Checkbox label={t('providers.make_developers')} disabled={!v.provision} {...form.flag('make_developers')} />
+            <Checkbox label={t('providers.make_partners')} disabled={!v.provision} {...form.flag('make_partners')} />
             <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
             <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
             {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}

@@ -1,7 +1,7 @@
 import { Alert, Button, Radio, Stack, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext } from 'react'
-import { call } from '../api/client'
+import { call, collect } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { Dialog, Failure, Loading, Rows, Section, Submit, useAct } from '../parts/parts'
@@ -12,7 +12,7 @@ import { moment, useText } from '../text/text'
 type Schemas = components['schemas']
 
 const lists = ['users'] as const
-const approving = (id: string) => call('patch', '/admin/v1/users/{id}', { path: { id }, body: { roles: ['developer'] } })
+const approving = (id: string) => call('patch', '/admin/v1/users/{id}', { path: { id }, body: { roles: ['partner'] } })
 
 const useTenant = () => {
   const { tenant: id } = useContext(SessionContext)
@@ -30,6 +30,23 @@ export const SignUpSettings = ({ onClose }: { onClose: () => void }) => {
   )
 }
 
+const modes = ['off', 'approval', 'open'] as const
+const mostOpenAPIs = 200 // that the dialog lists
+
+/** OpenAPIs lists what everybody who signs up can call. */
+const OpenAPIs = () => {
+  const t = useText()
+  const open = useQuery({
+    queryKey: ['apis', 'open'], staleTime: 0,
+    queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/apis', { query: { open: true, cursor }, signal }), mostOpenAPIs),
+  })
+  if (open.isPending) return <Loading />
+  if (open.isError) return <Failure error={open.error} />
+  if (open.data.length === 0) return <Text size="sm">{t('sign_up.no_open_apis')}</Text>
+  const names = open.data.map((api) => api.name).join(', ') + (open.data.length >= mostOpenAPIs ? ' …' : '')
+  return <Alert color="yellow" variant="light" role="status">{t('sign_up.open_apis', { names })}</Alert>
+}
+
 const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void }) => {
   const t = useText()
   const form = useForm({ sign_up: now.sign_up ?? 'off', sign_up_domains: now.sign_up_domains ?? [], sign_up_notify: now.sign_up_notify ?? '' })
@@ -41,8 +58,9 @@ const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void })
       <Stack>
         <Text size="sm">{t('sign_up.intro')}</Text>
         <Radio.Group label={t('sign_up.mode')} {...form.pick('sign_up')}>
-          <Stack gap="xs" my="xs">{(['off', 'approval', 'open'] as const).map((mode) => <Radio key={mode} value={mode} label={t(`sign_up.${mode}`)} />)}</Stack>
+          <Stack gap="xs" my="xs">{modes.map((mode) => <Radio key={mode} value={mode} label={t(`sign_up.${mode}`)} />)}</Stack>
         </Radio.Group>
+        {form.values.sign_up !== 'off' && <OpenAPIs />}
         <TagsInput label={t('sign_up.domains')} description={t('sign_up.domains_help')} placeholder="partner.example" {...form.pick('sign_up_domains')} />
         <TextInput label={t('sign_up.notify')} type="email" {...form.text('sign_up_notify')} />
         <Submit error={form.rest} busy={save.isPending} />

@@ -16,7 +16,7 @@ import { SignedUp, SignUpSettings, Unapproved } from './sign-up'
 
 const lists = ['users'] as const
 const back: Back = { to: '/users', label: 'users.title' }
-const builtInRoles = ['admin', 'api-developer', 'developer'] as const
+const builtInRoles = ['admin', 'api-developer', 'developer', 'partner'] as const
 
 const Users = () => (
   <Routes>
@@ -77,7 +77,7 @@ const Locked = () => {
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({ username: '', password: '', email: '', name: '', admin: false, 'api-developer': false, developer: false, must_change_password: true })
+  const form = useForm({ username: '', password: '', email: '', name: '', admin: false, 'api-developer': false, developer: false, partner: false, must_change_password: true })
   const v = form.values
   const create = useAct(
     () => {

@@ -110,7 +110,8 @@ func (m *migration) notePortalAccess(ctx context.Context) error {
 		verb = "update"
 	}
 	if len(scope.Roles) == 0 { // naming a role replaces those that have the scope by default
-		roles = append(roles, oauth.RoleDeveloper, cmp.Or(strings.Join(scopes[oauth.ScopeAdmin].Roles, ","), oauth.RoleAdmin))
+		roles = append(roles, oauth.RoleDeveloper, oauth.RolePartner,
+			cmp.Or(strings.Join(scopes[oauth.ScopeAdmin].Roles, ","), oauth.RoleAdmin))
 	}
 	m.NoteServerGap(product, "users with the role "+importer.SubscriberRole+" cannot see their applications in the portal",
 		fmt.Sprintf("run 'keyraft scope %s %s --role %s'", verb, oauth.ScopeApplications, strings.Join(roles, ",")))
