@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/signup"
 )
 
 // The reasons why an address cannot be used to sign up.
@@ -100,7 +101,7 @@ func (s *Resets) OpenSignUpLink(v *state.View, tenant, token string) (*SignUp, e
 // the link has been used meanwhile, a *validation.FieldError for the name or the password, or seal.ErrBusy.
 func (s *Resets) SignUp(ctx context.Context, v *state.View, tenant string, link *SignUp, name, password string) (*state.User, error) {
 	p := &Profile{Username: link.Address, Email: link.Address, EmailVerified: true, Name: name, Password: password, SignedUp: new(true)}
-	if t, _ := v.Tenant(tenant); t.GetSettings().GetSignUp() == state.SignUpOpen {
+	if t, _ := v.Tenant(tenant); t.GetSettings().GetSignUp() == signup.Open {
 		p.Roles = []string{oauth.RolePartner}
 	}
 	row, err := p.toRecord(nil)

@@ -94,20 +94,6 @@ func (s *Service) OfferedManagers(v *state.View, dev *Developer) []*state.KeyMan
 	})
 }
 
-// partnerGrants lists the grant types that a partner can give a key. The others let a stranger try passwords, or prompt users.
-var partnerGrants = []string{string(oauth.GrantClientCredentials), string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)}
-
-// OfferedGrants returns the grant types that the developer can choose at a key manager. It is empty if that names none.
-func (d *Developer) OfferedGrants(m *state.KeyManager) []string {
-	switch {
-	case !d.Partner:
-		return m.GetGrantTypes()
-	case len(m.GetGrantTypes()) == 0:
-		return partnerGrants
-	}
-	return intersect(m.GetGrantTypes(), partnerGrants)
-}
-
 func (s *Service) canUse(dev *Developer, m *state.KeyManager) bool {
 	if dev.Partner {
 		return s.cfg.Registry.AllowsPartner(m, dev.Roles)

@@ -1,23 +1,10 @@
 package state
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 )
-
-// The values of TenantSettings.SignUp, besides "" for off.
-const (
-	SignUpOpen     = "open"
-	SignUpApproval = "approval" // the account gets no role, so an administrator approves it by giving it one
-)
-
-// OpensSignUp reports whether a change of the setting turns sign-up on, or drops its approval.
-func OpensSignUp(old, next string) bool {
-	modes := []string{SignUpApproval, SignUpOpen}
-	return slices.Index(modes, next) > slices.Index(modes, old)
-}
 
 // AwaitsApproval reports whether the user has signed up, and has not been given a role or a group yet.
 func (u *User) AwaitsApproval() bool {

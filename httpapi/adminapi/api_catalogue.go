@@ -38,7 +38,7 @@ func warnOfVisibility(s *state.API) []string {
 	if s.GetPartners() || !slices.Contains(s.GetVisibleRoles(), oauth.RolePartner) {
 		return nil
 	}
-	return []string{"visible_roles: partners do not find this API until it is opened to them; set partners to true"}
+	return []string{"visible_roles: partners do not find this API until it is opened to them; turn on its setting partners"}
 }
 
 func (c *catalogueSettings) storeCatalogueSettings(s *state.API) {

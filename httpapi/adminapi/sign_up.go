@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/signup"
 )
 
 const signUpOff = "off"
@@ -29,7 +30,7 @@ func signUpSettings() map[string]setter {
 			switch {
 			case mode == "" || mode == signUpOff:
 				mode = ""
-			case mode != state.SignUpOpen && mode != state.SignUpApproval:
+			case mode != signup.Open && mode != signup.Approval:
 				return invalidField("sign_up", "off, open or approval")
 			}
 			s.SignUp = mode
@@ -60,7 +61,7 @@ func isOpenToAll(a *state.API) bool { return a.IsOpen() && !a.IsOffline() }
 
 // warnOfSignUp returns a warning that lists the open APIs, if a change of the tenant from old to next lets more people sign up.
 func warnOfSignUp(v *state.View, old, next *state.Tenant) ([]string, error) {
-	if !state.OpensSignUp(old.GetSettings().GetSignUp(), next.GetSettings().GetSignUp()) {
+	if !signup.Opens(old.GetSettings().GetSignUp(), next.GetSettings().GetSignUp()) {
 		return nil, nil
 	}
 

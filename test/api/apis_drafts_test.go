@@ -103,6 +103,7 @@ func fieldEdits() []fieldEdit {
 		{"backend", waits, object{"backend": "http://payroll.internal"}, nil},
 		{"sandbox_backend", waits, object{"sandbox_backend": "http://payroll.internal"}, nil},
 		{"sandbox", waits, object{"sandbox": true}, nil},
+		{"partners", waits, object{"partners": true}, nil},
 		{"keys_off", waits, object{"api_keys": false}, nil},
 		{"key_header", waits, object{"api_key_header": "X-Other"}, nil},
 		{"key_query", waits, object{"api_key_query": "key"}, nil},

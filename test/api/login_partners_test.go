@@ -45,7 +45,7 @@ func TestAPartnerFindsOnlyTheAPIsThatAreOpenedToHer(t *testing.T) {
 		}
 		s.create("apis", members)
 	}
-	assert.Contains(t, s.Expect(200, "GET", "/admin/v1/apis/by-role", nil).Body, "set partners to true")
+	assert.Contains(t, s.Expect(200, "GET", "/admin/v1/apis/by-role", nil).Body, "turn on its setting partners")
 	assert.ElementsMatch(t, []string{"open", "opened"}, pat.listAll(cataloguePath+"?limit=9", "name"))
 
 	app := path.Base(pat.createApp("Shop"))
@@ -82,15 +82,17 @@ func TestAPartnerGetsKeysElsewhereOnlyByName(t *testing.T) {
 	pat := b.signInAsPartner()
 	app := pat.createApp("Shop")
 
-	for _, permission := range []string{`{"kind":"PUBLIC"}`, `{"kind":"DENY","roles":["admin"]}`, `{"kind":"ALLOW","roles":["developer"]}`} {
+	for _, permission := range []string{`{"kind":"public"}`, `{"kind":"deny","roles":["admin"]}`, `{"kind":"allow","roles":["developer"]}`} {
 		b.patch("key-managers/corp?confirm_lockout=true", 200, `{"permissions":`+permission+`}`)
 		assert.Equal(t, []string{"resident"}, pat.listAll(app+"/key-managers?limit=9", "name"), permission)
 		pat.Expect(403, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
-		pat.Expect(403, "POST", app+"/map-keys", object{"key_manager": "corp", "key_type": "PRODUCTION", "consumer_key": "a", "consumer_secret": "b"})
+		pat.Expect(403, "POST", app+"/map-keys", object{
+			"key_manager": "corp", "key_type": "PRODUCTION", "consumer_key": "a", "consumer_secret": "b",
+		})
 	}
 	pat.Expect(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 
-	b.patch("key-managers/corp", 200, `{"permissions":{"kind":"ALLOW","roles":["developer","partner"]}}`)
+	b.patch("key-managers/corp", 200, `{"permissions":{"kind":"allow","roles":["developer","partner"]}}`)
 	pat.Expect(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 }
 

@@ -117,7 +117,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
 
   await step('the administrator opens the API and Keycloak to partners', async () => {
     await admin('PATCH', '/apis/trains', { partners: true })
-    await admin('PATCH', '/key-managers/corp?confirm_lockout=true', { permissions: { kind: 'ALLOW', roles: ['developer', 'partner'] } })
+    await admin('PATCH', '/key-managers/corp?confirm_lockout=true', { permissions: { kind: 'allow', roles: ['developer', 'partner'] } })
   })
 
   await step('a stranger follows a link to the API, signs up, reads and asks', async () => {

@@ -3,7 +3,7 @@ package apply
 import (
 	"slices"
 
-	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/signup"
 )
 
 // OpensSignUp reports whether the plan turns a tenant's sign-up on, or drops its approval.
@@ -17,6 +17,6 @@ func (p *Plan) OpensSignUp() bool {
 		if s.live != nil {
 			old = textOf(s.live.members, "sign_up")
 		}
-		return state.OpensSignUp(old, textOf(s.doc.spec, "sign_up"))
+		return signup.Opens(old, textOf(s.doc.spec, "sign_up"))
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/signup"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -16,7 +16,7 @@ var errSignUpNeedsYes = errors.New("this lets strangers sign up, so it was not d
 // reviewSignUp lists a tenant's open APIs if the settings in members open its sign-up, and then fails unless the user agrees.
 func (a *api) reviewSignUp(ctx context.Context, tenant string, members map[string]any) error {
 	mode, _ := members["sign_up"].(string)
-	if !state.OpensSignUp("", mode) {
+	if !signup.Opens("", mode) {
 		return nil
 	}
 
@@ -28,7 +28,7 @@ func (a *api) reviewSignUp(ctx context.Context, tenant string, members map[strin
 	if err := json.Unmarshal(answer, &now); err != nil {
 		return fmt.Errorf("read the tenant: %w", err)
 	}
-	if !state.OpensSignUp(now.SignUp, mode) {
+	if !signup.Opens(now.SignUp, mode) {
 		return nil
 	}
 

@@ -30,7 +30,8 @@ func newSubscriptionCommand(dial dialer) *cobra.Command {
 		newSubscriptionCreateCommand(dial), newSubscriptionRequestCommand(dial), newSubscriptionApproveCommand(dial),
 		newSubscriptionDeclineCommand(dial), newSubscriptionUpdateCommand(dial), newSubscriptionUnblockCommand(dial),
 		newSubscriptionResetCommand(dial),
-		newSubscriptionBlockCommand(dial), newSubscriptionDeleteCommand(dial), newSubscriptionListCommand(dial))
+		newSubscriptionBlockCommand(dial), newSubscriptionDeleteCommand(dial), newSubscriptionListCommand(dial),
+		newSubscriptionGetCommand(dial))
 	cmd.Long = `A subscription lets an application, or a client that has none, call an API. It gives the
 application's keys the API's scopes: by default all that are not assigned_only.
 
@@ -70,6 +71,7 @@ type subscriptionChange struct {
 	filter admin.ListSubscriptionsParams
 	stored *visibleSubscription // nil if there is none
 	plan   *string              // nil without --plan
+	pairs  []string             // of --set
 }
 
 // newSubscriptionChangeCommand builds a command that looks a subscription up, and then calls change.
@@ -93,6 +95,9 @@ func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(c
 			}
 			if cmd.Flags().Changed("plan") {
 				x.plan = new(cmd.Flag("plan").Value.String())
+			}
+			if set := cmd.Flag("set"); set != nil {
+				x.pairs = valuesOf(set)
 			}
 			return change(cmd.Context(), x)
 		}),
@@ -129,15 +134,21 @@ func (x subscriptionChange) buildDecision(state, keyType string, scopes scopeFla
 	}).Request
 }
 
-// addPlan adds the plan of --plan to a decision.
-func (x subscriptionChange) addPlan(r admin.Request) (admin.Request, error) {
-	if x.plan == nil {
+// addMembers adds the members of --plan and --set to a decision.
+func (x subscriptionChange) addMembers(r admin.Request) (admin.Request, error) {
+	if x.plan == nil && len(x.pairs) == 0 {
 		return r, nil
 	}
-	body := map[string]any{"plan": *x.plan} // the typed body would leave "" out
-	err := convertJSON(r.Body, &body)
+
+	body := map[string]any{}
+	if err := convertJSON(r.Body, &body); err != nil {
+		return r, err
+	}
+	if x.plan != nil {
+		body["plan"] = *x.plan // the typed body would leave "" out
+	}
 	r.Body = body
-	return r, err
+	return r, setFields(body, x.pairs, admin.SubscriptionDecision{}, "plan=gold")
 }
 
 func addPlanFlag(cmd *cobra.Command) {
@@ -186,14 +197,16 @@ func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
 			case x.stored.State == "blocked":
 				return errors.New("the subscription exists and is blocked; 'keyraft subscription unblock' lifts that")
 			case x.stored.State != "active":
-			case x.stored.KeyType != keyType.value(), scopes.isSet(), x.plan != nil:
+			case x.stored.KeyType != keyType.value(), scopes.isSet(), x.plan != nil, len(x.pairs) > 0:
 				return errors.New("the subscription exists; 'keyraft subscription update' changes what it grants")
 			default:
 				return asObject(x.api, x.stored.raw)
 			}
 
-			scopes.all = scopes.names == nil // whatever a request asks for
-			r, err := x.addPlan(x.buildDecision("active", keyType.value(), scopes))
+			if x.stored != nil {
+				scopes.all = scopes.names == nil // whatever its request asks for
+			}
+			r, err := x.addMembers(x.buildDecision("active", keyType.value(), scopes))
 			if err != nil {
 				return err
 			}
@@ -201,6 +214,7 @@ func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
 		})
 	addPlanFlag(cmd)
 	scopes.add(cmd)
+	cmd.Flags().StringArray("set", nil, setHelp)
 	keyType.add(cmd, "PRODUCTION", "SANDBOX, or PRODUCTION, which covers sandbox keys too")
 	return cmd
 }
@@ -283,7 +297,7 @@ func (x subscriptionChange) checkApproval(generation uint64) error {
 // decide sends the decision r with the plan of --plan, and waits for gateways if the user has asked for that. done is the word for
 // its receipt.
 func (x subscriptionChange) decide(ctx context.Context, r admin.Request, question string, wait *waitFlags, done string) error {
-	r, err := x.addPlan(r)
+	r, err := x.addMembers(r)
 	if err != nil {
 		return err
 	}
@@ -303,7 +317,8 @@ func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
 	var wait waitFlags
 	cmd := newSubscriptionChangeCommand(dial, "update", "Change the key type, scopes or plan that a subscription grants",
 		func(ctx context.Context, x subscriptionChange) error {
-			if keyType.value() == "" && !scopes.isSet() && x.plan == nil {
+			namesTerms := keyType.value() != "" || scopes.isSet()
+			if !namesTerms && x.plan == nil && len(x.pairs) == 0 {
 				return usage.Errorf("nothing to change; give --key-type, --scope, --all-scopes or --plan")
 			}
 			if x.stored == nil {
@@ -316,6 +331,7 @@ func newSubscriptionUpdateCommand(dial dialer) *cobra.Command {
 		"  keyraft subscription update orders --application Shop --scope orders:read --wait gateways --yes"
 	addPlanFlag(cmd)
 	scopes.add(cmd)
+	cmd.Flags().StringArray("set", nil, setHelp)
 	wait.add(cmd)
 	keyType.add(cmd, "", "SANDBOX, or PRODUCTION, which covers sandbox keys too")
 	return cmd
@@ -416,6 +432,15 @@ func newSubscriptionDeleteCommand(dial dialer) *cobra.Command {
 		})
 	wait.add(cmd)
 	return cmd
+}
+
+func newSubscriptionGetCommand(dial dialer) *cobra.Command {
+	return newSubscriptionChangeCommand(dial, "get", "Show one subscription", func(_ context.Context, x subscriptionChange) error {
+		if x.stored == nil {
+			return errNoSubscription
+		}
+		return asObject(x.api, x.stored.raw)
+	})
 }
 
 func newSubscriptionListCommand(dial dialer) *cobra.Command {

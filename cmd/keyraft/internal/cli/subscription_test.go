@@ -58,6 +58,9 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	ann.line(1, "subscription create orders --application Shop").says("is blocked")
 	ann.line(1, "subscription approve orders --application Shop").says("subscription unblock").wroteNothing()
 	has(ann.object("subscription unblock orders --application Shop"), "active", "PRODUCTION")
+	ann.line(0, "subscription update orders --application Shop --set key_type=SANDBOX --yes")
+	has(dev.object("subscription get orders --application Shop"), "active", "SANDBOX")
+	has(ann.object("subscription update orders --application Shop --key-type production"), "active", "PRODUCTION")
 
 	// Developers choose names, and may take another application's name or ID.
 	other := both.object("application create Shop")["id"].(string)

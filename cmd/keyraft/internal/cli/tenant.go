@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
-	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/signup"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -88,7 +88,7 @@ add settings in the same form as for 'keyraft tenant update'.`,
 			if err != nil {
 				return err
 			}
-			if mode, _ := members["sign_up"].(string); state.OpensSignUp("", mode) {
+			if mode, _ := members["sign_up"].(string); signup.Opens("", mode) {
 				if err := api.confirmSignUp(); err != nil {
 					return err
 				}

@@ -54,6 +54,7 @@ const fieldLabels = {
   context: 'apis.context', address: 'apis.address', backend: 'apis.backend_url', sandbox_backend: 'apis.sandbox_backend',
   audience: 'catalogue.audience', scopes: 'apis.scopes', key_managers: 'managers.title', subscription: 'subs.policy', sandbox: 'subs.sandbox',
   version: 'cluster.version', claim_headers: 'apis.claim_headers', token_header: 'apis.token_header', access_tokens: 'apis.access_tokens',
+  partners: 'catalogue.partners',
 } as const
 
 const WaitingChange = ({ change, isNew }: { change: components['schemas']['APIChange']; isNew: boolean }) => {
