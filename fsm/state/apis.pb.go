@@ -41,6 +41,7 @@ type API struct {
 	// Who finds it in the catalogue, beside its owner, its subscribers and the administrators.
 	Visibility   string   `protobuf:"bytes,50,opt,name=visibility,proto3" json:"visibility,omitempty"` // "": every developer; or roles, or subscribers
 	VisibleRoles []string `protobuf:"bytes,51,rep,name=visible_roles,json=visibleRoles,proto3" json:"visible_roles,omitempty"`
+	Partners     bool     `protobuf:"varint,100,opt,name=partners,proto3" json:"partners,omitempty"` // the visibility includes partners, who otherwise find only open APIs
 	// Where developers get help.
 	ContactName      string `protobuf:"bytes,52,opt,name=contact_name,json=contactName,proto3" json:"contact_name,omitempty"`
 	ContactEmail     string `protobuf:"bytes,53,opt,name=contact_email,json=contactEmail,proto3" json:"contact_email,omitempty"`
@@ -213,6 +214,13 @@ func (x *API) GetVisibleRoles() []string {
 		return x.VisibleRoles
 	}
 	return nil
+}
+
+func (x *API) GetPartners() bool {
+	if x != nil {
+		return x.Partners
+	}
+	return false
 }
 
 func (x *API) GetContactName() string {
@@ -1358,7 +1366,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\x8f\x0f\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xab\x0f\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
@@ -1374,7 +1382,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"visibility\x182 \x01(\tB\x04\x98\xb5\x18\x01R\n" +
 	"visibility\x12)\n" +
-	"\rvisible_roles\x183 \x03(\tB\x04\x98\xb5\x18\x01R\fvisibleRoles\x12'\n" +
+	"\rvisible_roles\x183 \x03(\tB\x04\x98\xb5\x18\x01R\fvisibleRoles\x12\x1a\n" +
+	"\bpartners\x18d \x01(\bR\bpartners\x12'\n" +
 	"\fcontact_name\x184 \x01(\tB\x04\x98\xb5\x18\x01R\vcontactName\x12)\n" +
 	"\rcontact_email\x185 \x01(\tB\x04\x98\xb5\x18\x01R\fcontactEmail\x12%\n" +
 	"\vcontact_url\x186 \x01(\tB\x04\x98\xb5\x18\x01R\n" +

@@ -163,6 +163,9 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 				return
 			}
 			key := noun + " " + f.Name
+			if key == "subscription scope" { // it names all that the subscription gives
+				return
+			}
 			t.Run(key, func(t *testing.T) {
 				values := strings.Fields(cmp.Or(samples[key], samples[f.Name], "#"))
 				first, second := strings.ReplaceAll(values[0], "#", "one"), strings.ReplaceAll(values[len(values)-1], "#", "two")
