@@ -103,7 +103,7 @@ func TestAnApproverGivesSomeScopes(t *testing.T) {
 	dev.apply(0, asks).says("No changes")
 	const grant = "{kind: Subscription, spec: {api: orders, client_id: of-dev%s}}"
 	ann.apply(0, fmt.Sprintf(grant, ""))
-	ann.apply(0, fmt.Sprintf(grant, ", scopes: [read]")).says("Applied 1 of 1")
+	ann.apply(0, fmt.Sprintf(grant, ", scopes: [read]"), "--yes").says("Applied 1 of 1")
 	expectFields(t, root.Client, "subscriptions?client_id=of-dev", `"scopes":["read"],"all_scopes":false`)
 	ann.apply(0, fmt.Sprintf(grant, "")).says("change all_scopes from false to true")
 	root.apply(2, "{kind: Scope, name: read, spec: {description: Ours}}").says("belongs to a developer's API").wroteNothing()
