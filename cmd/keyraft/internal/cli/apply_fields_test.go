@@ -317,7 +317,7 @@ func (b *fieldBench) checkExportOfAllChanges() {
 			empty.env[name] = b.key
 		}
 	}
-	empty.apply(0, exported)
+	empty.apply(0, exported, "--yes") // it opens sign-up
 	empty.Expect(201, "POST", "/admin/v1/users", members{"username": "user-other"})
 	empty.apply(0, exported)
 	assert.Equal(b.t, b.run(0, "export").out, empty.run(0, "export").out)
