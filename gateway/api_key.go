@@ -2,18 +2,12 @@ package gateway
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 	"strings"
-
-	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
-	"github.com/valyala/fasthttp"
 
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 )
-
-const headerForwardedFor = "X-Forwarded-For"
 
 // keyHeaders collects the headers of a request that have an API key in Keyraft's form. Which of them counts depends on the
 // API, and the API is known only after all headers are read.
@@ -116,56 +110,6 @@ func (s *Server) addAPIKey(in *inputs, r *sdk.Request) (problem string) {
 	if match.LooksLikeAPIKey(r.Token) && match.LooksLikeAPIKey(r.APIKey) && r.Token != r.APIKey {
 		return twoKeys
 	}
-	r.ClientAddress = in.address
+	r.ClientAddress = in.reportedAddress()
 	return ""
-}
-
-// readClientAddress reads the client's address from the header that the proxy sets. Call it only for a request
-// from the proxy, because a client can send any header. It does nothing for a request without an API key.
-func (s *Server) readClientAddress(c *fasthttp.RequestCtx, in *inputs) {
-	if !in.mayHaveAPIKey() {
-		return
-	}
-	in.address = pickAddress(peekAll(c, s.addressHeader()), s.trustedHops())
-}
-
-// readSourceAddress reads the client's address from an Envoy ext_authz gRPC request. Envoy's own peer counts as
-// the last entry of X-Forwarded-For, whether or not Envoy has added it there.
-func (s *Server) readSourceAddress(attributes *authv3.AttributeContext, in *inputs) {
-	if !in.mayHaveAPIKey() {
-		return
-	}
-	lines := headerValues(attributes.GetRequest().GetHttp(), s.addressHeader())
-	source := attributes.GetSource().GetAddress().GetSocketAddress().GetAddress()
-	last := pickAddress(lines, 1)
-	if strings.EqualFold(s.addressHeader(), headerForwardedFor) && (!last.IsValid() || last != parseAddress(source)) {
-		lines = append(lines, source)
-	}
-	in.address = pickAddress(lines, s.trustedHops())
-}
-
-func (s *Server) addressHeader() string { return cmp.Or(s.cfg.ClientAddressHeader, headerForwardedFor) }
-
-func (s *Server) trustedHops() int { return max(s.cfg.TrustedHops, 1) }
-
-// pickAddress returns the address that the outermost of `hops` proxies has added to a comma-separated list.
-// Each proxy adds its peer at the end, so the client controls only the entries before that address. The result
-// is the zero value if the entry is missing or invalid.
-func pickAddress(lines []string, hops int) netip.Addr {
-	rest := strings.Join(lines, ",")
-	for ; hops > 1; hops-- {
-		rest = rest[:max(strings.LastIndexByte(rest, ','), 0)]
-	}
-	return parseAddress(rest[strings.LastIndexByte(rest, ',')+1:])
-}
-
-// parseAddress parses an IP address with or without a port. It returns the zero value for other text.
-func parseAddress(text string) netip.Addr {
-	text = strings.Trim(text, " \t")
-	address, err := netip.ParseAddr(text)
-	if err != nil {
-		withPort, _ := netip.ParseAddrPort(text)
-		address = withPort.Addr()
-	}
-	return address.Unmap()
 }

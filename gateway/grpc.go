@@ -102,7 +102,7 @@ func (s *Server) readCheck(attributes *authv3.AttributeContext, in *inputs) {
 		in.takeToken(request.GetPath(), values)
 	}
 	s.takeOtherKey(in, request.GetPath(), values)
-	s.readSourceAddress(attributes, in)
+	in.address = addressSource{server: s, check: attributes}
 }
 
 // headerValues returns all values of a header of the client.

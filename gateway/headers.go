@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -103,7 +102,7 @@ type inputs struct {
 	isLogged  bool
 
 	keys    keyHeaders
-	address netip.Addr // of the client; read only for a request with an API key
+	address addressSource
 
 	trace context.Context // holds the span, and never ends; nil while tracing is off
 }

@@ -228,7 +228,7 @@ func (p *proxy) chooseBackend(r *http.Request, checked sdk.Route, who *sdk.Ident
 // readRequest collects what the decision depends on. The peer is a client, so no header may name the API, the
 // URL, the tenant or a certificate. route is the zero value if the request has none.
 func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
-	in := &inputs{peer: r.RemoteAddr, canRemove: true}
+	in := &inputs{peer: r.RemoteAddr, canRemove: true, address: addressSource{server: p.server, header: r.Header}}
 	if p.server.cfg.Tracer != nil {
 		in.trace = context.WithoutCancel(r.Context())
 	}
@@ -270,11 +270,6 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 		in.takeToken("?"+r.URL.RawQuery, r.Header.Values)
 	}
 	p.server.takeOtherKey(in, "?"+r.URL.RawQuery, r.Header.Values)
-	if in.mayHaveAPIKey() {
-		// This proxy is the last of the trusted hops. With one hop, no header of the client counts.
-		lines := append(slices.Clone(r.Header.Values(p.server.addressHeader())), r.RemoteAddr)
-		in.address = pickAddress(lines, p.server.trustedHops())
-	}
 	return in
 }
 

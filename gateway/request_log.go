@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net"
-	"net/netip"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/refusals"
@@ -34,11 +32,14 @@ func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 	key, keyID := in.findKey()
 	r := refusals.Record{
 		RequestID: in.requestID, Tenant: refused.Tenant, Client: refused.ClientID, APIKey: keyID,
-		API: in.values[inAPI], Method: in.values[inMethod], Path: in.values[inURI], Remote: in.remoteHost(),
+		API: in.values[inAPI], Method: in.values[inMethod], Path: in.values[inURI],
 		Status: refused.Status, Error: refused.Code, Reason: string(refused.Reason), Cause: refused.Message,
 	}
+	address := in.callerAddress()
+	if address.IsValid() {
+		r.Remote = address.String()
+	}
 	if s.cfg.ReportRefusal != nil {
-		address, _ := netip.ParseAddr(r.Remote) // the zero value if there is none
 		request := sdk.Request{Tenant: in.values[inTenant], API: r.API, Method: r.Method, URL: r.Path, APIKey: key, ClientAddress: address}
 		r.Tenant = cmp.Or(s.cfg.ReportRefusal(r.RequestID, request, refused), r.Tenant)
 	}
@@ -49,19 +50,6 @@ func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 	in.traceRefusal(&r)
 	s.refusals.Add(&r)
 	return in.requestID
-}
-
-// remoteHost returns the client's address if the decision has needed it, and otherwise that of the peer.
-func (in *inputs) remoteHost() string {
-	if in.address.IsValid() {
-		return in.address.String()
-	}
-	peer := in.peer
-	if in.proxy != nil {
-		peer = in.proxy.String()
-	}
-	host, _, _ := net.SplitHostPort(peer)
-	return host
 }
 
 // logAcceptance writes one line at debug level.

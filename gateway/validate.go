@@ -24,6 +24,7 @@ func (s *Server) handleValidate(c *fasthttp.RequestCtx, path string) {
 
 func (s *Server) readHeaders(c *fasthttp.RequestCtx, in *inputs) {
 	in.proxy, in.forwarded = c.RemoteAddr(), &c.Request.Header
+	in.address.server = s
 	for name, value := range c.Request.Header.All() {
 		readHeader(s, in, name, value)
 	}
@@ -70,12 +71,11 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 		span.SetStatus(c.Response.StatusCode())
 		span.End()
 	}()
-	values := func(name string) []string { return peekAll(c, name) }
+	values := func(name string) []string { return peekAll(&c.Request.Header, name) }
 	if s.findSource(in) {
 		in.takeToken(in.values[inURI], values)
 	}
 	s.takeOtherKey(in, in.values[inURI], values)
-	s.readClientAddress(c, in)
 	if metadata := s.findMetadata(in); metadata != nil {
 		writeMetadata(c, metadata, accepted)
 		return
@@ -111,8 +111,8 @@ func setIdentityHeaders(c *fasthttp.RequestCtx, who *sdk.Identity) {
 }
 
 // peekAll returns all values of a request header.
-func peekAll(c *fasthttp.RequestCtx, name string) (values []string) {
-	for _, value := range c.Request.Header.PeekAll(name) {
+func peekAll(header *fasthttp.RequestHeader, name string) (values []string) {
+	for _, value := range header.PeekAll(name) {
 		values = append(values, string(value))
 	}
 	return values
