@@ -12625,7 +12625,7 @@ components:
         version: {type: string}
         context: {type: string, description: The path below which the API is served}
         summary: {type: string, description: 'The start of the description, as plain text'}
-        address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
+        address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
         audience: {type: array, items: {type: string}, description: A token must have one of these audiences}
         key_managers: {type: array, items: {type: string}, description: Key managers that the API accepts and the caller may use}
         self_service: {type: boolean, description: True if a new application of the caller needs nobody's approval}
@@ -13525,7 +13525,7 @@ components:
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
         partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
-        address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
+        address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
         sandbox_backend: {type: string, maxLength: 2000, description: 'Like `backend`, for sandbox keys. Without it, the reverse proxy refuses them'}
         key_managers:
@@ -13578,7 +13578,7 @@ components:
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
         partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
-        address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
+        address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
         sandbox_backend: {type: string, maxLength: 2000, description: 'Like `backend`, for sandbox keys. Without it, the reverse proxy refuses them'}
         key_managers:
@@ -14364,11 +14364,12 @@ components:
         key_manager: {type: string}
         anonymous: {type: boolean, description: It stands for all who call public operations without a credential}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'If it has keys of both types, and only those of one lose'}
+        other_api: {type: string, description: 'With `path_taken`: the API whose context or backend lies at the path in `operation`'}
         setting: {type: string, description: 'With `api_changed`, `key_manager_changed`, `caller_changed` or `tenant_changed`: the first setting that may hit it. Nobody can tell whether it does'}
         reason:
           type: string
           description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
-          enum: [api_deleted, api_disabled, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, api_changed, key_manager_changed, caller_changed, tenant_changed]
+          enum: [api_deleted, api_disabled, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
         operation: {type: string, description: 'The first operation that it loses or gains, unless that is the whole API'}
         audience: {type: string, description: 'The audience that it now needs, or whose tokens it loses or gains'}
 

@@ -24,7 +24,7 @@ func (s step) deletedAt(tenant, kind, id string) int64 {
 func (s step) noteDeletedAPI(api *state.API) {
 	s.noteDeletion(api.GetTenant(), state.RefAPI, api.GetName(), &state.Deletion{Api: &state.API{
 		Name: api.GetName(), Owner: api.GetOwner(), Context: api.GetContext(), Version: api.GetVersion(), NormalAudience: api.GetNormalAudience(),
-		Scopes: api.AllScopes(),
+		Address: api.GetAddress(), Scopes: api.AllScopes(),
 	}})
 }
 
@@ -34,6 +34,7 @@ func (s step) noteLeftPlace(old, next *state.API) {
 	left := &state.API{Name: old.GetName(), Owner: next.GetOwner(), NormalAudience: old.AudiencesBeyond(next)}
 	if old.ExpandedContext() != next.ExpandedContext() {
 		left.Context, left.Version = old.GetContext(), old.GetVersion()
+		left.Address = old.GetAddress()
 	}
 	if left.GetContext() != "" || len(left.GetNormalAudience()) > 0 {
 		place := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", left.GetName(), left.ExpandedContext(), left.GetNormalAudience()))

@@ -18,7 +18,8 @@ func (s step) checkReferences(c command.Command) (command.Reject, error) {
 	if errors.As(err, new(*state.MissingError)) {
 		return command.Invalid, nil
 	}
-	if errors.As(err, new(*state.InUseError)) || errors.As(err, new(*state.OthersAudienceError)) {
+	if errors.As(err, new(*state.InUseError)) || errors.As(err, new(*state.OthersAudienceError)) ||
+		errors.As(err, new(*state.RouteTakenError)) {
 		return command.Conflict, nil
 	}
 	return command.Accepted, err

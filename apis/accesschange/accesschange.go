@@ -38,6 +38,8 @@ const (
 	operationRefused   = "operation_refused"
 	callerDeleted      = "caller_deleted"
 	callerDisabled     = "caller_disabled"
+	pathTaken          = "path_taken" // by another API, whose context or backend lies there
+	hostTaken          = "host_taken" // it shares its context, and no longer answers on some host
 	limitLowered       = "limit_lowered"
 
 	// With these, the caller may be hit by a changed setting.
@@ -85,8 +87,9 @@ type change struct {
 	Reason    string `json:"reason,omitempty"`    // only of a loss
 	Operation string `json:"operation,omitempty"` // the first of those concerned
 	Audience  string `json:"audience,omitempty"`
-	Setting   string `json:"setting,omitempty"`  // the first of those that may hit the caller
-	KeyType   string `json:"key_type,omitempty"` // if the caller has keys of both types, and only those of one lose
+	OtherAPI  string `json:"other_api,omitempty"` // with pathTaken
+	Setting   string `json:"setting,omitempty"`   // the first of those that may hit the caller
+	KeyType   string `json:"key_type,omitempty"`  // if the caller has keys of both types, and only those of one lose
 }
 
 // Reader is who gets the report. Unless she is an administrator, she sees only the subscribers of her own APIs, and the
@@ -164,6 +167,7 @@ func (x *comparison) compareAPI(name string, q *question) error {
 	if err != nil {
 		return err
 	}
+	pair.lostRoutes = listLostRoutes(pair.before, q.takeovers)
 	holders, err := x.listHolders(pair, q)
 	if err != nil {
 		return err

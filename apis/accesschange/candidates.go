@@ -25,8 +25,9 @@ const (
 
 // question says whom to compare at one API.
 type question struct {
-	holders map[string]bool
-	isWhole bool // also all others who may call it, before or after
+	holders   map[string]bool
+	isWhole   bool // also all others who may call it, before or after
+	takeovers []takeover
 }
 
 func (x *comparison) questionAbout(api string) *question {
@@ -60,6 +61,9 @@ func (x *comparison) ask(s subject) error {
 	if s.holder == "" && err == nil {
 		if (old == nil) == (next == nil) && len(listChangedFields(old, next, harmlessInAPI)) == 0 {
 			return nil
+		}
+		if err := x.askAboutRoute(old, next); err != nil {
+			return err
 		}
 		x.questionAbout(s.api).isWhole = true
 		holders, err = x.listSubscribers(s.api)

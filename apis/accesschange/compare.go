@@ -19,6 +19,7 @@ type side struct {
 	id       string
 	tenant   *state.Tenant // nil if it does not exist
 	managers map[uint64]managerState
+	served   []*state.API // see listServed
 }
 
 type managerState uint8
@@ -282,6 +283,7 @@ type apiPair struct {
 	before, after *version
 	claimed       []string // its audiences that only one of the sides has any API for
 	risks         []risk
+	lostRoutes    []lostRoute
 	managerRisks  map[uint64]string
 	verdicts      map[[2]rights]outcome
 }
@@ -345,7 +347,7 @@ func (p *apiPair) compare(c caller) (outcome, error) {
 		p.verdicts[[2]rights{before, after}] = result
 	}
 	if result.had && result.loss == nil {
-		result.loss = p.findRisk(c)
+		result.loss = cmp.Or(p.findRisk(c), p.findLostRoute(c, before))
 	}
 
 	if c.app != nil || p.before.findAbsence(c) != "" || p.after.findAbsence(c) != "" {
@@ -492,7 +494,8 @@ func (p *apiPair) findAnonymousLoss() *change {
 			return &change{Reason: operationRefused, Operation: op.operation}
 		}
 	}
-	return p.findRisk(caller{anonymous: true})
+	c := caller{anonymous: true}
+	return cmp.Or(p.findRisk(c), p.findLostRoute(c, rights{}))
 }
 
 // comparePlans returns a loss if the holder gets a lower limit, or nil.

@@ -20,7 +20,7 @@ var (
 	harmlessInAPI = []string{
 		"tenant", "name", "description", "restored", "owner", "visibility", "visible_roles", "contact_name", "contact_email",
 		"contact_url", "documentation_url", "draft", "disabled_by_admin", "confirmed_for", "last_import", "created_at", "updated_at",
-		"generation", "succeeds",
+		"generation", "succeeds", "partners",
 	}
 	comparedInAPI = []string{
 		"disabled", "unconfirmed", "every_key_manager", "key_managers", "audience", "normal_audience", "subscription",

@@ -13,6 +13,7 @@ type RuleChange struct {
 	written proto.Message
 	created []state.Ref // with the written record
 	deleted state.Ref
+	api     *PutAPI // if that is the command
 }
 
 // RuleChangeOf returns what c does to references. ok is false if c cannot break any.
@@ -28,6 +29,7 @@ func RuleChangeOf(c Command) (change RuleChange, ok bool) {
 		return writeOf(c.GetGroup()), true
 	case *PutAPI:
 		change = writeOf(c.GetApi())
+		change.api = c
 		for _, scope := range c.GetNewScopes() {
 			change.created = append(change.created, state.Ref{Kind: state.RefScope, Name: scope.GetName()})
 		}
@@ -76,11 +78,14 @@ func deletionOf(tenant, kind, name string) RuleChange {
 	return RuleChange{Tenant: tenant, deleted: state.Ref{Kind: kind, Name: name}}
 }
 
-// Check returns a *state.MissingError, a *state.InUseError or a *state.OthersAudienceError if the change would break a reference among
-// the rules of its tenant. Any other error is a failed read.
+// Check returns a *state.MissingError, a *state.InUseError, a *state.OthersAudienceError or a *state.RouteTakenError if the change
+// would break a reference among the rules of its tenant. Any other error is a failed read.
 func (c RuleChange) Check(rules state.Rules) error {
-	if api, ok := c.written.(*state.API); ok {
-		if err := rules.CheckAudiences(api); err != nil {
+	if c.api != nil {
+		if err := rules.CheckAudiences(c.api.GetApi()); err != nil {
+			return err
+		}
+		if err := rules.CheckWrittenRoute(c.api.GetApi(), c.api.GetByDeveloper(), c.api.GetConfirm()); err != nil {
 			return err
 		}
 	}

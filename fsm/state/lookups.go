@@ -110,6 +110,9 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 		add(APIsByOwner, ifSet(r.GetOwner())...)
 		add(apisByPlan, r.GetPlans()...)
 		r.listPlaces(livePlaces, add)
+		if !r.IsOffline() {
+			add(apisByRoute, r.routes()...)
+		}
 	case *Deletion:
 		if id = keyPart(key, 2); r.GetApi() != nil {
 			r.GetApi().listPlaces(placesOfDeletions(keyPart(key, 1)), add)

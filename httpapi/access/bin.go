@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -188,7 +190,7 @@ func (b Bin) explainMissing(e *state.BinEntry) error {
 // people, files and gateways could not tell them apart.
 func (b Bin) checkPlaceFree(e *state.BinEntry) error {
 	find := map[string]func(*state.BinEntry) (string, error){
-		state.BinApplication: b.findApplicationWithName, state.BinUser: b.findUserWithAddress, state.BinAPI: b.findAPIAtContext,
+		state.BinApplication: b.findApplicationWithName, state.BinUser: b.findUserWithAddress, state.BinAPI: b.findAPIAtRoute,
 		state.BinIdentityProvider: b.findStoreWithName,
 	}[e.GetKind()]
 	if find == nil {
@@ -223,16 +225,16 @@ func (b Bin) findUserWithAddress(e *state.BinEntry) (string, error) {
 	return "", err
 }
 
-func (b Bin) findAPIAtContext(e *state.BinEntry) (obstacle string, err error) {
-	like := &state.API{Context: e.GetApi().GetContext(), Version: e.GetApi().GetVersion()}
-	err = b.View.EachAPINear(b.Tenant, like, func(api *state.API) error {
-		isNewer := api.GetName() != e.GetId() && api.GetGeneration() > e.GetGeneration()
-		if obstacle == "" && isNewer && api.ExpandedContext() == like.ExpandedContext() {
-			obstacle = fmt.Sprintf("the API %s has the context %s", api.GetName(), api.ExpandedContext())
-		}
-		return nil
-	})
-	return obstacle, err
+// findAPIAtRoute looks for an API that would keep the deleted one from being enabled.
+func (b Bin) findAPIAtRoute(e *state.BinEntry) (string, error) {
+	enabled := proto.CloneOf(e.GetApi())
+	enabled.Disabled = false
+
+	err := b.View.Rules(b.Tenant).CheckRoute(nil, enabled)
+	if taken, ok := errors.AsType[*state.RouteTakenError](err); ok {
+		return fmt.Sprintf("the API %s is served at %s", taken.API, taken.Route), nil
+	}
+	return "", err
 }
 
 func (b Bin) findStoreWithName(e *state.BinEntry) (string, error) {

@@ -61,6 +61,7 @@ func ResponseError(err error) error {
 	var missing *state.MissingError
 	var used *state.InUseError
 	var othersAudience *state.OthersAudienceError
+	var routeTaken *state.RouteTakenError
 	var reject command.Reject
 	switch {
 	case err == nil:
@@ -70,7 +71,9 @@ func ResponseError(err error) error {
 	case errors.As(err, &used):
 		return inUseProblem(used)
 	case errors.As(err, &othersAudience):
-		return ConflictError("exists", "audience", "%s", othersAudience)
+		return ConflictError("conflict", "audience", "%s", othersAudience)
+	case errors.As(err, &routeTaken):
+		return ConflictError("conflict", "context", "%s", routeTaken)
 	case errors.As(err, &cannot):
 		return applicationProblem(cannot)
 	case errors.As(err, &undone):

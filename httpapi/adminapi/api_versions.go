@@ -161,21 +161,10 @@ func (r *request) checkSuccession(name string, old *state.API, in *apiBody) erro
 		return err
 	case !isKept && !r.mayDecideFor(in.Succeeds):
 		return errNotYourVersion
-	case takesRequestsOf(in.toRecord(r.tenant, name), earlier):
+	case in.toRecord(r.tenant, name).SharesRouteWith(earlier):
 		return invalidField("context", "the earlier version %s is served there; give the new one a context of its own", earlier.GetName())
 	}
 	return nil
-}
-
-// takesRequestsOf reports whether two APIs have the same context, and no addresses that could tell them apart.
-func takesRequestsOf(next, earlier *state.API) bool {
-	if next.GetContext() == "" || earlier.GetContext() == "" || next.ExpandedContext() != earlier.ExpandedContext() {
-		return false
-	}
-	if next.IsMCP() && earlier.IsMCP() {
-		return len(earlier.AudiencesBeyond(next)) < len(earlier.AudiencesInForce())
-	}
-	return next.GetAddress() == "" || earlier.GetAddress() == "" || next.GetAddress() == earlier.GetAddress()
 }
 
 // warnOfComingVersion is warnOfLostTerms for an API that has yet to get its subscribers.

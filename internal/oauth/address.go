@@ -16,6 +16,29 @@ func SplitAddress(address string) (origin, path string) {
 	return address[:len(address)-len(path)], path
 }
 
+// HostOf returns the host of an http or https URL in the form of NormalizeHost, or "" if there is none.
+func HostOf(address string) string {
+	_, rest, _ := strings.Cut(address, "://")
+	host, _ := cutBefore(rest, "/?#")
+	return NormalizeHost(host)
+}
+
+// NormalizeHost returns the value of a Host header in lower case, and without the ports 80 and 443, since a proxy that ends TLS
+// hides the scheme.
+func NormalizeHost(host string) string {
+	host = lowerASCII(host)
+	if name, port, found := cutPort(host); found && (port == "80" || port == "443") {
+		return name
+	}
+	return host
+}
+
+// WithoutPort returns the value of a Host header without its port.
+func WithoutPort(host string) string {
+	name, _, _ := cutPort(host)
+	return name
+}
+
 // ToggleTrailingSlash removes the slash at the end of an address, or adds one if there is none. Clients of an MCP server
 // use both forms for the same server.
 func ToggleTrailingSlash(address string) string {

@@ -14,7 +14,7 @@ type API struct {
 	// AccessTokens Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true
 	AccessTokens *bool `json:"access_tokens,omitzero"`
 
-	// Address The URL at which developers call the API
+	// Address The URL at which developers call the API. Its host decides between APIs with the same context
 	Address string `json:"address,omitzero"`
 
 	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
@@ -289,7 +289,7 @@ type APIMembers struct {
 	// AccessTokens Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true
 	AccessTokens *bool `json:"access_tokens,omitzero"`
 
-	// Address The URL at which developers call the API
+	// Address The URL at which developers call the API. Its host decides between APIs with the same context
 	Address string `json:"address,omitzero"`
 
 	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
@@ -472,6 +472,9 @@ type AccessChange struct {
 
 	// Operation The first operation that it loses or gains, unless that is the whole API
 	Operation string `json:"operation,omitzero"`
+
+	// OtherAPI With `path_taken`: the API whose context or backend lies at the path in `operation`
+	OtherAPI string `json:"other_api,omitzero"`
 
 	// Reason Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
 	Reason string `json:"reason,omitzero"`

@@ -111,7 +111,7 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 		refusal := newRefusal(AmbiguousPath)
 		refusal.Message += ", and check that no other API of its backend covers it"
 		if slices.ContainsFunc(all, match.Mount.HasUnknownPath) {
-			refusal.Message = "the path could belong to another API; an --backend names an API that does not exist, so create it or correct the flag"
+			refusal.Message = "the path could belong to another API; a --backend names an API that does not exist, so create it or correct the flag"
 		}
 		return Route{}, refusal
 	}
@@ -122,10 +122,9 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 	refusal.Message = "the gateway has no backend for this path; check the path and its version, or give the API a backend that is " +
 		"confirmed and that --allow-backend covers"
 	isAtPath := func(m match.Mount) bool { return m.Serves(path) }
-	if slices.ContainsFunc(all, func(m match.Mount) bool { return m.LacksContext(len(all)) }) {
-		refusal.Message = "the gateway has no API for this path; with several backends, each API needs a context, such as /"
-	} else if slices.ContainsFunc(all, isAtPath) {
-		refusal.Message = "the gateway has several APIs for this path; they need different hosts and backends"
+	if slices.ContainsFunc(all, isAtPath) {
+		refusal.Message = "the gateway has several APIs for this path, and the host does not decide between them; " +
+			"call the API at its address, or give each a context of its own"
 	}
 	return Route{}, refusal
 }

@@ -40,12 +40,6 @@ func (m Mount) Serves(path string) bool { return m.API != nil && IsBelow(path, m
 // HasUnknownPath reports whether neither an API nor the backend says which of the server's paths are the mount's.
 func (m Mount) HasUnknownPath() bool { return m.API == nil && m.Backend.Path == "" }
 
-// LacksContext reports whether the API gets no requests in a proxy with so many mounts. Only a context, even if it is
-// "/", keeps the developers of the other APIs from moving theirs onto its paths.
-func (m Mount) LacksContext(mounts int) bool {
-	return mounts > 1 && m.API != nil && m.API.Context == ""
-}
-
 // base returns the escaped path below which the backend serves the API, without a slash at its end.
 func (m Mount) base() string {
 	if m.Backend.Path == "" && m.API != nil {
@@ -62,8 +56,8 @@ type Route struct {
 	BackendPath string // Path without needless escapes, and with the backend's path in place of the context
 }
 
-// FindRoute selects the mount for a request's host and escaped path (ADR 38). The longest context wins. The
-// client chooses the host, so it decides only between equal contexts with different backends.
+// FindRoute selects the mount for a request's host and escaped path (ADR 38). The longest context wins, and an API without one is at
+// the root. Among equal contexts, the API with that host wins, else the one without an address, else one that is alone there.
 //
 // The verdict is UnknownOperation unless exactly one API fits. It is AmbiguousPath if a server could read the
 // path as that of another API, before or after the context is replaced.
@@ -93,12 +87,7 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 		if other.HasUnknownPath() && len(rest) > len("/") { // it could lie anywhere below base
 			return Route{}, AmbiguousPath
 		}
-		if other.API != nil && other.context() == context && other.base() == base {
-			return Route{}, UnknownOperation
-		}
-		// An API's developer chooses its context, and so must not reach the paths that the operator has given to another.
-		isTaken := other.API != route.API && other.Backend.Path != "" && route.Backend.Path == ""
-		if isTaken || isDeeper(other.base(), base) {
+		if isDeeper(other.base(), base) {
 			bases = append(bases, other.base())
 		}
 	}
@@ -108,28 +97,80 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 	return route, Allowed
 }
 
-func pickMount(mounts []Mount, host, path string) (best Route, found bool) {
-	bestRank := -1
-	for _, mount := range mounts {
-		if !mount.Serves(path) || mount.LacksContext(len(mounts)) {
-			continue
-		}
-		route := Route{Mount: mount}
-		rank := 2 * len(mount.context())
-		if mount.API.MCP != nil && len(mount.API.Audience) > 0 {
-			address, onHost := mount.API.ChooseAddress(host)
-			route.Origin, _ = oauth.SplitAddress(address)
-			if onHost {
-				rank++
+func pickMount(mounts []Mount, host, path string) (route Route, found bool) {
+	var best *Mount
+	for i := range mounts {
+		mount := &mounts[i]
+		switch {
+		case !mount.Serves(path):
+		case best == nil || len(mount.context()) > len(best.context()):
+			best = mount
+			found = true
+		case len(mount.context()) == len(best.context()):
+			order := mount.API.rankAt(host) - best.API.rankAt(host)
+			if order > 0 {
+				best = mount
+			}
+			if order >= 0 {
+				found = order > 0
 			}
 		}
-		if rank >= bestRank {
-			found = rank > bestRank
-			best = route
-			bestRank = rank
+	}
+	if !found {
+		return Route{}, false
+	}
+
+	route.Mount = *best
+	if best.API.MCP != nil && len(best.API.Audience) > 0 {
+		address, _ := best.API.ChooseAddress(host)
+		route.Origin, _ = oauth.SplitAddress(address)
+	}
+	return route, true
+}
+
+// The claims of an API to a request, among those with its context, from the weakest.
+const (
+	disabledElsewhere = iota
+	disabledAnywhere
+	elsewhere // it has other hosts
+	anywhere  // it has none
+	disabledOnHost
+	onHostName // its address has no port, and the request has one
+	onHost
+)
+
+// rankAt returns the API's claim to a request for a host. A disabled API keeps its host, unless an enabled one has that too.
+func (a *API) rankAt(host string) int {
+	host = oauth.NormalizeHost(host)
+	rank := anywhere
+	consider := func(address string) {
+		switch own := oauth.HostOf(address); {
+		case own == "":
+		case own == host:
+			rank = onHost
+		case own == oauth.WithoutPort(host):
+			rank = max(rank, onHostName)
+		case rank == anywhere:
+			rank = elsewhere
 		}
 	}
-	return best, found
+
+	consider(a.Address)
+	if a.MCP != nil {
+		for _, address := range a.Audience {
+			consider(address)
+		}
+	}
+
+	switch {
+	case !a.Disabled:
+		return rank
+	case rank == elsewhere:
+		return disabledElsewhere
+	case rank == anywhere:
+		return disabledAnywhere
+	}
+	return disabledOnHost
 }
 
 func isDeeper(path, other string) bool { return strings.Count(path, "/") > strings.Count(other, "/") }
@@ -227,7 +268,7 @@ func machineOf(u *url.URL) string {
 
 // ChooseAddress returns the MCP server's address on a host, or else its first address and false. The host comes
 // from the client, so it only selects among the registered addresses. The API must have an address.
-func (a *API) ChooseAddress(host string) (address string, onHost bool) {
+func (a *API) ChooseAddress(host string) (address string, found bool) {
 	for _, address := range a.Audience {
 		origin, _ := oauth.SplitAddress(address)
 		if scheme, _, _ := strings.Cut(origin, "://"); oauth.SameAudience(origin, scheme+"://"+host) {

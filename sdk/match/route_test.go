@@ -33,7 +33,7 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 	for request, want := range map[string]string{
 		"root.example /admin/users": "admin /admin/users", "root.example /%62/x%2Fy": "root /b/x%2Fy",
 		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_operation",
-		"a.example /twin": "unknown_operation",
+		"a.example /twin": "weak /twin",
 		"root.example /a": "ambiguous_path", "root.example /deleted": "ambiguous_path", "root.example /adm%C4%B1n": "ambiguous_path",
 	} {
 		host, target, _ := strings.Cut(request, " ")
@@ -46,12 +46,50 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 	}
 }
 
-func TestAContextReachesNoPathThatAnotherBackendNames(t *testing.T) {
+func TestTheWiderOfTwoBackendsIsRefusedThePathsOfTheNarrower(t *testing.T) {
 	t.Parallel()
-	for context, want := range map[string]Verdict{"/v2": AmbiguousPath, "/V2/accounts": AmbiguousPath, "/v20": Allowed} {
-		mounts := []Mount{newMount("bank", "/bank", "http://backend/v2"), newMount("mine", context, "http://backend")}
-		_, verdict := FindRoute(mounts, "", context+"/7")
-		assert.Equal(t, want, verdict, context)
+	mounts := []Mount{newMount("bank", "/bank", "http://backend/v2"), newMount("accounts", "/v2/accounts", "http://backend")}
+	for target, want := range map[string]Verdict{"/v2/accounts/7": Allowed, "/bank/7": Allowed, "/bank/Accounts/7": AmbiguousPath} {
+		_, verdict := FindRoute(mounts, "", target)
+		assert.Equal(t, want, verdict, target)
+	}
+}
+
+func TestWhichAPIOfOneContextGetsAHost(t *testing.T) {
+	t.Parallel()
+	// Each API is named by its host, or "any". A minus disables it.
+	for _, c := range []struct{ apis, host, want string }{
+		{"a", "x", "a"},
+		{"a b", "A:443", "a"},
+		{"a b", "b:8080", "b"},
+		{"a b", "x", ""},
+		{"a b any", "x", "any"},
+		{"any a", "a", "a"},
+		{"a a:8080", "a:8080", "a:8080"},
+		{"a:8080 a:8081", "a:8082", ""},
+		{"a -b", "x", "a"},
+		{"a -b", "b", "-b"},
+		{"-a a", "a", "a"},
+		{"-any any", "x", "any"},
+		{"-any a", "x", "a"},
+		{"any any", "x", ""},
+	} {
+		var mounts []Mount
+		for name := range strings.FieldsSeq(c.apis) {
+			mount := newMount(name, "/v1", "http://backend")
+			host, disabled := strings.CutPrefix(name, "-")
+			mount.API.Disabled = disabled
+			if host != "any" {
+				mount.API.Address = "https://" + host + "/v1"
+			}
+			mounts = append(mounts, mount)
+		}
+
+		got := ""
+		if route, verdict := FindRoute(mounts, c.host, "/v1/7"); verdict == Allowed {
+			got = route.API.Name
+		}
+		assert.Equal(t, c.want, got, "%s at the host %s", c.apis, c.host)
 	}
 }
 
@@ -170,11 +208,12 @@ func TestAMissingAPIKeepsItsPossiblePathsClosed(t *testing.T) {
 	}
 }
 
-func TestAnAPIWithoutAContextSharesNoProxy(t *testing.T) {
+func TestAnAPIWithoutAContextIsAtTheRoot(t *testing.T) {
 	t.Parallel()
-	bare := newMount("bare", "", "http://a")
-	_, alone := FindRoute([]Mount{bare}, "", "/pay/1")
-	assert.Equal(t, Allowed, alone)
-	_, shared := FindRoute([]Mount{bare, newMount("hers", "/hers", "http://b")}, "", "/pay/1")
-	assert.Equal(t, UnknownOperation, shared, "the other API could move to /pay, and get these requests")
+	mounts := []Mount{newMount("bare", "", "http://a"), newMount("shop", "/shop", "http://b")}
+	for target, want := range map[string]string{"/pay/1": "bare", "/shop/1": "shop"} {
+		route, verdict := FindRoute(mounts, "", target)
+		require.Equal(t, Allowed, verdict, target)
+		assert.Equal(t, want, route.API.Name, target)
+	}
 }

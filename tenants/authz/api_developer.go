@@ -327,6 +327,7 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 // checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests.
 func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.ExpandedContext() != next.ExpandedContext())
+	isRehosted := next.GetContext() != "" && !slices.Equal(old.Hosts(), next.Hosts())
 	path := foldPath(next)
 	check := func(other *state.API, which string) error {
 		if other.GetGeneration() < d.since {
@@ -342,7 +343,10 @@ func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 		}
 		otherPath := foldPath(other)
 		overlaps := strings.HasPrefix(path, otherPath) || strings.HasPrefix(otherPath, path)
-		if isMoved && other.GetContext() != "" && overlaps {
+		switch {
+		case other.GetContext() == "" || !overlaps:
+		case path == otherPath && haveHostsOfTheirOwn(next, other):
+		case isMoved, isRehosted && path == otherPath:
 			return forbid("the context overlaps with that of %s, which is not yours", which)
 		}
 		return nil
@@ -358,6 +362,16 @@ func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 		Context: next.GetContext(), Version: next.GetVersion(),
 	}
 	return cmp.Or(d.eachOtherAPI(like, check), d.v.EachDeletedAPINear(next.GetTenant(), state.LeftByAPI, like, checkLeft))
+}
+
+// haveHostsOfTheirOwn reports whether both APIs name hosts, and none that the other has on any port.
+func haveHostsOfTheirOwn(a, b *state.API) bool {
+	for _, one := range a.Hosts() {
+		if slices.ContainsFunc(b.Hosts(), func(other string) bool { return oauth.WithoutPort(one) == oauth.WithoutPort(other) }) {
+			return false
+		}
+	}
+	return len(a.Hosts()) > 0 && len(b.Hosts()) > 0
 }
 
 // foldPath returns an API's context as the most lenient backend reads it, with a slash at the end.

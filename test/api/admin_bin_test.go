@@ -353,7 +353,7 @@ func TestARecordDoesNotComeBackWhileAnotherHasItsPlace(t *testing.T) {
 		{"client", "purge that one", object{"client_id": "job"}, object{"client_id": "job"}},
 		{"application", `has the name \"Shop\"`, object{"name": "Shop"}, object{"name": "Shop"}},
 		{"api", "purge that one", object{"name": "one"}, object{"name": "one"}},
-		{"api", "the API new has the context /x", object{"name": "old", "context": "/x"}, object{"name": "new", "context": "/x"}},
+		{"api", "the API new is served at /x", object{"name": "old", "context": "/x"}, object{"name": "new", "context": "/x"}},
 		{"key-manager", "has its issuer", manager("first", nil), manager("second", nil)},
 		{
 			"key-manager", "matches such tokens too", manager("third", object{"issuer": "https://3.example"}),

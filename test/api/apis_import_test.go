@@ -123,7 +123,7 @@ func TestEveryNodeTakesALargeImport(t *testing.T) {
 	nodes := apitest.StartCluster(t)
 	for i, node := range nodes {
 		name := fmt.Sprint("tasks", i)
-		node.Await(200, "POST", apiImports, object{"document": newLargeDocument(), "name": name})
+		node.Await(200, "POST", apiImports, object{"document": newLargeDocument(), "name": name, "context": "/" + name})
 		assert.Len(t, nodes[(i+1)%len(nodes)].Await(200, "GET", "/admin/v1/apis/"+name, nil).JSON["operations"], 2003)
 	}
 }
@@ -194,5 +194,6 @@ func TestAnImportReplacesNoOtherService(t *testing.T) {
 		assert.Equal(t, "updated", s.Await(200, "POST", apiImports, edited).Field("result"), title)
 		second["name"] = title
 		assert.Equal(t, "updated", s.Await(200, "POST", apiImports, second).Field("result"), title)
+		s.Await(204, "DELETE", "/admin/v1/apis/"+title, nil) // the next one needs its route
 	}
 }

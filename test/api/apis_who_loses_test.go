@@ -204,7 +204,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"description": "Books", "contact_name": "Pat", "contact_email": "pat@example.com", "contact_url": "https://help.example",
 			"documentation_url": "https://docs.example", "visibility": "subscribers", "visible_roles": nil, "subscription": "open",
 			"subscription_role": nil, "api_key_header": "X-Key,X-Other", "claim_headers": []string{"client_id=X-Caller", "sub"},
-			"owner": nil, "succeeds": nil,
+			"owner": nil, "succeeds": nil, "partners": true,
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,

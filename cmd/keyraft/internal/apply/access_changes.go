@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -25,6 +26,8 @@ var lossReasons = map[string]string{
 	"caller_deleted":       "it is deleted, or its key is",
 	"caller_disabled":      "it is disabled",
 	"limit_lowered":        "its plan has a lower limit",
+	"path_taken":           "takes its paths below ",
+	"host_taken":           "the API shares its context with another, and no longer answers on every host that it did",
 	"api_changed":          "a setting of the API changes: ",
 	"key_manager_changed":  "a setting of its key manager changes: ",
 	"caller_changed":       "a setting of its own changes: ",
@@ -63,7 +66,7 @@ func DescribeAccess(changes admin.AccessChanges) (lines []string) {
 
 func describeLoss(e admin.AccessChange) string {
 	verb := "loses"
-	if e.Setting != "" || e.Reason == "limit_lowered" || e.Reason == "scope_needed" {
+	if e.Setting != "" || slices.Contains([]string{"limit_lowered", "scope_needed", "path_taken", "host_taken"}, e.Reason) {
 		verb = "may lose"
 	}
 	where := nameAPI(e)
@@ -71,8 +74,11 @@ func describeLoss(e admin.AccessChange) string {
 		where += " with its " + formatPath(strings.ToLower(e.KeyType)) + " keys"
 	}
 
-	reason := cmp.Or(lossReasons[e.Reason], e.Reason) + e.Operation + e.Audience + e.Setting
-	return fmt.Sprintf("%s %s access to %s: %s", nameCaller(e), verb, where, formatPath(reason))
+	reason := formatPath(cmp.Or(lossReasons[e.Reason], e.Reason) + e.Operation + e.Audience + e.Setting)
+	if e.OtherAPI != "" {
+		reason = "the API " + formatValue(e.OtherAPI) + " " + reason
+	}
+	return fmt.Sprintf("%s %s access to %s: %s", nameCaller(e), verb, where, reason)
 }
 
 func appendRest(lines []string, list admin.AccessChangeList, verb string) []string {

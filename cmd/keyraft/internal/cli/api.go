@@ -27,7 +27,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"contact-email", "contact_email", "mail address at which developers get help", false},
 			{"contact-url", "contact_url", "web page at which developers get help", false},
 			{"documentation-url", "documentation_url", "web page with further documentation", false},
-			{"address", "address", "URL at which developers call the API, for the catalogue", false},
+			{"address", "address", "URL at which developers call the API; its host decides between APIs with the same context", false},
 			{"backend", "backend", "URL to which the gateways' reverse proxy passes requests; a path in it replaces the context", false},
 			{"sandbox-backend", "sandbox_backend", "like --backend, for the requests of sandbox keys", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},

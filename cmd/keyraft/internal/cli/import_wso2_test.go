@@ -200,7 +200,7 @@ func TestWSO2sImportGivesNothingToOtherRecordsOfTheSameName(t *testing.T) {
 	s.admin.Expect(201, "POST", "/admin/v1/apis", `{"name":"ours","context":"/orders/2.0.0"}`)
 	s.admin.Expect(201, "POST", "/admin/v1/apis", `{"name":"Stock","version":"v1","context":"/stock/v1"}`)
 	report := s.migrate(1, s.writeWSO2Export()...)
-	expectGaps(t, report, map[string][]string{"Orders:2.0.0": {"take requests"}, "bob/Partner": {"no owner"}})
+	expectGaps(t, report, map[string][]string{"Orders:2.0.0": {"the API ours is served at"}, "bob/Partner": {"no owner"}})
 	s.expectDoors([]door{
 		{"GET /orders/1.0.0/order/7", "till-test bob partner-test batch", "orders /api/order/7"},
 		{"DELETE /orders/1.0.0/order/7", "till-test", "orders /api/order/7"},

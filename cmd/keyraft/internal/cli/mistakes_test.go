@@ -83,8 +83,8 @@ func (r *randomTenant) configure(pick func(...string) string) {
 	}
 	r.Expect(201, "POST", "clients", `{"client_id":"regular"}`)
 	for _, api := range []string{"shop", "bank"} {
-		r.Expect(201, "POST", "apis", fmt.Sprintf(`{"name":%q,"context":"/v1","audience":%q,"subscription":%q,%s}`, api, pick(api, api, "shop"),
-			pick("open", "approval", "self_service"), operationsWith("DELETE", "/{id}", "pay")))
+		r.Expect(201, "POST", "apis", fmt.Sprintf(`{"name":%q,"address":"https://%[1]s.example/v1","context":"/v1","audience":%q,"subscription":%q,%s}`,
+			api, pick(api, api, "shop"), pick("open", "approval", "self_service"), operationsWith("DELETE", "/{id}", "pay")))
 		// Deleting a new API without subscribers is no mistake, but takes one back.
 		r.Expect(201, "POST", "subscriptions", map[string]string{"api": api, "client_id": "regular"})
 	}

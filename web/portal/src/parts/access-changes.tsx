@@ -32,7 +32,7 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
     return e.key_manager === builtIn ? e.client_id : `${e.client_id} (${e.key_manager})`
   }
   const detailOf = (e: Schemas['AccessChange']) => {
-    const values = { operation: e.operation ?? '', audience: e.audience ?? '', setting: e.setting ?? '' }
+    const values = { operation: e.operation ?? '', audience: e.audience ?? '', setting: e.setting ?? '', api: e.other_api ?? '' }
     if (kind === 'cleared_defaults') return e.audience
     if (e.reason) return t(`changes.${e.reason}`, values)
     return e.operation ? t('changes.gains_operation', values) : e.audience && t('changes.gains_audience', values)

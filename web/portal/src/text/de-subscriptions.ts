@@ -117,6 +117,8 @@ export const subscriptions = {
   'changes.caller_deleted': 'der Aufrufer oder sein Schlüssel wird gelöscht',
   'changes.caller_disabled': 'der Aufrufer ist deaktiviert',
   'changes.limit_lowered': 'der Plan hat ein niedrigeres Limit',
+  'changes.path_taken': 'die API {api} übernimmt die Pfade unter {operation}',
+  'changes.host_taken': 'die API teilt ihren Kontext mit einer anderen und antwortet nicht mehr auf jedem bisherigen Host',
   'changes.api_changed': 'kann betroffen sein, da sich eine Einstellung der API ändert: {setting}',
   'changes.key_manager_changed': 'kann betroffen sein, da sich eine Einstellung des Key-Managers ändert: {setting}',
   'changes.caller_changed': 'kann betroffen sein, da sich eine eigene Einstellung ändert: {setting}',

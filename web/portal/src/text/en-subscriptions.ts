@@ -117,6 +117,8 @@ export const subscriptions = {
   'changes.caller_deleted': 'it is deleted, or its key is',
   'changes.caller_disabled': 'it is disabled',
   'changes.limit_lowered': 'its plan has a lower limit',
+  'changes.path_taken': 'the API {api} takes its paths below {operation}',
+  'changes.host_taken': 'the API shares its context with another, and no longer answers on every host that it did',
   'changes.api_changed': 'may be hit, since a setting of the API changes: {setting}',
   'changes.key_manager_changed': 'may be hit, since a setting of its key manager changes: {setting}',
   'changes.caller_changed': 'may be hit, since a setting of its own changes: {setting}',

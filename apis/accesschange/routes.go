@@ -1,0 +1,204 @@
+package accesschange
+
+import (
+	"cmp"
+	"math"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// takeover says that a gateway's proxy no longer gives some requests to an API, because of another.
+type takeover struct {
+	by        string
+	below     string // the path, relative to the context; "" if all paths go, on some host
+	isSandbox bool
+}
+
+// otherHost stands for the hosts that no API has, such as the gateway's own.
+const otherHost = "other.invalid"
+
+// askAboutRoute asks about the APIs from which the written one takes requests, as match.FindRoute decides. old may be nil.
+func (x *comparison) askAboutRoute(old, next *state.API) error {
+	if mountOf(next, false).Backend == nil || hasSameRoute(old, next) {
+		return nil
+	}
+
+	before, err := x.before.listServed()
+	if err != nil {
+		return err
+	}
+	after, err := x.after.listServed()
+	if err != nil {
+		return err
+	}
+
+	for _, isSandbox := range []bool{false, true} {
+		x.noteTakeovers(next, mountAll(before, isSandbox), mountAll(after, isSandbox), isSandbox)
+	}
+	return x.ctx.Err()
+}
+
+// noteTakeovers tries the places at which written could get in the way of each API.
+func (x *comparison) noteTakeovers(written *state.API, before, after []match.Mount, isSandbox bool) {
+	for i, api := range x.before.served {
+		context := api.ExpandedContext()
+		stays := func(m match.Mount) bool { return m.API.Name == api.GetName() && m.API.Context == context }
+		if !slices.ContainsFunc(after, stays) { // all its callers are listed anyway
+			continue
+		}
+
+		hosts := slices.Concat(api.Hosts(), written.Hosts(), []string{otherHost})
+		var rivals []match.Mount
+		for _, m := range after {
+			if m.API.Name == written.GetName() || m.API.Context == context {
+				rivals = append(rivals, m)
+			}
+		}
+
+		for _, below := range listOverlaps(api, written) {
+			isLost := func(host string) bool {
+				return !leadsTo(before[i], rivals, host, below) && leadsTo(before[i], before, host, below)
+			}
+			if slices.ContainsFunc(hosts, isLost) {
+				q := x.questionAbout(api.GetName())
+				q.isWhole = true
+				q.takeovers = append(q.takeovers, takeover{written.GetName(), below, isSandbox})
+			}
+		}
+	}
+}
+
+// leadsTo reports whether a proxy with these mounts gives a request for a path below the target's context to its API.
+func leadsTo(target match.Mount, mounts []match.Mount, host, below string) bool {
+	route, verdict := match.FindRoute(mounts, host, target.API.Context+cmp.Or(below, "/"))
+	return verdict == match.Allowed && route.API.Name == target.API.Name
+}
+
+func hasSameRoute(old, next *state.API) bool {
+	place := func(a *state.API) []string {
+		return append(a.Hosts(), a.ExpandedContext(), a.GetBackend(), a.GetSandboxBackend())
+	}
+	return !old.GetUnconfirmed() && old.GetDisabled() == next.GetDisabled() && slices.Equal(place(old), place(next))
+}
+
+// listServed returns the APIs that have a backend at a gateway's proxy.
+func (s *side) listServed() ([]*state.API, error) {
+	if s.served != nil {
+		return s.served, nil
+	}
+
+	all, err := s.v.ListAPIs(s.id, "", math.MaxInt32)
+	s.served = slices.DeleteFunc(all, func(api *state.API) bool { return mountOf(api, false).Backend == nil })
+	return s.served, err
+}
+
+// mountOf returns what a proxy has for one key type of an API, which may be nil. It has no Backend if the API is not served.
+func mountOf(api *state.API, isSandbox bool) match.Mount {
+	if api == nil || api.GetUnconfirmed() {
+		return match.Mount{}
+	}
+
+	rules := &match.API{
+		Name: api.GetName(), Context: api.ExpandedContext(), Address: api.GetAddress(), Audience: api.GetAudience(), Disabled: api.IsOffline(),
+	}
+	if api.IsMCP() {
+		rules.MCP = &match.MCPServer{}
+	}
+
+	own, _ := match.ParseBackend(api.GetBackend()) // nil without one
+	other, _ := match.ParseBackend(api.GetSandboxBackend())
+	if own == nil || isSandbox && other != nil {
+		own, other = other, own
+	}
+	return match.Mount{API: rules, Backend: own, Standby: other}
+}
+
+func mountAll(served []*state.API, isSandbox bool) (mounts []match.Mount) {
+	for _, api := range served {
+		mounts = append(mounts, mountOf(api, isSandbox))
+	}
+	return mounts
+}
+
+// listOverlaps returns "", and the paths of api at which the context of written lies, or one of its backends might.
+func listOverlaps(api, written *state.API) []string {
+	overlaps := []string{""}
+	add := func(inner, outer string) {
+		if match.IsBelow(inner, outer) && !slices.Contains(overlaps, inner[len(outer):]) {
+			overlaps = append(overlaps, inner[len(outer):])
+		}
+	}
+
+	add(written.ExpandedContext(), api.ExpandedContext())
+	for _, inner := range listBackendPaths(written) {
+		for _, outer := range listBackendPaths(api) {
+			add(inner, outer)
+		}
+	}
+	return overlaps
+}
+
+// listBackendPaths returns the paths below which the API's backends serve it.
+func listBackendPaths(api *state.API) (paths []string) {
+	mount := mountOf(api, false)
+	for _, backend := range []*url.URL{mount.Backend, mount.Standby} {
+		if backend != nil {
+			paths = append(paths, strings.TrimSuffix(cmp.Or(backend.EscapedPath(), api.ExpandedContext()), "/"))
+		}
+	}
+	return paths
+}
+
+// lostRoute holds requests for an API's operations that a takeover concerns.
+type lostRoute struct {
+	takeover
+	samples []sample
+	hits    map[rights]bool // what was found out so far
+}
+
+// listLostRoutes moves the requests for an API's operations below the path of each takeover. Those that still reach one are lost.
+func listLostRoutes(api *version, takeovers []takeover) (lost []lostRoute) {
+	for _, t := range takeovers {
+		route := lostRoute{takeover: t, hits: map[rights]bool{}}
+		for _, op := range slices.Concat(api.guarded, api.public) {
+			segments := strings.Split(op.request.URL, "/")
+			rest := segments[min(len(segments), 1+strings.Count(t.below, "/")):]
+			op.request.URL = strings.Join(append([]string{t.below}, rest...), "/")
+			route.samples = append(route.samples, op)
+		}
+		lost = append(lost, route)
+	}
+	return lost
+}
+
+// findLostRoute returns a loss if the caller could make a request that no longer reaches the API, or nil.
+func (p *apiPair) findLostRoute(c caller, had rights) *change {
+	passed := func(op sample) bool {
+		if c.anonymous {
+			return p.before.rules.IsPublic(op.request)
+		}
+		own, user := p.before.allows(had, op)
+		return own || user
+	}
+
+	for _, route := range p.lostRoutes {
+		if route.isSandbox != c.isSandbox {
+			continue
+		}
+		if _, ok := route.hits[had]; !ok {
+			route.hits[had] = slices.ContainsFunc(route.samples, passed)
+		}
+		if !route.hits[had] {
+			continue
+		}
+		if route.below == "" {
+			return &change{Reason: hostTaken}
+		}
+		return &change{Reason: pathTaken, Operation: route.below, OtherAPI: route.by}
+	}
+	return nil
+}
