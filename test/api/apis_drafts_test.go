@@ -229,6 +229,18 @@ func TestADraftIsCheckedAgainWhenItIsConfirmed(t *testing.T) {
 	assert.Contains(t, s.Expect(400, "POST", draftedAPI+"/confirmation", nil).Body, "open API")
 }
 
+func TestADraftWhoseRouteHasBeenTakenIsNotConfirmed(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{"backend": "http://orders.internal"})
+	ann.Expect(200, "PATCH", draftedAPI, object{"context": "/stock"})
+	s.create("apis", object{"name": "stock", "context": "/stock", "backend": "http://stock.internal"})
+	assert.Contains(t, s.Expect(409, "POST", draftedAPI+"/confirmation", nil).Body, "stock")
+
+	ann.Expect(200, "PATCH", draftedAPI, object{"description": "Tea"})
+	ann.Expect(200, "PATCH", draftedAPI, object{"enabled": false})
+	ann.Expect(204, "DELETE", draftedAPI+"/draft", nil)
+}
+
 func TestADeveloperUndoesOnlyHerOwnDisabling(t *testing.T) {
 	t.Parallel()
 	s, ann := newDraftFixture(t, object{})

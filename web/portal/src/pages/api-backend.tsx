@@ -53,6 +53,7 @@ export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
 const fieldLabels = {
   context: 'apis.context', address: 'apis.address', backend: 'apis.backend_url', sandbox_backend: 'apis.sandbox_backend',
   audience: 'catalogue.audience', scopes: 'apis.scopes', key_managers: 'managers.title', subscription: 'subs.policy', sandbox: 'subs.sandbox',
+  succeeds: 'apis.succeeds',
   version: 'cluster.version', claim_headers: 'apis.claim_headers', token_header: 'apis.token_header', access_tokens: 'apis.access_tokens',
   partners: 'catalogue.partners',
 } as const
@@ -75,7 +76,7 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
   const confirm = useAct(() => call('post', '/admin/v1/apis/{id}/confirmation', { path, match, body: {} }), ['apis', 'subscriptions'])
   const withdraw = useAct(() => call('delete', '/admin/v1/apis/{id}/draft', { path, match }), ['apis'])
 
-  const warnings = (confirm.data ?? seen)?.warnings?.map((text) => <Text key={text} size="sm" lang="en">{text}</Text>)
+  const warnings = confirm.data?.warnings?.map((text) => <Text key={text} size="sm" lang="en">{text}</Text>)
   if (!seen?.unconfirmed && !seen?.waiting_for.length) return warnings && <Alert color="yellow" variant="light" role="status">{warnings}</Alert>
 
   const names = seen.waiting_for.join(', ')

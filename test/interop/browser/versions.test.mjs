@@ -1,0 +1,62 @@
+// What an API developer changes waits for an administrator, and a new version is one action.
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { admin, newUser } from '../lib/keyraft.mjs'
+import { heading, launch, quit } from './browser.mjs'
+import { signedIn } from './people.mjs'
+
+before(launch)
+after(quit)
+
+test('drafts and versions', async (t) => {
+  const owner = await newUser({ roles: ['api-developer'] })
+  await admin('POST', '/apis', { name: 'maps', version: 'v1', context: '/v1/maps', backend: 'http://one.internal', owner: owner.id })
+  await admin('POST', '/subscriptions', { api: 'maps', client_id: 'demo' })
+  const [ada, pia] = [await signedIn(t), await signedIn(t, owner)]
+
+  const moveBackend = async (url) => {
+    await pia.go('/apis/maps', 'maps')
+    await pia.tab('Settings')
+    await pia.field('Backend').fill(url)
+    await pia.button('Save')
+    await pia.main.getByText('These changes wait for an administrator').waitFor()
+  }
+  const confirmed = () => ada.main.getByRole('button', { name: 'Confirm', exact: true }).waitFor({ state: 'detached' })
+
+  await t.test('the developer sees that her change waits, and discards it', async () => {
+    await moveBackend('http://wrong.internal')
+    await pia.button('Discard the draft')
+    await pia.main.getByText('These changes wait for an administrator').waitFor({ state: 'detached' })
+    assert.equal((await admin('GET', '/apis/maps')).unconfirmed, undefined)
+  })
+
+  await t.test('the administrator sees the difference, and confirms it', async () => {
+    await moveBackend('http://two.internal')
+    await ada.go('/apis/maps', 'maps')
+    await ada.main.getByText('http://two.internal (until now: http://one.internal)').waitFor()
+    await ada.picture('versions-01-draft')
+    await ada.button('Confirm')
+    await ada.confirm('Save and lock them out') // a new backend may hit the subscriber
+    await confirmed()
+    assert.equal((await admin('GET', '/apis/maps')).backend, 'http://two.internal')
+  })
+
+  await t.test('a new version has the subscribers once it is confirmed', async () => {
+    await pia.go('/apis/maps', 'maps')
+    await pia.button('New version')
+    await pia.field('Version').fill('v2')
+    await pia.picture('versions-02-new')
+    await pia.confirm('New version')
+    await heading(pia.window, 'maps-v2')
+    await pia.main.getByText(/^The API admits nobody until/).waitFor()
+
+    await ada.go('/apis/maps-v2', 'maps-v2')
+    await ada.main.getByText('/v2/maps').first().waitFor()
+    await ada.picture('versions-03-confirm')
+    await ada.button('Confirm')
+    await confirmed()
+    await ada.tab('Subscriptions')
+    await ada.row('demo').waitFor()
+  })
+})
