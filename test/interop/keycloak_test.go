@@ -53,6 +53,10 @@ func TestKeycloak(t *testing.T) {
 		s := newScenario(t)
 		s.tellStory(server.addTo(s))
 	})
+	t.Run("a new version costs the callers of the old one nothing", func(t *testing.T) {
+		s := newScenario(t)
+		s.tellVersionStory(s.builtIn(), server.addTo(s))
+	})
 	t.Run("it is both identity provider and key manager", server.testBothRoles)
 	t.Run("a revocation needs no right to its users", server.testWithoutRights)
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })

@@ -2,6 +2,7 @@ package interop
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -28,6 +29,7 @@ import (
 type scenario struct {
 	t            *testing.T
 	api, gateway proc.API
+	proxy        string // the URL of the gateway's reverse proxy
 
 	namesAudience bool // the check has asked for one
 }
@@ -41,6 +43,7 @@ func newScenario(t *testing.T) *scenario {
 	p, err := proc.Start(proc.Spec{
 		Bin: bin, Args: []string{
 			"gateway", "--nodes", s.URL, "--credential-file", credential, "--name", "edge", "--listen", "127.0.0.1:0", "--allow-unnamed-api",
+			"--proxy-listen", "127.0.0.1:0", "--allow-backend", "http://127.0.0.1:*",
 		},
 		Log: filepath.Join(t.TempDir(), "gateway.log"),
 	})
@@ -48,8 +51,13 @@ func newScenario(t *testing.T) *scenario {
 	t.Cleanup(p.Kill)
 	ready, err := p.AwaitReady(t.Context())
 	require.NoError(t, err)
+	var listeners struct {
+		Proxy string `json:"proxy_listen"`
+	}
+	require.NoError(t, json.Unmarshal([]byte(ready.Line), &listeners))
 	return &scenario{
 		t: t, api: proc.API{Base: s.URL, Token: s.AdminToken, HTTP: calls}, gateway: proc.API{Base: "http://" + ready.Listen, HTTP: calls},
+		proxy: "http://" + listeners.Proxy,
 	}
 }
 
