@@ -12,8 +12,11 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// withdrawnRequest is the kind of deletion that a subscriber leaves by withdrawing a request.
-const withdrawnRequest = "request"
+// The kinds of deletion that a subscriber leaves.
+const (
+	withdrawnRequest = "request"
+	leftTerms        = "terms" // an approver had chosen them, so she comes back only by an approval
+)
 
 // requestSubscription grants what the API's own rule allows of an application's request, and lets the rest wait.
 func (s step) requestSubscription(c *command.RequestSubscription) (command.Result, error) {
@@ -105,8 +108,11 @@ func (s step) grantBySelfService(api *state.API, app *state.Application, next *s
 	}
 
 	hasRole, err := s.ownerHasRole(app, api.GetSubscriptionRole())
-	if err != nil || !hasRole || next.GetByApprover() {
+	if err != nil || !hasRole {
 		return err
+	}
+	if next.GetByApprover() || s.deletedAt(api.GetTenant(), leftTerms, next.Name()) != 0 {
+		return nil
 	}
 	for _, person := range slices.Compact([]string{app.GetOwner(), c.GetRequester()}) {
 		if isBlocked, err := s.ownsBlockedApplication(api, person); err != nil || isBlocked {
@@ -178,6 +184,9 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	next.PassedFrom = ""
 
 	s.ForgetDeletion(next.GetTenant(), withdrawnRequest, next.Name())
+	if next.GetGranted() != nil {
+		s.ForgetDeletion(next.GetTenant(), leftTerms, next.Name())
+	}
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }
 
@@ -215,21 +224,20 @@ func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result,
 	if c.GetBySubscriber() && old.IsWaiting() { // an approver may have seen it, and take the next request for this one
 		s.noteDeletion(c.GetTenant(), withdrawnRequest, old.Name(), &state.Deletion{})
 	}
+	if c.GetBySubscriber() && api.GetSubscription() == state.SelfService && hasChosenTerms(api, old) {
+		s.noteDeletion(c.GetTenant(), leftTerms, old.Name(), &state.Deletion{})
+	}
 	s.revokeUncovered(old, nil)
 	s.updateMappedClients(old, nil)
 	return command.Result{Seq: s.dropSubscription(old)}, nil
 }
 
-// holdsSubscriberBack reports whether a subscriber could undo an approver's decision by deleting s and starting anew.
+// holdsSubscriberBack reports whether a subscriber would be rid of an approver's decision at once by deleting s.
 func holdsSubscriberBack(api *state.API, s *state.Subscription) bool {
-	hasOtherPlan := api.PlanNameOf(s) != api.GetDefaultPlan()
-	switch {
-	case s.IsBlock():
-		return true
-	case api.IsOpen():
-		return hasOtherPlan
-	case api.GetSubscription() == state.SelfService:
-		return hasOtherPlan || s.GetByApprover() && !s.GetGranted().Covers(api, &state.Terms{})
-	}
-	return false
+	return s.IsBlock() || api.IsOpen() && api.PlanNameOf(s) != api.GetDefaultPlan()
+}
+
+// hasChosenTerms reports whether an approver has given s another plan than self-service would, or less.
+func hasChosenTerms(api *state.API, s *state.Subscription) bool {
+	return api.PlanNameOf(s) != api.GetDefaultPlan() || s.GetByApprover() && !s.GetGranted().Covers(api, &state.Terms{})
 }

@@ -289,8 +289,7 @@ func (s *Service) Subscribe(
 	return Subscribed{stored, old == nil}, result, err
 }
 
-// Unsubscribe deletes a subscription that GetSubscription returns, unless that would undo a block, or a limit at an API
-// that needs no approval.
+// Unsubscribe deletes a subscription that GetSubscription returns, unless that would undo a block, or a plan at an open API.
 func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer, id string) (command.Result, error) {
 	old, err := s.GetSubscription(v, dev, id)
 	if err != nil {
@@ -299,7 +298,7 @@ func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer
 	deletion := &command.DeleteSubscription{Tenant: dev.Tenant, Api: old.GetApi(), Holder: old.GetHolder(), BySubscriber: true}
 	result, err := s.cfg.Propose(ctx, deletion)
 	if err == nil && result.Reject == command.Disabled && !old.IsBlock() {
-		err = &Refused{CodeForbidden, fmt.Sprintf("the developer of the API %q has chosen this subscription's plan, scopes or keys; ask her to delete it", old.GetApi())}
+		err = &Refused{CodeForbidden, fmt.Sprintf("the developer of the API %q has chosen this subscription's plan; ask her to delete it", old.GetApi())}
 	}
 	return result, cmp.Or(err, explainBlock(result, old.GetApi()))
 }

@@ -101,10 +101,16 @@ func TestSelfServiceGivesNothingBackThatAnApproverTook(t *testing.T) {
 			again, _ := f.ask(f.app, "PRODUCTION", "read", "write")
 			assert.Subset(t, again.JSON, object{"key_type": narrowed["key_type"], "scopes": narrowed["scopes"]})
 			assert.Len(t, f.listAll("/admin/v1/subscriptions?state=requested", "id"), 1)
-			f.dev.Expect(403, "DELETE", subscriptions+"/"+path.Base(at), nil)
 
-			f.Expect(200, "POST", at+"/approve", nil)
 			f.dev.Expect(204, "DELETE", subscriptions+"/"+path.Base(at), nil)
+			again, _ = f.ask(f.app, "PRODUCTION")
+			assert.Equal(t, "requested", again.Field("state"), "after she has left")
+
+			f.Expect(204, "DELETE", at, nil)
+			f.subscribe("orders", object{"application": f.app})
+			f.dev.Expect(204, "DELETE", subscriptions+"/"+path.Base(at), nil)
+			again, _ = f.ask(f.app, "PRODUCTION")
+			assert.Equal(t, "active", again.Field("state"), "once the approver has given everything back")
 		})
 	}
 }

@@ -197,8 +197,13 @@ func TestSubscriberCannotEscapeHerPlanBySubscribingAgain(t *testing.T) {
 	assert.Equal(t, 0, b.countAdmitted(b.getAcmeToken("shop")))
 
 	b.Await(200, "PATCH", "/admin/v1/subscriptions/"+id, object{"plan": "free"})
-	dev.Await(403, "DELETE", subscriptions+"/"+id, nil)
 	assert.Equal(t, "free", dev.Await(200, "POST", subscriptions, request).Field("plan"))
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "open"})
+	dev.Await(403, "DELETE", subscriptions+"/"+id, nil)
+
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "self_service"})
+	dev.Await(204, "DELETE", subscriptions+"/"+id, nil)
+	assert.Equal(t, "requested", dev.Await(201, "POST", subscriptions, request).Field("state"))
 }
 
 func TestUsageStillNamesASubscriberWhoHasLeft(t *testing.T) {
