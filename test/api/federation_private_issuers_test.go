@@ -33,6 +33,7 @@ type privateIssuer struct {
 	ca       string
 	key      *testproof.Key
 	requests atomic.Int64
+	isDown   atomic.Bool // it keeps its port, which the issuer of another test could get otherwise
 }
 
 func startPrivateIssuer(t *testing.T, key *testproof.Key) *privateIssuer {
@@ -40,6 +41,8 @@ func startPrivateIssuer(t *testing.T, key *testproof.Key) *privateIssuer {
 	p.Server = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.requests.Add(1)
 		switch {
+		case p.isDown.Load():
+			panic(http.ErrAbortHandler)
 		case r.Header.Get("Authorization") != "Bearer "+readerToken:
 			w.WriteHeader(http.StatusForbidden)
 		case r.URL.Path == "/keys":
@@ -156,7 +159,7 @@ func TestClustersWithOneIssuerNameStayApart(t *testing.T) {
 	t.Parallel()
 	s, east, west := newFixture(t), startPrivateIssuer(t, testproof.New(t)), startPrivateIssuer(t, testproof.New(t))
 	down := startPrivateIssuer(t, testproof.New(t))
-	down.Close()
+	down.isDown.Store(true)
 	eastAt, westAt, downAt := s.trustCluster(east.record("east")), s.trustCluster(west.record("west")), s.trustCluster(down.record("down"))
 	ofEast, ofWest := s.presentPodJWT(200, s.podJWT(east.key)), s.presentPodJWT(200, s.podJWT(west.key))
 	assert.Equal(t, "pod", issuedClaims(t, ofEast).Subject)
