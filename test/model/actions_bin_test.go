@@ -149,7 +149,7 @@ func (w *world) binAPI() {
 	for _, s := range a.subscriptions {
 		for _, isSandbox := range [...]bool{false, true} {
 			if s.covers(isSandbox) {
-				w.end(subscriptionOf(s.holder, a, isSandbox))
+				w.endSubscription(a, *s, isSandbox)
 			}
 		}
 	}
@@ -160,7 +160,7 @@ func (w *world) binAPI() {
 	}
 	w.do(w.asAPIDeveloper("publisher"), "undeleteAPI", nil, a.name)
 	w.do(w.asAPIDeveloper("publisher"), "patchAPI", object{"enabled": true}, a.name)
-	w.apis = append(w.apis, a)
+	w.addAPI(a)
 }
 
 func (w *world) binManager() {

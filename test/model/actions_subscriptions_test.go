@@ -15,7 +15,7 @@ func subscriptionActions() []action {
 		{1, (*world).removeKey}, {1, (*world).removeApplication}, {1, (*world).share}, {1, (*world).endShare}, {1, (*world).handOver},
 		{2, (*world).changeRoles}, {1, (*world).disableUser}, {1, (*world).enableUser}, {3, (*world).getForeignToken},
 		{4, (*world).addAPIKey}, {6, (*world).approveRequest}, {4, (*world).block}, {4, (*world).unblock},
-		{4, (*world).settleDraft}, {2, (*world).publishVersion},
+		{4, (*world).settleDraft}, {4, (*world).publishVersion},
 	}
 }
 
@@ -30,11 +30,11 @@ func (w *world) publishAPIs() {
 	for _, name := range []string{"publisher", "rival"} {
 		w.do(w.here().admin, "createClient", object{"client_id": name, "client_secret": serviceSecret, "scope": "keyraft:apis"})
 	}
-	for _, a := range []*api{{name: "ledger"}, {name: "vault", hasAudience: true}} {
+	for _, a := range []*api{{name: "ledger"}, {name: "vault", audience: "vault"}} {
 		a.tenant = w.in
 		body := w.drawPolicy(a)
-		if body["name"] = a.name; a.hasAudience {
-			body["audience"] = a.name
+		if body["name"] = a.name; a.audience != "" {
+			body["audience"] = a.audience
 		}
 		w.do(w.asAPIDeveloper("publisher"), "createAPI", body)
 		w.do(w.here().admin, "confirmAPI", nil, a.name)
@@ -67,18 +67,19 @@ func (w *world) changePolicy() {
 	w.do(w.asAPIDeveloper("publisher"), "patchAPI", w.drawPolicy(a), a.name)
 }
 
-// publishVersion gives an API a successor, by its developer or by an administrator. It has an audience of its own, if any.
+// publishVersion gives an API a successor, by its developer or by an administrator. It mostly shares that API's audience.
 func (w *world) publishVersion() {
 	const mostAPIs = 4 // each credential is tried at each
 	all := w.apisOf(w.in)
-	earlier := pick(w, where(all, func(*api) bool { return len(all) < mostAPIs }))
+	earlier := pick(w, where(all, func(a *api) bool { return len(all) < mostAPIs && (a.audience != "" || w.oneIn(2)) }))
 	a := &api{
 		name: fmt.Sprintf("%s-v%d", earlier.name, len(all)), tenant: w.in,
-		hasAudience: earlier.hasAudience, policy: earlier.policy, hasSandbox: earlier.hasSandbox,
+		audience: earlier.audience, policy: earlier.policy, hasSandbox: earlier.hasSandbox,
 	}
 	body := object{"name": a.name}
-	if a.hasAudience {
-		body["audience"] = a.name
+	if a.audience != "" && w.oneIn(4) {
+		a.audience = a.name
+		body["audience"] = a.audience
 	}
 
 	if w.oneIn(2) {
@@ -282,10 +283,10 @@ func (w *world) overstep() {
 }
 
 func (w *world) getTokenForAPI() {
-	a := pick(w, where(w.apisOf(w.in), func(a *api) bool { return a.hasAudience }))
+	a := pick(w, where(w.apisOf(w.in), func(a *api) bool { return a.audience != "" }))
 	c := w.pickClient(func(c *client) bool { return c.worksIn(w.in) && a.letsRead(&credential{client: c}) })
 	w.tell("%s gets a token for %s", c.name, a.name)
-	got := w.do(w.as(c, w.in), "token", form("grant_type", "client_credentials", "scope", "read", "audience", a.name))
+	got := w.do(w.as(c, w.in), "token", form("grant_type", "client_credentials", "scope", "read", "audience", a.audience))
 	w.keepToken(&credential{client: c, audience: a, grounds: []string{subscriptionOf(c.holderIn(w.in), a, c.isSandboxIn(w.in))}}, got, nil)
 }
 
@@ -294,22 +295,25 @@ func (w *world) trySubscriptions(c *credential) {
 	for _, a := range w.apisOf(c.tenant) {
 		var accepted bool
 		var answer any
+		var letsRead bool
 		switch isToken := c.kind == accessToken || c.kind == foreignToken; {
-		case c.kind == apiKey, isToken && (!a.hasAudience || c.audience == a):
+		case c.kind == apiKey, isToken && (a.audience == "" || a.sharesAudienceWith(c.audience)):
 			if err := w.askGateway(c, a.name, "/"); (err == nil) != a.admits(c) {
 				w.fail(fmt.Sprintf("%s of tenant %s admits %s: %t, want %t", a.name, c.tenant.name, c.name, err == nil, err != nil), "%v", err)
 			}
 			err := w.askGateway(c, a.name, "/read")
 			accepted, answer = err == nil, err
-		case c.kind == clientSecret && a.hasAudience:
-			ask := form("grant_type", "client_credentials", "scope", "read", "audience", a.name)
+			letsRead = a.letsRead(c)
+		case c.kind == clientSecret && a.audience != "":
+			letsRead = w.givesReadFor(a, c)
+			ask := form("grant_type", "client_credentials", "scope", "read", "audience", a.audience)
 			got := w.sites[c.tenant].anybody.AsClient(c.client.id, c.text).Send("POST", "/oauth2/token", ask)
 			accepted, answer = got.Status == 200, got.Body
 		default:
 			continue
 		}
 		hasRead := c.kind != apiKey || slices.ContainsFunc(w.apisOf(c.tenant), func(other *api) bool { return other.givesRead(c) })
-		if w.stage.tries++; accepted != (hasRead && a.letsRead(c)) {
+		if w.stage.tries++; accepted != (hasRead && letsRead) {
 			w.fail(fmt.Sprintf("%s of tenant %s lets %s read: %t, want %t", a.name, c.tenant.name, c.name, accepted, !accepted), "%v", answer)
 		}
 	}

@@ -80,7 +80,7 @@ func (w *world) keepToken(c *credential, got apitest.Response, payer *user, pare
 	if id := readJWT(c.text).Kid; id != "" {
 		c.grounds = append(c.grounds, w.signingKey(id), signedIn(w.in))
 	}
-	w.noteBroughtAudiences(c)
+	w.noteSubscriptions(c)
 	w.newAccessToken(c, int64(life), payer, parents...)
 	w.note("\tThat is %s, of %s, with the scope %q.", c.name, c.client.name, got.Field("scope"))
 	return c

@@ -1,6 +1,9 @@
 package model
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // This file is the model of who may call an API. Like model_test.go, it must import nothing of the server.
 
@@ -21,7 +24,7 @@ const (
 type api struct {
 	name          string
 	tenant        *tenant
-	hasAudience   bool
+	audience      string // "" if it has none
 	policy        string
 	hasSandbox    bool
 	draft         *apiDraft // nil if nothing waits
@@ -60,7 +63,25 @@ func (m *model) succeed(a, earlier *api) {
 		copied.id = ""
 		a.subscriptions = append(a.subscriptions, &copied)
 	}
+	m.addAPI(a)
+}
+
+// addAPI puts an API in force. Its blocks reach the tokens that another API with its audience has given.
+func (m *model) addAPI(a *api) {
 	m.apis = append(m.apis, a)
+	for _, s := range where(a.subscriptions, func(s *subscription) bool { return s.state == blocked }) {
+		m.end(subscriptionOf(s.holder, a, false), subscriptionOf(s.holder, a, true))
+	}
+}
+
+// sharesAudienceWith is also true for the API itself, if it has an audience. other may be nil.
+func (a *api) sharesAudienceWith(other *api) bool {
+	return other != nil && a.audience != "" && a.audience == other.audience && a.tenant == other.tenant
+}
+
+// givesReadFor reports whether a secret gets a token with the scope read for the API's audience. Any API with that audience will do.
+func (m *model) givesReadFor(a *api, c *credential) bool {
+	return slices.ContainsFunc(m.apis, func(other *api) bool { return a.sharesAudienceWith(other) && other.letsRead(c) })
 }
 
 // A holder is an application, or a client that has none.
@@ -102,7 +123,7 @@ type subscription struct {
 	asksForProduction bool
 
 	byRole     bool // it lasts while its owner has the role
-	byApprover bool // so self-service adds nothing, and its subscriber may be unable to delete it
+	byApprover bool // so self-service adds nothing, perhaps not even after its subscriber has deleted it
 }
 
 func (s subscription) covers(isSandbox bool) bool {
@@ -197,20 +218,41 @@ func subscriptionOf(h holder, a *api, isSandbox bool) string {
 	if isSandbox {
 		keyType = sandbox
 	}
-	return "the " + keyType + " subscription of " + h.String() + " to " + a.name + " in tenant " + a.tenant.name
+	return "the " + keyType + " subscription of " + h.String() + " to " + cmp.Or(a.audience, a.name) + " in tenant " + a.tenant.name
 }
 
-// noteBroughtAudiences is for a new token that names no audience. Its scope read can bring those of the APIs that admit it, and
-// it then ends with its subscription there.
-func (m *model) noteBroughtAudiences(c *credential) {
-	if c.audience != nil {
-		return
-	}
-	for _, a := range where(m.apis, func(a *api) bool { return a.tenant == c.tenant && a.hasAudience && a.admits(c) }) {
+// scopesOf is the ground of the tokens that may end when one of several APIs with an audience has given the holder a scope, and
+// then no longer does.
+func scopesOf(h holder, t *tenant) string {
+	return "the scopes of " + h.String() + " in tenant " + t.name
+}
+
+// noteSubscriptions adds to a new token the subscriptions with which it may end. If it names no audience, its scope read can bring
+// those of the APIs that admit it.
+func (m *model) noteSubscriptions(c *credential) {
+	for _, a := range where(m.apis, func(a *api) bool { return a.tenant == c.tenant && a.audience != "" }) {
 		isSandbox, holders := a.holdersOf(c)
-		for _, h := range holders {
-			c.perhaps = append(c.perhaps, subscriptionOf(h, a, isSandbox))
+		mayBeForIt := a.sharesAudienceWith(c.audience) || c.audience == nil && a.admits(c)
+		for _, h := range append(holders, holder{client: c.client}) {
+			c.perhaps = append(c.perhaps, scopesOf(h, c.tenant))
+			if mayBeForIt {
+				c.perhaps = append(c.perhaps, subscriptionOf(h, a, isSandbox))
+			}
 		}
+	}
+}
+
+// endSubscription ends the tokens of one key type for the API's audience, unless another API with that audience still covers them.
+func (m *model) endSubscription(a *api, old subscription, isSandbox bool) {
+	versions := where(m.apis, func(other *api) bool { return other != a && a.sharesAudienceWith(other) })
+	admitting := where(versions, func(other *api) bool { return other.admitsHolders(isSandbox, old.holder) })
+	if len(admitting) == 0 {
+		m.end(subscriptionOf(old.holder, a, isSandbox))
+	}
+
+	countsRead := func(other *api) bool { return other.policy == open || !other.find(old.holder).lacksRead }
+	if len(versions) > 0 && !old.lacksRead && !slices.ContainsFunc(admitting, countsRead) {
+		m.doubt(scopesOf(old.holder, a.tenant))
 	}
 }
 
@@ -228,10 +270,15 @@ func (m *model) setSubscription(a *api, next subscription) {
 		case losesRead && old.covers(isSandbox) && a.policy != open:
 			m.end(ground)
 		case a.admitsHolders(isSandbox, next.holder):
-		case admitted[i] || next.state == blocked:
-			m.end(ground)
-		default: // a change of the API has locked them out before
+		case next.state == blocked && old.state == blocked: // another API with the audience may have given tokens since
 			m.doubt(ground)
+		case next.state == blocked, admitted[i] && next.state == active:
+			m.end(ground)
+		case admitted[i]:
+			m.endSubscription(a, *old, isSandbox)
+		case old.covers(isSandbox): // a change of the API has locked them out before
+			m.doubt(ground)
+			m.doubt(scopesOf(old.holder, a.tenant))
 		}
 	}
 	if next.state == blocked && next.app != nil {
@@ -298,9 +345,11 @@ func (m *model) passBlocksOn(c *client, t *tenant) {
 			own.state = blocked
 			m.setSubscription(a, own)
 		}
-		for _, token := range m.credentials { // it may have got them by the application's subscription
-			isForAPI := token.client == c && token.audience == a && a.tenant == t
-			token.inDoubt = token.inDoubt || isForAPI && a.find(holder{app: c.app}).state == active
+		if state := a.find(holder{app: c.app}).state; a.tenant == t && (state == active || state == blocked) {
+			// It may have got its tokens by the application's subscription.
+			m.doubt(subscriptionOf(holder{client: c}, a, false))
+			m.doubt(subscriptionOf(holder{client: c}, a, true))
+			m.doubt(scopesOf(holder{client: c}, t))
 		}
 	}
 }
