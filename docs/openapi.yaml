@@ -5622,6 +5622,7 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/WaitGateways'
         - $ref: '#/components/parameters/Timeout'
+        - {name: ignore_deprecation, in: query, description: 'For a migration: the holder has this subscription in another system, so a deprecated API takes it', schema: {type: boolean}}
         - $ref: '#/components/parameters/DryRun'
         - $ref: '#/components/parameters/ListAccessChanges'
       requestBody:
@@ -11474,6 +11475,15 @@ components:
               version: {type: string}
               context: {type: string}
               address: {type: string, description: The URL at which clients call the API}
+              succeeds: {type: string, description: 'Its earlier version, whose 410 may name it. Missing if it is hidden from some developers'}
+              deprecation:
+                type: object
+                description: Set if the API is deprecated. Times are seconds since 1970
+                required: [since]
+                properties:
+                  since: {type: integer, format: int64}
+                  sunset: {type: integer, format: int64, description: 'From then on, every request but a preflight gets 410'}
+                  link: {type: string, description: The URL of its documentation}
               enabled: {type: boolean}
               requires:
                 type: array
@@ -12628,6 +12638,8 @@ components:
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
         audience: {type: array, items: {type: string}, description: A token must have one of these audiences}
         key_managers: {type: array, items: {type: string}, description: Key managers that the API accepts and the caller may use}
+        deprecated: {type: boolean, description: It takes no new subscribers}
+        sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970. From then on, gateways answer 410'}
         self_service: {type: boolean, description: True if a new application of the caller needs nobody's approval}
         subscription: {type: string, enum: [approval, self_service, open]}
         sandbox: {type: boolean, description: Whether the API takes sandbox keys}
@@ -12652,6 +12664,7 @@ components:
         contact_email: {type: string, maxLength: 255}
         contact_url: {type: string, maxLength: 2000, description: A web page at which developers get help}
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
+        successor: {type: string, description: 'Its next version, if the catalogue shows that'}
         has_document: {type: boolean, description: Whether there is an OpenAPI document to download}
         default_plan: {type: string, description: The plan of a subscription whose approver picks no other}
         plans:
@@ -13524,6 +13537,8 @@ components:
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
         partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
+        deprecated: {type: boolean, description: 'It takes no new subscribers, and tells its callers so. A sunset needs this'}
+        sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970. From then on, gateways answer 410'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
@@ -13577,6 +13592,8 @@ components:
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
         partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
+        deprecated: {type: boolean, description: 'It takes no new subscribers, and tells its callers so. A sunset needs this'}
+        sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970. From then on, gateways answer 410'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API. Its host decides between APIs with the same context}
         backend: {type: string, maxLength: 2000, description: "The URL to which the gateways' reverse proxy passes requests. A path in it replaces the context"}
@@ -14052,6 +14069,8 @@ components:
       properties:
         id: {type: string}
         api: {type: string}
+        api_deprecated: {type: boolean}
+        api_sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970'}
         api_disabled: {type: boolean, description: 'The API is disabled, so gateways refuse every call, whatever the state'}
         application: {type: string, description: Its ID}
         application_name: {type: string}
@@ -14369,7 +14388,7 @@ components:
         reason:
           type: string
           description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
-          enum: [api_deleted, api_disabled, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
+          enum: [api_deleted, api_disabled, api_sunset, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
         operation: {type: string, description: 'The first operation that it loses or gains, unless that is the whole API'}
         audience: {type: string, description: 'The audience that it now needs, or whose tokens it loses or gains'}
 

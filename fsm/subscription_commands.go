@@ -39,6 +39,8 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 		return reject(command.NotFound)
 	case old.IsBlock():
 		return reject(command.Disabled)
+	case api.IsDeprecated() && old.GetGranted() == nil:
+		return reject(command.Conflict)
 	}
 
 	next := &state.Subscription{Tenant: tenant, Api: c.GetApi(), Holder: holder}
@@ -171,6 +173,10 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 		return reject(r)
 	}
 
+	if api.IsDeprecated() && isNewSubscriber(old, next) && !c.GetIgnoreDeprecation() {
+		return reject(command.Conflict)
+	}
+
 	if !proto.Equal(old.GetGranted(), next.GetGranted()) {
 		next.ByApprover = true
 	}
@@ -188,6 +194,14 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 		s.ForgetDeletion(next.GetTenant(), leftTerms, next.Name())
 	}
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+}
+
+// isNewSubscriber reports whether next grants its holder the first terms, or makes its first request. old may be nil.
+func isNewSubscriber(old, next *state.Subscription) bool {
+	if old.GetGranted() != nil {
+		return false
+	}
+	return next.GetGranted() != nil || old.GetAsked() == nil && next.GetAsked() != nil
 }
 
 func validSubscription(s *state.Subscription) bool {

@@ -80,6 +80,7 @@ func (s *Server) decide(in *inputs, lastCheck func(*sdk.Identity) *sdk.Refusal) 
 		return nil, refused
 	}
 	in.who = who
+	in.deprecation = in.call.Deprecation().Headers()
 	in.traceCaller(who)
 	s.logAcceptance(in, who)
 	s.metrics.observeAcceptance(time.Since(start))
@@ -177,15 +178,15 @@ func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
 		status:  r.Status,
 		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}},
 	}
-	if r.Limit == nil {
+	if r.Limit == nil && r.Deprecation == nil {
 		out.headers = append(out.headers, header{"WWW-Authenticate", r.Challenge()})
 	}
-	for _, h := range r.Limit.Headers() {
+	for _, h := range append(r.Limit.Headers(), r.Deprecation.Headers()...) {
 		out.headers = append(out.headers, header{h.Name, h.Value})
 	}
 	out.headers = append(out.headers, header{headerRequestID, s.logRefusal(in, r)})
 	switch r.Status {
-	case http.StatusUnauthorized, http.StatusTooManyRequests:
+	case http.StatusUnauthorized, http.StatusGone, http.StatusTooManyRequests:
 	case http.StatusServiceUnavailable:
 		out.headers = append(out.headers, header{"Retry-After", retryAfter})
 	default:
@@ -193,9 +194,11 @@ func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
 	}
 	if in.values[inOrigin] != "" && !s.cfg.CheckPreflights {
 		// A refusal holds no data. Without these headers, a page cannot see that it must renew its token.
-		out.headers = append(out.headers,
-			header{"Access-Control-Allow-Origin", "*"},
-			header{headerExpose, "WWW-Authenticate, Retry-After, X-Should-Retry, X-Request-Id, " + headerReason + ", " + figureNames})
+		exposed := "WWW-Authenticate, Retry-After, X-Should-Retry, X-Request-Id, " + headerReason + ", " + figureNames
+		if r.Deprecation != nil {
+			exposed += ", " + deprecationNames
+		}
+		out.headers = append(out.headers, header{"Access-Control-Allow-Origin", "*"}, header{headerExpose, exposed})
 	}
 	if in.isGRPC && r.Limit != nil {
 		addGRPCStatus(&out, r)

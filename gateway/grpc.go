@@ -141,8 +141,15 @@ func buildOK(who *sdk.Identity, in *inputs, request *authv3.AttributeContext_Htt
 	for _, h := range in.figures {
 		allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, buildHeaderOption(header{h.Name, h.Value}))
 	}
-	if in.exposesFigures() {
-		exposed := buildHeaderOption(header{headerExpose, figureNames})
+	for _, h := range in.deprecation {
+		option := buildHeaderOption(header{h.Name, h.Value})
+		if h.Name == "Link" { // the backend's may be for paging
+			option.AppendAction = corev3.HeaderValueOption_APPEND_IF_EXISTS_OR_ADD
+		}
+		allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, option)
+	}
+	if names := in.exposedNames(); names != "" {
+		exposed := buildHeaderOption(header{headerExpose, names})
 		exposed.AppendAction = corev3.HeaderValueOption_APPEND_IF_EXISTS_OR_ADD
 		allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, exposed)
 	}

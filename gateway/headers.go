@@ -85,6 +85,7 @@ type inputs struct {
 	counted     string              // what follows countedPath
 	isAtCounted bool                // the proxy asks there
 	figures     []sdk.Header        // of the caller's limit, once the request is accepted
+	deprecation []sdk.Header        // likewise, if the API is deprecated
 	model       *modelusage.Request // nil unless the reverse proxy charges the answer's tokens
 
 	source       sdk.TokenSource // of the API

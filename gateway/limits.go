@@ -42,9 +42,6 @@ func (s *Server) count(in *inputs) *sdk.Refusal {
 	return nil
 }
 
-// exposesFigures reports whether the answer to an admitted request needs headerExpose, so that a page can read in.figures.
-func (in *inputs) exposesFigures() bool { return in.figures != nil && in.values[inOrigin] != "" }
-
 // replaceFigures gives a caller with a limit its own figures. Those of the backend describe a credential that all callers share, so they
 // stay only in the backend's own 429, which they explain.
 func replaceFigures(response *http.Response, in *inputs) {
@@ -60,7 +57,7 @@ func replaceFigures(response *http.Response, in *inputs) {
 	for _, h := range in.figures {
 		response.Header.Set(h.Name, h.Value)
 	}
-	if in.exposesFigures() {
+	if in.figures != nil && in.values[inOrigin] != "" {
 		response.Header.Add(headerExpose, figureNames)
 	}
 }

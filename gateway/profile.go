@@ -65,6 +65,8 @@ func wso2FaultOf(reason sdk.Reason) wso2Fault {
 		return wso2Fault{"900906", "No matching resource found for given API Request", "Check the API's documentation for the method and the path"}
 	case sdk.APIDisabled, sdk.APIUnsupported, sdk.SubscriptionBlocked:
 		return wso2Fault{"900907", "The requested API is temporarily blocked", "Try again later, or ask its publisher"}
+	case sdk.APISunset:
+		return wso2Fault{"900908", "Resource forbidden", "The API was retired"}
 	case sdk.UnknownAPI:
 		return wso2Fault{"900908", "Resource forbidden", "The gateway knows no such API"}
 	case sdk.NotSubscribed, sdk.NoSandbox:

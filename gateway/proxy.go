@@ -388,6 +388,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		Transport: guard.backend, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
 		ModifyResponse: func(response *http.Response) error {
 			replaceFigures(response, in)
+			addDeprecation(response, in)
 			if meter != nil {
 				meter.Watch(response)
 			}

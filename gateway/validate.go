@@ -93,8 +93,11 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	for _, h := range in.figures {
 		c.Response.Header.Add(h.Name, h.Value)
 	}
-	if in.exposesFigures() {
-		c.Response.Header.Add(headerExpose, figureNames)
+	for _, h := range in.deprecation {
+		c.Response.Header.Add(h.Name, h.Value)
+	}
+	if names := in.exposedNames(); names != "" {
+		c.Response.Header.Add(headerExpose, names)
 	}
 	if in.isAtCounted {
 		c.Response.Header.Add(headerCounted, in.countMark())

@@ -78,8 +78,37 @@ func pemToJWKS(text string) []byte {
 func PublishedAPI(a *state.API) wire.API {
 	out := publishedOperations(a)
 	out.Subscription, out.AssignedOnly = a.Rule(), a.GetAssignedScopes()
+	out.Deprecation = publishedDeprecation(a)
+	if !a.IsHidden() { // anybody may read its name in the 410 of the earlier version
+		out.Succeeds = a.GetSucceeds()
+	}
 	out.Requires = out.UsedFeatures()
 	return out
+}
+
+func publishedDeprecation(a *state.API) match.Deprecation {
+	if !a.IsDeprecated() {
+		return match.Deprecation{}
+	}
+
+	d := match.Deprecation{Since: a.GetDeprecatedAt(), Sunset: a.GetSunsetAt(), Link: escapeLink(a.GetDocumentationUrl())}
+	if d.Sunset != 0 {
+		d.Since = min(d.Since, d.Sunset) // RFC 9745 §4
+	}
+	return d
+}
+
+// escapeLink percent-encodes what a Link header cannot hold, and the separators at which careless clients split it.
+func escapeLink(link string) string {
+	var escaped strings.Builder
+	for _, c := range []byte(link) {
+		if c <= ' ' || c > '~' || strings.IndexByte(`<>",;`, c) >= 0 {
+			fmt.Fprintf(&escaped, "%%%02X", c)
+		} else {
+			escaped.WriteByte(c)
+		}
+	}
+	return escaped.String()
 }
 
 // PublishedAPIWithPlans is PublishedAPI with the plans that the API offers. find reads a plan.

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -27,6 +28,7 @@ const (
 // The reasons for a loss, beside the values of subscription.Verdict.
 const (
 	apiDeleted         = "api_deleted"
+	apiSunset          = "api_sunset"
 	apiDisabled        = "api_disabled"
 	managerDisabled    = "key_manager_disabled"
 	managerRefused     = "key_manager_refused"
@@ -102,7 +104,7 @@ type Reader struct {
 
 // Find compares the states before and after the writes. It reads only the subscribers of the APIs concerned, unless one of these
 // is open, or is the first or last to have an audience. It fails if the store cannot be read, or when ctx ends.
-func Find(ctx context.Context, before, after *state.View, writes *Writes, reader Reader) (*Report, error) {
+func Find(ctx context.Context, before, after *state.View, writes *Writes, reader Reader, now time.Time) (*Report, error) {
 	report := &Report{Loses: List{Items: []Entry{}}, Gains: List{Items: []Entry{}}}
 	written, budget := writes.byTenant(before, after), maxComparisons
 	if !reader.IsAdmin {
@@ -111,7 +113,8 @@ func Find(ctx context.Context, before, after *state.View, writes *Writes, reader
 	for _, tenant := range slices.Sorted(maps.Keys(written)) {
 		x := &comparison{
 			ctx: ctx, tenant: tenant, reader: reader, report: report, budget: &budget,
-			before: newSide(before, tenant), after: newSide(after, tenant), questions: map[string]*question{}, callers: map[string][]caller{},
+			before: newSide(before, tenant, now.Unix()), after: newSide(after, tenant, now.Unix()),
+			questions: map[string]*question{}, callers: map[string][]caller{},
 		}
 		if x.after.tenant == nil {
 			continue

@@ -17,6 +17,7 @@ import (
 type side struct {
 	v        *state.View
 	id       string
+	now      int64         // Unix seconds
 	tenant   *state.Tenant // nil if it does not exist
 	managers map[uint64]managerState
 	served   []*state.API // see listServed
@@ -30,8 +31,8 @@ const (
 	accepted
 )
 
-func newSide(v *state.View, tenant string) *side {
-	s := &side{v: v, id: tenant, managers: map[uint64]managerState{0: accepted}}
+func newSide(v *state.View, tenant string, now int64) *side {
+	s := &side{v: v, id: tenant, now: now, managers: map[uint64]managerState{0: accepted}}
 	s.tenant, _ = v.Tenant(tenant)
 	for _, m := range v.KeyManagers(tenant) {
 		switch {
@@ -135,6 +136,8 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 		return rights{refusal: apiDeleted}, nil
 	case s.api.IsOffline():
 		return rights{refusal: apiDisabled}, nil
+	case s.api.HasEnded(s.now):
+		return rights{refusal: apiSunset}, nil
 	case c.apiKey != nil && (!s.api.TakesKeys() || !s.tenant.AllowsAPIKeys()):
 		return rights{refusal: apiKeysRefused}, nil
 	case c.apiKey == nil && s.api.GetTokensOff():
@@ -429,6 +432,9 @@ func narrows(from *version, had rights, to *version, has rights, op sample) bool
 
 // findRisk returns a loss if a changed setting may hit a caller whose rights have stayed, or nil.
 func (p *apiPair) findRisk(c caller) *change {
+	if endsEarlier(p.before.api, p.after.api) {
+		return &change{Reason: apiSunset}
+	}
 	if c.app == nil && !c.anonymous && p.needsNewAudience(c.client) {
 		return &change{Reason: audienceChanged, Audience: p.after.api.GetAudience()[0]}
 	}
@@ -481,7 +487,7 @@ func (p *apiPair) losesDefaultAudience(old, next string) bool {
 // findAnonymousLoss returns what those lose who call the API's public operations without a credential, or nil.
 func (p *apiPair) findAnonymousLoss() *change {
 	switch {
-	case len(p.before.public) == 0:
+	case len(p.before.public) == 0, p.before.api.HasEnded(p.before.now):
 		return nil
 	case p.after.api == nil:
 		return &change{Reason: apiDeleted}

@@ -20,12 +20,12 @@ var (
 	harmlessInAPI = []string{
 		"tenant", "name", "description", "restored", "owner", "visibility", "visible_roles", "contact_name", "contact_email",
 		"contact_url", "documentation_url", "draft", "disabled_by_admin", "confirmed_for", "last_import", "created_at", "updated_at",
-		"generation", "succeeds", "partners",
+		"generation", "succeeds", "partners", "deprecated_at",
 	}
 	comparedInAPI = []string{
 		"disabled", "unconfirmed", "every_key_manager", "key_managers", "audience", "normal_audience", "subscription",
 		"subscription_role", "sandbox", "plans", "default_plan", "operations", "scopes", "assigned_scopes", "keys_off", "tokens_off",
-		"copied_from",
+		"copied_from", "sunset_at",
 	}
 )
 
@@ -172,6 +172,14 @@ func findClientRisk(old, next *state.Client) string {
 		return "resources"
 	}
 	return ""
+}
+
+// endsEarlier reports whether an API gets a sunset, or an earlier one.
+func endsEarlier(old, next *state.API) bool {
+	if next.GetSunsetAt() == 0 {
+		return false
+	}
+	return old.GetSunsetAt() == 0 || next.GetSunsetAt() < old.GetSunsetAt()
 }
 
 // lowersLimit reports whether a plan refuses calls that another has let through. nil stands for no limits.

@@ -220,7 +220,8 @@ func TestAProjectKeepsItsRestrictions(t *testing.T) {
 	got := mustConvert(t, project)
 	assert.Equal(t, "GET /menu: no token needed; POST /*: bake, order (users only)", got.summarize())
 	assert.Equal(t, map[string]string{
-		"version": "1.10", "context": "/pizza/{version}", "enabled": "false", "api_keys": "false", "key_managers": "resident\nokta",
+		"version": "1.10", "context": "/pizza/{version}", "enabled": "false", "deprecated": "",
+		"api_keys": "false", "key_managers": "resident\nokta",
 		"address": "", "audience": "", "description": "", "token_header": "", "plans": "",
 		"backend": "https://backend.example/", "sandbox_backend": "", "sandbox": "",
 		"visibility": "roles cook, partner", "contact_name": "Jane Roe", "contact_email": "jane@pizza.example",

@@ -64,7 +64,7 @@ func (c *converter) convertProject(data value) {
 func (c *converter) readProjectSettings(data value) {
 	c.Settings = map[string]string{
 		"version": versionOf(data.get("version").required()), "description": descriptionOf(data.get("description"), MaxDescription),
-		"address": "", "enabled": "", "api_keys": "", "key_managers": "", "audience": "",
+		"address": "", "enabled": "", "api_keys": "", "key_managers": "", "audience": "", "deprecated": "",
 		"token_header": tokenHeaderOf(data.get("authorizationHeader")),
 	}
 	c.Settings["context"] = c.contextInWSO2(data.get("context").required())
@@ -84,11 +84,14 @@ func (c *converter) readProjectSettings(data value) {
 	switch status := data.get("lifeCycleStatus"); strings.ToUpper(status.text()) {
 	case "":
 		delete(c.Settings, "enabled") // or else it would enable an API that an earlier document has blocked
+		delete(c.Settings, "deprecated")
 	case "PUBLISHED":
 	case "CREATED":
 		status.note("this is a draft, so only its subscribers see it in the catalogue")
 		c.Settings["visibility"] = toSubscribers
-	case "PROTOTYPED", "DEPRECATED":
+	case "DEPRECATED":
+		c.Settings["deprecated"] = "true"
+	case "PROTOTYPED":
 		status.note("there is no such state here, so the API is treated as published")
 	default:
 		c.Settings["enabled"] = "false"

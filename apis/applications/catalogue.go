@@ -65,6 +65,8 @@ type CatalogueEntry struct {
 	Subscription string           `json:"subscription"`
 	Sandbox      bool             `json:"sandbox"`
 	Scopes       []CatalogueScope `json:"scopes"`
+	Deprecated   bool             `json:"deprecated,omitempty"`
+	SunsetAt     int64            `json:"sunset_at,omitempty"` // Unix seconds
 }
 
 // CatalogueScope describes a scope that an API requires.
@@ -96,7 +98,7 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 		KeyManagers: c.acceptedManagers(api), SelfService: c.needsNoApproval(api),
 		Subscription: cmp.Or(api.GetSubscription(), state.ByApproval), Sandbox: api.GetSandbox(),
 		Summary: Summarize(api.GetDescription()), Address: api.GetAddress(),
-		Scopes: []CatalogueScope{},
+		Scopes: []CatalogueScope{}, Deprecated: api.IsDeprecated(), SunsetAt: api.GetSunsetAt(),
 	}
 	owner := c.dev.Owner
 	if c.dev.Admin {

@@ -15,6 +15,7 @@ import (
 // CataloguePage is the JSON form of one API for developers, with what the list leaves out.
 type CataloguePage struct {
 	CatalogueEntry
+	Successor        string               `json:"successor,omitempty"`   // its next version, if the catalogue shows that
 	Description      string               `json:"description,omitempty"` // Markdown
 	ContactName      string               `json:"contact_name,omitempty"`
 	ContactEmail     string               `json:"contact_email,omitempty"`
@@ -64,14 +65,23 @@ func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
 			offered = append(offered, CataloguePlan{*plan.Rule(), plan.GetDescription()})
 		}
 	}
+
+	successor, err := c.v.SuccessorOf(api)
+	if err != nil {
+		return CataloguePage{}, err
+	}
+	if successor != nil && !c.Shows(successor) {
+		successor = nil
+	}
+
 	docs, err := apiimport.ParseOperationDocs(stored.GetOperations())
 	tenant, _ := c.v.Tenant(api.GetTenant())
 	return CataloguePage{
 		CatalogueEntry: entry, Description: api.GetDescription(), DocumentationURL: api.GetDocumentationUrl(),
 		ContactName: api.GetContactName(), ContactEmail: api.GetContactEmail(), ContactURL: api.GetContactUrl(),
 		HasDocument: len(stored.GetDocument()) > 0, APIKeys: api.TakesKeys() && tenant.AllowsAPIKeys(), APIKeyHeader: api.GetKeyHeader(),
-		APIKeysOnly: api.GetTokensOff(),
-		Operations:  listOperations(api, docs), Plans: offered, DefaultPlan: api.GetDefaultPlan(),
+		APIKeysOnly: api.GetTokensOff(), Successor: successor.GetName(),
+		Operations: listOperations(api, docs), Plans: offered, DefaultPlan: api.GetDefaultPlan(),
 	}, err
 }
 

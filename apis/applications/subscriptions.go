@@ -25,7 +25,9 @@ type SubscriptionInfo struct {
 	ID  string `json:"id"`
 	API string `json:"api"`
 
-	APIDisabled bool `json:"api_disabled,omitempty"` // gateways refuse every call, whatever the state
+	APIDisabled   bool  `json:"api_disabled,omitempty"` // gateways refuse every call, whatever the state
+	APIDeprecated bool  `json:"api_deprecated,omitempty"`
+	APISunsetAt   int64 `json:"api_sunset_at,omitempty"`
 
 	Application     string `json:"application,omitempty"`
 	ApplicationName string `json:"application_name,omitempty"`
@@ -105,6 +107,8 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 	api, _ := v.API(s.GetTenant(), s.GetApi()) // without it, there are no scopes and no plan
 	plan, _ := v.PlanOf(api, s)
 	info.APIDisabled = api.GetDisabled()
+	info.APIDeprecated = api.IsDeprecated()
+	info.APISunsetAt = api.GetSunsetAt()
 	info.Plan = s.GetPlan()
 	info.EffectivePlan = plan.Rule()
 
@@ -273,6 +277,9 @@ func (s *Service) Subscribe(
 		return out, result, err
 	}
 	result, err = s.cfg.Propose(ctx, c)
+	if result.Reject == command.Conflict {
+		return out, result, NewViewer(v, dev).ExplainDeprecation(name)
+	}
 	if err := cmp.Or(err, explainBlock(result, name)); err != nil {
 		return out, result, err
 	}
@@ -308,6 +315,16 @@ func explainBlock(r command.Result, api string) error {
 		return &Refused{CodeForbidden, fmt.Sprintf("the subscription to the API %q is blocked; only its developer can change that", api)}
 	}
 	return r.Err()
+}
+
+// ExplainDeprecation returns the refusal of a new subscriber at a deprecated API. It names the successor, if the viewer may see that.
+func (w *Viewer) ExplainDeprecation(name string) error {
+	text := fmt.Sprintf("the API %q is deprecated, and takes no new subscribers", name)
+	next, _ := w.v.SuccessorOf(&state.API{Tenant: w.dev.Tenant, Name: name}) // without it, the text says less
+	if next != nil && w.Sees(next) {
+		return &Refused{CodeConflict, fmt.Sprintf("%s; subscribe to its successor %q", text, next.GetName())}
+	}
+	return &Refused{CodeConflict, text + "; ask its developer what to use instead"}
 }
 
 // RevokeTokens revokes the tokens that a key has got so far. external says what that does at another key manager.

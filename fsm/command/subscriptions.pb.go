@@ -138,11 +138,12 @@ func (x *RequestSubscription) GetMessage() string {
 // replaces the record, which must have the generation expect. A block with expect 0 also blocks a subscription that exists,
 // and changes nothing else of it.
 type PutSubscription struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Subscription  *state.Subscription    `protobuf:"bytes,1,opt,name=subscription,proto3" json:"subscription,omitempty"`
-	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Subscription      *state.Subscription    `protobuf:"bytes,1,opt,name=subscription,proto3" json:"subscription,omitempty"`
+	Expect            uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
+	IgnoreDeprecation bool                   `protobuf:"varint,3,opt,name=ignore_deprecation,json=ignoreDeprecation,proto3" json:"ignore_deprecation,omitempty"` // the holder is no new subscriber, but comes along from another system
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *PutSubscription) Reset() {
@@ -187,6 +188,13 @@ func (x *PutSubscription) GetExpect() uint64 {
 		return x.Expect
 	}
 	return 0
+}
+
+func (x *PutSubscription) GetIgnoreDeprecation() bool {
+	if x != nil {
+		return x.IgnoreDeprecation
+	}
+	return false
 }
 
 // DeleteSubscription deletes a subscription. Its generation must equal expect, unless expect is 0.
@@ -280,10 +288,11 @@ const file_fsm_command_subscriptions_proto_rawDesc = "" +
 	"\fnames_scopes\x18\x06 \x01(\bR\vnamesScopes\x12\x16\n" +
 	"\x06scopes\x18\a \x03(\tR\x06scopes\x12\x1c\n" +
 	"\trequester\x18\b \x01(\tR\trequester\x12\x18\n" +
-	"\amessage\x18\t \x01(\tR\amessage:\x04\x88\xb5\x18x\"s\n" +
+	"\amessage\x18\t \x01(\tR\amessage:\x04\x88\xb5\x18x\"\xa2\x01\n" +
 	"\x0fPutSubscription\x12B\n" +
 	"\fsubscription\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18y\"\x99\x01\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12-\n" +
+	"\x12ignore_deprecation\x18\x03 \x01(\bR\x11ignoreDeprecation:\x04\x88\xb5\x18y\"\x99\x01\n" +
 	"\x12DeleteSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +

@@ -56,6 +56,9 @@ type API struct {
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
 	Backend        string `protobuf:"bytes,42,opt,name=backend,proto3" json:"backend,omitempty"`
 	SandboxBackend string `protobuf:"bytes,43,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"` // for sandbox keys
+	// Its end.
+	DeprecatedAt int64 `protobuf:"varint,140,opt,name=deprecated_at,json=deprecatedAt,proto3" json:"deprecated_at,omitempty"` // seconds: since when it takes no new subscribers; 0: it is not deprecated
+	SunsetAt     int64 `protobuf:"varint,141,opt,name=sunset_at,json=sunsetAt,proto3" json:"sunset_at,omitempty"`             // seconds: from when gateways answer 410; 0: no date is set
 	// The earlier version.
 	Succeeds   string `protobuf:"bytes,122,opt,name=succeeds,proto3" json:"succeeds,omitempty"`
 	CopiedFrom string `protobuf:"bytes,123,opt,name=copied_from,json=copiedFrom,proto3" json:"copied_from,omitempty"` // succeeds, once its subscriptions have been copied
@@ -298,6 +301,20 @@ func (x *API) GetSandboxBackend() string {
 		return x.SandboxBackend
 	}
 	return ""
+}
+
+func (x *API) GetDeprecatedAt() int64 {
+	if x != nil {
+		return x.DeprecatedAt
+	}
+	return 0
+}
+
+func (x *API) GetSunsetAt() int64 {
+	if x != nil {
+		return x.SunsetAt
+	}
+	return 0
 }
 
 func (x *API) GetSucceeds() string {
@@ -1366,7 +1383,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xab\x0f\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xfb\x0f\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
@@ -1396,7 +1413,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x0fnormal_audience\x18\f \x03(\tR\x0enormalAudience\x12(\n" +
 	"\x10access_token_typ\x18\x0e \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
 	"\abackend\x18* \x01(\tR\abackend\x12'\n" +
-	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12\x1a\n" +
+	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12*\n" +
+	"\rdeprecated_at\x18\x8c\x01 \x01(\x03B\x04\x98\xb5\x18\x01R\fdeprecatedAt\x12\"\n" +
+	"\tsunset_at\x18\x8d\x01 \x01(\x03B\x04\x98\xb5\x18\x01R\bsunsetAt\x12\x1a\n" +
 	"\bsucceeds\x18z \x01(\tR\bsucceeds\x12%\n" +
 	"\vcopied_from\x18{ \x01(\tB\x04\x98\xb5\x18\x03R\n" +
 	"copiedFrom\x12&\n" +

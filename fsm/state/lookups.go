@@ -112,6 +112,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 		r.listPlaces(livePlaces, add)
 		if !r.IsOffline() {
 			add(apisByRoute, r.routes()...)
+			add(apisByEarlier, ifSet(r.GetSucceeds())...)
 		}
 	case *Deletion:
 		if id = keyPart(key, 2); r.GetApi() != nil {

@@ -58,7 +58,7 @@ func (d *DryRuns) compare(
 		return nil, err
 	}
 	reader := accesschange.Reader{Tenant: tenant, Owner: caller.AsOwner(), IsAdmin: caller.IsAdmin()}
-	return accesschange.Find(ctx, before, after, writes, reader)
+	return accesschange.Find(ctx, before, after, writes, reader, d.Callers.Now())
 }
 
 // findAccessChanges returns who has lost or gained an API in a dry run so far.

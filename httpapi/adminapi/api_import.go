@@ -479,9 +479,13 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 		"version": b.Version, "context": b.Context, "description": b.Description, "address": b.Address, "enabled": "", "api_keys": "",
 		"audience": strings.Join(b.Audience, "\n"), "key_managers": strings.Join(b.KeyManagers, "\n"), "token_header": b.TokenHeader,
 		"plans": strings.Join(b.Plans, "\n"), "backend": b.Backend, "sandbox_backend": b.SandboxBackend, "sandbox": "",
+		"deprecated": "",
 	}}
 	if b.Sandbox {
 		d.Settings["sandbox"] = "true"
+	}
+	if b.Deprecated {
+		d.Settings["deprecated"] = "true"
 	}
 	b.addToDefinition(d.Settings)
 	if b.Enabled != nil && !*b.Enabled {
@@ -505,6 +509,9 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	b.Backend, b.SandboxBackend, b.Sandbox = settings["backend"], settings["sandbox_backend"], settings["sandbox"] != ""
 	if names := settings["plans"]; names != strings.Join(b.Plans, "\n") {
 		b.Plans = splitLines(names)
+	}
+	if b.Deprecated = settings["deprecated"] != ""; !b.Deprecated {
+		b.SunsetAt = 0
 	}
 	b.setFromDefinition(settings)
 	b.Enabled, b.AcceptsKeys = new(settings["enabled"] == ""), new(settings["api_keys"] == "")

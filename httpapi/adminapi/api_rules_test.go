@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -26,7 +27,7 @@ func newAPIChecker(t *testing.T) func(members string) (*apiBody, error) {
 	})
 	return func(members string) (in *apiBody, err error) {
 		require.NoError(t, json.Unmarshal([]byte("{"+members+"}"), &in), members)
-		return in, checkAPI(&request{view: v, tenant: "default", caller: &access.Caller{Operator: true}}, "orders", in)
+		return in, checkAPI(&request{now: time.Now, view: v, tenant: "default", caller: &access.Caller{Operator: true}}, "orders", in)
 	}
 }
 

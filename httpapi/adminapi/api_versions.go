@@ -78,6 +78,7 @@ func copyForNextVersion(v *state.View, earlier *state.API) (apiBody, error) {
 	body := apiBodyOf(v, earlier)
 	body.Succeeds = earlier.GetName()
 	body.Enabled = nil
+	body.deprecationSettings = deprecationSettings{}
 	body.Warnings = nil
 	return body, nil
 }

@@ -46,6 +46,7 @@ type apiBody struct {
 	apiKeySettings
 	backendSettings
 	catalogueSettings
+	deprecationSettings
 	planSettings
 
 	refs        []*state.KeyManagerRef // KeyManagers, resolved during validation
@@ -181,6 +182,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	}
 	b.showAccess(s)
 	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s), warnOfVisibility(s))
+	b.deprecationSettings = deprecationSettingsOf(s)
 	b.apiKeySettings = apiKeySettingsOf(s)
 	b.backendSettings = backendSettingsOf(s)
 	b.catalogueSettings = catalogueSettingsOf(s)
@@ -227,6 +229,8 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s.KeyHeader, s.KeyQuery = b.KeyHeader, b.KeyQuery
 	b.storeBackendSettings(s)
 	b.storeCatalogueSettings(s)
+	s.DeprecatedAt = b.deprecatedAt
+	s.SunsetAt = b.SunsetAt
 	s.Plans, s.DefaultPlan = b.Plans, b.DefaultPlan
 	for _, x := range b.Operations {
 		var sets []*state.ScopeSet
@@ -271,6 +275,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	stored, _ := r.view.API(r.tenant, name)
 	old := r.ownVersion(stored)
 	if err := r.checkAccess(in, old); err != nil {
+		return err
+	}
+	if err := in.checkDeprecation(old, r.now()); err != nil {
 		return err
 	}
 	if err := in.checkKeySettings(); err != nil {

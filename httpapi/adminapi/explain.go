@@ -127,8 +127,23 @@ func (a *api) handleExplain(r *request) error {
 	if !answer.Accepted && q.api != nil && q.api.IsPublic(q.apiRequest()) {
 		answer = explanation{Explanation: gateway.ExplainAnonymous()}
 	}
+	answer = q.addDeprecation(answer, r.now())
 	answer.AppliedIndex = r.view.Index()
 	return r.writeJSON(fasthttp.StatusOK, answer)
+}
+
+// addDeprecation refuses every token at an API whose sunset has come, and warns of one that is still to come.
+func (q *explainQuery) addDeprecation(e explanation, now time.Time) explanation {
+	switch {
+	case q.api.HasEnded(now):
+		return q.explainRefusal(gateway.APISunset)
+	case q.api == nil || !e.Accepted:
+	case q.api.Deprecation.Sunset != 0:
+		e.Detail += "; but the API is deprecated, and ends at " + time.Unix(q.api.Deprecation.Sunset, 0).UTC().Format(time.RFC3339)
+	case q.api.Deprecation.Since != 0:
+		e.Detail += "; but the API is deprecated"
+	}
+	return e
 }
 
 // rulesFor builds the token validation rules that a gateway would use for the request's tenant and the API

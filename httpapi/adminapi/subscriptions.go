@@ -33,7 +33,7 @@ func (a *api) subscriptionEndpoints() []endpoint {
 	filters := []string{"limit", "cursor", "search", "api", "application", "client_id", "key_manager", "state"}
 	all := []endpoint{
 		{method: "GET", path: subscriptionsPath, query: filters, serve: a.listSubscriptions},
-		{method: "POST", path: subscriptionsPath, serve: a.createSubscription},
+		{method: "POST", path: subscriptionsPath, query: []string{ignoreDeprecationParam}, serve: a.createSubscription},
 		{method: "GET", path: one, serve: a.getSubscription},
 		{method: "PATCH", path: one, revokes: true, serve: a.patchSubscription},
 		{method: "POST", path: one + "/approve", serve: a.approveSubscription},
@@ -43,7 +43,9 @@ func (a *api) subscriptionEndpoints() []endpoint {
 	for i := range all {
 		e := &all[i]
 		if e.tenanted, e.apiScope = true, true; e.method != "GET" {
-			e.idempotent, e.query, e.timeout = true, []string{"wait", "timeout"}, a.WriteTimeout+maxReceiptTimeout+2*time.Second
+			e.idempotent = true
+			e.query = append(e.query, "wait", "timeout")
+			e.timeout = a.WriteTimeout + maxReceiptTimeout + 2*time.Second
 		}
 	}
 	return all
@@ -161,7 +163,12 @@ func (a *api) createSubscription(r *request) error {
 		return err
 	}
 
-	err = a.commitSubscription(r, fasthttp.StatusCreated, &command.PutSubscription{Subscription: s}, s)
+	c := &command.PutSubscription{Subscription: s}
+	if c.IgnoreDeprecation, err = r.boolParam(ignoreDeprecationParam); err != nil {
+		return err
+	}
+
+	err = a.commitSubscription(r, fasthttp.StatusCreated, c, s)
 	switch {
 	case errors.Is(err, command.Exists):
 		return conflictError("exists", "api", "it has a subscription to this API already; change that one")
@@ -304,6 +311,9 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
 	done, err := a.commitStop(ctx, c)
+	if errors.Is(err, command.Conflict) && s != nil {
+		return r.viewer().ExplainDeprecation(s.GetApi())
+	}
 	if err != nil || s == nil && timeout == 0 {
 		return httpapi.NoContentOr(r.RequestCtx, err)
 	}

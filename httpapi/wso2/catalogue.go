@@ -43,8 +43,12 @@ func apiInfoOf(a *state.API) apiInfo {
 	if a.IsMCP() {
 		kind = "MCP"
 	}
+	status := "PUBLISHED"
+	if a.IsDeprecated() {
+		status = "DEPRECATED"
+	}
 	summary := applications.Summarize(a.GetDescription())
-	return apiInfo{a.GetName(), a.GetName(), summary, a.ExpandedContext(), a.GetVersion(), kind, "PUBLISHED", tiers, tiers}
+	return apiInfo{a.GetName(), a.GetName(), summary, a.ExpandedContext(), a.GetVersion(), kind, status, tiers, tiers}
 }
 
 // writePage responds with the part of all that limit and offset select, each in the form that describe gives it.

@@ -146,7 +146,7 @@ func enforceableAPI(v *state.View, row *state.API) (wire.API, error) {
 		api.Enabled = api.Enabled && len(api.KeyManagers) > 0
 	}
 	block, err := v.FindBlock(row.GetTenant(), row.GetName())
-	api.Enabled = api.Enabled && block == nil
+	api.Enabled = api.Enabled && block == nil && !row.HasEnded(v.Clock()/1000)
 	return api, err
 }
 

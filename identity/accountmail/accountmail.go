@@ -59,11 +59,12 @@ type Config struct {
 
 // Service sends the mails of one node. Create it with New, and call Run.
 type Service struct {
-	cfg      Config
-	texts    map[string]*texts // by language
-	resets   chan resetRequest
-	requests chan requestNotice
-	toldUpTo uint64 // the Raft index up to which TellTeams has read
+	cfg          Config
+	texts        map[string]*texts // by language
+	resets       chan resetRequest
+	requests     chan requestNotice
+	deprecations chan *state.API
+	toldUpTo     uint64 // the Raft index up to which TellTeams has read
 
 	byIP    window.Window
 	mu      sync.Mutex // makes the check and the update of hourly one step
@@ -80,6 +81,7 @@ func New(cfg Config) (*Service, error) {
 	s := &Service{cfg: cfg, texts: texts, byIP: window.Window{Duration: ipWindow}, hourly: window.Window{Duration: time.Hour}}
 	if cfg.Mailer != nil {
 		s.resets, s.requests = make(chan resetRequest, maxWaitingResets), make(chan requestNotice, maxWaitingNotices)
+		s.deprecations = make(chan *state.API, maxWaitingNotices)
 	}
 	return s, nil
 }
@@ -93,6 +95,7 @@ func (s *Service) Run(ctx context.Context) {
 	defer sending.Wait()
 	sending.Go(func() { s.cfg.Mailer.Run(ctx) })
 	sending.Go(func() { s.tellApprovers(ctx) })
+	sending.Go(func() { s.tellSubscribers(ctx) })
 	for {
 		select {
 		case r := <-s.resets:

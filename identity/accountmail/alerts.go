@@ -18,6 +18,8 @@ type Alert struct {
 
 	subscription *state.Subscription // names the one that the command is about; user and kinds are not set then
 	before       *state.Subscription
+
+	deprecated *state.API // its subscribers get the mails; nothing else but view is set then
 }
 
 // LocalViewer gives the state that a node has applied.
@@ -42,6 +44,8 @@ func (s *Service) PrepareAlert(node LocalViewer, c command.Command) *Alert {
 		return s.newSubscriptionAlert(node.LocalView(), &state.Subscription{Tenant: c.GetTenant(), Api: c.GetApi(), Holder: holder})
 	case *command.PutSubscription:
 		return s.newSubscriptionAlert(node.LocalView(), c.GetSubscription())
+	case *command.PutAPI:
+		return s.newDeprecationAlert(node.LocalView(), c.GetApi())
 	case *command.PutCredential:
 		a := s.newAlert(node.LocalView(), c.GetCredential().GetTenant(), c.GetCredential().GetUser())
 		if a != nil {
@@ -108,6 +112,14 @@ func (s *Service) SendAlert(ctx context.Context, a *Alert, result command.Result
 	}
 	if a.subscription != nil {
 		s.tellOfSubscription(ctx, a)
+		return
+	}
+	if a.deprecated != nil {
+		select {
+		case s.deprecations <- a.deprecated:
+		default:
+			s.limited.Add(1)
+		}
 		return
 	}
 	tenant := a.user.GetTenant()

@@ -32,14 +32,15 @@ const (
 	kindApproved        = "approved"
 )
 
-// texts holds all mails in one language. A text may contain {host}, {issuer}, {link} and {time}.
+// texts holds all mails in one language. A text may contain {host}, {issuer}, {link}, {time}, {api} and {successor}.
 type texts struct {
 	Mails map[string]struct {
 		Subject    string   `json:"subject"`
 		Paragraphs []string `json:"paragraphs"`
 		IsAlert    bool     `json:"alert"`
 	} `json:"mails"`
-	AlertEnd []string `json:"alert_end"` // the last paragraphs of every alert
+	AlertEnd  []string `json:"alert_end"` // the last paragraphs of every alert
+	Successor string   `json:"successor"` // the last one of a mail about an API that has a successor
 }
 
 // sharedTexts returns the texts that all services of a process share. They must not be changed.
@@ -84,7 +85,9 @@ type draft struct {
 	issuer   string
 	language string
 	link     string
-	time     time.Time // when the link expires, or when the account changed
+	time     time.Time // when the link expires, when the account changed, or when the API ends
+
+	api, successor string
 }
 
 // compose fills the facts of d into the text for its kind and language.
@@ -98,11 +101,17 @@ func (s *Service) compose(d draft) mailer.Message {
 	if text.IsAlert {
 		body += "\n\n" + strings.Join(all.AlertEnd, "\n\n")
 	}
+	if d.successor != "" {
+		body += "\n\n" + all.Successor
+	}
 	host := d.issuer
 	if u, err := url.Parse(d.issuer); err == nil {
 		host = cmp.Or(u.Hostname(), host)
 	}
-	fill := strings.NewReplacer("{host}", host, "{issuer}", d.issuer, "{link}", d.link, "{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"))
+	fill := strings.NewReplacer(
+		"{host}", host, "{issuer}", d.issuer, "{link}", d.link, "{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"),
+		"{api}", d.api, "{successor}", d.successor,
+	)
 	return mailer.Message{
 		Tenant: d.tenant, To: d.to, Subject: fill.Replace(text.Subject), Body: fill.Replace(body) + "\n", Language: d.language,
 	}

@@ -18,7 +18,7 @@ func TestEveryMailHasATextInEveryLanguage(t *testing.T) {
 	require.NoError(t, err)
 	kinds := []string{
 		string(identity.LinkInvitation), string(identity.LinkPasswordReset), string(identity.LinkVerification),
-		kindTest, kindPasswordChanged, kindAddressChanged, state.KindRecovery + "_added",
+		kindTest, kindPasswordChanged, kindAddressChanged, state.KindRecovery + "_added", kindDeprecated, kindSunset,
 	}
 	for _, credential := range []string{state.KindTOTP, state.KindPasskey, state.KindExternal} {
 		kinds = append(kinds, credential+"_added", credential+"_removed")

@@ -55,6 +55,9 @@ type API struct {
 	// DefaultPlan For callers for whom no approver has picked one. The default is the first of `plans`
 	DefaultPlan string `json:"default_plan,omitzero"`
 
+	// Deprecated It takes no new subscribers, and tells its callers so. A sunset needs this
+	Deprecated *bool `json:"deprecated,omitzero"`
+
 	// Description For the catalogue, in Markdown. HTML and images are not shown
 	Description string `json:"description,omitzero"`
 
@@ -103,6 +106,9 @@ type API struct {
 
 	// Succeeds The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
 	Succeeds string `json:"succeeds,omitzero"`
+
+	// SunsetAt When the API ends, in seconds since 1970. From then on, gateways answer 410
+	SunsetAt *int64 `json:"sunset_at,omitzero"`
 
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
@@ -332,6 +338,9 @@ type APIMembers struct {
 	// DefaultPlan For callers for whom no approver has picked one. The default is the first of `plans`
 	DefaultPlan string `json:"default_plan,omitzero"`
 
+	// Deprecated It takes no new subscribers, and tells its callers so. A sunset needs this
+	Deprecated *bool `json:"deprecated,omitzero"`
+
 	// Description For the catalogue, in Markdown. HTML and images are not shown
 	Description string `json:"description,omitzero"`
 
@@ -382,6 +391,9 @@ type APIMembers struct {
 
 	// Succeeds The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted
 	Succeeds string `json:"succeeds,omitzero"`
+
+	// SunsetAt When the API ends, in seconds since 1970. From then on, gateways answer 410
+	SunsetAt *int64 `json:"sunset_at,omitzero"`
 
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
@@ -4503,11 +4515,15 @@ type SubscriberUsage struct {
 // Subscription Lets an application, or a client that has none, call an API. After a change with `wait=gateways`, it has the members of a receipt too
 type Subscription struct {
 	// AllScopes True if it has all that are not `assigned_only`, also later ones. For a client without an application, it then limits nothing
-	AllScopes bool   `json:"all_scopes"`
-	API       string `json:"api"`
+	AllScopes     bool   `json:"all_scopes"`
+	API           string `json:"api"`
+	APIDeprecated *bool  `json:"api_deprecated,omitzero"`
 
 	// APIDisabled The API is disabled, so gateways refuse every call, whatever the state
 	APIDisabled *bool `json:"api_disabled,omitzero"`
+
+	// APISunsetAt When the API ends, in seconds since 1970
+	APISunsetAt *int64 `json:"api_sunset_at,omitzero"`
 
 	// Application Its ID
 	Application     string `json:"application,omitzero"`
@@ -6996,6 +7012,9 @@ type CreateSubscriptionParams struct {
 
 	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
 	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+
+	// IgnoreDeprecation For a migration: the holder has this subscription in another system, so a deprecated API takes it
+	IgnoreDeprecation bool `form:"ignore_deprecation,omitempty" json:"ignore_deprecation,omitzero"`
 }
 
 // DeleteSubscriptionParams defines parameters for DeleteSubscription.
@@ -8715,6 +8734,7 @@ func CreateSubscription(params *CreateSubscriptionParams, body SubscriptionMembe
 	if params != nil {
 		setQuery(&req, "wait", params.Wait)
 		setQuery(&req, "timeout", params.Timeout)
+		setQuery(&req, "ignore_deprecation", params.IgnoreDeprecation)
 	}
 	return Call[Subscription]{req}
 }

@@ -64,6 +64,9 @@ func (g *Gateway) decideAPIKey(r *Request) (*entry, *Refusal) {
 	if u.api = v.keys.table.API(u.tenant, r.API); u.api == nil && r.API != "" {
 		return nil, newRefusal(UnknownAPI)
 	}
+	if u.api.HasEnded(u.now) && !u.isPreflight() {
+		return nil, newSunsetRefusal(v.keys.table, u.api)
+	}
 	e, refusal := g.checkAPIKey(&u, v)
 	if refusal != nil && g.needsNoToken(&u) {
 		return g.anonymous, nil

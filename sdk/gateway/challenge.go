@@ -61,7 +61,7 @@ func (r *Refusal) Body() []byte {
 		kind = "authentication_error"
 	case http.StatusForbidden:
 		kind = "permission_error"
-	case http.StatusNotFound:
+	case http.StatusNotFound, http.StatusGone:
 		kind = "not_found_error"
 	case http.StatusTooManyRequests:
 		kind = "rate_limit_error"
@@ -77,12 +77,12 @@ func (r *Refusal) Body() []byte {
 	return append(body, '\n')
 }
 
-// Respond sends the refusal to the client, with its status and Body, and its Challenge or the headers of its Limit.
+// Respond sends the refusal to the client, with its status and Body, and its Challenge or the headers of its Limit or Deprecation.
 func (r *Refusal) Respond(w http.ResponseWriter) {
-	if r.Limit == nil {
+	if r.Limit == nil && r.Deprecation == nil {
 		w.Header().Set("WWW-Authenticate", r.Challenge())
 	}
-	for _, h := range r.Limit.Headers() {
+	for _, h := range append(r.Limit.Headers(), r.Deprecation.Headers()...) {
 		w.Header().Set(h.Name, h.Value)
 	}
 	w.Header().Set("Content-Type", "application/json")

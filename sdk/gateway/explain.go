@@ -39,7 +39,7 @@ func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
 	if e == g.anonymous {
 		return ExplainAnonymous()
 	}
-	if r.usesAPIKey() {
+	if r.usesAPIKey() && (refusal == nil || refusal.Reason != APISunset) {
 		return explainAPIKeyDecision(refusal).WithKeyScopes(api)
 	}
 	if refusal == nil {
@@ -84,6 +84,8 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 	case reason == WrongAudience && (api == nil || len(api.Audience) == 0):
 		e.Detail = "the token is meant for another audience; to accept it, add its aud value to the audience of the API or of the gateway"
 	case api == nil:
+	case reason == APISunset:
+		e.Detail = describeSunset(api)
 	case reason == UsersOnly && keyManager != match.Resident:
 		e.Detail = "this operation is for users only, and the token is a client's, or has no claim that shows a login, such as auth_time or sid"
 	case reason == KeyManagerNotAtAPI && api.Token.Off:
@@ -172,7 +174,7 @@ var checks = map[Reason]string{
 	NoToken: "request", BadScheme: "request",
 	NotSynced: "freshness", Stale: "freshness",
 	Malformed:  "form",
-	UnknownAPI: "api", APIDisabled: "api", APIUnsupported: "api", KeyManagerNotAtAPI: "api",
+	UnknownAPI: "api", APIDisabled: "api", APISunset: "api", APIUnsupported: "api", KeyManagerNotAtAPI: "api",
 	UnknownIssuer:      "issuer",
 	KeyManagerDisabled: "key_manager", ExchangeNeeded: "key_manager",
 	UnknownKey:   "signing_key",

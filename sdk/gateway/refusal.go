@@ -19,6 +19,7 @@ const (
 	Malformed          Reason = "malformed"
 	UnknownAPI         Reason = "unknown_api"
 	APIDisabled        Reason = "api_disabled"
+	APISunset          Reason = "api_sunset"      // the API was deprecated, and has ended
 	APIUnsupported     Reason = "api_unsupported" // the API requires a feature that this gateway lacks
 	UnknownIssuer      Reason = "unknown_issuer"
 	KeyManagerDisabled Reason = "key_manager_disabled"
@@ -50,7 +51,7 @@ const (
 // modified.
 type Refusal struct {
 	Reason  Reason
-	Status  int    // HTTP status for the caller: 401, 403, 429, or 503 if the gateway cannot decide now
+	Status  int    // HTTP status for the caller: 401, 403, 410, 429, or 503 if the gateway cannot decide now
 	Code    string // OAuth error code (RFC 6750 §3.1), empty when no token came
 	Scope   string // the scopes to ask for: with insufficient_scope, and with every 401 of an MCP server
 	Scheme  string // challenge scheme: DPoP, or empty for Bearer
@@ -66,6 +67,8 @@ type Refusal struct {
 	IsInactive bool
 	// Limit is the limit that a refusal with the status 429 has met. Otherwise it is nil.
 	Limit *Limit
+	// Deprecation is set with APISunset. Otherwise it is nil.
+	Deprecation *Deprecation
 	// RPCID is set for a 429 of an MCP server. It is the JSON text of the request's ID, or null if that is unknown.
 	RPCID string
 }
@@ -126,7 +129,7 @@ func allReasons() []Reason {
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownOperation, UnknownKey, BadSignature, WrongType,
 		Expired, NotYetValid, LifetimeExceeded, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, UsersOnly, Unreachable, Internal,
-		RateLimited, QuotaExceeded, BudgetExceeded}
+		RateLimited, QuotaExceeded, BudgetExceeded, APISunset}
 }
 
 // newRefusal returns a Refusal with the HTTP status, error code and message for a reason. It allocates only
@@ -156,6 +159,10 @@ func newRefusal(reason Reason) *Refusal {
 		r.Status = 403
 		r.Code = codeInvalidRequest
 		r.Message = "the API is disabled, or no administrator has confirmed it yet"
+	case APISunset:
+		r.Status = 410
+		r.Code = codeInvalidRequest
+		r.Message = "the API was retired"
 	case APIUnsupported:
 		r.Status = 403
 		r.Code = codeInvalidRequest

@@ -98,6 +98,12 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 		}
 		outdated = ""
 	}
+	if u.api.HasEnded(u.now) && !u.isPreflight() { // a page would see the refusal of a preflight only as a network error
+		if outdated != "" { // the sunset may have been moved
+			return nil, newRefusal(outdated)
+		}
+		return nil, newSunsetRefusal(v.keys.table, u.api)
+	}
 	unknownAPI := r.API != "" && u.api == nil
 	refusal := checkTokenPresent(r)
 	needsFreshData := refusal == nil || unknownAPI // an unknown API may be new, and may have public operations
@@ -137,12 +143,16 @@ func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 	if u.isRecheck && (u.Token != "" || u.APIKey != "") {
 		return false
 	}
-	isOptions := u.Method == "OPTIONS" && u.MethodOverride == ""
-	preflight := u.Preflight && isOptions && u.Token == ""
+	preflight := u.isPreflight()
 	if u.api == nil {
 		return preflight && u.API == ""
 	}
 	return u.api.IsPublic(g.apiRequest(&u.Request)) || preflight && u.api.AllowsPreflight(g.apiRequest(&u.Request))
+}
+
+func (r *Request) isPreflight() bool {
+	isOptions := r.Method == "OPTIONS" && r.MethodOverride == ""
+	return r.Preflight && isOptions && r.Token == ""
 }
 
 // apiRequest returns the parts of a request that select an operation of its API.

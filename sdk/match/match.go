@@ -79,6 +79,9 @@ type API struct {
 	Operations  []Operation // empty: every path is allowed
 	Keys        APIKeyRule
 
+	Succeeds    string // the name of its earlier version, unless it is hidden from some developers
+	Deprecation Deprecation
+
 	Version string
 	Token   TokenSource
 	Backend Backend
@@ -123,6 +126,8 @@ type Table struct {
 	options  index[[]*option] // by tenant (or global), in configured order
 	apis     index[*API]      // by tenant and name
 	mcp      *mcpIndex
+
+	successors *successorIndex
 }
 
 // New builds a Table for looking up the given key managers and APIs. It rejects duplicate names and issuers
@@ -279,6 +284,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 	next.apis = apis.done()
 	if len(c.APIs)+len(c.GoneAPIs) > 0 {
 		next.mcp = &mcpIndex{}
+		next.successors = &successorIndex{}
 	}
 	return &next, nil
 }

@@ -79,6 +79,8 @@ func fieldEdits() []fieldEdit {
 		{"subscription", free, object{"subscription": "self_service"}, nil},
 		{"subscription", free, object{"subscription": "approval"}, object{"subscription": "open"}},
 		{"subscription_role", free, object{"subscription": "self_service", "subscription_role": "developer"}, nil},
+		{"deprecated_at", free, object{"deprecated": true}, nil},
+		{"sunset_at", free, object{"deprecated": true, "sunset_at": 4102444800}, nil},
 		{"disabled", free, object{"enabled": false}, nil},
 
 		{"version", waits, object{"version": "2"}, object{"context": "/orders/{version}", "version": "1"}},

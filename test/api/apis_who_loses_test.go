@@ -114,8 +114,13 @@ func (f *lossFixture) newScene() lossScene {
 	}}
 }
 
-// withSecret is a value that a key manager takes only together with its secret.
-type withSecret struct{ value any }
+// together is the value of a field that needs other members in the same patch.
+type together object
+
+// withSecret returns the value of a field that a key manager takes only with its secret.
+func withSecret(field string, value any) together {
+	return together{field: value, "connection": object{"client_secret": "s3cret"}}
+}
 
 // change sets one field, and checks that the dry run has listed the caller of each call that no longer passes.
 func (f *lossFixture) change(scene lossScene, target, field string, value any) (listed map[string]bool, refused int) {
@@ -130,8 +135,8 @@ func (f *lossFixture) change(scene lossScene, target, field string, value any) (
 	}
 
 	patch := object{field: value}
-	if moved, ok := value.(withSecret); ok {
-		patch = object{field: moved.value, "connection": object{"client_secret": "s3cret"}}
+	if all, ok := value.(together); ok {
+		patch = object(all)
 	}
 	changes := f.tryWrite("PATCH", target, patch)
 	listed = map[string]bool{}
@@ -197,6 +202,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 				"token_header": "X-Other", "websocket_token": false, "api_keys": false, "api_key_header": "X-Other", "api_key_query": "other",
 				"claim_headers": nil, "backend_jwt": false, "pass_token": false, "operations": []object{anyPath},
 			},
+			{"sunset_at": together{"sunset_at": time.Now().Unix(), "deprecated": true}},
 			{"access_tokens": false, "operations": []object{{"method": "GET", "path": "/1", "closed": true}, anyPath}},
 			{"operations": []object{{"method": "*", "path": "/*", "users_only": true}}},
 		},
@@ -204,7 +210,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"description": "Books", "contact_name": "Pat", "contact_email": "pat@example.com", "contact_url": "https://help.example",
 			"documentation_url": "https://docs.example", "visibility": "subscribers", "visible_roles": nil, "subscription": "open",
 			"subscription_role": nil, "api_key_header": "X-Key,X-Other", "claim_headers": []string{"client_id=X-Caller", "sub"},
-			"owner": nil, "succeeds": nil, "partners": true,
+			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true,
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,
@@ -230,12 +236,12 @@ func TestEachChangeOfAKeyManagerListsWhomItRefuses(t *testing.T) {
 			"endpoints": object{"display_token": "https://login.example/token"},
 		}},
 		other: []object{{
-			"issuer": withSecret{"https://other.example"}, "connection": object{"client_secret": "wrong"},
+			"issuer": withSecret("issuer", "https://other.example"), "connection": object{"client_secret": "wrong"},
 			"subject_claim": "other", "alias": "other",
 			"user_claims": []string{"none"}, "user_marks": []string{"other"}, "client_marks": []string{"other"},
 			"fixed_token_lifetime": 60,
 			"claim_mappings":       []object{{"remote": "scp", "local": "other"}}, "token_type": "direct",
-			"well_known_url":  withSecret{"https://other.example/.well-known/openid-configuration"},
+			"well_known_url":  withSecret("well_known_url", "https://other.example/.well-known/openid-configuration"),
 			"certificates":    object{"kind": "jwks", "value": "https://other.example/jwks"},
 			"ca_certificates": nil, "client_certificate": nil, "client_key": nil,
 		}},

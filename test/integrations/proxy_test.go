@@ -155,6 +155,7 @@ func (p *proxyGuide) checkProxy() {
 	p.checkClientAddress()
 	p.checkDPoP()
 	p.checkPlans()
+	p.checkDeprecation()
 	p.checkOutage()
 	p.checkTokens(tokenChecks{
 		clientID: "shop",

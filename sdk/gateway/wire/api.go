@@ -29,6 +29,9 @@ type API struct {
 	AssignedOnly  []string               `json:"assigned_only,omitempty"`
 	Plans         match.Plans            `json:"plans,omitzero"`
 
+	Succeeds    string            `json:"succeeds,omitempty"` // unless it is hidden from some developers
+	Deprecation match.Deprecation `json:"deprecation,omitzero"`
+
 	Token   match.TokenSource `json:"token,omitzero"`
 	Backend match.Backend     `json:"backend,omitzero"`
 

@@ -11,6 +11,7 @@ import (
 
 var lossReasons = map[string]string{
 	"api_deleted":          "the API is gone",
+	"api_sunset":           "the API ends at its sunset",
 	"api_disabled":         "the API is disabled",
 	"key_manager_disabled": "its key manager is disabled",
 	"key_manager_refused":  "the API no longer accepts its key manager",

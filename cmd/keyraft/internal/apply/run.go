@@ -118,6 +118,9 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 		r.Body = sent
 	}
 	if s.kind.name == kindSubscription {
+		if r.Method == http.MethodPost && p.arrivesDeprecated(s) {
+			r.Path += "?ignore_deprecation=true"
+		}
 		result, err := p.cluster.writeSubscription(ctx, s, r)
 		return result, sent, err
 	}

@@ -204,6 +204,16 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*s
 	return result, err
 }
 
+// arrivesDeprecated reports whether the plan creates a subscription together with its API, or before that API is deprecated. Its
+// holder is then no new subscriber, and the files of another cluster can be applied.
+func (p *Plan) arrivesDeprecated(s *Step) bool {
+	api := p.described[identity{s.tenant, kindAPI + "/" + textOf(s.doc.spec, "api")}]
+	if api == nil || api.doc.spec["deprecated"] != true {
+		return false
+	}
+	return api.live == nil || api.live.members["deprecated"] != true
+}
+
 // adoptCopiedSubscription plans the creation of a subscription anew if an earlier step has copied it to a new version of its API.
 func (p *Plan) adoptCopiedSubscription(ctx context.Context, s *Step) error {
 	if s.kind.name != kindSubscription || s.Action != Create {

@@ -41,6 +41,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		columns: []column{
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil},
 			{"KEY MANAGERS", "key_managers", nil}, {"SUBSCRIPTION", "subscription", nil}, {"ENABLED", "enabled", nil},
+			{"DEPRECATED", "deprecated", nil}, {"SUNSET", "sunset_at", formatUnixTime},
 			{"WAITS FOR", "unconfirmed", formatWaiting},
 		},
 		warning: "Gateways will refuse every token for this API.",
@@ -48,6 +49,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 	}
 	cmd := kind.buildCommand(dial)
 	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIVersionCommand(kind, dial), newAPIConfirmCommand(dial), newAPIWithdrawCommand(dial))
+	cmd.AddCommand(newAPIDeprecateCommand(kind, dial))
 	return cmd
 }
 
@@ -95,12 +97,17 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.StringSlice("api-key-query", nil, "query parameters that may hold an API key, for callers that cannot send a header (api_key_query)")
 	f.Bool("access-tokens", true, "set to false to accept only API keys (access_tokens)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
+	f.Bool("deprecated", false, "take no new subscribers, and tell the callers; false also removes the sunset (deprecated)")
+	f.String("sunset", "", sunsetHelp)
 	f.Bool("enabled", true, "set to false to have gateways refuse every token for this API; a service that checks tokens itself does not notice (enabled)")
 }
 
 // setAPIFields copies the flags of addAPIFlags into the request body, if they were given.
 func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	if err := setAccessFields(cmd, members); err != nil {
+		return err
+	}
+	if err := setDeprecation(cmd, members); err != nil {
 		return err
 	}
 	f := cmd.Flags()

@@ -27,7 +27,7 @@ func newCatalogueCommand(dial dialer) *cobra.Command {
 			}
 			return api.printList(cmd.Context(), r, 0, []column{
 				{"NAME", "name", nil}, {"VERSION", "version", nil}, {"ADDRESS", "address", nil}, {"SUBSCRIPTION", "subscription", nil},
-				{"SUMMARY", "summary", nil},
+				{"DEPRECATED", "deprecated", nil}, {"SUNSET", "sunset_at", formatUnixTime}, {"SUMMARY", "summary", nil},
 			}, "no such APIs are open to you")
 		}),
 	}

@@ -106,7 +106,11 @@ func (s *site) writeWSO2Export() []string {
 		archive := zip.NewWriter(f)
 		entry, err := archive.Create(p[0] + "-" + p[1] + "/api.yaml")
 		require.NoError(t, err)
-		fmt.Fprintf(entry, wso2Project, p[0], p[1], p[2], s.backends.Replace(p[3]))
+		project := wso2Project
+		if p[1] == "1.0.0" { // its subscribers must come along all the same
+			project = strings.Replace(project, "PUBLISHED", "DEPRECATED", 1)
+		}
+		fmt.Fprintf(entry, project, p[0], p[1], p[2], s.backends.Replace(p[3]))
 		require.NoError(t, archive.Close())
 		require.NoError(t, f.Close())
 	}
@@ -206,6 +210,7 @@ func TestWSO2sImportGivesNothingToOtherRecordsOfTheSameName(t *testing.T) {
 		{"DELETE /orders/1.0.0/order/7", "till-test", "orders /api/order/7"},
 	}, s.requestWSO2Tokens(), s.withToken)
 	expectFields(t, s.admin, "apis/Stock", "!backend\"")
+	assert.Equal(t, 1, strings.Count(s.admin.Expect(200, "GET", "/admin/v1/apis", nil).Body, `"deprecated":true`))
 	expectFields(t, s.admin, "subscriptions", `!"Stock"`, `!"ours"`)
 }
 

@@ -98,6 +98,9 @@ func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, err
 	creation.Path = cmp.Or(r.path, creation.Path)
 	// A hash fits into a URL, and keeps people's names out of logs.
 	creation.Query = url.Values{"once": {fmt.Sprintf("%x", sha256.Sum256([]byte(cmp.Or(id, r.origin, r.Name))))}}
+	if r.Kind == KindSubscription { // it is no new subscriber
+		creation.Query.Set("ignore_deprecation", "true")
+	}
 	answer, err := m.Send(ctx, creation)
 	if refusal, ok := errors.AsType[*admin.Error](err); !ok || refusal.Problem.Code != "exists" || refusal.Problem.Field != "once" {
 		return answer, err
@@ -106,9 +109,9 @@ func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, err
 		return nil, cmp.Or(errFind, err)
 	}
 	if m.mayRecreate(r) {
-		creation.Query = nil
+		creation.Query.Del("once")
 		if r.Kind == KindProvider {
-			creation.Query = url.Values{"ignore_bin": {"true"}}
+			creation.Query.Set("ignore_bin", "true")
 		}
 		return m.Send(ctx, creation)
 	}

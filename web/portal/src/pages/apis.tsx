@@ -9,6 +9,7 @@ import { BinLink } from '../parts/bin'
 import { APIUsage } from '../parts/calls'
 import { alternativesOf, entryPage } from '../parts/catalogue'
 import { Decisions } from '../parts/decisions'
+import { Deprecate, DeprecatedBadge, DeprecationNotice } from '../parts/deprecation'
 import { methods, useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
@@ -51,7 +52,7 @@ const All = () => {
         { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
         { head: t('managers.title'), cell: (a) => <Managers of={a} /> },
         { head: t('subs.policy'), cell: (a) => <Policy of={a} /> },
-        { head: t('common.status'), cell: (a) => <><State on={a.enabled} /><Unconfirmed of={a} /></> },
+        { head: t('common.status'), cell: (a) => <><State on={a.enabled} /><Unconfirmed of={a} /><DeprecatedBadge of={a} /></> },
       ]} />
       <BinLink kind="api" />
       {admin && <Group gap="xs"><Text size="sm" c="dimmed">{t('apis.others')}</Text><Anchor component={Link} href="/users" size="sm">{t('users.title')}</Anchor></Group>}
@@ -90,13 +91,14 @@ const One = ({ id }: { id: string }) => {
         {developer && a.enabled && !a.unconfirmed && <Button component={Link} href={entryPage(name)} variant="light">{t('catalogue.view')}</Button>}
         {owns(a) && <>
           <NewVersion of={a} />
+          <Deprecate of={a} />
           <Toggle enabled={a.enabled} title={name} changes={lists} set={(enabled) => call('patch', '/admin/v1/apis/{id}', { path, body: { enabled } })}
             text={<>{t('apis.delete_help')}<AccessPreview of={['disable', id]} ask={() => tryCall('patch', '/admin/v1/apis/{id}', { path, body: { enabled: false } })} /></>} />
           <Delete toBin back={apiList} title={name} word={name} changes={['apis', 'subscriptions']} act={() => call('delete', '/admin/v1/apis/{id}', { path })}
             text={<>{t('apis.delete_help')}<AccessPreview of={['delete', id]} ask={() => tryCall('delete', '/admin/v1/apis/{id}', { path })} /></>} />
         </>}
       </>}
-      notices={<Confirmation id={id} isOwner={owns(a)} />}
+      notices={<><DeprecationNotice of={a} /><Confirmation id={id} isOwner={owns(a)} /></>}
       facts={[
         [t('apis.address'), a.address], [t('apis.backend_url'), a.backend], [t('apis.sandbox_backend'), a.sandbox_backend],
         [t('apis.context'), a.context], [t('cluster.version'), a.version], [t('catalogue.audience'), a.audience?.join(', ')],
@@ -120,7 +122,7 @@ const One = ({ id }: { id: string }) => {
       ]}
     >
       {owns(a) && <WaitingNotice api={name} />}
-      {isMCP ? <Setup api={a} /> : a.enabled && !a.unconfirmed && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(name)}&key`} />}
+      {isMCP ? <Setup api={a} /> : a.enabled && !a.unconfirmed && !a.deprecated && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(name)}&key`} />}
     </RecordPage>
   )
 }

@@ -3,6 +3,7 @@ import { Fragment, useState } from 'react'
 import { Link, useSearch } from 'wouter'
 import { call, save } from '../api/client'
 import { entryPage, useEntry, type EntryPage } from '../parts/catalogue'
+import { DeprecatedBadge, DeprecationNotice } from '../parts/deprecation'
 import { idOf } from '../parts/mapping'
 import { Markdown, OutsideLink } from '../parts/markdown'
 import { Copyable, Empty, Failure, Listing, Loading, Page, Rows, Section, useAct, type Back } from '../parts/parts'
@@ -30,7 +31,7 @@ const All = () => {
   return (
     <Page title={t('catalogue.title')} intro={t('catalogue.intro')}>
       <Listing of={['apis', 'catalogue', 'list']} ask={(page, signal) => call('get', '/devportal/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={empty} columns={[
-        { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor>{a.summary && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.summary}</Text>}</div> },
+        { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor><DeprecatedBadge of={a} />{a.summary && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.summary}</Text>}</div> },
         { head: t('cluster.version'), cell: (a) => a.version ?? '' },
         { head: t('apis.address'), cell: (a) => a.address ?? (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '–')) },
         { head: t('subs.policy'), cell: (a) => t(`subs.short.${a.self_service ? a.subscription : 'approval'}`) },
@@ -72,9 +73,10 @@ const One = ({ name, wantsKey, application }: { name: string; wantsKey: boolean;
   if (entry.isPending) return <Loading />
   const api = entry.data
   if (!api) return <Page title={name} back={back}>{entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}</Page>
-  const start = <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
+  const start = (!api.deprecated || api.subscription === 'open') && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
   return (
     <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} back={back} actions={start}>
+      <DeprecationNotice of={api} />
       {!admin && <OwnSubscriptions api={api.name} contact={contactOf(api)} />}
       <About api={api} />
       {(api.context || api.audience || api.address) && (

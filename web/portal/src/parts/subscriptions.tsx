@@ -7,6 +7,7 @@ import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
 import { entryPage } from './catalogue'
+import { DeprecatedBadge } from './deprecation'
 import { Danger, Empty, Failure, Rows, Section, useAct, type Column } from './parts'
 import { Receipt } from './receipt'
 
@@ -39,6 +40,7 @@ export const useStateColumns = (): Column<Subscription>[] => {
         {s.api_disabled && s.state === 'active'
           ? <Badge variant="light" color="gray" autoContrast>{t('subs.api_disabled')}</Badge>
           : <Badge variant="light" color={colours[s.state]} autoContrast>{t(`subs.state.${s.state}`)}</Badge>}
+        <DeprecatedBadge of={{ deprecated: s.api_deprecated, sunset_at: s.api_sunset_at }} />
         {s.effective_plan && s.state !== 'blocked' && <Text size="xs" c="dimmed">{t('plans.plan')}: {s.effective_plan.name}</Text>}
         {s.reason && <Text size="xs" maw={280} style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>{t('subs.declined_for', { reason: s.reason })}</Text>}
         {s.role && <Text size="xs" c="dimmed">{t('subs.by_role', { role: s.role })}</Text>}

@@ -1,0 +1,173 @@
+package accountmail
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+const (
+	kindDeprecated = "api_deprecated"
+	kindSunset     = "api_sunset"
+)
+
+// maxQueuedForNews keeps the mails to an API's subscribers from filling the queue, in which a password reset would then wait.
+const maxQueuedForNews = 20
+
+// newDeprecationAlert returns an alert if the write deprecates an API, or gives it another sunset.
+func (s *Service) newDeprecationAlert(v *state.View, next *state.API) *Alert {
+	if !next.IsDeprecated() || !s.IsOn(v, next.GetTenant()) {
+		return nil
+	}
+
+	old, err := v.API(next.GetTenant(), next.GetName())
+	if err != nil { // a new API has nobody to tell
+		return nil
+	}
+	if old.IsDeprecated() && old.GetSunsetAt() == next.GetSunsetAt() {
+		return nil
+	}
+	return &Alert{view: v, deprecated: next}
+}
+
+// tellSubscribers sends the mails about deprecations until ctx is done. It runs apart from the writes, because an API may have
+// thousands of subscribers.
+func (s *Service) tellSubscribers(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case api := <-s.deprecations:
+			if err := s.tellSubscribersOf(ctx, api); err != nil && ctx.Err() == nil {
+				s.cfg.Log.Warn("not all subscribers were told of a deprecation", "tenant", api.GetTenant(), "api", api.GetName(), "err", err)
+			}
+		}
+	}
+}
+
+func (s *Service) tellSubscribersOf(ctx context.Context, api *state.API) error {
+	v, err := s.cfg.View(ctx, state.Stale)
+	if err != nil {
+		return err
+	}
+	issuer, err := s.cfg.Issuer(v, api.GetTenant())
+	if err != nil {
+		return err
+	}
+	successor, err := v.SuccessorOf(api)
+	if err != nil {
+		return err
+	}
+	readers, err := findSubscribedTeams(v, api, successor)
+	if err != nil {
+		return err
+	}
+
+	news := draft{kind: kindDeprecated, tenant: api.GetTenant(), issuer: issuer, api: api.GetName()}
+	news.link = oauth.EndpointURL(issuer, s.cfg.PortalPath) + "/catalogue?api=" + url.QueryEscape(api.GetName())
+	if api.GetSunsetAt() != 0 {
+		news.kind = kindSunset
+		news.time = time.Unix(api.GetSunsetAt(), 0)
+	}
+
+	for _, r := range readers {
+		if err := s.awaitRoom(ctx); err != nil {
+			return err
+		}
+		if s.countOnNode(s.cfg.Now(), r.user, kindDeprecated+" "+api.GetName(), r.user.GetEmail()) != nil {
+			continue
+		}
+
+		mail := news
+		mail.to = r.user.GetEmail()
+		mail.language = languageOf(ctx, r.user)
+		if r.knowsSuccessor {
+			mail.successor = successor.GetName()
+		}
+		s.cfg.Mailer.Enqueue(s.compose(mail))
+	}
+	return nil
+}
+
+func (s *Service) awaitRoom(ctx context.Context) error {
+	for s.cfg.Mailer.Stats().Queued >= maxQueuedForNews {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+// reader is somebody who gets a mail about a deprecation.
+type reader struct {
+	user           *state.User
+	knowsSuccessor bool // it is not hidden from her
+}
+
+// findSubscribedTeams returns the owners and team members of the applications that are subscribed to an API, each once. successor
+// may be nil. It reads all of the tenant's users.
+func findSubscribedTeams(v *state.View, api, successor *state.API) (readers []reader, err error) {
+	tenant := api.GetTenant()
+	active, _, err := v.FindSubscriptions(tenant, api.GetName(), "", state.Query{Limit: math.MaxInt}, (*state.Subscription).IsActive)
+	if err != nil {
+		return nil, err
+	}
+
+	// Both have owners and groups in the form of API.owner.
+	subscribed, movedOn := map[string]bool{}, map[string]bool{}
+	for _, s := range active {
+		sharedBy, id := subscription.ApplicationIn(s.GetHolder())
+		if id == "" || sharedBy != "" {
+			continue
+		}
+		app, err := v.Application(tenant, id)
+		if errors.Is(err, state.ErrNotFound) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		hasSuccessor := v.SubscriptionRule(tenant, successor.GetName(), s.GetHolder()) != nil
+		for _, name := range asOwners(app.GetOwner(), app.GetGroups()) {
+			subscribed[name] = true
+			movedOn[name] = movedOn[name] || hasSuccessor
+		}
+	}
+
+	for query := (state.UserQuery{Query: state.Query{Limit: 500}}); len(subscribed) > 0; {
+		page, next, err := v.FindUsers(tenant, query)
+		for _, user := range page {
+			names := asOwners(user.GetId(), user.GetGroups())
+			isIn := func(set map[string]bool) bool {
+				return slices.ContainsFunc(names, func(name string) bool { return set[name] })
+			}
+			if isIn(subscribed) && v.IsActive(user) && identity.FoldAddress(user.GetEmail()) != "" {
+				readers = append(readers, reader{user, !successor.IsHidden() || isIn(movedOn)})
+			}
+		}
+		if err != nil || next == "" {
+			return readers, err
+		}
+		query.After = next
+	}
+	return nil, nil
+}
+
+func asOwners(user string, groups []string) []string {
+	names := []string{user}
+	for _, group := range groups {
+		names = append(names, state.GroupOwner+group)
+	}
+	return names
+}

@@ -1,0 +1,72 @@
+import { Alert, Anchor, Badge, Button, Group, Stack, Text, TextInput } from '@mantine/core'
+import { useState } from 'react'
+import { Link } from 'wouter'
+import { call } from '../api/client'
+import { moment, useText } from '../text/text'
+import { entryPage } from './catalogue'
+import { useForm } from './form'
+import { idOf } from './mapping'
+import { Dialog, Failure, Submit, useAct } from './parts'
+import { localTime, secondsOf } from './time'
+
+type Retiring = { deprecated?: boolean; sunset_at?: number }
+
+const hasEnded = (of: Retiring) => of.sunset_at !== undefined && of.sunset_at * 1000 <= Date.now()
+
+/** DeprecatedBadge marks an API that is being retired. */
+export const DeprecatedBadge = ({ of }: { of: Retiring }) => {
+  const t = useText()
+  if (!of.deprecated) return null
+  const label = hasEnded(of) ? 'sunset.retired' : of.sunset_at ? 'sunset.ends' : 'sunset.deprecated'
+  return <Badge variant="light" color={hasEnded(of) ? 'gray' : 'orange'} autoContrast ml="xs">{t(label, { time: moment(t, of.sunset_at) })}</Badge>
+}
+
+/** DeprecationNotice says what a deprecation means for the API's callers, and where they can go. */
+export const DeprecationNotice = ({ of }: { of: Retiring & { successor?: string } }) => {
+  const t = useText()
+  if (!of.deprecated) return null
+  const text = hasEnded(of) ? 'sunset.notice_retired' : of.sunset_at ? 'sunset.notice_ends' : 'sunset.notice'
+  return (
+    <Alert color="orange" variant="light" role="status">
+      {t(text, { time: moment(t, of.sunset_at) })}
+      {of.successor && <> {t('sunset.successor')} <Anchor component={Link} href={entryPage(of.successor)} size="sm" underline="always">{of.successor}</Anchor></>}
+    </Alert>
+  )
+}
+
+/** Deprecate is the button with which an API's owner deprecates it, moves its sunset, or takes both back. */
+export const Deprecate = ({ of }: { of: Retiring & { name: string } }) => {
+  const t = useText()
+  const [isOpen, setOpen] = useState(false)
+  return (
+    <>
+      <Button variant="default" onClick={() => setOpen(true)}>{t(of.deprecated ? 'sunset.change' : 'sunset.deprecate')}</Button>
+      {isOpen && <DeprecateDialog of={of} onClose={() => setOpen(false)} />}
+    </>
+  )
+}
+
+const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onClose: () => void }) => {
+  const t = useText()
+  const stored = of.sunset_at ? localTime(of.sunset_at) : ''
+  const form = useForm({ sunset_at: stored })
+  const patch = (body: Record<string, unknown>) => call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(of.name) }, body })
+
+  const sunset = form.values.sunset_at === stored ? undefined : secondsOf(form.values.sunset_at) || null // the input has no seconds
+  const save = useAct(() => patch({ deprecated: true, sunset_at: sunset }), ['apis'], onClose)
+  const undo = useAct(() => patch({ deprecated: false, sunset_at: null }), ['apis'], onClose)
+  return (
+    <Dialog opened title={of.name} onClose={onClose}>
+      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+        <Stack>
+          <Text size="sm">{t('sunset.help')}</Text>
+          <TextInput label={t('sunset.time')} description={t('sunset.time_help')} type="datetime-local" max="9999-12-30T23:59" data-autofocus
+            {...form.text('sunset_at')} />
+          <Submit error={form.rest} busy={save.isPending} label={of.deprecated ? undefined : t('sunset.deprecate')} />
+          <Failure error={undo.error} />
+          {of.deprecated && <Group><Button variant="default" loading={undo.isPending} onClick={() => undo.mutate(undefined)}>{t('sunset.undo')}</Button></Group>}
+        </Stack>
+      </form>
+    </Dialog>
+  )
+}
