@@ -30,8 +30,8 @@ export type Options<O> = {
   /** the ETag that a change is based on */
   match?: string
   signal?: AbortSignal
-  /** the user has already seen who loses an API by this write */
-  reviewed?: boolean
+  /** ask the user also if callers gain an API by this write, or if it disables or blocks */
+  asksAlways?: boolean
 }
 
 /** Problem is an API error (RFC 9457), with the message to show and the field that caused it. */
@@ -95,14 +95,14 @@ export const onEnd = (tell: () => void) => (ended = tell)
 export const segmentOf = (value: string) =>
   /^https:\/\/[!-~]+$/.test(value) ? `~${btoa(value).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}` : encodeURIComponent(value)
 
-export type Review = (method: string, path: string, o: { query?: object; body?: unknown }) => Promise<void>
+export type Review = (method: string, path: string, o: { query?: object; body?: unknown; asksAlways?: boolean }) => Promise<void>
 let review: Review | undefined
 /** onWrite registers a callback that runs before each write, and can stop it by throwing. */
 export const onWrite = (check: Review | undefined) => void (review = check)
 
 /** call sends an API request. It throws a Problem on failure. */
 export const call = async <P extends keyof paths, M extends Method>(method: M, path: P, o: Options<Operation<P, M>> = {}): Promise<Answer<Operation<P, M>>> => {
-  if (method !== 'get' && !o.reviewed) await review?.(method, path, o as Parameters<Review>[2])
+  if (method !== 'get') await review?.(method, path, o as Parameters<Review>[2])
   const params = (o.path ?? {}) as Record<string, string>
   let at = (path as string).replace(/\{(\w+)\}/g, (_, name: string) => segmentOf(params[name] ?? ''))
   const query = new URLSearchParams()

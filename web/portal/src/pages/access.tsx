@@ -4,7 +4,7 @@ import { useState } from 'react'
 import { Route, Switch as Routes } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { AccessPreview, tryCall, useAccessCheck } from '../parts/access-changes'
+import { AccessPreview, tryCall } from '../parts/access-changes'
 import { RulesInput, rulesOf, rulesToRows } from '../parts/claim-rules'
 import { sure, useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
@@ -148,13 +148,11 @@ const Scope = ({ now, done }: { now?: Schemas['Scope']; done?: () => void }) => 
   const form = useForm({ name: now?.name ?? '', api: now?.api ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [], assigned_only: now?.assigned_only ?? false, audiences: now?.audiences ?? [], claim_rules: rulesToRows(now?.claim_rules) })
   const { name, ...rest } = form.values
   const bodyOf = (v: typeof form.values) => ({ ...v, api: v.api || undefined, claim_rules: rulesOf(t, v.claim_rules) })
-  const access = useAccessCheck(Boolean(now))
   const save = useAct(async () => (now
-    ? access.write('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: form.patch(bodyOf) })
-    : access.write('post', '/admin/v1/scopes', { body: bodyOf(form.values) })), lists, done)
+    ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: form.patch(bodyOf), asksAlways: true })
+    : call('post', '/admin/v1/scopes', { body: bodyOf(form.values) })), lists, done)
   return (
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-      {access.dialog}
       <Stack>
         {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
         {(admin || !now) && <Picker of="apis" label={t('access.api')} description={t(admin ? 'access.api_help_admin' : 'access.api_help')} required={!admin} {...form.pick('api')} />}

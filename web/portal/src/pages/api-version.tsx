@@ -1,8 +1,8 @@
 import { Button, Stack, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
 import { useLocation } from 'wouter'
+import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { useAccessCheck } from '../parts/access-changes'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { Dialog, Submit, useAct } from '../parts/parts'
@@ -41,7 +41,6 @@ const suggest = (of: API, version: string) => {
 const NewVersionDialog = ({ of, onClose }: { of: API; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const access = useAccessCheck()
   const isMCP = of.kind === 'mcp'
   const form = useForm({ version: '', name: '', context: '', audience: '', backend: of.backend ?? '', sandbox_backend: of.sandbox_backend ?? '' })
   const { audience, context, ...values } = form.values
@@ -56,7 +55,7 @@ const NewVersionDialog = ({ of, onClose }: { of: API; onClose: () => void }) => 
 
   const body = isMCP ? { ...values, audience } : { ...values, context }
   const save = useAct(
-    () => access.write('post', '/admin/v1/apis/{id}/versions', { path: { id: idOf(of.name) }, body }),
+    () => call('post', '/admin/v1/apis/{id}/versions', { path: { id: idOf(of.name) }, body }),
     ['apis', 'subscriptions'],
     () => { onClose(); go(`/apis/${idOf(values.name)}`) },
   )
@@ -75,7 +74,6 @@ const NewVersionDialog = ({ of, onClose }: { of: API; onClose: () => void }) => 
           <Submit error={form.rest} busy={save.isPending} label={t('apis.new_version')} />
         </Stack>
       </form>
-      {access.dialog}
     </Dialog>
   )
 }

@@ -4,7 +4,7 @@ import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
-import { AccessPreview, tryCall, useAccessCheck } from '../parts/access-changes'
+import { AccessPreview, tryCall } from '../parts/access-changes'
 import { BinLink } from '../parts/bin'
 import { APIUsage } from '../parts/calls'
 import { alternativesOf, entryPage } from '../parts/catalogue'
@@ -156,7 +156,6 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const t = useText()
   const [, go] = useLocation()
   const isOwner = useOwns()(now) || !exists
-  const access = useAccessCheck(exists)
   const form = useForm({
     ...accessOf(now), access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
@@ -189,8 +188,8 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   })
   const save = useAct(
     async () => {
-      if (!exists) return access.write('post', '/admin/v1/apis', { body: bodyOf(v) })
-      return access.write('patch', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) })
+      if (!exists) return call('post', '/admin/v1/apis', { body: bodyOf(v) })
+      return call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf), asksAlways: true })
     },
     lists,
     () => exists || go(`/apis/${idOf(v.name)}`),
@@ -270,7 +269,6 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
         </>}
         {isOwner && <Submit error={form.rest ?? (isElsewhere && save.error)} busy={save.isPending} />}
       </OwnerOnly>
-      {access.dialog}
     </form>
   )
 }

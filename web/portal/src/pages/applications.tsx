@@ -195,7 +195,8 @@ const Ours = ({ a }: { a: Application }) => {
           <Danger plain label={t('revoke.these')} title={a.name} text={t('apps.revoke_all_help')} act={revoke} changes={lists} />
         )}
         {admin && (
-          <Toggle enabled={a.enabled !== false} title={a.name} text={t('apps.disable_help')} changes={lists}
+          <Toggle enabled={a.enabled !== false} title={a.name} changes={lists}
+            text={<>{t('apps.disable_help')}<AccessPreview of={['disable application', id]} ask={() => tryCall('patch', '/devportal/v1/applications/{id}', { path: { id }, body: { enabled: false } })} /></>}
             set={(enabled) => call('patch', '/devportal/v1/applications/{id}', { path: { id }, body: { enabled } })} />
         )}
         <Delete toBin back={back} title={a.name} word={a.name} changes={lists}

@@ -1,7 +1,6 @@
 import { Button, Group, Stack } from '@mantine/core'
 import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
-import { useAccessCheck } from '../parts/access-changes'
 import { listBin, type BinEntry, type BinKind } from '../parts/bin'
 import { idOf } from '../parts/mapping'
 import { Danger, Failure, Listing, Page, Section, useAct } from '../parts/parts'
@@ -54,10 +53,8 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
   const [, go] = useLocation()
   const { of, record } = homes[entry.kind]
   const path = { id: idOf(entry.id) }
-  const access = useAccessCheck()
   const undelete = useAct(async () => {
-    const send = entry.kind === 'api' ? access.write : call // even a disabled API restricts its audiences
-    await send('post', `${record}/undelete`, { path })
+    await call('post', `${record}/undelete`, { path })
     go(kinds[of].page(entry.id)) // where it can be checked and enabled
   }, ['everything'], undefined, 'bin.undeleted')
   return (
@@ -69,7 +66,6 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
           changes={['bin']} act={() => call('delete', record, { path, query: { purge: true } })} />
       </Group>
       <Failure error={undelete.error} />
-      {access.dialog}
     </Stack>
   )
 }

@@ -124,7 +124,8 @@ const One = ({ id }: { id: string }) => {
       title={title} back={back} state={<State on={c.enabled} />}
       actions={<>
         <RevokeThese of={{ client_id: c.client_id }} />
-        <Toggle enabled={c.enabled} title={title} text={t('clients.disable_help')} changes={lists}
+        <Toggle enabled={c.enabled} title={title} changes={lists}
+          text={<>{t('clients.disable_help')}<AccessPreview of={['disable client', path]} ask={() => tryCall('patch', '/admin/v1/clients/{id}', { path, body: { enabled: false } })} /></>}
           set={(enabled) => call('patch', '/admin/v1/clients/{id}', { path, body: { enabled } })} />
         <Delete toBin={!c.self_registered && !byDocument} back={back} title={title} word={c.client_id} changes={lists}
           text={<>{t('clients.delete_help')}<AccessPreview of={['delete client', path]} ask={() => tryCall('delete', '/admin/v1/clients/{id}', { path })} /></>}

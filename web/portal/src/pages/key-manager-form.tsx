@@ -3,7 +3,6 @@ import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
 import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
-import { useAccessCheck } from '../parts/access-changes'
 import { ClaimsTrial } from '../parts/claims'
 import { Fields, type Field, type Values } from '../parts/fields'
 import { sure, useForm } from '../parts/form'
@@ -89,13 +88,12 @@ export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
   const t = useText()
   const form = useForm(valuesOf(now))
   const question = useQuestion()
-  const access = useAccessCheck(true)
   const save = useAct(async (query: Sure) => {
     const body = form.patch((v) => bodyOf(v, now))
     if (namingClaims.some((member) => member in body) && !query.confirm_lockout) {
       await question.ask({ title: t('managers.claims_change'), body: <Text>{t('managers.claims_warning')}</Text>, label: t('managers.claims_change') })
     }
-    return access.write('patch', '/admin/v1/key-managers/{id}', { path: { id: idOf(form.values.name) }, query, body })
+    return call('patch', '/admin/v1/key-managers/{id}', { path: { id: idOf(form.values.name) }, query, body, asksAlways: true })
   }, ['managers'])
   const again = sure(save.error)
   return (
@@ -115,7 +113,6 @@ export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
         </Stack>
       </Box>
       {question.dialog}
-      {access.dialog}
     </form>
   )
 }

@@ -4,7 +4,6 @@ import { useContext, useState } from 'react'
 import { Link, useLocation } from 'wouter'
 import { base, call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
-import { useAccessCheck } from '../parts/access-changes'
 import { useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { findMissing, MissingNames, replaceWord } from '../parts/missing'
@@ -44,7 +43,6 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const { admin } = useRights()
   const [, go] = useLocation()
   const isOwner = useOwns()(now ?? {}) || !now
-  const access = useAccessCheck(Boolean(now))
   const paths = (now?.operations ?? []).filter((r) => r.path)
   const form = useForm({
     name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), open: false, documents: false,
@@ -71,8 +69,8 @@ export const MCPForm = ({ now }: { now?: API }) => {
       const missing = await findMissing('scopes', [...body.scopes, ...v.operations.flatMap((r) => words(r.scopes))])
       for (const { name } of missing.filter((m) => !m.similar)) await createScope(name, v.name)
       const at = { path: { id: idOf(v.name) } }
-      if (now) await access.write('patch', '/admin/v1/apis/{id}', { ...at, body: form.patch(bodyOf) })
-      else await (stored ? access.write('put', '/admin/v1/apis/{id}', { ...at, body }) : access.write('post', '/admin/v1/apis', { body }))
+      if (now) await call('patch', '/admin/v1/apis/{id}', { ...at, body: form.patch(bodyOf), asksAlways: true })
+      else await (stored ? call('put', '/admin/v1/apis/{id}', { ...at, body }) : call('post', '/admin/v1/apis', { body }))
       setStored(true)
       if (!admin) return
       if (v.documents) await call('patch', '/admin/v1/tenants/{id}', { path, body: { client_id_metadata_documents: 'all' } })
@@ -117,7 +115,6 @@ export const MCPForm = ({ now }: { now?: API }) => {
         </Section>
         {isOwner && <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />}
       </OwnerOnly>
-      {access.dialog}
     </form>
   )
 }

@@ -13,7 +13,7 @@ type Changes = Schemas['AccessChanges']
 type Args = Parameters<typeof call>
 
 const tryAny = async (...[method, path, o]: Args) => {
-  const answer: unknown = await call(method, path, { ...o, reviewed: true, query: { ...(o?.query as object | undefined), dry_run: true } } as never)
+  const answer: unknown = await call(method, path, { ...o, query: { ...(o?.query as object | undefined), dry_run: true } } as never)
   return (answer as Schemas['DryRunResult']).access_changes
 }
 
@@ -83,23 +83,6 @@ export const AccessPreview = ({ of, ask }: { of: unknown[]; ask: () => Promise<C
   )
 }
 
-/**
- * useAccessCheck returns `write`, which is `call`, but first asks the user if callers would lose an API. With `asksOnGain`, it also
- * asks if some would gain one. See useQuestion.
- */
-export const useAccessCheck = (asksOnGain = false) => {
-  const t = useText()
-  const { ask, dialog } = useQuestion()
-  const write = async (...args: Args) => {
-    const changes = await tryAny(...args)
-    const body = <AccessChanges of={changes} />
-    if (changes.loses.count) await ask({ title: t('managers.preview'), body, label: t('changes.save_anyway') })
-    else if (asksOnGain && changes.gains.count) await ask({ title: t('changes.who_gains'), body, label: t('changes.save_and_admit') })
-    return call(args[0], args[1], { ...args[2], reviewed: true } as never)
-  }
-  return { write: write as typeof call, dialog }
-}
-
 // The writes that can cost a caller an API. They are those with the parameter DryRun in docs/openapi.yaml.
 const costlyWrites = [
   /^\w+ \/admin\/v1\/(apis|subscriptions|scopes|key-managers)(\/\{id\})?$/,
@@ -123,10 +106,16 @@ export const LossQuestion = () => {
   const { ask, dialog } = useQuestion()
   useEffect(() => {
     onWrite(async (method, path, o) => {
-      if (!costlyWrites.some((form) => form.test(`${method} ${path}`)) || shutsOut(method, o.body)) return
+      if (!costlyWrites.some((form) => form.test(`${method} ${path}`)) || (o.query && 'dry_run' in o.query)) return
+      if (shutsOut(method, o.body) && !o.asksAlways) return
+
       const changes = await tryCall(method as Args[0], path as Args[1], o)
-      if (!changes.needs_confirmation || inDialogs.has(JSON.stringify(changes.loses))) return
-      await ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
+      const body = <AccessChanges of={changes} />
+      if (changes.loses.count || changes.needs_confirmation) {
+        if (!inDialogs.has(JSON.stringify(changes.loses))) await ask({ title: t('managers.preview'), body, label: t('changes.save_anyway') })
+      } else if (changes.gains.count && o.asksAlways) {
+        await ask({ title: t('changes.who_gains'), body, label: t('changes.save_and_admit') })
+      }
     })
     return () => onWrite(undefined)
   })

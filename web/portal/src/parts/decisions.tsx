@@ -4,7 +4,7 @@ import { useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
-import { AccessPreview, tryCall, useAccessCheck } from './access-changes'
+import { AccessPreview, tryCall } from './access-changes'
 import { SubscriptionUsage } from './calls'
 import { useForm } from './form'
 import { builtIn, idOf } from './mapping'
@@ -154,7 +154,6 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const path = { id: s.id }
   const title = `${nameOf(s)} · ${s.api}`
   const question = useQuestion()
-  const access = useAccessCheck()
   const mayNarrow = s.state === 'active' && s.key_type === 'PRODUCTION'
   const api = useQuery({
     queryKey: ['apis', 'of subscription', s.api], enabled: s.state !== 'blocked',
@@ -163,7 +162,7 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const hasSandbox = api?.sandbox
   const [choosing, setChoosing] = useState(false)
   const match = `"${s.generation}"` // a decision counts only for the version that the row shows
-  const patch = (body: Decision, query?: typeof withReceipt, send = call) => send('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match: body.state === 'blocked' ? undefined : match })
+  const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match: body.state === 'blocked' ? undefined : match })
   const decide = useAct((act: () => Promise<unknown>) => {
     report() // an earlier receipt may no longer be true
     return act()
@@ -180,7 +179,7 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const narrow = async () => report((await patch({ key_type: 'SANDBOX' }, withReceipt)) as Revocation)
   const setScopes = async (body: Decision) => {
     const isActive = s.state === 'active' // so it may lose something
-    const answer = await (isActive ? patch(body, withReceipt, access.write) : patch(body))
+    const answer = await (isActive ? patch(body, withReceipt) : patch(body))
     report(isActive ? (answer as Revocation) : undefined)
   }
   const [shown, setShown] = useState<'plan' | 'usage'>()
@@ -215,7 +214,6 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
       {shown === 'plan' && api && <ChoosePlan of={s} api={api} title={title} onClose={() => setShown(undefined)} />}
       {shown === 'usage' && <Usage of={s} title={title} onClose={() => setShown(undefined)} />}
       {choosing && api && <ChooseScopes of={s} api={api} title={title} decide={setScopes} onClose={() => setChoosing(false)} />}
-      {access.dialog}
     </>
   )
 }
@@ -227,11 +225,10 @@ const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: 
   const v = form.values
   const findOwn = finder((r) => call('get', '/admin/v1/apis', r), (a) => (owns(a) ? { value: a.name, name: a.name } : []))
   const isOurs = [builtIn, ''].includes(v.key_manager)
-  const access = useAccessCheck()
   const create = useAct(async () => {
     const who = v.kind === 'application' ? { application: v.application.trim() } : { client_id: v.client_id.trim(), key_manager: isOurs ? undefined : v.key_manager }
     const body = { api: v.api, ...who, ...(v.gives === 'blocked' ? { state: v.gives } : { key_type: v.gives }) }
-    const made = await access.write('post', '/admin/v1/subscriptions', { body, query: v.gives === 'blocked' ? withReceipt : undefined })
+    const made = await call('post', '/admin/v1/subscriptions', { body, ...(v.gives === 'blocked' && { query: withReceipt, asksAlways: true }) })
     report(v.gives === 'blocked' ? (made as Revocation) : undefined)
   }, subscriptionLists, onClose)
   const gives = [{ value: 'PRODUCTION', label: t('subs.keys.PRODUCTION') }, { value: 'SANDBOX', label: t('subs.keys.SANDBOX') }, { value: 'blocked', label: t('subs.gives_nothing') }]
@@ -256,7 +253,6 @@ const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: 
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>
       </form>
-      {access.dialog}
     </Dialog>
   )
 }
