@@ -184,8 +184,12 @@ func endsEarlier(old, next *state.API) bool {
 
 // lowersLimit reports whether a plan refuses calls that another has let through. nil stands for no limits.
 func lowersLimit(old, next *state.Plan) bool {
-	return isLower(old.GetRate(), next.GetRate()) || isLower(old.GetQuota(), next.GetQuota()) ||
-		isLower(old.GetModelTokens(), next.GetModelTokens())
+	for _, calls := range []*state.Limit{next.GetRate(), next.GetQuota()} {
+		if isLower(old.GetRate(), calls) && isLower(old.GetQuota(), calls) {
+			return true
+		}
+	}
+	return isLower(old.GetModelTokens(), next.GetModelTokens())
 }
 
 var secondsIn = map[string]int64{"second": 1, "minute": 60, "hour": 3600, "day": 86400, "month": 31 * 86400}

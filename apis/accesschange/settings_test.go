@@ -42,3 +42,11 @@ func TestALimitIsLowerIfItRefusesACallThatPassed(t *testing.T) {
 		assert.Equal(t, c.want, isLower(c.old, c.next), "from %v to %v", c.old, c.next)
 	}
 }
+
+func TestANewRateIsNoLossIfTheOldQuotaWasBelowIt(t *testing.T) {
+	free := &state.Plan{Quota: &state.Limit{Limit: 20, Per: "day"}}
+	gold := &state.Plan{Rate: &state.Limit{Limit: 100, Per: "second"}, Quota: &state.Limit{Limit: 100_000, Per: "day"}}
+	assert.False(t, lowersLimit(free, gold))
+	assert.True(t, lowersLimit(gold, free))
+	assert.True(t, lowersLimit(nil, gold))
+}

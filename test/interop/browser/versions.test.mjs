@@ -59,4 +59,30 @@ test('drafts and versions', async (t) => {
     await ada.tab('Subscriptions')
     await ada.row('demo').waitFor()
   })
+
+  await t.test('the old version gets a sunset, after a question that names its subscriber', async () => {
+    await pia.go('/apis/maps', 'maps')
+    await pia.button('Deprecate')
+    await pia.field('Sunset').fill('2099-01-31T12:00')
+    await pia.picture('versions-04-deprecate')
+    await pia.window.getByRole('dialog').getByRole('button', { name: 'Deprecate' }).click()
+
+    const question = pia.window.getByRole('dialog', { name: 'Who loses access?' })
+    await question.getByText('demo · maps: the API ends at its sunset').waitFor()
+    await pia.picture('versions-05-losses')
+    assert.equal((await admin('GET', '/apis/maps')).deprecated, undefined)
+    await question.getByRole('button', { name: 'Save and lock them out' }).click()
+    await pia.main.getByText(/It refuses every call from .*2099/).waitFor()
+
+    await ada.go('/catalogue?api=maps', 'maps')
+    await ada.main.getByRole('link', { name: 'maps-v2' }).waitFor()
+    await ada.picture('versions-06-catalogue')
+    assert.equal(await ada.main.getByRole('button', { name: 'Get a key' }).count(), 0)
+  })
+
+  await t.test('the deprecation is taken back', async () => {
+    await pia.button('Change the sunset')
+    await pia.confirm('Take the deprecation back')
+    assert.equal((await admin('GET', '/apis/maps')).sunset_at, undefined)
+  })
 })
