@@ -140,6 +140,8 @@ func TestChart(t *testing.T) {
 		"gateways.enabled=true": "set gateways.existingSecret",
 
 		"seal.keyFile=/a,seal.keyExec={/b}": "set only one",
+
+		"gateways.enabled=true,gateways.existingSecret=a,gateways.ingress.enabled=true": "set gateways.ingress.hosts",
 	} {
 		if _, err := render(chart, "--set", value); err == nil || !strings.Contains(strings.SplitN(err.Error(), "\n", 2)[1], want) {
 			t.Errorf("--set %s: got %v, want an error with %q", value, err, want)
@@ -192,5 +194,55 @@ func TestChartSelectsEachKindOfPod(t *testing.T) {
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("the objects select %q, want %q", got, want)
+	}
+}
+
+func TestChartOpensOnlyTheGatewaysProxy(t *testing.T) {
+	needPrograms(t, "helm")
+	renderGateways := func(args ...string) string {
+		t.Helper()
+		manifests, err := render("helm/keyraft", append(args, "--show-only", "templates/gateways.yaml")...)
+		check(t, err)
+		return manifests
+	}
+	wantRules := func(manifests, want string) {
+		t.Helper()
+		type rule struct {
+			Ports []struct{ Port string }
+			From  []struct {
+				Namespaces struct {
+					Labels struct{ Name string } `yaml:"matchLabels"`
+				} `yaml:"namespaceSelector"`
+			}
+		}
+		got := "no NetworkPolicy"
+		for _, object := range decodeAll[struct {
+			Kind string
+			Spec struct{ Ingress []rule }
+		}](t, manifests) {
+			if object.Kind == "NetworkPolicy" {
+				got = strings.NewReplacer("{", "", "}", "").Replace(fmt.Sprint(object.Spec.Ingress))
+			}
+		}
+		if got != want {
+			t.Errorf("the ports and who may reach them are %s, want %s", got, want)
+		}
+	}
+
+	all := renderGateways("--values", "testdata/all-values.yaml")
+	wantText(t, all, "kind: Ingress", `host: "*.mcp.example.com"`, "port: { name: proxy }", "proxy_listen: :8080", "trusted_hops: 2",
+		"backend-protocol: HTTPS", "shutdown_delay: 5s", "shutdown_timeout: 15s", "terminationGracePeriodSeconds: 30")
+	wantRules(all, "[[proxy] [ingress] [grpc-ext-authz validate] [envoy] [validate] [monitoring]]")
+	if strings.Contains(all, "preStop") {
+		t.Error("a sleep before shutdown_delay would take the time of the running calls")
+	}
+	wantText(t, renderGateways("--values", "testdata/all-values.yaml", "--set", "gateways.config.trusted_hops=3"), "trusted_hops: 3")
+
+	const least = "gateways.enabled=true,gateways.existingSecret=edge,networkPolicy.enabled=true"
+	wantRules(renderGateways("--set", least), "[]")
+	direct := renderGateways("--set", least+",gateways.config.proxy_listen=:8080")
+	wantRules(direct, "[[proxy] []]")
+	if strings.Contains(direct, "trusted_hops") {
+		t.Error("without an Ingress, the gateway believes its callers' X-Forwarded-For")
 	}
 }

@@ -13,6 +13,8 @@ ingress: { enabled: true, className: nginx, annotations: { a: b }, tlsSecret: pu
 networkPolicy:
   enabled: true
   opsFrom: [{ namespaceSelector: { matchLabels: { name: monitoring } } }]
+  gatewayChecksFrom: [{ namespaceSelector: { matchLabels: { name: envoy } } }]
+  gatewayProxyFrom: [{ namespaceSelector: { matchLabels: { name: ingress } } }]
 persistence: { size: 50Gi, storageClass: fast }
 antiAffinity: required
 resources: { requests: { cpu: 2 }, limits: { memory: 2Gi } }
@@ -36,6 +38,7 @@ gateways:
   enabled: true
   existingSecret: edge
   caSecret: certificate
+  ingress: { enabled: true, hosts: [api.example.com, "*.mcp.example.com"], className: nginx, annotations: { a: b }, tlsSecret: apis }
   config: { ext_authz_grpc_listen: ":9770", tls: { cert_file: /tls/tls.crt, key_file: /tls/tls.key } }
   podAnnotations: { a: b }
   topologySpreadConstraints: [{ maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule }]

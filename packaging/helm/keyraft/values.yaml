@@ -52,6 +52,14 @@ gateways:
   # Further gateway settings. A listener, such as 'proxy_listen: ":8080"', also becomes a port of the Service.
   config:
     log_format: json
+  # Leads to the gateways' reverse proxy. It switches that on at port 8080, and sets trusted_hops to 2: the controller and the gateway.
+  # Raise config.trusted_hops by one for each load balancer before the controller whose X-Forwarded-For that passes on.
+  ingress:
+    enabled: false
+    hosts: [] # such as [api.example.com]
+    className: ""
+    annotations: {} # beside those for ingress-nginx, which allow long calls and large bodies
+    tlsSecret: ""
   resources:
     requests:
       cpu: 100m
@@ -83,6 +91,7 @@ image:
 imagePullSecrets: []
 
 # Further settings of docs/reference/configuration.md, such as "proxy: {trusted: [10.0.0.0/8]}".
+# Nodes call a server in a private network, such as your Keycloak, only if outbound_allow has that network.
 # The chart sets the addresses, the data folder and the files of the Secrets itself.
 config:
   log_format: json
@@ -103,9 +112,14 @@ ingress:
   tlsSecret: ""
 
 networkPolicy:
-  enabled: false # lets only Keyraft's own pods reach the ports between nodes
-  # Who may reach the metrics, as NetworkPolicy peers. This port also serves pprof.
+  enabled: false # lets only Keyraft's own pods reach the ports between nodes, and closes those of the gateways
+  # The lists hold NetworkPolicy peers.
+  # Who may reach the metrics. Their port also serves pprof at a node, and /validate at a gateway.
   opsFrom: []
+  # Your proxies, which may ask the gateways at /validate or by ext_authz.
+  gatewayChecksFrom: []
+  # Who may reach the gateways' reverse proxy; if empty, everybody. Name the ingress controller, or other pods can claim any address.
+  gatewayProxyFrom: []
 
 # Kubernetes refuses a later change of these values. The guide shows how to enlarge the disks.
 persistence:
@@ -113,7 +127,7 @@ persistence:
   storageClass: "" # must be block storage; a node refuses a network file system
 
 drain:
-  # A stopping pod keeps serving this long, until the proxies have stopped sending requests to it.
+  # A stopping pod keeps serving this long, until the proxies have stopped sending requests to it. It is a gateway's shutdown_delay.
   delaySeconds: 5
   # Then it has this long to finish its requests and to transfer leadership.
   timeoutSeconds: 15

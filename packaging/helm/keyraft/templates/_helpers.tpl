@@ -77,11 +77,13 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
   "listen" ":9768"
   "credential_file" "/etc/keyraft/secret/credential"
   "cache_file" "/var/lib/keyraft/cache"
+  "shutdown_delay" (printf "%ds" (int .Values.drain.delaySeconds))
   "shutdown_timeout" (printf "%ds" (int .Values.drain.timeoutSeconds)) -}}
 {{- if $g.caSecret }}{{ $_ := set $own "cacert" "/etc/keyraft/ca/ca.crt" }}{{ end -}}
 {{- with $g.region | default .Values.region }}{{ $_ := set $own "region" . }}{{ end -}}
 {{- range concat (keys $own) (list "nodes" "name") -}}
 {{- if hasKey $g.config . }}{{ fail (printf "remove gateways.config.%s, because the chart decides this setting" .) }}{{ end -}}
 {{- end -}}
-{{- mergeOverwrite (deepCopy $g.config) $own | toYaml -}}
+{{- $defaults := ternary (dict "proxy_listen" ":8080" "trusted_hops" 2) (dict) $g.ingress.enabled -}}
+{{- mergeOverwrite $defaults (deepCopy $g.config) $own | toYaml -}}
 {{- end }}

@@ -72,6 +72,7 @@ spec:
             {{- range $port, $number := $ports }}
             - { name: {{ $port }}, containerPort: {{ $number }} }
             {{- end }}
+          {{- /* No preStop: during shutdown_delay, the gateway itself is not ready, serves, and closes the connections that it answers on. */}}
           livenessProbe:
             httpGet: { path: /livez, port: validate, scheme: {{ $scheme }} }
             timeoutSeconds: 5
@@ -107,4 +108,80 @@ spec:
         {{- with $g.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+{{- with $g.ingress }}
+{{- if .enabled }}
+{{- if not .hosts }}{{ fail "set gateways.ingress.hosts to the hosts of your APIs, such as [api.example.com]" }}{{ end }}
+{{- /* By default, ingress-nginx ends a call after 60 s of silence, refuses a body over 1 MiB, and holds an upload back until its end. */}}
+{{- $annotations := dict }}
+{{- range $key, $value := dict "backend-protocol" $scheme "proxy-read-timeout" "660" "proxy-body-size" "0" "proxy-request-buffering" "off" }}
+{{- $_ := set $annotations (print "nginx.ingress.kubernetes.io/" $key) $value }}
+{{- end }}
+---
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+{{ $metadata }}
+  annotations:
+    {{- mergeOverwrite $annotations .annotations | toYaml | nindent 4 }}
+spec:
+  {{- with .className }}
+  ingressClassName: {{ . | quote }}
+  {{- end }}
+  {{- if .tlsSecret }}
+  tls:
+    - hosts: {{ toJson .hosts }}
+      secretName: {{ .tlsSecret | quote }}
+  {{- end }}
+  rules:
+    {{- range .hosts }}
+    - host: {{ . | quote }}
+      http:
+        paths:
+          - path: /
+            pathType: Prefix
+            backend:
+              service:
+                name: {{ $name }}
+                port: { name: proxy }
+    {{- end }}
+{{- end }}
+{{- end }}
+{{- with .Values.networkPolicy }}
+{{- if .enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ $metadata }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- toYaml $selector | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    {{- if $ports.proxy }}
+    - ports: [{ port: proxy }]
+      {{- with .gatewayProxyFrom }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
+    {{- with .gatewayChecksFrom }}
+    - ports:
+        {{- range $port, $_ := omit $ports "proxy" }}
+        - { port: {{ $port }} }
+        {{- end }}
+      from:
+        {{- toYaml . | nindent 8 }}
+    {{- end }}
+    {{- with .opsFrom }}
+    - ports: [{ port: validate }]
+      from:
+        {{- toYaml . | nindent 8 }}
+    {{- end }}
+    {{- if $settings.gossip_addr }}
+    - from:
+        - podSelector: { matchLabels: {{ include "keyraft.selector" $ | fromYaml | toJson }} }
+        - podSelector: { matchLabels: {{ toJson $selector }} }
+    {{- end }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -7,7 +7,8 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "keyraft.labels" . | nindent 4 }}
-  {{- with .Values.ingress.annotations }}
+  {{- $defaults := ternary (dict) (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") (empty .Values.tls.existingSecret) }}
+  {{- with mergeOverwrite $defaults .Values.ingress.annotations }}
   annotations:
     {{- toYaml . | nindent 4 }}
   {{- end }}
