@@ -315,3 +315,16 @@ groups:
           summary: "Keyraft gateway {{ $labels.instance }} is not receiving updates"
           description: "The gateway's revocation data is {{ $value | humanizeDuration }} old. The gateway applies its fail_mode when the age reaches max_staleness."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftGatewayBehind.md
+
+      - alert: KeyraftBackendFailing
+        # Each gateway counts by itself, since one may be cut off from a backend that the others reach.
+        # The second condition keeps a few failures of a quiet API from firing.
+        expr: |
+          rate(keyraft_gateway_backend_failures_total[5m]) / rate(keyraft_gateway_backend_seconds_count[5m]) > 0.1
+            and increase(keyraft_gateway_backend_failures_total[5m]) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backend of the API {{ $labels.tenant }}/{{ $labels.api }} is failing"
+          description: "{{ $value | humanizePercentage }} of the calls that the gateway {{ $labels.instance }} passes to it get a 5xx, or no complete answer."
+          runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftBackendFailing.md

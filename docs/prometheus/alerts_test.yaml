@@ -409,3 +409,30 @@ tests:
           - {labels: '{alertname="KeyraftGatewayBehind", instance="open"}', value: 1}
           - {labels: '{alertname="KeyraftGatewayRefusing", instance="closed"}', value: 1}
           - {labels: '{alertname="KeyraftGatewayFailsOpen", instance="open"}', value: 1}
+
+  - name: one backend fails, and others only now and then
+    interval: 15s
+    input_series:
+      - {series: 'keyraft_gateway_backend_seconds_count{job="keyraft-gateway", instance="edge", tenant="default", api="down"}', values: '0+30x80'}
+      - {series: 'keyraft_gateway_backend_failures_total{job="keyraft-gateway", instance="edge", tenant="default", api="down"}', values: '0x8 0+30x71'}
+      - {series: 'keyraft_gateway_backend_seconds_count{job="keyraft-gateway", instance="edge", tenant="default", api="flaky"}', values: '0+30x80'}
+      - {series: 'keyraft_gateway_backend_failures_total{job="keyraft-gateway", instance="edge", tenant="default", api="flaky"}', values: '0+1x80'}
+      - {series: 'keyraft_gateway_backend_seconds_count{job="keyraft-gateway", instance="edge", tenant="default", api="quiet"}', values: '0x20 2x59'}
+      - {series: 'keyraft_gateway_backend_failures_total{job="keyraft-gateway", instance="edge", tenant="default", api="quiet"}', values: '0x20 2x59'}
+      - {series: 'keyraft_gateway_backend_seconds_count{job="keyraft-gateway", instance="edge", tenant="default", api="idle"}', values: '7x80'}
+      - {series: 'keyraft_gateway_backend_failures_total{job="keyraft-gateway", instance="edge", tenant="default", api="idle"}', values: '7x80'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 6m, exp_samples: []}
+      - expr: 'count by (alertname, api) (ALERTS)'
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="KeyraftBackendFailing", api="down"}', value: 1}
+    alert_rule_test:
+      - alertname: KeyraftBackendFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: keyraft-gateway, instance: edge, tenant: default, api: down}
+            exp_annotations:
+              summary: The backend of the API default/down is failing
+              description: 100% of the calls that the gateway edge passes to it get a 5xx, or no complete answer.
+              runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftBackendFailing.md
