@@ -134,6 +134,7 @@ nav:
   - Operate:
       - operate/deploy.md
       - operate/packages.md
+      - operate/gateways.md
       - operate/tls.md
       - operate/portal.md
       - operate/tenants.md
@@ -152,6 +153,7 @@ nav:
       - operate/load-test.md
       - Runbooks:
           - operate/runbooks/KeyraftApplySlow.md
+          - operate/runbooks/KeyraftBackendFailing.md
           - operate/runbooks/KeyraftCertificateExpires.md
           - operate/runbooks/KeyraftClockJump.md
           - operate/runbooks/KeyraftClockWrong.md

@@ -11,7 +11,7 @@ import (
 // client's method, Host and path, and lets a request pass only on 200. No path has another meaning on this
 // listener, because a 200 from /livez or /metrics would let a client pass.
 func (s *Server) handleExtAuthz(c *fasthttp.RequestCtx) {
-	var in inputs
+	in := inputs{outcome: s.beginCheck(viaExtAuthz)}
 	s.readHeaders(c, &in)
 	target := removePrefix(string(c.Request.Header.RequestURI()), s.cfg.ExtAuthzPrefix)
 	// Envoy does not set X-Forwarded-Method, -Uri and -Host, so such headers come from the client.

@@ -59,19 +59,23 @@ func (s *Server) newGRPCServer() *grpc.Server {
 // a normal response, never as an error. With failure_mode_allow, Envoy would let the request pass after an
 // error.
 func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckRequest) (*authv3.CheckResponse, error) {
-	in := inputs{canRemove: true}
+	in := inputs{canRemove: true, outcome: a.server.beginCheck(viaGRPC)}
 	defer a.server.startGRPCSpan(ctx, check.GetAttributes().GetRequest().GetHttp(), &in).End()
 	if proxy, ok := peer.FromContext(ctx); ok {
 		in.proxy = proxy.Addr
 	}
 	a.server.readCheck(check.GetAttributes(), &in)
 	if metadata := a.server.findMetadata(&in); metadata != nil {
+		a.server.recordCall(&in, metadata.Status)
 		return buildDenied(asDirectResponse(metadata)), nil
 	}
 	who, refused := a.server.decide(&in, nil)
 	if refused != nil {
-		return buildDenied(a.server.buildRefusal(&in, refused)), nil
+		response := a.server.buildRefusal(&in, refused)
+		a.server.recordCall(&in, response.status)
+		return buildDenied(response), nil
 	}
+	a.server.recordCall(&in, http.StatusOK)
 	return buildOK(who, &in, check.GetAttributes().GetRequest().GetHttp()), nil
 }
 

@@ -51,7 +51,8 @@ type guard struct {
 	ended   bool // client must not be used any more
 	reading bool // a goroutine may be waiting for data from the client
 
-	upload atomic.Bool // a part of the request's body is still unread
+	upload         atomic.Bool // a part of the request's body is still unread
+	isUploadBroken atomic.Bool // the client has not sent it properly
 }
 
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
@@ -82,6 +83,12 @@ func (g *guard) cutAfter(phase context.Context) {
 }
 
 func (g *guard) isMCP() bool { return g.backend.route.API.MCP != nil }
+
+// isCut reports whether the gateway has ended the request.
+func (g *guard) isCut() bool {
+	_, isCut := errors.AsType[*sdk.Refusal](context.Cause(g.ctx))
+	return isCut
+}
 
 // stop ends the request and waits for that.
 func (g *guard) stop(refused *sdk.Refusal) {
@@ -283,6 +290,8 @@ func (u *guardedUpload) Read(into []byte) (int, error) {
 	n, err := u.ReadCloser.Read(into)
 	if err == io.EOF {
 		u.guard.upload.Store(false)
+	} else if err != nil {
+		u.guard.isUploadBroken.Store(true)
 	}
 	if err != nil {
 		u.guard.setReading(false)

@@ -102,6 +102,9 @@ type inputs struct {
 	who       *sdk.Identity // once the request is accepted
 	isLogged  bool
 
+	hasChosenID bool // requestID may be logged
+	outcome     outcome
+
 	keys    keyHeaders
 	address addressSource
 

@@ -20,12 +20,14 @@ type metrics struct {
 	duration *prometheus.HistogramVec
 	accepted prometheus.Observer // the series of duration for accepted requests
 	refused  *prometheus.Desc
+	apis     *apiMetrics
 	status   func() sdk.Status
 }
 
-func newMetrics(status func() sdk.Status, more []prometheus.Collector) (*metrics, error) {
+func newMetrics(cfg *Config) (*metrics, error) {
 	m := &metrics{
-		status: status,
+		status: cfg.Status,
+		apis:   newAPIMetrics(cfg.FindAPI),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "keyraft_gateway_validate_seconds", Help: "Time to validate a token, by result.",
 			Buckets: []float64{1e-6, 5e-6, 2.5e-5, 1e-4, 2.5e-4, 1e-3, 5e-3, 2.5e-2, .1, .5, 2.5},
@@ -35,9 +37,10 @@ func newMetrics(status func() sdk.Status, more []prometheus.Collector) (*metrics
 	m.accepted = m.duration.WithLabelValues("accepted")
 	registry := prometheus.NewRegistry()
 	own := []prometheus.Collector{
-		m, m.duration, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		m, m.duration, m.apis, cfg.AccessLog.newDroppedMetric(),
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	}
-	for _, c := range append(own, more...) {
+	for _, c := range append(own, cfg.Collectors...) {
 		if err := registry.Register(c); err != nil {
 			return nil, fmt.Errorf("gateway: register metrics: %w", err)
 		}

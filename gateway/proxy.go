@@ -23,7 +23,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/keyraft/keyraft/gateway/modelusage"
-	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/tracing"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
@@ -82,6 +81,8 @@ type proxy struct {
 	open              atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
 	serving           context.Context // ends when the time for a drain is over
 	cutAll            context.CancelFunc
+	accepting         context.Context // ends when no new connection is wanted
+	stopAccepting     context.CancelFunc
 }
 
 func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
@@ -91,6 +92,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
 	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers(), bodies: &sync.Pool{New: func() any { return new(bytes.Buffer) }}}
 	p.serving, p.cutAll = context.WithCancel(context.Background())
+	p.accepting, p.stopAccepting = context.WithCancel(s.running)
 	p.router = cfg.Gateway.NewRouter(sdk.Backends{Allowed: cfg.AllowedBackends, Production: cfg.Backends, Sandbox: cfg.SandboxBackends})
 	p.keys, p.sandboxKeys = newKeyRing(cfg.Credentials, cfg.Backends), newKeyRing(cfg.SandboxCredentials, cfg.SandboxBackends)
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), routingHeaders, []string{
@@ -107,8 +109,9 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 		IdleConnTimeout: 4 * time.Second, // Node.js and uvicorn close idle connections after five seconds
 	}
 	p.http = &http.Server{
-		Handler: traceRequests(s.cfg.Tracer, p), ReadHeaderTimeout: readTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeader,
+		Handler: traceRequests(s.cfg.Tracer, p), ReadHeaderTimeout: readTimeout, IdleTimeout: s.cfg.IdleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
+		HTTP2:    &http.HTTP2Config{WriteByteTimeout: stalledConnection},
 	}
 	return p, nil
 }
@@ -118,7 +121,7 @@ func (s *Server) ServeProxy(ln net.Listener) error {
 	if s.proxy == nil {
 		return errors.New("gateway: Config.Proxy is not set")
 	}
-	if err := s.proxy.http.Serve(listen.Until(s.running, ln)); !errors.Is(err, http.ErrServerClosed) && s.running.Err() == nil {
+	if err := s.proxy.http.Serve(s.proxy.closeAfterDrain(ln)); !errors.Is(err, http.ErrServerClosed) && s.proxy.accepting.Err() == nil {
 		return fmt.Errorf("reverse proxy on %s: %w", ln.Addr(), err)
 	}
 	return nil
@@ -152,9 +155,13 @@ func (p *proxy) drain(ctx context.Context) {
 
 // ServeHTTP checks one request of a client and passes it on.
 func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	answer := p.beginAnswer(w, r)
+	defer answer.finish()
+	w = answer
+
 	// net/http reads the rest of a body before it sends a refusal, so every body needs this limit.
 	control := http.NewResponseController(w)
-	if r.Body != http.NoBody {
+	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
 	}
 	path := r.URL.EscapedPath()
@@ -167,6 +174,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	in := p.readRequest(r, route)
+	answer.describe(in)
 	if err != nil {
 		p.writeRefusal(w, in, asRefusal(err))
 		return
@@ -256,6 +264,9 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 	in.readQuery(r.URL.RawQuery)
 	if r.Method != strings.ToUpper(r.Method) { // a backend may take it for a method that this proxy treats with more care
 		in.problem = "the method must be in capital letters"
+	}
+	if !fitsHTTP1(r) {
+		in.problem = "the method, the host or the URL has a character that HTTP does not allow there; encode it"
 	}
 	if r.ContentLength != 0 { // it is no preflight
 		in.values[inRequestMethod] = ""
@@ -380,6 +391,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		if cut, ok := errors.AsType[*sdk.Refusal](context.Cause(guard.ctx)); ok {
 			p.server.logRefusal(in, cut)
 		}
+		if aborted {
+			in.outcome.noteAbort(r)
+		}
 		if aborted && !r.ProtoAtLeast(1, 1) {
 			resetConnection(guard.client)
 		}
@@ -387,6 +401,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	reverse := httputil.ReverseProxy{
 		Transport: guard.backend, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
 		ModifyResponse: func(response *http.Response) error {
+			in.outcome.noteAnswer(response.StatusCode)
 			replaceFigures(response, in)
 			addDeprecation(response, in)
 			if meter != nil {
@@ -425,6 +440,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			guard.watchRequest(pr.Out, who)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			in.outcome.noteNoAnswer(r, guard)
 			if r.ContentLength != 0 {
 				w.Header().Set("Connection", "close") // a part of the body may be unread
 			}
@@ -435,6 +451,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			p.writeBackendError(w, r, in, route, err)
 		},
 	}
+	in.outcome.sentAt = time.Now()
 	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
 	aborted = false
 	guard.endUpload(r.Body)

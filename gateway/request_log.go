@@ -3,7 +3,8 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"encoding/binary"
+	"encoding/hex"
 	"log/slog"
 	"math/rand/v2"
 	"strings"
@@ -19,16 +20,16 @@ const headerRequestID = "X-Request-Id"
 // logRefusal logs and reports a request's first refusal, and returns the request's ID.
 func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 	if in.isLogged {
-		return in.requestID
+		return in.chooseRequestID()
 	}
 	in.isLogged = true
-	if !refusals.IsRequestID(in.requestID) {
-		in.requestID = fmt.Sprintf("%016x", rand.Uint64())
-	}
+	in.chooseRequestID()
 	if in.who != nil {
 		refused = new(*refused) // it may be shared
 		refused.Tenant, refused.ClientID = in.who.Tenant, in.who.ClientID
 	}
+	in.outcome.refusal = refused
+	in.outcome.reason = refused.Reason
 	key, keyID := in.findKey()
 	r := refusals.Record{
 		RequestID: in.requestID, Tenant: refused.Tenant, Client: refused.ClientID, APIKey: keyID,
@@ -49,6 +50,21 @@ func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 	r.CleanAtGateway()
 	in.traceRefusal(&r)
 	s.refusals.Add(&r)
+	return in.requestID
+}
+
+// chooseRequestID returns the request's ID: that of the proxy or client, unless it is malformed or repeats a credential.
+func (in *inputs) chooseRequestID() string {
+	if in.hasChosenID {
+		return in.requestID
+	}
+	in.hasChosenID = true
+
+	if secrets := in.listSecrets(); !refusals.IsRequestID(in.requestID) || secrets.overlap(in.requestID) {
+		var random [8]byte
+		binary.BigEndian.PutUint64(random[:], rand.Uint64())
+		in.requestID = hex.EncodeToString(random[:])
+	}
 	return in.requestID
 }
 

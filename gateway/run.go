@@ -63,6 +63,13 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 			return err
 		}
 	}
+	var accessLog *AccessLog
+	if cfg.AccessLog != "" {
+		if accessLog, err = OpenAccessLog(cfg.AccessLog, p.Stdout, log); err != nil {
+			return config.NewError("access_log", err.Error(), "name a file in a folder that the gateway may write to, or stdout")
+		}
+		defer accessLog.Close()
+	}
 	srv, err := New(Config{
 		Check: g.Check, Status: g.Status, ReportRefusal: g.ReportRefusal, Logger: log,
 		ClientCertHeader: cfg.ClientCertHeader, TenantHeader: cfg.TenantHeader, ErrorProfile: cfg.ErrorProfile,
@@ -71,6 +78,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		TokenSource: g.TokenSource, APIHeaders: g.APIHeaders, BackendKeys: g.BackendKeys, WSO2BackendKeys: g.WSO2BackendKeys,
 		RequireAPI: len(cfg.Audience) == 0 && !cfg.AllowUnnamedAPI,
 		Metadata:   g.BuildMetadata, Proxy: proxy, Tracer: tracer,
+		FindAPI: g.FindAPI, AccessLog: accessLog, IdleTimeout: cfg.IdleTimeout,
 		Collectors: []prometheus.Collector{
 			process.NewBuildInfo(p.Version), process.CertificateMetrics{"api": process.ListenerExpires(serverConfig)},
 		},
@@ -82,7 +90,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		{"listen", cfg.Listen, serverConfig, srv.Serve},
 		{"ext_authz_listen", cfg.ExtAuthzListen, serverConfig, srv.ServeExtAuthz},
 		{"ext_authz_grpc_listen", cfg.ExtAuthzGRPCListen, nil, srv.ServeGRPC}, // gRPC does its own TLS handshake
-		{"proxy_listen", cfg.ProxyListen, serverConfig, srv.ServeProxy},
+		{"proxy_listen", cfg.ProxyListen, offerHTTP2(serverConfig), srv.ServeProxy},
 	}
 	failed := make(chan error, len(listeners)+1)
 	// The sync outlives ctx, because the requests that are being drained need current revocations.
@@ -106,6 +114,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	if err = startListeners(listeners, failed, p, log); err == nil {
 		select {
 		case <-ctx.Done():
+			srv.drainFor(cfg.ShutdownDelay, p.Hurry)
 		case err = <-failed:
 		}
 	}
@@ -213,9 +222,7 @@ func startListeners(listeners []listener, failed chan<- error, p process.Process
 		}
 		opened = append(opened, ln)
 	}
-	for i, l := range listeners {
-		go func() { failed <- l.serve(opened[i]) }()
-	}
+
 	var err error
 	if p.Terminal {
 		text := "The gateway is listening. It accepts tokens once it has reached a node; /readyz tells when."
@@ -225,6 +232,10 @@ func startListeners(listeners []listener, failed chan<- error, p process.Process
 		_, err = fmt.Fprintln(p.Stdout, text)
 	} else {
 		err = json.NewEncoder(p.Stdout).Encode(ready)
+	}
+
+	for i, l := range listeners { // only now, so that the ready line comes before those of the access log
+		go func() { failed <- l.serve(opened[i]) }()
 	}
 	if err != nil {
 		return fmt.Errorf("print the ready line: %w", err)

@@ -49,6 +49,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -60,16 +61,17 @@ import (
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/tracing"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // Limits per request and connection.
 const (
-	validateLimit = 5 * time.Second // an opaque token may need a node
-	readTimeout   = 10 * time.Second
-	idleTimeout   = 2 * time.Minute
-	maxHeader     = 32 << 10
-	maxBody       = 64 << 10 // a proxy that forgets to drop the body
-	maxConns      = 16384
+	validateLimit      = 5 * time.Second // an opaque token may need a node
+	readTimeout        = 10 * time.Second
+	defaultIdleTimeout = 11 * time.Minute // Google's load balancer keeps its connections for ten
+	maxHeader          = 32 << 10
+	maxBody            = 64 << 10 // a proxy that forgets to drop the body
+	maxConns           = 16384
 )
 
 // Config configures the server for a proxy's forward-auth requests. Check and Status are required.
@@ -112,6 +114,12 @@ type Config struct {
 	Metadata func(sdk.MetadataRequest) sdk.MetadataResponse
 	// ReportRefusal is the method of Gateway. If it is nil, refusals are only logged.
 	ReportRefusal func(requestID string, r sdk.Request, refusal *sdk.Refusal) (tenant string)
+	// FindAPI is the method of Gateway. If it is nil, the metrics and the access log name no API.
+	FindAPI func(tenant, name string) *match.API
+	// AccessLog, if set, gets a line for each call. The server does not close it.
+	AccessLog *AccessLog
+	// IdleTimeout is how long an HTTP connection may wait for its next request. The default is 11 minutes.
+	IdleTimeout time.Duration
 	// Proxy is needed only for ServeProxy.
 	Proxy *ProxyConfig
 	// Tracer, if set, records a span for each check and each proxied request.
@@ -131,6 +139,7 @@ type Server struct {
 	running  context.Context // ends when Shutdown is called
 	stop     context.CancelFunc
 
+	isDraining   atomic.Bool
 	certWarnings clientcert.Warnings
 }
 
@@ -144,31 +153,35 @@ func New(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("gateway: unknown error profile %q; use json, wso2 or none", cfg.ErrorProfile)
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	m, err := newMetrics(cfg.Status, cfg.Collectors)
+	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, defaultIdleTimeout)
+	m, err := newMetrics(&cfg)
 	if err != nil {
 		return nil, err
 	}
 	s := &Server{cfg: cfg, names: inputNames(&cfg), metrics: m, refusals: refusals.NewLog(cfg.Logger)}
+	s.running, s.stop = context.WithCancel(context.Background())
 	if cfg.Proxy != nil {
 		if s.proxy, err = newProxy(s, *cfg.Proxy); err != nil {
 			return nil, err
 		}
 	}
-	s.running, s.stop = context.WithCancel(context.Background())
-	s.http = s.newHTTPServer(s.route)
-	s.extAuthz = s.newHTTPServer(s.handleExtAuthz)
+	s.http = s.newHTTPServer(viaValidate, s.route)
+	s.extAuthz = s.newHTTPServer(viaExtAuthz, s.handleExtAuthz)
 	s.grpc = s.newGRPCServer()
 	return s, nil
 }
 
 // newHTTPServer returns an HTTP server that calls handle, and refuses a request if handle panics.
-func (s *Server) newHTTPServer(handle fasthttp.RequestHandler) *fasthttp.Server {
+func (s *Server) newHTTPServer(via string, handle fasthttp.RequestHandler) *fasthttp.Server {
 	serve := func(c *fasthttp.RequestCtx) {
 		defer func() {
 			if p := recover(); p != nil {
 				s.logPanic(p)
 				c.Response.Reset()
-				s.writeRefusal(c, &inputs{proxy: c.RemoteAddr()}, newInternalRefusal())
+				s.writeRefusal(c, &inputs{proxy: c.RemoteAddr(), outcome: s.beginCheck(via)}, newInternalRefusal())
+			}
+			if s.isDraining.Load() {
+				c.SetConnectionClose()
 			}
 		}()
 		handle(c)
@@ -177,14 +190,14 @@ func (s *Server) newHTTPServer(handle fasthttp.RequestHandler) *fasthttp.Server 
 		Handler:               serve,
 		ReadTimeout:           readTimeout,
 		WriteTimeout:          readTimeout,
-		IdleTimeout:           idleTimeout,
+		IdleTimeout:           s.cfg.IdleTimeout,
 		ReadBufferSize:        maxHeader,
 		MaxRequestBodySize:    maxBody,
 		Concurrency:           maxConns,
 		NoDefaultServerHeader: true,
 		CloseOnShutdown:       true,
 		Logger:                redactingLogger{s.cfg.Logger},
-		ErrorHandler:          s.handleReadError,
+		ErrorHandler:          func(c *fasthttp.RequestCtx, err error) { s.handleReadError(c, via, err) },
 
 		DisablePreParseMultipartForm: true, // a proxy may pass on the Content-Type without the body
 	}
@@ -284,14 +297,15 @@ func writeNotFound(c *fasthttp.RequestCtx) {
 
 // handleReadError responds to an HTTP request that could not be read. It sends 408 for a timeout, and denies
 // a malformed or oversized request.
-func (s *Server) handleReadError(c *fasthttp.RequestCtx, err error) {
+func (s *Server) handleReadError(c *fasthttp.RequestCtx, via string, err error) {
 	c.SetConnectionClose()
 	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
 		// There may have been no request, so this response must not look like a decision.
 		writeText(c, fasthttp.StatusRequestTimeout, "no request arrived in time\n")
 		return
 	}
-	s.writeRefusal(c, &inputs{proxy: c.RemoteAddr()}, newBadRequest("the request is not well-formed HTTP, or too large"))
+	in := &inputs{proxy: c.RemoteAddr(), outcome: s.beginCheck(via)}
+	s.writeRefusal(c, in, newBadRequest("the request is not well-formed HTTP, or too large"))
 }
 
 func (s *Server) handleStatus(c *fasthttp.RequestCtx) {
@@ -310,6 +324,8 @@ func (s *Server) handleStatus(c *fasthttp.RequestCtx) {
 func (s *Server) handleReady(c *fasthttp.RequestCtx) {
 	st := s.cfg.Status()
 	switch {
+	case s.isDraining.Load():
+		writeText(c, fasthttp.StatusServiceUnavailable, "not ready: the gateway is stopping\n")
 	case st.OutageTenants > 0 && string(c.QueryArgs().Peek("allow")) == "outage":
 		writeText(c, fasthttp.StatusOK, "ready for the tenants in outage mode\n")
 	case st.State == sdk.Starting:

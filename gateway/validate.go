@@ -10,7 +10,7 @@ import (
 
 // handleValidate handles /validate and the paths below countedPath. The proxy describes the client's request in X-Forwarded-* headers.
 func (s *Server) handleValidate(c *fasthttp.RequestCtx, path string) {
-	var in inputs
+	in := inputs{outcome: s.beginCheck(viaValidate)}
 	if mark, found := strings.CutPrefix(path, countedPath); found {
 		in.counted, in.isAtCounted = mark, true
 	}
@@ -78,6 +78,7 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	s.takeOtherKey(in, in.values[inURI], values)
 	if metadata := s.findMetadata(in); metadata != nil {
 		writeMetadata(c, metadata, accepted)
+		s.recordCall(in, accepted)
 		return
 	}
 	who, refused := s.decide(in, nil)
@@ -104,6 +105,7 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	}
 	c.Response.Header.Set("Cache-Control", "no-store")
 	c.SetStatusCode(accepted)
+	s.recordCall(in, accepted)
 }
 
 // setIdentityHeaders sets all identity headers of the response, even if empty.
@@ -130,4 +132,5 @@ func (s *Server) writeRefusal(c *fasthttp.RequestCtx, in *inputs, r *sdk.Refusal
 	}
 	c.SetStatusCode(response.status)
 	c.SetBody(response.body)
+	s.recordCall(in, response.status)
 }

@@ -138,3 +138,10 @@ func (r *Router) Unserved() (unknown, notAllowed []string) {
 	current := r.currentMounts()
 	return current.unknown, current.notAllowed
 }
+
+// FindAPI returns the API that a Request with this Tenant and API names, or nil. Do not modify the result.
+func (g *Gateway) FindAPI(tenant, name string) *match.API {
+	keys := g.view.Load().keys
+	tenant, _ = g.resolveTenant(keys, tenant)
+	return keys.table.API(tenant, name)
+}

@@ -64,6 +64,26 @@ func (m *MCPRequest) RequestIDs() []json.RawMessage {
 	return m.body.requests
 }
 
+// Tools returns the names of the tools that the body calls, or the headers if the body is unknown. m may be nil.
+func (m *MCPRequest) Tools() (names []string) {
+	if m == nil {
+		return nil
+	}
+
+	stated, _ := m.readHeaders() // faulty headers name no tool
+	calls := []mcpCall{stated}
+	if m.body != nil {
+		calls = m.body.calls
+	}
+
+	for _, call := range calls {
+		if call.method == ToolsCall && call.name != "" {
+			names = append(names, call.name)
+		}
+	}
+	return names
+}
+
 // IsSubscription reports whether the body asks for a stream of notifications, which has no end. m may be nil.
 func (m *MCPRequest) IsSubscription() bool {
 	return len(m.RequestIDs()) == 1 && !m.body.batch && m.body.calls[0].method == listenMethod

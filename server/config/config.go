@@ -240,7 +240,11 @@ type Gateway struct {
 	ClientAddressHeader string   `key:"client_address_header" default:"X-Forwarded-For" help:"Header in which the proxy passes the client's IP address, for API keys that are limited to networks. The proxy must overwrite the header, or add the address at its end."`
 	TrustedHops         int      `key:"trusted_hops" default:"1" min:"1" max:"16" help:"Number of your proxies that each add an address to client_address_header. The gateway counts this many entries from the right."`
 
-	LogFormat       string        `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
-	LogLevel        string        `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages. A change in the configuration file needs no restart."`
-	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that the gateway has after SIGTERM to finish its requests. The reverse proxy then ends open responses with an error."`
+	LogFormat string `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
+	LogLevel  string `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages. A change in the configuration file needs no restart."`
+	AccessLog string `key:"access_log" help:"Where the gateway writes one line of JSON for each call: stdout, or the name of a file. A file that is moved away is created again. If empty, there is no access log."`
+
+	IdleTimeout     time.Duration `key:"idle_timeout" default:"11m" min:"1s" max:"24h" help:"How long the gateway keeps an idle HTTP connection of a client or proxy. It must be longer than your load balancer keeps it, or a call that is sent just as it closes fails."`
+	ShutdownDelay   time.Duration `key:"shutdown_delay" default:"7s" min:"0s" max:"10m" help:"How long the gateway goes on serving after SIGTERM, while /readyz answers 503. It must be longer than your load balancer needs to notice that. Ctrl-C or a second signal skips the delay."`
+	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that the gateway has after shutdown_delay to finish its requests. The reverse proxy then ends open responses with an error."`
 }

@@ -19,6 +19,8 @@ type Process struct {
 	// OnStart, if set, runs in the background once the data is loaded. It must return when ctx is done.
 	OnStart func(ctx context.Context)
 	Reload  Reload
+	// Hurry, once it is closed, makes a stopping gateway skip its shutdown_delay. It may be nil.
+	Hurry <-chan struct{}
 }
 
 // SetDefaults replaces nil writers.

@@ -49,7 +49,9 @@ type mcpFixture struct {
 	credential    string      // file of the gateway
 	events        chan string // what the backend sends on an event stream
 	stop          func()
-	logFile       string // of the gateway
+	hurry         func()       // ends shutdown_delay
+	logFile       string       // of the gateway
+	overTLS       *http.Client // nil unless the gateway has a certificate
 
 	handler atomic.Pointer[http.HandlerFunc] // replaces the backend
 }
@@ -79,13 +81,16 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	const free = "127.0.0.1:0"
 	flags := map[string]string{
 		"nodes": s.node.URL, "credential-file": file, "tenant": "acme", "log-level": "error", "audience": "*",
-		"tenant-header": "X-Tenant", "shutdown-timeout": "1m",
+		"tenant-header": "X-Tenant", "shutdown-delay": "0s", "shutdown-timeout": "1m",
 		"listen": free, "ext-authz-listen": free, "ext-authz-grpc-listen": free, "proxy-listen": free,
 		"proxy-max-body": "128KiB", "api-key-header": "ApiKey,X-Flag-Key",
 		"backend": fmt.Sprintf("shop=%s/shop,other=%[1]s/other,plain=%[1]s,inner=%[1]s", backend.URL),
 	}
 	for i := 0; i < len(more); i += 2 {
 		flags[more[i]] = strings.ReplaceAll(more[i+1], "BACKEND", backend.URL)
+	}
+	if flags["tls-cert-file"] != "" {
+		f.overTLS = newHTTP2Client(t)
 	}
 	cfg, _, err := config.LoadGateway(config.Sources{Flags: flags})
 	require.NoError(t, err)
@@ -96,13 +101,16 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	t.Cleanup(func() { _ = log.Close() })
 	out, in := io.Pipe()
 	done := make(chan error, 1)
+	hurried, hurry := context.WithCancel(context.Background())
+	f.hurry = hurry
 	go func() {
-		done <- gateway.Run(ctx, cfg, process.Process{Stdout: in, Stderr: log})
+		done <- gateway.Run(ctx, cfg, process.Process{Stdout: in, Stderr: log, Hurry: hurried.Done()})
 		_ = in.Close()
 	}()
 	f.stop = cancel
 	t.Cleanup(func() {
 		cancel()
+		hurry()
 		require.NoError(t, <-done)
 	})
 	require.NoError(t, json.NewDecoder(out).Decode(&f.addr))
@@ -137,6 +145,9 @@ func (f *mcpFixture) serveBackend(w http.ResponseWriter, r *http.Request) {
 }
 
 func (f *mcpFixture) at(t *testing.T, listener string) *Client {
+	if f.overTLS != nil {
+		return NewClient(t, "https://"+f.addr[listener], "").Via(f.overTLS)
+	}
 	return NewClient(t, "http://"+f.addr[listener], "")
 }
 

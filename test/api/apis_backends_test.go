@@ -30,6 +30,7 @@ func (s *fixture) runGatewayLoggingTo(log io.Writer, flags map[string]string) ma
 	t := s.t
 	flags["credential-file"] = s.writeFile(s.create("gateways", object{"name": "edge-" + strings.ToLower(rand.Text())})["credential"].(string))
 	flags["nodes"], flags["listen"] = s.node.URL, "127.0.0.1:0"
+	flags["shutdown-delay"] = "0s"
 	cfg, _, err := config.LoadGateway(config.Sources{Flags: flags})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())

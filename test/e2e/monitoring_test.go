@@ -163,8 +163,8 @@ func seriesExists(kinds map[string]string, name string) bool {
 	return false
 }
 
-// scrapeNodeAndGateway starts a node and a gateway, causes one token request, one rejection, one poll and one report of usage, and
-// returns their metrics.
+// scrapeNodeAndGateway starts a node and a gateway, causes one token request, one rejection, one proxied call, one poll and one
+// report of usage, and returns their metrics.
 func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 	t.Helper()
 	const signer = "hsm=pkcs11:token=t?module-path=/missing.so&pin-source=/missing" // it has its series even if it is down
@@ -172,10 +172,18 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	_, err := n.IssueToken(w.stepContext(), proc.Client{ID: w.client.ID, Secret: "wrong"}, "")
 	require.Error(t, err, "a wrong secret gets a token")
-	e := w.startGateway("edge", []*node{n})
+	e := w.startGateway("edge", []*node{n}, "--proxy-listen", "127.0.0.1:0", "--backend", "chat=http://127.0.0.1:1")
 	e.assertResult(t, token, 204, "")
 	e.assertResult(t, "nonsense", 401, "malformed")
-	require.NoError(t, n.WriteAdmin(w.stepContext(), admin.CreateAPI(admin.APIMembers{Name: "chat"}), nil))
+	require.NoError(t, n.WriteAdmin(w.stepContext(), admin.CreateAPI(admin.APIMembers{Name: "chat", Subscription: "open"}), nil))
+	caller := proc.API{Base: "http://" + e.ready.ProxyListen, HTTP: w.http, Token: token}
+	w.await("a call to be passed to a backend", func(ctx context.Context) error {
+		err := caller.Call(ctx, "GET", "/", nil, nil) // the backend is down
+		if ofGateway = w.scrape(e.Base + "/metrics"); ofGateway.kinds["keyraft_gateway_backend_seconds"] == "" {
+			return fmt.Errorf("not yet: %w", err)
+		}
+		return nil
+	})
 	reporter := n.API
 	reporter.Token = w.gateway
 	require.NoError(t, reporter.Call(w.stepContext(), "POST", "/gateway/v1/counts", wire.CountReport{
@@ -190,7 +198,7 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 		}
 		return nil
 	})
-	return ofNode, w.scrape(e.Base + "/metrics")
+	return ofNode, ofGateway
 }
 
 // TestMonitoringNamesExist checks that all metrics used in rules, the dashboard, runbooks and docs exist, and
@@ -307,7 +315,7 @@ func TestDashboardPanelsHaveUnitAndDataSource(t *testing.T) {
 		shown++
 		p.check(t, variables)
 	}
-	for _, row := range []string{"Overview", "Writes and Raft", "Reads", "Gateways", "Storage", "Process"} {
+	for _, row := range []string{"Overview", "Writes and Raft", "Reads", "Gateways", "APIs", "Storage", "Process"} {
 		assert.True(t, rows[row], "there is no row %s", row)
 	}
 	assert.GreaterOrEqual(t, shown, 40, "only %d panels: is this the whole file?", shown)

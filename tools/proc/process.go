@@ -17,10 +17,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 )
+
+// noShutdownDelay spares a stopping gateway the wait for a load balancer. A flag or Spec.Env overrides it.
+const noShutdownDelay = "KEYRAFT_GATEWAY_SHUTDOWN_DELAY=0s"
 
 // Spec describes a process to start.
 type Spec struct {
@@ -63,6 +67,7 @@ type Ready struct {
 	GatewayCredential string `json:"gateway_credential"`
 	GossipKey         string `json:"gossip_key"`
 	Listen            string `json:"listen"` // of a gateway
+	ProxyListen       string `json:"proxy_listen"`
 
 	Line string `json:"-"` // the line itself
 }
@@ -86,7 +91,8 @@ func Start(s Spec) (*Process, error) {
 	p := &Process{log: s.Log, ready: make(chan Ready, 1), ended: make(chan struct{})}
 	lines := &readyWriter{file: out, ready: p.ready}
 	p.cmd = exec.Command(s.Bin, s.Args...)
-	p.cmd.Dir, p.cmd.Env = s.Dir, append(os.Environ(), s.Env...)
+	p.cmd.Dir = s.Dir
+	p.cmd.Env = slices.Concat(os.Environ(), []string{noShutdownDelay}, s.Env)
 	p.cmd.Stdout, p.cmd.Stderr = lines, logFile
 	if s.PipeLog {
 		p.cmd.Stderr = struct{ io.Writer }{logFile} // os/exec uses a pipe for every writer that is not a file

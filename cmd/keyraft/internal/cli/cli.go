@@ -66,15 +66,16 @@ type console struct {
 	Out          io.Writer
 	Err          io.Writer
 	Env          func(name string) (string, bool)
-	Environ      []string       // "NAME=value", for config check
-	Interactive  bool           // In is a terminal, so commands may prompt
-	Terminal     bool           // Out is a terminal, so a server prints lines for people instead of JSON
-	Redraw       bool           // Err is a terminal, so the progress line may be redrawn
-	Progress     progress.Pace  // when the progress line is printed; the zero value means never
-	RetryTimeout time.Duration  // how long to retry while the cluster returns 503
-	Version      string         // from the linker; if empty, the version of the module applies
-	Reload       process.Reload // set by the commands that run a node or a gateway
-	Node         *nodeChoice    // set by newRootCommand
+	Environ      []string        // "NAME=value", for config check
+	Interactive  bool            // In is a terminal, so commands may prompt
+	Terminal     bool            // Out is a terminal, so a server prints lines for people instead of JSON
+	Redraw       bool            // Err is a terminal, so the progress line may be redrawn
+	Progress     progress.Pace   // when the progress line is printed; the zero value means never
+	RetryTimeout time.Duration   // how long to retry while the cluster returns 503
+	Version      string          // from the linker; if empty, the version of the module applies
+	Reload       process.Reload  // set by the commands that run a node or a gateway
+	Hurry        <-chan struct{} // set by the command that runs a gateway
+	Node         *nodeChoice     // set by newRootCommand
 }
 
 func (c console) startProgress(what string, total int64) *progress.Line {

@@ -3,6 +3,9 @@ package cli
 import (
 	"encoding/json"
 	"errors"
+	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +26,8 @@ func newGatewayCommand(io console, dial dialer, d deps) *cobra.Command {
 is itself the reverse proxy of an API or an MCP server. It receives revocations automatically.
 
 Every setting is available as a flag, a KEYRAFT_GATEWAY_... variable and a key in the YAML
-file. SIGHUP reloads log_level.`,
+file. SIGHUP reloads log_level. After SIGTERM, the gateway serves for shutdown_delay more;
+Ctrl-C or a second signal skips that.`,
 		Example: `  keyraft gateway register edge1 --credential-out edge1.credential
   keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --listen 127.0.0.1:9768
   keyraft gateway --nodes http://127.0.0.1:9763 --credential-file edge1.credential --proxy-listen 127.0.0.1:8080 --allow-backend 'http://127.0.0.1:*'`,
@@ -43,6 +47,8 @@ file. SIGHUP reloads log_level.`,
 		}
 		io.Terminal = io.Terminal && cmd.Flag("output").Value.String() != "json"
 		io.Reload = reloadOnHangup(settings.configSources(io), origins, config.LoadGateway)
+		io.Hurry = watchForHurry()
+		signal.Ignore(syscall.SIGPIPE) // or the gateway would die with the reader of its access log
 		return origins.Locate(d.RunGateway(cmd.Context(), cfg, origins, io))
 	}
 	children := []*cobra.Command{
@@ -54,6 +60,22 @@ file. SIGHUP reloads log_level.`,
 		cmd.AddCommand(child)
 	}
 	return cmd
+}
+
+// watchForHurry returns a channel that is closed at Ctrl-C, or at the signal after a SIGTERM. The next one ends the process.
+func watchForHurry() <-chan struct{} {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+
+	hurry := make(chan struct{})
+	go func() {
+		if <-signals == syscall.SIGTERM {
+			<-signals
+		}
+		signal.Stop(signals)
+		close(hurry)
+	}()
+	return hurry
 }
 
 func newGatewayRegisterCommand(dial dialer) *cobra.Command {

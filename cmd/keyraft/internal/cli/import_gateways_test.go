@@ -54,7 +54,7 @@ func startSite(t *testing.T) *site {
 	credential := s.admin.Expect(201, "POST", "/admin/v1/gateways", `{"name":"edge"}`).Field("credential")
 	cfg, _, err := config.LoadGateway(config.Sources{Flags: map[string]string{
 		"nodes": node.URL, "listen": "127.0.0.1:0", "proxy-listen": "127.0.0.1:0", "allow-backend": "http://127.0.0.1:*",
-		"credential-file": writeTempCSV(t, credential),
+		"credential-file": writeTempCSV(t, credential), "shutdown-delay": "0s",
 	}})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())

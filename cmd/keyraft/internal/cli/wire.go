@@ -41,7 +41,7 @@ func defaultDeps(onStart func(context.Context), prepareNode func(*server.Config)
 func newProcess(io console, onStart func(context.Context)) process.Process {
 	return process.Process{
 		Version: io.readVersion().Version, Stdout: io.Out, Stderr: io.Err, Environ: io.Environ, Terminal: io.Terminal, OnStart: onStart,
-		Reload: io.Reload,
+		Reload: io.Reload, Hurry: io.Hurry,
 	}
 }
 
