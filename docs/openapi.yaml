@@ -11533,6 +11533,8 @@ components:
                   jwt: {type: boolean}
                   audience: {type: string, description: Of the JWT in WSO2's form}
                   pass_token: {type: boolean}
+                  keep_host: {type: boolean}
+                  timeout: {type: integer, format: int64, description: Seconds to wait for the headers of an answer. The default is 600}
               audience: {type: array, items: {type: string}}
               operations: {type: array, items: {$ref: '#/components/schemas/APIOperation'}}
         next_cursor: {type: string}
@@ -13571,6 +13573,8 @@ components:
         backend_jwt: {type: boolean, description: 'If true, the backend gets a short JWT that the gateway signs'}
         backend_audience: {type: string, maxLength: 255, description: "The `aud` of that JWT in WSO2's form, which otherwise has none"}
         pass_token: {type: boolean, description: "If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked"}
+        keep_host: {type: boolean, description: "If true, the gateway's proxy sends the caller's Host header to the backend, instead of the backend's own"}
+        backend_timeout: {$ref: '#/components/schemas/Lifetime', description: "How long the gateway's proxy waits for the headers of the backend's answer, up to a day. The default is ten minutes"}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         unconfirmed: {type: boolean, description: 'Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force'}
@@ -13622,6 +13626,8 @@ components:
         backend_jwt: {type: boolean, description: 'If true, the backend gets a short JWT that the gateway signs'}
         backend_audience: {type: string, maxLength: 255, description: "The `aud` of that JWT in WSO2's form, which otherwise has none"}
         pass_token: {type: boolean, description: "If true, the gateway's proxy passes the caller's access token to the backend, but never an API key. If access_tokens is false, it passes Authorization unchecked"}
+        keep_host: {type: boolean, description: "If true, the gateway's proxy sends the caller's Host header to the backend, instead of the backend's own"}
+        backend_timeout: {$ref: '#/components/schemas/Lifetime', description: "How long the gateway's proxy waits for the headers of the backend's answer, up to a day. The default is ten minutes"}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         unconfirmed: {type: boolean, description: 'Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force'}

@@ -149,7 +149,7 @@ func publishedOperations(a *state.API) wire.API {
 	out.Address = a.GetAddress()
 	out.Backend = match.Backend{
 		Claims: a.GetClaimHeaders(), JWT: a.GetBackendJwt(), Audience: a.GetBackendAudience(), PassToken: a.GetPassToken(),
-		HasDeveloper: a.GetOwner() != "",
+		KeepHost: a.GetKeepHost(), TimeoutSeconds: a.GetBackendTimeout(), HasDeveloper: a.GetOwner() != "",
 	}
 	if !a.GetUnconfirmed() {
 		out.Backend.URL, out.Backend.SandboxURL = a.GetBackend(), a.GetSandboxBackend()

@@ -2,6 +2,7 @@ package accesschange
 
 import (
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -95,8 +96,15 @@ func takesNothing(field string, old, next *state.API) bool {
 		return next.GetBackendJwt()
 	case "pass_token":
 		return next.GetPassToken()
+	case "backend_timeout":
+		return timeoutOf(next) >= timeoutOf(old)
 	}
 	return false
+}
+
+func timeoutOf(api *state.API) time.Duration {
+	backend := match.Backend{TimeoutSeconds: api.GetBackendTimeout()}
+	return backend.Timeout()
 }
 
 func whomItHits(field string) func(caller) bool {

@@ -55,7 +55,9 @@ type API struct {
 	AccessTokenTyp  string           `protobuf:"bytes,14,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
 	Backend        string `protobuf:"bytes,42,opt,name=backend,proto3" json:"backend,omitempty"`
-	SandboxBackend string `protobuf:"bytes,43,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"` // for sandbox keys
+	SandboxBackend string `protobuf:"bytes,43,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`   // for sandbox keys
+	KeepHost       bool   `protobuf:"varint,160,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`                   // the backend gets the caller's Host instead of its own
+	BackendTimeout int64  `protobuf:"varint,161,opt,name=backend_timeout,json=backendTimeout,proto3" json:"backend_timeout,omitempty"` // seconds that it has for the headers of an answer; 0: match.DefaultTimeout
 	// Its end.
 	DeprecatedAt int64 `protobuf:"varint,140,opt,name=deprecated_at,json=deprecatedAt,proto3" json:"deprecated_at,omitempty"` // seconds: since when it takes no new subscribers; 0: it is not deprecated
 	SunsetAt     int64 `protobuf:"varint,141,opt,name=sunset_at,json=sunsetAt,proto3" json:"sunset_at,omitempty"`             // seconds: from when gateways answer 410; 0: no date is set
@@ -301,6 +303,20 @@ func (x *API) GetSandboxBackend() string {
 		return x.SandboxBackend
 	}
 	return ""
+}
+
+func (x *API) GetKeepHost() bool {
+	if x != nil {
+		return x.KeepHost
+	}
+	return false
+}
+
+func (x *API) GetBackendTimeout() int64 {
+	if x != nil {
+		return x.BackendTimeout
+	}
+	return 0
 }
 
 func (x *API) GetDeprecatedAt() int64 {
@@ -1383,7 +1399,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xfb\x0f\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xc9\x10\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
@@ -1413,7 +1429,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x0fnormal_audience\x18\f \x03(\tR\x0enormalAudience\x12(\n" +
 	"\x10access_token_typ\x18\x0e \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
 	"\abackend\x18* \x01(\tR\abackend\x12'\n" +
-	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12*\n" +
+	"\x0fsandbox_backend\x18+ \x01(\tR\x0esandboxBackend\x12\x1c\n" +
+	"\tkeep_host\x18\xa0\x01 \x01(\bR\bkeepHost\x12.\n" +
+	"\x0fbackend_timeout\x18\xa1\x01 \x01(\x03B\x04\x98\xb5\x18\x01R\x0ebackendTimeout\x12*\n" +
 	"\rdeprecated_at\x18\x8c\x01 \x01(\x03B\x04\x98\xb5\x18\x01R\fdeprecatedAt\x12\"\n" +
 	"\tsunset_at\x18\x8d\x01 \x01(\x03B\x04\x98\xb5\x18\x01R\bsunsetAt\x12\x1a\n" +
 	"\bsucceeds\x18z \x01(\tR\bsucceeds\x12%\n" +

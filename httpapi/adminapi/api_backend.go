@@ -15,6 +15,8 @@ import (
 // maxClaimHeaders limits the claims of one API, because many servers take only 100 headers.
 const maxClaimHeaders = 32
 
+const maxBackendTimeout = 24 * 60 * 60 // seconds
+
 // backendSettings holds the fields of an API that say where its token comes from, where its backend is, and what that learns.
 type backendSettings struct {
 	Backend        string   `json:"backend,omitempty"`
@@ -26,6 +28,9 @@ type backendSettings struct {
 	BackendJWT     bool     `json:"backend_jwt,omitempty"`
 	JWTAudience    string   `json:"backend_audience,omitempty"`
 	PassToken      bool     `json:"pass_token,omitempty"`
+	KeepHost       bool     `json:"keep_host,omitempty"`
+
+	BackendTimeout clients.Seconds `json:"backend_timeout,omitempty"`
 }
 
 func backendSettingsOf(s *state.API) backendSettings {
@@ -33,6 +38,7 @@ func backendSettingsOf(s *state.API) backendSettings {
 		Backend: s.GetBackend(), SandboxBackend: s.GetSandboxBackend(),
 		AcceptsTokens: new(!s.GetTokensOff()), TokenHeader: s.GetTokenHeader(), WebSocketToken: s.GetWebsocketToken(),
 		ClaimHeaders: s.GetClaimHeaders(), BackendJWT: s.GetBackendJwt(), JWTAudience: s.GetBackendAudience(), PassToken: s.GetPassToken(),
+		KeepHost: s.GetKeepHost(), BackendTimeout: clients.Seconds(s.GetBackendTimeout()),
 	}
 }
 
@@ -41,6 +47,8 @@ func (b *backendSettings) storeBackendSettings(s *state.API) {
 	s.TokenHeader, s.WebsocketToken, s.ClaimHeaders, s.BackendJwt = b.TokenHeader, b.WebSocketToken, b.ClaimHeaders, b.BackendJWT
 	s.TokensOff = b.AcceptsTokens != nil && !*b.AcceptsTokens
 	s.BackendAudience, s.PassToken = b.JWTAudience, b.PassToken
+	s.KeepHost = b.KeepHost
+	s.BackendTimeout = int64(b.BackendTimeout)
 }
 
 func (b *apiBody) checkBackend(field, address string) error {
@@ -70,6 +78,9 @@ func warnOfBackends(s *state.API) []string {
 func (b *apiBody) checkBackendSettings() error {
 	if err := cmp.Or(b.checkBackend("backend", b.Backend), b.checkBackend("sandbox_backend", b.SandboxBackend)); err != nil {
 		return err
+	}
+	if b.BackendTimeout < 0 || b.BackendTimeout > maxBackendTimeout {
+		return invalidField("backend_timeout", "whole seconds up to a day, such as 30 or 5m; leave it out for ten minutes")
 	}
 	if strings.EqualFold(b.TokenHeader, "Authorization") { // it always counts
 		b.TokenHeader = ""

@@ -38,6 +38,9 @@ type API struct {
 	// BackendJWT If true, the backend gets a short JWT that the gateway signs
 	BackendJWT *bool `json:"backend_jwt,omitzero"`
 
+	// BackendTimeout Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	BackendTimeout Lifetime `json:"backend_timeout,omitzero"`
+
 	// ClaimHeaders Claims that the backend gets: `CLAIM=HEADER`, or `CLAIM` for X-Keyraft-Claim-CLAIM
 	ClaimHeaders []string `json:"claim_headers,omitzero"`
 	ContactEmail string   `json:"contact_email,omitzero"`
@@ -66,6 +69,9 @@ type API struct {
 
 	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled bool `json:"enabled"`
+
+	// KeepHost If true, the gateway's proxy sends the caller's Host header to the backend, instead of the backend's own
+	KeepHost *bool `json:"keep_host,omitzero"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
 	KeyManagers any `json:"key_managers"`
@@ -319,6 +325,9 @@ type APIMembers struct {
 	// BackendJWT If true, the backend gets a short JWT that the gateway signs
 	BackendJWT *bool `json:"backend_jwt,omitzero"`
 
+	// BackendTimeout Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	BackendTimeout Lifetime `json:"backend_timeout,omitzero"`
+
 	// ClaimHeaders Claims that the backend gets: `CLAIM=HEADER`, or `CLAIM` for X-Keyraft-Claim-CLAIM
 	ClaimHeaders []string `json:"claim_headers,omitzero"`
 	ContactEmail string   `json:"contact_email,omitzero"`
@@ -349,6 +358,9 @@ type APIMembers struct {
 
 	// Enabled If false, all tokens are rejected for this API. Its developer cannot undo an administrator's disabling
 	Enabled *bool `json:"enabled,omitzero"`
+
+	// KeepHost If true, the gateway's proxy sends the caller's Host header to the backend, instead of the backend's own
+	KeepHost *bool `json:"keep_host,omitzero"`
 
 	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
 	KeyManagers any `json:"key_managers,omitzero"`

@@ -3,6 +3,7 @@ package match
 import (
 	"net/textproto"
 	"strings"
+	"time"
 )
 
 // ClaimHeaderPrefix begins the name of each header that holds a claim.
@@ -21,12 +22,26 @@ type Backend struct {
 	URL        string `json:"url,omitempty"`
 	SandboxURL string `json:"sandbox_url,omitempty"` // for sandbox keys
 
+	KeepHost       bool  `json:"keep_host,omitempty"` // it gets the caller's Host instead of its own
+	TimeoutSeconds int64 `json:"timeout,omitempty"`   // see Timeout
+
 	Claims    []string `json:"claims,omitempty"` // as headers, and in the JWT; see SplitClaim
 	JWT       bool     `json:"jwt,omitempty"`
 	Audience  string   `json:"audience,omitempty"`   // of the JWT in WSO2's form
 	PassToken bool     `json:"pass_token,omitempty"` // it gets the caller's access token
 
 	HasDeveloper bool `json:"has_developer,omitempty"` // an API developer decides which of its paths can be called
+}
+
+// DefaultTimeout is as long as the libraries for models wait. An MCP server may send its headers only with a tool's result.
+const DefaultTimeout = 10 * time.Minute
+
+// Timeout returns how long a reverse proxy waits for the headers of the backend's answer.
+func (b *Backend) Timeout() time.Duration {
+	if b.TimeoutSeconds <= 0 {
+		return DefaultTimeout
+	}
+	return time.Duration(b.TimeoutSeconds) * time.Second
 }
 
 // SplitClaim returns the claim and the header of an entry of Backend.Claims, which is either CLAIM=HEADER, or CLAIM for the header

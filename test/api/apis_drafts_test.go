@@ -81,6 +81,7 @@ func fieldEdits() []fieldEdit {
 		{"subscription_role", free, object{"subscription": "self_service", "subscription_role": "developer"}, nil},
 		{"deprecated_at", free, object{"deprecated": true}, nil},
 		{"sunset_at", free, object{"deprecated": true, "sunset_at": 4102444800}, nil},
+		{"backend_timeout", free, object{"backend_timeout": 30}, nil},
 		{"disabled", free, object{"enabled": false}, nil},
 
 		{"version", waits, object{"version": "2"}, object{"context": "/orders/{version}", "version": "1"}},
@@ -104,6 +105,7 @@ func fieldEdits() []fieldEdit {
 		{"access_token_typ", waits, object{"access_token_typ": "JWT"}, object{"audience": "urn:orders"}},
 		{"backend", waits, object{"backend": "http://payroll.internal"}, nil},
 		{"sandbox_backend", waits, object{"sandbox_backend": "http://payroll.internal"}, nil},
+		{"keep_host", waits, object{"keep_host": true}, nil},
 		{"sandbox", waits, object{"sandbox": true}, nil},
 		{"partners", waits, object{"partners": true}, nil},
 		{"keys_off", waits, object{"api_keys": false}, nil},

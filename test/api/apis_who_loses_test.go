@@ -210,10 +210,11 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"description": "Books", "contact_name": "Pat", "contact_email": "pat@example.com", "contact_url": "https://help.example",
 			"documentation_url": "https://docs.example", "visibility": "subscribers", "visible_roles": nil, "subscription": "open",
 			"subscription_role": nil, "api_key_header": "X-Key,X-Other", "claim_headers": []string{"client_id=X-Caller", "sub"},
-			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true,
+			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true, "backend_timeout": "1h",
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,
+			"keep_host": true, "backend_timeout": 60,
 		}},
 		fixed: []string{"name", "kind", "created_at", "unconfirmed", "warnings"},
 	})

@@ -30,6 +30,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"address", "address", "URL at which developers call the API; its host decides between APIs with the same context", false},
 			{"backend", "backend", "URL to which the gateways' reverse proxy passes requests; a path in it replaces the context", false},
 			{"sandbox-backend", "sandbox_backend", "like --backend, for the requests of sandbox keys", false},
+			{"backend-timeout", "backend_timeout", "how long the backend may take to begin its answer, such as 30s; 10m by default", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
 			{"plan", "plans", "plans that the API offers; without any, it has no limit", true},
 			{"default-plan", "default_plan", "plan of the callers for whom no approver has picked one; the first by default", false},
@@ -93,6 +94,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.Bool("websocket-token", false, "accept the token in the query or a subprotocol of a WebSocket handshake (websocket_token)")
 	f.Bool("backend-jwt", false, "give the backend a short JWT that the gateway signs (backend_jwt)")
 	f.Bool("pass-token", false, "let the gateway's proxy pass the caller's access token to the backend (pass_token)")
+	f.Bool("keep-host", false, "let the gateway's proxy send the caller's Host to the backend, instead of the backend's own (keep_host)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.StringSlice("api-key-query", nil, "query parameters that may hold an API key, for callers that cannot send a header (api_key_query)")
 	f.Bool("access-tokens", true, "set to false to accept only API keys (access_tokens)")
@@ -115,7 +117,9 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	if err := setTypedFields(cmd, members, switches); err != nil {
 		return err
 	}
-	forBackend := map[string]string{"websocket-token": "websocket_token", "backend-jwt": "backend_jwt", "pass-token": "pass_token"}
+	forBackend := map[string]string{
+		"websocket-token": "websocket_token", "backend-jwt": "backend_jwt", "pass-token": "pass_token", "keep-host": "keep_host",
+	}
 	if err := setTypedFields(cmd, members, forBackend); err != nil {
 		return err
 	}

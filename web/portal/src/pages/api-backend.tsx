@@ -3,6 +3,8 @@ import { useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
+import { DurationInput } from '../parts/duration'
+import { numberOf, type useForm } from '../parts/form'
 import { Failure, Section, useAct } from '../parts/parts'
 import { useRights } from '../parts/session'
 import { useText } from '../text/text'
@@ -44,6 +46,25 @@ export const AddressFields = ({ backend, sandbox }: { backend: TextInputProps; s
   )
 }
 
+type Forwarding = Pick<components['schemas']['API'], 'keep_host' | 'backend_timeout'>
+
+/** forwardingOf returns the values of ForwardingFields, and forwardingBody their members of a request. */
+export const forwardingOf = (api: Forwarding = {}) => ({ keep_host: api.keep_host ?? false, backend_timeout: String(api.backend_timeout ?? '') })
+export const forwardingBody = (v: ReturnType<typeof forwardingOf>) => ({
+  keep_host: v.keep_host || undefined, backend_timeout: v.backend_timeout ? numberOf(v.backend_timeout) : undefined,
+})
+
+/** ForwardingFields edits how the gateways' reverse proxy calls the backend. */
+export const ForwardingFields = <T extends ReturnType<typeof forwardingOf>>({ form }: { form: ReturnType<typeof useForm<T>> }) => {
+  const t = useText()
+  return (
+    <>
+      <DurationInput label={t('apis.backend_timeout')} description={t('apis.backend_timeout_help')} preset={600} {...form.pick('backend_timeout')} />
+      <Switch label={t('apis.keep_host')} description={t('apis.keep_host_help')} {...form.flag('keep_host')} />
+    </>
+  )
+}
+
 export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
   const t = useText()
   return of.unconfirmed && <Badge variant="light" color="yellow" autoContrast ml="xs">{t('apis.waits')}</Badge>
@@ -53,7 +74,7 @@ export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
 const fieldLabels = {
   context: 'apis.context', address: 'apis.address', backend: 'apis.backend_url', sandbox_backend: 'apis.sandbox_backend',
   audience: 'catalogue.audience', scopes: 'apis.scopes', key_managers: 'managers.title', subscription: 'subs.policy', sandbox: 'subs.sandbox',
-  succeeds: 'apis.succeeds',
+  succeeds: 'apis.succeeds', keep_host: 'apis.keep_host',
   version: 'cluster.version', claim_headers: 'apis.claim_headers', token_header: 'apis.token_header', access_tokens: 'apis.access_tokens',
   partners: 'catalogue.partners',
 } as const

@@ -22,7 +22,7 @@ import { TypSelect, type Typ } from '../parts/typ'
 import { WaitingNotice } from '../parts/waiting'
 import { count, useText } from '../text/text'
 import { aboutBody, AboutFields, aboutOf, accessBody, AccessFields, accessOf, apiList, OwnerOnly, Policy, Yours } from './api-access'
-import { AddressFields, BackendFields, backendOf, Confirmation, Unconfirmed } from './api-backend'
+import { AddressFields, BackendFields, backendOf, Confirmation, Unconfirmed, forwardingBody, ForwardingFields, forwardingOf } from './api-backend'
 import { APIImport } from './api-import'
 import { NewVersion } from './api-version'
 import { MCPForm, Setup } from './mcp'
@@ -162,7 +162,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     audience: now.audience ?? [], operations: (now.operations ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false, users_only: r.users_only ?? false })),
     ...backendOf(now),
     api_keys: now.api_keys ?? true, api_key_header: now.api_key_header ?? '', api_key_query: now.api_key_query ?? '', ...aboutOf(now), address: now.address ?? '',
-    backend: now.backend ?? '', sandbox_backend: now.sandbox_backend ?? '',
+    backend: now.backend ?? '', sandbox_backend: now.sandbox_backend ?? '', ...forwardingOf(now),
   })
   const v = form.values
   const operation = (i: number, change: Partial<(typeof v.operations)[number]>) => form.set('operations', v.operations.map((r, at) => (at === i ? { ...r, ...change } : r)))
@@ -182,7 +182,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
     name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
     ...accessBody(v), access_token_typ: v.access_token_typ || undefined,
     api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, api_key_query: v.api_key_query || undefined, ...aboutBody(v), address: v.address || undefined,
-    backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined,
+    backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined, ...forwardingBody(v),
     operations: v.operations.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
     ...backendOf(v),
   })
@@ -220,6 +220,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
                 <TextInput label={t('cluster.version')} {...form.text('version')} />
               </SimpleGrid>
               <AddressFields backend={form.text('backend')} sandbox={{ ...form.text('sandbox_backend'), onChange: (e) => setSandboxBackend(e.currentTarget.value) }} />
+              {exists && <ForwardingFields form={form} />}
               <AboutFields form={form} />
               {!exists && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
             </Stack>

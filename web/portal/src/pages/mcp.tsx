@@ -14,7 +14,7 @@ import { quote } from '../parts/snippets'
 import { Warnings } from '../parts/warnings'
 import { useText } from '../text/text'
 import { aboutBody, AboutFields, aboutOf, accessBody, AccessFields, accessOf, OwnerOnly } from './api-access'
-import { AddressFields } from './api-backend'
+import { AddressFields, forwardingBody, ForwardingFields, forwardingOf } from './api-backend'
 
 type API = components['schemas']['API']
 type Rule = { method: string; name: string; scopes: string }
@@ -46,7 +46,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const paths = (now?.operations ?? []).filter((r) => r.path)
   const form = useForm({
     name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), open: false, documents: false,
-    ...aboutOf(now), backend: now?.backend ?? '', sandbox_backend: now?.sandbox_backend ?? '',
+    ...aboutOf(now), backend: now?.backend ?? '', sandbox_backend: now?.sandbox_backend ?? '', ...forwardingOf(now),
     ...accessOf(now ?? { subscription: 'open' }),
     operations: (now?.operations ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
@@ -60,7 +60,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const bodyOf = (v: typeof form.values) => ({
     name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes),
     operations: [...v.operations.map(operationOf), ...paths], ...aboutBody(v), ...accessBody(v),
-    backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined,
+    backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined, ...forwardingBody(v),
   })
   const save = useAct(
     async () => {
@@ -87,6 +87,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
             <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
             <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
             <AddressFields backend={form.text('backend')} sandbox={form.text('sandbox_backend')} />
+            {now && <ForwardingFields form={form} />}
             <AboutFields form={form} />
             {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
             {admin && policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
