@@ -41,6 +41,20 @@ var (
 	limitHeader = regexp.MustCompile(`^(Retry-After(-Ms)?|X-Should-Retry|Date|((X|Anthropic)-)?Rate-?[Ll]imit(-[A-Z][a-z]{1,11}){1,4})$`)
 )
 
+// The parts of RateLimit and RateLimit-Policy, which are lists such as "daily";q=1000;w=86400 or limit=100, remaining=50.
+const (
+	policyWord  = `([A-Za-z]{1,16}\d{0,3}|\d{1,12}[A-Za-z]{0,7})`
+	policyValue = `(\d{1,12}|"?` + policyWord + `([ _.-]` + policyWord + `){0,4}"?)`
+	policyPart  = `([a-z]{1,12}=)?` + policyValue
+)
+
+var (
+	policyForm = regexp.MustCompile(`^` + policyPart + `( ?[,;] ?` + policyPart + `)*$`)
+	// partitionKey matches the parameter that says whose limit it is. It may be the key itself, in base64.
+	partitionKey = regexp.MustCompile(`; ?pk=:[^:]*:`)
+	momentForm   = regexp.MustCompile(`^@\d{1,12}$`) // RFC 9745
+)
+
 // contentHeaders lists the headers without which a successful body cannot be used safely.
 var contentHeaders = map[string]bool{
 	"Content-Type": true, "Content-Length": true, "Content-Encoding": true, "Content-Language": true, "Content-Range": true,
@@ -69,6 +83,9 @@ func (f answerFilter) apply(response *http.Response) *http.Response {
 	out.Status, out.Header, out.Trailer = "", http.Header{}, nil
 	for name, values := range response.Header {
 		for _, value := range values {
+			if isPolicyHeader(name) {
+				value = partitionKey.ReplaceAllString(value, "")
+			}
 			if f.isSafeHeader(name, value, isSuccess) {
 				out.Header.Add(name, value)
 			}
@@ -84,10 +101,14 @@ func (f answerFilter) apply(response *http.Response) *http.Response {
 	return &out
 }
 
+func isPolicyHeader(name string) bool { return name == "Ratelimit" || name == "Ratelimit-Policy" }
+
 func (f answerFilter) isSafeHeader(name, value string, isSuccess bool) bool {
 	switch {
 	case f.holdsKey(value):
 		return false
+	case isPolicyHeader(name):
+		return policyForm.MatchString(value)
 	case limitHeader.MatchString(name):
 		hasSafeForm := numberForm.MatchString(value) || timeForm.MatchString(value) || flagForm.MatchString(value)
 		return hasSafeForm && !f.holdsKey(name)
@@ -95,6 +116,8 @@ func (f answerFilter) isSafeHeader(name, value string, isSuccess bool) bool {
 	switch name {
 	case "X-Request-Id", "Request-Id":
 		return requestIDForm.MatchString(value)
+	case "Deprecation", "Sunset":
+		return momentForm.MatchString(value) || timeForm.MatchString(value) || flagForm.MatchString(value)
 	case "Location", "Content-Location":
 		return f.isSafeLocation(value)
 	case "Access-Control-Allow-Origin":
@@ -112,7 +135,8 @@ func (f answerFilter) isSafeLocation(location string) bool {
 		return false
 	}
 	isSeparator := func(r rune) bool { return r == '/' || r == '.' || r == ':' }
-	asked := f.request.URL.Host + f.request.URL.EscapedPath()
+	sent := f.request.Header
+	asked := f.request.URL.Host + f.request.URL.EscapedPath() + "/" + sent.Get(headerForwardedHost) + sent.Get(headerForwardedPrefix)
 	for segment := range strings.FieldsFuncSeq(address, isSeparator) {
 		if !segmentForm.MatchString(segment) && !strings.Contains(asked, segment) {
 			return false

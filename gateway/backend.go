@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -15,6 +16,9 @@ type backend struct {
 	transport http.RoundTripper
 	route     sdk.Route
 	isMessage bool // the requests go to the endpoint of an HTTP+SSE stream, which the client must not learn
+
+	router     *sdk.Router
+	publicHost string // by which the backend may name itself
 }
 
 func (b backend) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -33,10 +37,26 @@ func (b backend) RoundTrip(r *http.Request) (*http.Response, error) {
 			response.Header.Del(name)
 		}
 		for i, location := range response.Header[name] {
-			response.Header[name][i] = b.route.PublicLocation(location)
+			response.Header[name][i] = b.publishLocation(location)
 		}
 	}
 	return response, nil
+}
+
+// publishLocation makes a URL of the backend lead through the proxy. One that names the public address of another API stays.
+func (b backend) publishLocation(location string) string {
+	public := b.route.PublicLocation(location, b.publicHost)
+	if origin, _ := oauth.SplitAddress(public); origin == "" || public == location {
+		return public
+	}
+
+	_, path := oauth.SplitAddress(location)
+	path, _, _ = strings.Cut(path, "?")
+	other, err := b.router.FindRoute(b.publicHost, path, false)
+	if err == nil && other.API.Name != b.route.API.Name && len(other.API.Context) > len("/") {
+		return location
+	}
+	return public
 }
 
 // findRedirect returns where the backend redirects a request, if the client cannot follow. That is so for a message, and if
@@ -50,7 +70,11 @@ func (b backend) findRedirect(r *http.Request, response *http.Response) *url.URL
 		own, _ := b.route.ResolveOwn(target.String())
 		return own
 	}
-	path, _, _ := strings.Cut(b.route.PublicLocation(location), "?")
+	public := b.route.PublicLocation(location, b.publicHost)
+	if oauth.HostOf(public) == oauth.NormalizeHost(b.publicHost) {
+		_, public = oauth.SplitAddress(public)
+	}
+	path, _, _ := strings.Cut(public, "?")
 	if path != b.route.Path || strings.HasSuffix(path, "/") || !strings.HasSuffix(b.route.BackendPath, "/") {
 		return nil
 	}

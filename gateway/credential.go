@@ -19,6 +19,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/keyraft/keyraft/internal/net/anyquery"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -147,12 +148,10 @@ func mayCarryCredential(r *sdk.Request, who *sdk.Identity) bool {
 
 // removeAccount takes the client's choice of an account out of a request's query and subprotocols.
 func removeAccount(r *http.Request) {
-	pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
-		name, _, _ := strings.Cut(pair, "=")
-		name, _ = url.QueryUnescape(name)
+	r.URL.RawQuery = anyquery.Remove(r.URL.RawQuery, func(parameter string) bool {
+		name := anyquery.Name(parameter)
 		return slices.ContainsFunc(accountParameters, func(known string) bool { return strings.EqualFold(name, known) })
 	})
-	r.URL.RawQuery = strings.Join(pairs, "&")
 
 	protocols := slices.DeleteFunc(strings.Split(strings.Join(r.Header.Values(sdk.HeaderProtocol), ","), ","), func(entry string) bool {
 		entry = strings.ToLower(strings.TrimSpace(entry))

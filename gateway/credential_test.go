@@ -85,7 +85,10 @@ func TestNoEncodingCarriesTheCredentialInAnError(t *testing.T) {
 			base64.RawURLEncoding.EncodeToString([]byte(key)),
 		} {
 			header := http.Header{"Location": {"/login?key=" + echo, "/keys/" + echo, "https://" + echo + "@backend/"}}
-			for _, name := range []string{"X-Seen", "X-Request-Id", "Retry-After", "X-Ratelimit-Key", "Content-Type", "Etag", "Set-Cookie"} {
+			for _, name := range []string{
+				"X-Seen", "X-Request-Id", "Retry-After", "X-Ratelimit-Key", "Content-Type", "Etag", "Set-Cookie",
+				"Ratelimit", "Ratelimit-Policy", "Deprecation", "Sunset",
+			} {
 				header.Set(name, echo)
 			}
 			body := `{"error":{"type":"` + echo + `","code":"` + echo + `","message":"` + echo + `"}}`
@@ -174,6 +177,22 @@ func TestASuccessKeepsItsBodyAndOnlyKnownHeaders(t *testing.T) {
 	passed, text := filterAnswer(t, "sk-hidden", 200, header, "data: 1")
 	assert.Equal(t, http.Header{"Content-Type": {"text/event-stream"}}, passed)
 	assert.Equal(t, "data: 1", text)
+}
+
+func TestLimitsAndTheEndOfAnAPIPassInTheirStandardForms(t *testing.T) {
+	header := http.Header{
+		"Ratelimit":        {`"default";r=50;t=30`, "limit=100, remaining=50, reset=5", `"100-in-15min"; r=99; t=900`},
+		"Ratelimit-Policy": {`"burst";q=100;w=60,"daily";q=1000;qu="content-bytes";w=86400`, "100;w=60"},
+		"Deprecation":      {"@1688169599", "true", "Sun, 11 Nov 2018 23:59:59 GMT"},
+		"Sunset":           {"Sun, 30 Jun 2024 23:59:59 GMT"},
+	}
+	for _, status := range []int{http.StatusOK, http.StatusTooManyRequests} {
+		passed, _ := filterAnswer(t, "sk-hidden", status, header, "")
+		assert.Subset(t, passed, header)
+	}
+
+	passed, _ := filterAnswer(t, "sk-hidden", 200, http.Header{"Ratelimit-Policy": {`"perUser";q=100;pk=:c2staGlkZGVu:;w=60`}}, "")
+	assert.Equal(t, `"perUser";q=100;w=60`, passed.Get("Ratelimit-Policy"), "the partition key is the credential")
 }
 
 func FuzzParseCredential(f *testing.F) {

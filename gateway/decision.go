@@ -27,6 +27,7 @@ const ShuttingDown sdk.Reason = "shutting_down"
 // The reasons for which the reverse proxy cannot serve a request that it has accepted.
 const (
 	BackendDown         sdk.Reason = "backend_down"
+	BackendTimeout      sdk.Reason = "backend_timeout"      // no headers have come within the API's timeout
 	BackendUnauthorized sdk.Reason = "backend_unauthorized" // the backend refuses the gateway's Credential
 	UnknownSession      sdk.Reason = "unknown_session"      // of MCP's HTTP+SSE transport
 )

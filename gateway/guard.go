@@ -53,6 +53,8 @@ type guard struct {
 
 	upload         atomic.Bool // a part of the request's body is still unread
 	isUploadBroken atomic.Bool // the client has not sent it properly
+
+	answerTimer answerTimer
 }
 
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
@@ -139,6 +141,7 @@ func (g *guard) endUpload(body io.Closer) {
 }
 
 func (g *guard) finish() {
+	g.answerTimer.stop()
 	g.mu.Lock()
 	g.ended = true
 	g.mu.Unlock()
@@ -233,8 +236,9 @@ func (g *guard) recheck() error {
 	return context.Cause(g.ctx)
 }
 
-// watchRequest guards the body of the request to the backend.
+// watchRequest guards the body of the request to the backend, and the wait for its answer.
 func (g *guard) watchRequest(out *http.Request, caller *sdk.Identity) {
+	g.limitWait()
 	switch {
 	case g.isMCP() && len(g.request.MCP.IDsToCancel()) > 0:
 		g.call, g.caller = out, caller
@@ -248,6 +252,7 @@ func (g *guard) watchRequest(out *http.Request, caller *sdk.Identity) {
 // watchResponse guards a response. A stream on which a client only listens for events would never end by
 // itself, so a shutdown does not wait for it.
 func (g *guard) watchResponse(response *http.Response) error {
+	g.answerTimer.stop()
 	if backend, ok := response.Body.(io.ReadWriteCloser); ok && response.StatusCode == http.StatusSwitchingProtocols {
 		g.setReading(true)
 		g.upload.Store(false)
@@ -287,7 +292,10 @@ type guardedUpload struct {
 }
 
 func (u *guardedUpload) Read(into []byte) (int, error) {
+	u.guard.answerTimer.pause()
 	n, err := u.ReadCloser.Read(into)
+	u.guard.answerTimer.restart()
+
 	if err == io.EOF {
 		u.guard.upload.Store(false)
 	} else if err != nil {

@@ -78,7 +78,7 @@ func wso2FaultOf(reason sdk.Reason) wso2Fault {
 	case sdk.InsufficientScope:
 		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the operation needs"}
 	case sdk.NotSynced, sdk.Stale, sdk.Unreachable, sdk.Internal, sdk.ProofsFull, ShuttingDown,
-		BackendDown, BackendUnauthorized:
+		BackendDown, BackendTimeout, BackendUnauthorized:
 		return wso2Fault{"900900", "Unclassified Authentication Failure", "Try again shortly"}
 	}
 	return wso2Fault{"900901", "Invalid Credentials", "Make sure you have provided the correct security credentials"}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,7 +24,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/keyraft/keyraft/gateway/modelusage"
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/tracing"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -35,7 +35,6 @@ const (
 	// maxReserved is the most memory in bytes that a body gets before it has arrived.
 	maxReserved = 256 << 10
 	bodyTimeout = time.Minute // for reading the body of a request to an MCP server or a model
-	maxIdle     = 256         // idle connections to each backend
 
 	// JSON-RPC error codes.
 	codeHeaderMismatch = -32020 // MCP 2026-07-28, Streamable HTTP, "Server Validation"
@@ -59,6 +58,8 @@ type ProxyConfig struct {
 	SandboxCredentials map[string]*Credential
 	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB. A model call may have 32 MiB in any case.
 	MaxBody int64
+	// BackendCAs verifies the certificates of backends. If it is nil, the system's CAs do.
+	BackendCAs *x509.CertPool
 	// ForwardProxy, if set, chooses the forward proxy for a request to a backend.
 	ForwardProxy func(*http.Request) (*url.URL, error)
 }
@@ -72,7 +73,7 @@ type proxy struct {
 	warnedAPIs        sync.Map // the names for which warnOfDeveloper has logged
 	removed           []string // headers that no backend gets
 	http              *http.Server
-	transport         *http.Transport
+	transport         *backendPool
 	buffers           copyBuffers
 	bodies            *sync.Pool // of *bytes.Buffer, for largeBody
 	endpoints         sseEndpoints
@@ -103,11 +104,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 		"X-Consumer-ID", "X-Consumer-Custom-ID", "X-Consumer-Username", "X-Consumer-Groups", "X-Anonymous-Consumer",
 		"X-Credential-Identifier", "X-Credential-Username", "X-Authenticated-Groups",
 	})
-	p.transport = &http.Transport{
-		DialContext: p.buffers.dial, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,
-		MaxIdleConnsPerHost: maxIdle, DisableCompression: true, Proxy: cfg.ForwardProxy,
-		IdleConnTimeout: 4 * time.Second, // Node.js and uvicorn close idle connections after five seconds
-	}
+	p.transport = newBackendPool(&p.ProxyConfig, p.buffers.dial)
 	p.http = &http.Server{
 		Handler: traceRequests(s.cfg.Tracer, p), ReadHeaderTimeout: readTimeout, IdleTimeout: s.cfg.IdleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
@@ -164,7 +161,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
 	}
-	path := r.URL.EscapedPath()
+	path := match.SentPath(r.URL)
 	if sdk.IsMetadataPath(path) && len(p.router.APIs()) > 0 {
 		p.Gateway.MetadataHandler(p.router.APIs()...).ServeHTTP(w, r)
 		return
@@ -216,7 +213,7 @@ func (p *proxy) chooseBackend(r *http.Request, checked sdk.Route, who *sdk.Ident
 	case !isSandbox:
 		return checked, &sdk.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "this API has only a sandbox; use a sandbox key"}
 	}
-	route, err := p.router.FindRoute(r.Host, r.URL.EscapedPath(), true)
+	route, err := p.router.FindRoute(r.Host, match.SentPath(r.URL), true)
 	switch {
 	case err != nil:
 		return route, asRefusal(err)
@@ -249,24 +246,17 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 			readHeader(p.server, in, name, value)
 		}
 	}
-	if route.API != nil && route.Origin == "" && in.values[inDPoP] != "" { // the caller chooses Host
-		route.Origin, _ = oauth.SplitAddress(route.API.Address)
-	}
-	scheme, host, registered := strings.Cut(route.Origin, "://")
-	if !registered {
-		scheme = "http"
-		if r.TLS != nil {
-			scheme = "https"
-		}
-		host = strings.ToLower(r.Host)
-	}
-	in.setTarget(r.Method, scheme, host, r.URL.EscapedPath())
+	scheme, host := p.findPublicOrigin(r, route)
+	in.setTarget(r.Method, scheme, host, match.SentPath(r.URL))
 	in.readQuery(r.URL.RawQuery)
 	if r.Method != strings.ToUpper(r.Method) { // a backend may take it for a method that this proxy treats with more care
 		in.problem = "the method must be in capital letters"
 	}
 	if !fitsHTTP1(r) {
 		in.problem = "the method, the host or the URL has a character that HTTP does not allow there; encode it"
+	}
+	if strings.Contains(r.Host, ",") { // a backend would read it as a list
+		in.problem = "the Host header must name one host"
 	}
 	if r.ContentLength != 0 { // it is no preflight
 		in.values[inRequestMethod] = ""
@@ -370,7 +360,10 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		p.writeRefusal(w, in, refused)
 		return
 	}
-	backend := backend{p.server.cfg.Tracer.WrapTransport(p.transport), route, endpoint != nil}
+	backend := backend{
+		transport: p.server.cfg.Tracer.WrapTransport(p.transport), route: route, isMessage: endpoint != nil,
+		router: p.router, publicHost: in.values[inHost],
+	}
 	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
 		p.warnOfDeveloper(route.API)
 		backend.transport = credentialTransport{backend.transport, credential}
@@ -384,7 +377,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	var meter *modelusage.Meter
 	if in.model != nil {
 		meter = modelusage.NewMeter(*in.model, in.call.ChargeModelTokens)
-		defer func() { meter.Finish(guard.ctx.Err() != nil) }()
+		defer func() { meter.Finish(guard.ctx.Err() != nil && !guard.hasTimedOut()) }()
 	}
 	aborted := true // ReverseProxy panics to abort a response
 	defer func() {
@@ -404,6 +397,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			in.outcome.noteAnswer(response.StatusCode)
 			replaceFigures(response, in)
 			addDeprecation(response, in)
+			preventBuffering(response)
 			if meter != nil {
 				meter.Watch(response)
 			}
@@ -414,10 +408,11 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			return guard.watchResponse(response)
 		},
 		Rewrite: func(pr *httputil.ProxyRequest) {
-			target := route.BackendURL()
-			target.RawQuery = pr.Out.URL.RawQuery
-			pr.Out.URL = cmp.Or(endpoint, target)
-			pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
+			// ReverseProxy has dropped from its own copy of the query whatever Go cannot parse.
+			pr.Out.URL = cmp.Or(endpoint, route.RequestURL(pr.In.URL))
+			if !route.API.Backend.KeepHost {
+				pr.Out.Host = "" // local MCP servers accept only their own host, as a defense against DNS rebinding
+			}
 			if pr.Out.Body != nil && pr.Out.GetBody != nil {
 				// ReverseProxy hides that the body is in memory. The transport would send the headers in a packet of their own.
 				pr.Out.Body, _ = pr.Out.GetBody() // from setBody
@@ -431,9 +426,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			} else if in.source.Off && route.API.Token.Off && route.API.Backend.PassToken { // both agree unless the API has just changed
 				restoreAuthorization(pr.Out.Header, pr.In.Header, in.source)
 			}
-			pr.SetXForwarded()
-			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
-			pr.Out.Header.Set("X-Forwarded-Host", in.values[inHost])
+			setForwarded(pr.Out.Header, in, route)
 			if meter != nil {
 				pr.Out = pr.Out.WithContext(meter.Prepare(pr.Out.Context(), pr.Out.Header))
 			}
@@ -566,7 +559,11 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Ref
 		writeRPCError(w, refused.Status, codeHeaderMismatch, refused.Message)
 		return
 	}
-	if refused.Status == http.StatusNotFound || refused.Status == http.StatusBadGateway || isAboutBody(refused) {
+	if refused.Reason == BackendTimeout { // the libraries for models would send the call twice more
+		w.Header().Set("X-Should-Retry", "false")
+	}
+	isAboutBackend := refused.Status == http.StatusBadGateway || refused.Status == http.StatusGatewayTimeout
+	if refused.Status == http.StatusNotFound || isAboutBackend || isAboutBody(refused) {
 		w.Header().Del("WWW-Authenticate") // another token would not help
 		response.status = refused.Status
 	}

@@ -2,9 +2,9 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/net/anyquery"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -36,8 +36,7 @@ func cutOwnKeys(query string) string {
 		return query
 	}
 	unescape := strings.NewReplacer("%5F", "_", "%5f", "_").Replace
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool { return match.ContainsAPIKey(unescape(pair)) })
-	return strings.Join(kept, "&")
+	return anyquery.Remove(query, func(parameter string) bool { return match.ContainsAPIKey(unescape(parameter)) })
 }
 
 // removeToken takes an API key out of the query, and the token of a WebSocket handshake also out of the subprotocols.

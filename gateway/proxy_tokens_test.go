@@ -18,6 +18,7 @@ func TestAPIKeysAreCutFromEveryQuery(t *testing.T) {
 		{"nor does one in lower case", "key=" + strings.Replace(key, "_", "%5f", 1), ""},
 		{"a key may be part of a value", "auth=Bearer+" + key, ""},
 		{"a key may be a name", key + "&a=1", "a=1"},
+		{"a key takes no neighbour along", "a=1;key=" + key + ";b=2", "a=1;b=2"},
 		{"the prefix alone is no key", "q=" + match.APIKeyPrefix, "q=" + match.APIKeyPrefix},
 	} {
 		assert.Equal(t, tt.want, cutOwnKeys(tt.query), tt.name)

@@ -180,6 +180,9 @@ func newProxyConfig(cfg config.Gateway, g *sdk.Gateway, log *slog.Logger) (*Prox
 	if proxy.SandboxBackends, err = cfg.SandboxBackends(); err != nil {
 		return nil, err
 	}
+	if proxy.BackendCAs, err = loadBackendCAs(cfg.BackendCACert); err != nil {
+		return nil, config.NewError("backend_cacert", err.Error(), "give a PEM file with the CAs that verify the backends' certificates")
+	}
 	production, sandbox := cfg.BackendCredentials()
 	if proxy.Credentials, err = loadCredentials("backend_credential_file", production, log); err != nil {
 		return nil, err

@@ -84,7 +84,7 @@ func (e *sseEndpoints) publish(g *guard, endpoint string, who *sdk.Identity) str
 	route := g.backend.route
 	target, isInside := route.ResolveOwn(endpoint)
 	if target == nil || who.Anonymous && !isInside {
-		return route.PublicLocation(endpoint)
+		return route.PublicLocation(endpoint, "")
 	}
 	session := newSSESession(rand.Text(), route, who)
 	e.open.Store(session, &sseStream{guard: g, target: target, tokens: map[[2]string]bool{}})

@@ -42,23 +42,30 @@ func (g *Gateway) TokenSource(tenant, api string) TokenSource {
 	return TokenSource{}
 }
 
-// CutQueryKeys removes the API's parameters for API keys from a raw query, and returns their decoded values. The rest keeps its spelling.
+// CutQueryKeys removes the API's parameters for API keys from a raw query, and returns their decoded values. One that follows a
+// semicolon is removed too, but counts as no key. The rest keeps its spelling.
 func (s TokenSource) CutQueryKeys(query string) (rest string, keys []string) {
 	if s.keyRule.Query == "" {
 		return query, nil
 	}
 	names := match.SplitHeaders(s.keyRule.Query)
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
-		name, value, _ := strings.Cut(pair, "=")
-		if name, _ = url.QueryUnescape(name); !slices.Contains(names, name) {
-			return false
+	isForKey := func(parameter string) bool { return slices.Contains(names, anyquery.Name(parameter)) }
+
+	var kept []string
+	for pair := range strings.SplitSeq(query, "&") {
+		var key string
+		if isForKey(pair) {
+			_, value, _ := strings.Cut(pair, "=")
+			key, _ = url.QueryUnescape(value)
 		}
-		if key, _ := url.QueryUnescape(value); key != "" {
+		if key != "" {
 			keys = append(keys, key)
 		}
-		return true
-	})
-	return strings.Join(kept, "&"), keys
+		if !strings.Contains(key, ";") || !s.isImportedKey(key) { // or the end of the key would stay
+			kept = append(kept, pair)
+		}
+	}
+	return anyquery.Remove(strings.Join(kept, "&"), isForKey), keys
 }
 
 // FindImportedKey returns the imported API key that an Authorization header holds, with or without Bearer, or "". Only a lookup tells
@@ -158,12 +165,11 @@ var tokenParameter = regexp.MustCompile(`(?i)^\W*access[_. []token(\W|$)`)
 
 // CutQueryTokens removes TokenParameter from a raw query, and returns its values. The rest keeps its spelling.
 func CutQueryTokens(query string) (rest string, tokens []string) {
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
-		found := anyquery.Find(pair, tokenParameter)
-		tokens = append(tokens, found...)
-		return len(found) > 0
-	})
-	return strings.Join(kept, "&"), tokens
+	tokens = anyquery.Find(query, tokenParameter)
+	if len(tokens) == 0 {
+		return query, nil
+	}
+	return anyquery.Remove(query, func(parameter string) bool { return tokenParameter.MatchString(anyquery.Name(parameter)) }), tokens
 }
 
 // Protocols is the list of subprotocols that a browser sends for new WebSocket(url, ["chat", "bearer", token]).

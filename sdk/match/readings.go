@@ -107,11 +107,6 @@ func decodeOnly(path string, wanted func(byte) bool) string {
 
 func decodeAll(s string) string { return decodeOnly(s, func(byte) bool { return true }) }
 
-// isUnreserved reports whether c means the same with and without percent-encoding (RFC 3986 §2.3).
-func isUnreserved(c byte) bool {
-	return 'a' <= c|0x20 && c|0x20 <= 'z' || strings.IndexByte(digits+"-._~", c) >= 0
-}
-
 // foldCase returns the form in which a server compares text if it ignores case. Some compare capitals, in which
 // a few more letters are equal, such as ſ and s.
 func foldCase(s string) string {

@@ -48,12 +48,16 @@ func (m Mount) base() string {
 	return strings.TrimSuffix(m.Backend.EscapedPath(), "/")
 }
 
+// Prefix returns what the proxy takes off the front of each path, or "". That is the context if the backend's path replaces it, less an
+// end that both have in common.
+func (m Mount) Prefix() string { return strings.TrimSuffix(m.context(), m.base()) }
+
 // Route is the one reading of a request's host and path. It selects the rules, and it is what the backend gets.
 type Route struct {
 	Mount
 	Origin      string // the registered origin of an MCP server, such as https://mcp.example
 	Path        string // escaped as by the client, whose DPoP proof has this spelling
-	BackendPath string // Path without needless escapes, and with the backend's path in place of the context
+	BackendPath string // Path with the backend's path in place of the context
 }
 
 // FindRoute selects the mount for a request's host and escaped path (ADR 38). The longest context wins, and an API without one is at
@@ -67,7 +71,7 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 		return Route{}, UnknownOperation
 	}
 	context, base := route.context(), route.base()
-	rest := decodeOnly(path[len(context):], isUnreserved)
+	rest := path[len(context):]
 	route.Path = path
 	route.BackendPath = base + rest
 	if rest == "" {
@@ -191,29 +195,52 @@ func avoids(path string, others []string) bool {
 	return len(readings) > 0
 }
 
-// PublicLocation converts a URL in the backend's response, such as a Location, to a reference that leads through
-// the proxy. The result has no origin, so the client keeps the one that it uses. URLs of other servers stay as they are.
-func (r Route) PublicLocation(location string) string {
+// PublicLocation converts a URL in the backend's response, such as a Location, to a reference that leads through the proxy.
+// One at the backend's own origin loses that, so the client keeps the one that it uses. One at publicHost, by which the backend may
+// name itself too, keeps its origin. URLs of other servers stay as they are.
+func (r Route) PublicLocation(location, publicHost string) string {
 	target, err := url.Parse(location)
 	if err != nil || target.Opaque != "" {
 		return location
 	}
+
 	hasOrigin := target.Scheme != "" || target.Host != ""
-	if hasOrigin && !isSameServer(target, r.Backend) {
+	isAtBackend := hasOrigin && isSameServer(target, r.Backend)
+	isAtProxy := target.Host != "" && oauth.NormalizeHost(target.Host) == oauth.NormalizeHost(publicHost)
+	if hasOrigin && !isAtBackend && !isAtProxy {
 		return location
 	}
-	if !hasOrigin && r.base() == r.context() {
+	if !isAtBackend && r.base() == r.context() {
 		return location
 	}
+
 	path := cmp.Or(r.BackendURL().ResolveReference(target).EscapedPath(), "/")
-	if IsBelow(path, r.base()) {
-		path = cmp.Or(r.context()+path[len(r.base()):], "/")
-	}
-	if strings.HasPrefix(path, "//") {
+	path = r.publicPath(path, hasOrigin || strings.HasPrefix(location, "/"))
+	switch {
+	case isAtProxy && !isAtBackend:
+		path = (&url.URL{Scheme: target.Scheme, Host: target.Host}).String() + path
+	case strings.HasPrefix(path, "//"):
 		path = "/." + path // otherwise it would name a host
 	}
+
 	if i := strings.IndexAny(location, "?#"); i >= 0 {
 		return path + location[i:]
+	}
+	return path
+}
+
+// publicPath puts the context in place of the backend's path. If the backend has written the path from its root, it may have put
+// Prefix in front of its own path, or in its place.
+func (r Route) publicPath(path string, isFromRoot bool) string {
+	prefix, base := r.Prefix(), r.base()
+	hasPrefix := isFromRoot && prefix != "" && IsBelow(path, prefix)
+	isBelowBase := IsBelow(path, base)
+
+	switch {
+	case hasPrefix && IsBelow(path, prefix+base):
+		return r.context() + path[len(prefix+base):]
+	case isBelowBase && (!hasPrefix || len(base) > len(prefix)):
+		return cmp.Or(r.context()+path[len(base):], "/")
 	}
 	return path
 }
@@ -246,6 +273,26 @@ func (r Route) ResolveOwn(location string) (own *url.URL, isInside bool) {
 // BackendURL returns a new URL, without a query, for the request to the backend.
 func (r Route) BackendURL() *url.URL {
 	return &url.URL{Scheme: r.Backend.Scheme, Host: r.Backend.Host, Path: decodeAll(r.BackendPath), RawPath: r.BackendPath}
+}
+
+// RequestURL returns a new URL whose request line has exactly BackendPath and the query of the caller's URL.
+func (r Route) RequestURL(called *url.URL) *url.URL {
+	target := r.BackendURL()
+	target.RawQuery = called.RawQuery
+	target.ForceQuery = called.ForceQuery
+	if target.EscapedPath() != r.BackendPath {
+		target.Opaque = r.BackendPath
+	}
+	return target
+}
+
+// SentPath returns the path of a request's URL as the caller has sent it. If that has a character such as "|", EscapedPath would
+// write all of it anew, and make a slash of %2F.
+func SentPath(called *url.URL) string {
+	if called.RawPath != "" {
+		return called.RawPath
+	}
+	return called.EscapedPath()
 }
 
 // isSameServer compares hosts and ports. It ignores the schemes, which servers take from X-Forwarded-Proto.

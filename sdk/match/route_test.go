@@ -31,7 +31,7 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 		{Backend: newMount("", "", "http://127.0.0.1:1/deleted").Backend},
 	}
 	for request, want := range map[string]string{
-		"root.example /admin/users": "admin /admin/users", "root.example /%62/x%2Fy": "root /b/x%2Fy",
+		"root.example /admin/users": "admin /admin/users", "root.example /%62/x%2Fy": "root /%62/x%2Fy",
 		"A.example:443 /mcp": "a /a", "b.example /mcp/": "b /b/", "root.example /mcp": "unknown_operation",
 		"a.example /twin": "weak /twin",
 		"root.example /a": "ambiguous_path", "root.example /deleted": "ambiguous_path", "root.example /adm%C4%B1n": "ambiguous_path",
@@ -113,7 +113,7 @@ func FuzzRoute(f *testing.F) {
 	for _, seed := range []string{
 		"/", "/mcp", "/mcp/", "//x/mcp", `/\x/mcp`, "/%6dcp", "/a/../mcp", "/a/%2e%2E/mcp", "/mcp/../a", "/mcp%2Fa", "/mcp;a", "/inner/shop",
 		"/shop/a%2Fb", "/alias//x/mcp", "/alias/mcp", "/inner//shop", "/inner/./shop", "/mcp#a",
-		"http://mcp.example/mcp", "/%252e%252e/mcp", "/%70rivate/a",
+		"http://mcp.example/mcp", "/%252e%252e/mcp", "/%70rivate/a", "/shop/a%2Fb|c", `/inner\shop`, "/shop/é",
 	} {
 		f.Add("root.example", seed)
 	}
@@ -133,17 +133,17 @@ func FuzzRoute(f *testing.F) {
 		if err != nil {
 			return
 		}
-		route, verdict := FindRoute(mounts, host, received.EscapedPath())
+		route, verdict := FindRoute(mounts, host, SentPath(received))
 		if verdict != Allowed {
 			return
 		}
-		sent := route.BackendURL().RequestURI()
+		sent := route.RequestURL(&url.URL{}).RequestURI()
 		byGo, goErr := url.ParseRequestURI(sent)
 		byStandard, err := whatwg.ParseRef("http://backend", sent)
 		require.NoError(t, goErr, "%q is sent as %q", target, sent)
 		require.NoError(t, err, "%q is sent as %q", target, sent)
 		require.Equal(t, route.BackendPath, sent, "%q", target)
-		require.Equal(t, "http://backend"+sent, byStandard.Href(false))
+		require.Equal(t, "backend", byStandard.Host(), "%q", target)
 		isPublic := route.API == mounts[0].API && table.API("", "root").IsPublic(Request{Method: "GET", URL: route.Path})
 		for _, reading := range []*url.URL{byGo, {Path: byStandard.Pathname()}, {Path: path.Clean(byGo.Path)}} {
 			_, pattern := router.Handler(&http.Request{Method: "GET", URL: reading})
@@ -215,5 +215,37 @@ func TestAnAPIWithoutAContextIsAtTheRoot(t *testing.T) {
 		route, verdict := FindRoute(mounts, "", target)
 		require.Equal(t, Allowed, verdict, target)
 		assert.Equal(t, want, route.API.Name, target)
+	}
+}
+
+func TestALocationGetsTheContextOnce(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ context, backend, prefix, location, want string }{
+		{"/shop", "http://b", "", "http://b/shop/a", "/shop/a"},
+		{"/shop", "http://b", "", "https://api.example/login", "https://api.example/login"},
+
+		{"/shop", "http://b/", "/shop", "/items/", "/shop/items/"},
+		{"/shop", "http://b/", "/shop", "/shop/items/", "/shop/items/"},
+		{"/shop", "http://b/", "/shop", "/shopping", "/shop/shopping"},
+		{"/shop", "http://b/", "/shop", "shop/", "/shop/shop/"},
+		{"/shop", "http://b/", "/shop", "https://b/shop/items/?a;b", "/shop/items/?a;b"},
+		{"/shop", "http://b/", "/shop", "https://api.example/items/", "https://api.example/shop/items/"},
+		{"/shop", "http://b/", "/shop", "//api.example:443/items/", "//api.example:443/shop/items/"},
+		{"/shop", "http://b/", "/shop", "https://api.example/shop/items/", "https://api.example/shop/items/"},
+		{"/shop", "http://b/", "/shop", "https://api.example:8443/items/", "https://api.example:8443/items/"},
+
+		{"/shop", "http://b/v2", "/shop", "/v2/items/", "/shop/items/"},
+		{"/shop", "http://b/v2", "/shop", "/shop/items/", "/shop/items/"},
+		{"/shop", "http://b/v2", "/shop", "/shop/v2/items/", "/shop/items/"},
+		{"/shop", "http://b/shop/v2", "/shop", "/shop/v2/items/", "/shop/items/"},
+		{"/v2/shop", "http://b/v2", "/v2/shop", "/v2/shop/items/", "/v2/shop/items/"},
+		{"/shop/v2", "http://b/v2", "/shop", "/v2/items/", "/shop/v2/items/"},
+		{"/shop/v2", "http://b/v2", "/shop", "/shop/v2/items/", "/shop/v2/items/"},
+		{"/", "http://b/v2", "", "/v2/items/", "/items/"},
+	} {
+		route, verdict := FindRoute([]Mount{newMount("shop", c.context, c.backend)}, "", path.Join(c.context, "items"))
+		require.Equal(t, Allowed, verdict)
+		assert.Equal(t, c.prefix, route.Prefix(), "%+v", c)
+		assert.Equal(t, c.want, route.PublicLocation(c.location, "api.example"), "%+v", c)
 	}
 }

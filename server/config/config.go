@@ -210,6 +210,8 @@ type Gateway struct {
 	SandboxBackend               []string `key:"sandbox_backend" help:"Like backend, for the requests of sandbox keys. The reverse proxy refuses these keys at an API that has no backend for them."`
 	SandboxBackendCredentialFile []string `key:"sandbox_backend_credential_file" help:"Like backend_credential_file, for the requests of sandbox keys. These never get a key from backend_credential_file."`
 
+	BackendCACert string `key:"backend_cacert" help:"PEM file with private CAs that signed the certificates of backends. The reverse proxy trusts them beside the system's CAs."`
+
 	BackendKeyFile string `key:"backend_key_file" help:"PEM file with the private key (RSA or P-256) that signs the JWTs for backends. Further keys in the file, and the certificates of its keys, are published. Without backend_key_file, each process generates its own key."`
 
 	TrustMCPHeaders bool `key:"trust_mcp_headers" help:"Set to true if the MCP servers behind your own proxy check the scopes of each call themselves. Without trust_mcp_headers, a POST of a client older than MCP 2026-07-28 needs the scopes of all rules, because the gateway cannot see which tool it calls."`

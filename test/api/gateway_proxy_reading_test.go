@@ -35,7 +35,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
 			fmt.Fprint(w, r.RequestURI, r.Header.Get("X-Original-URL"))
 		})
-		got, want := proxy.Send("GET", "/%61/b%2Fc?d=%61", nil, "X-Original-URL", "/shop").Body, "/a/b%2Fc?d=%61"
+		got, want := proxy.Send("GET", "/%61/b%2Fc?d=%61", nil, "X-Original-URL", "/shop").Body, "/%61/b%2Fc?d=%61"
 		assert.Equal(t, want, got)
 		f.serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Upgrade")) })
 		assert.Equal(t, "websocket", proxy.Send("GET", "/a", nil, "Connection", "Upgrade", "Upgrade", "websocket").Body)
