@@ -57,6 +57,7 @@ nav:
       - guides/apis/gateway.md
       - guides/apis/backend.md
       - guides/apis/reverse-proxy.md
+      - guides/apis/public-links.md
       - guides/apis/go-sdk.md
       - guides/apis/jwt-libraries.md
       - guides/apis/post-quantum.md
