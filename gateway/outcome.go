@@ -59,6 +59,8 @@ func (o *outcome) noteNoAnswer(r *http.Request, g *guard) {
 	o.backendWait = time.Since(o.sentAt)
 	o.status = 0 // an upgrade may fail after its 101
 	switch {
+	case g.hasTimedOut():
+		o.hasBackendFailed = true
 	case g.isCut():
 	case r.Context().Err() != nil:
 		o.noteCallerGone()

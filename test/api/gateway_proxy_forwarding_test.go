@@ -29,6 +29,7 @@ import (
 type forwardingFixture struct {
 	*fixture
 	proxy   *Client
+	status  *Client // of the listener with /metrics
 	backend string
 }
 
@@ -48,7 +49,9 @@ func newForwardingFixture(t *testing.T, handler http.HandlerFunc, api object, fl
 	}
 	flags["proxy-listen"] = "127.0.0.1:0"
 	flags["allow-backend"] = "http://127.0.0.1:*"
-	f.proxy = f.runGateway(flags)["proxy_listen"].As("Bearer " + ownToken(f.createMachine("caller", object{}), ""))
+	listeners := f.runGateway(flags)
+	f.status = listeners["listen"]
+	f.proxy = listeners["proxy_listen"].As("Bearer " + ownToken(f.createMachine("caller", object{}), ""))
 	f.awaitTenantReceipt()
 	return f
 }
@@ -270,6 +273,9 @@ func TestTheTimeoutEndsOnlyTheWaitForHeaders(t *testing.T) {
 	assert.Equal(t, "false", refused.Header.Get("X-Should-Retry"))
 	assert.Empty(t, refused.Header.Get("WWW-Authenticate"))
 	assert.Equal(t, "backend_timeout", readBodyOrReason(t, unread), "a backend that reads no upload")
+	testwait.Until(t, "both count as failures of the backend", func() bool {
+		return strings.Contains(f.status.Send("GET", "/metrics", nil).Body, `backend_failures_total{api="shop",tenant="default"} 2`)
+	})
 
 	_, _ = io.WriteString(slow, "ow")
 	assert.Equal(t, "slow", readBodyOrReason(t, slow))
