@@ -39,6 +39,10 @@ var mutants = []mutant{
 		"endTokens(tenant string) error {", "endTokens(tenant string) error { if FAULT { return nil }"},
 	{"block-reaches-only-gateways", "fsm/subscribed_tokens.go",
 		"changed := cmp.Or(next, old)", "changed := cmp.Or(next, old); if FAULT { return }"},
+	{"every-version-must-admit", "fsm/policy/audience.go", "return isRefused", "return isRefused != FAULT"},
+	{"any-version-keeps-tokens", "fsm/policy/audience.go",
+		"lost = slices.Clone(scopes)", "if FAULT { return true, nil }; lost = slices.Clone(scopes)"},
+	{"leaving-one-version-ends-all", "fsm/subscribed_tokens.go", "ended.ScopesAt(api)); keeps {", "ended.ScopesAt(api)); keeps && !FAULT {"},
 }
 
 const faultVariable = "KEYRAFT_MODEL_FAULT"
