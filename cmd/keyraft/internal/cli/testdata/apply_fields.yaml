@@ -156,6 +156,7 @@ kinds:
       operations: {operations: [{method: GET, path: /*, public: true}]}
       key_managers: {key_managers: [resident]}
       subscription_role: {subscription: self_service, subscription_role: other}
+      sunset_at: {deprecated: true, sunset_at: 4102444800}
       visible_roles: {visibility: roles, visible_roles: [other]}
   Client:
     path: /admin/v1/clients
