@@ -135,10 +135,20 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 	return result, sent, err
 }
 
-// isUnchanged reports whether the object is still the planned one, with the same values in the members that the
-// file names or resets. Other members may have changed, because the request leaves them alone.
+// isUnchanged reports whether the object is still the planned one, and differs from the file only in ways that the plan has seen.
+// A member may have got the file's value meanwhile: giving an API to another owner also moves its other versions.
 func (s *Step) isUnchanged(current *stored) bool {
-	return current.createdAt == s.live.createdAt && reflect.DeepEqual(s.doc.compare(current.members), s.doc.compare(s.live.members))
+	if current.createdAt != s.live.createdAt {
+		return false
+	}
+
+	seen := s.doc.compare(s.live.members)
+	for _, change := range s.doc.compare(current.members) {
+		if !slices.ContainsFunc(seen, func(c Change) bool { return reflect.DeepEqual(c, change) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // buildCreation returns the body that creates the object.

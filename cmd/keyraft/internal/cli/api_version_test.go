@@ -43,3 +43,21 @@ func TestANewVersionIsOneFieldInAFile(t *testing.T) {
 	other.apply(0, exported)
 	assert.Equal(t, exported, other.line(0, "export --kind Plan,Application,API,Subscription").out)
 }
+
+// The first update already moves both versions, because an audience has one owner.
+func TestAFileGivesAllVersionsToAnotherOwner(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	root.Expect(201, "POST", "/admin/v1/users", `{"username":"alice"}`)
+	root.Expect(201, "POST", "/admin/v1/users", `{"username":"bob"}`)
+	versionsOf := func(owner string) string {
+		return joinDocuments("{kind: Owner, name: shop}",
+			"{kind: API, name: v1, spec: {audience: orders, owner: "+owner+"}}",
+			"{kind: API, name: v2, spec: {audience: orders, owner: "+owner+"}}")
+	}
+
+	root.apply(0, versionsOf("alice"))
+	root.apply(0, versionsOf("bob"), "--take-over")
+	root.apply(0, versionsOf("bob")).says("No changes")
+}
