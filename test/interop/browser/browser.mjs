@@ -57,8 +57,11 @@ export async function press(window, button) {
   await Promise.all([there, button.click()])
 }
 
+// isReal is false for the dry run, or its response, with which the portal finds out who would lose an API.
+export const isReal = (r) => !new URL(r.url()).searchParams.has('dry_run')
+
 // patched waits for the response to the next PATCH that is no dry run.
-export const patched = (window) => window.waitForResponse((r) => r.request().method() === 'PATCH' && !new URL(r.url()).searchParams.has('dry_run'))
+export const patched = (window) => window.waitForResponse((r) => r.request().method() === 'PATCH' && isReal(r))
 
 // enter fills the login form in and sends it.
 export async function enter(window, user, password = user.password) {

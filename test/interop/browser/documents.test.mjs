@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
-import { heading, launch, quit, visit } from './browser.mjs'
+import { heading, isReal, launch, quit, visit } from './browser.mjs'
 import { open } from './menu.mjs'
 
 before(launch)
@@ -31,7 +31,7 @@ test('an administrator lists the hosts of client documents, and opens a client w
   await window.getByRole('button', { name: 'Save' }).click()
   await window.getByText('is not a host').waitFor()
   await hosts.fill('app.example\n*.partner.example')
-  const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && r.ok())
+  const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && isReal(r) && r.ok())
   await window.getByRole('button', { name: 'Save' }).click()
   await saved
   assert.deepEqual((await admin('GET', `/tenants/${id}`)).client_id_metadata_documents, ['app.example', '*.partner.example'])

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin, newClient, newUser, registerScopes } from '../lib/keyraft.mjs'
-import { heading, launch, quit, visit } from './browser.mjs'
+import { heading, isReal, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
 import { listPages } from './menu.mjs'
 
@@ -105,7 +105,7 @@ const jobs = {
     await heading(window, issuer)
     await by.tab('Settings')
     await by.tick('The subject must be a user name in this tenant')
-    const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && r.ok())
+    const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && isReal(r) && r.ok())
     await by.button('Save')
     await saved
   },
@@ -132,19 +132,19 @@ const jobs = {
     await window.locator('pre', { hasText: 'kri_' }).waitFor()
     await by.button('Close')
     await by.write({ 'Maximum number of clients': '500' })
-    const saved = window.waitForResponse((r) => r.request().method() === 'PUT' && r.ok())
+    const saved = window.waitForResponse((r) => r.request().method() === 'PUT' && isReal(r) && r.ok())
     await by.button('Save')
     await saved
   },
   async 'Token policy'(by, window) {
     await by.write({ 'Access tokens of clients': '30' })
-    const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && r.ok())
+    const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && isReal(r) && r.ok())
     await by.button('Save')
     await saved
   },
   async 'Password rules'(by, window) {
     await by.write({ 'Failed logins before an account is locked': '7' })
-    const saved = window.waitForRequest((r) => r.method() === 'PATCH')
+    const saved = window.waitForRequest((r) => r.method() === 'PATCH' && isReal(r))
     await by.button('Save')
     assert.deepEqual((await saved).postDataJSON(), { lockout_failures: 7 })
     await window.getByText('Saved.').waitFor()

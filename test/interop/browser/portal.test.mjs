@@ -10,7 +10,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { address, admin, newDeveloper, newUser, registerScopes } from '../lib/keyraft.mjs'
-import { enter, heading, launch, patched, quit, visit } from './browser.mjs'
+import { enter, heading, isReal, launch, patched, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
 import { listPages, open, tab } from './menu.mjs'
 
@@ -449,7 +449,7 @@ test('an application is shared with a group of one’s own and gets attributes; 
   await tab(own, 'Settings')
   assert.equal(await own.getByRole('combobox', { name: 'Owner' }).count(), 0) // only administrators change it
   const save = async (window) => {
-    const saved = window.waitForResponse((r) => r.request().method() === 'PATCH')
+    const saved = patched(window)
     await window.getByRole('button', { name: 'Save' }).click()
     return (await saved).json()
   }
@@ -597,7 +597,7 @@ test('administrators operate the cluster with their accounts, once an operator l
   const button = (window) => window.getByLabel('Administrators operate the cluster with their accounts')
   const operator = await byToken(t)
   await open(operator, 'Cluster')
-  const changed = operator.waitForResponse((r) => r.request().method() === 'PATCH' && r.ok())
+  const changed = operator.waitForResponse((r) => r.request().method() === 'PATCH' && isReal(r) && r.ok())
   await button(operator).click({ force: true })
   await changed
 
@@ -698,7 +698,7 @@ test('issuers of software statements are trusted by the address of their keys or
     await window.getByLabel('JWKS or its URL').last().fill(keys)
   }
   const save = async () => {
-    const answer = window.waitForResponse((r) => r.request().method() === 'PUT')
+    const answer = window.waitForResponse((r) => r.request().method() === 'PUT' && isReal(r))
     await window.getByRole('button', { name: 'Save' }).click()
     return (await answer).status()
   }

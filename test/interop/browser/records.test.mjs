@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin, newUser } from '../lib/keyraft.mjs'
-import { heading, launch, patched, quit } from './browser.mjs'
+import { heading, isReal, launch, patched, quit } from './browser.mjs'
 import { becomes, startGateway } from './gateway.mjs'
 import { hands } from './keyboard.mjs'
 import { open, recordTabs } from './menu.mjs'
@@ -158,7 +158,7 @@ test('records', async (t) => {
     await ada.field('External name').fill('builders')
     await ada.field('Role').fill('api-dev')
     await window.getByRole('option', { name: 'api-developer' }).click()
-    const saved = window.waitForRequest((r) => r.method() === 'PATCH')
+    const saved = window.waitForRequest((r) => r.method() === 'PATCH' && isReal(r))
     await ada.button('Save')
     assert.deepEqual((await saved).postDataJSON(), { role_mapping: [{ remote: 'builders', local: 'api-developer' }] })
   })
