@@ -40,6 +40,6 @@ func TestAnExportTrustsNoNewKeyManagerWithADeletedOnesName(t *testing.T) {
 	target.run(0, "apply", "-f", dir)
 	assert.Subset(t, target.Expect(200, "GET", "/admin/v1/apis/shop", nil).JSON, map[string]any{
 		"key_managers": []any{}, "enabled": false, "claim_headers": []any{"org"}, "backend_jwt": true, "token_header": "X-Token",
-		"pass_token": true, "backend_audience": "urn:shop", "keep_host": true, "backend_timeout": "30s",
+		"pass_token": true, "backend_audience": "urn:shop", "keep_host": true, "backend_timeout": 30.0,
 	})
 }
