@@ -12,7 +12,12 @@ import (
 
 // CheckOrigins validates the field allowed_origins. Each item must be a web origin exactly as a browser sends
 // it (RFC 6454 §6.2). The error is a *validation.FieldError.
-func CheckOrigins(origins []string) error {
+func CheckOrigins(origins []string) error { return checkOrigins(origins, false) }
+
+// CheckAPIOrigins is CheckOrigins for an API, which may also list * and origins with http.
+func CheckAPIOrigins(origins []string) error { return checkOrigins(origins, true) }
+
+func checkOrigins(origins []string, forAPI bool) error {
 	const field = "allowed_origins"
 	if len(origins) > maxItems {
 		return fieldErrorf(field, "at most %d", maxItems)
@@ -20,14 +25,15 @@ func CheckOrigins(origins []string) error {
 	for i, origin := range origins {
 		u, ok := parseAbsoluteURI(origin)
 		switch {
+		case slices.Contains(origins[:i], origin):
+			return fieldErrorf(field, "%.128q is listed twice", origin)
+		case forAPI && origin == "*":
 		case !ok || !plainAuthority(u):
 			return fieldErrorf(field, "%.128q is not an origin; write the scheme and one exact host, such as https://app.example", origin)
-		case u.Scheme == "http" && !isLoopbackHost(u.Hostname()):
+		case !forAPI && u.Scheme == "http" && !isLoopbackHost(u.Hostname()):
 			return fieldErrorf(field, "write https://; http is for 127.0.0.1, [::1] and localhost only (RFC 8252 §7.3)")
 		case origin != serializeOrigin(origin):
 			return fieldErrorf(field, "browsers send this origin as %.128q; write it in that form", serializeOrigin(origin))
-		case slices.Contains(origins[:i], origin):
-			return fieldErrorf(field, "%.128q is listed twice", origin)
 		}
 	}
 	return nil

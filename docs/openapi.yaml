@@ -11525,6 +11525,12 @@ components:
                   header: {type: string}
                   websocket: {type: boolean}
                   'off': {type: boolean, description: The API accepts no tokens}
+              cors:
+                type: object
+                description: The web pages that may call the API through the reverse proxy
+                properties:
+                  origins: {type: array, items: {type: string}}
+                  cookies: {type: boolean}
               backend:
                 type: object
                 description: What the backend learns besides the identity
@@ -13449,7 +13455,7 @@ components:
     APIOperation:
       type: object
       additionalProperties: false
-      description: 'Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`'
+      description: 'Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`. Only a public one can have a `rate_per_address`, which each gateway counts by itself'
       properties:
         tool: {type: string, maxLength: 1000, description: 'Short for the `mcp_method` tools/call with this `mcp_name`'}
         mcp_method: {type: string, maxLength: 255, description: 'An MCP method. A token needs all scopes of such a rule, and the server-wide scopes'}
@@ -13461,6 +13467,7 @@ components:
         scope_sets: {$ref: '#/components/schemas/ScopeSets'}
         closed: {type: boolean, description: 'If true, every request is refused, even if a wider operation would allow it'}
         users_only: {type: boolean, description: 'If true, the token must stand for a user. API keys and the tokens of clients and workloads are refused'}
+        rate_per_address: {$ref: '#/components/schemas/PlanRate'}
     ScopeSets:
       description: Instead of `scopes`. A token needs all scopes of any one set
       type: array
@@ -13566,6 +13573,8 @@ components:
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         api_key_query: {type: string, description: 'Query parameters that may hold an API key, up to eight with commas between them. By default, there are none'}
+        allowed_origins: {type: array, maxItems: 100, items: {type: string, minLength: 1}, description: "The origins whose web pages may call the API through the gateway's proxy, such as `https://app.example`, or `*` (CORS). Without any, CORS is left to the backend"}
+        allow_cookies: {type: boolean, description: 'If true, those pages may send cookies. The origins must then be named'}
         access_tokens: {type: boolean, description: 'Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true'}
         token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
         websocket_token: {type: boolean, description: 'If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`'}
@@ -13619,6 +13628,8 @@ components:
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         api_key_query: {type: string, description: 'Query parameters that may hold an API key, up to eight with commas between them. By default, there are none'}
+        allowed_origins: {type: array, maxItems: 100, items: {type: string, minLength: 1}, description: "The origins whose web pages may call the API through the gateway's proxy, such as `https://app.example`, or `*` (CORS). Without any, CORS is left to the backend"}
+        allow_cookies: {type: boolean, description: 'If true, those pages may send cookies. The origins must then be named'}
         access_tokens: {type: boolean, description: 'Whether the API accepts access tokens. If false, it ignores Authorization unless that holds its API key. Defaults to true'}
         token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
         websocket_token: {type: boolean, description: 'If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`'}

@@ -51,7 +51,7 @@ var (
 		tokens_off disabled_by_admin assigned_only refuse_unknown_scopes second_factor must_change_password sandbox_only signed_up`))
 	permissions = fieldSet(strings.Fields(`skip_consent introspect_any introspect_audience exchange_impersonation operates_cluster open
 		token_exchange provision make_developers make_partners API.partners link_email trust_email email_verified
-		every_key_manager all_users`))
+		every_key_manager all_users allow_cookies`))
 	// A shorter list of these allows less, also an empty one.
 	rightLists = fieldSet(strings.Fields(`User.roles User.groups entitlements Group.roles includes Application.groups shares shared_with
 		Client.roles Client.groups redirect_uris post_logout_redirect_uris allowed_origins exchange_subjects extra_audiences hosts

@@ -79,6 +79,9 @@ func PublishedAPI(a *state.API) wire.API {
 	out := publishedOperations(a)
 	out.Subscription, out.AssignedOnly = a.Rule(), a.GetAssignedScopes()
 	out.Deprecation = publishedDeprecation(a)
+	if len(a.GetAllowedOrigins()) > 0 {
+		out.CORS = match.CORS{Origins: a.GetAllowedOrigins(), Cookies: a.GetAllowCookies()}
+	}
 	if !a.IsHidden() { // anybody may read its name in the 410 of the earlier version
 		out.Succeeds = a.GetSucceeds()
 	}
@@ -163,7 +166,7 @@ func publishedOperations(a *state.API) wire.API {
 	for _, r := range a.GetOperations() {
 		out.Operations = append(out.Operations, wire.Operation{
 			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
-			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(), UsersOnly: r.GetUsersOnly(),
+			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(), UsersOnly: r.GetUsersOnly(), RatePerAddress: r.GetRatePerAddress().Rule(),
 		})
 	}
 	if a.IsMCP() {

@@ -98,6 +98,10 @@ func takesNothing(field string, old, next *state.API) bool {
 		return next.GetPassToken()
 	case "backend_timeout":
 		return timeoutOf(next) >= timeoutOf(old)
+	case "allowed_origins":
+		return keepsAll(old.GetAllowedOrigins(), next.GetAllowedOrigins())
+	case "allow_cookies":
+		return next.GetAllowCookies()
 	}
 	return false
 }

@@ -122,6 +122,9 @@ func (m *merger) mergeOperations(in Import) {
 		name := cmp.Or(wanted.Method, operation.Method, "*") + " " + cmp.Or(wanted.Path, operation.Path)
 		change := Change{Kind: "operation", Name: name, Before: Describe(operation), After: Describe(wanted)}
 		m.remember(key, change.After)
+		if wanted.Public { // no document has a rate
+			wanted.RatePerAddress = operation.RatePerAddress
+		}
 		if m.decide(key, change, in.Overwrite || len(in.Stored.Operations) == 0) {
 			operation = wanted
 		}

@@ -72,6 +72,7 @@ func (a *API) WithDraft(written *API) *API {
 		next.Subscription = written.GetSubscription()
 		next.SubscriptionRole = written.GetSubscriptionRole()
 	}
+	next.AllowCookies = a.GetAllowCookies() && written.GetAllowCookies()
 	if written.GetKind() == a.GetKind() {
 		next.Operations = a.freeOperations(written.GetOperations())
 	}

@@ -177,6 +177,9 @@ func operationsAsTexts(s *state.API) map[string]string {
 			rule.ScopeSets = [][]string{o.GetScopes()}
 		}
 		texts[name] = apiimport.Describe(rule)
+		if rate := o.GetRatePerAddress(); rate != nil {
+			texts[name] += fmt.Sprintf(" (%d per %s for each address)", rate.GetLimit(), rate.GetPer())
+		}
 	}
 	return texts
 }

@@ -497,6 +497,7 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 	for _, r := range b.Operations {
 		d.Operations = append(d.Operations, match.Operation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
+			RatePerAddress: storeLimit(r.RatePerAddress).Rule(),
 		})
 	}
 	return d
@@ -527,8 +528,12 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	}
 	b.Operations = nil
 	for _, r := range d.Operations {
-		b.Operations = append(b.Operations, apiOperation{
+		operation := apiOperation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
-		})
+		}
+		if r.RatePerAddress.IsSet() {
+			operation.RatePerAddress = &r.RatePerAddress
+		}
+		b.Operations = append(b.Operations, operation)
 	}
 }

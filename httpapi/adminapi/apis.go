@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -47,6 +48,7 @@ type apiBody struct {
 	backendSettings
 	catalogueSettings
 	deprecationSettings
+	originSettings
 	planSettings
 
 	refs        []*state.KeyManagerRef // KeyManagers, resolved during validation
@@ -63,6 +65,8 @@ type apiOperation struct {
 	ScopeSets [][]string `json:"scope_sets,omitempty"`
 	Closed    bool       `json:"closed,omitempty"`
 	UsersOnly bool       `json:"users_only,omitempty"`
+
+	RatePerAddress *plans.Limit `json:"rate_per_address,omitempty"`
 
 	MCPMethod string `json:"mcp_method,omitempty"`
 	MCPName   string `json:"mcp_name,omitempty"`
@@ -186,6 +190,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	b.apiKeySettings = apiKeySettingsOf(s)
 	b.backendSettings = backendSettingsOf(s)
 	b.catalogueSettings = catalogueSettingsOf(s)
+	b.originSettings = originSettings{s.GetAllowedOrigins(), s.GetAllowCookies()}
 	b.planSettings = planSettings{s.GetPlans(), s.GetDefaultPlan()}
 	var deleted []string
 	b.KeyManagers, deleted = splitKeyManagers(v, s)
@@ -195,7 +200,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	for _, x := range s.GetOperations() {
 		b.Operations = append(b.Operations, apiOperation{
 			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(), x.GetUsersOnly(),
-			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
+			showLimit(x.GetRatePerAddress()), x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
 	}
 	return b
@@ -231,6 +236,8 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	b.storeCatalogueSettings(s)
 	s.DeprecatedAt = b.deprecatedAt
 	s.SunsetAt = b.SunsetAt
+	s.AllowedOrigins = b.AllowedOrigins
+	s.AllowCookies = b.AllowCookies
 	s.Plans, s.DefaultPlan = b.Plans, b.DefaultPlan
 	for _, x := range b.Operations {
 		var sets []*state.ScopeSet
@@ -239,7 +246,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		}
 		s.Operations = append(s.Operations, &state.Operation{
 			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
-			ScopeSets: sets, Closed: x.Closed, UsersOnly: x.UsersOnly,
+			ScopeSets: sets, Closed: x.Closed, UsersOnly: x.UsersOnly, RatePerAddress: storeLimit(x.RatePerAddress),
 		})
 	}
 	return s
@@ -278,6 +285,9 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		return err
 	}
 	if err := in.checkDeprecation(old, r.now()); err != nil {
+		return err
+	}
+	if err := in.checkOrigins(); err != nil {
 		return err
 	}
 	if err := in.checkKeySettings(); err != nil {
@@ -378,10 +388,13 @@ func (in *apiBody) checkOperations() error {
 	}
 	for i := range in.Operations {
 		x := &in.Operations[i]
+		field := fmt.Sprintf("operations[%d]", i)
+		if err := x.checkRate(field + ".rate_per_address"); err != nil {
+			return err
+		}
 		if x.isMCPRule() {
 			continue // see checkMCPRules
 		}
-		field := fmt.Sprintf("operations[%d]", i)
 		if err := (&match.Operation{Method: x.Method, Path: x.Path}).Check(); err != nil {
 			return invalidField(field, "%s", err)
 		}
@@ -397,6 +410,17 @@ func (in *apiBody) checkOperations() error {
 		if err := x.checkScopes(field); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (x *apiOperation) checkRate(field string) error {
+	switch {
+	case x.RatePerAddress == nil:
+	case !x.Public:
+		return invalidField(field, "only a public operation has a rate for each address; limit the callers of the others with a plan")
+	case !x.RatePerAddress.IsRate():
+		return invalidField(field, rateRule, plans.MaxRate)
 	}
 	return nil
 }

@@ -84,22 +84,25 @@ func storeLimit(l *plans.Limit) *state.Limit {
 	return &state.Limit{Limit: l.Limit, Per: string(l.Per)}
 }
 
-func planRow(p *state.Plan) row[planBody] {
-	show := func(l *state.Limit) *plans.Limit {
-		if l == nil {
-			return nil
-		}
-		return new(l.Rule())
+func showLimit(l *state.Limit) *plans.Limit {
+	if l == nil {
+		return nil
 	}
-	body := planBody{p.GetDescription(), show(p.GetRate()), show(p.GetQuota()), show(p.GetModelTokens())}
+	return new(l.Rule())
+}
+
+func planRow(p *state.Plan) row[planBody] {
+	body := planBody{p.GetDescription(), showLimit(p.GetRate()), showLimit(p.GetQuota()), showLimit(p.GetModelTokens())}
 	return row[planBody]{Name: p.GetName(), Body: body, Created: toSeconds(p.GetCreatedAt()), Generation: p.GetGeneration()}
 }
+
+const rateRule = "a limit from 1 to %d, per second, minute or hour; leave it out for none"
 
 func checkPlan(r *request, name string, in *planBody) error {
 	const amount = "a limit from 1 to %d, per day or month; leave it out for none"
 	switch {
 	case in.Rate != nil && !in.Rate.IsRate():
-		return invalidField("rate", "a limit from 1 to %d, per second, minute or hour; leave it out for none", plans.MaxRate)
+		return invalidField("rate", rateRule, plans.MaxRate)
 	case in.Quota != nil && !in.Quota.IsQuota():
 		return invalidField("quota", amount, int64(plans.MaxAmount))
 	case in.ModelTokens != nil && !in.ModelTokens.IsQuota():

@@ -17,6 +17,12 @@ type API struct {
 	// Address The URL at which developers call the API. Its host decides between APIs with the same context
 	Address string `json:"address,omitzero"`
 
+	// AllowCookies If true, those pages may send cookies. The origins must then be named
+	AllowCookies *bool `json:"allow_cookies,omitzero"`
+
+	// AllowedOrigins The origins whose web pages may call the API through the gateway's proxy, such as `https://app.example`, or `*` (CORS). Without any, CORS is left to the backend
+	AllowedOrigins []string `json:"allowed_origins,omitzero"`
+
 	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
@@ -304,6 +310,12 @@ type APIMembers struct {
 	// Address The URL at which developers call the API. Its host decides between APIs with the same context
 	Address string `json:"address,omitzero"`
 
+	// AllowCookies If true, those pages may send cookies. The origins must then be named
+	AllowCookies *bool `json:"allow_cookies,omitzero"`
+
+	// AllowedOrigins The origins whose web pages may call the API through the gateway's proxy, such as `https://app.example`, or `*` (CORS). Without any, CORS is left to the backend
+	AllowedOrigins []string `json:"allowed_origins,omitzero"`
+
 	// APIKeyHeader The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key
 	APIKeyHeader string `json:"api_key_header,omitzero"`
 
@@ -427,7 +439,7 @@ type APIMembers struct {
 	WebsocketToken *bool `json:"websocket_token,omitzero"`
 }
 
-// APIOperation Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`
+// APIOperation Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`. Only a public one can have a `rate_per_address`, which each gateway counts by itself
 type APIOperation struct {
 	// Closed If true, every request is refused, even if a wider operation would allow it
 	Closed *bool `json:"closed,omitzero"`
@@ -446,6 +458,9 @@ type APIOperation struct {
 
 	// Public If true, a request needs no token. A public operation cannot have scopes
 	Public *bool `json:"public,omitzero"`
+
+	// RatePerAddress The calls that a caller may make in each second, minute or hour. It may make as many at once.
+	RatePerAddress PlanRate `json:"rate_per_address,omitzero"`
 
 	// ScopeSets Instead of `scopes`. A token needs all scopes of any one set
 	ScopeSets ScopeSets `json:"scope_sets,omitzero"`

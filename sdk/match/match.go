@@ -85,6 +85,7 @@ type API struct {
 	Version string
 	Token   TokenSource
 	Backend Backend
+	CORS    CORS
 
 	Subscription SubscriptionRule
 	AssignedOnly []string // scopes that count for an application only if its subscription lists them

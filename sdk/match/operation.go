@@ -20,6 +20,8 @@ type Operation struct {
 	ScopeSets [][]string // instead of Scopes: a token needs all scopes of any one set
 	Closed    bool       // every request is refused, even if a wider operation would allow it
 	UsersOnly bool       // the token must stand for a user
+
+	RatePerAddress Rate // of a public operation; see FindRated
 }
 
 // closedOperation is reported as UnknownOperation. Unlike that verdict, it overrules what another reading of the request allows.
@@ -108,6 +110,7 @@ type routes struct {
 	upper   bool     // a path has a capital letter
 	public  bool     // an operation is public
 	users   bool     // an operation is for users only
+	rated   bool     // an operation has a rate for each address
 	methods []string // the methods that operations name
 	mcp     mcpRoutes
 }
@@ -136,6 +139,7 @@ func (a *API) routeTree() *routes {
 			t.upper = t.upper || hasUpper(Shape(r.Path))
 			t.public = t.public || r.Public
 			t.users = t.users || r.UsersOnly
+			t.rated = t.rated || r.RatePerAddress.IsSet()
 			if r.Method != "" && r.Method != "*" && !slices.Contains(t.methods, r.Method) {
 				t.methods = append(t.methods, r.Method)
 			}
@@ -274,6 +278,8 @@ type caller struct {
 	user      bool   // the token stands for a user
 	anonymous bool   // there is no token
 	preflight bool   // a browser asks whether it may send a request
+
+	reached *[]*Operation // if set, the caller may use every operation, and this collects them
 }
 
 // mayUse reports whether the caller may access the API operation r. Anyone may access a public operation.
@@ -281,6 +287,9 @@ type caller struct {
 // closed, or for the method OPTIONS.
 func (c caller) mayUse(r *Operation) bool {
 	switch {
+	case c.reached != nil:
+		*c.reached = append(*c.reached, r)
+		return true
 	case r.Public && !r.Closed:
 		return true
 	case c.preflight:
@@ -383,6 +392,27 @@ func (a *API) IsPublic(r Request) bool {
 	}
 	_, v := a.routeTree().checkURL(caller{anonymous: true}, r)
 	return v == Allowed
+}
+
+// FindRated returns the operations with a RatePerAddress that a backend could take r for. So no other spelling of a path or a method
+// gets around a rate. The API may be nil. Do not modify the results.
+func (a *API) FindRated(r Request) (rated []*Operation) {
+	if a == nil || len(a.Operations) == 0 {
+		return nil
+	}
+	if r.URL == "" || !a.routeTree().rated {
+		return nil
+	}
+
+	var reached []*Operation
+	a.routeTree().checkURL(caller{reached: &reached}, r)
+	for _, found := range reached {
+		isSame := func(other *Operation) bool { return other.Method == found.Method && other.Path == found.Path }
+		if found.RatePerAddress.IsSet() && !slices.ContainsFunc(rated, isSame) {
+			rated = append(rated, found)
+		}
+	}
+	return rated
 }
 
 // AllowsPreflight reports whether a CORS preflight for the URL of r may reach the API without a token. The

@@ -11,6 +11,9 @@ import (
 // Plan holds a rate, a quota and a budget of model tokens, each of which may be missing.
 type Plan = plans.Plan
 
+// Rate allows a number of calls in each second, minute or hour. The zero value is no limit.
+type Rate = plans.Limit
+
 // Plans holds the plans that an API offers. The zero value limits nobody.
 type Plans struct {
 	Offered []Plan `json:"offered"`

@@ -179,15 +179,23 @@ func (a *API) rankAt(host string) int {
 
 func isDeeper(path, other string) bool { return strings.Count(path, "/") > strings.Count(other, "/") }
 
-// avoids reports whether no reading of a path has a dot segment, or lies below one of the others.
+// avoids reports whether no reading of a path has a dot segment, or lies below one of the others. It overwrites these.
 func avoids(path string, others []string) bool {
 	plain, isClean := cleanPath(path)
 	readings := []string{plain}
 	if !isClean {
 		readings = listReadings(path)
 	}
+	if len(others) == 0 {
+		return len(readings) > 0
+	}
+
+	for i, other := range others {
+		others[i] = foldCase(decodeAll(other))
+	}
 	for _, reading := range readings {
-		isAbove := func(other string) bool { return IsBelow(foldCase(reading), foldCase(decodeAll(other))) }
+		folded := foldCase(reading) // once, since the caller chooses its length
+		isAbove := func(other string) bool { return IsBelow(folded, other) }
 		if slices.ContainsFunc(others, isAbove) {
 			return false
 		}

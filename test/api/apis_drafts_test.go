@@ -59,6 +59,11 @@ type fieldEdit struct {
 	start  object // what an administrator sets first
 }
 
+// ratedLogin returns a public operation that each address may call so often in an hour.
+func ratedLogin(limit int) object {
+	return object{"method": "POST", "path": "/login", "public": true, "rate_per_address": object{"limit": limit, "per": "hour"}}
+}
+
 // fieldEdits needs a row for each field. The free ones are those that the reference lists.
 func fieldEdits() []fieldEdit {
 	const free, waits = true, false
@@ -82,6 +87,9 @@ func fieldEdits() []fieldEdit {
 		{"deprecated_at", free, object{"deprecated": true}, nil},
 		{"sunset_at", free, object{"deprecated": true, "sunset_at": 4102444800}, nil},
 		{"backend_timeout", free, object{"backend_timeout": 30}, nil},
+		{"allowed_origins", free, object{"allowed_origins": []string{"https://app.example"}}, nil},
+		{"allow_cookies", free, object{"allow_cookies": false}, object{"allow_cookies": true}},
+		{"operations", free, object{"operations": []object{ratedLogin(9)}}, object{"operations": []object{ratedLogin(5)}}},
 		{"disabled", free, object{"enabled": false}, nil},
 
 		{"version", waits, object{"version": "2"}, object{"context": "/orders/{version}", "version": "1"}},
@@ -108,6 +116,7 @@ func fieldEdits() []fieldEdit {
 		{"keep_host", waits, object{"keep_host": true}, nil},
 		{"sandbox", waits, object{"sandbox": true}, nil},
 		{"partners", waits, object{"partners": true}, nil},
+		{"allow_cookies", waits, object{"allow_cookies": true}, nil},
 		{"keys_off", waits, object{"api_keys": false}, nil},
 		{"key_header", waits, object{"api_key_header": "X-Other"}, nil},
 		{"key_query", waits, object{"api_key_query": "key"}, nil},

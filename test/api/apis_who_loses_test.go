@@ -74,7 +74,8 @@ func (f *lossFixture) newScene() lossScene {
 	f.create("apis", object{
 		"name": name, "context": "/" + name + "/{version}", "version": "v1", "audience": audience, "sandbox": true,
 		"backend": f.backend + "/" + name, "sandbox_backend": f.backend + "/sandbox-" + name, "plans": []string{"large", "tiny"},
-		"token_header": "X-Token", "websocket_token": true, "api_key_header": "X-Key", "api_key_query": "key",
+		"allowed_origins": []string{"https://app.example"},
+		"token_header":    "X-Token", "websocket_token": true, "api_key_header": "X-Key", "api_key_query": "key",
 		"claim_headers": []string{"client_id=X-Caller"}, "backend_jwt": true, "pass_token": true,
 		"operations": []object{
 			{"method": "GET", "path": "/health", "public": true}, {"method": "GET", "path": "/read", "scopes": []string{scope}},
@@ -102,6 +103,7 @@ func (f *lossFixture) newScene() lossScene {
 	return lossScene{"/admin/v1/apis/" + name, "/admin/v1/key-managers/" + name, []probe{
 		{"anybody", at + "/health", nil},
 		{name, at + "/own", bearer(own)},
+		{name, at + "/page", append(bearer(own), "Origin", "https://app.example", "Upgrade", "websocket")},
 		{name, at + "/read", []string{"X-Token", own}},
 		{name, at + "/socket?access_token=" + own, []string{"Sec-WebSocket-Version", "13"}},
 		{"Shop " + name, at + "/read", []string{"X-Key", key}},
@@ -202,6 +204,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 				"token_header": "X-Other", "websocket_token": false, "api_keys": false, "api_key_header": "X-Other", "api_key_query": "other",
 				"claim_headers": nil, "backend_jwt": false, "pass_token": false, "operations": []object{anyPath},
 			},
+			{"allowed_origins": []string{"https://other.example"}},
 			{"sunset_at": together{"sunset_at": time.Now().Unix(), "deprecated": true}},
 			{"access_tokens": false, "operations": []object{{"method": "GET", "path": "/1", "closed": true}, anyPath}},
 			{"operations": []object{{"method": "*", "path": "/*", "users_only": true}}},
@@ -211,6 +214,7 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"documentation_url": "https://docs.example", "visibility": "subscribers", "visible_roles": nil, "subscription": "open",
 			"subscription_role": nil, "api_key_header": "X-Key,X-Other", "claim_headers": []string{"client_id=X-Caller", "sub"},
 			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true, "backend_timeout": "1h",
+			"allowed_origins": []string{"https://app.example", "https://other.example"}, "allow_cookies": true,
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,

@@ -34,6 +34,7 @@ type API struct {
 
 	Token   match.TokenSource `json:"token,omitzero"`
 	Backend match.Backend     `json:"backend,omitzero"`
+	CORS    match.CORS        `json:"cors,omitzero"`
 
 	Operations []Operation `json:"operations,omitempty"`
 	MCP        *MCP        `json:"mcp,omitempty"` // nil unless the API is an MCP server
@@ -62,6 +63,8 @@ type Operation struct {
 	ScopeSets [][]string `json:"scope_sets,omitempty"` // instead of Scopes: a token needs all scopes of any one set
 	Closed    bool       `json:"closed,omitempty"`     // every request is refused
 	UsersOnly bool       `json:"users_only,omitempty"` // the token must stand for a user
+
+	RatePerAddress match.Rate `json:"rate_per_address,omitzero"` // of a public operation
 }
 
 // KeyManagers lists the key managers that an API accepts. Nil means all, and is encoded as "all" in JSON.

@@ -57,7 +57,7 @@ func (a *API) BuildRules() *match.API {
 		Address:  a.Address,
 		Disabled: !a.Enabled || acceptsNobody || unsupported, Unsupported: unsupported,
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
-		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation,
+		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation, CORS: a.CORS,
 	}
 	for _, r := range a.Operations {
 		out.Operations = append(out.Operations, match.Operation(r))
@@ -83,7 +83,7 @@ func DescribeAPI(a *match.API) API {
 		Tenant: a.Tenant, Name: a.Name, Context: a.Context, Enabled: !a.Disabled, Version: a.Version, Token: a.Token, Backend: a.Backend,
 		Address:     a.Address,
 		KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
-		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation,
+		AssignedOnly: a.AssignedOnly, Plans: a.Plans, Succeeds: a.Succeeds, Deprecation: a.Deprecation, CORS: a.CORS,
 	}
 	for _, r := range a.Operations {
 		out.Operations = append(out.Operations, Operation(r))

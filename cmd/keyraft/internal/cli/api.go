@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -34,6 +33,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
 			{"plan", "plans", "plans that the API offers; without any, it has no limit", true},
 			{"default-plan", "default_plan", "plan of the callers for whom no approver has picked one; the first by default", false},
+			{"allowed-origin", "allowed_origins", "origins whose web pages may call the API through the gateway's proxy, or * (CORS)", true},
 			{"token-header", "token_header", "header that holds the access token, besides Authorization", false},
 			{"claim-header", "claim_headers", "claims that the backend gets: CLAIM=HEADER, or CLAIM for X-Keyraft-Claim-CLAIM", true},
 			{"backend-audience", "backend_audience", "aud of the backend's JWT in WSO2's form, which otherwise has none", false},
@@ -88,13 +88,14 @@ func addAPIFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
 	f.StringArray("operation", nil, `"METHOD PATH=SCOPE,SCOPE": an operation that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (operations)`)
-	f.StringArray("public", nil, `"METHOD PATH": an operation that needs no token; may be repeated (operations)`)
+	f.StringArray("public", nil, `"METHOD PATH": an operation that needs no token; "METHOD PATH=5/min" also limits each network address; may be repeated (operations)`)
 	f.StringArray("closed", nil, `"METHOD PATH": an operation that refuses every request; may be repeated (operations)`)
 	f.StringArray(usersOnlyFlag, nil, `"METHOD PATH" or "METHOD PATH=SCOPE,SCOPE": an operation that needs the token of a user; may be repeated (operations)`)
 	f.Bool("websocket-token", false, "accept the token in the query or a subprotocol of a WebSocket handshake (websocket_token)")
 	f.Bool("backend-jwt", false, "give the backend a short JWT that the gateway signs (backend_jwt)")
 	f.Bool("pass-token", false, "let the gateway's proxy pass the caller's access token to the backend (pass_token)")
 	f.Bool("keep-host", false, "let the gateway's proxy send the caller's Host to the backend, instead of the backend's own (keep_host)")
+	f.Bool("allow-cookies", false, "let pages at the allowed origins send cookies (allow_cookies)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.StringSlice("api-key-query", nil, "query parameters that may hold an API key, for callers that cannot send a header (api_key_query)")
 	f.Bool("access-tokens", true, "set to false to accept only API keys (access_tokens)")
@@ -113,7 +114,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		return err
 	}
 	f := cmd.Flags()
-	switches := map[string]string{"enabled": "enabled", "api-keys": "api_keys", "access-tokens": "access_tokens"}
+	switches := map[string]string{"enabled": "enabled", "api-keys": "api_keys", "access-tokens": "access_tokens", "allow-cookies": "allow_cookies"}
 	if err := setTypedFields(cmd, members, switches); err != nil {
 		return err
 	}
@@ -146,11 +147,11 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	}
 	for _, flag := range []string{"public", "closed"} {
 		for _, text := range valuesOf(cmd.Flag(flag)) {
-			method, path, ok := strings.Cut(strings.TrimSpace(text), " ")
-			if !ok || !strings.HasPrefix(path, "/") || strings.Contains(path, "=") {
-				return usage.Errorf("--%s %q is not \"METHOD PATH\", such as \"GET /health\"", flag, text)
+			operation, err := parseMarkedOperation(flag, text)
+			if err != nil {
+				return err
 			}
-			operations = append(operations, map[string]any{"method": method, "path": path, "scopes": []string{}, flag: true})
+			operations = append(operations, operation)
 		}
 	}
 	members["operations"], err = appendMCPRules(cmd, operations)

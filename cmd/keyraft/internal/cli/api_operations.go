@@ -45,6 +45,29 @@ func parseOperations(cmd *cobra.Command) ([]map[string]any, error) {
 	return operations, nil
 }
 
+// parseMarkedOperation returns the operation of one value of --public or --closed. A public one may end in its rate for each address.
+func parseMarkedOperation(flag, text string) (map[string]any, error) {
+	at, rate, hasRate := strings.Cut(strings.TrimSpace(text), "=")
+	method, path, _ := strings.Cut(at, " ")
+	if !strings.HasPrefix(path, "/") || hasRate && flag != "public" {
+		return nil, usage.Errorf("--%s %q is not \"METHOD PATH\", such as \"GET /health\"", flag, text)
+	}
+
+	operation := map[string]any{"method": method, "path": path, "scopes": []string{}, flag: true}
+	if !hasRate {
+		return operation, nil
+	}
+
+	limit, err := limitFlag{periods: ratePeriods}.parse(rate)
+	if err != nil {
+		return nil, usage.Errorf("--public %q is not \"METHOD PATH\" or \"METHOD PATH=RATE\", such as \"POST /login=5/min\"", text)
+	}
+	if limit != nil {
+		operation["rate_per_address"] = limit
+	}
+	return operation, nil
+}
+
 // mergeOperations is mergeList for the operations of an API. Only --users-only changes whether one is for users only, and
 // without scopes it changes nothing else.
 func mergeOperations(stored, given any, edits []listEdit) ([]any, error) {

@@ -24,6 +24,7 @@ import { count, useText } from '../text/text'
 import { aboutBody, AboutFields, aboutOf, accessBody, AccessFields, accessOf, apiList, OwnerOnly, Policy, Yours } from './api-access'
 import { AddressFields, BackendFields, backendOf, Confirmation, Unconfirmed, forwardingBody, ForwardingFields, forwardingOf } from './api-backend'
 import { APIImport } from './api-import'
+import { OriginFields, originsOf } from './api-origins'
 import { NewVersion } from './api-version'
 import { MCPForm, Setup } from './mcp'
 
@@ -144,6 +145,12 @@ const ruleOf = (r: { scopes: string; public: boolean; closed: boolean }) => {
   return sets.some((set) => set.length > 1) ? { scope_sets: sets } : { scopes: sets.flat(), public: r.public || undefined, closed: r.closed || undefined }
 }
 
+type Rate = components['schemas']['PlanRate']
+const ratePeriods = ['second', 'minute', 'hour'] as const
+
+const rateOf = (rate?: Rate) => ({ limit: String(rate?.limit ?? ''), per: rate?.per ?? 'minute' })
+const rateBody = (r: ReturnType<typeof rateOf> & { public: boolean }) => (r.public && r.limit ? { limit: Number(r.limit), per: r.per } : undefined)
+
 type Part = 'operations' | 'access' | 'settings'
 
 const partOf = (field: string): Part =>
@@ -159,7 +166,8 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const form = useForm({
     ...accessOf(now), access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
-    audience: now.audience ?? [], operations: (now.operations ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false, users_only: r.users_only ?? false })),
+    audience: now.audience ?? [], operations: (now.operations ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false, users_only: r.users_only ?? false, ...rateOf(r.rate_per_address) })),
+    ...originsOf(now),
     ...backendOf(now),
     api_keys: now.api_keys ?? true, api_key_header: now.api_key_header ?? '', api_key_query: now.api_key_query ?? '', ...aboutOf(now), address: now.address ?? '',
     backend: now.backend ?? '', sandbox_backend: now.sandbox_backend ?? '', ...forwardingOf(now),
@@ -176,14 +184,15 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
   const add = () => {
     setAdded(v.operations.length)
     setEdited(v.operations.length)
-    form.set('operations', [...v.operations, { method: 'GET', path: v.operations.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false }])
+    form.set('operations', [...v.operations, { method: 'GET', path: v.operations.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false, ...rateOf() }])
   }
   const bodyOf = (v: typeof form.values) => ({
     name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
     ...accessBody(v), access_token_typ: v.access_token_typ || undefined,
     api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, api_key_query: v.api_key_query || undefined, ...aboutBody(v), address: v.address || undefined,
     backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined, ...forwardingBody(v),
-    operations: v.operations.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
+    operations: v.operations.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined, rate_per_address: rateBody(r) })),
+    ...originsOf(v),
     ...backendOf(v),
   })
   const save = useAct(
@@ -238,6 +247,11 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
                   <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => operation(i, { public: e.currentTarget.checked, closed: false })} pb={8} />
                   <Checkbox label={t('apis.closed')} checked={r.closed} onChange={(e) => operation(i, { closed: e.currentTarget.checked, public: false })} pb={8} />
                   <Checkbox label={t('apis.users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} onChange={(e) => operation(i, { users_only: e.currentTarget.checked })} pb={8} />
+                  {r.public && <>
+                    <TextInput label={t('apis.rate')} type="number" min={1} w={170} value={r.limit} onChange={(e) => operation(i, { limit: e.currentTarget.value })} />
+                    <NativeSelect aria-label={t('apis.rate_period')} data={ratePeriods.map((per) => ({ value: per, label: t(`apis.rate_per.${per}`) }))}
+                      value={r.per} onChange={(e) => operation(i, { per: e.currentTarget.value as Rate['per'] })} />
+                  </>}
                   <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('operations', v.operations.filter((_, at) => at !== i))} />
                 </Group>
               ))}
@@ -259,6 +273,7 @@ const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled
           </Section>
         </>}
         {shows('settings') && <>
+          <OriginFields origins={form.pick('allowed_origins')} cookies={form.flag('allow_cookies')} />
           <Section title={t('api_keys.title')}>
             <Stack>
               <Switch label={t('api_keys.accept')} description={t('api_keys.accept_help')} {...form.flag('api_keys')} />

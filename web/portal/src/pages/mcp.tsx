@@ -15,6 +15,7 @@ import { Warnings } from '../parts/warnings'
 import { useText } from '../text/text'
 import { aboutBody, AboutFields, aboutOf, accessBody, AccessFields, accessOf, OwnerOnly } from './api-access'
 import { AddressFields, forwardingBody, ForwardingFields, forwardingOf } from './api-backend'
+import { OriginFields, originsOf } from './api-origins'
 
 type API = components['schemas']['API']
 type Rule = { method: string; name: string; scopes: string }
@@ -47,6 +48,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const form = useForm({
     name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), open: false, documents: false,
     ...aboutOf(now), backend: now?.backend ?? '', sandbox_backend: now?.sandbox_backend ?? '', ...forwardingOf(now),
+    ...originsOf(now),
     ...accessOf(now ?? { subscription: 'open' }),
     operations: (now?.operations ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
@@ -59,8 +61,8 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const [stored, setStored] = useState(Boolean(now))
   const bodyOf = (v: typeof form.values) => ({
     name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes),
-    operations: [...v.operations.map(operationOf), ...paths], ...aboutBody(v), ...accessBody(v),
     backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined, ...forwardingBody(v),
+    operations: [...v.operations.map(operationOf), ...paths], ...aboutBody(v), ...accessBody(v), ...originsOf(v),
   })
   const save = useAct(
     async () => {
@@ -114,6 +116,7 @@ export const MCPForm = ({ now }: { now?: API }) => {
             </Group>
           </Stack>
         </Section>
+        {now && <OriginFields origins={form.pick('allowed_origins')} cookies={form.flag('allow_cookies')} />}
         {isOwner && <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />}
       </OwnerOnly>
     </form>
