@@ -48,6 +48,19 @@ type largeBody struct {
 	buffer *bytes.Buffer // nil before the loan and after it
 }
 
+// fill reads a body into the buffer. size is the announced one, or 0. It is believed only once maxReserved bytes have arrived.
+func (b *largeBody) fill(body io.Reader, size int) error {
+	b.buffer.Grow(min(size, maxReserved) + bytes.MinRead)
+	n, err := b.buffer.ReadFrom(io.LimitReader(body, maxReserved))
+	if err != nil || n < maxReserved {
+		return err
+	}
+
+	b.buffer.Grow(max(size-maxReserved, 0) + bytes.MinRead)
+	_, err = b.buffer.ReadFrom(body)
+	return err
+}
+
 // attach is like setBody.
 func (b *largeBody) attach(r *http.Request) {
 	size := int64(b.buffer.Len())

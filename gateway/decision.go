@@ -179,7 +179,7 @@ func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
 		status:  r.Status,
 		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}},
 	}
-	if r.Limit == nil && r.Deprecation == nil {
+	if r.Limit == nil && r.Deprecation == nil && r.Reason != WrongOrigin {
 		out.headers = append(out.headers, header{"WWW-Authenticate", r.Challenge()})
 	}
 	for _, h := range append(r.Limit.Headers(), r.Deprecation.Headers()...) {
@@ -192,6 +192,9 @@ func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
 		out.headers = append(out.headers, header{"Retry-After", retryAfter})
 	default:
 		out.status = http.StatusForbidden // a proxy could take any other status for a permission
+	}
+	if r.Reason == AddressBusy {
+		out.headers = append(out.headers, header{"Retry-After", retryAfter})
 	}
 	if in.values[inOrigin] != "" && !s.cfg.CheckPreflights {
 		// A refusal holds no data. Without these headers, a page cannot see that it must renew its token.

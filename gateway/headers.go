@@ -80,6 +80,7 @@ type inputs struct {
 	mcp      *sdk.MCPRequest
 	upgrades bool // the request asks for another protocol
 	isGRPC   bool
+	isForMCP bool // our own proxy has found that the API is an MCP server
 
 	// For plans.
 	counted     string              // what follows countedPath
@@ -107,6 +108,7 @@ type inputs struct {
 
 	keys    keyHeaders
 	address addressSource
+	claim   claim // of a request to our own proxy
 
 	trace context.Context // holds the span, and never ends; nil while tracing is off
 }

@@ -28,17 +28,25 @@ func (in *inputs) countMark() string {
 	return url.PathEscape(in.values[inTenant] + ":" + in.values[inAPI])
 }
 
-// count counts a request that has passed all other checks, or refuses it by its plan.
+// count counts a request that has passed all other checks, or refuses it by its plan or the rate of its address.
 func (s *Server) count(in *inputs) *sdk.Refusal {
 	calls := in.call.Calls
 	if in.counted != "" && in.counted == in.countMark() {
 		calls = 0
+	} else if in.call.HasAddressRate() {
+		limit, err := in.call.CountAddress(in.callerAddress())
+		if err != nil {
+			return asRefusal(err)
+		}
+		in.figures = limit.Headers()
 	}
+
 	if err := in.call.Count(calls); err != nil {
 		return asRefusal(err)
 	}
-	limit := in.call.Limit()
-	in.figures = limit.Headers()
+	if limit := in.call.Limit(); limit.Limit != 0 {
+		in.figures = limit.Headers()
+	}
 	return nil
 }
 

@@ -34,9 +34,16 @@ func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, in *inputs
 			return false
 		}
 		request, changed := modelusage.ReadRequest(endpoint, body)
-		if in.model = &request; changed != nil {
-			setBody(r, changed)
+		in.model = &request
+		if changed == nil {
+			return true
 		}
+
+		if refused := in.claim.take(addressShare{bytes: int64(len(changed))}); refused != nil {
+			p.writeRefusal(w, in, refused)
+			return false
+		}
+		setBody(r, changed)
 	}
 	return true
 }

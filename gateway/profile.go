@@ -73,6 +73,8 @@ func wso2FaultOf(reason sdk.Reason) wso2Fault {
 		return wso2Fault{"900908", "Resource forbidden", "The application has no active subscription to this API for this key type"}
 	case sdk.WrongAPI, sdk.APIKeysOff, sdk.APIKeySuspended, sdk.WrongNetwork:
 		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
+	case WrongOrigin:
+		return wso2Fault{"900908", "Resource forbidden", "Pages at this origin may not call the API"}
 	case sdk.UsersOnly:
 		return wso2Fault{"900905", "Incorrect Access Token Type is provided", "Send a token for which a user has signed in"}
 	case sdk.InsufficientScope:

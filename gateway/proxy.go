@@ -60,6 +60,11 @@ type ProxyConfig struct {
 	MaxBody int64
 	// BackendCAs verifies the certificates of backends. If it is nil, the system's CAs do.
 	BackendCAs *x509.CertPool
+	// AddressRequests limits the running requests of one network address, a quarter of which may be without a credential. Default 4,000.
+	AddressRequests int
+	// AddressMemory limits the bytes of the bodies that the proxy holds for one network address. Default 256 MiB. It is raised to what
+	// the largest body needs.
+	AddressMemory int64
 	// ForwardProxy, if set, chooses the forward proxy for a request to a backend.
 	ForwardProxy func(*http.Request) (*url.URL, error)
 }
@@ -76,6 +81,7 @@ type proxy struct {
 	transport         *backendPool
 	buffers           copyBuffers
 	bodies            *sync.Pool // of *bytes.Buffer, for largeBody
+	shares            *addressShares
 	endpoints         sseEndpoints
 	calls             runningCalls
 	abandoned         atomic.Int64    // bytes of the calls that are watched without a client
@@ -94,6 +100,8 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers(), bodies: &sync.Pool{New: func() any { return new(bytes.Buffer) }}}
 	p.serving, p.cutAll = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(s.running)
+	memory := max(cmp.Or(cfg.AddressMemory, defaultAddressMemory), 2*cfg.MaxBody, 2*minModelBody)
+	p.shares = newAddressShares(int64(cmp.Or(cfg.AddressRequests, defaultAddressRequests)), memory)
 	p.router = cfg.Gateway.NewRouter(sdk.Backends{Allowed: cfg.AllowedBackends, Production: cfg.Backends, Sandbox: cfg.SandboxBackends})
 	p.keys, p.sandboxKeys = newKeyRing(cfg.Credentials, cfg.Backends), newKeyRing(cfg.SandboxCredentials, cfg.SandboxBackends)
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), routingHeaders, []string{
@@ -161,6 +169,13 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
 	}
+	isForwarded := false
+	defer func() {
+		if !isForwarded && r.ContentLength != 0 { // that wait counts against no address
+			_ = control.SetReadDeadline(time.Now().Add(unreadGrace))
+		}
+	}()
+
 	path := match.SentPath(r.URL)
 	if sdk.IsMetadataPath(path) && len(p.router.APIs()) > 0 {
 		p.Gateway.MetadataHandler(p.router.APIs()...).ServeHTTP(w, r)
@@ -172,14 +187,29 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	in := p.readRequest(r, route)
 	answer.describe(in)
+	if cors := p.newCORSWriter(w, r, route, path); cors != nil {
+		w = cors
+		if !p.admitPage(cors, r, in) {
+			return
+		}
+	}
 	if err != nil {
 		p.writeRefusal(w, in, asRefusal(err))
 		return
 	}
+
+	in.claim = p.shares.open(in.callerAddress())
+	if refused := in.claim.take(addressShare{requests: 1}); refused != nil {
+		p.writeRefusal(w, in, refused)
+		return
+	}
+	defer in.claim.release()
+
 	if in.trace != nil {
 		tracing.SpanOf(in.trace).SetRequest(r.Method, route.API.Context)
 	}
 	isMCP := route.API.MCP != nil
+	in.isForMCP = isMCP
 	var large largeBody
 	defer large.returnTo(p.bodies)
 	if isMCP && !p.readMCPCall(w, r, in, &large) {
@@ -192,6 +222,11 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if who.Anonymous && isMCP && r.ContentLength != 0 { // a server that ignores the path or the method would run the call
 			return newBadRequest("a request with a body needs an access token")
 		}
+		if who.Anonymous {
+			if refused := in.claim.take(addressShare{anonymous: 1}); refused != nil {
+				return refused
+			}
+		}
 		route, refused = p.chooseBackend(r, route, who)
 		return cmp.Or(refused, checkCountable(in))
 	})
@@ -199,7 +234,14 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.writeRefusal(w, in, refused)
 		return
 	}
-	_ = control.SetReadDeadline(time.Time{})
+
+	isForwarded = true
+	if isUnread := r.ContentLength != 0 && r.GetBody == nil; isUnread && who.Anonymous {
+		r = r.WithContext(r.Context()) // net/http must find its own body in its own request
+		r.Body = &pacedUpload{ReadCloser: r.Body, client: control}
+	} else {
+		_ = control.SetReadDeadline(time.Time{})
+	}
 	// Otherwise net/http discards the rest of the request's body when the response begins.
 	_ = control.EnableFullDuplex() // all its writers support it
 	p.forward(w, r, route, who, in)
@@ -292,22 +334,32 @@ func (p *proxy) readMCPCall(w http.ResponseWriter, r *http.Request, in *inputs, 
 
 // readBody returns a request's body of at most limit bytes, and keeps it for the backend.
 func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody, limit int64) ([]byte, *sdk.Refusal) {
-	limited := http.MaxBytesReader(w, r.Body, limit)
+	var limited io.Reader = http.MaxBytesReader(w, r.Body, limit)
+	if r.ContentLength < 0 {
+		limited = claimingReader{limited, &in.claim}
+	}
+	size := max(min(r.ContentLength, limit), 0)
+
 	body := new(bytes.Buffer)
 	var err error
-	size := int(min(r.ContentLength, maxReserved)) // -1 if unknown
 	if size < smallBody {
-		body.Grow(size + bytes.MinRead)
+		if refused := in.claim.take(addressShare{bytes: size}); refused != nil {
+			return nil, refused
+		}
+		body.Grow(int(size) + bytes.MinRead)
 		_, err = body.ReadFrom(io.LimitReader(limited, smallBody))
 	}
-	if err == nil && max(size, body.Len()) >= smallBody {
-		if refused := p.checkToken(r.Context(), in); refused != nil {
+	if err == nil && max(size, int64(body.Len())) >= smallBody {
+		if refused := p.admitLargeBody(r.Context(), in, size); refused != nil {
 			return nil, refused
 		}
 		large.buffer = p.bodies.Get().(*bytes.Buffer)
-		large.buffer.Grow(size + bytes.MinRead)
-		_, err = large.buffer.ReadFrom(io.MultiReader(body, limited))
+		err = large.fill(io.MultiReader(body, limited), int(size))
 		body = large.buffer
+	}
+
+	if refused, isBusy := errors.AsType[*sdk.Refusal](err); isBusy {
+		return nil, refused
 	}
 	if err != nil {
 		refused := newBadRequest("the body did not arrive completely; send the request again")
@@ -328,7 +380,22 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 
 // isAboutBody reports whether the proxy refuses what a request sends, whoever sends it.
 func isAboutBody(r *sdk.Refusal) bool {
-	return r.Status == http.StatusBadRequest || r.Status == http.StatusRequestEntityTooLarge
+	return r.Status == http.StatusBadRequest || r.Status == http.StatusRequestTimeout || r.Status == http.StatusRequestEntityTooLarge
+}
+
+// admitLargeBody takes memory for a body of the announced size, unless the request would be refused whatever that holds.
+func (p *proxy) admitLargeBody(ctx context.Context, in *inputs, size int64) *sdk.Refusal {
+	if refused := p.checkToken(ctx, in); refused != nil {
+		return refused
+	}
+
+	if !in.isForMCP { // there, the body says whether the request counts
+		request, _ := p.server.buildRequest(in) // checkToken has accepted it
+		if err := p.Gateway.CheckPlan(ctx, request); err != nil {
+			return asRefusal(err)
+		}
+	}
+	return in.claim.take(addressShare{bytes: size})
 }
 
 // checkToken refuses a request without a valid token, so that strangers cannot fill the memory with large bodies.
@@ -468,6 +535,8 @@ func (p *proxy) findCredential(route sdk.Route) *Credential {
 func (p *proxy) writeBackendError(w http.ResponseWriter, r *http.Request, in *inputs, route sdk.Route, err error) {
 	failure := &sdk.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
 	switch {
+	case hasStalled(r):
+		failure = newStalledRefusal()
 	case errors.Is(err, errCredentialRefused):
 		failure.Reason = BackendUnauthorized
 		failure.Message = "the API's server refuses the gateway's own credential; tell the gateway's operator"
@@ -554,6 +623,9 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Ref
 	response := p.server.buildRefusal(in, refused)
 	for _, h := range response.headers {
 		w.Header().Set(h.name, h.value)
+	}
+	if refused.Reason == AddressBusy { // or the address could hold as many connections as before
+		w.Header().Set("Connection", "close")
 	}
 	if refused.Reason == sdk.BadMCPRequest {
 		writeRPCError(w, refused.Status, codeHeaderMismatch, refused.Message)

@@ -171,6 +171,8 @@ func newProxyConfig(cfg config.Gateway, g *sdk.Gateway, log *slog.Logger) (*Prox
 		return nil, err
 	}
 	proxy := &ProxyConfig{Gateway: g, MaxBody: int64(cfg.ProxyMaxBody), ForwardProxy: forwardProxy.ForRequest}
+	proxy.AddressRequests = cfg.ProxyAddressRequests
+	proxy.AddressMemory = int64(cfg.ProxyAddressMemory)
 	if proxy.AllowedBackends, err = cfg.AllowedBackends(); err != nil {
 		return nil, err
 	}

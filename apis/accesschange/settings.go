@@ -2,6 +2,7 @@ package accesschange
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -70,7 +71,31 @@ func listAPIRisks(old, next *state.API) (risks []risk) {
 			risks = append(risks, risk{publicName(field), whomItHits(field)})
 		}
 	}
+	if lowersAddressRate(old, next) {
+		risks = append(risks, risk{"rate_per_address", anybody})
+	}
 	return risks
+}
+
+// lowersAddressRate reports whether a public operation gets a lower rate than its requests have had.
+func lowersAddressRate(old, next *state.API) bool {
+	before := map[string]*state.Operation{}
+	var wide []string // the beginnings of the paths that end in *
+	for _, o := range old.GetOperations() {
+		before[o.Key()] = o
+		if start, isWide := strings.CutSuffix(o.GetPath(), "/*"); isWide {
+			wide = append(wide, start)
+		}
+	}
+
+	return slices.ContainsFunc(next.GetOperations(), func(o *state.Operation) bool {
+		earlier := before[o.Key()]
+		if !isLower(earlier.GetRatePerAddress(), o.GetRatePerAddress()) {
+			return false
+		}
+		covers := func(start string) bool { return match.IsBelow(o.GetPath(), start) }
+		return earlier != nil || len(before) == 0 || slices.ContainsFunc(wide, covers)
+	})
 }
 
 // takesNothing reports whether the change of an API's field leaves every call as it was.
@@ -98,8 +123,8 @@ func takesNothing(field string, old, next *state.API) bool {
 		return next.GetPassToken()
 	case "backend_timeout":
 		return timeoutOf(next) >= timeoutOf(old)
-	case "allowed_origins":
-		return keepsAll(old.GetAllowedOrigins(), next.GetAllowedOrigins())
+	case "allowed_origins": // without a list, the backend may have allowed any
+		return len(old.GetAllowedOrigins()) > 0 && keepsAll(old.GetAllowedOrigins(), next.GetAllowedOrigins())
 	case "allow_cookies":
 		return next.GetAllowCookies()
 	}

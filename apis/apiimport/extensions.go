@@ -42,7 +42,7 @@ func IsHarmlessKongPlugin(name string) bool { return slices.Contains(harmlessKon
 func IsHarmlessAPISIXPlugin(name string) bool { return slices.Contains(harmlessAPISIXPlugins, name) }
 
 // AdviceOnCORS says what to do in place of another gateway's settings for CORS.
-const AdviceOnCORS = "let the backend, or a proxy in front of the gateway, answer preflights and add the CORS headers"
+const AdviceOnCORS = "list their origins in the API's allowed_origins"
 
 // noteUnknown reports a member that is not converted.
 func noteUnknown(name string, member value) {

@@ -24,6 +24,7 @@ type Call struct {
 	account *account // nil unless the request names one of the cluster's APIs
 	at      time.Time
 	mcp     *MCPRequest
+	rated   *ratedCall // nil unless an operation has a rate for each address
 }
 
 // account says for whom calls are counted, and under which plan, in one view.
@@ -58,6 +59,7 @@ func (g *Gateway) checkCall(ctx context.Context, r *Request) (Call, error) {
 	if a := c.account; a != nil && a.plan != nil && a.api.IsPublic(g.apiRequest(r)) { // it would pass without its token
 		c.account = &account{key: a.key, api: a.api}
 	}
+	c.rated = g.findRated(c.account, r)
 	if c.isForMCP() {
 		c.Calls = c.account.api.CountCalls(g.apiRequest(r))
 	}
@@ -185,6 +187,31 @@ func (c Call) Count(n int) error {
 		}
 	}
 	c.g.counts.countDecision(nil)
+	return nil
+}
+
+// CheckPlan refuses a request for which its caller's plan has no room, so that a proxy need not read a large body first. It uses up
+// nothing, and leaves all other refusals to Check. Errors have type *Refusal.
+func (g *Gateway) CheckPlan(ctx context.Context, r Request) error {
+	e, refusal := g.recheck(ctx, &r)
+	if refusal != nil {
+		return nil //nolint:nilerr // Check reports it
+	}
+
+	a, now := r.account, g.cfg.Clock.Now()
+	if a == nil {
+		a = g.findAccount(e, &r)
+	}
+	if a == nil || a.plan == nil || a.api.IsPublic(g.apiRequest(&r)) {
+		return nil
+	}
+
+	m := g.ledger.lockMeter(a, now)
+	defer m.mu.Unlock()
+	if refusal := m.refuse(a.plan, 1, g.ledger.share.Load(), now); refusal != nil {
+		g.counts.countDecision(refusal)
+		return refusal.withClient(e.identity.Tenant, e.identity.ClientID)
+	}
 	return nil
 }
 

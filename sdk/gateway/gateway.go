@@ -55,11 +55,13 @@ type Gateway struct {
 	flights flights
 	early   earlyTokens
 
-	keyUsage   keyUsage
-	ledger     ledger
-	refused    refusals.Outbox
-	hasRefused chan struct{} // has room for one
-	backend    *backendSigner
+	keyUsage keyUsage
+	ledger   ledger
+
+	addressRates addressRates
+	refused      refusals.Outbox
+	hasRefused   chan struct{} // has room for one
+	backend      *backendSigner
 }
 
 // view is the gateway's copy of the revocations and signing keys at one position in the cluster's event log.

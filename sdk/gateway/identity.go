@@ -22,7 +22,7 @@ type Request struct {
 	// It is ignored if the request has a token.
 	APIKey string
 	// ClientAddress is the client's IP address, from a source that the client cannot forge. Without it, an API
-	// key that is limited to networks is rejected.
+	// key that is limited to networks is rejected, and Validate applies no rate of a public operation.
 	ClientAddress netip.Addr
 	// MethodOverride is the optional value of a header such as X-HTTP-Method-Override. The token must be
 	// valid for both this method and Method.

@@ -98,7 +98,7 @@ func newShareRefusal(l Limit, now time.Time) *Refusal {
 func (r Reason) Describe() string {
 	switch r {
 	case RateLimited:
-		return "the plan's rate limit was reached; spread the calls out, and obey Retry-After"
+		return "the rate limit of the plan or the public operation was reached; spread the calls out, and obey Retry-After"
 	case QuotaExceeded:
 		return "the plan's quota was used up; wait for the next period, or ask the API's developer for more"
 	case BudgetExceeded:

@@ -85,6 +85,25 @@ func (m *meter) count(plan *match.Plan, n, share int64, now time.Time) *Refusal 
 		m.open.Figures.Accepted += n
 		return nil
 	}
+	if refusal := m.refuse(plan, n, share, now); refusal != nil {
+		return refusal
+	}
+
+	if m.firstAt.IsZero() {
+		m.firstAt = now
+	}
+	m.open.Figures.Accepted += n
+	m.open.Calls += n
+	m.fresh.Add(now.Unix(), n, 0)
+	if m.rate.IsSet() {
+		interval, _ := m.bucket(share)
+		m.fullAt = latest(m.fullAt, now).Add(interval * time.Duration(n))
+	}
+	return nil
+}
+
+// refuse notes and returns the refusal of n calls, or returns nil if the plan has room for them.
+func (m *meter) refuse(plan *match.Plan, n, share int64, now time.Time) *Refusal {
 	var worst Limit
 	for _, l := range [...]Limit{m.describeRate(share, now), m.describeQuota(plan, share, now), m.describeBudget(plan, share, now)} {
 		hasTokens := l.Reason == BudgetExceeded && l.Remaining > 0
@@ -107,16 +126,6 @@ func (m *meter) count(plan *match.Plan, n, share int64, now time.Time) *Refusal 
 			return newShareRefusal(worst, now)
 		}
 		return newLimitRefusal(worst)
-	}
-	if m.firstAt.IsZero() {
-		m.firstAt = now
-	}
-	m.open.Figures.Accepted += n
-	m.open.Calls += n
-	m.fresh.Add(now.Unix(), n, 0)
-	if m.rate.IsSet() {
-		interval, _ := m.bucket(share)
-		m.fullAt = latest(m.fullAt, now).Add(interval * time.Duration(n))
 	}
 	return nil
 }

@@ -34,6 +34,7 @@ type mounts struct {
 	production, sandbox []match.Mount
 	names               []string
 	unknown, notAllowed []string
+	known               []match.Mount // those of production, and the APIs that list origins but have no backend here
 }
 
 // NewRouter returns the router of a reverse proxy. It keeps the maps and the list in backends.
@@ -55,6 +56,15 @@ func (r *Router) currentMounts() *mounts {
 	next := &mounts{table: keys.table}
 	for _, name := range slices.Compact(names) {
 		next.add(name, keys.table.API(tenant, name), &r.backends)
+	}
+
+	next.known = slices.Clone(next.production)
+	for api := range keys.table.EachAPI {
+		listsOrigins := api.Tenant == tenant && len(api.CORS.Origins) > 0
+		_, isServed := slices.BinarySearch(next.names, api.Name)
+		if isReachable := !api.Disabled && api.Context != ""; listsOrigins && isReachable && !isServed {
+			next.known = append(next.known, match.Mount{API: api})
+		}
 	}
 	r.latest.Store(next)
 	return next
@@ -127,6 +137,11 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 			"call the API at its address, or give each a context of its own"
 	}
 	return Route{}, refusal
+}
+
+// FindAPI returns the API whose allowed origins apply to a request that FindRoute has refused, or nil.
+func (r *Router) FindAPI(host, path string) *match.API {
+	return match.FindAPI(r.currentMounts().known, host, path)
 }
 
 // APIs returns the sorted names of the APIs that have a backend here. Do not modify the result.

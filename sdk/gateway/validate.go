@@ -28,10 +28,16 @@ const maxTargets = 8 // kinds that a JWT can be revoked by
 // for it. Check gives more control over that.
 func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err error) {
 	call, err := g.checkCall(ctx, &r)
-	if err == nil {
-		err = call.Count(call.Calls)
-	}
 	if err != nil {
+		return nil, err
+	}
+
+	if call.rated != nil && r.ClientAddress.IsValid() {
+		if _, err := call.CountAddress(r.ClientAddress); err != nil {
+			return nil, err
+		}
+	}
+	if err := call.Count(call.Calls); err != nil {
 		return nil, err
 	}
 	return call.Identity, nil

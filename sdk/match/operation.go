@@ -394,13 +394,13 @@ func (a *API) IsPublic(r Request) bool {
 	return v == Allowed
 }
 
+// HasRates reports whether one of the API's operations has a RatePerAddress. The API may be nil.
+func (a *API) HasRates() bool { return a != nil && len(a.Operations) > 0 && a.routeTree().rated }
+
 // FindRated returns the operations with a RatePerAddress that a backend could take r for. So no other spelling of a path or a method
-// gets around a rate. The API may be nil. Do not modify the results.
+// gets around a rate. Do not modify the results.
 func (a *API) FindRated(r Request) (rated []*Operation) {
-	if a == nil || len(a.Operations) == 0 {
-		return nil
-	}
-	if r.URL == "" || !a.routeTree().rated {
+	if r.URL == "" || !a.HasRates() {
 		return nil
 	}
 

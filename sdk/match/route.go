@@ -101,6 +101,12 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 	return route, Allowed
 }
 
+// FindAPI returns the API that FindRoute selects, even if it then refuses the path, or nil. The mounts need no backends.
+func FindAPI(mounts []Mount, host, path string) *API {
+	route, _ := pickMount(mounts, host, path)
+	return route.API
+}
+
 func pickMount(mounts []Mount, host, path string) (route Route, found bool) {
 	var best *Mount
 	for i := range mounts {

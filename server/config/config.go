@@ -201,6 +201,9 @@ type Gateway struct {
 	Backend      []string `key:"backend" help:"Backends of the reverse proxy that override those of the APIs, each as NAME=URL with the name of an API. A path in the URL replaces the API's context."`
 	ProxyMaxBody Bytes    `key:"proxy_max_body" default:"4MiB" min:"64KiB" max:"1GiB" help:"Largest body of a request that the reverse proxy passes to an MCP server. A model call may have this much or 32 MiB. The proxy holds the body in memory to check it."`
 
+	ProxyAddressRequests int   `key:"proxy_address_requests" default:"4000" min:"4" max:"1000000" help:"Most requests that one network address may have running at the reverse proxy, including streams. A quarter of them may be without a credential. The address follows trusted_hops, and an IPv6 address counts as its /64."`
+	ProxyAddressMemory   Bytes `key:"proxy_address_memory" default:"256MiB" min:"64MiB" max:"64GiB" help:"Most memory that the bodies of one network address's running MCP and model calls may take. It is at least twice proxy_max_body."`
+
 	OutboundProxy   Secret   `key:"outbound_proxy" help:"Forward proxy for HTTPS requests to nodes and backends, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off."`
 	OutboundNoProxy []string `key:"outbound_no_proxy" help:"Domains, addresses and networks (CIDR) that are reached without the forward proxy. The default is the variable NO_PROXY."`
 

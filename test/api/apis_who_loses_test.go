@@ -224,6 +224,20 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 	})
 }
 
+func TestALowerRateForAddressesListsTheCallers(t *testing.T) {
+	t.Parallel()
+	s, _ := newDraftFixture(t, object{"operations": []object{ratedLogin(5)}})
+	needsConfirmation := func(operations ...object) bool {
+		return s.tryWrite("PATCH", draftedAPI, object{"operations": operations}).NeedsConfirmation
+	}
+	signUp := ratedLogin(1)
+	signUp["path"] = "/sign-up"
+
+	assert.True(t, needsConfirmation(ratedLogin(4)))
+	assert.False(t, needsConfirmation(ratedLogin(6)))
+	assert.False(t, needsConfirmation(ratedLogin(5), signUp), "nobody could call that path")
+}
+
 func TestEachChangeOfAKeyManagerListsWhomItRefuses(t *testing.T) {
 	t.Parallel()
 	f := newLossFixture(t)

@@ -288,6 +288,6 @@ func TestWSO2sReportHasALineForEachNote(t *testing.T) {
   corsConfiguration: {corsConfigurationEnabled: true}
   operations: [{target: /*, verb: PUT, operationPolicies: {request: [policyName: opaPolicy]}}]`))
 	got := cliCall{args: []string{"import", "wso2", "--apis", folder, "--dry-run"}, env: apitest.StartDev(t).Admin(t).Env()}.run(t)
-	assert.Regexp(t, `(?m)in part +corsConfiguration .* other origins fail: .* CORS headers$`, got.out)
+	assert.Regexp(t, `(?m)in part +corsConfiguration .* other origins fail: .* allowed_origins$`, got.out)
 	assert.Regexp(t, `(?m)in part +opaPolicy .* 'keyraft api import FOLDER' with --scheme opaPolicy=SCOPE`, got.out)
 }
