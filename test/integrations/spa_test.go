@@ -1,6 +1,7 @@
 package integrations
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // spaDriver uses the page's application in Chromium. It prints the name of each step that has passed.
@@ -27,6 +29,14 @@ const enter = async (page) => {
   await click(page, 'Sign in')
 }
 await window.goto(process.env.APP)
+const showOrder = async () => {
+  await window.locator('#order').evaluate((order) => { order.textContent = '' })
+  await click(window, 'Show an order')
+  return window.locator('#order:not(:empty)').textContent()
+}
+assert.equal(await showOrder(), 'Please sign in (no_token)')
+console.log('401 read')
+
 await click(window, 'Sign in')
 await enter(window)
 await click(window, 'Allow')
@@ -35,6 +45,14 @@ console.log('login by redirect')
 
 assert.ok(await window.evaluate(async () => (await users.getUser()).access_token !== (await users.signinSilent()).access_token))
 console.log('token renewed')
+
+assert.equal(await showOrder(), '/orders/1 for ' + await window.evaluate(async () => (await users.getUser()).profile.sub))
+console.log('API called')
+
+let shown = ''
+for (let i = 0; i < 100 && !shown.startsWith('Try'); i++) shown = await showOrder()
+assert.match(shown, /^Try again in \d+ seconds$/)
+console.log('429 read')
 
 await click(window, 'Sign out')
 await window.getByText('Signed out').waitFor()
@@ -48,7 +66,8 @@ await enter(popup)
 await window.getByText('Hello, alice').waitFor()
 console.log('login in a popup')
 
-execFileSync('keyraft', ['token', 'revoke', '--yes', '--subject', await window.evaluate(async () => (await users.getUser()).profile.sub)])
+execFileSync('keyraft', ['token', 'revoke', '--yes', '--wait', 'gateways', '--subject', await window.evaluate(async () => (await users.getUser()).profile.sub)])
+assert.equal(await showOrder(), 'Please sign in (revoked)')
 assert.equal(await window.evaluate(() => users.signinSilent().catch((err) => err.error)), 'invalid_grant')
 console.log('renewal refused after a revocation')
 await browser.close()
@@ -56,20 +75,28 @@ await browser.close()
 
 func TestGuideSinglePageApplications(t *testing.T) {
 	testsuite.Join(t, "browser-setups")
-	g := openGuide(t, "single-page-applications", 5173)
+	g := openGuide(t, "single-page-applications", 5173, 3000, 8080)
 	g.setVersion("oidc-client-ts 3.5.0")
 	g.requireProgram("chromium")
 	modules := g.installOnce("npm", "npm install --prefix . --no-audit --no-fund oidc-client-ts@3.5.0 playwright-core@1.65.1")
 	require.NoError(t, os.Symlink(filepath.Join(modules, "node_modules"), filepath.Join(g.dir, "node_modules")))
 	g.startKeyraft()
 	g.run("Set up Keyraft")
+	g.serve(3000, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.URL.Path, " for ", r.Header.Get("X-Keyraft-Subject")) })
+	g.start("Call an API", 8080)
+	testwait.Until(t, "the gateway serves the API", func() bool {
+		return send(t, "GET", "http://"+g.addr(8080)+"/orders/1", "").status == http.StatusUnauthorized
+	})
 	g.createPasswordUser("alice", "")
 	g.serve(5173, http.FileServer(http.Dir(g.dir)).ServeHTTP)
 	g.writeFile("drive.mjs", spaDriver)
 	g.setenv("APP", g.localhostURL(5173))
 	g.setenv("PASSWORD", userPassword)
 	out, err := g.tryScript(`CHROMIUM=$(command -v chromium) node drive.mjs`)
-	for _, step := range []string{"login by redirect", "token renewed", "logout", "login in a popup", "renewal refused after a revocation"} {
+	for _, step := range []string{
+		"login by redirect", "token renewed", "API called", "401 read", "429 read", "logout", "login in a popup",
+		"renewal refused after a revocation",
+	} {
 		g.check(step, func(t *testing.T) { expectText(t, out, step) })
 	}
 	require.NoError(t, err)
