@@ -79,6 +79,9 @@ type API struct {
 	Operations     []*Operation `protobuf:"bytes,15,rep,name=operations,proto3" json:"operations,omitempty"`
 	Scopes         []string     `protobuf:"bytes,16,rep,name=scopes,proto3" json:"scopes,omitempty"`                                       // required if no operation matches; an MCP server always requires all of them
 	AssignedScopes []string     `protobuf:"bytes,34,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"` // those of its scopes that are assigned_only, sorted; set by the state machine
+	// Which web pages may call it through the gateways' reverse proxy (CORS).
+	AllowedOrigins []string `protobuf:"bytes,170,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"` // * stands for all; empty: CORS is left to the backend
+	AllowCookies   bool     `protobuf:"varint,171,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`      // pages at a named origin may send cookies
 	// API keys.
 	KeysOff   bool   `protobuf:"varint,17,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`      // API keys are refused
 	KeyHeader string `protobuf:"bytes,18,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"` // header that holds an API key; "": the gateway decides
@@ -424,6 +427,20 @@ func (x *API) GetAssignedScopes() []string {
 	return nil
 }
 
+func (x *API) GetAllowedOrigins() []string {
+	if x != nil {
+		return x.AllowedOrigins
+	}
+	return nil
+}
+
+func (x *API) GetAllowCookies() bool {
+	if x != nil {
+		return x.AllowCookies
+	}
+	return false
+}
+
 func (x *API) GetKeysOff() bool {
 	if x != nil {
 		return x.KeysOff
@@ -578,19 +595,20 @@ func (x *KeyManagerRef) GetId() uint64 {
 
 // Operation lists the scopes that a part of an API requires.
 type Operation struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`                          // "" or *: any
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                              // for example /orders/{id} or /orders/*
-	McpMethod     string                 `protobuf:"bytes,3,opt,name=mcp_method,json=mcpMethod,proto3" json:"mcp_method,omitempty"`   // instead of method and path; a token then needs all scopes
-	McpName       string                 `protobuf:"bytes,4,opt,name=mcp_name,json=mcpName,proto3" json:"mcp_name,omitempty"`         // with mcp_method; "": any
-	Tool          string                 `protobuf:"bytes,5,opt,name=tool,proto3" json:"tool,omitempty"`                              // short for the mcp_method tools/call with this mcp_name
-	Scopes        []string               `protobuf:"bytes,6,rep,name=scopes,proto3" json:"scopes,omitempty"`                          // a token needs one of these scopes; empty: none is required
-	ScopeSets     []*ScopeSet            `protobuf:"bytes,7,rep,name=scope_sets,json=scopeSets,proto3" json:"scope_sets,omitempty"`   // instead of scopes: a token needs any one set
-	Public        bool                   `protobuf:"varint,8,opt,name=public,proto3" json:"public,omitempty"`                         // a request needs no token
-	Closed        bool                   `protobuf:"varint,9,opt,name=closed,proto3" json:"closed,omitempty"`                         // every request is refused
-	UsersOnly     bool                   `protobuf:"varint,10,opt,name=users_only,json=usersOnly,proto3" json:"users_only,omitempty"` // the token must stand for a user
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Method         string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`                                          // "" or *: any
+	Path           string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                                              // for example /orders/{id} or /orders/*
+	McpMethod      string                 `protobuf:"bytes,3,opt,name=mcp_method,json=mcpMethod,proto3" json:"mcp_method,omitempty"`                   // instead of method and path; a token then needs all scopes
+	McpName        string                 `protobuf:"bytes,4,opt,name=mcp_name,json=mcpName,proto3" json:"mcp_name,omitempty"`                         // with mcp_method; "": any
+	Tool           string                 `protobuf:"bytes,5,opt,name=tool,proto3" json:"tool,omitempty"`                                              // short for the mcp_method tools/call with this mcp_name
+	Scopes         []string               `protobuf:"bytes,6,rep,name=scopes,proto3" json:"scopes,omitempty"`                                          // a token needs one of these scopes; empty: none is required
+	ScopeSets      []*ScopeSet            `protobuf:"bytes,7,rep,name=scope_sets,json=scopeSets,proto3" json:"scope_sets,omitempty"`                   // instead of scopes: a token needs any one set
+	Public         bool                   `protobuf:"varint,8,opt,name=public,proto3" json:"public,omitempty"`                                         // a request needs no token
+	Closed         bool                   `protobuf:"varint,9,opt,name=closed,proto3" json:"closed,omitempty"`                                         // every request is refused
+	UsersOnly      bool                   `protobuf:"varint,10,opt,name=users_only,json=usersOnly,proto3" json:"users_only,omitempty"`                 // the token must stand for a user
+	RatePerAddress *Limit                 `protobuf:"bytes,11,opt,name=rate_per_address,json=ratePerAddress,proto3" json:"rate_per_address,omitempty"` // of a public operation; each gateway counts by itself
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Operation) Reset() {
@@ -691,6 +709,13 @@ func (x *Operation) GetUsersOnly() bool {
 		return x.UsersOnly
 	}
 	return false
+}
+
+func (x *Operation) GetRatePerAddress() *Limit {
+	if x != nil {
+		return x.RatePerAddress
+	}
+	return nil
 }
 
 // ScopeSet lists scopes that a token needs together.
@@ -1399,7 +1424,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xc9\x10\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xa5\x11\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
@@ -1449,7 +1474,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"operations\x18\x0f \x03(\v2\x1b.keyraft.state.v1.OperationB\x04\x98\xb5\x18\x02R\n" +
 	"operations\x12\x16\n" +
 	"\x06scopes\x18\x10 \x03(\tR\x06scopes\x12-\n" +
-	"\x0fassigned_scopes\x18\" \x03(\tB\x04\x98\xb5\x18\x03R\x0eassignedScopes\x12\x19\n" +
+	"\x0fassigned_scopes\x18\" \x03(\tB\x04\x98\xb5\x18\x03R\x0eassignedScopes\x12.\n" +
+	"\x0fallowed_origins\x18\xaa\x01 \x03(\tB\x04\x98\xb5\x18\x01R\x0eallowedOrigins\x12*\n" +
+	"\rallow_cookies\x18\xab\x01 \x01(\bB\x04\x98\xb5\x18\x02R\fallowCookies\x12\x19\n" +
 	"\bkeys_off\x18\x11 \x01(\bR\akeysOff\x12\x1d\n" +
 	"\n" +
 	"key_header\x18\x12 \x01(\tR\tkeyHeader\x12\x1b\n" +
@@ -1475,7 +1502,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"generation\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\xa7\x02\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\xea\x02\n" +
 	"\tOperation\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -1490,7 +1517,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06closed\x18\t \x01(\bR\x06closed\x12\x1d\n" +
 	"\n" +
 	"users_only\x18\n" +
-	" \x01(\bR\tusersOnly\"\"\n" +
+	" \x01(\bR\tusersOnly\x12A\n" +
+	"\x10rate_per_address\x18\v \x01(\v2\x17.keyraft.state.v1.LimitR\x0eratePerAddress\"\"\n" +
 	"\bScopeSet\x12\x16\n" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"a\n" +
 	"\tAPIImport\x12\x1a\n" +
@@ -1587,7 +1615,8 @@ var file_fsm_state_apis_proto_goTypes = []any{
 	(*Terms)(nil),            // 8: keyraft.state.v1.Terms
 	(*Subscription)(nil),     // 9: keyraft.state.v1.Subscription
 	(*Subscriber)(nil),       // 10: keyraft.state.v1.Subscriber
-	(*ClaimMapping)(nil),     // 11: keyraft.state.v1.ClaimMapping
+	(*Limit)(nil),            // 11: keyraft.state.v1.Limit
+	(*ClaimMapping)(nil),     // 12: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_apis_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
@@ -1595,16 +1624,17 @@ var file_fsm_state_apis_proto_depIdxs = []int32{
 	2,  // 2: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
 	4,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
 	3,  // 4: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	11, // 5: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	7,  // 6: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	9,  // 7: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
-	8,  // 8: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
-	8,  // 9: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	11, // 5: keyraft.state.v1.Operation.rate_per_address:type_name -> keyraft.state.v1.Limit
+	12, // 6: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	7,  // 7: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	9,  // 8: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
+	8,  // 9: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
+	8,  // 10: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_apis_proto_init() }
@@ -1614,6 +1644,7 @@ func file_fsm_state_apis_proto_init() {
 	}
 	file_fsm_state_grants_proto_init()
 	file_fsm_state_options_proto_init()
+	file_fsm_state_plans_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
@@ -23,6 +26,28 @@ func TestOnlyItsOwnFlagChangesWhetherAOperationIsForUsers(t *testing.T) {
 		assert.JSONEq(t, step.want, apitest.ToJSON(e.Expect(200, "GET", "/admin/v1/apis/shop", nil).JSON["operations"]), step.flag)
 	}
 	e.run(1, "api", "update", "shop", "--users-only", "GET /other").says("has no operation")
+}
+
+func TestOriginsAndRatesOutlastAnImportANewVersionAndAnExport(t *testing.T) {
+	t.Parallel()
+	source := startWatchedNode(t).newEnv(t)
+	source.run(2, "api", "create", "shop", "--public", "POST /login=often").says("5/min")
+	source.run(0, "api", "create", "shop", "--context", "/shop", "--public", "POST /login=5/min",
+		"--allowed-origin", "https://app.example", "--allow-cookies")
+
+	document := filepath.Join(t.TempDir(), "shop.yaml")
+	const text = "{openapi: 3.0.3, info: {title: shop, version: '1'}, paths: {/login: {post: {security: []}}}}"
+	require.NoError(t, os.WriteFile(document, []byte(text), 0o600))
+	source.run(0, "api", "import", document, "--name", "shop", "--yes")
+	source.run(0, "api", "new-version", "shop", "shop-v2", "--context", "/v2/shop")
+
+	dir := t.TempDir()
+	source.run(0, "export", "--dir", dir)
+	target := startWatchedNode(t).newEnv(t)
+	target.run(0, "apply", "-f", dir)
+	got := target.Expect(200, "GET", "/admin/v1/apis/shop-v2", nil)
+	assert.Subset(t, got.JSON, map[string]any{"allowed_origins": []any{"https://app.example"}, "allow_cookies": true})
+	assert.Contains(t, got.Body, `"rate_per_address":{"limit":5,"per":"minute"}`)
 }
 
 func TestAnExportTrustsNoNewKeyManagerWithADeletedOnesName(t *testing.T) {

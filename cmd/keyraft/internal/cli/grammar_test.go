@@ -149,7 +149,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		"token-claim": "t#=roles", "fixed-claim": "f#=1", "claim": "#=#", "scope claim": "#", "attribute": "#=1", "bound-claim": "#=1",
 		"client-rule": "#:sub=#", "connection": "client_id=a initial_access_token=b", "kerberos-realm role": "S-1-5-32-1=one S-1-5-32-2=two",
 		"application key set": "pkceMandatory=true pkceSupportPlain=true", "trusted-issuer role": "#=#", "identity-provider role": "#=#",
-		"user-store role": "#=#", "users-only": "GET|/#", "event": "#.*",
+		"user-store role": "#=#", "users-only": "GET|/#", "event": "#.*", "allowed-origin": "https://#.example",
 	}
 	walkCommands(newRootCommand(console{}, deps{}), func(cmd *cobra.Command) {
 		if cmd.Name() != "update" {

@@ -153,7 +153,7 @@ kinds:
     fixed: [name]
     changes:
       owner: {owner: user-other}
-      operations: {operations: [{method: GET, path: /*, public: true}]}
+      operations: {operations: [{method: GET, path: /*, public: true, rate_per_address: {limit: 5, per: minute}}]}
       key_managers: {key_managers: [resident]}
       subscription_role: {subscription: self_service, subscription_role: other}
       sunset_at: {deprecated: true, sunset_at: 4102444800}
