@@ -142,7 +142,8 @@ func TestMCPServersAndWebSocketsRefuseOtherOrigins(t *testing.T) {
 		return caller.Send("POST", "/mcp", listTools, "Host", mcpHost, "Origin", origin)
 	}
 	connect := func(origin string) Response {
-		return f.callPlain(t).Send("GET", "/plain/a", nil, "Host", "api.example", "Origin", origin, "Connection", "Upgrade", "Upgrade", "websocket")
+		return f.callPlain(t).Send("GET", "/plain/a", nil, "Host", "api.example", "Origin", origin,
+			"Connection", "Upgrade", "Upgrade", "websocket")
 	}
 	assert.Equal(t, 200, post(foreignPage).Status, "without a list")
 	assert.Equal(t, 200, connect(foreignPage).Status, "without a list")

@@ -114,7 +114,9 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 		return err
 	}
 	f := cmd.Flags()
-	switches := map[string]string{"enabled": "enabled", "api-keys": "api_keys", "access-tokens": "access_tokens", "allow-cookies": "allow_cookies"}
+	switches := map[string]string{
+		"enabled": "enabled", "api-keys": "api_keys", "access-tokens": "access_tokens", "allow-cookies": "allow_cookies",
+	}
 	if err := setTypedFields(cmd, members, switches); err != nil {
 		return err
 	}
