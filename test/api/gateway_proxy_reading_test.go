@@ -54,7 +54,9 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		f.acme.Await(201, "POST", "/admin/v1/apis",
 			`{"subscription":"open","name":"site","context":"/","kind":"mcp","audience":"https://root.example"}`)
 		weak := proxy.As("Bearer " + f.issue("other:use", "https://root.example"))
-		testwait.Until(t, "the server", func() bool { return proxy.Send("GET", "/", nil, "Host", "root.example").Status == 401 })
+		testwait.Until(t, "the server", func() bool { // the deletion of the earlier API can cause a 401 too
+			return strings.Contains(proxy.Send("GET", "/", nil, "Host", "root.example").Header.Get("WWW-Authenticate"), "root.example")
+		})
 		expectChallenge(t, "its own path", weak.Send("GET", "/", nil, "Host", "root.example"), 200)
 		expectChallenge(t, "the other path", weak.Send("GET", "/plain/users", nil, "Host", "root.example"), 401, "wrong_audience")
 	})

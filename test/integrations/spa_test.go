@@ -82,7 +82,9 @@ func TestGuideSinglePageApplications(t *testing.T) {
 	require.NoError(t, os.Symlink(filepath.Join(modules, "node_modules"), filepath.Join(g.dir, "node_modules")))
 	g.startKeyraft()
 	g.run("Set up Keyraft")
-	g.serve(3000, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.URL.Path, " for ", r.Header.Get("X-Keyraft-Subject")) })
+	g.serve(3000, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, r.URL.Path, " for ", r.Header.Get("X-Keyraft-Subject"))
+	})
 	g.start("Call an API", 8080)
 	testwait.Until(t, "the gateway serves the API", func() bool {
 		return send(t, "GET", "http://"+g.addr(8080)+"/orders/1", "").status == http.StatusUnauthorized
