@@ -76,7 +76,10 @@ func (m *model) addAPI(a *api) {
 
 // sharesAudienceWith is also true for the API itself, if it has an audience. other may be nil.
 func (a *api) sharesAudienceWith(other *api) bool {
-	return other != nil && a.audience != "" && a.audience == other.audience && a.tenant == other.tenant
+	if other == nil || a.audience == "" {
+		return false
+	}
+	return a.audience == other.audience && a.tenant == other.tenant
 }
 
 // givesReadFor reports whether a secret gets a token with the scope read for the API's audience. Any API with that audience will do.
