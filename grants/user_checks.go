@@ -105,7 +105,7 @@ func (c *Config) refreshUser(ctx context.Context, v *state.View, user *state.Use
 func wasInBrowser(a *state.Authorization) bool { return a.GetSession() != "" || a.GetAtBrowser() }
 
 // AdmitsUser reports whether the user has one of the client's only_roles, or needs none. An agent is also bound by
-// those of its ancestors. user is nil if the subject's roles are unknown. AdmitsUser reads only memory.
+// those of its ancestors. user is nil if the subject's roles are unknown.
 func AdmitsUser(v *state.View, client *state.Client, user *state.User) bool {
 	return v.ClientAdmits(client, user) && !slices.ContainsFunc(client.GetAgent().GetAncestors(), func(id string) bool {
 		ancestor, _ := v.Client(client.GetTenant(), id)

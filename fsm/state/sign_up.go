@@ -32,8 +32,19 @@ func (v *View) AdmitsByRole(tenant string, user *User, roles []string) bool {
 	return user != nil && v.HasRole(tenant, user, roles...)
 }
 
-// ClientAdmits applies AdmitsByRole to a client's only_roles. The portal needs to name no role for partners.
+// ClientAdmits applies AdmitsByRole to a client's only_roles. The portal and a partner's own keys need to name no role for her.
+// It reads only memory, except for a partner, whom it refuses if that fails.
 func (v *View) ClientAdmits(c *Client, user *User) bool {
-	isOpenPortal := c.GetId() == oauth.PortalClient && len(c.GetOnlyRoles()) == 0
-	return isOpenPortal || v.AdmitsByRole(c.GetTenant(), user, c.GetOnlyRoles())
+	if v.AdmitsByRole(c.GetTenant(), user, c.GetOnlyRoles()) {
+		return true
+	}
+	if len(c.GetOnlyRoles()) > 0 {
+		return false
+	}
+	if c.GetApplication() == "" {
+		return c.GetId() == oauth.PortalClient
+	}
+
+	app, err := v.Application(c.GetTenant(), c.GetApplication())
+	return err == nil && app.GetOwner() == user.GetId()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // An API developer owns APIs, and with them their scopes. She can change those, and decide who calls her APIs. Nothing that she writes may
@@ -38,7 +39,7 @@ func checkAPIDeveloper(v *state.View, tenant, owner string, c command.Command) (
 	case *command.Purge: // see checkBin
 		return c.GetRecordKind() == state.BinAPI, nil
 	case *command.PutSubscription:
-		return true, d.checkOwnsAPI(c.GetSubscription().GetTenant(), c.GetSubscription().GetApi())
+		return true, d.checkSubscription(c.GetSubscription())
 	case *command.ResetCount:
 		return true, d.checkOwnsAPI(c.GetTenant(), c.GetApi())
 	case *command.DeleteSubscription:
@@ -84,6 +85,33 @@ func (d apiDeveloper) checkOwnsAPI(tenant, name string) error {
 		return forbid("the API %.100s is not yours", name)
 	}
 	return err
+}
+
+// checkSubscription allows her decisions at her API, except that she gives a partner nothing there until it is opened to partners.
+func (d apiDeveloper) checkSubscription(next *state.Subscription) error {
+	tenant := next.GetTenant()
+	if err := d.checkOwnsAPI(tenant, next.GetApi()); err != nil {
+		return err
+	}
+	api, err := d.findAPI(tenant, next.GetApi())
+	if err != nil || api == nil || api.GetPartners() {
+		return err
+	}
+
+	home, id := subscription.ApplicationIn(next.GetHolder())
+	if id == "" {
+		return nil
+	}
+	_, owner, err := d.v.ApplicationAndOwner(cmp.Or(home, tenant), id)
+	if err != nil || !d.v.IsPartner(owner) {
+		return err
+	}
+
+	old, err := d.v.Subscription(tenant, next.GetApi(), next.GetHolder())
+	if err != nil || old.GetGranted().Covers(api, next.GetGranted()) {
+		return err
+	}
+	return forbid("the application belongs to a partner, and the API %.100s is not opened to partners", api.GetName())
 }
 
 // checkOwnsScope leaves it to the command to refuse a scope that does not exist.

@@ -75,6 +75,41 @@ func TestOnlyAnAdministratorOpensAnAPIToPartners(t *testing.T) {
 	pat.Expect(200, "GET", cataloguePath+"/orders", nil)
 }
 
+func TestADeveloperGivesAPartnerOnlyAnAPIThatIsOpenedToPartners(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	pia := s.createAPIDeveloper("pia")
+	pia.Expect(201, "POST", "/admin/v1/apis", object{"name": "staff", "sandbox": true})
+	pia.Expect(201, "POST", "/admin/v1/apis", object{"name": "opened", "partners": true})
+	s.confirmAPIs("staff", "opened")
+	app := path.Base(s.signInAsPartner().createApp("Shop"))
+
+	const all = "/admin/v1/subscriptions"
+	assert.Contains(t, pia.Expect(403, "POST", all, object{"api": "staff", "application": app}).Body, "not opened to partners")
+	pia.Expect(201, "POST", all, object{"api": "opened", "application": app})
+
+	sandbox := all + "/" + s.Expect(201, "POST", all, object{"api": "staff", "application": app, "key_type": "SANDBOX"}).Field("id")
+	pia.Expect(403, "PATCH", sandbox, object{"key_type": "PRODUCTION"})
+	pia.Expect(200, "PATCH", sandbox, object{"state": "blocked"})
+}
+
+func TestAPartnerSignsInToHerOwnApplicationOnly(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	pat := s.signInAsPartner()
+	admits := func(owner *Client) bool {
+		key := owner.expectJSON(201, "POST", owner.createApp("Shop")+"/keys", object{
+			"key_type": "PRODUCTION", "grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback},
+		})
+		s.patch("clients/"+text(key, "consumer_key"), 200, `{"grant_types":["authorization_code","password"],"approved":true}`)
+		return s.As(keyAuth(key)).Send("POST", "/oauth2/token",
+			newForm("grant_type", "password", "username", "pat@partner.example", "password", phrase)).Status == 200
+	}
+
+	assert.True(t, admits(pat))
+	assert.False(t, admits(s.createDeveloper()))
+}
+
 func TestAPartnerGetsKeysElsewhereOnlyByName(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
