@@ -12,6 +12,7 @@ import { address, admin, newClient, newUser, registerScopes, signIn } from '../l
 import { page } from './app.mjs'
 import { launch, quit, visit } from './browser.mjs'
 import { becomes, runGateway } from './gateway.mjs'
+import { signedIn } from './people.mjs'
 
 before(launch)
 after(quit)
@@ -148,4 +149,25 @@ test('a listed page sends cookies and reads a 429, while another reads nothing',
   assert.equal(await call(listed, 'PUT', '/login'), '429 rate_limited')
   assert.equal(await call(other, 'GET', '/news'), 'blocked')
   assert.equal(await call(other, 'PUT', '/news'), 'blocked')
+})
+
+test('the portal sets origins, cookies and the rate of a public operation', async (t) => {
+  await admin('POST', '/apis', { name: 'forum', context: '/forum', allowed_origins: ['https://old.example'], operations: [{ path: '/login', public: true, rate_per_address: { limit: 2, per: 'hour' } }] })
+  const stored = async (pick) => JSON.stringify(pick(await admin('GET', '/apis/forum')))
+  const ada = await signedIn(t)
+
+  await ada.go('/apis/forum', 'forum')
+  await ada.tab('Settings')
+  await ada.field('Allowed origins .CORS.').fill('https://app.example')
+  await ada.window.keyboard.press('Enter')
+  await ada.window.getByRole('switch', { name: 'Allow cookies' }).check({ force: true })
+  await ada.button('Save')
+  await becomes(() => stored((api) => [api.allowed_origins, api.allow_cookies]), '[["https://old.example","https://app.example"],true]')
+
+  await ada.go('/apis/forum', 'forum')
+  await ada.tab('Operations')
+  await ada.field('Calls for each address').fill('5')
+  await ada.field('Period of the rate').selectOption('minute')
+  await ada.button('Save')
+  await becomes(() => stored((api) => api.operations[0].rate_per_address), '{"limit":5,"per":"minute"}')
 })
