@@ -1,1 +1,0 @@
-import{Bn as e,Ct as t,bt as n,lr as r,mr as i,rn as a,wt as o}from"./index-gCudwJ7a.js";var s=i(r(),1),c=e(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:e})=>{let r=n();return t().apis&&c.jsx(a,{component:o,href:`/explain`,variant:`light`,onClick:()=>l=e,children:r(`explain.title`)})};export{u as n,d as t};

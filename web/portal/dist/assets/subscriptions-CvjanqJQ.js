@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-Ck0ZUoKw.js";import{Bn as t,O as n,bt as r}from"./index-gCudwJ7a.js";var i=t(),a=()=>{let t=r();return i.jsx(n,{title:t(`subs.title`),intro:t(`subs.intro`),children:i.jsx(e,{})})};export{a as default};

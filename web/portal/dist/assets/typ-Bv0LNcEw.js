@@ -1,1 +1,0 @@
-import{Bn as e,Qt as t,bt as n}from"./index-gCudwJ7a.js";var r=e(),i=({value:e,onChange:i,error:a})=>{let o=n(),s=[{value:``,label:o(`common.default`)},`at+jwt`,`JWT`];return r.jsx(t,{label:o(`typ.label`),description:o(e===`JWT`?`typ.risk`:`typ.help`),data:s,value:e,onChange:e=>i(e.currentTarget.value),error:a})};export{i as t};
