@@ -185,12 +185,17 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	if err := d.checkManages(cmp.Or(old, next)); err != nil {
 		return err
 	}
+	if exists && old.GetApi() != next.GetApi() {
+		if err := d.checkScopeMove(old, next.GetApi()); err != nil {
+			return err
+		}
+	}
+
 	decidesAccess := !exists
 	for _, field := range changedFields(old, next) {
 		isRestriction := field == "roles" || field == "assigned_only"
-		decidesAccess = decidesAccess || isRestriction
-		isFirstAPI := !exists && field == "api"
-		isAllowed := descriptiveFields[field] || isRestriction || isFirstAPI
+		decidesAccess = decidesAccess || isRestriction || field == "api"
+		isAllowed := descriptiveFields[field] || isRestriction || field == "api"
 		if !isAllowed {
 			return forbid("an API developer cannot set %s of a scope", field)
 		}
@@ -213,6 +218,25 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 		}
 	}
 	return d.checkGuardsNoOtherAPI(tenant, name)
+}
+
+// checkScopeMove lets her scope pass to a confirmed API with the same owner. Its owner decides which APIs may name a scope, so such a
+// move gives nobody anything.
+func (d apiDeveloper) checkScopeMove(scope *state.Scope, to string) error {
+	owner, _, err := d.v.OwnerOfAPI(scope.GetTenant(), scope.GetApi())
+	if err != nil {
+		return err
+	}
+	api, err := d.findAPI(scope.GetTenant(), to)
+	if err != nil {
+		return err
+	}
+
+	if api == nil || api.GetOwner() != owner || api.GetUnconfirmed() || api.GetRestored() {
+		return forbid("the scope %.100s belongs to the API %.100s, and you can move it only to a confirmed API with the same owner",
+			scope.GetName(), scope.GetApi())
+	}
+	return nil
 }
 
 // checkNotLeftOver refuses another's deleted scope, if its former clients would get it back.

@@ -120,7 +120,7 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 	}
 	stages := []func(context.Context, *Folder) error{
 		p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkAliases, p.checkSubscriptions,
-		p.checkSteps,
+		p.checkSteps, p.noteUncopiedSubscriptions,
 	}
 	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {

@@ -68,6 +68,7 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 	}
 	sorted := make([]*Step, 0, len(steps))
 	isSorted := map[*Step]bool{} // false while the step's references are being visited
+	freed := listFreedContexts(steps)
 	var later []*Step
 	var visit func(s *Step)
 	visit = func(s *Step) {
@@ -78,7 +79,7 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 		if s.awaitsOwner(byIdentity) {
 			later = append(later, s.postpone("owner"))
 		}
-		for _, api := range s.listEarlierAPIs(byIdentity) {
+		for _, api := range slices.Concat(s.listEarlierAPIs(byIdentity), freed.neededBy(s)) {
 			visit(api)
 		}
 		for _, r := range s.kind.references {
@@ -148,6 +149,9 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 			continue
 		}
 		p.checkUnnamedMembers(s)
+		if err := p.checkAPIOfScope(ctx, s, deleted); err != nil {
+			return fmt.Errorf("%s: check %s: %w", s.doc.locate(""), s.target, err)
+		}
 		err := p.checkReferences(ctx, s, deleted)
 		if err == nil && s.IsChange() {
 			err = p.checkChange(ctx, s)

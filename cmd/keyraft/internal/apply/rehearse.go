@@ -81,6 +81,7 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 		case slices.Contains(doubtful, refusal.Field):
 			s.addNote("the server could not check it without the real secret")
 		default:
+			p.adviseTwoRuns(s, refusal)
 			problems = append(problems, step.explain(err).Error())
 		}
 		restore()

@@ -61,3 +61,45 @@ func TestAFileGivesAllVersionsToAnotherOwner(t *testing.T) {
 	root.apply(0, versionsOf("bob"), "--take-over")
 	root.apply(0, versionsOf("bob")).says("No changes")
 }
+
+func TestADeveloperRetiresAVersionFromHerFiles(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	const operations = "operations: [{path: /*, scopes: ['st:r']}]"
+	const first = "{kind: API, name: st1, spec: {" + operations + "}}"
+	scopeOf := func(api string) string {
+		return joinDocuments("{kind: Owner, name: ann}", "{kind: Scope, name: 'st:r', spec: {api: "+api+"}}",
+			"{kind: API, name: st2, spec: {"+operations+"}}")
+	}
+	ann.apply(0, joinDocuments(scopeOf("st1"), first))
+	root.line(0, "api confirm st1")
+	ann.apply(1, scopeOf("st2"), "--prune", "--yes").says("only to a confirmed API with the same owner")
+	root.line(0, "api confirm st2")
+
+	root.line(0, "api create theirs")
+	ann.apply(1, joinDocuments(scopeOf("theirs"), first)).says("only to a confirmed API with the same owner")
+	ann.apply(2, scopeOf("st1"), "--prune", "--yes").says("--prune would delete", "write 'api: st2'")
+
+	ann.apply(0, scopeOf("st2"), "--prune", "--yes")
+	ann.apply(0, scopeOf("st2"), "--prune").says("the cluster matches the files")
+	ann.apply(2, scopeOf("st1")).says(`there is no API "st1"`, "write 'api: st2'")
+}
+
+func TestThePlanNamesTheSubscriptionsThatANewVersionDoesNotGet(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	files := joinDocuments("{kind: API, name: z1, spec: {deprecated: true}}", "{kind: API, name: a2, spec: {succeeds: z1}}",
+		"{kind: Application, name: Shop}", "{kind: Subscription, spec: {api: z1, application: Shop}}",
+		"{kind: Application, name: Thief}", "{kind: Subscription, spec: {api: z1, application: Thief, state: blocked}}",
+		"{kind: Application, name: Till}", "{kind: Subscription, spec: {api: z1, application: Till}}",
+		"{kind: Subscription, spec: {api: a2, application: Till}}")
+
+	got := root.apply(0, files).says(`no copy of the subscription of application "Shop"`, "add a Subscription with 'api: a2'",
+		`no copy of the block on the subscription of application "Thief"`)
+	assert.NotContains(t, got.text, `no copy of the subscription of application "Till"`)
+	assert.NotContains(t, root.line(0, "subscription list --api a2").out, "Shop")
+	assert.NotContains(t, root.apply(0, files).text, "no copy")
+}
