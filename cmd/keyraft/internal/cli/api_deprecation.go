@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -9,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-const sunsetHelp = "when the API ends and answers 410: a date such as 2030-01-31, a time in RFC 3339, a duration from now, " +
-	"or never; it also deprecates the API (sunset_at)"
+const sunsetHelp = "when the API ends and answers 410: a date such as 2030-01-31, a time in RFC 3339, a duration such as 30d, " +
+	"now, or never; it also deprecates the API (sunset_at)"
 
 // newAPIDeprecateCommand builds "keyraft api deprecate", which is short for "keyraft api update --deprecated".
 func newAPIDeprecateCommand(kind resourceKind, dial dialer) *cobra.Command {
@@ -77,5 +79,31 @@ func parseSunset(text string) (int64, error) {
 	if day, err := time.Parse(time.DateOnly, text); err == nil {
 		return day.Unix(), nil
 	}
-	return parseEnd("--sunset", text)
+	const earliest = 1_000_000_000 // a smaller number is a duration that lacks its unit
+	if at, err := parseTimestamp(text); err == nil && at >= earliest {
+		return at, nil
+	}
+	if text == "now" {
+		return time.Now().Unix(), nil
+	}
+
+	wait, err := parseDays(text)
+	if err != nil || wait < 0 {
+		return 0, usage.Errorf("--sunset %q is neither a time nor a duration with a unit; write 2030-01-31, 30d or 12h", text)
+	}
+	if wait == 0 {
+		return 0, usage.Errorf("--sunset %s is ambiguous; write --sunset never to remove the sunset, or --sunset now to end the API at once", text)
+	}
+	return time.Now().Add(wait).Unix(), nil
+}
+
+// parseDays is time.ParseDuration that also takes whole days, such as 30d.
+func parseDays(text string) (time.Duration, error) {
+	number, isDays := strings.CutSuffix(text, "d")
+	if !isDays {
+		return time.ParseDuration(text)
+	}
+
+	days, err := strconv.ParseUint(number, 10, 16)
+	return time.Duration(days) * 24 * time.Hour, err
 }
