@@ -527,9 +527,50 @@ func TestTheReportSaysWhatAPluginThatIsLeftOutMeansForCallers(t *testing.T) {
 			consumers: [{username: shop, plugins: {key-auth: {key: ` + gatewayKeys["shop"] + `}}}]}`,
 	} {
 		report := runMigration(t, o, 0, product, writeTempCSV(t, text), "--ignore-plugin", "ours", "--dry-run")
-		expectGaps(t, report, map[string][]string{"open": {"is public without the plugin ours"}, product: {"other origins fail"}})
+		expectGaps(t, report, map[string][]string{"open": {"is public without the plugin ours"}})
+		assert.Equal(t, product == "apisix", strings.Contains(apitest.ToJSON(report), "other origins fail"))
 		assert.NotContains(t, apitest.ToJSON(report), "keyed is public")
 		assert.Equal(t, product == "kong", strings.Contains(apitest.ToJSON(report), "custom_id"))
+	}
+}
+
+func TestAnImportCarriesHostTimeoutOriginsAndPublicRates(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	kong := writeTempCSV(t, `{_format_version: '3.0', services: [{url: 'http://a.example', read_timeout: 1500, routes: [
+		{name: login, paths: [/login], preserve_host: true, plugins: [{name: rate-limiting, config: {minute: 5}},
+			{name: cors, config: {origins: ['https://app.example:443', 'https://.*[.]example'], credentials: true, max_age: 60}}]},
+		{name: any, paths: [/any], plugins: [{name: cors, config: {credentials: true}}, {name: rate-limiting, config: {day: 9}}]},
+		{name: read, paths: [/mixed], methods: [GET], plugins: [name: cors, {name: rate-limiting, config: {hour: 7}}]},
+		{name: write, paths: [/mixed], methods: [POST]}]}]}`)
+	apisix := writeTempCSV(t, `{routes: [
+		{name: pass, uri: /pass/*, upstream: {nodes: {'a.example': 1}, timeout: {read: 3}}, plugins: {limit-count: {count: 5, time_window: 60}}},
+		{name: node, uri: /node/*, timeout: {read: 9}, upstream: {nodes: {'a.example': 1}, pass_host: node, timeout: {read: 3}}},
+		{name: other, uri: /other/*, upstream: {nodes: {'a.example': 1}, pass_host: rewrite}}]}`)
+
+	expectGaps(t, runMigration(t, o, 0, "kong", kong), map[string][]string{
+		"login": {"no exact origin"}, "any": {"cannot send cookies", "becomes unlimited"}, "read": {"differ in cors"},
+	})
+	expectGaps(t, runMigration(t, o, 0, "apisix", apisix), map[string][]string{"other": {"pass_host"}})
+	assert.NotContains(t, apitest.ToJSON(runMigration(t, o, 0, "kong", kong)), "differs")
+
+	const fivePerMinute = `"rate_per_address":{"limit":5,"per":"minute"}`
+	for name, want := range map[string]struct{ has, lacks []string }{
+		"login": {has: []string{
+			`"keep_host":true`, `"backend_timeout":2`, `"allowed_origins":["https://app.example"]`, `"allow_cookies":true`, fivePerMinute,
+		}},
+		"any":  {[]string{`"allowed_origins":["*"]`}, []string{`"keep_host":true`, `"allow_cookies":true`, "rate_per_address"}},
+		"read": {[]string{`"rate_per_address":{"limit":7,"per":"hour"}`}, []string{`"allowed_origins":["`}},
+		"pass": {has: []string{`"keep_host":true`, `"backend_timeout":3`, fivePerMinute}},
+		"node": {[]string{`"backend_timeout":9`}, []string{`"keep_host":true`}},
+	} {
+		got := apitest.ToJSON(o.Expect(200, "GET", "/admin/v1/apis/"+name, nil).JSON)
+		for _, text := range want.has {
+			assert.Contains(t, got, text, name)
+		}
+		for _, text := range want.lacks {
+			assert.NotContains(t, got, text, name)
+		}
 	}
 }
 

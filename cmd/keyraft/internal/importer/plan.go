@@ -53,6 +53,9 @@ func (w Window) unit() string {
 	return map[int64]string{Second: "second", Minute: "minute", Hour: "hour", Day: "day", Month: "month"}[w.Seconds]
 }
 
+// AsLimit returns a window of a Plan as the admin API writes a rate or a quota.
+func (w Window) AsLimit() map[string]any { return map[string]any{"limit": w.Calls, "per": w.unit()} }
+
 // Plan holds the limits of a plan. A zero window is no limit.
 type Plan struct{ Rate, Quota Window }
 
@@ -94,7 +97,7 @@ func (p Plan) NewRow(name string) *Row {
 	r := &Row{Name: name, Body: map[string]any{"name": name, "rate": nil, "quota": nil}}
 	for field, w := range map[string]Window{"rate": p.Rate, "quota": p.Quota} {
 		if w.Calls > 0 {
-			r.Body[field] = map[string]any{"limit": w.Calls, "per": w.unit()}
+			r.Body[field] = w.AsLimit()
 		}
 	}
 	return r

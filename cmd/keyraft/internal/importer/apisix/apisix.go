@@ -21,7 +21,7 @@ var (
 		"id", "name", "desc", "description", "labels", "create_time", "update_time", "modifiedIndex", "timeout", "enable_websocket",
 	}
 	harmlessInUpstream = append(importer.Harmless{
-		"type", "hash_on", "key", "retries", "retry_timeout", "keepalive_pool", "checks", "pass_host=pass", "pass_host=node",
+		"type", "hash_on", "key", "retries", "retry_timeout", "keepalive_pool", "checks",
 	}, bookkeeping...)
 )
 
@@ -233,6 +233,16 @@ func (f *file) convertUpstream(r *routes.Route, route, service importer.Members)
 	}
 	if len(nodes) > 1 {
 		r.NoteGap("an API has one backend, so it gets the first node of its upstream", "name a load balancer with 'keyraft api update --backend'")
+	}
+
+	switch cmp.Or(upstream.Text("pass_host"), "pass") {
+	case "pass":
+		r.KeepsHost = true
+	case "rewrite":
+		r.NoteGap("the backend gets its own name in Host, although pass_host names another", "name that host with 'keyraft api update --backend'")
+	}
+	for _, m := range []importer.Members{upstream, route} {
+		r.Timeout = cmp.Or(routes.Timeout(importer.Read[importer.Members](m, "timeout"), "read", 1), r.Timeout)
 	}
 	r.Gaps = append(r.Gaps, upstream.ListGaps("the upstream's member", harmlessInUpstream)...)
 }

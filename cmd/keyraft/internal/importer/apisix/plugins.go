@@ -144,8 +144,9 @@ func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]strin
 			if p.subject != "" {
 				r.Close("it has a consumer-restriction without key-auth")
 			}
-			if len(p.limits) > 0 {
-				r.NoteGap("a public operation has no limit", "limit its calls at a proxy or in the backend")
+			r.AddressLimits = append(r.AddressLimits, p.limits...)
+			if p.countedBy != "" && strings.TrimPrefix(p.countedBy, "$") != "remote_addr" {
+				r.NoteCountedByAddress(p.countedBy)
 			}
 			if p.ignored != "" {
 				r.NotePublicWithout(p.ignored)

@@ -21,7 +21,7 @@ var (
 	harmlessInRoute = append(importer.Harmless{
 		"https_redirect_status_code", "regex_priority", "request_buffering", "response_buffering",
 	}, bookkeeping...)
-	harmlessInService = append(importer.Harmless{"retries", "connect_timeout", "read_timeout", "write_timeout"}, bookkeeping...)
+	harmlessInService = append(importer.Harmless{"retries", "connect_timeout", "write_timeout"}, bookkeeping...)
 )
 
 // Kong prefers the route with more of these conditions, even to one with a longer path.
@@ -234,9 +234,7 @@ func (f *file) convertRoute(e *entity, marksPatterns bool) {
 		f.NoteGap(fmt.Sprintf("the route %s is not for HTTP, and left out", e.name), "keep it at another proxy")
 		return
 	}
-	if f.Bool(e.Members, "preserve_host", false) {
-		r.NoteGap("the backend gets its own name in Host", "let it read X-Forwarded-Host")
-	}
+	r.KeepsHost = f.Bool(e.Members, "preserve_host", false)
 	base := f.convertService(&r, e.service)
 	f.applyPlugins(&r, e)
 	strips, isV1 := f.Bool(e.Members, "strip_path", true), e.Text("path_handling") == "v1"
@@ -297,6 +295,7 @@ func (f *file) convertService(r *routes.Route, s *entity) string {
 		return "/"
 	}
 	r.Service = s.name
+	r.Timeout = routes.Timeout(s.Members, "read_timeout", 1000)
 	target := &url.URL{Scheme: cmp.Or(s.Text("protocol"), "http"), Host: s.Text("host"), Path: s.Text("path")}
 	if port := s.Text("port"); port != "" {
 		target.Host = net.JoinHostPort(strings.Trim(target.Host, "[]"), port)

@@ -15,6 +15,7 @@ const (
 	keyAuth      = "key-auth"
 	acl          = "acl"
 	rateLimiting = "rate-limiting"
+	cors         = "cors"
 )
 
 // harmlessSettings lists, for each plugin that is converted, the settings that have no say in who may call.
@@ -38,6 +39,7 @@ type plugin struct {
 	countsGroups     bool     // acl: consumer groups count beside those of acls
 	limits           []importer.Window
 	countedBy        string // unless by consumer
+	cors             routes.CORS
 	gaps             []importer.Gap
 }
 
@@ -70,7 +72,8 @@ func (f *file) readPlugin(m importer.Members, limitedTo map[string]*entity) {
 	if !f.Bool(m, "enabled", true) {
 		return
 	}
-	if apiimport.IsHarmlessKongPlugin(name) {
+	isConverted := name == cors && !slices.Contains(f.IgnoredPlugins, cors)
+	if apiimport.IsHarmlessKongPlugin(name) && !isConverted {
 		f.NoteLeftOut(name)
 		return
 	}
@@ -83,7 +86,7 @@ func (f *file) readPlugin(m importer.Members, limitedTo map[string]*entity) {
 	harmless, isKnown := harmlessSettings[name]
 	protocols := f.Texts(m, "protocols")
 	switch {
-	case p.isIgnored:
+	case p.isIgnored, name == cors: // no setting of cors closes a route
 	case !isKnown, name != rateLimiting && cmp.Or(p.consumer, p.group) != nil:
 		p.problem = fmt.Sprintf("the plugin %.100s is not converted", name)
 	case len(protocols) > 0 && !slices.Contains(protocols, "http") && !slices.Contains(protocols, "https"):
@@ -122,6 +125,8 @@ func (f *file) readSettings(p *plugin, config importer.Members) {
 		p.allow = append(f.Texts(config, "allow"), f.Texts(config, "whitelist")...)
 		p.deny = append(f.Texts(config, "deny"), f.Texts(config, "blacklist")...)
 		p.countsGroups = f.Bool(config, "include_consumer_groups", false)
+	case cors:
+		f.readCORS(p, config)
 	case rateLimiting:
 		p.limits = slices.Concat(
 			f.Windows(config, "second", importer.Second), f.Windows(config, "minute", importer.Minute), f.Windows(config, "hour", importer.Hour),
@@ -159,13 +164,21 @@ func findProblem(running map[string]*plugin) (problem string) {
 func (f *file) applyPlugins(r *routes.Route, e *entity) {
 	common := choosePlugins(map[string]*plugin{}, e, slices.Concat(f.global, cmp.Or(e.service, &entity{}).plugins, e.plugins))
 	r.Close(findProblem(common))
+	if p := common[cors]; p != nil {
+		r.CORS = p.cors
+		r.Gaps = append(r.Gaps, p.gaps...)
+	}
+
 	auth := common[keyAuth]
 	if r.IsPublic = auth == nil; r.IsPublic {
 		if common[acl] != nil {
 			r.Close("it has an acl without key-auth")
 		}
-		if common[rateLimiting] != nil {
-			r.NoteGap("a public operation has no limit", "limit its calls at a proxy or in the backend")
+		if p := common[rateLimiting]; p != nil {
+			r.AddressLimits = p.limits
+			if !slices.Contains([]string{"", "ip", "credential"}, p.countedBy) { // without a consumer, Kong counts these by address
+				r.NoteCountedByAddress(p.countedBy)
+			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(common)) {
 			if common[name].isIgnored {

@@ -103,6 +103,12 @@ type Route struct {
 	Origin  string                   // of the backend, such as http://orders:8080
 	Rewrite func(path string) string // returns the backend's path, or "" if that is unknown
 
+	KeepsHost bool  // the backend gets the caller's Host header
+	Timeout   int64 // seconds to wait for the backend; 0 if the file does not say
+	CORS      CORS
+
+	AddressLimits []importer.Window // of a public route, for each address
+
 	Closed     string // why nobody gets in, or ""
 	IsPublic   bool
 	KeyHeaders []string
@@ -206,12 +212,13 @@ func (g *Gateway) selectHost() {
 // api is what the routes say about the requests below one context.
 type api struct {
 	*importer.Row
-	context  string // without a slash at its end
-	owner    *Route // the first that has this context
-	lead     *Route // whose backend it has
-	backend  string // path, without a slash at its end
-	address  string // of the backend, as in the API's record
-	keyed    *Route // the first that lets somebody in by a key
+	context  string   // without a slash at its end
+	owner    *Route   // the first that has this context
+	lead     *Route   // whose backend it has
+	backend  string   // path, without a slash at its end
+	address  string   // of the backend, as in the API's record
+	keyed    *Route   // the first that lets somebody in by a key
+	open     []*Route // those whose requests it passes on
 	rules    []rule
 	hasPlans bool
 	limits   map[*Consumer][]importer.Window // has all who may call
@@ -225,12 +232,13 @@ type rule struct {
 	isPublic     bool
 	callers      map[*Consumer]bool
 	scope        string
+	rate         importer.Window // for each address, if it is public; zero is none
 }
 
 func (r rule) isClosed() bool { return !r.isPublic && len(r.callers) == 0 }
 
 func (r rule) admitsSame(other rule) bool {
-	return r.isPublic == other.isPublic && maps.Equal(r.callers, other.callers)
+	return r.isPublic == other.isPublic && r.rate == other.rate && maps.Equal(r.callers, other.callers)
 }
 
 // listAPIs returns an API for each distinct path of the routes.
@@ -332,6 +340,10 @@ func (a *api) findRule(near []*Route, method, operation string, paths ...string)
 	out := rule{method: method, path: operation}
 	if a.accept(contenders) {
 		a.intersect(&out, contenders)
+		a.open = append(a.open, contenders...)
+	}
+	if out.isPublic {
+		out.rate = a.chooseRate(contenders)
 	}
 	return out
 }

@@ -133,7 +133,7 @@ func (a *api) listOperations(all []*Route) (operations []match.Operation) {
 // describe sets the fields of the API's record, apart from its plans.
 func (a *api) describe(all []*Route) {
 	var operations []map[string]any
-	for _, r := range a.listOperations(all) {
+	for i, r := range a.listOperations(all) {
 		operation := map[string]any{"path": r.Path, "scopes": importer.SortedSet(r.Scopes)}
 		if r.Method != "" {
 			operation["method"] = r.Method
@@ -143,6 +143,9 @@ func (a *api) describe(all []*Route) {
 			operation["public"] = true
 		case r.Closed:
 			operation["closed"] = true
+		}
+		if r.Public && a.rules[i].rate.Calls > 0 { // the operations begin with the rules
+			operation["rate_per_address"] = a.rules[i].rate.AsLimit()
 		}
 		operations = append(operations, operation)
 	}
@@ -159,6 +162,9 @@ func (a *api) describe(all []*Route) {
 		"name": a.Name, "context": cmp.Or(a.context, "/"), "backend": a.address, "operations": operations, "subscription": "approval",
 		"access_tokens": false, "pass_token": true, // the source has left Authorization to the backend
 	}
+	a.describeForwarding()
+	a.describeCORS()
+
 	headers, queries := listKeyPlaces(all) // clients send their key to public routes too, and no backend must get it
 	if a.keyed != nil {
 		headers, queries = a.keyed.KeyHeaders, a.keyed.KeyQueries
