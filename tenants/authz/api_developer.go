@@ -232,7 +232,8 @@ func (d apiDeveloper) checkScopeMove(scope *state.Scope, to string) error {
 		return err
 	}
 
-	if api == nil || api.GetOwner() != owner || api.GetUnconfirmed() || api.GetRestored() {
+	isConfirmed := api != nil && !api.GetUnconfirmed() && !api.GetRestored()
+	if !isConfirmed || api.GetOwner() != owner {
 		return forbid("the scope %.100s belongs to the API %.100s, and you can move it only to a confirmed API with the same owner",
 			scope.GetName(), scope.GetApi())
 	}

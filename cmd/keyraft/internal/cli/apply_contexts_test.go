@@ -21,4 +21,7 @@ func TestAnAPIThatFreesAContextGoesFirst(t *testing.T) {
 	renamed := joinDocuments(owner, at("newer", "/sa"), at("sa", "/sb"), at("sb", "/sc"))
 	root.apply(2, renamed, "--prune", "--yes").says(`do it in two runs: first delete or disable "new"`)
 	root.apply(2, joinDocuments(moved, at("other", "/sc"))).says("choose another context")
+
+	root.Expect(200, "PATCH", "/admin/v1/apis/new", `{"enabled":false}`)
+	root.apply(0, renamed, "--prune", "--yes")
 }
