@@ -24,6 +24,7 @@ const proxiedOrigin = "https://api.example"
 func (s *testbed) proxySetups() []rowSetup {
 	return []rowSetup{
 		{"proxy_small_answer", s.prepareProxied("/orders", nil)},
+		{"proxy_cors_access_log", s.prepareCallFromPage},
 		{"proxy_mcp_1kb", s.prepareProxied("/mcp", newToolCall(1000))},
 		{"proxy_mcp_100kb", s.prepareProxied("/mcp", newToolCall(100_000))},
 		{"proxy_new_token_backend_jwt", s.prepareBackendJWT},
@@ -76,15 +77,24 @@ func (s *testbed) proxyGateway(ctx context.Context, node *runningServer) (*runni
 			return nil, err
 		}
 	}
+	return s.startProxyGateway(ctx, name, node)
+}
+
+// startProxyGateway starts a gateway with further flags in front of a new backend.
+func (s *testbed) startProxyGateway(ctx context.Context, name string, node *runningServer, flags ...string) (*runningServer, error) {
 	credential := filepath.Join(s.dir, "gateway.cred")
 	if err := os.WriteFile(credential, []byte(node.ready.GatewayCredential), 0o600); err != nil {
 		return nil, err
 	}
 	backend := httptest.NewServer(http.HandlerFunc(serveBackend))
 	s.cleanups = append(s.cleanups, backend.Close)
-	v, err := s.start(ctx, name, s.o.bin, "gateway", "--nodes", node.ready.URL, "--credential-file", credential, "--log-level", "warn",
+
+	args := []string{
+		"gateway", "--nodes", node.ready.URL, "--credential-file", credential, "--log-level", "warn",
 		"--listen", "127.0.0.1:0", "--proxy-listen", "127.0.0.1:0",
-		s.backendFlag(ctx), fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s", backend.URL))
+		s.backendFlag(ctx), fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s,pages=%[1]s", backend.URL),
+	}
+	v, err := s.start(ctx, name, s.o.bin, append(args, flags...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +143,40 @@ func (s *testbed) prepareProxied(path string, body []byte) func(context.Context)
 		request, err := c.newRequest(ctx, body)
 		return s.newTraffic(c.gateway, func(uint64) loadgen.Request { return request }).measure, err
 	}
+}
+
+// prepareCallFromPage is the setup for a page's calls to an API that lists its origin, through a gateway that writes an access log.
+// A base that has neither serves the same calls without them.
+func (s *testbed) prepareCallFromPage(ctx context.Context) (runner, error) {
+	const origin = "https://shop.example"
+	api := admin.APIMembers{
+		Name: "pages", Context: "/pages", Subscription: "open", Audience: proxiedOrigin + "/pages",
+		Operations: []admin.APIOperation{{Path: "/", Scopes: []string{"notes"}}},
+	}
+	var flags []string
+	if !hasOldNames(ctx, s.o.bin) {
+		api.AllowedOrigins = []string{origin}
+		flags = []string{"--access-log", filepath.Join(s.dir, "access.log")}
+	}
+
+	c, err := s.newProxyCaller(ctx, "/pages")
+	if err != nil {
+		return nil, err
+	}
+	if err := c.node.api.WriteAdmin(ctx, admin.CreateAPI(api), nil); err != nil {
+		return nil, err
+	}
+	gateway, err := s.startProxyGateway(ctx, "logging-gateway", c.node, flags...)
+	if err != nil {
+		return nil, err
+	}
+
+	request, err := c.newRequest(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Origin", origin)
+	return s.newTraffic(gateway, func(uint64) loadgen.Request { return request }).measure, nil
 }
 
 // prepareBackendJWT is the setup for proxied calls with a token that the gateway has not seen, so that it signs a JWT for each.
