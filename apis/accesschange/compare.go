@@ -252,13 +252,14 @@ func keyNames(k *state.APIKey, scope string) bool {
 
 // findAbsence returns why a caller can call no API at all, or "".
 func (s *side) findAbsence(c caller) string {
-	exists, disabled := true, false
+	var exists, disabled bool
 	switch {
 	case c.app != nil:
 		app, err := s.v.Application(c.app.GetTenant(), c.app.GetId())
 		exists = !errors.Is(err, state.ErrNotFound)
 		disabled = app.GetSuspended()
 	case c.client.KeyManager != 0:
+		exists = true // only its key manager would know otherwise
 		disabled = s.v.IsSuspendedAt(s.id, c.client.KeyManager, c.client.ID)
 	default:
 		var client *state.Client

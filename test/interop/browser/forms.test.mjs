@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
-import { heading, isReal, launch, quit, visit } from './browser.mjs'
+import { heading, launch, quit, visit } from './browser.mjs'
 import { open, tab } from './menu.mjs'
 
 before(launch)
@@ -49,7 +49,7 @@ test('forms', async (t) => {
     const error = dialog.locator('.mantine-InputWrapper-error')
     await error.waitFor()
     await window.getByRole('option', { name: 'cook' }).waitFor({ state: 'hidden' })
-    await Promise.all([window.waitForResponse((r) => r.request().method() === 'POST' && isReal(r) && new URL(r.url()).pathname.endsWith('/scopes')), button('Create').click()])
+    await Promise.all([window.waitForResponse((r) => r.request().method() === 'POST' && !r.ok() && new URL(r.url()).pathname.endsWith('/scopes')), button('Create').click()])
     await button('Create').and(window.locator(':enabled')).waitFor() // the refusal has arrived, so it closes no later dropdown
     await roles.and(window.locator(':focus')).waitFor() // the focus returns to the field, and its dropdown closes again
     await window.getByRole('option', { name: 'cook' }).waitFor({ state: 'hidden' })
