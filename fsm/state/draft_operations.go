@@ -9,15 +9,20 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// freeOperations returns the operations that are in force once the API's developer has written these. One waits if it needs a scope
-// that the API lacks, or if it becomes public. Its path keeps its present rule meanwhile.
+// freeOperations returns the operations that are in force once the API's developer has written these. A change waits if it needs a
+// scope that the API lacks, or if a request could become public by it. The path keeps its present rule meanwhile.
 func (a *API) freeOperations(written []*Operation) []*Operation {
 	scopes := a.AllScopes()
 	before := indexOperations(a.GetOperations())
+	guards := newPatternSet(a.GetOperations(), func(o *Operation) bool { return !o.GetPublic() })
+	isPublicAlready := func(o *Operation) bool {
+		wider := before.findNearest(o)
+		return wider.GetPublic() && (wider.Key() == o.Key() || !guards.hasGuardOf(o, wider))
+	}
 
 	var free, added []*Operation
 	for _, o := range written {
-		becomesPublic := o.GetPublic() && !before.ruleFor(o).GetPublic()
+		becomesPublic := o.GetPublic() && !isPublicAlready(o)
 		if !becomesPublic && !hasScopeBeyond(o.allScopes(), scopes) {
 			free = append(free, o)
 		} else if present := before.find(o.Key()); present != nil {
@@ -30,10 +35,20 @@ func (a *API) freeOperations(written []*Operation) []*Operation {
 	// Her free changes must not hand such a path to another rule, such as that of a new /*.
 	after := indexOperations(free)
 	for _, o := range added {
-		if rule := before.ruleFor(o); !proto.Equal(rule, after.ruleFor(o)) {
-			rule.Method = o.GetMethod()
-			rule.Path = o.GetPath()
-			free = append(free, rule)
+		rule := before.ruleFor(o)
+		if proto.Equal(rule, after.ruleFor(o)) || rule.GetPublic() && !isPublicAlready(o) {
+			continue
+		}
+		rule.Method = o.GetMethod()
+		rule.Path = o.GetPath()
+		free = append(free, rule)
+	}
+
+	// An operation that she has removed stays if a public one could get its requests.
+	public := newPatternSet(free, (*Operation).GetPublic)
+	for _, guard := range guards.patterns {
+		if after.find(guard.operation.Key()) == nil && public.hasGuardedBy(guard) {
+			free = append(free, guard.operation)
 		}
 	}
 	return free
@@ -76,13 +91,24 @@ func (index operationIndex) find(key string) *Operation {
 	return index[i].operation
 }
 
-// ruleFor returns who may call the method and path of o, as a new operation without these two. It goes by the operation with that
-// path, or else by the nearest one above it that ends in *.
+// ruleFor returns who may call the method and path of o, as a new operation without these two.
 func (index operationIndex) ruleFor(o *Operation) *Operation {
 	if len(index) == 0 || index[0].operation.GetPath() == "" { // an API without paths allows all
 		return &Operation{}
 	}
 
+	nearest := index.findNearest(o)
+	if nearest == nil {
+		return &Operation{Closed: true}
+	}
+	rule := proto.CloneOf(nearest)
+	rule.Method = ""
+	rule.Path = ""
+	return rule
+}
+
+// findNearest returns the operation for the method and path of o, or else the nearest one above it that ends in *, or nil.
+func (index operationIndex) findNearest(o *Operation) *Operation {
 	rest := pathParameter.ReplaceAllString(o.GetPath(), "{}")
 	paths := []string{rest}
 	for end := len(rest); end >= 0; end = strings.LastIndexByte(rest, '/') {
@@ -92,11 +118,8 @@ func (index operationIndex) ruleFor(o *Operation) *Operation {
 
 	for _, path := range paths {
 		if found := cmp.Or(index.find(path+" "+o.GetMethod()), index.find(path+" ")); found != nil {
-			rule := proto.CloneOf(found)
-			rule.Method = ""
-			rule.Path = ""
-			return rule
+			return found
 		}
 	}
-	return &Operation{Closed: true}
+	return nil
 }
