@@ -82,15 +82,30 @@ func deletionOf(tenant, kind, name string) RuleChange {
 // would break a reference among the rules of its tenant. Any other error is a failed read.
 func (c RuleChange) Check(rules state.Rules) error {
 	if c.api != nil {
-		if err := rules.CheckAudiences(c.api.GetApi()); err != nil {
-			return err
-		}
-		if err := rules.CheckWrittenRoute(c.api.GetApi(), c.api.GetByDeveloper(), c.api.GetConfirm()); err != nil {
-			return err
-		}
+		return c.checkAPI(rules)
 	}
 	if c.written != nil {
 		return rules.CheckWrite(c.written, c.created...)
 	}
 	return rules.CheckDeletion(c.deleted)
+}
+
+// checkAPI passes over what a developer's draft has already. That is checked again when it is confirmed, and must not stop her
+// free changes meanwhile.
+func (c RuleChange) checkAPI(rules state.Rules) (err error) {
+	written := c.api.GetApi()
+	var drafted *state.API
+	if c.api.GetByDeveloper() {
+		if drafted, err = rules.Drafted(written.GetName()); err != nil {
+			return err
+		}
+	}
+
+	if err := rules.CheckAudiences(written, drafted); err != nil {
+		return err
+	}
+	if err := rules.CheckWrittenRoute(written, c.api.GetByDeveloper(), c.api.GetConfirm()); err != nil {
+		return err
+	}
+	return rules.CheckWrite(written, append(drafted.NamedRecords(), c.created...)...)
 }

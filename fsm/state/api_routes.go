@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -101,5 +103,8 @@ func (r Rules) CheckWrittenRoute(written *API, byDeveloper, confirms bool) error
 	if err := r.CheckRoute(stored, stored.WithDraft(written)); err != nil {
 		return err
 	}
-	return r.CheckRoute(stored.AsWritten(), written)
+
+	drafted := proto.CloneOf(stored.AsWritten())
+	drafted.Disabled = false // enabling takes up only the route in force
+	return r.CheckRoute(drafted, written)
 }

@@ -103,3 +103,22 @@ func (a *API) DraftAfter(next *API) *API {
 	}
 	return draft
 }
+
+// Drafted returns an API as it will be once its draft is confirmed, or nil if it has no draft. An error is a failed read.
+func (r Rules) Drafted(name string) (*API, error) {
+	stored, err := r.readAPI(name)
+	if err != nil || stored.GetDraft() == nil {
+		return nil, err
+	}
+	return stored.AsWritten(), nil
+}
+
+// NamedRecords returns the scopes, roles and groups that the API, which may be nil, names.
+func (a *API) NamedRecords() (named []Ref) {
+	for _, reference := range a.references() {
+		for _, name := range reference.names {
+			named = append(named, Ref{reference.kind, name})
+		}
+	}
+	return named
+}

@@ -394,16 +394,17 @@ func (r Rules) denyingMembersOf(target Ref) (users []Ref) {
 }
 
 // CheckAudiences returns an *OthersAudienceError if next takes the audience of another owner's API. It returns an *InUseError if next
-// takes an audience off a stored API, and somebody would gain access by that. Any other error is a failed read.
-func (r Rules) CheckAudiences(next *API) error {
+// takes an audience off a stored API, and somebody would gain access by that. Any other error is a failed read. What drafted,
+// which may be nil, has added or taken off already is not checked again.
+func (r Rules) CheckAudiences(next, drafted *API) error {
 	stored, err := r.readAPI(next.GetName())
 	if err != nil {
 		return err
 	}
-	if err := r.checkAudienceOwners(stored, next); err != nil {
+	if err := r.checkAudienceOwners(next, slices.Concat(stored.GetNormalAudience(), drafted.GetNormalAudience())); err != nil {
 		return err
 	}
-	if len(stored.AudiencesBeyond(next)) == 0 {
+	if len(stored.AudiencesBeyond(next)) == 0 || drafted != nil && len(drafted.AudiencesBeyond(next)) == 0 {
 		return nil
 	}
 

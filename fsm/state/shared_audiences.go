@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -22,11 +23,10 @@ func (e *OthersAudienceError) Error() string {
 		"choose another audience, or give both APIs the same owner", e.Audience, e.API)
 }
 
-// checkAudienceOwners returns an *OthersAudienceError if next has an audience that stored, which may be nil, lacks, and an API of
-// another owner has.
-func (r Rules) checkAudienceOwners(stored, next *API) error {
+// checkAudienceOwners returns an *OthersAudienceError if next has an audience beyond the checked ones that an API of another owner has.
+func (r Rules) checkAudienceOwners(next *API, checked []string) error {
 	for _, audience := range next.GetNormalAudience() {
-		if slices.Contains(stored.GetNormalAudience(), audience) {
+		if slices.Contains(checked, audience) {
 			continue
 		}
 		others, err := r.APIsWith(audience)
@@ -57,6 +57,29 @@ func (r Rules) APIsWith(audiences ...string) (apis []*API, err error) {
 		apis = append(apis, api)
 	}
 	return apis, nil
+}
+
+// APIsMovingWith returns the other APIs that change their owner together with api, in the order of their names. They share an
+// audience with it, or with one another.
+func (r Rules) APIsMovingWith(api *API) (moving []*API, err error) {
+	found := []string{api.GetName()} // sorted
+	for audiences := api.GetNormalAudience(); len(audiences) > 0; {
+		others, err := r.APIsWith(audiences...)
+		if err != nil {
+			return nil, err
+		}
+
+		audiences = nil
+		for _, other := range others {
+			if i, isKnown := slices.BinarySearch(found, other.GetName()); !isKnown {
+				found = slices.Insert(found, i, other.GetName())
+				moving = append(moving, other)
+				audiences = append(audiences, other.GetNormalAudience()...)
+			}
+		}
+	}
+	slices.SortFunc(moving, func(a, b *API) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return moving, nil
 }
 
 // AudiencesOnlyOf returns those of the normalized audiences that no other API than this one has in force. It reads only memory.

@@ -269,6 +269,8 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	next := c.GetApi()
 	tenant := next.GetTenant()
 	old, err := d.findAPI(tenant, next.GetName())
+	drafted := old.AsWritten()
+	hasNewOwner := old == nil || next.GetOwner() != old.GetOwner() && next.GetOwner() != drafted.GetOwner()
 	switch {
 	case err != nil:
 		return err
@@ -276,7 +278,7 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 		return forbid("the API %.100s is not yours", next.GetName())
 	case old.GetRestored(): // its audience, path and scopes may have become another's meanwhile
 		return forbid("the API %.100s has come back from a backup, and nobody has checked it yet", next.GetName())
-	case !d.owns(next):
+	case hasNewOwner && !d.owns(next):
 		return forbid("you can give an API only to a group of yours")
 	case c.GetConfirm() || len(c.GetConfirmFor()) > 0:
 		return forbid("you cannot confirm an API")
@@ -285,13 +287,13 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	case len(c.GetNewRoles()) > 0:
 		return forbid("the role %.100s does not exist, and you cannot create it", c.GetNewRoles()[0])
 	}
-	if earlier := next.GetSucceeds(); earlier != "" && earlier != old.GetSucceeds() {
+	if earlier := next.GetSucceeds(); earlier != "" && earlier != old.GetSucceeds() && earlier != drafted.GetSucceeds() {
 		if err := d.checkOwnsAPI(tenant, earlier); err != nil {
 			return err
 		}
 	}
-	if old.GetOwner() != next.GetOwner() {
-		if err := d.checkRoom(tenant, next.GetOwner()); err != nil {
+	if hasNewOwner {
+		if err := d.checkNewOwner(old, next); err != nil {
 			return err
 		}
 	}
@@ -304,10 +306,29 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	}
 
 	// What her draft has already was checked when she wrote it, and must not keep her from a free change such as disabling.
-	if old.GetDraft() != nil && d.checkNewNames(old.AsWritten(), c) == nil {
+	if old.GetDraft() != nil && d.checkNewNames(drafted, c) == nil {
 		return nil
 	}
 	return d.checkNewNames(old, c)
+}
+
+// checkNewOwner checks that next can go to its owner. old may be nil. A change of an unconfirmed API is stored at once, so it must
+// not take a confirmed one along.
+func (d apiDeveloper) checkNewOwner(old, next *state.API) error {
+	if err := d.checkRoom(next.GetTenant(), next.GetOwner()); err != nil || !old.GetUnconfirmed() {
+		return err
+	}
+
+	moving, err := d.v.Rules(next.GetTenant()).APIsMovingWith(next)
+	if err != nil {
+		return err
+	}
+	for _, other := range moving {
+		if !other.GetUnconfirmed() && other.GetOwner() == old.GetOwner() {
+			return forbid("the API %.100s would get the new owner too, so change the owner there", other.GetName())
+		}
+	}
+	return nil
 }
 
 // checkNewNames checks the scopes, the audiences and the context that the API of c has beyond old, which may be nil.
