@@ -5435,6 +5435,7 @@ paths:
         For administrators. An API developer's new API admits nobody until then, and those of her later changes that are not free wait in its draft.
         The call also creates the scopes at the API's other key managers, and prepares the keys of all subscribers there. At a
         global key manager, only a cluster operator can do that. Send `If-Match`, so that you confirm only what you have seen.
+        Without it, the call confirms whatever waits by then; check `confirmed_changes` in the answer.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -11072,6 +11073,7 @@ components:
         unconfirmed: {type: boolean, description: 'The API is new and admits nobody, or it has a draft'}
         has_draft: {type: boolean, description: A change of a confirmed API waits}
         changes: {type: array, items: {$ref: '#/components/schemas/APIChange'}, description: What a confirmation puts in force}
+        confirmed_changes: {type: array, items: {$ref: '#/components/schemas/APIChange'}, description: 'In the answer to a confirmation, what it has put in force'}
         audience: {type: array, items: {type: string}, description: All that the API has once it is confirmed}
         scopes: {type: array, items: {type: string}, description: All that the API has once it is confirmed}
         confirmed_for: {type: array, items: {type: string}, description: The key managers whose clients get these audiences and scopes}

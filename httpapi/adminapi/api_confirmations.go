@@ -44,6 +44,8 @@ type confirmationBody struct {
 	Waiting     []string           `json:"waiting_for"`
 	Generation  uint64             `json:"generation"` // of the API
 	Warnings    []string           `json:"warnings,omitempty"`
+
+	ConfirmedChanges []apiimport.Change `json:"confirmed_changes,omitempty"` // what this request has put in force
 }
 
 // otherServersOf returns the key managers whose tokens an API accepts, except the built-in one.
@@ -89,15 +91,15 @@ func (a *api) getConfirmation(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeConfirmation(s, warnOfComingVersion(r.view, s))
+	return r.writeConfirmation(s, nil, warnOfComingVersion(r.view, s))
 }
 
-func (r *request) writeConfirmation(s *state.API, warnings []string) error {
+func (r *request) writeConfirmation(s *state.API, confirmed []apiimport.Change, warnings []string) error {
 	written := s.AsWritten()
 	out := confirmationBody{
 		Unconfirmed: s.AwaitsConfirmation(), HasDraft: s.GetDraft() != nil, Changes: listWaitingChanges(r.view, s),
 		Audience: access.NonNil(written.GetAudience()), Scopes: access.NonNil(written.AllScopes()),
-		Confirmed: []string{}, Waiting: []string{}, Generation: s.GetGeneration(), Warnings: warnings,
+		Confirmed: []string{}, Waiting: []string{}, Generation: s.GetGeneration(), Warnings: warnings, ConfirmedChanges: confirmed,
 	}
 	hasNewNames := written.HasNamesBeyond(s)
 	for _, m := range otherServersOf(r.view, written) {
@@ -135,6 +137,7 @@ func (a *api) confirmAPI(r *request) error {
 	if err != nil {
 		return err
 	}
+	changes := listWaitingChanges(r.view, s)
 
 	c := &command.PutAPI{Api: confirmed, Expect: s.GetGeneration(), Confirm: true}
 	for _, m := range managers {
@@ -156,7 +159,7 @@ func (a *api) confirmAPI(r *request) error {
 	managers = slices.DeleteFunc(managers, func(m *state.KeyManager) bool { return !s.IsConfirmedFor(m) }) // changed since
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(preparationTime))
 	defer cancel()
-	return r.writeConfirmation(s, a.Applications.PrepareAPI(ctx, r.view, s, managers))
+	return r.writeConfirmation(s, changes, a.Applications.PrepareAPI(ctx, r.view, s, managers))
 }
 
 // checkAgain returns the API as it is written, if an administrator could write it so now. A scope or a route may have become

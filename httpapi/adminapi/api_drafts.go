@@ -63,6 +63,13 @@ func (a *api) followAPIWrite(r *request, name string, before *state.API) error {
 		r.warnings = append(r.warnings, draftDiscarded)
 	}
 
+	if before != nil && before.GetOwner() != after.GetOwner() {
+		if moved := listMovingAPIs(r.view, after); moved != nil {
+			r.warnings = append(r.warnings, "owner: the APIs that share its audiences get the new owner too: "+strings.Join(moved, ", "))
+		}
+	}
+	r.warnings = append(r.warnings, warnOfRemovedPlans(before, after)...)
+
 	hasNewSubscribers := after.GetCopiedFrom() != before.GetCopiedFrom()
 	if hasNewSubscribers {
 		r.warnings = append(r.warnings, warnOfLostTerms(r.view, after)...)
@@ -78,6 +85,15 @@ func (a *api) followAPIWrite(r *request, name string, before *state.API) error {
 		r.warnings = append(r.warnings, a.Applications.PrepareAPI(ctx, r.view, after, nil)...)
 	}
 	return nil
+}
+
+// listMovingAPIs returns the names of the other APIs that change their owner together with s.
+func listMovingAPIs(v *state.View, s *state.API) (names []string) {
+	moving, _ := v.Rules(s.GetTenant()).APIsMovingWith(s) // a store that cannot be read fails the write too
+	for _, other := range moving {
+		names = append(names, other.GetName())
+	}
+	return names
 }
 
 // describeWaiting says what of an API waits, and for whom. s must await a confirmation.
@@ -111,6 +127,11 @@ func listWaitingChanges(v *state.View, s *state.API) []apiimport.Change {
 	for _, name := range keysOfBoth(before, after) {
 		changes = appendChange(changes, "setting", name, before[name], after[name])
 	}
+	if s.GetDraft() != nil && s.GetOwner() != written.GetOwner() {
+		for _, name := range listMovingAPIs(v, written) {
+			changes = appendChange(changes, "setting", "owner of "+name, before["owner"], after["owner"])
+		}
+	}
 	before, after = operationsAsTexts(inForce), operationsAsTexts(written)
 	for _, name := range keysOfBoth(before, after) {
 		changes = appendChange(changes, "operation", name, before[name], after[name])
@@ -142,6 +163,9 @@ func appendChange(changes []apiimport.Change, kind, name, before, after string) 
 func settingsAsTexts(v *state.View, s *state.API) map[string]string {
 	body := apiBodyOf(v, s)
 	body.Context = strings.ReplaceAll(body.Context, "{version}", body.Version)
+	if user, err := v.User(s.GetTenant(), body.Owner); err == nil { // a group or a client has its name there already
+		body.Owner = cmp.Or(user.GetUsername(), body.Owner)
+	}
 	body.Operations = nil
 	body.Warnings = nil
 	members, _ := access.DocumentOf(body) // it has nothing that JSON cannot hold

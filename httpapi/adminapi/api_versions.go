@@ -183,11 +183,7 @@ func warnOfLostTerms(v *state.View, next *state.API) (warnings []string) {
 		return nil
 	}
 
-	lost := slices.DeleteFunc(slices.Clone(earlier.GetPlans()), func(plan string) bool { return slices.Contains(next.GetPlans(), plan) })
-	instead := "no limit"
-	if next.GetDefaultPlan() != "" {
-		instead = "the plan " + next.GetDefaultPlan()
-	}
+	lost, instead := listLostPlans(earlier, next)
 	if len(lost) > 0 {
 		warnings = append(warnings, fmt.Sprintf("plans: subscribers who have %s at %s have %s here; offer their plans too",
 			strings.Join(lost, " or "), earlier.GetName(), instead))
@@ -199,5 +195,28 @@ func warnOfLostTerms(v *state.View, next *state.API) (warnings []string) {
 	if earlier.GetSandbox() && !next.GetSandbox() {
 		warnings = append(warnings, fmt.Sprintf("sandbox: sandbox keys work only at %s, until this has a sandbox too", earlier.GetName()))
 	}
+	keepsSandbox := next.GetSandboxBackend() != "" && next.GetSandboxBackend() == earlier.GetSandboxBackend()
+	if keepsSandbox && next.GetBackend() != earlier.GetBackend() {
+		warnings = append(warnings, fmt.Sprintf("sandbox_backend: sandbox calls still go to the sandbox backend of %s; "+
+			"change it if this version has its own", earlier.GetName()))
+	}
 	return warnings
+}
+
+// listLostPlans returns the plans of old that next lacks, and says what their subscribers have instead. old may be nil.
+func listLostPlans(old, next *state.API) (lost []string, instead string) {
+	lost = slices.DeleteFunc(slices.Clone(old.GetPlans()), func(plan string) bool { return slices.Contains(next.GetPlans(), plan) })
+	if next.GetDefaultPlan() == "" {
+		return lost, "no limit"
+	}
+	return lost, "the plan " + next.GetDefaultPlan()
+}
+
+// warnOfRemovedPlans says what becomes of the subscribers of the plans that a write has taken off an API. before may be nil.
+func warnOfRemovedPlans(before, after *state.API) []string {
+	lost, instead := listLostPlans(before, after)
+	if len(lost) == 0 || after.GetUnconfirmed() {
+		return nil
+	}
+	return []string{fmt.Sprintf("plans: subscribers who had %s now have %s", strings.Join(lost, " or "), instead)}
 }

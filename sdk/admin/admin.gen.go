@@ -160,6 +160,9 @@ type APIConfirmation struct {
 	// Changes What a confirmation puts in force
 	Changes []APIChange `json:"changes"`
 
+	// ConfirmedChanges In the answer to a confirmation, what it has put in force
+	ConfirmedChanges []APIChange `json:"confirmed_changes,omitzero"`
+
 	// ConfirmedFor The key managers whose clients get these audiences and scopes
 	ConfirmedFor []string `json:"confirmed_for"`
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -251,6 +254,7 @@ func TestADraftWhoseRouteHasBeenTakenIsNotConfirmed(t *testing.T) {
 
 	ann.Expect(200, "PATCH", draftedAPI, object{"description": "Tea"})
 	ann.Expect(200, "PATCH", draftedAPI, object{"enabled": false})
+	ann.Expect(200, "PATCH", draftedAPI, object{"enabled": true})
 	ann.Expect(204, "DELETE", draftedAPI+"/draft", nil)
 }
 
@@ -312,4 +316,132 @@ func TestAGatewayWarnsOfACredentialAtADevelopersAPI(t *testing.T) {
 	logged, err := os.ReadFile(log.Name())
 	require.NoError(t, err)
 	assert.Equal(t, 1, strings.Count(string(logged), "an API developer can call every path"), "%s", logged)
+}
+
+// operationsOf reads a list such as "GET /* public, * /admin/* read". The last word is public, closed or a scope.
+func operationsOf(list string) (operations []object) {
+	for item := range strings.SplitSeq(list, ", ") {
+		words := strings.Fields(item)
+		o := needs(words[0], words[1], words[2])
+		if words[2] == "public" || words[2] == "closed" {
+			o = object{"method": words[0], "path": words[1], words[2]: true}
+		}
+		operations = append(operations, o)
+	}
+	return operations
+}
+
+func TestADeveloperMakesNoRequestPublicByHerself(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	isPublic := func(request string) bool {
+		method, path, _ := strings.Cut(request, " ")
+		form := keymanagers.PublishedAPI(s.storedAPI("orders"))
+		table, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{form.BuildRules()}})
+		require.NoError(t, err)
+		api := table.API("default", "orders")
+		return api.IsPublic(match.Request{Method: method, URL: "/orders" + path})
+	}
+	const site = "GET /* public, GET /admin/* read"
+	const items = "GET /items/* public, GET /items/{id}/cost read"
+
+	for _, c := range []struct{ before, written, opened string }{
+		{site, "GET /* public", "GET /admin/users"},
+		{site, "GET /* public, GET /other/* read", "GET /admin/users"},
+		{site, "GET /* public, POST /admin/* read", "GET /admin/users"},
+		{site, "GET /* public, GET /admin/{id} read", "GET /admin/users/5"},
+		{site, site + ", GET /Admin/users public", "GET /Admin/users"},
+		{site, site + ", GET /%61dmin/users public", "GET /admin/users"},
+		{"* /* public, GET /admin read", "* /* public, GET /admin read, HEAD /admin public", "HEAD /admin"},
+		{"GET /* public, * /admin closed", "GET /* public", "GET /admin"},
+		{"* /a public, POST /a read", "* /a public", "POST /a"},
+		{"GET /{id} public, GET /{id}:cost read", "GET /{id} public", "GET /5:cost"},
+		{items, items + ", GET /items/5/cost public", "GET /items/5/cost"},
+		{items, "GET /items/5/* public", "GET /items/5/cost"},
+		{items, "GET /items/{id}/cost read, GET /items/5/cost write", ""},
+	} {
+		s.Expect(204, "DELETE", draftedAPI+"/draft", nil)
+		s.Expect(200, "PATCH", draftedAPI, object{"operations": operationsOf(c.before)})
+		answer := ann.Expect(200, "PATCH", draftedAPI, object{"operations": operationsOf(c.written)})
+		assert.Contains(t, answer.Body, "waits for an administrator", c.written)
+		assert.False(t, isPublic(cmp.Or(c.opened, "GET /items/5/cost")), c.written)
+
+		s.confirmAPIs("orders")
+		assert.Equal(t, c.opened != "", isPublic(cmp.Or(c.opened, "GET /items/5/cost")), "%s, once confirmed", c.written)
+	}
+
+	for _, c := range []struct{ before, written string }{
+		{"GET /health public, * /* read", "GET /health public, GET /list read"},
+		{"GET /health public, GET /{id} read, * /health read", "GET /health public, PUT /{id} read"},
+		{"GET /docs/* public, * /* read", "GET /docs/a public, GET /{id} read"},
+		{site + ", POST /list read", site + ", GET /secret closed, GET /news public"},
+		{site, "GET /* public, GET /admin/* closed"},
+		{site, "GET /other read"},
+	} {
+		s.Expect(200, "PATCH", draftedAPI, object{"operations": operationsOf(c.before)})
+		answer := ann.Expect(200, "PATCH", draftedAPI, object{"operations": operationsOf(c.written)})
+		assert.NotContains(t, answer.JSON, "unconfirmed", c.written)
+	}
+}
+
+func TestADraftWhoseAudienceHasBeenTakenStopsOnlyTheConfirmation(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	ann.Expect(200, "PATCH", draftedAPI, object{"audience": "urn:hr", "operations": operationsOf("GET /a read, PUT /a write")})
+	s.create("apis", object{"name": "hr", "audience": "urn:hr"})
+	s.Expect(204, "DELETE", "/admin/v1/scopes/write", nil)
+
+	for _, free := range []object{{"description": "Tea"}, {"enabled": false}, {"enabled": true}} {
+		ann.Expect(200, "PATCH", draftedAPI, free)
+	}
+	assert.Contains(t, s.Expect(409, "POST", draftedAPI+"/confirmation", nil).Body, "belongs to the API hr")
+	assert.Empty(t, s.storedAPI("orders").GetAudience())
+}
+
+func TestAConfirmationSaysWhatItHasPutInForce(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{})
+	ann.Expect(200, "PATCH", draftedAPI, object{"backend": "http://one.internal"})
+	seen := s.Expect(200, "GET", draftedAPI+"/confirmation", nil).Header.Get("ETag")
+	ann.Expect(200, "PATCH", draftedAPI, object{"backend": "http://two.internal"})
+	s.Expect(412, "POST", draftedAPI+"/confirmation", nil, "If-Match", seen)
+
+	waiting := s.Expect(200, "GET", draftedAPI+"/confirmation", nil).JSON["changes"]
+	require.NotEmpty(t, waiting)
+	assert.Equal(t, waiting, s.Expect(200, "POST", draftedAPI+"/confirmation", nil).JSON["confirmed_changes"])
+}
+
+func TestAChangeOfOwnerNamesTheAPIsThatMoveToo(t *testing.T) {
+	t.Parallel()
+	s, ann := newDraftFixture(t, object{"audience": "urn:orders"})
+	owner := s.storedAPI("orders").GetOwner()
+	s.create("groups", object{"name": "team"})
+	s.Expect(200, "PATCH", "/admin/v1/users/"+owner, object{"groups": []string{"team"}})
+	s.create("apis", object{"name": "v2", "audience": []string{"urn:orders", "urn:books"}, "owner": owner})
+	s.create("apis", object{"name": "v3", "audience": "urn:books", "owner": owner})
+
+	ann.Expect(201, "POST", "/admin/v1/apis", object{"name": "new", "audience": "urn:orders"})
+	ann.Expect(403, "PATCH", "/admin/v1/apis/new", object{"owner": "group team"})
+	ann.Expect(204, "DELETE", "/admin/v1/apis/new", nil)
+
+	ann.Expect(200, "PATCH", draftedAPI, object{"owner": "group team"})
+	want := []string{"owner: ann -> group team", "owner of v2: ann -> group team", "owner of v3: ann -> group team"}
+	assert.Equal(t, want, s.waitingChanges("orders"))
+	assert.Contains(t, s.Expect(200, "PATCH", draftedAPI, object{"owner": "group team"}).Body, "new owner too: v2, v3")
+}
+
+func TestAWriteWarnsOfWhatItChangesUnasked(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for _, name := range []string{"big", "small"} {
+		s.create("plans", object{"name": name})
+	}
+	s.create("apis", object{
+		"name": "orders", "context": "/v1", "plans": []string{"big", "small"},
+		"backend": "http://one.internal", "sandbox": true, "sandbox_backend": "http://test.internal",
+	})
+
+	assert.Contains(t, s.Expect(200, "PATCH", draftedAPI, object{"plans": []string{"big"}}).Body, "who had small now have the plan big")
+	next := s.Expect(201, "POST", draftedAPI+"/versions", object{"name": "v2", "context": "/v2", "backend": "http://two.internal"})
+	assert.Contains(t, next.Body, "sandbox calls still go to the sandbox backend of orders")
 }

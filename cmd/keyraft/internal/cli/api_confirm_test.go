@@ -50,3 +50,25 @@ func TestAScriptConfirmsOnlyWhatItHasSeen(t *testing.T) {
 	root.line(0, confirmSeen())
 	assert.NotContains(t, root.object("api get orders"), "unconfirmed")
 }
+
+func TestAPublicAPINeedsNoSubscribers(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	const hint = "Only subscribers can call"
+
+	assert.NotContains(t, root.line(0, `api create news --context /news --set operations=[{"path":"/*","public":true}]`).text, hint)
+	root.line(0, `api create shop --context /shop --set operations=[{"path":"/a","public":true},{"path":"/b"}]`).
+		says(hint + " the operations that are not public")
+}
+
+func TestAChangeOfOwnerNamesWhatMovesAlong(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.asUser("ann", "api-developer", "keyraft:apis")
+	root.line(0, "api create v1 --audience urn:orders")
+	root.line(0, "api create v2 --audience urn:orders")
+	const warning = "get the new owner too: v1"
+
+	root.apply(3, "{kind: API, name: v2, spec: {audience: 'urn:orders', owner: ann}}", "--dry-run").says(warning)
+	root.line(0, "api update v2 --owner ann").says(warning)
+}

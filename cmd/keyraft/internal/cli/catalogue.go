@@ -120,6 +120,7 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 func suggestSubscription(answer json.RawMessage) string {
 	var created struct {
 		Name, Subscription, Succeeds string
+		Operations                   []struct{ Public, Closed bool }
 	}
 	if json.Unmarshal(answer, &created) != nil || created.Succeeds != "" {
 		return ""
@@ -127,10 +128,24 @@ func suggestSubscription(answer json.RawMessage) string {
 	if created.Subscription == "" || created.Subscription == "open" {
 		return ""
 	}
+
+	what := "it"
+	needsToken := len(created.Operations) == 0
+	for _, o := range created.Operations {
+		if o.Public {
+			what = "the operations that are not public"
+		} else if !o.Closed {
+			needsToken = true
+		}
+	}
+	if !needsToken {
+		return ""
+	}
+
 	name := "NAME"
 	if plainWord.MatchString(created.Name) {
 		name = created.Name
 	}
-	return fmt.Sprintf("Only subscribers can call it. Add one with 'keyraft subscription create %s --application NAME', "+
-		"or admit all with 'keyraft api update %[1]s --subscription open'.", name)
+	return fmt.Sprintf("Only subscribers can call %[2]s. Add one with 'keyraft subscription create %[1]s --application NAME', "+
+		"or admit all with 'keyraft api update %[1]s --subscription open'.", name, what)
 }
