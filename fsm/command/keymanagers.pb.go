@@ -228,8 +228,8 @@ type PutAPI struct {
 	ByDeveloper   bool                    `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"`     // its owner has sent it, so what is not free waits
 	ConfirmFor    []uint64                `protobuf:"varint,6,rep,packed,name=confirm_for,json=confirmFor,proto3" json:"confirm_for,omitempty"` // the global key managers for which an operator confirms its audiences and scopes
 	Confirm       bool                    `protobuf:"varint,7,opt,name=confirm,proto3" json:"confirm,omitempty"`                                // an administrator puts it in force, in place of its draft
-	DiscardDraft  bool                    `protobuf:"varint,120,opt,name=discard_draft,json=discardDraft,proto3" json:"discard_draft,omitempty"`
-	Disables      bool                    `protobuf:"varint,121,opt,name=disables,proto3" json:"disables,omitempty"`         // the request asks to disable the API, which may be disabled already
+	DiscardDraft  bool                    `protobuf:"varint,51,opt,name=discard_draft,json=discardDraft,proto3" json:"discard_draft,omitempty"`
+	Disables      bool                    `protobuf:"varint,52,opt,name=disables,proto3" json:"disables,omitempty"`          // the request asks to disable the API, which may be disabled already
 	Documentation *state.APIDocumentation `protobuf:"bytes,50,opt,name=documentation,proto3" json:"documentation,omitempty"` // if it is missing, the stored one stays
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -442,8 +442,8 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\vconfirm_for\x18\x06 \x03(\x04R\n" +
 	"confirmFor\x12\x18\n" +
 	"\aconfirm\x18\a \x01(\bR\aconfirm\x12#\n" +
-	"\rdiscard_draft\x18x \x01(\bR\fdiscardDraft\x12\x1a\n" +
-	"\bdisables\x18y \x01(\bR\bdisables\x12H\n" +
+	"\rdiscard_draft\x183 \x01(\bR\fdiscardDraft\x12\x1a\n" +
+	"\bdisables\x184 \x01(\bR\bdisables\x12H\n" +
 	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation:\x04\x88\xb5\x18_\"\x8a\x01\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +

@@ -46,7 +46,7 @@ type IdentityProvider struct {
 	Clients         []string               `protobuf:"bytes,14,rep,name=clients,proto3" json:"clients,omitempty"`                                      // clients whose login page offers it; empty: all
 	Provision       bool                   `protobuf:"varint,15,opt,name=provision,proto3" json:"provision,omitempty"`                                 // create an account for an unknown user
 	MakeDevelopers  bool                   `protobuf:"varint,33,opt,name=make_developers,json=makeDevelopers,proto3" json:"make_developers,omitempty"` // such an account gets the role developer
-	MakePartners    bool                   `protobuf:"varint,100,opt,name=make_partners,json=makePartners,proto3" json:"make_partners,omitempty"`      // such an account gets the role partner, and counts as signed up
+	MakePartners    bool                   `protobuf:"varint,34,opt,name=make_partners,json=makePartners,proto3" json:"make_partners,omitempty"`       // such an account gets the role partner, and counts as signed up
 	LinkEmail       bool                   `protobuf:"varint,16,opt,name=link_email,json=linkEmail,proto3" json:"link_email,omitempty"`                // link to the account whose name is the verified email address
 	TrustEmail      bool                   `protobuf:"varint,17,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`             // treat its email addresses as verified
 	SubjectClaim    string                 `protobuf:"bytes,18,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`        // "" is sub
@@ -501,7 +501,7 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\aclients\x18\x0e \x03(\tR\aclients\x12\x1c\n" +
 	"\tprovision\x18\x0f \x01(\bR\tprovision\x12'\n" +
 	"\x0fmake_developers\x18! \x01(\bR\x0emakeDevelopers\x12#\n" +
-	"\rmake_partners\x18d \x01(\bR\fmakePartners\x12\x1d\n" +
+	"\rmake_partners\x18\" \x01(\bR\fmakePartners\x12\x1d\n" +
 	"\n" +
 	"link_email\x18\x10 \x01(\bR\tlinkEmail\x12\x1f\n" +
 	"\vtrust_email\x18\x11 \x01(\bR\n" +
