@@ -42,30 +42,43 @@ func (g *Gateway) TokenSource(tenant, api string) TokenSource {
 	return TokenSource{}
 }
 
-// CutQueryKeys removes the API's parameters for API keys from a raw query, and returns their decoded values. One that follows a
-// semicolon is removed too, but counts as no key. The rest keeps its spelling.
+// CutQueryKeys removes the API's parameters for API keys from a raw query, and returns their decoded values. What follows a
+// semicolon may be part of a filter, so it is removed only if it holds a real key, and is not returned. The rest keeps its spelling.
 func (s TokenSource) CutQueryKeys(query string) (rest string, keys []string) {
 	if s.keyRule.Query == "" {
 		return query, nil
 	}
 	names := match.SplitHeaders(s.keyRule.Query)
-	isForKey := func(parameter string) bool { return slices.Contains(names, anyquery.Name(parameter)) }
+	readKey := func(parameter string) (key string, isForKey bool) {
+		if !slices.Contains(names, anyquery.Name(parameter)) {
+			return "", false
+		}
+		_, value, _ := strings.Cut(parameter, "=")
+		key, _ = url.QueryUnescape(value)
+		return key, true
+	}
 
 	var kept []string
 	for pair := range strings.SplitSeq(query, "&") {
-		var key string
-		if isForKey(pair) {
-			_, value, _ := strings.Cut(pair, "=")
-			key, _ = url.QueryUnescape(value)
+		key, isForKey := readKey(pair)
+		if !isForKey {
+			kept = append(kept, pair)
+			continue
 		}
+
 		if key != "" {
 			keys = append(keys, key)
 		}
-		if !strings.Contains(key, ";") || !s.isImportedKey(key) { // or the end of the key would stay
-			kept = append(kept, pair)
+		if _, neighbours, found := strings.Cut(pair, ";"); found && !s.isImportedKey(key) { // which may contain a semicolon
+			kept = append(kept, neighbours)
 		}
 	}
-	return anyquery.Remove(strings.Join(kept, "&"), isForKey), keys
+
+	holdsKey := func(parameter string) bool {
+		key, isForKey := readKey(parameter)
+		return isForKey && (match.ContainsAPIKey(key) || s.isImportedKey(key))
+	}
+	return anyquery.Remove(strings.Join(kept, "&"), holdsKey), keys
 }
 
 // FindImportedKey returns the imported API key that an Authorization header holds, with or without Bearer, or "". Only a lookup tells

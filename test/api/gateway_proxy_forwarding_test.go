@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -111,6 +112,7 @@ func TestTheBackendGetsAnyQueryAsItWasSent(t *testing.T) {
 
 	for _, query := range []string{
 		"", "filter=owner==ann;state==old", "$expand=A($select=x;$top=3)", "name=50%", "b=1&a=2&b=%zz", strings.Repeat("a&", 10_001),
+		"filter=owner==ann;apikey==PROJ-1",
 	} {
 		assert.Equal(t, "/rows?"+query, f.get(t, "/shop/rows?"+query))
 	}
@@ -120,7 +122,10 @@ func TestTheBackendGetsAnyQueryAsItWasSent(t *testing.T) {
 	})
 
 	t.Run("less what is removed for safety", func(t *testing.T) {
-		removed := rapid.SampledFrom([]string{"apikey=k", "api%6Bey=k", "access_token=t", "%u0061ccess_token=t%", "%24userProject=p"})
+		assert.Equal(t, "/rows?a&b;c", f.get(t, "/shop/rows?a&apikey=k&api%6Bey=k;b;c"))
+
+		key := match.APIKeyPrefix + strings.Repeat("a", 49)
+		removed := rapid.SampledFrom([]string{"apikey=" + key, "api%6Bey=" + key, "access_token=t", "%u0061ccess_token=t%", "%24userProject=p"})
 		rapid.Check(t, func(t *rapid.T) {
 			before := "a" + anyQuery().Draw(t, "before")
 			after := anyQuery().Draw(t, "after")
