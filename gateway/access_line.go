@@ -24,14 +24,14 @@ const (
 // addCall logs a call that has ended. api is nil if it belongs to none. Every line has all fields.
 func (l *AccessLog) addCall(api *match.API, in *inputs) {
 	o, who, secrets := &in.outcome, in.findCaller(), in.listSecrets()
-	path := secrets.hideIn(cutToPath(in.values[inURI]), "/", maxLoggedPath)
+	path := secrets.hideIn(cutToPath(in.values[inURI]), maxLoggedPath)
 	var tenant, apiName, tool string
 	if api != nil {
 		tenant = api.Tenant
 		apiName = api.Name
 	}
 	if api != nil && api.MCP != nil {
-		tool = secrets.hideIn(strings.Join(in.mcp.Tools(), ","), ",", maxLoggedName)
+		tool = secrets.hideIn(strings.Join(in.mcp.Tools(), ","), maxLoggedName)
 	}
 
 	line := append(make([]byte, 0, 1024), `{"time":"`...)
@@ -45,7 +45,7 @@ func (l *AccessLog) addCall(api *match.API, in *inputs) {
 	line = appendText(line, `,"key_type":`, who.KeyType)
 	line = appendText(line, `,"tenant":`, cmp.Or(tenant, who.Tenant))
 	line = appendText(line, `,"api":`, apiName)
-	line = appendText(line, `,"method":`, secrets.hideIn(in.values[inMethod], "/", maxLoggedName))
+	line = appendText(line, `,"method":`, secrets.hideIn(in.values[inMethod], maxLoggedName))
 	line = appendText(line, `,"path":`, cmp.Or(path, "-")) // GoAccess skips a line with an empty one
 	line = appendText(line, `,"tool":`, tool)
 	line = strconv.AppendInt(append(line, `,"status":`...), int64(o.status), 10)

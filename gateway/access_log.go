@@ -34,16 +34,20 @@ type AccessLog struct {
 
 	// Only run uses these.
 	out       io.Writer
-	file      *os.File // out, unless that is the standard output
+	file      *os.File // out, unless that is stdout or stderr
 	isFailing bool
 	isMidLine bool // a failed write has left a part of a line
 }
 
-// OpenAccessLog appends to the file that target names, or writes to stdout if target is "stdout" or "-". When the file is moved or deleted,
+// OpenAccessLog appends to the file that target names, unless that is "stdout", "-" or "stderr". When the file is moved or deleted,
 // the log creates it again. Call Close after the last call.
-func OpenAccessLog(target string, stdout io.Writer, log *slog.Logger) (*AccessLog, error) {
+func OpenAccessLog(target string, stdout, stderr io.Writer, log *slog.Logger) (*AccessLog, error) {
 	l := &AccessLog{log: log, out: stdout, wake: make(chan struct{}, 1), closing: make(chan struct{}), closed: make(chan struct{})}
-	if target != "stdout" && target != "-" {
+	switch target {
+	case "stdout", "-":
+	case "stderr":
+		l.out = stderr
+	default:
 		if err := l.openFile(target); err != nil {
 			return nil, err
 		}

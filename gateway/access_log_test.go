@@ -2,13 +2,9 @@ package gateway
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"io"
 	"log/slog"
-	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,7 +19,7 @@ import (
 
 func TestASlowReaderLosesCountedLinesAndHoldsUpNobody(t *testing.T) {
 	reader, stdout := io.Pipe()
-	log, err := OpenAccessLog("stdout", stdout, slog.New(slog.DiscardHandler))
+	log, err := OpenAccessLog("stdout", stdout, nil, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 
 	const total = 10_000
@@ -72,7 +68,7 @@ func TestAFailedWriteSpoilsNoLaterLine(t *testing.T) {
 
 func TestTheAccessLogFollowsARotation(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "access.log")
-	log, err := OpenAccessLog(name, nil, slog.New(slog.DiscardHandler))
+	log, err := OpenAccessLog(name, nil, nil, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	defer log.Close()
 	expect := func(line string) {
@@ -96,33 +92,34 @@ func TestTheAccessLogFollowsARotation(t *testing.T) {
 func TestAPathKeepsItsIDsAndLosesItsSecrets(t *testing.T) {
 	presented := secrets{"my/imported-key", "7d444840-9dc0-11d1-b245-5ffdce74fad2"}
 	for _, path := range []string{
-		"/orders/A17", "/orders/550e8400-e29b-41d4-a716-446655440000/items", "/v1/getAccountBalanceByCustomerNumber",
-		"/blog/the-annual-report-of-2026-in-brief", "/tools/GITHUB_CREATE_AN_ISSUE", "/files/a%20b%2Fc.txt", "/",
+		"/orders/550e8400-e29b-41d4-a716-446655440000/items", "/files/annual-report-2026-12-31.pdf", "/models/claude-3-5-sonnet-20241022",
+		"/users/507f1f77bcf86cd799439011", "/events/01ARZ3NDEKTSV4RRFFQ69G5FAV", "/files/a%20b%2Fc.txt", "/a/100%-of-it", "/",
+		"/files/honeyJar-for-all-systems-1.2.tar.gz", "/files/shukri_annual_report_of_2026", "/pages/eyJwYWdlIjoyLCJzaXplIjoxMDB9",
 	} {
-		assert.Equal(t, path, presented.hideIn(path, "/", maxLoggedPath))
+		assert.Equal(t, path, presented.hideIn(path, maxLoggedPath))
 	}
 
+	const random = "q3Zx-7LmP_a9Tk2Vb8NwYc"
 	for path, want := range map[string]string{
-		"/a/my/imported-key/b":                      "/a/REDACTED/b",
-		"/a/my%2Fimported%2Dkey/b":                  "/a/REDACTED/b",
-		"/a/7d444840-9dc0-11d1-b245-5ffdce74fad2":   "/a/REDACTED",
-		"/a;jsessionid=1A530637289A03B07199A44E8D5": "/REDACTED",
-		"/a/b%3Fpassword=hunter":                    "/a/REDACTED",
-		"/a/%71%33Zx-7LmP_a9T%6b2Vb8NwYc":           "/a/REDACTED",
+		"/a/my/imported-key/b":                    "/a/REDACTED/b",
+		"/a/my%2Fimported%2Dkey/b":                "/a/REDACTED/b",
+		"/a/7d444840-9dc0-11d1-b245-5ffdce74fad2": "/a/REDACTED",
+		"/a/17;kr1_" + random + "/krr1_" + random: "/a/17;REDACTED/REDACTED",
+		"/a/%6Br1%5F" + random:                    "/a/REDACTED",
+		"/a/eyJhbGciOiJub25lIn0.e30." + random:    "/a/REDACTED",
 	} {
-		assert.Equal(t, want, presented.hideIn(path, "/", maxLoggedPath))
+		assert.Equal(t, want, presented.hideIn(path, maxLoggedPath))
 	}
 }
 
-func TestRandomSecretsAreHidden(t *testing.T) {
-	random := mathrand.NewChaCha8([32]byte{})
-	for range 2000 {
-		raw := make([]byte, 32)
-		_, _ = random.Read(raw)
-		for _, secret := range []string{base64.RawURLEncoding.EncodeToString(raw), hex.EncodeToString(raw[:16]), rand.Text()} {
-			require.Equal(t, "/a/REDACTED/b", new(secrets).hideIn("/a/"+secret+"/b", "/", maxLoggedPath), secret)
-		}
-	}
+func TestTheAccessLogCanGoToStderr(t *testing.T) {
+	var stderr bytes.Buffer
+	log, err := OpenAccessLog("stderr", nil, &stderr, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+
+	log.add([]byte("line\n"))
+	log.Close()
+	assert.Equal(t, "line\n", stderr.String())
 }
 
 func FuzzAccessLine(f *testing.F) {

@@ -70,8 +70,8 @@ func (g *guard) limitWait() {
 	limit := g.backend.route.API.Backend.Timeout()
 	g.answerTimer.start(limit, func() {
 		g.interrupt(errBackendTimeout)
-		g.proxy.server.cfg.Logger.Warn("a backend has not answered in time; if it needs longer, raise the API's backend_timeout",
-			"api", g.request.API, "timeout", limit.String())
+		g.proxy.warnings.warn(g.request.API, "a backend has not answered in time; if it needs longer, raise the API's backend_timeout",
+			"timeout", limit.String())
 	})
 }
 

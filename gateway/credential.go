@@ -211,5 +211,8 @@ func withoutQuotes(ctx context.Context, err error) error {
 	if failure, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return failure
 	}
+	if hasTooManyHeaders(err) {
+		return err
+	}
 	return cmp.Or(ctx.Err(), errors.New("the connection has ended without a well-formed answer"))
 }

@@ -114,6 +114,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity,
 		}
 		return nil, newInternalRefusal()
 	}
+	in.credential = pickCredential(&r, who)
 	for _, h := range who.Headers() {
 		if !isHeaderSafe(h.Value) {
 			return nil, &sdk.Refusal{

@@ -210,7 +210,7 @@ func (g *guard) cancelCalls(reason string) {
 			}
 		}
 		if err != nil {
-			g.proxy.server.cfg.Logger.Warn("an MCP server was not told to cancel a call; the call may go on", "api", g.request.API, "error", err)
+			g.proxy.warnings.warn(g.request.API, "an MCP server was not told to cancel a call; the call may go on", "error", err)
 			return
 		}
 	}
@@ -249,8 +249,8 @@ func (g *guard) watchRequest(out *http.Request, caller *sdk.Identity) {
 	}
 }
 
-// watchResponse guards a response. A stream on which a client only listens for events would never end by
-// itself, so a shutdown does not wait for it.
+// watchResponse guards a response. A stream on which a client only listens to an MCP server would never end by
+// itself, so a shutdown does not wait for it. Any other stream may end in time.
 func (g *guard) watchResponse(response *http.Response) error {
 	g.answerTimer.stop()
 	if backend, ok := response.Body.(io.ReadWriteCloser); ok && response.StatusCode == http.StatusSwitchingProtocols {
@@ -266,7 +266,7 @@ func (g *guard) watchResponse(response *http.Response) error {
 	if !isEventStream(response.Header.Get("Content-Type")) {
 		return g.recheck()
 	}
-	listens := g.request.Method == http.MethodGet && (g.isMCP() || isEventStream(response.Request.Header.Get("Accept")))
+	listens := g.request.Method == http.MethodGet && g.isMCP()
 	if listens || g.request.MCP.IsSubscription() {
 		g.cutAfter(g.proxy.server.running)
 	}
@@ -326,7 +326,7 @@ func (b *guardedBody) Read(into []byte) (int, error) {
 		b.guard.freeIDs()
 	}
 	if err != nil && err != io.EOF && !errors.Is(err, net.ErrClosed) {
-		b.guard.proxy.server.cfg.Logger.Warn("a backend broke off its response", "api", b.guard.request.API, "error", err)
+		b.guard.proxy.warnings.warn(b.guard.request.API, "a backend broke off its response", "error", err)
 	}
 	return n, err
 }

@@ -103,7 +103,8 @@ type inputs struct {
 	who       *sdk.Identity // once the request is accepted
 	isLogged  bool
 
-	hasChosenID bool // requestID may be logged
+	credential  string // the token or API key of who
+	hasChosenID bool   // requestID may be logged
 	outcome     outcome
 
 	keys    keyHeaders

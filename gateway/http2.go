@@ -27,7 +27,7 @@ func offerHTTP2(config *tls.Config) *tls.Config {
 // and a space would change the request line that the backend reads.
 func fitsHTTP1(r *http.Request) bool {
 	if r.ProtoMajor == 1 {
-		return true
+		return r.URL.Host == "" || httpguts.ValidHostHeader(r.Host) // nor does it check the host of a target that is a whole URL
 	}
 	return httpguts.ValidHeaderFieldName(r.Method) && httpguts.ValidHostHeader(r.Host) && !strings.Contains(r.RequestURI, " ")
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
@@ -55,7 +56,7 @@ func (o *outcome) noteAnswer(status int) {
 }
 
 // noteNoAnswer records that the wait for the backend's headers has ended without them.
-func (o *outcome) noteNoAnswer(r *http.Request, g *guard) {
+func (o *outcome) noteNoAnswer(r *http.Request, g *guard, err error) {
 	o.backendWait = time.Since(o.sentAt)
 	o.status = 0 // an upgrade may fail after its 101
 	switch {
@@ -67,8 +68,14 @@ func (o *outcome) noteNoAnswer(r *http.Request, g *guard) {
 		// Most callers give up on a backend that hangs long before the gateway does.
 		o.hasBackendFailed = o.backendWait >= leastPatience && !g.upload.Load()
 	default:
-		o.hasBackendFailed = !g.isUploadBroken.Load()
+		o.hasBackendFailed = !g.isUploadBroken.Load() && !hasTooManyHeaders(err)
 	}
+}
+
+// hasTooManyHeaders reports whether a request was not sent because its headers exceed what an HTTP/2 backend has announced. net/http
+// does not export that error.
+func hasTooManyHeaders(err error) bool {
+	return strings.Contains(err.Error(), "request header list larger than peer's advertised limit")
 }
 
 // noteCallerGone records that the caller has left before the answer began.

@@ -75,6 +75,7 @@ type proxy struct {
 	router            *sdk.Router
 	keys, sandboxKeys keyRing
 	warnedAPIs        sync.Map // the names for which warnOfDeveloper has logged
+	warnings          backendWarnings
 	removed           []string // headers that no backend gets
 	http              *http.Server
 	transport         *backendPool
@@ -97,6 +98,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	}
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
 	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers(), bodies: &sync.Pool{New: func() any { return new(bytes.Buffer) }}}
+	p.warnings.log = s.cfg.Logger
 	p.serving, p.cutAll = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(s.running)
 	memory := max(cmp.Or(cfg.AddressMemory, defaultAddressMemory), 2*cfg.MaxBody, 2*minModelBody)
@@ -400,7 +402,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			guard.watchRequest(pr.Out, who)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			in.outcome.noteNoAnswer(r, guard)
+			in.outcome.noteNoAnswer(r, guard, err)
 			if r.ContentLength != 0 {
 				w.Header().Set("Connection", "close") // a part of the body may be unread
 			}
@@ -411,6 +413,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			p.writeBackendError(w, r, in, route, err)
 		},
 	}
+	dropOtherUpgrade(r, route)
 	in.outcome.sentAt = time.Now()
 	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
 	aborted = false
@@ -440,11 +443,11 @@ func (p *proxy) writeBackendError(w http.ResponseWriter, r *http.Request, in *in
 	case errors.Is(err, errCredentialRefused):
 		failure.Reason = BackendUnauthorized
 		failure.Message = "the API's server refuses the gateway's own credential; tell the gateway's operator"
-		p.server.cfg.Logger.Warn("a backend refuses its credential", "api", route.API.Name, "error", err)
-	case r.Context().Err() == nil:
-		p.server.cfg.Logger.Warn("a backend does not answer", "api", route.API.Name, "error", err)
-	default:
+		p.warnings.warn(route.API.Name, "a backend refuses its credential", "error", err)
+	case r.Context().Err() != nil:
 		in.isLogged = true // the client has gone, and nobody has refused it
+	case in.outcome.hasBackendFailed:
+		p.warnings.warn(route.API.Name, "a backend does not answer", "error", err)
 	}
 	p.writeRefusal(w, in, failure)
 }
@@ -485,14 +488,17 @@ func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route) {
 		}
 	}
 	out.Trailer = nil
-	// The proxy cannot check what a client sends on an upgraded connection, such as MCP calls or HTTP/2 requests.
-	isHandshake := out.Method == http.MethodGet && strings.EqualFold(out.Header.Get("Upgrade"), "websocket")
-	if hasBody := out.ContentLength != 0; route.API.MCP != nil || !isHandshake || hasBody { // a backend could take it for a request
-		out.Header.Del("Upgrade")
-		out.Header.Del("Connection")
-	}
 	if route.API.MCP != nil && out.Method == http.MethodGet { // so that a stream's endpoint can be replaced
 		out.Header.Set("Accept-Encoding", "identity")
+	}
+}
+
+// dropOtherUpgrade removes any upgrade but that of a WebSocket handshake. The proxy cannot check what a client sends on an upgraded
+// connection, such as MCP calls or HTTP/2 requests. It must come before ReverseProxy, which fails on a protocol that is not ASCII.
+func dropOtherUpgrade(r *http.Request, route sdk.Route) {
+	isHandshake := r.Method == http.MethodGet && equalName(r.Header.Get("Upgrade"), "websocket")
+	if hasBody := r.ContentLength != 0; route.API.MCP != nil || !isHandshake || hasBody { // a backend could take it for a request
+		delete(r.Header, "Upgrade")
 	}
 }
 

@@ -42,7 +42,8 @@ type listener struct {
 func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	p.SetDefaults()
 	level := process.NewLogLevel(cfg.LogLevel)
-	log := process.NewLogger(cfg.LogFormat, level, p.Stderr)
+	log, flushLog := newQueuedLogger(cfg.LogFormat, level, p.Stderr)
+	defer flushLog()
 	defer p.Reload.Watch(level, log)()
 	service := export.Service{Name: "keyraft-gateway", Version: p.Version, Instance: cfg.Name, Region: cfg.Region}
 	tracer, stopTracing := export.Start(service, log)
@@ -64,9 +65,9 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		}
 	}
 	var accessLog *AccessLog
-	if cfg.AccessLog != "" {
-		if accessLog, err = OpenAccessLog(cfg.AccessLog, p.Stdout, log); err != nil {
-			return config.NewError("access_log", err.Error(), "name a file in a folder that the gateway may write to, or stdout")
+	if cfg.AccessLog != "" && cfg.AccessLog != "off" {
+		if accessLog, err = OpenAccessLog(cfg.AccessLog, p.Stdout, p.Stderr, log); err != nil {
+			return config.NewError("access_log", err.Error(), "name a file in a folder that the gateway may write to, or stdout, stderr or off")
 		}
 		defer accessLog.Close()
 	}

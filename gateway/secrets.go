@@ -1,20 +1,49 @@
 package gateway
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/refusals"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// minOwnSecret is the length below which a request's credential is not looked for, since it would match plain words.
-const minOwnSecret = 8
+const (
+	// minOwnSecret is the length below which a request's credential is not looked for, since it would match plain words.
+	minOwnSecret = 8
+	// jwtPrefix is how a JSON object begins in base64.
+	jwtPrefix = "eyJ"
+)
 
-// secrets holds the credentials that a request has presented. Some are empty. A caller may have repeated them where a log would show them.
+// secretPrefixes begin the secrets that Keyraft makes, and JWTs.
+var secretPrefixes = [...]string{
+	match.OpaquePrefix, match.APIKeyPrefix, "krr1_", "krb1_", "krd1_", "krn1_", "krj1_", "kri_", "krr_", "whsec_", jwtPrefix,
+}
+
+// secrets holds the credentials of a request. Some are empty. A caller may have repeated them where a log would show them.
 type secrets [2 + len(keyHeaders{}.all)]string
 
+// pickCredential returns the token or API key by which a request has shown who its caller is, or "".
+func pickCredential(r *sdk.Request, who *sdk.Identity) string {
+	switch {
+	case who.Anonymous:
+		return ""
+	case who.Principal == sdk.PrincipalAPIKey:
+		return cmp.Or(r.APIKey, r.Token)
+	}
+	return r.Token
+}
+
+// listSecrets returns all that a refused request has presented. For an accepted one, it returns only the credential that has counted.
+// The caller can choose the others freely, and could erase with them what she has called.
 func (in *inputs) listSecrets() secrets {
+	if in.who != nil {
+		return secrets{in.credential}
+	}
+
 	authorization := in.values[inAuthorization]
 	list := secrets{authorization[strings.LastIndexByte(authorization, ' ')+1:], in.keys.other}
 	for i, h := range in.keys.all {
@@ -33,99 +62,80 @@ func (s *secrets) overlap(text string) bool {
 	})
 }
 
-// hideIn returns up to limit bytes of text. It replaces each part between two separators that holds one of the secrets, or a word that
-// could be any other. Unlike the refusals, which a tenant's administrators read, it keeps the usual IDs of a path.
-func (s *secrets) hideIn(text, separator string, limit int) string {
-	for _, secret := range s {
-		if len(secret) >= minOwnSecret && strings.Contains(text, secret) { // it may have separators in it
-			text = strings.ReplaceAll(text, secret, refusals.Hidden)
-		}
-	}
-
-	for part := range strings.SplitSeq(text, separator) {
-		if s.mayBeIn(part) {
-			text = s.replaceParts(text, separator)
-			break
-		}
+// hideIn returns up to limit bytes of text, without the secrets and without what has the form of one, even if it is percent-encoded.
+// The text around a secret stays, so that nobody can hide a name by adding a secret to it.
+func (s *secrets) hideIn(text string, limit int) string {
+	text = s.replaceIn(text)
+	if strings.Contains(text, "%") {
+		text = s.replaceEncoded(text)
 	}
 	return text[:min(len(text), limit)]
 }
 
-func (s *secrets) replaceParts(text, separator string) string {
-	parts := strings.Split(text, separator)
-	for i, part := range parts {
-		if s.mayBeIn(part) {
-			parts[i] = refusals.Hidden
+func (s *secrets) replaceEncoded(text string) string {
+	segments := strings.Split(text, "/")
+	for i, segment := range segments {
+		plain, err := url.PathUnescape(segment)
+		if err != nil {
+			continue
+		}
+		if hidden := s.replaceIn(plain); hidden != plain {
+			segments[i] = url.PathEscape(hidden)
 		}
 	}
-	return strings.Join(parts, separator)
+	return strings.Join(segments, "/")
 }
 
-func (s *secrets) mayBeIn(part string) bool {
-	if len(part) < minOwnSecret {
-		return false
-	}
-	part, err := url.PathUnescape(part)
-	if err != nil || s.overlap(part) {
-		return true
-	}
-	if strings.Contains(part, "?") && strings.Contains(part, "=") { // a query that was encoded by mistake
-		return true
-	}
-
-	for word := range strings.FieldsFuncSeq(part, isOutsideWords) {
-		if looksRandom(word) {
-			return true
+func (s *secrets) replaceIn(text string) string {
+	for _, secret := range s {
+		if len(secret) >= minOwnSecret {
+			text = strings.ReplaceAll(text, secret, refusals.Hidden)
 		}
 	}
-	return false
+
+	var hidden []byte
+	done := 0
+	for i := 0; i < len(text)-refusals.MinSecret; i++ {
+		if length := measureSecret(text, i); length > 0 {
+			hidden = append(append(hidden, text[done:i]...), refusals.Hidden...)
+			done = i + length
+			i = done
+		}
+	}
+	if done == 0 {
+		return text
+	}
+	return string(hidden) + text[done:]
 }
 
-// isOutsideWords reports whether c is in neither alphabet of base64.
-func isOutsideWords(c rune) bool {
+// measureSecret returns the length of the JWT or the secret of Keyraft's that begins at text[start], or 0.
+func measureSecret(text string, start int) int {
+	rest := text[start:]
+	if rest[0] != 'k' && rest[0] != 'w' && rest[0] != 'e' {
+		return 0
+	}
+	found := slices.IndexFunc(secretPrefixes[:], func(prefix string) bool { return strings.HasPrefix(rest, prefix) })
+	if found < 0 {
+		return 0
+	}
+	prefix := secretPrefixes[found]
+	if start > 0 && isAlphanumeric(text[start-1]) && !strings.HasSuffix(prefix, "1_") { // the others occur in names, such as honeyJar
+		return 0
+	}
+
+	length, dots := len(prefix), 0
+	for ; length < len(rest) && (isAlphanumeric(rest[length]) || strings.IndexByte("-_.", rest[length]) >= 0); length++ {
+		if rest[length] == '.' {
+			dots++
+		}
+	}
+	if length < len(prefix)+refusals.MinSecret || prefix == jwtPrefix && dots < 2 {
+		return 0
+	}
+	return length
+}
+
+func isAlphanumeric(c byte) bool {
 	isLetter := 'a' <= c|0x20 && c|0x20 <= 'z'
-	isDigit := '0' <= c && c <= '9'
-	return !isLetter && !isDigit && !strings.ContainsRune("-_+/", c)
-}
-
-// looksRandom reports whether a word could be a token, key or secret. These have many more capitals and digits than the long names of
-// operations and tools. A UUID passes, since it is nearly always the ID of a record.
-func looksRandom(word string) bool {
-	if len(word) < refusals.MinSecret || isUUID(word) {
-		return false
-	}
-
-	var small, capitals, digits int
-	for _, c := range []byte(word) {
-		switch {
-		case 'a' <= c && c <= 'z':
-			small++
-		case 'A' <= c && c <= 'Z':
-			capitals++
-		case '0' <= c && c <= '9':
-			digits++
-		}
-	}
-
-	hasSigns := small+capitals+digits < len(word)
-	switch {
-	case !hasSigns && digits > 1:
-		return true
-	case hasSigns && small == 0: // such as GITHUB_CREATE_AN_ISSUE
-		return 4*digits > len(word)
-	}
-	return 4*(capitals+digits) > len(word)
-}
-
-func isUUID(word string) bool {
-	const form = "00000000-0000-0000-0000-000000000000"
-	if len(word) != len(form) {
-		return false
-	}
-	for i := range len(form) {
-		if (word[i] == '-') != (form[i] == '-') || !strings.ContainsRune("-0123456789abcdefABCDEF", rune(word[i])) {
-			return false
-		}
-	}
-	return true
+	return isLetter || '0' <= c && c <= '9'
 }

@@ -247,7 +247,7 @@ type Gateway struct {
 
 	LogFormat string `key:"log_format" default:"text" oneof:"text json" help:"Format of the log on standard error."`
 	LogLevel  string `key:"log_level" default:"info" oneof:"debug info warn error" help:"Minimum level of logged messages. A change in the configuration file needs no restart."`
-	AccessLog string `key:"access_log" help:"Where the gateway writes one line of JSON for each call: stdout, or the name of a file. A file that is moved away is created again. If empty, there is no access log."`
+	AccessLog string `key:"access_log" help:"Where the gateway writes one line of JSON for each call: stdout, stderr, or the name of a file. A file that is moved away is created again. If empty or off, there is no access log."`
 
 	IdleTimeout     time.Duration `key:"idle_timeout" default:"11m" min:"1s" max:"24h" help:"How long the gateway keeps an idle HTTP connection of a client or proxy. It must be longer than your load balancer keeps it, or a call that is sent just as it closes fails."`
 	ShutdownDelay   time.Duration `key:"shutdown_delay" default:"7s" min:"0s" max:"10m" help:"How long the gateway goes on serving after SIGTERM, while /readyz answers 503. It must be longer than your load balancer needs to notice that. Ctrl-C or a second signal skips the delay."`

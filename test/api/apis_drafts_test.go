@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // waitingChanges returns what a confirmation of the API shows.
@@ -313,9 +314,13 @@ func TestAGatewayWarnsOfACredentialAtADevelopersAPI(t *testing.T) {
 		}
 	}
 
-	logged, err := os.ReadFile(log.Name())
-	require.NoError(t, err)
-	assert.Equal(t, 1, strings.Count(string(logged), "an API developer can call every path"), "%s", logged)
+	const warning = "an API developer can call every path"
+	var logged []byte
+	testwait.Until(t, "the warning", func() bool {
+		logged, _ = os.ReadFile(log.Name())
+		return strings.Contains(string(logged), warning)
+	})
+	assert.Equal(t, 1, strings.Count(string(logged), warning), "%s", logged)
 }
 
 // operationsOf reads a list such as "GET /* public, * /admin/* read". The last word is public, closed or a scope.

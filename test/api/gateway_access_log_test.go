@@ -136,6 +136,58 @@ func TestAccessLogHoldsNoCredential(t *testing.T) {
 	assert.NotContains(t, string(content), "private")
 }
 
+func TestACallerCannotEraseWhatSheHasCalled(t *testing.T) {
+	t.Parallel()
+	f, log := newLoggingFixture(t)
+	proxy := f.at(t, "proxy_listen")
+	key, _ := f.createKey("reader", object{"apis": []string{"plain"}})
+
+	for _, unused := range [][]string{{"Authorization", "x /plain/users/17"}, {"Authorization", "x from-the-balancer"}} {
+		proxy.Expect(200, "GET", "/plain/users/17", nil, append(unused, "X-Plain-Key", key, "X-Request-Id", "from-the-balancer")...)
+		log.expect(t, object{"path": "/plain/users/17", "request_id": "from-the-balancer"})
+	}
+	proxy.Expect(200, "GET", "/plain/users/17-"+key, nil, "X-Plain-Key", key)
+	log.expect(t, object{"path": "/plain/users/17-REDACTED"})
+
+	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain?access_changes=true", `{"operations":[{"path":"/*","public":true}]}`)
+	testwait.Until(t, "the public operation", func() bool {
+		proxy.Send("GET", "/plain/a", nil)
+		return log.next(t)["status"] == 200.0
+	})
+	for _, refused := range [][]string{{"Authorization", "Bearer /plain/users/17"}, {"X-Plain-Key", "/plain/users/17"}} {
+		proxy.Expect(200, "GET", "/plain/users/17", nil, refused...)
+		log.expect(t, object{"path": "/plain/users/17", "caller": ""})
+	}
+}
+
+func TestAccessLogOffIsNoFile(t *testing.T) {
+	t.Parallel()
+	newMCPFixture(t, "access-log", "off")
+	assert.NoFileExists(t, "off")
+}
+
+func TestABadRequestIsNoFailureOfTheBackend(t *testing.T) {
+	t.Parallel()
+	f, log := newLoggingFixture(t)
+	token := f.issue("other:use", mcp+"/plain")
+	read := func(w http.ResponseWriter, r *http.Request) {
+		assert.Empty(t, r.Header["Upgrade"])
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.WriteHeader(http.StatusOK)
+	}
+
+	for _, protocol := range []string{"caf\xe9", "a\tb", "websoc\u212aet"} {
+		f.sendHead(t, "GET /plain/a", token, read, "Connection: Upgrade", "Upgrade: "+protocol)
+		log.expect(t, object{"status": 200, "reason": ""})
+	}
+	f.sendHead(t, "GET http://a<b/plain/a", token, read, "Accept: */*")
+	log.expect(t, object{"reason": "bad_request"})
+	_, _ = io.WriteString(f.sendHead(t, "POST /plain/a", token, read, "Transfer-Encoding: chunked"), "no chunk\r\n")
+	log.next(t)
+
+	assert.Contains(t, f.readMetrics(t), `keyraft_gateway_backend_failures_total{api="plain",tenant="acme"} 0`+"\n")
+}
+
 func TestAccessLogSaysHowACallEnded(t *testing.T) {
 	t.Parallel()
 	f, log := newLoggingFixture(t)

@@ -40,7 +40,7 @@ func (f *mcpFixture) beginAnswer(t *testing.T, line, token, first string, finish
 			sendEvent(w, "data: last\n\n")
 		case <-r.Context().Done():
 		}
-	}, "Content-Type: application/json", fmt.Sprint("Content-Length: ", len(listTools)))
+	}, "Accept: text/event-stream", "Content-Type: application/json", fmt.Sprint("Content-Length: ", len(listTools)))
 	_, _ = io.WriteString(conn, listTools)
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(t, err)

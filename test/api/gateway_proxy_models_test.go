@@ -143,9 +143,12 @@ func TestOnlyItsBackendSeesACredential(t *testing.T) {
 		assert.NotContains(t, fmt.Sprint(response.Header, response.Body), "hidden")
 		assert.Empty(t, response.Header.Get("WWW-Authenticate"))
 	}
-	log := f.readLog(t)
+	var log string
+	testwait.Until(t, "both warnings", func() bool {
+		log = f.readLog(t)
+		return strings.Contains(log, "the last key stays in use") && strings.Contains(log, "a backend refuses its credential")
+	})
 	assert.Equal(t, 1, strings.Count(log, "the last key stays in use"))
-	assert.Contains(t, log, "a backend refuses its credential")
 	assert.NotContains(t, log, "hidden")
 }
 
