@@ -64,11 +64,17 @@ type claim struct {
 
 // open returns an empty claim. Call release when the request has ended.
 func (s *addressShares) open(address netip.Addr) claim {
-	if address.Is6() { // one site has at least a /64 (RFC 6177)
-		address = netip.PrefixFrom(address, 64).Masked().Addr()
-	}
+	address = networkOf(address)
 	shard := &s.shards[maphash.Comparable(s.seed, address)%uint64(len(s.shards))]
 	return claim{all: s, shard: shard, network: address}
+}
+
+// networkOf returns the address under which a caller is counted.
+func networkOf(address netip.Addr) netip.Addr {
+	if address.Is6() { // one site has at least a /64 (RFC 6177)
+		return netip.PrefixFrom(address, 64).Masked().Addr()
+	}
+	return address
 }
 
 // take adds to the claim, or refuses the request if its address has no room for that.
@@ -89,6 +95,13 @@ func (c *claim) take(more addressShare) *sdk.Refusal {
 	c.shard.shares[c.network] = total
 	c.held = c.held.plus(more, 1)
 	return nil
+}
+
+// releaseAnonymous stops counting the request as one without a credential.
+func (c *claim) releaseAnonymous() {
+	if c.held.anonymous > 0 {
+		_ = c.take(addressShare{anonymous: -c.held.anonymous}) // there is always room for less
+	}
 }
 
 func (c *claim) release() {
@@ -132,10 +145,14 @@ type pacedUpload struct {
 	io.ReadCloser
 	client     *http.ResponseController
 	arrived    int // bytes since the deadline was set
+	reading    sync.Mutex
 	hasStalled atomic.Bool
 }
 
 func (u *pacedUpload) Read(into []byte) (int, error) {
+	u.reading.Lock()
+	defer u.reading.Unlock()
+
 	n, err := u.ReadCloser.Read(into)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		u.hasStalled.Store(true)
@@ -152,7 +169,15 @@ func (u *pacedUpload) Read(into []byte) (int, error) {
 // hasStalled reports whether the request has failed because its client has stopped sending.
 func hasStalled(r *http.Request) bool {
 	upload, isPaced := r.Body.(*pacedUpload)
-	return isPaced && upload.hasStalled.Load()
+	if !isPaced {
+		return false
+	}
+
+	if r.Context().Err() != nil { // net/http ends the context before the failed read returns
+		upload.reading.Lock()
+		defer upload.reading.Unlock()
+	}
+	return upload.hasStalled.Load()
 }
 
 func newStalledRefusal() *sdk.Refusal {

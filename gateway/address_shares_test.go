@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/netip"
@@ -48,4 +49,26 @@ func TestOnlyProgressGivesAStrangersBodyMoreTime(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	assert.Equal(t, 2, deadlines.count)
 	assert.True(t, hasStalled(r))
+}
+
+// stallingBody fails as net/http does at a deadline: it ends the request's context before the read returns.
+type stallingBody struct{ cancel context.CancelFunc }
+
+func (b stallingBody) Read([]byte) (int, error) {
+	b.cancel()
+	time.Sleep(20 * time.Millisecond)
+	return 0, os.ErrDeadlineExceeded
+}
+
+func TestAStalledUploadIsNotLoggedAsACallerWhoHasLeft(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	r := new(http.Request).WithContext(ctx)
+	r.Body = &pacedUpload{ReadCloser: io.NopCloser(stallingBody{cancel})}
+	go func() { _, _ = r.Body.Read(nil) }()
+	<-ctx.Done()
+
+	var result outcome
+	result.noteNoAnswer(r, &guard{ctx: ctx}, ctx.Err())
+	assert.Zero(t, result.status, "the status of the refusal counts")
+	assert.False(t, result.hasBackendFailed)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
@@ -30,6 +31,14 @@ func (p *proxy) readMCPCall(w http.ResponseWriter, r *http.Request, in *inputs, 
 
 // readBody returns a request's body of at most limit bytes, and keeps it for the backend.
 func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody, limit int64) ([]byte, *sdk.Refusal) {
+	if r.ContentLength != 0 {
+		// Until its credential is accepted, the request counts as one without. Strangers must not keep out a caller who has one.
+		if busy := in.claim.take(addressShare{anonymous: 1}); busy != nil && p.checkToken(r.Context(), in) != nil {
+			return nil, busy
+		}
+		defer in.claim.releaseAnonymous() // the decision follows at once
+	}
+
 	var limited io.Reader = http.MaxBytesReader(w, r.Body, limit)
 	if r.ContentLength < 0 {
 		limited = claimingReader{limited, &in.claim}
@@ -56,6 +65,9 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 
 	if refused, isBusy := errors.AsType[*sdk.Refusal](err); isBusy {
 		return nil, refused
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil, newStalledRefusal()
 	}
 	if err != nil {
 		refused := newBadRequest("the body did not arrive completely; send the request again")
@@ -84,6 +96,7 @@ func (p *proxy) admitLargeBody(ctx context.Context, in *inputs, size int64) *sdk
 	if refused := p.checkToken(ctx, in); refused != nil {
 		return refused
 	}
+	in.claim.releaseAnonymous()
 
 	if !in.isForMCP { // there, the body says whether the request counts
 		request, _ := p.server.buildRequest(in) // checkToken has accepted it

@@ -62,7 +62,7 @@ func (o *outcome) noteNoAnswer(r *http.Request, g *guard, err error) {
 	switch {
 	case g.hasTimedOut():
 		o.hasBackendFailed = true
-	case g.isCut():
+	case g.isCut(), hasStalled(r):
 	case r.Context().Err() != nil:
 		o.noteCallerGone()
 		// Most callers give up on a backend that hangs long before the gateway does.

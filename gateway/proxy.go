@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -23,6 +24,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/keyraft/keyraft/gateway/modelusage"
+	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/tracing"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -114,10 +116,13 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 		"X-Credential-Identifier", "X-Credential-Username", "X-Authenticated-Groups",
 	})
 	p.transport = newBackendPool(&p.ProxyConfig, p.buffers.dial)
+	connections := newClientConnections(listen.FitConnections(math.MaxInt32), &p.open, s.cfg.Logger)
 	p.http = &http.Server{
 		Handler: traceRequests(s.cfg.Tracer, p), ReadHeaderTimeout: readTimeout, IdleTimeout: s.cfg.IdleTimeout, MaxHeaderBytes: maxHeader,
 		ErrorLog: slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 		HTTP2:    &http.HTTP2Config{WriteByteTimeout: stalledConnection},
+
+		ConnContext: connections.add, ConnState: connections.noteState,
 	}
 	return p, nil
 }
@@ -205,6 +210,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer in.claim.release()
+	connection := useConnection(r)
+	defer connection.release()
 
 	if in.trace != nil {
 		tracing.SpanOf(in.trace).SetRequest(r.Method, route.API.Context)

@@ -58,7 +58,8 @@ func (f *mcpFixture) beginUpload(t *testing.T, target string, size int, header .
 	t.Cleanup(func() { _ = conn.Close() })
 	require.NoError(t, conn.SetDeadline(time.Now().Add(50*time.Second)))
 
-	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n%s\r\n\r\n", target, size, strings.Join(header, "\r\n"))
+	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n%s\r\n\r\n",
+		target, mcpHost, size, strings.Join(header, "\r\n"))
 	_, err = io.WriteString(conn, head)
 	require.NoError(t, err)
 	return conn
@@ -113,6 +114,29 @@ func TestOneAddressCannotHoldAllRequests(t *testing.T) {
 	testwait.Until(t, "the address has room again", func() bool {
 		return stranger.Send("GET", "/plain/a", nil, forwardedFor, "2001:db8::1").Status == 200
 	})
+}
+
+func TestABodyCountsAsAStrangersUntilItsCredentialIsAccepted(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t, "trusted-hops", "2", "proxy-address-requests", "8")
+	f.offerPlan(t, "plain", object{"model_tokens": perMonth(1_000_000)})
+	token := "Authorization: Bearer " + f.issue("other:use", mcp+"/plain")
+	// The proxy asks for a body once it has decided to read it.
+	announce := func(address, target string, size int, header ...string) int {
+		header = append(header, forwardedFor+": "+address, "Expect: 100-continue")
+		return readAnswer(t, f.beginUpload(t, target, size, header...)).StatusCode
+	}
+
+	for address, target := range map[string]string{"192.0.2.1": "/mcp", "192.0.2.2": chatPath} {
+		assert.Equal(t, 100, announce(address, chatPath, 1<<20, token), "the token of a large body is checked first")
+		assert.Equal(t, 100, announce(address, target, 100))
+		assert.Equal(t, 100, announce(address, target, 100, "Authorization: Bearer invented"))
+
+		assert.Equal(t, 429, announce(address, target, 100))
+		assert.Equal(t, 429, announce(address, target, 100, "Authorization: Bearer invented"))
+		f.callPlain(t).Expect(200, "GET", "/plain/a", nil, forwardedFor, address)
+		f.callPlain(t).Expect(200, "POST", chatPath, `{}`, forwardedFor, address)
+	}
 }
 
 func TestOneAddressCannotFillTheMemory(t *testing.T) {
