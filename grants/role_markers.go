@@ -150,10 +150,12 @@ func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 }
 
 // narrowScopeAt leaves the token the scopes that count at the APIs with a normalized audience. A service that checks tokens by
-// itself knows no subscriptions. A client that has asked for more for itself is refused, as for any other scope.
+// itself knows no subscriptions. A client that has asked for more for itself is refused, as for any other scope. So is a request of
+// which nothing remains, because an answer without scope would mean that it has got everything (RFC 6749 §5.1).
 func (x *tokenRequest) narrowScopeAt(caller *policy.Caller, audience string) error {
 	kept := caller.NarrowScope(audience, x.out.Scope)
-	if kept != x.out.Scope && x.out.Authorization == nil && !x.in.Tenant.GetSettings().GetNarrowScopes() {
+	mayNarrow := x.out.Authorization != nil || x.in.Tenant.GetSettings().GetNarrowScopes()
+	if kept != x.out.Scope && (kept == "" || !mayNarrow) {
 		for name := range strings.FieldsSeq(x.in.Scope) {
 			if hasScope(x.out.Scope, name) && !hasScope(kept, name) {
 				return oauth.InvalidScope.Withf("the subscription to %.200s does not give the scope %.100s; ask for less, or ask the API's developer for it", audience, name)

@@ -107,6 +107,23 @@ func TestWhichAudiencesANamedScopeBrings(t *testing.T) {
 	job.expectAudience("urn:news", "scope", "orders news", "resource", "urn:news")
 }
 
+func TestARequestOfWhichASubscriptionLeavesNoScopeIsRefused(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createAPIWithScopes(object{"name": "ledger", "audience": ledger}, "read", "write")
+	s.create("users", object{"username": "nora", "password": phrase})
+	s.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
+	tool := s.createMachine("tool", object{"grant_types": []string{"password"}, "scope": "read write", "skip_consent": true})
+	s.subscribe("ledger", object{"client_id": "tool", "scopes": []string{"read"}})
+	ask := func(scope string) Response {
+		return tool.Send("POST", "/oauth2/token",
+			newForm("grant_type", "password", "username", "nora", "password", phrase, "scope", scope, "resource", ledger))
+	}
+
+	assert.Equal(t, "read", ask("read write").Field("scope"))
+	assert.Equal(t, "invalid_scope", ask("write").Field("error"))
+}
+
 func TestTooManyAudiencesOfAScopeNeedAResource(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -154,6 +154,11 @@ func (w *world) exchange() {
 	if subject.user != nil && !slices.ContainsFunc(w.credentials, hasConsented) {
 		panic(nothingToPick{})
 	}
+	withholdsRead := func(a *api) bool { return a.tenant == w.in && a.find(web.holderIn(w.in)).lacksRead }
+	if slices.ContainsFunc(w.apis, withholdsRead) { // the scope read may have brought that API's audience to the subject token
+		panic(nothingToPick{})
+	}
+
 	w.tell("%s exchanges %s", web.name, subject.name)
 	got := w.do(w.as(web, w.in), "token", form(exchangeOf(subject, scopeFor(subject.pays && w.oneIn(2)))...))
 	c := &credential{user: subject.user, client: web, held: held{exchangeable: subject.kind == accessToken}}

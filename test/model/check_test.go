@@ -121,7 +121,10 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 		w.trySubscriptions(c)
 	}
 	if c.exchangeable {
-		askForToken("an exchange", s.as("prober"), exchangeOf(c, "read")...)
+		got := s.as("prober").Send("POST", "/oauth2/token", form(exchangeOf(c, "read")...))
+		// The token has been accepted then, but it is for an API to which the prober does not subscribe.
+		lacksSubscription := got.Field("error") == "invalid_scope" && strings.Contains(got.Body, "the subscription to")
+		compare("an exchange", got.Status == 200 || lacksSubscription, got.Body)
 	}
 	switch c.kind {
 	case accessToken:
