@@ -8,6 +8,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -104,6 +105,7 @@ func TestSharedClientInheritsNoConsent(t *testing.T) {
 	owner.addNamedClient(app, "web", map[string]any{"scope": "openid profile", "redirect_uris": []string{devCallback}})
 	s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")
 	s.Expect(204, "DELETE", "/admin/v1/clients/web", nil)
+	time.Sleep(time.Millisecond) // two clients of one name are told apart by the millisecond of their creation
 	owner.Expect(200, "PATCH", app, `{"tenants":["default"]}`)
 	s.Expect(200, "POST", app+"/accept", nil)
 	link := authorizePath("redirect_uri", devCallback)

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -168,6 +169,7 @@ func TestOnlyAKeysOwnClientIsShared(t *testing.T) {
 	other, mapping := owner.createApp("Desk")+"/map-keys", object{"key_manager": "resident", "key_type": "SANDBOX", "consumer_key": "desk"}
 	owner.expectJSON(201, "POST", other, mapping, "Idempotency-Key", "once")
 	owner.expectJSON(204, "DELETE", "/admin/v1/clients/desk", nil)
+	time.Sleep(time.Millisecond) // two clients of one name are told apart by the millisecond of their creation
 	register("desk")
 	owner.expectJSON(409, "POST", other, mapping, "Idempotency-Key", "once")
 
