@@ -125,9 +125,9 @@ func TestGuideSpring(t *testing.T) {
 	})
 	web.Terminate(10 * time.Second)
 
-	g.runScript("keyraft api update orders --token-typ at+jwt")
+	g.runScript("keyraft api update orders --token-typ at+jwt --yes")
 	standard := g.issueByPage()
-	g.runScript("keyraft api update orders --token-typ JWT")
+	g.runScript("keyraft api update orders --token-typ JWT --yes")
 	stop := startAPI("plain", "")
 	g.check("default settings accept typ JWT", func(t *testing.T) {
 		assert.True(t, accepts(t, g.issueByPage()), "the page is wrong about an API that has only issuer-uri")

@@ -108,7 +108,7 @@ func TestGuideKeycloak(t *testing.T) {
 	})
 	g.check("revocation in Keycloak needs introspection", func(t *testing.T) {
 		expect(t, "GET", revokeInKeycloak(), "")
-		g.runScript("keyraft key-manager update corp --set self_validate_jwt=false")
+		g.runScript("keyraft key-manager update corp --set self_validate_jwt=false --yes")
 		expect(t, "GET", revokeInKeycloak(), "inactive")
 		expect(t, "GET", g.issueByPage(), "")
 	})
