@@ -21,10 +21,7 @@ var errNeedsYes = errors.New("callers may lose access, so this was not done; to 
 // reviewAccess tries a write in a dry run and prints who would lose or gain an API. It fails unless the write may go on. In a
 // terminal, it asks if somebody loses or if there is a question, which may be "".
 func (a *api) reviewAccess(ctx context.Context, op admin.Operation, question string) error {
-	trial := op.Untyped()
-	query := url.Values{"dry_run": {"true"}}
-	maps.Copy(query, trial.Query)
-	trial.Query = query
+	trial := asDryRun(op)
 	sender, isUrgent := *a, endsAccess(trial)
 	if isUrgent {
 		sender.io.RetryTimeout = 0
@@ -32,7 +29,7 @@ func (a *api) reviewAccess(ctx context.Context, op admin.Operation, question str
 	answer, err := sender.send(ctx, trial)
 	status := admin.StatusOf(err)
 	isRefused := status/100 == 4 && status != http.StatusTooManyRequests
-	mayBeInBin := query.Has("purge") && status == http.StatusNotFound
+	mayBeInBin := trial.Query.Has("purge") && status == http.StatusNotFound
 	switch {
 	case err == nil:
 	case isRefused && (isUrgent || mayBeInBin):
@@ -44,6 +41,15 @@ func (a *api) reviewAccess(ctx context.Context, op admin.Operation, question str
 	changes := accessChangesIn(answer)
 	a.io.warn(describeAccess(changes))
 	return a.confirmAccess(changes, question)
+}
+
+// asDryRun returns the request that only tries a write.
+func asDryRun(op admin.Operation) admin.Request {
+	trial := op.Untyped()
+	query := url.Values{"dry_run": {"true"}}
+	maps.Copy(query, trial.Query)
+	trial.Query = query
+	return trial
 }
 
 // runReviewed is run for a write that can cost callers an API. question may be "".

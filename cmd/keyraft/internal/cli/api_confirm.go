@@ -40,7 +40,14 @@ You can repeat it for any API. The exit code is 1 if something is left to do.`,
 		}
 
 		question := describeConfirmation(args[0], seen)
+		confirm := admin.ConfirmAPI(args[0], admin.APIConfirmationRequest{KeyManagers: managers})
+		confirm.IfMatch = fmt.Sprintf(`"%d"`, seen.Generation) // its developer may change it meanwhile
+
 		if dryRun {
+			// The API's developer may look too, but cannot try the confirmation.
+			if outcome, err := api.send(cmd.Context(), asDryRun(confirm)); err == nil {
+				api.io.warn(describeAccess(accessChangesIn(outcome)))
+			}
 			return printConfirmation(api, answer, question, seen.Generation)
 		}
 		if generation != 0 && generation != seen.Generation {
@@ -50,8 +57,6 @@ You can repeat it for any API. The exit code is 1 if something is left to do.`,
 			api.io.warn(question)
 		}
 
-		confirm := admin.ConfirmAPI(args[0], admin.APIConfirmationRequest{KeyManagers: managers})
-		confirm.IfMatch = fmt.Sprintf(`"%d"`, seen.Generation) // its developer may change it meanwhile
 		if err := api.reviewAccess(cmd.Context(), confirm, question); err != nil {
 			return err
 		}
@@ -123,7 +128,8 @@ func suggestConfirmation(answer json.RawMessage) string {
 	if plainWord.MatchString(record.Name) {
 		name = record.Name
 	}
-	return fmt.Sprintf("This waits for an administrator, who must run 'keyraft api confirm %s'. With --dry-run, that shows you what waits.", name)
+	return fmt.Sprintf("The API, or its draft, waits for an administrator, who must run 'keyraft api confirm %s'. "+
+		"With --dry-run, that shows you what waits; everything else is in force.", name)
 }
 
 // formatWaiting shows an API's member unconfirmed in a list.

@@ -51,6 +51,21 @@ func TestAScriptConfirmsOnlyWhatItHasSeen(t *testing.T) {
 	assert.NotContains(t, root.object("api get orders"), "unconfirmed")
 }
 
+func TestTheDryRunOfAConfirmationNamesWhoGainsTheAPI(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	ann := root.asUser("ann", "api-developer", "keyraft:apis")
+	ann.line(0, "api create v1 --context /v1")
+	root.line(0, "api confirm v1")
+	root.line(0, "application create Shop")
+	root.line(0, "subscription create v1 --application Shop")
+	ann.line(0, "api create v2 --context /v2 --succeeds v1")
+
+	root.line(0, "api confirm v2 --dry-run").says(`application "Shop"`, `gains access to "v2"`)
+	ann.line(0, "api confirm v2 --dry-run").says("is new")
+	assert.Equal(t, true, root.object("api get v2")["unconfirmed"])
+}
+
 func TestAPublicAPINeedsNoSubscribers(t *testing.T) {
 	t.Parallel()
 	root := startWatchedNode(t).newEnv(t)
