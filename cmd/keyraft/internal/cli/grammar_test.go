@@ -180,6 +180,7 @@ func checkListFlag(e *applyEnv, command, flag, first, second string) {
 	update := func(flags string) map[string]any {
 		record := e.object(command + " " + flags)
 		delete(record, "known_secrets") // it tells of a group that has left
+		delete(record, "warnings")      // they may tell of this very write, such as who has lost a plan
 		return record
 	}
 	withFirst := update("--" + flag + " " + first)
