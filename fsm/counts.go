@@ -73,7 +73,7 @@ func hasInvalidCounts(at *command.APICounts) bool {
 	return !validIDs(at.GetTenant(), at.GetApi()) || slices.ContainsFunc(at.GetChanges(), func(c *state.CountChange) bool {
 		start := c.GetHour().GetStart()
 		isHour := start > 0 && start <= maxClock/1000 && start == plans.Hour.Start(start)
-		areCounts := c.GetHour().Figures().IsValid() && plans.AreCounts(c.GetCalls(), c.GetModelTokens())
+		areCounts := c.GetHour().Figures().IsValid() && plans.AreCounts(max(c.GetCalls(), -c.GetCalls()), c.GetModelTokens())
 		return !isHour || !areCounts || !fitsKey(c.GetCaller(), c.GetPlan())
 	})
 }

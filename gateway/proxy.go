@@ -352,7 +352,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	defer guard.finish()
 	var meter *modelusage.Meter
 	if in.model != nil {
-		meter = modelusage.NewMeter(*in.model, in.call.ChargeModelTokens)
+		meter = modelusage.NewMeter(*in.model, func(n int64, isEstimate bool) {
+			in.call.ChargeModelTokens("", sdk.Tokens{Output: n}, isEstimate)
+		})
 		defer func() { meter.Finish(guard.ctx.Err() != nil && !guard.hasTimedOut()) }()
 	}
 	aborted := true // ReverseProxy panics to abort a response

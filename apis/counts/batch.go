@@ -82,7 +82,8 @@ func (b *batch) append(key plans.Key, change *state.CountChange) {
 // addCalls adds what c counts against its plan.
 func (b *batch) addCalls(c *wire.Count) {
 	b.update(c.CountKey, c.Hour, c.Plan, c.Round, func(change *state.CountChange) {
-		change.Calls, change.ModelTokens = plans.Sum(change.GetCalls(), c.Calls), plans.Sum(change.GetModelTokens(), c.ModelTokens)
+		change.Calls = max(plans.Sum(change.GetCalls(), c.Calls-c.Returned), -plans.MaxAmount)
+		change.ModelTokens = plans.Sum(change.GetModelTokens(), c.ModelTokens)
 	})
 }
 

@@ -183,7 +183,7 @@ var reasonForm = regexp.MustCompile(`^[a-z_]{1,40}$`)
 func isWellFormed(c *wire.Count) bool {
 	const maxName = 255
 	fits := max(len(c.Tenant), len(c.API), len(c.Plan)) <= maxName && len(c.Caller) <= wire.MaxCallerBytes
-	areCounts := c.Figures.IsValid() && plans.AreCounts(c.Calls, c.ModelTokens, c.FirstAgeUS)
+	areCounts := c.Figures.IsValid() && c.Models.IsValid() && plans.AreCounts(c.Calls, c.Returned, c.ModelTokens, c.FirstAgeUS)
 	return fits && areCounts && c.Hour >= 3600
 }
 
@@ -232,7 +232,9 @@ func (t *tally) add(v *state.View, b *batch, c *wire.Count, madeAt, now time.Tim
 			sum.add(plan, c, madeAt, now)
 			b.addCalls(c)
 		}
-		if isNews := c.Calls+c.ModelTokens > 0 || sum.position == 0; isNews && sum.refuses(now) {
+		isNews := c.Calls+c.ModelTokens > 0 || sum.position == 0
+		hasRoomAgain := c.Returned > 0 && sum.position != 0 // other gateways may take it for used up
+		if hasRoomAgain || isNews && sum.refuses(now) {
 			t.announce(c.CountKey)
 		}
 	}
@@ -266,7 +268,7 @@ func (sum *total) add(plan *plans.Plan, c *wire.Count, madeAt, now time.Time) {
 		sum.fullAt = time.Time{}
 	}
 	sum.plan = plan
-	sum.used.Add(c.Hour, c.Calls, c.ModelTokens)
+	sum.used.Add(c.Hour, c.Calls-c.Returned, c.ModelTokens)
 	first := madeAt.Add(-time.Duration(c.FirstAgeUS) * time.Microsecond)
 	// A gateway that was cut off has kept to its share, and its old calls must not stop the others now.
 	if !plan.Rate.IsSet() || c.Calls == 0 || now.Sub(first) > plan.Rate.Per.Length()+settleTime {

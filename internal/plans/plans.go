@@ -123,13 +123,14 @@ func (u Used) At(now int64) Used {
 		return u
 	}
 	next := Used{Day: Day.Start(now)}
-	if u.MonthCalls+u.MonthTokens > 0 && u.Day >= Month.Start(now) {
+	if (u.MonthCalls != 0 || u.MonthTokens != 0) && u.Day >= Month.Start(now) {
 		next.MonthCalls, next.MonthTokens = u.MonthCalls, u.MonthTokens
 	}
 	return next
 }
 
-// Add counts calls and model tokens of the time at. Late ones count only for the periods that they belong to.
+// Add counts calls and model tokens of the time at. Late ones count only for the periods that they belong to. Calls that are
+// given back are negative.
 func (u *Used) Add(at, calls, tokens int64) {
 	*u = u.At(at)
 	if at >= u.Day {
@@ -172,7 +173,7 @@ func (u Used) Tokens(per Period) int64 {
 	return u.MonthTokens
 }
 
-// Sum adds two counts from 0 to MaxAmount, and stops at MaxAmount.
+// Sum adds two counts of at most MaxAmount, and stops at MaxAmount.
 func Sum(a, b int64) int64 { return min(a+b, MaxAmount) }
 
 // AreCounts reports whether all numbers are from 0 to MaxAmount.
@@ -183,28 +184,6 @@ func AreCounts(numbers ...int64) bool {
 		}
 	}
 	return true
-}
-
-// Figures says how an API was used.
-type Figures struct {
-	Accepted        int64 `json:"accepted"`
-	Refused         int64 `json:"refused"`   // for any reason but a limit
-	Throttled       int64 `json:"throttled"` // by a rate, a quota or a budget
-	ModelTokens     int64 `json:"model_tokens"`
-	EstimatedTokens int64 `json:"estimated_tokens"` // the part of ModelTokens that no answer has stated
-}
-
-// Plus returns the sum of f and more.
-func (f Figures) Plus(more Figures) Figures {
-	return Figures{
-		Sum(f.Accepted, more.Accepted), Sum(f.Refused, more.Refused), Sum(f.Throttled, more.Throttled),
-		Sum(f.ModelTokens, more.ModelTokens), Sum(f.EstimatedTokens, more.EstimatedTokens),
-	}
-}
-
-// IsValid reports whether all figures are counts.
-func (f Figures) IsValid() bool {
-	return AreCounts(f.Accepted, f.Refused, f.Throttled, f.ModelTokens, f.EstimatedTokens)
 }
 
 // MaxReasons is for how many reasons a count remembers the latest refusal.

@@ -222,6 +222,27 @@ func (c Call) Refuse(reason Reason) {
 	}
 }
 
+// Fail says that a request which Count has counted as n calls could not be sent, so that its backend got nothing. The usage shows them
+// as failed, and they go back to the caller's quota, though not to its rate.
+func (c Call) Fail(n int) {
+	if c.account == nil || n <= 0 {
+		return
+	}
+
+	current := &account{key: c.account.key}
+	if c.account.plan != nil {
+		current.plan, current.round = findPlan(c.g.view.Load().keys.table, current.key)
+	}
+
+	m := c.g.ledger.lockMeter(current, c.at) // the hour and the day in which they were counted
+	defer m.mu.Unlock()
+	m.open.Figures.Failed += int64(n)
+	if current.plan != nil && current.round == c.account.round { // a reset has given them back already
+		m.open.Returned += int64(n)
+		m.fresh.Add(c.at.Unix(), -int64(n), 0)
+	}
+}
+
 func (c Call) noteRefusal(reason Reason) {
 	m := c.g.ledger.lockMeter(c.account, c.at)
 	defer m.mu.Unlock()
@@ -244,13 +265,21 @@ func (c Call) HasBudget() bool {
 	return c.account != nil && c.account.plan != nil && c.account.plan.ModelTokens.IsSet()
 }
 
+// Tokens holds model tokens by kind. Input leaves out those that are Cached, so the three add up to the cost.
+type Tokens = plans.Tokens
+
 // ChargeModelTokens adds the tokens of a model's answer to the caller's usage, and takes them from its budget if it has one. Once that
-// is used up, Count refuses further calls. isEstimate means that the answer has not stated the number.
-func (c Call) ChargeModelTokens(n int64, isEstimate bool) {
-	if c.account == nil || n <= 0 {
+// is used up, Count refuses further calls. model is "" unless the caller's plan lists it. isEstimate means that the answer has not
+// stated the numbers. Negative ones count as 0.
+func (c Call) ChargeModelTokens(model string, tokens Tokens, isEstimate bool) {
+	for _, kind := range [...]*int64{&tokens.Input, &tokens.Output, &tokens.Cached} {
+		*kind = min(max(*kind, 0), plans.MaxAmount)
+	}
+	n := tokens.Total()
+	if c.account == nil || n == 0 {
 		return
 	}
-	n = min(n, plans.MaxAmount)
+
 	now, current := c.g.cfg.Clock.Now(), &account{key: c.account.key}
 	if c.account.plan != nil { // it may have changed during a long answer
 		current.plan, current.round = findPlan(c.g.view.Load().keys.table, current.key)
@@ -262,6 +291,7 @@ func (c Call) ChargeModelTokens(n int64, isEstimate bool) {
 		charge.EstimatedTokens = n
 	}
 	m.open.Figures = m.open.Figures.Plus(charge)
+	m.open.Models.Add(model, tokens)
 	if current.plan != nil {
 		m.open.ModelTokens = plans.Sum(m.open.ModelTokens, n)
 		m.fresh.Add(now.Unix(), 0, n)

@@ -152,7 +152,7 @@ func TestBudgetRefusesTheCallAfterTheAnswerThatUsesItUp(t *testing.T) {
 		call := check()
 		require.NoError(t, call.Count(1))
 		assert.True(t, call.HasBudget())
-		call.ChargeModelTokens(60, isEstimate)
+		call.ChargeModelTokens("", gateway.Tokens{Output: 60}, isEstimate)
 	}
 	assert.Equal(t, gateway.BudgetExceeded, gateway.ReasonOf(check().Count(1)))
 	assert.NoError(t, check().Count(0), "what does not count is never refused")

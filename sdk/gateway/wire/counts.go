@@ -20,8 +20,11 @@ const (
 // CountKey identifies a count by its tenant, API, caller and key type.
 type CountKey = plans.Key
 
-// Figures holds accepted, refused and throttled calls, and model tokens.
+// Figures holds accepted, failed, refused and throttled calls, and model tokens.
 type Figures = plans.Figures
+
+// Models holds input, output and cached tokens by model.
+type Models = plans.Models
 
 // Used holds the calls and model tokens of one day and of its month.
 type Used = plans.Used
@@ -44,12 +47,14 @@ type Count struct {
 	CountKey
 	Hour     int64           `json:"hour"` // its start, in Unix seconds
 	Figures  Figures         `json:"figures"`
+	Models   Models          `json:"models,omitempty"`   // they add up to Figures.ModelTokens
 	Refusals []LatestRefusal `json:"refusals,omitempty"` // oldest first
 
 	// What counts against a plan.
 	Plan        string `json:"plan,omitempty"`
 	Round       int64  `json:"round,omitempty"`
 	Calls       int64  `json:"calls,omitempty"`
+	Returned    int64  `json:"returned,omitempty"` // calls of this or an earlier report that go back to the quota
 	ModelTokens int64  `json:"model_tokens,omitempty"`
 	FirstAgeUS  int64  `json:"first_age_us,omitempty"` // of the first of the calls, when the items were collected
 }
