@@ -26,7 +26,8 @@ const (
 // forwarder sends this node's proposals to the leader over one gRPC stream.
 type forwarder struct {
 	*env
-	group *group
+	group    *group
+	failover *failover
 
 	queue *queue
 }
@@ -43,6 +44,9 @@ func (f *forwarder) run(ctx context.Context) {
 		if err := f.serve(ctx, id, addr); err != nil && ctx.Err() == nil {
 			f.log.Debug("the stream to the leader ended", "leader", id, "error", err)
 			f.queue.rejectAll(errNotDone)
+			if now, _ := f.group.currentLeader(); now == id {
+				f.failover.suspectLeader()
+			}
 			restUntil(ctx, changed, retryPause)
 		}
 	}

@@ -17,7 +17,7 @@
 //   - The node and its parts: node, env, group, open, close, stores, reconcile, adapter, identity and sealing.
 //   - Writes: propose, queue, gather, batcher, forward, commits and fastwait.
 //   - Reads: readindex, quorum, freshness, age and outage.
-//   - The leader: leader, leadership, transfer, regions and timekeeper.
+//   - The leader: leader, leadership, failover, transfer, regions and timekeeper.
 //   - Members: bootstrap, join*, admission, announce, membership, removed, heal, addresses, search and contacts.
 //   - Talking to other nodes: server, peers, wire, gossip*, and the certificates in authority and renew.
 //   - Snapshots and backups: snapshot*, backup*, safety_backup and restore_commit.
@@ -159,6 +159,7 @@ type Node struct {
 	forwarder    *forwarder
 	writer       *writer
 	transferrer  *transferrer
+	failover     *failover
 	timekeeper   *timekeeper
 	snapshotter  *snapshotter
 	scrubber     *scrubber
@@ -201,12 +202,13 @@ func newNode(cfg Config) *Node {
 		env: e, clock: n.clock, group: n.group,
 		queue: newQueue(), slots: make(chan struct{}, inFlight), last: time.Now(),
 	}
-	n.forwarder = &forwarder{env: e, group: n.group, queue: newQueue()}
+	n.transferrer = &transferrer{env: e, space: n.space, health: n.health, group: n.group, batcher: n.batcher}
+	n.failover = &failover{env: e, group: n.group, integrity: n.integrity, transferrer: n.transferrer, suspicions: make(chan struct{}, 1)}
+	n.forwarder = &forwarder{env: e, group: n.group, failover: n.failover, queue: newQueue()}
 	n.writer = &writer{
 		env: e, space: n.space, group: n.group, batcher: n.batcher, forwarder: n.forwarder,
 		units: units{new(sync.Pool)},
 	}
-	n.transferrer = &transferrer{env: e, space: n.space, health: n.health, group: n.group, batcher: n.batcher}
 	n.timekeeper = &timekeeper{
 		env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, transferrer: n.transferrer,
 	}
@@ -297,7 +299,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 // run starts the node's background loops.
 func (n *Node) run() {
 	for _, loop := range []func(context.Context){
-		n.group.watchLeader, n.leader.leaderLoop, n.batcher.run, n.forwarder.run, n.reader.freshnessLoop,
+		n.group.watchLeader, n.leader.leaderLoop, n.batcher.run, n.forwarder.run, n.failover.run, n.reader.freshnessLoop,
 		n.snapshotter.snapshotLoop, n.membership.announceLoop, n.gossiper.gossipLoop, n.gossiper.gossipKeyLoop,
 		n.removal.watchRemoved, n.certificates.renewLoop, n.timekeeper.clockLoop, n.integrity.compareLoop,
 		n.folder.noteAppliedLoop, n.integrity.finishRejoin, n.locator.searchLoop, n.reader.runGatherer, n.last.saveLoop,
@@ -317,15 +319,7 @@ func (n *Node) electSingleVoter() {
 	if !isOnlyVoter || n.integrity.rejoining.Load() != nil {
 		return
 	}
-	n.wg.Go(func() {
-		var answer raft.TimeoutNowResponse
-		err := n.group.transport.TimeoutNow(voters[0].ID, n.group.transport.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.id.NodeID), Addr: []byte(n.group.transport.LocalAddr()),
-		}}, &answer)
-		if err != nil {
-			n.log.Debug("cannot start an election early; the single voter waits for its election timeout", "error", err)
-		}
-	})
+	n.wg.Go(n.group.transport.StandForElection)
 }
 
 // CheckReady returns nil if this node can serve requests, or an error with the reason.

@@ -101,6 +101,8 @@ func (n *Node) topicHandler(name string) Topic {
 		return n.locator.answerHello
 	case topicContacts:
 		return n.group.answerContacts
+	case topicLeaderLost:
+		return n.failover.answerLeaderLost
 	case topicCandidacy:
 		return n.transferrer.answerCandidacy
 	case topicLeft:

@@ -90,6 +90,7 @@ type RaftTransport struct {
 	distances distances
 	repeats   repeats
 
+	maxPool    int
 	route      Route
 	ballot     Ballot
 	timeout    func() time.Duration // RaftConfig.LeaderTimeout
@@ -138,6 +139,7 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	t := &RaftTransport{out: make(chan raft.RPC), done: make(chan struct{}), NetworkTransport: raft.NewNetworkTransportWithConfig(&network)}
 	network.Stream = dialOnly{layer, make(chan struct{})}
 	t.side = raft.NewNetworkTransportWithConfig(&network)
+	t.maxPool = cfg.MaxPool
 	t.route = cfg.Route
 	t.ballot = cfg.Ballot
 	t.timeout = cfg.LeaderTimeout

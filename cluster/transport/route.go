@@ -71,7 +71,7 @@ func (t *RaftTransport) RequestVote(
 	if err != nil {
 		return err
 	}
-	return t.NetworkTransport.RequestVote(id, at, req, resp)
+	return t.retryClosed(func() error { return t.NetworkTransport.RequestVote(id, at, req, resp) })
 }
 
 // RequestPreVote asks the node id whether it would grant its vote.
@@ -82,7 +82,7 @@ func (t *RaftTransport) RequestPreVote(
 	if err != nil {
 		return err
 	}
-	return t.NetworkTransport.RequestPreVote(id, at, req, resp)
+	return t.retryClosed(func() error { return t.NetworkTransport.RequestPreVote(id, at, req, resp) })
 }
 
 // InstallSnapshot sends a snapshot to the node id.

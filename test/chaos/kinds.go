@@ -41,12 +41,14 @@ func allKinds() []kind {
 	const s = time.Second
 	return []kind{
 		{name: "kill", group: "process", weight: 5, longest: 4 * s, vary: varyProcess, inject: (*round).kill},
+		{name: "restart", group: "process", weight: 2, longest: s, vary: varyRestart, inject: (*round).kill},
 		{name: "stop", group: "process", weight: 4, longest: 6 * s, vary: varyProcess, inject: (*round).pause},
 		{name: "terminate", group: "process", weight: 2, longest: 2 * s, vary: varyProcess, inject: (*round).terminate},
 		{name: "partition", group: "network", weight: 5, longest: 8 * s, vary: varyPartition, inject: (*round).partition},
 		{name: "split", group: "network", weight: 2, longest: 8 * s, vary: varyPeer, inject: (*round).split},
 		{name: "one-way", group: "network", weight: 3, longest: 8 * s, vary: varyDirection, inject: (*round).cutOneWay},
 		{name: "reset", group: "network", weight: 3, longest: 5 * s, vary: varyDirection, inject: (*round).resetLinks},
+		{name: "refuse", group: "network", weight: 3, longest: 4 * s, vary: varyRefusal, inject: (*round).refuseLinks},
 		{name: "delay", group: "network", weight: 2, longest: 8 * s, vary: varyDelay, inject: (*round).delayLinks},
 		{name: "write-error", group: "disk", weight: 2, longest: 3 * s, vary: varyAmount, inject: (*round).failWrites},
 		{name: kindDiskFull, group: "disk", weight: 2, longest: 6 * s, inject: (*round).fillDisk},
@@ -94,6 +96,17 @@ func chooseKinds(only []string, canUpgrade bool) ([]kind, error) {
 
 func varyProcess(f *fault, random *rand.Rand, _ string) {
 	f.Node = pick(random, append(slices.Repeat([]string{f.Node}, 8), targetAll, targetGateway)...)
+}
+
+// varyRestart lets the leader come back before its followers time out.
+func varyRestart(f *fault, _ *rand.Rand, _ string) {
+	f.Node = targetLeader
+	f.For = 0
+}
+
+func varyRefusal(f *fault, _ *rand.Rand, other string) {
+	f.Node = targetLeader
+	f.Peer = other
 }
 
 func varyPower(f *fault, random *rand.Rand, _ string) {

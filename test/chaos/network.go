@@ -212,6 +212,12 @@ func (r *round) resetLinks(ctx context.Context, f fault) bool {
 	return r.disturb(ctx, f, &rule{links: linksBetween(r.findEnds(ctx, f)), reset: true})
 }
 
+// refuseLinks closes and refuses the connections between Node and Peer. To each of them, the other seems to have crashed.
+func (r *round) refuseLinks(ctx context.Context, f fault) bool {
+	a, b := r.findEnds(ctx, f)
+	return r.disturb(ctx, f, &rule{links: append(linksBetween(a, b), linksBetween(b, a)...), reset: true})
+}
+
 // delayLinks delays the bytes from Node to Peer by Amount milliseconds.
 func (r *round) delayLinks(ctx context.Context, f fault) bool {
 	return r.disturb(ctx, f, &rule{links: linksBetween(r.findEnds(ctx, f)), delay: time.Duration(f.Amount) * time.Millisecond})

@@ -31,6 +31,7 @@ type network struct {
 	listeners map[string]*listener
 	conns     []*conn // open ends, oldest first
 	held      map[link]int
+	refused   map[link]bool          // the port of link.to refuses link.from
 	healed    chan struct{}          // closed when links are released
 	latency   time.Duration          // the longest delay of a packet
 	distances map[link]time.Duration // added to each delay between regions; fixed before the first packet
@@ -42,7 +43,7 @@ const normalLatency = time.Millisecond
 
 func newNetwork(d *dice) *network {
 	return &network{
-		dice: d, listeners: map[string]*listener{}, held: map[link]int{}, cuts: map[string]int{},
+		dice: d, listeners: map[string]*listener{}, held: map[link]int{}, refused: map[link]bool{}, cuts: map[string]int{},
 		healed: make(chan struct{}), latency: normalLatency, distances: map[link]time.Duration{},
 	}
 }
@@ -60,6 +61,20 @@ func (n *network) split(side, otherSide []string, passing int) {
 		for _, b := range otherSide {
 			n.hold(a, b, passing)
 			n.hold(b, a, passing)
+		}
+	}
+}
+
+// refuse breaks the connections that one host has opened to another, and refuses its new ones until heal, as a firewall would.
+func (n *network) refuse(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.refused[link{from, to}] = true
+	for _, c := range n.conns {
+		if c.accepted && c.owner.host == to && c.peer.owner.host == from {
+			c.fail(syscall.ECONNRESET)
+			c.peer.fail(syscall.ECONNRESET)
 		}
 	}
 }
@@ -82,6 +97,7 @@ func (n *network) heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.held)
+	clear(n.refused)
 	clear(n.cuts)
 	n.latency = normalLatency
 	close(n.healed)
@@ -188,7 +204,7 @@ func (e *endpoint) dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	l := n.listeners[addr]
 	isAccepting := l != nil && !l.owner.dead && len(l.backlog) < cap(l.backlog)
-	if e.dead || !isAccepting {
+	if e.dead || !isAccepting || n.refused[link{e.host, host}] {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
 	near := &conn{owner: e, addr: &net.TCPAddr{IP: net.ParseIP(e.host), Port: 40000}, wake: time.NewTimer(0)}

@@ -284,6 +284,7 @@ var loggedEffects = [][2]string{
 	{"hands over to a preferred region", "leader moved to its region"},
 	{"removed a dead voter", "dead voter lost its vote"},
 	{"msg=leading", "new leader"},
+	{"has lost the leader, so this node stands", earlyElection},
 	{"nstalled remote snapshot", "snapshot installed on a follower"},
 	{"was restored from it", "snapshot restored at a start"},
 	{"was restored from a backup", "backup restored"},

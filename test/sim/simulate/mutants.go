@@ -37,6 +37,10 @@ func listMutants() []mutant {
 			"f.replayed = 0", `if DEFECT && f.View().Index() > 0 { copyField(v, f.View(), "largeTables") }; f.replayed = 0`}},
 		{"no-quorum", "the leader confirms a read without asking the voters", edit{"cluster/readindex.go",
 			"if err := r.confirmTerm(ctx, voters, term); err != nil {", "if err := r.confirmTerm(ctx, voters, term); err != nil && !DEFECT {"}},
+		{"lone-witness", "a follower that has lost the leader stands without a majority", edit{"cluster/failover.go",
+			"return lost > len(voters)/2", "return lost > len(voters)/2 || DEFECT"}},
+		{"deaf-witness", "a refusing port counts as a crash although heartbeats arrive", edit{"cluster/transport/election.go",
+			"if isAccepted && c.peer.NodeID == node", "if !DEFECT && isAccepted && c.peer.NodeID == node"}},
 		{"early-read", "a read does not wait until its index is applied", edit{"cluster/freshness.go",
 			"!r.progress.waitBriefly(&r.timers, asked.index)", "!DEFECT && !r.progress.waitBriefly(&r.timers, asked.index)"}},
 		{"never-stale", "a node without a leader issues tokens for ever", edit{"cluster/freshness.go",
@@ -86,6 +90,7 @@ func listMutants() []mutant {
 // injects nothing else, and changes the seed often, because the shape of the cluster matters too.
 var rareFaults = map[string]string{
 	"K1": "late-heartbeat", "K2": "deposed-leader", "no-quorum": "deposed-leader",
+	"lone-witness": "refuse-minority", "deaf-witness": "close-port",
 	"restore-spares": "restore", "restore-replay": "restore", "restore-enables": "restore",
 	"renewed-bound": "outlast-outage", "lowered-bound": "outlast-outage", "forgotten-node": "outlast-outage",
 	"unsaved-event": "crash-after-receipt", "G11": "outage", "never-stale": "long-isolation", "old-node": "long-isolation",
