@@ -60,7 +60,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Keyraft cluster {{ $labels.cluster }} keeps changing leaders"
-          description: "The cluster held {{ $value }} elections in 15 minutes. Each election pauses writes for one or two seconds."
+          description: "The cluster held {{ $value }} elections in 15 minutes. Each election pauses writes for up to two seconds."
           runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftLeaderFlapping.md
 
       - alert: KeyraftRestarts

@@ -182,7 +182,7 @@ tests:
           - exp_labels: {severity: warning, job: keyraft}
             exp_annotations:
               summary: "Keyraft cluster  keeps changing leaders"
-              description: "The cluster held 4 elections in 15 minutes. Each election pauses writes for one or two seconds."
+              description: "The cluster held 4 elections in 15 minutes. Each election pauses writes for up to two seconds."
               runbook_url: https://github.com/keyraft/keyraft/blob/main/docs/operate/runbooks/KeyraftLeaderFlapping.md
 
   - name: a process restarts repeatedly

@@ -45,6 +45,7 @@ func allComparisons() []comparison {
 		out = append(out, comparison{besideRS256Row + "_" + what, besideRS256Row, what + "_us", "µs"})
 	}
 	out = append(out, comparison{loneRefreshRow + "_entries", loneRefreshRow, "entries", "log entries"})
+	out = append(out, comparison{"failover_writes", "failover_writes", "resume_ms", "ms"})
 	out = append(out, comparison{"idle_cluster", "idle_cluster", "core_percent", "% of a core"})
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }
@@ -137,7 +138,7 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 		return o, 1
 	}
 	switch row {
-	case "delta_100_gateways", "idle_cluster", loneRefreshRow, gatewayStartRow, besideRS256Row: // too little happens in a turn
+	case "delta_100_gateways", "idle_cluster", loneRefreshRow, gatewayStartRow, besideRS256Row, "failover_writes": // too little happens in a turn
 		return o, 1
 	case rs256Row, "code_login", "refresh_rotate", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader":
 		// One slow request for each connection can take a whole turn. Each turn of introspections first issues

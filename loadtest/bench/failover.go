@@ -228,9 +228,22 @@ func sleepContext(ctx context.Context, long time.Duration) error {
 	}
 }
 
-// measureFailover kills the leader under write load. The result "resume_ms" is the time until a new write is
+// measureCrash kills the leader's process, whose connections then close.
+func (t *threeNodes) measureCrash(ctx context.Context) (loadgen.Metrics, error) {
+	return t.measureFailover(ctx, func(p *proc.Process) error {
+		p.Kill()
+		return nil
+	})
+}
+
+// measureSilence pauses the leader's process. Like a dead machine, it then closes and answers nothing.
+func (t *threeNodes) measureSilence(ctx context.Context) (loadgen.Metrics, error) {
+	return t.measureFailover(ctx, (*proc.Process).Pause)
+}
+
+// measureFailover lets the leader fail under write load. The result "resume_ms" is the time until a new write is
 // acknowledged.
-func (t *threeNodes) measureFailover(ctx context.Context) (f loadgen.Metrics, err error) {
+func (t *threeNodes) measureFailover(ctx context.Context, fail func(*proc.Process) error) (f loadgen.Metrics, err error) {
 	leader, err := t.awaitLeader(ctx)
 	if err != nil {
 		return nil, err
@@ -248,11 +261,13 @@ func (t *threeNodes) measureFailover(ctx context.Context) (f loadgen.Metrics, er
 	}
 	begun := time.Now()
 	t.c.ExpectExit(leader.Proc)
-	leader.Proc.Kill()
-	exitedAt := time.Now()
+	if err := fail(leader.Proc); err != nil {
+		return nil, err
+	}
+	failedAt := time.Now()
 	var first time.Time
 	err = w.awaitAcks(ctx, "writes after the leader was gone", func(acks []ack) (ok bool) {
-		first, ok = firstAckAfter(acks, exitedAt)
+		first, ok = firstAckAfter(acks, failedAt)
 		return ok
 	})
 	if err != nil {
@@ -266,6 +281,7 @@ func (t *threeNodes) measureFailover(ctx context.Context) (f loadgen.Metrics, er
 	if err != nil {
 		return nil, err
 	}
+	leader.Proc.Kill() // it may only be paused
 	if err := t.restartNode(ctx, leader); err != nil {
 		return nil, err
 	}

@@ -57,8 +57,12 @@ func clusterMetrics() []metricSpec {
 		}
 	}
 	failover := metricSpec{
-		name: "failover_writes", unit: "ms", limit: "3 x heartbeat timeout", floor: 1, needs: []string{"failover_writes"},
-		value: rowMetric("failover_writes", "resume_ms"), bound: constantMetric(3 * toMillis(heartbeat)), less: true,
+		name: "failover_writes", unit: "ms", limit: "0.4 x heartbeat timeout", floor: 1, needs: []string{"failover_writes"},
+		value: rowMetric("failover_writes", "resume_ms"), bound: constantMetric(0.4 * toMillis(heartbeat)), less: true,
+	}
+	silent := metricSpec{
+		name: "failover_silent", unit: "ms", limit: "3 x heartbeat timeout", floor: 1, needs: []string{"failover_silent"},
+		value: rowMetric("failover_silent", "resume_ms"), bound: constantMetric(3 * toMillis(heartbeat)), less: true,
 	}
 	worst := failover
 	worst.name = "failover_writes_worst"
@@ -106,6 +110,7 @@ func clusterMetrics() []metricSpec {
 		failover, worst,
 		share("failover_writes", "kept", "of writes"),
 		share("failover_writes", "served", "of JWTs"),
+		silent, share("failover_silent", "kept", "of writes"),
 		lan, share("failover_lan", "kept", "of writes"),
 		{
 			name: "transfer", unit: "ms", limit: "150 ms", floor: 1, needs: []string{"transfer"},
@@ -157,7 +162,8 @@ func (s *testbed) clusterSetups() []rowSetup {
 		{"propagation_p99", t.preparePropagation},
 		{"propagation_tree_p99", t.prepareTreeStops},
 		{"transfer", three(t.measureTransfer)},
-		{"failover_writes", three(t.measureFailover)},
+		{"failover_writes", three(t.measureCrash)},
+		{"failover_silent", three(t.measureSilence)},
 		{"failover_lan", s.prepareLANFailover},
 	}
 }
@@ -200,7 +206,7 @@ func (s *testbed) measureLANFailover(ctx context.Context) (loadgen.Metrics, erro
 			n.Proc.Kill()
 		}
 	}()
-	return t.measureFailover(ctx)
+	return t.measureSilence(ctx)
 }
 
 // prepareSingle prepares the benchmark in which one connection requests opaque tokens from a single node.

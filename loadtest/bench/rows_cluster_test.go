@@ -29,13 +29,13 @@ func TestWorstOfTheRounds(t *testing.T) {
 		return round{"failover_writes": {"resume_ms": resume, "kept": kept, "served": 1}}
 	}
 	s := &testbed{o: options{only: regexp.MustCompile("^failover")}}
-	d := s.buildDocument(&loadgen.Table{Rounds: []map[string]loadgen.Metrics{newRound(1500, 1), newRound(1800, 0.99), newRound(4500, 1)}}, "")
+	d := s.buildDocument(&loadgen.Table{Rounds: []map[string]loadgen.Metrics{newRound(150, 1), newRound(180, 0.99), newRound(4500, 1)}}, "")
 	got := map[string]result{}
 	for _, r := range d.Results {
 		got[r.Name] = r
 	}
 	r := got["failover_writes"]
-	assert.EqualValues(t, 1800, r.Value, "the median")
+	assert.EqualValues(t, 180, r.Value, "the median")
 	assert.True(t, r.OK, "the median")
 	r = got["failover_writes_worst"]
 	assert.EqualValues(t, 4500, r.Value, "the worst")

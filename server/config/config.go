@@ -57,7 +57,7 @@ type Config struct {
 	WriteTimeout    time.Duration `key:"write_timeout" default:"5s" min:"100ms" max:"1m" help:"How long a write waits for a quorum before it fails with 503."`
 	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that a node has after SIGTERM to finish its requests and transfer leadership."`
 
-	Timing string `key:"timing" default:"safe" oneof:"safe lan wan" help:"Profile for the Raft timeouts. The profile safe tolerates slow disks and busy machines, and replaces a failed leader in about two seconds. The profile lan replaces a failed leader in less than a second, and needs a local network and fast disks. The profile wan is for nodes in several regions: it saves round trips, and doubles the Raft timeouts, write_timeout and staleness_bound. Use the same profile on every node."`
+	Timing string `key:"timing" default:"safe" oneof:"safe lan wan" help:"Profile for the Raft timeouts. The profile safe tolerates slow disks and busy machines, and replaces a silent leader in about two seconds. The profile lan replaces a silent leader in less than a second, and needs a local network and fast disks. The profile wan is for nodes in several regions: it saves round trips, and doubles the Raft timeouts, write_timeout and staleness_bound. Use the same profile on every node."`
 
 	OutboundAllow []string `key:"outbound_allow" help:"Non-public networks (CIDR) that outgoing requests may reach. Keyraft never connects to link-local addresses. In dev mode, outgoing requests may always reach loopback addresses."`
 
