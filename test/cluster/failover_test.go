@@ -13,8 +13,8 @@ import (
 // beforeTimeout is simulated time in which no follower's default heartbeat timeout ends.
 const beforeTimeout = 500 * time.Millisecond
 
-// assertQuickFailover lets the leader crash, and checks that one election brings writes back before any timeout.
-func assertQuickFailover(t *testing.T, c *testcluster.Cluster, crash func(leader *testcluster.Node)) {
+// measureFailover lets the leader crash, checks that one election brings writes back, and returns the simulated time that it took.
+func measureFailover(t *testing.T, c *testcluster.Cluster, crash func(leader *testcluster.Node)) time.Duration {
 	t.Helper()
 	leader, writer := c.AwaitLeader(), c.Followers()[0]
 	mustRevoke(t, writer, "before")
@@ -23,10 +23,11 @@ func assertQuickFailover(t *testing.T, c *testcluster.Cluster, crash func(leader
 	began := time.Now()
 	crash(leader)
 	mustRevoke(t, writer, "after")
+	took := time.Since(began)
 
-	assert.Less(t, time.Since(began), beforeTimeout)
 	assert.Equal(t, term+1, writer.Status().Term)
 	assertRevokedAt(t, writer, "before")
+	return took
 }
 
 func TestACrashedLeaderIsReplacedBeforeAnyTimeout(t *testing.T) {
@@ -35,7 +36,7 @@ func TestACrashedLeaderIsReplacedBeforeAnyTimeout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			faketime.Run(t, func(t *testing.T) {
 				c := testcluster.StartWith(t, voters, testcluster.Options{NonVoters: 1})
-				assertQuickFailover(t, c, (*testcluster.Node).Kill)
+				assert.Less(t, measureFailover(t, c, (*testcluster.Node).Kill), beforeTimeout)
 				c.EqualChecksums()
 			})
 		})
@@ -46,10 +47,11 @@ func TestALeaderThatIsBackAtOnceDelaysNoElection(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
-		assertQuickFailover(t, c, func(leader *testcluster.Node) {
+		restart := func(leader *testcluster.Node) {
 			leader.Kill()
 			leader.Restart()
-		})
+		}
+		assert.Less(t, measureFailover(t, c, restart), beforeTimeout)
 		c.EqualChecksums()
 	})
 }
@@ -88,7 +90,7 @@ func TestAFormerLeaderGetsTheVoteOfARestartedNode(t *testing.T) {
 		mustRevoke(t, former, "settled")
 		c.EqualChecksums()
 
-		assertQuickFailover(t, c, (*testcluster.Node).Kill)
+		assert.Less(t, measureFailover(t, c, (*testcluster.Node).Kill), beforeTimeout)
 		assert.Equal(t, former.Name, c.AwaitLeader().Name)
 	})
 }
