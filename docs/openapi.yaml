@@ -12689,6 +12689,8 @@ components:
               rate: {$ref: '#/components/schemas/PlanRate'}
               quota: {$ref: '#/components/schemas/PlanAmount'}
               model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+              model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
+              models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
         api_keys: {type: boolean, description: Whether the API accepts API keys}
         api_keys_only: {type: boolean, description: True if the API accepts no access tokens}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, with commas between them'}
@@ -14146,6 +14148,14 @@ components:
       properties:
         limit: {type: integer, format: int64, minimum: 1, maximum: 1000000000000000}
         per: {type: string, enum: [day, month]}
+    PlanTokenRate:
+      type: object
+      additionalProperties: false
+      description: The model tokens that a caller may use in each minute.
+      required: [limit, per]
+      properties:
+        limit: {type: integer, format: int64, minimum: 1, maximum: 1000000000}
+        per: {type: string, enum: [minute]}
     PlanMembers:
       type: object
       additionalProperties: false
@@ -14156,6 +14166,8 @@ components:
         rate: {$ref: '#/components/schemas/PlanRate'}
         quota: {$ref: '#/components/schemas/PlanAmount'}
         model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+        model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
+        models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
     Plan:
       type: object
@@ -14166,6 +14178,8 @@ components:
         rate: {$ref: '#/components/schemas/PlanRate'}
         quota: {$ref: '#/components/schemas/PlanAmount'}
         model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+        model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
+        models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
         created_at: {type: integer, format: int64}
     PlanList:
       type: object
@@ -14182,6 +14196,8 @@ components:
         rate: {$ref: '#/components/schemas/PlanRate'}
         quota: {$ref: '#/components/schemas/PlanAmount'}
         model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+        model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
+        models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
     UsageFigures:
       type: object
       required: [accepted, refused, throttled, model_tokens, estimated_tokens]

@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/plans"
 )
 
 // putPlan creates or replaces a plan. Gateways get it with the APIs that offer it.
@@ -19,6 +20,11 @@ func (s step) putPlan(c *command.PutPlan) (command.Result, error) {
 	if !isRate || !isQuota(next.GetQuota()) || !isQuota(next.GetModelTokens()) {
 		return reject(command.Invalid)
 	}
+	isTokenRate := next.GetModelTokenRate() == nil || next.GetModelTokenRate().Rule().IsTokenRate()
+	if !isTokenRate || !plans.AreModels(next.GetModels()) {
+		return reject(command.Invalid)
+	}
+
 	old, errOld := s.Plan(next.GetTenant(), next.GetName())
 	count, errCount := s.CountPlans(next.GetTenant())
 	apis, errAPIs := s.APIsOffering(next.GetTenant(), next.GetName())

@@ -50,3 +50,12 @@ func TestANewRateIsNoLossIfTheOldQuotaWasBelowIt(t *testing.T) {
 	assert.True(t, lowersLimit(gold, free))
 	assert.True(t, lowersLimit(nil, gold))
 }
+
+func TestFewerModelsOrTokensAMinuteAreALoss(t *testing.T) {
+	one, two := &state.Plan{Models: []string{"small"}}, &state.Plan{Models: []string{"large", "small"}}
+	assert.True(t, lowersLimit(nil, two))
+	assert.True(t, lowersLimit(two, one))
+	assert.False(t, lowersLimit(one, two))
+	assert.False(t, lowersLimit(one, nil))
+	assert.True(t, lowersLimit(nil, &state.Plan{ModelTokenRate: &state.Limit{Limit: 1000, Per: "minute"}}))
+}

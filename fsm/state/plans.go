@@ -26,7 +26,14 @@ func (p *Plan) Rule() *plans.Plan {
 	if p == nil {
 		return nil
 	}
-	return &plans.Plan{Name: p.GetName(), Rate: p.GetRate().Rule(), Quota: p.GetQuota().Rule(), ModelTokens: p.GetModelTokens().Rule()}
+	return &plans.Plan{
+		Name:           p.GetName(),
+		Rate:           p.GetRate().Rule(),
+		Quota:          p.GetQuota().Rule(),
+		ModelTokens:    p.GetModelTokens().Rule(),
+		ModelTokenRate: p.GetModelTokenRate().Rule(),
+		Models:         p.GetModels(),
+	}
 }
 
 // PlanNameOf returns the name of the plan that counts for a subscription, which may be nil. It is "" if the API offers none.

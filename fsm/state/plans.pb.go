@@ -25,17 +25,19 @@ const (
 
 // Plan names the limits that APIs can offer. A missing limit is none.
 type Plan struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Description   string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
-	Rate          *Limit                 `protobuf:"bytes,4,opt,name=rate,proto3" json:"rate,omitempty"`
-	Quota         *Limit                 `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`
-	ModelTokens   *Limit                 `protobuf:"bytes,6,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
-	CreatedAt     int64                  `protobuf:"varint,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Tenant         string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Description    string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	Rate           *Limit                 `protobuf:"bytes,4,opt,name=rate,proto3" json:"rate,omitempty"`
+	Quota          *Limit                 `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`
+	ModelTokens    *Limit                 `protobuf:"bytes,6,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
+	CreatedAt      int64                  `protobuf:"varint,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation     uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
+	ModelTokenRate *Limit                 `protobuf:"bytes,9,opt,name=model_token_rate,json=modelTokenRate,proto3" json:"model_token_rate,omitempty"`
+	Models         []string               `protobuf:"bytes,10,rep,name=models,proto3" json:"models,omitempty"` // that a call's body may name; empty: any
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Plan) Reset() {
@@ -124,11 +126,25 @@ func (x *Plan) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *Plan) GetModelTokenRate() *Limit {
+	if x != nil {
+		return x.ModelTokenRate
+	}
+	return nil
+}
+
+func (x *Plan) GetModels() []string {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
 // Limit allows a number of calls or model tokens in each period.
 type Limit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Limit         int64                  `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	Per           string                 `protobuf:"bytes,2,opt,name=per,proto3" json:"per,omitempty"` // second, minute or hour for a rate; otherwise day or month
+	Per           string                 `protobuf:"bytes,2,opt,name=per,proto3" json:"per,omitempty"` // second, minute or hour for a rate, minute for one of model tokens; otherwise day or month
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -738,7 +754,7 @@ var File_fsm_state_plans_proto protoreflect.FileDescriptor
 
 const file_fsm_state_plans_proto_rawDesc = "" +
 	"\n" +
-	"\x15fsm/state/plans.proto\x12\x10keyraft.state.v1\"\xab\x02\n" +
+	"\x15fsm/state/plans.proto\x12\x10keyraft.state.v1\"\x86\x03\n" +
 	"\x04Plan\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -750,7 +766,10 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"created_at\x18\a \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\b \x01(\x04R\n" +
-	"generation\"/\n" +
+	"generation\x12A\n" +
+	"\x10model_token_rate\x18\t \x01(\v2\x17.keyraft.state.v1.LimitR\x0emodelTokenRate\x12\x16\n" +
+	"\x06models\x18\n" +
+	" \x03(\tR\x06models\"/\n" +
 	"\x05Limit\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x10\n" +
 	"\x03per\x18\x02 \x01(\tR\x03per\"\xda\x03\n" +
@@ -833,20 +852,21 @@ var file_fsm_state_plans_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.Plan.rate:type_name -> keyraft.state.v1.Limit
 	1,  // 1: keyraft.state.v1.Plan.quota:type_name -> keyraft.state.v1.Limit
 	1,  // 2: keyraft.state.v1.Plan.model_tokens:type_name -> keyraft.state.v1.Limit
-	3,  // 3: keyraft.state.v1.Count.quota_notice:type_name -> keyraft.state.v1.QuotaNotice
-	3,  // 4: keyraft.state.v1.Count.budget_notice:type_name -> keyraft.state.v1.QuotaNotice
-	6,  // 5: keyraft.state.v1.Count.hour:type_name -> keyraft.state.v1.UsageInterval
-	4,  // 6: keyraft.state.v1.Count.refusals:type_name -> keyraft.state.v1.LatestRefusal
-	6,  // 7: keyraft.state.v1.Usage.hours:type_name -> keyraft.state.v1.UsageInterval
-	6,  // 8: keyraft.state.v1.Usage.days:type_name -> keyraft.state.v1.UsageInterval
-	6,  // 9: keyraft.state.v1.Usage.months:type_name -> keyraft.state.v1.UsageInterval
-	6,  // 10: keyraft.state.v1.CountChange.hour:type_name -> keyraft.state.v1.UsageInterval
-	4,  // 11: keyraft.state.v1.CountChange.refusals:type_name -> keyraft.state.v1.LatestRefusal
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	1,  // 3: keyraft.state.v1.Plan.model_token_rate:type_name -> keyraft.state.v1.Limit
+	3,  // 4: keyraft.state.v1.Count.quota_notice:type_name -> keyraft.state.v1.QuotaNotice
+	3,  // 5: keyraft.state.v1.Count.budget_notice:type_name -> keyraft.state.v1.QuotaNotice
+	6,  // 6: keyraft.state.v1.Count.hour:type_name -> keyraft.state.v1.UsageInterval
+	4,  // 7: keyraft.state.v1.Count.refusals:type_name -> keyraft.state.v1.LatestRefusal
+	6,  // 8: keyraft.state.v1.Usage.hours:type_name -> keyraft.state.v1.UsageInterval
+	6,  // 9: keyraft.state.v1.Usage.days:type_name -> keyraft.state.v1.UsageInterval
+	6,  // 10: keyraft.state.v1.Usage.months:type_name -> keyraft.state.v1.UsageInterval
+	6,  // 11: keyraft.state.v1.CountChange.hour:type_name -> keyraft.state.v1.UsageInterval
+	4,  // 12: keyraft.state.v1.CountChange.refusals:type_name -> keyraft.state.v1.LatestRefusal
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_plans_proto_init() }

@@ -24,6 +24,9 @@ type planBody struct {
 	Rate        *plans.Limit `json:"rate,omitempty"`
 	Quota       *plans.Limit `json:"quota,omitempty"`
 	ModelTokens *plans.Limit `json:"model_tokens,omitempty"`
+
+	ModelTokenRate *plans.Limit `json:"model_token_rate,omitempty"`
+	Models         []string     `json:"models,omitempty"`
 }
 
 // planEndpoints returns the endpoints for plans, counts and usage. An API developer reads plans, and the usage of her own APIs.
@@ -61,6 +64,7 @@ func planCollection(readErr *error) *collection[planBody] {
 			return &command.PutPlan{Expect: expect, Plan: &state.Plan{
 				Tenant: tenant, Name: in.Name, Description: in.Body.Description,
 				Rate: storeLimit(in.Body.Rate), Quota: storeLimit(in.Body.Quota), ModelTokens: storeLimit(in.Body.ModelTokens),
+				ModelTokenRate: storeLimit(in.Body.ModelTokenRate), Models: in.Body.Models,
 			}}
 		},
 		remove: removePlan,
@@ -92,7 +96,14 @@ func showLimit(l *state.Limit) *plans.Limit {
 }
 
 func planRow(p *state.Plan) row[planBody] {
-	body := planBody{p.GetDescription(), showLimit(p.GetRate()), showLimit(p.GetQuota()), showLimit(p.GetModelTokens())}
+	body := planBody{
+		Description:    p.GetDescription(),
+		Rate:           showLimit(p.GetRate()),
+		Quota:          showLimit(p.GetQuota()),
+		ModelTokens:    showLimit(p.GetModelTokens()),
+		ModelTokenRate: showLimit(p.GetModelTokenRate()),
+		Models:         p.GetModels(),
+	}
 	return row[planBody]{Name: p.GetName(), Body: body, Created: toSeconds(p.GetCreatedAt()), Generation: p.GetGeneration()}
 }
 
@@ -107,6 +118,11 @@ func checkPlan(r *request, name string, in *planBody) error {
 		return invalidField("quota", amount, int64(plans.MaxAmount))
 	case in.ModelTokens != nil && !in.ModelTokens.IsQuota():
 		return invalidField("model_tokens", amount, int64(plans.MaxAmount))
+	case in.ModelTokenRate != nil && !in.ModelTokenRate.IsTokenRate():
+		return invalidField("model_token_rate", "a limit from 1 to %d, per minute; leave it out for none", plans.MaxTokenRate)
+	case !plans.AreModels(in.Models):
+		return invalidField("models", "up to %d different names of at most %d bytes, each exactly as callers send it and without *; "+
+			"leave it out to allow any model", plans.MaxModels, plans.MaxModelName)
 	}
 	all, err := r.view.Plans(r.tenant)
 	if len(all) >= state.MaxPlans && !slices.ContainsFunc(all, func(p *state.Plan) bool { return p.GetName() == name }) {

@@ -97,6 +97,9 @@ type Plan struct {
 	Rate        Limit  `json:"rate,omitzero"`
 	Quota       Limit  `json:"quota,omitzero"`
 	ModelTokens Limit  `json:"model_tokens,omitzero"`
+
+	ModelTokenRate Limit    `json:"model_token_rate,omitzero"`
+	Models         []string `json:"models,omitempty"` // that a call's body may name; empty: any
 }
 
 // IsUsedUp reports whether u leaves nothing of the plan's quota or budget at the time now.

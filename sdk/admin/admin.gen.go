@@ -3595,9 +3595,15 @@ type Plan struct {
 	CreatedAt   int64  `json:"created_at"`
 	Description string `json:"description,omitzero"`
 
+	// ModelTokenRate The model tokens that a caller may use in each minute.
+	ModelTokenRate PlanTokenRate `json:"model_token_rate,omitzero"`
+
 	// ModelTokens The calls or model tokens that a caller may use in each day or month of UTC.
 	ModelTokens PlanAmount `json:"model_tokens,omitzero"`
-	Name        string     `json:"name"`
+
+	// Models The only values that `model` may have in the body of a call. Without any, every model is allowed
+	Models []string `json:"models,omitzero"`
+	Name   string   `json:"name"`
 
 	// Quota The calls or model tokens that a caller may use in each day or month of UTC.
 	Quota PlanAmount `json:"quota,omitzero"`
@@ -3614,9 +3620,15 @@ type PlanAmount struct {
 
 // PlanLimits A plan that counts for a subscription, or that an API offers.
 type PlanLimits struct {
+	// ModelTokenRate The model tokens that a caller may use in each minute.
+	ModelTokenRate PlanTokenRate `json:"model_token_rate,omitzero"`
+
 	// ModelTokens The calls or model tokens that a caller may use in each day or month of UTC.
 	ModelTokens PlanAmount `json:"model_tokens,omitzero"`
-	Name        string     `json:"name"`
+
+	// Models The only values that `model` may have in the body of a call. Without any, every model is allowed
+	Models []string `json:"models,omitzero"`
+	Name   string   `json:"name"`
 
 	// Quota The calls or model tokens that a caller may use in each day or month of UTC.
 	Quota PlanAmount `json:"quota,omitzero"`
@@ -3637,9 +3649,15 @@ type PlanMembers struct {
 	CreatedAt   any    `json:"created_at,omitzero"`
 	Description string `json:"description,omitzero"`
 
+	// ModelTokenRate The model tokens that a caller may use in each minute.
+	ModelTokenRate PlanTokenRate `json:"model_token_rate,omitzero"`
+
 	// ModelTokens The calls or model tokens that a caller may use in each day or month of UTC.
 	ModelTokens PlanAmount `json:"model_tokens,omitzero"`
-	Name        string     `json:"name,omitzero"`
+
+	// Models The only values that `model` may have in the body of a call. Without any, every model is allowed
+	Models []string `json:"models,omitzero"`
+	Name   string   `json:"name,omitzero"`
 
 	// Quota The calls or model tokens that a caller may use in each day or month of UTC.
 	Quota PlanAmount `json:"quota,omitzero"`
@@ -3650,6 +3668,12 @@ type PlanMembers struct {
 
 // PlanRate The calls that a caller may make in each second, minute or hour. It may make as many at once.
 type PlanRate struct {
+	Limit int64  `json:"limit"`
+	Per   string `json:"per"`
+}
+
+// PlanTokenRate The model tokens that a caller may use in each minute.
+type PlanTokenRate struct {
 	Limit int64  `json:"limit"`
 	Per   string `json:"per"`
 }

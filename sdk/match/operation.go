@@ -394,6 +394,17 @@ func (a *API) IsPublic(r Request) bool {
 	return v == Allowed
 }
 
+// ListsOperation reports whether r reaches only operations that the API lists without a * in their path.
+func (a *API) ListsOperation(r Request) bool {
+	if len(a.Operations) == 0 || r.URL == "" {
+		return false
+	}
+
+	var reached []*Operation
+	_, v := a.routeTree().checkURL(caller{reached: &reached}, r)
+	return v == Allowed && !slices.ContainsFunc(reached, func(found *Operation) bool { return strings.Contains(found.Path, "*") })
+}
+
 // AllowsPreflight reports whether a CORS preflight for the URL of r may reach the API without a token. The
 // path must match one of the API's operations (routes), if it defines any. A matching operation for the method
 // OPTIONS must be public.

@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// Plan holds a rate, a quota and a budget of model tokens, each of which may be missing.
+// Plan holds a rate, a quota, limits of model tokens and a list of models, each of which may be missing.
 type Plan = plans.Plan
 
 // Rate allows a number of calls in each second, minute or hour. The zero value is no limit.

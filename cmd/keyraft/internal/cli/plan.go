@@ -29,6 +29,7 @@ var (
 		{"rate", "calls in a second, a minute or an hour", "100/s or 600/min", ratePeriods},
 		{"quota", "calls in a day or a month", "1000/day or 50000/month", quotaPeriods},
 		{"model-tokens", "tokens of a model in a day or a month", "50000/day or 1000000/month", quotaPeriods},
+		{"model-token-rate", "tokens of a model in a minute", "20000/min", map[string]string{"m": "minute", "min": "minute", "minute": "minute"}},
 	}
 )
 
@@ -66,6 +67,7 @@ func formatPlanName(value json.RawMessage) string {
 var (
 	limitsOfPlanColumns = []column{
 		{"RATE", "rate", formatLimit}, {"QUOTA", "quota", formatLimit}, {"MODEL TOKENS", "model_tokens", formatLimit},
+		{"TOKEN RATE", "model_token_rate", formatLimit}, {"MODELS", "models", nil},
 	}
 	planColumns = slices.Concat([]column{{"PLAN", "name", nil}}, limitsOfPlanColumns, []column{{"DESCRIPTION", "description", nil}})
 )
@@ -74,8 +76,11 @@ var (
 func newPlanCommand(dial dialer) *cobra.Command {
 	cmd := resourceKind{
 		noun: "plan", path: "/admin/v1/plans", example: "gold --rate 100/s --quota 1000/day",
-		schema:  admin.PlanMembers{},
-		fields:  []resourceFlag{{"description", "description", "text for the catalogue", false}},
+		schema: admin.PlanMembers{},
+		fields: []resourceFlag{
+			{"description", "description", "text for the catalogue", false},
+			{"model", "models", "the only models that calls may name; by default, any", true},
+		},
 		columns: planColumns,
 		warning: "APIs can no longer offer it.", changesAccess: []string{"PATCH"},
 		flags: func(cmd *cobra.Command) {

@@ -53,6 +53,17 @@ func TestThreeRolesUsePlans(t *testing.T) {
 	ann.line(2, "usage orders --by week").says("hour, day or month")
 }
 
+func TestPlanLimitsModelsAndTheirTokensAMinute(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.line(0, "plan create chat --model-token-rate 20000/min --model small --model org/large:8b")
+	root.line(0, "plan list").says("20000/minute", "small", "org/large:8b")
+	root.line(2, "plan update chat --model-token-rate 5/s").says("is no limit")
+	root.line(1, "plan update chat --model gpt-*").says("exactly as callers send it")
+	assert.NotContains(t, root.object("plan update chat --model-token-rate none"), "model_token_rate")
+	assert.NotContains(t, root.object("plan update chat --model="), "models")
+}
+
 func TestUsageAsCSVHasNoFormulas(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

@@ -1,4 +1,4 @@
-import { Anchor, Button, NativeSelect, SimpleGrid, Stack, TextInput } from '@mantine/core'
+import { Anchor, Button, NativeSelect, SimpleGrid, Stack, TagsInput, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -59,7 +59,7 @@ const One = ({ id }: { id: string }) => {
   )
 }
 
-const periods = { rate: ['second', 'minute', 'hour'], quota: ['day', 'month'], model_tokens: ['day', 'month'] } as const
+const periods = { rate: ['second', 'minute', 'hour'], quota: ['day', 'month'], model_tokens: ['day', 'month'], model_token_rate: ['minute'] } as const
 
 const limitOf = <P,>(text: string, per: P) => (text.trim() ? { limit: numberOf(text.trim().replace(/[.,\s](?=\d{3}\b)/g, '')), per } : undefined)
 
@@ -71,11 +71,14 @@ const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
     rate: String(now.rate?.limit ?? ''), rate_per: now.rate?.per ?? 'second',
     quota: String(now.quota?.limit ?? ''), quota_per: now.quota?.per ?? 'day',
     model_tokens: String(now.model_tokens?.limit ?? ''), model_tokens_per: now.model_tokens?.per ?? 'month',
+    model_token_rate: String(now.model_token_rate?.limit ?? ''), model_token_rate_per: 'minute' as const,
+    models: now.models ?? [],
   })
   const v = form.values
   const bodyOf = (x: typeof v) => ({
     name: x.name, description: x.description,
     rate: limitOf(x.rate, x.rate_per), quota: limitOf(x.quota, x.quota_per), model_tokens: limitOf(x.model_tokens, x.model_tokens_per),
+    model_token_rate: limitOf(x.model_token_rate, x.model_token_rate_per), models: x.models.length ? x.models : undefined,
   })
   const save = useAct(
     () => (exists ? call('patch', '/admin/v1/plans/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) }) : call('post', '/admin/v1/plans', { body: bodyOf(v) })),
@@ -99,6 +102,7 @@ const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
                   data={periods[kind].map((value) => ({ value, label: t(`plans.per.${value}`) }))} />
               </SimpleGrid>
             ))}
+            <TagsInput label={t('plans.models')} description={t('plans.models_help')} maw={560} {...form.pick('models')} />
           </Stack>
         </Section>
         <Submit error={form.rest} busy={save.isPending} />

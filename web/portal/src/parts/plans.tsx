@@ -12,13 +12,13 @@ type Schemas = components['schemas']
 export type Limits = Schemas['PlanLimits'] & { description?: string }
 type Offer = Pick<Schemas['API'], 'plans' | 'default_plan'>
 
-export const limitKinds = ['rate', 'quota', 'model_tokens'] as const
+export const limitKinds = ['rate', 'quota', 'model_tokens', 'model_token_rate'] as const
 
 /** describeLimits says what a plan allows, such as "5 calls per minute, 1,000 calls per day". */
 export const describeLimits = (t: Texts, plan: Limits) => limitKinds.flatMap((kind) => {
   const l = plan[kind]
-  return l ? t(kind === 'model_tokens' ? 'plans.tokens_per' : 'plans.calls_per', { n: count(t, l.limit), per: t(`plans.per.${l.per}`) }) : []
-}).join(', ') || t('plans.unlimited')
+  return l ? t(kind.startsWith('model_') ? 'plans.tokens_per' : 'plans.calls_per', { n: count(t, l.limit), per: t(`plans.per.${l.per}`) }) : []
+}).concat(plan.models?.length ? t('plans.only_models', { models: plan.models.join(', ') }) : []).join(', ') || t('plans.unlimited')
 
 export const usePlans = () => useQuery({
   queryKey: ['plans', 'all'], queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/plans', { query: { cursor }, signal })),
