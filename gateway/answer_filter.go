@@ -19,6 +19,9 @@ import (
 // maxErrorBody is how many bytes of an error are read for its type and its message.
 const maxErrorBody = 64 << 10
 
+// headerAWSError holds the name of an error for the libraries of AWS.
+const headerAWSError = "X-Amzn-Errortype"
+
 // longWord is the length, in bytes, from which a word of a message could be a key or much of one.
 const longWord = 16
 
@@ -29,6 +32,7 @@ var (
 	flagForm      = regexp.MustCompile(`^(true|false)$`)
 	requestIDForm = regexp.MustCompile(`^(req_[0-9A-Za-z]{1,32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 	wordsForm     = regexp.MustCompile(`^([a-z]{1,16}(_[a-z]{1,16}){0,5}|[A-Z]{1,16}(_[A-Z]{1,16}){0,5})$`) // such as rate_limit_error
+	camelForm     = regexp.MustCompile(`^(AI|API|[A-Z][a-z]{1,15}){1,6}$`)                                  // such as ThrottlingException
 	segmentForm   = regexp.MustCompile(`^([a-z_-]{0,16}\d{0,19}|v\d\d?[a-z]{1,5}\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
 	// A key has only such characters, and some languages have no spaces.
@@ -86,6 +90,9 @@ func (f answerFilter) apply(response *http.Response) *http.Response {
 			if isPolicyHeader(name) {
 				value = partitionKey.ReplaceAllString(value, "")
 			}
+			if name == headerAWSError {
+				value, _, _ = strings.Cut(value, ":") // the address of its definition follows
+			}
 			if f.isSafeHeader(name, value, isSuccess) {
 				out.Header.Add(name, value)
 			}
@@ -114,8 +121,10 @@ func (f answerFilter) isSafeHeader(name, value string, isSuccess bool) bool {
 		return hasSafeForm && !f.holdsKey(name)
 	}
 	switch name {
-	case "X-Request-Id", "Request-Id":
+	case "X-Request-Id", "Request-Id", "X-Amzn-Requestid":
 		return requestIDForm.MatchString(value)
+	case headerAWSError:
+		return f.isSafeName(value)
 	case "Deprecation", "Sunset":
 		return momentForm.MatchString(value) || timeForm.MatchString(value) || flagForm.MatchString(value)
 	case "Location", "Content-Location":
@@ -175,7 +184,7 @@ func findMessage(value any) string {
 			return findMessage(value[0])
 		}
 	case map[string]any:
-		for _, name := range [...]string{"message", "detail", "msg", "error"} {
+		for _, name := range [...]string{"message", "Message", "detail", "msg", "error"} {
 			if message := findMessage(value[name]); message != "" {
 				return message
 			}
@@ -220,24 +229,65 @@ func (f answerFilter) describeError(response *http.Response) []byte {
 		message = fmt.Sprintf("the API's server answers %d %s; the gateway withholds its text",
 			response.StatusCode, http.StatusText(response.StatusCode))
 	}
-	detail := map[string]any{"message": message}
-	for _, name := range [...]string{"type", "code", "param", "status"} {
-		switch value := sentDetail[name].(type) {
-		case string:
-			if wordsForm.MatchString(value) && !f.holdsKey(value) {
-				detail[name] = value
-			}
-		case float64:
-			if value == float64(int16(value)) {
-				detail[name] = value
-			}
-		}
-	}
+
+	detail := f.keepMembers(sentDetail, "type", "code", "param", "status", "innererror")
+	detail["message"] = message
 	detail["type"] = cmp.Or(detail["type"], any("api_error"))
-	document := map[string]any{"type": "error", "error": detail}
+	if text, ok := sentDetail["failed_generation"].(string); ok && isOrdinaryError(response.StatusCode) {
+		detail["failed_generation"] = f.maskMessage(text) // Groq's: what the model has written instead of a tool call
+	}
+
+	document := f.keepMembers(members, "__type", "error_code") // of AWS and Databricks
+	if len(document) > 0 || response.Header.Get(headerAWSError) != "" {
+		document["message"] = message // where their libraries look
+	}
+	document["type"] = "error"
+	document["error"] = detail
 	if members["jsonrpc"] == "2.0" {
 		document = map[string]any{"jsonrpc": "2.0", "id": nil, "error": detail}
 	}
 	body, _ := json.Marshal(document) // strings and small numbers always marshal
 	return body
+}
+
+// keepMembers returns the safe parts of the named members of an object, which may be nil.
+func (f answerFilter) keepMembers(object map[string]any, names ...string) map[string]any {
+	kept := map[string]any{}
+	for _, name := range names {
+		if number, ok := object[name].(float64); ok && number == float64(int16(number)) {
+			kept[name] = number
+		} else if value := f.keepNames(object[name]); value != nil {
+			kept[name] = value
+		}
+	}
+	return kept
+}
+
+// keepNames returns the names and flags in a value, such as the verdicts of Azure's content filter. It returns nil if nothing is left.
+func (f answerFilter) keepNames(value any) any {
+	switch value := value.(type) {
+	case bool:
+		return value
+	case string:
+		if f.isSafeName(value) {
+			return value
+		}
+	case map[string]any:
+		kept := map[string]any{}
+		for name, member := range value {
+			if safe := f.keepNames(member); safe != nil && f.isSafeName(name) {
+				kept[name] = safe
+			}
+		}
+		if len(kept) > 0 {
+			return kept
+		}
+	}
+	return nil
+}
+
+// isSafeName reports whether a text is a name of a few words. One with capitals between them could well be a Basic password.
+func (f answerFilter) isSafeName(text string) bool {
+	isName := wordsForm.MatchString(text) || camelForm.MatchString(text) && !f.isBasic
+	return isName && !f.holdsKey(text)
 }

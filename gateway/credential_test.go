@@ -206,3 +206,33 @@ func FuzzParseCredential(f *testing.F) {
 		}
 	})
 }
+
+// The forms are those that boto3 and openai read, and that Azure, Groq and Databricks document.
+func TestOtherProvidersErrorsKeepTheirNameAndText(t *testing.T) {
+	header := http.Header{"X-Amzn-Errortype": {"ValidationException:http://internal.amazon.com/coral/com.amazon.bedrock/"}}
+	passed, text := filterAnswer(t, providerKey, 400, header, `{"message":"too long"}`)
+	assert.Equal(t, "ValidationException", passed.Get("X-Amzn-Errortype"))
+	assert.JSONEq(t, `{"type":"error","message":"too long","error":{"type":"api_error","message":"too long"}}`, text)
+
+	_, text = filterAnswer(t, providerKey, 400, nil, `{"error_code":"BAD_REQUEST","message":"too long"}`)
+	assert.Contains(t, text, `"error_code":"BAD_REQUEST","message":"too long"`)
+
+	for _, members := range []string{
+		`"code":"DeploymentNotFound"`,
+		`"innererror":{"code":"ResponsibleAIPolicyViolation","content_filter_result":{"self_harm":{"filtered":true,"severity":"high"}}}`,
+		`"failed_generation":"{\"name\": \"get_weather\", \"arguments\": {\"city\": 5}}"`,
+	} {
+		body := `{"type":"error","error":{"type":"invalid_request_error","message":"no",` + members + `}}`
+		_, text := filterAnswer(t, providerKey, 400, nil, body)
+		assert.JSONEq(t, body, text)
+	}
+}
+
+func TestNoMemberOfAnErrorCarriesTheCredential(t *testing.T) {
+	for _, key := range []string{providerKey, "OnlyCamelWordsInThisKey", "only_small_letters"} {
+		body := strings.ReplaceAll(`{"__type":"K","error_code":"K","error":{"failed_generation":"K","innererror":{"K":true,"a":{"b":"K"}}}}`, "K", key)
+		passed, text := filterAnswer(t, key, 400, http.Header{"X-Amzn-Errortype": {key}}, body)
+		assert.NotContains(t, text, key)
+		assert.Empty(t, passed.Get("X-Amzn-Errortype"))
+	}
+}
