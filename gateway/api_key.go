@@ -113,3 +113,23 @@ func (s *Server) addAPIKey(in *inputs, r *sdk.Request) (problem string) {
 	r.ClientAddress = in.reportedAddress()
 	return ""
 }
+
+// explainUnreadKey adds the cure to the refusal of a request whose API key is in a header that the API does not read. The clients of
+// Azure and Google cannot choose theirs.
+func (s *Server) explainUnreadKey(in *inputs, refused *sdk.Refusal) *sdk.Refusal {
+	if refused.Reason != sdk.NoToken || in.keys.count == 0 || s.cfg.APIKeyHeaders == nil {
+		return refused
+	}
+
+	name := in.keys.all[0].name
+	names := s.cfg.APIKeyHeaders(in.values[inTenant], in.values[inAPI])
+	isRead := slices.ContainsFunc(names, func(known string) bool { return equalName(name, known) })
+	if isRead || !match.IsKeyHeader(name) || match.LooksLikeAPIKey(name) {
+		return refused
+	}
+
+	explained := *refused // it may be shared
+	explained.Message = "this API reads no API key from the header " + strings.ToLower(name) + "; send it in " + strings.Join(names, " or ") +
+		", or ask the API's developer to add that header to its api_key_header"
+	return &explained
+}

@@ -110,7 +110,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity,
 	in.call, err = s.cfg.Check(ctx, r)
 	if who = in.call.Identity; err != nil || who == nil {
 		if known, ok := errors.AsType[*sdk.Refusal](err); ok {
-			return nil, known
+			return nil, s.explainUnreadKey(in, known)
 		}
 		return nil, newInternalRefusal()
 	}
@@ -193,6 +193,10 @@ func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
 		out.headers = append(out.headers, header{"Retry-After", retryAfter})
 	default:
 		out.status = http.StatusForbidden // a proxy could take any other status for a permission
+	}
+	if r.Status == http.StatusUnauthorized && (r.Reason != sdk.Expired || in.mayHaveAPIKey()) {
+		// Claude Code 2.1 would repeat the call for three minutes. Only an expired token is likely to be renewed meanwhile.
+		out.headers = append(out.headers, header{"X-Should-Retry", "false"})
 	}
 	if r.Reason == AddressBusy {
 		out.headers = append(out.headers, header{"Retry-After", retryAfter})
