@@ -57,9 +57,11 @@ type guard struct {
 	answerTimer answerTimer
 }
 
-// startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The
-// error is a *sdk.Refusal.
-func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, backend backend, request sdk.Request) (*guard, error) {
+// startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The request
+// to the backend ends with ctx. The error is a *sdk.Refusal.
+func (p *proxy) startGuard(
+	ctx context.Context, w http.ResponseWriter, r *http.Request, backend backend, request sdk.Request,
+) (*guard, error) {
 	g := &guard{
 		proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *sdk.Refusal, 1),
 	}
@@ -67,7 +69,7 @@ func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, backend backe
 	if g.freeIDs, err = p.calls.claim(backend.route.Backend.Host, r.Header, request.MCP.RequestIDs()); err != nil {
 		return nil, err
 	}
-	g.ctx, g.cancel = context.WithCancelCause(r.Context())
+	g.ctx, g.cancel = context.WithCancelCause(ctx)
 	g.backend = backend
 	if g.release, err = p.Gateway.Watch(g.ctx, request, g.stop); err != nil {
 		g.cancel(nil)

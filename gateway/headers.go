@@ -11,7 +11,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/gateway/modelusage"
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	"github.com/keyraft/keyraft/internal/net/anyquery"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
@@ -83,11 +82,11 @@ type inputs struct {
 	isForMCP bool // our own proxy has found that the API is an MCP server
 
 	// For plans.
-	counted     string              // what follows countedPath
-	isAtCounted bool                // the proxy asks there
-	figures     []sdk.Header        // of the caller's limit, once the request is accepted
-	deprecation []sdk.Header        // likewise, if the API is deprecated
-	model       *modelusage.Request // nil unless the reverse proxy charges the answer's tokens
+	counted     string        // what follows countedPath
+	isAtCounted bool          // the proxy asks there
+	figures     []sdk.Header  // of the caller's limit, once the request is accepted
+	deprecation []sdk.Header  // likewise, if the API is deprecated
+	model       *modelRequest // nil unless the reverse proxy charges the answer's tokens
 
 	source       sdk.TokenSource // of the API
 	claimHeaders []string        // the names of the client's headers that look like those for claims

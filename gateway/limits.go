@@ -14,6 +14,8 @@ import (
 const (
 	headerExpose = "Access-Control-Expose-Headers"
 	figureNames  = "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset"
+
+	tokenFigureNames = "X-RateLimit-Limit-Tokens, X-RateLimit-Remaining-Tokens, X-RateLimit-Reset-Tokens"
 )
 
 // nginx asks again after an internal redirect, such as that of try_files. It therefore asks at countedPath, followed by the
@@ -41,11 +43,20 @@ func (s *Server) count(in *inputs) *sdk.Refusal {
 		in.figures = limit.Headers()
 	}
 
+	if in.model != nil && in.model.isRead {
+		var err error
+		if in.model.reservation, err = in.call.Reserve(); err != nil {
+			return asRefusal(err)
+		}
+	}
 	if err := in.call.Count(calls); err != nil {
 		return asRefusal(err)
 	}
 	if limit := in.call.Limit(); limit.Limit != 0 {
 		in.figures = limit.Headers()
+	}
+	if in.call.HasBudget() {
+		in.figures = append(in.figures, in.call.TokenHeaders()...)
 	}
 	return nil
 }
@@ -67,6 +78,9 @@ func replaceFigures(response *http.Response, in *inputs) {
 	}
 	if in.figures != nil && in.values[inOrigin] != "" {
 		response.Header.Add(headerExpose, figureNames)
+		if in.call.HasBudget() {
+			response.Header.Add(headerExpose, tokenFigureNames)
+		}
 	}
 }
 

@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -65,6 +67,9 @@ func (o *outcome) noteNoAnswer(r *http.Request, g *guard, err error) {
 	case g.isCut(), hasStalled(r):
 	case r.Context().Err() != nil:
 		o.noteCallerGone()
+		if errors.Is(context.Cause(g.ctx), errNoUsageInTime) { // only the caller's own wait counts
+			o.backendWait -= hangUpWait
+		}
 		// Most callers give up on a backend that hangs long before the gateway does.
 		o.hasBackendFailed = o.backendWait >= leastPatience && !g.upload.Load()
 	default:

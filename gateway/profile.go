@@ -34,7 +34,7 @@ type wso2Throttled struct {
 // another for its burst control.
 func addWSO2Throttled(out *refusalResponse, limit *sdk.Limit) {
 	next := time.Now().Add(limit.RetryAfter + time.Second - 1).UTC()
-	if limit.Reason != sdk.RateLimited {
+	if limit.Reason == sdk.QuotaExceeded || limit.Reason == sdk.BudgetExceeded {
 		next = limit.Reset.UTC()
 	}
 	fault := wso2Throttled{wso2Fault{Code: "900804", Message: "Message throttled out"}, next.Format("2006-Jan-02 15:04:05-0700 MST")}
@@ -73,6 +73,8 @@ func wso2FaultOf(reason sdk.Reason) wso2Fault {
 		return wso2Fault{"900908", "Resource forbidden", "The application has no active subscription to this API for this key type"}
 	case sdk.WrongAPI, sdk.APIKeysOff, sdk.APIKeySuspended, sdk.WrongNetwork:
 		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
+	case sdk.ModelNotAllowed:
+		return wso2Fault{"900908", "Resource forbidden", "The subscription's plan does not allow this model"}
 	case WrongOrigin:
 		return wso2Fault{"900908", "Resource forbidden", "Pages at this origin may not call the API"}
 	case sdk.UsersOnly:
@@ -91,7 +93,7 @@ func (s *Server) addBody(out *refusalResponse, refused *sdk.Refusal) {
 	switch profile := s.cfg.ErrorProfile; {
 	case profile == ProfileNone:
 		return
-	case profile != ProfileWSO2 || refused.RPCID != "" || isAboutBody(refused):
+	case profile != ProfileWSO2, refused.RPCID != "", isAboutBody(refused), refused.Status == http.StatusUpgradeRequired:
 		out.body = refused.Body()
 	case refused.Limit != nil:
 		addWSO2Throttled(out, refused.Limit)

@@ -23,7 +23,6 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/keyraft/keyraft/gateway/modelusage"
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/tracing"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
@@ -223,9 +222,16 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isMCP && !p.readMCPCall(w, r, in, &large) {
 		return
 	}
-	if servesModels(route.API) && !p.readModelCall(w, r, in, &large) {
-		return
+	if servesModels(route.API) {
+		if refused := p.readModelCall(w, r, route.API, in, &large); refused != nil {
+			p.writeRefusal(w, in, refused)
+			return
+		}
 	}
+	if in.model != nil {
+		defer func() { in.model.reservation.Release(0) }() // unless its meter has, for whatever reason the call ends
+	}
+
 	who, refused := p.server.decide(in, func(who *sdk.Identity) (refused *sdk.Refusal) {
 		if who.Anonymous && isMCP && r.ContentLength != 0 { // a server that ignores the path or the method would run the call
 			return newBadRequest("a request with a body needs an access token")
@@ -236,10 +242,13 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 		route, refused = p.chooseBackend(r, route, who)
-		return cmp.Or(refused, checkCountable(in))
+		if refused != nil {
+			return refused
+		}
+		return p.checkModelCall(route.API, in)
 	})
 	if refused != nil {
-		p.writeRefusal(w, in, refused)
+		p.writeRefusal(w, in, adviseOnWebSocket(in, refused))
 		return
 	}
 
@@ -340,21 +349,27 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		transport: p.server.cfg.Tracer.WrapTransport(p.transport), route: route, isMessage: endpoint != nil,
 		router: p.router, publicHost: in.values[inHost],
 	}
+	ctx := r.Context()
+	var meter *modelMeter
+	if in.model != nil {
+		meter = startModelMeter(ctx, in)
+		defer meter.close()
+		ctx = meter.ctx
+		if in.model.openOwnBody != nil {
+			backend.transport = optionalUsage{backend.transport, meter}
+		}
+	}
 	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
 		p.warnOfDeveloper(route.API)
 		backend.transport = credentialTransport{backend.transport, credential}
 	}
-	guard, err := p.startGuard(w, r, backend, request)
+	guard, err := p.startGuard(ctx, w, r, backend, request)
 	if err != nil {
 		p.writeRefusal(w, in, asRefusal(err))
 		return
 	}
 	defer guard.finish()
-	var meter *modelusage.Meter
-	if in.model != nil {
-		meter = modelusage.NewMeter(*in.model, func(n int64, isEstimate bool) {
-			in.call.ChargeModelTokens("", sdk.Tokens{Output: n}, isEstimate)
-		})
+	if meter != nil {
 		defer func() { meter.Finish(guard.ctx.Err() != nil && !guard.hasTimedOut()) }()
 	}
 	aborted := true // ReverseProxy panics to abort a response
@@ -377,7 +392,10 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			addDeprecation(response, in)
 			preventBuffering(response)
 			if meter != nil {
-				meter.Watch(response)
+				meter.watch(response)
+				if r.Context().Err() != nil { // the answer has come only for its usage
+					in.outcome.noteCallerGone()
+				}
 			}
 			p.endpoints.watch(response, guard, who)
 			if in.source.WebSocket {
@@ -549,13 +567,21 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Ref
 	if refused.Reason == BackendTimeout { // the libraries for models would send the call twice more
 		w.Header().Set("X-Should-Retry", "false")
 	}
-	isAboutBackend := refused.Status == http.StatusBadGateway || refused.Status == http.StatusGatewayTimeout
-	if refused.Status == http.StatusNotFound || isAboutBackend || isAboutBody(refused) {
+	if !isAboutCredential(refused) {
 		w.Header().Del("WWW-Authenticate") // another token would not help
 		response.status = refused.Status
 	}
 	w.WriteHeader(response.status)
 	_, _ = w.Write(response.body) // the client has gone
+}
+
+// isAboutCredential reports whether a refusal may be due to who calls, and not to the request or the backend.
+func isAboutCredential(r *sdk.Refusal) bool {
+	switch r.Status {
+	case http.StatusNotFound, http.StatusUpgradeRequired, http.StatusBadGateway, http.StatusGatewayTimeout:
+		return false
+	}
+	return !isAboutBody(r) && r.Reason != sdk.ModelNotAllowed
 }
 
 func writeRPCError(w http.ResponseWriter, status, code int, message string) {

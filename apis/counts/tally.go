@@ -59,6 +59,7 @@ type total struct {
 	fullAt   time.Time // of the rate's bucket
 	seenAt   time.Time
 	position uint64 // in tally.usedUp
+	models   modelCalls
 }
 
 // usedUp announces a total to all gateways, unless that has a later position by now.
@@ -97,7 +98,7 @@ func newTally(v *state.View, term uint64, now time.Time) (*tally, error) {
 			return err
 		}
 		if plan := o.plans[c.GetPlan()]; plan != nil && plan.IsUsedUp(c.Used(), now.Unix()) {
-			t.totals[key] = &total{round: c.GetRound(), plan: plan, used: c.Used()}
+			t.totals[key] = &total{round: c.GetRound(), plan: plan, used: c.Used(), models: newModelCalls(c.Used())}
 			t.announce(key)
 		}
 		return nil
@@ -183,7 +184,7 @@ var reasonForm = regexp.MustCompile(`^[a-z_]{1,40}$`)
 func isWellFormed(c *wire.Count) bool {
 	const maxName = 255
 	fits := max(len(c.Tenant), len(c.API), len(c.Plan)) <= maxName && len(c.Caller) <= wire.MaxCallerBytes
-	areCounts := c.Figures.IsValid() && c.Models.IsValid() && plans.AreCounts(c.Calls, c.Returned, c.ModelTokens, c.FirstAgeUS)
+	areCounts := c.Figures.IsValid() && c.Models.IsValid() && plans.AreCounts(c.Calls, c.Returned, c.ModelTokens, c.FirstAgeUS, c.MeanTokens)
 	return fits && areCounts && c.Hour >= 3600
 }
 
@@ -256,7 +257,7 @@ func (t *tally) findTotal(v *state.View, o *offer, c *wire.Count) (*total, error
 	// A reset or a new API has replaced the stored count. A new subscription only changes the round.
 	isReplaced := stored == nil || stored.GetRound() == round
 	if sum == nil || sum.round != round && isReplaced {
-		sum = &total{plan: &plans.Plan{}, used: stored.Used()}
+		sum = &total{plan: &plans.Plan{}, used: stored.Used(), models: newModelCalls(stored.Used())}
 		t.totals[c.CountKey] = sum
 	}
 	sum.round = round
@@ -270,6 +271,7 @@ func (sum *total) add(plan *plans.Plan, c *wire.Count, madeAt, now time.Time) {
 	sum.plan = plan
 	sum.used.Add(c.Hour, c.Calls-c.Returned, c.ModelTokens)
 	first := madeAt.Add(-time.Duration(c.FirstAgeUS) * time.Microsecond)
+	sum.models.add(plan.ModelTokenRate, c, first, now)
 	// A gateway that was cut off has kept to its share, and its old calls must not stop the others now.
 	if !plan.Rate.IsSet() || c.Calls == 0 || now.Sub(first) > plan.Rate.Per.Length()+settleTime {
 		return
@@ -284,7 +286,7 @@ func (sum *total) add(plan *plans.Plan, c *wire.Count, madeAt, now time.Time) {
 func (sum *total) refuses(now time.Time) bool {
 	rate := sum.plan.Rate
 	isDrained := rate.IsSet() && rate.Per != plans.Second && sum.fullAt.Sub(now) > rate.Per.Length()-rate.Interval()
-	return isDrained || sum.plan.IsUsedUp(sum.used, now.Unix())
+	return isDrained || sum.models.isDrained(now) || sum.plan.IsUsedUp(sum.used, now.Unix())
 }
 
 func (sum *total) describe(key plans.Key, now time.Time) wire.Total {
@@ -292,6 +294,7 @@ func (sum *total) describe(key plans.Key, now time.Time) wire.Total {
 	if sum.fullAt.After(now) {
 		out.FullInUS = sum.fullAt.Sub(now).Microseconds()
 	}
+	sum.models.describe(&out, now)
 	return out
 }
 
@@ -364,7 +367,7 @@ func (t *tally) forgetIdle(now time.Time) {
 	maps.DeleteFunc(t.reporters, func(_ string, r *reporter) bool { return r.logged == r.received && now.Sub(r.heardAt) > idleTime })
 	maps.DeleteFunc(t.totals, func(key plans.Key, sum *total) bool {
 		isLogged := !slices.ContainsFunc(t.batches, func(b *batch) bool { return b.has(key) })
-		isIdle := now.Sub(sum.seenAt) > idleTime && !sum.fullAt.After(now)
+		isIdle := now.Sub(sum.seenAt) > idleTime && !sum.fullAt.After(now) && !sum.models.fullAt.After(now)
 		return isLogged && isIdle && !sum.refuses(now)
 	})
 	t.usedUp = slices.DeleteFunc(t.usedUp, func(u usedUp) bool { return t.findAnnounced(u) == nil })

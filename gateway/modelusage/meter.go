@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/keyraft/keyraft/internal/plans"
 )
 
 // A model may go on writing for a caller who has left before its first word. That is estimated by the time.
@@ -18,25 +20,41 @@ const (
 	defaultMaxOutput = 4096
 )
 
+// Payer pays for one call.
+type Payer interface {
+	// Charge takes a part of the cost. Stated tokens come before the caller can read them, so that its next call meets the new total.
+	Charge(tokens plans.Tokens, isEstimate bool)
+	// Settle comes once and last, with the sum of all charges.
+	Settle(cost int64)
+}
+
 // Meter charges one call. Call Prepare, then Watch if there is a response, and in any case Finish. These and the response's body must be
 // used by one goroutine.
 type Meter struct {
 	request Request
-	charge  func(tokens int64, isEstimate bool)
+	payer   Payer
 	sentAt  atomic.Pointer[time.Time] // nil until the request goes out
 
 	isAnswered, isFinished bool
 	hasText, hasError      bool
 	stated                 usage
-	charged                int64 // of the stated tokens
-	text, pieces           int64 // bytes and events of the text that no usage has covered
+	charged                plans.Tokens // of the stated ones
+	text, pieces           int64        // bytes and events of the text that no usage has covered
 }
 
-// NewMeter returns the Meter for a call. It calls charge with positive numbers that add up to the cost. Stated tokens are charged before
-// the caller can read them, so that its next call meets the new total.
-func NewMeter(r Request, charge func(tokens int64, isEstimate bool)) *Meter {
-	return &Meter{request: r, charge: charge}
+// NewMeter returns the Meter for a call.
+func NewMeter(r Request, payer Payer) *Meter {
+	return &Meter{request: r, payer: payer}
 }
+
+// IsSent reports whether the server may have the request. Any goroutine may ask.
+func (m *Meter) IsSent() bool { return m.sentAt.Load() != nil }
+
+// IsFinished reports whether the whole cost is charged.
+func (m *Meter) IsFinished() bool { return m.isFinished }
+
+// KeepAllEvents says that the server gets the caller's own body after all, and not the one from ReadRequest.
+func (m *Meter) KeepAllEvents() { m.request.addsUsage = false }
 
 // Prepare changes the header of the request to the server, and returns the context with which to send it.
 func (m *Meter) Prepare(ctx context.Context, header http.Header) context.Context {
@@ -50,6 +68,7 @@ func (m *Meter) Prepare(ctx context.Context, header http.Header) context.Context
 func (m *Meter) Watch(response *http.Response) {
 	if m.isAnswered = true; response.StatusCode/100 != 2 {
 		m.isFinished = true // a refused call costs nothing
+		m.payer.Settle(0)
 		return
 	}
 	encoding := response.Header.Get("Content-Encoding")
@@ -80,10 +99,26 @@ func (m *Meter) note(found document) {
 		m.text, m.pieces = 0, 0
 	}
 	m.stated.update(found.usage)
-	if more := m.stated.sum() - m.charged; more > 0 {
-		m.charged += more
-		m.charge(more, false)
+	if !found.isOpening {
+		m.chargeStated()
 	}
+}
+
+// chargeStated charges what the stated usage has grown by. Nothing is given back if one kind shrinks, so the others get less.
+func (m *Meter) chargeStated() {
+	stated := m.stated.tokens()
+	left := stated.Total() - m.charged.Total()
+	if left <= 0 {
+		return
+	}
+
+	var more plans.Tokens
+	more.Output = min(max(stated.Output-m.charged.Output, 0), left)
+	more.Cached = min(max(stated.Cached-m.charged.Cached, 0), left-more.Output)
+	more.Input = left - more.Output - more.Cached
+
+	m.charged = m.charged.Plus(more)
+	m.payer.Charge(more, false)
 }
 
 // Finish charges an estimate for what the answer has not stated. isCut means that the caller or the proxy has ended the call early, and
@@ -93,29 +128,37 @@ func (m *Meter) Finish(isCut bool) {
 		return
 	}
 	m.isFinished = true
+
+	m.chargeStated()
+	rest := m.estimateRest(isCut)
+	if rest.Total() > 0 {
+		m.payer.Charge(rest, true)
+	}
+	m.payer.Settle(m.charged.Total() + rest.Total())
+}
+
+func (m *Meter) estimateRest(isCut bool) (rest plans.Tokens) {
 	sentAt := m.sentAt.Load()
 	isAbandoned := isCut && sentAt != nil
 	isOnlyError := m.hasError && !m.hasText
 	hasFailed := !m.isAnswered && !isAbandoned || isOnlyError
-	isOnlyTotal := m.stated.Total > 0 && m.stated.input()+m.stated.output() == 0
-	if m.request.endpoint == Other || hasFailed || isOnlyTotal {
-		return
+	if m.request.endpoint == Other || hasFailed || m.stated.isOnlyTotal() {
+		return rest
 	}
-	var input, output int64
-	if m.stated.input() == 0 {
-		input = m.request.input
+
+	if m.charged.Input+m.charged.Cached == 0 {
+		rest.Input = m.request.input
 	}
+
 	isUnseen := !m.hasText && m.stated.output() <= 1 // Anthropic's first event states one token
 	switch {
 	case m.request.endpoint == Embeddings:
 	case isAbandoned && isUnseen:
-		output = min(int64(time.Since(*sentAt).Seconds()*tokensPerSecond), cmp.Or(m.request.maxOutput, defaultMaxOutput))
+		rest.Output = min(int64(time.Since(*sentAt).Seconds()*tokensPerSecond), cmp.Or(m.request.maxOutput, defaultMaxOutput))
 	default:
-		output = max(toTokens(m.text), m.pieces) // an event has at least one token
+		rest.Output = max(toTokens(m.text), m.pieces) // an event has at least one token
 	}
-	if input+output > 0 {
-		m.charge(input+output, true)
-	}
+	return rest
 }
 
 // wholeBody is an answer that is not a stream of events.

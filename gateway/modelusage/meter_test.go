@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
 )
 
@@ -40,17 +41,29 @@ const (
 // bill is what a Meter has charged.
 type bill struct{ stated, estimated int64 }
 
+// payer keeps the bill, and what else a Meter says.
+type payer struct {
+	bill
+	tokens  plans.Tokens
+	settled []int64
+}
+
+func (p *payer) Charge(tokens plans.Tokens, isEstimate bool) {
+	p.tokens = p.tokens.Plus(tokens)
+	if isEstimate {
+		p.estimated += tokens.Total()
+	} else {
+		p.stated += tokens.Total()
+	}
+}
+
+func (p *payer) Settle(cost int64) { p.settled = append(p.settled, cost) }
+
 // startCall returns the Meter of a request that has reached the server.
-func startCall(endpoint Endpoint, body string) (*Meter, *bill) {
+func startCall(endpoint Endpoint, body string) (*Meter, *payer) {
 	request, _ := ReadRequest(endpoint, []byte(body))
-	b := &bill{}
-	m := NewMeter(request, func(n int64, isEstimate bool) {
-		if isEstimate {
-			b.estimated += n
-		} else {
-			b.stated += n
-		}
-	})
+	b := &payer{}
+	m := NewMeter(request, b)
 	httptrace.ContextClientTrace(m.Prepare(context.Background(), http.Header{})).WroteHeaders()
 	return m, b
 }
@@ -126,11 +139,55 @@ func TestAnswersAreCharged(t *testing.T) {
 				passed, err := io.ReadAll(watch(m, contentType, cut(strings.NewReader(tt.answer))))
 				require.NoError(t, err)
 				assert.Equal(t, tt.answer, string(passed))
-				assert.Equal(t, tt.want, *got)
+				assert.Equal(t, tt.want, got.bill)
 				m.Finish(true)
-				assert.Equal(t, tt.want, *got, "after the end")
+				assert.Equal(t, tt.want, got.bill, "after the end")
+				assert.Equal(t, []int64{tt.want.stated + tt.want.estimated}, got.settled)
 			}
 		})
+	}
+}
+
+// The forms of compaction and of the advisor are those of anthropic 2.25.0, anthropic.types.beta.
+func TestKindsOfTokensMeanTheSameInEveryFormat(t *testing.T) {
+	usual := plans.Tokens{Input: 8, Cached: 55, Output: 2}
+	for name, tt := range map[string]struct {
+		events []string
+		want   plans.Tokens
+	}{
+		"chat":     {[]string{`{"prompt_tokens":63,"completion_tokens":2,"prompt_tokens_details":{"cached_tokens":55}}`}, usual},
+		"response": {[]string{`{"input_tokens":63,"output_tokens":2,"input_tokens_details":{"cached_tokens":55}}`}, usual},
+		"DeepSeek": {[]string{`{"prompt_tokens":63,"completion_tokens":2,"prompt_cache_hit_tokens":55,"prompt_tokens_details":null}`}, usual},
+		"message": {
+			[]string{`{"input_tokens":1,"cache_creation_input_tokens":7,"cache_read_input_tokens":55}`, `{"output_tokens":2}`}, usual,
+		},
+		"0 for unknown": {
+			[]string{`{"input_tokens":8,"cache_read_input_tokens":55}`, `{"input_tokens":0,"cache_read_input_tokens":0,"output_tokens":2}`}, usual,
+		},
+		"cache known only at the end": {
+			[]string{`{"input_tokens":70}`, `{"input_tokens":8,"cache_read_input_tokens":55,"output_tokens":2}`}, usual,
+		},
+		"compaction of a cached prompt": {[]string{
+			`{"input_tokens":100,"cache_read_input_tokens":55000,"output_tokens":1}`,
+			`{"input_tokens":200,"cache_read_input_tokens":0,"output_tokens":8,"iterations":[` +
+				`{"type":"compaction","input_tokens":100,"cache_read_input_tokens":55000,"output_tokens":80},` +
+				`{"type":"message","input_tokens":200,"output_tokens":8}]}`,
+		}, plans.Tokens{Input: 300, Cached: 55000, Output: 88}},
+		"advisor": {[]string{`{"input_tokens":5,"output_tokens":2,"iterations":[` +
+			`{"type":"message","input_tokens":5,"output_tokens":2},{"type":"advisor_message","input_tokens":100,"output_tokens":10}]}`,
+		}, plans.Tokens{Input: 105, Output: 12}},
+		"reasoning only in the total": {[]string{`{"prompt_tokens":5,"completion_tokens":2,"total_tokens":90}`}, plans.Tokens{Input: 5, Output: 85}},
+		"only a total":                {[]string{`{"total_tokens":15}`}, plans.Tokens{Input: 15}},
+	} {
+		stream := `data: {"usage":` + tt.events[len(tt.events)-1] + "}\n\n"
+		if len(tt.events) > 1 {
+			stream = `data: {"message":{"usage":` + tt.events[0] + "}}\n\n" + stream
+		}
+
+		m, got := startCall(Messages, question)
+		_, err := io.ReadAll(watch(m, eventType, strings.NewReader(stream)))
+		require.NoError(t, err)
+		assert.Equal(t, tt.want, got.tokens, name)
 	}
 }
 
@@ -150,7 +207,7 @@ func TestOnlyTheChunkThatTheCallerHasNotAskedForIsLeftOut(t *testing.T) {
 				passed, err := io.ReadAll(watch(m, eventType, cut(strings.NewReader(tt.before+tt.last+done))))
 				require.NoError(t, err)
 				assert.Equal(t, tt.before+strings.Replace(tt.wantLast, "same", tt.last, 1)+done, string(passed))
-				assert.Equal(t, bill{58, 0}, *got)
+				assert.Equal(t, bill{58, 0}, got.bill)
 			}
 		})
 	}
@@ -167,7 +224,7 @@ func TestEachEventPassesBeforeTheNextIsRead(t *testing.T) {
 	_, err = stream.Read(buffer)
 	require.ErrorIs(t, err, tooEarly)
 	m.Finish(true)
-	assert.Equal(t, bill{0, 12}, *got, "a hang-up costs the prompt and what was written")
+	assert.Equal(t, bill{0, 12}, got.bill, "a hang-up costs the prompt and what was written")
 }
 
 func TestCallWithoutAnAnswer(t *testing.T) {
@@ -187,19 +244,20 @@ func TestCallWithoutAnAnswer(t *testing.T) {
 				m, got := startCall(Completions, tt.body)
 				time.Sleep(tt.wait)
 				m.Finish(tt.isCut)
-				assert.Equal(t, tt.want, *got)
+				assert.Equal(t, tt.want, got.bill)
 			})
 		})
 	}
 	m, got := startCall(Completions, question)
 	m.sentAt.Store(nil)
 	m.Finish(true)
-	assert.Zero(t, *got, "the server never had the request")
+	assert.Zero(t, got.bill, "the server never had the request")
 
 	m, got = startCall(Completions, question)
 	m.Watch(&http.Response{StatusCode: 400})
 	m.Finish(true)
-	assert.Zero(t, *got, "the server has refused it")
+	assert.Zero(t, got.bill, "the server has refused it")
+	assert.Equal(t, []int64{0}, got.settled)
 }
 
 func TestCompressedAnswerIsEstimatedByItsSize(t *testing.T) {
@@ -210,7 +268,7 @@ func TestCompressedAnswerIsEstimatedByItsSize(t *testing.T) {
 	passed, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
 	assert.Len(t, passed, 40)
-	assert.Equal(t, bill{0, 20}, *got)
+	assert.Equal(t, bill{0, 20}, got.bill)
 }
 
 // FuzzAnswer checks that the bill does not depend on how a stream is cut, and that nothing goes missing from one without a usage.
@@ -223,7 +281,7 @@ func FuzzAnswer(f *testing.F) {
 			m, got := startCall(Completions, streamQuestion)
 			passed, err := io.ReadAll(watch(m, contentType, cut(strings.NewReader(answer))))
 			require.NoError(t, err)
-			return string(passed), *got
+			return string(passed), got.bill
 		}
 		passed, _ := read("application/json", iotest.HalfReader)
 		assert.Equal(t, answer, passed)

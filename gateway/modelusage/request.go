@@ -1,10 +1,10 @@
 // Package modelusage finds out how many tokens a call to a model has cost, while its answer passes through a proxy. It reads the formats
-// of OpenAI (chat, completions, responses, embeddings) and of Anthropic (messages), streamed or not. It keeps only numbers.
+// of OpenAI (chat, completions, responses, embeddings) and of Anthropic (messages), streamed or not. It keeps only numbers, and the
+// name of the model.
 package modelusage
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 	"strconv"
@@ -47,19 +47,17 @@ func FindEndpoint(path string) Endpoint {
 	return Other
 }
 
-// The figures behind an estimate.
-const (
-	bytesPerToken = 4
-	// minFileBytes is the length from which a run of base64 is taken for an image or another file. That costs tokensPerFile.
-	minFileBytes  = bytesPerToken * tokensPerFile
-	tokensPerFile = 1000
-)
-
 // Request holds what a Meter must know of a call. The zero value stands for a call to Other.
 type Request struct {
 	// Problem says why the cost of the call cannot be known, and what the caller should send instead. It is empty for most calls, and
 	// never quotes the request.
 	Problem string
+	// Model is the model that the body names, or "".
+	Model string
+	// ModelProblem is like Problem, for a call of which servers could differ on the model.
+	ModelProblem string
+	// OnlyAddsOptions means that the changed body differs from the caller's only in having stream_options.
+	OnlyAddsOptions bool
 
 	endpoint  Endpoint
 	input     int64 // estimated tokens
@@ -67,27 +65,37 @@ type Request struct {
 	addsUsage bool  // the stream has a chunk that the caller has not asked for
 }
 
+const notAnObject = "the body is not a JSON object; send one in UTF-8, without Content-Encoding"
+
 // member is a member of a request's object. Its slices are parts of the body.
 type member struct {
-	name  string // in lower case, because some servers ignore it
-	value []byte
-	text  []byte // the name and the value
+	name    string // in lower case, because some servers ignore it
+	isExact bool   // it was written so
+	value   []byte
+	text    []byte // the name and the value
 }
 
-// ReadRequest reads the body of a call. If the answer would state no usage, changed is a body that asks for it, and must be sent instead.
-// Otherwise it is nil. The Request does not refer to the body.
+// ReadRequest reads the body of a call to an endpoint other than Other. For a stream of completions, changed is a body that asks for the
+// usage, and must be sent instead. Otherwise it is nil. The Request does not refer to the body.
 func ReadRequest(endpoint Endpoint, body []byte) (r Request, changed []byte) {
 	r = Request{endpoint: endpoint, input: estimateInput(body)}
 	members, ok := splitObject(body)
 	if !ok {
-		r.Problem = "the body is not a JSON object; send one in UTF-8, without Content-Encoding"
+		r.Problem = notAnObject
+		r.ModelProblem = notAnObject
 		return r, nil
 	}
+
+	r.readModel(members)
+	if r.Model == "" && r.ModelProblem == "" { // the server would choose one
+		r.ModelProblem = "the body names no model; add the member model"
+	}
+
 	isStream := false
 	for _, m := range members { // also repeated ones, since servers differ in which they take
 		switch m.name {
-		case "stream":
-			isStream = isStream || string(m.value) == "true"
+		case "stream": // some servers take 1 or "yes" for true
+			isStream = isStream || string(m.value) != "false" && string(m.value) != "null"
 		case "max_tokens", "max_completion_tokens", "max_output_tokens":
 			limit, _ := strconv.ParseInt(string(m.value), 10, 32) // anything else is no limit
 			r.maxOutput = max(r.maxOutput, limit)
@@ -105,9 +113,9 @@ func ReadRequest(endpoint Endpoint, body []byte) (r Request, changed []byte) {
 			}
 		}
 	}
+
 	if isStream && endpoint == Completions {
-		changed = askForUsage(members)
-		r.addsUsage = changed != nil
+		changed = r.askForUsage(members)
 	}
 	return r, changed
 }
@@ -130,7 +138,8 @@ func splitObject(body []byte) (members []member, ok bool) {
 			return nil, false
 		}
 		end := int(d.InputOffset())
-		members = append(members, member{strings.ToLower(strings.ToUpper(string(name))), body[end-len(value) : end], body[start:end]})
+		folded := foldName(string(name))
+		members = append(members, member{name: folded, isExact: folded == string(name), value: body[end-len(value) : end], text: body[start:end]})
 	}
 	if _, err := d.ReadToken(); err != nil {
 		return nil, false
@@ -138,6 +147,9 @@ func splitObject(body []byte) (members []member, ok bool) {
 	_, err := d.ReadToken()
 	return members, errors.Is(err, io.EOF)
 }
+
+// foldName returns a name in lower case. Upper case comes first for letters such as the long s, which Go's decoder takes for an s.
+func foldName(name string) string { return strings.ToLower(strings.ToUpper(name)) }
 
 // maxMembers limits the memory for one object. Real requests have a few dozen.
 const maxMembers = 1000
@@ -158,47 +170,30 @@ func hasSeveralPrompts(value []byte) bool {
 	return false
 }
 
-// askForUsage returns the object with stream_options.include_usage, or nil if it has that already.
-func askForUsage(members []member) []byte {
-	var options map[string]json.RawMessage
+// askForUsage returns the object with stream_options written anew, so that no server can read it otherwise than the proxy does.
+func (r *Request) askForUsage(members []member) []byte {
+	var options []member
 	out := []byte{'{'}
+	r.OnlyAddsOptions = true
 	for _, m := range members {
 		if m.name != "stream_options" {
 			out = append(append(out, m.text...), ',')
-		} else if options = nil; json.Unmarshal(m.value, &options) != nil {
-			return nil // the server will say what is wrong
+			continue
+		}
+		r.OnlyAddsOptions = false
+		if m.isExact {
+			options, _ = splitObject(m.value) // anything else holds no options
 		}
 	}
-	if string(options["include_usage"]) == "true" {
-		return nil
+
+	out = append(out, `"stream_options":{`...)
+	r.addsUsage = true
+	for _, option := range options {
+		if option.name != "include_usage" {
+			out = append(append(out, option.text...), ',')
+		} else if option.isExact {
+			r.addsUsage = string(option.value) != "true"
+		}
 	}
-	if options == nil {
-		options = map[string]json.RawMessage{}
-	}
-	options["include_usage"] = json.RawMessage("true")
-	text, _ := json.Marshal(options) // its values have just been parsed
-	return append(append(append(out, `"stream_options":`...), text...), '}')
+	return append(out, `"include_usage":true}}`...)
 }
-
-// estimateInput returns the tokens of a body. Its JSON stands in for what a server adds to the prompt.
-func estimateInput(body []byte) int64 {
-	var size, run int64
-	for _, c := range body {
-		if run++; !isBase64[c] {
-			run = 0
-		}
-		if run <= minFileBytes {
-			size++
-		}
-	}
-	return toTokens(size)
-}
-
-var isBase64 = func() (marks [256]bool) {
-	for _, c := range `ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/-_=\` { // some encoders write \/
-		marks[c] = true
-	}
-	return marks
-}()
-
-func toTokens(size int64) int64 { return (size + bytesPerToken - 1) / bytesPerToken }

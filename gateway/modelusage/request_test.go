@@ -51,12 +51,16 @@ func TestCallsWhoseCostCannotBeKnown(t *testing.T) {
 func TestStreamOfCompletionsAsksForItsUsage(t *testing.T) {
 	const asks = `"stream_options":{"include_usage":true}}`
 	for body, want := range map[string]string{
-		` { "seed" : 12345678901234567890, "stream":true } `:       `{"seed" : 12345678901234567890,"stream":true,` + asks,
-		`{"stream_options":null,"stream":true}`:                    `{"stream":true,` + asks,
-		`{"stream":true,"stream_options":{"include_usage":false}}`: `{"stream":true,` + asks,
-		`{"stream":true,"stream_options":{"a":1}}`:                 `{"stream":true,"stream_options":{"a":1,"include_usage":true}}`,
-		`{"stream":true,` + asks:                                   "",
-		`{"stream":false}`:                                         "",
+		` { "seed" : 12345678901234567890, "stream":true } `:                            `{"seed" : 12345678901234567890,"stream":true,` + asks,
+		`{"stream_options":null,"stream":true}`:                                         `{"stream":true,` + asks,
+		`{"stream":true,"stream_options":{"include_usage":false}}`:                      `{"stream":true,` + asks,
+		`{"stream":true,"stream_options":{"a":1}}`:                                      `{"stream":true,"stream_options":{"a":1,"include_usage":true}}`,
+		`{"stream":true,` + asks:                                                        `{"stream":true,` + asks,
+		`{"stream":1}`:                                                                  `{"stream":1,` + asks,
+		`{"stream":true,"stream_options":{},"STREAM_OPTIONS":{"include_usage":true}}`:   `{"stream":true,` + asks,
+		`{"stream":true,"Stream_Options":7}`:                                            `{"stream":true,` + asks,
+		`{"stream":true,"stream_options":{"include_usage":true,"Include_Usage":false}}`: `{"stream":true,` + asks,
+		`{"stream":false}`:                                                              "",
 	} {
 		_, changed := ReadRequest(Completions, []byte(body))
 		assert.Equal(t, want, string(changed), body)
@@ -70,6 +74,80 @@ func TestImageIsNotEstimatedByItsSize(t *testing.T) {
 	assert.InDelta(t, tokensPerFile, r.input, 10)
 	r, _ = ReadRequest(Completions, []byte(`{"text":"`+strings.Repeat("the ", 1<<18)+`"}`))
 	assert.InDelta(t, 1<<18, r.input, 10)
+}
+
+func TestTextIsEstimatedByItsDecodedSize(t *testing.T) {
+	for _, word := range []string{`the\u0020`, `the\n`, `\u0074he `, `the-`, `the\/`, `\u00e4\u00f6`} {
+		r, _ := ReadRequest(Completions, []byte(`{"data":1,"content":"data:;base64,`+strings.Repeat(word, 50_000)+`"}`))
+		assert.InDelta(t, 50_000, r.input, 10, word)
+	}
+
+	r, _ := ReadRequest(Messages, []byte(`{"type":"text","data":"`+strings.Repeat(`the\u0020`, 50_000)+`"}`))
+	assert.InDelta(t, 50_000, r.input, 10, "a document of text")
+	r, _ = ReadRequest(Messages, []byte(`{"data": "`+strings.Repeat(`iV\/\u002b`, 50_000)+`"}`))
+	assert.InDelta(t, tokensPerFile, r.input, 10, "a file from an encoder that escapes much")
+}
+
+func TestBodyMustNameOneModelClearly(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"model":"small","tools":[{"model":"large"}]}`: "small",
+		`{"mod\u0065l":"sm\u0061ll"}`:                   "small",
+		`{"model":"small","model":"large"}`:             "",
+		`{"model":"large","mod\u0065l":"small"}`:        "",
+		`{"model":null,"model":"small"}`:                "",
+		`{"model":"small","MODEL":"large"}`:             "",
+		`{"Model":"small"}`:                             "",
+		`{"model":["small"]}`:                           "",
+		`{"model":"small"}{"model":"large"}`:            "",
+		"\x1f\x8b":                                      "",
+	} {
+		read, _ := ReadRequest(Completions, []byte(body))
+		for _, r := range []Request{read, ReadOther("application/json", []byte(body))} {
+			assert.Equal(t, want, r.Model, body)
+			assert.Equal(t, want == "", r.ModelProblem != "", body)
+		}
+	}
+
+	r, _ := ReadRequest(Completions, []byte(`{}`))
+	assert.Contains(t, r.ModelProblem, "names no model")
+	assert.Zero(t, ReadOther("", []byte(`{}`)), "the path may choose")
+}
+
+const formType = "multipart/form-data; boundary=b"
+
+func buildForm(parts ...string) string {
+	return "--b\r\nContent-Disposition: form-data; " + strings.Join(parts, "\r\n--b\r\nContent-Disposition: form-data; ") + "\r\n--b--\r\n"
+}
+
+func TestFormMustNameOneModelClearly(t *testing.T) {
+	const file, small = "name=file; filename*=utf-8''a.wav\r\n\r\nRIFF", "name=\"model\"\r\n\r\nsmall"
+	assert.Equal(t, Request{Model: "small"}, ReadOther(formType, []byte(buildForm(file, small))))
+	assert.Zero(t, ReadOther(formType, []byte(buildForm(file))))
+
+	for _, body := range []string{
+		buildForm(small, "name=model\r\n\r\nlarge"),
+		buildForm(small, "name=MODEL\r\n\r\nlarge"),
+		buildForm(small, "name=model; name*=utf-8''other\r\n\r\nlarge"),
+		buildForm(small, "name=other; name=model\r\n\r\nlarge"),
+		`{"model":"large"}` + "\r\n" + buildForm(small),
+		buildForm(small) + buildForm("name=model\r\n\r\nlarge"),
+		strings.TrimSuffix(buildForm(small, file), "\r\n--b--\r\n"),
+	} {
+		assert.NotEmpty(t, ReadOther(formType, []byte(body)).ModelProblem, body)
+	}
+}
+
+// FuzzModel checks that the model is the one that Go's own decoder finds.
+func FuzzModel(f *testing.F) {
+	f.Add(`{"model":"a","MODEL":"b"}`)
+	f.Add(buildForm("name=model\r\n\r\nsmall"))
+	f.Fuzz(func(t *testing.T, body string) {
+		r := ReadOther(formType, []byte(body))
+		var decoded struct{ Model string }
+		if json.Unmarshal([]byte(body), &decoded) == nil && r.ModelProblem == "" {
+			assert.Equal(t, decoded.Model, r.Model)
+		}
+	})
 }
 
 // FuzzRequest checks that a changed body differs only in its stream_options.

@@ -1,61 +1,16 @@
 package modelusage
 
-import (
-	"cmp"
-	"encoding/json"
-)
+import "encoding/json"
 
 const (
 	maxName  = 24       // bytes of a member's name that are compared
 	maxUsage = 16 << 10 // bytes of a usage object
 )
 
-// usage is the member usage of an answer, in any of the formats.
-type usage struct {
-	Prompt     uint32 `json:"prompt_tokens"`
-	Completion uint32 `json:"completion_tokens"`
-	Input      uint32 `json:"input_tokens"`
-	Output     uint32 `json:"output_tokens"`
-	CacheRead  uint32 `json:"cache_read_input_tokens"`
-	CacheWrite uint32 `json:"cache_creation_input_tokens"`
-	Total      uint32 `json:"total_tokens"`
-	Type       string `json:"type"` // of an iteration
-	// Iterations are Anthropic's. Those of the type compaction are not in the other figures.
-	Iterations []usage `json:"iterations"`
-}
-
-// update takes the figures of a later event. They are cumulative, and 0 stands for unknown.
-func (u *usage) update(later *usage) {
-	u.Prompt, u.Completion = cmp.Or(later.Prompt, u.Prompt), cmp.Or(later.Completion, u.Completion)
-	u.Input, u.Output = cmp.Or(later.Input, u.Input), cmp.Or(later.Output, u.Output)
-	u.CacheRead, u.CacheWrite = cmp.Or(later.CacheRead, u.CacheRead), cmp.Or(later.CacheWrite, u.CacheWrite)
-	u.Total = cmp.Or(later.Total, u.Total)
-	if len(later.Iterations) > 0 {
-		u.Iterations = later.Iterations
-	}
-}
-
-// input includes cached tokens. Only Anthropic's format leaves them out of its figure.
-func (u *usage) input() int64 {
-	return cmp.Or(int64(u.Prompt), int64(u.Input)+int64(u.CacheRead)+int64(u.CacheWrite))
-}
-
-func (u *usage) output() int64 { return int64(cmp.Or(u.Completion, u.Output)) }
-
-// sum returns all tokens. Some servers have a model's reasoning only in their total.
-func (u *usage) sum() int64 {
-	n := max(u.input()+u.output(), int64(u.Total))
-	for i := range u.Iterations {
-		if step := &u.Iterations[i]; step.Type == "compaction" {
-			n += step.input() + step.output()
-		}
-	}
-	return n
-}
-
 // document is what a scanner has found in one JSON text: a whole answer, or one event of a stream.
 type document struct {
 	usage     *usage // nil if it has none
+	isOpening bool   // the usage is that of Anthropic's first event, whose figures a later one may take back
 	text      int64  // bytes that the model has written
 	hasChoice bool   // it begins or ends an answer
 	hasError  bool
@@ -160,6 +115,7 @@ func (s *scanner) open(c byte) {
 func (s *scanner) close() {
 	if s.usageDepth > 0 && s.depth == s.usageDepth {
 		s.usageDepth, s.found.usage = 0, &usage{}
+		s.found.isOpening = string(s.top.bytes()) == "message"
 		_ = json.Unmarshal(s.usage, s.found.usage) // a figure that cannot be read stays unknown
 	}
 	s.depth = max(s.depth-1, 0)

@@ -260,9 +260,9 @@ func (c Call) Limit() Limit {
 	return m.describeTightest(c.account.plan, c.g.ledger.share.Load(), c.at)
 }
 
-// HasBudget reports whether the caller's plan limits model tokens.
+// HasBudget reports whether the caller's plan limits model tokens, by a budget or by a rate.
 func (c Call) HasBudget() bool {
-	return c.account != nil && c.account.plan != nil && c.account.plan.ModelTokens.IsSet()
+	return c.account != nil && c.account.plan != nil && c.account.plan.LimitsTokens()
 }
 
 // Tokens holds model tokens by kind. Input leaves out those that are Cached, so the three add up to the cost.
@@ -295,6 +295,10 @@ func (c Call) ChargeModelTokens(model string, tokens Tokens, isEstimate bool) {
 	if current.plan != nil {
 		m.open.ModelTokens = plans.Sum(m.open.ModelTokens, n)
 		m.fresh.Add(now.Unix(), 0, n)
+		m.models.take(n, c.g.ledger.share.Load(), now)
+		if m.firstAt.IsZero() {
+			m.firstAt = now
+		}
 	}
 }
 

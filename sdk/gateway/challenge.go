@@ -55,7 +55,7 @@ func (r *Refusal) Body() []byte {
 	}
 	kind := "api_error"
 	switch r.Status {
-	case http.StatusBadRequest, http.StatusRequestEntityTooLarge:
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUpgradeRequired:
 		kind = "invalid_request_error"
 	case http.StatusUnauthorized:
 		kind = "authentication_error"

@@ -160,6 +160,7 @@ func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
 	}
 	hasMoved := answer.Received != x.received
 	x.received, x.gateways = answer.Received, int64(max(answer.Gateways, 1))
+	x.g.ledger.gateways.Store(x.gateways)
 	x.dropHeld(func(r heldReport) bool {
 		return r.number <= answer.Logged || x.heldItems > maxHeldCounts && r.number <= answer.Received
 	})

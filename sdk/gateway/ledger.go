@@ -24,6 +24,8 @@ type ledger struct {
 	share atomic.Int64  // the number of gateways while this one is cut off; otherwise 1
 	wake  chan struct{} // has room for one
 
+	gateways atomic.Int64 // that share this one's tenants, by the last answer
+
 	mu      sync.Mutex
 	meters  map[plans.Key]*meter
 	peak    int      // of len(meters)
@@ -169,7 +171,8 @@ func (l *ledger) sweep(table *match.Table, now time.Time) {
 		m.mu.Lock()
 		isUsedUp := plan != nil && round == m.round && plan.IsUsedUp(m.known, now.Unix())
 		isBusy := m.isListed || now.Sub(m.usedAt) < meterIdleTime || m.fullAt.After(now)
-		if m.isRetired = !isUsedUp && !isBusy; m.isRetired {
+		awaitsModel := m.models.running > 0 || m.models.fullAt.After(now)
+		if m.isRetired = !isUsedUp && !isBusy && !awaitsModel; m.isRetired {
 			l.mu.Lock()
 			delete(l.meters, key)
 			l.mu.Unlock()

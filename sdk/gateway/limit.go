@@ -15,7 +15,13 @@ const (
 	RateLimited    Reason = "rate_limited"
 	QuotaExceeded  Reason = "quota_exceeded"
 	BudgetExceeded Reason = "budget_exceeded" // of model tokens
+
+	TokenRateLimited Reason = "token_rate_limited" // by the model tokens of a minute
+	TokensReserved   Reason = "tokens_reserved"    // running calls may need all model tokens that are left
 )
+
+// ModelNotAllowed is the reason for which a proxy refuses a call for a model that the caller's plan does not list.
+const ModelNotAllowed Reason = "model_not_allowed"
 
 // Uncountable is the reason for which a proxy refuses a model call whose tokens it could not take from the caller's budget.
 const Uncountable Reason = "uncountable"
@@ -27,7 +33,7 @@ type Period = plans.Period
 type Limit struct {
 	Plan      string
 	Reason    Reason // for which this limit refuses
-	Limit     int64  // calls, or model tokens for a budget
+	Limit     int64  // calls, or model tokens
 	Per       Period
 	Remaining int64
 	Reset     time.Time // when all of it is available again
@@ -74,6 +80,8 @@ func newLimitRefusal(l Limit) *Refusal {
 	switch l.Reason {
 	case RateLimited:
 		r.Message = fmt.Sprintf("the rate limit of %d per %s is reached; try again shortly", l.Limit, l.Per)
+	case TokenRateLimited:
+		r.Message = fmt.Sprintf("the rate limit of %d model tokens per %s is reached; try again shortly", l.Limit, l.Per)
 	case QuotaExceeded:
 		r.Message = fmt.Sprintf("the quota of %d per %s is used up until %s; wait, or ask the API's developer for more", l.Limit, l.Per, until)
 	default:
@@ -103,8 +111,14 @@ func (r Reason) Describe() string {
 		return "the plan's quota was used up; wait for the next period, or ask the API's developer for more"
 	case BudgetExceeded:
 		return "the plan's budget of model tokens was used up; wait for the next period, or ask the API's developer for more"
+	case TokenRateLimited:
+		return "the plan's model tokens for a minute were used; spread the calls out, and obey Retry-After"
+	case TokensReserved:
+		return "running calls could have needed all model tokens that were left; try again shortly, or make fewer calls at once"
+	case ModelNotAllowed:
+		return "the call named no model that the plan lists; use one of those, or ask the API's developer for another plan"
 	case Uncountable:
-		return "the call's model tokens could not be counted; send one prompt for one answer, and wait for it"
+		return "the call's model tokens could not be counted; post one prompt for one answer in the format of OpenAI or Anthropic, and wait for it"
 	case Expired:
 		return "the access token or API key has expired; get a new one"
 	case Revoked:

@@ -24,7 +24,7 @@ type meter struct {
 	isListed  bool // in ledger.changed
 	usedAt    time.Time
 	open      wire.Count   // not yet reported, without its key
-	firstAt   time.Time    // of open.Calls
+	firstAt   time.Time    // of open.Calls or open.ModelTokens
 	closed    []wire.Count // of earlier hours or plans, not yet reported
 
 	round int64
@@ -34,6 +34,8 @@ type meter struct {
 	rate  plans.Limit
 	// fullAt is when the rate's bucket is full again. Each call adds an interval.
 	fullAt time.Time
+
+	models modelCalls
 }
 
 // disarmed is the value of meter.plain that sends calls to the lock, however many add to it.
@@ -60,6 +62,7 @@ func (m *meter) begin(a *account, now time.Time) {
 
 // follow forgets what a reset or another rate has made void.
 func (m *meter) follow(plan *match.Plan, round int64) {
+	m.models.follow(plan.ModelTokenRate, round != m.round)
 	if round != m.round {
 		m.round, m.known, m.sent, m.fresh, m.fullAt = round, plans.Used{}, plans.Used{}, plans.Used{}, time.Time{}
 	}
@@ -73,6 +76,7 @@ func (m *meter) closeCount() {
 	m.open.Figures.Accepted += max(m.plain.Swap(disarmed), 0)
 	if m.open.Figures != (plans.Figures{}) {
 		m.open.CountKey = m.key
+		m.open.MeanTokens = m.models.ownMean
 		m.closed = append(m.closed, m.open)
 	}
 	m.open = wire.Count{Hour: m.open.Hour}
@@ -118,11 +122,14 @@ func (m *meter) refuse(plan *match.Plan, n, share int64, now time.Time) *Refusal
 			worst = l
 		}
 	}
+	if l := m.models.describeRate(share, now); l.RetryAfter > worst.RetryAfter {
+		worst = l
+	}
 	if worst.Limit != 0 {
 		worst.Plan = plan.Name
 		m.open.Figures.Throttled++
 		m.noteReason(worst.Reason, now)
-		if worst.Reason != RateLimited && m.hasRoomBeyondShare(plan, n, now) {
+		if worst.Reason != RateLimited && worst.Reason != TokenRateLimited && m.hasRoomBeyondShare(plan, n, now) {
 			return newShareRefusal(worst, now)
 		}
 		return newLimitRefusal(worst)
@@ -201,7 +208,7 @@ func (m *meter) take(now time.Time) []wire.Count {
 	m.closeCount()
 	counts := m.closed
 	for i := range counts {
-		if counts[i].Calls > 0 {
+		if counts[i].Calls > 0 || counts[i].ModelTokens > 0 {
 			counts[i].FirstAgeUS = max(now.Sub(m.firstAt).Microseconds(), 0)
 		}
 	}
@@ -222,6 +229,7 @@ func (m *meter) settle(t *wire.Total, isPartial bool, askedAt time.Time) {
 	} else {
 		m.known = t.Used
 	}
+	m.models.settle(t, m.open.ModelTokens, askedAt)
 	if t.Rate == m.rate && m.rate.IsSet() {
 		wait := time.Duration(t.FullInUS)*time.Microsecond + m.rate.Interval()*time.Duration(m.open.Calls)
 		m.fullAt = latest(m.fullAt, askedAt.Add(wait))

@@ -129,7 +129,7 @@ func allReasons() []Reason {
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownOperation, UnknownKey, BadSignature, WrongType,
 		Expired, NotYetValid, LifetimeExceeded, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, UsersOnly, Unreachable, Internal,
-		RateLimited, QuotaExceeded, BudgetExceeded, APISunset}
+		RateLimited, QuotaExceeded, BudgetExceeded, TokenRateLimited, TokensReserved, APISunset}
 }
 
 // newRefusal returns a Refusal with the HTTP status, error code and message for a reason. It allocates only

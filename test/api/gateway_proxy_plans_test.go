@@ -189,13 +189,14 @@ func TestProxyChargesModelTokens(t *testing.T) {
 	caller := f.callPlain(t)
 	const question = `{"messages":["a private prompt"],"n":2,"stream":true}`
 	assert.Equal(t, fmt.Sprint(len(question)), caller.Expect(200, "POST", chatPath, question).Field("size"), "no plan has a budget")
+	f.listOperations(t, "POST /v1/rerank", "/*")
 	f.offerPlan(t, "plain", object{"model_tokens": perMonth(100)})
 
 	refused := caller.Expect(400, "POST", chatPath, question)
 	assert.Contains(t, refused.Body, `"type":"invalid_request_error","code":"uncountable"`)
 	assert.Empty(t, refused.Header.Get("WWW-Authenticate"))
 	caller.Expect(400, "POST", "/plain/v1/chat/%43ompletions/", question)
-	caller.Expect(400, "GET", "/plain/v1/responses", nil, "Connection", "Upgrade", "Upgrade", "websocket")
+	caller.Expect(426, "GET", "/plain/v1/responses", nil, "Connection", "Upgrade", "Upgrade", "websocket")
 	large := `{"image":"` + strings.Repeat("A", 5<<20) + `"}`
 	caller.Expect(200, "GET", "/plain/v1/responses/stored", nil, "Connection", "Upgrade", "Upgrade", "h2c")
 	assert.Equal(t, fmt.Sprint(len(large)), caller.Expect(200, "POST", chatPath, large).Field("size"), "beyond proxy_max_body")

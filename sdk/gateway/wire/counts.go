@@ -56,7 +56,8 @@ type Count struct {
 	Calls       int64  `json:"calls,omitempty"`
 	Returned    int64  `json:"returned,omitempty"` // calls of this or an earlier report that go back to the quota
 	ModelTokens int64  `json:"model_tokens,omitempty"`
-	FirstAgeUS  int64  `json:"first_age_us,omitempty"` // of the first of the calls, when the items were collected
+	FirstAgeUS  int64  `json:"first_age_us,omitempty"` // of the first of the calls or charges, when the items were collected
+	MeanTokens  int64  `json:"mean_tokens,omitempty"`  // of the caller's recent calls to a model
 }
 
 // LatestRefusal says when a caller was last refused for one reason.
@@ -85,4 +86,10 @@ type Total struct {
 	Used     Used  `json:"used"`
 	Rate     Limit `json:"rate,omitzero"`
 	FullInUS int64 `json:"full_in_us,omitempty"` // until the rate's bucket is full again
+
+	// The same for the rate of model tokens.
+	TokenRate      Limit `json:"token_rate,omitzero"`
+	TokensFullInUS int64 `json:"tokens_full_in_us,omitempty"`
+
+	MeanTokens int64 `json:"mean_tokens,omitempty"` // of the caller's calls to a model; 0 before her first charge
 }
