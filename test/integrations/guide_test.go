@@ -63,16 +63,21 @@ func openPage(t *testing.T, path string, ports ...int) *guide {
 	title, _, _ := strings.Cut(strings.TrimPrefix(page, "# "), "\n")
 	g := &guide{t: t, dir: newSharedFolder(t), ports: reservePorts(t, append(ports, 9763, 9768)), env: os.Environ()}
 	g.result = &result{title: title}
+	bin := testsuite.Keyraft(t)
+	g.addToPath(filepath.Dir(bin))
+	g.turnTo(page)
+	return g
+}
+
+// turnTo takes the commands and files of a page, which may continue the setup of an earlier one.
+func (g *guide) turnTo(page string) {
 	g.blocks = parseBlocks(regexp.MustCompile(`\b\d+\b`).ReplaceAllStringFunc(page, func(number string) string {
 		if port, err := strconv.Atoi(number); err == nil && g.ports[port] != 0 {
 			return strconv.Itoa(g.ports[port])
 		}
 		return number
 	}))
-	bin := testsuite.Keyraft(t)
-	g.addToPath(filepath.Dir(bin))
 	g.saveFiles()
-	return g
 }
 
 // newSharedFolder creates a temporary folder that other users can read, because many servers leave the root

@@ -2,6 +2,7 @@ package integrations
 
 import (
 	"net/http"
+	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -24,10 +25,8 @@ func (g *guide) startHealthy(heading string, port int, path string) *proc.Proces
 	return server
 }
 
-func TestGuideOpenAI(t *testing.T) {
-	testsuite.Join(t, "platforms")
-	g := openGuide(t, "openai", 8000, 8080)
-	g.setVersion("3.76.1, 2.25.0, b9222")
+// startLlama follows the page for llama.cpp until the gateway is ready, and returns the model's server.
+func (g *guide) startLlama() *proc.Process {
 	g.installConda("llama.cpp", "9222=cpu_mkl_h261e0c4_0")
 	const packages = "openai==3.76.1 anthropic==2.25.0 gguf==0.19.0"
 	g.setenv("PYTHONPATH", g.installOnce("python3", "python3 -m pip install -q --no-compile --target . "+packages))
@@ -35,12 +34,47 @@ func TestGuideOpenAI(t *testing.T) {
 	g.setenv("LLAMA_ARG_EMBEDDINGS", "true")
 	g.setenv("LLAMA_ARG_POOLING", "mean")
 	script, err := filepath.Abs("testdata/llama/make_model.py")
-	require.NoError(t, err)
+	require.NoError(g.t, err)
 	g.runScript("python3 " + script)
 	g.startKeyraft()
 	g.run("Set up Keyraft")
 	model := g.startHealthy("Start the model server", 8000, "/health")
 	g.startHealthy("Start the gateway", 9768, "/readyz")
+	return model
+}
+
+func TestGuideModels(t *testing.T) {
+	testsuite.Join(t, "platforms")
+	g := openPage(t, filepath.Join(pagesFolder, "openai.md"), 8000, 8080)
+	modules := g.installOnce("npm", "npm install --prefix . --no-audit --no-fund @openai/codex@0.177.4")
+	g.addToPath(filepath.Join(modules, "node_modules/.bin"))
+	g.setenv("CODEX_HOME", t.TempDir())
+	g.setenv("LLAMA_ARG_N_PREDICT", "20") // the model never ends by itself, and Codex names no limit
+	g.startLlama()
+
+	page, err := os.ReadFile("../../docs/guides/apis/models.md")
+	require.NoError(t, err)
+	g.turnTo(string(page))
+	g.run("Give each subscription a budget")
+	g.runScript("keyraft client create --id barrier --name Barrier --secret-out barrier.secret")
+	g.runScript("keyraft token revoke --client-id barrier --wait gateways") // the gateway then has the plan too
+
+	assert.Regexp(t, "^[a-z]{20}\ntokens left before this call: 200000$", g.run("The library openai"))
+	assert.Regexp(t, "^[a-z]{20}$", g.run("The library anthropic"))
+	assert.Regexp(t, "^[a-z]{20}$", g.run("Codex"))
+	total := g.awaitFigures(t, "the prompt of Codex", func(f plans.Figures) bool { return f.ModelTokens > 1000 })
+	assert.EqualValues(t, 1, total.Refused, "Codex has tried its WebSocket more than once")
+	assert.Zero(t, total.EstimatedTokens)
+
+	_, err = g.tryScript("sed -i s/llama/large/ with_openai.py\n" + g.commands("The library openai"))
+	assert.ErrorContains(t, err, "your plan allows only the models llama")
+}
+
+func TestGuideOpenAI(t *testing.T) {
+	testsuite.Join(t, "platforms")
+	g := openGuide(t, "openai", 8000, 8080)
+	g.setVersion("3.76.1, 2.25.0, b9222")
+	model := g.startLlama()
 	const answer = "^[a-z]{20}$"
 
 	g.check("both libraries get an answer", func(t *testing.T) {

@@ -5,7 +5,7 @@ import numpy
 WIDTH = 64
 tokens = ["<unk>", "<s>", "</s>"] + [f"<0x{byte:02X}>" for byte in range(256)]
 model = gguf.GGUFWriter("model.gguf", "llama")
-model.add_context_length(512)
+model.add_context_length(65536)  # each byte is a token, and Codex has a long prompt
 model.add_embedding_length(WIDTH)
 model.add_feed_forward_length(WIDTH)
 model.add_block_count(1)
