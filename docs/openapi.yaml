@@ -7183,6 +7183,28 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/APIUsage'}
         <<: *read-problems
+  /admin/v1/apis/{id}/statement:
+    get:
+      operationId: getAPIStatement
+      tags: [Plans]
+      summary: Get one month of an API's usage as CSV, with a row for each subscriber and key type
+      description: |-
+        It includes those who have left. The columns are `month`, `api`, `name`, `owner`, `plan`, `key_type`, `served`, `failed`,
+        `refused`, `throttled`, `application`, `owner_id`, `shared_by`, `client_id` and `key_manager`. In a month with model tokens,
+        columns for them follow.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+        - {name: month, in: query, required: true, schema: {type: string}, description: 'One of the last 24 months of UTC, such as `2027-01`'}
+      responses:
+        '200':
+          description: The statement, with the names of its columns in the first line
+          headers: *no-store
+          content:
+            text/csv:
+              schema: {type: string}
+        <<: *read-problems
 
   /admin/v1/cross-app-rules:
     post:
@@ -14198,25 +14220,39 @@ components:
         model_tokens: {$ref: '#/components/schemas/PlanAmount'}
         model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
         models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
+    ModelUsage:
+      type: object
+      required: [model, input_tokens, output_tokens, cached_tokens]
+      properties:
+        model: {type: string, description: Empty for all models that the caller's plan does not list}
+        input_tokens: {type: integer, format: int64, description: Without the cached ones}
+        output_tokens: {type: integer, format: int64}
+        cached_tokens: {type: integer, format: int64, description: Input that the provider has read from its cache}
     UsageFigures:
       type: object
-      required: [accepted, refused, throttled, model_tokens, estimated_tokens]
+      required: [accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
       properties:
-        accepted: {type: integer, format: int64}
+        accepted: {type: integer, format: int64, description: The sum of `served` and `failed`}
+        served: {type: integer, format: int64, description: Whatever the backend has answered}
+        failed: {type: integer, format: int64, description: Keyraft's own proxy could not send them to the backend}
         refused: {type: integer, format: int64, description: For any reason but a limit}
         throttled: {type: integer, format: int64, description: 'By a rate, a quota or a budget'}
         model_tokens: {type: integer, format: int64}
         estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
+        models: {type: array, items: {$ref: '#/components/schemas/ModelUsage'}, description: '`model_tokens` by model and kind; absent if there are none'}
     UsageInterval:
       type: object
-      required: [start, accepted, refused, throttled, model_tokens, estimated_tokens]
+      required: [start, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
       properties:
         start: {type: integer, format: int64, description: Unix seconds}
-        accepted: {type: integer, format: int64}
+        accepted: {type: integer, format: int64, description: The sum of `served` and `failed`}
+        served: {type: integer, format: int64, description: Whatever the backend has answered}
+        failed: {type: integer, format: int64, description: Keyraft's own proxy could not send them to the backend}
         refused: {type: integer, format: int64, description: For any reason but a limit}
         throttled: {type: integer, format: int64, description: 'By a rate, a quota or a budget'}
         model_tokens: {type: integer, format: int64}
         estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
+        models: {type: array, items: {$ref: '#/components/schemas/ModelUsage'}, description: '`model_tokens` by model and kind; absent if there are none'}
     UsageLimit:
       type: object
       description: What is left of a quota or a budget for one key type.
@@ -14250,7 +14286,7 @@ components:
     SubscriberUsage:
       type: object
       description: The sum of one subscription's intervals. It may have been deleted since.
-      required: [subscription, accepted, refused, throttled, model_tokens, estimated_tokens]
+      required: [subscription, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
       properties:
         subscription: {type: string, description: Its ID}
         application: {type: string}
@@ -14258,11 +14294,14 @@ components:
         shared_by: {type: string}
         client_id: {type: string}
         key_manager: {type: string}
-        accepted: {type: integer, format: int64}
+        accepted: {type: integer, format: int64, description: The sum of `served` and `failed`}
+        served: {type: integer, format: int64, description: Whatever the backend has answered}
+        failed: {type: integer, format: int64, description: Keyraft's own proxy could not send them to the backend}
         refused: {type: integer, format: int64, description: For any reason but a limit}
         throttled: {type: integer, format: int64, description: 'By a rate, a quota or a budget'}
         model_tokens: {type: integer, format: int64}
         estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
+        models: {type: array, items: {$ref: '#/components/schemas/ModelUsage'}, description: '`model_tokens` by model and kind; absent if there are none'}
     APIUsage:
       type: object
       required: [by, total, intervals, subscribers, more_subscribers, others]
@@ -14283,7 +14322,16 @@ components:
         caller: {type: string, maxLength: 800, description: 'The holder of a subscription, `user/` and a hash, or absent for all others'}
         sandbox: {type: boolean}
         hour: {type: integer, format: int64, description: 'Its start, in Unix seconds'}
-        figures: {$ref: '#/components/schemas/UsageFigures'}
+        figures:
+          type: object
+          properties:
+            accepted: {type: integer, format: int64}
+            failed: {type: integer, format: int64, description: 'Accepted calls of this or an earlier report that the gateway could not send'}
+            refused: {type: integer, format: int64}
+            throttled: {type: integer, format: int64}
+            model_tokens: {type: integer, format: int64}
+            estimated_tokens: {type: integer, format: int64}
+        models: {type: array, items: {$ref: '#/components/schemas/ModelUsage'}}
         refusals:
           type: array
           description: The latest for each reason, oldest first
@@ -14295,6 +14343,7 @@ components:
         plan: {type: string, description: Under which the following have counted}
         round: {type: integer, format: int64}
         calls: {type: integer, format: int64}
+        returned: {type: integer, format: int64, description: Calls that have failed and go back to the quota}
         model_tokens: {type: integer, format: int64}
         first_age_us: {type: integer, format: int64, description: 'Of the first of the calls, when the items were collected'}
     GatewayCountReport:

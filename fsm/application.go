@@ -166,6 +166,7 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 		seq = max(seq, s.dropKey(k))
 	}
 	s.DeleteApplication(old)
+	s.keepNameForUsage(old)
 	for _, k := range s.listAPIKeys(c.GetTenant(), c.GetId()) {
 		err = errors.Join(err, s.revokeAPIKey(k))
 	}

@@ -41,9 +41,9 @@ func (s step) resetCount(c *command.ResetCount) (command.Result, error) {
 	return command.Result{Seq: s.emitChanged(c.GetTenant(), state.KindSubscription, next.Name())}, nil
 }
 
-// recordCounts adds gateways' reports, unless one of them is logged already.
+// recordCounts adds some lanes of gateways' reports, unless the leader is wrong about what is logged of them.
 func (s step) recordCounts(c *command.RecordCounts) (command.Result, error) {
-	if len(c.GetReports()) == 0 || slices.ContainsFunc(c.GetApis(), hasInvalidCounts) {
+	if len(c.GetReports()) == 0 || c.GetLanesLeft() >= state.CountLanes || slices.ContainsFunc(c.GetApis(), hasInvalidCounts) {
 		return reject(command.Invalid)
 	}
 	for _, r := range c.GetReports() {
@@ -51,14 +51,16 @@ func (s step) recordCounts(c *command.RecordCounts) (command.Result, error) {
 			return reject(command.Invalid)
 		}
 		old, err := s.CountReporter(r.GetReporter())
-		if err != nil || old != nil && old.GetLogged() != r.GetAfter() {
+		if err != nil || old != nil && !followsLogged(r, old) {
 			return command.Result{Reject: command.Stale}, err
 		}
 	}
+
 	for _, r := range c.GetReports() {
 		old, err := s.CountReporter(r.GetReporter())
 		s.Fail(err)
-		next := &state.CountReporter{Logged: r.GetLast(), ExpiresAt: plans.Hour.Shift(s.now/1000, reporterTTL)}
+		next := c.LoggedAfter(r)
+		next.ExpiresAt = plans.Hour.Shift(s.now/1000, reporterTTL)
 		s.PutCountReporter(r.GetReporter(), next, old.GetExpiresAt())
 	}
 	for _, at := range c.GetApis() {
@@ -69,12 +71,18 @@ func (s step) recordCounts(c *command.RecordCounts) (command.Result, error) {
 	return command.Result{}, nil
 }
 
+func followsLogged(r *command.ReportRange, logged *state.CountReporter) bool {
+	isSame := func(a, b *state.LoggedLanes) bool { return a.GetLanes() == b.GetLanes() && a.GetLast() == b.GetLast() }
+	return r.GetAfter() == logged.GetLogged() && slices.EqualFunc(r.GetAhead(), logged.GetAhead(), isSame)
+}
+
 func hasInvalidCounts(at *command.APICounts) bool {
 	return !validIDs(at.GetTenant(), at.GetApi()) || slices.ContainsFunc(at.GetChanges(), func(c *state.CountChange) bool {
 		start := c.GetHour().GetStart()
 		isHour := start > 0 && start <= maxClock/1000 && start == plans.Hour.Start(start)
-		areCounts := c.GetHour().Figures().IsValid() && plans.AreCounts(max(c.GetCalls(), -c.GetCalls()), c.GetModelTokens())
-		return !isHour || !areCounts || !fitsKey(c.GetCaller(), c.GetPlan())
+		hour := c.GetHour().Interval()
+		areCounts := hour.Figures.IsValid() && hour.Models.IsValid() && plans.AreCounts(max(c.GetCalls(), -c.GetCalls()), c.GetModelTokens())
+		return !isHour || !areCounts || !fitsKey(c.GetCaller(), c.GetPlan(), hour.Plan)
 	})
 }
 
@@ -92,7 +100,7 @@ func (s step) recordCountsAt(at *command.APICounts) error {
 			}
 			plan = offered[i]
 		}
-		if err = cmp.Or(err, s.recordCount(api, plan, change)); err != nil {
+		if err = errors.Join(err, s.recordCount(api, plan, change), s.recordUsage(api, change)); err != nil {
 			return err
 		}
 	}
@@ -101,30 +109,30 @@ func (s step) recordCountsAt(at *command.APICounts) error {
 
 // recordCount adds a change to its count. plan is the one that it names, or nil.
 func (s step) recordCount(api *state.API, plan *state.Plan, change *state.CountChange) error {
+	if change.GetPlan() == "" {
+		return nil
+	}
+
 	key := plans.Key{Tenant: api.GetTenant(), API: api.GetName(), Caller: change.GetCaller(), Sandbox: change.GetSandbox()}
 	count, err := s.CountOf(key)
 	if err != nil {
 		return err
 	}
-	if change.GetPlan() != "" && change.GetRound() != count.GetRound() {
+	if change.GetRound() != count.GetRound() {
 		current, err := s.Subscription(key.Tenant, key.API, key.Caller)
 		if s.Fail(err); change.GetRound() == state.CountRound(api, current) {
 			count.Round = change.GetRound()
 		}
 	}
-	if change.GetPlan() != "" && change.GetRound() == count.GetRound() {
+	if change.GetRound() == count.GetRound() {
 		used := count.Used()
 		used.Add(change.GetHour().GetStart(), change.GetCalls(), change.GetModelTokens())
 		count.SetUsed(used)
 		count.Plan = change.GetPlan()
 		s.announceUse(key, plan, count)
 	}
-	count.Refusals = state.MergeRefusals(count.GetRefusals(), change.GetRefusals())
-	if finished := count.AddHour(change.GetHour()); finished != nil {
-		err = s.AddUsage(key, finished, s.now/1000)
-	}
 	s.PutCount(key, count, s.now/1000)
-	return err
+	return nil
 }
 
 // nearlyUsed is the percentage of a quota or budget from which the audit log calls it nearly used.

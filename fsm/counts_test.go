@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -59,6 +60,23 @@ func (n *testNode) meteredCount() *state.Count {
 	return count
 }
 
+func (n *testNode) meteredUsage() *state.RunningUsage {
+	usage, err := n.View().RunningUsage(meteredKey)
+	require.NoError(n.t, err)
+	return usage
+}
+
+// finishedUsage returns the earlier hours, days or months.
+func (n *testNode) finishedUsage(by plans.Period) (all []state.Interval) {
+	reader, err := n.View().OpenUsage()
+	require.NoError(n.t, err)
+	defer reader.Close()
+
+	err = reader.EachFinished("default", "metered", "", by, func(_ plans.Key, found []state.Interval) { all = append(all, found...) })
+	require.NoError(n.t, err)
+	return all
+}
+
 func TestReportIsLoggedOnce(t *testing.T) {
 	n := newMeteredNode(t)
 	n.must(recordCalls(0, 3, callsAt(t0/1000, 2)))
@@ -66,7 +84,7 @@ func TestReportIsLoggedOnce(t *testing.T) {
 	n.mustReject(recordCalls(2, 4, callsAt(t0/1000, 2)), command.Stale)
 	n.must(recordCalls(3, 4, callsAt(t0/1000, 1)))
 	assert.EqualValues(t, 3, n.meteredCount().GetDayCalls())
-	assert.EqualValues(t, 3, n.meteredCount().GetHour().GetAccepted())
+	assert.EqualValues(t, 3, n.meteredUsage().GetHour().GetAccepted())
 }
 
 func TestLateCallsBelongToTheirOwnDay(t *testing.T) {
@@ -74,11 +92,50 @@ func TestLateCallsBelongToTheirOwnDay(t *testing.T) {
 	yesterday := plans.Day.Start(t0/1000) - 1
 	n.must(recordCalls(0, 1, callsAt(t0/1000, 2), callsAt(yesterday, 7)))
 	assert.EqualValues(t, 2, n.meteredCount().GetDayCalls())
-	usage, err := n.View().Usage(meteredKey)
+	want := []state.Interval{{Start: plans.Day.Start(yesterday), Figures: plans.Figures{Accepted: 7}}}
+	assert.Equal(t, want, n.finishedUsage(plans.Day))
+}
+
+func TestEachLaneOfAReportIsLoggedOnce(t *testing.T) {
+	n := newMeteredNode(t)
+	first := recordCalls(0, 3, callsAt(t0/1000, 2))
+	first.LanesLeft = 40
+	n.must(first)
+	n.mustReject(first, command.Stale)
+	n.mustReject(recordCalls(0, 3, callsAt(t0/1000, 2)), command.Stale)
+
+	rest := recordCalls(0, 3, callsAt(t0/1000, 1))
+	rest.Reports[0].Ahead = first.LoggedAfter(first.GetReports()[0]).GetAhead()
+	n.must(rest)
+	n.mustReject(rest, command.Stale)
+	n.must(recordCalls(3, 4))
+	assert.EqualValues(t, 3, n.meteredUsage().GetMonth().GetAccepted())
+}
+
+func TestFinishedIntervalKeepsEveryField(t *testing.T) {
+	n := newMeteredNode(t)
+	old := state.Interval{
+		Start:   plans.Month.Shift(t0/1000, -1),
+		Figures: plans.Figures{Accepted: 1, Failed: 2, Refused: 3, Throttled: 4, ModelTokens: 5, EstimatedTokens: 6},
+		Models:  plans.Models{{Model: "small", Tokens: plans.Tokens{Input: 7, Output: 8, Cached: 9}}},
+		Plan:    "gold",
+	}
+	fields := 0
+	old.Record().ProtoReflect().Range(func(protoreflect.FieldDescriptor, protoreflect.Value) bool { fields++; return true })
+	require.Equal(t, old.Record().ProtoReflect().Descriptor().Fields().Len(), fields, "a new field needs a value here, and in its decoder")
+
+	n.must(recordCalls(0, 1, &state.CountChange{Caller: "app/a1", Hour: old.Record()}, callsAt(t0/1000, 1)))
+	assert.Equal(t, []state.Interval{old}, n.finishedUsage(plans.Month))
+}
+
+func TestUsageKeepsTheNameOfAnApplicationThatWasPurgedBeforeItsReport(t *testing.T) {
+	n := newMeteredNode(t)
+	app, err := n.View().Application("default", "a1")
 	require.NoError(t, err)
-	require.Len(t, usage.GetDays(), 1)
-	assert.Equal(t, plans.Day.Start(yesterday), usage.GetDays()[0].GetStart())
-	assert.EqualValues(t, 7, usage.GetDays()[0].GetAccepted())
+	n.must(&command.DeleteApplication{Tenant: "default", Id: "a1", Purge: true})
+	n.must(recordCalls(0, 1, callsAt(t0/1000, 1)))
+	assert.Equal(t, app.GetName(), n.meteredUsage().GetName())
+	assert.Equal(t, app.GetOwner(), n.meteredUsage().GetOwner())
 }
 
 func TestCallsFromBeforeAResetCountOnlyAsUsage(t *testing.T) {
@@ -89,7 +146,7 @@ func TestCallsFromBeforeAResetCountOnlyAsUsage(t *testing.T) {
 	after.Round = n.meteredCount().GetRound()
 	n.must(recordCalls(1, 2, callsAt(t0/1000, 4), after))
 	assert.EqualValues(t, 1, n.meteredCount().GetDayCalls())
-	assert.EqualValues(t, 7, n.meteredCount().GetHour().GetAccepted())
+	assert.EqualValues(t, 7, n.meteredUsage().GetHour().GetAccepted())
 
 	n.must(&command.DeleteSubscription{Tenant: "default", Api: "metered", Holder: "app/a1"})
 	n.must(subscribeToPlans())
@@ -178,19 +235,20 @@ func TestCountsLastAsLongAsTheirAPICanComeBack(t *testing.T) {
 		remove(n, false)
 		n.must(recordCalls(1, 2, callsAt(t0/1000, 7))) // nothing is counted for a deleted API
 		c.afterDeletion(n)
-		assert.Equal(t, c.accepted, n.meteredCount().GetHour().GetAccepted(), name)
+		assert.Equal(t, c.accepted, n.meteredUsage().GetHour().GetAccepted(), name)
 	}
 }
 
 func TestUsageKeepsHoursDaysAndMonthsForTheirTimes(t *testing.T) {
-	var u state.Usage
-	now := t0 / 1000
-	for range 3 * 366 * 2 {
-		now += 12 * 3600
-		u.Add(&state.UsageInterval{Start: plans.Hour.Start(now), Accepted: 1}, now)
+	n := newMeteredNode(t)
+	var changes []*state.CountChange
+	for ago := int64(3*366*2 - 1); ago >= 0; ago-- {
+		changes = append(changes, callsAt(t0/1000-ago*12*3600, 1))
 	}
-	assert.Len(t, u.GetHours(), 4)
-	assert.Len(t, u.GetDays(), 90)
-	assert.Len(t, u.GetMonths(), 24)
-	assert.EqualValues(t, 2, u.GetDays()[0].GetAccepted())
+	n.must(recordCalls(0, 1, changes...))
+
+	assert.Len(t, n.finishedUsage(plans.Hour), 4-1, "one is running")
+	assert.Len(t, n.finishedUsage(plans.Day), 90-1)
+	assert.Len(t, n.finishedUsage(plans.Month), 24-1)
+	assert.EqualValues(t, 2, n.finishedUsage(plans.Day)[0].Figures.Accepted)
 }

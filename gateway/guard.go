@@ -55,6 +55,7 @@ type guard struct {
 	isUploadBroken atomic.Bool // the client has not sent it properly
 
 	answerTimer answerTimer
+	delivery    delivery
 }
 
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The request

@@ -342,6 +342,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	}
 	endpoint, refused := p.endpoints.admit(r, route, who, request)
 	if refused != nil {
+		in.call.Fail(in.call.Calls)
 		p.writeRefusal(w, in, refused)
 		return
 	}
@@ -365,6 +366,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	}
 	guard, err := p.startGuard(ctx, w, r, backend, request)
 	if err != nil {
+		in.call.Fail(in.call.Calls)
 		p.writeRefusal(w, in, asRefusal(err))
 		return
 	}
@@ -430,6 +432,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			in.outcome.noteNoAnswer(r, guard, err)
+			if guard.delivery.hasFailed(err) {
+				in.call.Fail(in.call.Calls)
+			}
 			if r.ContentLength != 0 {
 				w.Header().Set("Connection", "close") // a part of the body may be unread
 			}
@@ -442,7 +447,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	}
 	dropOtherUpgrade(r, route)
 	in.outcome.sentAt = time.Now()
-	reverse.ServeHTTP(w, r.WithContext(guard.ctx))
+	reverse.ServeHTTP(w, r.WithContext(guard.delivery.watch(guard.ctx)))
 	aborted = false
 	guard.endUpload(r.Body)
 }

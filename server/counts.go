@@ -19,6 +19,8 @@ func (s *Services) buildCounts() {
 var (
 	apiCalls = prometheus.NewDesc("keyraft_api_calls_total",
 		"Calls that gateways have reported, and this node has logged as the leader.", []string{"tenant", "api", "result"}, nil)
+	apiFailedCalls = prometheus.NewDesc("keyraft_api_failed_calls_total",
+		"The part of the accepted calls that Keyraft's own proxy could not send.", []string{"tenant", "api"}, nil)
 	apiModelTokens = prometheus.NewDesc("keyraft_api_model_tokens_total",
 		"Model tokens that gateways have reported, and this node has logged as the leader.", []string{"tenant", "api", "source"}, nil)
 )
@@ -29,6 +31,7 @@ type usageCollector struct{ services *Services }
 // Describe implements prometheus.Collector.
 func (usageCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- apiCalls
+	out <- apiFailedCalls
 	out <- apiModelTokens
 }
 
@@ -41,6 +44,7 @@ func (c usageCollector) Collect(out chan<- prometheus.Metric) {
 		report(apiCalls, "accepted", f.Accepted)
 		report(apiCalls, "refused", f.Refused)
 		report(apiCalls, "throttled", f.Throttled)
+		out <- prometheus.MustNewConstMetric(apiFailedCalls, prometheus.CounterValue, float64(f.Failed), api.Tenant, api.Name)
 		if f.ModelTokens > 0 {
 			report(apiModelTokens, "stated", f.ModelTokens-f.EstimatedTokens)
 			report(apiModelTokens, "estimated", f.EstimatedTokens)

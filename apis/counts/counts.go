@@ -41,7 +41,7 @@ type Config struct {
 // Service is one node's part in counting.
 type Service struct {
 	cfg Config
-	// turn is held while the stored counts must not change, or are changing: to start a tally, to log and to read usage.
+	// turn is held while the stored counts must not change, or are changing: to start a tally, and to log.
 	turn   chan struct{}
 	tally  atomic.Pointer[tally] // nil unless this node leads, and was asked since
 	logged apiFigures
@@ -59,8 +59,9 @@ type Report struct {
 
 // question is the body of an RPC on Topic. It has one field.
 type question struct {
-	Report *Report `json:",omitempty"`
-	Usage  *Query  `json:",omitempty"`
+	Report   *Report `json:",omitempty"`
+	Usage    *Query  `json:",omitempty"`
+	Unlogged *Query  `json:",omitempty"`
 }
 
 // Exchange adds a gateway's report to the totals, unless they have it already. It skips the items that are malformed, are of an unknown
@@ -100,6 +101,8 @@ func (s *Service) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 		answer, err = s.exchangeHere(ctx, q.Report)
 	case q.Usage != nil:
 		answer, err = s.readHere(ctx, q.Usage)
+	case q.Unlogged != nil:
+		answer, err = s.listUnloggedHere(ctx, q.Unlogged)
 	default:
 		err = errors.New("the question is empty")
 	}
@@ -153,7 +156,7 @@ func (s *Service) takeTurn(ctx context.Context) error {
 
 func (s *Service) endTurn() { <-s.turn }
 
-// Log writes what has changed to the Raft log: in one command, unless more than some 10,000 counts have changed. It does nothing on a
+// Log writes what has changed to the Raft log: in one command for about every 250 callers. It does nothing on a
 // node that has summed nothing. After an error, the next call tries again.
 func (s *Service) Log(ctx context.Context) error {
 	if s.tally.Load() == nil {
@@ -167,8 +170,8 @@ func (s *Service) Log(ctx context.Context) error {
 	if t == nil {
 		return nil
 	}
-	for _, b := range t.sealBatches() {
-		c := b.buildCommand()
+	for batches := t.sealBatches(); len(batches) > 0; {
+		c := t.buildCommand(batches[0])
 		err := s.cfg.Propose.Commit(ctx, c)
 		if errors.As(err, new(command.Reject)) {
 			// Another leader or an earlier attempt has logged some of these reports. The state tells which, and gateways have the rest.
@@ -180,8 +183,12 @@ func (s *Service) Log(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		t.markLogged(b)
+
+		t.markLogged(batches[0], c)
 		s.logged.add(c)
+		if c.GetLanesLeft() == 0 {
+			batches = batches[1:]
+		}
 	}
 	t.forgetIdle(s.cfg.Now())
 	return nil

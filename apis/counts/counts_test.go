@@ -2,7 +2,6 @@ package counts
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 	"testing"
 	"time"
@@ -26,7 +25,8 @@ type fixture struct {
 	round   int64
 	term    uint64
 	writes  int
-	outcome error // replaces the result of a command, which is applied anyway
+	after   func(command.Command) // runs when a command is applied, unless it is nil
+	outcome error                 // replaces the result of a command, which is applied anyway
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -52,6 +52,9 @@ func (f *fixture) newLeader() *Service {
 		Propose: func(ctx context.Context, c command.Command) (command.Result, error) {
 			f.writes++
 			result, err := f.node.Propose(ctx, c)
+			if f.after != nil {
+				f.after(c)
+			}
 			if f.outcome != nil {
 				return command.Result{}, f.outcome
 			}
@@ -166,30 +169,4 @@ func TestDrainedRateOfAnHourIsToldToOtherGatewaysAfterAPause(t *testing.T) {
 	totals := f.report(f.Service, "b", 0)
 	require.Len(t, totals.Items, 1)
 	assert.Equal(t, (50 * time.Minute).Microseconds(), totals.Items[0].FullInUS)
-}
-
-func TestTenThousandCountsFitOneCommandAndMoreTakeAnother(t *testing.T) {
-	f := newFixture(t)
-	var number uint64
-	var last string
-	call := func(callers int) {
-		for range callers / 100 {
-			var items []wire.Count
-			for range 100 {
-				last = "app/" + rand.Text() + "0123456789" // as long as a UUID
-				items = append(items, f.calls(last, 1))
-			}
-			number++
-			f.report(f.Service, "a", number, items...)
-		}
-		require.NoError(t, f.Log(t.Context()))
-	}
-	call(10_000)
-	assert.Equal(t, 1, f.writes)
-	call(20_000)
-	assert.Equal(t, 3, f.writes)
-	assert.EqualValues(t, 1, f.storedCalls(last))
-	call(0)
-	assert.Equal(t, 3, f.writes, "nothing has changed")
-	assert.Equal(t, plans.Figures{Accepted: 30_000}, f.ListLogged(f.node.LocalView())[API{"default", "orders"}])
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
@@ -24,7 +25,7 @@ const (
 	heardWithin = 10 * time.Second
 	// idleTime is for how long an unused total or a silent gateway stays in memory.
 	idleTime = time.Minute
-	// maxSealed limits the commands that wait while the log takes none. Gateways then keep their counts.
+	// maxSealed limits the batches that wait while the log takes none. Gateways then keep their counts.
 	maxSealed = 32
 	// usedUpPage limits the used-up counts in one answer.
 	usedUpPage = 1000
@@ -70,9 +71,10 @@ type usedUp struct {
 
 // reporter is one gateway process.
 type reporter struct {
-	tenants          []string
-	received, logged uint64
-	heardAt          time.Time
+	tenants  []string
+	received uint64
+	logged   *state.CountReporter // may be nil
+	heardAt  time.Time
 
 	peers     int // the gateways that share a tenant with it
 	countedAt time.Time
@@ -80,7 +82,7 @@ type reporter struct {
 
 // offer is what counting needs of an API.
 type offer struct {
-	api   *state.API // only its creation time
+	api   *state.API // only its creation time, its plans and whether it is open
 	plans map[string]*plans.Plan
 }
 
@@ -127,7 +129,10 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &offer{api: &state.API{CreatedAt: api.GetCreatedAt()}, plans: map[string]*plans.Plan{}}
+	o := &offer{plans: map[string]*plans.Plan{}}
+	o.api = &state.API{
+		CreatedAt: api.GetCreatedAt(), Subscription: api.GetSubscription(), Plans: api.GetPlans(), DefaultPlan: api.GetDefaultPlan(),
+	}
 	for _, name := range api.GetPlans() {
 		plan, err := v.Plan(key.Tenant, name)
 		if err != nil {
@@ -154,17 +159,21 @@ func (t *tally) exchange(v *state.View, r *Report, now time.Time) (*wire.Totals,
 			return nil, errBacklog
 		}
 		b := t.openBatch()
-		b.include(id, from.received, r.Number)
+		b.include(id, r.Number)
 		from.received = r.Number // first, so that a failure loses counts and repeats none
 		for i := range items {
-			if err := t.add(v, b, &items[i], now.Add(-time.Duration(r.AgeMS)*time.Millisecond), now); err != nil {
+			lane := laneOf(&items[i])
+			if from.logged.LoggedIn(lane) >= r.Number { // an earlier leader has got so far
+				continue
+			}
+			if err := t.add(v, b.openLane(lane), &items[i], now.Add(-time.Duration(r.AgeMS)*time.Millisecond), now); err != nil {
 				return nil, err
 			}
 		}
 	}
 	answer := &wire.Totals{
-		Received: from.received, Logged: from.logged, Gateways: t.countPeers(from, now), Partial: now.Sub(t.startedAt) < settleTime,
-		Items: []wire.Total{},
+		Received: from.received, Logged: from.logged.GetLogged(), Gateways: t.countPeers(from, now),
+		Partial: now.Sub(t.startedAt) < settleTime, Items: []wire.Total{},
 	}
 	for _, c := range items {
 		if sum := t.totals[c.CountKey]; sum != nil && c.Plan != "" {
@@ -194,7 +203,7 @@ func (t *tally) findReporter(v *state.View, id string) (*reporter, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.reporters[id] = &reporter{received: stored.GetLogged(), logged: stored.GetLogged()}
+		t.reporters[id] = &reporter{received: stored.GetLogged(), logged: stored}
 	}
 	return t.reporters[id], nil
 }
@@ -215,7 +224,7 @@ func (t *tally) countPeers(r *reporter, now time.Time) int {
 }
 
 // add adds one item of a report, which was collected at the time madeAt, to its total and to the batch.
-func (t *tally) add(v *state.View, b *batch, c *wire.Count, madeAt, now time.Time) error {
+func (t *tally) add(v *state.View, b *lane, c *wire.Count, madeAt, now time.Time) error {
 	o, err := t.findOffer(v, c.CountKey)
 	if o == nil {
 		return err
@@ -239,7 +248,7 @@ func (t *tally) add(v *state.View, b *batch, c *wire.Count, madeAt, now time.Tim
 			t.announce(c.CountKey)
 		}
 	}
-	return b.addUsage(v, c, now)
+	return b.addUsage(v, o.api, c, now)
 }
 
 // findTotal returns the total for c. Its round differs from c's if a reset has overtaken c.
@@ -350,13 +359,30 @@ func (t *tally) sealBatches() []*batch {
 	return slices.Clone(t.batches)
 }
 
-// markLogged removes the oldest batch, b.
-func (t *tally) markLogged(b *batch) {
+// buildCommand returns the next command for the oldest batch, b.
+func (t *tally) buildCommand(b *batch) *command.RecordCounts {
+	c := b.buildCommand()
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.batches = slices.Delete(t.batches, 0, 1)
-	for _, r := range b.reports {
-		t.reporters[r.GetReporter()].logged = r.GetLast()
+	for _, id := range slices.Sorted(maps.Keys(b.last)) {
+		logged := t.reporters[id].logged
+		c.Reports = append(c.Reports, &command.ReportRange{Reporter: id, After: logged.GetLogged(), Ahead: logged.GetAhead(), Last: b.last[id]})
+	}
+	return c
+}
+
+// markLogged notes that a command for the oldest batch, b, is logged. It removes b after its last.
+func (t *tally) markLogged(b *batch, c *command.RecordCounts) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, r := range c.GetReports() {
+		t.reporters[r.GetReporter()].logged = c.LoggedAfter(r)
+	}
+
+	b.logged = state.CountLanes - int(c.GetLanesLeft())
+	if b.logged == state.CountLanes {
+		t.batches = slices.Delete(t.batches, 0, 1)
 	}
 }
 
@@ -364,7 +390,9 @@ func (t *tally) markLogged(b *batch) {
 func (t *tally) forgetIdle(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.reporters, func(_ string, r *reporter) bool { return r.logged == r.received && now.Sub(r.heardAt) > idleTime })
+	maps.DeleteFunc(t.reporters, func(_ string, r *reporter) bool {
+		return r.logged.GetLogged() == r.received && now.Sub(r.heardAt) > idleTime
+	})
 	maps.DeleteFunc(t.totals, func(key plans.Key, sum *total) bool {
 		isLogged := !slices.ContainsFunc(t.batches, func(b *batch) bool { return b.has(key) })
 		isIdle := now.Sub(sum.seenAt) > idleTime && !sum.fullAt.After(now) && !sum.models.fullAt.After(now)

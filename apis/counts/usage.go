@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 	"strconv"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/plans"
@@ -47,22 +44,33 @@ func ParseQuery(tenant, api, holder string, get func(name string) string) (*Quer
 	return q, nil
 }
 
-func (q *Query) covers(key plans.Key) bool {
-	hasType := q.KeyType == "" || q.KeyType == subscription.KeyType(key.Sandbox)
-	return hasType && (q.Holder == "" || q.Holder == key.Caller)
+func (q *Query) covers(caller string, isSandbox bool) bool {
+	hasType := q.KeyType == "" || q.KeyType == subscription.KeyType(isSandbox)
+	return hasType && (q.Holder == "" || q.Holder == caller)
+}
+
+// Sum is the JSON form of some usage.
+type Sum struct {
+	plans.Figures
+	Served int64        `json:"served"`
+	Models plans.Models `json:"models,omitempty"`
+}
+
+func sumOf(in *state.Interval) Sum {
+	return Sum{Figures: in.Figures, Served: in.Figures.Served(), Models: in.Models}
 }
 
 // Series holds the figures of the last 48 hours, 90 days or 24 months.
 type Series struct {
-	By        plans.Period  `json:"by"`
-	Total     plans.Figures `json:"total"`
-	Intervals []Interval    `json:"intervals"` // oldest first, without gaps
+	By        plans.Period `json:"by"`
+	Total     Sum          `json:"total"`
+	Intervals []Interval   `json:"intervals"` // oldest first, without gaps
 }
 
 // Interval holds the figures of one hour, day or month.
 type Interval struct {
 	Start int64 `json:"start"`
-	plans.Figures
+	Sum
 }
 
 // SubscriptionUsage is the JSON form of a subscription's usage.
@@ -96,15 +104,16 @@ type Refusal struct {
 type Usage struct {
 	SubscriptionUsage // of an API, only its Series
 
-	Subscribers     []Subscriber  // those with the most calls, in that order
-	MoreSubscribers int           // that the limit has left out
-	Others          plans.Figures // of all callers without a subscription
+	Subscribers     []Subscriber // those with the most calls, in that order
+	MoreSubscribers int          // that the limit has left out
+	Others          Sum          // of all callers without a row of their own
 }
 
 // Subscriber holds the sum of a subscription's figures in a Series.
 type Subscriber struct {
 	Holder string
-	plans.Figures
+	Name   string // that its application had when it last called, if that is logged
+	Sum
 }
 
 // Read returns usage up to the gateways' latest reports. The error is ErrNoLeader if the leader does not answer.
@@ -117,49 +126,19 @@ func (s *Service) readHere(ctx context.Context, q *Query) (*Usage, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.takeTurn(ctx); err != nil { // or a batch could be both in memory and in the state
+
+	r := newReading(q, s.cfg.Now().Unix())
+	if err := t.listUnlogged(q).collect(v, q, r); err != nil {
 		return nil, err
 	}
-	defer s.endTurn()
-	if s.tally.Load() != t {
-		return nil, ErrNoLeader
-	}
-	r := newReading(q, s.cfg.Now().Unix())
-	start := []string{q.Tenant, q.API}
-	if q.Holder != "" {
-		start = append(start, q.Holder)
-	}
-	err = v.EachCount(func(key plans.Key, c *state.Count) error {
-		if !q.covers(key) || c.GetHour() == nil {
-			return nil
-		}
-		finished, err := v.Usage(key)
-		r.add(key, append(finished.By(q.By), c.GetHour()), c.GetRefusals())
-		return err
-	}, start...)
-	for _, change := range t.copyChanges(q.Tenant, q.API) {
-		if key := (plans.Key{Tenant: q.Tenant, API: q.API, Caller: change.GetCaller(), Sandbox: change.GetSandbox()}); q.covers(key) {
-			r.add(key, []*state.UsageInterval{change.GetHour()}, change.GetRefusals())
-		}
-	}
+
+	r.sumIntervals()
 	if q.Holder == "" {
 		r.rankSubscribers()
-		return &r.out, err
+		return &r.out, nil
 	}
 	r.listRefusals()
-	return &r.out, errors.Join(err, r.describeLimits(v, t))
-}
-
-// copyChanges returns what is not yet logged for an API.
-func (t *tally) copyChanges(tenant, api string) (all []*state.CountChange) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, b := range t.batches {
-		for _, change := range b.byAPI[[2]string{tenant, api}].GetChanges() {
-			all = append(all, proto.CloneOf(change))
-		}
-	}
-	return all
+	return &r.out, r.describeLimits(v, t)
 }
 
 // findUsed returns what a caller has used in a round.
@@ -176,49 +155,83 @@ func (t *tally) findUsed(v *state.View, key plans.Key, round int64) (plans.Used,
 // reading collects the answer to a Query.
 type reading struct {
 	*Query
-	now      int64
-	out      Usage
-	byCaller map[string]plans.Figures
-	refusals map[bool][]*state.LatestRefusal // by Key.Sandbox
+	now       int64
+	out       Usage
+	intervals []state.Interval // oldest first, without gaps
+	byCaller  map[string]*state.Interval
+	names     map[string]string               // by caller
+	refusals  map[bool][]*state.LatestRefusal // by Key.Sandbox
 }
 
 func newReading(q *Query, now int64) *reading {
-	r := &reading{Query: q, now: now, byCaller: map[string]plans.Figures{}, refusals: map[bool][]*state.LatestRefusal{}}
-	r.out.By, r.out.Limits, r.out.Refusals = q.By, []Limit{}, []Refusal{}
+	r := &reading{
+		Query: q, now: now, byCaller: map[string]*state.Interval{}, names: map[string]string{}, refusals: map[bool][]*state.LatestRefusal{},
+	}
+	r.out.By = q.By
+	r.out.Limits = []Limit{}
+	r.out.Refusals = []Refusal{}
 	for n := 1 - q.By.Retention(); n <= 0; n++ {
-		r.out.Intervals = append(r.out.Intervals, Interval{Start: q.By.Shift(now, n)})
+		r.intervals = append(r.intervals, state.Interval{Start: q.By.Shift(now, n)})
 	}
 	return r
 }
 
-func (r *reading) add(key plans.Key, intervals []*state.UsageInterval, refusals []*state.LatestRefusal) {
-	for _, in := range intervals {
-		start := r.By.Start(min(in.GetStart(), r.now)) // a gateway's clock may be ahead
-		i, found := slices.BinarySearchFunc(r.out.Intervals, start, func(in Interval, start int64) int { return cmp.Compare(in.Start, start) })
-		if f := in.Figures(); found && f != (plans.Figures{}) {
-			r.out.Intervals[i].Figures = r.out.Intervals[i].Plus(f)
-			r.out.Total, r.byCaller[key.Caller] = r.out.Total.Plus(f), r.byCaller[key.Caller].Plus(f)
+func (r *reading) addIntervals(key plans.Key, intervals []state.Interval) {
+	sum := r.byCaller[key.Caller]
+	at := 0
+	for i := range intervals {
+		in := &intervals[i]
+		if in.Start < r.intervals[0].Start || in.Figures == (plans.Figures{}) {
+			continue
 		}
-	}
-	if r.Holder != "" {
-		r.refusals[key.Sandbox] = state.MergeRefusals(r.refusals[key.Sandbox], refusals)
+		for at+1 < len(r.intervals) && r.intervals[at+1].Start <= in.Start { // the last takes those of a gateway whose clock is ahead
+			at++
+		}
+
+		if sum == nil {
+			sum = &state.Interval{}
+			r.byCaller[key.Caller] = sum
+		}
+		sum.Add(in)
+		r.intervals[at].Add(in)
 	}
 }
 
+func (r *reading) addLatest(key plans.Key, latest *state.RunningUsage) {
+	if latest.GetName() != "" {
+		r.names[key.Caller] = latest.GetName()
+	}
+	if r.Holder != "" {
+		r.refusals[key.Sandbox] = state.MergeRefusals(r.refusals[key.Sandbox], latest.GetRefusals())
+	}
+}
+
+func (r *reading) sumIntervals() {
+	var total state.Interval
+	for i := range r.intervals {
+		total.Add(&r.intervals[i])
+		r.out.Intervals = append(r.out.Intervals, Interval{Start: r.intervals[i].Start, Sum: sumOf(&r.intervals[i])})
+	}
+	r.out.Total = sumOf(&total)
+}
+
 func (r *reading) rankSubscribers() {
-	r.out.Others = r.byCaller[plans.Others]
-	delete(r.byCaller, plans.Others)
-	calls := func(holder string) int64 {
-		f := r.byCaller[holder]
-		return f.Accepted + f.Refused + f.Throttled
+	for holder, sum := range r.byCaller {
+		if holder == plans.Others {
+			r.out.Others = sumOf(sum)
+		} else {
+			r.out.Subscribers = append(r.out.Subscribers, Subscriber{Holder: holder, Name: r.names[holder], Sum: sumOf(sum)})
+		}
 	}
-	holders := slices.SortedFunc(maps.Keys(r.byCaller), func(a, b string) int {
-		return cmp.Or(cmp.Compare(calls(b), calls(a)), cmp.Compare(a, b))
+
+	slices.SortFunc(r.out.Subscribers, func(a, b Subscriber) int {
+		if more := cmp.Compare(b.Accepted+b.Refused+b.Throttled, a.Accepted+a.Refused+a.Throttled); more != 0 {
+			return more
+		}
+		return cmp.Compare(a.Holder, b.Holder)
 	})
-	r.out.MoreSubscribers = max(len(holders)-r.Limit, 0)
-	for _, holder := range holders[:len(holders)-r.out.MoreSubscribers] {
-		r.out.Subscribers = append(r.out.Subscribers, Subscriber{holder, r.byCaller[holder]})
-	}
+	r.out.MoreSubscribers = max(len(r.out.Subscribers)-r.Limit, 0)
+	r.out.Subscribers = r.out.Subscribers[:len(r.out.Subscribers)-r.out.MoreSubscribers]
 }
 
 func (r *reading) listRefusals() {
@@ -248,7 +261,7 @@ func (r *reading) describeLimits(v *state.View, t *tally) error {
 		if !isSandbox {
 			isAdmitted = !found.Terms().GetSandboxOnly() || api.IsOpen()
 		}
-		if !isAdmitted || !r.covers(key) {
+		if !isAdmitted || !r.covers(r.Holder, isSandbox) {
 			continue
 		}
 		used, err := t.findUsed(v, key, state.CountRound(api, found))

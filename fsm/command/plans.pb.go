@@ -205,6 +205,7 @@ type RecordCounts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reports       []*ReportRange         `protobuf:"bytes,1,rep,name=reports,proto3" json:"reports,omitempty"`
 	Apis          []*APICounts           `protobuf:"bytes,2,rep,name=apis,proto3" json:"apis,omitempty"`
+	LanesLeft     uint32                 `protobuf:"varint,3,opt,name=lanes_left,json=lanesLeft,proto3" json:"lanes_left,omitempty"` // the last lanes of these reports, which later commands will log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,12 +254,20 @@ func (x *RecordCounts) GetApis() []*APICounts {
 	return nil
 }
 
+func (x *RecordCounts) GetLanesLeft() uint32 {
+	if x != nil {
+		return x.LanesLeft
+	}
+	return 0
+}
+
 // ReportRange names the reports of one gateway process that a RecordCounts includes.
 type ReportRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reporter      string                 `protobuf:"bytes,1,opt,name=reporter,proto3" json:"reporter,omitempty"`
 	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"` // the last that is logged already
 	Last          uint64                 `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`
+	Ahead         []*state.LoggedLanes   `protobuf:"bytes,4,rep,name=ahead,proto3" json:"ahead,omitempty"` // what is logged already of later ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -312,6 +321,13 @@ func (x *ReportRange) GetLast() uint64 {
 		return x.Last
 	}
 	return 0
+}
+
+func (x *ReportRange) GetAhead() []*state.LoggedLanes {
+	if x != nil {
+		return x.Ahead
+	}
+	return nil
 }
 
 // APICounts holds the changes at one API.
@@ -392,14 +408,17 @@ const file_fsm_command_plans_proto_rawDesc = "" +
 	"ResetCount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
-	"\x06holder\x18\x03 \x01(\tR\x06holder:\x05\x88\xb5\x18\x83\x01\"\x83\x01\n" +
+	"\x06holder\x18\x03 \x01(\tR\x06holder:\x05\x88\xb5\x18\x83\x01\"\xa2\x01\n" +
 	"\fRecordCounts\x129\n" +
 	"\areports\x18\x01 \x03(\v2\x1f.keyraft.command.v1.ReportRangeR\areports\x121\n" +
-	"\x04apis\x18\x02 \x03(\v2\x1d.keyraft.command.v1.APICountsR\x04apis:\x05\x88\xb5\x18\x84\x01\"S\n" +
+	"\x04apis\x18\x02 \x03(\v2\x1d.keyraft.command.v1.APICountsR\x04apis\x12\x1d\n" +
+	"\n" +
+	"lanes_left\x18\x03 \x01(\rR\tlanesLeft:\x05\x88\xb5\x18\x84\x01\"\x88\x01\n" +
 	"\vReportRange\x12\x1a\n" +
 	"\breporter\x18\x01 \x01(\tR\breporter\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x12\n" +
-	"\x04last\x18\x03 \x01(\x04R\x04last\"n\n" +
+	"\x04last\x18\x03 \x01(\x04R\x04last\x123\n" +
+	"\x05ahead\x18\x04 \x03(\v2\x1d.keyraft.state.v1.LoggedLanesR\x05ahead\"n\n" +
 	"\tAPICounts\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x127\n" +
@@ -426,18 +445,20 @@ var file_fsm_command_plans_proto_goTypes = []any{
 	(*ReportRange)(nil),       // 4: keyraft.command.v1.ReportRange
 	(*APICounts)(nil),         // 5: keyraft.command.v1.APICounts
 	(*state.Plan)(nil),        // 6: keyraft.state.v1.Plan
-	(*state.CountChange)(nil), // 7: keyraft.state.v1.CountChange
+	(*state.LoggedLanes)(nil), // 7: keyraft.state.v1.LoggedLanes
+	(*state.CountChange)(nil), // 8: keyraft.state.v1.CountChange
 }
 var file_fsm_command_plans_proto_depIdxs = []int32{
 	6, // 0: keyraft.command.v1.PutPlan.plan:type_name -> keyraft.state.v1.Plan
 	4, // 1: keyraft.command.v1.RecordCounts.reports:type_name -> keyraft.command.v1.ReportRange
 	5, // 2: keyraft.command.v1.RecordCounts.apis:type_name -> keyraft.command.v1.APICounts
-	7, // 3: keyraft.command.v1.APICounts.changes:type_name -> keyraft.state.v1.CountChange
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	7, // 3: keyraft.command.v1.ReportRange.ahead:type_name -> keyraft.state.v1.LoggedLanes
+	8, // 4: keyraft.command.v1.APICounts.changes:type_name -> keyraft.state.v1.CountChange
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_plans_proto_init() }

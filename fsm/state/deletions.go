@@ -8,6 +8,9 @@ const DeletionRetention = 90 * 86_400
 // DeletedUser is the kind of a user's Deletion.
 const DeletedUser = "user"
 
+// DeletedApplication is the kind of an application's Deletion.
+const DeletedApplication = "application"
+
 // LeftByAPI is the kind of a Deletion for a context or audiences that an API has given up.
 const LeftByAPI = "left by api"
 

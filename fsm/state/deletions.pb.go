@@ -24,13 +24,15 @@ const (
 )
 
 // Deletion notes that a user, API, scope, role or group was deleted, so that whoever takes its name inherits nothing.
-// It holds no personal data, and stays when the record is purged. The name of an API that a scope awaits has one too.
+// It holds no personal data, and stays when the record is purged. The name of an API that a scope awaits has one too. So has
+// an application, so that its last calls can be billed.
 type Deletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Head          uint64                 `protobuf:"varint,1,opt,name=head,proto3" json:"head,omitempty"`                            // of the event log after the deletion
 	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	Api           *API                   `protobuf:"bytes,3,opt,name=api,proto3" json:"api,omitempty"`                               // only its owner, name, context, audiences and scopes, which other API developers leave alone
-	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                           // of the API that a scope belonged to; she may create it again
+	Owner         string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`                           // of the API that a scope belonged to; she may create it again. Or of an application
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`                             // of an application
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,17 +95,25 @@ func (x *Deletion) GetOwner() string {
 	return ""
 }
 
+func (x *Deletion) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 var File_fsm_state_deletions_proto protoreflect.FileDescriptor
 
 const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"|\n" +
+	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\x90\x01\n" +
 	"\bDeletion\x12\x12\n" +
 	"\x04head\x18\x01 \x01(\x04R\x04head\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x02 \x01(\x03R\texpiresAt\x12'\n" +
 	"\x03api\x18\x03 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x14\n" +
-	"\x05owner\x18\x04 \x01(\tR\x05ownerB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04nameB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_deletions_proto_rawDescOnce sync.Once

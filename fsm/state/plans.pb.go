@@ -193,22 +193,19 @@ func (x *Limit) GetPer() string {
 	return ""
 }
 
-// Count holds what one caller has lately done at an API with one key type. Times are seconds.
+// Count holds what one caller has used of its plan at an API with one key type; see plans.Used. Times are seconds.
 type Count struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// What counts against its plan; see plans.Used.
-	Round         int64            `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"` // see CountRound
-	Plan          string           `protobuf:"bytes,2,opt,name=plan,proto3" json:"plan,omitempty"`    // under which it has last called
-	Day           int64            `protobuf:"varint,3,opt,name=day,proto3" json:"day,omitempty"`
-	DayCalls      int64            `protobuf:"varint,4,opt,name=day_calls,json=dayCalls,proto3" json:"day_calls,omitempty"`
-	DayTokens     int64            `protobuf:"varint,5,opt,name=day_tokens,json=dayTokens,proto3" json:"day_tokens,omitempty"`
-	MonthCalls    int64            `protobuf:"varint,6,opt,name=month_calls,json=monthCalls,proto3" json:"month_calls,omitempty"`
-	MonthTokens   int64            `protobuf:"varint,7,opt,name=month_tokens,json=monthTokens,proto3" json:"month_tokens,omitempty"`
-	QuotaNotice   *QuotaNotice     `protobuf:"bytes,8,opt,name=quota_notice,json=quotaNotice,proto3" json:"quota_notice,omitempty"`
-	BudgetNotice  *QuotaNotice     `protobuf:"bytes,9,opt,name=budget_notice,json=budgetNotice,proto3" json:"budget_notice,omitempty"`
-	Hour          *UsageInterval   `protobuf:"bytes,10,opt,name=hour,proto3" json:"hour,omitempty"`         // the latest, which is not in Usage yet
-	Refusals      []*LatestRefusal `protobuf:"bytes,11,rep,name=refusals,proto3" json:"refusals,omitempty"` // newest first
-	ExpiresAt     int64            `protobuf:"varint,12,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Round         int64                  `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"` // see CountRound
+	Plan          string                 `protobuf:"bytes,2,opt,name=plan,proto3" json:"plan,omitempty"`    // under which it has last called
+	Day           int64                  `protobuf:"varint,3,opt,name=day,proto3" json:"day,omitempty"`
+	DayCalls      int64                  `protobuf:"varint,4,opt,name=day_calls,json=dayCalls,proto3" json:"day_calls,omitempty"`
+	DayTokens     int64                  `protobuf:"varint,5,opt,name=day_tokens,json=dayTokens,proto3" json:"day_tokens,omitempty"`
+	MonthCalls    int64                  `protobuf:"varint,6,opt,name=month_calls,json=monthCalls,proto3" json:"month_calls,omitempty"`
+	MonthTokens   int64                  `protobuf:"varint,7,opt,name=month_tokens,json=monthTokens,proto3" json:"month_tokens,omitempty"`
+	QuotaNotice   *QuotaNotice           `protobuf:"bytes,8,opt,name=quota_notice,json=quotaNotice,proto3" json:"quota_notice,omitempty"`
+	BudgetNotice  *QuotaNotice           `protobuf:"bytes,9,opt,name=budget_notice,json=budgetNotice,proto3" json:"budget_notice,omitempty"`
+	ExpiresAt     int64                  `protobuf:"varint,10,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -302,20 +299,6 @@ func (x *Count) GetQuotaNotice() *QuotaNotice {
 func (x *Count) GetBudgetNotice() *QuotaNotice {
 	if x != nil {
 		return x.BudgetNotice
-	}
-	return nil
-}
-
-func (x *Count) GetHour() *UsageInterval {
-	if x != nil {
-		return x.Hour
-	}
-	return nil
-}
-
-func (x *Count) GetRefusals() []*LatestRefusal {
-	if x != nil {
-		return x.Refusals
 	}
 	return nil
 }
@@ -441,20 +424,112 @@ func (x *LatestRefusal) GetAt() int64 {
 	return 0
 }
 
-// Usage holds the finished hours of a Count. Each list is sorted by time, and leaves out idle intervals.
+// RunningUsage holds the latest hour, day and month in which a caller has used an API with one key type.
+type RunningUsage struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Hour     *UsageInterval         `protobuf:"bytes,1,opt,name=hour,proto3" json:"hour,omitempty"`
+	Day      *UsageInterval         `protobuf:"bytes,2,opt,name=day,proto3" json:"day,omitempty"`
+	Month    *UsageInterval         `protobuf:"bytes,3,opt,name=month,proto3" json:"month,omitempty"`
+	Refusals []*LatestRefusal       `protobuf:"bytes,4,rep,name=refusals,proto3" json:"refusals,omitempty"` // newest first
+	// Of an application, so that it can be billed when it is gone. They are copied once a day.
+	Name          string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	Owner         string `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`                           // in the form of Application.owner, and so never a person's name
+	ExpiresAt     int64  `protobuf:"varint,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunningUsage) Reset() {
+	*x = RunningUsage{}
+	mi := &file_fsm_state_plans_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunningUsage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunningUsage) ProtoMessage() {}
+
+func (x *RunningUsage) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_plans_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunningUsage.ProtoReflect.Descriptor instead.
+func (*RunningUsage) Descriptor() ([]byte, []int) {
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RunningUsage) GetHour() *UsageInterval {
+	if x != nil {
+		return x.Hour
+	}
+	return nil
+}
+
+func (x *RunningUsage) GetDay() *UsageInterval {
+	if x != nil {
+		return x.Day
+	}
+	return nil
+}
+
+func (x *RunningUsage) GetMonth() *UsageInterval {
+	if x != nil {
+		return x.Month
+	}
+	return nil
+}
+
+func (x *RunningUsage) GetRefusals() []*LatestRefusal {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+func (x *RunningUsage) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RunningUsage) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *RunningUsage) GetExpiresAt() int64 {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return 0
+}
+
+// Usage holds the earlier hours, or days, or months of a RunningUsage.
 type Usage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Hours         []*UsageInterval       `protobuf:"bytes,1,rep,name=hours,proto3" json:"hours,omitempty"`
-	Days          []*UsageInterval       `protobuf:"bytes,2,rep,name=days,proto3" json:"days,omitempty"`
-	Months        []*UsageInterval       `protobuf:"bytes,3,rep,name=months,proto3" json:"months,omitempty"`
-	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
+	Intervals     []*UsageInterval       `protobuf:"bytes,1,rep,name=intervals,proto3" json:"intervals,omitempty"`                   // sorted by time, without idle ones
+	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_fsm_state_plans_proto_msgTypes[5]
+	mi := &file_fsm_state_plans_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +541,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_plans_proto_msgTypes[5]
+	mi := &file_fsm_state_plans_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,26 +554,12 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_fsm_state_plans_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *Usage) GetHours() []*UsageInterval {
+func (x *Usage) GetIntervals() []*UsageInterval {
 	if x != nil {
-		return x.Hours
-	}
-	return nil
-}
-
-func (x *Usage) GetDays() []*UsageInterval {
-	if x != nil {
-		return x.Days
-	}
-	return nil
-}
-
-func (x *Usage) GetMonths() []*UsageInterval {
-	if x != nil {
-		return x.Months
+		return x.Intervals
 	}
 	return nil
 }
@@ -515,17 +576,20 @@ type UsageInterval struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Start           int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"` // seconds
 	Accepted        int64                  `protobuf:"varint,2,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	Refused         int64                  `protobuf:"varint,3,opt,name=refused,proto3" json:"refused,omitempty"`
-	Throttled       int64                  `protobuf:"varint,4,opt,name=throttled,proto3" json:"throttled,omitempty"`
-	ModelTokens     int64                  `protobuf:"varint,5,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
-	EstimatedTokens int64                  `protobuf:"varint,6,opt,name=estimated_tokens,json=estimatedTokens,proto3" json:"estimated_tokens,omitempty"`
+	Failed          int64                  `protobuf:"varint,3,opt,name=failed,proto3" json:"failed,omitempty"`
+	Refused         int64                  `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`
+	Throttled       int64                  `protobuf:"varint,5,opt,name=throttled,proto3" json:"throttled,omitempty"`
+	ModelTokens     int64                  `protobuf:"varint,6,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
+	EstimatedTokens int64                  `protobuf:"varint,7,opt,name=estimated_tokens,json=estimatedTokens,proto3" json:"estimated_tokens,omitempty"`
+	Models          []*ModelUse            `protobuf:"bytes,8,rep,name=models,proto3" json:"models,omitempty"` // sorted by name
+	Plan            string                 `protobuf:"bytes,9,opt,name=plan,proto3" json:"plan,omitempty"`     // of the latest call; only months keep it
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UsageInterval) Reset() {
 	*x = UsageInterval{}
-	mi := &file_fsm_state_plans_proto_msgTypes[6]
+	mi := &file_fsm_state_plans_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +601,7 @@ func (x *UsageInterval) String() string {
 func (*UsageInterval) ProtoMessage() {}
 
 func (x *UsageInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_plans_proto_msgTypes[6]
+	mi := &file_fsm_state_plans_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,7 +614,7 @@ func (x *UsageInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageInterval.ProtoReflect.Descriptor instead.
 func (*UsageInterval) Descriptor() ([]byte, []int) {
-	return file_fsm_state_plans_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UsageInterval) GetStart() int64 {
@@ -563,6 +627,13 @@ func (x *UsageInterval) GetStart() int64 {
 func (x *UsageInterval) GetAccepted() int64 {
 	if x != nil {
 		return x.Accepted
+	}
+	return 0
+}
+
+func (x *UsageInterval) GetFailed() int64 {
+	if x != nil {
+		return x.Failed
 	}
 	return 0
 }
@@ -595,7 +666,90 @@ func (x *UsageInterval) GetEstimatedTokens() int64 {
 	return 0
 }
 
-// CountChange holds what gateways have reported for one Count and one hour.
+func (x *UsageInterval) GetModels() []*ModelUse {
+	if x != nil {
+		return x.Models
+	}
+	return nil
+}
+
+func (x *UsageInterval) GetPlan() string {
+	if x != nil {
+		return x.Plan
+	}
+	return ""
+}
+
+// ModelUse holds the tokens of one model; see plans.Tokens.
+type ModelUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Model         string                 `protobuf:"bytes,1,opt,name=model,proto3" json:"model,omitempty"` // "": all that the plan does not list
+	Input         int64                  `protobuf:"varint,2,opt,name=input,proto3" json:"input,omitempty"`
+	Output        int64                  `protobuf:"varint,3,opt,name=output,proto3" json:"output,omitempty"`
+	Cached        int64                  `protobuf:"varint,4,opt,name=cached,proto3" json:"cached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ModelUse) Reset() {
+	*x = ModelUse{}
+	mi := &file_fsm_state_plans_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ModelUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ModelUse) ProtoMessage() {}
+
+func (x *ModelUse) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_plans_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ModelUse.ProtoReflect.Descriptor instead.
+func (*ModelUse) Descriptor() ([]byte, []int) {
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ModelUse) GetModel() string {
+	if x != nil {
+		return x.Model
+	}
+	return ""
+}
+
+func (x *ModelUse) GetInput() int64 {
+	if x != nil {
+		return x.Input
+	}
+	return 0
+}
+
+func (x *ModelUse) GetOutput() int64 {
+	if x != nil {
+		return x.Output
+	}
+	return 0
+}
+
+func (x *ModelUse) GetCached() int64 {
+	if x != nil {
+		return x.Cached
+	}
+	return 0
+}
+
+// CountChange holds what gateways have reported for one caller and one hour.
 type CountChange struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Caller   string                 `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
@@ -605,7 +759,7 @@ type CountChange struct {
 	// What counts against a plan.
 	Plan          string `protobuf:"bytes,5,opt,name=plan,proto3" json:"plan,omitempty"`
 	Round         int64  `protobuf:"varint,6,opt,name=round,proto3" json:"round,omitempty"`
-	Calls         int64  `protobuf:"varint,7,opt,name=calls,proto3" json:"calls,omitempty"`
+	Calls         int64  `protobuf:"varint,7,opt,name=calls,proto3" json:"calls,omitempty"` // less those that have failed, so it may be negative
 	ModelTokens   int64  `protobuf:"varint,8,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -613,7 +767,7 @@ type CountChange struct {
 
 func (x *CountChange) Reset() {
 	*x = CountChange{}
-	mi := &file_fsm_state_plans_proto_msgTypes[7]
+	mi := &file_fsm_state_plans_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +779,7 @@ func (x *CountChange) String() string {
 func (*CountChange) ProtoMessage() {}
 
 func (x *CountChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_plans_proto_msgTypes[7]
+	mi := &file_fsm_state_plans_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +792,7 @@ func (x *CountChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountChange.ProtoReflect.Descriptor instead.
 func (*CountChange) Descriptor() ([]byte, []int) {
-	return file_fsm_state_plans_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CountChange) GetCaller() string {
@@ -700,15 +854,16 @@ func (x *CountChange) GetModelTokens() int64 {
 // CountReporter says which reports of a gateway process are logged.
 type CountReporter struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Logged        uint64                 `protobuf:"varint,1,opt,name=logged,proto3" json:"logged,omitempty"`                        // the number of the last
+	Logged        uint64                 `protobuf:"varint,1,opt,name=logged,proto3" json:"logged,omitempty"`                        // the number of the last that is logged whole
 	ExpiresAt     int64                  `protobuf:"varint,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
+	Ahead         []*LoggedLanes         `protobuf:"bytes,3,rep,name=ahead,proto3" json:"ahead,omitempty"`                           // of later ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CountReporter) Reset() {
 	*x = CountReporter{}
-	mi := &file_fsm_state_plans_proto_msgTypes[8]
+	mi := &file_fsm_state_plans_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -720,7 +875,7 @@ func (x *CountReporter) String() string {
 func (*CountReporter) ProtoMessage() {}
 
 func (x *CountReporter) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_plans_proto_msgTypes[8]
+	mi := &file_fsm_state_plans_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -733,7 +888,7 @@ func (x *CountReporter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountReporter.ProtoReflect.Descriptor instead.
 func (*CountReporter) Descriptor() ([]byte, []int) {
-	return file_fsm_state_plans_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CountReporter) GetLogged() uint64 {
@@ -746,6 +901,66 @@ func (x *CountReporter) GetLogged() uint64 {
 func (x *CountReporter) GetExpiresAt() int64 {
 	if x != nil {
 		return x.ExpiresAt
+	}
+	return 0
+}
+
+func (x *CountReporter) GetAhead() []*LoggedLanes {
+	if x != nil {
+		return x.Ahead
+	}
+	return nil
+}
+
+// LoggedLanes says that a gateway's reports up to last are logged in the first lanes; see CountLanes.
+type LoggedLanes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lanes         uint32                 `protobuf:"varint,1,opt,name=lanes,proto3" json:"lanes,omitempty"`
+	Last          uint64                 `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoggedLanes) Reset() {
+	*x = LoggedLanes{}
+	mi := &file_fsm_state_plans_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoggedLanes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoggedLanes) ProtoMessage() {}
+
+func (x *LoggedLanes) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_plans_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoggedLanes.ProtoReflect.Descriptor instead.
+func (*LoggedLanes) Descriptor() ([]byte, []int) {
+	return file_fsm_state_plans_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *LoggedLanes) GetLanes() uint32 {
+	if x != nil {
+		return x.Lanes
+	}
+	return 0
+}
+
+func (x *LoggedLanes) GetLast() uint64 {
+	if x != nil {
+		return x.Last
 	}
 	return 0
 }
@@ -772,7 +987,7 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	" \x03(\tR\x06models\"/\n" +
 	"\x05Limit\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x10\n" +
-	"\x03per\x18\x02 \x01(\tR\x03per\"\xda\x03\n" +
+	"\x03per\x18\x02 \x01(\tR\x03per\"\xe8\x02\n" +
 	"\x05Count\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x03R\x05round\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x10\n" +
@@ -784,32 +999,45 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"monthCalls\x12!\n" +
 	"\fmonth_tokens\x18\a \x01(\x03R\vmonthTokens\x12@\n" +
 	"\fquota_notice\x18\b \x01(\v2\x1d.keyraft.state.v1.QuotaNoticeR\vquotaNotice\x12B\n" +
-	"\rbudget_notice\x18\t \x01(\v2\x1d.keyraft.state.v1.QuotaNoticeR\fbudgetNotice\x123\n" +
-	"\x04hour\x18\n" +
-	" \x01(\v2\x1f.keyraft.state.v1.UsageIntervalR\x04hour\x12;\n" +
-	"\brefusals\x18\v \x03(\v2\x1f.keyraft.state.v1.LatestRefusalR\brefusals\x12\x1d\n" +
+	"\rbudget_notice\x18\t \x01(\v2\x1d.keyraft.state.v1.QuotaNoticeR\fbudgetNotice\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\f \x01(\x03R\texpiresAt\"Z\n" +
+	"expires_at\x18\n" +
+	" \x01(\x03R\texpiresAt\"Z\n" +
 	"\vQuotaNotice\x12\x1b\n" +
 	"\tresets_at\x18\x01 \x01(\x03R\bresetsAt\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +
 	"\apercent\x18\x03 \x01(\x03R\apercent\"7\n" +
 	"\rLatestRefusal\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x0e\n" +
-	"\x02at\x18\x02 \x01(\x03R\x02at\"\xcb\x01\n" +
-	"\x05Usage\x125\n" +
-	"\x05hours\x18\x01 \x03(\v2\x1f.keyraft.state.v1.UsageIntervalR\x05hours\x123\n" +
-	"\x04days\x18\x02 \x03(\v2\x1f.keyraft.state.v1.UsageIntervalR\x04days\x127\n" +
-	"\x06months\x18\x03 \x03(\v2\x1f.keyraft.state.v1.UsageIntervalR\x06months\x12\x1d\n" +
+	"\x02at\x18\x02 \x01(\x03R\x02at\"\xb3\x02\n" +
+	"\fRunningUsage\x123\n" +
+	"\x04hour\x18\x01 \x01(\v2\x1f.keyraft.state.v1.UsageIntervalR\x04hour\x121\n" +
+	"\x03day\x18\x02 \x01(\v2\x1f.keyraft.state.v1.UsageIntervalR\x03day\x125\n" +
+	"\x05month\x18\x03 \x01(\v2\x1f.keyraft.state.v1.UsageIntervalR\x05month\x12;\n" +
+	"\brefusals\x18\x04 \x03(\v2\x1f.keyraft.state.v1.LatestRefusalR\brefusals\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xc7\x01\n" +
+	"expires_at\x18\a \x01(\x03R\texpiresAt\"e\n" +
+	"\x05Usage\x12=\n" +
+	"\tintervals\x18\x01 \x03(\v2\x1f.keyraft.state.v1.UsageIntervalR\tintervals\x12\x1d\n" +
+	"\n" +
+	"expires_at\x18\x02 \x01(\x03R\texpiresAt\"\xa7\x02\n" +
 	"\rUsageInterval\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x1a\n" +
-	"\baccepted\x18\x02 \x01(\x03R\baccepted\x12\x18\n" +
-	"\arefused\x18\x03 \x01(\x03R\arefused\x12\x1c\n" +
-	"\tthrottled\x18\x04 \x01(\x03R\tthrottled\x12!\n" +
-	"\fmodel_tokens\x18\x05 \x01(\x03R\vmodelTokens\x12)\n" +
-	"\x10estimated_tokens\x18\x06 \x01(\x03R\x0festimatedTokens\"\x94\x02\n" +
+	"\baccepted\x18\x02 \x01(\x03R\baccepted\x12\x16\n" +
+	"\x06failed\x18\x03 \x01(\x03R\x06failed\x12\x18\n" +
+	"\arefused\x18\x04 \x01(\x03R\arefused\x12\x1c\n" +
+	"\tthrottled\x18\x05 \x01(\x03R\tthrottled\x12!\n" +
+	"\fmodel_tokens\x18\x06 \x01(\x03R\vmodelTokens\x12)\n" +
+	"\x10estimated_tokens\x18\a \x01(\x03R\x0festimatedTokens\x122\n" +
+	"\x06models\x18\b \x03(\v2\x1a.keyraft.state.v1.ModelUseR\x06models\x12\x12\n" +
+	"\x04plan\x18\t \x01(\tR\x04plan\"f\n" +
+	"\bModelUse\x12\x14\n" +
+	"\x05model\x18\x01 \x01(\tR\x05model\x12\x14\n" +
+	"\x05input\x18\x02 \x01(\x03R\x05input\x12\x16\n" +
+	"\x06output\x18\x03 \x01(\x03R\x06output\x12\x16\n" +
+	"\x06cached\x18\x04 \x01(\x03R\x06cached\"\x94\x02\n" +
 	"\vCountChange\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\tR\x06caller\x12\x18\n" +
 	"\asandbox\x18\x02 \x01(\bR\asandbox\x123\n" +
@@ -818,11 +1046,15 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"\x04plan\x18\x05 \x01(\tR\x04plan\x12\x14\n" +
 	"\x05round\x18\x06 \x01(\x03R\x05round\x12\x14\n" +
 	"\x05calls\x18\a \x01(\x03R\x05calls\x12!\n" +
-	"\fmodel_tokens\x18\b \x01(\x03R\vmodelTokens\"F\n" +
+	"\fmodel_tokens\x18\b \x01(\x03R\vmodelTokens\"{\n" +
 	"\rCountReporter\x12\x16\n" +
 	"\x06logged\x18\x01 \x01(\x04R\x06logged\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x02 \x01(\x03R\texpiresAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"expires_at\x18\x02 \x01(\x03R\texpiresAt\x123\n" +
+	"\x05ahead\x18\x03 \x03(\v2\x1d.keyraft.state.v1.LoggedLanesR\x05ahead\"7\n" +
+	"\vLoggedLanes\x12\x14\n" +
+	"\x05lanes\x18\x01 \x01(\rR\x05lanes\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04lastB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_plans_proto_rawDescOnce sync.Once
@@ -836,17 +1068,20 @@ func file_fsm_state_plans_proto_rawDescGZIP() []byte {
 	return file_fsm_state_plans_proto_rawDescData
 }
 
-var file_fsm_state_plans_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_fsm_state_plans_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_fsm_state_plans_proto_goTypes = []any{
 	(*Plan)(nil),          // 0: keyraft.state.v1.Plan
 	(*Limit)(nil),         // 1: keyraft.state.v1.Limit
 	(*Count)(nil),         // 2: keyraft.state.v1.Count
 	(*QuotaNotice)(nil),   // 3: keyraft.state.v1.QuotaNotice
 	(*LatestRefusal)(nil), // 4: keyraft.state.v1.LatestRefusal
-	(*Usage)(nil),         // 5: keyraft.state.v1.Usage
-	(*UsageInterval)(nil), // 6: keyraft.state.v1.UsageInterval
-	(*CountChange)(nil),   // 7: keyraft.state.v1.CountChange
-	(*CountReporter)(nil), // 8: keyraft.state.v1.CountReporter
+	(*RunningUsage)(nil),  // 5: keyraft.state.v1.RunningUsage
+	(*Usage)(nil),         // 6: keyraft.state.v1.Usage
+	(*UsageInterval)(nil), // 7: keyraft.state.v1.UsageInterval
+	(*ModelUse)(nil),      // 8: keyraft.state.v1.ModelUse
+	(*CountChange)(nil),   // 9: keyraft.state.v1.CountChange
+	(*CountReporter)(nil), // 10: keyraft.state.v1.CountReporter
+	(*LoggedLanes)(nil),   // 11: keyraft.state.v1.LoggedLanes
 }
 var file_fsm_state_plans_proto_depIdxs = []int32{
 	1,  // 0: keyraft.state.v1.Plan.rate:type_name -> keyraft.state.v1.Limit
@@ -855,18 +1090,20 @@ var file_fsm_state_plans_proto_depIdxs = []int32{
 	1,  // 3: keyraft.state.v1.Plan.model_token_rate:type_name -> keyraft.state.v1.Limit
 	3,  // 4: keyraft.state.v1.Count.quota_notice:type_name -> keyraft.state.v1.QuotaNotice
 	3,  // 5: keyraft.state.v1.Count.budget_notice:type_name -> keyraft.state.v1.QuotaNotice
-	6,  // 6: keyraft.state.v1.Count.hour:type_name -> keyraft.state.v1.UsageInterval
-	4,  // 7: keyraft.state.v1.Count.refusals:type_name -> keyraft.state.v1.LatestRefusal
-	6,  // 8: keyraft.state.v1.Usage.hours:type_name -> keyraft.state.v1.UsageInterval
-	6,  // 9: keyraft.state.v1.Usage.days:type_name -> keyraft.state.v1.UsageInterval
-	6,  // 10: keyraft.state.v1.Usage.months:type_name -> keyraft.state.v1.UsageInterval
-	6,  // 11: keyraft.state.v1.CountChange.hour:type_name -> keyraft.state.v1.UsageInterval
-	4,  // 12: keyraft.state.v1.CountChange.refusals:type_name -> keyraft.state.v1.LatestRefusal
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	7,  // 6: keyraft.state.v1.RunningUsage.hour:type_name -> keyraft.state.v1.UsageInterval
+	7,  // 7: keyraft.state.v1.RunningUsage.day:type_name -> keyraft.state.v1.UsageInterval
+	7,  // 8: keyraft.state.v1.RunningUsage.month:type_name -> keyraft.state.v1.UsageInterval
+	4,  // 9: keyraft.state.v1.RunningUsage.refusals:type_name -> keyraft.state.v1.LatestRefusal
+	7,  // 10: keyraft.state.v1.Usage.intervals:type_name -> keyraft.state.v1.UsageInterval
+	8,  // 11: keyraft.state.v1.UsageInterval.models:type_name -> keyraft.state.v1.ModelUse
+	7,  // 12: keyraft.state.v1.CountChange.hour:type_name -> keyraft.state.v1.UsageInterval
+	4,  // 13: keyraft.state.v1.CountChange.refusals:type_name -> keyraft.state.v1.LatestRefusal
+	11, // 14: keyraft.state.v1.CountReporter.ahead:type_name -> keyraft.state.v1.LoggedLanes
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_plans_proto_init() }
@@ -880,7 +1117,7 @@ func file_fsm_state_plans_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_plans_proto_rawDesc), len(file_fsm_state_plans_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

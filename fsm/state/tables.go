@@ -115,9 +115,10 @@ const (
 	tableUsage                 byte = 0x69
 	tableCountReporters        byte = 0x6a
 	tableWebhooks              byte = 0x6b
+	tableRunningUsage          byte = 0x6c
 
 	// lastTable is the highest table number.
-	lastTable = tableWebhooks
+	lastTable = tableRunningUsage
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -236,7 +237,9 @@ var tables = []Table{
 		Restore: RestoreListed, content: holdsConfig, owner: perTenant},
 	{Number: tableCounts, Name: "count", Key: "tenant|api|caller|key type", Record: &Count{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
-	{Number: tableUsage, Name: "usage", Key: "tenant|api|caller|key type", Record: &Usage{},
+	{Number: tableRunningUsage, Name: "running usage", Key: "tenant|api|caller|key type", Record: &RunningUsage{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
+	{Number: tableUsage, Name: "usage", Key: "tenant|api|period|caller|key type", Record: &Usage{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
 	{Number: tableSubscribers, Name: "subscriber", Key: "tenant|name", Record: &Subscriber{},
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},

@@ -42,7 +42,9 @@ func (a *api) planEndpoints() []endpoint {
 		endpoint{method: "GET", path: one + "/usage", tenanted: true, apiScope: true, query: []string{"by", "key_type"},
 			serve: a.getSubscriptionUsage},
 		endpoint{method: "GET", path: apisPath + "/{id}/usage", tenanted: true, apiScope: true, query: []string{"by", "key_type", "limit"},
-			serve: a.getAPIUsage})
+			serve: a.getAPIUsage},
+		endpoint{method: "GET", path: apisPath + "/{id}/statement", tenanted: true, apiScope: true, query: []string{"month"},
+			serve: a.getStatement})
 }
 
 // planCollection returns the collection of plans. It stores the error of a failed read in *readErr.
@@ -223,32 +225,66 @@ type subscriberUsage struct {
 	SharedBy        string `json:"shared_by,omitempty"`
 	ClientID        string `json:"client_id,omitempty"`
 	KeyManager      string `json:"key_manager,omitempty"`
-	plans.Figures
+	counts.Sum
+}
+
+// pathOwnAPI returns the API in the path, if the caller is its developer or an administrator.
+func (r *request) pathOwnAPI() (*state.API, error) {
+	name, err := r.pathName()
+	if err != nil {
+		return nil, err
+	}
+
+	found, err := r.view.API(r.tenant, name)
+	if errors.Is(err, state.ErrNotFound) || err == nil && !r.mayDecideFor(name) {
+		return nil, notFound("there is no such API of yours")
+	}
+	return found, err
 }
 
 func (a *api) getAPIUsage(r *request) error {
-	name, err := r.pathName()
+	own, err := r.pathOwnAPI()
 	if err != nil {
 		return err
 	}
-	_, err = r.view.API(r.tenant, name)
-	if errors.Is(err, state.ErrNotFound) || err == nil && !r.mayDecideFor(name) {
-		return notFound("there is no such API of yours")
-	}
-	found, errUsage := a.readUsage(r, name, "")
-	if err := cmp.Or(err, errUsage); err != nil {
+	found, err := a.readUsage(r, own.GetName(), "")
+	if err != nil {
 		return err
 	}
+
 	subscribers := []subscriberUsage{}
 	for _, s := range found.Subscribers {
-		who := applications.DescribeSubscriber(r.view, &state.Subscription{Tenant: r.tenant, Api: name, Holder: s.Holder})
+		who := applications.DescribeSubscriber(r.view, &state.Subscription{Tenant: r.tenant, Api: own.GetName(), Holder: s.Holder})
+		if who.Application != "" && who.ApplicationName == "" {
+			deleted, err := r.view.LastKnownApplication(cmp.Or(who.SharedBy, r.tenant), who.Application)
+			if err != nil {
+				return err
+			}
+			who.ApplicationName = cmp.Or(deleted.GetName(), s.Name)
+		}
 		subscribers = append(subscribers,
-			subscriberUsage{who.ID, who.Application, who.ApplicationName, who.SharedBy, who.ClientID, who.KeyManager, s.Figures})
+			subscriberUsage{who.ID, who.Application, who.ApplicationName, who.SharedBy, who.ClientID, who.KeyManager, s.Sum})
 	}
+
 	return r.writeJSON(fasthttp.StatusOK, struct {
 		counts.Series
 		Subscribers     []subscriberUsage `json:"subscribers"`
 		MoreSubscribers int               `json:"more_subscribers"`
-		Others          plans.Figures     `json:"others"`
+		Others          counts.Sum        `json:"others"`
 	}{found.Series, subscribers, found.MoreSubscribers, found.Others})
+}
+
+func (a *api) getStatement(r *request) error {
+	own, err := r.pathOwnAPI()
+	if err != nil {
+		return err
+	}
+	statement, err := a.Counts.ReadStatement(r.ctx, own, r.query.Get("month"))
+	if err != nil {
+		return err
+	}
+
+	r.SetContentType("text/csv; charset=utf-8")
+	r.Response.Header.Set("Cache-Control", "no-store")
+	return statement.WriteCSV(r.RequestCtx)
 }

@@ -3488,6 +3488,19 @@ type MemberList struct {
 	NextCursor string   `json:"next_cursor,omitzero"`
 }
 
+// ModelUsage defines model for ModelUsage.
+type ModelUsage struct {
+	// CachedTokens Input that the provider has read from its cache
+	CachedTokens int64 `json:"cached_tokens"`
+
+	// InputTokens Without the cached ones
+	InputTokens int64 `json:"input_tokens"`
+
+	// Model Empty for all models that the caller's plan does not list
+	Model        string `json:"model"`
+	OutputTokens int64  `json:"output_tokens"`
+}
+
 // NotifyCredential defines model for NotifyCredential.
 type NotifyCredential struct {
 	// Credential Included only in this response
@@ -4545,18 +4558,28 @@ type StoredBackup struct {
 
 // SubscriberUsage The sum of one subscription's intervals. It may have been deleted since.
 type SubscriberUsage struct {
+	// Accepted The sum of `served` and `failed`
 	Accepted        int64  `json:"accepted"`
 	Application     string `json:"application,omitzero"`
 	ApplicationName string `json:"application_name,omitzero"`
 	ClientID        string `json:"client_id,omitzero"`
 
 	// EstimatedTokens The part of `model_tokens` that no answer has stated
-	EstimatedTokens int64  `json:"estimated_tokens"`
-	KeyManager      string `json:"key_manager,omitzero"`
-	ModelTokens     int64  `json:"model_tokens"`
+	EstimatedTokens int64 `json:"estimated_tokens"`
+
+	// Failed Keyraft's own proxy could not send them to the backend
+	Failed      int64  `json:"failed"`
+	KeyManager  string `json:"key_manager,omitzero"`
+	ModelTokens int64  `json:"model_tokens"`
+
+	// Models `model_tokens` by model and kind; absent if there are none
+	Models []ModelUsage `json:"models,omitzero"`
 
 	// Refused For any reason but a limit
-	Refused  int64  `json:"refused"`
+	Refused int64 `json:"refused"`
+
+	// Served Whatever the backend has answered
+	Served   int64  `json:"served"`
 	SharedBy string `json:"shared_by,omitzero"`
 
 	// Subscription Its ID
@@ -5827,14 +5850,24 @@ type Usage struct {
 
 // UsageFigures defines model for UsageFigures.
 type UsageFigures struct {
+	// Accepted The sum of `served` and `failed`
 	Accepted int64 `json:"accepted"`
 
 	// EstimatedTokens The part of `model_tokens` that no answer has stated
 	EstimatedTokens int64 `json:"estimated_tokens"`
-	ModelTokens     int64 `json:"model_tokens"`
+
+	// Failed Keyraft's own proxy could not send them to the backend
+	Failed      int64 `json:"failed"`
+	ModelTokens int64 `json:"model_tokens"`
+
+	// Models `model_tokens` by model and kind; absent if there are none
+	Models []ModelUsage `json:"models,omitzero"`
 
 	// Refused For any reason but a limit
 	Refused int64 `json:"refused"`
+
+	// Served Whatever the backend has answered
+	Served int64 `json:"served"`
 
 	// Throttled By a rate, a quota or a budget
 	Throttled int64 `json:"throttled"`
@@ -5842,14 +5875,24 @@ type UsageFigures struct {
 
 // UsageInterval defines model for UsageInterval.
 type UsageInterval struct {
+	// Accepted The sum of `served` and `failed`
 	Accepted int64 `json:"accepted"`
 
 	// EstimatedTokens The part of `model_tokens` that no answer has stated
 	EstimatedTokens int64 `json:"estimated_tokens"`
-	ModelTokens     int64 `json:"model_tokens"`
+
+	// Failed Keyraft's own proxy could not send them to the backend
+	Failed      int64 `json:"failed"`
+	ModelTokens int64 `json:"model_tokens"`
+
+	// Models `model_tokens` by model and kind; absent if there are none
+	Models []ModelUsage `json:"models,omitzero"`
 
 	// Refused For any reason but a limit
 	Refused int64 `json:"refused"`
+
+	// Served Whatever the backend has answered
+	Served int64 `json:"served"`
 
 	// Start Unix seconds
 	Start int64 `json:"start"`
@@ -6501,6 +6544,12 @@ type ListAPIsParams struct {
 type DeleteAPIParams struct {
 	// Purge Erase the record instead of keeping it in the bin. If it is deleted already, erase it from the bin
 	Purge Purge `form:"purge,omitempty" json:"purge,omitzero"`
+}
+
+// GetAPIStatementParams defines parameters for GetAPIStatement.
+type GetAPIStatementParams struct {
+	// Month One of the last 24 months of UTC, such as `2027-01`
+	Month string `form:"month" json:"month"`
 }
 
 // GetAPIUsageParams defines parameters for GetAPIUsage.
@@ -7476,6 +7525,16 @@ func ConfirmAPI(id string, body APIConfirmationRequest) Call[APIConfirmation] {
 func WithdrawAPIDraft(id string) Call[struct{}] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "DELETE", Path: "/admin/v1/apis/" + segment0 + "/draft"}
+	return Call[struct{}]{req}
+}
+
+// GetAPIStatement is GET /admin/v1/apis/{id}/statement: Get one month of an API's usage as CSV, with a row for each subscriber and key type.
+func GetAPIStatement(id string, params *GetAPIStatementParams) Call[struct{}] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "GET", Path: "/admin/v1/apis/" + segment0 + "/statement"}
+	if params != nil {
+		setQuery(&req, "month", params.Month)
+	}
 	return Call[struct{}]{req}
 }
 

@@ -56,9 +56,9 @@ func (c *Client) awaitUsage(at string, want plans.Figures) (usage counts.Subscri
 	testwait.Poll(func() bool {
 		usage = counts.SubscriptionUsage{}
 		require.NoError(c.t, json.Unmarshal([]byte(c.Await(200, "GET", at+"/usage", nil).Body), &usage))
-		return usage.Total == want
+		return usage.Total.Figures == want
 	})
-	require.Equal(c.t, want, usage.Total)
+	require.Equal(c.t, want, usage.Total.Figures)
 	return usage
 }
 
@@ -133,8 +133,10 @@ func TestOpenAPICountsForEachApplicationElseUserElseClient(t *testing.T) {
 
 	b.awaitUsage("/admin/v1/apis/ledger", plans.Figures{Accepted: 12, Throttled: 7})
 	usage := b.expectJSON(200, "GET", "/admin/v1/apis/ledger/usage?by=month", nil)
-	assert.Empty(t, usage["subscribers"])
-	assert.Equal(t, usage["total"], usage["others"])
+	subscribers := usage["subscribers"].([]any)
+	require.Len(t, subscribers, 1, "only the application has a row")
+	assert.Subset(t, subscribers[0], object{"application_name": "Shop", "served": 3.0, "throttled": 2.0})
+	assert.Subset(t, usage["others"], object{"served": 9.0, "throttled": 5.0})
 }
 
 func TestBudgetRefusesTheCallAfterTheAnswerThatUsesItUp(t *testing.T) {
@@ -276,6 +278,8 @@ func (h *openAPISuite) checkPlanRoutes() {
 	h.checkAdmin("GET", one+"/usage?key_type=test", nil, 400)
 	h.checkAdmin("GET", "apis/metered/usage?by=day&limit=5", nil, 200)
 	h.checkAdmin("GET", "apis/nothing/usage", nil, 404)
+	h.checkAdmin("GET", "apis/metered/statement?month="+time.Now().UTC().Format("2006-01"), nil, 200)
+	h.checkAdmin("GET", "apis/metered/statement?month=January", nil, 400)
 	h.checkAdmin("POST", one+"/reset", nil, 204)
 	h.checkAdmin("POST", "subscriptions/none/reset", nil, 404)
 

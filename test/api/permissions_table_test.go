@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -66,7 +67,7 @@ func readPermissions(t *testing.T) (principals []string, sections []permissionSe
 			path, query, params := strings.Cut(fields[1], "?")
 			row := permission{line: i + 1, section: sections[len(sections)-1].title, method: fields[0], path: path, cells: map[string]string{}}
 			if params {
-				row.query = "?" + query
+				row.query = "?" + strings.ReplaceAll(query, "{month}", time.Now().UTC().Format("2006-01"))
 			}
 			body, status, _ := strings.Cut(" "+body, " => ")
 			row.body = strings.TrimSpace(body)

@@ -1,6 +1,7 @@
 // Plans and usage, from the administrator's form to a real gateway's 429 and the charts.
 
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { after, before, test } from 'node:test'
 import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
 import { heading, launch, patched, quit } from './browser.mjs'
@@ -65,7 +66,7 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   assert.deepEqual([await ask(token), await ask(token), await ask(token)], ['204', '204', '429 quota_exceeded'])
   await becomes(async () => (await admin('GET', '/apis/orders/usage')).total.throttled, 1)
 
-  const chart = (within) => within.getByRole('img', { name: /Accepted: 3, Refused: \d+, Throttled: 1/ }).waitFor()
+  const chart = (within) => within.getByRole('img', { name: /Served: 3, Failed: 0, Refused: \d+, Throttled: 1/ }).waitFor()
   const { items: [subscription] } = await admin('GET', '/subscriptions')
   await bob.go(`/applications/${subscription.application}?tab=usage`, 'Shop')
   await chart(bob.main)
@@ -79,6 +80,9 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   await chart(pia.main)
   await pia.row('Shop').getByRole('cell', { name: /(^|\s)3$/ }).waitFor()
   await pia.picture('usage-of-api')
+  await pia.field('Month').selectOption({ index: 0 })
+  const [statement] = await Promise.all([pia.window.waitForEvent('download'), pia.button('Download statement')])
+  assert.match(readFileSync(await statement.path(), 'utf8'), /,orders,Shop,[^,]*,[^,]+,PRODUCTION,3,0,\d+,1,/)
   await pia.tab('Subscriptions')
   await pia.button('Usage')
   await chart(pia.dialog)

@@ -18,7 +18,7 @@ var helpGroups = map[string][]helpGroup{
 		{"Run Keyraft", []string{"server", "gateway", "config", "operator", "tenant"}},
 		{"Issue, check and revoke tokens", []string{"token", "refusals", "audit", "webhook"}},
 		{"Let applications in", []string{"client", "application", "agent", "trusted-issuer", "cross-app-rule", "service-provider"}},
-		{"Protect APIs", []string{"api", "scope", "catalogue", "subscription", "plan", "usage", "api-key", "key-manager"}},
+		{"Protect APIs", []string{"api", "scope", "catalogue", "subscription", "plan", "usage", "statement", "api-key", "key-manager"}},
 		{"Let users sign in", []string{"user", "role", "group", "user-store", "identity-provider", "kerberos-realm", "scim-source"}},
 		{"Move a whole configuration", []string{"apply", "export", "import"}},
 		{"Do the rest", []string{"bin", "bench", "version", "completion", "man-pages", "help"}},

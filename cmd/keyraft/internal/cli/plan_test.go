@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -45,11 +46,11 @@ func TestThreeRolesUsePlans(t *testing.T) {
 	dev.line(1, "subscription reset orders --application Shop")
 	dev.line(0, "usage orders").says("no calls in the last 48 hours", "1000/day", "LEFT")
 	ann.line(0, "usage orders --application Shop --by day --key-type production").says("90 days", "LEFT")
-	ann.line(0, "usage orders --subscribers").says("no calls")
-	dev.line(1, "usage orders --subscribers")
-	assert.Len(t, strings.Fields(ann.line(0, "usage orders --by month --csv").out), 1+24)
-	ann.line(2, "usage orders --subscribers --by month --csv").says("all 24 months", "--application NAME --by month --csv")
-	assert.Len(t, strings.Fields(ann.line(0, "usage orders --application Shop --by month --csv").out), 1+24)
+	month := time.Now().UTC().Format("2006-01")
+	ann.line(0, "statement orders --month "+month).says("name,owner,plan,key_type,served", ",orders,Shop,")
+	dev.line(1, "statement orders --month "+month)
+	ann.line(2, "statement orders").says("--month " + month)
+	ann.line(1, "statement orders --month 1999-01").says("a month from")
 	ann.line(2, "usage orders --by week").says("hour, day or month")
 }
 
@@ -64,14 +65,23 @@ func TestPlanLimitsModelsAndTheirTokensAMinute(t *testing.T) {
 	assert.NotContains(t, root.object("plan update chat --model="), "models")
 }
 
-func TestUsageAsCSVHasNoFormulas(t *testing.T) {
+func TestUsageShowsModelTokensOnlyIfThereAreAny(t *testing.T) {
 	t.Parallel()
-	var out strings.Builder
-	const answer = `{"others":{"refused":2},"subscribers":[{"application":"a1","application_name":"=SUM(1,2)","accepted":7}]}`
-	flags := usageFlags{isCSV: true, onlySubscribers: true}
-	require.NoError(t, flags.print(&api{out: printer{w: &out}}, json.RawMessage(answer)))
-	assert.Equal(t, "application_name,application,client_id,key_manager,accepted,refused,throttled,model_tokens,estimated_tokens\n"+
-		`"'=SUM(1,2)",a1,,,7,,,,`+"\n(all other callers),,,,,2,,,\n", out.String())
+	show := func(answer string) string {
+		var out strings.Builder
+		require.NoError(t, new(usageFlags).print(&api{out: printer{w: &out}}, json.RawMessage(answer)))
+		return strings.Join(strings.Fields(out.String()), " ")
+	}
+
+	plain := show(`{"intervals":[{"start":3600,"accepted":7,"served":5,"failed":2}]}`)
+	assert.Contains(t, plain, "SERVED FAILED")
+	assert.NotContains(t, plain, "MODEL")
+
+	models := show(`{"intervals":[{"start":3600,"model_tokens":21}],"total":{"model_tokens":21,"models":[
+		{"model":"","input_tokens":1,"output_tokens":2,"cached_tokens":3},{"model":"small","input_tokens":4,"output_tokens":5,"cached_tokens":6}
+	]}}`)
+	assert.Contains(t, models, "MODEL TOKENS")
+	assert.Contains(t, models, "MODEL INPUT OUTPUT CACHED small 4 5 6 (other models) 1 2 3")
 }
 
 func TestApplyCreatesAndPrunesPlans(t *testing.T) {

@@ -1,11 +1,11 @@
-import { Group, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
+import { Button, Group, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { call } from '../api/client'
+import { call, save } from '../api/client'
 import type { components } from '../api/schema'
 import { count, moment, useText, type Text as Texts } from '../text/text'
 import { idOf } from './mapping'
-import { Empty, Failure, Figure, Loading, Rows, Section, type Column } from './parts'
+import { Empty, Failure, Figure, Loading, Rows, Section, useAct, type Column } from './parts'
 import { describeLimits } from './plans'
 import { listSubscriptions } from './subscriptions'
 
@@ -15,9 +15,9 @@ type Schemas = components['schemas']
 type Figures = Schemas['UsageFigures']
 type Series = Pick<Schemas['APIUsage'], 'by' | 'total' | 'intervals'>
 type Query = { by: Series['by']; key_type?: 'PRODUCTION' | 'SANDBOX' }
-type Kind = 'accepted' | 'refused' | 'throttled' | 'model_tokens'
+type Kind = 'served' | 'failed' | 'refused' | 'throttled' | 'model_tokens'
 
-const results: Kind[] = ['accepted', 'refused', 'throttled']
+const results: Kind[] = ['served', 'failed', 'refused', 'throttled']
 const sumOf = (figures: Figures, kinds: Kind[]) => kinds.reduce((sum, kind) => sum + figures[kind], 0)
 const hasAny = (figures: Figures) => sumOf(figures, [...results, 'model_tokens']) > 0
 
@@ -56,6 +56,40 @@ const Bars = ({ of: { by, intervals, total }, kinds }: { of: Series; kinds: Kind
   )
 }
 
+/** Models lists the tokens of each model that a plan names, and then those of all others. */
+const Models = ({ of }: { of: Schemas['ModelUsage'][] }) => {
+  const t = useText()
+  const kinds = ['input_tokens', 'output_tokens', 'cached_tokens'] as const
+  return (
+    <Rows rows={[...of.filter((m) => m.model), ...of.filter((m) => !m.model)]} rowKey={(m) => m.model} columns={[
+      { head: t('calls.model'), cell: (m) => m.model || t('calls.other_models') },
+      ...kinds.map((kind) => ({ head: t(`calls.${kind}`), cell: (m: Schemas['ModelUsage']) => count(t, m[kind]) })),
+    ]} />
+  )
+}
+
+/** Statement downloads one month of an API as CSV. It begins with the last month that is over. */
+const Statement = ({ api }: { api: string }) => {
+  const t = useText()
+  const now = new Date()
+  const months = Array.from({ length: 24 }, (_, ago) => {
+    const start = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() - ago))
+    return { value: start.toISOString().slice(0, 7), label: nameInterval(t, 'month', start.getTime() / 1000) }
+  })
+  const [month, setMonth] = useState(months[1].value)
+  const path = `/admin/v1/apis/${idOf(api)}/statement?month=${month}`
+  const download = useAct(() => save(path, `${api}-${month}.csv`), [])
+  return (
+    <Section title={t('calls.statement')} intro={t('calls.statement_help')}>
+      <Failure error={download.error} />
+      <Group align="end">
+        <NativeSelect label={t('calls.month')} data={months} value={month} onChange={(e) => setMonth(e.currentTarget.value)} />
+        <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>{t('calls.download')}</Button>
+      </Group>
+    </Section>
+  )
+}
+
 /** useUsage loads usage every few seconds, and returns it with its chart, whose controls choose what is loaded. */
 const useUsage = <T extends Series>(key: string[], ask: (query: Query, signal: AbortSignal) => Promise<T>) => {
   const t = useText()
@@ -80,6 +114,7 @@ const useUsage = <T extends Series>(key: string[], ask: (query: Query, signal: A
         <Stack>
           <Bars of={data} kinds={results} />
           {data.total.model_tokens > 0 && <Bars of={data} kinds={['model_tokens']} />}
+          {data.total.models && <Models of={data.total.models} />}
           <details>
             <summary style={{ cursor: 'pointer' }}><Text span size="sm" fw={500}>{t('calls.table')}</Text></summary>
             <Rows rows={data.intervals.filter(hasAny).reverse()} rowKey={(i) => String(i.start)} columns={[
@@ -157,6 +192,7 @@ export const APIUsage = ({ name }: { name: string }) => {
           {data.more_subscribers > 0 && <Text size="sm" c="dimmed" mt="sm">{t('calls.more', { n: count(t, data.more_subscribers) })}</Text>}
         </Section>
       )}
+      <Statement api={name} />
     </>
   )
 }

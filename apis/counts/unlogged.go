@@ -1,0 +1,125 @@
+package counts
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/plans"
+)
+
+// unlogged is a copy of the usage that was only in the leader's memory. Some of it may have been logged since.
+type unlogged struct{ Batches []unloggedBatch }
+
+type unloggedBatch struct {
+	Last  map[string]uint64 // the number of each reporter's last report
+	Hours []unloggedHour
+}
+
+type unloggedHour struct {
+	Lane     int
+	Caller   string
+	Sandbox  bool
+	Hour     *state.UsageInterval
+	Refusals []*state.LatestRefusal `json:"-"` // only the leader's own queries need them
+}
+
+func (s *Service) listUnloggedHere(ctx context.Context, q *Query) (*unlogged, error) {
+	t, _, err := s.findTally(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return t.listUnlogged(q), nil
+}
+
+// listUnlogged returns what the batches hold for a query. They replace an hour or a refusal, and never change one.
+func (t *tally) listUnlogged(q *Query) *unlogged {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	out := &unlogged{}
+	for _, b := range t.batches {
+		copied := unloggedBatch{Last: maps.Clone(b.last)}
+		for i, l := range b.lanes {
+			if l == nil || i < b.logged {
+				continue
+			}
+			for _, c := range l.byAPI[API{q.Tenant, q.API}].GetChanges() {
+				if q.covers(c.GetCaller(), c.GetSandbox()) {
+					copied.Hours = append(copied.Hours, unloggedHour{i, c.GetCaller(), c.GetSandbox(), c.GetHour(), slices.Clone(c.GetRefusals())})
+				}
+			}
+		}
+		out.Batches = append(out.Batches, copied)
+	}
+	return out
+}
+
+// collector takes the usage that a query has found. Of one caller, it gets the intervals of each start in the order of their calls.
+type collector interface {
+	// addIntervals takes hours, or intervals of the query's kind. The slice is valid only during the call.
+	addIntervals(key plans.Key, intervals []state.Interval)
+	// addLatest takes the application's name and the latest refusals.
+	addLatest(key plans.Key, latest *state.RunningUsage)
+}
+
+// collect passes the stored usage and u to a collector, each call once. The state of v must be at least as new as u.
+func (u *unlogged) collect(v *state.View, q *Query, to collector) error {
+	stored, err := v.OpenUsage()
+	if err != nil {
+		return err
+	}
+	defer stored.Close()
+
+	err = stored.EachFinished(q.Tenant, q.API, q.Holder, q.By, func(key plans.Key, intervals []state.Interval) {
+		if q.covers(key.Caller, key.Sandbox) {
+			to.addIntervals(key, intervals)
+		}
+	})
+	if err != nil {
+		return err
+	}
+
+	err = stored.EachRunning(q.Tenant, q.API, q.Holder, func(key plans.Key, running *state.RunningUsage) {
+		if q.covers(key.Caller, key.Sandbox) {
+			to.addIntervals(key, []state.Interval{*running.By(q.By).Interval()})
+			to.addLatest(key, running)
+		}
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, b := range u.Batches {
+		logged, err := b.countLoggedLanes(stored)
+		if err != nil {
+			return err
+		}
+		for _, h := range b.Hours {
+			if key := (plans.Key{Tenant: q.Tenant, API: q.API, Caller: h.Caller, Sandbox: h.Sandbox}); h.Lane >= logged {
+				to.addIntervals(key, []state.Interval{*h.Hour.Interval()})
+				to.addLatest(key, &state.RunningUsage{Refusals: h.Refusals})
+			}
+		}
+	}
+	return nil
+}
+
+// countLoggedLanes returns how many of the batch's first lanes the stored usage includes.
+func (b *unloggedBatch) countLoggedLanes(stored *state.UsageReader) (int, error) {
+	lanes := state.CountLanes
+	for id, last := range b.Last {
+		reporter, err := stored.CountReporter(id)
+		if err != nil {
+			return 0, err
+		}
+		for lanes > 0 && reporter.LoggedIn(lanes-1) < last {
+			lanes--
+		}
+		if lanes == 0 {
+			break
+		}
+	}
+	return lanes, nil
+}
