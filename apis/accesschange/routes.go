@@ -21,7 +21,7 @@ type takeover struct {
 // otherHost stands for the hosts that no API has, such as the gateway's own.
 const otherHost = "other.invalid"
 
-// askAboutRoute asks about the APIs from which the written one takes requests, as match.FindRoute decides. old may be nil.
+// askAboutRoute asks about the APIs from which the written one takes requests, as match.Routes decides. old may be nil.
 func (x *comparison) askAboutRoute(old, next *state.API) error {
 	if mountOf(next, false).Backend == nil || hasSameRoute(old, next) {
 		return nil
@@ -74,7 +74,7 @@ func (x *comparison) noteTakeovers(written *state.API, before, after []match.Mou
 
 // leadsTo reports whether a proxy with these mounts gives a request for a path below the target's context to its API.
 func leadsTo(target match.Mount, mounts []match.Mount, host, below string) bool {
-	route, verdict := match.FindRoute(mounts, host, target.API.Context+cmp.Or(below, "/"))
+	route, verdict := match.NewRoutes(mounts).Find(host, target.API.Context+cmp.Or(below, "/"))
 	return verdict == match.Allowed && route.API.Name == target.API.Name
 }
 

@@ -110,7 +110,7 @@ func (x *countReporter) awaitTurn(ctx context.Context) {
 
 // findPlans reports whether any API offers a plan.
 func (x *countReporter) findPlans() bool {
-	if table := x.g.view.Load().keys.table; table != x.table {
+	if table := x.g.view.Load().keys.table; !table.HasSameAPIs(x.table) {
 		x.table, x.hasPlans = table, false
 		table.EachAPI(func(a *match.API) bool {
 			x.hasPlans = x.hasPlans || len(a.Plans.Offered) > 0

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/keyraft/keyraft/sdk/match"
@@ -25,26 +26,50 @@ type Backends struct {
 type Router struct {
 	g        *Gateway
 	backends Backends
-	latest   atomic.Pointer[mounts]
+	latest   atomic.Pointer[routing]
+	building sync.Mutex // so that the requests after a change of an API build one routing between them
 }
 
-// mounts holds the APIs of one table that have a backend. Both lists have all of them, and differ in which backend they prefer.
-type mounts struct {
+// routing holds the routes to the APIs of one table. Production and sandbox have the same APIs, and differ in which backend they prefer.
+type routing struct {
 	table               *match.Table
-	production, sandbox []match.Mount
-	names               []string
-	unknown, notAllowed []string
-	known               []match.Mount // those of production, and the APIs that list origins but have no backend here
+	tenant              string
+	production, sandbox *match.Routes
+	known               *match.Routes // those of production, and the APIs that list origins but have no backend here
+	mounts
+}
+
+// mounts lists the APIs that have a backend.
+type mounts struct {
+	forProduction, forSandbox []match.Mount
+	names                     []string
+	unknown, notAllowed       []string
 }
 
 // NewRouter returns the router of a reverse proxy. It keeps the maps and the list in backends.
 func (g *Gateway) NewRouter(backends Backends) *Router { return &Router{g: g, backends: backends} }
 
-func (r *Router) currentMounts() *mounts {
-	keys := r.g.view.Load().keys
-	if latest := r.latest.Load(); latest != nil && latest.table == keys.table {
+func (r *Router) currentRouting() *routing {
+	if latest := r.latest.Load(); r.isCurrent(latest) {
 		return latest
 	}
+
+	r.building.Lock()
+	defer r.building.Unlock()
+	if !r.isCurrent(r.latest.Load()) {
+		r.latest.Store(r.buildRouting())
+	}
+	return r.latest.Load()
+}
+
+func (r *Router) isCurrent(built *routing) bool {
+	keys := r.g.view.Load().keys
+	tenant, _ := r.g.resolveTenant(keys, "")
+	return built != nil && built.tenant == tenant && keys.table.HasSameAPIs(built.table)
+}
+
+func (r *Router) buildRouting() *routing {
+	keys := r.g.view.Load().keys
 	tenant, _ := r.g.resolveTenant(keys, "")
 	names := slices.AppendSeq(slices.Collect(maps.Keys(r.backends.Production)), maps.Keys(r.backends.Sandbox))
 	for api := range keys.table.EachAPI {
@@ -53,20 +78,26 @@ func (r *Router) currentMounts() *mounts {
 		}
 	}
 	slices.Sort(names)
-	next := &mounts{table: keys.table}
+
+	next := &routing{table: keys.table, tenant: tenant}
 	for _, name := range slices.Compact(names) {
 		next.add(name, keys.table.API(tenant, name), &r.backends)
 	}
+	next.production = match.NewRoutes(next.forProduction)
+	next.sandbox = match.NewRoutes(next.forSandbox)
 
-	next.known = slices.Clone(next.production)
+	var unserved []match.Mount
 	for api := range keys.table.EachAPI {
 		listsOrigins := api.Tenant == tenant && len(api.CORS.Origins) > 0
 		_, isServed := slices.BinarySearch(next.names, api.Name)
 		if isReachable := !api.Disabled && api.Context != ""; listsOrigins && isReachable && !isServed {
-			next.known = append(next.known, match.Mount{API: api})
+			unserved = append(unserved, match.Mount{API: api})
 		}
 	}
-	r.latest.Store(next)
+	next.known = next.production
+	if len(unserved) > 0 {
+		next.known = match.NewRoutes(slices.Concat(next.forProduction, unserved))
+	}
 	return next
 }
 
@@ -100,7 +131,9 @@ func (m *mounts) add(name string, api *match.API, backends *Backends) {
 	case sandbox.Backend == nil:
 		sandbox = production
 	}
-	m.production, m.sandbox, m.names = append(m.production, production), append(m.sandbox, sandbox), append(m.names, name)
+	m.forProduction = append(m.forProduction, production)
+	m.forSandbox = append(m.forSandbox, sandbox)
+	m.names = append(m.names, name)
 }
 
 // FindRoute returns the route for a request's host and escaped path. sandbox is true for a sandbox key. If the API has a backend
@@ -109,18 +142,18 @@ func (m *mounts) add(name string, api *match.API, backends *Backends) {
 // The error is a *Refusal. Its reason is UnknownAPI unless exactly one API fits. It is AmbiguousPath if a server
 // could take the path for that of another API.
 func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
-	current := r.currentMounts()
+	current := r.currentRouting()
 	all := current.production
 	if sandbox {
 		all = current.sandbox
 	}
-	switch route, verdict := match.FindRoute(all, host, path); verdict {
+	switch route, verdict := all.Find(host, path); verdict {
 	case match.Allowed:
 		return route, nil
 	case match.AmbiguousPath:
 		refusal := newRefusal(AmbiguousPath)
 		refusal.Message += ", and check that no other API of its backend covers it"
-		if slices.ContainsFunc(all, match.Mount.HasUnknownPath) {
+		if all.HasUnknownPath() {
 			refusal.Message = "the path could belong to another API; a --backend names an API that does not exist, so create it or correct the flag"
 		}
 		return Route{}, refusal
@@ -131,8 +164,7 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 	refusal := newRefusal(UnknownAPI)
 	refusal.Message = "the gateway has no backend for this path; check the path and its version, or give the API a backend that is " +
 		"confirmed and that --allow-backend covers"
-	isAtPath := func(m match.Mount) bool { return m.Serves(path) }
-	if slices.ContainsFunc(all, isAtPath) {
+	if all.Serves(path) {
 		refusal.Message = "the gateway has several APIs for this path, and the host does not decide between them; " +
 			"call the API at its address, or give each a context of its own"
 	}
@@ -141,16 +173,16 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 
 // FindAPI returns the API whose allowed origins apply to a request that FindRoute has refused, or nil.
 func (r *Router) FindAPI(host, path string) *match.API {
-	return match.FindAPI(r.currentMounts().known, host, path)
+	return r.currentRouting().known.FindAPI(host, path)
 }
 
 // APIs returns the sorted names of the APIs that have a backend here. Do not modify the result.
-func (r *Router) APIs() []string { return r.currentMounts().names }
+func (r *Router) APIs() []string { return r.currentRouting().names }
 
 // Unserved returns the names that Backends has although there is no such API, and those of the APIs that name a backend which
 // is not allowed. Do not modify the results.
 func (r *Router) Unserved() (unknown, notAllowed []string) {
-	current := r.currentMounts()
+	current := r.currentRouting()
 	return current.unknown, current.notAllowed
 }
 

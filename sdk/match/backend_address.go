@@ -22,7 +22,7 @@ func ParseBackend(address string) (*url.URL, error) {
 	if strings.ContainsFunc(address, func(c rune) bool { return c <= ' ' || c > '~' }) || strings.Contains(u.Host, "*") {
 		return nil, errors.New("not a plain URL; write it in ASCII, without spaces and wildcards")
 	}
-	if !avoids(cmp.Or(u.EscapedPath(), "/"), nil) {
+	if len(readingsOf(cmp.Or(u.EscapedPath(), "/"))) == 0 {
 		return nil, errors.New("not a plain URL; write its path without dot segments")
 	}
 	return u, nil

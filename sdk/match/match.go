@@ -364,5 +364,10 @@ func tenantHasManager(a *API, m *Manager) bool {
 	return m.Global || a.Tenant == m.Tenant
 }
 
+// HasSameAPIs reports whether no API has changed between two tables, of which one derives from the other. other may be nil.
+func (t *Table) HasSameAPIs(other *Table) bool {
+	return other != nil && t.apis.parts == other.apis.parts
+}
+
 // EachAPI calls fn for each API in unspecified order, until fn returns false.
 func (t *Table) EachAPI(fn func(*API) bool) { t.apis.each(fn) }

@@ -2,7 +2,6 @@ package match
 
 import (
 	"cmp"
-	"iter"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -21,21 +20,7 @@ type Mount struct {
 	IsSandbox bool
 }
 
-// withStandbys yields the mounts, and one for each standby.
-func withStandbys(mounts []Mount) iter.Seq[Mount] {
-	return func(yield func(Mount) bool) {
-		for _, m := range mounts {
-			if !yield(m) || m.Standby != nil && !yield(Mount{API: m.API, Backend: m.Standby}) {
-				return
-			}
-		}
-	}
-}
-
 func (m Mount) context() string { return strings.TrimSuffix(m.API.Context, "/") }
-
-// Serves reports whether an escaped path lies within the context of the API.
-func (m Mount) Serves(path string) bool { return m.API != nil && IsBelow(path, m.context()) }
 
 // HasUnknownPath reports whether neither an API nor the backend says which of the server's paths are the mount's.
 func (m Mount) HasUnknownPath() bool { return m.API == nil && m.Backend.Path == "" }
@@ -60,84 +45,6 @@ type Route struct {
 	BackendPath string // Path with the backend's path in place of the context
 }
 
-// FindRoute selects the mount for a request's host and escaped path (ADR 38). The longest context wins, and an API without one is at
-// the root. Among equal contexts, the API with that host wins, else the one without an address, else one that is alone there.
-//
-// The verdict is UnknownOperation unless exactly one API fits. It is AmbiguousPath if a server could read the
-// path as that of another API, before or after the context is replaced.
-func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
-	route, found := pickMount(mounts, host, path)
-	if !found {
-		return Route{}, UnknownOperation
-	}
-	context, base := route.context(), route.base()
-	rest := path[len(context):]
-	route.Path = path
-	route.BackendPath = base + rest
-	if rest == "" {
-		route.BackendPath = cmp.Or(route.Backend.EscapedPath(), context)
-	}
-	var contexts, bases []string
-	for other := range withStandbys(mounts) {
-		if other.API == route.API && other.base() == base {
-			continue
-		}
-		if other.API != nil && isDeeper(other.context(), context) {
-			contexts = append(contexts, other.context())
-		}
-		if !isSameServer(other.Backend, route.Backend) {
-			continue
-		}
-		if other.HasUnknownPath() && len(rest) > len("/") { // it could lie anywhere below base
-			return Route{}, AmbiguousPath
-		}
-		if isDeeper(other.base(), base) {
-			bases = append(bases, other.base())
-		}
-	}
-	if !avoids(path, contexts) || !avoids(route.BackendPath, bases) {
-		return Route{}, AmbiguousPath
-	}
-	return route, Allowed
-}
-
-// FindAPI returns the API that FindRoute selects, even if it then refuses the path, or nil. The mounts need no backends.
-func FindAPI(mounts []Mount, host, path string) *API {
-	route, _ := pickMount(mounts, host, path)
-	return route.API
-}
-
-func pickMount(mounts []Mount, host, path string) (route Route, found bool) {
-	var best *Mount
-	for i := range mounts {
-		mount := &mounts[i]
-		switch {
-		case !mount.Serves(path):
-		case best == nil || len(mount.context()) > len(best.context()):
-			best = mount
-			found = true
-		case len(mount.context()) == len(best.context()):
-			order := mount.API.rankAt(host) - best.API.rankAt(host)
-			if order > 0 {
-				best = mount
-			}
-			if order >= 0 {
-				found = order > 0
-			}
-		}
-	}
-	if !found {
-		return Route{}, false
-	}
-
-	route.Mount = *best
-	if best.API.MCP != nil && len(best.API.Audience) > 0 {
-		address, _ := best.API.ChooseAddress(host)
-		route.Origin, _ = oauth.SplitAddress(address)
-	}
-	return route, true
-}
-
 // The claims of an API to a request, among those with its context, from the weakest.
 const (
 	disabledElsewhere = iota
@@ -149,11 +56,19 @@ const (
 	onHost
 )
 
+// addresses returns the URLs at which clients call the API. The first is empty if it has no address.
+func (a *API) addresses() []string {
+	if a.MCP == nil {
+		return []string{a.Address}
+	}
+	return append([]string{a.Address}, a.Audience...)
+}
+
 // rankAt returns the API's claim to a request for a host. A disabled API keeps its host, unless an enabled one has that too.
 func (a *API) rankAt(host string) int {
 	host = oauth.NormalizeHost(host)
 	rank := anywhere
-	consider := func(address string) {
+	for _, address := range a.addresses() {
 		switch own := oauth.HostOf(address); {
 		case own == "":
 		case own == host:
@@ -162,13 +77,6 @@ func (a *API) rankAt(host string) int {
 			rank = max(rank, onHostName)
 		case rank == anywhere:
 			rank = elsewhere
-		}
-	}
-
-	consider(a.Address)
-	if a.MCP != nil {
-		for _, address := range a.Audience {
-			consider(address)
 		}
 	}
 
@@ -181,32 +89,6 @@ func (a *API) rankAt(host string) int {
 		return disabledAnywhere
 	}
 	return disabledOnHost
-}
-
-func isDeeper(path, other string) bool { return strings.Count(path, "/") > strings.Count(other, "/") }
-
-// avoids reports whether no reading of a path has a dot segment, or lies below one of the others. It overwrites these.
-func avoids(path string, others []string) bool {
-	plain, isClean := cleanPath(path)
-	readings := []string{plain}
-	if !isClean {
-		readings = listReadings(path)
-	}
-	if len(others) == 0 {
-		return len(readings) > 0
-	}
-
-	for i, other := range others {
-		others[i] = foldCase(decodeAll(other))
-	}
-	for _, reading := range readings {
-		folded := foldCase(reading) // once, since the caller chooses its length
-		isAbove := func(other string) bool { return IsBelow(folded, other) }
-		if slices.ContainsFunc(others, isAbove) {
-			return false
-		}
-	}
-	return len(readings) > 0
 }
 
 // PublicLocation converts a URL in the backend's response, such as a Location, to a reference that leads through the proxy.
@@ -311,14 +193,30 @@ func SentPath(called *url.URL) string {
 
 // isSameServer compares hosts and ports. It ignores the schemes, which servers take from X-Forwarded-Proto.
 func isSameServer(a, b *url.URL) bool {
-	hasDefaultPort := func(u *url.URL) bool { return u.Port() == "" || u.Port() == defaultPorts[u.Scheme] }
-	samePort := a.Port() == b.Port() || hasDefaultPort(a) && hasDefaultPort(b)
-	return a.Host == b.Host || samePort && machineOf(a) == machineOf(b)
+	names := serverNames(a)
+	for _, name := range serverNames(b) {
+		if name == names[0] || name == names[1] {
+			return true
+		}
+	}
+	return false
+}
+
+// serverName is a machine and a port. The port is empty for the default of a scheme.
+type serverName struct{ machine, port string }
+
+// serverNames returns the two names of a URL's server. They differ only if the URL spells out its scheme's default port.
+func serverNames(u *url.URL) [2]serverName {
+	name := serverName{machineOf(u), u.Port()}
+	if name.port == defaultPorts[u.Scheme] {
+		return [2]serverName{name, {machine: name.machine}}
+	}
+	return [2]serverName{name, name}
 }
 
 func machineOf(u *url.URL) string {
 	host := u.Hostname()
-	// This runs for each API of each request, and a failed ParseAddr allocates.
+	// This runs for each request, and a failed ParseAddr allocates.
 	if strings.HasPrefix(host, "127.") || host == "0.0.0.0" || strings.Contains(host, ":") {
 		if address, err := netip.ParseAddr(host); err == nil && (address.IsLoopback() || address.IsUnspecified()) {
 			return "localhost"

@@ -37,7 +37,7 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 		"root.example /a": "ambiguous_path", "root.example /deleted": "ambiguous_path", "root.example /adm%C4%B1n": "ambiguous_path",
 	} {
 		host, target, _ := strings.Cut(request, " ")
-		route, verdict := FindRoute(mounts, host, target)
+		route, verdict := NewRoutes(mounts).Find(host, target)
 		got := string(verdict)
 		if verdict == Allowed {
 			got = route.API.Name + " " + route.BackendPath
@@ -50,7 +50,7 @@ func TestTheWiderOfTwoBackendsIsRefusedThePathsOfTheNarrower(t *testing.T) {
 	t.Parallel()
 	mounts := []Mount{newMount("bank", "/bank", "http://backend/v2"), newMount("accounts", "/v2/accounts", "http://backend")}
 	for target, want := range map[string]Verdict{"/v2/accounts/7": Allowed, "/bank/7": Allowed, "/bank/Accounts/7": AmbiguousPath} {
-		_, verdict := FindRoute(mounts, "", target)
+		_, verdict := NewRoutes(mounts).Find("", target)
 		assert.Equal(t, want, verdict, target)
 	}
 }
@@ -86,7 +86,7 @@ func TestWhichAPIOfOneContextGetsAHost(t *testing.T) {
 		}
 
 		got := ""
-		if route, verdict := FindRoute(mounts, c.host, "/v1/7"); verdict == Allowed {
+		if route, verdict := NewRoutes(mounts).Find(c.host, "/v1/7"); verdict == Allowed {
 			got = route.API.Name
 		}
 		assert.Equal(t, c.want, got, "%s at the host %s", c.apis, c.host)
@@ -133,7 +133,7 @@ func FuzzRoute(f *testing.F) {
 		if err != nil {
 			return
 		}
-		route, verdict := FindRoute(mounts, host, SentPath(received))
+		route, verdict := NewRoutes(mounts).Find(host, SentPath(received))
 		if verdict != Allowed {
 			return
 		}
@@ -203,7 +203,7 @@ func TestAMissingAPIKeepsItsPossiblePathsClosed(t *testing.T) {
 		newMount("shop", "/shop", "http://a"), newMount("wiki", "/wiki", "http://b"), {Backend: &url.URL{Scheme: "http", Host: "a"}},
 	}
 	for target, want := range map[string]Verdict{"/shop/admin": AmbiguousPath, "/shop": Allowed, "/wiki/admin": Allowed} {
-		_, got := FindRoute(mounts, "", target)
+		_, got := NewRoutes(mounts).Find("", target)
 		assert.Equal(t, want, got, target)
 	}
 }
@@ -212,7 +212,7 @@ func TestAnAPIWithoutAContextIsAtTheRoot(t *testing.T) {
 	t.Parallel()
 	mounts := []Mount{newMount("bare", "", "http://a"), newMount("shop", "/shop", "http://b")}
 	for target, want := range map[string]string{"/pay/1": "bare", "/shop/1": "shop"} {
-		route, verdict := FindRoute(mounts, "", target)
+		route, verdict := NewRoutes(mounts).Find("", target)
 		require.Equal(t, Allowed, verdict, target)
 		assert.Equal(t, want, route.API.Name, target)
 	}
@@ -243,7 +243,7 @@ func TestALocationGetsTheContextOnce(t *testing.T) {
 		{"/shop/v2", "http://b/v2", "/shop", "/shop/v2/items/", "/shop/v2/items/"},
 		{"/", "http://b/v2", "", "/v2/items/", "/items/"},
 	} {
-		route, verdict := FindRoute([]Mount{newMount("shop", c.context, c.backend)}, "", path.Join(c.context, "items"))
+		route, verdict := NewRoutes([]Mount{newMount("shop", c.context, c.backend)}).Find("", path.Join(c.context, "items"))
 		require.Equal(t, Allowed, verdict)
 		assert.Equal(t, c.prefix, route.Prefix(), "%+v", c)
 		assert.Equal(t, c.want, route.PublicLocation(c.location, "api.example"), "%+v", c)

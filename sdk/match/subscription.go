@@ -154,12 +154,16 @@ func callerOfKey(application, scope string, isSandbox bool) Caller {
 	return Caller{Application: application, Scope: scope, IsSandbox: isSandbox, holders: [4]string{holder}}
 }
 
+// Holders returns the clients and applications that decide about the caller, in the form in which subscriptions and subscribers name them.
+func (c *Caller) Holders() []string {
+	all := slices.Concat(c.holders[:], strings.Split(c.behind, "\x00"))
+	return slices.DeleteFunc(all, func(holder string) bool { return holder == "" })
+}
+
 // SubscriptionNames returns the names of the subscriptions to an API that CheckSubscription would look for.
 func (c *Caller) SubscriptionNames(api string) (names []string) {
-	for _, holder := range slices.Concat(c.holders[:], strings.Split(c.behind, "\x00")) {
-		if holder != "" {
-			names = append(names, subscription.Name(api, holder))
-		}
+	for _, holder := range c.Holders() {
+		names = append(names, subscription.Name(api, holder))
 	}
 	return names
 }
