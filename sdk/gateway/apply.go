@@ -56,7 +56,7 @@ func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err err
 		g.unsaved.add(d, v.keys.at)
 	}
 	*since = next.head
-	g.publishView(next)
+	g.publishView(next, d.Items...)
 	return true, nil
 }
 
@@ -371,7 +371,7 @@ func (g *Gateway) fetchForeign(ctx context.Context, m *match.Manager, kid string
 		return errBehind
 	}
 	if next.keys, err = next.keys.withRegistry(changed, g.cfg.Logger); err == nil {
-		g.publishView(next)
+		g.publishView(next, d.Items...)
 	}
 	return err
 }

@@ -12,3 +12,6 @@ func (g *Gateway) Sweep() { g.sweepExpired() }
 
 // AssumeRecorded lets a test see what a copy of a cache file holds, without any contact with a node.
 func (g *Gateway) AssumeRecorded() { g.setAdmission(admitted) }
+
+// Skew returns the allowance for clocks that differ.
+func (g *Gateway) Skew() time.Duration { return g.cfg.Skew }

@@ -135,6 +135,7 @@ func New(cfg Config) (*Gateway, error) {
 	}
 	g.counts.init()
 	g.flights.init()
+	g.streams.init()
 	g.ledger.init()
 	g.keyUsage.wake = make(chan struct{}, 1)
 	g.hasRefused = make(chan struct{}, 1)
@@ -142,14 +143,17 @@ func New(cfg Config) (*Gateway, error) {
 }
 
 // publishView makes the gateway validate tokens against `next` from now on. The caller must hold g.mu and
-// must already have stored all revocations up to next's position in the event log.
-func (g *Gateway) publishView(next view) {
+// must already have stored all revocations up to next's position in the event log. events are those that have led to next, unless
+// it comes from a snapshot.
+func (g *Gateway) publishView(next view, events ...wire.Event) {
 	old := g.view.Load()
 	next.gen, next.managersGen = old.gen+1, old.managersGen
 	if next.keys != old.keys && !maps.Equal(next.keys.verifiers, old.keys.verifiers) {
 		next.managersGen = next.gen
 	}
-	g.view.Store(&next)
+
+	concernsAll := next.managersGen == next.gen || next.set != old.set || next.keys.only != old.keys.only
+	g.replaceView(&next, events, concernsAll)
 }
 
 // clusterID returns the ID of the only cluster that the gateway trusts, or "" if it is not known yet.

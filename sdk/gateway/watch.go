@@ -2,16 +2,12 @@ package gateway
 
 import (
 	"context"
-	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 )
-
-// recheckPause is how often a watched request is checked for what no event announces, such as its expiry.
-const recheckPause = 500 * time.Millisecond
 
 // Recheck reports whether the token or API key of a request still allows it. It returns nil or a *Refusal, and
 // is not counted as a decision in the metrics.
@@ -54,7 +50,7 @@ func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (re
 	}
 	s := &stream{g: g, request: r, scope: r.identityOf(e).Scope, keyType: e.identity.KeyType, stop: stop, ended: make(chan struct{})}
 	s.entry.Store(e)
-	g.streams.add(s)
+	g.addStream(s)
 	if refusal := s.checkLocally(); refusal != nil { // an event may have arrived before the stream was listed
 		go s.end(refusal)
 	}
@@ -71,21 +67,11 @@ type stream struct {
 	stop    func(*Refusal)
 	isEnded atomic.Bool   // stop or release has been called
 	ended   chan struct{} // closed when that call has returned
-}
 
-// streams lists the requests under Watch, each with the timer of its next check.
-type streams struct {
-	mu   sync.Mutex
-	open map[*stream]*time.Timer
-}
-
-func (l *streams) add(s *stream) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.open == nil {
-		l.open = make(map[*stream]*time.Timer)
-	}
-	l.open[s] = time.AfterFunc(recheckPause, s.checkAgain)
+	// streams.mu guards these.
+	isChecking bool     // review runs
+	concerns   []digest // under which streams.byConcern lists it
+	due        int64    // from this Unix time it needs a check although nothing has happened; 0 before its first review
 }
 
 func (s *stream) release() {
@@ -96,27 +82,48 @@ func (s *stream) release() {
 
 func (s *stream) remove() {
 	close(s.ended)
-	l := &s.g.streams
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open[s].Stop()
-	delete(l.open, s)
+	s.g.streams.remove(s)
 }
 
-// checkAgain is the regular check. It introspects an opaque token when the cached result has expired.
-func (s *stream) checkAgain() {
-	e, refusal := s.check(s.request)
+// review checks the stream, and lets it rest if nothing has changed meanwhile. A stream that is due may need an introspection.
+func (s *stream) review(isDue bool) {
+	r := s.request
+	if !isDue {
+		r.held = s.entry.Load()
+	}
+
+	v := s.g.view.Load()
+	e, refusal := s.check(r)
 	if refusal != nil {
 		s.end(refusal)
 		return
 	}
+
 	s.entry.Store(e)
-	l := &s.g.streams
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if timer := l.open[s]; timer != nil {
-		timer.Reset(recheckPause)
+	s.g.restStream(s, v, s.listConcerns(e), s.findDue(e, v))
+}
+
+// findDue returns the Unix time at which a stream that has just passed with e in v may fail without any event.
+func (s *stream) findDue(e *entry, v *view) int64 {
+	due := int64(math.MaxInt64)
+	consider := func(at int64) {
+		if at != 0 {
+			due = min(due, at)
+		}
 	}
+
+	if e.claims.Expires != 0 {
+		consider(e.claims.Expires + s.g.skew)
+	} else {
+		consider(e.identity.Expires) // of an API key, which gets no allowance
+	}
+	consider(e.until)
+
+	tenant, _ := s.g.resolveTenant(v.keys, s.request.Tenant)
+	if api := v.keys.table.API(tenant, s.request.API); api != nil {
+		consider(api.Deprecation.Sunset)
+	}
+	return due
 }
 
 // checkLocally checks the stream against the current view. It asks a node only if the token's key manager
@@ -160,20 +167,20 @@ func (s *stream) end(refusal *Refusal) {
 // stopRefusedStreams ends the streams that the gateway now refuses. The result is closed when all of them
 // have stopped.
 func (g *Gateway) stopRefusedStreams() <-chan struct{} {
-	g.streams.mu.Lock()
-	open := slices.Collect(maps.Keys(g.streams.open))
-	g.streams.mu.Unlock()
 	stopped := make(chan struct{})
-	if len(open) == 0 {
+	if g.streams.isEmpty() {
 		close(stopped)
 		return stopped
 	}
+
 	go func() {
 		defer close(stopped)
 		var stopping sync.WaitGroup
 		defer stopping.Wait()
+
+		awake := g.streams.listAwake(g.isOutdated())
 		verifiers := g.view.Load().keys.verifiers
-		for _, s := range open {
+		for _, s := range awake {
 			if p := s.entry.Load().claims.verifier; p != nil && verifiers[p.manager] != p {
 				stopping.Go(func() { // the check may have to wait for a node
 					if refusal := s.checkLocally(); refusal != nil {
@@ -187,3 +194,6 @@ func (g *Gateway) stopRefusedStreams() <-chan struct{} {
 	}()
 	return stopped
 }
+
+// isOutdated reports whether the age of the gateway's data may refuse any request.
+func (g *Gateway) isOutdated() bool { return g.checkFreshness(g.cfg.Clock.Now(), false) != "" }
