@@ -138,7 +138,8 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 		return o, 1
 	}
 	switch row {
-	case "delta_100_gateways", "idle_cluster", "failover_writes", loneRefreshRow, gatewayStartRow, besideRS256Row:
+	case "delta_100_gateways", "idle_cluster", "failover_writes", loneRefreshRow, gatewayStartRow, besideRS256Row,
+		newSubscriptionRow, idleJWTStreamsRow, idleKeyStreamsRow, revocationBesideStreamsRow:
 		// Too little happens in a turn.
 		return o, 1
 	case rs256Row, "code_login", "refresh_rotate", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader":

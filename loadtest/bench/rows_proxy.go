@@ -82,17 +82,29 @@ func (s *testbed) proxyGateway(ctx context.Context, node *runningServer) (*runni
 
 // startProxyGateway starts a gateway with further flags in front of a new backend.
 func (s *testbed) startProxyGateway(ctx context.Context, name string, node *runningServer, flags ...string) (*runningServer, error) {
-	credential := filepath.Join(s.dir, "gateway.cred")
+	backends := fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s,pages=%[1]s", s.startBackend(serveBackend))
+	return s.startGatewayBefore(ctx, name, node, backends, flags...)
+}
+
+// startBackend returns the URL of a new backend.
+func (s *testbed) startBackend(serve http.HandlerFunc) string {
+	backend := httptest.NewServer(serve)
+	s.cleanups = append(s.cleanups, backend.Close)
+	return backend.URL
+}
+
+// startGatewayBefore starts a gateway with a value for --backend and further flags. Its URL is that of the reverse proxy.
+func (s *testbed) startGatewayBefore(
+	ctx context.Context, name string, node *runningServer, backends string, flags ...string,
+) (*runningServer, error) {
+	credential := filepath.Join(s.dir, name+".cred")
 	if err := os.WriteFile(credential, []byte(node.ready.GatewayCredential), 0o600); err != nil {
 		return nil, err
 	}
-	backend := httptest.NewServer(http.HandlerFunc(serveBackend))
-	s.cleanups = append(s.cleanups, backend.Close)
 
 	args := []string{
 		"gateway", "--nodes", node.ready.URL, "--credential-file", credential, "--log-level", "warn",
-		"--listen", "127.0.0.1:0", "--proxy-listen", "127.0.0.1:0",
-		s.backendFlag(ctx), fmt.Sprintf("orders=%s,tools=%[1]s,signed=%[1]s,metered=%[1]s,pages=%[1]s", backend.URL),
+		"--listen", "127.0.0.1:0", "--proxy-listen", "127.0.0.1:0", s.backendFlag(ctx), backends,
 	}
 	v, err := s.start(ctx, name, s.o.bin, append(args, flags...)...)
 	if err != nil {

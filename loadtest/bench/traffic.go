@@ -23,7 +23,7 @@ const es256Row = "jwt_client_credentials_es256"
 // trafficSetups returns the benchmarks of the requests that production sends besides those of one client with
 // a secret. They use only the public API, so they also run with the base build.
 func (s *testbed) trafficSetups() []rowSetup {
-	return slices.Concat(s.tokenSetups(), s.proxySetups(), s.listSetups(), s.actSetups())
+	return slices.Concat(s.tokenSetups(), s.proxySetups(), s.holdingSetups(), s.listSetups(), s.actSetups())
 }
 
 func trafficMetrics() (out []metricSpec) {
