@@ -99,6 +99,7 @@ func TestEachEventEndsARestingStreamBeforeItIsConfirmed(t *testing.T) {
 	deleteAPI := tell(wire.KindAPI, "orders", nil)
 	blocked := match.Subscription{Access: subscription.Blocked}
 	client := subscription.OfClient(0, "orders")
+	blockAtOpenAPI := tell(wire.KindSubscription, subscription.Name("open", client), blocked)
 	jwt, key := (*streamBed).withJWT, (*streamBed).withKey
 
 	for name, c := range map[string]struct {
@@ -117,7 +118,7 @@ func TestEachEventEndsARestingStreamBeforeItIsConfirmed(t *testing.T) {
 		"its key's application unsubscribes":   {key, unsubscribe},
 		"its key is revoked":                   {key, func(b *streamBed) uint64 { return b.revoke("apikey", b.keyID) }},
 		"its key is suspended":                 {key, func(b *streamBed) uint64 { return b.putKey(func(k *match.APIKey) { k.Suspended = true }) }},
-		"it has no client, and one is blocked": {(*streamBed).withoutClient, tell(wire.KindSubscription, subscription.Name("open", client), blocked)},
+		"it has no client, and one is blocked": {(*streamBed).withoutClient, blockAtOpenAPI},
 		"it is public, and its API is deleted": {(*streamBed).withoutCredential, deleteAPI},
 	} {
 		t.Run(name, func(t *testing.T) {
