@@ -219,5 +219,6 @@ func (s *testbed) rowSetups() []rowSetup {
 		s.tlsSetups(),
 		s.overloadSetups(),
 		s.planSetups(),
+		s.usageSetups(),
 	)
 }

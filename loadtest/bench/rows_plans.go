@@ -43,7 +43,8 @@ func planMetrics() []metricSpec {
 	const plain = "proxy_small_answer"
 	return append(all,
 		costMetric("plan_proxy_cpu", "µs CPU", "without a plan", 1/1.05, cpuMetric(proxyPlanRow), cpuMetric(plain), proxyPlanRow, plain),
-		costMetric("plan_log_entries", "in 10 s", "1", 1, rowMetric(subscribersRow, "entries"), constantMetric(1), subscribersRow),
+		// More commands than lanes would mean that a subscriber is logged several times.
+		costMetric("plan_log_entries", "in 10 s", "64", 1, rowMetric(subscribersRow, "entries"), constantMetric(64), subscribersRow),
 		// Any meter is below the floor.
 		costMetric("plan_idle_meters", "meters", "none", 1, rowMetric(subscribersRow, "idle_meters"), constantMetric(0.5), subscribersRow))
 }
