@@ -62,7 +62,7 @@ func TestPlanLimitsModelsAndTheirTokensAMinute(t *testing.T) {
 	root.line(2, "plan update chat --model-token-rate 5/s").says("is no limit")
 	root.line(1, "plan update chat --model gpt-*").says("exactly as callers send it")
 	assert.NotContains(t, root.object("plan update chat --model-token-rate none"), "model_token_rate")
-	assert.NotContains(t, root.object("plan update chat --model="), "models")
+	assert.NotContains(t, root.object("plan update chat --replace-model="), "models")
 }
 
 func TestUsageShowsModelTokensOnlyIfThereAreAny(t *testing.T) {
