@@ -106,18 +106,20 @@ func TestEachEventEndsARestingStreamBeforeItIsConfirmed(t *testing.T) {
 		request func(*streamBed) gateway.Request
 		event   func(*streamBed) uint64
 	}{
-		"its client is revoked":                {jwt, revoke("client", "orders")},
-		"its user is revoked":                  {jwt, revoke("subject", "alice")},
-		"its grant is revoked":                 {jwt, revoke("grant", "g1")},
-		"its application unsubscribes":         {jwt, unsubscribe},
-		"its client is blocked":                {jwt, tell(wire.KindSubscription, subscription.Name("orders", client), blocked)},
-		"its client leaves the application":    {jwt, tell(wire.KindSubscriber, client, match.Subscriber{})},
-		"its API is deleted":                   {jwt, deleteAPI},
-		"its key manager is disabled":          {jwt, tell(wire.KindManager, match.Resident, wire.Manager{})},
-		"its key's application is revoked":     {key, revoke("application", "shop")},
-		"its key's application unsubscribes":   {key, unsubscribe},
-		"its key is revoked":                   {key, func(b *streamBed) uint64 { return b.revoke("apikey", b.keyID) }},
-		"its key is suspended":                 {key, func(b *streamBed) uint64 { return b.putKey(func(k *match.APIKey) { k.Suspended = true }) }},
+		"its client is revoked":              {jwt, revoke("client", "orders")},
+		"its user is revoked":                {jwt, revoke("subject", "alice")},
+		"its grant is revoked":               {jwt, revoke("grant", "g1")},
+		"its application unsubscribes":       {jwt, unsubscribe},
+		"its client is blocked":              {jwt, tell(wire.KindSubscription, subscription.Name("orders", client), blocked)},
+		"its client leaves the application":  {jwt, tell(wire.KindSubscriber, client, match.Subscriber{})},
+		"its API is deleted":                 {jwt, deleteAPI},
+		"its key manager is disabled":        {jwt, tell(wire.KindManager, match.Resident, wire.Manager{})},
+		"its key's application is revoked":   {key, revoke("application", "shop")},
+		"its key's application unsubscribes": {key, unsubscribe},
+		"its key is revoked":                 {key, func(b *streamBed) uint64 { return b.revoke("apikey", b.keyID) }},
+		"its key is suspended": {key, func(b *streamBed) uint64 {
+			return b.putKey(func(k *match.APIKey) { k.Suspended = true })
+		}},
 		"it has no client, and one is blocked": {(*streamBed).withoutClient, blockAtOpenAPI},
 		"it is public, and its API is deleted": {(*streamBed).withoutCredential, deleteAPI},
 	} {
