@@ -12711,6 +12711,7 @@ components:
               rate: {$ref: '#/components/schemas/PlanRate'}
               quota: {$ref: '#/components/schemas/PlanAmount'}
               model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+              per_user: {type: boolean, description: 'Each user of a subscriber has the limits to herself. Tokens without a user share one count'}
               model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
               models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
         api_keys: {type: boolean, description: Whether the API accepts API keys}
@@ -14188,6 +14189,7 @@ components:
         rate: {$ref: '#/components/schemas/PlanRate'}
         quota: {$ref: '#/components/schemas/PlanAmount'}
         model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+        per_user: {type: boolean, description: 'Each user of a subscriber has the limits to herself. Tokens without a user share one count'}
         model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
         models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -14200,6 +14202,7 @@ components:
         rate: {$ref: '#/components/schemas/PlanRate'}
         quota: {$ref: '#/components/schemas/PlanAmount'}
         model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+        per_user: {type: boolean, description: 'Each user of a subscriber has the limits to herself. Tokens without a user share one count'}
         model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
         models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
         created_at: {type: integer, format: int64}
@@ -14218,6 +14221,7 @@ components:
         rate: {$ref: '#/components/schemas/PlanRate'}
         quota: {$ref: '#/components/schemas/PlanAmount'}
         model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+        per_user: {type: boolean, description: 'Each user of a subscriber has the limits to herself. Tokens without a user share one count'}
         model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
         models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
     ModelUsage:
@@ -14256,8 +14260,9 @@ components:
     UsageLimit:
       type: object
       description: What is left of a quota or a budget for one key type.
-      required: [key_type, kind, limit, per, used, remaining, resets_at]
+      required: [key_type, kind, limit, per, used, remaining, resets_at, count_of]
       properties:
+        count_of: {type: string, enum: [subscription, owner], description: "`owner` if no approver has decided, so that her other applications share the count. Under a plan for each user, it is the count of the tokens without a user"}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
         kind: {type: string, enum: [quota, model_tokens]}
         limit: {type: integer, format: int64}
@@ -14319,7 +14324,7 @@ components:
       properties:
         tenant: {type: string}
         api: {type: string}
-        caller: {type: string, maxLength: 800, description: 'The holder of a subscription, `user/` and a hash, or absent for all others'}
+        caller: {type: string, maxLength: 800, description: 'The holder of a subscription, `owner/` and an owner, `user/` and a hash, or absent for all others'}
         sandbox: {type: boolean}
         hour: {type: integer, format: int64, description: 'Its start, in Unix seconds'}
         figures:
@@ -14346,6 +14351,7 @@ components:
         returned: {type: integer, format: int64, description: Calls that have failed and go back to the quota}
         model_tokens: {type: integer, format: int64}
         first_age_us: {type: integer, format: int64, description: 'Of the first of the calls, when the items were collected'}
+        holder: {type: string, maxLength: 800, description: "In the count of an owner or of a subscriber's user: the subscriber that has last called, whose own count has the usage"}
     GatewayCountReport:
       type: object
       required: [reporter]
@@ -14356,14 +14362,30 @@ components:
         age_ms: {type: integer, format: int64, description: Since the items were collected}
         cursor: {type: string, description: Of the last answer}
         items: {type: array, items: {$ref: '#/components/schemas/GatewayCount'}, description: At most 60 KiB}
+        flush: {type: boolean, description: The leader logs the counts before it answers. It is for a gateway that stops}
+        questions:
+          type: array
+          description: Counts whose totals the gateway lacks, in a request without a number. At most 60 KiB
+          items:
+            type: object
+            required: [tenant, api, caller, plan, round]
+            properties:
+              tenant: {type: string}
+              api: {type: string}
+              caller: {type: string, maxLength: 800}
+              sandbox: {type: boolean}
+              plan: {type: string}
+              round: {type: integer, format: int64}
     GatewayTotal:
       type: object
       required: [tenant, api, round, used]
       properties:
         tenant: {type: string}
         api: {type: string}
-        caller: {type: string, maxLength: 800, description: 'The holder of a subscription, `user/` and a hash, or absent for all others'}
+        caller: {type: string, maxLength: 800, description: 'The holder of a subscription, `owner/` and an owner, `user/` and a hash, or absent for all others'}
         sandbox: {type: boolean}
+        plan: {type: string, description: Under which it has last called}
+        refuses: {type: boolean, description: A gateway should keep it even if it has not seen the caller}
         round: {type: integer, format: int64}
         used:
           type: object
@@ -14383,9 +14405,9 @@ components:
         logged: {type: integer, format: int64, description: It can forget its reports up to this one}
         gateways: {type: integer, description: 'How many share its tenants, with itself'}
         partial: {type: boolean, description: "The leader is new, and may still lack other gateways' reports"}
-        items: {type: array, items: {$ref: '#/components/schemas/GatewayTotal'}, description: "The report's counts that have a plan, and those that were used up after its cursor"}
+        items: {type: array, items: {$ref: '#/components/schemas/GatewayTotal'}, description: "The report's counts that have a plan, and those that were used up after its cursor, or have changed since and are in use at several gateways"}
         cursor: {type: string}
-        more: {type: boolean, description: Further used-up counts follow the cursor}
+        more: {type: boolean, description: Further counts follow the cursor}
     SubscriptionList:
       type: object
       required: [items]

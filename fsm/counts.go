@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -15,7 +16,8 @@ import (
 // reporterTTL is for how many hours the last logged report of a gateway process is remembered. A gateway repeats none after one hour.
 const reporterTTL = 24
 
-// resetCount starts a new round for the counts of an active subscription.
+// resetCount starts a new round for the counts of an active subscription. If its limits are those of its owner, that holds for her
+// count too, and for her other applications that share it.
 func (s step) resetCount(c *command.ResetCount) (command.Result, error) {
 	if !fitsKey(c.GetTenant(), c.GetApi(), c.GetHolder()) {
 		return reject(command.Invalid)
@@ -25,20 +27,70 @@ func (s step) resetCount(c *command.ResetCount) (command.Result, error) {
 	if err := errors.Join(errAPI, errOld); err != nil || !old.IsActive() {
 		return command.Result{Reject: command.NotFound}, err
 	}
-	next := cloneOf(old)
-	next.ResetAt = max(s.now, state.CountRound(api, old)+1)
-	s.PutSubscription(old, next)
-	for _, isSandbox := range [...]bool{false, true} {
-		key := plans.Key{Tenant: c.GetTenant(), API: c.GetApi(), Caller: c.GetHolder(), Sandbox: isSandbox}
-		count, err := s.CountOf(key)
+
+	round := max(s.now, state.CountRound(api, old)+1)
+	callers, err := s.listSharingCallers(api, old)
+	if err != nil {
+		return command.Result{}, err
+	}
+
+	var result command.Result
+	for _, caller := range callers {
+		if err := s.beginRound(api, caller, round); err != nil {
+			return command.Result{}, err
+		}
+
+		found, err := s.Subscription(c.GetTenant(), c.GetApi(), caller)
 		if err != nil {
 			return command.Result{}, err
 		}
-		count.SetUsed(plans.Used{})
-		count.Round, count.QuotaNotice, count.BudgetNotice = next.GetResetAt(), nil, nil
+		if found.IsActive() {
+			next := cloneOf(found)
+			next.ResetAt = max(round, found.GetResetAt())
+			s.PutSubscription(found, next)
+			result.Seq = s.emitChanged(c.GetTenant(), state.KindSubscription, next.Name())
+		}
+	}
+	return result, nil
+}
+
+// listSharingCallers returns the holder of a subscription, and the others that share its limits: its owner and her applications.
+func (s step) listSharingCallers(api *state.API, shared *state.Subscription) ([]string, error) {
+	row, err := s.Subscriber(api.GetTenant(), shared.GetHolder())
+	if err != nil || row.GetOwner() == "" || shared.HasOwnCount() {
+		return []string{shared.GetHolder()}, err
+	}
+
+	ids, err := s.ApplicationsHeldBy(api.GetTenant(), state.HeldByOwner(row.GetOwner()), math.MaxInt)
+	if err != nil {
+		return nil, err
+	}
+	callers := []string{plans.OwnerPrefix + row.GetOwner()}
+	for _, id := range ids {
+		holder := subscription.OfApplication("", id)
+		found, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
+		if err != nil {
+			return nil, err
+		}
+		if !found.HasOwnCount() {
+			callers = append(callers, holder)
+		}
+	}
+	return callers, nil
+}
+
+// beginRound sets a caller's counts for both key types to zero.
+func (s step) beginRound(api *state.API, caller string, round int64) error {
+	for _, isSandbox := range [...]bool{false, true} {
+		key := plans.Key{Tenant: api.GetTenant(), API: api.GetName(), Caller: caller, Sandbox: isSandbox}
+		count, err := s.CountOf(key)
+		if err != nil {
+			return err
+		}
+		count.BeginRound(round)
 		s.PutCount(key, count, s.now/1000)
 	}
-	return command.Result{Seq: s.emitChanged(c.GetTenant(), state.KindSubscription, next.Name())}, nil
+	return nil
 }
 
 // recordCounts adds some lanes of gateways' reports, unless the leader is wrong about what is logged of them.
@@ -82,7 +134,7 @@ func hasInvalidCounts(at *command.APICounts) bool {
 		isHour := start > 0 && start <= maxClock/1000 && start == plans.Hour.Start(start)
 		hour := c.GetHour().Interval()
 		areCounts := hour.Figures.IsValid() && hour.Models.IsValid() && plans.AreCounts(max(c.GetCalls(), -c.GetCalls()), c.GetModelTokens())
-		return !isHour || !areCounts || !fitsKey(c.GetCaller(), c.GetPlan(), hour.Plan)
+		return !isHour || !areCounts || !fitsKey(c.GetCaller(), c.GetHolder(), c.GetPlan(), hour.Plan)
 	})
 }
 
@@ -118,18 +170,16 @@ func (s step) recordCount(api *state.API, plan *state.Plan, change *state.CountC
 	if err != nil {
 		return err
 	}
-	if change.GetRound() != count.GetRound() {
-		current, err := s.Subscription(key.Tenant, key.API, key.Caller)
-		if s.Fail(err); change.GetRound() == state.CountRound(api, current) {
-			count.Round = change.GetRound()
-		}
+	count.Round = max(count.GetRound(), api.GetCreatedAt())
+	if change.GetRound() > count.GetRound() { // a reset cannot list a subscriber's users
+		count.BeginRound(change.GetRound())
 	}
 	if change.GetRound() == count.GetRound() {
 		used := count.Used()
 		used.Add(change.GetHour().GetStart(), change.GetCalls(), change.GetModelTokens())
 		count.SetUsed(used)
 		count.Plan = change.GetPlan()
-		s.announceUse(key, plan, count)
+		s.announceUse(key, cmp.Or(change.GetHolder(), key.Caller), plan, count)
 	}
 	s.PutCount(key, count, s.now/1000)
 	return nil
@@ -139,13 +189,16 @@ func (s step) recordCount(api *state.API, plan *state.Plan, change *state.CountC
 const nearlyUsed = 80
 
 // announceUse writes the audit rows for a quota or budget that is newly nearly or wholly used. An open API may have any number of
-// users, so theirs are left out.
-func (s step) announceUse(key plans.Key, plan *state.Plan, count *state.Count) {
+// users, so theirs are left out. The rows name holder, which has last called.
+func (s step) announceUse(key plans.Key, holder string, plan *state.Plan, count *state.Count) {
 	if plans.IsUser(key.Caller) {
 		return
 	}
 	announce := func(kind string, limit plans.Limit, used int64, last *state.QuotaNotice) *state.QuotaNotice {
 		if !limit.IsSet() || used*100 < limit.Limit*nearlyUsed {
+			return last
+		}
+		if key.Caller == holder && s.sharesOwnersCount(key) { // hers is at least as high, and is announced instead
 			return last
 		}
 		if end := limit.Per.End(count.GetDay()); last.GetResetsAt() != end || last.GetLimit() != limit.Limit {
@@ -154,7 +207,7 @@ func (s step) announceUse(key plans.Key, plan *state.Plan, count *state.Count) {
 		for _, percent := range [...]int64{nearlyUsed, 100} {
 			if last.GetPercent() < percent && used*100 >= limit.Limit*percent {
 				last.Percent = percent
-				s.Fail(s.writeAuditRow(key.Tenant, s.describeUse(key, plan.GetName(), kind, used, last)))
+				s.Fail(s.writeAuditRow(key.Tenant, s.describeUse(key, holder, plan.GetName(), kind, used, last)))
 			}
 		}
 		return last
@@ -164,8 +217,16 @@ func (s step) announceUse(key plans.Key, plan *state.Plan, count *state.Count) {
 	count.BudgetNotice = announce("model_tokens", budget, count.Used().Tokens(budget.Per), count.GetBudgetNotice())
 }
 
+// sharesOwnersCount reports whether the limits of a count's caller are those of its owner.
+func (s step) sharesOwnersCount(key plans.Key) bool {
+	row, errRow := s.Subscriber(key.Tenant, key.Caller)
+	found, errFound := s.Subscription(key.Tenant, key.API, key.Caller)
+	s.Fail(errors.Join(errRow, errFound))
+	return row.GetOwner() != "" && !found.HasOwnCount()
+}
+
 // describeUse returns the audit row for a notice.
-func (s step) describeUse(key plans.Key, plan, kind string, used int64, notice *state.QuotaNotice) []byte {
+func (s step) describeUse(key plans.Key, holder, plan, kind string, used int64, notice *state.QuotaNotice) []byte {
 	action := "used_up"
 	if notice.GetPercent() == nearlyUsed {
 		action = "nearly_used"
@@ -180,9 +241,9 @@ func (s step) describeUse(key plans.Key, plan, kind string, used int64, notice *
 	add("api", key.API)
 	add("plan", plan)
 	add("key_type", subscription.KeyType(key.Sandbox))
-	_, client := subscription.ClientIn(key.Caller)
+	_, client := subscription.ClientIn(holder)
 	add("client_id", client)
-	sharedBy, id := subscription.ApplicationIn(key.Caller)
+	sharedBy, id := subscription.ApplicationIn(holder)
 	add("application", id)
 	add("shared_by", sharedBy)
 	if id != "" && sharedBy == "" { // another tenant's people are its own business

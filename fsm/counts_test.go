@@ -150,7 +150,9 @@ func TestCallsFromBeforeAResetCountOnlyAsUsage(t *testing.T) {
 
 	n.must(&command.DeleteSubscription{Tenant: "default", Api: "metered", Holder: "app/a1"})
 	n.must(subscribeToPlans())
-	n.must(recordCalls(2, 3, callsAt(t0/1000, 2)))
+	later := callsAt(t0/1000, 2)
+	later.Round = after.GetRound() // the count keeps it, and gateways hear it with the total
+	n.must(recordCalls(2, 3, later))
 	assert.EqualValues(t, 3, n.meteredCount().GetDayCalls(), "subscribing again neither resets the count nor stops it")
 }
 

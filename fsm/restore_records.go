@@ -398,7 +398,7 @@ func (r *restore) keepBlocks(tenant string) error {
 	rows, err := r.running.FindSubscribers(tenant, "", math.MaxInt32)
 	for _, old := range rows {
 		_, application := subscription.ApplicationIn(old.GetHolder())
-		if application != "" && lookUp(r, tenant, old.GetName(), r.Subscriber).GetHolder() != old.GetHolder() {
+		if application != "" && old.GetOwner() == "" && lookUp(r, tenant, old.GetName(), r.Subscriber).GetHolder() != old.GetHolder() {
 			manager, id := subscription.ClientIn(old.GetName())
 			r.passBlocksOn(r.findBlocks(tenant, "", old.GetHolder()), state.ClientRef{Tenant: tenant, KeyManager: manager, ID: id})
 		}

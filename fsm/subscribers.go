@@ -134,7 +134,7 @@ func (s step) publishChanges() (err error) {
 	}
 	for _, app := range changes.Applications {
 		keys, errKeys := s.ApplicationKeys(app.GetTenant(), app.GetId())
-		err = errors.Join(err, errKeys)
+		err = errors.Join(err, errKeys, s.publishOwner(app.GetTenant(), app.GetId()))
 		for _, k := range changes.Keys { // those of a deleted application are gone
 			if k.GetTenant() == app.GetTenant() && k.GetApplication() == app.GetId() {
 				keys = append(keys, k)
@@ -152,6 +152,29 @@ func (s step) publishChanges() (err error) {
 		err = errors.Join(err, errApp, s.publishKeys(k.GetTenant(), app.ActiveShares(), k))
 	}
 	return err
+}
+
+// publishOwner tells gateways who owns an application, since her applications share their limits (ADR 49).
+func (s step) publishOwner(tenant, application string) error {
+	if !s.isLive(tenant) {
+		return nil
+	}
+
+	holder := subscription.OfApplication("", application)
+	app, errApp := s.Application(tenant, application)
+	old, errOld := s.Subscriber(tenant, holder)
+	if err := errors.Join(errApp, errOld); err != nil || old.GetOwner() == app.GetOwner() {
+		return err
+	}
+
+	if app.GetOwner() == "" {
+		s.DeleteSubscriber(old)
+		s.emitDeleted(tenant, state.KindSubscriber, holder)
+		return nil
+	}
+	s.PutSubscriber(&state.Subscriber{Tenant: tenant, Name: holder, Holder: holder, Owner: app.GetOwner()})
+	s.emitChanged(tenant, state.KindSubscriber, holder)
+	return nil
 }
 
 // publishKeys publishes the clients of an application's keys, in its own tenant and in those that it is shared with.

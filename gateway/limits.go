@@ -64,7 +64,7 @@ func (s *Server) count(in *inputs) *sdk.Refusal {
 // replaceFigures gives a caller with a limit its own figures. Those of the backend describe a credential that all callers share, so they
 // stay only in the backend's own 429, which they explain.
 func replaceFigures(response *http.Response, in *inputs) {
-	isLimited := in.figures != nil || in.call.HasBudget()
+	isLimited := in.figures != nil || in.call.HasLimit() || in.call.HasBudget()
 	if !isLimited || response.StatusCode == http.StatusTooManyRequests {
 		return
 	}

@@ -134,7 +134,7 @@ func PublishedAPIWithPlans(a *state.API, find func(tenant, name string) (*state.
 func PublishedSubscription(s *state.Subscription) *match.Subscription {
 	return &match.Subscription{
 		Tenant: s.GetTenant(), Name: s.Name(), Access: s.Access(), SubscriptionScopes: s.ScopeRule(),
-		Plan: s.GetPlan(), ResetAt: s.GetResetAt(),
+		Plan: s.GetPlan(), ResetAt: s.GetResetAt(), ByOwner: s.IsActive() && !s.HasOwnCount(),
 		Inactive: !s.IsActive() && !s.IsBlock(),
 	}
 }

@@ -1,6 +1,9 @@
 package server
 
 import (
+	"context"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/apis/counts"
@@ -14,6 +17,17 @@ func (s *Services) buildCounts() {
 			return status.LeaderID, status.LeaderID == s.node.ID(), status.Term
 		},
 	})
+}
+
+// transferLeader hands over once the leader has logged its counts. A leader that cannot write must still be able to hand over, and
+// gateways then send their reports again.
+func (s *Server) transferLeader(ctx context.Context, id string) error {
+	brief, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if err := s.services.Counts.Flush(brief); err != nil {
+		s.log.Info("the leader has not logged its counts before the handover", "error", err)
+	}
+	return s.node.TransferLeader(ctx, id)
 }
 
 var (

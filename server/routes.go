@@ -232,7 +232,7 @@ func (s *Server) clusterOperations() adminapi.Cluster {
 	n := s.node
 	return adminapi.Cluster{
 		Status: s.statusWithBackup, Certificates: s.collectCertificates, LogLevels: s.collectLogLevels, SetLogLevel: s.setLogLevels,
-		Warnings: s.listWarnings, Members: n.ListMembers, Remove: n.Remove, Promote: n.PromoteNode, Transfer: n.TransferLeader,
+		Warnings: s.listWarnings, Members: n.ListMembers, Remove: n.Remove, Promote: n.PromoteNode, Transfer: s.transferLeader,
 		JoinToken: n.JoinToken, Checksum: n.FSM().Checksum, Restore: n.Restore, GatewayGossipKey: n.GatewayGossipKey,
 		Backup: func(ctx context.Context, w io.Writer) error {
 			_, err := n.Backup(ctx, w)

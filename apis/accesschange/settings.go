@@ -221,6 +221,10 @@ func endsEarlier(old, next *state.API) bool {
 
 // lowersLimit reports whether a plan refuses calls that another has let through. nil stands for no limits.
 func lowersLimit(old, next *state.Plan) bool {
+	if old.GetPerUser() && !next.GetPerUser() { // her users must share whatever limits there are
+		old = &state.Plan{Models: old.GetModels()}
+	}
+
 	for _, calls := range []*state.Limit{next.GetRate(), next.GetQuota()} {
 		if isLower(old.GetRate(), calls) && isLower(old.GetQuota(), calls) {
 			return true

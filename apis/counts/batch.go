@@ -114,6 +114,9 @@ func (l *lane) addCalls(c *wire.Count) {
 	l.update(c.CountKey, c.Hour, c.Plan, c.Round, func(change *state.CountChange) {
 		change.Calls = max(plans.Sum(change.GetCalls(), c.Calls-c.Returned), -plans.MaxAmount)
 		change.ModelTokens = plans.Sum(change.GetModelTokens(), c.ModelTokens)
+		if !plans.IsUser(c.Caller) { // only the audit rows need it
+			change.Holder = c.Holder
+		}
 	})
 }
 

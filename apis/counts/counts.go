@@ -57,11 +57,15 @@ type Report struct {
 	Tenants []string // that it serves; empty: all
 }
 
+// process names the sender, so that no gateway can speak for another's process.
+func (r *Report) process() string { return r.Gateway + "/" + r.Reporter }
+
 // question is the body of an RPC on Topic. It has one field.
 type question struct {
 	Report   *Report `json:",omitempty"`
 	Usage    *Query  `json:",omitempty"`
 	Unlogged *Query  `json:",omitempty"`
+	Flush    bool    `json:",omitempty"`
 }
 
 // Exchange adds a gateway's report to the totals, unless they have it already. It skips the items that are malformed, are of an unknown
@@ -103,6 +107,8 @@ func (s *Service) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 		answer, err = s.readHere(ctx, q.Usage)
 	case q.Unlogged != nil:
 		answer, err = s.listUnloggedHere(ctx, q.Unlogged)
+	case q.Flush:
+		answer, err = struct{}{}, s.Log(ctx)
 	default:
 		err = errors.New("the question is empty")
 	}
@@ -117,7 +123,23 @@ func (s *Service) exchangeHere(ctx context.Context, r *Report) (*wire.Totals, er
 	if err != nil {
 		return nil, err
 	}
-	return t.exchange(v, r, s.cfg.Now())
+
+	answer, err := t.exchange(v, r, s.cfg.Now())
+	if err != nil || !r.Flush {
+		return answer, err
+	}
+
+	if err := s.Log(ctx); err != nil {
+		return nil, ErrNoLeader.Because(err.Error())
+	}
+	answer.Logged = t.findLogged(r)
+	return answer, nil
+}
+
+// Flush has the leader log what it holds only in memory.
+func (s *Service) Flush(ctx context.Context) error {
+	_, err := askLeader(ctx, s, question{Flush: true}, func() (*struct{}, error) { return &struct{}{}, s.Log(ctx) })
+	return err
 }
 
 // findTally returns the tally of this node's term as leader, and the current state.

@@ -170,3 +170,45 @@ func TestDrainedRateOfAnHourIsToldToOtherGatewaysAfterAPause(t *testing.T) {
 	require.Len(t, totals.Items, 1)
 	assert.Equal(t, (50 * time.Minute).Microseconds(), totals.Items[0].FullInUS)
 }
+
+func (f *fixture) ask(to *Service, gateway, caller string) wire.Total {
+	request := &wire.CountReport{Reporter: "process", Questions: []wire.Question{{CountKey: keyOf(caller), Plan: "free", Round: f.round}}}
+	totals, err := to.Exchange(f.t.Context(), &Report{CountReport: request, Gateway: gateway})
+	require.NoError(f.t, err)
+	require.Len(f.t, totals.Items, 1)
+	return totals.Items[0]
+}
+
+func TestForgottenTotalIsAnsweredFromTheStateAndLogsNothing(t *testing.T) {
+	f := newFixture(t)
+	f.report(f.Service, "a", 1, f.calls("0/shop", 7))
+	require.NoError(t, f.Flush(t.Context()))
+
+	next := f.newLeader()
+	assert.EqualValues(t, 7, f.ask(next, "b", "0/shop").Used.MonthCalls)
+	require.NoError(t, next.Log(t.Context()))
+	assert.Equal(t, 1, f.writes)
+}
+
+func TestUsedUpQuotaOfAUserStaysOutOfMemory(t *testing.T) {
+	f := newFixture(t)
+	f.report(f.Service, "a", 1, f.calls("user/1", 10))
+	f.now = f.now.Add(2 * idleTime)
+	require.NoError(t, f.Log(t.Context()))
+	assert.Empty(t, f.tally.Load().totals)
+	assert.Empty(t, f.report(f.newLeader(), "b", 0).Items)
+	assert.EqualValues(t, 10, f.ask(f.Service, "b", "user/1").Used.MonthCalls)
+}
+
+func TestCallsLongAfterAResetCountWithoutItsRound(t *testing.T) {
+	f := newFixture(t)
+	afterReset := f.calls("owner/ann", 1)
+	afterReset.Round++
+	f.report(f.Service, "a", 1, f.calls("owner/ann", 5), afterReset)
+	assert.EqualValues(t, 1, f.report(f.Service, "b", 1, f.calls("owner/ann", 2)).Items[0].Used.MonthCalls, "they may be from before")
+
+	f.now = f.now.Add(time.Minute)
+	f.report(f.Service, "b", 2, f.calls("owner/ann", 2))
+	require.NoError(t, f.Log(t.Context()))
+	assert.EqualValues(t, 3, f.storedCalls("owner/ann"))
+}

@@ -61,6 +61,10 @@ type total struct {
 	seenAt   time.Time
 	position uint64 // in tally.usedUp
 	models   modelCalls
+	head     uint64 // of the state in which the round was last looked up
+
+	seenBy   *reporter // that has last counted or asked
+	isShared bool      // several gateways know it, and must hear of each change
 }
 
 // usedUp announces a total to all gateways, unless that has a later position by now.
@@ -92,7 +96,7 @@ func newTally(v *state.View, term uint64, now time.Time) (*tally, error) {
 		id: rand.Text(), term: term, epoch: v.Epoch(), startedAt: now, totals: map[plans.Key]*total{}, reporters: map[string]*reporter{},
 	}
 	err := v.EachCount(func(key plans.Key, c *state.Count) error {
-		if c.GetPlan() == "" {
+		if c.GetPlan() == "" || plans.IsUser(key.Caller) {
 			return nil
 		}
 		o, err := t.findOffer(v, key)
@@ -147,12 +151,16 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 func (t *tally) exchange(v *state.View, r *Report, now time.Time) (*wire.Totals, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	id := r.Gateway + "/" + r.Reporter // no gateway can speak for another's process
+	id := r.process()
 	from, err := t.findReporter(v, id)
 	if err != nil {
 		return nil, err
 	}
 	from.tenants, from.heardAt = r.Tenants, now
+	if len(r.Questions) > 0 {
+		return t.answerQuestions(v, from, r.Questions, now)
+	}
+
 	items := slices.DeleteFunc(r.Items, func(c wire.Count) bool { return !serves(r.Tenants, c.Tenant) || !isWellFormed(&c) })
 	if r.Number > from.received && (r.Number == from.received+1 || r.Number == r.Oldest) {
 		if len(t.batches) > maxSealed {
@@ -166,15 +174,12 @@ func (t *tally) exchange(v *state.View, r *Report, now time.Time) (*wire.Totals,
 			if from.logged.LoggedIn(lane) >= r.Number { // an earlier leader has got so far
 				continue
 			}
-			if err := t.add(v, b.openLane(lane), &items[i], now.Add(-time.Duration(r.AgeMS)*time.Millisecond), now); err != nil {
+			if err := t.add(v, b.openLane(lane), from, &items[i], now.Add(-time.Duration(r.AgeMS)*time.Millisecond), now); err != nil {
 				return nil, err
 			}
 		}
 	}
-	answer := &wire.Totals{
-		Received: from.received, Logged: from.logged.GetLogged(), Gateways: t.countPeers(from, now),
-		Partial: now.Sub(t.startedAt) < settleTime, Items: []wire.Total{},
-	}
+	answer := t.newAnswer(from, now)
 	for _, c := range items {
 		if sum := t.totals[c.CountKey]; sum != nil && c.Plan != "" {
 			answer.Items = append(answer.Items, sum.describe(c.CountKey, now))
@@ -182,6 +187,50 @@ func (t *tally) exchange(v *state.View, r *Report, now time.Time) (*wire.Totals,
 	}
 	t.addUsedUp(answer, r, now)
 	return answer, nil
+}
+
+func (t *tally) newAnswer(to *reporter, now time.Time) *wire.Totals {
+	return &wire.Totals{
+		Received: to.received, Logged: to.logged.GetLogged(), Gateways: t.countPeers(to, now),
+		Partial: now.Sub(t.startedAt) < settleTime, Items: []wire.Total{},
+	}
+}
+
+// answerQuestions returns the totals that a gateway asks for. It leaves out those whose API or plan is unknown, and logs nothing.
+func (t *tally) answerQuestions(v *state.View, from *reporter, questions []wire.Question, now time.Time) (*wire.Totals, error) {
+	answer := t.newAnswer(from, now)
+	for _, q := range questions {
+		c := &wire.Count{CountKey: q.CountKey, Hour: now.Unix(), Plan: q.Plan, Round: q.Round}
+		if !serves(from.tenants, q.Tenant) || !isWellFormed(c) || q.Caller == plans.Others {
+			continue
+		}
+
+		o, err := t.findOffer(v, q.CountKey)
+		if err != nil {
+			return nil, err
+		}
+		if o == nil || o.plans[q.Plan] == nil {
+			continue
+		}
+
+		sum, err := t.findTotal(v, o, c, now)
+		if err != nil {
+			return nil, err
+		}
+		sum.follow(o.plans[q.Plan], from, now)
+		answer.Items = append(answer.Items, sum.describe(q.CountKey, now))
+	}
+	return answer, nil
+}
+
+// findLogged returns the last of a gateway process's reports that is logged.
+func (t *tally) findLogged(r *Report) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if from := t.reporters[r.process()]; from != nil {
+		return from.logged.GetLogged()
+	}
+	return 0
 }
 
 func serves(tenants []string, tenant string) bool {
@@ -192,7 +241,7 @@ var reasonForm = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
 func isWellFormed(c *wire.Count) bool {
 	const maxName = 255
-	fits := max(len(c.Tenant), len(c.API), len(c.Plan)) <= maxName && len(c.Caller) <= wire.MaxCallerBytes
+	fits := max(len(c.Tenant), len(c.API), len(c.Plan)) <= maxName && max(len(c.Caller), len(c.Holder)) <= wire.MaxCallerBytes
 	areCounts := c.Figures.IsValid() && c.Models.IsValid() && plans.AreCounts(c.Calls, c.Returned, c.ModelTokens, c.FirstAgeUS, c.MeanTokens)
 	return fits && areCounts && c.Hour >= 3600
 }
@@ -224,7 +273,7 @@ func (t *tally) countPeers(r *reporter, now time.Time) int {
 }
 
 // add adds one item of a report, which was collected at the time madeAt, to its total and to the batch.
-func (t *tally) add(v *state.View, b *lane, c *wire.Count, madeAt, now time.Time) error {
+func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeAt, now time.Time) error {
 	o, err := t.findOffer(v, c.CountKey)
 	if o == nil {
 		return err
@@ -234,52 +283,87 @@ func (t *tally) add(v *state.View, b *lane, c *wire.Count, madeAt, now time.Time
 	}
 	c.Hour = plans.Hour.Start(c.Hour)
 	if plan := o.plans[c.Plan]; plan != nil && c.Caller != plans.Others {
-		sum, err := t.findTotal(v, o, c)
+		sum, err := t.findTotal(v, o, c, now)
 		if err != nil {
 			return err
 		}
-		if sum.seenAt = now; sum.round == c.Round {
-			sum.add(plan, c, madeAt, now)
+		sum.follow(plan, from, now)
+
+		// Not every application that shares a count learns of a reset from a subscription.
+		first := madeAt.Add(-time.Duration(c.FirstAgeUS) * time.Microsecond)
+		if c.Round < sum.round && first.After(time.UnixMilli(sum.round).Add(settleTime)) {
+			c.Round = sum.round
+			c.Returned = min(c.Returned, c.Calls)
+		}
+		if sum.round == c.Round {
+			sum.add(c, first, now)
 			b.addCalls(c)
 		}
+
 		isNews := c.Calls+c.ModelTokens > 0 || sum.position == 0
 		hasRoomAgain := c.Returned > 0 && sum.position != 0 // other gateways may take it for used up
-		if hasRoomAgain || isNews && sum.refuses(now) {
+		isWatched := sum.isShared && plan.HasAmount()
+		concernsOthers := isWatched || sum.refuses(c.CountKey, now)
+		if hasRoomAgain || isNews && concernsOthers {
 			t.announce(c.CountKey)
 		}
+	}
+	if c.Holder != "" {
+		return nil
 	}
 	return b.addUsage(v, o.api, c, now)
 }
 
-// findTotal returns the total for c. Its round differs from c's if a reset has overtaken c.
-func (t *tally) findTotal(v *state.View, o *offer, c *wire.Count) (*total, error) {
+// findTotal returns the total for c. A later round in c begins it at zero, and its round is later than c's if a reset has overtaken c.
+func (t *tally) findTotal(v *state.View, o *offer, c *wire.Count, now time.Time) (*total, error) {
 	sum := t.totals[c.CountKey]
-	if sum != nil && sum.round == c.Round {
-		return sum, nil
+	if sum == nil {
+		sum = &total{round: -1, plan: &plans.Plan{}}
 	}
-	stored, errCount := v.CountOf(c.CountKey)
-	current, errSubscription := v.Subscription(c.Tenant, c.API, c.Caller)
-	if err := errors.Join(errCount, errSubscription); err != nil {
-		return nil, err
-	}
-	round := state.CountRound(o.api, current)
-	// A reset or a new API has replaced the stored count. A new subscription only changes the round.
-	isReplaced := stored == nil || stored.GetRound() == round
-	if sum == nil || sum.round != round && isReplaced {
-		sum = &total{plan: &plans.Plan{}, used: stored.Used(), models: newModelCalls(stored.Used())}
+
+	if sum.round < 0 || sum.head != v.Head() { // a reset moves the head
+		stored, err := v.CountOf(c.CountKey)
+		if err != nil {
+			return nil, err
+		}
+		sum.head = v.Head()
+		sum.beginRound(max(stored.GetRound(), o.api.GetCreatedAt()), stored.Used())
 		t.totals[c.CountKey] = sum
 	}
-	sum.round = round
+
+	if c.Round <= now.Add(maxClockLead).UnixMilli() { // or no reset could follow it
+		sum.beginRound(c.Round, plans.Used{})
+	}
 	return sum, nil
 }
 
-func (sum *total) add(plan *plans.Plan, c *wire.Count, madeAt, now time.Time) {
+// beginRound does nothing unless the round is later than the total's.
+func (sum *total) beginRound(round int64, used plans.Used) {
+	if round > sum.round {
+		sum.round = round
+		sum.used = used
+		sum.models = newModelCalls(used)
+		sum.fullAt = time.Time{}
+	}
+}
+
+// follow notes that a gateway counts for this total under a plan.
+func (sum *total) follow(plan *plans.Plan, from *reporter, now time.Time) {
 	if plan.Rate != sum.plan.Rate {
 		sum.fullAt = time.Time{}
 	}
+	if sum.seenBy != nil && sum.seenBy != from {
+		sum.isShared = true
+	}
 	sum.plan = plan
+	sum.seenBy = from
+	sum.seenAt = now
+}
+
+// add adds the calls and tokens of c. first is the time of its first call.
+func (sum *total) add(c *wire.Count, first, now time.Time) {
+	plan := sum.plan
 	sum.used.Add(c.Hour, c.Calls-c.Returned, c.ModelTokens)
-	first := madeAt.Add(-time.Duration(c.FirstAgeUS) * time.Microsecond)
 	sum.models.add(plan.ModelTokenRate, c, first, now)
 	// A gateway that was cut off has kept to its share, and its old calls must not stop the others now.
 	if !plan.Rate.IsSet() || c.Calls == 0 || now.Sub(first) > plan.Rate.Per.Length()+settleTime {
@@ -291,15 +375,19 @@ func (sum *total) add(plan *plans.Plan, c *wire.Count, madeAt, now time.Time) {
 	sum.fullAt = sum.fullAt.Add(plan.Rate.Interval() * time.Duration(min(c.Calls, 2*plan.Rate.Limit)))
 }
 
-// refuses reports whether the next call is refused for long enough that other gateways should be told.
-func (sum *total) refuses(now time.Time) bool {
+// refuses reports whether the next call is refused for long enough that other gateways should be told. There can be any number of
+// users, so gateways ask for their quotas instead.
+func (sum *total) refuses(key plans.Key, now time.Time) bool {
 	rate := sum.plan.Rate
 	isDrained := rate.IsSet() && rate.Per != plans.Second && sum.fullAt.Sub(now) > rate.Per.Length()-rate.Interval()
-	return isDrained || sum.models.isDrained(now) || sum.plan.IsUsedUp(sum.used, now.Unix())
+	isUsedUp := !plans.IsUser(key.Caller) && sum.plan.IsUsedUp(sum.used, now.Unix())
+	return isDrained || sum.models.isDrained(now) || isUsedUp
 }
 
 func (sum *total) describe(key plans.Key, now time.Time) wire.Total {
-	out := wire.Total{CountKey: key, Round: sum.round, Used: sum.used.At(now.Unix()), Rate: sum.plan.Rate}
+	out := wire.Total{
+		CountKey: key, Plan: sum.plan.Name, Refuses: sum.refuses(key, now), Round: sum.round, Used: sum.used.At(now.Unix()), Rate: sum.plan.Rate,
+	}
 	if sum.fullAt.After(now) {
 		out.FullInUS = sum.fullAt.Sub(now).Microseconds()
 	}
@@ -321,7 +409,7 @@ func (t *tally) findAnnounced(u usedUp) *total {
 	return nil
 }
 
-// addUsedUp adds the totals of the gateway's tenants that were used up after its cursor.
+// addUsedUp adds the totals of the gateway's tenants that were announced after its cursor.
 func (t *tally) addUsedUp(answer *wire.Totals, r *Report, now time.Time) {
 	prefix := t.id + "."
 	var after uint64
@@ -396,7 +484,7 @@ func (t *tally) forgetIdle(now time.Time) {
 	maps.DeleteFunc(t.totals, func(key plans.Key, sum *total) bool {
 		isLogged := !slices.ContainsFunc(t.batches, func(b *batch) bool { return b.has(key) })
 		isIdle := now.Sub(sum.seenAt) > idleTime && !sum.fullAt.After(now) && !sum.models.fullAt.After(now)
-		return isLogged && isIdle && !sum.refuses(now)
+		return isLogged && isIdle && !sum.refuses(key, now)
 	})
 	t.usedUp = slices.DeleteFunc(t.usedUp, func(u usedUp) bool { return t.findAnnounced(u) == nil })
 }

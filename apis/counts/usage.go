@@ -90,6 +90,9 @@ type Limit struct {
 	Used      int64        `json:"used"`
 	Remaining int64        `json:"remaining"`
 	ResetsAt  int64        `json:"resets_at"`
+	// CountOf is subscription, or owner if her other applications share the count. Under a plan for each user, it holds the tokens
+	// without a user.
+	CountOf string `json:"count_of"`
 }
 
 // Refusal says when and why a gateway has refused a call.
@@ -141,15 +144,40 @@ func (s *Service) readHere(ctx context.Context, q *Query) (*Usage, error) {
 	return &r.out, r.describeLimits(v, t)
 }
 
-// findUsed returns what a caller has used in a round.
-func (t *tally) findUsed(v *state.View, key plans.Key, round int64) (plans.Used, error) {
+// findUsed returns what a caller has used in a round, or in a later one.
+func (t *tally) findUsed(v *state.View, api *state.API, key plans.Key, round int64) (plans.Used, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if sum := t.totals[key]; sum != nil && sum.round == round {
-		return sum.used, nil
-	}
 	stored, err := v.CountOf(key)
-	return stored.Used(), err
+	if err != nil {
+		return plans.Used{}, err
+	}
+
+	var sum total
+	if known := t.totals[key]; known != nil {
+		sum = *known
+	}
+	sum.beginRound(max(stored.GetRound(), api.GetCreatedAt()), stored.Used())
+	sum.beginRound(round, plans.Used{})
+	return sum.used, nil
+}
+
+// findLimiting returns what counts against the limits of a key's holder, and whose count that is. s may be nil.
+func (t *tally) findLimiting(v *state.View, api *state.API, s *state.Subscription, key plans.Key, now int64) (plans.Used, string, error) {
+	round := state.CountRound(api, s)
+	own, err := t.findUsed(v, api, key, round)
+	if err != nil {
+		return own, "", err
+	}
+
+	owner, err := v.OwnerOf(key.Tenant, key.Caller)
+	if err != nil || owner == "" || s.HasOwnCount() {
+		return own.At(now), "subscription", err
+	}
+
+	key.Caller = plans.OwnerPrefix + owner
+	shared, err := t.findUsed(v, api, key, round)
+	return shared.Max(own).At(now), "owner", err
 }
 
 // reading collects the answer to a Query.
@@ -264,18 +292,18 @@ func (r *reading) describeLimits(v *state.View, t *tally) error {
 		if !isAdmitted || !r.covers(r.Holder, isSandbox) {
 			continue
 		}
-		used, err := t.findUsed(v, key, state.CountRound(api, found))
+		used, countOf, err := t.findLimiting(v, api, found, key, r.now)
 		if err != nil {
 			return err
 		}
 		add := func(kind string, l plans.Limit, amount func(plans.Period) int64) {
 			if n := amount(l.Per); l.IsSet() {
-				left := Limit{subscription.KeyType(isSandbox), kind, l.Limit, l.Per, n, max(l.Limit-n, 0), l.Per.End(r.now)}
+				left := Limit{subscription.KeyType(isSandbox), kind, l.Limit, l.Per, n, max(l.Limit-n, 0), l.Per.End(r.now), countOf}
 				r.out.Limits = append(r.out.Limits, left)
 			}
 		}
-		add("quota", r.out.Plan.Quota, used.At(r.now).Calls)
-		add("model_tokens", r.out.Plan.ModelTokens, used.At(r.now).Tokens)
+		add("quota", r.out.Plan.Quota, used.Calls)
+		add("model_tokens", r.out.Plan.ModelTokens, used.Tokens)
 	}
 	return nil
 }

@@ -1318,11 +1318,13 @@ type Subscriber struct {
 	Holder  string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // its application, the agent at the top of its tree, or itself while it goes on without its application
 	Sandbox bool                   `protobuf:"varint,4,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	// Only for another key manager's client, whose server knows nothing of our rules.
-	Suspended     bool     `protobuf:"varint,5,opt,name=suspended,proto3" json:"suspended,omitempty"` // its application is
-	Limited       bool     `protobuf:"varint,6,opt,name=limited,proto3" json:"limited,omitempty"`     // its tokens count only for scopes
-	Scopes        []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Withheld      []string `protobuf:"bytes,8,rep,name=withheld,proto3" json:"withheld,omitempty"`                 // unless limited: its tokens count for all scopes but these
-	ForUsers      []string `protobuf:"bytes,9,rep,name=for_users,json=forUsers,proto3" json:"for_users,omitempty"` // its owner lacks a role for these, so they count only in a user's token
+	Suspended bool     `protobuf:"varint,5,opt,name=suspended,proto3" json:"suspended,omitempty"` // its application is
+	Limited   bool     `protobuf:"varint,6,opt,name=limited,proto3" json:"limited,omitempty"`     // its tokens count only for scopes
+	Scopes    []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	Withheld  []string `protobuf:"bytes,8,rep,name=withheld,proto3" json:"withheld,omitempty"`                 // unless limited: its tokens count for all scopes but these
+	ForUsers  []string `protobuf:"bytes,9,rep,name=for_users,json=forUsers,proto3" json:"for_users,omitempty"` // its owner lacks a role for these, so they count only in a user's token
+	// An application with an owner has a row too, with itself as the name and the holder.
+	Owner         string `protobuf:"bytes,10,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1418,6 +1420,13 @@ func (x *Subscriber) GetForUsers() []string {
 		return x.ForUsers
 	}
 	return nil
+}
+
+func (x *Subscriber) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 var File_fsm_state_apis_proto protoreflect.FileDescriptor
@@ -1577,7 +1586,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"updated_at\x18\x11 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x12 \x01(\x04R\n" +
-	"generation\"\xf3\x01\n" +
+	"generation\"\x89\x02\n" +
 	"\n" +
 	"Subscriber\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -1588,7 +1597,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\alimited\x18\x06 \x01(\bR\alimited\x12\x16\n" +
 	"\x06scopes\x18\a \x03(\tR\x06scopes\x12\x1a\n" +
 	"\bwithheld\x18\b \x03(\tR\bwithheld\x12\x1b\n" +
-	"\tfor_users\x18\t \x03(\tR\bforUsersB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\tfor_users\x18\t \x03(\tR\bforUsers\x12\x14\n" +
+	"\x05owner\x18\n" +
+	" \x01(\tR\x05ownerB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_apis_proto_rawDescOnce sync.Once

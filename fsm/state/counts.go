@@ -121,6 +121,14 @@ func (c *Count) Used() plans.Used {
 	}
 }
 
+// BeginRound sets what counts against the plan to zero.
+func (c *Count) BeginRound(round int64) {
+	c.SetUsed(plans.Used{})
+	c.Round = max(c.GetRound(), round)
+	c.QuotaNotice = nil
+	c.BudgetNotice = nil
+}
+
 // SetUsed replaces what counts against the plan.
 func (c *Count) SetUsed(u plans.Used) {
 	c.Day, c.DayCalls, c.DayTokens, c.MonthCalls, c.MonthTokens = u.Day, u.DayCalls, u.DayTokens, u.MonthCalls, u.MonthTokens

@@ -33,6 +33,7 @@ func (p *Plan) Rule() *plans.Plan {
 		ModelTokens:    p.GetModelTokens().Rule(),
 		ModelTokenRate: p.GetModelTokenRate().Rule(),
 		Models:         p.GetModels(),
+		PerUser:        p.GetPerUser(),
 	}
 }
 
@@ -44,7 +45,13 @@ func (a *API) PlanNameOf(s *Subscription) string {
 	return a.GetDefaultPlan()
 }
 
-// CountRound identifies the time since a count last began at zero. s may be nil.
+// HasOwnCount reports whether an approver has granted s or picked its plan. Otherwise the limits are those of its application's
+// owner. s may be nil.
+func (s *Subscription) HasOwnCount() bool {
+	return s.Access() != subscription.None && (s.GetByApprover() || s.GetPlan() != "")
+}
+
+// CountRound returns when a count last began at zero, in milliseconds. A count keeps the latest round that it has met. s may be nil.
 func CountRound(api *API, s *Subscription) int64 {
 	if s.Access() == subscription.None { // gateways do not know it
 		return api.GetCreatedAt()

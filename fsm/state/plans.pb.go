@@ -36,6 +36,7 @@ type Plan struct {
 	Generation     uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
 	ModelTokenRate *Limit                 `protobuf:"bytes,9,opt,name=model_token_rate,json=modelTokenRate,proto3" json:"model_token_rate,omitempty"`
 	Models         []string               `protobuf:"bytes,10,rep,name=models,proto3" json:"models,omitempty"` // that a call's body may name; empty: any
+	PerUser        bool                   `protobuf:"varint,11,opt,name=per_user,json=perUser,proto3" json:"per_user,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -138,6 +139,13 @@ func (x *Plan) GetModels() []string {
 		return x.Models
 	}
 	return nil
+}
+
+func (x *Plan) GetPerUser() bool {
+	if x != nil {
+		return x.PerUser
+	}
+	return false
 }
 
 // Limit allows a number of calls or model tokens in each period.
@@ -761,6 +769,7 @@ type CountChange struct {
 	Round         int64  `protobuf:"varint,6,opt,name=round,proto3" json:"round,omitempty"`
 	Calls         int64  `protobuf:"varint,7,opt,name=calls,proto3" json:"calls,omitempty"` // less those that have failed, so it may be negative
 	ModelTokens   int64  `protobuf:"varint,8,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
+	Holder        string `protobuf:"bytes,9,opt,name=holder,proto3" json:"holder,omitempty"` // in an owner's count: the application that has last called
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -849,6 +858,13 @@ func (x *CountChange) GetModelTokens() int64 {
 		return x.ModelTokens
 	}
 	return 0
+}
+
+func (x *CountChange) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
 }
 
 // CountReporter says which reports of a gateway process are logged.
@@ -969,7 +985,7 @@ var File_fsm_state_plans_proto protoreflect.FileDescriptor
 
 const file_fsm_state_plans_proto_rawDesc = "" +
 	"\n" +
-	"\x15fsm/state/plans.proto\x12\x10keyraft.state.v1\"\x86\x03\n" +
+	"\x15fsm/state/plans.proto\x12\x10keyraft.state.v1\"\xa1\x03\n" +
 	"\x04Plan\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -984,7 +1000,8 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"generation\x12A\n" +
 	"\x10model_token_rate\x18\t \x01(\v2\x17.keyraft.state.v1.LimitR\x0emodelTokenRate\x12\x16\n" +
 	"\x06models\x18\n" +
-	" \x03(\tR\x06models\"/\n" +
+	" \x03(\tR\x06models\x12\x19\n" +
+	"\bper_user\x18\v \x01(\bR\aperUser\"/\n" +
 	"\x05Limit\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x10\n" +
 	"\x03per\x18\x02 \x01(\tR\x03per\"\xe8\x02\n" +
@@ -1037,7 +1054,7 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x14\n" +
 	"\x05input\x18\x02 \x01(\x03R\x05input\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\x03R\x06output\x12\x16\n" +
-	"\x06cached\x18\x04 \x01(\x03R\x06cached\"\x94\x02\n" +
+	"\x06cached\x18\x04 \x01(\x03R\x06cached\"\xac\x02\n" +
 	"\vCountChange\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\tR\x06caller\x12\x18\n" +
 	"\asandbox\x18\x02 \x01(\bR\asandbox\x123\n" +
@@ -1046,7 +1063,8 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"\x04plan\x18\x05 \x01(\tR\x04plan\x12\x14\n" +
 	"\x05round\x18\x06 \x01(\x03R\x05round\x12\x14\n" +
 	"\x05calls\x18\a \x01(\x03R\x05calls\x12!\n" +
-	"\fmodel_tokens\x18\b \x01(\x03R\vmodelTokens\"{\n" +
+	"\fmodel_tokens\x18\b \x01(\x03R\vmodelTokens\x12\x16\n" +
+	"\x06holder\x18\t \x01(\tR\x06holder\"{\n" +
 	"\rCountReporter\x12\x16\n" +
 	"\x06logged\x18\x01 \x01(\x04R\x06logged\x12\x1d\n" +
 	"\n" +

@@ -40,6 +40,12 @@ func (v *View) Subscriber(c ClientRef) (*Subscriber, error) {
 	return nilIfNotFound(rowAt(v, &Subscriber{}, tableSubscribers, c.Tenant, c.Holder()))
 }
 
+// OwnerOf returns the owner of a holder that is one of the tenant's own applications, or "".
+func (v *View) OwnerOf(tenant, holder string) (string, error) {
+	s, err := nilIfNotFound(rowAt(v, &Subscriber{}, tableSubscribers, tenant, holder))
+	return s.GetOwner(), err
+}
+
 // FindSubscribers returns up to limit of a tenant's subscribers, starting after the given name.
 func (v *View) FindSubscribers(tenant, after string, limit int) ([]*Subscriber, error) {
 	return rowsAfter[Subscriber](v, tableSubscribers, tenant, after, limit)

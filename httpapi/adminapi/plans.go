@@ -24,6 +24,7 @@ type planBody struct {
 	Rate        *plans.Limit `json:"rate,omitempty"`
 	Quota       *plans.Limit `json:"quota,omitempty"`
 	ModelTokens *plans.Limit `json:"model_tokens,omitempty"`
+	PerUser     bool         `json:"per_user,omitempty"`
 
 	ModelTokenRate *plans.Limit `json:"model_token_rate,omitempty"`
 	Models         []string     `json:"models,omitempty"`
@@ -64,7 +65,7 @@ func planCollection(readErr *error) *collection[planBody] {
 		check: checkPlan,
 		put: func(tenant string, in *row[planBody], expect uint64) command.Command {
 			return &command.PutPlan{Expect: expect, Plan: &state.Plan{
-				Tenant: tenant, Name: in.Name, Description: in.Body.Description,
+				Tenant: tenant, Name: in.Name, Description: in.Body.Description, PerUser: in.Body.PerUser,
 				Rate: storeLimit(in.Body.Rate), Quota: storeLimit(in.Body.Quota), ModelTokens: storeLimit(in.Body.ModelTokens),
 				ModelTokenRate: storeLimit(in.Body.ModelTokenRate), Models: in.Body.Models,
 			}}
@@ -103,6 +104,7 @@ func planRow(p *state.Plan) row[planBody] {
 		Rate:           showLimit(p.GetRate()),
 		Quota:          showLimit(p.GetQuota()),
 		ModelTokens:    showLimit(p.GetModelTokens()),
+		PerUser:        p.GetPerUser(),
 		ModelTokenRate: showLimit(p.GetModelTokenRate()),
 		Models:         p.GetModels(),
 	}

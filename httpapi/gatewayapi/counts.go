@@ -28,6 +28,8 @@ func (a *api) handleCounts(c *fasthttp.RequestCtx, _ *state.View, gw *caller) er
 		return badRequest("reporter", "up to 64 letters, digits, '-', '_' and '.', new for each start")
 	case report.Oldest > report.Number || (report.Number == 0) != (len(report.Items) == 0):
 		return badRequest("number", "a report with items has a number from 1, which is not below oldest; leave it out of one without")
+	case len(report.Questions) > 0 && (report.Number > 0 || report.Flush):
+		return badRequest("questions", "send them in a request of their own")
 	case report.AgeMS < 0 || report.AgeMS > (wire.MaxReportAge+time.Minute).Milliseconds():
 		return badRequest("age_ms", "from 0 to one hour; drop an older report")
 	}

@@ -97,10 +97,14 @@ type Plan struct {
 	Rate        Limit  `json:"rate,omitzero"`
 	Quota       Limit  `json:"quota,omitzero"`
 	ModelTokens Limit  `json:"model_tokens,omitzero"`
+	PerUser     bool   `json:"per_user,omitempty"` // each user of a subscriber has the limits to herself
 
 	ModelTokenRate Limit    `json:"model_token_rate,omitzero"`
 	Models         []string `json:"models,omitempty"` // that a call's body may name; empty: any
 }
+
+// HasAmount reports whether the plan has a quota or a budget.
+func (p *Plan) HasAmount() bool { return p.Quota.IsSet() || p.ModelTokens.IsSet() }
 
 // IsUsedUp reports whether u leaves nothing of the plan's quota or budget at the time now.
 func (p *Plan) IsUsedUp(u Used, now int64) bool {
@@ -195,7 +199,10 @@ const MaxReasons = 5
 // Others is the caller under which an API's usage lists all that have no subscription.
 const Others = ""
 
-// UserPrefix begins the name of a caller that is a user. Other callers are holders of subscriptions.
+// OwnerPrefix begins the name of the count that an owner's applications share. The rest is the owner, as the application names her.
+const OwnerPrefix = "owner/"
+
+// UserPrefix begins the name of a caller that is a user. Callers without one of these prefixes are holders of subscriptions.
 const UserPrefix = "user/"
 
 // IsUser reports whether a caller is a user.

@@ -3618,6 +3618,9 @@ type Plan struct {
 	Models []string `json:"models,omitzero"`
 	Name   string   `json:"name"`
 
+	// PerUser Each user of a subscriber has the limits to herself. Tokens without a user share one count
+	PerUser *bool `json:"per_user,omitzero"`
+
 	// Quota The calls or model tokens that a caller may use in each day or month of UTC.
 	Quota PlanAmount `json:"quota,omitzero"`
 
@@ -3642,6 +3645,9 @@ type PlanLimits struct {
 	// Models The only values that `model` may have in the body of a call. Without any, every model is allowed
 	Models []string `json:"models,omitzero"`
 	Name   string   `json:"name"`
+
+	// PerUser Each user of a subscriber has the limits to herself. Tokens without a user share one count
+	PerUser *bool `json:"per_user,omitzero"`
 
 	// Quota The calls or model tokens that a caller may use in each day or month of UTC.
 	Quota PlanAmount `json:"quota,omitzero"`
@@ -3671,6 +3677,9 @@ type PlanMembers struct {
 	// Models The only values that `model` may have in the body of a call. Without any, every model is allowed
 	Models []string `json:"models,omitzero"`
 	Name   string   `json:"name,omitzero"`
+
+	// PerUser Each user of a subscriber has the limits to herself. Tokens without a user share one count
+	PerUser *bool `json:"per_user,omitzero"`
 
 	// Quota The calls or model tokens that a caller may use in each day or month of UTC.
 	Quota PlanAmount `json:"quota,omitzero"`
@@ -5903,6 +5912,8 @@ type UsageInterval struct {
 
 // UsageLimit What is left of a quota or a budget for one key type.
 type UsageLimit struct {
+	// CountOf `owner` if no approver has decided, so that her other applications share the count. Under a plan for each user, it is the count of the tokens without a user
+	CountOf   string `json:"count_of"`
 	KeyType   string `json:"key_type"`
 	Kind      string `json:"kind"`
 	Limit     int64  `json:"limit"`

@@ -153,8 +153,7 @@ func (c Call) refuseAddress(limit Limit) *Refusal {
 	if c.account != nil {
 		m := c.g.ledger.lockMeter(c.account, c.at)
 		defer m.mu.Unlock()
-		m.open.Figures.Throttled++
-		m.noteReason(RateLimited, c.at)
+		m.noteThrottled(RateLimited, c.at)
 	}
 	return refusal.withClient(c.Identity.Tenant, c.Identity.ClientID)
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// Call is a request that has passed all checks but that of its plan. Its methods are safe for concurrent use, and contact no node. One
+// Call is a request that has passed all checks but that of its plan. Its methods are safe for concurrent use. One
 // that has only an Identity counts nothing and has no limits.
 type Call struct {
 	Identity *Identity // shared; must not be modified
@@ -34,6 +35,38 @@ type account struct {
 	plan  *match.Plan // nil: no limit
 	round int64
 	meter atomic.Pointer[meter] // nil until it is needed; it may have retired since
+
+	// shared is the account of the owner or the user whose limits count, if they are not just this one's. Usage stays here.
+	shared *account
+	// countsUser means that only shared counts against the plan. An owner's calls count in both, so that an application keeps its
+	// count when it gains or loses an approval.
+	countsUser bool
+	holder     string // in a shared account: the caller of the one that has the usage
+}
+
+// limited returns the account that has the caller's limits.
+func (a *account) limited() *account { return cmp.Or(a.shared, a) }
+
+// renew returns the account with the plan that counts now, which may have changed during a long call.
+func (a *account) renew(table *match.Table) *account {
+	current := &account{key: a.key}
+	if a.plan == nil {
+		return current
+	}
+
+	if api := table.API(a.key.Tenant, a.key.API); api != nil {
+		current.plan, current.round = table.PlanOf(api, a.key.Caller)
+	}
+	if current.plan != nil && a.shared != nil {
+		current.shareWith(a.shared.key.Caller, a.countsUser)
+	}
+	return current
+}
+
+func (a *account) shareWith(caller string, isUser bool) {
+	a.shared = &account{key: a.key, api: a.api, plan: a.plan, round: a.round, holder: a.key.Caller}
+	a.shared.key.Caller = caller
+	a.countsUser = isUser
 }
 
 // Check is the first half of Validate: it checks everything but the caller's plan, and counts only a refusal. Use it if you need the
@@ -116,11 +149,34 @@ func (a *account) open(table *match.Table, api *match.API, e *entry) {
 	if a.key.Caller = table.FindSubscriber(api, &e.caller); a.key.Caller == "" && len(api.Plans.Offered) > 0 {
 		holder, isApplication := e.caller.Holder()
 		if !isApplication && (holder == "" || e.isUser()) {
-			holder = plans.UserPrefix + hashName(e.identity.Tenant+"\x00"+e.identity.KeyManager+"\x00"+e.identity.Subject)
+			holder = plans.UserPrefix + hashName(e.nameUser())
 		}
 		a.key.Caller = fitCaller(holder)
 	}
 	a.plan, a.round = table.PlanOf(api, a.key.Caller)
+	if a.plan == nil || plans.IsUser(a.key.Caller) {
+		return
+	}
+
+	limited := a.key.Caller
+	if owner := table.FindOwner(api, a.key.Caller); owner != "" {
+		limited = fitCaller(plans.OwnerPrefix + owner)
+	}
+	switch {
+	case a.plan.PerUser && e.isUser():
+		a.shareWith(plans.UserPrefix+hashName(limited+"\x00"+e.nameUser()), true)
+	case limited != a.key.Caller:
+		a.shareWith(limited, false)
+	}
+}
+
+// nameUser tells the token's subject from all others. Some servers repeat a name as the user has typed it, so their case is ignored.
+func (e *entry) nameUser() string {
+	subject := e.identity.Subject
+	if !e.claims.verifier.manager.Own {
+		subject = strings.ToLower(subject)
+	}
+	return e.identity.Tenant + "\x00" + e.identity.KeyManager + "\x00" + subject
 }
 
 // hashName stands in for a name that is personal or too long.
@@ -175,11 +231,14 @@ func (g *Gateway) findRefusedCaller(refusal *Refusal, e *entry, r *Request, tena
 
 // Count counts the request as n calls, usually c.Calls. If the caller's plan has no room for them, it counts none and returns a *Refusal
 // with the status 429. It never refuses 0 calls, which is for requests that must not count, such as the handshake of MCP.
+//
+// If the gateway does not know the caller's quota or budget, Count asks the cluster and waits for at most 250 ms.
 func (c Call) Count(n int) error {
 	if c.g == nil {
 		return nil
 	}
 	if c.account != nil && n > 0 {
+		c.g.ledger.learn(c.account, c.at)
 		if refusal := c.g.ledger.count(c.account, int64(n), c.at); refusal != nil {
 			c.g.counts.countDecision(refusal)
 			refusal.RPCID = c.findRPCID()
@@ -206,9 +265,8 @@ func (g *Gateway) CheckPlan(ctx context.Context, r Request) error {
 		return nil
 	}
 
-	m := g.ledger.lockMeter(a, now)
-	defer m.mu.Unlock()
-	if refusal := m.refuse(a.plan, 1, g.ledger.share.Load(), now); refusal != nil {
+	g.ledger.learn(a, now)
+	if refusal := g.ledger.refuse(a, now); refusal != nil {
 		g.counts.countDecision(refusal)
 		return refusal.withClient(e.identity.Tenant, e.identity.ClientID)
 	}
@@ -229,18 +287,14 @@ func (c Call) Fail(n int) {
 		return
 	}
 
-	current := &account{key: c.account.key}
-	if c.account.plan != nil {
-		current.plan, current.round = findPlan(c.g.view.Load().keys.table, current.key)
-	}
-
-	m := c.g.ledger.lockMeter(current, c.at) // the hour and the day in which they were counted
-	defer m.mu.Unlock()
-	m.open.Figures.Failed += int64(n)
-	if current.plan != nil && current.round == c.account.round { // a reset has given them back already
-		m.open.Returned += int64(n)
-		m.fresh.Add(c.at.Unix(), -int64(n), 0)
-	}
+	current := c.account.renew(c.g.view.Load().keys.table)
+	c.g.ledger.eachMeter(current, c.at, func(m *meter, hasPlan bool) { // the hour and the day in which they were counted
+		m.open.Figures.Failed += int64(n)
+		if hasPlan && current.round == c.account.round { // a reset has given them back already
+			m.open.Returned += int64(n)
+			m.fresh.Add(c.at.Unix(), -int64(n), 0)
+		}
+	})
 }
 
 func (c Call) noteRefusal(reason Reason) {
@@ -250,14 +304,39 @@ func (c Call) noteRefusal(reason Reason) {
 	m.noteReason(reason, c.at)
 }
 
-// Limit returns the state of the caller's rate or quota, whichever leaves fewer calls. It returns the zero value if there is neither.
+// Limit returns the state of the caller's rate or quota, whichever leaves fewer calls. It returns the zero value if there is neither,
+// or if the gateway does not know what is left of the quota.
 func (c Call) Limit() Limit {
-	if c.account == nil || c.account.plan == nil {
+	if !c.HasLimit() {
 		return Limit{}
 	}
-	m := c.g.ledger.lockMeter(c.account, c.at)
-	defer m.mu.Unlock()
-	return m.describeTightest(c.account.plan, c.g.ledger.share.Load(), c.at)
+
+	var tightest Limit
+	isKnown := true
+	c.g.ledger.eachMeter(c.account, c.at, func(m *meter, hasPlan bool) {
+		if !hasPlan {
+			return
+		}
+		if c.account.plan.Quota.IsSet() && !c.g.ledger.knowsTotal(m, c.at) {
+			isKnown = false
+		}
+		l := m.describeTightest(c.account.plan, c.g.ledger.share.Load(), c.at)
+		if tightest.Limit == 0 || l.Remaining <= tightest.Remaining {
+			tightest = l
+		}
+	})
+	if !isKnown {
+		return Limit{}
+	}
+	return tightest
+}
+
+// HasLimit reports whether the caller's plan has a rate or a quota.
+func (c Call) HasLimit() bool {
+	if c.account == nil || c.account.plan == nil {
+		return false
+	}
+	return c.account.plan.Rate.IsSet() || c.account.plan.Quota.IsSet()
 }
 
 // HasBudget reports whether the caller's plan limits model tokens, by a budget or by a rate.
@@ -280,33 +359,22 @@ func (c Call) ChargeModelTokens(model string, tokens Tokens, isEstimate bool) {
 		return
 	}
 
-	now, current := c.g.cfg.Clock.Now(), &account{key: c.account.key}
-	if c.account.plan != nil { // it may have changed during a long answer
-		current.plan, current.round = findPlan(c.g.view.Load().keys.table, current.key)
-	}
-	m := c.g.ledger.lockMeter(current, now)
-	defer m.mu.Unlock()
 	charge := plans.Figures{ModelTokens: n}
 	if isEstimate {
 		charge.EstimatedTokens = n
 	}
-	m.open.Figures = m.open.Figures.Plus(charge)
-	m.open.Models.Add(model, tokens)
-	if current.plan != nil {
-		m.open.ModelTokens = plans.Sum(m.open.ModelTokens, n)
-		m.fresh.Add(now.Unix(), 0, n)
-		m.models.take(n, c.g.ledger.share.Load(), now)
-		if m.firstAt.IsZero() {
-			m.firstAt = now
-		}
-	}
-}
 
-// findPlan returns the plan of a count, or nil.
-func findPlan(table *match.Table, key plans.Key) (plan *match.Plan, round int64) {
-	api := table.API(key.Tenant, key.API)
-	if api == nil || key.Caller == plans.Others {
-		return nil, 0
-	}
-	return table.PlanOf(api, key.Caller)
+	now := c.g.cfg.Clock.Now()
+	c.g.ledger.eachMeter(c.account.renew(c.g.view.Load().keys.table), now, func(m *meter, hasPlan bool) {
+		m.open.Figures = m.open.Figures.Plus(charge)
+		m.open.Models.Add(model, tokens)
+		if hasPlan {
+			m.open.ModelTokens = plans.Sum(m.open.ModelTokens, n)
+			m.fresh.Add(now.Unix(), 0, n)
+			m.models.take(n, c.g.ledger.share.Load(), now)
+			if m.firstAt.IsZero() {
+				m.firstAt = now
+			}
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +25,8 @@ const (
 	exchangeTimeout = 2 * time.Second
 	// cutOffAfter is how long exchanges must fail before the gateway takes only its share. An election is shorter.
 	cutOffAfter = 3 * time.Second
+	// lastCountsLimit is how long a gateway that stops waits for a leader to log its counts, while a node answers.
+	lastCountsLimit = 5 * time.Second
 	// maxHeldCounts limits the items that wait for the leader to log them. The oldest are then only in the leader's memory.
 	maxHeldCounts = 400_000
 )
@@ -40,6 +43,9 @@ type countReporter struct {
 	awaiting  []*meter // of the newest report, until that is answered
 	cursor    string
 	gateways  int64
+
+	hasNews    bool // the last answer had totals, so more may follow
+	isStopping bool
 
 	hasFailed    bool      // the last exchange
 	failingSince time.Time // zero after a success
@@ -60,12 +66,32 @@ func (g *Gateway) startCountReports(ctx context.Context) (wait func()) {
 	x := &countReporter{g: g, id: rand.Text(), gateways: 1, sweptAt: g.cfg.Clock.Now()}
 	var running sync.WaitGroup
 	running.Go(func() { x.run(ctx) })
+	running.Go(func() { g.askQuestions(ctx, x.id) })
 	return func() {
 		running.Wait()
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportLimit)
-		defer cancel()
-		for more := len(x.held) > 0 || g.ledger.countChanged() > 0; more; {
-			more, _ = x.exchange(last) // nobody is left to try again
+		x.finish(context.WithoutCancel(ctx))
+	}
+}
+
+// finish reports until the leader has logged everything, since nobody will be left to send it to the next one.
+func (x *countReporter) finish(ctx context.Context) {
+	x.isStopping = true
+	ctx, cancel := context.WithTimeout(ctx, lastCountsLimit)
+	defer cancel()
+	unreachable := time.AfterFunc(lastReportLimit, cancel)
+	defer unreachable.Stop()
+
+	for len(x.held) > 0 || x.g.ledger.countChanged() > 0 {
+		more, err := x.exchange(ctx)
+		if err == nil || errors.Is(err, errUnavailable) { // the latter is an election
+			unreachable.Stop()
+		}
+		if ctx.Err() != nil {
+			x.g.cfg.Logger.Warn("this gateway stops before its last counts are logged, so they may be lost", "error", err)
+			return
+		}
+		if !more && len(x.held) > 0 || err != nil {
+			sleepFor(ctx, exchangePause)
 		}
 	}
 }
@@ -87,12 +113,15 @@ func (x *countReporter) run(ctx context.Context) {
 	}
 }
 
-// awaitTurn waits for idlePause. With plans, something to report ends the wait after exchangePause.
+// awaitTurn waits for idlePause. With plans, something to report or to hear ends the wait after exchangePause.
 func (x *countReporter) awaitTurn(ctx context.Context) {
 	idle := time.NewTimer(idlePause)
 	defer idle.Stop()
 	if x.hasPlans {
 		sleepFor(ctx, exchangePause)
+	}
+	if x.hasNews {
+		return
 	}
 	for {
 		select {
@@ -146,30 +175,51 @@ func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
 	if x.findUnreceived() == nil && !x.hasFailed {
 		hasRest = x.makeReport(now)
 	}
-	var answer wire.Totals
-	var askedAt time.Time
-	err = errors.New("no node is known")
-	for _, node := range x.g.nodes.preferredURLs(2) {
-		askedAt = x.g.cfg.Clock.Now()
-		if answer, err = x.g.client.postCounts(ctx, node, x.buildRequest(askedAt)); err == nil {
-			break
-		}
-	}
+	answer, askedAt, err := x.g.sendCounts(ctx, x.buildRequest)
+	x.hasNews = len(answer.Items) > 0
 	if x.hasFailed = err != nil; x.hasFailed {
 		return false, err
 	}
 	hasMoved := answer.Received != x.received
 	x.received, x.gateways = answer.Received, int64(max(answer.Gateways, 1))
-	x.g.ledger.gateways.Store(x.gateways)
 	x.dropHeld(func(r heldReport) bool {
 		return r.number <= answer.Logged || x.heldItems > maxHeldCounts && r.number <= answer.Received
 	})
 	if x.findUnreceived() != nil { // the totals lack some of this gateway's own counts
 		return hasMoved, nil
 	}
+
+	if leader := leaderOf(x.cursor); leader != "" && leader != leaderOf(answer.Cursor) {
+		x.g.ledger.leader.Add(1)
+	}
 	x.g.ledger.settle(x.g.view.Load().keys.table, x.awaiting, &answer, askedAt)
 	x.awaiting, x.cursor = nil, answer.Cursor
 	return answer.More || hasRest, nil
+}
+
+// leaderOf returns the part of a cursor that changes with the leader.
+func leaderOf(cursor string) string {
+	leader, _, _ := strings.Cut(cursor, ".")
+	return leader
+}
+
+// sendCounts posts a request to the first of two nodes that answers. The error is errUnavailable if one of them has no leader.
+func (g *Gateway) sendCounts(ctx context.Context, build func(now time.Time) *wire.CountReport) (wire.Totals, time.Time, error) {
+	failure := errors.New("no node is known")
+	for _, node := range g.nodes.preferredURLs(2) {
+		askedAt := g.cfg.Clock.Now()
+		g.ledger.silentSince.CompareAndSwap(0, askedAt.UnixNano())
+		answer, err := g.client.postCounts(ctx, node, build(askedAt))
+		if err == nil {
+			g.ledger.silentSince.Store(0)
+			g.ledger.gateways.Store(int64(answer.Gateways))
+			return answer, askedAt, nil
+		}
+		if !errors.Is(failure, errUnavailable) {
+			failure = err
+		}
+	}
+	return wire.Totals{}, time.Time{}, failure
 }
 
 // makeReport collects a new report if there is something to report. isFull means that it had no room for all.
@@ -190,6 +240,7 @@ func (x *countReporter) buildRequest(now time.Time) *wire.CountReport {
 		request.Number, request.Oldest, request.Items = r.number, x.held[0].number, r.items
 		request.AgeMS = max(now.Sub(r.madeAt).Milliseconds(), 0)
 	}
+	request.Flush = x.isStopping && (request.Number == 0 || request.Number == x.last)
 	return request
 }
 

@@ -19,22 +19,28 @@ const (
 	maxMeters = 500_000
 )
 
-// ledger holds the meters of the callers that are active or have used up a limit. A meter's lock comes before the ledger's.
+// ledger holds the meters of the callers that are active or have used up a limit. An account's meter is locked before that of
+// its shared account, and both before the ledger.
 type ledger struct {
 	share atomic.Int64  // the number of gateways while this one is cut off; otherwise 1
 	wake  chan struct{} // has room for one
 
-	gateways atomic.Int64 // that share this one's tenants, by the last answer
+	gateways    atomic.Int64  // that share its tenants, by the last answer
+	leader      atomic.Int64  // grows with each new leader
+	silentSince atomic.Int64  // when the first request without an answer began, in Unix nanoseconds; 0 after an answer
+	wakeAsker   chan struct{} // has room for one
 
 	mu      sync.Mutex
 	meters  map[plans.Key]*meter
 	peak    int      // of len(meters)
 	changed []*meter // with something to report, in order
+	unasked []*question
 }
 
 func (l *ledger) init() {
 	l.share.Store(1)
 	l.wake = make(chan struct{}, 1)
+	l.wakeAsker = make(chan struct{}, 1)
 	l.meters = map[plans.Key]*meter{}
 }
 
@@ -47,15 +53,56 @@ func (l *ledger) count(a *account, n int64, now time.Time) *Refusal {
 	}
 	m := l.lockMeter(a, now)
 	defer m.mu.Unlock()
-	return m.count(a.plan, n, l.share.Load(), now)
+	share := l.share.Load()
+	if a.shared == nil {
+		return m.count(a.plan, n, share, now)
+	}
+
+	shared := l.lockMeter(a.shared, now)
+	defer shared.mu.Unlock()
+	if refusal := shared.refuse(a.plan, n, share, now); refusal != nil {
+		m.noteThrottled(refusal.Reason, now)
+		return refusal
+	}
+
+	if a.countsUser {
+		m.open.Figures.Accepted += n
+	} else if refusal := m.count(a.plan, n, share, now); refusal != nil {
+		return refusal
+	}
+	shared.admit(n, share, now)
+	return nil
+}
+
+// refuse notes and returns the refusal of one call, or returns nil if the account's plan has room for it.
+func (l *ledger) refuse(a *account, now time.Time) *Refusal {
+	m := l.lockMeter(a, now)
+	defer m.mu.Unlock()
+	if a.shared == nil {
+		return m.refuse(a.plan, 1, l.share.Load(), now)
+	}
+
+	shared := l.lockMeter(a.shared, now)
+	defer shared.mu.Unlock()
+	refusal := shared.refuse(a.plan, 1, l.share.Load(), now)
+	if refusal != nil {
+		m.noteThrottled(refusal.Reason, now)
+	}
+	return refusal
+}
+
+// eachMeter calls fn with each of the account's meters, locked. hasPlan is false for one that has only the usage.
+func (l *ledger) eachMeter(a *account, now time.Time, fn func(m *meter, hasPlan bool)) {
+	for ; a != nil; a = a.shared {
+		m := l.lockMeter(a, now)
+		fn(m, a.plan != nil && !a.countsUser)
+		m.mu.Unlock()
+	}
 }
 
 // lockMeter returns the account's meter, locked, ready to count and listed for the next report.
 func (l *ledger) lockMeter(a *account, now time.Time) *meter {
-	m := l.lockLive(a.meter.Load(), a.key)
-	if a.meter.Load() != m {
-		a.meter.Store(m)
-	}
+	m := l.lockAccount(a)
 	m.begin(a, now)
 	if !m.isListed {
 		m.isListed = true
@@ -70,11 +117,19 @@ func (l *ledger) lockMeter(a *account, now time.Time) *meter {
 	return m
 }
 
-// lockLive locks and returns m, or the meter for key if m is nil or has retired.
-func (l *ledger) lockLive(m *meter, key plans.Key) *meter {
+func (l *ledger) lockAccount(a *account) *meter {
+	m := l.lockLive(a.meter.Load(), a.key, a.holder != "")
+	if a.meter.Load() != m {
+		a.meter.Store(m)
+	}
+	return m
+}
+
+// lockLive locks and returns m, or the meter for key if m is nil or has retired. isShared means that it is that of a shared account.
+func (l *ledger) lockLive(m *meter, key plans.Key, isShared bool) *meter {
 	for ; ; m = nil {
 		if m == nil {
-			m = l.findMeter(key)
+			m = l.findMeter(key, isShared)
 		}
 		if m.mu.Lock(); !m.isRetired {
 			return m
@@ -83,11 +138,14 @@ func (l *ledger) lockLive(m *meter, key plans.Key) *meter {
 	}
 }
 
-func (l *ledger) findMeter(key plans.Key) *meter {
+func (l *ledger) findMeter(key plans.Key, isShared bool) *meter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.meters[key] == nil && len(l.meters) >= maxMeters {
 		key.Caller = plans.Others
+		if isShared { // a call locks both
+			key.Caller = plans.UserPrefix
+		}
 	}
 	m := l.meters[key]
 	if m == nil {
@@ -147,12 +205,16 @@ func (l *ledger) collect(now time.Time) (reports [][]wire.Count, from []*meter) 
 func (l *ledger) settle(table *match.Table, sent []*meter, answer *wire.Totals, askedAt time.Time) {
 	for i := range answer.Items {
 		t := &answer.Items[i]
-		if plan, round := findPlan(table, t.CountKey); plan != nil && round == t.Round {
-			m := l.lockLive(nil, t.CountKey)
-			m.follow(plan, round)
-			m.settle(t, answer.Partial, askedAt)
-			m.mu.Unlock()
+		plan := findPlan(table, t.CountKey, t.Plan)
+		if plan == nil || !t.Refuses && !l.hasMeter(t.CountKey) {
+			continue
 		}
+
+		m := l.lockLive(nil, t.CountKey, false)
+		if m.key == t.CountKey {
+			l.hear(m, plan, t, answer.Partial, askedAt)
+		}
+		m.mu.Unlock()
 	}
 	for _, m := range sent {
 		m.mu.Lock()
@@ -161,15 +223,50 @@ func (l *ledger) settle(table *match.Table, sent []*meter, answer *wire.Totals, 
 	}
 }
 
-// sweep forgets the meters that are idle, unless they must refuse the next call.
+// hear gives a locked meter its total.
+func (l *ledger) hear(m *meter, plan *match.Plan, t *wire.Total, isPartial bool, askedAt time.Time) {
+	if t.Round < m.round {
+		return
+	}
+	if t.Round > m.round || m.plan == "" { // otherwise the gateway may know of a newer plan
+		m.follow(plan, t.Round)
+	}
+	m.settle(t, isPartial, askedAt)
+
+	if plan.HasAmount() { // the leader tells of no other total's changes
+		m.heardAt = askedAt
+		m.leader = l.leader.Load()
+	}
+	if m.question != nil {
+		m.question.end()
+		m.question = nil
+	}
+}
+
+func (l *ledger) hasMeter(key plans.Key) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.meters[key] != nil
+}
+
+// findPlan returns the plan of this name if a count's API offers it, or nil.
+func findPlan(table *match.Table, key plans.Key, name string) *match.Plan {
+	if api := table.API(key.Tenant, key.API); api != nil {
+		return api.Plans.Find(name)
+	}
+	return nil
+}
+
+// sweep forgets the meters that are idle, unless they must refuse the next call. There can be any number of users, so theirs go
+// even then, and ask again.
 func (l *ledger) sweep(table *match.Table, now time.Time) {
 	l.mu.Lock()
 	all := maps.Clone(l.meters)
 	l.mu.Unlock()
 	for key, m := range all {
-		plan, round := findPlan(table, key)
 		m.mu.Lock()
-		isUsedUp := plan != nil && round == m.round && plan.IsUsedUp(m.known, now.Unix())
+		plan := findPlan(table, key, m.plan)
+		isUsedUp := plan != nil && !plans.IsUser(key.Caller) && plan.IsUsedUp(m.known, now.Unix())
 		isBusy := m.isListed || now.Sub(m.usedAt) < meterIdleTime || m.fullAt.After(now)
 		awaitsModel := m.models.running > 0 || m.models.fullAt.After(now)
 		if m.isRetired = !isUsedUp && !isBusy && !awaitsModel; m.isRetired {

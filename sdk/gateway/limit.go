@@ -39,14 +39,21 @@ type Limit struct {
 	Reset     time.Time // when all of it is available again
 	// RetryAfter is how long the caller must wait for its next call. It is set only in a Refusal.
 	RetryAfter time.Duration
+	// IsShare means that the gateway has spent its share, and does not know Remaining. It is set only in a Refusal.
+	IsShare bool
 }
 
 // Headers returns X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset, which is a Unix time. For a refusal, it adds
 // Retry-After in whole seconds, at least 1, and above a minute X-Should-Retry: false. It returns nil for nil and for the zero value.
+// A share has only Retry-After.
 func (l *Limit) Headers() []Header {
 	if l == nil || l.Limit == 0 {
 		return nil
 	}
+	if l.IsShare {
+		return []Header{{"Retry-After", strconv.FormatInt(l.waitSeconds(), 10)}}
+	}
+
 	headers := append(make([]Header, 0, 5),
 		Header{"X-RateLimit-Limit", strconv.FormatInt(l.Limit, 10)},
 		Header{"X-RateLimit-Remaining", strconv.FormatInt(l.Remaining, 10)},
@@ -96,6 +103,7 @@ func newLimitRefusal(l Limit) *Refusal {
 func newShareRefusal(l Limit, now time.Time) *Refusal {
 	l.RetryAfter = min(l.RetryAfter, 30*time.Second)
 	l.Reset = now.Add(l.RetryAfter)
+	l.IsShare = true
 	return &Refusal{
 		Reason: l.Reason, Status: http.StatusTooManyRequests, Limit: &l,
 		Message: "this gateway cannot reach its cluster, and has spent its share of the limit; try again shortly",

@@ -36,6 +36,11 @@ type meter struct {
 	fullAt time.Time
 
 	models modelCalls
+
+	plan     string    // under which it has last counted or heard
+	heardAt  time.Time // when the leader last told its total in this round; see ledger.isInformed
+	leader   int64     // and ledger.leader then
+	question *question // nil unless it has asked, and has not heard since
 }
 
 // disarmed is the value of meter.plain that sends calls to the lock, however many add to it.
@@ -45,7 +50,7 @@ const disarmed = math.MinInt64 / 2
 func (m *meter) begin(a *account, now time.Time) {
 	hour := plans.Hour.Start(now.Unix())
 	hasPlans := a.plan != nil && m.open.Plan != ""
-	changesPlan := hasPlans && (m.open.Plan != a.plan.Name || m.open.Round != a.round)
+	changesPlan := hasPlans && (m.open.Plan != a.plan.Name || m.open.Round != max(a.round, m.round))
 	if hour != m.open.Hour || changesPlan {
 		m.closeCount()
 		m.open.Hour = hour
@@ -55,16 +60,20 @@ func (m *meter) begin(a *account, now time.Time) {
 		m.plain.Store(0)
 	}
 	if m.usedAt = now; a.plan != nil {
-		m.open.Plan, m.open.Round = a.plan.Name, a.round
 		m.follow(a.plan, a.round)
+		m.open.Plan = a.plan.Name
+		m.open.Round = m.round
+		m.open.Holder = a.holder
 	}
 }
 
 // follow forgets what a reset or another rate has made void.
 func (m *meter) follow(plan *match.Plan, round int64) {
-	m.models.follow(plan.ModelTokenRate, round != m.round)
-	if round != m.round {
+	m.models.follow(plan.ModelTokenRate, round > m.round)
+	m.plan = plan.Name
+	if round > m.round {
 		m.round, m.known, m.sent, m.fresh, m.fullAt = round, plans.Used{}, plans.Used{}, plans.Used{}, time.Time{}
+		m.heardAt = time.Time{}
 	}
 	if plan.Rate != m.rate {
 		m.rate, m.fullAt = plan.Rate, time.Time{}
@@ -77,6 +86,11 @@ func (m *meter) closeCount() {
 	if m.open.Figures != (plans.Figures{}) {
 		m.open.CountKey = m.key
 		m.open.MeanTokens = m.models.ownMean
+		if m.open.Holder != "" { // its count has the usage
+			m.open.Figures = plans.Figures{}
+			m.open.Models = nil
+			m.open.Refusals = nil
+		}
 		m.closed = append(m.closed, m.open)
 	}
 	m.open = wire.Count{Hour: m.open.Hour}
@@ -92,7 +106,12 @@ func (m *meter) count(plan *match.Plan, n, share int64, now time.Time) *Refusal 
 	if refusal := m.refuse(plan, n, share, now); refusal != nil {
 		return refusal
 	}
+	m.admit(n, share, now)
+	return nil
+}
 
+// admit counts n calls for which the plan has room.
+func (m *meter) admit(n, share int64, now time.Time) {
 	if m.firstAt.IsZero() {
 		m.firstAt = now
 	}
@@ -103,7 +122,6 @@ func (m *meter) count(plan *match.Plan, n, share int64, now time.Time) *Refusal 
 		interval, _ := m.bucket(share)
 		m.fullAt = latest(m.fullAt, now).Add(interval * time.Duration(n))
 	}
-	return nil
 }
 
 // refuse notes and returns the refusal of n calls, or returns nil if the plan has room for them.
@@ -127,8 +145,7 @@ func (m *meter) refuse(plan *match.Plan, n, share int64, now time.Time) *Refusal
 	}
 	if worst.Limit != 0 {
 		worst.Plan = plan.Name
-		m.open.Figures.Throttled++
-		m.noteReason(worst.Reason, now)
+		m.noteThrottled(worst.Reason, now)
 		if worst.Reason != RateLimited && worst.Reason != TokenRateLimited && m.hasRoomBeyondShare(plan, n, now) {
 			return newShareRefusal(worst, now)
 		}
@@ -139,7 +156,8 @@ func (m *meter) refuse(plan *match.Plan, n, share int64, now time.Time) *Refusal
 
 // hasRoomBeyondShare reports whether the whole quota and budget, as far as this gateway knows their use, have room for n calls.
 func (m *meter) hasRoomBeyondShare(plan *match.Plan, n int64, now time.Time) bool {
-	quota, budget := m.describeQuota(plan, 1, now), m.describeBudget(plan, 1, now)
+	quota := m.describeAmount(QuotaExceeded, plan.Quota, plans.Used.Calls, 1, now.Unix())
+	budget := m.describeAmount(BudgetExceeded, plan.ModelTokens, plans.Used.Tokens, 1, now.Unix())
 	hasCalls := quota.Limit == 0 || quota.Remaining >= n
 	return hasCalls && (budget.Limit == 0 || budget.Remaining > 0)
 }
@@ -167,11 +185,19 @@ func (m *meter) describeRate(share int64, now time.Time) Limit {
 }
 
 func (m *meter) describeQuota(plan *match.Plan, share int64, now time.Time) Limit {
-	return m.describeAmount(QuotaExceeded, plan.Quota, plans.Used.Calls, share, now.Unix())
+	return m.describeAmount(QuotaExceeded, plan.Quota, plans.Used.Calls, m.divisor(share), now.Unix())
 }
 
 func (m *meter) describeBudget(plan *match.Plan, share int64, now time.Time) Limit {
-	return m.describeAmount(BudgetExceeded, plan.ModelTokens, plans.Used.Tokens, share, now.Unix())
+	return m.describeAmount(BudgetExceeded, plan.ModelTokens, plans.Used.Tokens, m.divisor(share), now.Unix())
+}
+
+// divisor returns among how many gateways this one divides what is left. An open question leaves it only its share.
+func (m *meter) divisor(share int64) int64 {
+	if m.question != nil {
+		return max(share, m.question.gateways)
+	}
+	return share
 }
 
 func (m *meter) describeAmount(reason Reason, l plans.Limit, amount func(plans.Used, Period) int64, share, now int64) Limit {
@@ -193,6 +219,11 @@ func (m *meter) describeTightest(plan *match.Plan, share int64, now time.Time) L
 		l.Plan = plan.Name
 	}
 	return l
+}
+
+func (m *meter) noteThrottled(reason Reason, now time.Time) {
+	m.open.Figures.Throttled++
+	m.noteReason(reason, now)
 }
 
 // noteReason remembers the latest refusal for each of the latest reasons, oldest first.

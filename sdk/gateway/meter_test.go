@@ -50,7 +50,10 @@ func (c *meteredCaller) callUntilRefused(now time.Time) (n int, refusal *Refusal
 // hear reports what is new, and gets this total.
 func (c *meteredCaller) hear(now time.Time, total wire.Total, isPartial bool) {
 	_, from := c.collect(now)
-	total.CountKey, total.Rate = c.key, c.plan.Rate
+	total.CountKey = c.key
+	total.Plan = c.plan.Name
+	total.Rate = c.plan.Rate
+	c.lockAccount(&c.account).mu.Unlock() // or it would have no use for the total
 	c.settle(c.table, from, &wire.Totals{Items: []wire.Total{total}, Partial: isPartial}, now)
 }
 

@@ -115,6 +115,7 @@ func (c Call) Reserve() (*Reservation, error) {
 		return nil, nil
 	}
 
+	c.g.ledger.learn(c.account, c.at)
 	r, refusal := c.g.ledger.reserve(c.account, c.at)
 	if refusal != nil {
 		c.g.counts.countDecision(refusal)
@@ -124,6 +125,16 @@ func (c Call) Reserve() (*Reservation, error) {
 }
 
 func (l *ledger) reserve(a *account, now time.Time) (*Reservation, *Refusal) {
+	if a.shared != nil {
+		r, refusal := l.reserve(a.shared, now)
+		if refusal != nil {
+			m := l.lockMeter(a, now)
+			defer m.mu.Unlock()
+			m.noteThrottled(refusal.Reason, now)
+		}
+		return r, refusal
+	}
+
 	m := l.lockMeter(a, now)
 	defer m.mu.Unlock()
 
@@ -134,8 +145,7 @@ func (l *ledger) reserve(a *account, now time.Time) (*Reservation, *Refusal) {
 
 	if reserved := m.findReserved(a.plan, share, l.gateways.Load(), now); reserved.Limit != 0 {
 		reserved.Plan = a.plan.Name
-		m.open.Figures.Throttled++
-		m.noteReason(TokensReserved, now)
+		m.noteThrottled(TokensReserved, now)
 		return nil, newReservedRefusal(reserved, now)
 	}
 
@@ -186,18 +196,22 @@ func (c Call) Models() []string {
 
 // TokenHeaders describes the caller's budget or rate of model tokens, whichever leaves fewer, in OpenAI's headers
 // X-RateLimit-Limit-Tokens, X-RateLimit-Remaining-Tokens and X-RateLimit-Reset-Tokens. The last is a duration such as 6m0s. Running calls
-// are not deducted. It returns nil if there is neither.
+// are not deducted. It returns nil if there is neither, or if the gateway does not know what is left of the budget.
 func (c Call) TokenHeaders() []Header {
 	if !c.HasBudget() {
 		return nil
 	}
 
-	m := c.g.ledger.lockMeter(c.account, c.at)
+	m := c.g.ledger.lockMeter(c.account.limited(), c.at)
+	isKnown := c.g.ledger.knowsTotal(m, c.at)
 	share := c.g.ledger.share.Load()
 	l := m.describeBudget(c.account.plan, share, c.at)
 	rate := m.models.describeRate(share, c.at)
 	m.mu.Unlock()
 
+	if l.Limit != 0 && !isKnown {
+		return nil
+	}
 	if l.Limit == 0 || rate.Limit != 0 && rate.Remaining < l.Remaining {
 		l = rate
 	}

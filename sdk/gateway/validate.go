@@ -19,7 +19,7 @@ const maxTargets = 8 // kinds that a JWT can be revoked by
 
 // Validate checks a token and returns its identity, which is shared and must not be modified. Errors have
 // type *Refusal. It contacts a node only to introspect an uncached token, or to refresh keys for an unknown
-// kid (at most every five seconds).
+// kid (at most every five seconds), or to ask for a quota that it does not know.
 //
 // A request for a public operation is accepted with any token or none. Its identity is anonymous unless the
 // token is valid.

@@ -21,7 +21,8 @@ type Plans struct {
 	Round   int64  `json:"round"` // of a count that was never reset
 }
 
-func (p *Plans) find(name string) *Plan {
+// Find returns the offered plan of this name, or nil.
+func (p *Plans) Find(name string) *Plan {
 	for i := range p.Offered {
 		if p.Offered[i].Name == name {
 			return &p.Offered[i]
@@ -64,7 +65,19 @@ func (t *Table) PlanOf(a *API, caller string) (plan *Plan, round int64) {
 	}
 	s := t.findSubscription(a, caller)
 	if s == nil {
-		return a.Plans.find(a.Plans.Default), a.Plans.Round
+		return a.Plans.Find(a.Plans.Default), a.Plans.Round
 	}
-	return cmp.Or(a.Plans.find(s.Plan), a.Plans.find(a.Plans.Default)), max(a.Plans.Round, s.ResetAt)
+	return cmp.Or(a.Plans.Find(s.Plan), a.Plans.Find(a.Plans.Default)), max(a.Plans.Round, s.ResetAt)
+}
+
+// FindOwner returns the owner whose limits count for a holder at an API. It is "" if the holder has limits of its own, because its
+// subscription is approved or it has no owner in the API's tenant.
+func (t *Table) FindOwner(a *API, holder string) string {
+	if s := t.findSubscription(a, holder); s != nil && !s.ByOwner {
+		return ""
+	}
+	if s, ok := t.subscribers.get(key{a.Tenant, holder}); ok {
+		return s.Owner
+	}
+	return ""
 }

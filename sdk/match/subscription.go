@@ -35,14 +35,17 @@ type Subscription struct {
 
 	Plan    string `json:"plan,omitempty"`     // counts instead of the default, if the API offers it
 	ResetAt int64  `json:"reset_at,omitempty"` // see Table.PlanOf
+	ByOwner bool   `json:"by_owner,omitempty"` // no approver has decided, so the limits are those of the application's owner
 }
 
-// Subscriber describes a client that is a key of an application, or an agent that another has started.
+// Subscriber describes a client that is a key of an application, or an agent that another has started. One with an Owner describes
+// an application, and has that holder as its Name.
 type Subscriber struct {
 	Tenant  string `json:"-"`
 	Name    string `json:"-"`      // its key manager's ID, a slash and its own ID
 	Holder  string `json:"holder"` // its application, or the agent at the top of its tree
 	Sandbox bool   `json:"sandbox,omitempty"`
+	Owner   string `json:"owner,omitempty"`
 
 	// These are set only for another key manager's client, whose server knows nothing of our rules.
 	Suspended bool     `json:"suspended,omitempty"` // its application is

@@ -89,7 +89,8 @@ func TestQuotaCountsForEachSubscriptionAndKeyType(t *testing.T) {
 	usage := b.awaitUsage(one, plans.Figures{Accepted: 15, Throttled: 5})
 	require.Len(t, usage.Limits, 4)
 	end := plans.Month.End(time.Now().Unix())
-	assert.Equal(t, counts.Limit{KeyType: "PRODUCTION", Kind: "quota", Amount: 6, Per: "month", Used: 6, ResetsAt: end}, usage.Limits[0])
+	want := counts.Limit{KeyType: "PRODUCTION", Kind: "quota", Amount: 6, Per: "month", Used: 6, ResetsAt: end, CountOf: "subscription"}
+	assert.Equal(t, want, usage.Limits[0])
 	assert.EqualValues(t, 6, usage.Limits[2].Remaining, "the reset covers the sandbox")
 	assert.Len(t, usage.Intervals, 48)
 

@@ -48,7 +48,7 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 		{"guides/apis/audiences", 8, []string{"served /orders/1 to billing", `"access_token"`}},
 		{"guides/apis/scopes", 10, []string{"served /orders/1 to billing"}},
 		{"guides/apis/api-keys", 5, []string{"served /orders/1 to ", "revoked: seq"}},
-		{"guides/apis/plans", 12, []string{"served /orders/1 to ", "X-Ratelimit-Remaining"}},
+		{"guides/apis/plans", 13, []string{"served /orders/1 to ", "X-Ratelimit-Remaining"}},
 		{"guides/apis/reverse-proxy", 6, []string{"served /orders/1 to billing"}},
 		{"guides/apis/catalogue", 3, []string{"billing@example.com", "Lists your invoices."}},
 		{"guides/apis/import", 4, []string{"would be created", "kept as set by hand", "operate, read + write -> cancel, read + write"}},

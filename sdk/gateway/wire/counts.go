@@ -40,6 +40,17 @@ type CountReport struct {
 	AgeMS    int64   `json:"age_ms,omitempty"` // since the items were collected
 	Cursor   string  `json:"cursor,omitempty"` // of the last Totals
 	Items    []Count `json:"items,omitempty"`
+	// Questions come in a request of their own, whose answer has only their totals.
+	Questions []Question `json:"questions,omitempty"`
+	// Flush makes the leader log the counts before it answers. It is for a gateway that stops.
+	Flush bool `json:"flush,omitempty"`
+}
+
+// Question asks for the total of a count that the gateway does not know.
+type Question struct {
+	CountKey
+	Plan  string `json:"plan"`
+	Round int64  `json:"round"`
 }
 
 // Count says what one caller has done at an API, with one key type and within one hour.
@@ -58,6 +69,10 @@ type Count struct {
 	ModelTokens int64  `json:"model_tokens,omitempty"`
 	FirstAgeUS  int64  `json:"first_age_us,omitempty"` // of the first of the calls or charges, when the items were collected
 	MeanTokens  int64  `json:"mean_tokens,omitempty"`  // of the caller's recent calls to a model
+
+	// Holder is set in the count of an owner or of a subscriber's user, and names the subscriber that has last called. The usage is
+	// in that one's count.
+	Holder string `json:"holder,omitempty"`
 }
 
 // LatestRefusal says when a caller was last refused for one reason.
@@ -73,19 +88,22 @@ type Totals struct {
 	Gateways int    `json:"gateways"` // how many share its tenants, with itself
 	// Partial means that the leader is new, and may still lack other gateways' reports.
 	Partial bool `json:"partial,omitempty"`
-	// Items has the report's counts that have a plan, and those that were used up after the report's cursor.
+	// Items has the report's counts that have a plan, and those that were used up after the report's cursor, or
+	// have changed since and are in use at several gateways.
 	Items  []Total `json:"items"`
 	Cursor string  `json:"cursor"`
-	More   bool    `json:"more,omitempty"` // further used-up counts follow the cursor
+	More   bool    `json:"more,omitempty"` // further counts follow the cursor
 }
 
 // Total says what a caller has used at all gateways.
 type Total struct {
 	CountKey
-	Round    int64 `json:"round"`
-	Used     Used  `json:"used"`
-	Rate     Limit `json:"rate,omitzero"`
-	FullInUS int64 `json:"full_in_us,omitempty"` // until the rate's bucket is full again
+	Plan     string `json:"plan"`              // under which it has last called
+	Refuses  bool   `json:"refuses,omitempty"` // a gateway should keep it even if it has not seen the caller
+	Round    int64  `json:"round"`
+	Used     Used   `json:"used"`
+	Rate     Limit  `json:"rate,omitzero"`
+	FullInUS int64  `json:"full_in_us,omitempty"` // until the rate's bucket is full again
 
 	// The same for the rate of model tokens.
 	TokenRate      Limit `json:"token_rate,omitzero"`

@@ -125,7 +125,7 @@ var (
 	}
 	limitColumns = []column{
 		{"KIND", "kind", nil}, {"KEYS", "key_type", nil}, {"LIMIT", "limit", nil}, {"PER", "per", nil}, {"USED", "used", nil},
-		{"LEFT", "remaining", nil}, {"RESETS", "resets_at", formatUnixTime},
+		{"LEFT", "remaining", nil}, {"RESETS", "resets_at", formatUnixTime}, {"COUNT OF", "count_of", nil},
 	}
 	latestRefusalColumns = []column{
 		{"LAST REFUSED", "at", formatUnixTime}, {"KEYS", "key_type", nil}, {"REASON", "reason", nil}, {"MESSAGE", "message", nil},
@@ -178,6 +178,9 @@ func (f *usageFlags) print(a *api, answer json.RawMessage) error {
 	var plan []json.RawMessage
 	if r.Plan != nil {
 		plan = append(plan, r.Plan)
+	}
+	if len(r.Limits) > 0 && countsForEachUser(r.Plan) {
+		a.io.warn("Each user has a count of her own. What is left here is that of the tokens without a user.")
 	}
 
 	intervalColumns := slices.Concat([]column{{"START", "start", formatUnixTime}}, figureColumns)

@@ -68,6 +68,7 @@ var (
 	limitsOfPlanColumns = []column{
 		{"RATE", "rate", formatLimit}, {"QUOTA", "quota", formatLimit}, {"MODEL TOKENS", "model_tokens", formatLimit},
 		{"TOKEN RATE", "model_token_rate", formatLimit}, {"MODELS", "models", nil},
+		{"PER USER", "per_user", nil},
 	}
 	planColumns = slices.Concat([]column{{"PLAN", "name", nil}}, limitsOfPlanColumns, []column{{"DESCRIPTION", "description", nil}})
 )
@@ -84,11 +85,15 @@ func newPlanCommand(dial dialer) *cobra.Command {
 		columns: planColumns,
 		warning: "APIs can no longer offer it.", changesAccess: []string{"PATCH"},
 		flags: func(cmd *cobra.Command) {
+			cmd.Flags().Bool("per-user", false, "give each user of a subscriber the limits to herself (per_user)")
 			for _, f := range limitFlags {
 				cmd.Flags().String(f.flag, "", fmt.Sprintf("%s, such as %s, or none (%s)", f.help, f.example, f.field()))
 			}
 		},
 		more: func(cmd *cobra.Command, members map[string]any) (err error) {
+			if flag := cmd.Flag("per-user"); flag.Changed {
+				members["per_user"] = flag.Value.String() == "true"
+			}
 			for _, f := range limitFlags {
 				if err == nil && cmd.Flags().Changed(f.flag) {
 					members[f.field()], err = f.parse(cmd.Flag(f.flag).Value.String())
@@ -100,4 +105,11 @@ func newPlanCommand(dial dialer) *cobra.Command {
 	cmd.Long = `A plan limits how much each subscriber may call an API. Offer it with 'keyraft api update API --plan NAME',
 and pick it for a subscriber with 'keyraft subscription update --plan NAME'. A change applies at once.`
 	return cmd
+}
+
+func countsForEachUser(plan json.RawMessage) bool {
+	var limits struct {
+		PerUser bool `json:"per_user"`
+	}
+	return json.Unmarshal(plan, &limits) == nil && limits.PerUser
 }

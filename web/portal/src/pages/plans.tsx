@@ -1,4 +1,4 @@
-import { Anchor, Button, NativeSelect, SimpleGrid, Stack, TagsInput, TextInput } from '@mantine/core'
+import { Anchor, Button, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
@@ -67,7 +67,7 @@ const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
   const form = useForm({
-    name: now.name ?? '', description: now.description ?? '',
+    name: now.name ?? '', description: now.description ?? '', per_user: now.per_user ?? false,
     rate: String(now.rate?.limit ?? ''), rate_per: now.rate?.per ?? 'second',
     quota: String(now.quota?.limit ?? ''), quota_per: now.quota?.per ?? 'day',
     model_tokens: String(now.model_tokens?.limit ?? ''), model_tokens_per: now.model_tokens?.per ?? 'month',
@@ -76,7 +76,7 @@ const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
   })
   const v = form.values
   const bodyOf = (x: typeof v) => ({
-    name: x.name, description: x.description,
+    name: x.name, description: x.description, per_user: x.per_user,
     rate: limitOf(x.rate, x.rate_per), quota: limitOf(x.quota, x.quota_per), model_tokens: limitOf(x.model_tokens, x.model_tokens_per),
     model_token_rate: limitOf(x.model_token_rate, x.model_token_rate_per), models: x.models.length ? x.models : undefined,
   })
@@ -102,6 +102,7 @@ const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
                   data={periods[kind].map((value) => ({ value, label: t(`plans.per.${value}`) }))} />
               </SimpleGrid>
             ))}
+            <Switch label={t('plans.per_user')} description={t('plans.per_user_help')} {...form.flag('per_user')} />
             <TagsInput label={t('plans.models')} description={t('plans.models_help')} maw={560} {...form.pick('models')} />
           </Stack>
         </Section>

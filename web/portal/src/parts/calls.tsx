@@ -145,6 +145,8 @@ export const SubscriptionUsage = ({ id, isOwn }: { id: string; isOwn?: boolean }
           ))}
         </SimpleGrid>
       )}
+      {data?.limits[0]?.count_of === 'owner' && <Text size="sm" c="dimmed">{t('calls.count_of_owner')}</Text>}
+      {data?.plan?.per_user && data.limits.length > 0 && <Text size="sm" c="dimmed">{t('calls.count_without_user')}</Text>}
       {chart}
       {data && data.refusals.length > 0 && (
         <Section title={t('calls.refusals')}>

@@ -18,7 +18,7 @@ export const limitKinds = ['rate', 'quota', 'model_tokens', 'model_token_rate'] 
 export const describeLimits = (t: Texts, plan: Limits) => limitKinds.flatMap((kind) => {
   const l = plan[kind]
   return l ? t(kind.startsWith('model_') ? 'plans.tokens_per' : 'plans.calls_per', { n: count(t, l.limit), per: t(`plans.per.${l.per}`) }) : []
-}).concat(plan.models?.length ? t('plans.only_models', { models: plan.models.join(', ') }) : []).join(', ') || t('plans.unlimited')
+}).concat(plan.per_user ? t('plans.for_each_user') : []).concat(plan.models?.length ? t('plans.only_models', { models: plan.models.join(', ') }) : []).join(', ') || t('plans.unlimited')
 
 export const usePlans = () => useQuery({
   queryKey: ['plans', 'all'], queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/plans', { query: { cursor }, signal })),

@@ -140,7 +140,7 @@ kinds:
     path: /admin/v1/plans
     objects:
       - {name: free}
-      - {name: gold, spec: {rate: {limit: 1, per: second}, quota: {limit: 1, per: day}, model_tokens: {limit: 1, per: day},
+      - {name: gold, spec: {per_user: true, rate: {limit: 1, per: second}, quota: {limit: 1, per: day}, model_tokens: {limit: 1, per: day},
           model_token_rate: {limit: 1, per: minute}, models: [small]}}
     fixed: [name]
     changes:
