@@ -102,8 +102,15 @@ func TestStatementEqualsWhatTheBackendGot(t *testing.T) {
 	run("application delete " + purged + " --purge --yes")
 	run("user delete cleo --purge --yes")
 
-	expect(200, 5, edges[0], shop, "/1") // the failed calls were given back
-	expect(429, 1, edges[0], shop, "/1")
+	w.await("the first gateway's report", func(context.Context) error {
+		usage := strings.Join(strings.Fields(w.cli(first, "", "usage", "orders", "--application", "Shop", "--by", "month").out), " ")
+		if !strings.Contains(usage, " 5 20 0 0 ") {
+			return fmt.Errorf("the usage is %s", usage)
+		}
+		return nil
+	})
+	expect(200, 5, edges[1], shop, "/1") // the other gateway knows that the failed calls were given back
+	expect(429, 1, edges[1], shop, "/1")
 
 	want := strings.Join([]string{
 		"name owner plan key_type served failed refused throttled",
@@ -126,5 +133,10 @@ func TestStatementEqualsWhatTheBackendGot(t *testing.T) {
 		return nil
 	}
 	w.await("the statement", checkAll)
-	assert.Regexp(t, `quota +PRODUCTION +10 +month +10 +0 `, run("usage orders --application Shop"), "what the leader tells all gateways")
+
+	for _, edge := range edges {
+		edge.proc.Terminate(time.Minute)
+	}
+	run("operator transfer-leader")
+	w.await("the same statement from the next leader", checkAll)
 }
