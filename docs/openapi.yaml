@@ -14351,6 +14351,7 @@ components:
         returned: {type: integer, format: int64, description: Calls that have failed and go back to the quota}
         model_tokens: {type: integer, format: int64}
         first_age_us: {type: integer, format: int64, description: 'Of the first of the calls, when the items were collected'}
+        mean_tokens: {type: integer, format: int64, description: Of the caller's recent calls to a model}
         holder: {type: string, maxLength: 800, description: "In the count of an owner or of a subscriber's user: the subscriber that has last called, whose own count has the usage"}
     GatewayCountReport:
       type: object
@@ -14397,6 +14398,9 @@ components:
             month_tokens: {type: integer, format: int64}
         rate: {$ref: '#/components/schemas/PlanRate'}
         full_in_us: {type: integer, format: int64, description: Until the rate's bucket is full again}
+        token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
+        tokens_full_in_us: {type: integer, format: int64, description: Until the token rate's bucket is full again}
+        mean_tokens: {type: integer, format: int64, description: Of the caller's calls to a model. It is absent before her first charge}
     GatewayTotals:
       type: object
       required: [received, logged, gateways, items, cursor]

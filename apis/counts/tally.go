@@ -80,8 +80,9 @@ type reporter struct {
 	logged   *state.CountReporter // may be nil
 	heardAt  time.Time
 
-	peers     int // the gateways that share a tenant with it
-	countedAt time.Time
+	peers        int // the gateways that share a tenant with it
+	countedAt    time.Time
+	countedAmong int // reporters then; a new one takes its part of each budget at once
 }
 
 // offer is what counting needs of an API.
@@ -259,9 +260,10 @@ func (t *tally) findReporter(v *state.View, id string) (*reporter, error) {
 
 // countPeers returns the number of gateways that could admit the same callers as r, with r.
 func (t *tally) countPeers(r *reporter, now time.Time) int {
-	if now.Sub(r.countedAt) < time.Second {
+	if now.Sub(r.countedAt) < time.Second && r.countedAmong == len(t.reporters) {
 		return r.peers
 	}
+	r.countedAmong = len(t.reporters)
 	r.peers, r.countedAt = 0, now
 	for _, other := range t.reporters {
 		isPeer := len(r.tenants) == 0 || slices.ContainsFunc(r.tenants, func(tenant string) bool { return serves(other.tenants, tenant) })

@@ -91,7 +91,11 @@ func (m *meter) findReserved(plan *match.Plan, share, gateways int64, now time.T
 	mean := m.models.mean()
 	for _, l := range [...]Limit{m.describeBudget(plan, max(share, gateways), now), m.models.describeRate(share, now)} {
 		room := int64(firstCalls)
-		if mean > 0 {
+		switch {
+		case mean == 0:
+		case gateways > 1: // or each of them would round up
+			room = l.Remaining / mean
+		default:
 			room = (l.Remaining + mean - 1) / mean
 		}
 		if l.Limit != 0 && m.models.running >= room {

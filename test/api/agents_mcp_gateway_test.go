@@ -42,6 +42,7 @@ const (
 
 // mcpFixture is the tenant acme with MCP servers, a whole "keyraft gateway", and a backend that reports what it gets.
 type mcpFixture struct {
+	flags         map[string]string // of the gateway
 	acme, machine *Client
 	addr          map[string]string // the gateway's ready line
 	backend       string
@@ -92,7 +93,20 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	if flags["tls-cert-file"] != "" {
 		f.overTLS = newHTTP2Client(t)
 	}
-	cfg, _, err := config.LoadGateway(config.Sources{Flags: flags})
+	f.flags = flags
+	f.runGateway(t)
+	return f
+}
+
+// addGateway starts a further gateway like the fixture's own, before the same backend.
+func (f *mcpFixture) addGateway(t *testing.T) *mcpFixture {
+	other := &mcpFixture{acme: f.acme, machine: f.machine, flags: f.flags, overTLS: f.overTLS}
+	other.runGateway(t)
+	return other
+}
+
+func (f *mcpFixture) runGateway(t *testing.T) {
+	cfg, _, err := config.LoadGateway(config.Sources{Flags: f.flags})
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	f.logFile = filepath.Join(t.TempDir(), "log")
@@ -118,7 +132,6 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	testwait.Until(t, "the gateway's first sync", func() bool {
 		return f.at(t, "proxy_listen").As("Bearer "+token).Send("POST", "/mcp", listTools, "Host", mcpHost).Status == 200
 	})
-	return f
 }
 
 func (f *mcpFixture) serveBackend(w http.ResponseWriter, r *http.Request) {

@@ -46,6 +46,8 @@ func TestBudgetHoldsAgainstAHundredCallsAtOnce(t *testing.T) {
 	f := newMCPFixture(t)
 	const budget = 40 * callCost
 	f.offerPlan(t, "plain", object{"model_tokens": perMonth(budget)})
+	caller := f.callPlain(t)
+
 	var spent atomic.Int64
 	f.serve(t, func(w http.ResponseWriter, r *http.Request) {
 		spent.Add(callCost)
@@ -53,7 +55,6 @@ func TestBudgetHoldsAgainstAHundredCallsAtOnce(t *testing.T) {
 		answerChat(w, r)
 	})
 
-	caller := f.callPlain(t)
 	var callers sync.WaitGroup
 	for range 100 {
 		callers.Go(func() {
@@ -148,6 +149,11 @@ func TestPlanLimitsModelTokensAMinute(t *testing.T) {
 	refused := caller.Expect(429, "POST", chatPath, chatQuestion)
 	assert.Contains(t, refused.Body, `"code":"token_rate_limited","message":"the rate limit of 100 model tokens per minute`)
 	assert.Regexp(t, `^(5\d\d|600)$`, refused.Header.Get("Retry-After"), "the call has taken ten minutes' tokens")
+
+	other := f.addGateway(t).callPlain(t)
+	testwait.Until(t, "another gateway refuses too", func() bool {
+		return other.Send("GET", "/plain/v1/models", nil).Header.Get("X-Keyraft-Reason") == "token_rate_limited"
+	})
 }
 
 func TestBudgetPassesABodyOnlyWhereItIsReadOrListed(t *testing.T) {

@@ -91,3 +91,15 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   await pia.picture('usage-of-subscriber')
   await becomes(() => ask(token), '204')
 })
+
+test('a plan limits models and their tokens a minute', async (t) => {
+  const ada = await signedIn(t)
+  await ada.go('/plans/new', 'New plan')
+  await ada.field('Name').fill('chat')
+  await ada.field('Token rate').fill('20,000')
+  await ada.field('Allowed models').fill('small')
+  await ada.field('Allowed models').press('Enter')
+  await ada.button('Save')
+  await heading(ada.window, 'chat')
+  await ada.main.getByText('20,000 model tokens per minute, Models: small').waitFor()
+})
