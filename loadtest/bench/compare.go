@@ -32,6 +32,7 @@ func allComparisons() []comparison {
 		"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256",
 		"opaque_issue_1voter", "introspect_linearizable", "code_login", "refresh_rotate", "revoke",
 		"introspect_leader", "introspect_follower", "opaque_issue_3voters", fourWritersRow, loneRefreshRow, gatewayStartRow,
+		proxyPlanRow,
 	}, rowNames(new(testbed).trafficSetups())...) {
 		out = append(out, comparison{row, row, "cpu_us", "µs CPU"})
 	}
