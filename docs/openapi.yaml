@@ -9428,7 +9428,7 @@ paths:
       operationId: downloadAPIDocument
       tags: [Applications]
       summary: Download an API's OpenAPI document
-      description: This is the last imported document, without its servers and its extensions for gateways. The API's address is its only server.
+      description: This is the last imported document, without its servers, its extensions for gateways, and the operations that gateways refuse to everybody. The API's address is its only server.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:

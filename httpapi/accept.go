@@ -22,6 +22,17 @@ func AcceptWeight(c *fasthttp.RequestCtx, media string) int {
 	return found
 }
 
+// AcceptsGzip reports whether the Accept-Encoding header explicitly allows gzip (RFC 9110 §12.5.3).
+func AcceptsGzip(c *fasthttp.RequestCtx) bool {
+	for item := range strings.SplitSeq(string(c.Request.Header.Peek(fasthttp.HeaderAcceptEncoding)), ",") {
+		name, params, _ := strings.Cut(item, ";")
+		if strings.EqualFold(strings.TrimSpace(name), "gzip") {
+			return ParseWeight(params) > 0
+		}
+	}
+	return false
+}
+
 // ParseWeight returns the q parameter of an Accept header element in thousandths. It returns 1000 if q is
 // missing and 0 if q is invalid.
 func ParseWeight(params string) int {

@@ -65,7 +65,7 @@ func ParseOperationDocs(stored []byte) (docs OperationDocs, err error) {
 // Documentation is what the catalogue keeps of an OpenAPI document. Both parts are compressed, and either may be empty.
 type Documentation struct {
 	Operations []byte // see ParseOperationDocs
-	Document   []byte // see WriteDocument
+	Document   []byte // see PrepareDownload
 	Notes      []Note // about what is left out
 }
 

@@ -1,13 +1,18 @@
 package apiimport
 
 import (
+	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const room = 1 << 20
@@ -43,10 +48,17 @@ components:
       properties: {servers: {nullable: true}, properties: {x-google-backend: secret-10, x-note: secret-11, x-nullable: true}}
 `
 
-func download(t *testing.T, document, address string) string {
+func download(t *testing.T, document, address string, operations ...match.Operation) string {
 	t.Helper()
+	served := Served{Address: address, Context: "/base", Operations: operations}
+	packed, err := PrepareDownload(mustConvert(t, document).Document(room).Document, served)
+	require.NoError(t, err)
+	text, err := gzip.NewReader(bytes.NewReader(packed))
+	require.NoError(t, err)
 	var out strings.Builder
-	require.NoError(t, WriteDocument(&out, mustConvert(t, document).Document(room).Document, address, "/base"))
+	_, err = io.Copy(&out, text)
+	require.NoError(t, err)
+
 	var compact strings.Builder
 	for word := range strings.FieldsSeq(out.String()) {
 		compact.WriteString(word)
@@ -90,6 +102,28 @@ func TestADownloadNamesNoBackend(t *testing.T) {
 		`"basePath":"/v1","host":"api.example","schemes":["https"]}`, download(t, swagger, "https://api.example/v1"))
 	assert.Contains(t, download(t, swagger, ""), `"basePath":"/base"}`)
 	assert.Nil(t, mustConvert(t, project).Document(room), "an api.yaml has its backend's credentials")
+}
+
+func TestADownloadHasOnlyWhatGatewaysServe(t *testing.T) {
+	t.Parallel()
+	const document = `openapi: 3.2.0
+paths:
+  /z/{id}: {summary: Kept, get: {}, delete: {}, additionalOperations: {COPY: {}, LINK: {}}}
+  /removed: {get: {}, parameters: []}
+  /files/{path+}: {get: {}}
+  /files/private: {get: {}}
+  /alias: {$ref: '#/paths/~1z~1%7Bid%7D'}
+`
+	got := download(t, document, "",
+		match.Operation{Method: "GET", Path: "/z/{name}", Scopes: []string{"read"}, UsersOnly: true},
+		match.Operation{Method: "DELETE", Path: "/z/{name}", Closed: true},
+		match.Operation{Method: "COPY", Path: "/z/{name}"},
+		match.Operation{Method: "*", Path: "/files/*"},
+		match.Operation{Method: "*", Path: "/files/private", Closed: true},
+		match.Operation{Method: "DELETE", Path: "/alias"},
+	)
+	assert.Equal(t, `{"openapi":"3.2.0","paths":{"/z/{id}":{"summary":"Kept","get":{},"additionalOperations":{"COPY":{}}},`+
+		`"/files/{path+}":{"get":{}},"/alias":{"summary":"Kept","delete":{},"additionalOperations":{}}},"servers":[{"url":"/base"}]}`, got)
 }
 
 func TestADocumentThatIsTooLargeImportsWithoutItsDownload(t *testing.T) {

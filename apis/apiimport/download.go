@@ -4,11 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -83,7 +79,7 @@ type publisher struct {
 func publish(root *yaml.Node, room int) ([]byte, error) {
 	p := &publisher{side: newSideReader(root), room: room}
 	packer := gzip.NewWriter(&p.packed)
-	p.encoder = jsontext.NewEncoder(packer, jsontext.WithIndent("  "), jsontext.AllowInvalidUTF8(true))
+	p.encoder = jsontext.NewEncoder(packer, jsontext.AllowInvalidUTF8(true))
 	if err := cmp.Or(p.write(root, inRoot), packer.Close()); err != nil {
 		return nil, err
 	}
@@ -136,35 +132,4 @@ func (p *publisher) writeObject(node *yaml.Node, at position) error {
 		}
 	}
 	return cmp.Or(err, p.encoder.WriteToken(jsontext.EndObject))
-}
-
-// WriteDocument writes Documentation.Document as JSON. Its server is address, or the context alone if address is "".
-func WriteDocument(w io.Writer, stored []byte, address, context string) error {
-	packed, err := gzip.NewReader(bytes.NewReader(stored))
-	if err != nil {
-		return fmt.Errorf("read the document: %w", err)
-	}
-	text, err := io.ReadAll(packed)
-	if err != nil {
-		return fmt.Errorf("read the document: %w", err)
-	}
-	address = cmp.Or(address, context, "/")
-	server := map[string]any{"servers": []any{map[string]string{"url": address}}}
-	if !bytes.Contains(text, []byte("\n  \"openapi\": ")) { // only a member of the root has this indentation
-		u, err := url.Parse(address)
-		if err != nil {
-			u = &url.URL{Path: address}
-		}
-		if server = (map[string]any{"basePath": cmp.Or(u.EscapedPath(), "/")}); u.Host != "" {
-			server["host"], server["schemes"] = u.Host, []string{u.Scheme}
-		}
-	}
-	tail, err := json.MarshalIndent(server, "", "  ")
-	if err != nil {
-		return err
-	}
-	if _, err = w.Write(bytes.TrimSuffix(text, []byte("\n}\n"))); err == nil {
-		_, err = fmt.Fprintf(w, ",%s\n", tail[1:])
-	}
-	return err
 }

@@ -2,12 +2,14 @@ package applications
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"html"
 	"regexp"
 	"strings"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/keymanagers"
 )
@@ -119,9 +121,24 @@ var (
 	gap      = regexp.MustCompile(`\n\s*\n`)
 )
 
-// Summarize returns the first paragraph of a description in Markdown, as plain text of at most 200 characters.
+// summaries holds the summaries by the hash of their text, because a list needs hundreds, and each takes up to half a millisecond.
+var summaries = bounded.Map[[sha256.Size]byte, string]{Max: 20_000}
+
+// Summarize returns the first paragraph of a description in Markdown, as plain text of at most 200 characters. It is safe for
+// concurrent use.
 func Summarize(description string) string {
-	text := strings.ToValidUTF8(description[:min(len(description), maxSummarized)], "")
+	start := description[:min(len(description), maxSummarized)]
+	key := sha256.Sum256([]byte(start))
+	summary, ok := summaries.Load(key)
+	if !ok {
+		summary = extractSummary(start)
+		summaries.Store(key, summary)
+	}
+	return summary
+}
+
+func extractSummary(markdown string) string {
+	text := strings.ToValidUTF8(markdown, "")
 	text = notProse.ReplaceAllString(strings.ReplaceAll(text, "\r", ""), "")
 	text = marks.ReplaceAllString(tag.ReplaceAllString(link.ReplaceAllString(text, "$1"), " "), "")
 	paragraph := gap.Split(strings.TrimSpace(text), 2)[0]

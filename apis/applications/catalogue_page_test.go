@@ -9,6 +9,11 @@ import (
 	"github.com/keyraft/keyraft/apis/applications"
 )
 
+func TestASummaryIsMadeOnce(t *testing.T) {
+	description := strings.Repeat("Lists **all** [orders](https://a.example). ", 100)
+	assert.LessOrEqual(t, testing.AllocsPerRun(100, func() { applications.Summarize(description) }), 2.0)
+}
+
 func TestASummaryIsPlainText(t *testing.T) {
 	t.Parallel()
 	for description, want := range map[string]string{

@@ -7,9 +7,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 )
 
@@ -94,14 +94,15 @@ func (a *api) downloadDocument(r *request) error {
 	if err != nil {
 		return err
 	}
-	stored, err := r.view.APIDocumentation(found.GetTenant(), found.GetName())
+	packed, err := a.documents.Find(r.view, found)
 	if err != nil {
 		return err
 	}
-	if len(stored.GetDocument()) == 0 {
+	if packed == nil {
 		return access.NotFound("this API has no OpenAPI document to download")
 	}
-	if err := apiimport.WriteDocument(r.RequestCtx, stored.GetDocument(), found.GetAddress(), found.ExpandedContext()); err != nil {
+
+	if err := httpapi.SetGzippedBody(r.RequestCtx, packed); err != nil {
 		return err
 	}
 	h := &r.Response.Header

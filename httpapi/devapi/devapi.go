@@ -57,7 +57,8 @@ type Deps struct {
 
 type api struct {
 	Deps
-	newKeys window.Window // by developer
+	newKeys   window.Window // by developer
+	documents *applications.Documents
 }
 
 // Path is the URL path of the applications collection.
@@ -93,7 +94,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		return nil, errors.New("devapi: Deps needs APIKeys, Traffic, Counts and Receipt")
 	}
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
-	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}}
+	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}, documents: applications.NewDocuments()}
 	var routes []httpapi.Route
 	endpoints := slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(),
 		a.subscriptionEndpoints(), a.binEndpoints(), a.wso2Endpoints())

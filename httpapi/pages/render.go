@@ -281,6 +281,6 @@ func (p *pages) handleAsset(c *fasthttp.RequestCtx, _ *state.View) error {
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, "public, max-age=31536000, immutable")
 	c.Response.Header.Set("X-Content-Type-Options", "nosniff")
 	c.SetContentType(a.kind)
-	c.SetBody(a.data)
+	httpapi.SetSharedBody(c, a.data)
 	return nil
 }

@@ -59,7 +59,7 @@ func (f *file) serveFile(c *fasthttp.RequestCtx, caching string) error {
 		return err
 	}
 	data := f.data
-	if acceptsEncoding(string(c.Request.Header.Peek(fasthttp.HeaderAcceptEncoding)), "gzip") {
+	if httpapi.AcceptsGzip(c) {
 		data = f.gzipped
 		c.Response.Header.Set(fasthttp.HeaderContentEncoding, "gzip")
 	}
@@ -67,7 +67,7 @@ func (f *file) serveFile(c *fasthttp.RequestCtx, caching string) error {
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, caching)
 	c.Response.Header.Set("X-Content-Type-Options", "nosniff")
 	c.SetContentType(f.kind)
-	c.SetBody(data)
+	httpapi.SetSharedBody(c, data)
 	return nil
 }
 
@@ -129,17 +129,6 @@ func convertOpenAPI() ([]byte, error) {
 		return nil, fmt.Errorf("parse the OpenAPI document: %w", err)
 	}
 	return json.Marshal(doc)
-}
-
-// acceptsEncoding reports whether an Accept-Encoding header explicitly allows coding (RFC 9110 §12.5.3).
-func acceptsEncoding(header, coding string) bool {
-	for item := range strings.SplitSeq(header, ",") {
-		name, params, _ := strings.Cut(item, ";")
-		if strings.EqualFold(strings.TrimSpace(name), coding) {
-			return httpapi.ParseWeight(params) > 0
-		}
-	}
-	return false
 }
 
 // handleIndex serves the portal's index.html with a Content-Security-Policy that forbids inline scripts. For
