@@ -142,7 +142,7 @@ kinds:
       - {name: free}
       - {name: gold, spec: {per_user: true, rate: {limit: 1, per: second}, quota: {limit: 1, per: day}, model_tokens: {limit: 1, per: day},
           model_token_rate: {limit: 1, per: minute}, models: [small]}}
-    fixed: [name]
+    fixed: [name, model_token_rate.per] # the only period is a minute
     changes:
       rate.limit: {rate: {limit: 5, per: minute}}
   API:
