@@ -133,7 +133,8 @@ func hasInvalidCounts(at *command.APICounts) bool {
 		start := c.GetHour().GetStart()
 		isHour := start > 0 && start <= maxClock/1000 && start == plans.Hour.Start(start)
 		hour := c.GetHour().Interval()
-		areCounts := hour.Figures.IsValid() && hour.Models.IsValid() && plans.AreCounts(max(c.GetCalls(), -c.GetCalls()), c.GetModelTokens())
+		areCounts := hour.Figures.IsValid() && hour.Models.IsValid() &&
+			plans.AreCounts(max(c.GetCalls(), -c.GetCalls()), c.GetModelTokens(), c.GetMeanTokens())
 		return !isHour || !areCounts || !fitsKey(c.GetCaller(), c.GetHolder(), c.GetPlan(), hour.Plan)
 	})
 }
@@ -179,6 +180,7 @@ func (s step) recordCount(api *state.API, plan *state.Plan, change *state.CountC
 		used.Add(change.GetHour().GetStart(), change.GetCalls(), change.GetModelTokens())
 		count.SetUsed(used)
 		count.Plan = change.GetPlan()
+		count.MeanTokens = cmp.Or(change.GetMeanTokens(), count.GetMeanTokens())
 		s.announceUse(key, cmp.Or(change.GetHolder(), key.Caller), plan, count)
 	}
 	s.PutCount(key, count, s.now/1000)

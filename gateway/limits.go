@@ -45,7 +45,7 @@ func (s *Server) count(in *inputs) *sdk.Refusal {
 
 	if in.model != nil && in.model.isRead {
 		var err error
-		if in.model.reservation, err = in.call.Reserve(); err != nil {
+		if in.model.reservation, err = in.call.Reserve(in.model.EstimatedInput()); err != nil {
 			return asRefusal(err)
 		}
 	}

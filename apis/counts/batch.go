@@ -1,6 +1,7 @@
 package counts
 
 import (
+	"cmp"
 	"hash/fnv"
 	"slices"
 	"time"
@@ -114,6 +115,7 @@ func (l *lane) addCalls(c *wire.Count) {
 	l.update(c.CountKey, c.Hour, c.Plan, c.Round, func(change *state.CountChange) {
 		change.Calls = max(plans.Sum(change.GetCalls(), c.Calls-c.Returned), -plans.MaxAmount)
 		change.ModelTokens = plans.Sum(change.GetModelTokens(), c.ModelTokens)
+		change.MeanTokens = cmp.Or(c.MeanTokens, change.GetMeanTokens())
 		if !plans.IsUser(c.Caller) { // only the audit rows need it
 			change.Holder = c.Holder
 		}

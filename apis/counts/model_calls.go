@@ -15,12 +15,6 @@ type modelCalls struct {
 	fullAt time.Time // of the rate's bucket
 }
 
-// newModelCalls begins with the mean of the last month in which the caller has called, so that a pause does not make her a stranger.
-func newModelCalls(stored plans.Used) modelCalls {
-	calls := max(stored.MonthCalls, 1)
-	return modelCalls{mean: (stored.MonthTokens + calls - 1) / calls}
-}
-
 // add takes an item of a report, whose first call or charge was at the time first.
 func (m *modelCalls) add(rate plans.Limit, c *wire.Count, first, now time.Time) {
 	m.mean = cmp.Or(c.MeanTokens, m.mean)

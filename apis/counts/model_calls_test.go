@@ -54,5 +54,7 @@ func TestCallersMeanOutlastsGatewaysAndLeaders(t *testing.T) {
 
 	f.report(f.Service, "a", 3, f.charges(0, 3000, 900))
 	require.NoError(t, f.Log(t.Context()))
-	assert.EqualValues(t, 800, f.report(f.newLeader(), "c", 1, f.charges(1, 0, 0)).Items[0].MeanTokens, "that of the month")
+	f.report(f.Service, "b", 2, f.charges(20, 0, 0))
+	require.NoError(t, f.Log(t.Context()))
+	assert.EqualValues(t, 900, f.report(f.newLeader(), "c", 1, f.charges(1, 0, 0)).Items[0].MeanTokens, "free calls do not lower it")
 }

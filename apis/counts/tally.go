@@ -1,6 +1,7 @@
 package counts
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"maps"
@@ -105,7 +106,7 @@ func newTally(v *state.View, term uint64, now time.Time) (*tally, error) {
 			return err
 		}
 		if plan := o.plans[c.GetPlan()]; plan != nil && plan.IsUsedUp(c.Used(), now.Unix()) {
-			t.totals[key] = &total{round: c.GetRound(), plan: plan, used: c.Used(), models: newModelCalls(c.Used())}
+			t.totals[key] = &total{round: c.GetRound(), plan: plan, used: c.Used(), models: modelCalls{mean: c.GetMeanTokens()}}
 			t.announce(key)
 		}
 		return nil
@@ -330,6 +331,7 @@ func (t *tally) findTotal(v *state.View, o *offer, c *wire.Count, now time.Time)
 		}
 		sum.head = v.Head()
 		sum.beginRound(max(stored.GetRound(), o.api.GetCreatedAt()), stored.Used())
+		sum.models.mean = cmp.Or(sum.models.mean, stored.GetMeanTokens())
 		t.totals[c.CountKey] = sum
 	}
 
@@ -344,7 +346,7 @@ func (sum *total) beginRound(round int64, used plans.Used) {
 	if round > sum.round {
 		sum.round = round
 		sum.used = used
-		sum.models = newModelCalls(used)
+		sum.models.fullAt = time.Time{}
 		sum.fullAt = time.Time{}
 	}
 }

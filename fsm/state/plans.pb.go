@@ -211,9 +211,10 @@ type Count struct {
 	DayTokens     int64                  `protobuf:"varint,5,opt,name=day_tokens,json=dayTokens,proto3" json:"day_tokens,omitempty"`
 	MonthCalls    int64                  `protobuf:"varint,6,opt,name=month_calls,json=monthCalls,proto3" json:"month_calls,omitempty"`
 	MonthTokens   int64                  `protobuf:"varint,7,opt,name=month_tokens,json=monthTokens,proto3" json:"month_tokens,omitempty"`
-	QuotaNotice   *QuotaNotice           `protobuf:"bytes,8,opt,name=quota_notice,json=quotaNotice,proto3" json:"quota_notice,omitempty"`
-	BudgetNotice  *QuotaNotice           `protobuf:"bytes,9,opt,name=budget_notice,json=budgetNotice,proto3" json:"budget_notice,omitempty"`
-	ExpiresAt     int64                  `protobuf:"varint,10,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	MeanTokens    int64                  `protobuf:"varint,8,opt,name=mean_tokens,json=meanTokens,proto3" json:"mean_tokens,omitempty"` // of her recent calls to a model
+	QuotaNotice   *QuotaNotice           `protobuf:"bytes,9,opt,name=quota_notice,json=quotaNotice,proto3" json:"quota_notice,omitempty"`
+	BudgetNotice  *QuotaNotice           `protobuf:"bytes,10,opt,name=budget_notice,json=budgetNotice,proto3" json:"budget_notice,omitempty"`
+	ExpiresAt     int64                  `protobuf:"varint,11,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -293,6 +294,13 @@ func (x *Count) GetMonthCalls() int64 {
 func (x *Count) GetMonthTokens() int64 {
 	if x != nil {
 		return x.MonthTokens
+	}
+	return 0
+}
+
+func (x *Count) GetMeanTokens() int64 {
+	if x != nil {
+		return x.MeanTokens
 	}
 	return 0
 }
@@ -769,7 +777,8 @@ type CountChange struct {
 	Round         int64  `protobuf:"varint,6,opt,name=round,proto3" json:"round,omitempty"`
 	Calls         int64  `protobuf:"varint,7,opt,name=calls,proto3" json:"calls,omitempty"` // less those that have failed, so it may be negative
 	ModelTokens   int64  `protobuf:"varint,8,opt,name=model_tokens,json=modelTokens,proto3" json:"model_tokens,omitempty"`
-	Holder        string `protobuf:"bytes,9,opt,name=holder,proto3" json:"holder,omitempty"` // in an owner's count: the application that has last called
+	MeanTokens    int64  `protobuf:"varint,9,opt,name=mean_tokens,json=meanTokens,proto3" json:"mean_tokens,omitempty"` // 0 leaves it as it is
+	Holder        string `protobuf:"bytes,10,opt,name=holder,proto3" json:"holder,omitempty"`                           // in an owner's count: the application that has last called
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -856,6 +865,13 @@ func (x *CountChange) GetCalls() int64 {
 func (x *CountChange) GetModelTokens() int64 {
 	if x != nil {
 		return x.ModelTokens
+	}
+	return 0
+}
+
+func (x *CountChange) GetMeanTokens() int64 {
+	if x != nil {
+		return x.MeanTokens
 	}
 	return 0
 }
@@ -1004,7 +1020,7 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"\bper_user\x18\v \x01(\bR\aperUser\"/\n" +
 	"\x05Limit\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x10\n" +
-	"\x03per\x18\x02 \x01(\tR\x03per\"\xe8\x02\n" +
+	"\x03per\x18\x02 \x01(\tR\x03per\"\x89\x03\n" +
 	"\x05Count\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\x03R\x05round\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x10\n" +
@@ -1014,12 +1030,14 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"day_tokens\x18\x05 \x01(\x03R\tdayTokens\x12\x1f\n" +
 	"\vmonth_calls\x18\x06 \x01(\x03R\n" +
 	"monthCalls\x12!\n" +
-	"\fmonth_tokens\x18\a \x01(\x03R\vmonthTokens\x12@\n" +
-	"\fquota_notice\x18\b \x01(\v2\x1d.keyraft.state.v1.QuotaNoticeR\vquotaNotice\x12B\n" +
-	"\rbudget_notice\x18\t \x01(\v2\x1d.keyraft.state.v1.QuotaNoticeR\fbudgetNotice\x12\x1d\n" +
+	"\fmonth_tokens\x18\a \x01(\x03R\vmonthTokens\x12\x1f\n" +
+	"\vmean_tokens\x18\b \x01(\x03R\n" +
+	"meanTokens\x12@\n" +
+	"\fquota_notice\x18\t \x01(\v2\x1d.keyraft.state.v1.QuotaNoticeR\vquotaNotice\x12B\n" +
+	"\rbudget_notice\x18\n" +
+	" \x01(\v2\x1d.keyraft.state.v1.QuotaNoticeR\fbudgetNotice\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\n" +
-	" \x01(\x03R\texpiresAt\"Z\n" +
+	"expires_at\x18\v \x01(\x03R\texpiresAt\"Z\n" +
 	"\vQuotaNotice\x12\x1b\n" +
 	"\tresets_at\x18\x01 \x01(\x03R\bresetsAt\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x18\n" +
@@ -1054,7 +1072,7 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x14\n" +
 	"\x05input\x18\x02 \x01(\x03R\x05input\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\x03R\x06output\x12\x16\n" +
-	"\x06cached\x18\x04 \x01(\x03R\x06cached\"\xac\x02\n" +
+	"\x06cached\x18\x04 \x01(\x03R\x06cached\"\xcd\x02\n" +
 	"\vCountChange\x12\x16\n" +
 	"\x06caller\x18\x01 \x01(\tR\x06caller\x12\x18\n" +
 	"\asandbox\x18\x02 \x01(\bR\asandbox\x123\n" +
@@ -1063,8 +1081,11 @@ const file_fsm_state_plans_proto_rawDesc = "" +
 	"\x04plan\x18\x05 \x01(\tR\x04plan\x12\x14\n" +
 	"\x05round\x18\x06 \x01(\x03R\x05round\x12\x14\n" +
 	"\x05calls\x18\a \x01(\x03R\x05calls\x12!\n" +
-	"\fmodel_tokens\x18\b \x01(\x03R\vmodelTokens\x12\x16\n" +
-	"\x06holder\x18\t \x01(\tR\x06holder\"{\n" +
+	"\fmodel_tokens\x18\b \x01(\x03R\vmodelTokens\x12\x1f\n" +
+	"\vmean_tokens\x18\t \x01(\x03R\n" +
+	"meanTokens\x12\x16\n" +
+	"\x06holder\x18\n" +
+	" \x01(\tR\x06holder\"{\n" +
 	"\rCountReporter\x12\x16\n" +
 	"\x06logged\x18\x01 \x01(\x04R\x06logged\x12\x1d\n" +
 	"\n" +

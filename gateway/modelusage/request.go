@@ -65,6 +65,9 @@ type Request struct {
 	addsUsage bool  // the stream has a chunk that the caller has not asked for
 }
 
+// EstimatedInput returns about how many tokens the call's prompt has.
+func (r *Request) EstimatedInput() int64 { return r.input }
+
 const notAnObject = "the body is not a JSON object; send one in UTF-8, without Content-Encoding"
 
 // member is a member of a request's object. Its slices are parts of the body.

@@ -21,6 +21,7 @@ const (
 // modelCalls is the part of a meter that knows a caller's running calls to a model, and her rate of tokens. The meter's lock guards it.
 type modelCalls struct {
 	running int64
+	excess  int64 // tokens by which the prompts of the running calls exceed the mean
 
 	// The mean tokens of a call, or 0 while that is unknown.
 	ownMean   int64 // at this gateway
@@ -90,13 +91,14 @@ func (m *meter) findReserved(plan *match.Plan, share, gateways int64, now time.T
 
 	mean := m.models.mean()
 	for _, l := range [...]Limit{m.describeBudget(plan, max(share, gateways), now), m.models.describeRate(share, now)} {
+		left := l.Remaining - m.models.excess
 		room := int64(firstCalls)
 		switch {
 		case mean == 0:
 		case gateways > 1: // or each of them would round up
-			room = l.Remaining / mean
+			room = left / mean
 		default:
-			room = (l.Remaining + mean - 1) / mean
+			room = (left + mean - 1) / mean
 		}
 		if l.Limit != 0 && m.models.running >= room {
 			return l
@@ -108,19 +110,21 @@ func (m *meter) findReserved(plan *match.Plan, share, gateways int64, now time.T
 // Reservation stands for a running call to a model. It holds a part of the caller's budget until it is released.
 type Reservation struct {
 	meter      *meter
-	isReleased bool // guarded by the meter's lock
+	excess     int64 // its part of modelCalls.excess
+	isReleased bool  // guarded by the meter's lock
 }
 
-// Reserve sets aside the recent mean cost of the caller's calls to a model, before Count. It returns nil if the plan does not limit model
-// tokens. If the plan has no room, or the running calls may use up what is left, the error is a *Refusal with the status 429, and Count
-// must not follow. Otherwise call Release however the call ends, also if Count refuses it.
-func (c Call) Reserve() (*Reservation, error) {
+// Reserve sets aside the recent mean cost of the caller's calls to a model, or the estimated tokens of this call's prompt if those are
+// more. Call it before Count. It returns nil if the plan does not limit model tokens. If the plan has no room, or the running calls may
+// use up what is left, the error is a *Refusal with the status 429, and Count must not follow. Otherwise call Release however the call
+// ends, also if Count refuses it.
+func (c Call) Reserve(prompt int64) (*Reservation, error) {
 	if !c.HasBudget() {
 		return nil, nil
 	}
 
 	c.g.ledger.learn(c.account, c.at)
-	r, refusal := c.g.ledger.reserve(c.account, c.at)
+	r, refusal := c.g.ledger.reserve(c.account, min(prompt, plans.MaxAmount), c.at)
 	if refusal != nil {
 		c.g.counts.countDecision(refusal)
 		return nil, refusal.withClient(c.Identity.Tenant, c.Identity.ClientID)
@@ -128,9 +132,9 @@ func (c Call) Reserve() (*Reservation, error) {
 	return r, nil
 }
 
-func (l *ledger) reserve(a *account, now time.Time) (*Reservation, *Refusal) {
+func (l *ledger) reserve(a *account, prompt int64, now time.Time) (*Reservation, *Refusal) {
 	if a.shared != nil {
-		r, refusal := l.reserve(a.shared, now)
+		r, refusal := l.reserve(a.shared, prompt, now)
 		if refusal != nil {
 			m := l.lockMeter(a, now)
 			defer m.mu.Unlock()
@@ -153,8 +157,10 @@ func (l *ledger) reserve(a *account, now time.Time) (*Reservation, *Refusal) {
 		return nil, newReservedRefusal(reserved, now)
 	}
 
+	r := &Reservation{meter: m, excess: max(prompt-m.models.mean(), 0)}
 	m.models.running++
-	return &Reservation{meter: m}, nil
+	m.models.excess += r.excess
+	return r, nil
 }
 
 // newReservedRefusal invites a retry, since the running calls may cost less than is set aside for them.
@@ -185,6 +191,7 @@ func (r *Reservation) Release(cost int64) {
 
 	r.isReleased = true
 	m.models.running--
+	m.models.excess -= r.excess
 	if cost > 0 {
 		m.models.noteCost(min(cost, plans.MaxAmount))
 	}

@@ -15,7 +15,7 @@ import (
 // reserveUntilRefused returns the calls that may run at once, and the refusal of the next.
 func (c *meteredCaller) reserveUntilRefused(now time.Time) (running []*Reservation, refusal *Refusal) {
 	for range 10_000 {
-		r, refusal := c.reserve(&c.account, now)
+		r, refusal := c.reserve(&c.account, 0, now)
 		if refusal != nil {
 			return running, refusal
 		}
@@ -56,6 +56,25 @@ func TestRunningCallsCountAtTheCallersMean(t *testing.T) {
 	assert.Equal(t, BudgetExceeded, refusal.Reason, "waiting for the running calls would not help")
 }
 
+func TestLongPromptsAfterAShortCallCountAtTheirSize(t *testing.T) {
+	c, now := newMeteredCaller(t, dailyBudget), lastMinuteOfJanuary
+	c.hear(now, usedTokens(now, 100, 100), false)
+
+	var long []*Reservation
+	for range 100 {
+		if r, refusal := c.reserve(&c.account, 10_000, now); refusal == nil {
+			long = append(long, r)
+		}
+	}
+	assert.Len(t, long, 4)
+
+	for _, r := range long {
+		r.Release(0)
+	}
+	short, _ := c.reserveUntilRefused(now)
+	assert.Len(t, short, 399)
+}
+
 func TestEachGatewaySetsAsideOnlyItsPartOfABudget(t *testing.T) {
 	for used, want := range map[int64]int{10_000: 6, 39_999: 1} {
 		c, now := newMeteredCaller(t, dailyBudget), lastMinuteOfJanuary
@@ -68,7 +87,7 @@ func TestEachGatewaySetsAsideOnlyItsPartOfABudget(t *testing.T) {
 
 func TestMeterStaysWhileACallRuns(t *testing.T) {
 	c, now := newMeteredCaller(t, dailyBudget), lastMinuteOfJanuary
-	r, refusal := c.reserve(&c.account, now)
+	r, refusal := c.reserve(&c.account, 0, now)
 	require.Nil(t, refusal)
 	c.hear(now, wire.Total{}, false)
 
