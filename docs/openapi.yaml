@@ -2277,6 +2277,26 @@ paths:
         '404': {$ref: '#/components/responses/H404'}
         '405': {$ref: '#/components/responses/H405'}
         '500': {$ref: '#/components/responses/H500'}
+  /branding.svg:
+    get:
+      operationId: monogram
+      tags: [Login]
+      summary: Get the image that stands in for a tenant's logo
+      description: |-
+        Pages add `?v=` and the hash of the content to the URL. The response to such a URL may be cached forever.
+      x-keyraft-tenanted: true
+      security: []
+      parameters: [{name: v, in: query, schema: {type: string}}]
+      responses:
+        '200':
+          description: The first letter of the tenant's name, on its colour
+          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {required: true, schema: {type: string, enum: [no-store, 'public, max-age=31536000, immutable']}}}
+          content:
+            image/svg+xml: {schema: {type: string}}
+        '400': {$ref: '#/components/responses/H400'}
+        '404': {$ref: '#/components/responses/H404'}
+        '405': {$ref: '#/components/responses/H405'}
+        '500': {$ref: '#/components/responses/H500'}
   /oauth2/userinfo:
     get:
       operationId: userinfo
@@ -11046,6 +11066,7 @@ components:
         operator: {type: boolean, description: Whether the session uses an admin token}
         cluster: {type: boolean, description: Whether the session has access to the whole cluster}
         expires_in: {type: integer, format: int64, description: Seconds until the access token expires}
+        is_partner: {type: boolean, description: Whether the user is a partner}
         no_users: {type: boolean, description: Only without a session. The tenant has no users yet}
         sign_up: {type: boolean, description: Only without a session. Strangers can create an account}
         partners: {type: boolean, description: 'Only without a session. Strangers can sign up, or become partners or developers at their first login'}
@@ -15187,6 +15208,7 @@ components:
         sign_up: {type: string, nullable: true, description: 'Whether partners can create their own accounts: `off` (the default), `open`, or `approval`, where an administrator must give them a role'}
         sign_up_domains: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'The domains of the addresses that can sign up. If omitted, all can'}
         sign_up_notify: {type: string, nullable: true, description: The e-mail address that is told of each new account}
+        sign_up_limit: {type: integer, nullable: true, minimum: 0, maximum: 1000, description: 'Sign-ups in an hour from one network address. If omitted or 0, it is 50'}
         access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has'}
     TenantChange:
       type: object
@@ -15246,6 +15268,7 @@ components:
         sign_up: {type: string, nullable: true, description: 'Whether partners can create their own accounts: `off` (the default), `open`, or `approval`, where an administrator must give them a role'}
         sign_up_domains: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'The domains of the addresses that can sign up. If omitted, all can'}
         sign_up_notify: {type: string, nullable: true, description: The e-mail address that is told of each new account}
+        sign_up_limit: {type: integer, nullable: true, minimum: 0, maximum: 1000, description: 'Sign-ups in an hour from one network address. If omitted or 0, it is 50'}
         access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has'}
         state: {description: 'Read-only. An update may repeat the value that a GET returns'}
         issuer: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -15313,6 +15336,7 @@ components:
         sign_up: {type: string, nullable: true, description: 'Whether partners can create their own accounts: `off` (the default), `open`, or `approval`, where an administrator must give them a role'}
         sign_up_domains: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'The domains of the addresses that can sign up. If omitted, all can'}
         sign_up_notify: {type: string, nullable: true, description: The e-mail address that is told of each new account}
+        sign_up_limit: {type: integer, nullable: true, minimum: 0, maximum: 1000, description: 'Sign-ups in an hour from one network address. If omitted or 0, it is 50'}
         access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has'}
     TenantSettingsNow:
       type: object
@@ -15364,6 +15388,7 @@ components:
         sign_up: {type: string, description: 'Whether partners can create their own accounts: `off` (the default), `open`, or `approval`, where an administrator must give them a role'}
         sign_up_domains: {type: array, maxItems: 100, items: {type: string}, description: 'The domains of the addresses that can sign up. If omitted, all can'}
         sign_up_notify: {type: string, description: The e-mail address that is told of each new account}
+        sign_up_limit: {type: integer, minimum: 0, maximum: 1000, description: 'Sign-ups in an hour from one network address. If omitted or 0, it is 50'}
         access_token_signed_response_alg: {type: string}
     Tenant:
       type: object
@@ -15454,6 +15479,7 @@ components:
         sign_up: {type: string, description: 'Whether partners can create their own accounts: `off` (the default), `open`, or `approval`, where an administrator must give them a role'}
         sign_up_domains: {type: array, maxItems: 100, items: {type: string}, description: 'The domains of the addresses that can sign up. If omitted, all can'}
         sign_up_notify: {type: string, description: The e-mail address that is told of each new account}
+        sign_up_limit: {type: integer, minimum: 0, maximum: 1000, description: 'Sign-ups in an hour from one network address. If omitted or 0, it is 50'}
         access_token_signed_response_alg: {type: string}
     Expiring:
       type: object

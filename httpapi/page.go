@@ -71,6 +71,14 @@ func AllowImages(h *fasthttp.ResponseHeader, origin string) {
 	}
 }
 
+// Brand is what pages show of a tenant. Only Name and Logo are never "".
+type Brand struct {
+	Name               string
+	Logo, Style        string // URLs
+	LogoOrigin         string // for AllowImages
+	Accent, Background string // #rrggbb
+}
+
 // Catalogues holds the texts of the pages, by language and key.
 type Catalogues map[string]map[string]string
 
@@ -80,8 +88,8 @@ func (c Catalogues) Advice(lang string, status int) string {
 }
 
 const errorPageHTML = `<!doctype html><html lang="%s"><head><meta charset="utf-8">` +
-	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s</title>%s</head>` +
-	`<body><main><h1>%[2]d %[3]s</h1><p>%[5]s</p>` +
+	`<meta name="viewport" content="width=device-width, initial-scale=1"><title>%d %s%s</title>%s</head>` +
+	`<body><main>%s<h1>%[2]d %[3]s</h1><p>%[7]s</p>` +
 	`<details><summary>%s</summary><p lang="en">%s</p></details><p>%s %s</p></main></body></html>`
 
 // writePage sends a generic HTML error page. It shows the catalogue's text for key, or else its advice for the status.
@@ -94,13 +102,20 @@ func (s *Server) writePage(c *fasthttp.RequestCtx, r *request, status int, key, 
 	words := s.cfg.PageTexts[lang]
 	title := cmp.Or(words["status."+strconv.Itoa(status)+".title"], fasthttp.StatusMessage(status))
 	advice := cmp.Or(words[key], s.cfg.PageTexts.Advice(lang, status))
-	var links string
-	if r.server != nil && s.cfg.PageStyle != "" {
-		base := html.EscapeString(BasePath(c))
-		links = `<link rel="stylesheet" href="` + base + s.cfg.PageStyle + `">` +
-			`<link rel="icon" href="` + base + s.cfg.PageIcon + `">`
-	}
+
 	escape := html.EscapeString
-	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, escape(title), links, escape(advice),
+	var owner, links, banner string
+	if r.server != nil && s.cfg.PageBrand != nil {
+		brand := s.cfg.PageBrand(c)
+		AllowImages(&c.Response.Header, brand.LogoOrigin)
+		owner = " · " + escape(brand.Name)
+		links = `<link rel="stylesheet" href="` + escape(BasePath(c)) + s.cfg.PageStyle + `"><link rel="icon" href="` + escape(brand.Logo) + `">`
+		if brand.Style != "" {
+			links += `<link rel="stylesheet" href="` + escape(brand.Style) + `">`
+		}
+		banner = `<p class="brand"><img src="` + escape(brand.Logo) + `" alt=""><bdi>` + escape(brand.Name) + `</bdi></p>`
+	}
+
+	c.SetBodyString(fmt.Sprintf(errorPageHTML, lang, status, escape(title), owner, links, banner, escape(advice),
 		escape(words["error.details"]), escape(detail), escape(words["error.request"]), escape(string(r.id[:r.idLen]))))
 }

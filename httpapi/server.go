@@ -87,8 +87,10 @@ type Config struct {
 	Host func(host []byte) *state.TenantHost
 	// Issuer, if set, returns the cluster's issuer. The issuer's path is the server's base path (see BasePath).
 	Issuer func() string
-	// PageStyle and PageIcon, if set, are the paths of the style sheet and icon of error pages, below the base path.
-	PageStyle, PageIcon string
+	// PageBrand, if set, gives error pages the look of the request's tenant. PageStyle is the path of their style sheet, below the
+	// base path.
+	PageBrand func(c *fasthttp.RequestCtx) *Brand
+	PageStyle string
 	// PageTexts, if set, gives error pages their words in the user's language.
 	PageTexts Catalogues
 	// Translate, if set, converts an error from a lower layer (no leader, outcome unknown) to an *oauth.Error

@@ -32,6 +32,8 @@ type SignUp struct {
 	Address string `json:"a"`
 	Page    string `json:"p,omitempty"` // of the portal, to which she was going
 	Issued  int64  `json:"t"`           // Unix milliseconds
+
+	Language string `json:"-"` // in which she has opened the link; her mails will be in it
 }
 
 // CheckSignUp returns nil if the tenant lets the owner of an address sign up, and otherwise one of the ErrSignUp values.
@@ -101,6 +103,7 @@ func (s *Resets) OpenSignUpLink(v *state.View, tenant, token string) (*SignUp, e
 // the link has been used meanwhile, a *validation.FieldError for the name or the password, or seal.ErrBusy.
 func (s *Resets) SignUp(ctx context.Context, v *state.View, tenant string, link *SignUp, name, password string) (*state.User, error) {
 	p := &Profile{Username: link.Address, Email: link.Address, EmailVerified: true, Name: name, Password: password, SignedUp: new(true)}
+	p.Locale = link.Language
 	if t, _ := v.Tenant(tenant); t.GetSettings().GetSignUp() == signup.Open {
 		p.Roles = []string{oauth.RolePartner}
 	}

@@ -291,7 +291,7 @@ var (
 type unmanagedError struct{}
 
 func (unmanagedError) Error() string {
-	return "the key manager does not let Keyraft manage this client, or no longer has it"
+	return "the key manager does not let this server manage this client, or no longer has it"
 }
 
 func (unmanagedError) Unwrap() error { return ErrNoClient }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/pages"
 	"github.com/keyraft/keyraft/httpapi/portal"
 	"github.com/keyraft/keyraft/identity/accountmail"
@@ -30,6 +31,10 @@ func (s *Services) buildMail() (err error) {
 	s.Mail, err = accountmail.New(accountmail.Config{
 		Mailer: sender, Tenants: smtp.Tenants, TenantLimit: smtp.TenantLimit,
 		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Resets: s.resets, Issuer: s.SigningKeys.Issuer, Count: s.Events.Count, Log: s.log,
+		Tenant: func(id string) *state.Tenant {
+			t, _ := s.LocalView().Tenant(id)
+			return t
+		},
 		ResetPath: pages.ResetPath, VerifyPath: pages.VerifyPath, AccountPath: pages.AccountPath,
 		SignUpPath: pages.NewAccountPath, PortalPath: portal.Path,
 	})

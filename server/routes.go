@@ -47,6 +47,7 @@ func (s *Server) buildHTTP() error {
 		View: svc.View, Pipeline: svc.Pipeline, Clients: svc.Clients, Keys: svc.SigningKeys, Sealer: svc.Sealer, Revoker: svc.Revoker,
 		Now: s.cfg.Now, Operator: finder.LookupAdminToken, Origins: s.nodeOrigins, Files: webportal.Files(),
 		Propose: svc.Propose, SignedIn: svc.auditTokenSignIn, OffersSignUp: svc.Mail.OffersSignUp,
+		Brand: pages.NewBrandFinder(s.node.LocalView),
 	})
 	if err != nil {
 		return err
@@ -86,7 +87,7 @@ func (s *Server) buildHTTP() error {
 		Routes: s.routes, Session: web.Session, View: svc.View, Fresh: s.node.CheckFresh, Outage: svc.Outage, Translate: translateError,
 		Host:   func(host []byte) *state.TenantHost { return tokens.TenantHostOf(s.node.LocalView(), host) },
 		Issuer: s.clusterIssuer, Tracer: s.tracer,
-		PageStyle: pages.AssetPath("style.css"), PageIcon: pages.AssetPath("icon.svg"), PageTexts: pageTexts,
+		PageStyle: pages.AssetPath("style.css"), PageBrand: pages.NewBrandFinder(s.node.LocalView), PageTexts: pageTexts,
 		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
 		Logger: s.log, Observe: svc.metrics.observeRequest, Access: s.logAccess, ShouldLog: s.shouldLogAccess,
 		Refused: svc.recordRefusal, NameClient: oauthapi.NewClientNamer(s.node.LocalView),

@@ -233,7 +233,7 @@ func (s *Service) addMissing(
 	got.scopes, got.audiences = slices.Concat(got.scopes, seen.scopes), seen.audiences
 	advice := "these cannot be added to a client at this key manager; have its administrator do that, and prepare the key again"
 	if vendor.MayUpdateScopes(r.manager) && len(subtract(scopes, got.scopes)) > 0 {
-		advice = "Keyraft adds no scopes at this key manager; name them in the key, or ask an administrator whether its check proposes " +
+		advice = "no scopes are added at this key manager; name them in the key, or ask an administrator whether its check proposes " +
 			keymanagers.AddScopesField + ", and then prepare the key again"
 	}
 	if err != nil {

@@ -84,7 +84,7 @@ func (s *Service) mayObtainCredentials(ctx context.Context, v *state.View, dev *
 		return nil
 	}
 	if !dev.Admin {
-		return &Refused{CodeForbidden, "this client has a scope of Keyraft's own APIs, so only an administrator can get a test token or a secret for it"}
+		return &Refused{CodeForbidden, "this client has a scope of this server's own APIs, so only an administrator can get a test token or a secret for it"}
 	}
 	return authz.CheckEffectsIn(ctx, k.GetTenant(), authz.Secrets)
 }

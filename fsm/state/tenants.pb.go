@@ -304,6 +304,7 @@ type TenantSettings struct {
 	SignUp        string   `protobuf:"bytes,43,opt,name=sign_up,json=signUp,proto3" json:"sign_up,omitempty"`                        // "": off; open, or approval
 	SignUpDomains []string `protobuf:"bytes,44,rep,name=sign_up_domains,json=signUpDomains,proto3" json:"sign_up_domains,omitempty"` // of their addresses, in lower case; empty: all
 	SignUpNotify  string   `protobuf:"bytes,45,opt,name=sign_up_notify,json=signUpNotify,proto3" json:"sign_up_notify,omitempty"`    // the address that is told of each new account
+	SignUpLimit   uint32   `protobuf:"varint,49,opt,name=sign_up_limit,json=signUpLimit,proto3" json:"sign_up_limit,omitempty"`      // in an hour from one network address; 0: signup.DefaultLimit
 	// Users.
 	Passwords             *PasswordPolicy `protobuf:"bytes,26,opt,name=passwords,proto3" json:"passwords,omitempty"`
 	PasswordHelpUrl       string          `protobuf:"bytes,27,opt,name=password_help_url,json=passwordHelpUrl,proto3" json:"password_help_url,omitempty"`                    // page that helps with a forgotten password
@@ -556,6 +557,13 @@ func (x *TenantSettings) GetSignUpNotify() string {
 		return x.SignUpNotify
 	}
 	return ""
+}
+
+func (x *TenantSettings) GetSignUpLimit() uint32 {
+	if x != nil {
+		return x.SignUpLimit
+	}
+	return 0
 }
 
 func (x *TenantSettings) GetPasswords() *PasswordPolicy {
@@ -1298,7 +1306,7 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
 	"former_alg\x18\x02 \x01(\tR\tformerAlg\x12\x1f\n" +
 	"\vclient_algs\x18\x03 \x03(\tR\n" +
-	"clientAlgs\"\xb3\x0f\n" +
+	"clientAlgs\"\xd7\x0f\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x12)\n" +
@@ -1334,7 +1342,8 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\bmax_apis\x18* \x01(\rR\amaxApis\x12\x17\n" +
 	"\asign_up\x18+ \x01(\tR\x06signUp\x12&\n" +
 	"\x0fsign_up_domains\x18, \x03(\tR\rsignUpDomains\x12$\n" +
-	"\x0esign_up_notify\x18- \x01(\tR\fsignUpNotify\x12>\n" +
+	"\x0esign_up_notify\x18- \x01(\tR\fsignUpNotify\x12\"\n" +
+	"\rsign_up_limit\x181 \x01(\rR\vsignUpLimit\x12>\n" +
 	"\tpasswords\x18\x1a \x01(\v2 .keyraft.state.v1.PasswordPolicyR\tpasswords\x12*\n" +
 	"\x11password_help_url\x18\x1b \x01(\tR\x0fpasswordHelpUrl\x12,\n" +
 	"\x12password_help_text\x18\x1c \x01(\tR\x10passwordHelpText\x126\n" +

@@ -17,10 +17,11 @@ type signUpLine struct {
 	SignUp        string   `json:"sign_up"`
 	SignUpDomains []string `json:"sign_up_domains,omitempty"`
 	SignUpNotify  string   `json:"sign_up_notify,omitempty"`
+	SignUpLimit   uint32   `json:"sign_up_limit,omitempty"`
 }
 
 func signUpOf(s *state.TenantSettings) signUpLine {
-	return signUpLine{cmp.Or(s.GetSignUp(), signUpOff), s.GetSignUpDomains(), s.GetSignUpNotify()}
+	return signUpLine{cmp.Or(s.GetSignUp(), signUpOff), s.GetSignUpDomains(), s.GetSignUpNotify(), s.GetSignUpLimit()}
 }
 
 // signUpSettings returns the setters for the members of signUpLine.
@@ -45,6 +46,13 @@ func signUpSettings() map[string]setter {
 				}
 				s.SignUpDomains = append(s.SignUpDomains, address[len("a@"):])
 			}
+			return nil
+		}),
+		"sign_up_limit": valueSetter(func(s *state.TenantSettings, n uint32) error {
+			if n > signup.MaxLimit {
+				return invalidField("sign_up_limit", "at most %d sign-ups in an hour from one address", signup.MaxLimit)
+			}
+			s.SignUpLimit = n
 			return nil
 		}),
 		"sign_up_notify": valueSetter(func(s *state.TenantSettings, address string) error {

@@ -240,7 +240,7 @@ func (a *api) writeRemoved(r *request, pending *state.PendingChange) error {
 		return nil
 	}
 	manager := pending.GetKey().GetKeyManager()
-	detail := fmt.Sprintf("the key is deleted and its tokens are rejected; its client may still exist at the key manager %q, so Keyraft keeps trying to delete it", manager)
+	detail := fmt.Sprintf("the key is deleted and its tokens are rejected; its client may still exist at the key manager %q, so this server keeps trying to delete it", manager)
 	warnings := []string{detail}
 	if pending.GetError() != "" {
 		warnings = append(warnings, pending.GetError())

@@ -148,6 +148,8 @@ func (x *pageRequest) requesterName(r *state.AuthorizationRequest) string {
 		return x.localText("account.title")
 	case r.GetWaiting() != "" && r.GetClientId() == "":
 		return x.localText(r.GetWaiting() + ".title")
+	case r.GetClientId() == oauth.PortalClient:
+		return x.formatText("login.portal", "brand", brandOf(x.RequestCtx, x.view).Name)
 	}
 	return clientLabel(x.view.ClientOf(r))
 }

@@ -1,41 +1,63 @@
 package pages
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
+	"html"
 	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/tenants"
-	"github.com/keyraft/keyraft/tokens"
 )
 
-// brandingPath is the path of a tenant's style sheet, relative to its issuer.
-const brandingPath = "/branding.css"
+// The paths of a tenant's style sheet, and of the logo of a tenant that has none of its own. Both are relative to its issuer.
+const (
+	brandingPath = "/branding.css"
+	monogramPath = "/branding.svg"
+)
 
-// brand holds the name, logo URL and style sheet URL of a tenant. The URLs may be "".
-type brand struct{ Name, Logo, Style string }
+var productIcon = sync.OnceValue(func() string { return AssetPath("icon.svg") })
 
-// tenantBrand returns what the pages show of the tenant. One without branding gets Keyraft's logo.
-func (x *pageRequest) tenantBrand() *brand {
-	t, _ := x.view.Tenant(x.tenant)
-	name := cmp.Or(t.GetDisplayName(), t.GetId(), tokens.DefaultTenant)
-	if strings.EqualFold(name, tokens.DefaultTenant) { // nobody chose this name, and it means nothing to a user
-		name = "Keyraft"
-	}
+// NewBrandFinder returns brandOf for the error pages and the portal, which must work without a leader.
+func NewBrandFinder(local func() *state.View) func(*fasthttp.RequestCtx) *httpapi.Brand {
+	return func(c *fasthttp.RequestCtx) *httpapi.Brand { return brandOf(c, local()) }
+}
+
+// brandOf returns what pages show of the request's tenant. One without branding, or an unknown one, gets Keyraft's logo.
+func brandOf(c *fasthttp.RequestCtx, v *state.View) *httpapi.Brand {
+	t, _ := v.Tenant(httpapi.TenantID(c))
 	b := t.GetBranding()
 	if b == nil {
-		return &brand{Name: name, Logo: httpapi.BasePath(x.RequestCtx) + x.p.render.assetPath("icon.svg")}
+		return &httpapi.Brand{Name: tenants.BrandName(t), Logo: httpapi.BasePath(c) + productIcon()}
 	}
-	out := &brand{Name: cmp.Or(b.GetName(), name), Logo: b.GetLogoUri()}
+
+	out := &httpapi.Brand{
+		Name: tenants.BrandName(t), Logo: b.GetLogoUri(), LogoOrigin: tenants.LogoOrigin(b), Accent: b.GetAccent(), Background: b.GetBackground(),
+	}
+	if out.Logo == "" {
+		out.Logo = httpapi.TenantPrefix(c) + monogramPath + "?v=" + versionOf(drawMonogram(t))
+	}
 	if style := styleOf(b); style != "" {
-		out.Style = x.tenantPath(brandingPath) + "?v=" + styleVersion(style)
+		out.Style = httpapi.TenantPrefix(c) + brandingPath + "?v=" + versionOf(style)
 	}
 	return out
+}
+
+// drawMonogram returns an SVG image with the first letter of the tenant's name on its colour.
+func drawMonogram(t *state.Tenant) string {
+	const image = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32" width="32" height="32">` +
+		`<rect width="32" height="32" rx="8" fill="%s"/>` +
+		`<text x="16" y="23" text-anchor="middle" font-family="system-ui, sans-serif" font-size="20" font-weight="700" fill="%s">%s</text></svg>`
+	first, _ := utf8.DecodeRuneInString(tenants.BrandName(t))
+	accent := tenants.AccentOf(t)
+	return fmt.Sprintf(image, accent, tenants.TextColourOn(accent), html.EscapeString(string(unicode.ToUpper(first))))
 }
 
 // styleOf returns the tenant's colours as CSS. The colours were validated when they were saved. Text on the
@@ -52,21 +74,31 @@ func styleOf(b *state.Branding) string {
 	return s.String()
 }
 
-func styleVersion(style string) string {
-	sum := sha256.Sum256([]byte(style))
+func versionOf(content string) string {
+	sum := sha256.Sum256([]byte(content))
 	return hex.EncodeToString(sum[:8])
 }
 
-// handleBranding handles GET /branding.css. The response may be cached for a year if the URL has the
-// content's hash.
+// handleBranding handles GET /branding.css.
 func (p *pages) handleBranding(c *fasthttp.RequestCtx, v *state.View) error {
 	t, _ := v.Tenant(httpapi.TenantID(c))
-	style := styleOf(t.GetBranding())
-	if string(c.QueryArgs().Peek("v")) == styleVersion(style) {
+	writeVersioned(c, "text/css; charset=utf-8", styleOf(t.GetBranding()))
+	return nil
+}
+
+// handleMonogram handles GET /branding.svg.
+func (p *pages) handleMonogram(c *fasthttp.RequestCtx, v *state.View) error {
+	t, _ := v.Tenant(httpapi.TenantID(c))
+	writeVersioned(c, "image/svg+xml", drawMonogram(t))
+	return nil
+}
+
+// writeVersioned sends a file that may be cached for a year if the URL has the content's hash.
+func writeVersioned(c *fasthttp.RequestCtx, mediaType, content string) {
+	if string(c.QueryArgs().Peek("v")) == versionOf(content) {
 		c.Response.Header.Set(fasthttp.HeaderCacheControl, "public, max-age=31536000, immutable")
 	}
 	c.Response.Header.Set("X-Content-Type-Options", "nosniff")
-	c.SetContentType("text/css; charset=utf-8")
-	c.SetBodyString(style)
-	return nil
+	c.SetContentType(mediaType)
+	c.SetBodyString(content)
 }

@@ -121,6 +121,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		route("GET", pending.RequestsPath, state.Linearizable, p.handleRequests),
 		route("POST", pending.RequestsPath, state.Linearizable, p.handleDecision),
 		{Method: "GET", Path: brandingPath, Tenanted: true, Class: httpapi.Page, Read: state.Local, Serve: p.handleBranding},
+		{Method: "GET", Path: monogramPath, Tenanted: true, Class: httpapi.Page, Read: state.Local, Serve: p.handleMonogram},
 		{Method: "GET", Path: assetsPath, AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleAsset},
 		route("POST", passkeyPath, state.Linearizable, p.passkeyLogin),
 		route("POST", factorPath, state.Linearizable, p.secondFactor),

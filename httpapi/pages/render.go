@@ -24,7 +24,6 @@ import (
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/i18n"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tenants"
 )
 
 //go:embed templates/*.html assets/* catalogue/*.json
@@ -175,7 +174,7 @@ type frame struct {
 	Lang  string
 	Words map[string]string
 	Page  any
-	Brand *brand
+	Brand *httpapi.Brand
 	Base  string // the issuer's path, which precedes the path of an asset
 
 	RequestID string // by which an administrator finds the cause of an error
@@ -205,7 +204,8 @@ func (f *frame) With(part any) *frame {
 // headers allow such redirects.
 func (x *pageRequest) renderPage(status int, name, to string, model any) error {
 	var b bytes.Buffer
-	f := &frame{Lang: x.lang, Words: x.p.render.catalogues[x.lang], Page: model, Brand: x.tenantBrand(), Base: httpapi.BasePath(x.RequestCtx)}
+	f := &frame{Lang: x.lang, Words: x.p.render.catalogues[x.lang], Page: model, Base: httpapi.BasePath(x.RequestCtx)}
+	f.Brand = brandOf(x.RequestCtx, x.view)
 	f.RequestID = httpapi.RequestID(x.RequestCtx)
 	if err := x.p.render.pages.ExecuteTemplate(&b, name+".html", f); err != nil {
 		return fmt.Errorf("render the page %s: %w", name, err)
@@ -217,9 +217,7 @@ func (x *pageRequest) renderPage(status int, name, to string, model any) error {
 	if at := x.relativePath(); strings.HasPrefix(at, AccountPath) || at == ResetPath || at == forgotPath {
 		httpapi.IsolateWindow(&x.Response.Header)
 	}
-	if t, _ := x.view.Tenant(x.tenant); t.GetBranding() != nil {
-		httpapi.AllowImages(&x.Response.Header, tenants.LogoOrigin(t.GetBranding()))
-	}
+	httpapi.AllowImages(&x.Response.Header, f.Brand.LogoOrigin)
 	x.SetStatusCode(status)
 	x.SetContentType("text/html; charset=utf-8")
 	x.SetBody(b.Bytes())

@@ -267,12 +267,3 @@ func TestCrossOriginPostsAreDetected(t *testing.T) {
 		assert.NotEqual(t, tt.refused, sameOrigin(&pageRequest{RequestCtx: c}, "https://sts.example/t/acme"), tt.name)
 	}
 }
-
-func TestLogoIsThePortals(t *testing.T) {
-	t.Parallel()
-	want, err := os.ReadFile("../../web/portal/src/icon.svg")
-	require.NoError(t, err)
-	got, err := files.ReadFile("assets/icon.svg")
-	require.NoError(t, err)
-	assert.Equal(t, string(want), string(got))
-}

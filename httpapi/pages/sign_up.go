@@ -138,6 +138,7 @@ func (p *pages) createAccount(x *pageRequest) error {
 	if x.form.Get("new") != x.form.Get("again") {
 		return x.renderNewAccount(link, "password.differ")
 	}
+	link.Language = strings.Clone(x.lang)
 	ctx := audit.WithOrigin(x.ctx, x.auditOrigin("sign-up link"))
 	user, err := p.Resets.SignUp(ctx, x.view, x.tenant, link, strings.TrimSpace(x.form.Get("name")), x.form.Get("new"))
 	if field, ok := errors.AsType[*validation.FieldError](err); ok && field.Field == "name" {

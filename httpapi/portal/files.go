@@ -71,7 +71,7 @@ func (f *file) serveFile(c *fasthttp.RequestCtx, caching string) error {
 	return nil
 }
 
-// Placeholders in index.html that are replaced in each response. In order, they stand for the CSP nonce, the
+// Placeholders in index.html that are replaced in each response, like those for the brand. In order, they stand for the CSP nonce, the
 // server's base URL path, that path plus the tenant's /t/{tenant} prefix, and the origins of other nodes.
 const (
 	noncePlaceholder = "__NONCE__"
@@ -142,13 +142,18 @@ func (p *Portal) handleIndex(c *fasthttp.RequestCtx, _ *state.View) error {
 	httpapi.IsolateWindow(&c.Response.Header)
 	c.Response.Header.Set("Content-Security-Policy",
 		"default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; img-src 'self' data:; font-src 'self'; connect-src "+strings.TrimSpace("'self' "+nodes)+"; form-action 'self'; frame-ancestors 'none'; base-uri 'none'; object-src 'none'")
-	body := bytes.ReplaceAll(p.files.index, []byte(noncePlaceholder), []byte(nonce))
+	brand := p.Brand(c)
+	httpapi.AllowImages(&c.Response.Header, brand.LogoOrigin)
+
+	escape := html.EscapeString
+	root := escape(httpapi.BasePath(c))
+	fill := strings.NewReplacer(
+		noncePlaceholder, nonce, nodesPlaceholder, escape(nodes), rootPlaceholder, root, basePlaceholder, escape(httpapi.TenantPrefix(c)),
+		`"`+Path+"/assets/", `"`+root+Path+"/assets/",
+		"__BRAND__", escape(brand.Name), "__LOGO__", escape(brand.Logo), "__ACCENT__", brand.Accent, "__BACKGROUND__", brand.Background,
+	)
 	c.SetContentType("text/html; charset=utf-8")
-	body = bytes.ReplaceAll(body, []byte(nodesPlaceholder), []byte(html.EscapeString(nodes)))
-	root := html.EscapeString(httpapi.BasePath(c))
-	body = bytes.ReplaceAll(body, []byte(`"`+Path+"/assets/"), []byte(`"`+root+Path+"/assets/"))
-	body = bytes.ReplaceAll(body, []byte(rootPlaceholder), []byte(root))
-	c.SetBody(bytes.ReplaceAll(body, []byte(basePlaceholder), []byte(html.EscapeString(httpapi.TenantPrefix(c)))))
+	c.SetBodyString(fill.Replace(string(p.files.index)))
 	return nil
 }
 

@@ -45,6 +45,8 @@ type Deps struct {
 	SignedIn func(tenant, tokenID, address string)
 	// OffersSignUp reports whether strangers may create an account in a tenant.
 	OffersSignUp func(v *state.View, tenant string) bool
+	// Brand returns the look of a request's tenant.
+	Brand func(c *fasthttp.RequestCtx) *httpapi.Brand
 	// Origins returns the origins that the cluster page may call when this node is down.
 	Origins func(v *state.View) []string
 	// Files holds the built assets: index.html and the files that it references.
@@ -60,7 +62,7 @@ type Portal struct {
 // New validates d, loads the built assets and returns the Portal.
 func New(d Deps) (*Portal, error) {
 	if validation.AnyNil(d.View, d.Propose, d.Pipeline, d.Clients, d.Keys, d.Sealer, d.Revoker, d.Now, d.Operator, d.Origins, d.Files,
-		d.OffersSignUp) {
+		d.OffersSignUp, d.Brand) {
 		return nil, errors.New("portal: every field of Deps is required")
 	}
 	files, err := loadFiles(d.Files)

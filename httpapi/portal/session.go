@@ -156,6 +156,8 @@ type sessionInfo struct {
 	NoUsers  bool `json:"no_users,omitempty"`
 	SignUp   bool `json:"sign_up,omitempty"`
 	Partners bool `json:"partners,omitempty"` // they sign up, or become developers at their first login
+
+	IsPartner bool `json:"is_partner,omitempty"` // the user who is signed in
 }
 
 // describeVisitor returns the sessionInfo for somebody who is not signed in.
@@ -221,6 +223,7 @@ func (p *Portal) describeSession(c *fasthttp.RequestCtx, v *state.View, s *sessi
 			grants.IsOperator(v, oauth.PortalClient, w.Subject)
 		if user, err := v.User(w.Tenant, w.Subject); err == nil {
 			w.Name, w.Groups = user.GetUsername(), user.GetGroups()
+			w.IsPartner = v.IsPartner(user)
 		}
 	}
 	return w, nil

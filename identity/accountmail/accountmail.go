@@ -1,9 +1,10 @@
 // Package accountmail decides which mails users get: password resets, invitations, sign-ups, address verification
-// and alerts of account changes. It also tells both sides of a request for a subscription, and a team that somebody has left.
+// and alerts of account changes. It also tells both sides of a request for a subscription, administrators that an API waits, and a
+// team that somebody has left.
 //
-// A mail contains only fixed text and the tenant's issuer URL. Tenants and users supply no text, not even a
-// name, so they cannot use the operator's mail server for their own messages. Limits for each recipient, user,
-// tenant and IP address stop floods (ADR 29).
+// A mail contains fixed text, the tenant's issuer URL and brand, and a few names. These are shortened, and one that a stranger has
+// chosen is no link and stays out of the subject, so nobody can use the operator's mail server for her own messages. Limits for each
+// recipient, user, tenant and IP address stop floods (ADR 29).
 //
 // Everything is safe for concurrent use.
 package accountmail
@@ -39,7 +40,7 @@ var (
 	ErrNotSent     = errors.New("the mail server did not accept the mail")
 )
 
-// Config configures a Service. All fields but Mailer and Tenants are required.
+// Config configures a Service. All fields but Mailer, Tenants and Tenant are required.
 type Config struct {
 	Mailer      *mailer.Mailer // nil: no mail is sent
 	Tenants     []string       // tenants that may send mail; empty: all
@@ -50,6 +51,7 @@ type Config struct {
 	Now     func() time.Time
 	Resets  *identity.Resets
 	Issuer  func(v *state.View, tenant string) (string, error)
+	Tenant  func(id string) *state.Tenant // for its brand; nil if there is none
 	Count   func(audit.Event)
 	Log     *slog.Logger
 

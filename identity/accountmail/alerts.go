@@ -19,7 +19,9 @@ type Alert struct {
 	subscription *state.Subscription // names the one that the command is about; user and kinds are not set then
 	before       *state.Subscription
 
-	deprecated *state.API // its subscribers get the mails; nothing else but view is set then
+	// With one of these, user and kinds are not set either.
+	deprecated *state.API // its subscribers get the mails
+	mayWait    *state.API // the administrators get them, if it waits after the command
 }
 
 // LocalViewer gives the state that a node has applied.
@@ -45,7 +47,7 @@ func (s *Service) PrepareAlert(node LocalViewer, c command.Command) *Alert {
 	case *command.PutSubscription:
 		return s.newSubscriptionAlert(node.LocalView(), c.GetSubscription())
 	case *command.PutAPI:
-		return s.newDeprecationAlert(node.LocalView(), c.GetApi())
+		return s.newAPIAlert(node.LocalView(), c)
 	case *command.PutCredential:
 		a := s.newAlert(node.LocalView(), c.GetCredential().GetTenant(), c.GetCredential().GetUser())
 		if a != nil {
@@ -114,14 +116,20 @@ func (s *Service) SendAlert(ctx context.Context, a *Alert, result command.Result
 		s.tellOfSubscription(ctx, a)
 		return
 	}
+	if a.mayWait != nil {
+		s.tellOfWaitingAPI(ctx, a.mayWait)
+	}
 	if a.deprecated != nil {
 		select {
 		case s.deprecations <- a.deprecated:
 		default:
 			s.limited.Add(1)
 		}
+	}
+	if a.user == nil {
 		return
 	}
+
 	tenant := a.user.GetTenant()
 	issuer, err := s.cfg.Issuer(a.view, tenant)
 	if err != nil {

@@ -1,6 +1,7 @@
 package accountmail
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/signup"
 )
 
 // Limits against floods. Each kind of mail is counted separately, so that a flood of reset requests cannot stop
@@ -63,18 +65,9 @@ func (s *Service) countInCluster(ctx context.Context, user *state.User, kind, to
 	if err := s.countOnNode(now, user, kind, to); err != nil {
 		return err
 	}
-	return s.useUpOne(ctx, now, user.GetTenant(), kind+" "+mailboxOf(to))
-}
 
-// useUpOne consumes one of the maxPerHour one-time values that the cluster has for a key in this hour, or returns ErrLimit.
-func (s *Service) useUpOne(ctx context.Context, now time.Time, tenant, key string) error {
-	end := now.Truncate(time.Hour).Add(time.Hour).Unix()
-	hash := sha256.Sum256([]byte(key))
 	for slot := range maxPerHour {
-		err := s.cfg.Propose.Commit(ctx, &command.Consume{
-			Tenant: tenant, ValueKind: "mail", Id: fmt.Sprintf("%x %d %d", hash[:16], end, slot),
-			ExpiresAt: end + 60, // the leader's clock may be ahead
-		})
+		err := s.useUpSlot(ctx, now, user.GetTenant(), kind+" "+mailboxOf(to), slot)
 		if !errors.Is(err, command.AlreadyUsed) {
 			return err
 		}
@@ -83,12 +76,32 @@ func (s *Service) useUpOne(ctx context.Context, now time.Time, tenant, key strin
 	return ErrLimit
 }
 
-// countNetwork counts a sign-up against the limit of the caller's network in the whole cluster, or returns ErrLimit.
-func (s *Service) countNetwork(ctx context.Context, tenant, network string) error {
-	now, key := s.cfg.Now(), kindSignUp+" from "+network
-	if s.hourly.Add(now.Truncate(time.Hour), tenant, key) > maxPerHour {
-		s.limited.Add(1)
-		return ErrLimit
+// useUpSlot consumes one of the numbered one-time values that the cluster has for a key in this hour, or returns command.AlreadyUsed.
+func (s *Service) useUpSlot(ctx context.Context, now time.Time, tenant, key string, slot int) error {
+	end := now.Truncate(time.Hour).Add(time.Hour).Unix()
+	hash := sha256.Sum256([]byte(key))
+	return s.cfg.Propose.Commit(ctx, &command.Consume{
+		Tenant: tenant, ValueKind: "mail", Id: fmt.Sprintf("%x %d %d", hash[:16], end, slot),
+		ExpiresAt: end + 60, // the leader's clock may be ahead
+	})
+}
+
+// countNetwork counts a sign-up against the limit of the caller's network in the whole cluster, or returns ErrLimit. The node counts
+// the slots that it has tried, and so tries none twice.
+func (s *Service) countNetwork(ctx context.Context, t *state.Tenant, network string) error {
+	now := s.cfg.Now()
+	key := kindSignUp + " from " + network
+	most := int(cmp.Or(t.GetSettings().GetSignUpLimit(), signup.DefaultLimit))
+	for s.hourly.Count(now.Truncate(time.Hour), t.GetId(), key) < most {
+		slot := s.hourly.Add(now.Truncate(time.Hour), t.GetId(), key)
+		if slot > most { // another request was quicker
+			break
+		}
+		if err := s.useUpSlot(ctx, now, t.GetId(), key, slot); !errors.Is(err, command.AlreadyUsed) {
+			return err
+		}
 	}
-	return s.useUpOne(ctx, now, tenant, key)
+
+	s.limited.Add(1)
+	return ErrLimit
 }

@@ -36,7 +36,8 @@ func (s *Service) RequestSignUp(ctx context.Context, v *state.View, r SignUpRequ
 	if err := identity.CheckSignUp(v, tenant, address); err != nil {
 		return err
 	}
-	if err := s.countNetwork(ctx, tenant, r.Network); err != nil {
+	t, _ := v.Tenant(tenant)
+	if err := s.countNetwork(ctx, t, r.Network); err != nil {
 		return err
 	}
 	if err := s.countInCluster(ctx, &state.User{Tenant: tenant, Id: mailboxOf(address)}, kindSignUp, address); err != nil {

@@ -28,8 +28,12 @@ const (
 	maxRequestsPerHour = 20
 )
 
-// requestNotice says that a request waits for the owner of one of a tenant's APIs.
-type requestNotice struct{ tenant, owner string }
+// requestNotice says that something waits for the owner of one of a tenant's APIs, or for its administrators if owner is "".
+type requestNotice struct {
+	tenant, owner string
+	mail          draft
+	page          string // of the portal
+}
 
 func (s *Service) newSubscriptionAlert(v *state.View, about *state.Subscription) *Alert {
 	if !s.IsOn(v, about.GetTenant()) {
@@ -70,38 +74,51 @@ func (s *Service) tellOfSubscription(ctx context.Context, a *Alert) {
 	}
 
 	api, _ := v.API(tenant, after.GetApi())
-	switch kind := describeStep(api, a.before, after); kind {
+	app, _ := v.Application(tenant, id)
+	asker, _ := v.User(tenant, cmp.Or(after.GetRequester(), app.GetOwner())) // nil for a program
+	mail := draft{kind: describeStep(api, a.before, after), api: after.GetApi(), application: app.GetName()}
+	switch mail.kind {
 	case kindRequested:
-		if s.hourly.Add(s.cfg.Now().Truncate(time.Hour), after.GetTenant(), "requests of "+after.GetRequester()) > maxRequestsPerHour {
-			s.limited.Add(1)
-			return
-		}
-		select {
-		case s.requests <- requestNotice{after.GetTenant(), api.GetOwner()}:
-		default:
-			s.limited.Add(1)
-		}
+		mail.person = cmp.Or(asker.GetName(), asker.GetUsername(), after.GetRequester(), app.GetName())
+		notice := requestNotice{after.GetTenant(), api.GetOwner(), mail, "/subscriptions"}
+		s.queueNotice(notice, after.GetRequester(), maxRequestsPerHour)
 	case kindGranted, kindDeclined:
-		app, _ := v.Application(tenant, id)
-		user, _ := v.User(tenant, cmp.Or(after.GetRequester(), app.GetOwner())) // nil for a program
-		s.pointTo(v, user, kind, "/applications/"+url.PathEscape(id))
+		s.pointTo(v, asker, mail, "/applications/"+url.PathEscape(id))
+	}
+}
+
+// queueNotice passes a notice to tellApprovers, unless its author has caused most of this kind in this hour.
+func (s *Service) queueNotice(n requestNotice, author string, most int) {
+	if s.hourly.Add(s.cfg.Now().Truncate(time.Hour), n.tenant, n.mail.kind+" by "+author) > most {
+		s.limited.Add(1)
+		return
+	}
+
+	select {
+	case s.requests <- n:
+	default:
+		s.limited.Add(1)
 	}
 }
 
 // pointTo queues a mail with links to pages of the portal, unless the user is nil or disabled, or has no usable address. That
-// need not be verified, since the mail tells nothing.
-func (s *Service) pointTo(v *state.View, user *state.User, kind string, pages ...string) {
+// need not be verified, since the mail tells no more than a few names. d needs only its kind and those names.
+func (s *Service) pointTo(v *state.View, user *state.User, d draft, pages ...string) {
 	if user.GetDisabled() || identity.FoldAddress(user.GetEmail()) == "" {
 		return
 	}
 	issuer, err := s.cfg.Issuer(v, user.GetTenant())
-	if err == nil && s.countOnNode(s.cfg.Now(), user, kind, user.GetEmail()) == nil {
-		portal := oauth.EndpointURL(issuer, s.cfg.PortalPath)
-		s.cfg.Mailer.Enqueue(s.compose(draft{
-			kind: kind, tenant: user.GetTenant(), to: user.GetEmail(), issuer: issuer, language: languageOf(context.Background(), user),
-			link: portal + strings.Join(pages, "\n"+portal),
-		}))
+	if err != nil || s.countOnNode(s.cfg.Now(), user, d.kind, user.GetEmail()) != nil {
+		return
 	}
+
+	portal := oauth.EndpointURL(issuer, s.cfg.PortalPath)
+	d.tenant = user.GetTenant()
+	d.to = user.GetEmail()
+	d.issuer = issuer
+	d.language = languageOf(context.Background(), user)
+	d.link = portal + strings.Join(pages, "\n"+portal)
+	s.cfg.Mailer.Enqueue(s.compose(d))
 }
 
 // tellApprovers sends the mails about requests until ctx is done. It runs apart from them, because it may read all of a tenant's users.
@@ -117,10 +134,10 @@ func (s *Service) tellApprovers(ctx context.Context) {
 				approvers, err = findApprovers(v, n)
 			}
 			if err != nil {
-				s.cfg.Log.Warn("an API's owner was not told of a request for a subscription", "tenant", n.tenant, "err", err)
+				s.cfg.Log.Warn("not all approvers were told that something waits", "tenant", n.tenant, "mail", n.mail.kind, "err", err)
 			}
 			for _, user := range approvers {
-				s.pointTo(v, user, kindRequested, "/subscriptions")
+				s.pointTo(v, user, n.mail, n.page)
 			}
 		}
 	}

@@ -98,7 +98,7 @@ func (s *Service) tellTeamsOf(v *state.View, tenant string, apps []*state.Applic
 			}
 			if len(pages) > 0 && mails < maxTeamMails && v.IsActive(user) {
 				mails++
-				s.pointTo(v, user, kindLeftTeam, pages...)
+				s.pointTo(v, user, draft{kind: kindLeftTeam}, pages...)
 			}
 		}
 		if query.After = next; err != nil || next == "" {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,7 +33,8 @@ const (
 	kindApproved        = "approved"
 )
 
-// texts holds all mails in one language. A text may contain {host}, {issuer}, {link}, {time}, {api} and {successor}.
+// texts holds all mails in one language. A text may contain {brand}, {issuer}, {link}, {time}, {api} and {successor}. Only a paragraph
+// may contain {application} and {person}, which strangers choose.
 type texts struct {
 	Mails map[string]struct {
 		Subject    string   `json:"subject"`
@@ -87,7 +89,7 @@ type draft struct {
 	link     string
 	time     time.Time // when the link expires, when the account changed, or when the API ends
 
-	api, successor string
+	api, successor, application, person string
 }
 
 // compose fills the facts of d into the text for its kind and language.
@@ -97,22 +99,49 @@ func (s *Service) compose(d draft) mailer.Message {
 	}
 	all := s.texts[d.language]
 	text := all.Mails[d.kind]
-	body := strings.Join(text.Paragraphs, "\n\n")
+	paragraphs := slices.Clone(text.Paragraphs)
 	if text.IsAlert {
-		body += "\n\n" + strings.Join(all.AlertEnd, "\n\n")
+		paragraphs = append(paragraphs, all.AlertEnd...)
 	}
 	if d.successor != "" {
-		body += "\n\n" + all.Successor
+		paragraphs = append(paragraphs, all.Successor)
 	}
-	host := d.issuer
-	if u, err := url.Parse(d.issuer); err == nil {
-		host = cmp.Or(u.Hostname(), host)
+
+	var tenant *state.Tenant
+	if s.cfg.Tenant != nil {
+		tenant = s.cfg.Tenant(d.tenant)
 	}
+	m := mailer.Message{Tenant: d.tenant, Sender: senderOf(tenant), To: d.to, Language: d.language}
 	fill := strings.NewReplacer(
-		"{host}", host, "{issuer}", d.issuer, "{link}", d.link, "{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"),
-		"{api}", d.api, "{successor}", d.successor,
+		"{brand}", cmp.Or(m.Sender, hostOf(d.issuer)), "{issuer}", d.issuer, "{link}", d.link,
+		"{time}", d.time.UTC().Format("2006-01-02 15:04 UTC"), "{api}", disarmName(d.api), "{successor}", disarmName(d.successor),
+		"{application}", disarmName(d.application), "{person}", disarmName(d.person),
 	)
-	return mailer.Message{
-		Tenant: d.tenant, To: d.to, Subject: fill.Replace(text.Subject), Body: fill.Replace(body) + "\n", Language: d.language,
+	for i := range paragraphs {
+		paragraphs[i] = fill.Replace(paragraphs[i])
 	}
+
+	m.Subject = fill.Replace(text.Subject)
+	m.Body = strings.Join(paragraphs, "\n\n") + "\n"
+	if m.Sender != "" {
+		m.Body += "\n" + m.Sender + "\n"
+	}
+	if tenant.GetBranding() == nil {
+		return m
+	}
+
+	var err error
+	m.HTML, err = renderLetter(tenant, m, paragraphs, d.link)
+	if err != nil {
+		s.cfg.Log.Warn("a mail is sent as plain text", "tenant", d.tenant, "err", err)
+	}
+	return m
+}
+
+func hostOf(issuer string) string {
+	u, err := url.Parse(issuer)
+	if err != nil {
+		return issuer
+	}
+	return cmp.Or(u.Hostname(), issuer)
 }

@@ -19,6 +19,7 @@ func TestEveryMailHasATextInEveryLanguage(t *testing.T) {
 	kinds := []string{
 		string(identity.LinkInvitation), string(identity.LinkPasswordReset), string(identity.LinkVerification),
 		kindTest, kindPasswordChanged, kindAddressChanged, state.KindRecovery + "_added", kindDeprecated, kindSunset,
+		kindRequested, kindGranted, kindDeclined, kindAPIWaits, kindDraftWaits,
 	}
 	for _, credential := range []string{state.KindTOTP, state.KindPasskey, state.KindExternal} {
 		kinds = append(kinds, credential+"_added", credential+"_removed")

@@ -1,4 +1,4 @@
-// Package mailer sends plain text mails through one SMTP server.
+// Package mailer sends mails through one SMTP server.
 //
 // Send makes one attempt and reports the result. Enqueue returns at once, and Run then sends the mail and
 // repeats failed attempts. The queue is in memory and has a fixed size. A mail contains secret links, so it is
@@ -51,9 +51,11 @@ type Config struct {
 // Message is one mail to one recipient.
 type Message struct {
 	Tenant   string // whose share of the queue the mail uses
+	Sender   string // replaces the display name of Config.From, unless it is ""
 	To       string
 	Subject  string
 	Body     string
+	HTML     string // an alternative to Body, or ""
 	Language string // for Content-Language
 }
 
@@ -154,11 +156,11 @@ func (m *Mailer) recordResult(msg Message, err error) {
 // build encodes msg. The Message-ID is fixed here, so that a recipient can recognize a repeated mail.
 func (m *Mailer) build(msg Message) (*mail.Msg, error) {
 	to, err := netmail.ParseAddress(msg.To)
-	if err != nil || to.Address != msg.To || strings.ContainsAny(msg.Subject+msg.Language, "\r\n") {
+	if err != nil || to.Address != msg.To || strings.ContainsAny(msg.Sender+msg.Subject+msg.Language, "\r\n") {
 		return nil, errors.New("the recipient is not one plain address, or a header has a line break")
 	}
 	built := mail.NewMsg(mail.WithNoDefaultUserAgent())
-	built.FromMailAddress(m.from)
+	built.FromMailAddress(&netmail.Address{Name: cmp.Or(msg.Sender, m.from.Name), Address: m.from.Address})
 	built.ToMailAddress(to)
 	built.Subject(msg.Subject)
 	built.SetDate()
@@ -168,6 +170,9 @@ func (m *Mailer) build(msg Message) (*mail.Msg, error) {
 		built.SetGenHeader(mail.HeaderContentLang, msg.Language)
 	}
 	built.SetBodyString(mail.TypeTextPlain, msg.Body)
+	if msg.HTML != "" {
+		built.AddAlternativeString(mail.TypeTextHTML, msg.HTML)
+	}
 	return built, nil
 }
 

@@ -14,3 +14,9 @@ func Opens(old, next string) bool {
 	modes := []string{Approval, Open}
 	return slices.Index(modes, next) > slices.Index(modes, old)
 }
+
+// The default and the largest number of sign-ups from one network address in an hour. A whole office may share that address.
+const (
+	DefaultLimit = 50
+	MaxLimit     = 1000
+)

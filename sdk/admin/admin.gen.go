@@ -4905,6 +4905,9 @@ type Tenant struct {
 	// SignUpDomains The domains of the addresses that can sign up. If omitted, all can
 	SignUpDomains []string `json:"sign_up_domains,omitzero"`
 
+	// SignUpLimit Sign-ups in an hour from one network address. If omitted or 0, it is 50
+	SignUpLimit *int `json:"sign_up_limit,omitzero"`
+
 	// SignUpNotify The e-mail address that is told of each new account
 	SignUpNotify string `json:"sign_up_notify,omitzero"`
 	State        string `json:"state"`
@@ -5081,6 +5084,9 @@ type TenantChange struct {
 	// SignUpDomains The domains of the addresses that can sign up. If omitted, all can
 	SignUpDomains []string `json:"sign_up_domains,omitzero"`
 
+	// SignUpLimit Sign-ups in an hour from one network address. If omitted or 0, it is 50
+	SignUpLimit *int `json:"sign_up_limit,omitzero"`
+
 	// SignUpNotify The e-mail address that is told of each new account
 	SignUpNotify string `json:"sign_up_notify,omitzero"`
 
@@ -5248,6 +5254,9 @@ type TenantCreation struct {
 	// SignUpDomains The domains of the addresses that can sign up. If omitted, all can
 	SignUpDomains []string `json:"sign_up_domains,omitzero"`
 
+	// SignUpLimit Sign-ups in an hour from one network address. If omitted or 0, it is 50
+	SignUpLimit *int `json:"sign_up_limit,omitzero"`
+
 	// SignUpNotify The e-mail address that is told of each new account
 	SignUpNotify string `json:"sign_up_notify,omitzero"`
 
@@ -5399,6 +5408,9 @@ type TenantSettings struct {
 	// SignUpDomains The domains of the addresses that can sign up. If omitted, all can
 	SignUpDomains []string `json:"sign_up_domains,omitzero"`
 
+	// SignUpLimit Sign-ups in an hour from one network address. If omitted or 0, it is 50
+	SignUpLimit *int `json:"sign_up_limit,omitzero"`
+
 	// SignUpNotify The e-mail address that is told of each new account
 	SignUpNotify string `json:"sign_up_notify,omitzero"`
 
@@ -5511,6 +5523,9 @@ type TenantSettingsNow struct {
 
 	// SignUpDomains The domains of the addresses that can sign up. If omitted, all can
 	SignUpDomains []string `json:"sign_up_domains,omitzero"`
+
+	// SignUpLimit Sign-ups in an hour from one network address. If omitted or 0, it is 50
+	SignUpLimit *int `json:"sign_up_limit,omitzero"`
 
 	// SignUpNotify The e-mail address that is told of each new account
 	SignUpNotify string `json:"sign_up_notify,omitzero"`

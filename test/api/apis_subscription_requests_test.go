@@ -1,7 +1,9 @@
 package api
 
 import (
+	"fmt"
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -97,9 +99,41 @@ func TestBothSidesOfARequestGetAMail(t *testing.T) {
 		request := object{"application": app, "api": "of-" + tt.approver}
 		id := ann.Expect(201, "POST", subscriptions, request).Field("id")
 		ann.Expect(200, "POST", subscriptions, request)
-		assert.Equal(t, "/portal/subscriptions", s.nextLink(tt.approver+"@example.com", "A request for your API"))
+		assert.Equal(t, "/portal/subscriptions", s.nextLink(tt.approver+"@example.com", "A request for your API of-"+tt.approver))
 		s.Expect(200, "PATCH", "/admin/v1/subscriptions/"+id, object{"state": tt.answer})
 		assert.Equal(t, "/portal/applications/"+app, s.nextLink("ann@example.com", tt.subject))
 	}
 	s.expectNoMail("root@example.com", "pia@example.com", "tom@example.com", "clerk@example.com", "ann@example.com")
+}
+
+func TestAdministratorsGetAMailWhenAnAPIWaits(t *testing.T) {
+	testsuite.Join(t, "mail")
+	t.Parallel()
+	const root = "root@example.com"
+	s := newSignUpFixture(t, `{"grant_types":["password","client_credentials"]}`)
+	s.addUser("root", object{"roles": []string{"admin"}})
+	pia, tom := s.createAPIDeveloper("pia"), s.createAPIDeveloper("tom")
+	s.create("apis", object{"name": "of-the-administrator"})
+
+	pia.Expect(201, "POST", "/admin/v1/apis", object{"name": "evil.example"})
+	mail := s.smtp.Next(t, root)
+	assert.Contains(t, mail.Body, "created the API “evil[.]example”")
+	assert.NotContains(t, mail.Subject+mail.Body, "evil.example")
+	assert.NotContains(t, mail.Subject, "evil")
+
+	pia.Expect(200, "PATCH", "/admin/v1/apis/evil.example", object{"context": "/still-waiting"})
+	s.confirmAPIs("evil.example")
+	pia.Expect(200, "PATCH", "/admin/v1/apis/evil.example", object{"description": "This needs nobody"})
+	pia.Expect(200, "PATCH", "/admin/v1/apis/evil.example", object{"context": "/orders"})
+	assert.Equal(t, "/portal", s.nextLink(root, "A change of an API"))
+
+	for i := range 10 {
+		pia.Expect(201, "POST", "/admin/v1/apis", object{"name": fmt.Sprint("flood-", i)})
+	}
+	tom.Expect(201, "POST", "/admin/v1/apis", object{"name": "ledger"})
+	floods := 0
+	for !strings.Contains(s.smtp.Next(t, root).Body, "“ledger”") {
+		floods++
+	}
+	assert.LessOrEqual(t, floods, 3, "the hour of the limit may end once during this test")
 }

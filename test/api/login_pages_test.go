@@ -19,7 +19,7 @@ import (
 func (s *fixture) pageRoutes() []httpapi.Route {
 	var out []httpapi.Route
 	for _, r := range s.node.Routes {
-		isAsset := strings.HasPrefix(r.Path, "/assets/") || r.Path == "/branding.css" || r.Path == "/openapi.json"
+		isAsset := strings.HasPrefix(r.Path, "/assets/") || strings.HasPrefix(r.Path, "/branding.") || r.Path == "/openapi.json"
 		if r.Class == httpapi.Page && !isAsset {
 			out = append(out, r)
 		}

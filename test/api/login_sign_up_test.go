@@ -118,13 +118,23 @@ func TestWhoCannotSignUp(t *testing.T) {
 	assert.Empty(t, b.Open(t, "/sign-up").Forms)
 
 	// The limit counts by the hour of the clock, which may end once during this test.
-	s.patch("tenants/default", 200, `{"sign_up":"open"}`)
+	s.patch("tenants/default", 200, `{"sign_up":"open","sign_up_limit":5}`)
 	sent := 2
 	for ; sent <= 10 && s.askForAccount(fmt.Sprintf("p%d@example.com", sent)).URL.Query().Has("sent"); sent++ {
 		continue
 	}
 	assert.GreaterOrEqual(t, sent, 5)
 	assert.LessOrEqual(t, sent, 10)
+}
+
+func TestAnOfficeSignsUpFromOneAddress(t *testing.T) {
+	testsuite.Join(t, "mail")
+	t.Parallel()
+	s := newSignUpFixture(t, `{"sign_up":"open"}`)
+	for i := range 20 {
+		assert.True(t, s.askForAccount(fmt.Sprintf("p%d@example.com", i)).URL.Query().Has("sent"), i)
+	}
+	s.patch("tenants/default", 400, `{"sign_up_limit":1001}`)
 }
 
 func TestAnAPIDeveloperOwnsAtMostMaxAPIs(t *testing.T) {

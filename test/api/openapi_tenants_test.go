@@ -16,6 +16,8 @@ func (h *openAPISuite) checkTenants() {
 	}, 201)
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"branding": map[string]any{"accent": "#0a7d32"}}, 200)
 	assert.Contains(h.t, h.check(apiCall{method: "GET", path: "/branding.css", status: 200}).Body, "#0a7d32")
+	assert.Contains(h.t, h.check(apiCall{method: "GET", path: "/branding.svg", status: 200}).Body, "#0a7d32")
+	h.check(apiCall{method: "GET", path: "/branding.svg", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/branding.css", header: []string{"Content_Length", "1"}, status: 400})
 	for _, path := range []string{"/.well-known/oauth-authorization-server/t/", "/.well-known/openid-configuration/t/"} {
 		h.check(apiCall{method: "GET", path: path + "globex", status: 200})

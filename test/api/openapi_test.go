@@ -36,6 +36,7 @@ func TestOpenAPI(t *testing.T) {
 	t.Parallel()
 	for _, media := range []string{
 		"text/html", "text/css", "text/event-stream", "text/javascript", "application/x-ndjson", "application/samlmetadata+xml",
+		"image/svg+xml",
 	} {
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.PlainBodyDecoder)
 	}

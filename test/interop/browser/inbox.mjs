@@ -5,12 +5,14 @@ import { setTimeout as pause } from 'node:timers/promises'
 
 const patience = 60_000 // ms; a bound for a busy machine, not an expectation
 
-// mailWith waits for a mail that contains the text, and returns it.
+// mailsTo returns the mails that have arrived, each with from, subject, body and html.
+export const mailsTo = async (to) => (await fetch(`${process.env.KEYRAFT_INBOX}?${new URLSearchParams({ to })}`)).json()
+
+// mailWith waits for a mail that contains the text, and returns its body.
 export async function mailWith(to, text) {
   for (const end = Date.now() + patience; Date.now() < end; await pause(50)) {
-    const mails = await (await fetch(`${process.env.KEYRAFT_INBOX}?${new URLSearchParams({ to })}`)).json()
-    const mail = mails.find((body) => body.includes(text))
-    if (mail) return mail
+    const mail = (await mailsTo(to)).find(({ body }) => body.includes(text))
+    if (mail) return mail.body
   }
   assert.fail(`${to} got no mail with "${text}"`)
 }

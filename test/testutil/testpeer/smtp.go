@@ -11,6 +11,7 @@ import (
 	"io"
 	"math/big"
 	"mime"
+	"mime/multipart"
 	"mime/quotedprintable"
 	"net"
 	"net/mail"
@@ -59,6 +60,7 @@ type Mail struct {
 
 	Header        mail.Header `json:"-"`
 	Subject, Body string      `json:"-"` // decoded
+	HTML          string      `json:"-"` // the alternative to Body, if there is one
 }
 
 // StartSMTP starts a mail server from Debian's package python3-aiosmtpd.
@@ -118,9 +120,7 @@ func (s *MailServer) Unread(t testing.TB, to string) (mails []Mail) {
 		m.Header = parsed.Header
 		m.Subject, err = new(mime.WordDecoder).DecodeHeader(m.Header.Get("Subject"))
 		require.NoError(t, err)
-		body, err := io.ReadAll(quotedprintable.NewReader(parsed.Body))
-		require.NoError(t, err)
-		m.Body = string(body)
+		m.Body, m.HTML = readTexts(t, parsed)
 		mails = append(mails, m)
 	}
 	return mails[s.taken[to]:]
@@ -133,4 +133,29 @@ func (s *MailServer) Next(t testing.TB, to string) Mail {
 	m := s.Unread(t, to)[0]
 	s.taken[to]++
 	return m
+}
+
+// readTexts decodes a mail's plain text, and its HTML if it has that too.
+func readTexts(t testing.TB, m *mail.Message) (plain, html string) {
+	t.Helper()
+	read := func(r io.Reader) string {
+		text, err := io.ReadAll(r)
+		require.NoError(t, err)
+		return string(text)
+	}
+
+	mediaType, params, err := mime.ParseMediaType(m.Header.Get("Content-Type"))
+	require.NoError(t, err)
+	if mediaType != "multipart/alternative" {
+		return read(quotedprintable.NewReader(m.Body)), ""
+	}
+
+	parts := multipart.NewReader(m.Body, params["boundary"])
+	var texts [2]string
+	for i := range texts {
+		part, err := parts.NextPart()
+		require.NoError(t, err)
+		texts[i] = read(part)
+	}
+	return texts[0], texts[1]
 }

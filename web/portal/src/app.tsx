@@ -6,6 +6,7 @@ import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
 import { Menu, pages, Tabs } from './menu'
 import { LossQuestion } from './parts/access-changes'
+import { Brand } from './parts/brand'
 import { Door, Person } from './parts/icons'
 import { Notice } from './parts/notice'
 import { Failure, IconButton, Loading, Page } from './parts/parts'
@@ -87,7 +88,7 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
   const isNarrow = useMediaQuery('(max-width: 62em)', undefined, { getInitialValueInEffect: false })
   const preferences = (
     <>
-      {who.tenant !== 'default' && <Text size="sm" c="dimmed" truncate maw={200}>{t('app.tenant', { tenant: who.tenant })}</Text>}
+      {rights.admin && who.tenant !== 'default' && <Text size="sm" c="dimmed" truncate maw={200}>{t('app.tenant', { tenant: who.tenant })}</Text>}
       <Text size="sm" truncate maw={200}>{who.operator ? t('app.operator') : who.name}</Text>
       <LanguageChoice choose={language} />
       <Theme />
@@ -99,7 +100,7 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
       <AppShell.Header px="md">
         <Group h="100%" gap="xs" wrap="nowrap">
           <Burger opened={open} onClick={toggle} hiddenFrom="sm" size="sm" aria-label={t('app.menu')} aria-expanded={open} />
-          <Link href={linkTo('/')} className="brand" aria-label={t('app.name')}><Box component="span" visibleFrom="sm">{t('app.name')}</Box></Link>
+          <Link href={linkTo('/')} className="brand" aria-label={t('app.name')}><Brand /></Link>
           <Search />
           {!isNarrow && preferences}
           {!who.operator && <IconButton label={t('app.account')} onClick={() => location.assign(`${base}/account`)}><Person /></IconButton>}

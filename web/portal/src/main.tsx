@@ -4,6 +4,7 @@ import { setNonce } from 'get-nonce'
 import { createRoot } from 'react-dom/client'
 import { Problem, nonce, root } from './api/client'
 import { App } from './app'
+import { brandColours, brandTheme } from './parts/brand'
 import './styles'
 import './portal.css'
 
@@ -33,6 +34,7 @@ const theme = createTheme({
     ModalHeader: { defaultProps: { role: 'none' } }, // otherwise screen readers report a second page banner
     TagsInput: withDropdown, MultiSelect: withDropdown, Select: withDropdown, Autocomplete: withDropdown,
   },
+  ...brandTheme,
 })
 
 // Mantine's dimmed text and its text on tinted backgrounds have too little contrast for WCAG 2.2 AA.
@@ -40,8 +42,8 @@ const words = { teal: '#065f46', green: '#1a6b2d', blue: '#14528f', red: '#a61e1
 const hover = { '--mantine-color-teal-filled-hover': '#066649' } // the default is too light for white text
 const contrast: CSSVariablesResolver = () => ({
   variables: {},
-  light: { ...hover, '--mantine-color-anchor': '#077352', '--mantine-color-teal-light': '#dff3ec', '--mantine-color-teal-light-hover': '#cdebe0', '--mantine-color-error': '#b3261e', '--mantine-color-dimmed': '#52606d', '--mantine-color-placeholder': '#66727e', ...Object.fromEntries(Object.entries(words).map(([name, colour]) => [`--mantine-color-${name}-light-color`, colour])) },
-  dark: { ...hover, '--mantine-color-yellow-light': '#453510', '--mantine-color-error': '#ff8f8f', '--mantine-color-red-light-color': '#ffa8a8', '--mantine-color-dimmed': '#b0bac4', '--mantine-color-placeholder': '#a3aeb9' },
+  light: { ...hover, '--mantine-color-anchor': '#077352', '--mantine-color-teal-light': '#dff3ec', '--mantine-color-teal-light-hover': '#cdebe0', '--mantine-color-error': '#b3261e', '--mantine-color-dimmed': '#52606d', '--mantine-color-placeholder': '#66727e', ...Object.fromEntries(Object.entries(words).map(([name, colour]) => [`--mantine-color-${name}-light-color`, colour])), ...brandColours?.light },
+  dark: { ...hover, '--mantine-color-yellow-light': '#453510', '--mantine-color-error': '#ff8f8f', '--mantine-color-red-light-color': '#ffa8a8', '--mantine-color-dimmed': '#b0bac4', '--mantine-color-placeholder': '#a3aeb9', ...brandColours?.dark },
 })
 
 // Retry only when a node is busy or unreachable. A rejected request would be rejected again.

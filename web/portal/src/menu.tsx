@@ -63,7 +63,7 @@ const entries: Entry[] = [
   { Icon: icons.Terminal, label: 'nav.tools', pages: [
     page('/decode', 'decode.title', 'anyone', () => import('./pages/decode')),
     page('/explain', 'explain.title', 'apis', () => import('./pages/explain')),
-    page('/explorer', 'explorer.title', 'anyone', () => import('./pages/explorer')),
+    page('/explorer', 'explorer.title', 'staff', () => import('./pages/explorer')),
     page('/bin', 'bin.title', 'owner', () => import('./pages/bin')),
   ] },
 ]

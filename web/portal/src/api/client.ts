@@ -11,6 +11,8 @@ export const root = meta('root')
 /** base is the path prefix of this portal's tenant, such as '', '/t/acme' or '/auth/t/acme'. */
 export const base = meta('base')
 export const nonce = meta('nonce')
+/** brand is the tenant's name, logo and colours. A colour is '' unless the tenant has chosen one. */
+export const brand = { name: meta('brand') || 'Keyraft', logo: meta('logo'), accent: meta('accent'), background: meta('background') }
 
 type Method = 'get' | 'post' | 'put' | 'patch' | 'delete'
 type Operation<P extends keyof paths, M extends Method> = paths[P] extends Record<M, infer O> ? O : never

@@ -1,7 +1,8 @@
 import { Alert, Anchor, Button, Center, Divider, Group, Paper, PasswordInput, Stack, Text, Title } from '@mantine/core'
 import { useEffect, useState, type FormEvent } from 'react'
 import { useLocation } from 'wouter'
-import { base, send } from '../api/client'
+import { base, brand, send } from '../api/client'
+import { Brand } from '../parts/brand'
 import { useForm } from '../parts/form'
 import { Failure } from '../parts/parts'
 import { LanguageChoice, Theme } from '../parts/preferences'
@@ -22,11 +23,11 @@ export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: 
     document.title = t('sign_in.title')
   }, [t])
   return (
-    <Center component="main" mih="100vh" p="md">
+    <Center component="main" mih="100vh" p="md" bg={brand.background || undefined}>
       <Stack w="100%" maw={420}>
-        <Group gap="xs"><Text className="brand" mr="auto">{t('app.name')}</Text><LanguageChoice choose={language} /><Theme /></Group>
         <Paper withBorder p="xl" shadow="sm">
           <Stack>
+            <div className="brand"><Brand /></div>
             <Title order={1} size="h3">{t('sign_in.title')}</Title>
             {wrong in en && <Alert color="yellow" variant="light" role="alert">{t(wrong as Key)}</Alert>}
             <Text size="sm">{t(visitor.partners ? 'sign_in.partner_help' : 'sign_in.user_help')}</Text>
@@ -35,6 +36,7 @@ export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: 
             <Divider />
             {showsToken ? <TokenForm help={visitor.no_users ? t('sign_in.token_help') : undefined} />
               : <Anchor component="button" size="sm" c="dimmed" onClick={() => setShowsToken(true)}>{t('sign_in.operators')}</Anchor>}
+            <Group gap="xs" justify="center"><LanguageChoice choose={language} /><Theme /></Group>
           </Stack>
         </Paper>
       </Stack>

@@ -49,9 +49,9 @@ const OpenAPIs = () => {
 
 const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void }) => {
   const t = useText()
-  const form = useForm({ sign_up: now.sign_up ?? 'off', sign_up_domains: now.sign_up_domains ?? [], sign_up_notify: now.sign_up_notify ?? '' })
+  const form = useForm({ sign_up: now.sign_up ?? 'off', sign_up_domains: now.sign_up_domains ?? [], sign_up_notify: now.sign_up_notify ?? '', sign_up_limit: String(now.sign_up_limit ?? '') })
   const save = useAct(() => call('patch', '/admin/v1/tenants/{id}', {
-    path: { id: now.id }, body: form.patch((v) => ({ ...v, sign_up_notify: v.sign_up_notify.trim() || null })),
+    path: { id: now.id }, body: form.patch((v) => ({ ...v, sign_up_notify: v.sign_up_notify.trim() || null, sign_up_limit: Number(v.sign_up_limit) || null })),
   }), ['tenants'], onClose)
   return (
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
@@ -63,6 +63,7 @@ const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void })
         {form.values.sign_up !== 'off' && <OpenAPIs />}
         <TagsInput label={t('sign_up.domains')} description={t('sign_up.domains_help')} placeholder="partner.example" {...form.pick('sign_up_domains')} />
         <TextInput label={t('sign_up.notify')} type="email" {...form.text('sign_up_notify')} />
+        <TextInput label={t('sign_up.limit')} description={t('sign_up.limit_help')} type="number" min={1} placeholder="50" {...form.text('sign_up_limit')} />
         <Submit error={form.rest} busy={save.isPending} />
       </Stack>
     </form>

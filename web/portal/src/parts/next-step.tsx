@@ -7,7 +7,7 @@ import { useRights } from './session'
 
 /** NextStep says what usually comes after this page, and leads there. */
 export const NextStep = ({ text, label, to }: { text: string; label: string; to: string }) => (
-  <Paper p="md" bg="var(--mantine-color-teal-light)">
+  <Paper p="md" bg="var(--mantine-primary-color-light)">
     <Group justify="space-between">
       <Text size="sm" style={{ flex: '1 1 16rem' }}>{text}</Text>
       <Button component={Link} href={to} size="xs">{label}</Button>

@@ -15,6 +15,7 @@ export type Session = {
   no_users?: boolean
   sign_up?: boolean
   partners?: boolean
+  is_partner?: boolean
 }
 
 export const session = async (): Promise<Session> => (await send('/portal/session')).json()
@@ -27,7 +28,7 @@ export const useRights = () => {
   const has = (scope: string) => s.operator || (s.scopes ?? []).includes(scope)
   const admin = has('keyraft:admin')
   const [apis, developer] = [admin || has('keyraft:apis'), admin || has('keyraft:applications')]
-  return { anyone: true, admin, apis, developer, owner: apis || developer, cluster: s.cluster }
+  return { anyone: true, staff: !s.is_partner, admin, apis, developer, owner: apis || developer, cluster: s.cluster }
 }
 export type Right = keyof ReturnType<typeof useRights>
 

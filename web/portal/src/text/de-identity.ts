@@ -186,6 +186,8 @@ export const identity = {
   'sign_up.open': 'Jeder, sofort',
   'sign_up.domains': 'Nur aus diesen Domains',
   'sign_up.domains_help': 'Leer lassen, um alle zuzulassen.',
+  'sign_up.limit': 'Registrierungen pro Stunde von einer IP-Adresse',
+  'sign_up.limit_help': 'Ein ganzes Büro kann sich eine Adresse teilen.',
   'sign_up.notify': 'Diese Adresse über jedes neue Konto informieren',
   'sign_up.waiting': 'Wartet auf Freigabe',
   'sign_up.waiting_help': 'Die Freigabe gibt die Rolle partner. Um ein Konto abzulehnen, löschen oder deaktivieren Sie es.',

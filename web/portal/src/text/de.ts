@@ -39,7 +39,7 @@ export const de: Record<string, string> = {
   ...mcp,
   ...claimRules,
 
-  'app.name': 'Keyraft',
+  'app.name': '{brand}',
   'app.skip': 'Zum Inhalt springen',
   'app.menu': 'Menü',
   'app.theme': 'Hell oder dunkel',
@@ -51,7 +51,7 @@ export const de: Record<string, string> = {
   'app.not_found': 'Diese Seite gibt es nicht.',
   'app.home': 'Zur ersten Seite',
 
-  'sign_in.title': 'Bei Keyraft anmelden',
+  'sign_in.title': 'Bei {brand} anmelden',
   'sign_in.user': 'Anmelden',
   'sign_in.user_help': 'Mit Ihrem eigenen Konto, über die Anmeldeseite dieses Servers.',
   'sign_in.partner_help': 'Melden Sie sich an, um die APIs kennenzulernen und Schlüssel für Ihre Anwendungen zu bekommen.',
@@ -829,7 +829,7 @@ export const de: Record<string, string> = {
   'decode.token': 'Token',
   'decode.header': 'Kopf',
   'decode.payload': 'Inhalt',
-  'decode.opaque': 'Das ist ein opakes Token von Keyraft: nur der Server weiß, was dahinter steht. Es endet am {time}.',
+  'decode.opaque': 'Das ist ein opakes Token: nur der Server weiß, was dahinter steht. Es endet am {time}.',
   'decode.not': 'Das ist kein JWT: erwartet werden drei Teile mit Punkten dazwischen.',
   'decode.expired': 'Es endete vor {time}.',
   'decode.valid': 'Es endet in {time}.',

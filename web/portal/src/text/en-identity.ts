@@ -186,6 +186,8 @@ export const identity = {
   'sign_up.open': 'Anybody, at once',
   'sign_up.domains': 'Only from these domains',
   'sign_up.domains_help': 'Leave it empty to allow all.',
+  'sign_up.limit': 'Sign-ups in an hour from one IP address',
+  'sign_up.limit_help': 'A whole office may share one address.',
   'sign_up.notify': 'Tell this address of each new account',
   'sign_up.waiting': 'Waiting for approval',
   'sign_up.waiting_help': 'An approval gives the role partner. To decline an account, delete or disable it.',

@@ -17,7 +17,7 @@ import { signals } from './en-signals'
 import { mcp } from './en-mcp'
 import { subscriptions } from './en-subscriptions'
 
-// Every text of the portal. {name} is filled in. test/arch checks that each language has all of them.
+// Every text of the portal. {name} is filled in, and {brand} is the tenant's name. test/arch checks that each language has all of them.
 export const en = {
   ...agents,
   ...apiKeys,
@@ -38,7 +38,7 @@ export const en = {
   ...mcp,
   ...claimRules,
 
-  'app.name': 'Keyraft',
+  'app.name': '{brand}',
   'app.skip': 'Skip to the content',
   'app.menu': 'Menu',
   'app.theme': 'Switch theme',
@@ -50,7 +50,7 @@ export const en = {
   'app.not_found': 'Page not found.',
   'app.home': 'Go to the start page',
 
-  'sign_in.title': 'Sign in to Keyraft',
+  'sign_in.title': 'Sign in to {brand}',
   'sign_in.user': 'Sign in',
   'sign_in.user_help': 'Sign in with your account on this server’s login page.',
   'sign_in.partner_help': 'Sign in to read about the APIs here, and to get keys for your applications.',
@@ -496,7 +496,7 @@ export const en = {
   'apps.new_key': 'Get a key',
   'apps.change_key': 'Client settings',
   'apps.map': 'Use an existing client',
-  'apps.map_help': 'Use a client that was created directly at the key manager. Keyraft first checks that it exists.',
+  'apps.map_help': 'Use a client that was created directly at the key manager. It must exist there.',
   'apps.for': 'Key type',
   'apps.type.PRODUCTION': 'production',
   'apps.type.SANDBOX': 'sandbox',
@@ -828,7 +828,7 @@ export const en = {
   'decode.token': 'Token',
   'decode.header': 'Header',
   'decode.payload': 'Payload',
-  'decode.opaque': 'This is an opaque Keyraft token. Only the server knows its claims. It expires at {time}.',
+  'decode.opaque': 'This is an opaque token. Only the server knows its claims. It expires at {time}.',
   'decode.not': 'This is not a JWT. A JWT has three parts separated by dots.',
   'decode.expired': 'The token expired {time} ago.',
   'decode.valid': 'The token expires in {time}.',

@@ -1,4 +1,5 @@
 import { createContext, useContext } from 'react'
+import { brand } from '../api/client'
 import { en, type Key } from './en'
 
 /** The supported languages. */
@@ -32,7 +33,7 @@ export type Text = {
 }
 
 export const textOf = (words: Words, language: Language): Text =>
-  Object.assign((key: Key, values: Record<string, string | number> = {}) => words.own[key].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? '')), {
+  Object.assign((key: Key, values: Record<string, string | number> = {}) => words.own[key].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? (name === 'brand' ? brand.name : ''))), {
     language,
     connector: (text?: string) => (text && Object.hasOwn(words.connectors, text) ? words.connectors[text] : text),
   })
