@@ -41,11 +41,17 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if r := s.checkOfferedPlans(next); r != command.Accepted {
 		return reject(r)
 	}
+
+	next = applyDraftRule(old, c)
+	next.Copying = false
+	next.Deleting = false
+	if s.isAPIBusy(next.GetTenant(), next.GetName()) || s.awaitsBusyAPI(old, next) {
+		return reject(command.Busy)
+	}
 	if r := s.createScopes(next, c.GetNewScopes(), c.GetNewRoles()); r != command.Accepted {
 		return reject(r)
 	}
 
-	next = applyDraftRule(old, c)
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
@@ -66,15 +72,26 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	s.noteLeftPlace(old, next)
 	s.adoptScopes(old, next)
 	s.closeToKeys(old, next)
-	isRoleNew := old.GetSubscription() != state.SelfService || old.GetSubscriptionRole() != next.GetSubscriptionRole()
-	if next.GetSubscription() == state.SelfService && isRoleNew {
-		err = s.applySubscriptionRole(next)
+
+	change := &state.APIChange{Tenant: next.GetTenant(), Api: next.GetName(), Old: old}
+	if isNewVersion {
+		change.CopiesFrom = next.GetSucceeds()
+		change.Stage = state.APIChange_COPY
 	}
-	err = errors.Join(err, s.followAudiences(old, next), s.followScopes(old, next))
-	if isNewVersion { // before the API's event, or an open one would admit whom the earlier version has blocked
-		err = errors.Join(err, s.copySubscriptions(next))
+	if concernsSubscribers(old, next) {
+		change.Stage = state.APIChange_FOLLOW
 	}
-	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, err
+	if err := s.runAPIBatch(change, next); err != nil { // before the API's event, or an open one would admit whom the earlier has blocked
+		return command.Result{}, err
+	}
+
+	wasInForce := old != nil && !old.IsOffline()
+	if isNewVersion && !wasInForce && !change.IsDone() {
+		held := cloneOf(next)
+		held.Copying = true
+		s.PutAPI(next, held)
+	}
+	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, nil
 }
 
 // createScopes creates all of an API's new scopes and their roles, or nothing.
@@ -128,16 +145,26 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
+	if s.isAPIBusy(c.GetTenant(), c.GetName()) {
+		return reject(command.Busy)
+	}
+
 	s.binAPI(c, old)
 	s.noteDeletedAPI(old)
-	s.DeleteAPI(old)
 	s.DeleteAPIDocumentation(old)
 	if c.GetPurge() { // otherwise they wait for an undeletion
 		s.DeleteCounts(old.GetTenant(), old.GetName())
 	}
+
+	rest := cloneOf(old) // it keeps the name until the last subscription has gone
+	rest.Deleting = true
+	rest.Disabled = true
+	s.PutAPI(old, rest)
 	s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
 	s.closeToKeys(old, nil)
 	s.clearDefaultAudiences(old)
-	err = errors.Join(s.followAudiences(old, nil), s.dropSubscriptionsTo(old), s.passScopesOn(old))
+
+	change := &state.APIChange{Tenant: c.GetTenant(), Api: c.GetName(), Stage: state.APIChange_DROP, Old: old, Purge: c.GetPurge()}
+	err = errors.Join(s.runAPIBatch(change, rest), s.passScopesOn(old))
 	return command.Result{Seq: s.Head()}, err
 }

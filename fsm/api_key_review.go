@@ -16,6 +16,8 @@ import (
 const (
 	keysAtOnce       = 256 // in the command that changes the rules
 	keysInBackground = 512 // in one ReviewAPIKeys command
+
+	subscribersAtOnce = 512 // of one API, whose keys the command that changes the rules looks for
 )
 
 // reviewAPIKeysAfter updates the API keys that the accepted command c concerns by changing an API, a scope, a role or the tenant.
@@ -53,7 +55,11 @@ func (s step) reviewAPIKeysAfter(c command.Command, before *state.View) error {
 func (s step) updateAPIKeysWith(tenant string, apis, scopes []string) (err error) {
 	ids := append(s.LookUpFirst(keysAtOnce+1, tenant, state.APIKeysByScope, scopes...),
 		s.LookUpFirst(keysAtOnce+1, tenant, state.APIKeysByAPI, apis...)...)
-	for _, application := range s.listSubscribedApplications(tenant, apis) {
+	applications, isComplete := s.listFewSubscribers(tenant, apis)
+	if !isComplete {
+		return s.startReview(tenant)
+	}
+	for _, application := range applications {
 		if len(ids) > 3*keysAtOnce { // a key is found at most three times
 			break
 		}
@@ -64,6 +70,17 @@ func (s step) updateAPIKeysWith(tenant string, apis, scopes []string) (err error
 		return errors.Join(err, s.startReview(tenant))
 	}
 	return errors.Join(err, s.reviewEach(tenant, ids))
+}
+
+// listFewSubscribers is listSubscribedApplications, unless one of the APIs has more than subscribersAtOnce subscribers.
+func (s step) listFewSubscribers(tenant string, apis []string) (ids []string, isComplete bool) {
+	for _, api := range apis {
+		holders, err := s.HoldersAfter(tenant, api, "", subscribersAtOnce+1)
+		if s.Fail(err); len(holders) > subscribersAtOnce {
+			return nil, false
+		}
+	}
+	return s.listSubscribedApplications(tenant, apis), true
 }
 
 // startReview begins to review all API keys of a tenant. A review that is in progress is not started anew,

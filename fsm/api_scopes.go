@@ -126,18 +126,6 @@ func (s step) revokeMovedScope(old *state.Scope) {
 	s.recordRevocation(&state.Event{Tenant: old.GetTenant(), Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
 }
 
-// followScopes publishes the keys of an API's subscribers after its scopes have changed. old may be nil.
-func (s step) followScopes(old, next *state.API) error {
-	if old == nil || slices.Equal(old.SubscribableScopes(), next.SubscribableScopes()) {
-		return nil
-	}
-	holders, err := s.HoldersOf(next.GetTenant(), next.GetName())
-	for _, holder := range holders {
-		err = errors.Join(err, s.publishForeignKeys(next.GetTenant(), holder))
-	}
-	return err
-}
-
 // followSubscription brings the keys and API keys of an application in line with a subscription that was written or deleted.
 func (s step) followSubscription(changed *state.Subscription) {
 	tenant := changed.GetTenant()

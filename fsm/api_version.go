@@ -12,33 +12,34 @@ func noteSuccession(old, next *state.API) bool {
 	return true
 }
 
-// copySubscriptions gives a stored API the subscriptions and blocks of the one that it succeeds. What was granted at the new version
+// awaitsBusyAPI reports whether next is to get the subscriptions of an API that is being changed. old may be nil.
+func (s step) awaitsBusyAPI(old, next *state.API) bool {
+	isWaiting := next.GetSucceeds() != "" && next.GetSucceeds() != old.GetCopiedFrom()
+	if !isWaiting || next.IsOffline() {
+		return false
+	}
+
+	change, err := s.APIChange(next.GetTenant(), next.GetSucceeds())
+	s.Fail(err)
+	return change != nil
+}
+
+// copySubscription gives a new version a subscription or a block of the one that it succeeds. What was granted at the new version
 // already stays, and a block at either wins.
-func (s step) copySubscriptions(api *state.API) error {
-	tenant := api.GetTenant()
-	holders, err := s.HoldersOf(tenant, api.GetSucceeds())
+func (s step) copySubscription(earlier *state.Subscription, api string) error {
+	present, err := s.Subscription(earlier.GetTenant(), api, earlier.GetHolder())
 	if err != nil {
 		return err
 	}
 
-	for _, holder := range holders {
-		copied, err := s.Subscription(tenant, api.GetSucceeds(), holder)
-		if err != nil {
-			return err
-		}
-		present, err := s.Subscription(tenant, api.GetName(), holder)
-		if err != nil {
-			return err
-		}
-
-		copied.Api = api.GetName()
-		switch {
-		case !validIDs(copied.Name()): // the two names together are too long for any subscription
-		case copied.IsBlock() && present.GetGranted() != nil:
-			s.addBlock(copied)
-		case copied.IsBlock(), present.GetGranted() == nil && !present.IsBlock():
-			s.storeSubscription(present, copied)
-		}
+	copied := cloneOf(earlier)
+	copied.Api = api
+	switch {
+	case !validIDs(copied.Name()): // the two names together are too long for any subscription
+	case copied.IsBlock() && present.GetGranted() != nil:
+		s.addBlock(copied)
+	case copied.IsBlock(), present.GetGranted() == nil && !present.IsBlock():
+		s.storeSubscription(present, copied)
 	}
 	return nil
 }

@@ -41,6 +41,9 @@ func (s step) findInBin(tenant, kind, id string, expect uint64) (*state.BinEntry
 	}
 	e, err := s.BinEntry(tenant, kind, id)
 	s.Fail(err)
+	if e != nil && kind == state.BinAPI && s.isAPIBusy(tenant, id) {
+		return nil, command.Busy
+	}
 	return e, checkGeneration(max(expect, 1), e.GetGeneration()) // its caller was authorized for this very entry
 }
 
@@ -138,31 +141,33 @@ func (s step) binUser(c deletion, u *state.User, credentials []*state.Credential
 	s.putInBin(c, &state.BinEntry{Kind: state.BinUser, Id: u.GetId(), Name: u.GetUsername(), User: u}, parts...)
 }
 
-// binAPI keeps an API with its documentation, subscriptions and blocks.
+// binAPI keeps an API with its documentation. Its subscriptions and blocks follow by binSubscription.
 func (s step) binAPI(c deletion, api *state.API) {
-	tenant := api.GetTenant()
-	holders, err := s.HoldersOf(tenant, api.GetName())
-	s.Fail(err)
 	var parts []*state.BinPart
-	documentation, err := s.APIDocumentation(tenant, api.GetName())
+	documentation, err := s.APIDocumentation(api.GetTenant(), api.GetName())
 	if s.Fail(err); documentation != nil {
 		parts = append(parts, &state.BinPart{Documentation: documentation})
 	}
-	for _, holder := range holders {
-		found, errFound := s.Subscription(tenant, api.GetName(), holder)
-		isHere, errHolder := s.hasHolder(tenant, holder)
-		s.Fail(errors.Join(errFound, errHolder))
-		parts = append(parts, s.subscriptionPart(found, api))
-		if !found.IsBlock() || !isHere {
-			continue
-		}
-		for _, client := range s.mappedClients(tenant, holder) { // they may leave their application before the API comes back
-			for _, block := range copyBlocks([]*state.Subscription{found}, client) {
-				parts = append(parts, s.subscriptionPart(block, api))
-			}
+	s.putInBin(c, &state.BinEntry{Kind: state.BinAPI, Id: api.GetName(), Name: api.GetName(), Owner: api.GetOwner(), Api: api}, parts...)
+}
+
+// binSubscription adds a subscription or a block to its API in the bin.
+func (s step) binSubscription(api *state.API, found *state.Subscription) {
+	e := &state.BinEntry{Tenant: api.GetTenant(), Kind: state.BinAPI, Id: api.GetName()}
+	s.PutBinPart(e, s.subscriptionPart(found, api))
+	if !found.IsBlock() {
+		return
+	}
+
+	isHere, err := s.hasHolder(api.GetTenant(), found.GetHolder())
+	if s.Fail(err); !isHere {
+		return
+	}
+	for _, client := range s.mappedClients(api.GetTenant(), found.GetHolder()) { // they may leave their application before the API comes back
+		for _, block := range copyBlocks([]*state.Subscription{found}, client) {
+			s.PutBinPart(e, s.subscriptionPart(block, api))
 		}
 	}
-	s.putInBin(c, &state.BinEntry{Kind: state.BinAPI, Id: api.GetName(), Name: api.GetName(), Owner: api.GetOwner(), Api: api}, parts...)
 }
 
 func (s step) subscriptionParts(tenant, holder string) (parts []*state.BinPart) {

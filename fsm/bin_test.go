@@ -81,8 +81,15 @@ func TestAnAPIWithThousandsOfSubscribersComesBackFromASnapshot(t *testing.T) {
 		})
 	}
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "orders"})
+	finish := func() {
+		for n.hasBatchesLeft() {
+			n.must(&command.ContinueAPIChange{Tenant: "default", Api: "orders"})
+		}
+	}
+	finish()
 	require.NoError(t, n.Restore(bytes.NewReader(n.snapshot())))
 	n.undelete("default", state.BinAPI, "orders")
+	finish()
 	for i := range subscribers {
 		require.Equal(t, state.SubscriptionActive, recordOnly(n.View().Subscription("default", "orders", holder(i))).State())
 	}

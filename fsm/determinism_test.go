@@ -325,7 +325,9 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 
 func (d commandGen) subscription(tenant, application string) command.Command {
 	api, holder := d.pick("api", "a1", "a2"), d.pick("holder", "app/"+application, "0/a", "3/a", "")
-	switch d.pick("subscription command", "request", "decide", "delete") {
+	switch d.pick("subscription command", "request", "decide", "delete", "continue") {
+	case "continue":
+		return &command.ContinueAPIChange{Tenant: tenant, Api: api}
 	case "request":
 		return &command.RequestSubscription{Tenant: tenant, Api: api, Application: application, SandboxOnly: d.flag("sandbox only")}
 	case "decide":

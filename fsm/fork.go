@@ -6,8 +6,8 @@ import (
 )
 
 // ApplyToFork applies a command at the time now (Unix milliseconds), and returns the next view. v must descend from
-// state.View.Fork, and calls for one fork must not overlap. Neither an audit row nor the result is stored, as nobody
-// would read them.
+// state.View.Fork or belong to a scratch store, and calls for one fork must not overlap. Neither an audit row nor the result is
+// stored, as nobody would read them.
 func ApplyToFork(v *state.View, c command.Command, key command.Key, now int64) (_ *state.View, _ command.Result, err error) {
 	if audited, ok := c.(*command.Audited); ok {
 		if c, err = audited.DecodeInner(); err != nil {

@@ -21,7 +21,7 @@
 //	Clients and tokens       client*.go, shared_client.go, agent.go, registration.go, grant.go, device.go, opaque.go, one_time_value.go
 //	Users and logins         user.go, credential.go, session.go, federation.go, directory.go, scim*.go, signals.go
 //	Other servers            key_manager.go, issuer.go, left_issuers.go, asserted_names.go, id_jag.go
-//	APIs                     api.go, api_scopes.go, scopes.go, confirmation.go, plan.go, counts.go
+//	APIs                     api.go, api_change.go, api_scopes.go, scopes.go, confirmation.go, plan.go, counts.go
 //	Applications             application*.go, api_key.go, subscription.go, team_departure.go
 //	What a change leads to   role_review.go, client_review.go, subscribers.go, api_key_review.go, change_events.go
 //	Revocations              revoke*.go, origin.go, receipt_tenants.go
@@ -211,6 +211,7 @@ type step struct {
 	key   command.Key
 
 	isUndeletion bool // the command creates a record that comes back from the bin
+	isAPIBatch   bool // it takes a change of an API to a batch of subscribers
 }
 
 func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []command.Result, error) {

@@ -371,6 +371,7 @@ func goldenCases() []goldenCase {
 		{name: "put_api_key", after: "bootstrap put_user put_application put_open_api", make: putAPIKeyCommand("key1", "read"), rem: true},
 		{name: "review_api_keys", after: "bootstrap put_user put_application put_open_api put_api_key", make: &command.ReviewAPIKeys{Tenant: "default", Limit: 1}},
 		{name: "put_closed_api", after: "bootstrap", make: &command.PutAPI{Api: closedAPI()}},
+		{name: "continue_api_change", after: "bootstrap put_closed_api", make: &command.ContinueAPIChange{Tenant: "default", Api: "closed"}},
 		{name: "request_subscription", after: "bootstrap put_user put_application put_closed_api", make: requestCommand(true), rem: true},
 		{name: "put_plan", after: "bootstrap", make: &command.PutPlan{Plan: testPlan("gold")}, rem: true},
 		{name: "delete_plan", after: "bootstrap put_plan", make: &command.DeletePlan{Tenant: "default", Name: "gold"}},

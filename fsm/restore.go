@@ -54,12 +54,18 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	if err := checkBackupLevel(in.Header.FeatureLevel, p.Now.Counters().Level); err != nil {
 		return RestoreReport{}, err
 	}
+	if err := checkNoAPIChange(p.Now); err != nil {
+		return RestoreReport{}, err
+	}
 	path := filepath.Join(dir, "scratch")
 	db, backup, err := buildStore(path, o, in)
 	if err != nil {
 		return RestoreReport{}, errors.Join(fmt.Errorf("read the backup: %w", err), remove(dir, o))
 	}
 	defer func() { err = errors.Join(err, db.CloseDirty(), remove(dir, o)) }() // an open store would block every later restore
+	if backup, err = finishAPIChanges(backup); err != nil {
+		return RestoreReport{}, err
+	}
 	job := newRestore(backup, in.Header, p)
 	defer job.Close()
 	if err = job.run(); err == nil {
@@ -78,6 +84,33 @@ func checkBackupLevel(backup, cluster uint64) error {
 		return fmt.Errorf("the backup has feature level %d, but the cluster is still at level %d; upgrade every node first, or restore a backup from before the upgrade", backup, cluster)
 	}
 	return nil
+}
+
+// checkNoAPIChange refuses to restore over a state in which an API's blocks may be on their way into the bin, or out of it.
+func checkNoAPIChange(running *state.View) error {
+	changes, err := running.APIChanges()
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	return fmt.Errorf("a change of the API %s in the tenant %s has yet to reach all its subscribers; try again in a few seconds",
+		changes[0].GetApi(), changes[0].GetTenant())
+}
+
+// finishAPIChanges returns the state of a backup as it was to be after the changes that were under way in it.
+func finishAPIChanges(backup *state.View) (*state.View, error) {
+	for {
+		changes, err := backup.APIChanges()
+		if err != nil || len(changes) == 0 {
+			return backup, err
+		}
+
+		next := &command.ContinueAPIChange{Tenant: changes[0].GetTenant(), Api: changes[0].GetApi()}
+		var result command.Result
+		backup, result, err = ApplyToFork(backup, next, command.Key{}, backup.Clock())
+		if err := errors.Join(err, result.Err()); err != nil {
+			return nil, fmt.Errorf("finish the change of the API %s: %w", next.GetApi(), err)
+		}
+	}
 }
 
 // restore turns a backup into the state to install. Its batch lies on top of the backup.

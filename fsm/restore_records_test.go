@@ -74,7 +74,7 @@ func TestEveryTableHasARestoreRule(t *testing.T) {
 	}
 	custom := []string{
 		"gateway instance", "api key", "key manager's keys", "revocation", "event", "admin token", "meta", "cluster", "cluster key",
-		"pending change",
+		"pending change", "change of api",
 	}
 	for _, table := range state.Tables() {
 		hasMerger := slices.Contains(merged, table.Name)

@@ -152,6 +152,7 @@ func blockBoundaries(t *testing.T, stream []byte) (ends []int, seen map[byte]boo
 func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)
+	n.addPopularAPI().must(deletePopular()) // the filled node has no change under way, which would refuse restores
 	n.must(n.fillAuditBlock(t, "default"))
 	_, seen := blockBoundaries(t, n.snapshot())
 	for _, table := range state.Tables() {

@@ -299,6 +299,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putAPI(c)
 	case *command.DeleteAPI:
 		return s.deleteAPI(c)
+	case *command.ContinueAPIChange:
+		return s.continueAPIChange(c)
 	case *command.PutPlan:
 		return s.putPlan(c)
 	case *command.DeletePlan:

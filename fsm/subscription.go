@@ -40,6 +40,7 @@ func (s step) storeSubscription(old, next *state.Subscription) uint64 {
 	next.ResetAt = old.GetResetAt()
 	s.PutSubscription(old, next)
 	s.revokeUncovered(old, next)
+	s.catchUpWithAPIChange(old, next)
 	s.updateMappedClients(old, next)
 	s.followSubscription(next)
 	return s.emitChanged(next.GetTenant(), state.KindSubscription, next.Name())
@@ -47,66 +48,42 @@ func (s step) storeSubscription(old, next *state.Subscription) uint64 {
 
 func (s step) dropSubscription(old *state.Subscription) uint64 {
 	s.DeleteSubscription(old)
+	s.catchUpWithAPIChange(old, nil)
 	s.followSubscription(old)
 	return s.emitDeleted(old.GetTenant(), state.KindSubscription, old.Name())
 }
 
-// followAudiences makes an API's blocks reach the tokens for the audiences that it gains. Its subscribers lose their tokens for
-// those that it gives up, since no later block would reach them. next is stored already, or nil after a deletion.
-func (s step) followAudiences(old, next *state.API) error {
-	tenant, gained, lost := old.GetTenant(), next.AudiencesBeyond(old), old.AudiencesBeyond(next)
-	if old == nil || len(gained)+len(lost) == 0 {
+// followAudiences makes a block reach the tokens for the audiences that its API gains. A subscriber loses her tokens for those that
+// it gives up, since no later block would reach them. next is stored already.
+func (s step) followAudiences(old, next *state.API, found *state.Subscription) {
+	s.revokeGivenUp(old, old.AudiencesBeyond(next), found)
+	if !found.IsBlock() || len(next.AudiencesBeyond(old)) == 0 {
+		return
+	}
+
+	s.revokeUncovered(nil, found)
+	for _, client := range s.mappedClients(found.GetTenant(), found.GetHolder()) {
+		s.endBlockedTokens([]*state.Subscription{found}, client)
+	}
+}
+
+// asksForNewRole reports whether the subscriptions that nobody has approved may rest on another role than next asks for.
+func asksForNewRole(old, next *state.API) bool {
+	keepsRule := old.GetSubscription() == state.SelfService && old.GetSubscriptionRole() == next.GetSubscriptionRole()
+	return next.GetSubscription() == state.SelfService && !keepsRule
+}
+
+// applySubscriptionRole makes a subscription that nobody has approved rest on the role that the API asks for now.
+func (s step) applySubscriptionRole(api *state.API, old *state.Subscription) error {
+	if !old.RestsOnRule() || old.GetRole() == api.GetSubscriptionRole() {
 		return nil
 	}
-	holders, err := s.HoldersOf(tenant, old.GetName())
-	for _, holder := range holders {
-		found, err := s.Subscription(tenant, old.GetName(), holder)
-		if err != nil {
-			return err
-		}
-		s.revokeGivenUp(old, lost, found)
-		if !found.IsBlock() || len(gained) == 0 {
-			continue
-		}
-		s.revokeUncovered(nil, found)
-		for _, client := range s.mappedClients(tenant, holder) {
-			s.endBlockedTokens([]*state.Subscription{found}, client)
-		}
-	}
-	return err
-}
 
-// dropSubscriptionsTo deletes the subscriptions of a deleted API, so that a later one of its name has none.
-func (s step) dropSubscriptionsTo(api *state.API) error {
-	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
-	for _, holder := range holders {
-		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
-		if err != nil {
-			return err
-		}
-		s.revokeAssignedScopes(api, old, nil)
-		s.dropSubscription(old)
-	}
-	return err
-}
-
-// applySubscriptionRole makes the subscriptions that nobody has approved rest on the role that the API asks for now.
-func (s step) applySubscriptionRole(api *state.API) error {
-	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
-	var changed []*state.Subscription
-	for _, holder := range holders {
-		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
-		if err != nil {
-			return err
-		}
-		if old.RestsOnRule() && old.GetRole() != api.GetSubscriptionRole() {
-			next := cloneOf(old)
-			next.Role, next.Generation = api.GetSubscriptionRole(), s.index
-			s.PutSubscription(old, next)
-			changed = append(changed, next)
-		}
-	}
-	return errors.Join(err, s.reviewRoles(changed))
+	next := cloneOf(old)
+	next.Role = api.GetSubscriptionRole()
+	next.Generation = s.index
+	s.PutSubscription(old, next)
+	return s.reviewRoles([]*state.Subscription{next})
 }
 
 // copyBlocks returns the blocks among an application's subscriptions as blocks of one of its clients.

@@ -39,6 +39,8 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 		return reject(command.NotFound)
 	case old.IsBlock():
 		return reject(command.Disabled)
+	case old == nil && s.isMovingSubscriptions(api):
+		return reject(command.Busy)
 	case api.IsDeprecated() && old.GetGranted() == nil:
 		return reject(command.Conflict)
 	}
@@ -162,6 +164,9 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	}
 	if api == nil || old == nil && !hasHolder {
 		return reject(command.NotFound)
+	}
+	if old == nil && !next.IsBlock() && s.isMovingSubscriptions(api) {
+		return reject(command.Busy)
 	}
 
 	// A block needs no generation, because its holder can withdraw and repeat a request at will.

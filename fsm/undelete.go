@@ -10,7 +10,7 @@ import (
 )
 
 // undeletion brings one record back from the bin. It runs the commands that create such a record, so the same checks and reviews
-// apply. Each of its undelete methods writes nothing unless it returns command.Accepted. A failed read fails the batch.
+// apply. Each of its undelete methods writes nothing unless it accepts the command. A failed read fails the batch.
 type undeletion struct {
 	step
 	entry *state.BinEntry
@@ -22,11 +22,15 @@ func (s step) undelete(c *command.Undelete) (command.Result, error) {
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
+	s.isUndeletion = true
+	if e.GetKind() == state.BinAPI {
+		return undeletion{step: s, entry: e}.undeleteAPI(e.GetApi())
+	}
+
 	parts, err := s.BinParts(e)
 	if err != nil {
 		return command.Result{}, err
 	}
-	s.isUndeletion = true
 	u := undeletion{s, e, parts}
 	switch e.GetKind() {
 	case state.BinApplication:
@@ -35,8 +39,6 @@ func (s step) undelete(c *command.Undelete) (command.Result, error) {
 		verdict = u.undeleteClient(e.GetClient())
 	case state.BinUser:
 		verdict = u.undeleteUser(e.GetUser())
-	case state.BinAPI:
-		verdict = u.undeleteAPI(e.GetApi())
 	case state.BinKeyManager:
 		verdict = u.undeleteKeyManager(e.GetKeyManager())
 	case state.BinIdentityProvider:
@@ -192,15 +194,16 @@ func (u undeletion) undeleteUser(user *state.User) command.Reject {
 	return command.Accepted
 }
 
-// undeleteAPI brings no API keys back. They belong to their applications, and have ended with the deletion.
-func (u undeletion) undeleteAPI(api *state.API) command.Reject {
+// undeleteAPI brings no API keys back. They belong to their applications, and have ended with the deletion. Its parts
+// follow in batches.
+func (u undeletion) undeleteAPI(api *state.API) (command.Result, error) {
 	next := cloneOf(api)
 	next.Disabled, next.Owner = true, u.presentOwner()
 	u.dropMissingPlans(next)
 	// As in any API, a deleted key manager stays in the list, and counts again if it comes back.
 	next.KeyManagers = slices.DeleteFunc(next.KeyManagers, func(m *state.KeyManagerRef) bool { return !u.HasKeyManager(api.GetTenant(), m) })
 	if verdict := u.create(&command.PutAPI{Api: next, ByDeveloper: true}); verdict != command.Accepted {
-		return verdict
+		return reject(verdict)
 	}
 	stored := cloneOf(next)
 	stored.CreatedAt, stored.KeyManagers = api.GetCreatedAt(), api.GetKeyManagers()
@@ -212,11 +215,11 @@ func (u undeletion) undeleteAPI(api *state.API) command.Reject {
 		stored.Draft = api.GetDraft()
 	}
 	u.PutAPI(next, stored)
-	for _, p := range u.parts {
-		u.PutAPIDocumentation(stored, p.GetDocumentation())
-	}
 	u.ForgetDeletion(api.GetTenant(), state.RefAPI, api.GetName())
-	return command.Accepted
+	u.TakeAPIFromBin(api.GetTenant(), api.GetName())
+
+	change := &state.APIChange{Tenant: api.GetTenant(), Api: api.GetName(), Stage: state.APIChange_RETURN}
+	return command.Result{Generation: u.index}, u.runAPIBatch(change, stored)
 }
 
 // undeleteKeyManager gives a key manager its old ID, by which APIs, keys and subscriptions name it.
@@ -251,40 +254,40 @@ func (u undeletion) returnSubscriptions() {
 }
 
 // returnSubscription hands a subscription to its API or its holder if that is in the bin too. Only a block passes to one of the same name.
-func (u undeletion) returnSubscription(p *state.BinPart) {
+func (s step) returnSubscription(p *state.BinPart) {
 	next := p.GetSubscription()
 	tenant := next.GetTenant()
-	api, errAPI := u.API(tenant, next.GetApi())
-	old, errOld := u.Subscription(tenant, next.GetApi(), next.GetHolder())
-	hasHolder, errHolder := u.hasHolder(tenant, next.GetHolder())
-	u.Fail(errors.Join(errAPI, errOld, errHolder))
+	api, errAPI := s.API(tenant, next.GetApi())
+	old, errOld := s.Subscription(tenant, next.GetApi(), next.GetHolder())
+	hasHolder, errHolder := s.hasHolder(tenant, next.GetHolder())
+	s.Fail(errors.Join(errAPI, errOld, errHolder))
 	manager, client := subscription.ClientIn(next.GetHolder())
 	_, application := subscription.ApplicationIn(next.GetHolder())
 	isSameAPI := api != nil && api.GetCreatedAt() == p.GetApiCreatedAt()
-	isSameHolder := hasHolder && u.holderCreatedAt(next) == p.GetHolderCreatedAt()
+	isSameHolder := hasHolder && s.holderCreatedAt(next) == p.GetHolderCreatedAt()
 	switch {
 	case !isSameAPI:
-		u.passToBin(state.BinAPI, next.GetApi(), p)
+		s.passToBin(state.BinAPI, next.GetApi(), p)
 	case !isSameHolder && application != "":
-		u.passToBin(state.BinApplication, application, p)
+		s.passToBin(state.BinApplication, application, p)
 	case !isSameHolder:
-		u.passToBin(state.BinClient, client, p)
+		s.passToBin(state.BinClient, client, p)
 	}
 
 	isFree := old == nil || old.IsBlock() && old.Terms() == nil
 	switch {
 	case isSameAPI && isSameHolder && isFree:
-		u.storeReturned(api, old, cloneOf(next))
+		s.storeReturned(api, old, cloneOf(next))
 	case next.IsBlock():
-		u.addBlock(next)
+		s.addBlock(next)
 	}
 	if next.GetPassedFrom() != "" {
-		u.takeBlocksBack(state.ClientRef{Tenant: tenant, KeyManager: manager, ID: client})
+		s.takeBlocksBack(state.ClientRef{Tenant: tenant, KeyManager: manager, ID: client})
 	}
 }
 
 // storeReturned stores a subscription from the bin under the API's present rule. block is nil, or a block that has come first.
-func (u undeletion) storeReturned(api *state.API, block, next *state.Subscription) {
+func (s step) storeReturned(api *state.API, block, next *state.Subscription) {
 	if block != nil && !next.IsBlock() {
 		next.Blocked = true
 		next.PassedFrom = block.GetPassedFrom()
@@ -300,13 +303,13 @@ func (u undeletion) storeReturned(api *state.API, block, next *state.Subscriptio
 		turnIntoRequest(api, next)
 	}
 
-	u.storeSubscription(block, next)
-	u.Fail(u.reviewRoles([]*state.Subscription{next}))
+	s.storeSubscription(block, next)
+	s.Fail(s.reviewRoles([]*state.Subscription{next}))
 }
 
-func (u undeletion) passToBin(kind, id string, p *state.BinPart) {
-	other, err := u.BinEntry(u.entry.GetTenant(), kind, id)
-	if u.Fail(err); other != nil {
-		u.PutBinPart(other, p)
+func (s step) passToBin(kind, id string, p *state.BinPart) {
+	other, err := s.BinEntry(p.GetSubscription().GetTenant(), kind, id)
+	if s.Fail(err); other != nil {
+		s.PutBinPart(other, p)
 	}
 }

@@ -201,6 +201,7 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	if err == nil {
 		if result.Err() == nil {
 			s.queueSignOuts(leaver)
+			result = s.awaitAPIChange(ctx, c, result)
 		}
 		s.Mail.SendAlert(ctx, alert, result)
 		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)

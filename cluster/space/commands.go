@@ -41,7 +41,7 @@ func worstLevelFor(c command.Command) Level {
 		return lowIf(len(c.GetRemove()) > 0 || c.GetRelease())
 	case *command.PutScimSource: // it replaces or disables a token
 		return lowIf(c.GetExpect() != 0)
-	case *command.ReviewAPIKeys: // it finishes revocations
+	case *command.ReviewAPIKeys, *command.ContinueAPIChange: // they finish revocations
 		return Low
 	case *command.PutSubscription:
 		return lowIf(c.GetSubscription().IsBlock())

@@ -30,7 +30,7 @@ func KindStoresResult(k Kind) bool {
 		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel,
 		KindPollBackchannel, KindUseClient, KindRecordUses, KindRecordCounts, KindNoteKeySetUse, KindClaimSubject,
 		KindPutProviderLogin, KindEndProviderLogin, KindRecheckProviderLogin, KindPutSignalStream, KindRecordSignal,
-		KindRecordWebhookProgress:
+		KindRecordWebhookProgress, KindContinueAPIChange:
 		return false
 	}
 	return true

@@ -412,6 +412,59 @@ func (x *DeleteAPI) GetPurge() bool {
 	return false
 }
 
+// ContinueAPIChange takes a change of an API to the next batch of its subscribers. It does nothing if no change is under way.
+type ContinueAPIChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ContinueAPIChange) Reset() {
+	*x = ContinueAPIChange{}
+	mi := &file_fsm_command_keymanagers_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ContinueAPIChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ContinueAPIChange) ProtoMessage() {}
+
+func (x *ContinueAPIChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_keymanagers_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ContinueAPIChange.ProtoReflect.Descriptor instead.
+func (*ContinueAPIChange) Descriptor() ([]byte, []int) {
+	return file_fsm_command_keymanagers_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ContinueAPIChange) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ContinueAPIChange) GetApi() string {
+	if x != nil {
+		return x.Api
+	}
+	return ""
+}
+
 var File_fsm_command_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_command_keymanagers_proto_rawDesc = "" +
@@ -451,7 +504,10 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x1d\n" +
 	"\n" +
 	"deleted_by\x18\x04 \x01(\tR\tdeletedBy\x12\x14\n" +
-	"\x05purge\x18\x05 \x01(\bR\x05purge:\x04\x88\xb5\x18`B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05purge\x18\x05 \x01(\bR\x05purge:\x04\x88\xb5\x18`\"D\n" +
+	"\x11ContinueAPIChange\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
+	"\x03api\x18\x02 \x01(\tR\x03api:\x05\x88\xb5\x18\x89\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_keymanagers_proto_rawDescOnce sync.Once
@@ -465,30 +521,31 @@ func file_fsm_command_keymanagers_proto_rawDescGZIP() []byte {
 	return file_fsm_command_keymanagers_proto_rawDescData
 }
 
-var file_fsm_command_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_fsm_command_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_fsm_command_keymanagers_proto_goTypes = []any{
 	(*PutKeyManager)(nil),          // 0: keyraft.command.v1.PutKeyManager
 	(*DeleteKeyManager)(nil),       // 1: keyraft.command.v1.DeleteKeyManager
 	(*PutKeyManagerKeys)(nil),      // 2: keyraft.command.v1.PutKeyManagerKeys
 	(*PutAPI)(nil),                 // 3: keyraft.command.v1.PutAPI
 	(*DeleteAPI)(nil),              // 4: keyraft.command.v1.DeleteAPI
-	(*state.KeyManager)(nil),       // 5: keyraft.state.v1.KeyManager
-	(*state.KeyManagerKeys)(nil),   // 6: keyraft.state.v1.KeyManagerKeys
-	(*state.API)(nil),              // 7: keyraft.state.v1.API
-	(*state.Scope)(nil),            // 8: keyraft.state.v1.Scope
-	(*state.APIDocumentation)(nil), // 9: keyraft.state.v1.APIDocumentation
+	(*ContinueAPIChange)(nil),      // 5: keyraft.command.v1.ContinueAPIChange
+	(*state.KeyManager)(nil),       // 6: keyraft.state.v1.KeyManager
+	(*state.KeyManagerKeys)(nil),   // 7: keyraft.state.v1.KeyManagerKeys
+	(*state.API)(nil),              // 8: keyraft.state.v1.API
+	(*state.Scope)(nil),            // 9: keyraft.state.v1.Scope
+	(*state.APIDocumentation)(nil), // 10: keyraft.state.v1.APIDocumentation
 }
 var file_fsm_command_keymanagers_proto_depIdxs = []int32{
-	5, // 0: keyraft.command.v1.PutKeyManager.key_manager:type_name -> keyraft.state.v1.KeyManager
-	6, // 1: keyraft.command.v1.PutKeyManagerKeys.keys:type_name -> keyraft.state.v1.KeyManagerKeys
-	7, // 2: keyraft.command.v1.PutAPI.api:type_name -> keyraft.state.v1.API
-	8, // 3: keyraft.command.v1.PutAPI.new_scopes:type_name -> keyraft.state.v1.Scope
-	9, // 4: keyraft.command.v1.PutAPI.documentation:type_name -> keyraft.state.v1.APIDocumentation
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	6,  // 0: keyraft.command.v1.PutKeyManager.key_manager:type_name -> keyraft.state.v1.KeyManager
+	7,  // 1: keyraft.command.v1.PutKeyManagerKeys.keys:type_name -> keyraft.state.v1.KeyManagerKeys
+	8,  // 2: keyraft.command.v1.PutAPI.api:type_name -> keyraft.state.v1.API
+	9,  // 3: keyraft.command.v1.PutAPI.new_scopes:type_name -> keyraft.state.v1.Scope
+	10, // 4: keyraft.command.v1.PutAPI.documentation:type_name -> keyraft.state.v1.APIDocumentation
+	5,  // [5:5] is the sub-list for method output_type
+	5,  // [5:5] is the sub-list for method input_type
+	5,  // [5:5] is the sub-list for extension type_name
+	5,  // [5:5] is the sub-list for extension extendee
+	0,  // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_keymanagers_proto_init() }
@@ -503,7 +560,7 @@ func file_fsm_command_keymanagers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_keymanagers_proto_rawDesc), len(file_fsm_command_keymanagers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -135,6 +135,7 @@ const (
 	KindDeleteWebhook            Kind = 134
 	KindReplayWebhook            Kind = 135
 	KindRecordWebhookProgress    Kind = 136
+	KindContinueAPIChange        Kind = 137
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -268,6 +269,7 @@ func (*PutWebhook) Kind() Kind               { return KindPutWebhook }
 func (*DeleteWebhook) Kind() Kind            { return KindDeleteWebhook }
 func (*ReplayWebhook) Kind() Kind            { return KindReplayWebhook }
 func (*RecordWebhookProgress) Kind() Kind    { return KindRecordWebhookProgress }
+func (*ContinueAPIChange) Kind() Kind        { return KindContinueAPIChange }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -534,6 +536,8 @@ func newPayload(k Kind) Command {
 		return &ReplayWebhook{}
 	case KindRecordWebhookProgress:
 		return &RecordWebhookProgress{}
+	case KindContinueAPIChange:
+		return &ContinueAPIChange{}
 	}
 	return nil
 }

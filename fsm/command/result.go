@@ -24,13 +24,14 @@ const (
 	NotReady       Reject = 10 // too early, or a limit is reached
 	Conflict       Reject = 11 // conflicts with another record
 	InGrace        Reject = 12 // a rotated refresh token within its grace period
+	Busy           Reject = 13 // an earlier change of the API has yet to reach all its subscribers
 )
 
 var rejectText = [...]string{
 	"accepted", "already exists", "not found", "changed in the meantime", "already expired", "already used",
 	"the idempotency key was used for another request", "the cluster was restored in the meantime",
 	"disabled", "not allowed", "not ready", "conflicts with another record",
-	"rotated a moment ago",
+	"rotated a moment ago", "an earlier change is still under way",
 }
 
 // Error returns the reason for the rejection as text.

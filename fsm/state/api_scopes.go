@@ -18,7 +18,11 @@ import (
 const MaxSubscribedScopes = 1000
 
 // SubscribableScopes returns the scopes that a subscription to the API can give, sorted. These are all but OpenID's and Keyraft's own.
+// A deleted API gives none.
 func (a *API) SubscribableScopes() []string {
+	if a.GetDeleting() {
+		return nil
+	}
 	return slices.DeleteFunc(a.AllScopes(), func(name string) bool {
 		return oauth.IsStandardScope(name) || strings.HasPrefix(name, oauth.OwnScopes)
 	})

@@ -23,6 +23,65 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Stage says what the next batch does.
+type APIChange_Stage int32
+
+const (
+	APIChange_DONE          APIChange_Stage = 0
+	APIChange_FOLLOW        APIChange_Stage = 1 // brings the subscriptions in line with the API's audiences, scopes and role
+	APIChange_COPY          APIChange_Stage = 2 // copies those of an earlier version
+	APIChange_DROP          APIChange_Stage = 3 // deletes them
+	APIChange_RETURN        APIChange_Stage = 4 // takes them from the bin
+	APIChange_RETURN_PASSED APIChange_Stage = 5 // the same for the blocks that clients have from their applications, which cover subscriptions of their own
+)
+
+// Enum value maps for APIChange_Stage.
+var (
+	APIChange_Stage_name = map[int32]string{
+		0: "DONE",
+		1: "FOLLOW",
+		2: "COPY",
+		3: "DROP",
+		4: "RETURN",
+		5: "RETURN_PASSED",
+	}
+	APIChange_Stage_value = map[string]int32{
+		"DONE":          0,
+		"FOLLOW":        1,
+		"COPY":          2,
+		"DROP":          3,
+		"RETURN":        4,
+		"RETURN_PASSED": 5,
+	}
+)
+
+func (x APIChange_Stage) Enum() *APIChange_Stage {
+	p := new(APIChange_Stage)
+	*p = x
+	return p
+}
+
+func (x APIChange_Stage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (APIChange_Stage) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_apis_proto_enumTypes[0].Descriptor()
+}
+
+func (APIChange_Stage) Type() protoreflect.EnumType {
+	return &file_fsm_state_apis_proto_enumTypes[0]
+}
+
+func (x APIChange_Stage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use APIChange_Stage.Descriptor instead.
+func (APIChange_Stage) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{1, 0}
+}
+
 // API is an API that gateways protect. Its fields hold what is in force. A developer's change of one waits in the draft, unless the
 // option change says otherwise.
 type API struct {
@@ -99,8 +158,11 @@ type API struct {
 	CreatedAt       int64      `protobuf:"varint,56,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64      `protobuf:"varint,57,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation      uint64     `protobuf:"varint,58,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// While an APIChange is under way.
+	Copying       bool `protobuf:"varint,59,opt,name=copying,proto3" json:"copying,omitempty"`   // it admits nobody until it has all blocks of the API that it succeeds
+	Deleting      bool `protobuf:"varint,60,opt,name=deleting,proto3" json:"deleting,omitempty"` // it is deleted and decides nothing, but some of its subscriptions are left
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *API) Reset() {
@@ -539,6 +601,113 @@ func (x *API) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *API) GetCopying() bool {
+	if x != nil {
+		return x.Copying
+	}
+	return false
+}
+
+func (x *API) GetDeleting() bool {
+	if x != nil {
+		return x.Deleting
+	}
+	return false
+}
+
+// APIChange is a change of an API that has yet to reach some subscribers. They are dealt with in batches (ADR 48).
+type APIChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
+	Stage         APIChange_Stage        `protobuf:"varint,3,opt,name=stage,proto3,enum=keyraft.state.v1.APIChange_Stage" json:"stage,omitempty"`
+	After         []byte                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`                             // the last holder, or part in the bin, that this stage has dealt with
+	Old           *API                   `protobuf:"bytes,5,opt,name=old,proto3" json:"old,omitempty"`                                 // the API before an update or a deletion
+	CopiesFrom    string                 `protobuf:"bytes,6,opt,name=copies_from,json=copiesFrom,proto3" json:"copies_from,omitempty"` // the earlier version, if it becomes a new one
+	Purge         bool                   `protobuf:"varint,7,opt,name=purge,proto3" json:"purge,omitempty"`                            // a deletion keeps nothing in the bin
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *APIChange) Reset() {
+	*x = APIChange{}
+	mi := &file_fsm_state_apis_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *APIChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*APIChange) ProtoMessage() {}
+
+func (x *APIChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_apis_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use APIChange.ProtoReflect.Descriptor instead.
+func (*APIChange) Descriptor() ([]byte, []int) {
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *APIChange) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *APIChange) GetApi() string {
+	if x != nil {
+		return x.Api
+	}
+	return ""
+}
+
+func (x *APIChange) GetStage() APIChange_Stage {
+	if x != nil {
+		return x.Stage
+	}
+	return APIChange_DONE
+}
+
+func (x *APIChange) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *APIChange) GetOld() *API {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *APIChange) GetCopiesFrom() string {
+	if x != nil {
+		return x.CopiesFrom
+	}
+	return ""
+}
+
+func (x *APIChange) GetPurge() bool {
+	if x != nil {
+		return x.Purge
+	}
+	return false
+}
+
 // KeyManagerRef refers to a key manager by name and id, so it does not match a recreated key manager with the same
 // name.
 type KeyManagerRef struct {
@@ -551,7 +720,7 @@ type KeyManagerRef struct {
 
 func (x *KeyManagerRef) Reset() {
 	*x = KeyManagerRef{}
-	mi := &file_fsm_state_apis_proto_msgTypes[1]
+	mi := &file_fsm_state_apis_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -563,7 +732,7 @@ func (x *KeyManagerRef) String() string {
 func (*KeyManagerRef) ProtoMessage() {}
 
 func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[1]
+	mi := &file_fsm_state_apis_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -576,7 +745,7 @@ func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerRef.ProtoReflect.Descriptor instead.
 func (*KeyManagerRef) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *KeyManagerRef) GetName() string {
@@ -613,7 +782,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_fsm_state_apis_proto_msgTypes[2]
+	mi := &file_fsm_state_apis_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +794,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[2]
+	mi := &file_fsm_state_apis_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +807,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Operation) GetMethod() string {
@@ -728,7 +897,7 @@ type ScopeSet struct {
 
 func (x *ScopeSet) Reset() {
 	*x = ScopeSet{}
-	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	mi := &file_fsm_state_apis_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +909,7 @@ func (x *ScopeSet) String() string {
 func (*ScopeSet) ProtoMessage() {}
 
 func (x *ScopeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[3]
+	mi := &file_fsm_state_apis_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +922,7 @@ func (x *ScopeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSet.ProtoReflect.Descriptor instead.
 func (*ScopeSet) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ScopeSet) GetScopes() []string {
@@ -774,7 +943,7 @@ type APIImport struct {
 
 func (x *APIImport) Reset() {
 	*x = APIImport{}
-	mi := &file_fsm_state_apis_proto_msgTypes[4]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +955,7 @@ func (x *APIImport) String() string {
 func (*APIImport) ProtoMessage() {}
 
 func (x *APIImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[4]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +968,7 @@ func (x *APIImport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIImport.ProtoReflect.Descriptor instead.
 func (*APIImport) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *APIImport) GetBaseline() []byte {
@@ -828,7 +997,7 @@ type APIDocumentation struct {
 
 func (x *APIDocumentation) Reset() {
 	*x = APIDocumentation{}
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +1009,7 @@ func (x *APIDocumentation) String() string {
 func (*APIDocumentation) ProtoMessage() {}
 
 func (x *APIDocumentation) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +1022,7 @@ func (x *APIDocumentation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use APIDocumentation.ProtoReflect.Descriptor instead.
 func (*APIDocumentation) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *APIDocumentation) GetOperations() []byte {
@@ -894,7 +1063,7 @@ type AudienceRule struct {
 
 func (x *AudienceRule) Reset() {
 	*x = AudienceRule{}
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -906,7 +1075,7 @@ func (x *AudienceRule) String() string {
 func (*AudienceRule) ProtoMessage() {}
 
 func (x *AudienceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -919,7 +1088,7 @@ func (x *AudienceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceRule.ProtoReflect.Descriptor instead.
 func (*AudienceRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AudienceRule) GetApi() string {
@@ -1024,7 +1193,7 @@ type MCPScopes struct {
 
 func (x *MCPScopes) Reset() {
 	*x = MCPScopes{}
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1205,7 @@ func (x *MCPScopes) String() string {
 func (*MCPScopes) ProtoMessage() {}
 
 func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1218,7 @@ func (x *MCPScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
 func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MCPScopes) GetServerWide() []string {
@@ -1078,7 +1247,7 @@ type Terms struct {
 
 func (x *Terms) Reset() {
 	*x = Terms{}
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1259,7 @@ func (x *Terms) String() string {
 func (*Terms) ProtoMessage() {}
 
 func (x *Terms) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1272,7 @@ func (x *Terms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Terms.ProtoReflect.Descriptor instead.
 func (*Terms) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Terms) GetSandboxOnly() bool {
@@ -1155,7 +1324,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1336,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+	mi := &file_fsm_state_apis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1349,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Subscription) GetTenant() string {
@@ -1331,7 +1500,7 @@ type Subscriber struct {
 
 func (x *Subscriber) Reset() {
 	*x = Subscriber{}
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1512,7 @@ func (x *Subscriber) String() string {
 func (*Subscriber) ProtoMessage() {}
 
 func (x *Subscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[10]
+	mi := &file_fsm_state_apis_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1525,7 @@ func (x *Subscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
 func (*Subscriber) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Subscriber) GetTenant() string {
@@ -1433,7 +1602,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x9f\x11\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xe1\x11\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
@@ -1508,7 +1677,27 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"updated_at\x189 \x01(\x03B\x04\x98\xb5\x18\x03R\tupdatedAt\x12$\n" +
 	"\n" +
 	"generation\x18: \x01(\x04B\x04\x98\xb5\x18\x03R\n" +
-	"generation\"3\n" +
+	"generation\x12\x1e\n" +
+	"\acopying\x18; \x01(\bB\x04\x98\xb5\x18\x03R\acopying\x12 \n" +
+	"\bdeleting\x18< \x01(\bB\x04\x98\xb5\x18\x03R\bdeleting\"\xb6\x02\n" +
+	"\tAPIChange\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
+	"\x03api\x18\x02 \x01(\tR\x03api\x127\n" +
+	"\x05stage\x18\x03 \x01(\x0e2!.keyraft.state.v1.APIChange.StageR\x05stage\x12\x14\n" +
+	"\x05after\x18\x04 \x01(\fR\x05after\x12'\n" +
+	"\x03old\x18\x05 \x01(\v2\x15.keyraft.state.v1.APIR\x03old\x12\x1f\n" +
+	"\vcopies_from\x18\x06 \x01(\tR\n" +
+	"copiesFrom\x12\x14\n" +
+	"\x05purge\x18\a \x01(\bR\x05purge\"P\n" +
+	"\x05Stage\x12\b\n" +
+	"\x04DONE\x10\x00\x12\n" +
+	"\n" +
+	"\x06FOLLOW\x10\x01\x12\b\n" +
+	"\x04COPY\x10\x02\x12\b\n" +
+	"\x04DROP\x10\x03\x12\n" +
+	"\n" +
+	"\x06RETURN\x10\x04\x12\x11\n" +
+	"\rRETURN_PASSED\x10\x05\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\"\xea\x02\n" +
@@ -1613,39 +1802,44 @@ func file_fsm_state_apis_proto_rawDescGZIP() []byte {
 	return file_fsm_state_apis_proto_rawDescData
 }
 
-var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_fsm_state_apis_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_fsm_state_apis_proto_goTypes = []any{
-	(*API)(nil),              // 0: keyraft.state.v1.API
-	(*KeyManagerRef)(nil),    // 1: keyraft.state.v1.KeyManagerRef
-	(*Operation)(nil),        // 2: keyraft.state.v1.Operation
-	(*ScopeSet)(nil),         // 3: keyraft.state.v1.ScopeSet
-	(*APIImport)(nil),        // 4: keyraft.state.v1.APIImport
-	(*APIDocumentation)(nil), // 5: keyraft.state.v1.APIDocumentation
-	(*AudienceRule)(nil),     // 6: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),        // 7: keyraft.state.v1.MCPScopes
-	(*Terms)(nil),            // 8: keyraft.state.v1.Terms
-	(*Subscription)(nil),     // 9: keyraft.state.v1.Subscription
-	(*Subscriber)(nil),       // 10: keyraft.state.v1.Subscriber
-	(*Limit)(nil),            // 11: keyraft.state.v1.Limit
-	(*ClaimMapping)(nil),     // 12: keyraft.state.v1.ClaimMapping
+	(APIChange_Stage)(0),     // 0: keyraft.state.v1.APIChange.Stage
+	(*API)(nil),              // 1: keyraft.state.v1.API
+	(*APIChange)(nil),        // 2: keyraft.state.v1.APIChange
+	(*KeyManagerRef)(nil),    // 3: keyraft.state.v1.KeyManagerRef
+	(*Operation)(nil),        // 4: keyraft.state.v1.Operation
+	(*ScopeSet)(nil),         // 5: keyraft.state.v1.ScopeSet
+	(*APIImport)(nil),        // 6: keyraft.state.v1.APIImport
+	(*APIDocumentation)(nil), // 7: keyraft.state.v1.APIDocumentation
+	(*AudienceRule)(nil),     // 8: keyraft.state.v1.AudienceRule
+	(*MCPScopes)(nil),        // 9: keyraft.state.v1.MCPScopes
+	(*Terms)(nil),            // 10: keyraft.state.v1.Terms
+	(*Subscription)(nil),     // 11: keyraft.state.v1.Subscription
+	(*Subscriber)(nil),       // 12: keyraft.state.v1.Subscriber
+	(*Limit)(nil),            // 13: keyraft.state.v1.Limit
+	(*ClaimMapping)(nil),     // 14: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_apis_proto_depIdxs = []int32{
-	1,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	0,  // 1: keyraft.state.v1.API.draft:type_name -> keyraft.state.v1.API
-	2,  // 2: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
-	4,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	3,  // 4: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	11, // 5: keyraft.state.v1.Operation.rate_per_address:type_name -> keyraft.state.v1.Limit
-	12, // 6: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	7,  // 7: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	9,  // 8: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
-	8,  // 9: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
-	8,  // 10: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	3,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	1,  // 1: keyraft.state.v1.API.draft:type_name -> keyraft.state.v1.API
+	4,  // 2: keyraft.state.v1.API.operations:type_name -> keyraft.state.v1.Operation
+	6,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
+	0,  // 4: keyraft.state.v1.APIChange.stage:type_name -> keyraft.state.v1.APIChange.Stage
+	1,  // 5: keyraft.state.v1.APIChange.old:type_name -> keyraft.state.v1.API
+	5,  // 6: keyraft.state.v1.Operation.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	13, // 7: keyraft.state.v1.Operation.rate_per_address:type_name -> keyraft.state.v1.Limit
+	14, // 8: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	9,  // 9: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	11, // 10: keyraft.state.v1.AudienceRule.subscription:type_name -> keyraft.state.v1.Subscription
+	10, // 11: keyraft.state.v1.Subscription.granted:type_name -> keyraft.state.v1.Terms
+	10, // 12: keyraft.state.v1.Subscription.asked:type_name -> keyraft.state.v1.Terms
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_apis_proto_init() }
@@ -1661,13 +1855,14 @@ func file_fsm_state_apis_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_apis_proto_rawDesc), len(file_fsm_state_apis_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   11,
+			NumEnums:      1,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_fsm_state_apis_proto_goTypes,
 		DependencyIndexes: file_fsm_state_apis_proto_depIdxs,
+		EnumInfos:         file_fsm_state_apis_proto_enumTypes,
 		MessageInfos:      file_fsm_state_apis_proto_msgTypes,
 	}.Build()
 	File_fsm_state_apis_proto = out.File

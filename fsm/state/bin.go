@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"crypto/sha256"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -64,6 +65,30 @@ func (v *View) BinParts(e *BinEntry) ([]*BinPart, error) {
 // BinParts is like View.BinParts, but sees the batch's own writes.
 func (b *Batch) BinParts(e *BinEntry) ([]*BinPart, error) {
 	return scanRecords[BinPart](b.w.Scan, tableBinParts, e.GetTenant(), e.GetKind(), e.GetId())
+}
+
+// NextAPIPart returns the part of a deleted API that follows the one at the position after, and its own position. It returns the
+// first for an empty position, and nil behind the last.
+func (b *Batch) NextAPIPart(tenant, api string, after []byte) (part *BinPart, position []byte, err error) {
+	prefix := storage.Key(tableBinParts, tenant, BinAPI, api)
+	err = b.w.Scan(slices.Concat(prefix, after, []byte{0}), storage.PrefixEnd(prefix), func(key, value []byte) error {
+		position = bytes.Clone(key[len(prefix):])
+		if part, err = decodeRow[BinPart](tableBinParts, value); err != nil {
+			return err
+		}
+		return storage.ErrStop
+	})
+	return part, position, err
+}
+
+// DeleteAPIPart removes the part at a position that NextAPIPart has returned.
+func (b *Batch) DeleteAPIPart(tenant, api string, position []byte) {
+	b.delete(append(storage.Key(tableBinParts, tenant, BinAPI, api), position...))
+}
+
+// TakeAPIFromBin removes a deleted API's entry. The caller must go on to remove its parts.
+func (b *Batch) TakeAPIFromBin(tenant, api string) {
+	b.delete(storage.Key(tableBin, tenant, BinAPI, api))
 }
 
 // FindInBin runs q on the IDs and names of a tenant's deleted records of one kind. It reads from disk.
@@ -140,6 +165,9 @@ func (b *Batch) PutBinPart(e *BinEntry, part *BinPart) {
 // DeleteBinPart takes a part from a record in the bin.
 func (b *Batch) DeleteBinPart(e *BinEntry, part *BinPart) { b.delete(e.partKey(encode(part))) }
 
+// fewParts is how many rows RemoveFromBin deletes one by one. A deleted range costs the same for any number, but slows reads.
+const fewParts = 256
+
 // RemoveFromBin erases a deleted record with its parts, if the bin has it. A failed read fails the batch.
 func (b *Batch) RemoveFromBin(tenant, kind, id string) {
 	e, err := b.BinEntry(tenant, kind, id)
@@ -152,9 +180,14 @@ func (b *Batch) RemoveFromBin(tenant, kind, id string) {
 	}
 	prefix := storage.Key(tableBinParts, tenant, kind, id)
 	b.Fail(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
-		keys = append(keys, bytes.Clone(key))
+		if keys = append(keys, bytes.Clone(key)); len(keys) > fewParts {
+			return storage.ErrStop
+		}
 		return nil
 	}))
+	if len(keys) > fewParts {
+		b.deleteRange(prefix, storage.PrefixEnd(prefix))
+	}
 	for _, key := range keys {
 		b.delete(key)
 	}

@@ -2,13 +2,16 @@ package state
 
 import "slices"
 
-// IsOffline reports whether the API admits nobody, because it is disabled or has never been confirmed.
-func (a *API) IsOffline() bool { return a.GetDisabled() || a.GetUnconfirmed() }
+// IsOffline reports whether the API admits nobody, because it is disabled, has never been confirmed, or still lacks the blocks of
+// its earlier version.
+func (a *API) IsOffline() bool { return !a.holdsRoutes() || a.GetCopying() }
+
+func (a *API) holdsRoutes() bool { return !a.GetDisabled() && !a.GetUnconfirmed() }
 
 // AudiencesInForce returns the API's normalized audiences, or none while it has never been confirmed. So a new version does not keep
-// the callers of the old one from their tokens before that.
+// the callers of the old one from their tokens before that. A deleted API has none either.
 func (a *API) AudiencesInForce() []string {
-	if a.GetUnconfirmed() {
+	if a.GetUnconfirmed() || a.GetDeleting() {
 		return nil
 	}
 	return a.GetNormalAudience()

@@ -348,7 +348,11 @@ func (l *Log) KeyManager(tenant, name string) (*KeyManager, *KeyManagerKeys, err
 
 // API returns a tenant's API definition from the database snapshot that l reads, or nil if there is none.
 func (l *Log) API(tenant, name string) (*API, error) {
-	return liveRowIn(l, &API{}, tableAPIs, tenant, name)
+	api, err := liveRowIn(l, &API{}, tableAPIs, tenant, name)
+	if api.GetDeleting() { // gateways hear of a deletion once, before they lose its blocks
+		return nil, nil
+	}
+	return api, err
 }
 
 // RolesClaim returns the claim from which a token that is exchanged gets its roles, or "".

@@ -110,7 +110,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 		add(APIsByOwner, ifSet(r.GetOwner())...)
 		add(apisByPlan, r.GetPlans()...)
 		r.listPlaces(livePlaces, add)
-		if !r.IsOffline() {
+		if r.holdsRoutes() {
 			add(apisByRoute, r.routes()...)
 			add(apisByEarlier, ifSet(r.GetSucceeds())...)
 		}

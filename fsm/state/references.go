@@ -433,13 +433,15 @@ func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 	if err != nil || api == nil {
 		return nil, err
 	}
-	subscriptions, err := r.subscriptionsTo(api)
-	if err != nil {
-		return nil, err
-	}
-	isDecided := func(s *Subscription) bool { return s.Access() != subscription.None }
-	if r.v.Clock()-api.GetCreatedAt() < undoTime && !slices.ContainsFunc(subscriptions, isDecided) {
+	if api.GetDeleting() || next != nil && len(api.AudiencesBeyond(next)) == 0 {
 		return nil, nil
+	}
+
+	if r.v.Clock()-api.GetCreatedAt() < undoTime {
+		isUsed, err := r.hasSubscription(api, func(s *Subscription) bool { return s.Access() != subscription.None })
+		if err != nil || !isUsed {
+			return nil, err
+		}
 	}
 
 	if next == nil {
@@ -447,12 +449,18 @@ func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 			return nil, err
 		}
 	}
-	if api.IsOpen() && api.AcceptsOwnTokens() && !slices.ContainsFunc(subscriptions, (*Subscription).IsBlock) {
-		return users, nil
-	}
 
 	holders, err := r.holdersOf(r.v.AudiencesOnlyOf(api, api.AudiencesBeyond(next)), next != nil, maxReported)
-	return append(users, holders...), err
+	if err != nil {
+		return nil, err
+	}
+	if len(holders) > 0 && api.IsOpen() && api.AcceptsOwnTokens() {
+		hasBlock, err := r.hasSubscription(api, (*Subscription).IsBlock)
+		if err != nil || !hasBlock {
+			return users, err
+		}
+	}
+	return append(users, holders...), nil
 }
 
 // readAPI returns nil if there is no API with this name.
@@ -480,7 +488,7 @@ func (r Rules) listEnclosing(api *API) (found []Ref, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if !other.IsOffline() && other.encloses(api) {
+		if other.holdsRoutes() && other.encloses(api) {
 			found = append(found, Ref{RefAPI, name})
 		}
 	}

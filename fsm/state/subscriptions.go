@@ -123,9 +123,20 @@ func (v *View) FindBlock(tenant, api string) (*Subscription, error) {
 	return found[0], err
 }
 
-// subscriptionsTo returns all subscriptions to an API.
-func (r Rules) subscriptionsTo(api *API) ([]*Subscription, error) {
-	return scanRecords[Subscription](r.scan, tableSubscriptions, r.tenant, api.GetName())
+// hasSubscription reports whether one of the subscriptions to an API matches. It reads no further than that one.
+func (r Rules) hasSubscription(api *API, matches func(*Subscription) bool) (found bool, err error) {
+	prefix := storage.Key(tableSubscriptions, r.tenant, api.GetName())
+	err = r.scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		s, err := decodeRow[Subscription](tableSubscriptions, value)
+		if err != nil {
+			return err
+		}
+		if found = matches(s); found {
+			return storage.ErrStop
+		}
+		return nil
+	})
+	return found, err
 }
 
 // FindSubscriptions returns up to q.Limit subscriptions that keep accepts, ordered by API and holder. api and holder
@@ -254,7 +265,12 @@ func (b *Batch) SubscriptionsNamed(tenant string, names []string) (all []*Subscr
 
 // HoldersOf returns the holders of all subscriptions to an API.
 func (b *Batch) HoldersOf(tenant, api string) ([]string, error) {
-	return lastParts(b.w.Scan, tableSubscriptions, "", math.MaxInt, tenant, api)
+	return b.HoldersAfter(tenant, api, "", math.MaxInt)
+}
+
+// HoldersAfter returns up to limit of HoldersOf, from behind the holder after, or from the start if that is "".
+func (b *Batch) HoldersAfter(tenant, api, after string, limit int) ([]string, error) {
+	return lastParts(b.w.Scan, tableSubscriptions, after, limit, tenant, api)
 }
 
 // PutSubscription writes a subscription. old is the previous record, or nil. The caller must tell gateways.

@@ -116,9 +116,10 @@ const (
 	tableCountReporters        byte = 0x6a
 	tableWebhooks              byte = 0x6b
 	tableRunningUsage          byte = 0x6c
+	tableAPIChanges            byte = 0x6d
 
 	// lastTable is the highest table number.
-	lastTable = tableRunningUsage
+	lastTable = tableAPIChanges
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -255,6 +256,8 @@ var tables = []Table{
 		Restore: RestoreDerived, content: holdsHistory, owner: perTenant},
 	{Number: tableAPIKeyReviews, Name: "review of api keys", Key: "tenant", Record: &APIKeyReview{},
 		Restore: RestoreDerived, content: holdsHistory, owner: perTenant},
+	{Number: tableAPIChanges, Name: "change of api", Key: "tenant|api", Record: &APIChange{},
+		Restore: RestoreCustom, content: holdsHistory, owner: perTenant},
 	{Number: tableTenantTokens, Name: "admin token of tenant", Key: "tenant|id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableApplications, Name: "application", Key: "tenant|id", Record: &Application{},

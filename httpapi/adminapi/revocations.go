@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -103,25 +102,30 @@ func (a *api) handleReceipt(r *request) error {
 // awaitTenantReceipt waits up to timeout for the receipt of everything that has ended the tenant's tokens so far.
 func (a *api) awaitTenantReceipt(r *request, timeout time.Duration) (revokeResponse, error) {
 	deadline := time.Now().Add(timeout)
-	isReviewed, err := a.awaitAPIKeyReview(r, deadline)
+	isApplied, err := a.awaitBatches(r, deadline)
 	if err != nil {
 		return revokeResponse{}, err
 	}
 	position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
 	timeout = max(time.Until(deadline), time.Millisecond)
 	lines, complete := a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: position.Epoch}, timeout, nil)
-	return withReceipt(revokeResponse{Revoked: position}, lines, complete && isReviewed), nil
+	return withReceipt(revokeResponse{Revoked: position}, lines, complete && isApplied), nil
 }
 
-// awaitAPIKeyReview reports whether earlier changes have reached all of the tenant's API keys by the deadline. It updates r.view.
-func (a *api) awaitAPIKeyReview(r *request, deadline time.Time) (bool, error) {
+// awaitBatches reports whether earlier changes have reached all of the tenant's subscriptions and API keys by the deadline. It
+// updates r.view.
+func (a *api) awaitBatches(r *request, deadline time.Time) (bool, error) {
 	for {
-		tenants, err := r.view.APIKeyReviews(math.MaxInt)
-		if err == nil {
-			err = a.refreshView(r) // the disk can be ahead of the view
+		isBusy, err := r.view.HasBatchesLeft(r.tenant)
+		if err != nil {
+			return false, err
 		}
-		if isDone := !slices.Contains(tenants, r.tenant); err != nil || isDone || time.Now().After(deadline) {
-			return isDone, err
+		if err := a.refreshView(r); err != nil { // the disk can be ahead of the view
+			return false, err
+		}
+
+		if !isBusy || time.Now().After(deadline) {
+			return !isBusy, nil
 		}
 		time.Sleep(50 * time.Millisecond)
 	}

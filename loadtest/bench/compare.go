@@ -48,6 +48,7 @@ func allComparisons() []comparison {
 	out = append(out, comparison{loneRefreshRow + "_entries", loneRefreshRow, "entries", "log entries"})
 	out = append(out, comparison{"failover_writes", "failover_writes", "resume_ms", "ms"})
 	out = append(out, usageComparisons()...)
+	out = append(out, popularAPIComparisons()...)
 	out = append(out, comparison{"idle_cluster", "idle_cluster", "core_percent", "% of a core"})
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }

@@ -220,5 +220,6 @@ func (s *testbed) rowSetups() []rowSetup {
 		s.overloadSetups(),
 		s.planSetups(),
 		s.usageSetups(),
+		s.popularAPISetups(),
 	)
 }

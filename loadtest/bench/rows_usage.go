@@ -180,29 +180,13 @@ func (b *usageBed) measureNewHour(ctx context.Context) (loadgen.Metrics, error) 
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 
-	logged := make(chan error, 1)
-	go func() {
+	longest, err := b.node.measureLongestWait(ctx, b.writer, func() error {
 		if err := b.reportHour(ctx, plans.Hour.End(b.hour)); err != nil {
-			logged <- err
-			return
+			return err
 		}
-		logged <- b.awaitLogged(ctx)
-	}()
-
-	var longest time.Duration
-	for {
-		began := time.Now()
-		if _, err := b.node.api.IssueToken(ctx, b.writer, ""); err != nil {
-			return nil, err
-		}
-		longest = max(longest, time.Since(began))
-
-		select {
-		case err := <-logged:
-			return loadgen.Metrics{"longest_wait_ms": longest.Seconds() * 1000}, err
-		case <-time.After(2 * time.Millisecond):
-		}
-	}
+		return b.awaitLogged(ctx)
+	})
+	return loadgen.Metrics{"longest_wait_ms": longest}, err
 }
 
 // measureQueries returns the CPU time of a query for the API's usage, for each 1,000 subscribers.

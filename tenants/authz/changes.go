@@ -220,7 +220,7 @@ func clientChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), OwnApplications}
 	case *command.RevokeApplicationKey:
 		return change{c.GetTenant(), OwnApplications}
-	case *command.ReviewAPIKeys:
+	case *command.ReviewAPIKeys, *command.ContinueAPIChange:
 		return change{"", Upkeep}
 	case *command.DeleteApplicationKey:
 		return change{c.GetTenant(), OwnApplications}

@@ -1,0 +1,263 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+// A change of an API reaches its subscribers in batches (ADR 48). The command that makes the change runs the first. If subscribers
+// are left, it stores a state.APIChange, and ContinueAPIChange runs the others. Until the last, the API takes no other change.
+
+// workOfBatch ends a batch. Each subscriber counts as one, and so do each of her API keys and each event.
+const workOfBatch = 400
+
+// apiBatch is one batch of a change.
+type apiBatch struct {
+	step
+	change *state.APIChange
+	api    *state.API // as it is stored
+	work   int        // so far, without the events
+}
+
+// concernsSubscribers reports whether each subscription has to follow an update of its API. old may be nil.
+func concernsSubscribers(old, next *state.API) bool {
+	if old == nil {
+		return false
+	}
+	hasOtherAudiences := len(old.AudiencesBeyond(next))+len(next.AudiencesBeyond(old)) > 0
+	return hasOtherAudiences || hasOtherScopes(old, next) || asksForNewRole(old, next)
+}
+
+func hasOtherScopes(old, next *state.API) bool {
+	return !slices.Equal(old.SubscribableScopes(), next.SubscribableScopes())
+}
+
+// isAPIBusy reports whether a change of an API is under way, or a new version is getting its subscriptions.
+func (s step) isAPIBusy(tenant, api string) bool {
+	changes, err := s.APIChangesIn(tenant)
+	s.Fail(err)
+	return slices.ContainsFunc(changes, func(c *state.APIChange) bool { return c.GetApi() == api || c.GetCopiesFrom() == api })
+}
+
+// isMovingSubscriptions reports whether some of an API's subscriptions are in the bin, where a new one could have a twin.
+func (s step) isMovingSubscriptions(api *state.API) bool {
+	change, err := s.APIChange(api.GetTenant(), api.GetName())
+	s.Fail(err)
+	return api.GetDeleting() || change.GetStage() == state.APIChange_RETURN || change.GetStage() == state.APIChange_RETURN_PASSED
+}
+
+// continueAPIChange runs the next batch of a change, if one is under way.
+func (s step) continueAPIChange(c *command.ContinueAPIChange) (command.Result, error) {
+	if !validIDs(c.GetTenant(), c.GetApi()) {
+		return reject(command.Invalid)
+	}
+	change, err := s.APIChange(c.GetTenant(), c.GetApi())
+	if err != nil || change == nil {
+		return command.Result{Seq: s.Head()}, err
+	}
+	api, err := s.API(c.GetTenant(), c.GetApi())
+	if err != nil {
+		return command.Result{}, err
+	}
+
+	if err := s.runAPIBatch(change, api); err != nil {
+		return command.Result{}, err
+	}
+	if !change.IsDone() {
+		return command.Result{Seq: s.Head()}, nil
+	}
+
+	s.DeleteAPIChange(change)
+	if api.GetCopying() {
+		inForce := cloneOf(api)
+		inForce.Copying = false
+		s.PutAPI(api, inForce)
+		s.emitChanged(api.GetTenant(), eventAPI, api.GetName())
+	}
+	return command.Result{Seq: s.Head()}, nil
+}
+
+// runAPIBatch takes a change to the next subscribers of the stored API. It moves change on, and stores it unless it is done.
+func (s step) runAPIBatch(change *state.APIChange, api *state.API) error {
+	s.isAPIBatch = true
+	b := &apiBatch{step: s, change: change, api: api}
+	for head := s.Head(); !change.IsDone(); {
+		if b.work+int(s.Head()-head) >= workOfBatch {
+			s.PutAPIChange(change)
+			return nil
+		}
+		if err := b.advance(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// advance deals with one subscriber, or ends a stage.
+func (b *apiBatch) advance() error {
+	switch b.change.GetStage() {
+	case state.APIChange_FOLLOW:
+		return b.followNext()
+	case state.APIChange_COPY:
+		return b.copyNext()
+	case state.APIChange_DROP:
+		return b.dropNext()
+	}
+	return b.returnNext()
+}
+
+func (b *apiBatch) begin(stage state.APIChange_Stage) {
+	b.change.Stage = stage
+	b.change.After = nil
+}
+
+// takeNext returns the next subscription to an API, or nil behind the last.
+func (b *apiBatch) takeNext(api string) (*state.Subscription, error) {
+	holders, err := b.HoldersAfter(b.api.GetTenant(), api, string(b.change.GetAfter()), 1)
+	if err != nil || len(holders) == 0 {
+		return nil, err
+	}
+
+	b.change.After = []byte(holders[0])
+	b.countWork(holders[0])
+	return b.Subscription(b.api.GetTenant(), api, holders[0])
+}
+
+// countWork adds a subscriber to the work, with the API keys that may follow her subscription.
+func (b *apiBatch) countWork(holder string) {
+	b.work++
+
+	sharedBy, id := subscription.ApplicationIn(holder)
+	if id == "" || sharedBy != "" || b.ScopesOfAPI(b.api.GetTenant(), b.api.GetName()) == nil {
+		return
+	}
+	keys, err := b.APIKeyIDsOf(b.api.GetTenant(), id)
+	b.Fail(err)
+	b.work += len(keys)
+}
+
+// followNext brings a subscription in line with the API's audiences, scopes and role.
+func (b *apiBatch) followNext() error {
+	found, err := b.takeNext(b.api.GetName())
+	switch {
+	case err != nil:
+		return err
+	case found == nil && b.change.GetCopiesFrom() != "":
+		b.begin(state.APIChange_COPY)
+		return nil
+	case found == nil:
+		b.begin(state.APIChange_DONE)
+		return nil
+	}
+
+	old := b.change.GetOld()
+	b.followAudiences(old, b.api, found)
+	if asksForNewRole(old, b.api) {
+		if err := b.applySubscriptionRole(b.api, found); err != nil {
+			return err
+		}
+	}
+	if hasOtherScopes(old, b.api) {
+		return b.publishForeignKeys(found.GetTenant(), found.GetHolder())
+	}
+	return nil
+}
+
+// copyNext gives a new version a subscription of the earlier one.
+func (b *apiBatch) copyNext() error {
+	found, err := b.takeNext(b.change.GetCopiesFrom())
+	if err != nil {
+		return err
+	}
+	if found == nil {
+		b.begin(state.APIChange_DONE)
+		return nil
+	}
+	return b.copySubscription(found, b.api.GetName())
+}
+
+// dropNext deletes a subscription of a deleted API, so that a later one of its name has none. After the last, it frees the name.
+func (b *apiBatch) dropNext() error {
+	found, err := b.takeNext(b.api.GetName())
+	switch {
+	case err != nil:
+		return err
+	case found == nil && len(b.change.GetAfter()) > 0: // once more, for the blocks that were added meanwhile
+		b.begin(state.APIChange_DROP)
+		return nil
+	case found == nil:
+		b.DeleteAPI(b.api)
+		b.begin(state.APIChange_DONE)
+		return nil
+	}
+
+	if !b.change.GetPurge() {
+		b.binSubscription(b.change.GetOld(), found)
+	}
+	b.revokeLeftBehind(b.change.GetOld(), b.api, found)
+	b.dropSubscription(found)
+	return nil
+}
+
+// returnNext takes a part of an undeleted API from the bin.
+func (b *apiBatch) returnNext() error {
+	isFirstPass := b.change.GetStage() == state.APIChange_RETURN
+	part, position, err := b.NextAPIPart(b.api.GetTenant(), b.api.GetName(), b.change.GetAfter())
+	switch {
+	case err != nil:
+		return err
+	case part == nil && isFirstPass:
+		b.begin(state.APIChange_RETURN_PASSED)
+		return nil
+	case part == nil:
+		b.begin(state.APIChange_DONE)
+		return nil
+	}
+
+	b.change.After = position
+	b.countWork(part.GetSubscription().GetHolder())
+	if isFirstPass && part.GetSubscription().GetPassedFrom() != "" {
+		return nil
+	}
+
+	b.DeleteAPIPart(b.api.GetTenant(), b.api.GetName(), position)
+	b.PutAPIDocumentation(b.api, part.GetDocumentation())
+	if part.GetSubscription() != nil {
+		b.returnSubscription(part)
+	}
+	return nil
+}
+
+// revokeLeftBehind ends the tokens that a subscriber has by what the API old gives no more, now that it is next.
+func (s step) revokeLeftBehind(old, next *state.API, of *state.Subscription) {
+	s.revokeGivenUp(old, old.AudiencesBeyond(next), of)
+	if next.GetDeleting() {
+		s.revokeAssignedScopes(old, of, nil)
+	}
+}
+
+// catchUpWithAPIChange is for a subscription that is written or deleted between two batches, where a later batch could miss what it
+// was, or what it becomes. One of old and next may be nil.
+func (s step) catchUpWithAPIChange(old, next *state.Subscription) {
+	if s.isAPIBatch {
+		return
+	}
+	changed := cmp.Or(next, old)
+	changes, err := s.APIChangesIn(changed.GetTenant())
+	s.Fail(err)
+
+	for _, change := range changes {
+		if change.GetApi() == changed.GetApi() && change.GetOld() != nil && old != nil {
+			api, err := s.API(changed.GetTenant(), changed.GetApi())
+			s.Fail(err)
+			s.revokeLeftBehind(change.GetOld(), api, old)
+		}
+		if change.GetCopiesFrom() == changed.GetApi() && next.IsBlock() {
+			s.Fail(s.copySubscription(next, change.GetApi()))
+		}
+	}
+}
