@@ -292,7 +292,8 @@ func TestABackupFromBetweenTwoBatchesHasTheWholeChange(t *testing.T) {
 			c.begin(n)
 			backup := n.snapshot()
 
-			_, err := PrepareRestore(bytes.NewReader(backup), new(bytes.Buffer), filepath.Join(t.TempDir(), "scratch"), smallStoreOptions(), n.plan())
+			scratch := filepath.Join(t.TempDir(), "scratch")
+			_, err := PrepareRestore(bytes.NewReader(backup), new(bytes.Buffer), scratch, smallStoreOptions(), n.plan())
 			require.ErrorContains(t, err, "try again in a few seconds")
 			n.finishChange(c.api)
 			wasOffline := n.storedAPI(c.api).IsOffline()

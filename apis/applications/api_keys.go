@@ -234,7 +234,7 @@ func (s *APIKeys) Revoke(ctx context.Context, v *state.View, dev *Developer, app
 // Limits of one round of RunReviews.
 const (
 	reviewedTenants = 1024
-	reviewedKeys    = 512
+	reviewedKeys    = 128 // all other writes wait for one batch
 )
 
 // RunReviews finishes the reviews of API keys that the state machine has begun. A review suspends, narrows or

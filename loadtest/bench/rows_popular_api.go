@@ -48,7 +48,10 @@ func (b *popularBed) start(ctx context.Context, s *testbed) (err error) {
 	if err := b.node.api.Write(ctx, "POST", "/admin/v1/scopes", object{"name": "popular:read"}, nil); err != nil {
 		return err
 	}
-	api := object{"name": "popular", "audience": []string{"https://popular.example"}, "scopes": []string{"popular:read"}}
+	api := object{
+		"name": "popular", "audience": []string{"https://popular.example"},
+		"operations": []object{{"path": "/*", "scopes": []string{"popular:read"}}},
+	}
 	if err := b.node.api.Write(ctx, "POST", "/admin/v1/apis", api, nil); err != nil {
 		return err
 	}
