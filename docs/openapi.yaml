@@ -80,7 +80,7 @@ tags:
   - name: Key managers
     description: Built-in and third-party authorization servers whose tokens a tenant accepts, and their types.
   - name: Applications
-    description: Applications and their keys at key managers. Developers call these endpoints with a token that has the scope `keyraft:applications`.
+    description: Applications and their keys at key managers. Developers call these endpoints with a token that has the scope `keyraft:applications`. Their writes have an hourly limit, above which they get 429. Revocations and deletions count apart, and so do new API keys.
   - name: Tenants
   - name: Audit
     description: A tamper-evident log of changes, with the author and source address of each change.
@@ -302,6 +302,7 @@ paths:
             RevokedRefreshToken: {$ref: '#/components/headers/Revoked'}
             AuthorizedUser: {$ref: '#/components/headers/AuthorizedUser'}
         <<: *oauth-body-errors
+        '429': {$ref: '#/components/responses/O429'}
   /revoke:
     post:
       operationId: revokeAtOldPath
@@ -325,6 +326,7 @@ paths:
             RevokedRefreshToken: {$ref: '#/components/headers/Revoked'}
             AuthorizedUser: {$ref: '#/components/headers/AuthorizedUser'}
         <<: *oauth-body-errors
+        '429': {$ref: '#/components/responses/O429'}
   /oauth2/register:
     post:
       operationId: registerClient
@@ -4441,6 +4443,7 @@ paths:
       summary: Wait for the gateways to confirm all of the tenant's revocations so far
       description: |-
         This gives a receipt for a change that came without one, such as a deactivation by SCIM, a logout or a restore.
+        It is incomplete while a change has yet to reach some subscriptions or API keys. Until then, another change of that API gets 409.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -8869,6 +8872,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
         <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
     get:
       operationId: listApplications
       tags: [Applications]
@@ -8933,6 +8937,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
         <<: *update-problems
+        '429': {$ref: '#/components/responses/P429'}
     patch:
       operationId: changeApplication
       tags: [Applications]
@@ -8957,6 +8962,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
         <<: *update-problems
+        '429': {$ref: '#/components/responses/P429'}
     delete:
       operationId: deleteApplication
       tags: [Applications]
@@ -8978,6 +8984,7 @@ paths:
         '200': {$ref: '#/components/responses/AccessChanged'}
         '204': {$ref: '#/components/responses/Deleted'}
         <<: *delete-problems
+        '429': {$ref: '#/components/responses/P429'}
   /devportal/v1/applications/{id}/undelete:
     post:
       operationId: undeleteApplication
@@ -9000,6 +9007,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
         <<: *action-problems
+        '429': {$ref: '#/components/responses/P429'}
   /devportal/v1/applications/{id}/accept:
     post:
       operationId: acceptApplication
@@ -9019,6 +9027,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
         <<: *delete-problems
+        '429': {$ref: '#/components/responses/P429'}
   /devportal/v1/applications/{id}/key-managers:
     get:
       operationId: listApplicationKeyManagers
@@ -9088,6 +9097,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/preview:
     post:
@@ -9139,6 +9149,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}:
     get:
@@ -9187,6 +9198,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
     delete:
       operationId: deleteApplicationKey
@@ -9213,6 +9225,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
         <<: *action-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/regenerate-secret:
     post:
@@ -9248,6 +9261,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         <<: *action-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/revoke:
     post:
@@ -9292,6 +9306,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         <<: *action-problems
+        '429': {$ref: '#/components/responses/P429'}
   /devportal/v1/applications/{id}/keys/{key}/clean-up:
     post:
       operationId: cleanUpApplicationKey
@@ -9314,6 +9329,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
         <<: *action-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/token:
     post:
@@ -9340,6 +9356,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/TryKeyToken'}
         <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/secrets:
     get:
@@ -9384,6 +9401,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         <<: *action-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/secrets/{secret}:
     delete:
@@ -9404,6 +9422,7 @@ paths:
           description: Revoked
           headers: *no-store
         <<: *action-problems
+        '429': {$ref: '#/components/responses/P429'}
         '502': {$ref: '#/components/responses/P502'}
   /devportal/v1/apis:
     get:
@@ -9626,6 +9645,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
         <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
 
   /devportal/v1/subscriptions/{id}/usage:
     get:

@@ -297,7 +297,12 @@ func (s *Services) buildTokens() error {
 	s.Revoker, errs[2] = tokens.NewRevoker(s.Introspector, s.View, s.Propose)
 	s.DPoP, errs[3] = tokens.NewDPoPVerifier(tokens.DPoPConfig{Node: s.node.ID(), Shared: s.ClusterKeys, Now: s.cfg.Now, Ask: s.node.Ask})
 	s.subjects, errs[4] = tokens.NewSubjects(s.ClusterKeys)
-	return errors.Join(errs[:]...)
+	if err := errors.Join(errs[:]...); err != nil {
+		return err
+	}
+
+	s.Revoker.PartnerLimit = s.cfg.Limits.DeveloperWrites
+	return nil
 }
 
 // buildClients creates the services that register and authenticate OAuth clients.

@@ -166,7 +166,7 @@ func (s *Services) developerDeps() devapi.Deps {
 		View: s.View, Propose: s.Propose, Applications: s.apps, Registry: s.managers, WriteTimeout: s.cfg.WriteTimeout,
 		Callers: s.newCallerFinder(), Cursors: access.Cursors{Shared: s.ClusterKeys, Now: s.cfg.Now},
 		APIKeys: s.apiKeys, Receipt: s.pollers.AwaitReceipt, NewAPIKeys: s.cfg.Limits.NewAPIKeys, Traffic: s.Traffic,
-		Counts: s.Counts,
+		Counts: s.Counts, DeveloperWrites: s.cfg.Limits.DeveloperWrites,
 	}
 }
 

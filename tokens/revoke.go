@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -18,6 +19,11 @@ import (
 
 // Revoker revokes tokens and grants.
 type Revoker struct {
+	// PartnerLimit is how many single tokens a partner's applications may revoke in an hour at this node, for themselves and for
+	// each user. 0 is no limit. Set it before the first use.
+	PartnerLimit int
+	byPartners   window.Window
+
 	tokens  *Introspector
 	view    state.ViewFunc
 	propose command.Propose
@@ -29,7 +35,7 @@ func NewRevoker(tokens *Introspector, view state.ViewFunc, propose command.Propo
 	if tokens == nil || view == nil || propose == nil {
 		return nil, errors.New("tokens: the revoker needs an introspector, views and a way to propose")
 	}
-	return &Revoker{tokens: tokens, view: view, propose: propose, now: tokens.cfg.Now}, nil
+	return &Revoker{tokens: tokens, view: view, propose: propose, now: tokens.cfg.Now, byPartners: window.Window{Duration: time.Hour}}, nil
 }
 
 var errOtherClient = oauth.UnauthorizedClient.With("the token was issued to another client; only that client or an operator can revoke it")
@@ -54,6 +60,9 @@ func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.
 	switch now := nowUnix(r.now, v); {
 	case found == nil:
 	case found.client == client.GetId():
+		if err := r.countForPartner(v, client, found.user); err != nil {
+			return err
+		}
 		_, err = r.proposeRevocation(ctx, found.revocation(0, now))
 	case now < found.expires:
 		err = errOtherClient
@@ -65,7 +74,8 @@ func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.
 type revocable struct {
 	tenant, kind, target string
 	client               string
-	expires              int64 // Unix seconds
+	expires              int64  // Unix seconds
+	user                 string // its subject, or "" if that is no user
 }
 
 func (t *revocable) revocation(issuedBefore, now int64) *command.Revoke {
@@ -81,13 +91,17 @@ func (r *Revoker) findRevocable(v *state.View, tenant, token string) (*revocable
 		return nil, err
 	}
 	if h != nil {
-		return &revocable{tenant, verify.KindToken, h.claims.JTI, h.claims.ClientID, h.claims.Expires}, nil
+		found := &revocable{tenant: tenant, kind: verify.KindToken, target: h.claims.JTI, client: h.claims.ClientID, expires: h.claims.Expires}
+		if h.claims.Principal() == verify.PrincipalUser {
+			found.user = h.claims.Subject
+		}
+		return found, nil
 	}
 	id, err := r.tokens.findIDToken(v, tenant, token, nowUnix(r.now, v)-revocableFor)
 	if id == nil {
 		return nil, err
 	}
-	return &revocable{tenant, verify.KindGrant, grantOfIDToken(id.JTI), id.Audience[0], id.Expires}, nil
+	return &revocable{tenant, verify.KindGrant, grantOfIDToken(id.JTI), id.Audience[0], id.Expires, id.Subject}, nil
 }
 
 // endGrant revokes a refresh token and all other tokens of its grant. The token must belong to client.

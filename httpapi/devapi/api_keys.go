@@ -13,7 +13,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -32,9 +31,9 @@ func (a *api) apiKeyEndpoints() []endpoint {
 	return []endpoint{
 		{method: "GET", path: applicationPath + "/apis", query: []string{"limit", "cursor", "search"}, serve: a.listAPIs},
 		{method: "GET", path: apiKeysPath, serve: a.listAPIKeys},
-		{method: "POST", path: apiKeysPath, query: wait, waitsForGateways: true, serve: a.createAPIKey},
+		{method: "POST", path: apiKeysPath, query: wait, waitsForGateways: true, counts: creation, serve: a.createAPIKey},
 		{method: "GET", path: apiKeyPath, serve: a.getAPIKey},
-		{method: "POST", path: apiKeyPath + "/regenerate", query: wait, waitsForGateways: true, serve: a.regenerateAPIKey},
+		{method: "POST", path: apiKeyPath + "/regenerate", query: wait, waitsForGateways: true, counts: creation, serve: a.regenerateAPIKey},
 		{method: "DELETE", path: apiKeyPath, query: wait, waitsForGateways: true, serve: a.revokeAPIKey},
 	}
 }
@@ -142,24 +141,8 @@ type newAPIKey struct {
 	*receipt
 }
 
-const defaultNewAPIKeys = 1000
-
-// countNewKey counts one attempt to create an API key, and returns a 429 error above the developer's limit. The
-// limit on live keys is not enough, because gateways hold the revocation of each replaced key for a week.
-func (a *api) countNewKey(dev *applications.Developer) error {
-	now, limit := a.Callers.Now(), cmp.Or(a.NewAPIKeys, defaultNewAPIKeys)
-	if dev.Admin || a.newKeys.Add(now, dev.Tenant+"\x00"+dev.Owner, "") <= limit {
-		return nil
-	}
-	return oauth.SlowDown.Withf("a developer may create %d API keys in an hour; try again later, or ask an administrator", limit).
-		WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(a.newKeys.SecondsLeft(now))
-}
-
-// createInTime creates a key within the developer's limit, and leaves the remaining time of the request for the gateways.
+// createInTime creates a key and leaves the remaining time of the request for the gateways.
 func (a *api) createInTime(r *request, create func(context.Context) (*applications.NewAPIKey, error)) (*applications.NewAPIKey, error) {
-	if err := a.countNewKey(r.developer); err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout))
 	defer cancel()
 	return create(ctx)

@@ -25,7 +25,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -53,12 +52,14 @@ type Deps struct {
 	WriteTimeout time.Duration
 	// NewAPIKeys limits the API keys that one developer creates in an hour at this node. The default is 1,000.
 	NewAPIKeys int
+	// DeveloperWrites limits her other writes in the same way, and apart from them her revocations and deletions. The default is 1,000.
+	DeveloperWrites int
 }
 
 type api struct {
 	Deps
-	newKeys   window.Window // by developer
-	documents *applications.Documents
+	writeLimits map[writeKind]*writeLimit
+	documents   *applications.Documents
 }
 
 // Path is the URL path of the applications collection.
@@ -76,7 +77,8 @@ type endpoint struct {
 	formerPaths      []string
 	callsKeyManager  bool
 	waitsForGateways bool
-	query            []string // allowed query parameters
+	counts           writeKind // optional
+	query            []string  // allowed query parameters
 	serve            func(r *request) error
 	formatError      func(error) error // optional
 	errNoToken       error             // optional: the answer to a request with a password, or with no credentials
@@ -94,7 +96,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		return nil, errors.New("devapi: Deps needs APIKeys, Traffic, Counts and Receipt")
 	}
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
-	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}, documents: applications.NewDocuments()}
+	a := &api{Deps: d, writeLimits: newWriteLimits(d), documents: applications.NewDocuments()}
 	var routes []httpapi.Route
 	endpoints := slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(),
 		a.subscriptionEndpoints(), a.binEndpoints(), a.wso2Endpoints())
@@ -130,6 +132,7 @@ type request struct {
 	developer *applications.Developer
 	query     httpapi.Values
 	recheck   func(*state.View) (*access.Caller, error) // returns nil if the token has ended
+	isRetry   bool                                      // an earlier attempt has found the key busy
 
 	revocation *keyRevocation // for writeKey
 }
@@ -163,6 +166,7 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		if r.view, err = a.viewOf(r.ctx); err != nil {
 			return err
 		}
+		r.isRetry = caller != nil
 		if caller == nil {
 			caller, err = a.Callers.AuthenticateCaller(r.ctx, c, r.view, presented, scopes...)
 		} else {
@@ -191,6 +195,11 @@ func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err er
 	}
 	if r.developer, err = a.developerOf(r.view, tenant, caller); err != nil {
 		return err
+	}
+	if !r.isRetry {
+		if err := a.countWrite(e, r.developer); err != nil {
+			return err
+		}
 	}
 	r.developer.Reload = func(v *state.View) (*applications.Developer, error) {
 		v = v.ForHost(httpapi.TenantHost(r.ctx))

@@ -52,14 +52,21 @@ func (a *api) wso2ApplicationEndpoints() []endpoint {
 		{method: "GET", path: key, query: group, serve: a.mountWSO2(wso2.GetKey)},
 		{method: "PUT", path: key, callsKeyManager: true, serve: a.mountWSO2(wso2.PutKey)},
 		{method: "DELETE", path: key, callsKeyManager: true, serve: a.deleteWSO2Key},
-		{method: "POST", path: key + "/regenerate-secret", callsKeyManager: true, serve: a.mountWSO2(wso2.RegenerateSecret)},
-		{method: "POST", path: key + "/clean-up", callsKeyManager: true, serve: a.deleteWSO2Key}, // also a finished one, as at WSO2
+		{
+			method: "POST", path: key + "/regenerate-secret", callsKeyManager: true, counts: ending,
+			serve: a.mountWSO2(wso2.RegenerateSecret),
+		},
+		// It also deletes a finished key, as at WSO2.
+		{method: "POST", path: key + "/clean-up", callsKeyManager: true, counts: ending, serve: a.deleteWSO2Key},
 		{method: "POST", path: key + "/generate-token", callsKeyManager: true, serve: a.mountWSO2(wso2.GenerateToken)},
 		{method: "GET", path: key + "/secrets", callsKeyManager: true, serve: a.mountWSO2(wso2.ListSecrets)},
 		{method: "POST", path: key + "/generate-secret", callsKeyManager: true, serve: a.mountWSO2(wso2.AddSecret)},
-		{method: "POST", path: key + "/revoke-secret", callsKeyManager: true, serve: a.mountWSO2(wso2.DropSecret)},
-		{method: "POST", path: apiKeys + "/generate", waitsForGateways: true, serve: a.generateWSO2APIKey},
-		{method: "POST", path: apiKeys + "/revoke", waitsForGateways: true, serve: a.revokeWSO2APIKey},
+		{
+			method: "POST", path: key + "/revoke-secret", callsKeyManager: true, counts: ending,
+			serve: a.mountWSO2(wso2.DropSecret),
+		},
+		{method: "POST", path: apiKeys + "/generate", waitsForGateways: true, counts: creation, serve: a.generateWSO2APIKey},
+		{method: "POST", path: apiKeys + "/revoke", waitsForGateways: true, counts: ending, serve: a.revokeWSO2APIKey},
 	}
 }
 

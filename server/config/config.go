@@ -158,6 +158,8 @@ type Limits struct {
 	Guesses     int           `key:"token_guesses" default:"6000" min:"1" max:"1000000000" help:"How many unknown tokens, which this cluster never issued, one client may introspect per minute. Requests over the limit get status 429."`
 	ChildAgents int           `key:"child_agents" default:"1000" min:"1" max:"1000000000" help:"How many agents one tree of agents may start per hour at this node. Requests over the limit get status 429."`
 	NewAPIKeys  int           `key:"new_api_keys" default:"1000" min:"1" max:"1000000000" help:"How many API keys one developer may create or regenerate per hour at this node. Administrators have no limit. Requests over the limit get status 429."`
+
+	DeveloperWrites int `key:"developer_writes" default:"1000" min:"1" max:"1000000000" help:"How many other changes one developer may make per hour at this node. She may revoke or delete as often again. A partner's applications may also revoke that many single tokens, for themselves and for each user. Administrators have no limit. Requests over the limit get status 429."`
 }
 
 // Storage configures the on-disk store in the data folder.

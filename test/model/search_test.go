@@ -61,7 +61,8 @@ type stage struct {
 
 func startStage(t *testing.T, others *peers) *stage {
 	s := &stage{t: t, peers: others, operations: readOperations(t)}
-	node := apitest.StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) {
+	flags := map[string]string{"dev": "true", "limits-developer-writes": "1000000"} // a long search is no ordinary developer
+	node := apitest.StartWith(t, flags, func(c *server.Config) {
 		c.GossipAddr, c.GatewayGossipAddr, c.OpsAddr = "", "", ""
 		c.Now, c.Fetch = s.clock, s.fetch
 		c.Stderr = io.Discard // every jump of the clock is an error
