@@ -160,6 +160,11 @@ func TestADeletedAPIKeepsItsNameUntilTheLastBatch(t *testing.T) {
 	n.must(deletePopular())
 	entry := n.binEntry("default", state.BinAPI, "popular").GetGeneration()
 
+	log, err := n.View().OpenLog()
+	require.NoError(t, err)
+	assert.Nil(t, recordOnly(log.API("default", "popular")), "what gateways get")
+	log.Close()
+
 	assert.False(t, n.View().HasAPIWith("default", "shop"), "it decides nothing any more")
 	n.mustReject(&command.PutAPI{Api: apiWithAudience("popular", "shop")}, command.Exists)
 	n.mustReject(n.audienceChange("shop"), command.Busy)

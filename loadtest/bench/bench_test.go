@@ -46,8 +46,12 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 		assert.Positive(t, f.value(seen), "value of %s", f.name)
 		assert.Positive(t, f.bound(seen), "limit of %s", f.name)
 	}
+	for _, c := range allComparisons() {
+		used[c.row] = true
+		assert.True(t, rows[c.row], "%s compares %s, which does not exist", c.name, c.row)
+	}
 	for row := range rows {
-		assert.True(t, used[row], "no figure needs %s", row)
+		assert.True(t, used[row], "no figure or comparison needs %s", row)
 	}
 }
 
