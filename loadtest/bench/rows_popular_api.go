@@ -100,24 +100,27 @@ func (b *popularBed) measure(ctx context.Context) (loadgen.Metrics, error) {
 	}
 
 	m := loadgen.Metrics{"delete_wait_ms": deleted, "undelete_wait_ms": undeleted}
-	return m, b.node.api.Write(ctx, "PATCH", popularAPIPath, object{"enabled": true}, nil)
+	return m, b.change(ctx, "PATCH", popularAPIPath, object{"enabled": true})
 }
 
-// measureWait sends a request, and returns the longest wait of a write until its receipt is complete, in milliseconds.
+// measureWait returns the longest wait of a write during a change, in milliseconds.
 func (b *popularBed) measureWait(ctx context.Context, method, path string) (float64, error) {
-	return b.node.measureLongestWait(ctx, b.writer, func() error {
-		if err := b.node.api.Write(ctx, method, path, nil, nil); err != nil {
+	return b.node.measureLongestWait(ctx, b.writer, func() error { return b.change(ctx, method, path, nil) })
+}
+
+// change sends a request and waits for a complete receipt, so that none of its batches runs beside the next measurement.
+func (b *popularBed) change(ctx context.Context, method, path string, body any) error {
+	if err := b.node.api.Write(ctx, method, path, body, nil); err != nil {
+		return err
+	}
+
+	var receipt struct{ Complete bool }
+	for !receipt.Complete {
+		if err := b.node.api.Call(ctx, "GET", "/admin/v1/receipt", nil, &receipt); err != nil {
 			return err
 		}
-
-		var receipt struct{ Complete bool }
-		for !receipt.Complete {
-			if err := b.node.api.Call(ctx, "GET", "/admin/v1/receipt", nil, &receipt); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // measureLongestWait gets one opaque token after the other for writer while work runs, and returns the longest wait in milliseconds.
