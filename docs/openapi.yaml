@@ -7206,6 +7206,26 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/APIUsage'}
         <<: *read-problems
+  /admin/v1/usage:
+    get:
+      operationId: listRecentUsage
+      tags: [Plans]
+      summary: List the APIs that were called in the last 24 hours, by name
+      description: An API developer gets only her own. The figures are up to ten seconds old. A page may be short or empty.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers: *index
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RecentUsageList'}
+        <<: *read-problems
   /admin/v1/apis/{id}/statement:
     get:
       operationId: getAPIStatement
@@ -14285,6 +14305,25 @@ components:
         model_tokens: {type: integer, format: int64}
         estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
         models: {type: array, items: {$ref: '#/components/schemas/ModelUsage'}, description: '`model_tokens` by model and kind; absent if there are none'}
+    RecentUsage:
+      type: object
+      description: The `UsageFigures` of an API in the running hour and the 23 before.
+      required: [api, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
+      properties:
+        api: {type: string}
+        accepted: {type: integer, format: int64}
+        served: {type: integer, format: int64}
+        failed: {type: integer, format: int64}
+        refused: {type: integer, format: int64}
+        throttled: {type: integer, format: int64}
+        model_tokens: {type: integer, format: int64}
+        estimated_tokens: {type: integer, format: int64}
+    RecentUsageList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/RecentUsage'}}
+        next_cursor: {type: string}
     UsageInterval:
       type: object
       required: [start, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]

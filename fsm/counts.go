@@ -157,7 +157,7 @@ func (s step) recordCountsAt(at *command.APICounts) error {
 			return err
 		}
 	}
-	return nil
+	return s.AddRecentUsage(api.GetTenant(), api.GetName(), at.GetChanges(), s.now/1000)
 }
 
 // recordCount adds a change to its count. plan is the one that it names, or nil.

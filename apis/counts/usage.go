@@ -119,6 +119,12 @@ type Subscriber struct {
 	Sum
 }
 
+// ReadRecent returns the sum of an API's last 24 hours, as far as it is logged. Its work does not depend on the number of callers.
+func (s *Service) ReadRecent(v *state.View, api *state.API) (Sum, error) {
+	figures, err := v.RecentUsage(api.GetTenant(), api.GetName(), s.cfg.Now().Unix())
+	return sumOf(&state.Interval{Figures: figures}), err
+}
+
 // Read returns usage up to the gateways' latest reports. The error is ErrNoLeader if the leader does not answer.
 func (s *Service) Read(ctx context.Context, q *Query) (*Usage, error) {
 	return askLeader(ctx, s, question{Usage: q}, func() (*Usage, error) { return s.readHere(ctx, q) })

@@ -20,6 +20,50 @@ func usageKey(k plans.Key, by plans.Period) []byte {
 	return storage.Key(tableUsage, k.Tenant, k.API, string(by), k.Caller, subscription.KeyType(k.Sandbox))
 }
 
+// recentHours is for how many hours an API has the sum of all its callers. That row makes a list of busy APIs cheap.
+const recentHours = 24
+
+func recentUsageKey(tenant, api string) []byte {
+	return storage.Key(tableUsage, tenant, api, "recent", "", "")
+}
+
+// RecentUsage returns the figures of all an API's callers in the running hour and the 23 before. now is in seconds. It reads one row
+// from disk.
+func (v *View) RecentUsage(tenant, api string, now int64) (sum plans.Figures, err error) {
+	u, err := nilIfNotFound(rowAt(v, &Usage{}, tableUsage, tenant, api, "recent", "", ""))
+	for _, hour := range u.GetIntervals() {
+		if hour.GetStart() >= plans.Hour.Shift(now, 1-recentHours) {
+			sum = sum.Plus(hour.Figures())
+		}
+	}
+	return sum, err
+}
+
+// AddRecentUsage adds the changes of some callers to the sum of their API. now is in seconds.
+func (b *Batch) AddRecentUsage(tenant, api string, changes []*CountChange, now int64) error {
+	u := &Usage{}
+	if _, err := nilIfNotFound(u, b.read(recentUsageKey(tenant, api), u)); err != nil {
+		return err
+	}
+
+	oldest := plans.Hour.Shift(now, 1-recentHours)
+	u.Intervals = slices.DeleteFunc(u.Intervals, func(in *UsageInterval) bool { return in.GetStart() < oldest })
+	for _, change := range changes {
+		hour := Interval{Start: change.GetHour().GetStart(), Figures: change.GetHour().Figures()}
+		if hour.Start >= oldest && hour.Figures != (plans.Figures{}) {
+			u.add(hour.Record())
+		}
+	}
+	if len(u.Intervals) == 0 {
+		return nil
+	}
+
+	expiredAt := u.GetExpiresAt()
+	u.ExpiresAt = max(expiredAt, usageExpiry(plans.Hour, now))
+	b.setExpiring(recentUsageKey(tenant, api), encode(u), expiredAt, u.GetExpiresAt())
+	return nil
+}
+
 // RunningUsage returns the latest usage of a caller, or nil. It reads from disk.
 func (v *View) RunningUsage(k plans.Key) (*RunningUsage, error) {
 	return nilIfNotFound(rowAt(v, &RunningUsage{}, tableRunningUsage, k.Tenant, k.API, k.Caller, subscription.KeyType(k.Sandbox)))
@@ -78,19 +122,24 @@ func (b *Batch) addFinished(k plans.Key, by plans.Period, finished *UsageInterva
 	}
 
 	u.Intervals = slices.DeleteFunc(u.Intervals, func(in *UsageInterval) bool { return in.GetStart() < oldest })
-	i, found := slices.BinarySearchFunc(u.Intervals, finished.GetStart(), func(in *UsageInterval, start int64) int {
-		return cmp.Compare(in.GetStart(), start)
-	})
-	if found {
-		u.Intervals[i] = u.Intervals[i].Plus(finished)
-	} else {
-		u.Intervals = slices.Insert(u.Intervals, i, finished)
-	}
+	u.add(finished)
 
 	expiredAt := u.GetExpiresAt()
 	u.ExpiresAt = max(expiredAt, usageExpiry(by, finished.GetStart()))
 	b.setExpiring(usageKey(k, by), encode(u), expiredAt, u.GetExpiresAt())
 	return nil
+}
+
+// add adds an interval to the one with its start, or inserts it.
+func (u *Usage) add(more *UsageInterval) {
+	i, found := slices.BinarySearchFunc(u.Intervals, more.GetStart(), func(in *UsageInterval, start int64) int {
+		return cmp.Compare(in.GetStart(), start)
+	})
+	if found {
+		u.Intervals[i] = u.Intervals[i].Plus(more)
+	} else {
+		u.Intervals = slices.Insert(u.Intervals, i, more)
+	}
 }
 
 // usageExpiry returns when a row may go whose latest interval begins at start. It is the end of a month, so that it seldom changes.

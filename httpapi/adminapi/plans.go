@@ -44,6 +44,8 @@ func (a *api) planEndpoints() []endpoint {
 			serve: a.getSubscriptionUsage},
 		endpoint{method: "GET", path: apisPath + "/{id}/usage", tenanted: true, apiScope: true, query: []string{"by", "key_type", "limit"},
 			serve: a.getAPIUsage},
+		endpoint{method: "GET", path: "/admin/v1/usage", tenanted: true, apiScope: true, offersStale: true, query: []string{"limit", "cursor"},
+			serve: a.listRecentUsage},
 		endpoint{method: "GET", path: apisPath + "/{id}/statement", tenanted: true, apiScope: true, query: []string{"month"},
 			serve: a.getStatement})
 }
@@ -274,6 +276,40 @@ func (a *api) getAPIUsage(r *request) error {
 		MoreSubscribers int               `json:"more_subscribers"`
 		Others          counts.Sum        `json:"others"`
 	}{found.Series, subscribers, found.MoreSubscribers, found.Others})
+}
+
+// recentUsage is the JSON form of an API's last 24 hours.
+type recentUsage struct {
+	API string `json:"api"`
+	counts.Sum
+}
+
+// listRecentUsage lists those of the caller's APIs that were called in the last 24 hours.
+func (a *api) listRecentUsage(r *request) error {
+	read := func(q state.Query) ([]recentUsage, string, error) {
+		apis, next, err := r.view.FindAPIs(r.tenant, q)
+		if err != nil {
+			return nil, "", err
+		}
+
+		rows := make([]recentUsage, len(apis))
+		for i, api := range apis {
+			rows[i].API = api.GetName()
+			if !r.caller.IsAdmin() && !r.view.ActsAs(r.tenant, r.caller.AsOwner(), api.GetOwner()) {
+				continue
+			}
+			if rows[i].Sum, err = a.Counts.ReadRecent(r.view, api); err != nil {
+				return nil, "", err
+			}
+		}
+		return rows, next, nil
+	}
+
+	return writeListPage(a, r, "usage", access.Listing[recentUsage]{
+		Read:   read,
+		Cursor: func(u recentUsage) string { return u.API },
+		Filter: func(u recentUsage) bool { return u.Figures != plans.Figures{} },
+	}, func(u recentUsage) recentUsage { return u })
 }
 
 func (a *api) getStatement(r *request) error {

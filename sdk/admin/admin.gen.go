@@ -3756,6 +3756,24 @@ type Problem struct {
 	} `json:"used_by,omitzero"`
 }
 
+// RecentUsage The `UsageFigures` of an API in the running hour and the 23 before.
+type RecentUsage struct {
+	Accepted        int64  `json:"accepted"`
+	API             string `json:"api"`
+	EstimatedTokens int64  `json:"estimated_tokens"`
+	Failed          int64  `json:"failed"`
+	ModelTokens     int64  `json:"model_tokens"`
+	Refused         int64  `json:"refused"`
+	Served          int64  `json:"served"`
+	Throttled       int64  `json:"throttled"`
+}
+
+// RecentUsageList defines model for RecentUsageList.
+type RecentUsageList struct {
+	Items      []RecentUsage `json:"items"`
+	NextCursor string        `json:"next_cursor,omitzero"`
+}
+
 // RefusedRequest defines model for RefusedRequest.
 type RefusedRequest struct {
 	// API The API that was called at the gateway
@@ -7272,6 +7290,15 @@ type AssignSubjectParams struct {
 	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
 }
 
+// ListRecentUsageParams defines parameters for ListRecentUsage.
+type ListRecentUsageParams struct {
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+}
+
 // ListUserStoresParams defines parameters for ListUserStores.
 type ListUserStoresParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -9114,6 +9141,16 @@ func AssignSubject(id string, params *AssignSubjectParams, body AssignSubjectJSO
 		setQuery(&req, "timeout", params.Timeout)
 	}
 	return Call[Revocation]{req}
+}
+
+// ListRecentUsage is GET /admin/v1/usage: List the APIs that were called in the last 24 hours, by name.
+func ListRecentUsage(params *ListRecentUsageParams) Call[RecentUsageList] {
+	req := Request{Method: "GET", Path: "/admin/v1/usage"}
+	if params != nil {
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+	}
+	return Call[RecentUsageList]{req}
 }
 
 // ListUserStores is GET /admin/v1/user-stores: List user stores by name.

@@ -138,6 +138,12 @@ func TestOpenAPICountsForEachApplicationElseUserElseClient(t *testing.T) {
 	require.Len(t, subscribers, 1, "only the application has a row")
 	assert.Subset(t, subscribers[0], object{"application_name": "Shop", "served": 3.0, "throttled": 2.0})
 	assert.Subset(t, usage["others"], object{"served": 9.0, "throttled": 5.0})
+
+	require.NoError(t, b.node.Counts.Log(t.Context()))
+	busy := b.expectJSON(200, "GET", "/admin/v1/usage", nil)["items"].([]any)
+	require.Len(t, busy, 1)
+	assert.Subset(t, busy[0], object{"api": "ledger", "served": 12.0, "throttled": 7.0})
+	assert.Empty(t, b.createAPIDeveloper("tom").Expect(200, "GET", "/admin/v1/usage", nil).JSON["items"], "the API is not his")
 }
 
 func TestBudgetRefusesTheCallAfterTheAnswerThatUsesItUp(t *testing.T) {
@@ -278,6 +284,8 @@ func (h *openAPISuite) checkPlanRoutes() {
 	h.checkAdmin("GET", one+"/usage", nil, 200)
 	h.checkAdmin("GET", one+"/usage?key_type=test", nil, 400)
 	h.checkAdmin("GET", "apis/metered/usage?by=day&limit=5", nil, 200)
+	h.checkAdmin("GET", "usage?limit=5", nil, 200)
+	h.checkAdmin("GET", "usage?cursor=none", nil, 400)
 	h.checkAdmin("GET", "apis/nothing/usage", nil, 404)
 	h.checkAdmin("GET", "apis/metered/statement?month="+time.Now().UTC().Format("2006-01"), nil, 200)
 	h.checkAdmin("GET", "apis/metered/statement?month=January", nil, 400)

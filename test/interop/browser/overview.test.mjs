@@ -101,7 +101,7 @@ test('an operator', async (t) => {
     await admin('POST', '/revocations', { client_id: 'ending' })
     await window.goto(`${address}/portal`)
     await window.getByText('Healthy', { exact: true }).waitFor()
-    await section('Traffic').getByRole('img', { name: /^2 issued, [1-9]\d* refused/ }).waitFor()
+    await section('Token requests').getByRole('img', { name: /^2 issued, [1-9]\d* refused/ }).waitFor()
     await section('Latest refusals').getByText('unknown client').waitFor()
     await section('Expires soon').getByText('ending').waitFor()
     await section('Gateways that lag').getByText('sleepy').waitFor({ timeout: 60_000 })

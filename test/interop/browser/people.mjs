@@ -19,6 +19,11 @@ export async function stranger(t, options) {
     row: (text) => main.getByRole('row').filter({ hasText: text }),
     link: (name) => main.getByRole('link', { name, exact: true }).last().click(),
     button: (name, within = main) => within.getByRole('button', { name, exact: true }).last().click(),
+    // manage chooses an action from the menu of a subscriber's row.
+    async manage(name, row = main) {
+      await person.button('Manage', row)
+      await person.button(name, row)
+    },
     async confirm(name) {
       await person.button(name, dialog)
       await dialog.waitFor({ state: 'detached' })

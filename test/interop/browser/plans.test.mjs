@@ -53,7 +53,7 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
 
   await pia.tab('Subscriptions')
   await pia.window.reload()
-  await pia.button('Choose plan')
+  await pia.manage('Choose plan')
   await pia.field('Plan').selectOption('gold')
   await pia.confirm('Save')
   await pia.row('Shop').getByText('Plan: gold').waitFor()
@@ -84,7 +84,7 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   const [statement] = await Promise.all([pia.window.waitForEvent('download'), pia.button('Download statement')])
   assert.match(readFileSync(await statement.path(), 'utf8'), /,orders,Shop,[^,]*,[^,]+,PRODUCTION,3,0,\d+,1,/)
   await pia.tab('Subscriptions')
-  await pia.button('Usage')
+  await pia.manage('Usage')
   await chart(pia.dialog)
   await pia.button('Reset count', pia.dialog)
   await pia.dialog.getByText('3 of 3').waitFor()

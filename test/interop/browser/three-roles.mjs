@@ -152,10 +152,10 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
 
   await step('the API developer sees who asks, and approves reading', async () => {
     await pia.go('', 'Welcome')
-    await pia.link('Review requests')
+    await pia.link('All requests')
     for (const text of ['Bob Baker', bobs.username, 'We sell rail holidays.']) await pia.row('Acme Shop').getByText(text).waitFor()
     await pia.picture('roles-09-request')
-    await pia.button('Choose scopes')
+    await pia.button('Review')
     await pia.dialog.getByRole('radio', { name: 'Only the scopes that I choose' }).check()
     await pia.dialog.getByRole('checkbox', { name: 'write' }).uncheck()
     await pia.picture('roles-10-read-only')
@@ -219,7 +219,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
 
   await step('a block stops all of them at once', async () => {
     const credentials = [apiKey, ...await Promise.all(Object.values(keys).map(getToken))]
-    await pia.button('Block')
+    await pia.manage('Block')
     await pia.dialog.getByRole('button', { name: 'Block' }).waitFor()
     await pia.picture('roles-15-block')
     await pia.confirm('Block')

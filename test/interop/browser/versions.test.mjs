@@ -34,7 +34,8 @@ test('drafts and versions', async (t) => {
   await t.test('the administrator sees the difference, and confirms it', async () => {
     await moveBackend('http://two.internal')
     await ada.go('/apis/maps', 'maps')
-    await ada.main.getByText('http://two.internal (until now: http://one.internal)').waitFor()
+    await ada.row('http://two.internal').waitFor()
+    assert.deepEqual(await ada.main.locator('del, ins').allInnerTexts(), ['http://one.internal', 'http://two.internal'])
     await ada.picture('versions-01-draft')
     await ada.button('Confirm')
     await ada.confirm('Save and lock them out') // a new backend may hit the subscriber

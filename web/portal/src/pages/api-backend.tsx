@@ -5,7 +5,8 @@ import type { components } from '../api/schema'
 import { AccessPreview, tryCall } from '../parts/access-changes'
 import { DurationInput } from '../parts/duration'
 import { numberOf, type useForm } from '../parts/form'
-import { Failure, Section, useAct } from '../parts/parts'
+import { Failure, Rows, Section, useAct } from '../parts/parts'
+import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
 import { useText } from '../text/text'
 
@@ -79,10 +80,20 @@ const fieldLabels = {
   partners: 'catalogue.partners', allow_cookies: 'apis.cookies',
 } as const
 
-const WaitingChange = ({ change, isNew }: { change: components['schemas']['APIChange']; isNew: boolean }) => {
+/** Difference sets what is in force beside what waits. Of a new API, nothing is in force. */
+const Difference = ({ of, isNew }: { of: components['schemas']['APIChange'][]; isNew: boolean }) => {
   const t = useText()
-  const label = change.name in fieldLabels ? t(fieldLabels[change.name as keyof typeof fieldLabels]) : change.name
-  return <Text size="sm"><b>{label}:</b> {change.after || '–'}{!isNew && ` (${t('apis.until_now', { value: change.before || '–' })})`}</Text>
+  type Change = (typeof of)[number]
+  const textOf = (c: Change, value: string) => (c.name === 'key_managers' ? value.replace(/[^\s,"[\]]+/g, (name) => managerName(t, name)) : value)
+  return (
+    <div className="difference">
+      <Rows rows={of} rowKey={(c) => c.kind + c.name} columns={[
+        { head: t('draft.setting'), cell: (c) => <b>{c.name in fieldLabels ? t(fieldLabels[c.name as keyof typeof fieldLabels]) : c.name}</b> },
+        ...isNew ? [] : [{ head: t('draft.before'), cell: (c: Change) => (c.before ? <del>{textOf(c, c.before)}</del> : '–') }],
+        { head: t(isNew ? 'draft.value' : 'draft.after'), cell: (c) => (!c.after ? '–' : isNew ? textOf(c, c.after) : <ins>{textOf(c, c.after)}</ins>) },
+      ]} />
+    </div>
+  )
 }
 
 /** Confirmation shows what of an API waits for an administrator. She can confirm it, and its developer can withdraw a draft. */
@@ -103,10 +114,10 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
   const names = seen.waiting_for.join(', ')
   const help = seen.has_draft ? 'apis.draft_help' : seen.unconfirmed ? 'apis.new_help' : 'apis.unconfirmed_help'
   return (
-    <Alert color="yellow" variant="light" role="status" title={t(seen.unconfirmed ? 'apis.to_confirm' : 'apis.unconfirmed', { names })}>
+    <Alert color="yellow" variant="light" role="status" styles={{ body: { minWidth: 0 } }} title={t(seen.unconfirmed ? 'apis.to_confirm' : 'apis.unconfirmed', { names })}>
       <Stack align="flex-start" gap="xs" style={{ overflowWrap: 'anywhere' }}>
         <Text size="sm">{t(help)}</Text>
-        {seen.changes.map((change) => <WaitingChange key={change.name} change={change} isNew={!seen.has_draft} />)}
+        {seen.changes.length > 0 && <Difference of={seen.changes} isNew={!seen.has_draft} />}
         {!seen.unconfirmed && <>
           <Text size="sm"><b>{t('catalogue.audience')}:</b> {seen.audience.join(', ') || '–'}</Text>
           <Text size="sm"><b>{t('apis.scopes')}:</b> {seen.scopes.join(', ') || '–'}</Text>

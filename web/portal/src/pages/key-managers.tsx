@@ -39,7 +39,7 @@ const All = () => {
     <Page title={t('managers.title')} intro={t('managers.intro')} actions={<Button component={Link} href="/key-managers/new">{t('managers.new')}</Button>}>
       <Listing of={['managers']} ask={(page, signal) => call('get', '/admin/v1/key-managers', { query: page, signal })} search={t('common.search_names')} rowKey={(m) => m.name} empty="" columns={[
         { head: t('common.name'), cell: (m) => <Ref of="managers" value={m.name} name={m.display_name} /> },
-        { head: t('managers.type'), cell: (m) => (m.type === builtIn ? t('access.built_in') : (t.connector(products?.find((c) => c.type === m.type)?.display_name) ?? m.type)) },
+        { head: t('managers.type'), cell: (m) => (m.type === builtIn ? t('managers.own_product') : (t.connector(products?.find((c) => c.type === m.type)?.display_name) ?? m.type)) },
         { head: t('issuers.issuer'), cell: (m) => m.issuer ?? '' },
         { head: t('common.status'), cell: (m) => <Group gap={4}><State on={m.enabled} />{m.global && <Badge variant="light">{t('managers.global')}</Badge>}</Group> },
       ]} />
@@ -140,7 +140,7 @@ const One = ({ id }: { id: string }) => {
       </>}
       notices={<><Failure error={connectors.error} />{!mayChange && <Shared name={m.name} />}</>}
       facts={[
-        [t('common.name'), external && m.name], [t('managers.type'), external ? t.connector(connector?.display_name) : t('access.built_in')], [t('issuers.issuer'), m.issuer],
+        [t('common.name'), external && m.name], [t('managers.type'), external ? t.connector(connector?.display_name) : t('managers.own_product')], [t('issuers.issuer'), m.issuer],
         [t('managers.use'), external && t(`managers.use.${m.token_type ?? 'direct'}`)], [t('managers.developers'), offered],
         [t('clients.grants'), m.grant_types?.map((g) => g.split(':').pop()).join(', ') || t('managers.all_grants')],
         [t('managers.permissions'), <>{t(`managers.permission.${kind}`)}{kind !== 'public' && <>: {refs('roles', roles)}</>}</>], [t('common.used_by'), uses],

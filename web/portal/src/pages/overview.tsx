@@ -6,10 +6,11 @@ import { base, call } from '../api/client'
 import { Loading, Page, State } from '../parts/parts'
 import { QuorumWarning, useStatus } from '../parts/quorum'
 import { useRights, type Right } from '../parts/session'
-import { UnconfirmedNotice, WaitingNotice } from '../parts/waiting'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
 import { Dashboard } from './dashboard'
+import { BusyAPIs, Waiting } from './overview-apis'
+import { OwnApplications } from './overview-applications'
 
 /** Step is a task. `to` leads to where it starts, and `then` to its list once the task is done. */
 type Step = { to: string; then?: string; title: Key; help: Key; who: Right; done?: () => Promise<boolean> }
@@ -49,10 +50,10 @@ const useSteps = (all: Step[]) => {
   return steps.map((step, i) => ({ ...step, isDone: checks[i].data, isKnown: checks[i].isSuccess, isPending: checks[i].isPending }))
 }
 
-/** Overview begins with the first steps. Once they are done or skipped, they move below the dashboard. */
+/** Overview begins with the first steps. Once they are done or skipped, only an administrator still finds them, below the dashboard. */
 const Overview = () => {
   const t = useText()
-  const { admin } = useRights()
+  const { admin, apis, developer } = useRights()
   const first = useSteps(firstSteps)
   const later = useSteps(laterSteps).filter((step) => step.isKnown && !step.isDone)
   const [hidden, setHidden] = useState(localStorage.getItem(skipped) !== null)
@@ -60,7 +61,7 @@ const Overview = () => {
     localStorage.setItem(skipped, 'true')
     setHidden(true)
   }
-  const leads = !admin || (!hidden && first.some((step) => step.isKnown && !step.isDone))
+  const leads = !(admin && hidden) && first.some((step) => step.isKnown && !step.isDone)
   const status = useStatus()
   if (!first.length) return <Page title={t('overview.title')} intro={t('overview.nothing')}>{null}</Page>
   const quorum = <QuorumWarning status={status.data} link />
@@ -76,12 +77,13 @@ const Overview = () => {
   return (
     <Page title={t('overview.title')}>
       {quorum}
-      <WaitingNotice />
-      <UnconfirmedNotice />
+      {apis && <Waiting hidesEmpty={leads} />}
       {leads && steps}
+      {apis && <BusyAPIs hidesEmpty={leads} />}
+      {developer && !admin && <OwnApplications />}
       {admin && <Dashboard />}
-      {!leads && steps}
-      {later.length > 0 && <><Title order={2} size="h5">{t('overview.later')}</Title><Cards of={later} /></>}
+      {admin && !leads && steps}
+      {admin && later.length > 0 && <><Title order={2} size="h5">{t('overview.later')}</Title><Cards of={later} /></>}
     </Page>
   )
 }

@@ -6,7 +6,7 @@ import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { Dialog, Failure, Loading, Rows, Section, Submit, useAct } from '../parts/parts'
 import { Ref } from '../parts/record'
-import { SessionContext } from '../parts/session'
+import { SessionContext, useRights } from '../parts/session'
 import { moment, useText } from '../text/text'
 
 type Schemas = components['schemas']
@@ -16,7 +16,7 @@ const approving = (id: string) => call('patch', '/admin/v1/users/{id}', { path: 
 
 const useTenant = () => {
   const { tenant: id } = useContext(SessionContext)
-  return useQuery({ queryKey: ['tenants', id], queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path: { id }, signal }) })
+  return useQuery({ queryKey: ['tenants', id], enabled: useRights().admin, queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path: { id }, signal }) })
 }
 
 /** SignUpSettings says whether partners can create their own accounts. */
@@ -70,11 +70,16 @@ const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void })
   )
 }
 
+/** useUnapproved returns the first accounts that wait for the user's approval. */
+export const useUnapproved = () => {
+  const enabled = useTenant().data?.sign_up === 'approval'
+  return useQuery({ queryKey: ['users', 'unapproved'], enabled, queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { unapproved: true, limit: 50 }, signal }) })
+}
+
 /** Unapproved lists the accounts that wait for an approval, if the tenant asks for one. */
 export const Unapproved = () => {
   const t = useText()
-  const enabled = useTenant().data?.sign_up === 'approval'
-  const list = useQuery({ queryKey: ['users', 'unapproved'], enabled, queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { unapproved: true, limit: 50 }, signal }) })
+  const list = useUnapproved()
   const approve = useAct(approving, lists)
   if (!list.data?.items.length) return null
   return (

@@ -7,6 +7,7 @@ import { count, moment, useText, type Text as Texts } from '../text/text'
 import { idOf } from './mapping'
 import { Empty, Failure, Figure, Loading, Rows, Section, useAct, type Column } from './parts'
 import { describeLimits } from './plans'
+import { managerName } from './references'
 import { listSubscriptions } from './subscriptions'
 
 // These parts show the usage of an API or a subscription: the calls that gateways have counted.
@@ -161,10 +162,10 @@ export const SubscriptionUsage = ({ id, isOwn }: { id: string; isOwn?: boolean }
   )
 }
 
-/** ApplicationUsage shows a developer the usage of one of her application's subscriptions at a time. */
+/** ApplicationUsage shows a developer the usage of one of her application's subscriptions at a time. ?of=orders chooses the first. */
 export const ApplicationUsage = ({ id }: { id: string }) => {
   const t = useText()
-  const [api, setAPI] = useState('')
+  const [api, setAPI] = useState(new URLSearchParams(location.search).get('of'))
   const list = useQuery({ queryKey: ['applications', id, 'subscriptions'], queryFn: ({ signal }) => listSubscriptions(id, signal) })
   if (!list.data) return list.isPending ? <Loading /> : <Failure error={list.error} />
   const chosen = list.data.find((s) => s.api === api) ?? list.data.find((s) => s.state === 'active') ?? list.data[0]
@@ -183,7 +184,7 @@ export const APIUsage = ({ name }: { name: string }) => {
   const { data, chart } = useUsage(['api', name], (query, signal) => call('get', '/admin/v1/apis/{id}/usage', { path: { id: idOf(name) }, query, signal }))
   const rows: Schemas['SubscriberUsage'][] = data ? [...data.subscribers, { ...data.others, subscription: '', application_name: t('calls.others') }].filter(hasAny) : []
   const subscriber = (s: Schemas['SubscriberUsage']) => (
-    <>{s.application_name ?? s.client_id ?? s.application}<Text size="xs" c="dimmed">{s.application ?? (s.client_id && `${t('subs.client')} · ${s.key_manager ?? ''}`)}</Text></>
+    <>{s.application_name ?? s.client_id ?? s.application}<Text size="xs" c="dimmed">{s.application ?? (s.client_id && `${t('subs.client')} · ${managerName(t, s.key_manager ?? '')}`)}</Text></>
   )
   return (
     <>

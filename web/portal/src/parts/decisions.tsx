@@ -1,13 +1,12 @@
-import { Button, Group, NativeSelect, Stack, Text, Textarea, TextInput } from '@mantine/core'
-import { useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
+import { Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { useId, useState } from 'react'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
 import { AccessPreview, tryCall } from './access-changes'
 import { SubscriptionUsage } from './calls'
 import { useForm } from './form'
-import { builtIn, idOf } from './mapping'
+import { builtIn } from './mapping'
 import { Danger, Dialog, Failure, fewRows, Listing, Rows, Section, Submit, useAct, type Asked, type Column } from './parts'
 import { Picker } from './picker'
 import { PlanSelect } from './plans'
@@ -15,6 +14,7 @@ import { useQuestion } from './question'
 import { Receipt } from './receipt'
 import { Ref } from './record'
 import { finder, managerName } from './references'
+import { block, nameOf, Requester, Review, shorten, useAPIOf, withReceipt, type Report } from './review'
 import { ChooseScopes, scopesOfAPI } from './scope-choice'
 import { useOwns, useRights } from './session'
 import { isWaiting, subscriptionLists, useStateColumns, type Subscription } from './subscriptions'
@@ -22,10 +22,6 @@ import { useWaiting } from './waiting'
 
 type Revocation = components['schemas']['Revocation']
 type Decision = components['schemas']['SubscriptionDecision']
-type Report = (receipt?: Revocation) => void
-
-const withReceipt = { wait: 'gateways' } as const
-const nameOf = (s: Subscription) => s.application_name ?? s.application ?? s.client_id ?? ''
 
 /** listDecided returns the next page that has a subscription which waits for nobody. */
 const listDecided = async (api: string | undefined, page: Asked, signal: AbortSignal) => {
@@ -46,11 +42,11 @@ export const Decisions = ({ api }: { api?: string }) => {
   const ofAPI: Column<Subscription> = { head: t('api_keys.api'), cell: (s) => <Ref of="apis" value={s.api} /> }
   const columns: Column<Subscription>[] = [
     { head: t('subs.subscriber'), cell: (s) => <Subscriber of={s} /> },
-    { head: t('subs.requester'), cell: (s) => <Requester of={s} /> },
+    { head: t('subs.requester'), cell: (s) => <><Requester of={s} />{isWaiting(s) && s.message && <Text size="xs" fs="italic" mt={4} maw={260} lineClamp={2}>{s.message}</Text>}</> },
     ...(api ? [] : [ofAPI]),
     ...useStateColumns(),
     { head: t('subs.since'), cell: (s) => moment(t, s.updated_at) },
-    { head: `!${t('common.actions')}`, end: true, cell: (s) => <Actions of={s} report={setReceipt} /> },
+    { head: `!${t('common.actions')}`, end: true, cell: (s) => (isWaiting(s) ? <Review of={s} report={setReceipt} /> : <Actions of={s} report={setReceipt} />) },
   ]
   return (
     <>
@@ -76,41 +72,9 @@ const Subscriber = ({ of: s }: { of: Subscription }) => {
   const details = s.application ? [s.application, s.shared_by && t('app.tenant', { tenant: s.shared_by })] : [t('subs.client'), manager]
   return (
     <>
-      {admin && of ? <Ref of={of} value={s.application ?? s.client_id!} name={nameOf(s)} /> : nameOf(s)}
+      {admin && of ? <Ref of={of} value={s.application ?? s.client_id!} name={shorten(nameOf(s))} /> : shorten(nameOf(s))}
       <Text size="xs" c="dimmed">{details.filter(Boolean).join(' · ')}</Text>
     </>
-  )
-}
-
-/** Requester shows who is behind a subscription, and her message while it waits. */
-const Requester = ({ of: s }: { of: Subscription }) => {
-  const t = useText()
-  const who = s.requester
-  const address = who?.email && (who.email_verified ? who.email : t('subs.unverified', { address: who.email }))
-  const details = [who?.name && who.username !== who.email && who.username, address, s.groups && t('subs.team', { names: s.groups.join(', ') })]
-  return (
-    <div style={{ overflowWrap: 'anywhere', maxWidth: 320 }}>
-      {who?.name ?? who?.username ?? who?.client_id ?? '–'}
-      {details.map((text) => text && <Text key={text} size="xs" c="dimmed">{text}</Text>)}
-      {s.message && isWaiting(s) && <Text size="sm" fs="italic" mt={4} style={{ whiteSpace: 'pre-line' }}>{s.message}</Text>}
-    </div>
-  )
-}
-
-const Decline = ({ of: s, title, onClose }: { of: Subscription; title: string; onClose: () => void }) => {
-  const t = useText()
-  const form = useForm({ reason: '' })
-  const decline = useAct(() => call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, body: { state: 'declined', reason: form.values.reason.trim() } }), subscriptionLists, onClose, 'notice.done')
-  return (
-    <Dialog opened title={title} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); decline.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          <Text size="sm">{t(s.state === 'requested' ? 'subs.decline_help' : s.production_requested ? 'subs.decline_production' : 'subs.decline_scopes')}</Text>
-          <Textarea label={t('subs.reason')} description={t('subs.reason_help')} autosize maxRows={8} data-autofocus {...form.text('reason')} />
-          <Submit error={form.rest} busy={decline.isPending} label={t('subs.decline')} />
-        </Stack>
-      </form>
-    </Dialog>
   )
 }
 
@@ -123,7 +87,7 @@ const ChoosePlan = ({ of: s, api, title, onClose }: { of: Subscription; api: com
     <Dialog opened title={title} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); choose.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
-          <PlanSelect api={api} description={t(s.state === 'active' ? 'plans.choose_help' : 'plans.choose_first')} data-autofocus {...form.text('plan')} />
+          <PlanSelect api={api} description={t('plans.choose_help')} data-autofocus {...form.text('plan')} />
           <Submit error={form.rest} busy={choose.isPending} />
         </Stack>
       </form>
@@ -149,68 +113,54 @@ const Usage = ({ of: s, title, onClose }: { of: Subscription; title: string; onC
   )
 }
 
+/** Actions changes a subscription that waits for nobody. */
 const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const t = useText()
   const path = { id: s.id }
   const title = `${nameOf(s)} · ${s.api}`
   const question = useQuestion()
+  const menu = useId()
   const mayNarrow = s.state === 'active' && s.key_type === 'PRODUCTION'
-  const api = useQuery({
-    queryKey: ['apis', 'of subscription', s.api], enabled: s.state !== 'blocked',
-    queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path: { id: idOf(s.api) }, signal }),
-  }).data
+  const api = useAPIOf(s).data
   const hasSandbox = api?.sandbox
   const [choosing, setChoosing] = useState(false)
   const match = `"${s.generation}"` // a decision counts only for the version that the row shows
-  const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match: body.state === 'blocked' ? undefined : match })
+  const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match })
   const decide = useAct((act: () => Promise<unknown>) => {
     report() // an earlier receipt may no longer be true
     return act()
   }, subscriptionLists)
   const button = (label: string, act: () => Promise<unknown>) => <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(act)}>{label}</Button>
-  const approve = (key_type?: 'SANDBOX') => call('post', '/admin/v1/subscriptions/{id}/approve', { path, body: { key_type }, match })
   const unblock = async () => {
     await question.ask({ title, body: <Text>{t(`subs.unblock_${s.key_type ?? 'none'}`)}</Text>, label: t('subs.unblock') })
     return call('post', '/admin/v1/subscriptions/{id}/unblock', { path, match })
   }
-  // This blocks an application's subscription even if its developer has withdrawn that meanwhile.
-  const replace = () => call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
-  const block = async () => report((await (s.application ? replace() : patch({ state: 'blocked' }, withReceipt))) as Revocation)
   const narrow = async () => report((await patch({ key_type: 'SANDBOX' }, withReceipt)) as Revocation)
-  const setScopes = async (body: Decision) => {
-    const isActive = s.state === 'active' // so it may lose something
-    const answer = await (isActive ? patch(body, withReceipt) : patch(body))
-    report(isActive ? (answer as Revocation) : undefined)
-  }
+  const setScopes = async (body: Decision) => report((await patch(body, withReceipt)) as Revocation)
   const [shown, setShown] = useState<'plan' | 'usage'>()
-  const [declining, setDeclining] = useState(false)
   const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query, match }))
   // `body` is the decision to preview. Without it, that is the deletion.
   const danger = (label: string, text: string, act: () => Promise<unknown>, body?: Decision) => (
     <Danger subtle label={label} title={title} act={act} changes={subscriptionLists}
       text={<>{text}<AccessPreview of={[s.id, body]} ask={() => tryCall(body ? 'patch' : 'delete', '/admin/v1/subscriptions/{id}', { path, body })} /></>} />
   )
-  const asksForProduction = s.state === 'requested' && s.key_type === 'PRODUCTION'
-  const mayWiden = s.state === 'active' && s.key_type === 'SANDBOX' && !s.production_requested
+  const mayWiden = s.state === 'active' && s.key_type === 'SANDBOX'
   return (
     <>
-      <Group gap={4} display="inline-flex" justify="flex-end">
-        {isWaiting(s) && button(t(asksForProduction ? 'subs.approve_all' : 'subs.approve'), () => approve())}
-        {asksForProduction && hasSandbox && button(t('subs.approve_sandbox'), () => approve('SANDBOX'))}
+      <Button size="xs" variant="default" popoverTarget={menu}>{t('subs.manage')}</Button>
+      <div id={menu} popover="auto" className="row-menu" onClick={(e) => e.currentTarget.togglePopover(false)}>
         {mayWiden && button(t('subs.widen'), () => patch({ key_type: 'PRODUCTION' }))}
-        {(s.state === 'active' || s.state === 'requested') && api && scopesOfAPI(api).length > 0 && <Button size="compact-sm" variant="subtle" onClick={() => setChoosing(true)}>{t('subs.choose_scopes')}</Button>}
-        {(s.state === 'active' || s.state === 'requested') && (api?.plans?.length ?? 0) > 1 && <Button size="compact-sm" variant="subtle" onClick={() => setShown('plan')}>{t('plans.choose')}</Button>}
+        {s.state === 'active' && api && scopesOfAPI(api).length > 0 && <Button size="compact-sm" variant="subtle" onClick={() => setChoosing(true)}>{t('subs.choose_scopes')}</Button>}
+        {s.state === 'active' && (api?.plans?.length ?? 0) > 1 && <Button size="compact-sm" variant="subtle" onClick={() => setShown('plan')}>{t('plans.choose')}</Button>}
         {s.state === 'active' && <Button size="compact-sm" variant="subtle" onClick={() => setShown('usage')}>{t('calls.title')}</Button>}
         {mayNarrow && hasSandbox && danger(t('subs.narrow'), t('subs.narrow_help'), narrow, { key_type: 'SANDBOX' })}
-        {isWaiting(s) && <Button size="compact-sm" variant="subtle" color="red" onClick={() => setDeclining(true)}>{t('subs.decline')}</Button>}
         {s.state === 'declined' && danger(t('common.delete'), t('subs.delete_declined'), () => remove())}
-        {s.state === 'blocked' ? button(t('subs.unblock'), unblock) : danger(t('subs.block'), t('subs.block_help'), block, { state: 'blocked' })}
+        {s.state === 'blocked' ? button(t('subs.unblock'), unblock) : danger(t('subs.block'), t('subs.block_help'), async () => report(await block(s)), { state: 'blocked' })}
         {s.state === 'blocked' && danger(t('common.delete'), t('subs.delete_blocked'), () => remove())}
-        {s.state === 'active' && !isWaiting(s) && danger(t('common.delete'), t('subs.delete_help'), () => remove(withReceipt))}
-      </Group>
+        {s.state === 'active' && danger(t('common.delete'), t('subs.delete_help'), () => remove(withReceipt))}
+      </div>
       <Failure error={decide.error} />
       {question.dialog}
-      {declining && <Decline of={s} title={title} onClose={() => setDeclining(false)} />}
       {shown === 'plan' && api && <ChoosePlan of={s} api={api} title={title} onClose={() => setShown(undefined)} />}
       {shown === 'usage' && <Usage of={s} title={title} onClose={() => setShown(undefined)} />}
       {choosing && api && <ChooseScopes of={s} api={api} title={title} decide={setScopes} onClose={() => setChoosing(false)} />}

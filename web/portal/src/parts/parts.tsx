@@ -271,7 +271,7 @@ export type Sure = ReturnType<typeof sure>
 
 /**
  * Danger asks the user to confirm an irreversible action. If `word` is set, the user must type it. If the server rejects
- * the action because the object is in use, `force` labels the button that forces it. `plain` is for an action that can be undone.
+ * the action because the object is in use, `force` labels the button that forces it. With `plain`, only the confirmation is red.
  */
 export const Danger = ({ label, title, text, word, act, changes, done, subtle, plain, force }: { label: string; title: string; text: ReactNode; word?: string; act: (sure: Sure) => Promise<unknown>; changes: readonly string[]; done?: () => void; subtle?: boolean; plain?: boolean; force?: string }) => {
   const t = useText()

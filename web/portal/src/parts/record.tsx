@@ -60,7 +60,7 @@ export const RecordPage = ({ notices, facts, children, tabs = [], ...head }: Pro
 /** settingsTab is the tab with a record's form. It is always the last one. */
 export const settingsTab = (content: ReactNode): Tab => ({ id: 'settings', label: 'nav.settings', content })
 
-const Facts = ({ of }: { of: Fact[] }) => (
+export const Facts = ({ of }: { of: Fact[] }) => (
   <dl className="facts">{of.filter(([, value]) => value).map(([name, value]) => <div key={name}><dt>{name}</dt><dd>{value}</dd></div>)}</dl>
 )
 
@@ -108,7 +108,7 @@ export const Delete = ({ back, act, toBin, text, changes, ...rest }: DeleteProps
   const t = useText()
   const [, go] = useLocation()
   return (
-    <Danger label={t('common.delete')} act={async (sure) => { await act(sure); go(back.to) }} changes={[...changes, 'bin']}
+    <Danger plain label={t('common.delete')} act={async (sure) => { await act(sure); go(back.to) }} changes={[...changes, 'bin']}
       text={<>{text}{toBin && <Text mt="xs">{t('bin.can_undo')}</Text>}</>} {...rest} />
   )
 }

@@ -1,4 +1,4 @@
-import { Button, Checkbox, Group, NativeSelect, Radio, Stack, Text, type CheckboxGroupProps } from '@mantine/core'
+import { Button, Checkbox, Group, Radio, Stack, Text, type CheckboxGroupProps } from '@mantine/core'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { isSubscribable } from './catalogue'
@@ -30,37 +30,50 @@ const readingScopes = (api: API) => {
   return scopesOfAPI(api).filter((name) => !others.includes(name))
 }
 
-type Props = { of: Subscription; api: API; title: string; decide: (body: Decision) => Promise<unknown>; onClose: () => void }
+export type ScopeChoice = { which: string; scopes: string[] }
 
-/** ChooseScopes lets an approver decide which scopes a subscription gives. For a request, that approves it. */
-export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
+/** scopesBody returns the members of a decision for a choice. */
+export const scopesBody = (v: ScopeChoice): Decision => (v.which === 'all' ? { all_scopes: true } : { scopes: v.scopes })
+
+type FieldsProps = { of: Subscription; api: API; value: ScopeChoice; onChange: (choice: ScopeChoice) => void; error?: string }
+
+/** ScopeFields lets an approver choose which scopes a subscription gives. */
+export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsProps) => {
   const t = useText()
-  const isRequest = s.state === 'requested'
-  const form = useForm({ which: s.all_scopes && !s.requested_scopes ? 'all' : 'some', scopes: s.scopes, key_type: s.key_type ?? 'PRODUCTION' })
-  const v = form.values
-  const save = useAct(() => decide({ ...(isRequest && { state: 'active', key_type: v.key_type }), ...(v.which === 'all' ? { all_scopes: true } : { scopes: v.scopes }) }), subscriptionLists, onClose)
-  const choose = (scopes: string[]) => form.setValues({ ...v, which: 'some', scopes })
+  const choose = (scopes: string[]) => onChange({ which: 'some', scopes })
   const reading = readingScopes(api)
   const choices = scopesOfAPI(api).map((name) => ({ name, note: s.requested_scopes?.includes(name) ? t('subs.scope_requested') : undefined }))
+  return (
+    <>
+      <Radio.Group label={t('subs.gives')} value={v.which} onChange={(which) => onChange({ which, scopes: v.scopes })}>
+        <Stack gap="xs" mt="xs">
+          <Radio value="all" label={t('subs.gives_all')} description={t('subs.gives_all_help')} />
+          <Radio value="some" label={t('subs.gives_some')} />
+        </Stack>
+      </Radio.Group>
+      {v.which === 'some' && <ScopeBoxes label={t('apis.scopes')} choices={choices} value={v.scopes} onChange={choose} error={error} />}
+      {reading.length > 0 && reading.length < choices.length && (
+        <Group><Button size="xs" variant="default" onClick={() => choose(reading.filter((name) => s.scopes.includes(name) || s.requested_scopes?.includes(name)))}>{t('subs.read_only')}</Button></Group>
+      )}
+      {api.subscription === 'open' && <Text size="sm">{t('subs.open_limits_nothing')}</Text>}
+    </>
+  )
+}
+
+type Props = { of: Subscription; api: API; title: string; decide: (body: Decision) => Promise<unknown>; onClose: () => void }
+
+/** ChooseScopes changes the scopes of an active subscription. */
+export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
+  const t = useText()
+  const form = useForm({ which: s.all_scopes ? 'all' : 'some', scopes: s.scopes })
+  const save = useAct(() => decide(scopesBody(form.values)), subscriptionLists, onClose)
   return (
     <Dialog opened title={title} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
-          <Radio.Group label={t('subs.gives')} value={v.which} onChange={(which) => form.set('which', which)}>
-            <Stack gap="xs" mt="xs">
-              <Radio value="all" label={t('subs.gives_all')} description={t('subs.gives_all_help')} />
-              <Radio value="some" label={t('subs.gives_some')} />
-            </Stack>
-          </Radio.Group>
-          {v.which === 'some' && <ScopeBoxes label={t('apis.scopes')} choices={choices} value={v.scopes} onChange={choose} error={form.errorOf('scopes')} />}
-          {reading.length > 0 && reading.length < choices.length && (
-            <Group><Button size="xs" variant="default" onClick={() => choose(reading.filter((name) => s.scopes.includes(name) || s.requested_scopes?.includes(name)))}>{t('subs.read_only')}</Button></Group>
-          )}
-          {isRequest && api.sandbox && s.key_type === 'PRODUCTION' && (
-            <NativeSelect label={t('subs.keys')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('key_type')} />
-          )}
-          {api.subscription === 'open' ? <Text size="sm">{t('subs.open_limits_nothing')}</Text> : !isRequest && <Text size="sm">{t('subs.scopes_at_once')}</Text>}
-          <Submit error={form.rest} busy={save.isPending} label={isRequest ? t('subs.approve') : undefined} />
+          <ScopeFields of={s} api={api} value={form.values} onChange={form.setValues} error={form.errorOf('scopes')} />
+          {api.subscription !== 'open' && <Text size="sm">{t('subs.scopes_at_once')}</Text>}
+          <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>
     </Dialog>

@@ -20,7 +20,7 @@ export const subscriptionLists = ['subscriptions', 'applications'] as const
 const mostScopes = 6 // in a row
 const listOf = (scopes: string[]) => scopes.slice(0, mostScopes).join(', ') + (scopes.length > mostScopes ? ' …' : '')
 
-const colours = { requested: 'yellow', declined: 'gray', active: 'green', blocked: 'red' }
+export const stateColours = { requested: 'yellow', declined: 'gray', active: 'green', blocked: 'red' }
 
 export const isWaiting = (s: Subscription) => s.state === 'requested' || (s.state === 'active' && Boolean(s.production_requested ?? s.requested_scopes))
 
@@ -39,7 +39,7 @@ export const useStateColumns = (): Column<Subscription>[] => {
       <>
         {s.api_disabled && s.state === 'active'
           ? <Badge variant="light" color="gray" autoContrast>{t('subs.api_disabled')}</Badge>
-          : <Badge variant="light" color={colours[s.state]} autoContrast>{t(`subs.state.${s.state}`)}</Badge>}
+          : <Badge variant="light" color={stateColours[s.state]} autoContrast>{t(`subs.state.${s.state}`)}</Badge>}
         <DeprecatedBadge of={{ deprecated: s.api_deprecated, sunset_at: s.api_sunset_at }} />
         {s.effective_plan && s.state !== 'blocked' && <Text size="xs" c="dimmed">{t('plans.plan')}: {s.effective_plan.name}</Text>}
         {s.reason && <Text size="xs" maw={280} style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>{t('subs.declined_for', { reason: s.reason })}</Text>}

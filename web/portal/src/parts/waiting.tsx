@@ -28,17 +28,3 @@ export const WaitingNotice = ({ api }: { api?: string }) => {
   const n = useWaitingCount(api)
   return n && <NextStep text={t('subs.notice', { n })} label={t('subs.review')} to={api ? `${kinds.apis.page(api)}?tab=subscriptions` : '/subscriptions'} />
 }
-
-const mostNamed = 5
-
-/** UnconfirmedNotice names the APIs that wait for an administrator's confirmation, and leads her to the first. */
-export const UnconfirmedNotice = () => {
-  const t = useText()
-  const { data } = useQuery({
-    queryKey: ['apis', { unconfirmed: true }], enabled: useRights().admin, staleTime: 0,
-    queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/apis', { query: { unconfirmed: true, cursor }, signal }), mostNamed + 1),
-  })
-  if (!data?.length) return null
-  const names = data.slice(0, mostNamed).map((a) => a.name).join(', ') + (data.length > mostNamed ? ' …' : '')
-  return <NextStep text={t('apis.unconfirmed_notice', { names })} label={t('apis.review')} to={kinds.apis.page(data[0].name)} />
-}

@@ -43,7 +43,7 @@ export const operations = {
   'unit.hour': 'Stunden',
   'unit.day': 'Tage',
 
-  'traffic.title': 'Verkehr',
+  'traffic.title': 'Token-Anfragen',
   'traffic.none': 'Keine Tokens oder Ablehnungen in den letzten 24 Stunden.',
   'traffic.sum': '{tokens} ausgestellt, {refused} abgelehnt',
   'traffic.issued': 'ausgestellt',

@@ -10,6 +10,7 @@ import { documents } from './de-documents'
 import { operations } from './de-operations'
 import { plans } from './de-plans'
 import { firstSteps } from './de-first-steps'
+import { home } from './de-home'
 import { identity } from './de-identity'
 import { mail } from './de-mail'
 import { refusals } from './de-refusals'
@@ -32,6 +33,7 @@ export const de: Record<string, string> = {
   ...documents,
   ...operations,
   ...firstSteps,
+  ...home,
   ...identity,
   ...mail,
   ...refusals,
@@ -215,6 +217,7 @@ export const de: Record<string, string> = {
   'managers.intro': 'Autorisierungsserver, deren Tokens dieser Mandant annimmt: unserer und die von anderen.',
   'managers.new': 'Key-Manager hinzufügen',
   'managers.type': 'Produkt',
+  'managers.own_product': 'Keyraft',
   'managers.built_in': 'Eingebauter Key-Manager',
   'managers.global': 'global',
   'managers.url_intro': 'Die übrigen Einstellungen liest Keyraft aus den Metadaten des Servers. Ohne URL geben Sie sie selbst ein.',
@@ -455,10 +458,8 @@ export const de: Record<string, string> = {
   'apis.unconfirmed': 'Nicht bestätigt für {names}',
   'apis.unconfirmed_help': 'Schlüssel dort bekommen Folgendes erst, wenn ein Betreiber des Clusters es bestätigt hat.',
   'apis.waits': 'Wartet auf einen Administrator',
-  'apis.unconfirmed_notice': 'APIs, die auf Ihre Bestätigung warten: {names}',
   'apis.review': 'API prüfen',
   'apis.to_confirm': 'Was ein Administrator bestätigt',
-  'apis.until_now': 'bisher: {value}',
   'apis.backend_url': 'Adresse des Backends',
   'apis.backend_url_help': 'Dorthin sendet das Gateway Anfragen. Ein Pfad darin ersetzt den Kontext.',
   'apis.sandbox_backend': 'Adresse der Sandbox',

@@ -43,7 +43,7 @@ export const operations = {
   'unit.hour': 'hours',
   'unit.day': 'days',
 
-  'traffic.title': 'Traffic',
+  'traffic.title': 'Token requests',
   'traffic.none': 'No tokens or refusals in the last 24 hours.',
   'traffic.sum': '{tokens} issued, {refused} refused',
   'traffic.issued': 'issued',

@@ -10,6 +10,7 @@ import { documents } from './en-documents'
 import { operations } from './en-operations'
 import { plans } from './en-plans'
 import { firstSteps } from './en-first-steps'
+import { home } from './en-home'
 import { identity } from './en-identity'
 import { mail } from './en-mail'
 import { refusals } from './en-refusals'
@@ -31,6 +32,7 @@ export const en = {
   ...documents,
   ...operations,
   ...firstSteps,
+  ...home,
   ...identity,
   ...mail,
   ...refusals,
@@ -214,6 +216,7 @@ export const en = {
   'managers.intro': 'Key managers are the authorization servers whose tokens this tenant accepts.',
   'managers.new': 'Add a key manager',
   'managers.type': 'Product',
+  'managers.own_product': 'Keyraft',
   'managers.built_in': 'Built-in key manager',
   'managers.global': 'global',
   'managers.url_intro': 'Keyraft reads the other settings from the server’s metadata. Without a URL, enter them under “More settings”.',
@@ -454,10 +457,8 @@ export const en = {
   'apis.unconfirmed': 'Not confirmed for {names}',
   'apis.unconfirmed_help': 'Keys there get these only after a cluster operator has confirmed them.',
   'apis.waits': 'Waits for an administrator',
-  'apis.unconfirmed_notice': 'APIs that wait for your confirmation: {names}',
   'apis.review': 'Review API',
   'apis.to_confirm': 'What an administrator confirms',
-  'apis.until_now': 'until now: {value}',
   'apis.backend_url': 'Backend',
   'apis.backend_url_help': 'Where the gateway sends requests. A path in it replaces the context.',
   'apis.sandbox_backend': 'Sandbox backend',
