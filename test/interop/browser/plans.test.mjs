@@ -79,6 +79,7 @@ test('a plan is created, offered, picked, used up and reset', async (t) => {
   await pia.tab('Usage')
   await chart(pia.main)
   await pia.row('Shop').getByRole('cell', { name: /(^|\s)3$/ }).waitFor()
+  await pia.window.getByText('Saved.').waitFor({ state: 'detached' })
   await pia.picture('usage-of-api')
   await pia.field('Month').selectOption({ index: 0 })
   const [statement] = await Promise.all([pia.window.waitForEvent('download'), pia.button('Download statement')])

@@ -45,7 +45,7 @@ export const Decisions = ({ api }: { api?: string }) => {
     { head: t('subs.requester'), cell: (s) => <><Requester of={s} />{isWaiting(s) && s.message && <Text size="xs" fs="italic" mt={4} maw={260} lineClamp={2}>{s.message}</Text>}</> },
     ...(api ? [] : [ofAPI]),
     ...useStateColumns(),
-    { head: t('subs.since'), cell: (s) => moment(t, s.updated_at) },
+    { head: t('subs.since'), cell: (s) => <span className="one-line" title={moment(t, s.updated_at)}>{new Date(s.updated_at * 1000).toLocaleDateString(t.language, { dateStyle: 'medium' })}</span> },
     { head: `!${t('common.actions')}`, end: true, cell: (s) => (isWaiting(s) ? <Review of={s} report={setReceipt} /> : <Actions of={s} report={setReceipt} />) },
   ]
   return (
