@@ -26,34 +26,45 @@ const (
 )
 
 // corsWriter gives each answer at an API that lists origins the CORS headers of that list (Fetch Standard §3.2), in the place of any
-// that the backend or a refusal has.
+// that the backend or a refusal has. It does the same for the portal's calls at any API.
 type corsWriter struct {
 	http.ResponseWriter
-	api      *match.API
+	isMCP    bool
+	cookies  bool   // the page may send cookies
 	allowed  string // the value of Access-Control-Allow-Origin, or "" if the request is from no page that may call
 	getsID   bool   // the next writer adds a request ID
 	hasBegun bool   // the final status is written
 }
 
-// newCORSWriter returns nil unless the request is for an API that lists origins. route is the zero value if the request has none.
+// newCORSWriter returns nil unless the request is for an API that lists origins, or comes from the portal. route is the zero value if
+// the request has none.
 func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route sdk.Route, path string) *corsWriter {
 	api := route.API
 	if api == nil {
 		api = p.router.FindAPI(r.Host, path)
 	}
-	if api == nil || len(api.CORS.Origins) == 0 {
-		return nil
+	var origin string
+	if origins := r.Header["Origin"]; len(origins) == 1 {
+		origin = origins[0]
 	}
 
-	c := &corsWriter{ResponseWriter: w, api: api, getsID: p.server.cfg.AccessLog != nil}
-	switch origins := r.Header["Origin"]; {
-	case len(origins) != 1 || origins[0] == "":
-	case slices.Contains(api.CORS.Origins, origins[0]), isOwnOrigin(api, origins[0]):
-		c.allowed = origins[0]
-	case slices.Contains(api.CORS.Origins, match.AnyOrigin):
+	c := corsWriter{ResponseWriter: w, isMCP: api != nil && api.MCP != nil, getsID: p.server.cfg.AccessLog != nil}
+	hasList := api != nil && len(api.CORS.Origins) > 0
+	switch {
+	case hasList && origin != "" && isListed(api, origin):
+		c.allowed, c.cookies = origin, api.CORS.Cookies
+	case origin != "" && r.Header["Cookie"] == nil && p.router.IsPortalOrigin(origin):
+		c.allowed = origin
+	case !hasList:
+		return nil
+	case origin != "" && slices.Contains(api.CORS.Origins, match.AnyOrigin):
 		c.allowed = match.AnyOrigin
 	}
-	return c
+	return new(c) // only now, so that other requests allocate nothing
+}
+
+func isListed(api *match.API, origin string) bool {
+	return slices.Contains(api.CORS.Origins, origin) || isOwnOrigin(api, origin)
 }
 
 // isOwnOrigin reports whether an origin is that of the API's address, or of an MCP server's audiences.
@@ -74,7 +85,7 @@ func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
 	isPreflight := r.Method == http.MethodOptions && in.hasPreflightHeaders()
 	// Libraries for WebSockets send the server's own origin. It stays in the request, since the caller chooses Host.
 	isForeignSocket := in.upgrades && !strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(r.Host))
-	mustBeListed := isPreflight || isForeignSocket || c.api.MCP != nil
+	mustBeListed := isPreflight || isForeignSocket || c.isMCP
 	if mustBeListed && c.allowed == "" {
 		p.writeRefusal(c, in, &sdk.Refusal{
 			Reason: WrongOrigin, Status: http.StatusForbidden,
@@ -110,7 +121,7 @@ func (c *corsWriter) answerPreflight(r *http.Request) {
 
 func (c *corsWriter) allowOrigin(header http.Header) {
 	header[corsPrefix+"Allow-Origin"] = []string{c.allowed}
-	if c.api.CORS.Cookies && c.isNamed() {
+	if c.cookies && c.isNamed() {
 		header[corsPrefix+"Allow-Credentials"] = []string{"true"}
 	}
 }

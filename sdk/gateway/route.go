@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -174,6 +175,17 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 // FindAPI returns the API whose allowed origins apply to a request that FindRoute has refused, or nil.
 func (r *Router) FindAPI(host, path string) *match.API {
 	return r.currentRouting().known.FindAPI(host, path)
+}
+
+// IsPortalOrigin reports whether a web origin is that of the tenant's portal, which is served at each of its issuers.
+func (r *Router) IsPortalOrigin(origin string) bool {
+	keys := r.g.view.Load().keys
+	tenant, _ := r.g.resolveTenant(keys, "")
+	own := keys.table.Manager(tenant, match.Resident)
+	if own == nil || origin == "" {
+		return false
+	}
+	return slices.ContainsFunc(own.Issuers, func(issuer string) bool { return oauth.Origin(issuer) == origin })
 }
 
 // APIs returns the sorted names of the APIs that have a backend here. Do not modify the result.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 const (
@@ -175,5 +177,34 @@ func TestAnAPITakesOnlyOriginsAndRatesThatCanApply(t *testing.T) {
 	for _, operation := range []object{guarded, ratedLogin(0)} {
 		refused := s.Expect(400, "PATCH", draftedAPI, object{"operations": []object{operation}})
 		assert.Equal(t, "operations[0].rate_per_address", refused.Field("field"))
+	}
+}
+
+func TestTheProxyAllowsThePortalWithoutCookies(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t)
+	f.serve(t, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("X-Seen-Origin", r.Header.Get("Origin")) })
+	f.offerPlan(t, "plain", object{"quota": perMonth(100)})
+	portal := oauth.Origin(f.acme.Expect(200, "GET", "/.well-known/openid-configuration", nil).Field("issuer"))
+
+	for _, patch := range []object{{"description": "No list"}, {"allowed_origins": []string{listedPage}, "allow_cookies": true}} {
+		f.changeAPI(t, "plain", patch)
+		for _, target := range []string{"/plain/a", "/served-nowhere"} {
+			preflight := f.sendPreflight(t, target, portal)
+			assert.Equal(t, http.StatusNoContent, preflight.Status, patch)
+			assert.Equal(t, portal, preflight.Header.Get(headerAllowOrigin), patch)
+			assert.Empty(t, preflight.Header.Get(headerAllowCookies), patch)
+		}
+
+		header := f.callPlain(t).Expect(200, "GET", "/plain/a", nil, "Origin", portal).Header
+		assert.Equal(t, portal, header.Get(headerAllowOrigin), patch)
+		assert.Empty(t, header.Get(headerAllowCookies), patch)
+		assert.Contains(t, header.Get(headerExposed), "X-Ratelimit-Remaining", patch)
+		assert.Equal(t, portal, f.at(t, "proxy_listen").Expect(401, "GET", "/plain/a", nil, "Origin", portal).Header.Get(headerAllowOrigin))
+
+		header = f.callPlain(t).Expect(200, "GET", "/plain/a", nil, "Origin", portal, "Cookie", "a=b").Header
+		assert.Empty(t, header.Get(headerAllowOrigin), patch)
+		assert.Equal(t, portal, header.Get("X-Seen-Origin"), "the backend can still refuse a page that sends cookies")
+		assert.Empty(t, f.sendPreflight(t, "/plain/a", portal+"0").Header.Get(headerAllowOrigin), patch)
 	}
 }
