@@ -1536,6 +1536,19 @@ paths:
             text/css: {schema: {type: string}}
             image/svg+xml: {schema: {type: string}}
         <<: *page-errors
+  /portal/viewer:
+    get:
+      operationId: portalViewer
+      tags: [Portal]
+      summary: Get the sandboxed frame in which the portal shows an API's document
+      x-keyraft-tenanted: false
+      security: []
+      responses:
+        '200':
+          description: The frame, which gets the document from the portal's page
+          content:
+            text/html: {schema: {type: string}}
+        <<: *page-errors
   /openapi.json:
     get:
       operationId: openapi
@@ -9449,9 +9462,9 @@ paths:
       operationId: listCatalogue
       tags: [Applications]
       summary: List the APIs that the caller may use, with their scopes
-      description: Developers see an API if its `visibility` includes them, and it accepts a key manager that they may use.
+      description: Developers see an API if its `visibility` includes them, and it accepts a key manager that they may use. A request without credentials gets the APIs with `public_docs`, or 401 if the tenant has none.
       x-keyraft-tenanted: true
-      security: [{developer: []}]
+      security: [{developer: []}, {}]
       parameters:
         - $ref: '#/components/parameters/Limit'
         - $ref: '#/components/parameters/Cursor'
@@ -9471,7 +9484,7 @@ paths:
       summary: Get an API of the catalogue, with its description, contact and operations
       description: Fails with 404 if the catalogue does not show the API to the caller.
       x-keyraft-tenanted: true
-      security: [{developer: []}]
+      security: [{developer: []}, {}]
       parameters:
         - $ref: '#/components/parameters/RegistryName'
       responses:
@@ -9489,7 +9502,7 @@ paths:
       summary: Download an API's OpenAPI document
       description: This is the last imported document, without its servers, its extensions for gateways, and the operations that gateways refuse to everybody. The API's address is its only server.
       x-keyraft-tenanted: true
-      security: [{developer: []}]
+      security: [{developer: []}, {}]
       parameters:
         - $ref: '#/components/parameters/RegistryName'
       responses:
@@ -11109,6 +11122,7 @@ components:
         is_partner: {type: boolean, description: Whether the user is a partner}
         no_users: {type: boolean, description: Only without a session. The tenant has no users yet}
         sign_up: {type: boolean, description: Only without a session. Strangers can create an account}
+        catalogue: {type: boolean, description: Only without a session. Some APIs can be read without an account}
         partners: {type: boolean, description: 'Only without a session. Strangers can sign up, or become partners or developers at their first login'}
     PortalSessionEnd:
       type: object
@@ -12724,6 +12738,18 @@ components:
       required: [name, key_managers, self_service, subscription, sandbox, scopes]
       properties: &catalogue-entry
         name: {type: string}
+        title: {type: string}
+        versions:
+          type: array
+          description: 'The versions that the catalogue shows, the oldest first, if there are several'
+          items:
+            type: object
+            required: [name]
+            properties:
+              name: {type: string}
+              version: {type: string}
+              deprecated: {type: boolean}
+              sunset_at: {type: integer, format: int64}
         kind: {type: string, enum: [mcp]}
         version: {type: string}
         context: {type: string, description: The path below which the API is served}
@@ -12759,6 +12785,7 @@ components:
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         successor: {type: string, description: 'Its next version, if the catalogue shows that'}
         has_document: {type: boolean, description: Whether there is an OpenAPI document to download}
+        can_try: {type: boolean, description: "True if the gateways' reverse proxy serves it, so that the portal's page can call it"}
         default_plan: {type: string, description: The plan of a subscription whose approver picks no other}
         plans:
           type: array
@@ -12791,21 +12818,7 @@ components:
               scope_sets: {$ref: '#/components/schemas/ScopeSets'}
               users_only: {type: boolean, description: True if the token must stand for a user}
               summary: {type: string}
-              description: {type: string, description: In Markdown}
               deprecated: {type: boolean}
-              body: {type: string, description: The media type of the request's body}
-              parameters:
-                type: array
-                items:
-                  type: object
-                  required: [name, in]
-                  properties:
-                    name: {type: string}
-                    in: {type: string, description: 'Such as path, query or header'}
-                    type: {type: string}
-                    required: {type: boolean}
-                    description: {type: string, description: In Markdown}
-                    example: {type: string}
     OfferedAPIList:
       type: object
       required: [items]
@@ -13584,6 +13597,7 @@ components:
         visibility: {type: string, enum: [all, roles, subscribers], description: "As for an API. With `visible_roles`, it replaces the document's"}
         visible_roles: {type: array, maxItems: 100, items: {type: string}}
         partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
+        public_docs: {type: boolean, description: 'Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open'}
         overwrite: {type: boolean, description: 'If true, the document also replaces what was changed by hand'}
         dry_run: {type: boolean, description: 'If true, nothing is stored'}
     APIChange:
@@ -13631,9 +13645,11 @@ components:
         contact_email: {type: string, maxLength: 255}
         contact_url: {type: string, maxLength: 2000, description: A web page at which developers get help}
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
+        title: {type: string, maxLength: 255, description: 'What the catalogue calls it, if not by its name'}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
         partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
+        public_docs: {type: boolean, description: 'Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open'}
         deprecated: {type: boolean, description: 'It takes no new subscribers, and tells its callers so. A sunset needs this'}
         sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970. From then on, gateways answer 410'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
@@ -13690,9 +13706,11 @@ components:
         contact_email: {type: string, maxLength: 255}
         contact_url: {type: string, maxLength: 2000, description: A web page at which developers get help}
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
+        title: {type: string, maxLength: 255, description: 'What the catalogue calls it, if not by its name'}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
         visible_roles: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'With the visibility `roles`: a developer needs one of these'}
         partners: {type: boolean, description: 'Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed'}
+        public_docs: {type: boolean, description: 'Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open'}
         deprecated: {type: boolean, description: 'It takes no new subscribers, and tells its callers so. A sunset needs this'}
         sunset_at: {type: integer, format: int64, description: 'When the API ends, in seconds since 1970. From then on, gateways answer 410'}
         succeeds: {type: string, maxLength: 255, description: 'The earlier version. Its subscriptions and blocks are copied once, when this API first comes into force. It is left out once that version is deleted'}
@@ -14631,6 +14649,7 @@ components:
       additionalProperties: false
       properties:
         scopes: {type: array, items: {type: string}}
+        api: {type: string, description: 'Limits a token of the built-in key manager to this API and its scopes'}
     TryKeyToken:
       type: object
       required: [access_token, token_type]

@@ -46,11 +46,11 @@ var (
 	// Any change may give access, but for those that these sets rule out.
 	descriptions = fieldSet(strings.Fields(`display_name description given_name family_name locale branding logo_uri policy_uri tos_uri
 		contacts software_version password_help_text Client.name Client.uri User.name Application.name APIKey.name Credential.name
-		IdentityProvider.order API.address Branding.name accent background`))
+		IdentityProvider.order API.address API.title Branding.name accent background`))
 	restrictions = fieldSet(strings.Fields(`disabled suspended keys_off require_par require_pkce require_request_object dpop_bound tls_bound
 		tokens_off disabled_by_admin assigned_only refuse_unknown_scopes second_factor must_change_password sandbox_only signed_up`))
 	permissions = fieldSet(strings.Fields(`skip_consent introspect_any introspect_audience exchange_impersonation operates_cluster open
-		token_exchange provision make_developers make_partners API.partners link_email trust_email email_verified
+		token_exchange provision make_developers make_partners API.partners public_docs link_email trust_email email_verified
 		every_key_manager all_users allow_cookies`))
 	// A shorter list of these allows less, also an empty one.
 	rightLists = fieldSet(strings.Fields(`User.roles User.groups entitlements Group.roles includes Application.groups shares shared_with

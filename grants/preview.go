@@ -28,7 +28,7 @@ func (p *Pipeline) PreviewTokens(
 	if err := cmp.Or(err, CheckSuspension(v, client)); err != nil {
 		return nil, err
 	}
-	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: scope, Form: noForm{}}}
+	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: scope, Form: audienceForm(nil)}}
 	if user != nil {
 		err = p.assumeLogin(x, user)
 	} else if err = checkAllowed(tenant, client, oauth.GrantClientCredentials); err == nil {

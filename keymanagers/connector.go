@@ -145,6 +145,7 @@ type Client struct {
 	Mapped     bool
 	Checked    *state.Client // for Update at the built-in key manager: the version that was checked, or nil for any
 	Resource   string        // the API that a test token is for (RFC 8707), or ""
+	OnlyAPI    *state.API    // for Token at the built-in key manager: the only API that takes the token, or nil
 
 	// Management holds the data needed to change the client later, such as an RFC 7592 token and URI or an
 	// object ID. It is stored sealed and passed back unchanged. Create, Read and Update may return new data.

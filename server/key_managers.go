@@ -21,9 +21,9 @@ func (s *Services) buildKeyManagers() (err error) {
 		View: s.View, Propose: s.Propose, Fetch: s.fetchManagerKeys, Now: s.cfg.Now, Ask: s.node.Ask, Log: s.log,
 		Leader: func() string { return s.node.Status().LeaderID },
 	})
-	issueToken := func(ctx context.Context, v *state.View, c *state.Client, scope string) (keymanagers.Token, error) {
+	issueToken := func(ctx context.Context, v *state.View, c *state.Client, api *state.API, scope string) (keymanagers.Token, error) {
 		var out grants.Response
-		if err := s.Pipeline.IssueForClient(ctx, v, c, scope, &out); err != nil {
+		if err := s.Pipeline.IssueForClient(ctx, v, c, api, scope, &out); err != nil {
 			return keymanagers.Token{}, err
 		}
 		lifetime := time.Duration(out.ExpiresIn) * time.Second

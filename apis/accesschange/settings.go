@@ -22,7 +22,7 @@ var (
 	harmlessInAPI = []string{
 		"tenant", "name", "description", "restored", "owner", "visibility", "visible_roles", "contact_name", "contact_email",
 		"contact_url", "documentation_url", "draft", "disabled_by_admin", "confirmed_for", "last_import", "created_at", "updated_at",
-		"generation", "succeeds", "partners", "deprecated_at",
+		"generation", "succeeds", "partners", "public_docs", "title", "deprecated_at",
 	}
 	comparedInAPI = []string{
 		"disabled", "unconfirmed", "every_key_manager", "key_managers", "audience", "normal_audience", "subscription",

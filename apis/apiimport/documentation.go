@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"net/mail"
 	"net/url"
-	"slices"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v4"
 )
@@ -18,27 +18,14 @@ const (
 	// MaxDescription limits the bytes of an API's description.
 	MaxDescription = 64 << 10
 
-	// maxOperationDocs limits the bytes of all summaries and parameters, which the catalogue sends in one response.
-	maxOperationDocs = 4 << 20
+	// maxOperationDocs limits the bytes of all summaries, which the catalogue sends in one response.
+	maxOperationDocs = 512 << 10
 )
 
-// OperationDoc is what a document tells the reader about an operation.
+// OperationDoc is what the catalogue says about an operation even if the document is too large to keep.
 type OperationDoc struct {
-	Summary     string      `json:"summary,omitempty"`
-	Description string      `json:"description,omitempty"` // Markdown
-	Deprecated  bool        `json:"deprecated,omitempty"`
-	Parameters  []Parameter `json:"parameters,omitempty"`
-	Body        string      `json:"body,omitempty"` // the media type of the request's body
-}
-
-// Parameter is a parameter of an operation (OpenAPI 3.1 §4.8.12).
-type Parameter struct {
-	Name        string `json:"name"`
-	In          string `json:"in"`
-	Type        string `json:"type,omitempty"`
-	Required    bool   `json:"required,omitempty"`
-	Description string `json:"description,omitempty"` // Markdown
-	Example     string `json:"example,omitempty"`
+	Summary    string `json:"summary,omitempty"`
+	Deprecated bool   `json:"deprecated,omitempty"`
 }
 
 // OperationDocs holds the texts of an API's operations.
@@ -75,18 +62,11 @@ func (r *Result) Document(room int) *Documentation {
 	if r.source == nil {
 		return nil
 	}
-	d := &Documentation{}
-	docs := describeOperations(r.source, r.sourceOperations)
-	if d.Operations = docs.compress(room); d.Operations == nil {
-		for key, doc := range docs {
-			docs[key] = OperationDoc{Summary: doc.Summary, Deprecated: doc.Deprecated, Body: doc.Body}
-		}
-		d.Operations = docs.compress(room)
-		d.Notes = append(d.Notes, Note{Detail: "the operations have too much text, so the catalogue leaves out their parameters and descriptions"})
-	}
+	d := &Documentation{Operations: describeOperations(r.source, r.sourceOperations).compress(room)}
 	var err error
 	if d.Document, err = publish(r.source, room-len(d.Operations)); err != nil {
-		d.Notes = append(d.Notes, Note{Detail: fmt.Sprintf("developers cannot download the document (%s); link to it with documentation_url", err)})
+		detail := fmt.Sprintf("developers cannot read or download the document (%s); link to it with documentation_url", err)
+		d.Notes = append(d.Notes, Note{Detail: detail})
 	}
 	return d
 }
@@ -132,6 +112,12 @@ func (v value) prose(limit int) string {
 	return shorten(v.text(), limit)
 }
 
+// lineOf returns a value as one short line without control characters.
+func lineOf(v value) string {
+	isGap := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
+	return strings.Join(strings.FieldsFunc(v.prose(maxName), isGap), " ")
+}
+
 // follow is resolve for a value that may be anything. A broken reference gives an empty value.
 func (v value) follow() value {
 	if v.isObject() {
@@ -139,14 +125,6 @@ func (v value) follow() value {
 	}
 	if v.err != nil {
 		v.err, v.node = nil, nil // if it has run out of work, the next step fails again
-	}
-	return v
-}
-
-// first returns the first item of a list, or any other value itself.
-func (v value) first() value {
-	if v.isList() && len(v.node.Content) > 0 {
-		return v.child(v.node.Content[0], "")
 	}
 	return v
 }
@@ -165,58 +143,15 @@ func describeOperations(root *yaml.Node, operations []operation) OperationDocs {
 
 // describeOperation reads an operation of the given path item.
 func describeOperation(at, item value) OperationDoc {
-	doc := OperationDoc{
-		Summary:     cmp.Or(at.find("summary").prose(maxName), item.find("summary").prose(maxName)),
-		Description: at.find("description").prose(maxText),
-		Deprecated:  at.find("deprecated").prose(maxName) == "true",
+	return OperationDoc{
+		Summary:    cmp.Or(at.find("summary").prose(maxName), item.find("summary").prose(maxName)),
+		Deprecated: at.find("deprecated").prose(maxName) == "true",
 	}
-	if content := at.find("requestBody").follow().find("content"); content.isObject() {
-		for mediaType := range content.members() {
-			if doc.Body == "" || mediaType == "application/json" {
-				doc.Body = shorten(mediaType, maxName)
-			}
-		}
-	}
-	consumes := cmp.Or(at.find("consumes").first().prose(maxName), at.root.find("consumes").first().prose(maxName))
-	for _, list := range []value{item.find("parameters"), at.find("parameters")} {
-		if !list.isList() {
-			continue
-		}
-		for _, node := range list.node.Content[:min(len(list.node.Content), maxList)] {
-			p := describeParameter(list.child(node, "").follow())
-			// That of an operation replaces that of its path.
-			doc.Parameters = slices.DeleteFunc(doc.Parameters, func(other Parameter) bool { return other.Name == p.Name && other.In == p.In })
-			switch {
-			case p.In == "body": // as in version 2
-				doc.Body = cmp.Or(consumes, "application/json")
-			case p.In == "formData":
-				doc.Body, doc.Parameters = cmp.Or(consumes, "application/x-www-form-urlencoded"), append(doc.Parameters, p)
-			case p.Name != "":
-				doc.Parameters = append(doc.Parameters, p)
-			}
-		}
-	}
-	return doc
-}
-
-func describeParameter(at value) Parameter {
-	schema := at // as in version 2
-	if at.find("schema").isObject() {
-		schema = at.find("schema").follow()
-	}
-	p := Parameter{
-		Name: at.find("name").prose(maxName), In: at.find("in").prose(maxName), Type: schema.find("type").first().prose(maxName),
-		Required: at.find("required").prose(maxName) == "true", Description: at.find("description").prose(maxText),
-	}
-	for _, example := range []value{at.find("example"), schema.find("example"), schema.find("default"), schema.find("enum")} {
-		p.Example = cmp.Or(p.Example, example.first().prose(maxName))
-	}
-	return p
 }
 
 // readContact sets the settings for the API's contact and further documentation. It leaves out what the admin API would refuse.
 func (c *converter) readContact(name, email, link, documentation value) {
-	c.Settings["contact_name"] = strings.Join(strings.Fields(name.prose(maxName)), " ")
+	c.Settings["contact_name"] = lineOf(name)
 	keepIf := func(setting string, at value, isValid func(string) bool) {
 		text := at.prose(maxText)
 		if text != "" && !isValid(text) {

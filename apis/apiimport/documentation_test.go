@@ -67,21 +67,18 @@ func download(t *testing.T, document, address string, operations ...match.Operat
 	return compact.String()
 }
 
-func TestOperationsKeepTheirSummariesAndParameters(t *testing.T) {
+func TestOperationsKeepTheirSummaries(t *testing.T) {
 	t.Parallel()
 	got := mustConvert(t, documented)
 	docs, err := ParseOperationDocs(got.Document(room).Operations)
 	require.NoError(t, err)
-	want := OperationDoc{Summary: "Change an order", Deprecated: true, Body: "application/json", Parameters: []Parameter{
-		{Name: "id", In: "path", Type: "integer", Required: true, Description: "The *number*", Example: "7"},
-		{Name: "full", In: "query", Type: "boolean", Required: true, Example: "false"},
-	}}
+	want := OperationDoc{Summary: "Change an order", Deprecated: true}
 	assert.Equal(t, want, docs.Find("PUT", "/orders/{number}"))
 	want.Summary = ""
 	assert.Equal(t, want, docs.Find("GET", "/orders/{id}"))
 	for name, want := range map[string]string{
 		"contact_name": "Order team", "contact_email": "orders@example.com", "contact_url": "", "address": "",
-		"documentation_url": "https://docs.example/orders?v=1#start",
+		"documentation_url": "https://docs.example/orders?v=1#start", "title": "Orders",
 	} {
 		assert.Equal(t, want, got.Settings[name], name)
 	}
@@ -136,6 +133,6 @@ func TestADocumentThatIsTooLargeImportsWithoutItsDownload(t *testing.T) {
 		got := mustConvert(t, document).Document(room)
 		assert.Empty(t, got.Document)
 		assert.NotEmpty(t, got.Operations)
-		assert.Contains(t, fmt.Sprint(got.Notes), "cannot download the document (it is too large)")
+		assert.Contains(t, fmt.Sprint(got.Notes), "cannot read or download the document (it is too large)")
 	}
 }

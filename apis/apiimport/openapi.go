@@ -43,7 +43,7 @@ func (c *converter) convertOpenAPI() {
 	}
 	address, base := c.findServer()
 	c.Settings = map[string]string{
-		"version": versionOf(info.get("version")), "address": address, "context": base,
+		"version": versionOf(info.get("version")), "address": address, "context": base, "title": lineOf(info.find("title")),
 		"description": cmp.Or(descriptionOf(info.get("description"), MaxDescription), descriptionOf(info.get("summary"), MaxDescription)),
 	}
 	contact := info.find("contact")

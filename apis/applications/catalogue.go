@@ -8,7 +8,6 @@ import (
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -17,6 +16,8 @@ import (
 type Catalogue struct {
 	*Viewer
 	managers []*state.KeyManager // where the developer may get keys
+
+	versions map[string][]CatalogueVersion // by the name of an API; see listVersions
 }
 
 // OpenCatalogue returns the developer's catalogue.
@@ -24,16 +25,21 @@ func (s *Service) OpenCatalogue(v *state.View, dev *Developer) *Catalogue {
 	return &Catalogue{Viewer: NewViewer(v, dev), managers: s.OfferedManagers(v, dev)}
 }
 
+// OpenPublicCatalogue returns what a tenant shows to people without an account.
+func OpenPublicCatalogue(v *state.View, tenant string) *Catalogue {
+	return &Catalogue{Viewer: &Viewer{v: v, dev: &Developer{Tenant: tenant}, isStranger: true}}
+}
+
 // Shows reports whether the developer may see the API and subscribe to it. It must be enabled and visible to her, and accept a
 // key manager at which she can get a key. Check Err afterwards.
 func (c *Catalogue) Shows(api *state.API) bool {
-	isUsable := c.dev.Admin || len(c.acceptedManagers(api)) > 0
+	isUsable := c.dev.Admin || c.isStranger || len(c.acceptedManagers(api)) > 0
 	return !api.IsOffline() && isUsable && c.Sees(api)
 }
 
 func (c *Catalogue) needsNoApproval(api *state.API) bool {
 	role := api.GetSubscriptionRole()
-	hasRole := role == "" || c.dev.Owner == "" || slices.Contains(c.dev.Roles, role)
+	hasRole := role == "" || c.dev.Owner == "" && !c.isStranger || slices.Contains(c.dev.Roles, role)
 	return api.IsOpen() || api.GetSubscription() == state.SelfService && hasRole
 }
 
@@ -54,6 +60,7 @@ func (c *Catalogue) acceptedManagers(api *state.API) []string {
 // CatalogueEntry is the JSON form of an API in the list for developers. It names no roles and no applications.
 type CatalogueEntry struct {
 	Name         string           `json:"name"`
+	Title        string           `json:"title,omitempty"`
 	Kind         string           `json:"kind,omitempty"`
 	Version      string           `json:"version,omitempty"`
 	Context      string           `json:"context,omitempty"`
@@ -67,6 +74,8 @@ type CatalogueEntry struct {
 	Scopes       []CatalogueScope `json:"scopes"`
 	Deprecated   bool             `json:"deprecated,omitempty"`
 	SunsetAt     int64            `json:"sunset_at,omitempty"` // Unix seconds
+
+	Versions []CatalogueVersion `json:"versions,omitempty"` // if there are several, the oldest first
 }
 
 // CatalogueScope describes a scope that an API requires.
@@ -92,12 +101,16 @@ type CatalogueOperation struct {
 
 // Describe returns the entry for an API that Shows has accepted. It fails only if the store cannot be read.
 func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
-	published := keymanagers.PublishedAPI(api)
+	versions, err := c.listVersions(api)
+	if err != nil {
+		return CatalogueEntry{}, err
+	}
+
 	e := CatalogueEntry{
-		Name: api.GetName(), Kind: api.GetKind(), Version: api.GetVersion(), Context: published.Context, Audience: api.GetAudience(),
+		Name: api.GetName(), Kind: api.GetKind(), Version: api.GetVersion(), Context: api.ExpandedContext(), Audience: api.GetAudience(),
 		KeyManagers: c.acceptedManagers(api), SelfService: c.needsNoApproval(api),
 		Subscription: cmp.Or(api.GetSubscription(), state.ByApproval), Sandbox: api.GetSandbox(),
-		Summary: Summarize(api.GetDescription()), Address: api.GetAddress(),
+		Summary: Summarize(api.GetDescription()), Address: api.GetAddress(), Title: api.GetTitle(), Versions: versions,
 		Scopes: []CatalogueScope{}, Deprecated: api.IsDeprecated(), SunsetAt: api.GetSunsetAt(),
 	}
 	owner := c.dev.Owner
@@ -113,8 +126,8 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 		scope, _ := c.v.Scope(c.dev.Tenant, name)
 		restricted = restricted || opensKeyraft(c.v, c.dev.Tenant, name) && !c.dev.Admin
 		e.Scopes = append(e.Scopes, CatalogueScope{
-			Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(), Restricted: restricted,
-			AssignedOnly: scope.GetAssignedOnly(),
+			Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(),
+			Restricted: restricted && !c.isStranger, AssignedOnly: scope.GetAssignedOnly(),
 		})
 	}
 	return e, nil

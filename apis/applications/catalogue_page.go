@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/keymanagers"
 )
@@ -24,6 +25,7 @@ type CataloguePage struct {
 	ContactURL       string               `json:"contact_url,omitempty"`
 	DocumentationURL string               `json:"documentation_url,omitempty"`
 	HasDocument      bool                 `json:"has_document"`
+	CanTry           bool                 `json:"can_try,omitempty"` // see CanTry
 	APIKeys          bool                 `json:"api_keys"`
 	APIKeysOnly      bool                 `json:"api_keys_only,omitempty"`
 	APIKeyHeader     string               `json:"api_key_header,omitempty"`
@@ -36,6 +38,17 @@ type CataloguePage struct {
 type CataloguePlan struct {
 	plans.Plan
 	Description string `json:"description,omitempty"`
+}
+
+// plainOrigin matches the origins that a Content Security Policy can name.
+var plainOrigin = regexp.MustCompile(`^https?://[a-z0-9.-]+(:[0-9]+)?$`)
+
+// CanTry reports whether the portal's page can call an API at its address with a test token. Only the gateways' reverse proxy is known
+// to allow that, so the API must name a backend.
+func CanTry(api *state.API) bool {
+	isProxied := api.GetBackend() != "" || api.GetSandboxBackend() != ""
+	takesCalls := !api.IsOffline() && !api.IsMCP() && !api.GetTokensOff()
+	return isProxied && takesCalls && plainOrigin.MatchString(oauth.Origin(api.GetAddress()))
 }
 
 // Find returns an API that the catalogue shows. For any other name, the error is state.ErrNotFound.
@@ -82,7 +95,7 @@ func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
 		CatalogueEntry: entry, Description: api.GetDescription(), DocumentationURL: api.GetDocumentationUrl(),
 		ContactName: api.GetContactName(), ContactEmail: api.GetContactEmail(), ContactURL: api.GetContactUrl(),
 		HasDocument: len(stored.GetDocument()) > 0, APIKeys: api.TakesKeys() && tenant.AllowsAPIKeys(), APIKeyHeader: api.GetKeyHeader(),
-		APIKeysOnly: api.GetTokensOff(), Successor: successor.GetName(),
+		APIKeysOnly: api.GetTokensOff(), Successor: successor.GetName(), CanTry: CanTry(api),
 		Operations: listOperations(api, docs), Plans: offered, DefaultPlan: api.GetDefaultPlan(),
 	}, err
 }

@@ -72,7 +72,7 @@ func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	require.NoError(t, err)
 	key, err := s.apps.GenerateKey(ctx, s.view(), dev, app, &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production})
 	require.NoError(t, err)
-	_, err = s.apps.Token(ctx, s.view(), dev, app, key.GetId(), nil)
+	_, err = s.apps.Token(ctx, s.view(), dev, app, key.GetId(), applications.TokenInput{})
 	require.NoError(t, err, "a token")
 	require.Len(t, s.usedSecrets, 1, "a token")
 	require.Equal(t, key.Secret.Reveal(), s.usedSecrets[0], "a token")
@@ -80,7 +80,7 @@ func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	moved := proto.CloneOf(m)
 	moved.Issuer = "https://thief.example"
 	s.node.MustPropose(t, &command.PutKeyManager{KeyManager: moved, Expect: m.GetGeneration()})
-	_, err = s.apps.Token(ctx, s.view(), dev, app, key.GetId(), nil)
+	_, err = s.apps.Token(ctx, s.view(), dev, app, key.GetId(), applications.TokenInput{})
 	assert.Error(t, err, "a token request after the move")
 	assert.Len(t, s.usedSecrets, 1, "the new server must see no secret")
 }

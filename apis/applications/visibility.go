@@ -12,6 +12,7 @@ import (
 type Viewer struct {
 	v          *state.View
 	dev        *Developer
+	isStranger bool            // she has no account
 	subscribed map[string]bool // by the name of the API; nil until a hidden API needs it
 	err        error
 }
@@ -22,6 +23,9 @@ func NewViewer(v *state.View, dev *Developer) *Viewer { return &Viewer{v: v, dev
 // Sees reports whether the API's visibility includes the developer. A subscription of one of her applications counts in every
 // state, because she needs the API's contact most while it waits or is blocked. Check Err afterwards.
 func (w *Viewer) Sees(api *state.API) bool {
+	if w.isStranger {
+		return api.IsReadableByAll()
+	}
 	if w.dev.Admin || w.v.ActsAs(w.dev.Tenant, w.dev.Owner, api.GetOwner()) {
 		return true
 	}

@@ -12,6 +12,21 @@ const (
 // IsHidden reports whether some developers may not see the API.
 func (a *API) IsHidden() bool { return a.GetVisibility() != "" }
 
+// IsReadableByAll reports whether the catalogue shows the API to people without an account. They never get more than every partner.
+func (a *API) IsReadableByAll() bool {
+	isForPartners := !a.IsHidden() && (a.GetPartners() || a.IsOpen())
+	return a.GetPublicDocs() && isForPartners && !a.IsOffline()
+}
+
+// HasPublicCatalogue reports whether a tenant shows any API to people without an account. It reads from disk.
+func (v *View) HasPublicCatalogue(tenant string) (bool, error) {
+	if t, ok := v.Tenant(tenant); !ok || t.GetDisabled() {
+		return false, nil
+	}
+	names, err := lookUp(v.db.Scan, tenant, apisReadableByAll, 1, "")
+	return len(names) > 0, err
+}
+
 // APIDocumentation returns what an API's last imported OpenAPI document says, or nil if it has had none. It reads from disk.
 func (v *View) APIDocumentation(tenant, api string) (*APIDocumentation, error) {
 	return nilIfNotFound(rowAt(v, &APIDocumentation{}, tableAPIDocumentation, tenant, api))

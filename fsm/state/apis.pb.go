@@ -91,76 +91,78 @@ type API struct {
 	Version         string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
 	Kind            string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`               // "" or "mcp"
 	Context         string                 `protobuf:"bytes,5,opt,name=context,proto3" json:"context,omitempty"`         // the path below which it is served
-	Description     string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue, in Markdown
-	Address         string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
-	Disabled        bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	DisabledByAdmin bool                   `protobuf:"varint,9,opt,name=disabled_by_admin,json=disabledByAdmin,proto3" json:"disabled_by_admin,omitempty"` // so its developer cannot enable it
-	Restored        bool                   `protobuf:"varint,10,opt,name=restored,proto3" json:"restored,omitempty"`                                       // it has come back from a backup, and no administrator has enabled it since
-	Owner           string                 `protobuf:"bytes,11,opt,name=owner,proto3" json:"owner,omitempty"`                                              // the API developer, in the form of Application.owner, or "group " and a name; "": the tenant's administrators
+	Title           string                 `protobuf:"bytes,6,opt,name=title,proto3" json:"title,omitempty"`             // for the catalogue; "": its name
+	Description     string                 `protobuf:"bytes,7,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue, in Markdown
+	Address         string                 `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
+	Disabled        bool                   `protobuf:"varint,9,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	DisabledByAdmin bool                   `protobuf:"varint,10,opt,name=disabled_by_admin,json=disabledByAdmin,proto3" json:"disabled_by_admin,omitempty"` // so its developer cannot enable it
+	Restored        bool                   `protobuf:"varint,11,opt,name=restored,proto3" json:"restored,omitempty"`                                        // it has come back from a backup, and no administrator has enabled it since
+	Owner           string                 `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`                                               // the API developer, in the form of Application.owner, or "group " and a name; "": the tenant's administrators
 	// Who finds it in the catalogue, beside its owner, its subscribers and the administrators.
-	Visibility   string   `protobuf:"bytes,12,opt,name=visibility,proto3" json:"visibility,omitempty"` // "": every developer; or roles, or subscribers
-	VisibleRoles []string `protobuf:"bytes,13,rep,name=visible_roles,json=visibleRoles,proto3" json:"visible_roles,omitempty"`
-	Partners     bool     `protobuf:"varint,14,opt,name=partners,proto3" json:"partners,omitempty"` // the visibility includes partners, who otherwise find only open APIs
+	Visibility   string   `protobuf:"bytes,13,opt,name=visibility,proto3" json:"visibility,omitempty"` // "": every developer; or roles, or subscribers
+	VisibleRoles []string `protobuf:"bytes,14,rep,name=visible_roles,json=visibleRoles,proto3" json:"visible_roles,omitempty"`
+	Partners     bool     `protobuf:"varint,15,opt,name=partners,proto3" json:"partners,omitempty"`                       // the visibility includes partners, who otherwise find only open APIs
+	PublicDocs   bool     `protobuf:"varint,16,opt,name=public_docs,json=publicDocs,proto3" json:"public_docs,omitempty"` // what partners find of it, everybody can read without an account
 	// Where developers get help.
-	ContactName      string `protobuf:"bytes,15,opt,name=contact_name,json=contactName,proto3" json:"contact_name,omitempty"`
-	ContactEmail     string `protobuf:"bytes,16,opt,name=contact_email,json=contactEmail,proto3" json:"contact_email,omitempty"`
-	ContactUrl       string `protobuf:"bytes,17,opt,name=contact_url,json=contactUrl,proto3" json:"contact_url,omitempty"`
-	DocumentationUrl string `protobuf:"bytes,18,opt,name=documentation_url,json=documentationUrl,proto3" json:"documentation_url,omitempty"`
+	ContactName      string `protobuf:"bytes,17,opt,name=contact_name,json=contactName,proto3" json:"contact_name,omitempty"`
+	ContactEmail     string `protobuf:"bytes,18,opt,name=contact_email,json=contactEmail,proto3" json:"contact_email,omitempty"`
+	ContactUrl       string `protobuf:"bytes,19,opt,name=contact_url,json=contactUrl,proto3" json:"contact_url,omitempty"`
+	DocumentationUrl string `protobuf:"bytes,20,opt,name=documentation_url,json=documentationUrl,proto3" json:"documentation_url,omitempty"`
 	// Which tokens it takes.
-	EveryKeyManager bool             `protobuf:"varint,19,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
-	KeyManagers     []*KeyManagerRef `protobuf:"bytes,20,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`            // accepted key managers unless every_key_manager is set; empty: none
-	Audience        []string         `protobuf:"bytes,21,rep,name=audience,proto3" json:"audience,omitempty"`                                     // a token must have one of these audiences; empty: the gateway decides
-	NormalAudience  []string         `protobuf:"bytes,22,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`   // the audience in the form of oauth.NormalizeAudience
-	AccessTokenTyp  string           `protobuf:"bytes,23,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
+	EveryKeyManager bool             `protobuf:"varint,21,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
+	KeyManagers     []*KeyManagerRef `protobuf:"bytes,22,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`            // accepted key managers unless every_key_manager is set; empty: none
+	Audience        []string         `protobuf:"bytes,23,rep,name=audience,proto3" json:"audience,omitempty"`                                     // a token must have one of these audiences; empty: the gateway decides
+	NormalAudience  []string         `protobuf:"bytes,24,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`   // the audience in the form of oauth.NormalizeAudience
+	AccessTokenTyp  string           `protobuf:"bytes,25,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
-	Backend        string `protobuf:"bytes,24,opt,name=backend,proto3" json:"backend,omitempty"`
-	SandboxBackend string `protobuf:"bytes,25,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`  // for sandbox keys
-	KeepHost       bool   `protobuf:"varint,26,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`                   // the backend gets the caller's Host instead of its own
-	BackendTimeout int64  `protobuf:"varint,27,opt,name=backend_timeout,json=backendTimeout,proto3" json:"backend_timeout,omitempty"` // seconds that it has for the headers of an answer; 0: match.DefaultTimeout
+	Backend        string `protobuf:"bytes,26,opt,name=backend,proto3" json:"backend,omitempty"`
+	SandboxBackend string `protobuf:"bytes,27,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`  // for sandbox keys
+	KeepHost       bool   `protobuf:"varint,28,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`                   // the backend gets the caller's Host instead of its own
+	BackendTimeout int64  `protobuf:"varint,29,opt,name=backend_timeout,json=backendTimeout,proto3" json:"backend_timeout,omitempty"` // seconds that it has for the headers of an answer; 0: match.DefaultTimeout
 	// Its end.
-	DeprecatedAt int64 `protobuf:"varint,28,opt,name=deprecated_at,json=deprecatedAt,proto3" json:"deprecated_at,omitempty"` // seconds: since when it takes no new subscribers; 0: it is not deprecated
-	SunsetAt     int64 `protobuf:"varint,29,opt,name=sunset_at,json=sunsetAt,proto3" json:"sunset_at,omitempty"`             // seconds: from when gateways answer 410; 0: no date is set
+	DeprecatedAt int64 `protobuf:"varint,30,opt,name=deprecated_at,json=deprecatedAt,proto3" json:"deprecated_at,omitempty"` // seconds: since when it takes no new subscribers; 0: it is not deprecated
+	SunsetAt     int64 `protobuf:"varint,31,opt,name=sunset_at,json=sunsetAt,proto3" json:"sunset_at,omitempty"`             // seconds: from when gateways answer 410; 0: no date is set
 	// The earlier version.
-	Succeeds   string `protobuf:"bytes,30,opt,name=succeeds,proto3" json:"succeeds,omitempty"`
-	CopiedFrom string `protobuf:"bytes,31,opt,name=copied_from,json=copiedFrom,proto3" json:"copied_from,omitempty"` // succeeds, once its subscriptions have been copied
+	Succeeds   string `protobuf:"bytes,32,opt,name=succeeds,proto3" json:"succeeds,omitempty"`
+	CopiedFrom string `protobuf:"bytes,33,opt,name=copied_from,json=copiedFrom,proto3" json:"copied_from,omitempty"` // succeeds, once its subscriptions have been copied
 	// What waits for an administrator.
-	Unconfirmed  bool     `protobuf:"varint,32,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                              // an API developer has created it, and it admits nobody yet
-	Draft        *API     `protobuf:"bytes,33,opt,name=draft,proto3" json:"draft,omitempty"`                                           // of a confirmed API: all fields that can wait, as she has last written them
-	ConfirmedFor []uint64 `protobuf:"varint,34,rep,packed,name=confirmed_for,json=confirmedFor,proto3" json:"confirmed_for,omitempty"` // the global key managers for which an operator has confirmed its audiences and scopes
+	Unconfirmed  bool     `protobuf:"varint,34,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                              // an API developer has created it, and it admits nobody yet
+	Draft        *API     `protobuf:"bytes,35,opt,name=draft,proto3" json:"draft,omitempty"`                                           // of a confirmed API: all fields that can wait, as she has last written them
+	ConfirmedFor []uint64 `protobuf:"varint,36,rep,packed,name=confirmed_for,json=confirmedFor,proto3" json:"confirmed_for,omitempty"` // the global key managers for which an operator has confirmed its audiences and scopes
 	// Who may call it.
-	Subscription     string `protobuf:"bytes,35,opt,name=subscription,proto3" json:"subscription,omitempty"`                                 // how one gets a subscription: self_service, open, or else by approval
-	SubscriptionRole string `protobuf:"bytes,36,opt,name=subscription_role,json=subscriptionRole,proto3" json:"subscription_role,omitempty"` // with self_service: the role without which one needs an approval
-	Sandbox          bool   `protobuf:"varint,37,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                                          // it takes sandbox keys
+	Subscription     string `protobuf:"bytes,37,opt,name=subscription,proto3" json:"subscription,omitempty"`                                 // how one gets a subscription: self_service, open, or else by approval
+	SubscriptionRole string `protobuf:"bytes,38,opt,name=subscription_role,json=subscriptionRole,proto3" json:"subscription_role,omitempty"` // with self_service: the role without which one needs an approval
+	Sandbox          bool   `protobuf:"varint,39,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                                          // it takes sandbox keys
 	// How much they may call it.
-	Plans       []string `protobuf:"bytes,38,rep,name=plans,proto3" json:"plans,omitempty"`                                // that it offers; empty: there is no limit
-	DefaultPlan string   `protobuf:"bytes,39,opt,name=default_plan,json=defaultPlan,proto3" json:"default_plan,omitempty"` // one of them
+	Plans       []string `protobuf:"bytes,40,rep,name=plans,proto3" json:"plans,omitempty"`                                // that it offers; empty: there is no limit
+	DefaultPlan string   `protobuf:"bytes,41,opt,name=default_plan,json=defaultPlan,proto3" json:"default_plan,omitempty"` // one of them
 	// What they need.
-	Operations     []*Operation `protobuf:"bytes,40,rep,name=operations,proto3" json:"operations,omitempty"`
-	Scopes         []string     `protobuf:"bytes,41,rep,name=scopes,proto3" json:"scopes,omitempty"`                                       // required if no operation matches; an MCP server always requires all of them
-	AssignedScopes []string     `protobuf:"bytes,42,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"` // those of its scopes that are assigned_only, sorted; set by the state machine
+	Operations     []*Operation `protobuf:"bytes,42,rep,name=operations,proto3" json:"operations,omitempty"`
+	Scopes         []string     `protobuf:"bytes,43,rep,name=scopes,proto3" json:"scopes,omitempty"`                                       // required if no operation matches; an MCP server always requires all of them
+	AssignedScopes []string     `protobuf:"bytes,44,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"` // those of its scopes that are assigned_only, sorted; set by the state machine
 	// Which web pages may call it through the gateways' reverse proxy (CORS).
-	AllowedOrigins []string `protobuf:"bytes,43,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"` // * stands for all; empty: CORS is left to the backend
-	AllowCookies   bool     `protobuf:"varint,44,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`      // pages at a named origin may send cookies
+	AllowedOrigins []string `protobuf:"bytes,45,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"` // * stands for all; empty: CORS is left to the backend
+	AllowCookies   bool     `protobuf:"varint,46,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`      // pages at a named origin may send cookies
 	// API keys.
-	KeysOff   bool   `protobuf:"varint,45,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`      // API keys are refused
-	KeyHeader string `protobuf:"bytes,46,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"` // header that holds an API key; "": the gateway decides
-	KeyQuery  string `protobuf:"bytes,47,opt,name=key_query,json=keyQuery,proto3" json:"key_query,omitempty"`    // query parameters that may hold one, with commas between them
+	KeysOff   bool   `protobuf:"varint,47,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`      // API keys are refused
+	KeyHeader string `protobuf:"bytes,48,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"` // header that holds an API key; "": the gateway decides
+	KeyQuery  string `protobuf:"bytes,49,opt,name=key_query,json=keyQuery,proto3" json:"key_query,omitempty"`    // query parameters that may hold one, with commas between them
 	// Where a token may come from.
-	TokensOff      bool   `protobuf:"varint,48,opt,name=tokens_off,json=tokensOff,proto3" json:"tokens_off,omitempty"`                // access tokens are refused
-	TokenHeader    string `protobuf:"bytes,49,opt,name=token_header,json=tokenHeader,proto3" json:"token_header,omitempty"`           // header that holds the access token; "": only Authorization
-	WebsocketToken bool   `protobuf:"varint,50,opt,name=websocket_token,json=websocketToken,proto3" json:"websocket_token,omitempty"` // the query or a subprotocol of a WebSocket handshake may hold it
+	TokensOff      bool   `protobuf:"varint,50,opt,name=tokens_off,json=tokensOff,proto3" json:"tokens_off,omitempty"`                // access tokens are refused
+	TokenHeader    string `protobuf:"bytes,51,opt,name=token_header,json=tokenHeader,proto3" json:"token_header,omitempty"`           // header that holds the access token; "": only Authorization
+	WebsocketToken bool   `protobuf:"varint,52,opt,name=websocket_token,json=websocketToken,proto3" json:"websocket_token,omitempty"` // the query or a subprotocol of a WebSocket handshake may hold it
 	// What the backend learns.
-	ClaimHeaders    []string   `protobuf:"bytes,51,rep,name=claim_headers,json=claimHeaders,proto3" json:"claim_headers,omitempty"`          // the claims that it gets as headers; see match.SplitClaim
-	BackendJwt      bool       `protobuf:"varint,52,opt,name=backend_jwt,json=backendJwt,proto3" json:"backend_jwt,omitempty"`               // it gets a JWT that the gateway signs
-	BackendAudience string     `protobuf:"bytes,53,opt,name=backend_audience,json=backendAudience,proto3" json:"backend_audience,omitempty"` // aud of that JWT in WSO2's form; "": it has none
-	PassToken       bool       `protobuf:"varint,54,opt,name=pass_token,json=passToken,proto3" json:"pass_token,omitempty"`                  // it gets the caller's access token
-	LastImport      *APIImport `protobuf:"bytes,55,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`
-	CreatedAt       int64      `protobuf:"varint,56,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt       int64      `protobuf:"varint,57,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation      uint64     `protobuf:"varint,58,opt,name=generation,proto3" json:"generation,omitempty"`
+	ClaimHeaders    []string   `protobuf:"bytes,53,rep,name=claim_headers,json=claimHeaders,proto3" json:"claim_headers,omitempty"`          // the claims that it gets as headers; see match.SplitClaim
+	BackendJwt      bool       `protobuf:"varint,54,opt,name=backend_jwt,json=backendJwt,proto3" json:"backend_jwt,omitempty"`               // it gets a JWT that the gateway signs
+	BackendAudience string     `protobuf:"bytes,55,opt,name=backend_audience,json=backendAudience,proto3" json:"backend_audience,omitempty"` // aud of that JWT in WSO2's form; "": it has none
+	PassToken       bool       `protobuf:"varint,56,opt,name=pass_token,json=passToken,proto3" json:"pass_token,omitempty"`                  // it gets the caller's access token
+	LastImport      *APIImport `protobuf:"bytes,57,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`
+	CreatedAt       int64      `protobuf:"varint,58,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt       int64      `protobuf:"varint,59,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation      uint64     `protobuf:"varint,60,opt,name=generation,proto3" json:"generation,omitempty"`
 	// While an APIChange is under way.
-	Copying       bool `protobuf:"varint,59,opt,name=copying,proto3" json:"copying,omitempty"`   // it admits nobody until it has all blocks of the API that it succeeds
-	Deleting      bool `protobuf:"varint,60,opt,name=deleting,proto3" json:"deleting,omitempty"` // it is deleted and decides nothing, but some of its subscriptions are left
+	Copying       bool `protobuf:"varint,61,opt,name=copying,proto3" json:"copying,omitempty"`   // it admits nobody until it has all blocks of the API that it succeeds
+	Deleting      bool `protobuf:"varint,62,opt,name=deleting,proto3" json:"deleting,omitempty"` // it is deleted and decides nothing, but some of its subscriptions are left
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,6 +232,13 @@ func (x *API) GetContext() string {
 	return ""
 }
 
+func (x *API) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
 func (x *API) GetDescription() string {
 	if x != nil {
 		return x.Description
@@ -289,6 +298,13 @@ func (x *API) GetVisibleRoles() []string {
 func (x *API) GetPartners() bool {
 	if x != nil {
 		return x.Partners
+	}
+	return false
+}
+
+func (x *API) GetPublicDocs() bool {
+	if x != nil {
+		return x.PublicDocs
 	}
 	return false
 }
@@ -1602,84 +1618,87 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xe1\x11\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x9e\x12\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
 	"\aversion\x18\x03 \x01(\tB\x04\x98\xb5\x18\x02R\aversion\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
-	"\acontext\x18\x05 \x01(\tR\acontext\x12&\n" +
-	"\vdescription\x18\x06 \x01(\tB\x04\x98\xb5\x18\x01R\vdescription\x12\x18\n" +
-	"\aaddress\x18\a \x01(\tR\aaddress\x12 \n" +
-	"\bdisabled\x18\b \x01(\bB\x04\x98\xb5\x18\x01R\bdisabled\x120\n" +
-	"\x11disabled_by_admin\x18\t \x01(\bB\x04\x98\xb5\x18\x03R\x0fdisabledByAdmin\x12 \n" +
-	"\brestored\x18\n" +
-	" \x01(\bB\x04\x98\xb5\x18\x03R\brestored\x12\x14\n" +
-	"\x05owner\x18\v \x01(\tR\x05owner\x12$\n" +
+	"\acontext\x18\x05 \x01(\tR\acontext\x12\x1a\n" +
+	"\x05title\x18\x06 \x01(\tB\x04\x98\xb5\x18\x01R\x05title\x12&\n" +
+	"\vdescription\x18\a \x01(\tB\x04\x98\xb5\x18\x01R\vdescription\x12\x18\n" +
+	"\aaddress\x18\b \x01(\tR\aaddress\x12 \n" +
+	"\bdisabled\x18\t \x01(\bB\x04\x98\xb5\x18\x01R\bdisabled\x120\n" +
+	"\x11disabled_by_admin\x18\n" +
+	" \x01(\bB\x04\x98\xb5\x18\x03R\x0fdisabledByAdmin\x12 \n" +
+	"\brestored\x18\v \x01(\bB\x04\x98\xb5\x18\x03R\brestored\x12\x14\n" +
+	"\x05owner\x18\f \x01(\tR\x05owner\x12$\n" +
 	"\n" +
-	"visibility\x18\f \x01(\tB\x04\x98\xb5\x18\x01R\n" +
+	"visibility\x18\r \x01(\tB\x04\x98\xb5\x18\x01R\n" +
 	"visibility\x12)\n" +
-	"\rvisible_roles\x18\r \x03(\tB\x04\x98\xb5\x18\x01R\fvisibleRoles\x12\x1a\n" +
-	"\bpartners\x18\x0e \x01(\bR\bpartners\x12'\n" +
-	"\fcontact_name\x18\x0f \x01(\tB\x04\x98\xb5\x18\x01R\vcontactName\x12)\n" +
-	"\rcontact_email\x18\x10 \x01(\tB\x04\x98\xb5\x18\x01R\fcontactEmail\x12%\n" +
-	"\vcontact_url\x18\x11 \x01(\tB\x04\x98\xb5\x18\x01R\n" +
+	"\rvisible_roles\x18\x0e \x03(\tB\x04\x98\xb5\x18\x01R\fvisibleRoles\x12\x1a\n" +
+	"\bpartners\x18\x0f \x01(\bR\bpartners\x12\x1f\n" +
+	"\vpublic_docs\x18\x10 \x01(\bR\n" +
+	"publicDocs\x12'\n" +
+	"\fcontact_name\x18\x11 \x01(\tB\x04\x98\xb5\x18\x01R\vcontactName\x12)\n" +
+	"\rcontact_email\x18\x12 \x01(\tB\x04\x98\xb5\x18\x01R\fcontactEmail\x12%\n" +
+	"\vcontact_url\x18\x13 \x01(\tB\x04\x98\xb5\x18\x01R\n" +
 	"contactUrl\x121\n" +
-	"\x11documentation_url\x18\x12 \x01(\tB\x04\x98\xb5\x18\x01R\x10documentationUrl\x12*\n" +
-	"\x11every_key_manager\x18\x13 \x01(\bR\x0feveryKeyManager\x12B\n" +
-	"\fkey_managers\x18\x14 \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefR\vkeyManagers\x12\x1a\n" +
-	"\baudience\x18\x15 \x03(\tR\baudience\x12'\n" +
-	"\x0fnormal_audience\x18\x16 \x03(\tR\x0enormalAudience\x12(\n" +
-	"\x10access_token_typ\x18\x17 \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
-	"\abackend\x18\x18 \x01(\tR\abackend\x12'\n" +
-	"\x0fsandbox_backend\x18\x19 \x01(\tR\x0esandboxBackend\x12\x1b\n" +
-	"\tkeep_host\x18\x1a \x01(\bR\bkeepHost\x12-\n" +
-	"\x0fbackend_timeout\x18\x1b \x01(\x03B\x04\x98\xb5\x18\x01R\x0ebackendTimeout\x12)\n" +
-	"\rdeprecated_at\x18\x1c \x01(\x03B\x04\x98\xb5\x18\x01R\fdeprecatedAt\x12!\n" +
-	"\tsunset_at\x18\x1d \x01(\x03B\x04\x98\xb5\x18\x01R\bsunsetAt\x12\x1a\n" +
-	"\bsucceeds\x18\x1e \x01(\tR\bsucceeds\x12%\n" +
-	"\vcopied_from\x18\x1f \x01(\tB\x04\x98\xb5\x18\x03R\n" +
+	"\x11documentation_url\x18\x14 \x01(\tB\x04\x98\xb5\x18\x01R\x10documentationUrl\x12*\n" +
+	"\x11every_key_manager\x18\x15 \x01(\bR\x0feveryKeyManager\x12B\n" +
+	"\fkey_managers\x18\x16 \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefR\vkeyManagers\x12\x1a\n" +
+	"\baudience\x18\x17 \x03(\tR\baudience\x12'\n" +
+	"\x0fnormal_audience\x18\x18 \x03(\tR\x0enormalAudience\x12(\n" +
+	"\x10access_token_typ\x18\x19 \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
+	"\abackend\x18\x1a \x01(\tR\abackend\x12'\n" +
+	"\x0fsandbox_backend\x18\x1b \x01(\tR\x0esandboxBackend\x12\x1b\n" +
+	"\tkeep_host\x18\x1c \x01(\bR\bkeepHost\x12-\n" +
+	"\x0fbackend_timeout\x18\x1d \x01(\x03B\x04\x98\xb5\x18\x01R\x0ebackendTimeout\x12)\n" +
+	"\rdeprecated_at\x18\x1e \x01(\x03B\x04\x98\xb5\x18\x01R\fdeprecatedAt\x12!\n" +
+	"\tsunset_at\x18\x1f \x01(\x03B\x04\x98\xb5\x18\x01R\bsunsetAt\x12\x1a\n" +
+	"\bsucceeds\x18  \x01(\tR\bsucceeds\x12%\n" +
+	"\vcopied_from\x18! \x01(\tB\x04\x98\xb5\x18\x03R\n" +
 	"copiedFrom\x12&\n" +
-	"\vunconfirmed\x18  \x01(\bB\x04\x98\xb5\x18\x03R\vunconfirmed\x121\n" +
-	"\x05draft\x18! \x01(\v2\x15.keyraft.state.v1.APIB\x04\x98\xb5\x18\x03R\x05draft\x12)\n" +
-	"\rconfirmed_for\x18\" \x03(\x04B\x04\x98\xb5\x18\x03R\fconfirmedFor\x12(\n" +
-	"\fsubscription\x18# \x01(\tB\x04\x98\xb5\x18\x02R\fsubscription\x121\n" +
-	"\x11subscription_role\x18$ \x01(\tB\x04\x98\xb5\x18\x02R\x10subscriptionRole\x12\x18\n" +
-	"\asandbox\x18% \x01(\bR\asandbox\x12\x1a\n" +
-	"\x05plans\x18& \x03(\tB\x04\x98\xb5\x18\x01R\x05plans\x12'\n" +
-	"\fdefault_plan\x18' \x01(\tB\x04\x98\xb5\x18\x01R\vdefaultPlan\x12A\n" +
+	"\vunconfirmed\x18\" \x01(\bB\x04\x98\xb5\x18\x03R\vunconfirmed\x121\n" +
+	"\x05draft\x18# \x01(\v2\x15.keyraft.state.v1.APIB\x04\x98\xb5\x18\x03R\x05draft\x12)\n" +
+	"\rconfirmed_for\x18$ \x03(\x04B\x04\x98\xb5\x18\x03R\fconfirmedFor\x12(\n" +
+	"\fsubscription\x18% \x01(\tB\x04\x98\xb5\x18\x02R\fsubscription\x121\n" +
+	"\x11subscription_role\x18& \x01(\tB\x04\x98\xb5\x18\x02R\x10subscriptionRole\x12\x18\n" +
+	"\asandbox\x18' \x01(\bR\asandbox\x12\x1a\n" +
+	"\x05plans\x18( \x03(\tB\x04\x98\xb5\x18\x01R\x05plans\x12'\n" +
+	"\fdefault_plan\x18) \x01(\tB\x04\x98\xb5\x18\x01R\vdefaultPlan\x12A\n" +
 	"\n" +
-	"operations\x18( \x03(\v2\x1b.keyraft.state.v1.OperationB\x04\x98\xb5\x18\x02R\n" +
+	"operations\x18* \x03(\v2\x1b.keyraft.state.v1.OperationB\x04\x98\xb5\x18\x02R\n" +
 	"operations\x12\x16\n" +
-	"\x06scopes\x18) \x03(\tR\x06scopes\x12-\n" +
-	"\x0fassigned_scopes\x18* \x03(\tB\x04\x98\xb5\x18\x03R\x0eassignedScopes\x12-\n" +
-	"\x0fallowed_origins\x18+ \x03(\tB\x04\x98\xb5\x18\x01R\x0eallowedOrigins\x12)\n" +
-	"\rallow_cookies\x18, \x01(\bB\x04\x98\xb5\x18\x02R\fallowCookies\x12\x19\n" +
-	"\bkeys_off\x18- \x01(\bR\akeysOff\x12\x1d\n" +
+	"\x06scopes\x18+ \x03(\tR\x06scopes\x12-\n" +
+	"\x0fassigned_scopes\x18, \x03(\tB\x04\x98\xb5\x18\x03R\x0eassignedScopes\x12-\n" +
+	"\x0fallowed_origins\x18- \x03(\tB\x04\x98\xb5\x18\x01R\x0eallowedOrigins\x12)\n" +
+	"\rallow_cookies\x18. \x01(\bB\x04\x98\xb5\x18\x02R\fallowCookies\x12\x19\n" +
+	"\bkeys_off\x18/ \x01(\bR\akeysOff\x12\x1d\n" +
 	"\n" +
-	"key_header\x18. \x01(\tR\tkeyHeader\x12\x1b\n" +
-	"\tkey_query\x18/ \x01(\tR\bkeyQuery\x12\x1d\n" +
+	"key_header\x180 \x01(\tR\tkeyHeader\x12\x1b\n" +
+	"\tkey_query\x181 \x01(\tR\bkeyQuery\x12\x1d\n" +
 	"\n" +
-	"tokens_off\x180 \x01(\bR\ttokensOff\x12!\n" +
-	"\ftoken_header\x181 \x01(\tR\vtokenHeader\x12'\n" +
-	"\x0fwebsocket_token\x182 \x01(\bR\x0ewebsocketToken\x12#\n" +
-	"\rclaim_headers\x183 \x03(\tR\fclaimHeaders\x12\x1f\n" +
-	"\vbackend_jwt\x184 \x01(\bR\n" +
+	"tokens_off\x182 \x01(\bR\ttokensOff\x12!\n" +
+	"\ftoken_header\x183 \x01(\tR\vtokenHeader\x12'\n" +
+	"\x0fwebsocket_token\x184 \x01(\bR\x0ewebsocketToken\x12#\n" +
+	"\rclaim_headers\x185 \x03(\tR\fclaimHeaders\x12\x1f\n" +
+	"\vbackend_jwt\x186 \x01(\bR\n" +
 	"backendJwt\x12)\n" +
-	"\x10backend_audience\x185 \x01(\tR\x0fbackendAudience\x12\x1d\n" +
+	"\x10backend_audience\x187 \x01(\tR\x0fbackendAudience\x12\x1d\n" +
 	"\n" +
-	"pass_token\x186 \x01(\bR\tpassToken\x12B\n" +
-	"\vlast_import\x187 \x01(\v2\x1b.keyraft.state.v1.APIImportB\x04\x98\xb5\x18\x01R\n" +
+	"pass_token\x188 \x01(\bR\tpassToken\x12B\n" +
+	"\vlast_import\x189 \x01(\v2\x1b.keyraft.state.v1.APIImportB\x04\x98\xb5\x18\x01R\n" +
 	"lastImport\x12#\n" +
 	"\n" +
-	"created_at\x188 \x01(\x03B\x04\x98\xb5\x18\x03R\tcreatedAt\x12#\n" +
+	"created_at\x18: \x01(\x03B\x04\x98\xb5\x18\x03R\tcreatedAt\x12#\n" +
 	"\n" +
-	"updated_at\x189 \x01(\x03B\x04\x98\xb5\x18\x03R\tupdatedAt\x12$\n" +
+	"updated_at\x18; \x01(\x03B\x04\x98\xb5\x18\x03R\tupdatedAt\x12$\n" +
 	"\n" +
-	"generation\x18: \x01(\x04B\x04\x98\xb5\x18\x03R\n" +
+	"generation\x18< \x01(\x04B\x04\x98\xb5\x18\x03R\n" +
 	"generation\x12\x1e\n" +
-	"\acopying\x18; \x01(\bB\x04\x98\xb5\x18\x03R\acopying\x12 \n" +
-	"\bdeleting\x18< \x01(\bB\x04\x98\xb5\x18\x03R\bdeleting\"\xb6\x02\n" +
+	"\acopying\x18= \x01(\bB\x04\x98\xb5\x18\x03R\acopying\x12 \n" +
+	"\bdeleting\x18> \x01(\bB\x04\x98\xb5\x18\x03R\bdeleting\"\xb6\x02\n" +
 	"\tAPIChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x127\n" +

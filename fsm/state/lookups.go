@@ -47,6 +47,7 @@ const (
 
 	APIsByOwner           Lookup = "api owner"
 	apisByPlan            Lookup = "api plan"
+	apisReadableByAll     Lookup = "api public"  // under the name ""
 	ScopesByIncluded      Lookup = "scope scope" // rulesNaming(RefScope, RefScope)
 	ScopesByRole          Lookup = "scope role"  // rulesNaming(RefScope, RefRole)
 	scopesByAudience      Lookup = "scope audience"
@@ -110,6 +111,9 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 		add(APIsByOwner, ifSet(r.GetOwner())...)
 		add(apisByPlan, r.GetPlans()...)
 		r.listPlaces(livePlaces, add)
+		if r.IsReadableByAll() {
+			add(apisReadableByAll, "")
+		}
 		if r.holdsRoutes() {
 			add(apisByRoute, r.routes()...)
 			add(apisByEarlier, ifSet(r.GetSucceeds())...)

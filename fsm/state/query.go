@@ -239,7 +239,7 @@ func (v *View) APIsOwnedBy(tenant, owner string, limit int) ([]string, error) {
 // FindAPIsInNameOrder is FindAPIs in alphabetical order.
 func (v *View) FindAPIsInNameOrder(tenant string, q Query) (found []*API, next string, err error) {
 	order := nameOrder{tableAPIs, tableAPIs, fieldNumber(&API{}, "name")}
-	return findInNameOrder[API](v, order, tenant, q, q.Search.inFields(&API{}, "name", "context"))
+	return findInNameOrder[API](v, order, tenant, q, q.Search.inFields(&API{}, "name", "context", "title"))
 }
 
 // FindApplications runs q on the IDs and names of a tenant's own applications.

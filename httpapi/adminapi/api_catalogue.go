@@ -17,9 +17,11 @@ import (
 
 // catalogueSettings holds the members of an API that say who finds it in the catalogue, and where she gets help.
 type catalogueSettings struct {
+	Title            string   `json:"title,omitempty"`
 	Visibility       string   `json:"visibility,omitempty"`
 	VisibleRoles     []string `json:"visible_roles,omitempty"`
 	Partners         bool     `json:"partners,omitempty"`
+	PublicDocs       bool     `json:"public_docs,omitempty"`
 	ContactName      string   `json:"contact_name,omitempty"`
 	ContactEmail     string   `json:"contact_email,omitempty"`
 	ContactURL       string   `json:"contact_url,omitempty"`
@@ -30,6 +32,7 @@ func catalogueSettingsOf(s *state.API) catalogueSettings {
 	return catalogueSettings{
 		Visibility: cmp.Or(s.GetVisibility(), state.VisibleToAll), VisibleRoles: s.GetVisibleRoles(), DocumentationURL: s.GetDocumentationUrl(),
 		ContactName: s.GetContactName(), ContactEmail: s.GetContactEmail(), ContactURL: s.GetContactUrl(), Partners: s.GetPartners(),
+		Title: s.GetTitle(), PublicDocs: s.GetPublicDocs(),
 	}
 }
 
@@ -42,7 +45,7 @@ func warnOfVisibility(s *state.API) []string {
 }
 
 func (c *catalogueSettings) storeCatalogueSettings(s *state.API) {
-	s.Partners = c.Partners
+	s.Title, s.Partners, s.PublicDocs = c.Title, c.Partners, c.PublicDocs
 	if c.Visibility != state.VisibleToAll {
 		s.Visibility, s.VisibleRoles = c.Visibility, c.VisibleRoles
 	}
@@ -62,6 +65,12 @@ func (in *apiBody) checkCatalogueSettings() error {
 		return invalidField("visible_roles", "these count only if visibility is roles; set that, or remove them")
 	case in.Visibility != state.VisibleToAll && in.Subscription == state.Open:
 		return invalidField("visibility", "every key can call an open API, so hiding it would protect nothing; show it to all, or require a subscription")
+	case in.PublicDocs && in.Visibility != state.VisibleToAll:
+		return invalidField("public_docs", "an API that everybody can read cannot be hidden; set visibility to all, or turn this off")
+	case in.PublicDocs && !in.Partners && in.Subscription != state.Open:
+		return invalidField("public_docs", "those who read it would not find it after signing up; turn on partners too, or turn this off")
+	case len(in.Title) > maxNameLength || strings.ContainsFunc(in.Title, unicode.IsControl):
+		return invalidField("title", "at most %d bytes without control characters", maxNameLength)
 	case len(in.Description) > apiimport.MaxDescription:
 		return invalidField("description", "at most %d bytes", apiimport.MaxDescription)
 	case len(in.ContactName) > maxNameLength || strings.ContainsFunc(in.ContactName, unicode.IsControl):
@@ -92,6 +101,7 @@ func (r *request) viewer() *applications.Viewer {
 // addToDefinition adds the members to the settings of an apiimport.Definition.
 func (c *catalogueSettings) addToDefinition(settings map[string]string) {
 	settings["visibility"] = apiimport.VisibilityOf(c.Visibility, c.VisibleRoles)
+	settings["title"] = c.Title
 	settings["contact_name"], settings["contact_email"] = c.ContactName, c.ContactEmail
 	settings["contact_url"], settings["documentation_url"] = c.ContactURL, c.DocumentationURL
 }
@@ -101,6 +111,7 @@ func (c *catalogueSettings) setFromDefinition(settings map[string]string) {
 	if text := settings["visibility"]; text != apiimport.VisibilityOf(c.Visibility, c.VisibleRoles) {
 		c.Visibility, c.VisibleRoles = apiimport.ParseVisibility(text)
 	}
+	c.Title = settings["title"]
 	c.ContactName, c.ContactEmail = settings["contact_name"], settings["contact_email"]
 	c.ContactURL, c.DocumentationURL = settings["contact_url"], settings["documentation_url"]
 }

@@ -41,6 +41,7 @@ type apiImportBody struct {
 	SubscriptionRole *string `json:"subscription_role"`
 	Sandbox          *bool   `json:"sandbox"`
 	Partners         *bool   `json:"partners"`
+	PublicDocs       *bool   `json:"public_docs"`
 	Owner            *string `json:"owner"`
 
 	// These replace the document's, if one is set.
@@ -271,7 +272,7 @@ func (x *apiImport) planAPI() error {
 		setChosen("subscription", &body.Subscription, x.in.Subscription),
 		setChosen("subscription_role", &body.SubscriptionRole, x.in.SubscriptionRole),
 		setChosen("sandbox", &body.Sandbox, x.in.Sandbox), setChosen("owner", &body.Owner, x.in.Owner),
-		setChosen("partners", &body.Partners, x.in.Partners))
+		setChosen("partners", &body.Partners, x.in.Partners), setChosen("public_docs", &body.PublicDocs, x.in.PublicDocs))
 	if x.in.Succeeds != "" {
 		merged.Changes = append(merged.Changes, setChosen("succeeds", &body.Succeeds, &x.in.Succeeds)...)
 	}

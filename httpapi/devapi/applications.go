@@ -193,7 +193,8 @@ func (a *api) findAgelessKeys(r *request) (warnings []string) {
 		}
 		isDone[k.GetKeyManagerId()] = true
 		var verdict keymanagers.Verdict
-		if token, err := a.Applications.Token(ctx, v, r.developer, r.applicationID(), k.GetId(), k.GetScopes()); err == nil {
+		asked := applications.TokenInput{Scopes: k.GetScopes()}
+		if token, err := a.Applications.Token(ctx, v, r.developer, r.applicationID(), k.GetId(), asked); err == nil {
 			verdict, _ = a.Judge(ctx, v, k.GetTenant(), m, token.AccessToken.Reveal(), nil)
 		}
 		cure := "gateways refuse this application's new ones too, until the key manager has a fixed_token_lifetime; its check proposes one"

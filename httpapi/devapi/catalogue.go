@@ -19,17 +19,43 @@ const maxSearchedName = 1024
 func (a *api) catalogueEndpoints() []endpoint {
 	const path = "/devportal/v1/apis"
 	return []endpoint{
-		{method: "GET", path: path, query: []string{"limit", "cursor", "search"}, serve: a.listCatalogue},
-		{method: "GET", path: path + "/{id}", serve: a.getCataloguePage},
-		{method: "GET", path: path + "/{id}/document", serve: a.downloadDocument},
+		{method: "GET", path: path, query: []string{"limit", "cursor", "search"}, serve: a.listCatalogue, isPublic: true},
+		{method: "GET", path: path + "/{id}", serve: a.getCataloguePage, isPublic: true},
+		{method: "GET", path: path + "/{id}/document", serve: a.downloadDocument, isPublic: true},
 	}
+}
+
+// serveStranger answers a request without credentials. Unless the tenant has a public catalogue, it returns refusal.
+func (a *api) serveStranger(e *endpoint, r *request, refusal error) (err error) {
+	if r.view, err = a.viewOf(r.ctx); err != nil {
+		return err
+	}
+	isOpen, err := r.view.HasPublicCatalogue(httpapi.TenantID(r.RequestCtx))
+	if err != nil {
+		return err
+	}
+	if !isOpen {
+		return refusal
+	}
+
+	if err := r.parseQuery(e); err != nil {
+		return err
+	}
+	return e.serve(r)
+}
+
+func (a *api) openCatalogue(r *request) *applications.Catalogue {
+	if r.developer == nil {
+		return applications.OpenPublicCatalogue(r.view, httpapi.TenantID(r.RequestCtx))
+	}
+	return a.Applications.OpenCatalogue(r.view, r.developer)
 }
 
 // listCatalogue lists the APIs that the developer may see, sorted by name. An API whose name is exactly the
 // search text comes first.
 func (a *api) listCatalogue(r *request) error {
-	catalogue := a.Applications.OpenCatalogue(r.view, r.developer)
-	tenant := r.developer.Tenant
+	catalogue := a.openCatalogue(r)
+	tenant := httpapi.TenantID(r.RequestCtx)
 	list := access.Listing[*state.API]{
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIsInNameOrder(tenant, q) },
 		Cursor: (*state.API).GetName,
@@ -74,7 +100,7 @@ func findInCatalogue(r *request, catalogue *applications.Catalogue) (*state.API,
 }
 
 func (a *api) getCataloguePage(r *request) error {
-	catalogue := a.Applications.OpenCatalogue(r.view, r.developer)
+	catalogue := a.openCatalogue(r)
 	found, err := findInCatalogue(r, catalogue)
 	if err != nil {
 		return err
@@ -90,7 +116,7 @@ var notInFileName = regexp.MustCompile(`[^\w-]+`)
 
 // downloadDocument responds with an API's OpenAPI document. An API developer has written it, so no browser may render it.
 func (a *api) downloadDocument(r *request) error {
-	found, err := findInCatalogue(r, a.Applications.OpenCatalogue(r.view, r.developer))
+	found, err := findInCatalogue(r, a.openCatalogue(r))
 	if err != nil {
 		return err
 	}

@@ -75,6 +75,7 @@ const (
 type endpoint struct {
 	method, path     string
 	formerPaths      []string
+	isPublic         bool // it also serves requests without credentials, which have no developer
 	callsKeyManager  bool
 	waitsForGateways bool
 	counts           writeKind // optional
@@ -143,21 +144,17 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 	r := &request{RequestCtx: c, ctx: httpapi.Context(c)}
 	presented, err := access.PresentedToken(c)
 	if err != nil {
-		if scheme, _, _ := strings.Cut(string(c.Request.Header.Peek(fasthttp.HeaderAuthorization)), " "); scheme == "" || scheme == "Basic" {
+		scheme, _, _ := strings.Cut(string(c.Request.Header.Peek(fasthttp.HeaderAuthorization)), " ")
+		if scheme == "" && e.isPublic {
+			return a.serveStranger(e, r, err)
+		}
+		if scheme == "" || scheme == "Basic" {
 			return cmp.Or(e.errNoToken, err)
 		}
 		return err
 	}
-	if r.query, err = httpapi.ParseQuery(c); err != nil {
+	if err := r.parseQuery(e); err != nil {
 		return err
-	}
-	for name := range c.QueryArgs().All() {
-		if len(e.query) == 0 {
-			return access.InvalidField("query", "this call takes no query parameter")
-		}
-		if !slices.Contains(e.query, string(name)) {
-			return access.InvalidField("query", "this call accepts only the parameters: %s", strings.Join(e.query, ", "))
-		}
 	}
 	scopes := []string{oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster}
 	r.recheck = func(v *state.View) (*access.Caller, error) { return a.Callers.RecheckCaller(v, presented, scopes...) }
@@ -177,6 +174,22 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		}
 		return a.serveCaller(e, *r, caller)
 	})
+}
+
+// parseQuery sets r.query, and refuses parameters that the endpoint does not have.
+func (r *request) parseQuery(e *endpoint) (err error) {
+	if r.query, err = httpapi.ParseQuery(r.RequestCtx); err != nil {
+		return err
+	}
+	for name := range r.QueryArgs().All() {
+		if len(e.query) == 0 {
+			return access.InvalidField("query", "this call takes no query parameter")
+		}
+		if !slices.Contains(e.query, string(name)) {
+			return access.InvalidField("query", "this call accepts only the parameters: %s", strings.Join(e.query, ", "))
+		}
+	}
+	return nil
 }
 
 // serveCaller makes one attempt at a request. caller is nil if the token is not valid.

@@ -358,15 +358,13 @@ func (a *api) revokeKey(r *request, timeout time.Duration) (*keyRevocation, erro
 }
 
 func (a *api) issueToken(r *request) error {
-	in := new(struct {
-		Scopes []string `json:"scopes"`
-	})
+	var in applications.TokenInput
 	if len(r.PostBody()) > 0 {
-		if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
+		if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 			return err
 		}
 	}
-	token, err := a.Applications.Token(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), in.Scopes)
+	token, err := a.Applications.Token(r.ctx, r.view, r.developer, r.applicationID(), r.keyID(), in)
 	if err != nil {
 		return err
 	}

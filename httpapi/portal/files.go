@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"html"
 	"io/fs"
+	"net/url"
 	"path"
 	"strings"
 	"sync"
@@ -27,6 +28,7 @@ import (
 type files struct {
 	index  []byte
 	assets map[string]*file
+	viewer string // the name of the script for handleViewer
 }
 
 // file is a static response that is built and compressed on first use.
@@ -78,6 +80,8 @@ const (
 	rootPlaceholder  = "__ROOT__"
 	basePlaceholder  = "__BASE__"
 	nodesPlaceholder = "__NODES__"
+
+	callablePlaceholder = "__CALLABLE__" // see findCallable
 )
 
 func loadFiles(from fs.FS) (*files, error) {
@@ -101,6 +105,9 @@ func loadFiles(from fs.FS) (*files, error) {
 		if !ok {
 			return nil, fmt.Errorf("asset %s of the portal: no media type is known for it", e.Name())
 		}
+		if strings.HasPrefix(e.Name(), "viewer-") {
+			out.viewer = e.Name()
+		}
 		out.assets[e.Name()] = &file{kind: kind, build: func() ([]byte, error) { return fs.ReadFile(from, path.Join("assets", e.Name())) }}
 	}
 	return out, nil
@@ -112,6 +119,7 @@ func (p *Portal) handleAsset(c *fasthttp.RequestCtx, _ *state.View) error {
 	if !ok {
 		return oauth.InvalidRequest.With("there is no such file").WithStatus(fasthttp.StatusNotFound)
 	}
+	c.Response.Header.Set(fasthttp.HeaderAccessControlAllowOrigin, "*") // the viewer has no origin
 	return f.serveFile(c, "public, max-age=31536000, immutable")
 }
 
@@ -132,16 +140,18 @@ func convertOpenAPI() ([]byte, error) {
 }
 
 // handleIndex serves the portal's index.html with a Content-Security-Policy that forbids inline scripts. For
-// cluster operators, the policy lets the page call other nodes, in case this node fails.
+// cluster operators, the policy lets the page call other nodes, in case this node fails. An API's page may call that API.
 func (p *Portal) handleIndex(c *fasthttp.RequestCtx, _ *state.View) error {
 	var raw [18]byte
 	_, _ = rand.Read(raw[:]) // never fails (crypto/rand)
 	nonce := base64.RawURLEncoding.EncodeToString(raw[:])
 	nodes := strings.Join(p.nodeOrigins(c), " ")
+	callable := p.findCallable(c)
+	connects := strings.Join(append(strings.Fields("'self' "+nodes), sourcesBelow(callable)...), " ")
 	httpapi.SetPageHeaders(&c.Response.Header)
 	httpapi.IsolateWindow(&c.Response.Header)
 	c.Response.Header.Set("Content-Security-Policy",
-		"default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; img-src 'self' data:; font-src 'self'; connect-src "+strings.TrimSpace("'self' "+nodes)+"; form-action 'self'; frame-ancestors 'none'; base-uri 'none'; object-src 'none'")
+		"default-src 'none'; script-src 'self'; style-src 'self' 'nonce-"+nonce+"'; img-src 'self' data:; font-src 'self'; frame-src 'self'; connect-src "+connects+"; form-action 'self'; frame-ancestors 'none'; base-uri 'none'; object-src 'none'")
 	brand := p.Brand(c)
 	httpapi.AllowImages(&c.Response.Header, brand.LogoOrigin)
 
@@ -149,7 +159,7 @@ func (p *Portal) handleIndex(c *fasthttp.RequestCtx, _ *state.View) error {
 	root := escape(httpapi.BasePath(c))
 	fill := strings.NewReplacer(
 		noncePlaceholder, nonce, nodesPlaceholder, escape(nodes), rootPlaceholder, root, basePlaceholder, escape(httpapi.TenantPrefix(c)),
-		`"`+Path+"/assets/", `"`+root+Path+"/assets/",
+		`"`+Path+"/assets/", `"`+root+Path+"/assets/", callablePlaceholder, url.QueryEscape(callable),
 		"__BRAND__", escape(brand.Name), "__LOGO__", escape(brand.Logo), "__ACCENT__", brand.Accent, "__BACKGROUND__", brand.Background,
 	)
 	c.SetContentType("text/html; charset=utf-8")

@@ -157,6 +157,8 @@ type sessionInfo struct {
 	SignUp   bool `json:"sign_up,omitempty"`
 	Partners bool `json:"partners,omitempty"` // they sign up, or become developers at their first login
 
+	Catalogue bool `json:"catalogue,omitempty"` // some APIs can be read without an account
+
 	IsPartner bool `json:"is_partner,omitempty"` // the user who is signed in
 }
 
@@ -164,6 +166,7 @@ type sessionInfo struct {
 func (p *Portal) describeVisitor(v *state.View, tenant string) sessionInfo {
 	users, _, err := v.FindUsers(tenant, state.UserQuery{Query: state.Query{Limit: 1}})
 	w := sessionInfo{Tenant: tenant, NoUsers: err == nil && len(users) == 0, SignUp: p.OffersSignUp(v, tenant)}
+	w.Catalogue, _ = v.HasPublicCatalogue(tenant) // without it, she can still sign in
 	w.Partners = w.SignUp || slices.ContainsFunc(v.IdentityProviders(tenant), func(provider *state.IdentityProvider) bool {
 		return provider.GetMakePartners() || provider.GetMakeDevelopers()
 	})

@@ -188,7 +188,7 @@ func (r *DeveloperRequest) tryFirstToken(key *applications.Key, scopes []string)
 	if err != nil {
 		return nil
 	}
-	token, err := r.Applications.Token(ctx, v, r.Developer, r.ApplicationID, key.GetId(), scopes)
+	token, err := r.Applications.Token(ctx, v, r.Developer, r.ApplicationID, key.GetId(), applications.TokenInput{Scopes: scopes})
 	if err != nil {
 		return nil
 	}
@@ -261,7 +261,8 @@ func GenerateToken(r *DeveloperRequest) error {
 	case in.Revoke != "":
 		return access.InvalidField("revokeToken", "revoke the token at the revocation endpoint")
 	}
-	token, err := r.Applications.Token(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, r.dropPlaceholders(in.Scopes))
+	asked := applications.TokenInput{Scopes: r.dropPlaceholders(in.Scopes)}
+	token, err := r.Applications.Token(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, asked)
 	if err != nil {
 		return err
 	}

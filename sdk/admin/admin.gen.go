@@ -101,6 +101,9 @@ type API struct {
 	// Plans The plans that it offers. Without any there is no limit
 	Plans []string `json:"plans,omitzero"`
 
+	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open
+	PublicDocs *bool `json:"public_docs,omitzero"`
+
 	// Sandbox Whether the API takes sandbox keys
 	Sandbox *bool `json:"sandbox,omitzero"`
 
@@ -121,6 +124,9 @@ type API struct {
 
 	// SunsetAt When the API ends, in seconds since 1970. From then on, gateways answer 410
 	SunsetAt *int64 `json:"sunset_at,omitzero"`
+
+	// Title What the catalogue calls it, if not by its name
+	Title string `json:"title,omitzero"`
 
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
@@ -216,7 +222,10 @@ type APIImport struct {
 
 	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
 	Partners *bool `json:"partners,omitzero"`
-	Sandbox  *bool `json:"sandbox,omitzero"`
+
+	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open
+	PublicDocs *bool `json:"public_docs,omitzero"`
+	Sandbox    *bool `json:"sandbox,omitzero"`
 
 	// Schemes The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null
 	Schemes map[string]*string `json:"schemes,omitzero"`
@@ -401,6 +410,9 @@ type APIMembers struct {
 	// Plans The plans that it offers. Without any there is no limit
 	Plans []string `json:"plans,omitzero"`
 
+	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open
+	PublicDocs *bool `json:"public_docs,omitzero"`
+
 	// Sandbox Whether the API takes sandbox keys
 	Sandbox *bool `json:"sandbox,omitzero"`
 
@@ -421,6 +433,9 @@ type APIMembers struct {
 
 	// SunsetAt When the API ends, in seconds since 1970. From then on, gateways answer 410
 	SunsetAt *int64 `json:"sunset_at,omitzero"`
+
+	// Title What the catalogue calls it, if not by its name
+	Title string `json:"title,omitzero"`
 
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`

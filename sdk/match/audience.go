@@ -1,6 +1,7 @@
 package match
 
 import (
+	"net/url"
 	"slices"
 	"strings"
 
@@ -9,6 +10,21 @@ import (
 
 // AnyAudience in a gateway's list of audiences accepts a token with any audience.
 const AnyAudience = "*"
+
+const onlyAtPrefix = "urn:only-api:"
+
+// OnlyAt returns the audience that limits a token to one API. It allows nothing, so the token needs the API's own audience too.
+func OnlyAt(api string) string { return onlyAtPrefix + url.PathEscape(api) }
+
+// isLimitedToOther reports whether the token has an audience of OnlyAt, and it is not that of the request's API.
+func (c *AudienceCheck) isLimitedToOther() bool {
+	for _, audience := range c.Audience {
+		if strings.HasPrefix(audience, onlyAtPrefix) && (c.API == nil || audience != OnlyAt(c.API.Name)) {
+			return true
+		}
+	}
+	return false
+}
 
 // AudienceCheck holds the values that decide whether a token is meant for an API or a gateway.
 type AudienceCheck struct {
@@ -23,9 +39,11 @@ type AudienceCheck struct {
 
 // AcceptsAudience reports whether a token is meant for the API or the gateway (RFC 9068 §4). The API's
 // audiences decide if it has any, and otherwise the gateway's audiences. If neither has an audience, only a
-// token that is meant for Keyraft or for no particular recipient is accepted.
+// token that is meant for Keyraft or for no particular recipient is accepted. See also OnlyAt.
 func (t *Table) AcceptsAudience(c AudienceCheck) bool {
 	switch {
+	case c.isLimitedToOther():
+		return false
 	case c.API != nil && c.API.MCP != nil:
 		return oauth.ShareAudience(c.Audience, c.API.mcpRoutes().audiences)
 	case c.API != nil && len(c.API.Audience) > 0:

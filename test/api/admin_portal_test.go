@@ -269,6 +269,8 @@ func (h *openAPISuite) checkPortal() {
 	asset := regexp.MustCompile(`/portal/assets/index-[\w-]+\.js`).FindString(first.Body)
 	h.check(apiCall{method: "GET", path: asset, status: 200})
 	h.check(apiCall{method: "GET", path: "/portal/assets/none.js", status: 404})
+	h.check(apiCall{method: "GET", path: "/portal/viewer", status: 200})
+	h.check(apiCall{method: "GET", path: "/portal/viewer", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/openapi.json", status: 200})
 	h.check(apiCall{method: "GET", path: "/openapi.json", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/portal/login", status: 303})

@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
 func liveHeap() int64 {
@@ -65,4 +67,68 @@ func TestADocumentLacksWhatGatewaysRefuse(t *testing.T) {
 	paths = alice.Expect(200, "GET", path, nil).JSON["paths"]
 	assert.Contains(t, paths, "/purge")
 	assert.Len(t, paths, 1)
+}
+
+func TestStrangersReadOnlyWhatAnAdministratorHasMadePublic(t *testing.T) {
+	t.Parallel()
+	s, admin, _ := newCatalogueFixture(t)
+	stranger, pat := admin.As(""), s.createAPIDeveloper("pat")
+	const api, page = "/admin/v1/apis/tasks", cataloguePath + "/tasks"
+	admin.Expect(200, "PATCH", api, object{"owner": "pat", "backend": "http://backend.internal"})
+	admin.Expect(201, "POST", api+"/versions", object{"name": "secret-v2", "context": "/v2"})
+	assert.Equal(t, "public_docs", pat.Expect(400, "PATCH", api, object{"public_docs": true}).Field("field"))
+	pat.Expect(200, "PATCH", api, object{"public_docs": true, "partners": true})
+	for _, path := range []string{cataloguePath, page, page + "/document"} {
+		stranger.Expect(401, "GET", path, nil)
+	}
+
+	s.confirmAPIs("tasks")
+	for _, path := range []string{cataloguePath, page, page + "/document"} {
+		body := stranger.Expect(200, "GET", path, nil).Body
+		assert.Contains(t, body, `"Tasks"`, path)
+		assert.NotRegexp(t, "secret|backend.internal|resident|purge", body, path)
+	}
+	assert.Equal(t, stranger.Expect(404, "GET", cataloguePath+"/none", nil).Field("detail"),
+		stranger.Expect(404, "GET", cataloguePath+"/secret-v2", nil).Field("detail"))
+	stranger.Expect(404, "GET", cataloguePath+"/secret-v2/document", nil)
+	stranger.Expect(401, "GET", "/devportal/v1/applications", nil)
+	stranger.As("Bearer expired").Expect(401, "GET", page, nil)
+
+	pat.Expect(200, "PATCH", api, object{"public_docs": false, "visibility": "subscribers"})
+	stranger.Expect(401, "GET", page, nil) // hiding does not wait
+}
+
+func TestTheCatalogueNamesTheVersionsThatItShows(t *testing.T) {
+	t.Parallel()
+	_, admin, alice := newCatalogueFixture(t)
+	admin.Expect(201, "POST", "/admin/v1/apis/tasks/versions", object{"name": "hidden", "context": "/v2", "visibility": "subscribers"})
+	admin.Expect(201, "POST", "/admin/v1/apis/hidden/versions", object{"name": "jobs", "context": "/v3", "version": "3", "visibility": "all"})
+	admin.Expect(200, "PATCH", "/admin/v1/apis/tasks", object{"deprecated": true})
+
+	want := []any{object{"name": "tasks", "version": "1", "deprecated": true}, object{"name": "jobs", "version": "3"}}
+	for _, name := range []string{"tasks", "jobs"} {
+		assert.Equal(t, want, alice.Expect(200, "GET", cataloguePath+"/"+name, nil).JSON["versions"], name)
+	}
+}
+
+func TestATestTokenForOneAPIWorksAtNoOther(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.register("scopes", "mine", "theirs")
+	for _, audience := range [][]string{{"https://shared.example"}, nil} {
+		mine, theirs := fmt.Sprint("mine", len(audience)), fmt.Sprint("theirs", len(audience))
+		b.create("apis", object{"name": mine, "subscription": "open", "audience": audience, "operations": []object{needs("GET", "/", "mine")}})
+		b.create("apis", object{"name": theirs, "subscription": "open", "audience": audience})
+		app := "/devportal/v1/applications/" + b.Expect(201, "POST", "/devportal/v1/applications", object{"name": mine}).Field("id")
+		key := b.Expect(201, "POST", app+"/keys", object{"grant_types": []string{"client_credentials"}, "scopes": []string{"mine", "theirs"}})
+		path := app + "/keys/" + key.Field("id") + "/token"
+
+		got := b.Expect(200, "POST", path, object{"api": mine})
+		assert.Equal(t, "mine", got.Field("scope"))
+		request := gateway.Request{API: mine, Method: "GET", URL: "/", Token: got.Field("access_token")}
+		b.awaitReason("", request)
+		request.API = theirs
+		b.awaitReason(gateway.WrongAudience, request)
+		assert.Equal(t, "api", b.Expect(400, "POST", path, object{"api": "none"}).Field("field"))
+	}
 }

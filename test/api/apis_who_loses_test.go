@@ -215,6 +215,8 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"subscription_role": nil, "api_key_header": "X-Key,X-Other", "claim_headers": []string{"client_id=X-Caller", "sub"},
 			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true, "backend_timeout": "1h",
 			"allowed_origins": []string{"https://app.example", "https://other.example"}, "allow_cookies": true,
+		}, {
+			"title": "Books", "visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true,
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,

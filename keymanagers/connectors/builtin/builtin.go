@@ -31,8 +31,8 @@ type Config struct {
 	View    state.ViewFunc
 	// Lifetimes returns the effective lifetimes of a client's tokens, in seconds.
 	Lifetimes func(*state.Tenant, *state.Client) (own, user, refresh, id int64)
-	// Token issues a client credentials token without requiring the client's secret.
-	Token func(ctx context.Context, v *state.View, client *state.Client, scope string) (keymanagers.Token, error)
+	// Token issues a client credentials token without requiring the client's secret. Unless api is nil, only that API takes it.
+	Token func(ctx context.Context, v *state.View, client *state.Client, api *state.API, scope string) (keymanagers.Token, error)
 }
 
 // Vendor returns the name, settings and constructor of the connector for Keyraft's own clients.
@@ -331,7 +331,7 @@ func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes
 			return keymanagers.Token{}, cmp.Or(err, fmt.Errorf("%w: the client has another secret by now; delete the key and map the client again with it", keymanagers.ErrRefused))
 		}
 	}
-	return c.cfg.Token(ctx, current.view, current.Client, strings.Join(scopes, " "))
+	return c.cfg.Token(ctx, current.view, current.Client, client.OnlyAPI, strings.Join(scopes, " "))
 }
 
 // FindClient returns a client that the application may adopt. It returns ErrRefused if the client belongs to another

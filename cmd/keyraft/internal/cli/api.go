@@ -21,6 +21,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"version", "version", "API version; replaces {version} in the context", false},
 			{"succeeds", "succeeds", "earlier version, whose subscriptions and blocks are copied once", false},
 			{"context", "context", "path below which the API is served, such as /orders", false},
+			{"title", "title", "what the catalogue calls it; its name by default", false},
 			{"description", "description", "text for the catalogue, in Markdown", false},
 			{"contact-name", "contact_name", "whom developers can ask", false},
 			{"contact-email", "contact_email", "mail address at which developers get help", false},

@@ -20,6 +20,7 @@ func addAccessFlags(cmd *cobra.Command) {
 	f.String("visibility", "", "who finds it in the catalogue: all (the default), roles, or only its subscribers (visibility)")
 	f.StringSlice("visible-role", nil, "roles that find it in the catalogue; implies --visibility roles (visible_roles)")
 	f.Bool("partners", false, "let partners find it and ask for it too; --visible-role partner implies this (partners)")
+	f.Bool("public-docs", false, "let everybody read it in the catalogue, without an account; implies --partners (public_docs)")
 	f.Bool("sandbox", false, "accept sandbox keys (sandbox)")
 	f.String("owner", "", ownerHelp+" (owner)")
 }
@@ -49,5 +50,8 @@ func setAccessFields(cmd *cobra.Command, members map[string]any) error {
 			members["visible_roles"] = []string{}
 		}
 	}
-	return setTypedFields(cmd, members, map[string]string{"sandbox": "sandbox", "partners": "partners"})
+	if cmd.Flag("public-docs").Value.String() == "true" {
+		members["partners"] = true
+	}
+	return setTypedFields(cmd, members, map[string]string{"sandbox": "sandbox", "partners": "partners", "public-docs": "public_docs"})
 }

@@ -62,6 +62,7 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 	var page struct {
 		Description string
 		Scopes      []struct{ Name string }
+		Versions    []struct{ Name string }
 		Plans       []json.RawMessage
 		Operations  []struct {
 			Method, Target, Summary string
@@ -78,10 +79,17 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 	for _, scope := range page.Scopes {
 		scopes = append(scopes, scope.Name)
 	}
-	for _, name := range []string{"summary", "description", "operations", "plans"} {
+	for _, name := range []string{"summary", "description", "operations", "plans", "can_try"} {
 		delete(facts, name)
 	}
 	facts["scopes"] = strings.Join(scopes, " ")
+	if len(page.Versions) > 0 {
+		var versions []string
+		for _, version := range page.Versions {
+			versions = append(versions, version.Name)
+		}
+		facts["versions"] = strings.Join(versions, " ")
+	}
 	var head json.RawMessage
 	var rows []json.RawMessage
 	var operations []map[string]string

@@ -36,5 +36,7 @@ func TestAnAPIIsOpenedToPartnersByName(t *testing.T) {
 	e := startWatchedNode(t).newEnv(t)
 	assert.Equal(t, true, e.object("api create orders --partners")["partners"])
 	assert.NotContains(t, e.object("api update orders --partners=false"), "partners")
+	assert.Subset(t, e.object("api update orders --public-docs --title Orders"), map[string]any{"public_docs": true, "title": "Orders"})
+	assert.NotContains(t, e.object("api update orders --public-docs=false --partners=false"), "public_docs")
 	assert.Equal(t, true, e.object("api update orders --visible-role partner")["partners"])
 }

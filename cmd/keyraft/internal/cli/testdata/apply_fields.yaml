@@ -39,6 +39,7 @@ changes:
   userinfo_encrypted_response_enc: *encrypted
   access_token_encrypted_for: {access_token_encrypted_for: other, access_token_encrypted_response_alg: ECDH-ES}
   allowed_origins: {allowed_origins: ["https://other.example"]}
+  public_docs: {public_docs: true, partners: true}
   grant_types: {grant_types: [client_credentials, password]}
   role_mapping: {roles_claim: roles, role_mapping: [{remote: a, local: other}]}
   signals.client_id: &signals {signals: {delivery: poll, client_id: other, client_secret: other}}
