@@ -1,14 +1,26 @@
 import react from '@vitejs/plugin-react'
-import { defineConfig } from 'vite'
+import { readFileSync } from 'node:fs'
+import { defineConfig, type Plugin } from 'vite'
+
+// The renderer is a bundle itself, so the build's list of licenses lacks the packages inside it.
+const rendererLicenses: Plugin = {
+  name: 'renderer-licenses',
+  generateBundle() {
+    this.emitFile({ type: 'asset', fileName: 'licenses-rapidoc.txt', source: readFileSync('node_modules/rapidoc/dist/rapidoc-min.js.LICENSE.txt') })
+  },
+}
 
 // Asset names change with their content, so that they can be kept for ever; the base is
 // the root's, which every tenant's portal shares.
 export default defineConfig({
-  plugins: [react()],
+  plugins: [react(), rendererLicenses],
   base: '/portal/',
   // Scripts and styles refer to each other by relative URLs, because the issuer may have a path. The node adds that path to index.html.
   experimental: { renderBuiltUrl: (_, { hostType }) => ({ relative: hostType !== 'html' }) },
-  build: { target: 'es2022', sourcemap: false, assetsInlineLimit: 0, cssCodeSplit: true, modulePreload: { polyfill: false }, reportCompressedSize: false },
+  build: {
+    target: 'es2022', sourcemap: false, assetsInlineLimit: 0, cssCodeSplit: true, modulePreload: { polyfill: false }, reportCompressedSize: false,
+    rolldownOptions: { input: { index: 'index.html', viewer: 'src/viewer/viewer.ts' } }, license: { fileName: 'licenses.md' }, chunkSizeWarningLimit: 700,
+  },
   // npm run dev, beside a node: the pages come from the sources, all else from the node.
-  server: { port: 5173, proxy: Object.fromEntries(['/portal/(session|login|callback)', '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)'].map((path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763'])) },
+  server: { port: 5173, proxy: Object.fromEntries(['/portal/(session|login|callback|viewer|assets)', '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)'].map((path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763'])) },
 })

@@ -42,20 +42,19 @@ test('catalogue', async (t) => {
   await admin('POST', '/api-imports', { document, audience: ['https://parcels.example'], address: `http://${proxy_listen}/parcels`, sandbox: true })
   await admin('PATCH', '/apis/parcels', { backend: `${origin}/production`, sandbox_backend: `${origin}/sandbox` })
   const [ada, bob] = [await signedIn(t), await signedIn(t, await newDeveloper(), clipboard)]
-  const openPage = () => bob.go('/catalogue?api=parcels', 'parcels')
+  const openPage = () => bob.go('/catalogue?api=parcels', 'Parcels')
   const secrets = {}
   let subscription
 
   await t.test('the page shows the document, and nothing that its author could attack with', async () => {
     await bob.go('/catalogue', 'API catalogue')
     await bob.row('parcels').getByText('Tracks parcels & letters.').waitFor()
-    await bob.link('parcels')
+    await bob.link('Parcels')
     const text = bob.main.locator('.markdown').first()
     await text.getByRole('cell', { name: '4' }).waitFor()
     assert.equal(await text.locator('p').first().innerText(), 'Tracks parcels & letters. Guide Trap Logo')
     assert.deepEqual(await text.locator('a, img, script').evaluateAll((all) => all.map((e) => e.href)), ['https://docs.example/a'])
-    await bob.main.getByText('Track a parcel').click()
-    await bob.row('note').getByText('For the driver').waitFor()
+    await bob.window.frameLocator('iframe').getByText('For the driver').waitFor()
     const [download] = await Promise.all([bob.window.waitForEvent('download'), bob.button('Download the OpenAPI document')])
     assert.deepEqual(Object.keys(JSON.parse(readFileSync(await download.path(), 'utf8')).paths['/{id}']), ['get'])
   })

@@ -179,7 +179,7 @@ test('what few applications need waits behind a line, of a new key and of one th
   await window.getByRole('dialog').getByLabel('Name').fill(`Few ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
   await window.getByRole('button', { name: 'Get a key' }).click()
-  await window.getByRole('dialog').getByLabel('Key manager').selectOption('resident')
+  await window.getByRole('dialog').getByLabel('Key type').waitFor()
   assert.equal(await window.getByLabel('Public client').isVisible(), false)
   await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
   await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()
@@ -352,7 +352,6 @@ test('an application changes over to a new secret in peace, and the old one is e
   await window.getByRole('dialog').getByLabel('Name').fill(`Secrets ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
   await window.getByRole('button', { name: 'Get a key' }).click()
-  await window.getByRole('dialog').getByLabel('Key manager').selectOption('resident')
   await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
   const shown = async () => {
     await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()

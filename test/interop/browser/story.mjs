@@ -181,7 +181,7 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await picture(ada, 'subscriptions')
   await bob.reload()
   await dev.button('Get a key for this API')
-  await field(bob, 'Key manager').waitFor()
+  await field(bob, 'Key type').waitFor()
   await picture(bob, 'new-key')
   await dev.button('Get a key')
   const [client] = await shown(bob, dev)

@@ -137,9 +137,9 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
     await press(bob.window, bob.window.getByRole('link', { name: 'Sign in' }))
     await enter(bob.window, bobs)
 
-    await heading(bob.window, 'trains')
-    await bob.main.getByText('Get available train trips').click()
-    await bob.row('origin').first().waitFor()
+    await heading(bob.window, 'Train Travel API')
+    await bob.window.frameLocator('iframe').getByText('Get available train trips').click()
+    await bob.window.frameLocator('iframe').getByText('The ID of the origin station').first().waitFor()
     await bob.picture('roles-07-catalogue')
     await bob.button('Ask for access')
     await bob.field('Name').fill('Acme Shop')

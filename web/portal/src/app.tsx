@@ -1,7 +1,7 @@
 import { Anchor, AppShell, Box, Burger, Group, MantineThemeProvider, Text } from '@mantine/core'
 import { useDisclosure, useMediaQuery } from '@mantine/hooks'
 import { useQuery, useQueryClient } from '@tanstack/react-query'
-import { Suspense, useEffect, useRef, useState } from 'react'
+import { lazy, Suspense, useEffect, useRef, useState } from 'react'
 import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
 import { Menu, pages, Tabs } from './menu'
@@ -17,6 +17,8 @@ import { SignIn } from './pages/sign-in'
 import { changeWarnings } from './parts/warnings'
 import { Search } from './search'
 import { load, preferred, textOf, TextContext, useText, type Language, type Text as Texts } from './text/text'
+
+const Visitor = lazy(() => import('./pages/visitor'))
 
 export const App = () => {
   const [text, setText] = useState<Texts>()
@@ -47,7 +49,12 @@ export const App = () => {
         <Router base={`${base}/portal`}>
           {who.isPending ? <Loading /> : !who.data ? <Failure error={who.error} /> : who.data.signed_in ? (
             <SessionContext value={who.data}><Shell who={who.data} language={remember} /><LossQuestion /></SessionContext>
-          ) : <SignIn visitor={who.data} language={remember} />}
+          ) : (
+            <Switch>
+              {who.data.catalogue && <Route path="/catalogue"><Suspense fallback={<Loading />}><Visitor visitor={who.data} language={remember} /></Suspense></Route>}
+              <Route><SignIn visitor={who.data} language={remember} /></Route>
+            </Switch>
+          )}
         </Router>
       </MantineThemeProvider>
     </TextContext>

@@ -13,6 +13,8 @@ export const base = meta('base')
 export const nonce = meta('nonce')
 /** brand is the tenant's name, logo and colours. A colour is '' unless the tenant has chosen one. */
 export const brand = { name: meta('brand') || 'Keyraft', logo: meta('logo'), accent: meta('accent'), background: meta('background') }
+/** callable is the address of the one API that the Content Security Policy lets this page call, or ''. */
+export const callable = decodeURIComponent(meta('callable'))
 
 type Method = 'get' | 'post' | 'put' | 'patch' | 'delete'
 type Operation<P extends keyof paths, M extends Method> = paths[P] extends Record<M, infer O> ? O : never

@@ -22,13 +22,16 @@ const visibilities = ['all', 'roles', 'subscribers'] as const
 /** accessOf returns the values of AccessFields for an API. */
 export const accessOf = (api: Partial<API> = {}) => ({
   subscription: api.subscription ?? 'approval', subscription_role: api.subscription_role ?? '', sandbox: api.sandbox ?? false, owner: api.owner ?? '',
-  visibility: api.visibility ?? 'all', visible_roles: api.visible_roles ?? [], partners: api.partners ?? false, plans: api.plans ?? [], default_plan: api.default_plan ?? '',
+  visibility: api.visibility ?? 'all', visible_roles: api.visible_roles ?? [], partners: api.partners ?? false, public_docs: api.public_docs ?? false, plans: api.plans ?? [], default_plan: api.default_plan ?? '',
 })
 type Access = ReturnType<typeof accessOf>
 
+/** isForAllPartners reports whether every partner finds the API. Only then can it be public. */
+const isForAllPartners = (v: Pick<Access, 'subscription' | 'visibility' | 'partners'>) => v.subscription === 'open' || (v.visibility === 'all' && v.partners)
+
 /** accessBody reverses accessOf. */
-export const accessBody = ({ subscription, subscription_role, sandbox, owner, visibility, visible_roles, partners, plans, default_plan }: Access) => ({
-  partners, plans, default_plan: default_plan || undefined,
+export const accessBody = ({ subscription, subscription_role, sandbox, owner, visibility, visible_roles, partners, public_docs, plans, default_plan }: Access) => ({
+  partners, public_docs: public_docs && isForAllPartners({ subscription, visibility, partners }), plans, default_plan: default_plan || undefined,
   subscription, subscription_role: (subscription === 'self_service' && subscription_role) || undefined, sandbox, owner: owner || undefined,
   visibility: subscription === 'open' ? ('all' as const) : visibility, visible_roles: subscription !== 'open' && visibility === 'roles' ? visible_roles : undefined,
 })
@@ -67,6 +70,7 @@ export const AccessFields = ({ form, intro }: { form: AccessForm; intro?: string
           )}
           {v.visibility !== 'subscribers' && <Switch label={t('catalogue.partners')} description={t('catalogue.partners_help')} {...form.flag('partners')} />}
         </>}
+        {isForAllPartners(v) && <Switch label={t('catalogue.public_docs')} description={t('catalogue.public_docs_help')} {...form.flag('public_docs')} />}
         <Switch label={t('subs.sandbox')} description={t('subs.sandbox_help')} {...form.flag('sandbox')} />
         {admin && !group && (
           <Picker of="users" label={t('apps.owner')} description={t('subs.owner_help')} placeholder={t('subs.no_owner')}
@@ -84,14 +88,14 @@ export const AccessFields = ({ form, intro }: { form: AccessForm; intro?: string
 
 /** aboutOf returns the values of AboutFields for an API. */
 export const aboutOf = (api: Partial<API> = {}) => ({
-  description: api.description ?? '', documentation_url: api.documentation_url ?? '',
+  title: api.title ?? '', description: api.description ?? '', documentation_url: api.documentation_url ?? '',
   contact_name: api.contact_name ?? '', contact_email: api.contact_email ?? '', contact_url: api.contact_url ?? '',
 })
 type About = ReturnType<typeof aboutOf>
 
 /** aboutBody reverses aboutOf. */
 export const aboutBody = (v: About) => ({
-  description: v.description || undefined, documentation_url: v.documentation_url.trim() || undefined,
+  title: v.title.trim() || undefined, description: v.description || undefined, documentation_url: v.documentation_url.trim() || undefined,
   contact_name: v.contact_name || undefined, contact_email: v.contact_email.trim() || undefined, contact_url: v.contact_url.trim() || undefined,
 })
 
@@ -100,6 +104,7 @@ export const AboutFields = ({ form }: { form: Pick<ReturnType<typeof useForm<Abo
   const t = useText()
   return (
     <>
+      <TextInput label={t('catalogue.api_title')} description={t('catalogue.api_title_help')} {...form.text('title')} />
       <Textarea label={t('common.description')} description={t('catalogue.markdown_help')} autosize maxRows={16} {...form.text('description')} />
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
         <TextInput label={t('catalogue.contact_name')} {...form.text('contact_name')} />

@@ -77,7 +77,7 @@ const fieldLabels = {
   audience: 'catalogue.audience', scopes: 'apis.scopes', key_managers: 'managers.title', subscription: 'subs.policy', sandbox: 'subs.sandbox',
   succeeds: 'apis.succeeds', keep_host: 'apis.keep_host',
   version: 'cluster.version', claim_headers: 'apis.claim_headers', token_header: 'apis.token_header', access_tokens: 'apis.access_tokens',
-  partners: 'catalogue.partners', allow_cookies: 'apis.cookies',
+  partners: 'catalogue.partners', public_docs: 'catalogue.public_docs', allow_cookies: 'apis.cookies',
 } as const
 
 /** Difference sets what is in force beside what waits. Of a new API, nothing is in force. */

@@ -107,6 +107,7 @@ const One = ({ id }: { id: string }) => {
         [t('managers.title'), <Managers of={a} />], [t('subs.policy'), <Policy of={a} />], [t('subs.sandbox'), t(a.sandbox ? 'common.yes' : 'common.no')],
         [t('catalogue.visibility'), a.visibility === 'roles' ? refs('roles', a.visible_roles) : t(`catalogue.visibility.${a.visibility ?? 'all'}`)],
         [t('catalogue.partners'), a.partners && t('common.yes')],
+        [t('catalogue.public_docs'), a.public_docs && t('common.yes')],
         [t('plans.title'), a.plans?.map((plan) => (plan === a.default_plan ? `${plan} (${t('plans.is_default')})` : plan)).join(', ')],
         [t('apis.operations'), !isMCP && count(t, a.operations?.length ?? 0)],
         [t('apis.scopes'), scopes.length > 0 && <>{refs('scopes', scopes.slice(0, mostScopes))}{scopes.length > mostScopes && ' …'}</>],

@@ -377,6 +377,8 @@ const ManagerChoice = ({ id, good, value, choose, error }: { id: string; good: (
   useEffect(() => {
     if (gone) choose(offered[0]) // fall back to the first search result
   })
+  const isOnlyOne = offered.length <= 1 && !typed && !found.data?.next_cursor
+  if (isOnlyOne && !error) return null
   return (
     <>
       {(typed || found.data?.next_cursor) && <TextInput type="search" label={t('common.search_names')} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} />}
@@ -415,7 +417,8 @@ type NewKeyProps = { id: string; api?: EntryPage; type?: KeyMembers['key_type'];
 const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKeyProps) => {
   const t = useText()
   const [, go] = useLocation()
-  const fitting = first.filter((m) => registers(m) && (!api || api.key_managers.includes(m.name)))
+  const fits = (m: Manager) => registers(m) && (!api || api.key_managers.includes(m.name))
+  const fitting = first.filter(fits)
   const scopes = scopesForKey(api)
   const [manager, setManager] = useState(fitting.find((m) => m.type === builtIn) ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
   const form = useKeyForm(id, { key_manager: manager?.name ?? '', key_type: type, grant_types: ['client_credentials'], redirect_uris: [], scopes, additional_properties: {} })
@@ -436,7 +439,7 @@ const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKey
       {!manager ? <Text>{t('apps.no_manager')}</Text> : (
         <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
           <Stack>
-            <ManagerChoice id={id} good={registers} value={manager} choose={(m) => { setManager(m); form.setValues({ ...v, key_manager: m.name, additional_properties: {} }) }} error={form.errorOf('key_manager')} />
+            <ManagerChoice id={id} good={fitting.length ? fits : registers} value={manager} choose={(m) => { setManager(m); form.setValues({ ...v, key_manager: m.name, additional_properties: {} }) }} error={form.errorOf('key_manager')} />
             <Limits of={manager} />
             <NativeSelect label={t('apps.for')} data={types.map((value) => ({ value, label: t(`apps.type.${value}`) }))} value={v.key_type} onChange={(e) => form.set('key_type', e.currentTarget.value as 'SANDBOX')} error={form.errorOf('key_type')} />
             <KeyFields form={form} manager={manager} />

@@ -1,10 +1,11 @@
-import { Code, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
+import { Button, Code, NativeSelect, SimpleGrid, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { call } from '../api/client'
-import type { EntryPage, Operation } from '../parts/catalogue'
+import type { EntryPage } from '../parts/catalogue'
 import { forExamples, serverOf, useOwnServer } from '../parts/examples'
 import { builtIn } from '../parts/mapping'
+import { nameOf, type Operation } from '../parts/openapi'
 import { Copyable, Failure, Section } from '../parts/parts'
 import { anyPath, firstToTry, metSet, requestFor, setsOf } from '../parts/request'
 import { useRights } from '../parts/session'
@@ -21,29 +22,34 @@ const findAdmitted = async (api: EntryPage, admin: boolean, signal: AbortSignal)
   return all.filter((s) => s.state === 'active' && s.application && !s.shared_by).map((s) => ({ id: s.application!, name: s.application_name!, subscription: s }))
 }
 
-/** findKeys returns the user's keys whose tokens the API takes. */
+/** findKeys returns the user's applications that may call the API, each with its keys whose tokens the API takes. */
 const findKeys = async (api: EntryPage, admin: boolean, signal: AbortSignal) =>
-  (await Promise.all((await findAdmitted(api, admin, signal)).slice(0, mostApplications).map(async (application) => {
+  Promise.all((await findAdmitted(api, admin, signal)).slice(0, mostApplications).map(async (application) => {
     const asked = { path: { id: application.id }, signal }
-    const [{ default_audience: defaultAudience }, keys, managers] = await Promise.all([
+    const [{ default_audience: defaultAudience }, all, managers] = await Promise.all([
       call('get', '/devportal/v1/applications/{id}', asked), call('get', '/devportal/v1/applications/{id}/keys', asked), call('get', '/devportal/v1/applications/{id}/key-managers', asked),
     ])
-    return keys.items
+    const keys = all.items
       .filter((key) => key.consumer_key && api.key_managers.includes(key.key_manager))
       .filter((key) => (key.key_type === 'SANDBOX' ? api.sandbox : application.subscription?.key_type !== 'SANDBOX'))
-      .map((key) => ({ application, defaultAudience, key, manager: managers.items.find((m) => m.name === key.key_manager) }))
-  }))).flat()
+    return { application, defaultAudience, keys, managers: managers.items }
+  }))
+
+export const useOwnKeys = (api: EntryPage) => {
+  const { admin } = useRights()
+  return useQuery({ queryKey: ['applications', 'admitted', api.name], staleTime: 0, queryFn: ({ signal }) => findKeys(api, admin, signal) })
+}
 
 /** Call shows a command that gets a token with one of the user's keys and calls the API, or calls it with an API key. */
-export const Call = ({ api }: { api: EntryPage }) => {
+export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation[]; onTry?: (operation: string) => void }) => {
   const t = useText()
-  const { admin } = useRights()
   const own = useOwnServer()
-  const keys = useQuery({ queryKey: ['applications', 'admitted', api.name], staleTime: 0, queryFn: ({ signal }) => findKeys(api, admin, signal) })
+  const keys = useOwnKeys(api)
   const [chosenKey, chooseKey] = useState<string>()
   const [chosenOperation, chooseOperation] = useState<string>()
   if (keys.isPending) return null
-  const usable = (keys.data ?? []).flatMap((found) => {
+  const all = (keys.data ?? []).flatMap((of) => of.keys.map((key) => ({ ...of, key, manager: of.managers.find((m) => m.name === key.key_manager) })))
+  const usable = all.flatMap((found) => {
     const server = serverOf(own, found.manager)
     return server && examplesFor(server, forExamples(found.key, found.manager)).length ? [{ ...found, server, value: `${found.application.id} ${found.key.id}` }] : []
   })
@@ -55,8 +61,7 @@ export const Call = ({ api }: { api: EntryPage }) => {
   ]
   const credential = chosenKey ?? choices[0].value
   const found = usable.find((k) => k.value === credential)
-  const operations = api.operations.length ? api.operations : [anyPath]
-  const nameOf = (o: Operation) => `${o.method} ${o.target}`
+  const operations = listed.length ? listed : [anyPath]
   const has = [...(found?.application.subscription?.scopes ?? []), ...(found?.key.scopes ?? [])]
   const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, has)
 
@@ -74,12 +79,13 @@ export const Call = ({ api }: { api: EntryPage }) => {
   // A snippet in braces reads input, and would take a pasted line after them for it.
   const code = start?.startsWith('{') ? `${start.slice(0, -1)}${request.code}\n}` : [start, request.code].filter(Boolean).join('\n')
   return (
-    <Section title={t('catalogue.call')} intro={api.sandbox ? t('catalogue.sandbox_help') : undefined}>
+    <Section title={t('catalogue.call')} intro={api.sandbox ? t('catalogue.sandbox_help') : undefined}
+      actions={onTry && <Button size="xs" variant="light" onClick={() => onTry(nameOf(o))}>{t('catalogue.try')}</Button>}>
       <Stack gap="xs">
         <Failure error={keys.error} />
         <SimpleGrid cols={{ base: 1, md: 2 }}>
           <NativeSelect label={t('catalogue.with')} data={choices} value={credential} onChange={(e) => chooseKey(e.currentTarget.value)} />
-          {operations.length > 1 && <NativeSelect label={t('catalogue.operation')} data={operations.map(nameOf)} value={nameOf(o)} onChange={(e) => chooseOperation(e.currentTarget.value)} />}
+          {operations.length > 1 && <NativeSelect label={t('catalogue.operation')} data={[...new Set(operations.map(nameOf))]} value={nameOf(o)} onChange={(e) => chooseOperation(e.currentTarget.value)} />}
         </SimpleGrid>
         {found && !metSet(o, has) && <Text size="sm">{t('catalogue.lacks_scope', { scopes: setsOf(o)[0].join(' ') })}</Text>}
         {o.users_only && (isAPIKey || token?.grant === 'client_credentials') && <Text size="sm">{t('catalogue.needs_user')}</Text>}

@@ -45,7 +45,7 @@ export const OwnSubscriptions = ({ api, contact }: { api: string; contact: React
 }
 
 /** createUsualKey gets credentials for a program that calls the API in its own name. */
-const createUsualKey = async (id: string, api: Entry, key_type: 'PRODUCTION' | 'SANDBOX') => {
+export const createUsualKey = async (id: string, api: Entry, key_type: 'PRODUCTION' | 'SANDBOX') => {
   await adoptAudience(id, api)
   return call('post', '/devportal/v1/applications/{id}/keys', { path: { id }, body: { key_manager: builtIn, key_type, grant_types: ['client_credentials'], scopes: scopesForKey(api) } })
 }
@@ -102,7 +102,7 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
           )}
           {waits && <Textarea label={t('subs.message')} description={t('subs.message_help')} autosize minRows={2} maxRows={8} {...form.text('message')} />}
           {startsKey && api.api_keys && !api.api_keys_only && <Checkbox label={t('api_keys.instead')} description={t('api_keys.instead_help')} {...form.flag('apiKey')} />}
-          {startsKey && hasBuiltIn && !v.apiKey && <Checkbox label={t('catalogue.custom')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
+          {startsKey && hasBuiltIn && !v.apiKey && <Checkbox label={t(api.key_managers.length > 1 ? 'catalogue.custom' : 'catalogue.custom_grants')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
           <Submit error={form.rest} busy={create.isPending} label={t(label)} />
         </Stack>
       </form>

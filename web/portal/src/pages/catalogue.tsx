@@ -1,38 +1,62 @@
-import { Anchor, Button, SimpleGrid, Stack, Text } from '@mantine/core'
-import { Fragment, useState } from 'react'
-import { Link, useSearch } from 'wouter'
-import { call, save } from '../api/client'
-import { entryPage, useEntry, type EntryPage } from '../parts/catalogue'
+import { Anchor, Button, Group, SimpleGrid, Stack, Text } from '@mantine/core'
+import { Fragment, lazy, Suspense, useContext, useState } from 'react'
+import { Link, useLocation, useSearch } from 'wouter'
+import { base, call, callable, save } from '../api/client'
+import { entryPage, useEntry, type Entry, type EntryPage } from '../parts/catalogue'
 import { DeprecatedBadge, DeprecationNotice } from '../parts/deprecation'
-import { idOf } from '../parts/mapping'
+import { builtIn } from '../parts/mapping'
 import { Markdown, OutsideLink } from '../parts/markdown'
-import { Copyable, Empty, Failure, Listing, Loading, Page, Rows, Section, useAct, type Back } from '../parts/parts'
+import { documentPath, useOperations } from '../parts/openapi'
+import { Copyable, Empty, Failure, Listing, Loading, Page, Rows, Section, useAct, type Asked, type Back } from '../parts/parts'
 import { OfferedPlans } from '../parts/plans'
-import { useRights } from '../parts/session'
+import { SessionContext, useRights } from '../parts/session'
+import { WaysIn } from '../parts/ways-in'
 import { useText } from '../text/text'
 import { Call } from './catalogue-call'
-import { Operations } from './catalogue-operations'
+import { Reference } from './catalogue-reference'
 import { OwnSubscriptions, Subscribe } from './catalogue-subscribe'
+
+const Try = lazy(() => import('./catalogue-try'))
 
 const mostScopes = 8 // in a row of the list
 
-/** Catalogue shows developers the APIs that they may use. ?api=orders shows one API, and &key starts getting a key for it, or with an ID a request of that application. */
+/**
+ * Catalogue shows developers the APIs that they may use. ?api=orders shows one API. &key starts getting a key for it, or with an ID a
+ * request of that application, and &try opens the dialog that sends a call.
+ */
 const Catalogue = () => {
   const asked = new URLSearchParams(useSearch())
   const name = asked.get('api')
-  return name ? <One name={name} wantsKey={asked.has('key')} application={asked.get('key') ?? ''} key={name} /> : <All />
+  return name ? <One name={name} asked={asked} key={name} /> : <All />
 }
 export default Catalogue
+
+/** listNewest returns the next APIs. The newest version stands for all, unless the user searches. */
+const listNewest = async (page: Asked, signal: AbortSignal): Promise<{ items: Entry[]; next_cursor?: string }> => {
+  const { items: all, next_cursor } = await call('get', '/devportal/v1/apis', { query: page, signal })
+  const items = all.filter((a) => page.search || !a.versions || a.versions.at(-1)!.name === a.name)
+  return items.length || !next_cursor ? { items, next_cursor } : listNewest({ ...page, cursor: next_cursor }, signal)
+}
+
+/** Versions links the versions of an API, the newest first. */
+const Versions = ({ of, current }: { of: Entry; current?: string }) => (of.versions ?? []).toReversed().map((v) => (
+  <Group key={v.name} gap={0} wrap="nowrap" w="max-content" maw="100%">
+    {v.name === current ? <Text span size="sm" fw={600} aria-current="page">{v.version ?? v.name}</Text>
+      : <Anchor component={Link} href={entryPage(v.name)} size="sm" underline="always">{v.version ?? v.name}</Anchor>}
+    <DeprecatedBadge of={v} />
+  </Group>
+))
 
 const All = () => {
   const t = useText()
   const { apis } = useRights()
+  const { signed_in } = useContext(SessionContext)
   const empty = <>{t(apis ? 'catalogue.empty_admin' : 'catalogue.empty')} <Anchor component={Link} href={apis ? '/apis/new' : '/applications'} underline="always">{t(apis ? 'apis.new' : 'overview.step.application')}</Anchor></>
   return (
-    <Page title={t('catalogue.title')} intro={t('catalogue.intro')}>
-      <Listing of={['apis', 'catalogue', 'list']} ask={(page, signal) => call('get', '/devportal/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={empty} columns={[
-        { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor><DeprecatedBadge of={a} />{a.summary && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.summary}</Text>}</div> },
-        { head: t('cluster.version'), cell: (a) => a.version ?? '' },
+    <Page title={t('catalogue.title')} intro={t('catalogue.intro')} actions={!signed_in && <WaysIn />}>
+      <Listing of={['apis', 'catalogue', 'list']} ask={listNewest} search={t('common.search_names')} rowKey={(a) => a.name} empty={empty} columns={[
+        { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.title ?? a.name}</Anchor>{!a.versions && <DeprecatedBadge of={a} />}{a.summary && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.summary}</Text>}</div> },
+        { head: t('cluster.version'), cell: (a) => (a.versions ? <Stack gap={4}><Versions of={a} /></Stack> : a.version ?? '') },
         { head: t('apis.address'), cell: (a) => a.address ?? (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '–')) },
         { head: t('subs.policy'), cell: (a) => t(`subs.short.${a.self_service ? a.subscription : 'approval'}`) },
         { head: t('apis.scopes'), cell: (a) => a.scopes.slice(0, mostScopes).map((s) => s.name).join(', ') + (a.scopes.length > mostScopes ? ' …' : '') },
@@ -49,7 +73,7 @@ const contactOf = ({ contact_name: name, contact_email: email, contact_url: url 
 
 const About = ({ api }: { api: EntryPage }) => {
   const t = useText()
-  const download = useAct(() => save(`/devportal/v1/apis/${idOf(api.name)}/document`, `${api.name}.openapi.json`), [])
+  const download = useAct(() => save(documentPath(api.name), `${api.name}.openapi.json`), [])
   const contact = contactOf(api)
   const link = api.documentation_url
   return (api.description || contact || link || api.has_document) && (
@@ -64,27 +88,53 @@ const About = ({ api }: { api: EntryPage }) => {
   )
 }
 
-const One = ({ name, wantsKey, application }: { name: string; wantsKey: boolean; application: string }) => {
+const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
   const t = useText()
+  const [, go] = useLocation()
   const { admin } = useRights()
+  const { signed_in } = useContext(SessionContext)
   const entry = useEntry(name)
-  const [asking, setAsking] = useState(wantsKey)
+  const { document, operations, ...loading } = useOperations(entry.data)
+  const [asking, setAsking] = useState(asked.has('key'))
   const back: Back = { to: '/catalogue', label: 'catalogue.title' }
   if (entry.isPending) return <Loading />
   const api = entry.data
   if (!api) return <Page title={name} back={back}>{entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}</Page>
-  const start = (!api.deprecated || api.subscription === 'open') && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
+
+  const tried = asked.get('try')
+  const stopTrying = () => go(entryPage(name), { replace: true })
+  const startTrying = (operation: string) => {
+    const page = `${entryPage(name)}&${new URLSearchParams({ try: operation })}`
+    // The Content Security Policy allows calls only to the API with whose page the portal was loaded.
+    if (signed_in && callable !== api.address) location.replace(`${base}/portal${page}`)
+    else go(page, { replace: true })
+  }
+  const onTry = api.can_try && (!signed_in || api.key_managers.includes(builtIn)) ? startTrying : undefined
+
+  const takesCallers = !api.deprecated || api.subscription === 'open'
+  const start = !signed_in ? <WaysIn /> : takesCallers && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
+  const successor = api.versions?.slice(api.versions.findIndex((v) => v.name === name) + 1).find((v) => !v.deprecated)?.name ?? api.successor
   return (
-    <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} back={back} actions={start}>
-      <DeprecationNotice of={api} />
-      {!admin && <OwnSubscriptions api={api.name} contact={contactOf(api)} />}
+    <Page title={api.title ?? api.name} intro={api.summary} back={back} actions={start} state={!api.versions && api.version && <Text size="sm" c="dimmed">{t('cluster.version')} {api.version}</Text>}>
+      {api.versions && <Group component="nav" aria-label={t('catalogue.versions')} gap="0.25rem 1rem"><Text size="sm" c="dimmed">{t('catalogue.versions')}</Text><Versions of={api} current={name} /></Group>}
+      <DeprecationNotice of={{ ...api, successor }} />
+      <Failure error={loading.error} />
+      {loading.isLoading ? <div className="reference" role="status" aria-label={t('common.loading')} /> : document && <Reference shown={document} operations={operations} tried={tried ?? undefined} onTry={onTry} />}
+      {api.kind === 'mcp' && api.operations.length > 0 && (
+        <Section title={t('apis.operations')} intro={t('catalogue.all_scopes')}>
+          <Rows rows={api.operations} rowKey={(o) => `${o.method} ${o.target}`} columns={[
+            { head: t('try.method'), cell: (o) => o.method }, { head: t('common.name'), cell: (o) => o.target }, { head: t('apis.scopes'), cell: (o) => o.scopes.join(', ') },
+          ]} />
+        </Section>
+      )}
+      {signed_in && !admin && <OwnSubscriptions api={api.name} contact={contactOf(api)} />}
       <About api={api} />
       {(api.context || api.audience || api.address) && (
         <Section title={t('managers.about')} intro={api.audience && t('catalogue.audience_help')}>
           <SimpleGrid cols={{ base: 1, md: 2 }}>
             {api.address && <Copyable label={t('apis.address')} value={api.address} />}
             {api.audience && <Copyable label={t('catalogue.audience')} value={api.audience[0]} />}
-            {api.context && <Copyable label={t('apis.context')} value={api.context} />}
+            {api.context && !api.address && <Copyable label={t('apis.context')} value={api.context} />}
           </SimpleGrid>
         </Section>
       )}
@@ -98,9 +148,13 @@ const One = ({ name, wantsKey, application }: { name: string; wantsKey: boolean;
         )}
       </Section>
       {api.plans && <OfferedPlans plans={api.plans} usual={api.default_plan} />}
-      {api.kind !== 'mcp' && <Call api={api} />}
-      {api.operations.length > 0 && <Operations api={api} />}
-      {asking && <Subscribe api={api} application={application} onClose={() => setAsking(false)} />}
+      {signed_in && api.kind !== 'mcp' && <Call api={api} listed={operations} onTry={onTry} />}
+      {signed_in && asking && <Subscribe api={api} application={asked.get('key') ?? ''} onClose={() => setAsking(false)} />}
+      {onTry && tried !== null && !loading.isLoading && (
+        <Suspense>
+          <Try api={api} shown={document} operations={operations} first={tried} onClose={stopTrying} onAsk={takesCallers ? () => { stopTrying(); setAsking(true) } : undefined} />
+        </Suspense>
+      )}
     </Page>
   )
 }

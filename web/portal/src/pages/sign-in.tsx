@@ -1,6 +1,6 @@
 import { Alert, Anchor, Button, Center, Divider, Group, Paper, PasswordInput, Stack, Text, Title } from '@mantine/core'
 import { useEffect, useState, type FormEvent } from 'react'
-import { useLocation } from 'wouter'
+import { Link, useLocation } from 'wouter'
 import { base, brand, send } from '../api/client'
 import { Brand } from '../parts/brand'
 import { useForm } from '../parts/form'
@@ -33,6 +33,7 @@ export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: 
             <Text size="sm">{t(visitor.partners ? 'sign_in.partner_help' : 'sign_in.user_help')}</Text>
             <Button component="a" size="md" href={`${base}/portal/login?${new URLSearchParams({ to, locale: t.language })}`}>{t('sign_in.user')}</Button>
             {visitor.sign_up && <Button component="a" size="md" variant="default" href={`${base}/sign-up?${new URLSearchParams({ to, ui_locales: t.language })}`}>{t('sign_in.sign_up')}</Button>}
+            {visitor.catalogue && <Anchor component={Link} href="/catalogue" ta="center" underline="always">{t('catalogue.browse')}</Anchor>}
             <Divider />
             {showsToken ? <TokenForm help={visitor.no_users ? t('sign_in.token_help') : undefined} />
               : <Anchor component="button" size="sm" c="dimmed" onClick={() => setShowsToken(true)}>{t('sign_in.operators')}</Anchor>}

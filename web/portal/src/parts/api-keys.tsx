@@ -11,6 +11,7 @@ import { ListPicker } from './picker'
 import { Receipt } from './receipt'
 import { refs } from './record'
 import { finder } from './references'
+import { useOperations, type Operation } from './openapi'
 import { anyPath, firstToTry, metSet, requestFor } from './request'
 import { quote } from './snippets'
 
@@ -118,9 +119,9 @@ const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { do
 }
 
 /** exampleFor returns an operation that an API key with these scopes may call, if there is one, and the address that it is below. */
-const exampleFor = (api: EntryPage | null | undefined, scopes: string[]) => {
+const exampleFor = (api: EntryPage | null | undefined, operations: Operation[], scopes: string[]) => {
   if (api?.kind === 'mcp') return { address: api.audience?.[0], operation: { ...anyPath, target: '' } }
-  const all = api?.operations.length ? api.operations : [anyPath]
+  const all = operations.length ? operations : [anyPath]
   const allowed = all.filter((o) => !o.public && !o.users_only && metSet(o, scopes))
   return { address: api?.address, operation: firstToTry(allowed.length ? allowed : all, scopes) }
 }
@@ -135,7 +136,7 @@ const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
   const api = useEntry(made.apis[0] ?? first).data
   const header = api?.api_key_header?.split(',')[0].trim() || made.header
   const value = header.toLowerCase() === 'authorization' ? `Bearer ${made.key}` : made.key
-  const { address, operation } = exampleFor(api, made.scopes)
+  const { address, operation } = exampleFor(api, useOperations(api).operations, made.scopes)
   const { code, variables } = requestFor(address, api?.context ?? '', operation, quote(`${header}: ${value}`))
   return (
     <Once title={t('api_keys.key')} values={[{ label: t('api_keys.key'), value: made.key ?? '' }, { label: t('gateways.request'), value: code }]} onClose={onClose}>

@@ -5,7 +5,8 @@ import { builtIn, idOf } from './mapping'
 
 export type Entry = components['schemas']['CatalogueEntry']
 export type EntryPage = components['schemas']['CataloguePage']
-export type Operation = EntryPage['operations'][number]
+/** Rule is what gateways require for an operation. */
+export type Rule = EntryPage['operations'][number]
 
 /** useEntry returns the catalogue's entry for an API, or null if the user may not see one of that name. */
 export const useEntry = (name: string | null) => useQuery({

@@ -29,7 +29,7 @@ export const DeprecationNotice = ({ of }: { of: Retiring & { successor?: string 
   return (
     <Alert color="orange" variant="light" role="status">
       {t(text, { time: moment(t, of.sunset_at) })}
-      {of.successor && <> {t('sunset.successor')} <Anchor component={Link} href={entryPage(of.successor)} size="sm" underline="always">{of.successor}</Anchor></>}
+      {of.successor && <> {t('sunset.successor')} <Anchor component={Link} href={entryPage(of.successor)} size="sm" c="inherit" fw={600} underline="always">{of.successor}</Anchor></>}
     </Alert>
   )
 }

@@ -1,4 +1,4 @@
-import type { Operation } from './catalogue'
+import type { Operation } from './openapi'
 import { quote } from './snippets'
 
 /** requestFor returns a curl command for an operation. A value without an example comes from the environment. */
@@ -24,7 +24,7 @@ export const requestFor = (address: string | undefined, context: string, o: Oper
     `curl -sS -i ${method}${url}`,
     ...(credential && !o.public ? [`-H ${credential}`] : []),
     ...required('header').filter((name) => /^[\w-]+$/.test(name) && !/^authorization$/i.test(name)).map((name) => `-H ${quote(`${name}: `)}${valueOf('header', name, String)}`),
-    ...(o.body ? [`-H ${quote(`Content-Type: ${o.body}`)} --data-binary @body`] : []),
+    ...(o.body ? [`-H ${quote(`Content-Type: ${o.body.type}`)} --data-binary @body`] : []),
   ].join(' \\\n  ')
   return { code, variables }
 }

@@ -16,6 +16,7 @@ export type Session = {
   sign_up?: boolean
   partners?: boolean
   is_partner?: boolean
+  catalogue?: boolean
 }
 
 export const session = async (): Promise<Session> => (await send('/portal/session')).json()

@@ -28,7 +28,7 @@ export const firstSteps = {
   'examples.address.display_revoke': 'Widerrufs-URL für Entwickler',
 
   'catalogue.title': 'API-Katalog',
-  'catalogue.intro': 'Öffnen Sie eine API, um ihre Scopes zu sehen, sie zu abonnieren und einen Schlüssel zu holen.',
+  'catalogue.intro': 'Öffnen Sie eine API, um ihre Dokumentation zu lesen, Zugang zu erhalten und sie auszuprobieren.',
   'catalogue.empty': 'Noch steht Ihnen keine API offen. Bitten Sie einen Administrator um Zugriff. Benutzer können sich schon jetzt bei Ihrer Anwendung anmelden:',
   'catalogue.empty_admin': 'Noch ist keine API aktiv.',
   'catalogue.unknown': 'Diese API gibt es nicht, sie ist inaktiv, oder sie steht Ihnen nicht offen.',
@@ -41,7 +41,6 @@ export const firstSteps = {
   'catalogue.subscribed': 'kommt mit einem Abonnement',
   'catalogue.assigned': 'nur wenn der Entwickler der API ihn zuweist',
   'catalogue.restricted': 'braucht eine Rolle, die Sie nicht haben',
-  'catalogue.one_scope': 'Ein Token braucht einen der Scopes einer Operation, wobei „read + write“ beide verlangt.',
   'catalogue.all_scopes': 'Ein Token braucht alle Scopes einer MCP-Methode.',
   'catalogue.application_help': 'Der Name Ihres Programms, das {api} aufruft.',
   'catalogue.custom': 'Grant-Typen und Key-Manager selbst wählen',

@@ -28,7 +28,7 @@ export const firstSteps = {
   'examples.address.display_revoke': 'Revocation URL shown to developers',
 
   'catalogue.title': 'API catalogue',
-  'catalogue.intro': 'Open an API to see its scopes, to subscribe and to get a key.',
+  'catalogue.intro': 'Open an API to read its documentation, get access and try it.',
   'catalogue.empty': 'No API is open to you yet. Ask an administrator for access. You can already let users sign in to your own application:',
   'catalogue.empty_admin': 'No API is enabled yet.',
   'catalogue.unknown': 'This API does not exist, is disabled, or is not open to you.',
@@ -41,7 +41,6 @@ export const firstSteps = {
   'catalogue.subscribed': 'comes with a subscription',
   'catalogue.assigned': 'only if the API’s developer assigns it',
   'catalogue.restricted': 'needs a role that you don’t have',
-  'catalogue.one_scope': 'A token needs one of the scopes of an operation, where “read + write” means both.',
   'catalogue.all_scopes': 'A token needs all scopes of an MCP method.',
   'catalogue.application_help': 'The name of your program that calls {api}.',
   'catalogue.custom': 'Choose the grant types and the key manager',

@@ -1,0 +1,162 @@
+import { Alert, Badge, Button, Code, Divider, Group, NativeSelect, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
+import { useMutation } from '@tanstack/react-query'
+import { useContext, useEffect, useRef, useState } from 'react'
+import { call } from '../api/client'
+import type { EntryPage } from '../parts/catalogue'
+import { builtIn } from '../parts/mapping'
+import { nameOf, type Operation, type Parameter } from '../parts/openapi'
+import { Copyable, Dialog, Failure, Loading, useAct } from '../parts/parts'
+import { anyPath, firstToTry } from '../parts/request'
+import { SessionContext } from '../parts/session'
+import { exampleBody, fieldsOf, indent, keyOf, sendTrial, urlOf, type Answer } from '../parts/trial'
+import { WaysIn } from '../parts/ways-in'
+import { count, moment, span, useText } from '../text/text'
+import { useOwnKeys } from './catalogue-call'
+import { createUsualKey } from './catalogue-subscribe'
+
+type Props = { api: EntryPage; shown?: object; operations: Operation[]; first: string; onAsk?: () => void; onClose: () => void }
+
+/** Try sends a call from the browser to the API's address, with a test token that no other API takes. */
+const Try = (props: Props) => {
+  const t = useText()
+  const { signed_in } = useContext(SessionContext)
+  return (
+    <Dialog opened title={t('catalogue.try')} onClose={props.onClose}>
+      {signed_in ? <WithKey {...props} /> : <><Text size="sm">{t('try.sign_in')}</Text><Group gap="xs" justify="flex-end"><WaysIn /></Group></>}
+    </Dialog>
+  )
+}
+export default Try
+
+/** Credential is a key of one of the user's applications. It has no ID if it must be created first. */
+type Credential = { application: { id: string; name: string }; type: 'SANDBOX' | 'PRODUCTION'; key?: string }
+
+const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
+  const t = useText()
+  const own = useOwnKeys(api)
+  const operations = listed.length ? listed : [anyPath]
+  const [chosenOperation, chooseOperation] = useState(first)
+  const [chosen, choose] = useState<string>()
+  const create = useAct((c: Credential) => createUsualKey(c.application.id, api, c.type), ['applications'], undefined, false)
+  if (own.isPending) return <Loading />
+
+  const credentials = (api.sandbox ? ['SANDBOX', 'PRODUCTION'] as const : ['PRODUCTION'] as const).flatMap((type) => (own.data ?? []).flatMap(({ application, keys }): Credential[] => {
+    const key = keys.find((k) => k.key_manager === builtIn && k.key_type === type)
+    const isCovered = type === 'SANDBOX' || application.subscription?.key_type !== 'SANDBOX'
+    return isCovered && (!key || key.grant_types.includes('client_credentials')) ? [{ application, type, key: key?.id }] : []
+  }).toSorted((a, b) => Number(!a.key) - Number(!b.key)))
+  const valueOf = (c: Credential) => `${c.application.id} ${c.type}`
+  const credential = credentials.find((c) => valueOf(c) === chosen) ?? credentials.at(0)
+  const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, [])
+  const made = create.data
+
+  return (
+    <>
+      <Failure error={own.error ?? create.error} />
+      {operations.length > 1 && <NativeSelect label={t('catalogue.operation')} description={o.summary} data={[...new Set(operations.map(nameOf))]} value={nameOf(o)} onChange={(e) => chooseOperation(e.currentTarget.value)} />}
+      {credential && (
+        <NativeSelect label={t('catalogue.with')} value={valueOf(credential)} onChange={(e) => choose(e.currentTarget.value)} description={t(`try.reaches.${credential.type}`)}
+          data={credentials.map((c) => ({ value: valueOf(c), label: `${c.application.name} · ${t(`catalogue.key.${c.type}`)}` }))} />
+      )}
+      {made?.consumer_secret && (
+        <Alert color="blue" role="status" title={t('try.key_made')}>
+          <Stack gap="xs">
+            <Text size="sm">{t('try.key_made_help')}</Text>
+            <Copyable label={t('apps.consumer_key')} value={made.consumer_key ?? ''} />
+            <Copyable label={t('apps.consumer_secret')} value={made.consumer_secret} />
+          </Stack>
+        </Alert>
+      )}
+      {o.users_only && <Text size="sm">{t('catalogue.needs_user')}</Text>}
+      {credential?.key || (o.public && !credential) ? <Request key={nameOf(o)} api={api} shown={shown} o={o} credential={credential} /> : (
+        <>
+          <Text size="sm">{credential ? t('try.no_key', { application: credential.application.name }) : t(own.data?.length ? 'try.no_own_token' : 'try.no_access')}</Text>
+          <Group justify="flex-end">
+            {credential ? <Button loading={create.isPending} onClick={() => create.mutate(credential)}>{t(`try.get_key.${credential.type}`)}</Button>
+              : onAsk && <Button onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</Button>}
+          </Group>
+        </>
+      )}
+    </>
+  )
+}
+
+const anyMethods = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE']
+
+const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object; o: Operation; credential?: Credential }) => {
+  const t = useText()
+  const fields = fieldsOf(o)
+  const [values, setValues] = useState(() => Object.fromEntries(fields.map((p) => [keyOf(p), p.example ?? ''])))
+  const [method, setMethod] = useState(o.method === '*' ? 'GET' : o.method)
+  const [text, setText] = useState(() => (o.body ? exampleBody(o.body, shown) : ''))
+  // Without a document, nothing says whether an operation takes a body.
+  const type = ['GET', 'HEAD'].includes(method) ? undefined : o.body?.type ?? (o.parameters ? undefined : 'application/json')
+  const url = urlOf(api.address!, o, values)
+
+  const send = useMutation({
+    mutationFn: async () => {
+      const headers = fields.filter((p) => p.in === 'header' && values[keyOf(p)]).map((p): [string, string] => [p.name, values[keyOf(p)]])
+      if (credential?.key) {
+        const path = { id: credential.application.id, key: credential.key }
+        const token = await call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: { api: api.name } })
+        headers.push(['Authorization', `Bearer ${token.access_token}`])
+      }
+      return sendTrial({ method, url: url!, headers, body: type && text ? { type, text } : undefined }).catch(() => null)
+    },
+  })
+
+  const inputs = (of: Parameter[]) => of.length > 0 && (
+    <SimpleGrid cols={{ base: 1, sm: 2 }} verticalSpacing="xs">
+      {of.map((p) => (
+        <TextInput key={keyOf(p)} label={p.name} description={t(`try.in.${p.in as 'path'}`)} required={p.required} autoComplete="off" spellCheck={false}
+          value={values[keyOf(p)]} onChange={(e) => setValues({ ...values, [keyOf(p)]: e.currentTarget.value })} />
+      ))}
+    </SimpleGrid>
+  )
+  const isUsual = (p: Parameter) => p.required || p.in === 'path' || p.example !== undefined
+  const others = fields.filter((p) => !isUsual(p))
+  return (
+    <form onSubmit={(e) => { e.preventDefault(); if (!send.isPending) send.mutate() }}>
+      <Stack>
+        {o.method === '*' && <NativeSelect label={t('try.method')} data={anyMethods} value={method} onChange={(e) => setMethod(e.currentTarget.value)} />}
+        {inputs(fields.filter(isUsual))}
+        {others.length > 0 && <details className="more"><summary>{t('try.optional', { n: others.length })}</summary>{inputs(others)}</details>}
+        {type && <Textarea label={`${t('try.body')} (${type})`} autosize minRows={3} maxRows={12} spellCheck={false} classNames={{ input: 'code' }} value={text} onChange={(e) => setText(e.currentTarget.value)} />}
+        <Group justify="flex-end" align="center" gap="xs">
+          {url ? <Code flex="1 1 16rem" p="xs" style={{ overflowWrap: 'anywhere' }}>{method} {url.replaceAll('%7B', '{').replaceAll('%7D', '}')}</Code> : <Text size="sm" role="alert">{t('try.outside')}</Text>}
+          <Button type="submit" disabled={!url}>{t(send.isPending ? 'try.sending' : 'try.send')}</Button>
+        </Group>
+        <Failure error={send.error} />
+        {send.data === null && <Alert color="red" variant="light" role="alert">{t('try.unreachable', { address: api.address! })}</Alert>}
+        <div role="status">{send.data && <Result answer={send.data} />}</div>
+      </Stack>
+    </form>
+  )
+}
+
+const Result = ({ answer: { status, statusText, headers, text, isCut, ms } }: { answer: Answer }) => {
+  const t = useText()
+  const top = useRef<HTMLDivElement>(null)
+  useEffect(() => void top.current?.scrollIntoView({ block: 'nearest' }), [])
+  if (status === 0) return <Text size="sm" ref={top}>{t('try.redirect')}</Text>
+
+  const figure = (name: string) => Number(headers.get(`X-RateLimit-${name}`) ?? NaN)
+  const left = (suffix: string) => figure(`Remaining${suffix}`) >= 0 && figure(`Limit${suffix}`) > 0 && { left: count(t, figure(`Remaining${suffix}`)), limit: count(t, figure(`Limit${suffix}`)) }
+  const [calls, tokens] = [left(''), left('-Tokens')]
+  const isText = !/[\0\uFFFD]/.test(text.slice(0, 1000))
+  return (
+    <Stack gap="xs" ref={top}>
+      <Divider />
+      <Group gap="xs">
+        <Text fw={600} size="sm">{t('try.answer')}</Text>
+        <Badge variant="light" color={status < 400 ? 'green' : 'red'} autoContrast>{status} {statusText}</Badge>
+        <Text size="sm" c="dimmed">{span(t, ms)}</Text>
+      </Group>
+      {calls && <Text size="sm">{t('try.calls_left', calls)} {figure('Reset') * 1000 > Date.now() - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}</Text>}
+      {tokens && <Text size="sm">{t('try.tokens_left', tokens)}</Text>}
+      {text && (isText ? <Code block tabIndex={0} className="answer">{indent(text)}</Code> : <Text size="sm" c="dimmed">{t('try.not_text')}</Text>)}
+      {isCut && <Text size="sm" c="dimmed">{t('try.cut')}</Text>}
+      <details className="more"><summary>{t('try.headers')}</summary><Code block tabIndex={0} className="answer">{[...headers].map(([name, value]) => `${name}: ${value}`).join('\n')}</Code></details>
+    </Stack>
+  )
+}
