@@ -39,7 +39,8 @@ func (c *Catalogue) Shows(api *state.API) bool {
 
 func (c *Catalogue) needsNoApproval(api *state.API) bool {
 	role := api.GetSubscriptionRole()
-	hasRole := role == "" || c.dev.Owner == "" && !c.isStranger || slices.Contains(c.dev.Roles, role)
+	isAdminToken := c.dev.Owner == "" && !c.isStranger
+	hasRole := role == "" || isAdminToken || slices.Contains(c.dev.Roles, role)
 	return api.IsOpen() || api.GetSubscription() == state.SelfService && hasRole
 }
 

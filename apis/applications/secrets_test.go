@@ -37,7 +37,7 @@ func TestKeyUpdateRevealsNoSecret(t *testing.T) {
 			assert.Empty(t, k.Secret.Reveal())
 			assert.Len(t, k.GetRedirectUris(), 1)
 		}
-		_, err := s.apps.Token(ctx, s.view(), caller, app, mapped.GetId(), nil)
+		_, err := s.apps.Token(ctx, s.view(), caller, app, mapped.GetId(), applications.TokenInput{})
 		assert.Error(t, err, "a token was got with a secret that nobody has shown")
 	}
 

@@ -120,7 +120,9 @@ func TestATestTokenForOneAPIWorksAtNoOther(t *testing.T) {
 		b.create("apis", object{"name": mine, "subscription": "open", "audience": audience, "operations": []object{needs("GET", "/", "mine")}})
 		b.create("apis", object{"name": theirs, "subscription": "open", "audience": audience})
 		app := "/devportal/v1/applications/" + b.Expect(201, "POST", "/devportal/v1/applications", object{"name": mine}).Field("id")
-		key := b.Expect(201, "POST", app+"/keys", object{"grant_types": []string{"client_credentials"}, "scopes": []string{"mine", "theirs"}})
+		key := b.Expect(201, "POST", app+"/keys", object{
+			"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": []string{"mine", "theirs"},
+		})
 		path := app + "/keys/" + key.Field("id") + "/token"
 
 		got := b.Expect(200, "POST", path, object{"api": mine})
