@@ -76,13 +76,14 @@ const About = ({ api }: { api: EntryPage }) => {
   const download = useAct(() => save(documentPath(api.name), `${api.name}.openapi.json`), [])
   const contact = contactOf(api)
   const link = api.documentation_url
-  return (api.description || contact || link || api.has_document) && (
+  const description = api.description?.trim() !== api.summary && api.description // the page begins with the summary
+  return (description || contact || link || api.has_document) && (
     <Section title={t('catalogue.about')} actions={api.has_document && <Button size="xs" variant="light" loading={download.isPending} onClick={() => download.mutate(undefined)}>{t('catalogue.download')}</Button>}>
       <Stack gap="xs">
         <Failure error={download.error} />
         {contact && <Text size="sm"><b>{t('catalogue.contact')}:</b> {contact}</Text>}
         {link && <Text size="sm" style={{ overflowWrap: 'anywhere' }}><b>{t('catalogue.documentation')}:</b> <OutsideLink to={link}>{link}</OutsideLink></Text>}
-        {api.description && <Markdown text={api.description} />}
+        {description && <Markdown text={description} />}
       </Stack>
     </Section>
   )

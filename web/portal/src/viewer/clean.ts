@@ -25,6 +25,10 @@ const dataMembers = new Set(['example', 'value', 'const', 'enum', 'default'])
 /** The portal's page says who may call an operation, since gateways may ask for something else than the document does. */
 const leftOut = new Set(['security', 'securitySchemes', 'securityDefinitions', 'externalValue', '$id'])
 
+/** withSchema gives a parameter without a type that of a string, since the renderer would leave it out. */
+const withSchema = (part: object) =>
+  ('in' in part && 'name' in part && !['schema', 'content', 'type'].some((name) => name in part) ? { ...part, schema: { type: 'string' } } : part)
+
 type Place = 'object' | 'names' | 'data'
 
 /** clean returns a copy of a document that refers to no other file, and has no HTML or images in its descriptions. */
@@ -32,7 +36,7 @@ export const clean = (value: unknown, place: Place = 'object'): unknown => {
   if (Array.isArray(value)) return value.map((item) => clean(item, place === 'data' ? place : 'object'))
   if (!value || typeof value !== 'object') return value
 
-  return Object.fromEntries(Object.entries(value).flatMap(([name, member]) => {
+  return Object.fromEntries(Object.entries(place === 'object' ? withSchema(value) : value).flatMap(([name, member]) => {
     if (name === '$ref' && typeof member === 'string' && !member.startsWith('#')) return []
     if (place !== 'object') return [[name, clean(member, place === 'names' ? 'object' : place)]]
     if (leftOut.has(name)) return []
