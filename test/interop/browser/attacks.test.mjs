@@ -101,7 +101,7 @@ async function harmless(window, where) {
     await window.setViewportSize({ width, height: 800 })
     await window.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth, null, { timeout: 3000 }).catch(() => {}) // what moves is wider for a moment
     const found = await window.evaluate(() => ({
-      ran: 'ran' in globalThis, markup: document.querySelectorAll('img, [onerror], [onload], #root script, a[href^="javascript:" i]').length, wide: document.documentElement.scrollWidth - innerWidth,
+      ran: 'ran' in globalThis, markup: document.querySelectorAll('img:not(.brand > img:first-child), [onerror], [onload], #root script, a[href^="javascript:" i]').length, wide: document.documentElement.scrollWidth - innerWidth,
     }))
     assert.deepEqual({ ...found, wide: Math.max(0, found.wide) }, { ran: false, markup: 0, wide: 0 }, `${where}, ${width} wide`)
   }

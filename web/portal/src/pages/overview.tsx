@@ -66,7 +66,7 @@ const Overview = () => {
   if (!first.length) return <Page title={t('overview.title')} intro={t('overview.nothing')}>{null}</Page>
   const quorum = <QuorumWarning status={status.data} link />
   if (first.some((step) => step.isPending)) return <Page title={t('overview.title')}>{quorum}<Loading /></Page>
-  const progress = t('overview.progress', { n: first.filter((step) => step.isDone).length, all: first.length })
+  const progress = first.length > 1 && t('overview.progress', { n: first.filter((step) => step.isDone).length, all: first.length })
   const hide = admin && leads && <Button variant="subtle" size="compact-sm" onClick={skip}>{t('overview.hide')}</Button>
   const steps = (
     <>

@@ -255,7 +255,7 @@ export const identity = {
   'tenants.deleting': '{removed} Einträge gelöscht.',
   'tenants.gone': 'Der Mandant wurde gelöscht.',
   'tenants.looks': 'Name und Aussehen',
-  'tenants.looks_help': 'Was Leute sehen, wenn sie sich anmelden.',
+  'tenants.looks_help': 'So sehen das Portal, die Anmeldeseiten und die Mails aus.',
   'tenants.logo': 'Logo (https-URL)',
   'tenants.accent': 'Farbe der Schaltflächen',
   'tenants.background': 'Hintergrund',

@@ -255,7 +255,7 @@ export const identity = {
   'tenants.deleting': '{removed} records deleted.',
   'tenants.gone': 'The tenant was deleted.',
   'tenants.looks': 'Branding',
-  'tenants.looks_help': 'Users see this branding when they sign in.',
+  'tenants.looks_help': 'The portal, the login pages and the mails have this branding.',
   'tenants.logo': 'Logo (https URL)',
   'tenants.accent': 'Colour of buttons',
   'tenants.background': 'Background',
