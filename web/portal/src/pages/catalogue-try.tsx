@@ -8,7 +8,7 @@ import { nameOf, type Operation, type Parameter } from '../parts/openapi'
 import { Copyable, Dialog, Failure, Loading, useAct } from '../parts/parts'
 import { anyPath, firstToTry } from '../parts/request'
 import { SessionContext } from '../parts/session'
-import { exampleBody, fieldsOf, indent, keyOf, sendTrial, urlOf, type Answer } from '../parts/trial'
+import { exampleBody, fieldsOf, indent, keyOf, rest, sendTrial, urlOf, type Answer } from '../parts/trial'
 import { WaysIn } from '../parts/ways-in'
 import { count, moment, span, useText } from '../text/text'
 import { useOwnKeys } from './catalogue-call'
@@ -108,7 +108,7 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
   const inputs = (of: Parameter[]) => of.length > 0 && (
     <SimpleGrid cols={{ base: 1, sm: 2 }} verticalSpacing="xs">
       {of.map((p) => (
-        <TextInput key={keyOf(p)} label={p.name} description={t(`try.in.${p.in as 'path'}`)} required={p.required} autoComplete="off" spellCheck={false}
+        <TextInput key={keyOf(p)} label={p.name === rest ? t('try.rest') : p.name} description={t(`try.in.${p.in as 'path'}`)} required={p.required} autoComplete="off" spellCheck={false}
           value={values[keyOf(p)]} onChange={(e) => setValues({ ...values, [keyOf(p)]: e.currentTarget.value })} />
       ))}
     </SimpleGrid>

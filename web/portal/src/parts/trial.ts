@@ -7,7 +7,7 @@ const mostBytes = 100_000 // of an answer that are read
 const patience = 30_000 // ms
 
 /** rest stands for the * at the end of a rule's path. */
-const rest = '…'
+export const rest = '*'
 /** ownHeaders are set by the page or by the browser. */
 const ownHeaders = /^(authorization|content-type|content-length|cookie|host|origin)$/i
 

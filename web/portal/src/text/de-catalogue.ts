@@ -58,6 +58,7 @@ export const catalogue = {
   'try.in.path': 'im Pfad',
   'try.in.query': 'in der Query',
   'try.in.header': 'als Header',
+  'try.rest': 'Rest des Pfads',
   'try.optional': 'Optionale Parameter ({n})',
   'try.body': 'Inhalt',
   'try.outside': 'Diese Werte führen aus der Adresse der API heraus.',

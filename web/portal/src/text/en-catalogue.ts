@@ -58,6 +58,7 @@ export const catalogue = {
   'try.in.path': 'in the path',
   'try.in.query': 'in the query',
   'try.in.header': 'as a header',
+  'try.rest': 'Rest of the path',
   'try.optional': 'Optional parameters ({n})',
   'try.body': 'Body',
   'try.outside': 'These values lead away from the API’s address.',
