@@ -113,8 +113,8 @@ func (r *Registry) buildAgentClient(
 	switch {
 	case old.GetSharedBy() != "" || len(old.GetSharedWith()) > 0:
 		return nil, fieldErrorf("client_id", "a client that tenants share cannot be an agent; register another client")
-	case old.GetId() == oauth.PortalClient || old == nil && reg.ClientID == oauth.PortalClient:
-		return nil, fieldErrorf("client_id", "the portal's client cannot be an agent; choose another client")
+	case oauth.IsOwnClient(old.GetId()) || old == nil && oauth.IsOwnClient(reg.ClientID):
+		return nil, fieldErrorf("client_id", "the client of the portal or the command line cannot be an agent; choose another client")
 	case reg == nil:
 		return proto.CloneOf(old), nil
 	case old != nil && reg.ClientID != old.GetId():

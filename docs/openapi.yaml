@@ -1584,6 +1584,26 @@ paths:
           description: Redirect to the authorization endpoint
           headers: *location
         <<: *page-errors
+  /portal/cli-login:
+    get:
+      operationId: portalCLILogin
+      tags: [Portal]
+      summary: Tell `keyraft login` where to send the browser
+      description: The first call registers the public client `keyraft-cli`. The answer is 403 while that is disabled.
+      x-keyraft-tenanted: true
+      security: []
+      responses:
+        '200':
+          description: The tenant's issuer and its authorization endpoint
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [issuer, authorization_endpoint]
+                properties:
+                  issuer: {type: string}
+                  authorization_endpoint: {type: string}
+        <<: *problems
   /portal/callback:
     get:
       operationId: portalCallback

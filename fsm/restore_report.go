@@ -149,7 +149,7 @@ func restrictsAccess(record proto.Message) bool {
 		return m.GetDisabled() || m.HasIdentitySource() && isHeldToRules
 	case *state.Client: // the next request creates it with the defaults
 		isEdited := state.DocumentHost(m.GetId()) != "" && m.GetUnusedUntil() == 0
-		return m.GetDisabled() || isEdited || m.GetId() == oauth.PortalClient
+		return m.GetDisabled() || isEdited || oauth.IsOwnClient(m.GetId())
 	}
 	return isDisabled(record)
 }

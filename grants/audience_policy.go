@@ -54,7 +54,7 @@ func (p *audiencePolicy) defaultAudience(scope string) (string, audienceSource) 
 		from = fromTenant
 	}
 	// Keyraft's own APIs accept only the issuer. A default for many clients must not lock administrators out.
-	if audience == "" || hasOwnScope(scope) || p.client.GetId() == oauth.PortalClient {
+	if audience == "" || hasOwnScope(scope) || oauth.IsOwnClient(p.client.GetId()) {
 		return p.issuer, fromServer
 	}
 	return audience, from

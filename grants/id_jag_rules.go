@@ -184,7 +184,7 @@ func findSSOClient(v *state.View, client *state.Client, r *state.CrossAppRule) (
 func findRuleClient(v *state.View, tenant, field, id string) (*state.Client, error) {
 	client, ok := v.Client(tenant, id)
 	switch {
-	case !ok || id == oauth.PortalClient:
+	case !ok || oauth.IsOwnClient(id):
 		return nil, validation.Errorf(field, "there is no client %.120q; create the client first", id)
 	case !client.IsApproved():
 		return nil, validation.Errorf(field, "no administrator has approved the client %.120q; approve it first", id)

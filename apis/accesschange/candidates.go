@@ -280,7 +280,7 @@ func (x *comparison) addClients(v *state.View, known map[state.ClientRef]bool) e
 	}
 
 	v.EachClient(x.tenant, func(c *state.Client) {
-		if c.GetId() != oauth.PortalClient {
+		if !oauth.IsOwnClient(c.GetId()) {
 			add(0, c.GetId())
 		}
 	})

@@ -156,7 +156,7 @@ func (h *Holder) hasRoleFor(name string) (bool, error) {
 
 func (h *Holder) hasUserRoleFor(name string) bool {
 	scope, _ := h.v.Scope(h.tenant.GetId(), name)
-	isGivenToClient := h.isApproved && h.client.GetId() != oauth.PortalClient
+	isGivenToClient := h.isApproved && !oauth.IsOwnClient(h.client.GetId())
 	switch {
 	case name == oauth.ScopeCluster && !h.tenant.OperatesCluster():
 		return false

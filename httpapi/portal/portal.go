@@ -85,6 +85,7 @@ func (p *Portal) Routes() []httpapi.Route {
 		{Method: "GET", Path: "/openapi.json", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleOpenAPI},
 		route("GET", "/login", httpapi.Page, state.Linearizable, p.handleLogin),
 		route("GET", "/callback", httpapi.Page, state.Linearizable, p.handleCallback),
+		route("GET", "/cli-login", httpapi.Admin, state.Linearizable, p.describeCLILogin),
 		route("GET", "/session", httpapi.Admin, state.Linearizable, p.getSession),
 		route("POST", "/session", httpapi.Admin, state.Linearizable, p.renewSession),
 		route("POST", "/session/token", httpapi.Admin, state.Linearizable, p.signInWithToken),

@@ -117,7 +117,7 @@ func CheckClients(v *state.View, i *state.TrustedIssuer) error {
 		}
 		client, ok := v.Client(i.GetTenant(), id)
 		switch {
-		case !ok || id == oauth.PortalClient:
+		case !ok || oauth.IsOwnClient(id):
 			return validation.Errorf(field, "there is no client %.120q; create the client first", id)
 		case !client.IsApproved():
 			return validation.Errorf(field, "no administrator has approved the client %.120q; approve it first", id)

@@ -45,6 +45,13 @@ const ScopeCluster = "keyraft:cluster"
 // PortalClient is the OAuth client ID of the built-in web portal, which calls the server in-process.
 const PortalClient = "keyraft-portal"
 
+// CLIClient is the OAuth client ID with which "keyraft login" signs a user in.
+const CLIClient = "keyraft-cli"
+
+// IsOwnClient reports whether the server registers the client by itself. No administrator has given such a client its scopes, so
+// it gets only those that the user's roles allow.
+func IsOwnClient(id string) bool { return id == PortalClient || id == CLIClient }
+
 // ValidScope reports whether s is a single scope-token: printable ASCII without spaces, double quotes or
 // backslashes (RFC 6749 §3.3).
 func ValidScope(s string) bool {

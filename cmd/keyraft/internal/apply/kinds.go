@@ -20,7 +20,6 @@ import (
 const (
 	defaultTenant   = "default"
 	residentManager = "resident"
-	portalClient    = "keyraft-portal"
 	ownershipsPath  = "/admin/v1/ownerships"
 )
 

@@ -159,7 +159,7 @@ func (s *selection) sortOutDerivedClients(ctx context.Context, clients []*candid
 		}
 	}
 	return slices.DeleteFunc(clients, func(c *candidate) bool {
-		return isAgent[c.name] || c.name == portalClient // the portal registers its client itself
+		return isAgent[c.name] || oauth.IsOwnClient(c.name)
 	}), nil
 }
 

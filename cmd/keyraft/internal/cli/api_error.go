@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keyraft/keyraft/internal/net/retryafter"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
@@ -64,6 +65,9 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 	e.field = doc.Field
 	e.missing = doc.Missing
 	text := cmp.Or(doc.Description, doc.Detail, doc.Title, doc.Error, doc.Code)
+	if e.code == string(oauth.InsufficientUserAuthentication) && a.login != nil { // the rest is advice for a client's developer
+		text, _, _ = strings.Cut(text, ": ")
+	}
 	isHeader := doc.Field == "If-Match" || doc.Field == "Idempotency-Key" // the command sets them itself
 	if doc.Field != "" && !isHeader && !strings.HasPrefix(text, doc.Field) {
 		text = doc.Field + ": " + text
@@ -89,11 +93,17 @@ func (a *api) errorHint(r request, e *apiError) string {
 	case e.status == http.StatusUnauthorized && (r.authorize != nil || r.basic):
 		return "check --client-id and --client-secret"
 	case e.status == http.StatusUnauthorized && a.token.isEmpty():
-		return "no token was sent: set KEYRAFT_TOKEN, --token or --token-file (a node prints its admin token at its first start)"
+		return "run 'keyraft login', or set KEYRAFT_TOKEN, --token or --token-file (a node prints its admin token at its first start)"
+	case e.status == http.StatusUnauthorized && a.login != nil:
+		return "run 'keyraft login' again"
 	case e.status == http.StatusUnauthorized:
 		return "check KEYRAFT_TOKEN, --token or --token-file"
 	case e.code == "forbidden" && strings.Contains(e.text, "; "): // the server says what to do
 		return ""
+	case e.status == http.StatusForbidden && r.path == cliLoginPath:
+		return ""
+	case e.status == http.StatusForbidden && r.authorize == nil && a.login != nil:
+		return "ask an administrator for the role, and then run 'keyraft login' again"
 	case e.status == http.StatusForbidden && r.authorize == nil:
 		return "use a token that has the required permission"
 	case e.status == http.StatusServiceUnavailable, e.status == http.StatusTooManyRequests:

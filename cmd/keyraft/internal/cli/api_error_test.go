@@ -30,7 +30,7 @@ func TestErrorResponsesAreExplained(t *testing.T) {
 		{name: "a problem document names the field", answer: fakeResponse{status: 422, body: `{"type":"urn:keyraft:error:invalid","code":"invalid","title":"Unprocessable Entity","status":422,"detail":"must be https","field":"redirect_uris"}`},
 			want: "keyraft: redirect_uris: must be https (invalid)\n"},
 		{name: "no token was given", noAuth: true, answer: fakeResponse{status: 401, body: `{"title":"Unauthorized","status":401,"detail":"a token is needed."}`},
-			want: "keyraft: a token is needed; no token was sent: set KEYRAFT_TOKEN, --token or --token-file (a node prints its admin token at its first start)\n"},
+			want: "keyraft: a token is needed; run 'keyraft login', or set KEYRAFT_TOKEN, --token or --token-file (a node prints its admin token at its first start)\n"},
 		{name: "a wrong token", answer: fakeResponse{status: 401, body: `{"title":"Unauthorized","status":401,"code":"invalid_token","detail":"unknown token"}`},
 			want: "keyraft: unknown token (invalid_token); check KEYRAFT_TOKEN, --token or --token-file\n"},
 		{name: "a token without the right", answer: fakeResponse{status: 403, body: `{"error":"insufficient_scope","error_description":"scope keyraft:admin is needed"}`},

@@ -74,16 +74,15 @@ func (f *feedReader) prepare(cmd *cobra.Command) error {
 	if f.allTenants && cmd.Flags().Changed("tenant") {
 		return usage.Errorf("--all-tenants and --tenant are both given; keep one")
 	}
-	token, err := adminToken(cmd, f.io)
-	if err != nil {
-		return err
-	}
 	all, err := newAPI(cmd, f.io)
 	if err != nil {
 		return err
 	}
-	if all.token = token; f.allTenants {
+	if f.allTenants {
 		all.prefix = ""
+	}
+	if err := all.findCredentials(cmd); err != nil {
+		return err
 	}
 	for _, node := range all.nodes {
 		f.nodes = append(f.nodes, all.onlyAt(node))

@@ -14,6 +14,7 @@
 //   - What all commands share: dial, nodes, client_auth and api_error for calls; grammar, names, lists, pairs,
 //     switches and missing for arguments; list, view, output and out_file for results;
 //     confirmation, preview and dry_run before a change.
+//   - Signing in: login*.
 //   - Running the program: server, config_cmd and bench*.
 //   - Clients and tokens: client*, claims, token*, agent, cross_app_rule and trusted_issuer.
 //   - APIs: api*, subscription, application*, key_manager* and gateway.
@@ -45,7 +46,7 @@ import (
 // prepareNode adds the process-wide settings to a node before it starts.
 // onStart runs in the background of a node or a gateway.
 func Main(ctx context.Context, version string, onStart func(context.Context), prepareNode func(*server.Config) error) int {
-	return run(ctx, os.Args[1:], console{
+	c := console{
 		In:           os.Stdin,
 		Out:          os.Stdout,
 		Err:          os.Stderr,
@@ -57,7 +58,9 @@ func Main(ctx context.Context, version string, onStart func(context.Context), pr
 		Progress:     progress.DefaultPace(),
 		RetryTimeout: 10 * time.Second,
 		Version:      version,
-	}, defaultDeps(onStart, prepareNode))
+	}
+	c.OpenBrowser = c.openBrowser
+	return run(ctx, os.Args[1:], c, defaultDeps(onStart, prepareNode))
 }
 
 // console gives commands access to the standard streams and the environment of the process.
@@ -76,6 +79,17 @@ type console struct {
 	Reload       process.Reload  // set by the commands that run a node or a gateway
 	Hurry        <-chan struct{} // set by the command that runs a gateway
 	Node         *nodeChoice     // set by newRootCommand
+
+	OpenBrowser func(address string) // nil if there is no browser
+}
+
+// getenv returns an environment variable, or "".
+func (c console) getenv(name string) string {
+	if c.Env == nil {
+		return ""
+	}
+	value, _ := c.Env(name)
+	return value
 }
 
 func (c console) startProgress(what string, total int64) *progress.Line {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -58,6 +59,7 @@ type api struct {
 	nodes  []string // such as "https://node1:9443", without a trailing slash; see currentNode
 	prefix string   // of the tenant, such as "/t/acme"; "" for the default tenant
 	token  secret
+	login  *activeLogin // if set, it has newer versions of token
 	http   *http.Client
 	out    printer
 	io     console
@@ -97,24 +99,38 @@ func (s secret) GoString() string { return "(hidden)" }
 
 // addClientFlags adds the connection flags (--addr, --token and so on) to a command and its subcommands.
 func addClientFlags(cmd *cobra.Command) {
+	addAddressFlags(cmd)
 	f := cmd.PersistentFlags()
-	f.String("addr", "", "URL of any node, or several with commas (KEYRAFT_ADDR; default "+defaultAddr+")")
 	f.String("token", "", "admin token (KEYRAFT_TOKEN is safer: flags show in the process list)")
 	f.String("token-file", "", "file with the admin token on one line")
+}
+
+// addAddressFlags adds the connection flags but those for a token.
+func addAddressFlags(cmd *cobra.Command) {
+	f := cmd.PersistentFlags()
+	f.String("addr", "", "URL of any node, or several with commas (KEYRAFT_ADDR; default "+defaultAddr+")")
 	f.String("cacert", "", "PEM file with the CAs that verify the node's certificate (KEYRAFT_CACERT)")
 	f.String("tenant", "", "tenant, when it is not the default one (KEYRAFT_TENANT)")
 }
 
-// newDialer returns a dialer that connects to the node at --addr with the admin token.
+// newDialer returns a dialer that connects to the node at --addr with the user's credentials.
 func newDialer(io console) dialer {
 	return func(cmd *cobra.Command) (*api, error) {
 		a, err := newAPI(cmd, io)
 		if err != nil {
 			return nil, err
 		}
-		a.token, err = adminToken(cmd, io)
-		return a, err
+		return a, a.findCredentials(cmd)
 	}
+}
+
+// findCredentials gives a the admin token, or else the user's login.
+func (a *api) findCredentials(cmd *cobra.Command) (err error) {
+	a.token, err = adminToken(cmd, a.io)
+	if err != nil || !a.token.isEmpty() || cmd.Flags().Changed("token") {
+		return err
+	}
+	return a.useSavedLogin()
 }
 
 // newAPI creates a client for the nodes of --addr, without an admin token.
@@ -154,12 +170,7 @@ func fromFlag(cmd *cobra.Command, io console, flag, env, fallback string) string
 	if f := cmd.Flags().Lookup(flag); f != nil && f.Changed {
 		return f.Value.String()
 	}
-	if io.Env != nil {
-		if value, ok := io.Env(env); ok && value != "" {
-			return value
-		}
-	}
-	return fallback
+	return cmp.Or(io.getenv(env), fallback)
 }
 
 func adminToken(cmd *cobra.Command, io console) (secret, error) {
@@ -391,7 +402,14 @@ func (a *api) newRequest(ctx context.Context, r request, body io.Reader) (*http.
 	switch {
 	case r.authorize != nil:
 		r.authorize(req)
-	case !a.token.isEmpty() && !r.basic:
+	case r.basic:
+	case a.login != nil:
+		token, err := a.login.accessToken(ctx)
+		if err != nil {
+			return nil, err
+		}
+		req.Header.Set("Authorization", "Bearer "+token)
+	case !a.token.isEmpty():
 		req.Header.Set("Authorization", "Bearer "+a.token.plainText())
 	}
 	return req, nil

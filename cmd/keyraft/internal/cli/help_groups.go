@@ -16,6 +16,7 @@ type helpGroup struct {
 var helpGroups = map[string][]helpGroup{
 	"keyraft": {
 		{"Run Keyraft", []string{"server", "gateway", "config", "operator", "tenant"}},
+		{"Act as yourself", []string{"login", "logout"}},
 		{"Issue, check and revoke tokens", []string{"token", "refusals", "audit", "webhook"}},
 		{"Let applications in", []string{"client", "application", "agent", "trusted-issuer", "cross-app-rule", "service-provider"}},
 		{"Protect APIs", []string{"api", "scope", "catalogue", "subscription", "plan", "usage", "statement", "api-key", "key-manager"}},

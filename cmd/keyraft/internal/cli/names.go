@@ -305,8 +305,7 @@ func (r resolver) connect(kind namedKind) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
-	token, err := adminToken(r.cmd, r.io)
-	if err != nil || token.isEmpty() {
+	if err := a.findCredentials(r.cmd); err != nil || a.token.isEmpty() {
 		return nil, err
 	}
 	if kind == kindTenant {
@@ -320,12 +319,14 @@ func (r resolver) connect(kind namedKind) (*api, error) {
 			return nil, nil
 		}
 	}
-	a.token = token
 	return a, nil
 }
 
 func (a *api) hasAdminAPI(ctx context.Context) bool {
-	_, err := a.send(ctx, admin.ListClients(nil))
+	anonymous := *a
+	anonymous.token = secret{}
+	anonymous.login = nil
+	_, err := anonymous.send(ctx, admin.ListClients(nil))
 	return codeOf(err) == "invalid_token"
 }
 

@@ -17,8 +17,9 @@ func newRootCommand(io console, d deps) *cobra.Command {
 every gateway refuses a revoked token a moment later.
 
 Start with 'keyraft server --dev'. Commands that talk to a cluster accept --addr, --token
-and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT. Wherever a command
-takes the ID of a client, a user or another record, its name works too.`,
+and --cacert, or KEYRAFT_ADDR, KEYRAFT_TOKEN and KEYRAFT_CACERT. Without a token, they use
+your 'keyraft login'. Wherever a command takes the ID of a client, a user or another
+record, its name works too.`,
 		Example:                    "  keyraft server --dev\n  keyraft operator status --output json",
 		SilenceErrors:              true,
 		SilenceUsage:               true,
@@ -34,6 +35,8 @@ takes the ID of a client, a user or another record, its name works too.`,
 	root.AddCommand(
 		newServerCommand(io, d.RunServer),
 		newGatewayCommand(io, dial, d),
+		newLoginCommand(io),
+		newLogoutCommand(io),
 		newOperatorCommand(io, dial, d),
 		newClientCommand(io, dial),
 		newUserCommand(io, dial),

@@ -217,6 +217,7 @@ func (r *fullRotation) replaceAdminTokens(ctx context.Context) error {
 		_, errDelete := r.send(ctx, admin.DeleteOperatorToken(fresh.ID))
 		return errors.Join(err, errDelete)
 	}
+	r.login = nil
 	r.token, r.tokenIDs = newSecret(fresh.Token), append(r.tokenIDs, fresh.ID)
 	if err := r.deleteTokens(ctx, fresh.ID, admin.ListOperatorTokens(nil), func(id string) admin.Operation {
 		return admin.DeleteOperatorToken(id)

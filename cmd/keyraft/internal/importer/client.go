@@ -140,8 +140,8 @@ func (r *Row) KeepOrigins(origins []string) []string {
 // server accepts it. Any other problem refuses the client, because leaving out a restriction would give it more
 // rights. exists tells whether the tenant has a client with this ID.
 func (m *Importer) fitClient(ctx context.Context, r *Row, exists bool) error {
-	if r.Name == oauth.PortalClient {
-		r.Refuse("its ID belongs to this server's portal", fixClientID)
+	if oauth.IsOwnClient(r.Name) {
+		r.Refuse("its ID belongs to this server's portal or command line", fixClientID)
 	}
 	for r.Result == "" {
 		r.dropCodeGrantWithoutRedirect()
