@@ -5511,6 +5511,23 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/APIConfirmation'}
         <<: *update-problems
+  /admin/v1/apis/{id}/document:
+    get:
+      operationId: getWholeAPIDocument
+      tags: [APIs]
+      summary: Get an API's OpenAPI document, for an export
+      description: For its owner and for administrators. It has every operation, but no servers, comments or extensions for gateways.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/RegistryName'
+      responses:
+        '200':
+          description: The document
+          content:
+            application/json:
+              schema: {type: object, additionalProperties: true}
+        <<: *read-problems
   /admin/v1/apis/{id}/draft:
     delete:
       operationId: withdrawAPIDraft
@@ -13651,6 +13668,15 @@ components:
               place: {type: string}
               detail: {type: string}
               further: {type: integer, description: How many more places have the same detail}
+    APIDocument:
+      type: object
+      nullable: true
+      additionalProperties: false
+      description: The API's OpenAPI document for the catalogue. Unlike an import, it changes no other member. It stays unless a request has `text`, and null removes it. Only the API's owner and administrators see this member, and lists leave it out
+      properties:
+        text: {type: string, description: 'Only in requests: the document, in JSON or YAML'}
+        digest: {type: string, description: Identifies the catalogue's copy. It is ignored in requests}
+        schemes: {type: object, additionalProperties: {type: string}, description: 'The scope that stands in for each security scheme, in later imports too. It is set together with `text`'}
     APIMembers:
       type: object
       additionalProperties: false
@@ -13664,6 +13690,7 @@ components:
         contact_name: {type: string, maxLength: 255, description: Whom developers can ask}
         contact_email: {type: string, maxLength: 255}
         contact_url: {type: string, maxLength: 2000, description: A web page at which developers get help}
+        openapi: {$ref: '#/components/schemas/APIDocument'}
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         title: {type: string, maxLength: 255, description: 'What the catalogue calls it, if not by its name'}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
@@ -13725,6 +13752,7 @@ components:
         contact_name: {type: string, maxLength: 255, description: Whom developers can ask}
         contact_email: {type: string, maxLength: 255}
         contact_url: {type: string, maxLength: 2000, description: A web page at which developers get help}
+        openapi: {$ref: '#/components/schemas/APIDocument'}
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         title: {type: string, maxLength: 255, description: 'What the catalogue calls it, if not by its name'}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -65,6 +68,31 @@ func (p position) enter(name string) (inner position, isKept bool) {
 		return inData, true
 	}
 	return inObject, true
+}
+
+// Unpack returns the JSON text of Documentation.Document.
+func Unpack(stored []byte) ([]byte, error) {
+	text, err := gzip.NewReader(bytes.NewReader(stored))
+	if err != nil {
+		return nil, fmt.Errorf("read the document: %w", err)
+	}
+	return io.ReadAll(text)
+}
+
+// Digest identifies a text from Unpack.
+func Digest(text []byte) string { return fmt.Sprintf("sha256:%x", sha256.Sum256(text)) }
+
+// Digest returns the digest that the catalogue's copy of the document would have. It fails if there can be no such copy.
+func (r *Result) Digest() (string, error) {
+	if r.source == nil {
+		return "", errors.New("this is no OpenAPI document; of an apictl project, name its swagger.yaml")
+	}
+	packed, err := publish(r.source, maxDownload)
+	if err != nil {
+		return "", err
+	}
+	text, err := Unpack(packed)
+	return Digest(text), err
 }
 
 // publisher writes the copy.

@@ -144,10 +144,12 @@ func (x *apiImport) planVisibleRoles() error {
 	return nil
 }
 
+// commandFraming is what a command needs beside an API and its documentation, in bytes.
+const commandFraming = 1 << 10
+
 // planDocumentation adds what the catalogue keeps of the document, in the room that the API leaves in the command.
 func (x *apiImport) planDocumentation() error {
-	const framing = 1 << 10 // bytes
-	found := x.document.Document(command.MaxAPI - proto.Size(x.put) - framing)
+	found := x.document.Document(command.MaxAPI - proto.Size(x.put) - commandFraming)
 	if found == nil {
 		return nil
 	}

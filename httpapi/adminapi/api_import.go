@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -76,24 +75,34 @@ type apiImport struct {
 func (a *api) apiImportEndpoint() endpoint {
 	return endpoint{
 		method: "POST", path: apiImportsPath, tenanted: true, idempotent: true, apiScope: true,
-		maxBody: apiimport.MaxDocument * 4 / 3, timeout: time.Minute, serve: a.importAPI,
+		maxBody: maxAPIBody, timeout: time.Minute, serve: a.importAPI,
 	}
 }
 
 // maxImportWait is how long an import waits for those before it.
 const maxImportWait = 30 * time.Second
 
-// importAPI creates or updates an API and its new scopes from a document, in one command (ADR 43).
-func (a *api) importAPI(r *request) error {
+// awaitImportSlot waits until the request may parse a document. Call release unless there is an error.
+func (a *api) awaitImportSlot(r *request) (release func(), err error) {
 	wait, cancel := context.WithTimeout(r.ctx, maxImportWait)
 	defer cancel()
 	select {
 	case a.importSlot <- struct{}{}:
-		defer func() { <-a.importSlot }()
+		return func() { <-a.importSlot }, nil
 	case <-wait.Done():
-		return oauth.Code("too_many_requests").With("this node is busy with other imports; try again soon").
+		return nil, oauth.Code("too_many_requests").With("this node is busy with other imports; try again soon").
 			WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(5)
 	}
+}
+
+// importAPI creates or updates an API and its new scopes from a document, in one command (ADR 43).
+func (a *api) importAPI(r *request) error {
+	release, err := a.awaitImportSlot(r)
+	if err != nil {
+		return err
+	}
+	defer release()
+
 	var in apiImportBody
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
@@ -276,10 +285,7 @@ func (x *apiImport) planAPI() error {
 	if x.in.Succeeds != "" {
 		merged.Changes = append(merged.Changes, setChosen("succeeds", &body.Succeeds, &x.in.Succeeds)...)
 	}
-	body.lastImport = &state.APIImport{Baseline: merged.Baseline}
-	for _, scheme := range slices.Sorted(maps.Keys(x.standIns)) {
-		body.lastImport.Schemes = append(body.lastImport.Schemes, &state.ClaimMapping{Remote: scheme, Local: x.standIns[scheme]})
-	}
+	body.lastImport = describeImport(merged.Baseline, x.standIns)
 	if err := checkAPI(x.request, x.report.Name, &body); err != nil {
 		return body.nameOperation(err)
 	}

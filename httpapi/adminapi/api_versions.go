@@ -52,10 +52,14 @@ func (a *api) createAPIVersion(r *request) error {
 	}
 	r.Request.SetBodyRaw(body)
 
-	apis := apiCollection(r)
+	apis := a.apiCollection(r)
 	putPlain := apis.put
 	apis.put = func(tenant string, in *row[apiBody], expect uint64) command.Command {
 		c := putPlain(tenant, in, expect).(*command.PutAPI)
+		if c.GetDocumentation() != nil {
+			return c
+		}
+
 		c.Api.LastImport = earlier.GetLastImport()                    // so that an import tells what was changed by hand
 		if proto.Size(c)+proto.Size(documentation) < command.MaxAPI { // otherwise it needs an import of its own
 			c.Documentation = documentation

@@ -24,7 +24,7 @@ import (
 const (
 	apisPath      = "/admin/v1/apis"
 	maxOperations = apiimport.MaxOperations
-	maxAPIBody    = 4 << 20 // bytes
+	maxAPIBody    = apiimport.MaxDocument * 4 / 3 // bytes
 )
 
 // apiBody is the JSON form of an API that gateways protect.
@@ -43,6 +43,7 @@ type apiBody struct {
 	Enabled     *bool            `json:"enabled,omitempty"`
 	Warnings    []string         `json:"warnings,omitempty"`    // read-only
 	Unconfirmed bool             `json:"unconfirmed,omitempty"` // read-only
+	OpenAPI     *documentBody    `json:"openapi,omitempty"`     // not in lists, for which it would take too long
 	apiAccess
 	apiKeySettings
 	backendSettings
@@ -54,6 +55,8 @@ type apiBody struct {
 	refs        []*state.KeyManagerRef // KeyManagers, resolved during validation
 	lastImport  *state.APIImport       // taken from the stored API during validation, unless it is set
 	byDeveloper bool                   // set during validation
+
+	documentation *state.APIDocumentation // set during validation; nil keeps the stored one
 }
 
 type apiOperation struct {
@@ -74,23 +77,40 @@ type apiOperation struct {
 }
 
 // apiCollection returns the APIs as the caller of one request reads and writes them.
-func apiCollection(r *request) *collection[apiBody] {
+func (a *api) apiCollection(r *request) *collection[apiBody] {
 	var before *state.API // the version that is replaced
-	var disables bool
+	var disables, dropsDocument bool
 	return &collection[apiBody]{
 		path: apisPath, list: "apis", noun: "API", binKind: state.BinAPI, deleteQuery: []string{purgeParam},
 		renameFields: func(_ *request, sent access.Document) error {
 			disables = string(sent["enabled"]) == "false"
+			dropsDocument = string(sent["openapi"]) == "null"
 			return nil
 		},
 		row: func(v *state.View, tenant, name string) (row[apiBody], bool) {
 			s, err := v.API(tenant, name)
 			before = s
-			return r.apiRow(s), err == nil
+			line := r.apiRow(s)
+			if d, _ := r.readDocument(s); d != nil && r.mayDecideFor(name) { // a damaged one must not hide the API
+				line.Body.OpenAPI = &documentBody{Digest: d.Digest, Schemes: d.Schemes}
+			}
+			return line, err == nil
 		},
-		check: checkAPI,
+		check: func(r *request, name string, in *apiBody) error {
+			if dropsDocument {
+				in.documentation = &state.APIDocumentation{}
+				in.lastImport = &state.APIImport{}
+			}
+			if err := checkAPI(r, name, in); err != nil {
+				return err
+			}
+			return a.takeDocument(r, name, in)
+		},
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
-			return &command.PutAPI{Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper, Disables: disables}
+			return &command.PutAPI{
+				Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper, Disables: disables,
+				Documentation: in.Body.documentation,
+			}
 		},
 		committed: func(a *api, r *request, name string) error { return a.followAPIWrite(r, name, before) },
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
@@ -102,7 +122,7 @@ func apiCollection(r *request) *collection[apiBody] {
 // apiEndpoints returns the endpoints that manage a tenant's APIs, with their key managers and required
 // scopes. A tenant can have many APIs, so the list is read from the store page by page.
 func (a *api) apiEndpoints() []endpoint {
-	endpoints := apiCollection(nil).buildEndpoints(a)
+	endpoints := a.apiCollection(nil).buildEndpoints(a)
 	for i, e := range endpoints {
 		endpoints[i].apiScope = true
 		if e.method != "GET" && e.method != "DELETE" {
@@ -124,10 +144,11 @@ func (a *api) apiEndpoints() []endpoint {
 			if viewer := r.viewer(); !viewer.Sees(stored) {
 				return cmp.Or(viewer.Err(), notFound("there is no such API"))
 			}
-			return apiCollection(r).buildEndpoints(a)[i].serve(r)
+			return a.apiCollection(r).buildEndpoints(a)[i].serve(r)
 		}
 	}
-	return append(append(endpoints, a.apiImportEndpoint(), a.apiVersionEndpoint()), a.confirmationEndpoints()...)
+	document := endpoint{method: "GET", path: apisPath + "/{id}/document", tenanted: true, apiScope: true, serve: a.getAPIDocument}
+	return append(append(endpoints, document, a.apiImportEndpoint(), a.apiVersionEndpoint()), a.confirmationEndpoints()...)
 }
 
 func (a *api) listAPIs(r *request) error {

@@ -86,6 +86,9 @@ type API struct {
 	Kind string `json:"kind,omitzero"`
 	Name string `json:"name"`
 
+	// Openapi The API's OpenAPI document for the catalogue. Unlike an import, it changes no other member. It stays unless a request has `text`, and null removes it. Only the API's owner and administrators see this member, and lists leave it out
+	Openapi APIDocument `json:"openapi,omitzero"`
+
 	// Operations If the list is not empty, requests that match no operation are rejected
 	Operations []APIOperation `json:"operations,omitzero"`
 
@@ -195,6 +198,18 @@ type APIConfirmation struct {
 type APIConfirmationRequest struct {
 	// KeyManagers By default, all that the API accepts and that the caller may confirm it for
 	KeyManagers []string `json:"key_managers,omitzero"`
+}
+
+// APIDocument The API's OpenAPI document for the catalogue. Unlike an import, it changes no other member. It stays unless a request has `text`, and null removes it. Only the API's owner and administrators see this member, and lists leave it out
+type APIDocument struct {
+	// Digest Identifies the catalogue's copy. It is ignored in requests
+	Digest string `json:"digest,omitzero"`
+
+	// Schemes The scope that stands in for each security scheme, in later imports too. It is set together with `text`
+	Schemes map[string]string `json:"schemes,omitzero"`
+
+	// Text Only in requests: the document, in JSON or YAML
+	Text string `json:"text,omitzero"`
 }
 
 // APIImport defines model for APIImport.
@@ -394,6 +409,9 @@ type APIMembers struct {
 
 	// Name Required on creation
 	Name string `json:"name,omitzero"`
+
+	// Openapi The API's OpenAPI document for the catalogue. Unlike an import, it changes no other member. It stays unless a request has `text`, and null removes it. Only the API's owner and administrators see this member, and lists leave it out
+	Openapi APIDocument `json:"openapi,omitzero"`
 
 	// Operations If the list is not empty, requests that match no operation are rejected
 	Operations []APIOperation `json:"operations,omitzero"`
@@ -7587,6 +7605,13 @@ func ConfirmAPI(id string, body APIConfirmationRequest) Call[APIConfirmation] {
 	segment0 := EscapeName(id)
 	req := Request{Method: "POST", Path: "/admin/v1/apis/" + segment0 + "/confirmation", Body: body}
 	return Call[APIConfirmation]{req}
+}
+
+// GetWholeAPIDocument is GET /admin/v1/apis/{id}/document: Get an API's OpenAPI document, for an export.
+func GetWholeAPIDocument(id string) Call[map[string]any] {
+	segment0 := EscapeName(id)
+	req := Request{Method: "GET", Path: "/admin/v1/apis/" + segment0 + "/document"}
+	return Call[map[string]any]{req}
 }
 
 // WithdrawAPIDraft is DELETE /admin/v1/apis/{id}/draft: Discard the changes of an API that wait for an administrator.

@@ -33,6 +33,9 @@ type Exported struct {
 	Spec   map[string]any `json:"spec,omitempty" yaml:"spec,omitempty"`
 
 	file string
+
+	openAPI     string // the text of an API's document, which Spec has too
+	openAPIFile string // its path from the tenant's folder
 }
 
 // Export is the configuration of a cluster. It holds no secrets.
@@ -196,6 +199,12 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 				members["enabled"] = false
 			}
 			e.addDocument(c.target, members)
+			if c.kind.name != kindAPI {
+				continue
+			}
+			if err := e.addOpenAPI(ctx, c.target); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -298,14 +307,15 @@ func (e *Export) addVariable(words []string) string {
 	return name
 }
 
-// Files returns the text of each YAML file by its path, which has slashes. Each tenant has a folder with one file
-// for each kind.
+// Files returns the text of each file by its path, which has slashes. Each tenant has a folder with one file
+// for each kind, and with the OpenAPI documents of its APIs.
 func (e *Export) Files() (map[string][]byte, error) {
 	byFile := map[string][]Exported{}
-	for _, doc := range e.Documents {
-		byFile[doc.file] = append(byFile[doc.file], doc)
-	}
 	files := map[string][]byte{}
+	for _, doc := range e.Documents {
+		byFile[doc.file] = append(byFile[doc.file], doc.withOpenAPIFile(files))
+	}
+
 	for name, docs := range byFile {
 		var err error
 		if files[name], err = encodeDocuments(docs); err != nil {

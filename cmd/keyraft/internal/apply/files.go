@@ -56,6 +56,9 @@ type document struct {
 
 	secrets []*secretRef // found by checkDocument, which also puts them into spec
 	options object       // members that only affect how the server makes an update
+
+	openAPI string   // the text of an API's document
+	notes   []string // about what its operations lack of that document
 }
 
 // locate returns the file and line of a member, or of the nearest parent that the document has.
@@ -76,6 +79,8 @@ type Folder struct {
 	hasFolder bool              // at least one path was a folder
 	variables Variables
 	problems  Problems
+
+	openAPIFiles []string // found among the files
 }
 
 // Load reads YAML files. A path is a file, a folder that is searched for *.yaml and *.yml, or "-" for stdin.
@@ -94,6 +99,8 @@ func Load(paths []string, stdin io.Reader, tenant string, variables Variables) (
 			f.readPath(path, 0)
 		}
 	}
+	f.readOpenAPIDocuments()
+
 	first := map[identity]*document{}
 	for _, d := range f.documents {
 		if other := first[d.identify()]; other != nil {
@@ -221,6 +228,11 @@ func (f *Folder) readDocument(file string, n *yaml.Node) {
 		f.problems.add(d.locate(""), "a document needs the members kind, name and spec; separate documents with ---")
 		return
 	}
+	if isOpenAPI(n) {
+		f.openAPIFiles = append(f.openAPIFiles, file)
+		return
+	}
+
 	before := len(f.problems)
 	r := &valueReader{document: d, variables: f.variables, problems: &f.problems}
 	head := map[string]string{}

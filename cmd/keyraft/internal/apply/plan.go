@@ -240,6 +240,9 @@ func (p *Plan) planChanges(s *Step) {
 			s.noteWaiting()
 		}
 	}
+	if s.IsChange() {
+		s.Notes = append(s.Notes, d.notes...)
+	}
 	for _, secret := range s.send {
 		s.Changes = append(s.Changes, Change{Member: secret.member(), Secret: secret.source(), top: secret.path[0]})
 	}

@@ -50,6 +50,10 @@ func (p *Plan) Describe() string {
 func (s *Step) Title() string { return string(s.Action) + " " + s.target.String() }
 
 func (c Change) describe() string {
+	if line := c.describeOpenAPIChange(); line != "" {
+		return line
+	}
+
 	member := formatPath(c.Member)
 	switch {
 	case c.Secret != "":

@@ -156,6 +156,7 @@ func (s *Step) buildCreation(send []*secretRef) object {
 	body, _ := buildBody(s.doc.spec, send, false).(object)
 	body[s.kind.key] = s.name
 	delete(body, s.postponed)
+	s.doc.addOpenAPIText(body)
 	return body
 }
 
@@ -174,6 +175,7 @@ func (s *Step) buildPatch(changes []Change, send []*secretRef) object {
 		members["client_secret_post_allowed"] = allowsForm
 	}
 	patch, _ := buildBody(members, send, true).(object)
+	s.doc.addOpenAPIText(patch)
 	return patch
 }
 

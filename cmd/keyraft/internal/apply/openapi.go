@@ -1,0 +1,230 @@
+package apply
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/keyraft/keyraft/apis/apiimport"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// A file names an API's OpenAPI document by its path, and the server shows a digest. Plans compare digests, and only a request
+// has the text.
+const openAPIMember = "openapi"
+
+// documentedSettings are the members that an API without operations takes from its document.
+var documentedSettings = []string{
+	"title", "version", "context", "address", "description", "contact_name", "contact_email", "contact_url", "documentation_url",
+}
+
+// isOpenAPI reports whether a YAML document is an OpenAPI document, and so none of ours.
+func isOpenAPI(n *yaml.Node) bool {
+	var keys []string
+	for pair := range slices.Chunk(n.Content, 2) {
+		keys = append(keys, pair[0].Value)
+	}
+	return !slices.Contains(keys, "kind") && (slices.Contains(keys, "openapi") || slices.Contains(keys, "swagger"))
+}
+
+// readOpenAPIDocuments reads the documents that APIs name, and reports those among the files that none names.
+func (f *Folder) readOpenAPIDocuments() {
+	var named []os.FileInfo
+	for _, d := range f.documents {
+		if d.kind.name != kindAPI || d.spec[openAPIMember] == nil {
+			continue
+		}
+		file, err := d.readOpenAPI()
+		if err != nil {
+			f.problems.add(d.locate(openAPIMember), "%s: %v", openAPIMember, err)
+		}
+		if info, err := os.Stat(file); err == nil {
+			named = append(named, info)
+		}
+	}
+	if len(f.problems) > 0 { // the API that names one may be among them
+		return
+	}
+
+	for _, file := range f.openAPIFiles {
+		info, _ := os.Stat(file) // nil for standard input
+		if !slices.ContainsFunc(named, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
+			f.problems.add(file, "this is an OpenAPI document; run 'keyraft api import %s', or apply a file beside it that has "+
+				"'kind: API', a name and 'spec: {openapi: %s}'", file, filepath.Base(file))
+		}
+	}
+}
+
+// readOpenAPI replaces the member that names the document with the form that the server shows. It returns the document's path, if any.
+func (d *document) readOpenAPI() (file string, err error) {
+	given, ok := d.spec[openAPIMember].(object)
+	if !ok {
+		given = object{"file": d.spec[openAPIMember]}
+	}
+	var source struct {
+		File, Text string
+		Schemes    map[string]string
+	}
+	encoded, _ := json.Marshal(given) // it has only JSON values
+	decoder := json.NewDecoder(bytes.NewReader(encoded))
+	decoder.DisallowUnknownFields()
+	if decoder.Decode(&source) != nil || (source.File == "") == (source.Text == "") {
+		return "", errors.New("write the path of the document, or {file: PATH, schemes: {SCHEME: SCOPE}}")
+	}
+
+	d.openAPI = source.Text
+	if source.File != "" {
+		if file = filepath.FromSlash(source.File); !filepath.IsAbs(file) {
+			file = filepath.Join(filepath.Dir(d.file), file)
+		}
+		text, err := usage.ReadFile(file, apiimport.MaxDocument)
+		if err != nil {
+			return file, err
+		}
+		d.openAPI = string(text)
+	}
+
+	converted, err := apiimport.Convert(d.openAPI, func(apiimport.Heading) map[string]string { return source.Schemes })
+	if err != nil {
+		return file, fmt.Errorf("in the document, %w", err)
+	}
+	digest, err := converted.Digest()
+	if err != nil {
+		return file, err
+	}
+
+	shown := object{"digest": digest}
+	if len(source.Schemes) > 0 {
+		shown["schemes"] = given["schemes"]
+	}
+	d.spec[openAPIMember] = shown
+	if _, hasOwn := d.spec["operations"]; !hasOwn {
+		d.takeDefinition(converted)
+	}
+	return file, nil
+}
+
+// takeDefinition gives an API the operations of its document, and the settings that its file leaves out.
+func (d *document) takeDefinition(from *apiimport.Result) {
+	for _, name := range documentedSettings {
+		if _, isNamed := d.spec[name]; !isNamed && from.Settings[name] != "" {
+			d.spec[name] = from.Settings[name]
+		}
+	}
+
+	var operations []any
+	for _, o := range apiimport.Merge(apiimport.Import{Document: from.Definition}).Operations {
+		operations = append(operations, formatOperation(o))
+	}
+	d.spec["operations"] = operations
+	for _, note := range from.Notes {
+		d.notes = append(d.notes, fmt.Sprintf("in its document, %s: %s", formatPath(note.Place), formatPath(note.Detail)))
+	}
+}
+
+func formatOperation(o match.Operation) (members object) {
+	text, _ := json.Marshal(struct { // cannot fail for texts
+		Method    string     `json:"method,omitempty"`
+		Path      string     `json:"path"`
+		Scopes    []string   `json:"scopes,omitempty"`
+		ScopeSets [][]string `json:"scope_sets,omitempty"`
+		Public    bool       `json:"public,omitempty"`
+		Closed    bool       `json:"closed,omitempty"`
+		UsersOnly bool       `json:"users_only,omitempty"`
+	}{o.Method, o.Path, o.Scopes, o.ScopeSets, o.Public, o.Closed, o.UsersOnly})
+	_ = json.Unmarshal(text, &members)
+	return members
+}
+
+// addOpenAPIText completes the body of a request that sets the document.
+func (d *document) addOpenAPIText(body object) {
+	if member, ok := body[openAPIMember].(object); ok {
+		member["text"] = d.openAPI
+	}
+}
+
+// describeOpenAPIChange returns a line of the plan, or "" for a change of anything but the document itself.
+func (c Change) describeOpenAPIChange() string {
+	switch {
+	case c.Member != openAPIMember && c.Member != openAPIMember+".digest":
+		return ""
+	case c.To == nil:
+		return "remove the OpenAPI document; to keep it, name it with openapi"
+	case c.From == nil:
+		return "add the OpenAPI document"
+	}
+	return "change the OpenAPI document"
+}
+
+// addOpenAPI adds the document of the API that was exported last, if it has one. That is the catalogue's copy, which has none of the
+// original's backends and credentials.
+func (e *Export) addOpenAPI(ctx context.Context, t target) error {
+	at := t.kind.collectionPath(t.tenant) + "/" + encodeName(t.name)
+	var api struct {
+		OpenAPI *struct{ Schemes object }
+	}
+	if err := e.cluster.get(ctx, at, &api); err != nil || api.OpenAPI == nil {
+		return ignoreStatus(err, http.StatusNotFound)
+	}
+	answer, err := e.cluster.call(ctx, Request{Method: http.MethodGet, Path: at + "/document"})
+	if err != nil {
+		return ignoreStatus(err, http.StatusForbidden, http.StatusNotFound)
+	}
+	var text bytes.Buffer
+	if err := json.Indent(&text, answer.Body, "", "  "); err != nil {
+		return fmt.Errorf("read the document of %s: %w", t, err)
+	}
+
+	doc := &e.Documents[len(e.Documents)-1]
+	doc.openAPI = text.String() + "\n"
+	doc.openAPIFile = "openapi/" + nameFile(t.name) + ".json"
+	member := object{"text": escapeVariables(doc.openAPI)}
+	if len(api.OpenAPI.Schemes) > 0 {
+		member["schemes"] = e.convertValue(api.OpenAPI.Schemes, nil)
+	}
+	doc.Spec[openAPIMember] = member
+	if doc.Spec["operations"] == nil { // or else it would get those of the document
+		doc.Spec["operations"] = []any{}
+	}
+	return nil
+}
+
+var notInFileName = regexp.MustCompile(`[^a-z0-9-]+`)
+
+// nameFile returns a file's name that no other API gets, even where the file system ignores case.
+func nameFile(api string) string {
+	name := notInFileName.ReplaceAllString(api, "_")
+	if name == api && len(name) <= 100 {
+		return name
+	}
+	sum := sha256.Sum256([]byte(api))
+	return fmt.Sprintf("%.100s.%x", name, sum[:4])
+}
+
+// withOpenAPIFile returns the API as a folder has it, and adds its document to files.
+func (doc Exported) withOpenAPIFile(files map[string][]byte) Exported {
+	if doc.openAPI == "" {
+		return doc
+	}
+	files[path.Join(doc.Tenant, doc.openAPIFile)] = []byte(doc.openAPI)
+
+	var member any = doc.openAPIFile
+	if schemes := memberAt(doc.Spec, []string{openAPIMember, "schemes"}); schemes != nil {
+		member = object{"file": doc.openAPIFile, "schemes": schemes}
+	}
+	doc.Spec = mergePatch(doc.Spec, object{openAPIMember: nil})
+	doc.Spec[openAPIMember] = member
+	return doc
+}
