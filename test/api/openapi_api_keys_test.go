@@ -12,6 +12,11 @@ func (h *openAPISuite) checkAPIKeys() {
 	}, 201)
 	h.checkAdmin("POST", "api-imports", map[string]any{"document": tasksDocument, "name": "keyed-tasks"}, 200)
 	h.checkAdmin("POST", "api-imports", map[string]any{"document": "{"}, 400)
+	h.checkAdmin("GET", "apis/keyed-tasks/document", nil, 200)
+	h.checkAdmin("GET", "apis/none/document", nil, 404)
+	h.check(apiCall{method: "GET", path: "/portal/cli-login", status: 200})
+	h.checkAdmin("PATCH", "clients/keyraft-cli", map[string]any{"enabled": false}, 200)
+	h.check(apiCall{method: "GET", path: "/portal/cli-login", status: 403})
 	at := "/" + dev("POST", "", map[string]any{"name": "Keyed"}, 201).Field("id")
 	for query, status := range map[string]int{"search=keyed": 200, "limit=x": 400} {
 		h.check(apiCall{method: "GET", path: "/devportal/v1/apis?" + query, auth: "Bearer " + h.node.AdminToken(), status: status})

@@ -53,6 +53,7 @@ var allowedImports = map[string][]string{
 // forbiddenImports lists what the packages in a folder must not import, although it lies in a lower layer.
 var forbiddenImports = []struct {
 	folders, imports, exempt []string
+	parsers                  []string // among imports, but allowed: they only convert text
 	reason                   string
 }{
 	{
@@ -63,6 +64,7 @@ var forbiddenImports = []struct {
 	{
 		folders: []string{"gateway/...", "cmd/keyraft/internal/apply/..."},
 		imports: slices.Concat(serviceFolders, []string{"server", "cluster/...", "fsm/...", "storage/..."}),
+		parsers: []string{"apis/apiimport"},
 		reason:  "it reaches a node only over HTTP",
 	},
 }
@@ -238,6 +240,9 @@ func checkImport(f file, imported string) error {
 		return nil
 	}
 	for _, rule := range forbiddenImports {
+		if covers(rule.parsers, imported) {
+			continue
+		}
 		if covers(rule.folders, f.pkg) && !covers(rule.exempt, f.pkg) && covers(rule.imports, imported) {
 			return fmt.Errorf("%s must not import %s: %s", f.path, imported, rule.reason)
 		}

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/gofrs/flock"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -112,23 +112,13 @@ func (f loginFile) lock(ctx context.Context) (unlock func(), err error) {
 		return nil, fmt.Errorf("save your login: %w", err)
 	}
 
-	deadline := time.Now().Add(callTimeout)
-	for {
-		held, err := vfs.Default.Lock(string(f) + ".lock")
-		if err == nil {
-			return func() { _ = held.Close() }, nil // the end of the process releases it too
-		}
-		_, cannotOpen := errors.AsType[*fs.PathError](err)
-		if cannotOpen || time.Now().After(deadline) {
-			return nil, fmt.Errorf("lock %s: %w", f, err)
-		}
-
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(20 * time.Millisecond):
-		}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	held := flock.New(string(f) + ".lock")
+	if _, err := held.TryLockContext(ctx, 20*time.Millisecond); err != nil {
+		return nil, fmt.Errorf("lock %s: %w", f, err)
 	}
+	return func() { _ = held.Unlock() }, nil // the end of the process releases it too
 }
 
 func (f loginFile) write(all savedLogins) error {
