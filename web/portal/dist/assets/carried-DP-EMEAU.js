@@ -1,1 +1,0 @@
-import{Dt as e,Gn as t,Ot as n,cn as r,pr as i,vr as a,wt as o}from"./index-CNHo3-0N.js";var s=a(i(),1),c=t(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:t})=>{let i=o();return e().apis&&c.jsx(r,{component:n,href:`/explain`,variant:`light`,onClick:()=>l=t,children:i(`explain.title`)})};export{u as n,d as t};

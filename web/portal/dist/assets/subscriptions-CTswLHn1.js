@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-Pa2HF5pu.js";import{Gn as t,M as n,wt as r}from"./index-CNHo3-0N.js";var i=t(),a=()=>{let t=r();return i.jsx(n,{title:t(`subs.title`),intro:t(`subs.intro`),children:i.jsx(e,{})})};export{a as default};

@@ -1,1 +1,0 @@
-import{Gn as e,nn as t,wt as n}from"./index-CNHo3-0N.js";var r=e(),i=({value:e,onChange:i,error:a})=>{let o=n(),s=[{value:``,label:o(`common.default`)},`at+jwt`,`JWT`];return r.jsx(t,{label:o(`typ.label`),description:o(e===`JWT`?`typ.risk`:`typ.help`),data:s,value:e,onChange:e=>i(e.currentTarget.value),error:a})};export{i as t};
