@@ -41,7 +41,7 @@ func TestCallFailsOnlyIfItsBackendGotNothing(t *testing.T) {
 		var d delivery
 		request, err := http.NewRequestWithContext(d.watch(t.Context()), http.MethodGet, server.URL, nil)
 		require.NoError(t, err)
-		_, err = transport.RoundTrip(request) //nolint:bodyclose // there is no response
+		_, err = transport.RoundTrip(request)
 		require.Error(t, err, name)
 		assert.Equal(t, c.hasFailed, d.hasFailed(err), "%s: %v", name, err)
 	}
