@@ -97,7 +97,8 @@ func NewAuthenticator(cfg AuthenticatorConfig) (*Authenticator, error) {
 // errRefused is the single error for an unknown client, wrong secret, wrong signature, or disabled client or
 // tenant. It does not reveal the cause. Only a caller that has proved the client's secret or key gets a more
 // specific error.
-var errRefused = oauth.InvalidClient.With("client authentication failed; check the client's id, its registered authentication method and its credentials")
+var errRefused = oauth.InvalidClient.With("client authentication failed; check the client's id, its registered authentication method " +
+	"and its credentials; a key from another key manager works only at that server's token endpoint")
 
 var errSeveralMethods = oauth.InvalidRequest.With("use one way of client authentication only: the Authorization header, client_secret or client_assertion")
 

@@ -45,7 +45,7 @@ func explainRefusal(v *state.View, tenantID string, client *state.Client, c *cre
 	case cause == "" && credentialOf(oauth.AuthMethod(registered)) != sent:
 		cause = wrongMethodCauses[[2]string{registered, sent}]
 	}
-	return errRefused.Because(cmp.Or(cause, c.fault))
+	return errRefused.Because(oauth.Fixed(cmp.Or(cause, c.fault)))
 }
 
 const unknownClient = "unknown client"
@@ -109,7 +109,7 @@ func explainMalformed(c *credentials) error {
 	case c.method == oauth.AuthSecretPost, c.method == oauth.AuthNone:
 		return errRefused.Because("the request has no client_id")
 	case c.fault != "":
-		return errRefused.Because(c.fault)
+		return errRefused.Because(oauth.Fixed(c.fault))
 	case c.assertion == nil:
 		return errRefused.Because("the client assertion is malformed")
 	case c.id == "":

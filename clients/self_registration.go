@@ -169,7 +169,7 @@ func (r *Registry) Register(
 	switch result.Reject {
 	case command.Accepted:
 	case command.AlreadyUsed, command.AlreadyExpired, command.Disabled:
-		return nil, errToken.Because("the initial access token cannot be used: " + result.Reject.Error())
+		return nil, errToken.Becausef("the initial access token cannot be used: %s", result.Reject)
 	case command.NotReady:
 		return nil, ErrFull
 	default:
@@ -271,7 +271,7 @@ func (r *Registry) clientByToken(v *state.View, tenant, id, token string) (*stat
 	hash := seal.Hash(key, []byte(token))
 	t, _ := v.Tenant(tenant)
 	if subtle.ConstantTimeCompare(hash[:], stored) != 1 || c.GetDisabled() || t.GetDisabled() {
-		return nil, errRegistration.Because(cmp.Or(FindObstacle(t, c), "wrong registration access token"))
+		return nil, errRegistration.Because(oauth.Fixed(cmp.Or(FindObstacle(t, c), "wrong registration access token")))
 	}
 	return c, nil
 }

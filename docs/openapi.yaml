@@ -13691,6 +13691,7 @@ components:
         contact_email: {type: string, maxLength: 255}
         contact_url: {type: string, maxLength: 2000, description: A web page at which developers get help}
         openapi: {$ref: '#/components/schemas/APIDocument'}
+        owner_name: {type: string, description: 'Read-only. The username of the owner, for her and for administrators'}
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         title: {type: string, maxLength: 255, description: 'What the catalogue calls it, if not by its name'}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}
@@ -13753,6 +13754,7 @@ components:
         contact_email: {type: string, maxLength: 255}
         contact_url: {type: string, maxLength: 2000, description: A web page at which developers get help}
         openapi: {$ref: '#/components/schemas/APIDocument'}
+        owner_name: {type: string, description: 'Read-only. The username of the owner, for her and for administrators'}
         documentation_url: {type: string, maxLength: 2000, description: A web page with further documentation}
         title: {type: string, maxLength: 255, description: 'What the catalogue calls it, if not by its name'}
         visibility: {type: string, enum: [all, roles, subscribers], description: 'Who finds the API in the catalogue and can ask for it. Its owner, its subscribers and administrators always do. The default is all, and an open API can have no other'}

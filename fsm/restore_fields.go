@@ -55,7 +55,7 @@ var (
 	// A shorter list of these allows less, also an empty one.
 	rightLists = fieldSet(strings.Fields(`User.roles User.groups entitlements Group.roles includes Application.groups shares shared_with
 		Client.roles Client.groups redirect_uris post_logout_redirect_uris allowed_origins exchange_subjects extra_audiences hosts
-		Consent.scopes Consent.resources Consent.claims`))
+		Consent.scopes Consent.resources Consent.claims Terms.scopes`))
 	// A shorter list of these allows less, but an empty one may allow all.
 	limitLists = fieldSet(strings.Fields(`Client.scopes ApplicationKey.scopes grant_types response_types only_roles Scope.roles
 		ServiceProvider.roles clients TrustedIssuer.scopes CrossAppRule.scopes`))

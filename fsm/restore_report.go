@@ -108,7 +108,7 @@ func (r *restore) listRecord(kind string, backup, running, restored proto.Messag
 		}
 		return
 	}
-	reverted := diffRecords(running, restored)
+	reverted := diffRecords(r.spellOutScopes(running, restored))
 	if reverted != nil {
 		block, _ := restored.(*state.Subscription)
 		givesAccess := slices.ContainsFunc(reverted, func(f RestoreField) bool { return f.GivesAccess })
@@ -154,6 +154,25 @@ func restrictsAccess(record proto.Message) bool {
 	return isDisabled(record)
 }
 
+// spellOutScopes returns two versions of a record as a report compares them. A subscription for all scopes stores none, so it would
+// seem to lose those of a narrower version.
+func (r *restore) spellOutScopes(running, restored proto.Message) (from, to proto.Message) {
+	before, _ := running.(*state.Subscription)
+	after, _ := restored.(*state.Subscription)
+	if before.GetGranted() == nil || after.GetGranted() == nil || before.GetGranted().GetLimited() == after.GetGranted().GetLimited() {
+		return running, restored
+	}
+
+	before = proto.CloneOf(before)
+	after = proto.CloneOf(after)
+	before.Granted.Scopes = before.GetGranted().ScopesAt(lookUp(r, before.GetTenant(), before.GetApi(), r.running.API))
+	after.Granted.Scopes = after.GetGranted().ScopesAt(lookUp(r, after.GetTenant(), after.GetApi(), r.API))
+	if !slices.Equal(before.GetGranted().GetScopes(), after.GetGranted().GetScopes()) { // or else it is the only difference
+		before.Granted.Limited = after.GetGranted().GetLimited()
+	}
+	return before, after
+}
+
 // describe returns the names by which a report refers to a record. isNews is false for a used join token, and for the parts
 // of a user or a tenant that comes or goes as a whole.
 func (r *restore) describe(kind string, record proto.Message) (change RestoreChange, isNews bool) {
@@ -183,6 +202,9 @@ func (r *restore) describe(kind string, record proto.Message) (change RestoreCha
 		if m.GetAgent() != nil {
 			change.Kind = "agent"
 		}
+	case *state.APIKey:
+		app := cmp.Or(lookUp(r, tenant, m.GetApplication(), r.Application), lookUp(r, tenant, m.GetApplication(), r.running.Application))
+		change.Name = cmp.Or(m.GetName(), "key") + " of " + cmp.Or(app.GetName(), m.GetApplication())
 	case *state.Credential, *state.Consent:
 		id := firstText(m, "user")
 		user := lookUp(r, tenant, id, r.User)

@@ -26,7 +26,7 @@ var errChain = errors.New("the act claim does not follow RFC 8693 §4.1, or the 
 // It keeps earlier actors and adds the subject of actor token a. Without an actor token it adds the client,
 // unless the client presents its own token or may impersonate.
 func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
-	refuse := func(err error) error { return oauth.InvalidRequest.With("subject_token: " + err.Error()) }
+	refuse := func(err error) error { return oauth.InvalidRequest.Withf("subject_token: %s", err) }
 	before, depth, err := parseActor(s.act, s.issuer, 0)
 	if err != nil {
 		return nil, refuse(err)

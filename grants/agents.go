@@ -90,7 +90,7 @@ func agentActClaim(in *Input, s *presentedToken, next *actor, depth int) ([]byte
 	case chain == nil:
 		return nil, nil
 	case depth > maxActors:
-		return nil, oauth.InvalidRequest.With("subject_token: " + errChain.Error())
+		return nil, oauth.InvalidRequest.Withf("subject_token: %s", errChain)
 	}
 	return json.Marshal(chain)
 }

@@ -217,7 +217,7 @@ func parseJWT(text string, code oauth.Code) (*verify.Token, error) {
 		}
 	}
 	if err != nil {
-		return nil, code.With("it is not a signed JWT in compact form: " + err.Error())
+		return nil, code.Withf("it is not a signed JWT in compact form: %s", err)
 	}
 	return t, nil
 }
@@ -266,13 +266,13 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	case errors.Is(err, verify.ErrLifetime):
 		return nil, use.code.Withf("%v; shorten the token's life, or ask the tenant's administrator to raise the issuer's max_lifetime", err)
 	case err != nil:
-		return nil, use.code.With(err.Error())
+		return nil, use.code.Withf("%s", err)
 	case t.Claims.Expires <= now: // the new token ends with this JWT, so the allowed clock skew cannot help
 		return nil, use.code.Withf("%v; get a new one", verify.ErrExpired)
 	}
 	if a.checkExternal != nil {
 		if err := a.checkExternal(v, tenant, &t.Claims, now); err != nil {
-			return nil, use.code.With(err.Error())
+			return nil, use.code.Withf("%s", err)
 		}
 	}
 	x := &assertion{issuer: issuer, candidates: records, claims: &t.Claims, issuedAt: t.Claims.IssuedAt, expires: t.Claims.Expires}

@@ -59,7 +59,8 @@ func readTargets(form Form) ([]string, error) {
 			return nil, oauth.InvalidTarget.With("resource must be an absolute URI without a fragment (RFC 8707); leave out the # and what follows it")
 		}
 		if i < len(resources) && !isResourceURI(target) {
-			return nil, oauth.InvalidTarget.Withf("resource must be an absolute URI without a fragment (RFC 8707); to ask for an API by its name, send audience=%.200s instead", target)
+			return nil, oauth.InvalidTarget.Withf("resource must be an absolute URI without a fragment (RFC 8707); "+
+				"for an audience that is no URI, send audience=%.200s instead", target)
 		}
 		// Normalizing drops segments such as "x/..". Their text would reach aud and the consent page unchecked.
 		if oauth.NormalizeAudience(target) != target && !oauth.ValidAudience(target) {
@@ -78,7 +79,8 @@ func isResourceURI(s string) bool {
 }
 
 func errUnknownTarget(target string) error {
-	return oauth.InvalidTarget.Withf("%.200s is not registered as a resource of the client, nor as the audience of an API that clients may ask for", target)
+	return oauth.InvalidTarget.Withf("%.200s is not registered as a resource of the client, nor as the audience of an API that clients may ask for; "+
+		"an API's name is not its audience: see the catalogue for that, or ask only for the API's scopes", target)
 }
 
 // narrowAudience returns the requested subset of a grant's allowed resources, or all of them if none is

@@ -93,7 +93,7 @@ func (p *audiencePolicy) checkTarget(target string, granted bool) error {
 	case isRefused && p.mayHaveRoot && refusal.Verdict == subscription.NotSubscribed:
 		return nil
 	case isRefused:
-		return oauth.InvalidTarget.With(refusal.Error())
+		return oauth.InvalidTarget.Withf("%s", refusal)
 	case errors.Is(err, policy.ErrExceedsGrant):
 		return oauth.InvalidTarget.Withf("%.200s is not among the agent's resources", target)
 	case err != nil:
@@ -105,7 +105,23 @@ func (p *audiencePolicy) checkTarget(target string, granted bool) error {
 	case p.isListed(target), p.isDefault(target):
 		return oauth.InvalidTarget.Withf("no API offers %.200s any more; choose another audience for the key or its application", target)
 	}
-	return errUnknownTarget(target)
+	return p.explainUnknownTarget(target)
+}
+
+// explainUnknownTarget tells the audience of an API whose name was sent instead, but only to a client that may have its tokens.
+func (p *audiencePolicy) explainUnknownTarget(target string) error {
+	api, err := p.v.API(p.tenant.GetId(), target)
+	if err != nil || len(api.GetAudience()) == 0 {
+		return errUnknownTarget(target)
+	}
+
+	audience := api.GetAudience()[0]
+	holder := p.holder()
+	isOffered, err := holder.CheckAudience(audience)
+	if err != nil || !isOffered || len(p.v.APINames(p.tenant.GetId(), oauth.NormalizeAudience(audience))) > 1 { // it may call another
+		return errUnknownTarget(target)
+	}
+	return oauth.InvalidTarget.Withf("%.100s is the name of an API; send its audience instead, which is %.200s", target, audience)
 }
 
 // posesAsIDToken reports whether an API developer's API has an audience that is the ID of another client that signs users in.

@@ -195,7 +195,7 @@ func buildIDJAGActClaim(in *Input, x *assertion) ([]byte, error) {
 	}
 	a, _, err := parseActor(x.fields["act"], x.issuer.RecordName(), depth)
 	if err != nil {
-		return nil, oauth.InvalidGrant.With(err.Error())
+		return nil, oauth.InvalidGrant.Withf("%s", err)
 	}
 	if isAgent {
 		a = &actor{Subject: in.Client.GetId(), Act: a}

@@ -137,7 +137,7 @@ func (g samlBearer) checkConditions(v *state.View, x *assertion, a *saml.Asserti
 		}
 	}
 	if x.expires, err = a.Check(e); err != nil {
-		return oauth.InvalidGrant.With(err.Error())
+		return oauth.InvalidGrant.Withf("%s", err)
 	}
 	if x.expires-a.IssuedAt > state.MaxAssertionLifetime+assertionSkew { // it would outlive a stop
 		return oauth.InvalidGrant.Withf("it was issued for more than %d seconds; shorten that at its issuer", state.MaxAssertionLifetime)
@@ -214,7 +214,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 	}
 	m, err := saml.Read(data, &decrypt)
 	if err != nil {
-		return nil, nil, oauth.InvalidGrant.With(err.Error())
+		return nil, nil, oauth.InvalidGrant.Withf("%s", err)
 	}
 	issuer, ok := v.TrustedIssuer(tenant, m.Issuer)
 	if !ok || issuer.GetDisabled() || issuer.GetKind() != issuers.KindSAML {
@@ -235,7 +235,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 		return nil, nil, err
 	}
 	if err != nil {
-		return nil, nil, oauth.InvalidGrant.With(err.Error())
+		return nil, nil, oauth.InvalidGrant.Withf("%s", err)
 	}
 	return &assertion{issuer: issuer}, opened.Assertion, nil
 }

@@ -190,7 +190,7 @@ func (g tokenExchange) readPresented(ctx context.Context, in *Input, role string
 // role is "subject" or "actor", and fault tells administrators what is wrong with the token.
 func errNotExchangeable(role, fault string) error {
 	return oauth.InvalidRequest.Withf("%s_token is not active, not of that %s_token_type, or not one that this client may exchange", role, role).
-		Because(role + "_token " + fault)
+		Becausef("%s_token %s", oauth.Fixed(role), fault)
 }
 
 func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, kind oauth.TokenType) (*presentedToken, error) {

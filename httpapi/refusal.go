@@ -26,10 +26,11 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 	if r.match.tenant != nil || route != nil && route.Tenanted {
 		record.Tenant = cmp.Or(string(r.match.tenant), defaultTenant)
 	}
-	format := describeError(record, x.notes.Err)
+	explain := describeError(record, x.notes.Err)
 	r.span.SetText("keyraft.reason", record.Error)
-	if record.Error == string(oauth.InvalidToken) {
-		record.Cause = cmp.Or(x.notes.Token, record.Cause)
+	if record.Error == string(oauth.InvalidToken) && x.notes.Token != "" {
+		record.Cause = x.notes.Token
+		explain = oauth.Textf("%s", x.notes.Token).Filter
 	}
 	mayNameClient := route != nil && (route.Class == OAuth || route.Class == Page)
 	if mayNameClient && s.cfg.NameClient != nil && requestOf(c) != nil {
@@ -41,7 +42,7 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 	isAdminCall := route != nil && route.Class == Admin && x.caller != ""
 	record.IsMistake = isAdminCall && isMistake(status)
 	byOutsider := x.caller != "" && x.callerTenant != record.Tenant
-	s.keepKnown(c, r, record, format)
+	s.keepKnown(c, r, record, explain)
 	s.cfg.Refused(record, byOutsider)
 }
 
@@ -51,18 +52,17 @@ func isMistake(status int) bool {
 	return status < fasthttp.StatusInternalServerError && status != fasthttp.StatusForbidden && status != fasthttp.StatusTooManyRequests
 }
 
-// keepKnown takes the caller's unknown values out of a record. The words of the error's format stay, even if the request has them too.
-func (s *Server) keepKnown(c *fasthttp.RequestCtx, r *request, record *refusals.Record, format string) {
-	isKnown := func(value string) bool {
-		return hasWord(format, value) || s.cfg.IsKnown != nil && s.cfg.IsKnown(record, value)
-	}
+// keepKnown takes the caller's unknown values out of a record.
+func (s *Server) keepKnown(c *fasthttp.RequestCtx, r *request, record *refusals.Record, explain explainer) {
+	isKnown := func(value string) bool { return s.cfg.IsKnown != nil && s.cfg.IsKnown(record, value) }
 	if record.Grant != "" && !isKnown(record.Grant) {
 		record.Grant = hidden
 	}
 	// Shedding load must stay cheap, and its answers quote nothing.
 	if isShed := record.Status == fasthttp.StatusTooManyRequests || record.Status == fasthttp.StatusServiceUnavailable; !isShed {
-		sent := collectSent(c, r)
-		record.Cause, record.Detail = hideUnknown(record.Cause, sent, isKnown), hideUnknown(record.Detail, sent, isKnown)
+		sent := collectSent(c, r, isKnown)
+		record.Cause = cmp.Or(explain(sent.hideInserted), record.Error)
+		record.Detail = sent.hideInMessage(record.Detail)
 	}
 	record.Tenant = s.tenantForLog(record.Tenant)
 }
@@ -75,18 +75,31 @@ func (s *Server) tenantForLog(id string) string {
 	return hidden
 }
 
-// describeError fills in the error code, the cause and the detail of a record. It returns the error's format, if known.
-func describeError(record *refusals.Record, err error) (format string) {
+// explainer returns the cause of a refusal, and passes what was inserted into it through filter.
+type explainer func(filter func(inserted string) string) string
+
+func (p *problem) explain(filter func(string) string) string {
+	switch {
+	case p.field == "":
+		return p.text.Filter(filter)
+	case isPlainWord(p.field):
+		return p.field + ": " + p.text.Filter(filter)
+	}
+	return filter(p.field) + ": " + p.text.Filter(filter) // it may be a member that the caller has made up
+}
+
+// describeError fills in the error code, the cause and the detail of a record.
+func describeError(record *refusals.Record, err error) (explain explainer) {
 	var answer error
 	if p, ok := errors.AsType[*problem](err); ok {
 		record.Error, record.Cause, answer = p.code, p.detailWithField(), p
-		format = p.format
+		explain = p.explain
 	} else if e, ok := errors.AsType[*oauth.Error](err); ok {
 		record.Error, record.Cause, answer = string(e.Code()), cmp.Or(e.Cause(), e.Description(), string(e.Code())), e
-		format = e.Format()
+		explain = e.Explain
 	} else {
 		record.Cause = err.Error()
-		return ""
+		return oauth.Textf("%s", err).Filter
 	}
 	if record.Status >= fasthttp.StatusInternalServerError || errors.Is(answer, oauth.TemporarilyUnavailable) {
 		// What is left without the answer is the error that has led to it.
@@ -94,5 +107,5 @@ func describeError(record *refusals.Record, err error) (format string) {
 			record.Detail = rest
 		}
 	}
-	return format
+	return explain
 }

@@ -27,7 +27,7 @@ type problem struct {
 	code       string
 	field      string
 	detail     string
-	format     string // of detail, if known
+	text       oauth.Text // of detail
 	extensions map[string]any
 }
 
@@ -45,13 +45,14 @@ func (p *problem) detailWithField() string {
 // machine-readable error code. field names the invalid field or parameter, or is "". format and args build a
 // message that tells the caller what to do. No argument may contain a secret.
 func NewProblem(status int, code, field, format string, args ...any) error {
-	return &problem{status: status, code: code, field: field, detail: fmt.Sprintf(format, args...), format: format}
+	text := oauth.Textf(format, args...)
+	return &problem{status: status, code: code, field: field, detail: text.String(), text: text}
 }
 
 // NewProblemWith returns an error that is sent as a problem document, with members as extension fields (RFC
 // 9457 §3.2). Extension fields cannot override the standard fields.
 func NewProblemWith(status int, code, field string, detail string, members map[string]any) error {
-	return &problem{status: status, code: code, field: field, detail: detail, extensions: members}
+	return &problem{status: status, code: code, field: field, detail: detail, text: oauth.Textf("%s", detail), extensions: members}
 }
 
 // ProblemDetails describes an error created by NewProblem.
@@ -166,7 +167,7 @@ func (s *Server) writeRefusal(c *fasthttp.RequestCtx, r *request, p *problem) {
 		writeProblem(c, r, p)
 		return
 	}
-	s.writeOAuth(c, r, oauth.Code(p.code).With(p.detailWithField()).WithStatus(p.status), false)
+	s.writeOAuth(c, r, oauth.Code(p.code).Withf("%s", p.detailWithField()).WithStatus(p.status), false)
 }
 
 // writeProtocolError writes e in the route's error format: OAuth JSON, HTML or a problem document.

@@ -271,7 +271,7 @@ func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) 
 		c.Response.Header.Set(fasthttp.HeaderAllow, allow)
 	}
 	if r.match.class == OAuth {
-		s.writeOAuth(c, r, cmp.Or(v.code, oauth.InvalidRequest).With(v.detail).WithStatus(v.status), false)
+		s.writeOAuth(c, r, cmp.Or(v.code, oauth.InvalidRequest).Withf("%s", v.detail).WithStatus(v.status), false)
 		return
 	}
 	if r.match.class == Page {

@@ -209,10 +209,10 @@ func TestNoResponseSplitting(t *testing.T) {
 			return nil
 		}},
 		{Method: "GET", Path: "/challenge", Serve: func(*fasthttp.RequestCtx, *state.View) error {
-			return oauth.InvalidToken.With(evil).WithChallenge(evil)
+			return oauth.InvalidToken.Withf("%s", evil).WithChallenge(evil)
 		}},
 		{Method: "GET", Path: "/description", Serve: func(*fasthttp.RequestCtx, *state.View) error {
-			return oauth.InvalidToken.With(evil)
+			return oauth.InvalidToken.Withf("%s", evil)
 		}},
 	}})
 	for _, path := range []string{"/header", "/challenge", "/description"} {

@@ -230,7 +230,7 @@ func (f *Factors) recordFailure(ctx context.Context, v *state.View, user *state.
 	if err := f.cfg.Users.RecordAttempt(ctx, v, user.GetTenant(), account, classFactor, false); err != nil {
 		return err
 	}
-	return errFactor.Because(cause)
+	return errFactor.Because(oauth.Fixed(cause))
 }
 
 // useCredential marks a second factor code or passkey assertion as used. If it was already used or is no
@@ -244,7 +244,7 @@ func (f *Factors) useCredential(ctx context.Context, c *command.UseCredential) e
 	case command.Accepted:
 		return nil
 	case command.AlreadyUsed, command.AlreadyExpired, command.NotFound, command.NotReady, command.Disabled:
-		return errFactor.Because("the second factor cannot be used: " + result.Reject.Error())
+		return errFactor.Becausef("the second factor cannot be used: %s", result.Reject)
 	}
 	return fmt.Errorf("use a second factor: %w", result.Reject)
 }

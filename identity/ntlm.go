@@ -87,7 +87,7 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 		if err := n.Audit(ctx, client, name, false); err != nil {
 			return nil, err
 		}
-		return nil, errNTLM.Because("the NTLM login was refused: " + refusal.Why)
+		return nil, errNTLM.Becausef("the NTLM login was refused: %s", refusal.Why)
 	case err != nil:
 		return nil, err
 	}

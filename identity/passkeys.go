@@ -178,7 +178,7 @@ func (f *Factors) Register(
 	}
 	key, err := party.CreateCredential(h, c.Data, parsed)
 	if err != nil {
-		return nil, errPasskey.Because("the passkey does not verify: " + err.Error())
+		return nil, errPasskey.Becausef("the passkey does not verify: %s", err)
 	}
 	key.Attestation = webauthn.CredentialAttestation{} // attestation was not requested
 	public, err := json.Marshal(key)
@@ -194,7 +194,7 @@ func (f *Factors) Register(
 	})
 	for _, reject := range []command.Reject{command.Conflict, command.Exists, command.AlreadyUsed, command.AlreadyExpired, command.Invalid} {
 		if errors.Is(err, reject) {
-			return nil, errPasskey.Because("the passkey cannot be stored: " + reject.Error())
+			return nil, errPasskey.Becausef("the passkey cannot be stored: %s", reject)
 		}
 	}
 	return MarkOf(passkeyID(key.ID)), err
@@ -254,7 +254,7 @@ func (f *Factors) FinishLogin(
 		return nil, nil, internalErr
 	}
 	if err != nil {
-		return nil, nil, errPasskey.Because("the passkey does not verify: " + err.Error())
+		return nil, nil, errPasskey.Becausef("the passkey does not verify: %s", err)
 	}
 	user := found.(*webAuthnUser).user
 	if NeedsExternalLogin(v, user) {
@@ -343,7 +343,7 @@ func (f *Factors) CheckPasskey(
 	}
 	key, err := party.ValidateLogin(h, c.Data, parsed)
 	if err != nil {
-		return nil, errPasskey.Because("the passkey does not verify: " + err.Error())
+		return nil, errPasskey.Becausef("the passkey does not verify: %s", err)
 	}
 	return MarkOf(passkeyID(key.ID)), f.usePasskey(ctx, user, key, c)
 }

@@ -104,7 +104,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 			AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0), Reply: ticket.Reply,
 		}, nil
 	}
-	return nil, errTicket.Because(fmt.Sprint("the ticket was refused: ", refusal))
+	return nil, errTicket.Becausef("the ticket was refused: %v", refusal)
 }
 
 // checkTicketTime refuses a ticket if its user's logins were ended after authTime, in Unix seconds.

@@ -90,7 +90,7 @@ func (s *Resets) OpenSignUpLink(v *state.View, tenant, token string) (*SignUp, e
 		return nil, errReset.Because("the link has expired")
 	}
 	if err := CheckSignUp(v, tenant, link.Address); err != nil {
-		return nil, errReset.Because(err.Error())
+		return nil, errReset.Becausef("%s", err)
 	}
 	isUsed, err := HasAccount(v, tenant, link.Address)
 	if isUsed {

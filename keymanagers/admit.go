@@ -158,6 +158,9 @@ func (r *Registry) checkNames(v *state.View, old, m *state.KeyManager) error {
 	if len(m.GetDescription()) > maxDescription || !utf8.ValidString(m.GetDescription()) {
 		return validation.Errorf("description", "at most %d bytes", maxDescription)
 	}
+	if m.GetName() == "built-in" {
+		return validation.Errorf("name", "this is the name of Keyraft's own key manager; choose another")
+	}
 	if m.GetName() != match.Resident {
 		if _, ok := r.Vendor(m.GetType()); !ok || m.GetType() == match.Resident {
 			return validation.Errorf("type", "%s", r.typeHint(m.GetType()))

@@ -189,10 +189,34 @@ func fetchMetadata(ctx context.Context, client *outbound.Client, place string) (
 			all = fmt.Errorf("%w. %v", all, outbound.Explain(at, err))
 		}
 		if !errors.Is(err, outbound.ErrResponse) {
-			break // another path of the same server would fail as well
+			return "", nil, newTargetError("url", all) // another path of the same server would fail as well
 		}
 	}
-	return "", nil, newTargetError("url", all)
+	return "", nil, newTargetError("url", fmt.Errorf("%w%s", all, suggestKeycloakIssuer(ctx, client, place)))
+}
+
+// suggestKeycloakIssuer returns advice if the server at place is a Keycloak, and otherwise "". Every Keycloak has the realm master,
+// below /auth up to version 16, and since then at the root.
+func suggestKeycloakIssuer(ctx context.Context, client *outbound.Client, place string) string {
+	given, _, _ := strings.Cut(place, wellKnown)
+	given, _, _ = strings.Cut(given, "/admin/")
+	base, rest, _ := strings.Cut(strings.TrimSuffix(given, "/"), "/realms")
+	realm, _, _ := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
+	root := strings.TrimSuffix(base, "/auth")
+
+	for _, name := range slices.Compact([]string{cmp.Or(realm, "master"), "master"}) {
+		for _, start := range []string{root, root + "/auth"} {
+			m, err := readMetadata(ctx, client, start+"/realms/"+name+openIDDocument)
+			switch {
+			case err != nil || !strings.HasSuffix(m.Issuer, "/realms/"+name):
+			case name == realm:
+				return fmt.Sprintf(". This is Keycloak, and the realm is at %s/realms/%s; use that URL", start, name)
+			default:
+				return fmt.Sprintf(". This is Keycloak; use the URL %s/realms/REALM, with the name of a realm that it has", start)
+			}
+		}
+	}
+	return ""
 }
 
 // documentsOf returns the places of an issuer's discovery documents: that of OpenID Connect, that of RFC 8414, and

@@ -97,7 +97,7 @@ func (p *DPoPVerifier) openNonce(v *state.View, tenant, value string) (n nonce, 
 
 var (
 	errNonce = oauth.UseDPoPNonce.With("create a new proof with the nonce from the DPoP-Nonce header")
-	errFull  = oauth.TemporarilyUnavailable.With(verify.ErrFull.Error()).WithRetryAfter(1)
+	errFull  = oauth.TemporarilyUnavailable.Withf("%s", verify.ErrFull).WithRetryAfter(1)
 )
 
 // PresentedProof is a DPoP proof that is valid for its request but not yet checked for replay. Pass it to
@@ -150,7 +150,7 @@ func (p *DPoPVerifier) ConsumeProof(ctx context.Context, s *PresentedProof) erro
 	case proofAccepted:
 		return nil
 	case proofUsed:
-		return oauth.InvalidDPoPProof.With(verify.ErrReplayed.Error())
+		return oauth.InvalidDPoPProof.Withf("%s", verify.ErrReplayed)
 	case proofFull:
 		return errFull
 	}

@@ -88,7 +88,7 @@ func askLeader[Answer any](ctx context.Context, s *Service, q question, here fun
 		return nil, err
 	}
 	if body, err = s.cfg.Ask(ctx, leader, Topic, body); err != nil {
-		return nil, ErrNoLeader.Because(err.Error())
+		return nil, ErrNoLeader.Becausef("%s", err)
 	}
 	answer := new(Answer)
 	return answer, json.Unmarshal(body, answer)
@@ -130,7 +130,7 @@ func (s *Service) exchangeHere(ctx context.Context, r *Report) (*wire.Totals, er
 	}
 
 	if err := s.Log(ctx); err != nil {
-		return nil, ErrNoLeader.Because(err.Error())
+		return nil, ErrNoLeader.Becausef("%s", err)
 	}
 	answer.Logged = t.findLogged(r)
 	return answer, nil

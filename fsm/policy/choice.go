@@ -2,7 +2,6 @@ package policy
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -72,11 +71,14 @@ type OthersScopeError struct {
 }
 
 // Error says what to do next.
-func (e *OthersScopeError) Error() string {
+func (e *OthersScopeError) Error() string { return e.Text().String() }
+
+// Text implements oauth.Worded.
+func (e *OthersScopeError) Text() oauth.Text {
 	if e.API == "" {
-		return fmt.Sprintf("the scope %.100s is shared; give yours another name, or ask an administrator to add it to your API", e.Scope)
+		return oauth.Textf("the scope %.100s is shared; give yours another name, or ask an administrator to add it to your API", e.Scope)
 	}
-	return fmt.Sprintf("the scope %.100s belongs to the API %.100s, which has another owner; "+
+	return oauth.Textf("the scope %.100s belongs to the API %.100s, which has another owner; "+
 		"choose another name, or have an administrator make it shared", e.Scope, e.API)
 }
 

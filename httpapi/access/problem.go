@@ -88,7 +88,7 @@ func ResponseError(err error) error {
 		}
 		return httpapi.NewProblem(refusalStatus[refused.Kind], refused.Code, field, "%s", refused.Reason)
 	case errors.As(err, &field):
-		return httpapi.NewProblem(fasthttp.StatusBadRequest, fieldErrorCode(field), field.Field, "%s", field.Detail)
+		return httpapi.NewProblem(fasthttp.StatusBadRequest, fieldErrorCode(field), field.Field, "%s", field.DetailText())
 	case errors.As(err, &taken):
 		return ConflictError("taken", taken.Field, "%s", taken.Detail)
 	case errors.As(err, &target):
@@ -98,9 +98,9 @@ func ResponseError(err error) error {
 		}
 		return httpapi.NewProblem(fasthttp.StatusUnprocessableEntity, code, target.Field, "%s", target.Detail)
 	case errors.Is(err, command.ErrOutcomeUnknown):
-		return oauth.OutcomeUnknown.With(command.ErrOutcomeUnknown.Error()).WithRetryAfter(retryAfter)
+		return oauth.OutcomeUnknown.Withf("%s", command.ErrOutcomeUnknown).WithRetryAfter(retryAfter)
 	case errors.Is(err, command.ErrUnavailable):
-		return oauth.TemporarilyUnavailable.With(command.ErrUnavailable.Error()).WithRetryAfter(retryAfter)
+		return oauth.TemporarilyUnavailable.Withf("%s", command.ErrUnavailable).WithRetryAfter(retryAfter)
 	case errors.As(err, &reject):
 		return rejectProblem(reject)
 	}

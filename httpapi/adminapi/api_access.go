@@ -23,7 +23,7 @@ type apiAccess struct {
 // checkAccess validates the members of apiAccess and access_token_typ, and fills in their defaults. old may be nil.
 func (r *request) checkAccess(in *apiBody, old *state.API) (err error) {
 	if fieldErr, ok := errors.AsType[*validation.FieldError](clients.CheckTyp(in.Typ)); ok {
-		return invalidField(fieldErr.Field, "%s", fieldErr.Detail)
+		return invalidField(fieldErr.Field, "%s", fieldErr.DetailText())
 	}
 	in.Subscription = cmp.Or(in.Subscription, state.ByApproval)
 	switch {

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // documentBody is the JSON form of an API's OpenAPI document. Unlike an import, setting it changes no other member of the API.
@@ -82,7 +83,7 @@ func (a *api) takeDocument(r *request, name string, in *apiBody) error {
 	defer release()
 	document, err := apiimport.Convert(sent.Text, func(apiimport.Heading) map[string]string { return sent.Schemes })
 	if err != nil {
-		return invalidField("openapi", "%s", err)
+		return unreadableDocument("openapi", err)
 	}
 
 	merged := apiimport.Merge(apiimport.Import{Stored: in.toDefinition(), Document: document.Definition})
@@ -104,4 +105,9 @@ func describeImport(baseline []byte, standIns map[string]string) *state.APIImpor
 		record.Schemes = append(record.Schemes, &state.ClaimMapping{Remote: scheme, Local: standIns[scheme]})
 	}
 	return record
+}
+
+// unreadableDocument refuses a document. The reason may quote any part of it, so only the caller learns it.
+func unreadableDocument(field string, reason error) error {
+	return invalidField(field, "%s", oauth.WithStandIn(reason.Error(), "it cannot be converted; the caller was told why"))
 }

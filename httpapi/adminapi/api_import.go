@@ -174,7 +174,7 @@ func (x *apiImport) convert() (err error) {
 	})
 	switch {
 	case err != nil:
-		return invalidField("document", "%s", err)
+		return unreadableDocument("document", err)
 	case x.report.Name == "":
 		return invalidField("name", "the document has no title; give the API a name")
 	case len(x.standIns) > maxListed:

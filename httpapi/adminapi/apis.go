@@ -44,6 +44,7 @@ type apiBody struct {
 	Warnings    []string         `json:"warnings,omitempty"`    // read-only
 	Unconfirmed bool             `json:"unconfirmed,omitempty"` // read-only
 	OpenAPI     *documentBody    `json:"openapi,omitempty"`     // not in lists, for which it would take too long
+	OwnerName   string           `json:"owner_name,omitempty"`  // read-only
 	apiAccess
 	apiKeySettings
 	backendSettings
@@ -188,6 +189,10 @@ func (r *request) ownVersion(stored *state.API) *state.API {
 func (r *request) apiRow(stored *state.API) row[apiBody] {
 	b := apiBodyOf(r.view, r.ownVersion(stored))
 	b.Unconfirmed = stored.AwaitsConfirmation()
+	if b.Owner != "" && r.mayDecideFor(stored.GetName()) {
+		owner, _ := r.view.User(r.tenant, b.Owner) // nil for a client or a group
+		b.OwnerName = owner.GetUsername()
+	}
 	b.Warnings = slices.Concat(b.Warnings, r.warnings, warnOfComingVersion(r.view, stored), warnOfConfirmation(r.view, stored))
 	if stored.GetDisabledByAdmin() && !r.caller.IsAdmin() {
 		b.Warnings = append(b.Warnings, "enabled: an administrator has disabled the API, and only an administrator can enable it")

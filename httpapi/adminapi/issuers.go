@@ -171,7 +171,7 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 		in.record = i
 	}
 	if invalid, ok := errors.AsType[*validation.FieldError](err); ok { // some rules are shared with clients, but their error code is not
-		return invalidField(invalid.Field, "%s", invalid.Detail)
+		return invalidField(invalid.Field, "%s", invalid.DetailText())
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // collection implements the CRUD endpoints for one kind of named resource in a tenant, such as scopes or
@@ -150,7 +151,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 		key = g.defaultKey
 	}
 	if err := json.Unmarshal(members[key], &name); err != nil || name == "" {
-		return invalidField(key, "the name of the %s is needed", g.noun)
+		return invalidField(key, "the name of the %s is needed", oauth.Fixed(g.noun))
 	}
 	delete(members, keyOf(g.key))
 	in, err := g.decodeFields(r, members, name)
@@ -165,9 +166,9 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	err = g.commit(a, r, name, in, 0)
 	switch {
 	case errors.Is(err, command.Exists) && key == g.defaultKey:
-		return conflictError("exists", key, "this %s already exists; update it, or give the new one a name", g.noun)
+		return conflictError("exists", key, "this %s already exists; update it, or give the new one a name", oauth.Fixed(g.noun))
 	case errors.Is(err, command.Exists):
-		return conflictError("exists", key, "another %s with this name already exists; update it, or choose another name", g.noun)
+		return conflictError("exists", key, "another %s with this name already exists; update it, or choose another name", oauth.Fixed(g.noun))
 	case errors.Is(err, command.NotReady):
 		return conflictError("conflict", "", "the tenant has reached its limit for this kind of record; delete one first")
 	case err != nil:
@@ -270,7 +271,7 @@ func (g *collection[T]) pathRow(r *request) (row[T], error) {
 	}
 	line, ok := g.row(r.view, r.tenant, name)
 	if !ok {
-		return row[T]{Name: name}, notFound("there is no such %s", g.noun)
+		return row[T]{Name: name}, notFound("there is no such %s", oauth.Fixed(g.noun))
 	}
 	return line, nil
 }
@@ -321,7 +322,7 @@ func (g *collection[T]) changeRow(
 		var name string
 		key := keyOf(g.key)
 		if raw, ok := sent[key]; ok && (json.Unmarshal(raw, &name) != nil || name != line.Name) {
-			return invalidField(key, "this %s cannot be renamed; create a new one", g.noun)
+			return invalidField(key, "this %s cannot be renamed; create a new one", oauth.Fixed(g.noun))
 		}
 		delete(sent, key)
 		if string(sent["created_at"]) == "0" { // a built-in entry that was read before its first change

@@ -2,12 +2,15 @@ package adminapi
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
@@ -141,10 +144,28 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 	case literal && n.user != nil: // the username is also the subject of a different principal
 		n.targets = append(n.targets, *t)
 	case !literal && n.user == nil:
-		return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "subject",
-			"nothing was revoked: the tenant has no user with this id or name, no such client, and issued no tokens to such a subject of a trusted issuer; to revoke it anyway, use the option force")
+		return a.unknownSubject(r, t.Subject)
 	}
 	return nil
+}
+
+// unknownSubject says where else the subject may be. Forcing the revocation would reach no token of another key manager.
+func (a *api) unknownSubject(r *request, subject string) error {
+	var others []string
+	for _, m := range r.view.KeyManagers(r.tenant) {
+		if m.GetName() != match.Resident {
+			others = append(others, m.GetName())
+		}
+	}
+
+	advice := oauth.Textf("to revoke it anyway, use the option force")
+	if len(others) > 0 {
+		advice = oauth.Textf("it may be a user of another key manager; to revoke it there, use the option key_manager %.300s; "+
+			"to revoke only Keyraft's own tokens anyway, use the option force", strings.Join(others, " or "))
+	}
+	return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "subject",
+		"nothing was revoked: the tenant has no user with this id or name, no such client, "+
+			"and issued no tokens to such a subject of a trusted issuer%s; %s", a.suggestUsers(r, subject), advice)
 }
 
 // findApplication adds the client IDs of the application t.Application to n.clients. If the application has

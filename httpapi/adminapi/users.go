@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
@@ -191,11 +192,36 @@ func (a *api) userByName(r *request, name string) (*state.User, error) {
 
 // currentUser returns the user named by the {id} path segment, or a 404 error.
 func (a *api) currentUser(r *request) (*state.User, error) {
-	u, err := r.view.User(r.tenant, httpapi.PathParam(r.RequestCtx, "id"))
+	id := httpapi.PathParam(r.RequestCtx, "id")
+	u, err := r.view.User(r.tenant, id)
 	if errors.Is(err, state.ErrNotFound) {
-		return nil, notFound("there is no such user")
+		return nil, notFound("there is no such user%s", a.suggestUsers(r, id))
 	}
 	return u, err
+}
+
+// suggestUsers returns a clause with the users of providers, stores and realms who have this name there, or an empty text.
+func (a *api) suggestUsers(r *request, name string) oauth.Text {
+	var sources, found []string
+	for _, provider := range r.view.IdentityProviders(r.tenant) {
+		sources = append(sources, provider.GetName())
+	}
+	for _, store := range r.view.UserStores(r.tenant) {
+		sources = append(sources, store.GetName())
+	}
+	for _, realm := range r.view.KerberosRealms(r.tenant) {
+		sources = append(sources, realm.GetName())
+	}
+
+	for _, source := range sources {
+		if u, _ := a.userByName(r, source+"/"+name); u != nil { // advice may be missing
+			found = append(found, u.GetUsername())
+		}
+	}
+	if len(found) == 0 {
+		return oauth.Text{}
+	}
+	return oauth.Textf("; did you mean %s?", strings.Join(found, " or "))
 }
 
 func (a *api) getUser(r *request) error {

@@ -224,7 +224,7 @@ func compactedError(v *state.View) error {
 func (a *api) stalePositionError(ctx context.Context, status int, code, detail string) error {
 	v, err := a.View(ctx, state.Stale)
 	if err != nil {
-		return oauth.TemporarilyUnavailable.With(detail).WithRetryAfter(1)
+		return oauth.TemporarilyUnavailable.Withf("%s", detail).WithRetryAfter(1)
 	}
 	return positionError(v, status, code, detail)
 }

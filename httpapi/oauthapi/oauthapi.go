@@ -196,13 +196,13 @@ const retryAfter = 1
 func TranslateError(err error) error {
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown):
-		return oauth.OutcomeUnknown.With(command.ErrOutcomeUnknown.Error()).WithRetryAfter(retryAfter)
+		return oauth.OutcomeUnknown.Withf("%s", command.ErrOutcomeUnknown).WithRetryAfter(retryAfter)
 	case errors.Is(err, command.ErrUnavailable):
-		return oauth.TemporarilyUnavailable.With(command.ErrUnavailable.Error()).WithRetryAfter(retryAfter)
+		return oauth.TemporarilyUnavailable.Withf("%s", command.ErrUnavailable).WithRetryAfter(retryAfter)
 	case errors.Is(err, seal.ErrBusy):
-		return oauth.TemporarilyUnavailable.With(seal.ErrBusy.Error()).WithRetryAfter(retryAfter)
+		return oauth.TemporarilyUnavailable.Withf("%s", seal.ErrBusy).WithRetryAfter(retryAfter)
 	case errors.Is(err, fairshare.ErrFull):
-		return oauth.TemporarilyUnavailable.With(fairshare.ErrFull.Error()).WithRetryAfter(retryAfter)
+		return oauth.TemporarilyUnavailable.Withf("%s", fairshare.ErrFull).WithRetryAfter(retryAfter)
 	case errors.Is(err, command.EpochChanged):
 		return oauth.TemporarilyUnavailable.With("the cluster was restored during this request; try again").WithRetryAfter(retryAfter)
 	}

@@ -223,11 +223,11 @@ func registrationError(err error) error {
 		if strings.HasPrefix(field.Field, "redirect_uris") {
 			code = oauth.InvalidRedirectURI
 		}
-		return code.With(field.Error())
+		return code.Withf("%s", field)
 	case errors.Is(err, clients.ErrFull):
-		return oauth.TemporarilyUnavailable.With(clients.ErrFull.Error()).WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(60)
+		return oauth.TemporarilyUnavailable.Withf("%s", clients.ErrFull).WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(60)
 	case errors.Is(err, clients.ErrTooMany):
-		return oauth.TemporarilyUnavailable.With(clients.ErrTooMany.Error()).WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(3600)
+		return oauth.TemporarilyUnavailable.Withf("%s", clients.ErrTooMany).WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(3600)
 	}
 	return err
 }

@@ -26,7 +26,7 @@ func grantTypeOf(name string) string {
 func FromDCR(members map[string]json.RawMessage, id string) error {
 	for _, name := range []string{"ext_param_client_id", "ext_param_client_secret"} {
 		if _, ok := members[name]; ok {
-			return oauth.InvalidClientMetadata.With(name + ": a client can't choose its id and secret; omit the field and read both from the response")
+			return oauth.InvalidClientMetadata.Withf("%s: a client can't choose its id and secret; omit the field and read both from the response", name)
 		}
 	}
 	if _, ok := members["client_id"]; !ok && id != "" {
@@ -97,7 +97,7 @@ func FromRegistration(members map[string]json.RawMessage, _ string) error {
 	}
 	for name, to := range map[string]*string{"callbackUrl": &in.Callback, "clientName": &in.Name, "grantType": &in.GrantTypes} {
 		if raw, ok := members[name]; ok && (json.Unmarshal(raw, to) != nil || string(raw) == "null") {
-			return oauth.InvalidClientMetadata.With(name + ": must be a string")
+			return oauth.InvalidClientMetadata.Withf("%s: must be a string", name)
 		}
 	}
 	clear(members)

@@ -47,7 +47,7 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 		return nil, oauth.InvalidGrant.With("it is not signed by a current SAML key of this tenant; sign the user in again")
 	}
 	if err != nil {
-		return nil, oauth.InvalidGrant.With(err.Error())
+		return nil, oauth.InvalidGrant.Withf("%s", err)
 	}
 	a := &OwnAssertion{Assertion: opened.Assertion}
 	plain, err := l.cfg.Open(v, assertionLabel, strings.TrimPrefix(a.ID, "_"))

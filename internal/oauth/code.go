@@ -1,7 +1,6 @@
 package oauth
 
 import (
-	"fmt"
 	"net/http"
 )
 
@@ -61,13 +60,13 @@ func (c Code) Error() string { return string(c) }
 
 // With returns an Error with this code. description should say what to do; it is sent to the client and must
 // not contain secrets or tokens. Characters forbidden by RFC 6749 §5.2 are replaced.
-func (c Code) With(description string) *Error {
-	return &Error{code: c, description: description}
+func (c Code) With(description Fixed) *Error {
+	return &Error{code: c, description: Text{whole: string(description)}}
 }
 
 // Withf returns an Error with this code and a formatted description, which must not contain secrets.
 func (c Code) Withf(format string, args ...any) *Error {
-	return &Error{code: c, description: fmt.Sprintf(format, args...), format: format}
+	return &Error{code: c, description: Textf(format, args...)}
 }
 
 // httpStatus returns the HTTP status that the code's RFC specifies, or 400 by default.

@@ -12,20 +12,19 @@ const maxDescription = 400
 // against its Code.
 type Error struct {
 	code        Code
-	description string
-	format      string // of the description, if it came from Withf
+	description Text
 	challenge   string
 	field       string
 	status      int
 	retryAfter  int
-	cause       string
+	cause       Text
 	pageKey     string
 	general     *Error // the error on which Because was called
 }
 
 // Error returns the code and description, for logs.
 func (e *Error) Error() string {
-	if e.description == "" {
+	if e.description.whole == "" {
 		return string(e.code)
 	}
 	return string(e.code) + ": " + e.Description()
@@ -38,10 +37,15 @@ func (e *Error) Unwrap() error { return e.code }
 func (e *Error) Code() Code { return e.code }
 
 // Description returns the value of the "error_description" field, or "" to omit it.
-func (e *Error) Description() string { return sanitizeDescription(e.description) }
+func (e *Error) Description() string { return sanitizeDescription(e.description.whole) }
 
-// Format returns the format that was given to Withf, or "". It holds no value of a request.
-func (e *Error) Format() string { return e.format }
+// Explain returns the cause, or else the description, for a log. See Text.Filter.
+func (e *Error) Explain(filter func(inserted string) string) string {
+	if e.cause.whole != "" {
+		return e.cause.Filter(filter)
+	}
+	return sanitizeDescription(e.description.Filter(filter))
+}
 
 // Status returns the HTTP status set by WithStatus, or else the code's default status.
 func (e *Error) Status() int {
@@ -63,14 +67,21 @@ func (e *Error) Field() string { return e.field }
 
 // Because returns a copy with the true cause of a refusal whose description must stay vague. Only administrators
 // see the cause, which must not contain a secret. errors.Is matches the copy against e.
-func (e *Error) Because(cause string) *Error {
+func (e *Error) Because(cause Fixed) *Error { return e.withCause(Text{whole: string(cause)}) }
+
+// Becausef is like Because, for a cause that may quote the request.
+func (e *Error) Becausef(format string, args ...any) *Error {
+	return e.withCause(Textf(format, args...))
+}
+
+func (e *Error) withCause(cause Text) *Error {
 	c := *e
 	c.cause, c.general = cause, e
 	return &c
 }
 
 // Cause returns the text given to Because, or "". Never send it to the caller.
-func (e *Error) Cause() string { return e.cause }
+func (e *Error) Cause() string { return e.cause.whole }
 
 // Is reports whether Because has made e from target.
 func (e *Error) Is(target error) bool { return e.general != nil && errors.Is(e.general, target) }

@@ -67,7 +67,7 @@ func TestWithMethodsCopyTheError(t *testing.T) {
 
 func TestDescriptionIsBounded(t *testing.T) {
 	t.Parallel()
-	assert.LessOrEqual(t, len(oauth.InvalidRequest.With(strings.Repeat("a", 1<<20)).Description()), 400)
+	assert.LessOrEqual(t, len(oauth.InvalidRequest.Withf("%s", strings.Repeat("a", 1<<20)).Description()), 400)
 }
 
 func TestSplitScope(t *testing.T) {
@@ -130,7 +130,7 @@ func FuzzSplitScope(f *testing.F) {
 func TestDescriptionsCannotLeaveTheirQuotes(t *testing.T) {
 	t.Parallel()
 	const hostile = "a\" , scope=\"b\\\r\nSet-Cookie: x=y\x00\x7fé"
-	d := oauth.InvalidToken.With(hostile).Description()
+	d := oauth.InvalidToken.Withf("%s", hostile).Description()
 	assert.False(t, strings.ContainsAny(d, "\"\\\r\n\x00\x7fé"), "description %q", d)
 	assert.Contains(t, d, "Set-Cookie")
 	d = oauth.InvalidToken.Withf("the scope %s", hostile).Description()

@@ -95,6 +95,9 @@ type API struct {
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
 
+	// OwnerName Read-only. The username of the owner, for her and for administrators
+	OwnerName string `json:"owner_name,omitzero"`
+
 	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
 	Partners *bool `json:"partners,omitzero"`
 
@@ -418,6 +421,9 @@ type APIMembers struct {
 
 	// Owner The API developer who may change it: the ID or name of a user, `group ` and the name of a group, or `client ` and the ID of a client. An API developer can name only a group of hers
 	Owner string `json:"owner,omitzero"`
+
+	// OwnerName Read-only. The username of the owner, for her and for administrators
+	OwnerName string `json:"owner_name,omitzero"`
 
 	// Partners Partners find it too, as far as `visibility` includes them. Otherwise they find only open APIs, and those to which they are subscribed
 	Partners *bool `json:"partners,omitzero"`

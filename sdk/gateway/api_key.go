@@ -90,8 +90,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 		API: u.api, Request: g.apiRequest(&u.Request), Address: u.ClientAddress, Audience: g.cfg.Audience, Now: u.now.Unix(),
 	})
 	if verdict != match.Allowed {
-		refusal := newAPIKeyRefusal(Reason(verdict)).withClient(u.tenant, hash.ID())
-		refusal.Scope = strings.Join(needs, " ")
+		refusal := newAPIKeyRefusal(Reason(verdict)).withClient(u.tenant, hash.ID()).withScopes(u.api, needs)
 		return nil, refusal.noteInactive(v.keys.table, u.api, new(k.Caller()))
 	}
 	// The nodes delete the keys of a revoked application or tenant in batches. The revocation applies at once.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -90,10 +91,30 @@ func (r *Refusal) withUnsupportedAlg(err error) *Refusal {
 }
 
 // withAudienceOf says how to get a token for the API, which may be nil, and returns r.
-func (r *Refusal) withAudienceOf(api *match.API) *Refusal {
-	if api != nil && len(api.Audience) > 0 {
+func (r *Refusal) withAudienceOf(api *match.API, ofGateway []string) *Refusal {
+	switch {
+	case api != nil && len(api.Audience) > 0:
 		r.Message += "; get one for " + api.Audience[0] + ", by asking for a scope of this API or by naming that audience"
+	case len(ofGateway) > 0:
+		r.Message += "; get one for " + ofGateway[0] + ", by naming that audience"
+	default:
+		r.Message += "; this API has none, so get one without naming an audience or a resource"
 	}
+	return r
+}
+
+// withScopes names the scopes that the request needs, if any, and returns r.
+func (r *Refusal) withScopes(api *match.API, needs []string) *Refusal {
+	r.Scope = strings.Join(needs, " ")
+	if r.Reason != InsufficientScope || len(needs) == 0 {
+		return r
+	}
+
+	conjunction := " or "
+	if len(needs) > 1 && (api.MCP != nil || isScopeSet(api, r.Scope)) {
+		conjunction = " and "
+	}
+	r.Message += "; get one with " + strings.Join(needs, conjunction)
 	return r
 }
 

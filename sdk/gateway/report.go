@@ -37,9 +37,6 @@ func (g *Gateway) ReportRefusal(requestID string, r Request, refusal *Refusal) s
 		At: g.cfg.Clock.Now().UnixMilli(), RequestID: strings.Clone(requestID), Method: r.Method, Path: r.URL,
 		Status: refusal.Status, Error: refusal.Code, Reason: string(refusal.Reason), Cause: refusal.Message,
 	}
-	if refusal.Reason == InsufficientScope && refusal.Scope != "" {
-		record.Cause += ": " + refusal.Scope
-	}
 	keys := g.view.Load().keys
 	tenant, isOpen := g.resolveTenant(keys, r.Tenant)
 	if isOpen && r.API == "" {

@@ -517,7 +517,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	if !v.keys.table.AcceptsAudience(match.AudienceCheck{
 		Tenant: u.tenant, API: u.api, Gateway: g.cfg.Audience, Manager: m, ClientID: e.claims.ClientID, Audience: e.identity.Audience,
 	}) {
-		return newRefusal(WrongAudience).withAudienceOf(u.api)
+		return newRefusal(WrongAudience).withAudienceOf(u.api, g.cfg.Audience)
 	}
 	if u.api != nil {
 		admitted, verdict := v.checkSubscription(e, u.api)
@@ -530,9 +530,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 		request := g.apiRequest(&u.Request)
 		request.User = u.api.HasUsersOnly() && e.isUser()
 		if needs, verdict := u.api.CheckScopes(u.admitted.Scope, request); verdict != match.Allowed {
-			refusal := newRefusal(Reason(verdict))
-			refusal.Scope = strings.Join(needs, " ")
-			return refusal
+			return newRefusal(Reason(verdict)).withScopes(u.api, needs)
 		}
 	}
 	return g.checkPossession(&e.claims.Claims, &u.Request)

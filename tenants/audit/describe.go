@@ -260,7 +260,7 @@ func redactedFields(m protoreflect.Message) map[string]any {
 	m.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		switch {
 		case omittedFields[f.Name()]:
-		case isSecretField(f.Name()):
+		case isSecretField(f):
 			out[string(f.Name())] = "set"
 		case f.IsList():
 			list := make([]any, value.List().Len())
@@ -283,15 +283,20 @@ func markReplacedSecrets(after map[string]any, old proto.Message, next protorefl
 		return
 	}
 	old.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		if isSecretField(f.Name()) && next.Has(f) && !value.Equal(next.Get(f)) {
+		if isSecretField(f) && next.Has(f) && !value.Equal(next.Get(f)) {
 			after[string(f.Name())] = "replaced"
 		}
 		return true
 	})
 }
 
-// isSecretField reports whether the named field holds a secret, such as a password or a token.
-func isSecretField(name protoreflect.Name) bool {
+// isSecretField reports whether a field holds a secret, such as a password or a token. A switch with such a name holds none.
+func isSecretField(f protoreflect.FieldDescriptor) bool {
+	if f.Kind() == protoreflect.BoolKind {
+		return false
+	}
+
+	name := f.Name()
 	return name == "keytab" || name == "phc" ||
 		strings.HasSuffix(string(name), "password") || strings.HasSuffix(string(name), "secret") || strings.HasSuffix(string(name), "_token")
 }

@@ -349,7 +349,7 @@ func (d apiDeveloper) checkNewNames(old *state.API, c *command.PutAPI) error {
 func (d apiDeveloper) checkNamedScopes(old, next *state.API, created []*state.Scope) error {
 	err := policy.CheckAPIScopes(d.v, old, next, created, false)
 	if refusal, ok := errors.AsType[*policy.OthersScopeError](err); ok {
-		return oauth.Code("forbidden").With(refusal.Error()).WithStatus(http.StatusForbidden)
+		return oauth.Code("forbidden").Withf("%s", refusal).WithStatus(http.StatusForbidden)
 	}
 	return err
 }

@@ -585,7 +585,7 @@ func TestTheCommandLineSaysHowToUndoADeletion(t *testing.T) {
 	s := newFixture(t)
 	paths := s.createOneOfEachKind(t)
 	for _, kind := range state.BinKinds() {
-		assert.Contains(t, s.runCLI(kind, "delete", "it").err, "To undo this: keyraft "+kind+" undelete it\n")
+		assert.Contains(t, s.runCLI(kind, "delete", "it").err, "To undo this: keyraft "+kind+" undelete ")
 		assert.Regexp(t, kind+` +it `, s.expectCLI(0, "bin", "list"))
 		assert.Contains(t, s.runCLI(kind, "undelete", "it").err, "To enable it: keyraft "+kind+" enable it\n")
 		s.expectCLI(0, kind, "enable", "it")

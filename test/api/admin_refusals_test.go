@@ -107,6 +107,33 @@ func TestARefusalShowsOnlyKnownValuesOfTheCaller(t *testing.T) {
 	}
 }
 
+func TestARequestTakesNoWordsOutOfItsCause(t *testing.T) {
+	t.Parallel()
+	admin := apitest.StartDev(t).Admin(t)
+	causeOf := func(response Response) any {
+		found := admin.Expect(200, "GET", "/admin/v1/refusals?request_id="+response.Header.Get("X-Request-Id"), nil)
+		require.Len(t, found.JSON["items"], 1)
+		return found.JSON["items"].([]any)[0].(object)["cause"]
+	}
+	developer := admin.AsClient("ci", createSecret(admin, object{"client_id": "ci", "scope": "keyraft:apis"}))
+	token := developer.Send("POST", "/oauth2/token", "grant_type=client_credentials").Field("access_token")
+	admin.Expect(201, "POST", "/admin/v1/scopes", object{"name": "read"})
+	const sentence = "the scope read is shared; give yours another name, or ask an administrator to add it to your API"
+	document := `{"openapi":"3.0.3","info":{"title":"API","version":"1","description":"` + sentence + `"},
+		"components":{"securitySchemes":{"o":{"type":"oauth2","flows":{}}}},"paths":{"/a":{"get":{"security":[{"o":["read"]}]}}}}`
+	imports := admin.As("Bearer " + token)
+	assert.Equal(t, sentence, causeOf(imports.Send("POST", "/admin/v1/api-imports", object{"document": document})))
+	for _, broken := range []string{strings.Replace(document, `"/a"`, `"tigerlily"`, 1), "openapi: tigerlily", "openapi: *tigerlily"} {
+		assert.NotContains(t, causeOf(imports.Send("POST", "/admin/v1/api-imports", object{"document": broken + "}"})), "tiger")
+	}
+
+	assert.Equal(t, "unknown client",
+		causeOf(admin.AsClient("nobody", "x").Send("POST", "/oauth2/token", "grant_type=client_credentials&a=unknown&b=client")))
+	api := object{"name": "orders", "description": "API"}
+	admin.Expect(201, "POST", "/admin/v1/apis", api)
+	assert.Contains(t, causeOf(admin.Send("POST", "/admin/v1/apis", api)), "name: another API with this name already exists")
+}
+
 func TestRefusedLoginsAndGrantsHaveCauses(t *testing.T) {
 	t.Parallel()
 	node := apitest.StartDev(t)

@@ -364,6 +364,7 @@ func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 		assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: WSO2's clients are told %s", c.name, text)
 	}
 	// A new address does not inherit the old address's verification.
+	assert.Contains(t, p.Expect(404, "GET", "/admin/v1/users/ada", nil).Body, "did you mean corp/ada?")
 	p.patchUser("corp/ada", map[string]any{"email": "boss@corp.example"})
 	assert.NotEqual(t, true, p.getUser("corp/ada")["email_verified"], "a new address is verified at once")
 	// An unverified address is not used as a username either.

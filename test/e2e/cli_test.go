@@ -103,7 +103,7 @@ func TestCommandLine(t *testing.T) {
 	run(1, append([]string{"token", "issue"}, auth...)...) // the oldest of three is gone
 	auth[3] = renewed
 
-	says(run(0, "token", "revoke", token, "--wait", "gateways"), "revoked: seq", "dev-gateway", "true")
+	says(run(0, "token", "revoke", token, "--wait", "gateways"), "revoked\n", "dev-gateway", "true")
 	run(1, "token", "introspect", token)
 	g.assertResult(t, token, 401, "revoked")
 	byClient := issue()

@@ -14,7 +14,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 	kind := resourceKind{
 		noun: "API", use: "api", path: "/admin/v1/apis",
 		schema:  admin.APIMembers{},
-		example: "orders --context /orders --key-manager resident --key-manager okta --operation \"GET /{id}=orders:read\"",
+		example: "orders --context /orders --key-manager built-in --key-manager okta --operation \"GET /{id}=orders:read\"",
 		fields: []resourceFlag{
 			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
 			{"scope", "scopes", "scopes that every request to an MCP server requires", true},

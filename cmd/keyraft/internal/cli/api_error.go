@@ -68,6 +68,9 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 	if e.code == string(oauth.InsufficientUserAuthentication) && a.login != nil { // the rest is advice for a client's developer
 		text, _, _ = strings.Cut(text, ": ")
 	}
+	if e.code == string(oauth.InvalidToken) && resp.Request != nil && resp.Request.Header.Get("Authorization") == "" {
+		text = "you are not signed in"
+	}
 	isHeader := doc.Field == "If-Match" || doc.Field == "Idempotency-Key" // the command sets them itself
 	if doc.Field != "" && !isHeader && !strings.HasPrefix(text, doc.Field) {
 		text = doc.Field + ": " + text

@@ -29,7 +29,7 @@ paths:
 // runAt runs a command at a node, expects its exit code, and returns all its output.
 func runAt(t *testing.T, node *apitest.Node, code int, args ...string) string {
 	t.Helper()
-	result := cliCall{args: args, env: node.Admin(t).Env()}.run(t)
+	result := cliCall{args: args, env: node.Admin(t).Env(), deps: defaultDeps(nil, nil)}.run(t)
 	assert.Equal(t, code, result.code, result.out+result.err)
 	return result.out + result.err
 }

@@ -61,7 +61,7 @@ func newAuditListCommand(dial dialer) *cobra.Command {
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
 			return api.printList(cmd.Context(), withAuditFilters(cmd, admin.ListAudit(nil).Request), limit, []column{
-				{"SEQ", "seq", nil}, {"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil},
+				{"TIME", "time", formatUnixTime}, {"ACTOR", "actor", nil}, {"ACTION", "action", nil}, {"KIND", "kind", nil},
 				{"TARGET", "target", nil}, {"FROM", "address", nil}, {"USER", "user", nil}, {"COUNT", "count", nil},
 			}, "no matching entries")
 		}),

@@ -177,10 +177,11 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 // plainWord matches what a shell needs no quotes for.
 var plainWord = regexp.MustCompile(`^\w[\w.@:/-]*$`)
 
-// commandLine returns another command for the record that cmd has dealt with. It keeps the typed name, unless that needs quotes.
+// commandLine returns another command for the record that cmd has dealt with. It keeps the typed name, unless that needs quotes, or
+// is for the bin, where several records can have it.
 func (k binKind) commandLine(cmd *cobra.Command, verb, id string) string {
 	name := typedArg(cmd, 0)
-	if !plainWord.MatchString(name) {
+	if !plainWord.MatchString(name) || verb == "undelete" {
 		name = oneLine(id)
 	}
 	line := "keyraft " + string(k) + " " + verb + " " + name

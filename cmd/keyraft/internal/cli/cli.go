@@ -12,7 +12,7 @@
 //
 //   - The frame: cli, root, help_groups, wire (the real dependencies), version and man_pages.
 //   - What all commands share: dial, nodes, client_auth and api_error for calls; grammar, names, lists, pairs,
-//     switches and missing for arguments; list, view, output and out_file for results;
+//     switches and missing for arguments; list, view, output, plain_output and out_file for results;
 //     confirmation, preview and dry_run before a change.
 //   - Signing in: login*.
 //   - Running the program: server, config_cmd and bench*.

@@ -77,7 +77,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 		{
 			name: "key rotate with a receipt", args: "operator key rotate --emergency --yes --wait gateways",
 			method: "POST", target: "/admin/v1/keys/rotate?timeout=5s&wait=gateways", sends: `{"emergency":true}`,
-			answer: `{"seq":7,"head":7,"complete":true,"receipt":[{"gateway":"edge1","ok":true}]}`, shows: []string{"seq 7", "edge1"},
+			answer: `{"seq":7,"head":7,"complete":true,"receipt":[{"gateway":"edge1","ok":true}]}`, shows: []string{"revoked\n", "edge1"},
 		},
 		{
 			name: "key rotate", args: "operator key rotate --alg RS256 --emergency", method: "POST",
@@ -120,10 +120,10 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			answer: `{"agents":[{"id":"p1"},{"id":"c1","parent":"p1"},{"id":"c2","parent":"p1"},{"id":"g1","parent":"c1"}],"tokens":[{"id":"t2","parent":"t1","subject":"u1","subject_name":"alice"},{"id":"t1"}]}`,
 			shows:  []string{"\n  c1 ", "-\n    g1 ", "\nt1 ", "\n  t2 ", "alice", "a node did not answer"}},
 		{name: "agent stop", args: "agent stop p1", method: "POST", target: "/admin/v1/agents/~cDE/stop?timeout=5s&wait=gateways", sends: `{}`,
-			answer: `{"seq":7,"head":7,"complete":true,"receipt":[{"gateway":"edge","ok":true,"head":7,"ms":3}]}`, shows: []string{"seq 7", "edge"}},
+			answer: `{"seq":7,"head":7,"complete":true,"receipt":[{"gateway":"edge","ok":true,"head":7,"ms":3}]}`, shows: []string{"revoked\n", "edge"}},
 		{
 			name: "agent stop of a user", args: "agent stop --user alice --wait none", method: "POST",
-			target: "/admin/v1/stops", sends: `{"user":"alice"}`, answer: `{"seq":7,"head":7}`, shows: []string{"seq 7"},
+			target: "/admin/v1/stops", sends: `{"user":"alice"}`, answer: `{"seq":7,"head":7}`, shows: []string{"revoked\n"},
 		},
 		{name: "agent stop of a tree, unconfirmed", args: "agent stop --tree t1", method: "POST",
 			target: "/admin/v1/stops?timeout=5s&wait=gateways", sends: `{"root":"t1"}`,
@@ -574,17 +574,17 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 		},
 		{
 			name: "revoke a client's tokens", args: "token revoke --client-id orders", method: "POST", target: "/admin/v1/revocations",
-			sends: `{"client_id":"orders"}`, answer: `{"seq":7,"head":7}`, shows: []string{"revoked: seq 7, head 7"},
+			sends: `{"client_id":"orders"}`, answer: `{"seq":7,"head":7}`, shows: []string{"revoked"},
 		},
 		{name: "revoke everything of a user", args: "token revoke --subject alice", method: "POST",
 			target: "/admin/v1/revocations", sends: `{"subject":"alice"}`,
-			answer: `{"seq":7,"head":7,"found":{"users":1,"clients":1,"subjects":2,"sessions":2,"grants":3,"complete":true}}`, shows: []string{"revoked: seq 7, head 7", "found: 1 user, 1 client, 2 sessions, 3 refresh tokens"}},
+			answer: `{"seq":7,"head":7,"found":{"users":1,"clients":1,"subjects":2,"sessions":2,"grants":3,"complete":true}}`, shows: []string{"revoked", "found: 1 user, 1 client, 2 sessions, 3 refresh tokens"}},
 		{name: "revoke a subject by force", args: "token revoke --subject ext-1 --force --wait gateways",
 			method: "POST", target: "/admin/v1/revocations?force=true&timeout=5s&wait=gateways", sends: `{"subject":"ext-1"}`,
 			answer: `{"seq":7,"head":7,"found":{"users":0,"clients":0,"subjects":0,"sessions":0,"grants":0,"complete":false},"receipt":[],"complete":true}`, shows: []string{"found: no user or client"}},
 		{
 			name: "revoke everything of a tenant", args: "token revoke --all --tenant acme", method: "POST",
-			target: "/t/acme/admin/v1/revocations", sends: `{"all":true}`, answer: `{"seq":7,"head":7}`, shows: []string{"seq 7"},
+			target: "/t/acme/admin/v1/revocations", sends: `{"all":true}`, answer: `{"seq":7,"head":7}`, shows: []string{"revoked\n"},
 		},
 		{
 			name: "revoke at another server", args: "token revoke --subject bob --key-manager corp", method: "POST",
@@ -601,11 +601,11 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 		{
 			name: "revoke by time", args: "token revoke --subject alice --issued-before 2026-11-24T12:00:00Z",
 			method: "POST", target: "/admin/v1/revocations", sends: `{"subject":"alice","issued_before":1795521600}`,
-			answer: `{"seq":7,"head":8}`, shows: []string{"seq 7, head 8"},
+			answer: `{"seq":7,"head":8}`, shows: []string{"revoked\n"},
 		},
 		{
 			name: "revoke one token from standard input", args: "token revoke -", stdin: " t0k \n", method: "POST",
-			target: "/admin/v1/revocations", sends: `{"token":"t0k"}`, answer: `{"seq":7,"head":8}`, shows: []string{"seq 7"},
+			target: "/admin/v1/revocations", sends: `{"token":"t0k"}`, answer: `{"seq":7,"head":8}`, shows: []string{"revoked\n"},
 		},
 		{name: "what was not ended", args: "token revoke --application a", method: "POST", target: "/admin/v1/revocations",
 			sends: `{"application":"a"}`, code: 1, shows: []string{"ended at corp: all tokens", "NOT ended at old: client c: gone"},
@@ -613,7 +613,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 				`"not_ended":[{"key_manager":"old","kind":"client","target":"c","detail":"gone"}]}`},
 		{name: "revoke and wait", args: "token revoke --key-id k1 --wait gateways --timeout 2", method: "POST",
 			target: "/admin/v1/revocations?timeout=2s&wait=gateways", sends: `{"key_id":"k1"}`,
-			answer: `{"seq":7,"head":7,"receipt":[{"gateway":"edge1","instance":"i1","head":7,"ms":12,"ok":true}],"complete":true}`, shows: []string{"seq 7", "edge1    i1        true       7     12ms"}},
+			answer: `{"seq":7,"head":7,"receipt":[{"gateway":"edge1","instance":"i1","head":7,"ms":12,"ok":true}],"complete":true}`, shows: []string{"revoked\n", "edge1    i1        true       12ms"}},
 		{name: "a gateway that has not confirmed", args: "token revoke --root r --wait gateways", method: "POST",
 			target: "/admin/v1/revocations?timeout=5s&wait=gateways", sends: `{"root":"r"}`,
 			answer: `{"seq":7,"head":7,"receipt":[{"gateway":"edge1","head":5,"ms":5000,"ok":false}],"complete":false}`, shows: []string{"edge1", "revoked, but not every gateway has confirmed"}, code: 1},

@@ -125,8 +125,8 @@ func newGatewayListCommand(dial dialer) *cobra.Command {
 		Example: "  keyraft gateway list\n  keyraft gateway list --output json",
 		Args:    requireArgs(),
 		RunE: runList(dial, admin.ListGateways(nil), []column{
-			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"FAILS", "fail_mode", nil}, {"EPOCH", "epoch", nil},
-			{"HEAD", "head", nil}, {"HEAD AGE", "head_age_ms", formatMillis}, {"LAST SEEN", "last_seen_ms", formatMillis},
+			{"ID", "id", nil}, {"INSTANCE", "instance", nil}, {"ADDR", "addr", nil}, {"FAILS", "fail_mode", nil},
+			{"HEAD AGE", "head_age_ms", formatMillis}, {"LAST SEEN", "last_seen_ms", formatMillis},
 		}, "no gateways; register one with 'keyraft gateway register NAME'"),
 	}
 }

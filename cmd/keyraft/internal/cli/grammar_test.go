@@ -245,7 +245,7 @@ func TestNamesStandForIDs(t *testing.T) {
 	client := e.object("client create --name Orders --secret-out " + secret)["client_id"].(string)
 	shop := e.object("application create Shop --owner bob")
 	assert.Equal(t, bob, shop["owner"])
-	e.line(0, "api create orders --audience urn:orders --owner bob").says(bob.(string))
+	e.line(0, "api create orders --audience urn:orders --owner bob").says(" bob\n")
 	e.line(0, "subscription create orders --application Shop").says(shop["id"].(string))
 	e.line(0, "subscription create orders --client-id Orders").says(client)
 	e.line(0, "trusted-issuer create https://ci.example --jwks-uri https://ci.example/k --client-rule Orders:sub=a").says(client)

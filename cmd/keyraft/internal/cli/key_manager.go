@@ -107,8 +107,7 @@ func newKeyManagerCommand(c console, dial dialer) *cobra.Command {
 		newKeyManagerTypesCommand(dial), newKeyManagerPermitCommand(c, dial),
 		newNotifyCredentialCommand(dial), newSignalsCommand(dial, keyManagers()))
 	cmd.Long = `Manage the key managers of a tenant. A key manager is an authorization server whose tokens
-the tenant accepts and where developers get keys. In commands, the built-in key manager has
-the name 'resident'.
+the tenant accepts and where developers get keys. Keyraft itself is the key manager 'built-in'.
 
 Start with 'keyraft key-manager create NAME URL', which reads the server's discovery document.
 Then test it with 'keyraft key-manager check NAME'. See docs/guides/apis/add-a-key-manager.md.`

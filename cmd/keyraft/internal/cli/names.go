@@ -105,7 +105,11 @@ func (r namedRecord) hasName(kind namedKind, name string) bool {
 	case kindUser:
 		return true // the server has compared it, by its rules for user names
 	case kindKey:
-		return strings.EqualFold(name, r.KeyType) || strings.EqualFold(name, r.KeyManager+"/"+r.KeyType) || name == r.ConsumerKey
+		withManager := name
+		if keyType, ok := strings.CutPrefix(name, builtInManager+"/"); ok {
+			withManager = match.Resident + "/" + keyType
+		}
+		return strings.EqualFold(name, r.KeyType) || strings.EqualFold(withManager, r.KeyManager+"/"+r.KeyType) || name == r.ConsumerKey
 	}
 	return name == cmp.Or(r.Name, r.ClientName, r.DisplayName)
 }
@@ -155,6 +159,8 @@ func resolveNames(cmd *cobra.Command, c console, args []string) (err error) {
 	if cmd.Flag("token-file") == nil || cmd.HasSubCommands() {
 		return nil
 	}
+	resolveBuiltIn(cmd, args)
+
 	actsAsClient := cmd.Flag("client-secret") != nil
 	r := resolver{cmd: cmd, io: c, isOptional: actsAsClient || cmd.Name() == "refusals"}
 	if err := r.resolveSetting(kindTenant, "tenant", "KEYRAFT_TENANT"); err != nil {

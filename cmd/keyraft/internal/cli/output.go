@@ -2,9 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -83,18 +85,32 @@ func (p printer) printObject(answer json.RawMessage) error {
 	if err != nil {
 		return err
 	}
+	var record map[string]json.RawMessage
+	_ = json.Unmarshal(answer, &record) // it has just been parsed
+
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, m := range members {
+		if isInternal(record, m.name) {
+			continue
+		}
+		m.value = valueForPeople(record, m.name)
+
 		var last admin.StoredBackup
 		if m.name == "last_backup" && json.Unmarshal(m.value, &last) == nil {
 			_, _ = fmt.Fprintf(t, "last_backup\t%s  %s\n", formatUnixTime(fmt.Append(nil, last.TakenAt)), oneLine(last.Location+" "+last.NodeID))
 			continue
 		}
-		var warnings []json.RawMessage
-		if m.name == "warnings" && json.Unmarshal(m.value, &warnings) == nil && len(warnings) > 0 {
-			for _, w := range warnings { // sentences need a line each
-				_, _ = fmt.Fprintf(t, "warnings\t%s\n", formatCell(w))
+		var entries []json.RawMessage
+		if json.Unmarshal(m.value, &entries) == nil && len(entries) > 0 && (m.name == "warnings" || entries[0][0] == '{') {
+			for _, entry := range entries { // sentences and objects need a line each
+				_, _ = fmt.Fprintf(t, "%s\t%s\n", oneLine(m.name), formatCell(entry))
+			}
+			continue
+		}
+		if inner := flatten(m.name+".", m.value); inner != nil {
+			for _, field := range inner {
+				_, _ = fmt.Fprintf(t, "%s\t%s\n", oneLine(field.name), formatCell(field.value))
 			}
 			continue
 		}
@@ -127,22 +143,27 @@ func (p printer) printTable(items []json.RawMessage, columns []column, emptyText
 	if len(items) == 0 {
 		return p.write(emptyText + "\n")
 	}
+
+	rows := make([]map[string]json.RawMessage, len(items))
+	for i, item := range items {
+		if err := json.Unmarshal(item, &rows[i]); err != nil {
+			return fmt.Errorf("the response contains an item that is not an object: %w", err)
+		}
+	}
+	columns = withoutUnusedColumns(columns, rows)
+
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for i, c := range columns {
 		writeCell(t, c.title, i == len(columns)-1)
 	}
-	for _, item := range items {
-		var members map[string]json.RawMessage
-		if err := json.Unmarshal(item, &members); err != nil {
-			return fmt.Errorf("the response contains an item that is not an object: %w", err)
-		}
+	for _, row := range rows {
 		for i, c := range columns {
 			show := c.show
 			if show == nil {
 				show = formatCell
 			}
-			writeCell(t, show(members[c.field]), i == len(columns)-1)
+			writeCell(t, show(valueForPeople(row, c.field)), i == len(columns)-1)
 		}
 	}
 	_ = t.Flush()
@@ -203,17 +224,56 @@ func formatCell(value json.RawMessage) string {
 		if len(x) == 0 {
 			return "-"
 		}
-		words := make([]string, len(x))
-		for i, item := range x {
-			text, _ := json.Marshal(item) // was decoded from JSON
-			words[i] = formatCell(text)
+		var items []json.RawMessage
+		_ = json.Unmarshal(value, &items) // it has just been decoded
+		words := make([]string, len(items))
+		for i, item := range items {
+			words[i] = formatCell(item)
+		}
+		if items[0][0] == '{' || items[0][0] == '[' {
+			return strings.Join(words, "; ")
 		}
 		return strings.Join(words, " ")
 	case map[string]any:
-		return oneLine(string(value))
+		return formatObject(value)
 	default:
 		return fmt.Sprint(x)
 	}
+}
+
+// flatten returns the members of an object that are set, and those of the objects in it, with names such as "endpoints.token".
+// It returns nothing for any other value, and for a limit, which reads better in one piece.
+func flatten(prefix string, value json.RawMessage) (flat []jsonField) {
+	members, err := parseFields(value)
+	if err != nil || isLimit(members) {
+		return nil
+	}
+
+	for _, m := range members {
+		if inner := flatten(prefix+m.name+".", m.value); inner != nil {
+			flat = append(flat, inner...)
+		} else if !slices.Contains([]string{"null", `""`, "[]", "{}"}, string(m.value)) {
+			flat = append(flat, jsonField{prefix + m.name, m.value})
+		}
+	}
+	return flat
+}
+
+func isLimit(members []jsonField) bool {
+	return len(members) == 2 && members[0].name == "limit" && members[1].name == "per"
+}
+
+// formatObject formats a JSON object as "NAME=VALUE, NAME=VALUE".
+func formatObject(value json.RawMessage) string {
+	if members, _ := parseFields(value); isLimit(members) {
+		return oneLine(formatLimit(value))
+	}
+
+	var pairs []string
+	for _, m := range flatten("", value) {
+		pairs = append(pairs, oneLine(m.name)+"="+formatCell(m.value))
+	}
+	return cmp.Or(strings.Join(pairs, ", "), "-")
 }
 
 // formatMillis formats a number of milliseconds as a duration.

@@ -64,7 +64,7 @@ func TestFormatCellMakesValuesPrintable(t *testing.T) {
 	t.Parallel()
 	for in, want := range map[string]string{
 		``: "-", `null`: "-", `""`: "-", `[]`: "-", `"a\nb"`: "a b", `["a","b c"]`: "a b c", `12345678901234567890`: "12345678901234567890",
-		`true`: "true", `{"a":1}`: `{"a":1}`, `"\u202eevil"`: " evil",
+		`true`: "true", `{"a":1,"b":{"c":[2,3]}}`: "a=1, b.c=2 3", `"\u202eevil"`: " evil",
 	} {
 		assert.Equal(t, want, formatCell(json.RawMessage(in)), in)
 	}

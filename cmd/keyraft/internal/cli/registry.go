@@ -131,7 +131,7 @@ func newRoleCommand(dial dialer) *cobra.Command {
 		columns:       []column{{"NAME", "name", nil}, {"DESCRIPTION", "description", nil}},
 		changesAccess: []string{"DELETE"},
 		forceHelp:     "delete the role even if it is in use; a scope that requires it stays restricted",
-		warning:       "Users get no new tokens with the scopes that require this role. Access tokens that they already have stay valid until they expire.",
+		warning:       "Its holders lose the scopes that require this role, and the access tokens that they have end.",
 	}.buildCommand(dial)
 }
 
@@ -145,7 +145,7 @@ func newGroupCommand(dial dialer) *cobra.Command {
 		},
 		columns:       []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"DESCRIPTION", "description", nil}},
 		changesAccess: []string{"PATCH", "DELETE"},
-		warning:       "Its members lose the roles that this group grants. Access tokens that they already have stay valid until they expire.",
+		warning:       "Its members lose the roles that this group grants, and the access tokens that they have end.",
 	}.buildCommand(dial)
 }
 

@@ -340,14 +340,17 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 			for _, s := range found {
 				items = append(items, s.raw)
 			}
-			return api.out.printTable(items, []column{
+			columns := []column{
 				{"API", "api", nil}, {"APPLICATION", "application_name", nil}, {"APPLICATION ID", "application", nil},
 				{"CLIENT ID", "client_id", nil}, {"KEY MANAGER", "key_manager", nil}, {"STATE", "state", nil}, {"KEY TYPE", "key_type", nil},
 				{"PRODUCTION REQUESTED", "production_requested", nil}, {"SCOPES", "scopes", nil}, {"SCOPES REQUESTED", "requested_scopes", nil},
 				{"REQUESTER", "requester", func(raw json.RawMessage) string { return oneLine(cmp.Or(formatRequester(raw), "-")) }},
 				{"PLAN", "effective_plan", formatPlanName}, {"MESSAGE", "message", nil}, {"REASON", "reason", nil},
-				{"GENERATION", "generation", nil},
-			}, "no such subscriptions")
+			}
+			if state == "requested" { // for approve --generation
+				columns = append(columns, column{"GENERATION", "generation", nil})
+			}
+			return api.out.printTable(items, columns, "no such subscriptions")
 		}),
 	}
 	who.add(cmd)

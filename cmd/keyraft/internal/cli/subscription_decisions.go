@@ -36,7 +36,7 @@ request that its developer has changed needs --generation, so that you grant wha
 	wait.add(cmd)
 	cmd.Flags().StringSliceVar(&scopes.names, "scope", nil, `grant only these of the scopes that it asks for, or none with "" (scopes)`)
 	keyType.add(cmd, "", "with SANDBOX, grant only that; a request for production stays open")
-	cmd.Flags().Uint64Var(&generation, "generation", 0, "fail if the subscription has changed since 'subscription list' showed this generation")
+	cmd.Flags().Uint64Var(&generation, "generation", 0, "fail if the subscription has changed since 'list --state requested' showed this generation")
 	return cmd
 }
 

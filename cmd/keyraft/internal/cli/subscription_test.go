@@ -52,7 +52,7 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	ann.line(1, "subscription create orders --application Shop --key-type sandbox").says("subscription update")
 	ann.line(1, "subscription approve orders --application Shop").says("no request").wroteNothing()
 
-	ann.line(0, "subscription block orders --application Shop --wait gateways").says("revoked: seq")
+	ann.line(0, "subscription block orders --application Shop --wait gateways").says("revoked\n")
 	dev.line(1, "subscription delete orders --application Shop").says("is blocked")
 	dev.line(1, "application delete Shop --yes").says("has blocked this application")
 	ann.line(1, "subscription create orders --application Shop").says("is blocked")
@@ -67,7 +67,7 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	both.line(0, "subscription request orders --application Shop --key-type sandbox")
 	ann.line(1, "subscription approve orders --application Shop").says("ambiguous", shop, other).wroteNothing()
 	has(ann.object("subscription approve orders --application="+other), "active", "SANDBOX")
-	dev.line(0, "subscription delete orders --application Shop --wait gateways --yes").says("revoked: seq")
+	dev.line(0, "subscription delete orders --application Shop --wait gateways --yes").says("revoked\n")
 	both.line(0, "application update Shop --name="+shop)
 	assert.Equal(t, shop, ann.object("subscription create orders --application=" + shop)["application"])
 	both.line(0, "subscription delete orders --yes --application="+other)
@@ -95,7 +95,7 @@ func TestAnApproverGivesSomeScopes(t *testing.T) {
 	ann.line(0, "subscription list --state requested").says("Shop", "write")
 	assert.Equal(t, []any{"read", "write"}, ann.object("subscription approve orders --application Shop")["scopes"])
 	assert.Equal(t, true, ann.object("subscription update orders --application Shop --all-scopes")["all_scopes"])
-	ann.line(0, "subscription update orders --application Shop --scope read --wait gateways --yes").says("seq")
+	ann.line(0, "subscription update orders --application Shop --scope read --wait gateways --yes").says("revoked\n")
 	assert.Equal(t, []any{"read"}, ann.object("subscription get orders --application Shop")["scopes"])
 
 	asks := joinDocuments("{kind: Application, name: Till}", "{kind: Subscription, spec: {api: orders, application: Till, scopes: [write, read]}}")

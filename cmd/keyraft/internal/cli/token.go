@@ -368,17 +368,12 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			return err
 		}
 	} else {
-		position := fmt.Sprintf("revoked: seq %d, head %d\n", revocation.Seq, revocation.Head)
-		if revocation.Head == 0 { // developers get these numbers only with a receipt
-			position = "revoked\n"
-		}
-		if err := out.write(position + formatFound(revocation.Found) + formatExternalRevocations(revocation.Revocation) + note); err != nil {
+		if err := out.write("revoked\n" + formatFound(revocation.Found) + formatExternalRevocations(revocation.Revocation) + note); err != nil {
 			return err
 		}
 		if waited {
 			if err := out.printTable(slices.DeleteFunc(slices.Clone(revocation.Receipt), isNodeLine), []column{
-				{"GATEWAY", "gateway", nil}, {"INSTANCE", "instance", nil}, {"CONFIRMED", "ok", nil}, {"HEAD", "head", nil},
-				{"AFTER", "ms", formatMillis},
+				{"GATEWAY", "gateway", nil}, {"INSTANCE", "instance", nil}, {"CONFIRMED", "ok", nil}, {"AFTER", "ms", formatMillis},
 			}, "no gateway can accept tokens"); err != nil {
 				return err
 			}

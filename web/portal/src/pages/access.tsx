@@ -114,7 +114,7 @@ const OneRole = ({ id }: { id: string }) => {
     <RecordPage
       title={r.name} intro={t('access.role_help')} back={back} state={<BuiltIn role={r.name} />}
       actions={admin && !builtInRoles.includes(r.name) && (
-        <Delete back={back} title={r.name} text={`${t('access.delete_role')} ${t('access.tokens_stay')}`} force={t('access.delete_role_used')} changes={lists}
+        <Delete back={back} title={r.name} text={`${t('access.delete_role')} ${t('access.tokens_end')}`} force={t('access.delete_role_used')} changes={lists}
           act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path, query: { force } })} />
       )}
       facts={[[t('common.description'), r.description], [t('rules.keycloak_name'), r.keycloak_name], [t('common.created'), moment(t, r.created_at)]]}
@@ -133,7 +133,7 @@ const OneGroup = ({ id }: { id: string }) => {
     <RecordPage
       title={g.name} intro={g.description} back={back}
       actions={(
-        <Delete back={back} title={g.name} text={`${t('access.delete_group')} ${t('access.tokens_stay')}`} changes={lists}
+        <Delete back={back} title={g.name} text={`${t('access.delete_group')} ${t('access.tokens_end')}`} changes={lists}
           act={(query) => call('delete', '/admin/v1/groups/{id}', { path, query })} />
       )}
       facts={[[t('access.gives'), refs('roles', g.roles) ?? '–'], [t('common.created'), moment(t, g.created_at)]]}

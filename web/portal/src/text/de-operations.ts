@@ -28,7 +28,7 @@ export const operations = {
   'audit.through': 'über {client}',
   'audit.signed_in': 'angemeldet',
   'access.built_in': 'eingebaut',
-  'access.tokens_stay': 'Bereits ausgestellte Access-Tokens bleiben bis zu ihrem Ablauf gültig.',
+  'access.tokens_end': 'Ihre bereits ausgestellten Access-Tokens enden sofort.',
   'check.notes': 'Kein Schritt ist fehlgeschlagen, aber die Schritte mit ! sind ungeprüft oder brauchen Ihre Aufmerksamkeit.',
 
   'search.label': 'Alles durchsuchen',

@@ -28,7 +28,7 @@ export const operations = {
   'audit.through': 'through {client}',
   'audit.signed_in': 'signed in',
   'access.built_in': 'built-in',
-  'access.tokens_stay': 'Access tokens that they already have stay valid until they expire.',
+  'access.tokens_end': 'The access tokens that they have end at once.',
   'check.notes': 'No step has failed, but the steps marked ! are untested or need your attention.',
 
   'search.label': 'Search everything',
