@@ -130,7 +130,8 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 	case stored && !row.HasDocument():
 		return Found{row, v}, nil
 	case !ok || t.GetDisabled() || row.GetDisabled():
-		return Found{}, oauth.InvalidClient.With("there is no such client here, or it is disabled").ShownAs("refusal.client_unknown").Because(oauth.Fixed(FindObstacle(t, row)))
+		return Found{}, oauth.InvalidClient.With("there is no such client here, or it is disabled").ShownAs("refusal.client_unknown").
+			Because(oauth.Fixed(FindObstacle(t, row)))
 	case !t.AllowsDocument(id):
 		return Found{}, errDocumentHost
 	}

@@ -94,7 +94,7 @@ func (s *sentValues) countWordsOfValue(skeletons []string) (count int) {
 	if first == "" {
 		return 0
 	}
-	if s.whole[first] != 0 || s.overlaps(first, oneWord) {
+	if s.whole[first] != 0 || s.overlaps(first) {
 		count = 1
 	}
 
@@ -144,13 +144,16 @@ func (s *sentValues) has(text string) bool {
 	return false
 }
 
-// overlaps reports whether a long word is a part of a value of this kind, or has one in it.
-func (s *sentValues) overlaps(word string, kind valueKind) bool {
+// overlaps reports whether a long word is a part of a value without spaces, or has one in it.
+func (s *sentValues) overlaps(word string) bool {
 	if len(word) < minFragment {
 		return false
 	}
-	for value, its := range s.whole {
-		if its == kind && len(value) >= minFragment && (strings.Contains(value, word) || strings.Contains(word, value)) {
+	for value, kind := range s.whole {
+		if kind != oneWord || len(value) < minFragment {
+			continue
+		}
+		if strings.Contains(value, word) || strings.Contains(word, value) {
 			return true
 		}
 	}

@@ -89,7 +89,8 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 	isClientGone := client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v))
 	if isClientGone || t == nil || t.GetDisabled() {
 		cause := cmp.Or(clients.FindObstacle(t, client), "the agent has ended")
-		return nil, &Failure{Err: oauth.InvalidRequest.With("there is no such client here, or it is disabled").ShownAs("refusal.client_unknown").Because(oauth.Fixed(cause))}
+		return nil, &Failure{Err: oauth.InvalidRequest.With("there is no such client here, or it is disabled").
+			ShownAs("refusal.client_unknown").Because(oauth.Fixed(cause))}
 	}
 	if uri := form.Get("request_uri"); uri != "" {
 		if form.Get("request") != "" {

@@ -216,13 +216,13 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true, "backend_timeout": "1h",
 			"allowed_origins": []string{"https://app.example", "https://other.example"}, "allow_cookies": true,
 		}, {
-			"title": "Books", "visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true,
+			"openapi": object{"text": tasksDocument}, "title": "Books", "visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true,
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,
 			"keep_host": true, "backend_timeout": 60,
 		}},
-		fixed: []string{"name", "kind", "created_at", "unconfirmed", "warnings"},
+		fixed: []string{"name", "kind", "created_at", "unconfirmed", "warnings", "owner_name"},
 	})
 }
 

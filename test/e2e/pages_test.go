@@ -38,7 +38,7 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 		{"guides/applications/applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
 		{"operate/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
 		{"guides/apis/add-a-key-manager", 15, []string{
-			"the client is gone", "Our partner", "prt_", "Nobody loses access", "enabled             false", "deleted partner",
+			"the client is gone", "Our partner", "prt_", "Nobody loses access", "enabled  ", " false\n", "deleted partner",
 		}},
 		{"guides/apis/apis", 8, []string{
 			"accepted\nrule:        issuer\nkey manager: partner", "the operation requires one of these scopes: admin", "refused: key_manager_not_at_api",

@@ -102,7 +102,8 @@ func (p printer) printObject(answer json.RawMessage) error {
 			continue
 		}
 		var entries []json.RawMessage
-		if json.Unmarshal(m.value, &entries) == nil && len(entries) > 0 && (m.name == "warnings" || entries[0][0] == '{') {
+		_ = json.Unmarshal(m.value, &entries) // it stays empty unless this is a list
+		if len(entries) > 0 && (m.name == "warnings" || entries[0][0] == '{') {
 			for _, entry := range entries { // sentences and objects need a line each
 				_, _ = fmt.Fprintf(t, "%s\t%s\n", oneLine(m.name), formatCell(entry))
 			}

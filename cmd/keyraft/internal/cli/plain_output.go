@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -58,7 +59,7 @@ func withoutUnusedColumns(columns []column, rows []map[string]json.RawMessage) [
 
 // resolveBuiltIn gives the built-in key manager its name in the admin API, wherever a command line names it.
 func resolveBuiltIn(cmd *cobra.Command, args []string) {
-	if cmd.HasParent() && cmd.Parent().Name() == "key-manager" && len(args) > 0 && args[0] == builtInManager {
+	if strings.HasPrefix(cmd.CommandPath(), "keyraft key-manager ") && len(args) > 0 && args[0] == builtInManager {
 		args[0] = match.Resident
 	}
 

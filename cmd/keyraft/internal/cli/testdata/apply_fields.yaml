@@ -21,6 +21,8 @@ needs:
 
 # Requests that change the field of this name, in any kind.
 changes:
+  openapi.digest: &document {openapi: {text: '{"openapi": "3.0.3", "info": {"title": "Other"}, "paths": {"/x": {"get": {}}}}', schemes: {key: other}}}
+  openapi.schemes: *document
   claim_rules: {claim_rules: [{claim: other, value: 1}]}
   client_certificate: {client_certificate: $CERTIFICATE, client_key: $KEY}
   jwks: {jwks: &signing {keys: [{kty: EC, crv: P-256, x: axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY, y: T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU}]}, jwks_uri: null}
@@ -152,7 +154,7 @@ kinds:
       - {name: stock}
       - {name: orders, spec: {context: /orders, audience: orders, backend: "https://orders.example", plans: [second, other], sandbox: true}}
       - {name: tools, spec: {kind: mcp, audience: "https://tools.example/mcp"}}
-    fixed: [name]
+    fixed: [openapi.text, name]
     changes:
       owner: {owner: user-other}
       operations: {operations: [{method: GET, path: /*, public: true, rate_per_address: {limit: 5, per: minute}}]}
