@@ -216,7 +216,8 @@ func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 			"owner": nil, "succeeds": nil, "partners": true, "deprecated": true, "backend_timeout": "1h",
 			"allowed_origins": []string{"https://app.example", "https://other.example"}, "allow_cookies": true,
 		}, {
-			"openapi": object{"text": tasksDocument}, "title": "Books", "visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true,
+			"openapi": object{"text": tasksDocument}, "title": "Books",
+			"public_docs": together{"visibility": "all", "visible_roles": nil, "partners": true, "public_docs": true},
 		}},
 		other: []object{{
 			"address": "https://api.example/v1", "access_token_typ": "JWT", "backend_audience": "books", "scopes": nil, "sandbox": false,
