@@ -13350,6 +13350,7 @@ components:
         issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
         further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
         jwts_without_iss: {type: boolean, description: 'The JWTs that have no iss belong to this key manager. Only one in a tenant can take them'}
+        signing_alg: {type: string, description: 'The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512'}
         signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
@@ -13372,7 +13373,7 @@ components:
         user_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A token is that of a user if it has a subject, one of these marks, and no client mark. A mark is the name of a claim or `claim=value`, and the value may begin or end with `*`'}
         client_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A client has got the token for itself if it has one of these marks, or the client as its subject'}
         access_token_marks: {type: array, maxItems: 16, items: {type: string}, description: 'If there are any, a token without one of these marks is refused'}
-        default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that have none'}
+        default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that name none, or only their own client or a vendor''s default'}
         fixed_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'How long the tokens without `iat` live, so that their age follows from `exp`. One with more time left, or without `exp`, is refused'}
         max_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
         claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
@@ -13417,6 +13418,7 @@ components:
         issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
         further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
         jwts_without_iss: {type: boolean, description: 'The JWTs that have no iss belong to this key manager. Only one in a tenant can take them'}
+        signing_alg: {type: string, description: 'The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512'}
         signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
@@ -13439,7 +13441,7 @@ components:
         user_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A token is that of a user if it has a subject, one of these marks, and no client mark. A mark is the name of a claim or `claim=value`, and the value may begin or end with `*`'}
         client_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A client has got the token for itself if it has one of these marks, or the client as its subject'}
         access_token_marks: {type: array, maxItems: 16, items: {type: string}, description: 'If there are any, a token without one of these marks is refused'}
-        default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that have none'}
+        default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that name none, or only their own client or a vendor''s default'}
         fixed_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'How long the tokens without `iat` live, so that their age follows from `exp`. One with more time left, or without `exp`, is refused'}
         max_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
         claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
@@ -13484,6 +13486,7 @@ components:
         issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
         further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
         jwts_without_iss: {type: boolean, description: 'The JWTs that have no iss belong to this key manager. Only one in a tenant can take them'}
+        signing_alg: {type: string, description: 'The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512'}
         signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
@@ -13506,7 +13509,7 @@ components:
         user_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A token is that of a user if it has a subject, one of these marks, and no client mark. A mark is the name of a claim or `claim=value`, and the value may begin or end with `*`'}
         client_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A client has got the token for itself if it has one of these marks, or the client as its subject'}
         access_token_marks: {type: array, maxItems: 16, items: {type: string}, description: 'If there are any, a token without one of these marks is refused'}
-        default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that have none'}
+        default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that name none, or only their own client or a vendor''s default'}
         fixed_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'How long the tokens without `iat` live, so that their age follows from `exp`. One with more time left, or without `exp`, is refused'}
         max_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
         claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
@@ -14778,6 +14781,7 @@ components:
         link_email: {type: boolean, description: 'Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address'}
         trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}
         trust_auth_time: {type: boolean, description: 'Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)'}
+        signing_alg: {type: string, description: 'The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512'}
         make_developers: {type: boolean, description: Gives the role `developer` to each account that a login creates}
         make_partners: {type: boolean, description: 'Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`'}
         signals: {$ref: '#/components/schemas/Signals'}
@@ -14814,6 +14818,7 @@ components:
         link_email: {type: boolean, description: 'Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address'}
         trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}
         trust_auth_time: {type: boolean, description: 'Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)'}
+        signing_alg: {type: string, description: 'The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512'}
         make_developers: {type: boolean, description: Gives the role `developer` to each account that a login creates}
         make_partners: {type: boolean, description: 'Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`'}
         signals: {$ref: '#/components/schemas/Signals'}

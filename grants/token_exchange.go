@@ -316,7 +316,7 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 	}
 	out := &state.TrustedIssuer{
 		Tenant: tenant, Issuer: issuer, Kind: issuers.KindJWT, Disabled: m.GetDisabled(), TokenExchange: true,
-		MaxLife: state.MaxAssertionLifetime, SubjectClaim: m.GetSubjectClaim(),
+		MaxLife: state.MaxAssertionLifetime, SubjectClaim: m.GetSubjectClaim(), SigningAlg: m.GetSigningAlg(),
 		ClaimMapping: m.GetClaimMappings(), Generation: m.GetGeneration(), JwksUri: m.GetEndpoints().GetJwks(), Tls: m.GetTls(),
 	}
 	if m.GetAlias() != "" {

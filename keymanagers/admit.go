@@ -130,6 +130,8 @@ func findExternalSetting(m *state.KeyManager) string {
 		return "further_issuers"
 	case m.GetJwtsWithoutIss():
 		return "jwts_without_iss"
+	case m.GetSigningAlg() != "":
+		return "signing_alg"
 	case m.GetAlias() != "":
 		return "alias"
 	case m.GetSubjectClaim() != "":
@@ -316,6 +318,10 @@ func (r *Registry) checkURL(field, text string, called bool) error {
 
 // checkKeys requires a valid key source if the key manager's JWTs are verified locally.
 func (r *Registry) checkKeys(_ *state.View, _, m *state.KeyManager) error {
+	if err := verify.CheckDefaultAlg(m.GetSigningAlg()); err != nil {
+		return validation.Errorf("signing_alg", "%v", err)
+	}
+
 	switch m.GetCertificatesKind() {
 	case CertificatesPEM:
 		return checkPEM(m.GetCertificates())

@@ -138,7 +138,7 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		}
 		return *out, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lifeTime)
+	ctx, cancel := context.WithTimeout(withPurpose(ctx, forDiagnosis), lifeTime)
 	defer cancel()
 	l, err := r.newLife(v, m, in, out)
 	if err != nil {

@@ -97,7 +97,7 @@ func (r *Registry) BeginSignIn(
 	if m.GetName() == match.Resident || err != nil || at.Host == "" {
 		return SignIn{}, validation.Errorf("endpoints.authorize", "a sign-in needs another server's authorization endpoint; set it, or %s", bringTokens)
 	}
-	ctx, cancel := context.WithTimeout(ctx, lifeTime)
+	ctx, cancel := context.WithTimeout(withPurpose(ctx, forDiagnosis), lifeTime)
 	defer cancel()
 	l, err := r.newLife(v, m, in, &report{})
 	if err != nil {

@@ -101,14 +101,14 @@ func (h *HTTP) error(c *Call, status int, kind error, detail string) *Error {
 }
 
 // transportError returns the *Error for a call that got no usable response.
-func (h *HTTP) transportError(c *Call, err error) error {
+func (h *HTTP) transportError(ctx context.Context, c *Call, err error) error {
 	kind, detail := ErrUnreachable, err.Error()
 	var cause error
 	switch {
 	case errors.Is(err, fairshare.ErrFull):
 		kind, detail = ErrBusy, fmt.Sprintf("%d calls to it are under way", maxConcurrentCalls)
 	case errors.Is(err, circuitbreaker.ErrOpen):
-		detail = fmt.Sprintf("its last calls failed; it is tried again in %s", h.breaker.RemainingDelay().Round(time.Second))
+		detail = fmt.Sprintf("its last calls failed; it is tried again in %s", h.laneOf(ctx).breaker.RemainingDelay().Round(time.Second))
 	case errors.Is(err, outbound.ErrTooLarge), errors.Is(err, outbound.ErrResponse):
 		kind, cause = ErrBadResponse, err
 	case errors.Is(err, errSlow):

@@ -30,21 +30,51 @@ const (
 	tries              = 3
 	backoff            = 200 * time.Millisecond // before the second try, doubled before the third
 	longestWait        = 5 * time.Second        // longest Retry-After to wait for; a longer one fails the call
-	maxConcurrentCalls = 16                     // per key manager and tenant
+	maxConcurrentCalls = 16                     // per key manager, purpose and tenant
 	maxWaitingCalls    = 1024                   // calls that wait for a slot
 	queueTimeout       = 2 * time.Second        // longest wait for a slot
 	breakerDelay       = 10 * time.Second       // the breaker stays open this long after five of ten calls failed
 	maxPages           = 10_000
 )
 
-// HTTP is the client that connectors use to call their server. Each key manager has its own, with retries, a
-// circuit breaker and per-tenant concurrency limits. It is safe for concurrent use.
+// HTTP is the client that connectors use to call their server. Each key manager has its own, with retries,
+// circuit breakers and per-tenant concurrency limits. It is safe for concurrent use.
 type HTTP struct {
 	name    string
 	out     *outbound.Client
 	attempt time.Duration
+	lanes   [purposes]lane
+}
+
+// purpose says what a call is made for. Each has its own lane, so that managing a server never pauses its tokens.
+type purpose int
+
+const (
+	forManagement purpose = iota
+	forIntrospection
+	forDiagnosis // an administrator wants to see what the server does now, and her calls must pause no others
+	purposes
+)
+
+type purposeKey struct{}
+
+// withPurpose returns a context whose calls are made for p, unless they have a purpose already.
+func withPurpose(ctx context.Context, p purpose) context.Context {
+	if purposeOf(ctx) != forManagement {
+		return ctx
+	}
+	return context.WithValue(ctx, purposeKey{}, p)
+}
+
+func purposeOf(ctx context.Context) purpose {
+	p, _ := ctx.Value(purposeKey{}).(purpose)
+	return p
+}
+
+// lane limits the calls of one purpose.
+type lane struct {
 	queue   *fairshare.Queue
-	breaker circuitbreaker.CircuitBreaker[*outbound.Response]
+	breaker circuitbreaker.CircuitBreaker[*outbound.Response] // nil for a diagnosis
 	// once retries only throttled calls; again also retries server failures.
 	once, again failsafe.Executor[*outbound.Response]
 }
@@ -58,19 +88,38 @@ type HTTPConfig struct {
 
 // NewHTTP returns the HTTP client for one key manager.
 func NewHTTP(cfg HTTPConfig) *HTTP {
-	h := &HTTP{name: cfg.Name, out: cfg.Outbound, attempt: cfg.Attempt, queue: fairshare.New(maxConcurrentCalls, maxWaitingCalls)}
-	h.attempt = cmp.Or(h.attempt, attemptTimeout)
-	h.breaker = circuitbreaker.NewBuilder[*outbound.Response]().HandleIf(isServerFailure).
-		WithFailureThresholdRatio(5, 10).WithSuccessThreshold(1).WithDelay(breakerDelay).WithJitterFactor(0.2).Build()
+	h := &HTTP{name: cfg.Name, out: cfg.Outbound, attempt: cmp.Or(cfg.Attempt, attemptTimeout)}
+	for p := range purposes {
+		h.lanes[p] = newLane(p)
+	}
+	return h
+}
+
+func newLane(p purpose) lane {
+	l := lane{queue: fairshare.New(maxConcurrentCalls, maxWaitingCalls)}
+	if p != forDiagnosis {
+		l.breaker = circuitbreaker.NewBuilder[*outbound.Response]().HandleIf(isServerFailure).
+			WithFailureThresholdRatio(5, 10).WithSuccessThreshold(1).WithDelay(breakerDelay).WithJitterFactor(0.2).Build()
+	}
+
 	with := func(canRetry func(*outbound.Response, error) bool) failsafe.Executor[*outbound.Response] {
 		retry := retrypolicy.NewBuilder[*outbound.Response]().HandleIf(canRetry).AbortIf(tooLong).
 			WithMaxAttempts(tries).WithDelayFunc(retryDelay).ReturnLastFailure().Build()
-		return failsafe.With[*outbound.Response](retry, h.breaker)
+		switch p {
+		case forManagement: // one action counts once
+			return failsafe.With[*outbound.Response](l.breaker, retry)
+		case forIntrospection: // each attempt counts, since a gateway gives up before the last one has timed out
+			return failsafe.With[*outbound.Response](retry, l.breaker)
+		default:
+			return failsafe.With[*outbound.Response](retry)
+		}
 	}
-	h.once = with(func(resp *outbound.Response, _ error) bool { return isThrottled(resp) })
-	h.again = with(func(resp *outbound.Response, err error) bool { return isThrottled(resp) || isServerFailure(resp, err) })
-	return h
+	l.once = with(func(resp *outbound.Response, _ error) bool { return isThrottled(resp) })
+	l.again = with(func(resp *outbound.Response, err error) bool { return isThrottled(resp) || isServerFailure(resp, err) })
+	return l
 }
+
+func (h *HTTP) laneOf(ctx context.Context) *lane { return &h.lanes[purposeOf(ctx)] }
 
 func isThrottled(resp *outbound.Response) bool {
 	return resp != nil && resp.Status == http.StatusTooManyRequests
@@ -244,7 +293,7 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 		answer, err := h.send(ctx, c, r)
 		switch {
 		case err != nil:
-			return nil, h.transportError(c, err)
+			return nil, h.transportError(ctx, c, err)
 		case answer.Status == http.StatusUnauthorized && staleHeader == "" && header != "":
 			if next, err := c.Auth(ctx, header); err == nil && next != header {
 				staleHeader = header
@@ -287,9 +336,9 @@ func (h *HTTP) send(ctx context.Context, c *Call, r *outbound.Request) (*outboun
 		return nil, err
 	}
 	defer leave()
-	by := h.once
+	by := h.laneOf(ctx).once
 	if r.Repeatable {
-		by = h.again
+		by = h.laneOf(ctx).again
 	}
 	return by.WithContext(ctx).Get(func() (*outbound.Response, error) {
 		if c.Sign != nil {
@@ -315,7 +364,7 @@ func (h *HTTP) acquireSlot(ctx context.Context) (leave func(), err error) {
 	defer cancel()
 	principal, _ := authz.PrincipalFrom(ctx)
 	share, _ := ctx.Value(shareKey{}).(string)
-	leave, err = h.queue.AcquireSlot(wait, cmp.Or(share, principal.Tenant), 1)
+	leave, err = h.laneOf(ctx).queue.AcquireSlot(wait, cmp.Or(share, principal.Tenant), 1)
 	if err == nil {
 		return leave, nil
 	}

@@ -314,3 +314,17 @@ func TestBlockedAddressGivesItsOwnError(t *testing.T) {
 	err = client(t, 0).Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: "http://127.0.0.1:1/"}, nil)
 	assert.ErrorIs(t, err, context.Canceled, "a caller that has gone")
 }
+
+func TestOneFailingActionCountsOnce(t *testing.T) {
+	t.Parallel()
+	h, at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+	for range 2 {
+		require.ErrorIs(t, h.Do(t.Context(), keymanagers.Call{Method: http.MethodPut, URL: at}, nil), keymanagers.ErrUnreachable)
+	}
+
+	assert.NoError(t, h.Do(t.Context(), keymanagers.Call{Method: http.MethodPost, URL: at}, nil))
+}

@@ -61,7 +61,7 @@ func (r *Registry) introspect(ctx context.Context, v *state.View, m *state.KeyMa
 	if IsBrokenJWT(token) { // the server might take it, while its own claims and its revocation would not count
 		return nil, "", nil
 	}
-	info, err := server.IntrospectToken(ctx, token)
+	info, err := server.IntrospectToken(withPurpose(ctx, forIntrospection), token)
 	if err != nil || !info.Active {
 		return nil, "", err
 	}
@@ -114,6 +114,11 @@ func readResponse(reading *verify.ClaimMapping, response map[string]any, token s
 	return claims, id, nil
 }
 
+const derivedPrefix = "response-"
+
+// IsSharedID reports whether an ID from FindTokenID also names the other tokens that the client got for the same user in the same second.
+func IsSharedID(id string) bool { return strings.HasPrefix(id, derivedPrefix) }
+
 // deriveTokenID returns an ID for an opaque token whose introspection response has no jti, or "" if that has no date either. A server
 // may take a token in several spellings, so the ID is made of what the holder cannot change. It leaves out the scopes, and exp if
 // there is an iat, since some servers work these out anew for each response.
@@ -129,7 +134,7 @@ func deriveTokenID(client string, response map[string]any) string {
 		return ""
 	}
 	text, _ := json.Marshal([]any{client, first("sub", "username"), date}) // they have come from JSON
-	return "response-" + outside.Hashed(string(text))
+	return derivedPrefix + outside.Hashed(string(text))
 }
 
 // numberOf returns the value of a JSON number, or NaN.
@@ -145,7 +150,7 @@ func numberOf(value any) float64 {
 // FindTokenID returns the ID that an opaque token of m has in every spelling, and its client. Both are "" unless m calls the token
 // active within a second. id is also "" if m says too little about it.
 func (r *Registry) FindTokenID(ctx context.Context, v *state.View, m *state.KeyManager, token string) (id, client string) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(withPurpose(ctx, forDiagnosis), time.Second)
 	defer cancel()
 	claims, id, _ := r.introspect(ctx, v, m, token)
 	if claims == nil {

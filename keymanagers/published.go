@@ -50,16 +50,32 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 		out.TokenHandling = append(out.TokenHandling, wire.TokenHandling{Order: int(h.GetOrder()), Kind: h.GetKind(), Value: h.GetValue()})
 	}
 	if strings.EqualFold(m.GetCertificatesKind(), "pem") {
-		out.JWKS, out.Pinned = pemToJWKS(m.GetCertificates()), true
+		out.JWKS, out.Pinned = pemToJWKS(m.GetCertificates(), m.GetSigningAlg()), true
 	} else if keys.GetId() == m.GetId() && len(keys.GetJwks()) > 0 {
-		out.JWKS = keys.GetJwks()
+		out.JWKS = nameAlg(keys.GetJwks(), m.GetSigningAlg())
 	}
 	return out
 }
 
+// nameAlg returns a stored key set in which the keys that name no algorithm have alg, which may be "".
+func nameAlg(jwks []byte, alg string) []byte {
+	if alg == "" {
+		return jwks
+	}
+	keys, err := verify.ParseJWKS(jwks)
+	if err != nil { // the server has withdrawn its keys
+		return jwks
+	}
+
+	for i, key := range keys {
+		keys[i] = key.WithAlg(alg)
+	}
+	return verify.AppendJWKS(nil, keys)
+}
+
 // pemToJWKS converts PEM keys or certificates to a JWKS with the key IDs pem-1, pem-2 and so on. It ignores
 // certificate expiry, because the keys are pinned.
-func pemToJWKS(text string) []byte {
+func pemToJWKS(text, alg string) []byte {
 	all, err := verify.ParsePEM(text)
 	if err != nil { // it was checked when it was saved
 		return nil
@@ -68,7 +84,7 @@ func pemToJWKS(text string) []byte {
 	for i, der := range all {
 		if k, err := verify.KeyOf(der); err == nil {
 			k.ID = fmt.Sprint("pem-", i+1)
-			keys = append(keys, k.Key)
+			keys = append(keys, k.WithAlg(alg))
 		}
 	}
 	return verify.AppendJWKS(nil, keys)

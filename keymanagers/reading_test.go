@@ -101,8 +101,8 @@ var habits = []habit{
 		answer: `{"active":true,"client_id":"shop","scope":"read"}`,
 	},
 	{
-		name: "a token's own iat and aud count", settings: lemonLDAP, answer: `{"client_id":"shop","aud":"account","iat":5,"exp":4600}`,
-		want: outcome{Client: "shop", IssuedAt: 5},
+		name: "a token's own iat counts, but a vendor's default is no audience", settings: lemonLDAP,
+		answer: `{"client_id":"shop","aud":"account","iat":5,"exp":4600}`, want: outcome{Client: "shop", IssuedAt: 5, HasRecipient: true},
 	},
 	{
 		name: "Doorkeeper 5.5.0: the response never names a user", settings: anySubject, answer: doorkeeper + "}",

@@ -40,6 +40,7 @@ type IdentityProvider struct {
 	PrivateKey      []byte                 `protobuf:"bytes,30,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`         // sealed; signs client assertions, and then client_secret is not used
 	PrivateKeyId    string                 `protobuf:"bytes,31,opt,name=private_key_id,json=privateKeyId,proto3" json:"private_key_id,omitempty"` // its kid at the provider
 	Tls             *ServerTLS             `protobuf:"bytes,32,opt,name=tls,proto3" json:"tls,omitempty"`
+	SigningAlg      string                 `protobuf:"bytes,35,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"` // of its RSA keys that name none; "": RS256
 	Scope           string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
 	MetadataUri     string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`           // SAML: URL of its metadata
 	Metadata        []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                    // SAML: the metadata itself, instead of metadata_uri
@@ -184,6 +185,13 @@ func (x *IdentityProvider) GetTls() *ServerTLS {
 		return x.Tls
 	}
 	return nil
+}
+
+func (x *IdentityProvider) GetSigningAlg() string {
+	if x != nil {
+		return x.SigningAlg
+	}
+	return ""
 }
 
 func (x *IdentityProvider) GetScope() string {
@@ -478,7 +486,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xa2\t\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xc3\t\n" +
 	"\x10IdentityProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -494,7 +502,9 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\vprivate_key\x18\x1e \x01(\fR\n" +
 	"privateKey\x12$\n" +
 	"\x0eprivate_key_id\x18\x1f \x01(\tR\fprivateKeyId\x12-\n" +
-	"\x03tls\x18  \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x14\n" +
+	"\x03tls\x18  \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x1f\n" +
+	"\vsigning_alg\x18# \x01(\tR\n" +
+	"signingAlg\x12\x14\n" +
 	"\x05scope\x18\v \x01(\tR\x05scope\x12!\n" +
 	"\fmetadata_uri\x18\f \x01(\tR\vmetadataUri\x12\x1a\n" +
 	"\bmetadata\x18\r \x01(\fR\bmetadata\x12\x18\n" +

@@ -998,6 +998,7 @@ type TrustedIssuer struct {
 	RoleMapping        []*ClaimMapping `protobuf:"bytes,25,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`       // maps its role names to local roles
 	ClientId           string          `protobuf:"bytes,26,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // the client that its tokens belong to (ADR 34)
 	ClientMapping      []*ClientRule   `protobuf:"bytes,27,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"` // other clients for some of its tokens; the first match counts
+	SigningAlg         string          `protobuf:"bytes,40,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"`          // never stored: that of the key manager for which the record stands in
 	CreatedAt          int64           `protobuf:"varint,28,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt          int64           `protobuf:"varint,29,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation         uint64          `protobuf:"varint,30,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -1222,6 +1223,13 @@ func (x *TrustedIssuer) GetClientMapping() []*ClientRule {
 		return x.ClientMapping
 	}
 	return nil
+}
+
+func (x *TrustedIssuer) GetSigningAlg() string {
+	if x != nil {
+		return x.SigningAlg
+	}
+	return ""
 }
 
 func (x *TrustedIssuer) GetCreatedAt() int64 {
@@ -2072,7 +2080,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"parameters\x18\x03 \x01(\fR\n" +
 	"parameters\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xc5\b\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xe6\b\n" +
 	"\rTrustedIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -2102,7 +2110,9 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"rolesClaim\x12A\n" +
 	"\frole_mapping\x18\x19 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12\x1b\n" +
 	"\tclient_id\x18\x1a \x01(\tR\bclientId\x12C\n" +
-	"\x0eclient_mapping\x18\x1b \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x12\x1d\n" +
+	"\x0eclient_mapping\x18\x1b \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x12\x1f\n" +
+	"\vsigning_alg\x18( \x01(\tR\n" +
+	"signingAlg\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x1c \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +

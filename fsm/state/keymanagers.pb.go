@@ -43,6 +43,7 @@ type KeyManager struct {
 	Endpoints        *KeyManagerEndpoints `protobuf:"bytes,12,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
 	CertificatesKind string               `protobuf:"bytes,13,opt,name=certificates_kind,json=certificatesKind,proto3" json:"certificates_kind,omitempty"` // pem, jwks
 	Certificates     string               `protobuf:"bytes,14,opt,name=certificates,proto3" json:"certificates,omitempty"`                                 // PEM text, or the URL of the key set
+	SigningAlg       string               `protobuf:"bytes,49,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"`                   // of its RSA keys that name none; "": RS256
 	Connection       []*ConnectorSetting  `protobuf:"bytes,15,rep,name=connection,proto3" json:"connection,omitempty"`
 	Tls              *ServerTLS           `protobuf:"bytes,47,opt,name=tls,proto3" json:"tls,omitempty"`
 	// Its tokens.
@@ -211,6 +212,13 @@ func (x *KeyManager) GetCertificatesKind() string {
 func (x *KeyManager) GetCertificates() string {
 	if x != nil {
 		return x.Certificates
+	}
+	return ""
+}
+
+func (x *KeyManager) GetSigningAlg() string {
+	if x != nil {
+		return x.SigningAlg
 	}
 	return ""
 }
@@ -799,7 +807,7 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xa7\r\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xc8\r\n" +
 	"\n" +
 	"KeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -817,7 +825,9 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0ewell_known_url\x18\v \x01(\tR\fwellKnownUrl\x12C\n" +
 	"\tendpoints\x18\f \x01(\v2%.keyraft.state.v1.KeyManagerEndpointsR\tendpoints\x12+\n" +
 	"\x11certificates_kind\x18\r \x01(\tR\x10certificatesKind\x12\"\n" +
-	"\fcertificates\x18\x0e \x01(\tR\fcertificates\x12B\n" +
+	"\fcertificates\x18\x0e \x01(\tR\fcertificates\x12\x1f\n" +
+	"\vsigning_alg\x181 \x01(\tR\n" +
+	"signingAlg\x12B\n" +
 	"\n" +
 	"connection\x18\x0f \x03(\v2\".keyraft.state.v1.ConnectorSettingR\n" +
 	"connection\x12-\n" +

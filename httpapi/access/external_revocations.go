@@ -87,7 +87,8 @@ func (out *ExternalRevocations) Add(e state.ExternalRevocation, user *EndedUser)
 	case UserUnknown:
 		warn("%s knows no user %q; check the spelling, unless she has been deleted there", e.KeyManager, e.Target)
 	case UserUnconfirmed:
-		warn("nobody has confirmed that %s has a user %q, so check the spelling", e.KeyManager, e.Target)
+		warn("nobody has confirmed that %s has a user %q, so check the spelling; "+
+			"the key manager's check with a user shows which names reach her tokens", e.KeyManager, e.Target)
 	case UserConfirmed:
 	}
 	if !user.SessionsEnded && user.Status != UserUnknown {

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"time"
@@ -114,6 +115,12 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 			}
 		}
 	}
+	if keymanagers.IsSharedID(id) {
+		const format = "%s gives its tokens no ID, so this also ends any other token that the client %q got in the same second, " +
+			"for the same user or for itself"
+		done.Warnings = append(done.Warnings, fmt.Sprintf(format, p.Manager.GetName(), client))
+	}
+
 	var byID tokens.Revoked
 	if id != "" {
 		if byID, err = revoke(command.WithoutKey(ctx), id); err != nil && !errors.Is(err, command.Invalid) {

@@ -30,6 +30,7 @@ type providerBody struct {
 	ClientID       string         `json:"client_id,omitempty" store:"ClientId"`
 	ClientSecret   string         `json:"client_secret,omitempty" store:"-"` // write-only
 	Confidential   bool           `json:"confidential,omitempty" store:"-"`  // read-only: a client secret is stored
+	SigningAlg     string         `json:"signing_alg,omitempty" store:"SigningAlg"`
 	Scope          string         `json:"scope,omitempty" store:"Scope"`
 	Metadata       string         `json:"metadata,omitempty" store:"-"`
 	Clients        []string       `json:"clients,omitempty" store:"Clients"`

@@ -30,6 +30,7 @@ type keyManagerBody struct {
 	WellKnownURL     string                     `json:"well_known_url,omitempty" store:"WellKnownUrl"`
 	Endpoints        keyManagerURLs             `json:"endpoints" store:"-"`
 	Certificates     *keySource                 `json:"certificates,omitempty" store:"-"`
+	SigningAlg       string                     `json:"signing_alg,omitempty" store:"SigningAlg"`
 	GrantTypes       []string                   `json:"grant_types,omitempty" store:"GrantTypes"`
 	ClaimMappings    []claimMapping             `json:"claim_mappings,omitempty" store:"ClaimMappings"`
 	MaxTokenLifetime json.RawMessage            `json:"max_token_lifetime,omitempty" store:"-"`

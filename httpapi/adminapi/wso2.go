@@ -159,6 +159,7 @@ func (a *api) wso2KeyManagerEndpoints() []endpoint {
 // keepWhatWSO2Lacks fills in the stored settings that WSO2's format does not show, so that a script can send back what it has read.
 func (b *keyManagerBody) keepWhatWSO2Lacks(old *keyManagerBody) {
 	b.Signals = cmp.Or(b.Signals, old.Signals)
+	b.SigningAlg = cmp.Or(b.SigningAlg, old.SigningAlg)
 	b.keepReading(old)
 	b.CACertificates = cmp.Or(b.CACertificates, old.CACertificates)
 	b.ClientCertificate = cmp.Or(b.ClientCertificate, old.ClientCertificate)

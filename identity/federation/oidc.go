@@ -296,7 +296,11 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 	if err != nil {
 		return nil, fmt.Errorf("its keys are unavailable: %w", err)
 	}
-	if _, err := set.Verify(t, ""); err != nil {
+	if _, err := set.Verify(t, p.GetSigningAlg()); err != nil {
+		if alg := set.ExpectedAlg(t, p.GetSigningAlg()); alg != "" {
+			return nil, fmt.Errorf("its token is signed with %s, but its key counts as %s; if the key names no alg, set signing_alg to %[1]s",
+				t.Header.Alg, alg)
+		}
 		return nil, errors.New("its token is not signed with any of its keys")
 	}
 	if err := t.Check(verify.Expect{Issuer: d.Issuer, Audience: []string{p.GetClientId()}, Now: now, Skew: providerClockSkew}); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // Limits on the length of names and lists in the settings of an identity provider or SAML application.
@@ -49,6 +50,8 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 		switch {
 		case p.GetClientId() != "" || p.GetClientSecret() != "" || p.GetScope() != "":
 			return validation.Errorf("client_id", "a SAML provider uses this server's metadata, not client_id, client_secret and scope")
+		case p.GetSigningAlg() != "":
+			return validation.Errorf("signing_alg", "only for OpenID Connect providers; a SAML signature names its own algorithm")
 		case (at == "") == (len(p.GetMetadata()) == 0):
 			return validation.Errorf("metadata", "give the provider's metadata: the document, or its https address")
 		case at != "":
@@ -68,6 +71,9 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 		return validation.Errorf("client_id", "register this server at the provider, and give the client_id that it got")
 	case p.GetScope() != "" && !slices.Contains(strings.Fields(p.GetScope()), "openid"):
 		return validation.Errorf("scope", "must include openid")
+	}
+	if err := verify.CheckDefaultAlg(p.GetSigningAlg()); err != nil {
+		return validation.Errorf("signing_alg", "%v", err)
 	}
 	return checkNames(p)
 }

@@ -144,7 +144,7 @@ func storedKeys(i *state.TrustedIssuer, now int64) (set verify.JWKS, err error) 
 	if len(i.GetJwks()) > 0 {
 		return verify.ReadJWKS(i.GetJwks())
 	}
-	if set.Keys, err = namedKeys(i.GetCertificates(), "", now); err == nil && len(set.Keys) == 0 {
+	if set.Keys, err = namedKeys(i, "", now); err == nil && len(set.Keys) == 0 {
 		err = errors.New("none of its certificates is valid now")
 	}
 	return set, err

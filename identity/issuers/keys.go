@@ -132,7 +132,7 @@ func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
 		return false, l.err
 	}
 	if l.set == nil {
-		keys, err := namedKeys(l.record.GetCertificates(), t.Header.KeyID, now)
+		keys, err := namedKeys(l.record, t.Header.KeyID, now)
 		if slices.ContainsFunc(keys, func(key verify.Key) bool { return t.Verify(key) == nil }) {
 			return true, nil
 		}
@@ -143,10 +143,10 @@ func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
 		}
 		return false, err
 	}
-	if _, err := l.set.Verify(t, ""); err == nil {
+	if _, err := l.set.Verify(t, l.record.GetSigningAlg()); err == nil {
 		return true, nil
 	}
-	if alg := l.set.ExpectedAlg(t, ""); alg != "" {
+	if alg := l.set.ExpectedAlg(t, l.record.GetSigningAlg()); alg != "" {
 		return false, OtherAlgError(alg)
 	}
 	return false, nil
@@ -157,11 +157,11 @@ type OtherAlgError string
 
 func (e OtherAlgError) Error() string { return "the key is registered for " + string(e) }
 
-// namedKeys parses DER certificates and public keys, which have no key ids, and assigns kid to each. It skips
+// namedKeys parses a record's certificates and public keys, which have no key ids, and assigns kid to each. It skips
 // certificates that are not valid at the time now.
-func namedKeys(all [][]byte, kid string, now int64) ([]verify.Key, error) {
+func namedKeys(record *state.TrustedIssuer, kid string, now int64) ([]verify.Key, error) {
 	var out []verify.Key
-	for _, der := range all {
+	for _, der := range record.GetCertificates() {
 		key, err := verify.KeyOf(der)
 		if err != nil {
 			return nil, fmt.Errorf("stored key of a trusted issuer: %w", err)
@@ -170,7 +170,7 @@ func namedKeys(all [][]byte, kid string, now int64) ([]verify.Key, error) {
 			continue
 		}
 		key.ID = kid
-		out = append(out, key.Key)
+		out = append(out, key.WithAlg(record.GetSigningAlg()))
 	}
 	return out, nil
 }

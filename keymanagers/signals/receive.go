@@ -220,7 +220,7 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 		}
 	}
 	if set, err := r.Keys.GetKeySetFrom(ctx, from, t.Header.KeyID); err == nil {
-		if _, err := set.Verify(t, ""); err == nil {
+		if _, err := set.Verify(t, s.signingAlg()); err == nil {
 			return nil
 		}
 	}
@@ -228,10 +228,15 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 	if err != nil {
 		return errNoKeys
 	}
-	if _, err := set.Verify(t, ""); err != nil {
+	if _, err := set.Verify(t, s.signingAlg()); err != nil {
 		return errSignature
 	}
 	return nil
+}
+
+// signingAlg returns the algorithm of the source's keys that name none, or "".
+func (s *Source) signingAlg() string {
+	return cmp.Or(s.manager.GetSigningAlg(), s.provider.GetSigningAlg())
 }
 
 func (r *Receiver) keySource(v *state.View, s *Source, url string) verify.Source {

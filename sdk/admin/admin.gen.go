@@ -2434,7 +2434,7 @@ type DiscoveredKeyManager struct {
 		Values []any  `json:"values"`
 	} `json:"constraints,omitzero"`
 
-	// DefaultAudience The audience of the tokens that have none
+	// DefaultAudience The audience of the tokens that name none, or only their own client or a vendor's default
 	DefaultAudience []string `json:"default_audience,omitzero"`
 	Description     string   `json:"description,omitzero"`
 	DisplayName     string   `json:"display_name,omitzero"`
@@ -2485,6 +2485,9 @@ type DiscoveredKeyManager struct {
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
+
+	// SigningAlg The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512
+	SigningAlg string `json:"signing_alg,omitzero"`
 
 	// SubjectClaim The claim with the subject that backends get. The default is `sub`, or else `username`
 	SubjectClaim string `json:"subject_claim,omitzero"`
@@ -2868,6 +2871,9 @@ type IdentityProvider struct {
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
 
+	// SigningAlg The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512
+	SigningAlg string `json:"signing_alg,omitzero"`
+
 	// SubjectClaim The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID
 	SubjectClaim string `json:"subject_claim,omitzero"`
 
@@ -2967,6 +2973,9 @@ type IdentityProviderMembers struct {
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
+
+	// SigningAlg The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512
+	SigningAlg string `json:"signing_alg,omitzero"`
 
 	// SubjectClaim The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID
 	SubjectClaim string `json:"subject_claim,omitzero"`
@@ -3200,7 +3209,7 @@ type KeyManager struct {
 	} `json:"constraints,omitzero"`
 	CreatedAt int64 `json:"created_at"`
 
-	// DefaultAudience The audience of the tokens that have none
+	// DefaultAudience The audience of the tokens that name none, or only their own client or a vendor's default
 	DefaultAudience []string `json:"default_audience,omitzero"`
 	Description     string   `json:"description,omitzero"`
 	DisplayName     string   `json:"display_name,omitzero"`
@@ -3248,6 +3257,9 @@ type KeyManager struct {
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
+
+	// SigningAlg The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512
+	SigningAlg string `json:"signing_alg,omitzero"`
 
 	// SubjectClaim The claim with the subject that backends get. The default is `sub`, or else `username`
 	SubjectClaim string `json:"subject_claim,omitzero"`
@@ -3382,7 +3394,7 @@ type KeyManagerMembers struct {
 		Values []any  `json:"values"`
 	} `json:"constraints,omitzero"`
 
-	// DefaultAudience The audience of the tokens that have none
+	// DefaultAudience The audience of the tokens that name none, or only their own client or a vendor's default
 	DefaultAudience []string `json:"default_audience,omitzero"`
 	Description     string   `json:"description,omitzero"`
 	DisplayName     string   `json:"display_name,omitzero"`
@@ -3432,6 +3444,9 @@ type KeyManagerMembers struct {
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
+
+	// SigningAlg The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512
+	SigningAlg string `json:"signing_alg,omitzero"`
 
 	// SubjectClaim The claim with the subject that backends get. The default is `sub`, or else `username`
 	SubjectClaim string `json:"subject_claim,omitzero"`

@@ -148,6 +148,11 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if errors.Is(err, errInactive) {
 		return nil, newRefusal(Inactive).withManager(m)
 	}
+	if errors.Is(err, errKeyManager) {
+		refusal := newRefusal(Unreachable).withManager(m)
+		refusal.Message = "the token's key manager does not answer; try again soon"
+		return nil, refusal
+	}
 	if err != nil {
 		return nil, newRefusal(Unreachable).withManager(m)
 	}

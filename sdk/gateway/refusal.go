@@ -44,7 +44,7 @@ const (
 	UnknownOperation   Reason = "unknown_operation" // matches none of the API's operations
 	InsufficientScope  Reason = "insufficient_scope"
 	UsersOnly          Reason = "users_only"  // the token does not show that it stands for a user
-	Unreachable        Reason = "unreachable" // an opaque token, and no node answered
+	Unreachable        Reason = "unreachable" // an opaque token, and no node or key manager answered
 	Internal           Reason = "internal"
 )
 

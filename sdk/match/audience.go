@@ -62,7 +62,7 @@ func (t *Table) AcceptsAudience(c AudienceCheck) bool {
 
 // NamesRecipient reports whether the audience of another server's token has more than its client and vendors' defaults.
 func NamesRecipient(audiences []string, clientID string) bool {
-	return slices.ContainsFunc(audiences, func(audience string) bool { return !namesClient(audience, clientID) && !isVendorDefault(audience) })
+	return oauth.NamesRecipient(audiences, clientID)
 }
 
 // namesTenant reports whether audience contains the tenant's issuer or the tenant's default audience.
@@ -72,22 +72,4 @@ func (t *Table) namesTenant(tenant string, audience []string) bool {
 		return false
 	}
 	return oauth.ShareAudience(audience, own.Issuers) || own.DefaultAudience != "" && oauth.HasAudience(audience, own.DefaultAudience)
-}
-
-// namesClient reports whether audience names the token's own client. Microsoft Entra ID can write the client
-// ID as the URI api://ID.
-func namesClient(audience, clientID string) bool {
-	return audience == clientID || clientID != "" && strings.TrimPrefix(audience, "api://") == clientID
-}
-
-// isVendorDefault reports whether audience is the default aud value of Keycloak, Okta, UAA or WSO2 API Manager.
-func isVendorDefault(audience string) bool {
-	switch audience {
-	case "account", // Keycloak
-		"openid",                         // Cloud Foundry UAA
-		"api://default",                  // Okta
-		"http://org.wso2.apimgt/gateway": // WSO2 API Manager
-		return true
-	}
-	return false
 }

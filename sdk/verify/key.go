@@ -112,6 +112,15 @@ func isRSAAlg(alg string) bool {
 	return false
 }
 
+// CheckDefaultAlg returns an error unless a record may name alg for the keys that name none. Only an RSA key leaves a choice. ""
+// stands for RS256.
+func CheckDefaultAlg(alg string) error {
+	if alg != "" && !isRSAAlg(alg) {
+		return errors.New("one of RS256, RS384, RS512, PS256, PS384 and PS512 is needed; any other key has only one algorithm")
+	}
+	return nil
+}
+
 // WithAlg returns the key with the algorithm alg, if the key has no explicit alg and is compatible. Otherwise
 // it returns the key unchanged. alg must come from the registration, never from the token (RFC 8725 §3.1).
 func (k Key) WithAlg(alg string) Key {

@@ -28,17 +28,17 @@ type Reading struct {
 	ClientMarks []string `json:"client_marks,omitempty"`
 	// AccessTokenMarks, if there are any, show an access token, and a token without one is refused.
 	AccessTokenMarks []string `json:"access_token_marks,omitempty"`
-	// DefaultAudience is the audience of the tokens that have none.
+	// DefaultAudience is the audience of the tokens that name no recipient; see oauth.NamesRecipient.
 	DefaultAudience []string `json:"default_audience,omitempty"`
 	// FixedTokenLifetime is how many seconds the tokens without iat live, so that their age follows from exp. 0 means unknown.
 	FixedTokenLifetime int64 `json:"fixed_token_lifetime,omitempty"`
 }
 
-// standard follows RFC 9068 and RFC 7662. Some servers give a client's own token a subject and the claims of a login, so it
-// also has the client marks of these.
+// standard follows RFC 9068, RFC 7662 and OpenID Connect. Some servers give a client's own token a subject and the claims of a login,
+// so it also has the client marks of these.
 var standard = Reading{
 	ClientClaims: []string{"client_id", "azp"},
-	UserClaims:   []string{"sub", "username", "email"},
+	UserClaims:   []string{"sub", "preferred_username", "username", "email"},
 	ScopeClaims:  []string{"scope"},
 	UserMarks:    []string{"auth_time", "amr", "sid"},
 	ClientMarks: []string{

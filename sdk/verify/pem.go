@@ -75,3 +75,11 @@ func KeyOf(der []byte) (DERKey, error) {
 	}
 	return DERKey{k, c}, nil
 }
+
+// WithAlg returns the key with the algorithm alg if that suits it, since DER names none. alg may be "".
+func (k DERKey) WithAlg(alg string) Key {
+	if named := (Key{ID: k.ID, Alg: alg, Public: k.Public}); named.checkAlg() == nil {
+		return named
+	}
+	return k.Key
+}

@@ -45,7 +45,7 @@ func (r *ClaimMapping) Check() error {
 	return nil
 }
 
-// ReadAccessToken is Apply for a JWT that is used as an access token. It also gives the token the default audience if it has none.
+// ReadAccessToken is Apply for a JWT that is used as an access token. A token that names no recipient gets the default audience.
 // Errors wrap ErrType for another kind of token, and otherwise ErrMalformed.
 func (r *ClaimMapping) ReadAccessToken(c *Claims) (subject string, err error) {
 	stated := c.StatedKind()
@@ -116,8 +116,8 @@ func (r *ClaimMapping) admit(c *Claims, fitsIDToken bool) error {
 	case c.ClientID == "":
 		return ErrNoClientClaim
 	}
-	if len(c.Audience) == 0 {
-		c.Audience = slices.Clip(r.DefaultAudience)
+	if len(r.DefaultAudience) > 0 && !oauth.NamesRecipient(c.Audience, c.ClientID) {
+		c.Audience = slices.Concat(c.Audience, r.DefaultAudience) // an API may have a vendor's default as its audience
 	}
 	return nil
 }

@@ -98,3 +98,20 @@ func FuzzReadAccessToken(f *testing.F) {
 		}
 	})
 }
+
+func TestDefaultAudienceGoesToTokensThatNameNoRecipient(t *testing.T) {
+	t.Parallel()
+	mapping := verify.ClaimMapping{Reading: verify.Reading{DefaultAudience: []string{"orders"}}}
+	for audience, want := range map[string][]string{
+		``: {"orders"}, `,"aud":"shop"`: {"shop", "orders"}, `,"aud":"account"`: {"account", "orders"},
+		`,"aud":["shop","billing"]`: {"shop", "billing"},
+	} {
+		c, err := verify.ParseClaims(`{"client_id":"shop","scope":"read"` + audience + `}`)
+		require.NoError(t, err)
+
+		_, err = mapping.ReadAccessToken(c)
+
+		require.NoError(t, err)
+		assert.Equal(t, want, c.Audience, audience)
+	}
+}

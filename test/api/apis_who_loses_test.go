@@ -259,7 +259,7 @@ func TestEachChangeOfAKeyManagerListsWhomItRefuses(t *testing.T) {
 		}},
 		other: []object{{
 			"issuer": withSecret("issuer", "https://other.example"), "connection": object{"client_secret": "wrong"},
-			"subject_claim": "other", "alias": "other",
+			"subject_claim": "other", "alias": "other", "signing_alg": "RS512",
 			"user_claims": []string{"none"}, "user_marks": []string{"other"}, "client_marks": []string{"other"},
 			"fixed_token_lifetime": 60,
 			"claim_mappings":       []object{{"remote": "scp", "local": "other"}}, "token_type": "direct",

@@ -40,6 +40,7 @@ type habits struct {
 	postOnly          bool // it registers client_secret_basic, but takes the secret of a new client only in the form
 	needsScope        bool // it answers a token request without scope with a bare 403
 	failsAfterStoring int  // the status with which it answers a registration that it has stored
+	failsToManage     bool // it answers 500 to every call about a client: Canaille 0.3.6
 	checksNobody      bool // it answers a wrong secret like a right one
 }
 
@@ -160,6 +161,8 @@ func (s *habitServer) manage(w http.ResponseWriter, r *http.Request) {
 	switch token, _ := old["registration_access_token"].(string); {
 	case s.noManagement:
 		http.NotFound(w, r)
+	case s.failsToManage:
+		w.WriteHeader(http.StatusInternalServerError)
 	case s.isDown:
 		w.WriteHeader(http.StatusTooManyRequests)
 	case token == "" || r.Header.Get("Authorization") != "Bearer "+token:

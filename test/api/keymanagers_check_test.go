@@ -166,8 +166,7 @@ func TestCheckProposesHowAServersTokensAreRead(t *testing.T) {
 		},
 		"league/oauth2-server, by its source: no iss, and the client in aud": {
 			machine: tokenShape{jwt: league + `"sub":""`}, access: tokenShape{jwt: league + `"sub":"7"`},
-			proposed: "client_claims jwts_without_iss scope_claims user_marks", revoked: "7",
-			others: map[string]string{"api": "failed", "user_api": "failed"},
+			proposed: "client_claims default_audience jwts_without_iss scope_claims user_marks", revoked: "7",
 		},
 		"a machine has a subject of its own, so sub shows no user": {
 			machine: tokenShape{jwt: ordinary + `"sub":"m-1"`}, access: tokenShape{jwt: ordinary + `"sub":"u-1","username":"erin"`},

@@ -537,7 +537,9 @@ func TestARevokedTokenWithoutAnIDPassesInNoOtherSpelling(t *testing.T) {
 		}
 		token, cached, unseen := issue("a", "shop", "ann", at), issue("A", "shop", "ann", at), issue("a.", "shop", "ann", at)
 		f.expect("", cached, "before the revocation")
-		assert.Equal(t, true, revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})["complete"])
+		answer := revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})
+		assert.Equal(t, true, answer["complete"])
+		assert.Contains(t, apitest.ToJSON(answer["warnings"]), "also ends any other token")
 		f.expect(gateway.Revoked, cached, "a spelling that the gateway has seen")
 		f.expect(gateway.Revoked, unseen, "a new spelling")
 		f.expect("", issue("b", "shop", "ann", at+1), "her next token")

@@ -36,7 +36,8 @@ func TestAPersonIsRevokedByAnyOfHerNamesInAnyCase(t *testing.T) {
 		assert.Equal(t, []any{"sub", "preferred_username"}, ending["claims"])
 		assert.Equal(t, object{"status": "unconfirmed", "sessions_ended": false}, ending["user"])
 		assert.Equal(t, []any{
-			`nobody has confirmed that world has a user "` + typed + `", so check the spelling`,
+			`nobody has confirmed that world has a user "` + typed + `", so check the spelling; ` +
+				"the key manager's check with a user shows which names reach her tokens",
 			"her sessions and refresh tokens at world can give her new tokens until you end them there",
 		}, answer["warnings"])
 	}

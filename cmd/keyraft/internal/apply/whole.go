@@ -15,7 +15,7 @@ import (
 // filledInKeyManager lists the members of a key manager that discovery or "keyraft key-manager check --save" fills in.
 var filledInKeyManager = strings.Fields(`issuer further_issuers jwts_without_iss well_known_url endpoints certificates grant_types
 	self_validate_jwt token_handling max_token_lifetime fixed_token_lifetime client_claims user_claims subject_claim scope_claims
-	user_marks client_marks access_token_marks default_audience`)
+	user_marks client_marks access_token_marks default_audience signing_alg`)
 
 // filledInConnection lists the members of a connection that the check fills in. It does so only for the type oidc.
 var filledInConnection = strings.Fields(`token_endpoint_auth_method open_registration registration_scope introspection_scope

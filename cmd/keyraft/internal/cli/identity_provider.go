@@ -24,6 +24,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			{"issuer", "issuer", "issuer of the provider's ID tokens, or its SAML entity id", false},
 			{"client-id", "client_id", "client id of this server at the provider", false},
 			{"scopes", "scope", `scopes to request; defaults to "openid profile email"`, true},
+			{"signing-alg", "signing_alg", "algorithm of the provider's RSA keys that name none; defaults to RS256", false},
 			{"only-client", "clients", "clients whose login page offers the provider; defaults to all", true},
 			{"subject-claim", "subject_claim", "claim that permanently identifies a user; defaults to sub or the NameID", false},
 			{"username-claim", "username_claim", "claim that provides the local user name", false},

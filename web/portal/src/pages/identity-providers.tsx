@@ -14,6 +14,7 @@ import { Delete, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../part
 import { kinds } from '../parts/references'
 import { RoleMappingInput } from '../parts/rows-input'
 import { PemInput, TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
+import { SigningAlgSelect } from '../parts/signing-alg'
 import { Signals } from '../parts/signals'
 import { moment, useText } from '../text/text'
 
@@ -105,7 +106,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   const [, go] = useLocation()
   const form = useForm({
     name: now.name ?? '', kind: now.kind ?? 'oidc', display_name: now.display_name ?? '', enabled: now.enabled ?? true, issuer: now.issuer ?? '', client_id: now.client_id ?? '', client_secret: '', metadata: now.metadata ?? '',
-    ...tlsValues(now), private_key: '', private_key_id: now.private_key_id ?? '',
+    ...tlsValues(now), private_key: '', private_key_id: now.private_key_id ?? '', signing_alg: now.signing_alg ?? '',
     provision: now.provision ?? false, make_developers: now.make_developers ?? false, make_partners: now.make_partners ?? false, link_email: now.link_email ?? false, trust_auth_time: now.trust_auth_time ?? false, keep_accounts: false, roles_claim: now.roles_claim ?? '', role_mapping: now.role_mapping ?? [], claim_mapping: pairsToText(now.claim_mapping),
   })
   const v = form.values
@@ -114,7 +115,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   const bodyOf = (v: typeof form.values) => ({
     kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, make_developers: v.make_developers, make_partners: v.make_partners, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: v.role_mapping, claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }), ...(v.roles_claim && { roles_claim: v.roles_claim }), ...(v.issuer && { issuer: v.issuer }),
-    ...tlsOf(v), ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, ...credentialOf(v) }),
+    ...tlsOf(v), ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, signing_alg: v.signing_alg, ...credentialOf(v) }),
   })
   const save = useAct(() => (exists ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/identity-providers', { body: { ...bodyOf(v), name: v.name } })), lists, () => exists || go(kinds.providers.page(v.name)))
   return (
@@ -132,6 +133,7 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
             </SimpleGrid>
             {!saml && <PemInput label={t('providers.private_key')} description={t('providers.private_key_help')} placeholder={now.private_key ? t('managers.secret_kept') : ''} {...form.text('private_key')} />}
             {Boolean(v.private_key || now.private_key) && <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />}
+            {!saml && <SigningAlgSelect {...form.text('signing_alg')} />}
             {saml && <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />}
             {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
           </Stack>

@@ -12,6 +12,7 @@ import { ListPicker } from '../parts/picker'
 import { useQuestion } from '../parts/question'
 import { kinds } from '../parts/references'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
+import { SigningAlgSelect } from '../parts/signing-alg'
 import { SessionContext } from '../parts/session'
 import { useText } from '../text/text'
 import { HandlingInput, handlingOf, handlingToRows, LimitsInput, limitsOf, limitsToRows } from './key-manager-rules'
@@ -42,7 +43,7 @@ const valuesOf = (m: Manager) => ({
   jwts_without_iss: m.jwts_without_iss ?? false, token_type: m.token_type ?? 'direct', self_validate_jwt: m.self_validate_jwt ?? true, certificates: keysOf(m),
   well_known_url: m.well_known_url ?? '', endpoints: m.endpoints ?? {}, connection: (m.connection ?? {}) as Values,
   ...readingOf(m), fixed_token_lifetime: String(m.fixed_token_lifetime ?? ''), claim_mappings: pairsToText(m.claim_mappings),
-  subject_claim: m.subject_claim ?? '', max_token_lifetime: String(m.max_token_lifetime ?? ''),
+  signing_alg: m.signing_alg ?? '', subject_claim: m.subject_claim ?? '', max_token_lifetime: String(m.max_token_lifetime ?? ''),
   registration: m.registration ?? true, token_generation: m.token_generation ?? true, out_of_band: m.out_of_band ?? true,
   grant_types: m.grant_types ?? [], permissions: { kind: m.permissions?.kind ?? 'public', roles: m.permissions?.roles ?? [] },
   token_handling: handlingToRows(m.token_handling), constraints: limitsToRows(m.constraints), ...tlsValues(m),
@@ -312,6 +313,7 @@ const Tokens = ({ form }: { form: Form }) => {
           <Checkbox label={t('managers.jwts_without_iss')} description={t('managers.jwts_without_iss_help')} {...form.flag('jwts_without_iss')} />
           <Checkbox label={t('managers.self_validate_jwt')} description={t('managers.validate_help')} {...form.flag('self_validate_jwt')} />
           <Textarea label={t('managers.keys')} description={t('managers.keys_help')} autosize maxRows={8} {...form.text('certificates')} />
+          <SigningAlgSelect {...form.text('signing_alg')} />
         </Stack>
       </Section>
       <Section title={t('managers.handling')} intro={t('managers.handling_help')}><HandlingInput {...form.pick('token_handling')} /></Section>

@@ -125,7 +125,7 @@ kinds:
     staying: [
       further_issuers, jwts_without_iss, well_known_url, endpoints, certificates, grant_types, self_validate_jwt, token_handling,
       max_token_lifetime, fixed_token_lifetime, client_claims, user_claims, subject_claim, scope_claims, user_marks, client_marks,
-      access_token_marks, default_audience,
+      access_token_marks, default_audience, signing_alg,
     ]
     changes:
       connection: {connection: {client_id: other}}
