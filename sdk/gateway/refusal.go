@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/sdk/match"
@@ -109,9 +110,13 @@ func (r *Refusal) withScopes(api *match.API, needs []string) *Refusal {
 	if r.Reason != InsufficientScope || len(needs) == 0 {
 		return r
 	}
+	if len(needs) == 1 {
+		r.Message += "; get one with " + needs[0]
+		return r
+	}
 
 	conjunction := " or "
-	if len(needs) > 1 && (api.MCP != nil || isScopeSet(api, r.Scope)) {
+	if api.MCP != nil || slices.Equal(needs, api.Scopes) || isScopeSet(api, r.Scope) {
 		conjunction = " and "
 	}
 	r.Message += "; get one with " + strings.Join(needs, conjunction)

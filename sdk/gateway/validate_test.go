@@ -404,3 +404,27 @@ func TestAnIntrospectedTokenFromTheFutureNeverPasses(t *testing.T) {
 		assertReason(t, g, "kr1_aaaa", gateway.NotYetValid)
 	})
 }
+
+func TestARefusalNamesTheScopeOrAudienceThatATokenLacks(t *testing.T) {
+	c := newFakeCluster(t, "c1")
+	cfg := c.config(c.start())
+	cfg.Audience = []string{"api"}
+	cfg.APIs = []match.API{
+		{Name: "all", Scopes: []string{"read", "admin"}}, {Name: "own", Audience: []string{"https://own.example"}},
+		{Name: "any", Operations: []match.Operation{{Path: "/*", Scopes: []string{"audit", "admin"}}}},
+	}
+	g, _ := startGateway(t, cfg)
+	waitForSync(t, g, c)
+
+	for advice, r := range map[string]gateway.Request{
+		"get one with read and admin":     {Token: c.mint(nil), API: "all"},
+		"get one with audit or admin":     {Token: c.mint(nil), API: "any", Method: "GET", URL: "/1"},
+		"get one for https://own.example": {Token: c.mint(nil), API: "own"},
+		"get one for api":                 {Token: c.mint(map[string]any{"aud": "other"})},
+	} {
+		_, err := g.Validate(t.Context(), r)
+		var refusal *gateway.Refusal
+		require.ErrorAs(t, err, &refusal)
+		assert.Contains(t, string(refusal.Body()), advice)
+	}
+}

@@ -3,15 +3,21 @@ package cli
 import (
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // workstation is a user's machine, with a home folder and without an admin token.
@@ -19,12 +25,18 @@ type workstation struct {
 	*testing.T
 	node *apitest.Node
 	env  map[string]string
+
+	ahead *atomic.Int64 // how far the node's clock is
+	totp  string        // the secret of her authenticator, once she has one
 }
 
 func newWorkstation(t *testing.T, roles ...string) *workstation {
-	node := apitest.StartDev(t)
+	ahead := new(atomic.Int64)
+	node := apitest.StartWith(t, map[string]string{"dev": "true"}, func(cfg *server.Config) {
+		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	})
 	node.Admin(t).Expect(201, "POST", "/admin/v1/users", map[string]any{"username": "dana", "password": shopperPassword, "roles": roles})
-	return &workstation{t, node, map[string]string{"KEYRAFT_ADDR": node.URL, "HOME": t.TempDir()}}
+	return &workstation{T: t, node: node, env: map[string]string{"KEYRAFT_ADDR": node.URL, "HOME": t.TempDir()}, ahead: ahead}
 }
 
 func (w *workstation) keyraft(args ...string) cliResult {
@@ -49,6 +61,9 @@ func (w *workstation) logIn(decision string) cliResult {
 		browser := testbrowser.New(http.DefaultClient, w.node.URL, func() string { return w.node.URL })
 		page := browser.Open(w, strings.TrimPrefix(address, w.node.URL))
 		page = browser.SubmitForm(w, page, "username", "dana", "password", shopperPassword)
+		if w.totp != "" {
+			page = browser.SubmitTo(w, page, "/factor", "code", testfactor.CodeAt(w, w.totp, time.Now().Add(time.Duration(w.ahead.Load()))))
+		}
 		if page.Header.Get("Location") == "" {
 			page = browser.SubmitForm(w, page, "decision", decision)
 		}
@@ -139,4 +154,26 @@ func TestAFailedLoginSavesNothing(t *testing.T) {
 
 	declined.node.Admin(t).Expect(200, "PATCH", "/admin/v1/clients/keyraft-cli", map[string]any{"enabled": false})
 	assert.Contains(t, declined.keyraft("login").err, "turned off")
+}
+
+func TestAnOldLoginIsRenewedWithTheSecondFactor(t *testing.T) {
+	t.Parallel()
+	w := newWorkstation(t, "admin")
+	require.Zero(t, w.logIn("allow").code)
+	browser := testbrowser.New(http.DefaultClient, w.node.URL, func() string { return w.node.URL })
+	browser.SubmitForm(t, browser.Open(t, "/account"), "username", "dana", "password", shopperPassword)
+	page := browser.Open(t, "/account/authenticator")
+	w.totp = regexp.MustCompile(`secret=([A-Z2-7]+)`).FindStringSubmatch(page.Text)[1]
+	browser.SubmitTo(t, page, "/account/authenticator", "code", testfactor.CodeAt(t, w.totp, time.Now()))
+	w.ahead.Store(int64(time.Minute)) // for another code
+	require.Zero(t, w.logIn("allow").code)
+
+	w.ahead.Store(int64(20 * time.Minute))
+	testwait.Until(t, "the new time", func() bool { return w.keyraft("client", "list").code == 0 })
+	refused := w.keyraft("client", "create", "--id", "shop")
+	assert.Contains(t, refused.err, "within the last 15 minutes (insufficient_user_authentication); run 'keyraft login' again")
+
+	require.Zero(t, w.logIn("allow").code)
+	created := w.keyraft("client", "create", "--id", "shop")
+	assert.Zero(t, created.code, created.err)
 }
