@@ -5202,11 +5202,12 @@ paths:
       tags: [Key managers]
       summary: Live one key's life at a key manager, and propose the settings that it needs
       description: |-
-        The steps discovery, issuer, endpoints, keys, clock, certificate, product and token test the connection, and are
-        omitted if they cannot be evaluated. The steps registration, access_token, introspection, gateway, claims, api,
-        user_token, user_name, user_api, id_token, refresh_token, lifetime, extra_scope, revocation, update, rotation and
-        deletion follow a key and a user's tokens, and have `works`. The check deletes the clients that it creates, or
-        names them. It saves nothing; to accept its proposals, send each `settings` as a PATCH, in their order.
+        For another server, the first finding has the step verdict, and sums up the others in one sentence. The steps
+        discovery, issuer, endpoints, keys, clock, certificate, product and token test the connection, and are omitted
+        if they cannot be evaluated. The steps registration, access_token, introspection, gateway, claims, api,
+        user_token, user_name, user_api, id_token, refresh_token, lifetime, refresh, sign_out, extra_scope, revocation,
+        update, rotation and deletion follow a key and a user's tokens, and have `works`. The check deletes the clients that
+        it creates, or names them. It saves nothing; to accept its proposals, send each `settings` as a PATCH, in their order.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -13303,6 +13304,8 @@ components:
       properties:
         client_id: {type: string, description: A client to use instead of a new one. It is neither changed nor deleted}
         client_secret: {type: string, format: password}
+        user_client_id: {type: string, description: "The client of a user's tokens, if that is another one than `client_id`"}
+        user_client_secret: {type: string, format: password, description: Leave it out for a public client}
         token: {type: string, format: password, description: "A user's access token, in place of a sign-in. It is not revoked"}
         id_token: {type: string, format: password, description: 'The ID token that came with `token`'}
         refresh_token: {type: string, format: password, description: 'The refresh token that came with `token`. It is neither used up nor revoked'}
@@ -13318,6 +13321,8 @@ components:
         redirect_uri: {type: string, description: 'Defaults to https://keyraft.invalid/unused, which the user copies from her address bar'}
         client_id: {type: string, description: 'A client with this redirect URI, to use instead of a new one'}
         client_secret: {type: string, format: password}
+        user_client_id: {type: string, description: "The client of a user's tokens, if that is another one than `client_id`"}
+        user_client_secret: {type: string, format: password, description: Leave it out for a public client}
         scopes: {type: array, items: {type: string}, description: As in the check}
         audience: {type: array, items: {type: string}, description: As in the check}
         additional_properties: {$ref: '#/components/schemas/FieldValues'}

@@ -71,9 +71,13 @@ type CheckRequest struct {
 	// ClientID and ClientSecret name a client to use instead of a new one. It is neither changed nor deleted.
 	ClientID     string
 	ClientSecret seal.Secret
-	Scopes       []string // to ask for; by default one that the server seems to have
-	Audience     []string // of the API to call; by default that of one which takes the key manager
-	Settings     Settings // the vendor's application fields
+	// UserClientID names the client of a user's tokens, if that is another one. A public client has no UserClientSecret.
+	UserClientID     string
+	UserClientSecret seal.Secret
+
+	Scopes   []string // to ask for; by default one that the server seems to have
+	Audience []string // of the API to call; by default that of one which takes the key manager
+	Settings Settings // the vendor's application fields
 
 	// Token, IDToken and RefreshToken are a user's. They are neither used up nor revoked. Token may also be a machine's.
 	Token, IDToken, RefreshToken seal.Secret
@@ -87,6 +91,10 @@ func (in *CheckRequest) validate() error {
 		return validation.Errorf("client_secret", "give both the ID and the secret of a client, or neither")
 	case len(in.ClientID) > maxURL || !isPlainText(in.ClientID):
 		return validation.Errorf("client_id", "at most %d bytes without control characters", maxURL)
+	case in.UserClientID == "" && in.UserClientSecret != "":
+		return validation.Errorf("user_client_id", "give the ID of the client that has this secret")
+	case len(in.UserClientID) > maxURL || !isPlainText(in.UserClientID):
+		return validation.Errorf("user_client_id", "at most %d bytes without control characters", maxURL)
 	case max(len(in.Token), len(in.IDToken), len(in.RefreshToken)) > verify.MaxSize:
 		return validation.Errorf("token", "gateways take at most %d bytes", verify.MaxSize)
 	case in.Token == "" && in.IDToken+in.RefreshToken != "":
@@ -123,8 +131,8 @@ func (r *report) addNote(step, fix, format string, args ...any) {
 
 // Check tests the discovery document, signing keys, clock and credentials of the key manager m, and then lives one
 // key's life there, with calls to an API by a machine and by a user. It deletes the clients that it or BeginSignIn has created, even
-// after ctx has ended, or names them in a finding. It saves nothing, and takes at most CheckTimeout. A wrong request gives a
-// *validation.FieldError.
+// after ctx has ended, or names them in a finding. For another server, the first finding is the verdict. It saves nothing, and takes
+// at most CheckTimeout. A wrong request gives a *validation.FieldError.
 func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager, in CheckRequest) ([]Finding, error) {
 	if err := in.validate(); err != nil {
 		return nil, err
@@ -138,7 +146,7 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		}
 		return *out, nil
 	}
-	ctx, cancel := context.WithTimeout(withPurpose(ctx, forDiagnosis), lifeTime)
+	ctx, cancel := context.WithTimeout(withAnswers(withPurpose(ctx, forDiagnosis)), lifeTime)
 	defer cancel()
 	l, err := r.newLife(v, m, in, out)
 	if err != nil {
@@ -151,7 +159,7 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 	client, err := r.ClientFor(v, m)
 	if err != nil {
 		out.addProblem("certificate", "send client_key again", "%v", err)
-		return *out, nil
+		return l.conclude(), nil
 	}
 	seen, doc := checkDiscovery(ctx, out, client, m)
 	seen = checkKeySet(ctx, out, client, m, seen, in.Now)
@@ -162,8 +170,7 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		l.published = *doc
 	}
 	l.live(ctx)
-	l.addCommands()
-	return *out, nil
+	return l.conclude(), nil
 }
 
 // checkPatterns adds a note to the report that m's custom token patterns must match the whole token. This
@@ -300,7 +307,7 @@ func checkKeySet(
 	}
 	var algs []string
 	for _, k := range set.Keys {
-		algs = append(algs, k.Alg)
+		algs = append(algs, k.WithAlg(m.GetSigningAlg()).Alg)
 	}
 	out.addOK(step, "%d for signatures: %s", len(set.Keys), strings.Join(algs, ", "))
 	for _, key := range set.Skipped {
@@ -328,7 +335,7 @@ func checkCertificate(out *report, m *state.KeyManager, now time.Time) {
 	case key.Certificate != nil && key.Certificate.NotAfter.Sub(now) < expiryWarning:
 		out.addProblem(step, "get the next certificate, or use a key set (jwks), which updates automatically", "the certificate expires on %s", key.Certificate.NotAfter.Format(time.DateOnly))
 	default:
-		out.addNote(step, "this stored copy was not compared with the server; a key set (jwks) follows a change of keys", "a certificate or key for %s", key.Alg)
+		out.addNote(step, "this stored copy was not compared with the server; a key set (jwks) follows a change of keys", "a certificate or key for %s", key.WithAlg(m.GetSigningAlg()).Alg)
 	}
 }
 

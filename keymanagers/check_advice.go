@@ -18,8 +18,12 @@ type patch = map[string]any
 
 // The flags with which the check can go further.
 const (
-	clientFlags = `--client-id "$CLIENT_ID" --secret-file "$SECRET_FILE"`
-	signInFlag  = "--sign-in"
+	clientFlags     = `--client-id "$CLIENT_ID" --secret-file "$SECRET_FILE"`
+	audienceFlag    = `--audience "$AUDIENCE"`
+	scopeFlag       = `--scope "$SCOPE"`
+	exactScopeFlags = "--scope openid " + scopeFlag
+	userClientFlag  = `--user-client-id "$USER_CLIENT_ID"`
+	tokenFlag       = `--access-token-file "$ACCESS_TOKEN_FILE"`
 )
 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
@@ -44,20 +48,83 @@ func (l *life) command(flags string, words ...string) string {
 	return strings.TrimSpace(line + " " + flags)
 }
 
-// checkAgain returns the command for this check with further flags.
+// checkAgain returns the command for this check, with flags in place of those of the same names.
 func (l *life) checkAgain(flags string) string {
 	words := []string{"key-manager", "check", l.draft.GetName()}
-	for _, scope := range l.in.Scopes {
-		words = append(words, "--scope", scope)
+	repeat := func(flag string, values ...string) {
+		if strings.Contains(flags, flag+" ") {
+			return
+		}
+		for _, value := range values {
+			words = append(words, flag, value)
+		}
 	}
-	for _, audience := range l.in.Audience {
-		words = append(words, "--audience", audience)
+	repeat("--scope", l.in.Scopes...)
+	repeat("--audience", l.in.Audience...)
+	for _, name := range slices.Sorted(maps.Keys(l.in.Settings)) {
+		repeat("--set", name+"="+strings.Join(l.in.Settings[name], ","))
 	}
-	if l.in.ClientID != "" && flags != clientFlags {
-		words, flags = append(words, "--client-id", l.in.ClientID), `--secret-file "$SECRET_FILE" `+flags
+
+	all := []string{flags}
+	if l.in.ClientID != "" && !l.isForUsers && flags != clientFlags {
+		all = slices.Insert(all, 0, "--client-id", quoteWord(l.in.ClientID), `--secret-file "$SECRET_FILE"`)
 	}
-	return l.command(flags, words...)
+	switch {
+	case strings.Contains(flags, "--sign-in"), strings.Contains(flags, tokenFlag):
+	case l.ticket != nil:
+		all = append(all, l.userFlags())
+	case l.in.Token != "":
+		all = append(all, l.fileFlags())
+	}
+	return l.command(strings.Join(without(all, ""), " "), words...)
 }
+
+// fileFlags returns the flags that give the check the same tokens again.
+func (l *life) fileFlags() string {
+	flags := tokenFlag
+	if l.in.IDToken != "" {
+		flags += ` --id-token-file "$ID_TOKEN_FILE"`
+	}
+	if l.in.RefreshToken != "" {
+		flags += ` --refresh-token-file "$REFRESH_TOKEN_FILE"`
+	}
+	if id := l.userClientID(); id != "" {
+		flags += " --user-client-id " + quoteWord(id)
+	}
+	return flags
+}
+
+// userClientID returns the ID of the administrator's client for users, or "" if she has named none.
+func (l *life) userClientID() string {
+	switch {
+	case l.ticket != nil && !l.ticket.isOurs:
+		return l.ticket.client.ID
+	case l.in.UserClientID == "" && l.isForUsers:
+		return l.in.ClientID
+	}
+	return l.in.UserClientID
+}
+
+// userFlags returns the flags with which the check gets a user's tokens at this server.
+func (l *life) userFlags() string {
+	const secretFlag, redirectFlag = ` --user-secret-file "$USER_SECRET_FILE"`, ` --redirect-uri "$REDIRECT_URI"`
+	id := l.userClientID()
+	canRegister := l.isOurs || l.ticket != nil && l.ticket.isOurs
+	switch {
+	case l.draft.GetEndpoints().GetAuthorize() == "" || !is[CodeRedeemer](l.connector):
+		return l.fileFlags()
+	case id == "" && canRegister && l.offers(codeGrant):
+		return "--sign-in"
+	case id == "":
+		return "--sign-in " + userClientFlag + secretFlag + redirectFlag
+	case l.ticket != nil && l.ticket.client.Secret == "":
+		return "--sign-in --user-client-id " + quoteWord(id) + redirectFlag
+	}
+	return "--sign-in --user-client-id " + quoteWord(id) + secretFlag + redirectFlag
+}
+
+// checkWithUser returns the command for this check with a user's fresh tokens.
+func (l *life) checkWithUser() string { return l.checkAgain(l.userFlags()) }
 
 // updateCommand returns the command that saves a patch. flags are appended as they are.
 func (l *life) updateCommand(change patch, flags string) string {

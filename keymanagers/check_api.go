@@ -64,11 +64,12 @@ func newSample(token Token, clientID string, asked []string) sample {
 func (l *life) findAPIs() error {
 	const batch, most = 500, 20
 	l.audience = l.in.Audience
-	for after, n := "", 0; len(l.in.Audience) == 0 && n < most; n++ {
+	for after, n := "", 0; n < most; n++ {
 		page, err := l.v.ListAPIs(l.in.Tenant, after, batch)
 		for _, api := range page {
-			isOpen := !api.GetDisabled() && api.Accepts(l.draft.GetId())
-			if after = api.GetName(); isOpen && !api.IsMCP() && !api.AwaitsConfirmationFor(l.draft) {
+			isOpen := !api.GetDisabled() && api.Accepts(l.draft.GetId()) && !api.IsMCP()
+			isMeant := len(l.in.Audience) == 0 || oauth.ShareAudience(api.GetAudience(), l.in.Audience)
+			if after = api.GetName(); isOpen && isMeant && !api.AwaitsConfirmationFor(l.draft) {
 				l.apis = append(l.apis, api)
 			}
 		}
@@ -89,7 +90,7 @@ func (l *life) findAPIs() error {
 		return n
 	}
 	slices.SortStableFunc(l.apis, func(a, b *state.API) int { return rank(a) - rank(b) })
-	if len(l.apis) > 0 {
+	if len(l.apis) > 0 && len(l.in.Audience) == 0 {
 		l.audience = l.apis[0].GetAudience()
 	}
 	return nil
@@ -155,6 +156,10 @@ func (l *life) callAsMachine(ctx context.Context) {
 		l.skip(bringClient, "there is no token of a machine", stepAPI)
 		return
 	}
+	if l.isUnproven {
+		l.skip(bringClient, onlyOwnToken, stepAPI)
+		return
+	}
 	valid := l.judge(ctx, l.draft, l.machine.token)
 	if !valid.Accepted {
 		l.skip(mendGateway, "no gateway takes the token", stepAPI)
@@ -189,13 +194,14 @@ func (l *life) passesAsUser(ctx context.Context, s sample) bool {
 	return l.judgeCall(ctx, s.token, TrialCall{Audience: []string{match.AnyAudience}, UsersOnly: true}).Accepted
 }
 
-// askForAudience tries the vendor's ways to get the machine a token with the API's audience, and keeps the first that works.
+// askForAudience tries the vendor's ways to get the machine a token with the API's audience, and keeps the first that works. Such a
+// setting counts for every key, so the check does not choose the audience by itself.
 func (l *life) askForAudience(ctx context.Context, call TrialCall) bool {
 	mayAskAgain := l.machine.isFresh && !l.in.IsGuest
-	if l.vendor.AudienceRemedies == nil || len(call.Audience) == 0 || !mayAskAgain {
+	if l.vendor.AudienceRemedies == nil || len(l.in.Audience) == 0 || !mayAskAgain {
 		return false
 	}
-	change := l.trySettings(l.vendor.AudienceRemedies(connectionOf(l.draft), call.Audience[0]), func() bool {
+	change := l.trySettings(l.vendor.AudienceRemedies(connectionOf(l.draft), l.in.Audience[0]), func() bool {
 		if l.isOurs && settingOf(l.draft, RegistrationMembersField) != nil {
 			answer, _ := l.connector.Update(ctx, l.client) // the next token shows whether it has helped
 			l.take(ctx, answer)
@@ -221,7 +227,7 @@ func (l *life) tryDefaultAudience(ctx context.Context, s sample, call TrialCall)
 	if len(l.in.Audience) == 0 {
 		return
 	}
-	l.tryChange(ctx, patch{"default_audience": union(l.draft.GetDefaultAudience(), call.Audience[:1])}, func() bool {
+	l.tryChange(ctx, patch{"default_audience": union(l.draft.GetDefaultAudience(), l.in.Audience[:1])}, func() bool {
 		return l.judgeCall(ctx, s.token, TrialCall{Audience: call.Audience}).Accepted
 	})
 }
@@ -236,10 +242,10 @@ func (l *life) reportCall(ctx context.Context, step string, s sample, call Trial
 		l.propose(step, change, refused, call, first.Reason, first.Detail)
 	case verdict.Accepted && len(call.Audience) == 0:
 		f = l.add(step, WorksUntested, "name the audience of your API", "not tested with an audience: the token passes at an API %s", call)
-		f.Command = l.checkAgain(`--audience "$AUDIENCE"`)
+		f.Command = l.checkAgain(audienceFlag)
 	case verdict.Accepted && len(call.Scopes) == 0:
 		f = l.add(step, WorksUntested, "name a scope that the server has", "not tested with a scope: the token passes at an API %s", call)
-		f.Command = l.checkAgain(`--scope "$SCOPE"`)
+		f.Command = l.checkAgain(scopeFlag)
 	case verdict.Accepted && call.UsersOnly:
 		l.add(step, WorksYes, "", "her token passes at an API %s", call)
 	case verdict.Accepted:
@@ -263,20 +269,26 @@ func (l *life) proposePart(step string, change patch) {
 func (l *life) adviseOnCall(call TrialCall, refusal Verdict) (fix, command string) {
 	switch refusal.Reason {
 	case gateway.InsufficientScope:
-		return "let the server give the client this scope and put it into its tokens, or name another one", l.checkAgain(`--scope "$SCOPE"`)
+		return "let the server give the client this scope and put it into its tokens, or name another one", l.checkAgain(scopeFlag)
 	case gateway.UsersOnly:
 		return "let the server write the user's sub and auth_time into her access tokens, or into its introspection response", ""
 	case gateway.WrongAudience:
 		own := recipientsOf(refusal.Claims)
-		if len(own) == 0 && len(l.in.Audience) == 0 {
-			return "let the server put the API's audience into its tokens, or name the audience that its tokens without one shall have",
-				l.checkAgain(`--audience "$AUDIENCE"`)
+		if len(l.in.Audience) == 0 && (len(own) == 0 || l.vendor.AudienceRemedies != nil) {
+			return "name the audience of your API, and the check looks for a setting that gets it into the tokens", l.checkAgain(audienceFlag)
 		}
-		if len(own) == 0 || len(l.apis) == 0 {
+		if len(own) > 0 && len(l.apis) == 0 {
+			return "let the server put this audience into its tokens, or give your API the one that they have",
+				l.checkAgain("--audience " + quoteWord(toPrintable(own[0])))
+		}
+		if len(own) == 0 {
 			return "let the server put the API's audience into its tokens; until then, only an API without one takes them", ""
 		}
 		words := []string{"api", "update", l.apis[0].GetName()}
-		for _, audience := range union(call.Audience, own[:1]) {
+		if others := without(own, l.askerID()); len(others) > 0 { // some servers let only an audience introspect
+			own = others
+		}
+		for _, audience := range union(l.apis[0].GetAudience(), own[:1]) {
 			words = append(words, "--audience", toPrintable(audience))
 		}
 		return "give the API the token's audience, which its other callers then need too; if your gateways have that, give it to the check",
@@ -310,7 +322,7 @@ func (l *life) judgeLifetime(ctx context.Context) {
 	const noAge = "its tokens have no iat, so after you have revoked a client or a user, their new tokens are refused too"
 	switch fixed := l.draft.GetFixedTokenLifetime(); {
 	case !seen:
-		l.skip(mendGateway, "no gateway reads a token", step)
+		l.skip("", "no gateway reads a token", step)
 	case endless && ageless:
 		l.add(step, WorksNo, "let the server write exp and iat", "gateways find no exp in its tokens. Besides, %s", noAge)
 	case endless:

@@ -35,14 +35,17 @@ const (
 	stepRotation    = "rotation"
 	stepDeletion    = "deletion"
 
-	stepAPI          = "api"
-	stepUserToken    = "user_token"
-	stepUserName     = "user_name"
-	stepUserAPI      = "user_api"
-	stepIDToken      = "id_token"
-	stepRefreshToken = "refresh_token"
-	stepLifetime     = "lifetime"
-	stepUserDeletion = "user_deletion"
+	stepAPI           = "api"
+	stepUserToken     = "user_token"
+	stepUserName      = "user_name"
+	stepUserAPI       = "user_api"
+	stepIDToken       = "id_token"
+	stepRefreshToken  = "refresh_token"
+	stepRefresh       = "refresh"
+	stepSignOut       = "sign_out"
+	stepTrustedIssuer = "trusted_issuer"
+	stepLifetime      = "lifetime"
+	stepUserDeletion  = "user_deletion"
 
 	machineGrant = "client_credentials"
 	bringClient  = "give the check the ID and secret of a client with the client credentials grant"
@@ -65,20 +68,24 @@ type life struct {
 	connector Connector         // of draft; nil if it cannot be built
 	published metadata          // empty without a discovery document
 
-	client Client // without an ID until there is one
-	isOurs bool   // the check has created the client
-	asked  []string
-	token  Token // the client's, or without a client that of Keyraft's own
+	client     Client // without an ID until there is one
+	isOurs     bool   // the check has created the client
+	isForUsers bool   // the given client gets no token for itself
+	asked      []string
+	token      Token // the client's, or without a client that of Keyraft's own
 
 	start       time.Time    // at in.Now
 	apis        []*state.API // that take the key manager, the one to imitate first; nil if the request has an audience
 	audience    []string     // to ask for
 	machine     sample
 	passed      *TrialCall // the call that the machine has made; nil until then
+	userPassed  *TrialCall // likewise for the user
+	isUnproven  bool       // the server was only asked about a token of the client that asks
 	user        userTokens
 	ticket      *ticket // nil without a sign-in
 	signInError error
-	proposal    patch // see takeProposal
+	rivalAdvice Finding // what to do if its opaque tokens fit the rule of another key manager
+	proposal    patch   // see takeProposal
 }
 
 func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, out *report) (l *life, err error) {
@@ -86,7 +93,7 @@ func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, 
 	l.draft.Disabled = false // so that it can be proven before it is enabled
 	l.client = Client{ID: in.ClientID, Secret: in.ClientSecret, Scopes: in.Scopes}
 	l.start = time.Now()
-	given := sample{token: in.Token.Reveal(), clientID: in.ClientID, scopes: in.Scopes}
+	given := sample{token: in.Token.Reveal(), clientID: cmp.Or(in.UserClientID, in.ClientID), scopes: in.Scopes}
 	l.user = userTokens{given, in.IDToken.Reveal(), in.RefreshToken.Reveal()}
 	if err := l.findAPIs(); err != nil {
 		return nil, err
@@ -105,6 +112,9 @@ func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, 
 		return l, nil
 	}
 	if err := CheckNotOwnClient(m, "client_id", in.ClientID); err != nil {
+		return nil, err
+	}
+	if err := CheckNotOwnClient(m, "user_client_id", in.UserClientID); err != nil {
 		return nil, err
 	}
 	l.draft.Registration = m.GetRegistration() && !m.GetDisabled()
@@ -136,7 +146,7 @@ func (l *life) skip(fix, why string, steps ...string) {
 		case bringClient:
 			f.Command = l.checkAgain(clientFlags)
 		case bringUser:
-			f.Command = l.checkAgain(signInFlag)
+			f.Command = l.checkWithUser()
 		}
 	}
 }
@@ -152,11 +162,11 @@ func (l *life) live(ctx context.Context) {
 		l.signInError = l.finishSignIn(ctx)
 	}
 	switch {
-	case l.in.ClientID != "":
-		l.skip("run the check without a client", "the check uses the client that it was given", StepRegistration)
+	case l.in.ClientID != "" && l.draft.GetRegistration():
+		l.skip("", "the check uses the client that it was given", StepRegistration)
 	case !l.draft.GetRegistration():
 		f := l.add(StepRegistration, WorksNo, "developers must map clients that exist there", "registration is off, so Keyraft creates no clients there")
-		if l.draft.GetType() == genericType && l.draft.GetEndpoints().GetRegister() == "" {
+		if l.draft.GetType() == genericType && l.draft.GetEndpoints().GetRegister() == "" && l.in.ClientID == "" {
 			f.Fix += ", unless the server has a registration endpoint that it does not publish"
 			f.Command = l.setEndpointCommand("register", patch{"registration": true})
 		}
@@ -166,11 +176,14 @@ func (l *life) live(ctx context.Context) {
 		l.create(ctx)
 	}
 	l.getToken(ctx)
+	l.borrowOwnToken(ctx)
 	if l.sendToken(ctx) {
 		l.callAsMachine(ctx)
 		l.tryUser(ctx)
 		l.judgeLifetime(ctx)
+		l.refresh(ctx)
 	}
+	l.trySignOut(ctx, mayCall)
 	l.askTooMuch(ctx)
 	l.revoke(ctx)
 	var keepsSecret bool
@@ -187,7 +200,7 @@ func (l *life) live(ctx context.Context) {
 			l.tryAddingScopes(ctx)
 		}
 	} else {
-		l.skip("let the check create a client", "the check changes only a client that it has created", stepUpdate, stepRotation, stepDeletion)
+		l.skip("", "the check changes only a client that it has created", stepUpdate, stepRotation, stepDeletion)
 	}
 	if l.ticket != nil {
 		l.endSignIn(ctx)
@@ -361,17 +374,27 @@ func (l *life) create(ctx context.Context) {
 		l.propose(step, patch, "developers would get no keys: %v. With other settings %s", err, detail())
 		return
 	}
-	fix := "check endpoints.register, and give the connection the right to create clients, or turn registration off"
-	if HasDetail(err, machineGrant) {
-		fix = "let new clients have " + machineGrant + " there, or remove it from grant_types"
+
+	f := l.fail(step, "", "developers would get no keys: %v%s", err, l.removeRemains(ctx, want))
+	f.change = patch{"registration": false}
+	switch {
+	case HasDetail(err, machineGrant):
+		f.Fix, f.change = "let new clients have "+machineGrant+" there, or remove it from grant_types", nil
+	case isOutage(ctx, err):
+		f.Fix, f.change = "try again when the server answers, or turn registration off", nil
+	case l.draft.GetType() == genericType && (errors.Is(err, ErrCredentials) || HasDetail(err, "access_denied")):
+		f.Fix = "get a token for registrations from the server, and set it as the connection's initial_access_token; or turn registration off"
+	default:
+		f.Fix = "check endpoints.register, and give the connection the right to create clients, or turn registration off"
 	}
-	l.fail(step, fix, "developers would get no keys: %v%s", err, l.removeRemains(ctx, want))
 }
 
-// offersMachines reports whether developers may choose the client credentials grant.
-func (l *life) offersMachines() bool {
-	return len(l.draft.GetGrantTypes()) == 0 || slices.Contains(l.draft.GetGrantTypes(), machineGrant)
+// offers reports whether developers may choose a grant type.
+func (l *life) offers(grant string) bool {
+	return len(l.draft.GetGrantTypes()) == 0 || slices.Contains(l.draft.GetGrantTypes(), grant)
 }
+
+func (l *life) offersMachines() bool { return l.offers(machineGrant) }
 
 func mayHaveCreated(ctx context.Context, err error) bool {
 	return isOutage(ctx, err) || errors.Is(err, ErrBadResponse)
@@ -420,93 +443,6 @@ func (l *life) settle(ctx context.Context, try func() bool) {
 	}
 }
 
-// ownClient returns Keyraft's own client at the server if that stands in for a developer's, and otherwise "".
-func (l *life) ownClient() string {
-	if own, ok := l.connector.(OwnTokenIssuer); ok && l.client.ID == "" && !l.in.IsGuest {
-		return own.OwnClientID()
-	}
-	return ""
-}
-
-// issue gets a token for the client, or without one for Keyraft's own.
-func (l *life) issue(ctx context.Context, scopes []string) (Token, error) {
-	if l.ownClient() != "" {
-		return l.connector.(OwnTokenIssuer).OwnToken(ctx, l.client.Resource, scopes)
-	}
-	return l.connector.(TokenIssuer).Token(ctx, l.client, scopes)
-}
-
-// getToken gets a token for the client. Without scopes from the request, it tries those that are likely to work.
-func (l *life) getToken(ctx context.Context) {
-	const step = stepAccessToken
-	own, ok := l.ownClient(), is[TokenIssuer](l.connector)
-	switch {
-	case l.client.ID == "" && own == "":
-		l.skip(bringClient, "there is no client", step)
-		return
-	case !ok:
-		l.skip("give the check an access token", "the connector asks for no tokens", step)
-		return
-	case l.isOurs && !l.offersMachines() && !slices.Contains(l.client.GrantTypes, machineGrant):
-		l.skip(bringClient, "the client lacks the client credentials grant", step)
-		return
-	}
-	tries := [][]string{without(l.in.Scopes, "openid", "offline_access")} // those are for the sign-in
-	if len(tries[0]) == 0 {
-		tries = nil
-		for _, scope := range union(l.asked, l.likelyScopes()) {
-			tries = append(tries, []string{scope})
-		}
-		tries = append(tries, nil)
-	}
-	var err error
-	resources := []string{""} // some servers issue JWTs only for a resource, and others refuse the parameter
-	if resource := l.resource(); resource != "" {
-		resources = []string{resource, ""}
-	}
-	l.settle(ctx, func() bool {
-		for _, l.client.Resource = range resources {
-			for _, l.asked = range tries {
-				if l.token, err = l.issue(ctx, l.asked); err == nil || isOutage(ctx, err) {
-					return true
-				}
-			}
-		}
-		return !l.isOurs || !refusesClient(err)
-	})
-	if err != nil && own != "" {
-		l.skip(bringClient, fmt.Sprintf("there is no client, and Keyraft's own gets no token: %v", err), step)
-		return
-	}
-	if err == nil {
-		l.machine = newSample(l.token, cmp.Or(own, l.client.ID), l.asked)
-		f := l.add(step, WorksYes, "", "the client got a token for the scopes %v", l.asked)
-		if own != "" {
-			f.Detail = fmt.Sprintf("there is no other client, so Keyraft's own got a token for the scopes %v", l.asked)
-		}
-		if l.client.Resource != "" {
-			f.Detail += " and the resource " + l.client.Resource
-		}
-		if !l.offersMachines() && !slices.Contains(l.published.GrantTypes, machineGrant) { // else the administrator has removed it
-			patch := map[string]any{"grant_types": append(slices.Clone(l.draft.GetGrantTypes()), machineGrant)}
-			l.out.addNote("grant_types", adviceToSave(patch), "developers cannot choose %s, which the server has but does not publish", machineGrant)
-			l.out.last().Settings = patch
-		}
-		return
-	}
-	const fix = "let the client use the client credentials grant, and name scopes that it may have"
-	switch secret, _ := TrySecret(ctx, l.connector, l.client); {
-	case secret == SecretWorks && !l.isOurs:
-		l.add(step, WorksNo, bringUser, "the client's secret is right, but it gets no token for itself: %v", err)
-	case secret.IsDenied() && !l.isOurs:
-		l.fail(step, "look at the client's ID and secret", "the server does not know this client with this secret: %v", err)
-	case !l.offersMachines():
-		l.add(step, WorksNo, bringUser, "the client gets no token for itself: %v", err)
-	default:
-		l.fail(step, fix, "the client gets no token: %v", err)
-	}
-}
-
 // askTooMuch asks for scopes that the client was not registered with.
 func (l *life) askTooMuch(ctx context.Context) {
 	const step = stepExtraScope
@@ -546,7 +482,11 @@ func (l *life) askTooMuch(ctx context.Context) {
 		}
 	}
 	if len(extras) == 1 {
-		l.skip("let the check create a client, and create a second scope here and there", "it withholds a made-up scope, but no real one was tried", step)
+		fix := "create a second scope here and there"
+		if !l.isOurs {
+			fix = ""
+		}
+		l.skip(fix, "it withholds a made-up scope, but no real one was tried", step)
 		return
 	}
 	l.add(step, WorksYes, "", "the client got none of %s", strings.Join(extras, ", "))

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -24,6 +25,8 @@ const (
 	// maxTicket limits a ticket and a redirect, in bytes. A registration access token may be a large JWT.
 	maxTicket = 64 << 10
 )
+
+var errSignInScope = errors.New("the server refused the sign-in with invalid_scope")
 
 // SignIn is an authorization request that waits for a user.
 type SignIn struct {
@@ -115,7 +118,13 @@ func (r *Registry) BeginSignIn(
 		}
 	}
 	t.client, t.scopes = l.client, l.chooseUserScopes()
-	if t.isOurs = in.ClientID == ""; t.isOurs {
+	if in.UserClientID != "" {
+		t.client = Client{ID: in.UserClientID, Secret: in.UserClientSecret}
+		if in.UserClientSecret == "" {
+			t.client.Settings = Settings{authMethod: {"none"}}
+		}
+	}
+	if t.isOurs = t.client.ID == ""; t.isOurs {
 		if err := l.createForUser(ctx, &t); err != nil {
 			return SignIn{}, err
 		}
@@ -144,15 +153,23 @@ func (t ticket) addRequest(query, parameters url.Values) url.Values {
 			query.Set(name, value)
 		}
 	}
+	if slices.Contains(t.scopes, "openid") { // some servers demand it with a code too
+		query.Set("nonce", rand.Text())
+	}
 	if slices.Contains(t.scopes, "offline_access") {
 		query.Set("prompt", "consent") // OpenID Connect Core §11
 	}
 	return query
 }
 
-// chooseUserScopes returns the scopes for an API, an ID token and a refresh token, as far as the server seems to have them.
+// chooseUserScopes returns the scopes for an API, an ID token with her name and a refresh token, as far as the server seems to have
+// them. A request that names openid gets no others.
 func (l *life) chooseUserScopes() []string {
 	scopes := l.in.Scopes
+	if slices.Contains(scopes, "openid") {
+		return scopes
+	}
+
 	if likely := l.likelyScopes(); len(scopes) == 0 && len(likely) > 0 {
 		scopes = likely[:1]
 	}
@@ -160,7 +177,10 @@ func (l *life) chooseUserScopes() []string {
 	if isOpenID || slices.Contains(l.published.Scopes, "openid") {
 		scopes = union(scopes, []string{"openid"})
 	}
-	if l.in.ClientID == "" && slices.Contains(l.published.Scopes, "offline_access") { // a given client may lack it
+	if l.draft.GetType() == genericType && containsAll(l.published.Scopes, []string{"openid", "profile"}) {
+		scopes = union(scopes, []string{"profile"})
+	}
+	if l.in.ClientID+l.in.UserClientID == "" && slices.Contains(l.published.Scopes, "offline_access") { // a given client may lack it
 		scopes = union(scopes, []string{"offline_access"})
 	}
 	return scopes
@@ -168,12 +188,10 @@ func (l *life) chooseUserScopes() []string {
 
 // createForUser creates the ticket's client. Some servers refuse the scopes of OpenID Connect in a registration, and some any scope.
 func (l *life) createForUser(ctx context.Context, t *ticket) error {
-	offers := func(grant string) bool {
-		return len(l.draft.GetGrantTypes()) == 0 || slices.Contains(l.draft.GetGrantTypes(), grant)
-	}
-	if !l.draft.GetRegistration() || !offers(codeGrant) {
-		return validation.Errorf("client_id", "Keyraft creates no clients with the grant %s there; name one that has the redirect URI %s, or %s",
-			codeGrant, t.redirectURI, bringTokens)
+	if !l.draft.GetRegistration() || !l.offers(codeGrant) {
+		return validation.Errorf("user_client_id",
+			"Keyraft creates no clients with the grant %s there; name one that has it, with its secret and redirect URI, or %s",
+			codeGrant, bringTokens)
 	}
 	settings, err := l.r.ResolveSettings(l.v, l.draft, l.in.Settings)
 	if err != nil {
@@ -182,7 +200,7 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 	want := Client{
 		Name: newCheckName(), Title: checkTitle, GrantTypes: []string{codeGrant}, RedirectURIs: []string{t.redirectURI}, Settings: settings,
 	}
-	if offers("refresh_token") {
+	if l.offers("refresh_token") {
 		want.GrantTypes = append(want.GrantTypes, "refresh_token")
 	}
 	_ = l.createScopes(ctx) // the check reports a scope that her token lacks
@@ -200,9 +218,7 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 	}
 	t.client = want.WithAnswer(answer)
 	t.client.ID, t.client.Secret = answer.ID, answer.Secret
-	if !slices.Contains(want.Scopes, "offline_access") {
-		t.scopes = without(t.scopes, "offline_access")
-	}
+	t.scopes = without(t.scopes, without([]string{"offline_access", "profile"}, want.Scopes...)...)
 	_ = l.prepare(ctx, t.client) // the step user_api shows if the audience is missing
 	return nil
 }
@@ -221,17 +237,104 @@ func (l *life) finishSignIn(ctx context.Context) error {
 		return errors.New("nobody has signed in")
 	case answer.Get("state") != t.state:
 		return errors.New("the address is not the one at which this sign-in has ended")
+	case answer.Get("error") == "invalid_scope":
+		return fmt.Errorf("%w: %s", errSignInScope, toPrintable(strings.Join(t.scopes, " ")))
 	case answer.Get("code") == "":
 		return fmt.Errorf("the server refused the sign-in: %s", toPrintable(answer.Get("error")+" "+answer.Get("error_description")))
 	case !ok:
 		return errors.New("the connection does not work")
 	}
-	token, err := redeemer.RedeemCode(ctx, t.client, Code{Value: answer.Get("code"), RedirectURI: t.redirectURI, Verifier: t.verifier})
+
+	code := Code{Value: answer.Get("code"), RedirectURI: t.redirectURI, Verifier: t.verifier}
+	token, err := redeemer.RedeemCode(ctx, t.client, code)
+	if refusesClient(err) && t.client.usesSecret() {
+		other := withOtherMethod(t.client)
+		if second, errOther := redeemer.RedeemCode(ctx, other, code); errOther == nil {
+			t.client, token, err = other, second, nil
+			method := other.Settings.Get(authMethod)
+			l.out.addNote("user_client_secret", "let applications that sign users in use "+method,
+				"the server takes the secret of her client only with %s", method)
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("she has signed in, but the client gets no tokens: %w", err)
 	}
 	l.user = userTokens{newSample(token, t.client.ID, t.scopes), token.IDToken.Reveal(), token.RefreshToken.Reveal()}
 	return nil
+}
+
+// refresh renews her tokens as an application would, and calls the API again.
+func (l *life) refresh(ctx context.Context) {
+	const step = stepRefresh
+	switch {
+	case l.user.token == "":
+		l.skip(bringUser, "there is no token of a user", step)
+		return
+	case !l.user.isFresh:
+		l.skip("", "the check uses up only the refresh token of its own sign-in", step)
+		return
+	case l.user.refreshToken == "" || !is[Refresher](l.connector):
+		l.skip("", "she has no refresh token", step)
+		return
+	case l.userPassed == nil:
+		l.skip("", "her first token has not passed", step)
+		return
+	}
+
+	verdict, err := l.renewAndCall(ctx)
+	switch {
+	case isOutage(ctx, err):
+		l.skip("try again when the server answers", err.Error(), step)
+	case err != nil:
+		l.fail(step, "let the client use the refresh token grant", "her refresh token gets no new tokens: %v", err)
+	case verdict.Accepted:
+		l.add(step, WorksYes, "", "after a refresh, her token still passes")
+	default:
+		l.adviseOnRefresh(ctx, verdict)
+	}
+}
+
+// renewAndCall replaces her tokens by a refresh, and repeats her call.
+func (l *life) renewAndCall(ctx context.Context) (Verdict, error) {
+	client := l.ticket.client
+	client.Resource = "" // client libraries do not repeat it
+	token, err := l.connector.(Refresher).Refresh(ctx, client, l.user.refreshToken)
+	if err != nil {
+		return Verdict{}, err
+	}
+
+	l.user.token = token.AccessToken.Reveal()
+	l.user.refreshToken = cmp.Or(token.RefreshToken.Reveal(), l.user.refreshToken)
+	return l.judgeCall(ctx, l.user.token, *l.userPassed), nil
+}
+
+// adviseOnRefresh reports that her token is refused after a refresh, and tries whether repeating the resource helps.
+func (l *life) adviseOnRefresh(ctx context.Context, refusal Verdict) {
+	const step, format = stepRefresh, "after a refresh, an API refuses her token with %s"
+	resource := l.ticket.client.Resource
+	form := url.Values{}
+	maps.Copy(form, TokenParameters(l.draft))
+	form.Set("resource", resource)
+	remedy := Settings{TokenParametersField: {strings.NewReplacer("%3A", ":", "%2F", "/").Replace(form.Encode())}}
+	mayHelp := refusal.Reason == gateway.WrongAudience && resource != "" && l.draft.GetType() == genericType
+
+	if mayHelp && len(l.in.Audience) == 0 {
+		f := l.fail(step, "let applications repeat resource in each refresh; name the audience, and the check tries that", format,
+			describeRefusal(refusal))
+		f.Command = l.checkAgain(audienceFlag)
+		return
+	}
+	if mayHelp {
+		change := l.trySettings([]Settings{remedy}, func() bool {
+			verdict, _ := l.renewAndCall(ctx) // an error is no acceptance
+			return verdict.Accepted
+		})
+		if change != nil {
+			l.propose(step, change, format+"; applications must repeat resource in each refresh", describeRefusal(refusal))
+			return
+		}
+	}
+	l.fail(step, "let the server keep a token's audience, scopes and user in a refresh", format, describeRefusal(refusal))
 }
 
 // endSignIn revokes the tokens of the sign-in, and deletes its client if the check has created it.

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -89,12 +88,16 @@ func (l *life) sendToken(ctx context.Context) bool {
 		if !isExchanged {
 			f := l.out.last()
 			f.OK, f.Detail, f.Fix = false, "no API could be called, because the check has no token", bringClient+", or "+bringUser
+			if l.draft.GetEndpoints().GetToken() == "" {
+				f.Fix, f.Command = "the server has no token endpoint, so give the check one of its tokens", l.checkAgain(tokenFlag)
+			}
 		}
 		return !isExchanged
 	}
 	const refused = "a gateway refuses the token with %s: %s"
 	saved := l.draft
 	connection := l.askAbout(ctx, token).Settings
+	asked := len(*l.out) - 1
 	if isExchanged {
 		if !isJWT(token) {
 			l.fail(stepGateway, "let the server issue JWTs, or set token_type to direct", "the token is opaque, and only a JWT can be exchanged")
@@ -119,16 +122,17 @@ func (l *life) sendToken(ctx context.Context) bool {
 	if verdict.Claims != nil && !first.Accepted {
 		maps.Copy(patch, connection)
 	}
+	l.doubtOwnToken(ctx, s, asked)
 	switch {
+	case l.isUnproven && verdict.Accepted && len(patch) == 0:
+		l.skip(bringClient, onlyOwnToken, stepGateway)
 	case first.Accepted, verdict.Accepted && len(patch) == 0:
 		l.add(stepGateway, WorksYes, "", "a gateway takes the token: %s", verdict.Detail)
 	case verdict.Accepted:
 		l.propose(stepGateway, patch, refused, first.Reason, first.Detail)
 	default:
-		f := l.fail(stepGateway, adviceFor(token, first), refused, first.Reason, first.Detail)
-		if !isJWT(token) && is[Introspector](l.connector) && !canIntrospect(l.connector) {
-			f.Fix, f.Command = "the token is opaque: "+setIntrospection, l.setEndpointCommand("introspect", nil)
-		}
+		l.fail(stepGateway, adviceFor(token, first), refused, first.Reason, first.Detail)
+		l.adviseOnToken(s, first)
 	}
 	*l.out = append(*l.out, claims)
 	if !l.user.isFresh && l.user.token != "" {
@@ -139,7 +143,89 @@ func (l *life) sendToken(ctx context.Context) bool {
 	return true
 }
 
-const setIntrospection = "set endpoints.introspect, which some servers do not publish, or let the server issue JWTs"
+const (
+	setIntrospection = "set endpoints.introspect if the server has one that it does not publish, or let the server issue JWTs"
+	introspectAll    = "let Keyraft's client introspect the tokens of all clients there, or let the server issue JWTs"
+	onlyOwnToken     = "the server was only asked about a token of Keyraft's own client, and may hide those of others"
+)
+
+// askerID returns the ID of the client with which Keyraft introspects, or "".
+func (l *life) askerID() string {
+	if own, ok := l.connector.(OwnTokenIssuer); ok {
+		return own.OwnClientID()
+	}
+	return ""
+}
+
+// doubtOwnToken calls the introspection of s untested if that is a token of the client that asks, unless the server also shows a
+// user's token of another client. asked is the index of that finding.
+func (l *life) doubtOwnToken(ctx context.Context, s sample, asked int) {
+	f, own := &(*l.out)[asked], l.askerID()
+	if own == "" || s.clientID != own || f.Works != WorksYes {
+		return
+	}
+	if l.user.token != "" {
+		found, _ := l.introspect(ctx, l.user.token) // the step user_token reports on this
+		if found.Active && cmp.Or(l.user.clientID, fmt.Sprint(found.Claims["client_id"])) != own {
+			return
+		}
+	}
+
+	l.isUnproven = !isJWT(s.token) || l.draft.GetIntrospect()
+	f.OK, f.Works, f.Detail = !l.isUnproven, WorksUntested, "not tested: "+onlyOwnToken
+	f.Fix, f.Command = bringClient, l.checkAgain(clientFlags)
+}
+
+// adviseOnToken adds to the last finding what to do about a token that no setting makes valid.
+func (l *life) adviseOnToken(s sample, refusal Verdict) {
+	f := l.out.last()
+	switch {
+	case l.rivalAdvice.Fix != "":
+		f.Fix, f.Command = l.rivalAdvice.Fix, l.rivalAdvice.Command
+	case !isJWT(s.token) && !canIntrospect(l.connector):
+		if is[Introspector](l.connector) {
+			f.Fix, f.Command = "the token is opaque: "+setIntrospection, l.setEndpointCommand("introspect", nil)
+		}
+		l.offerTrustedIssuer(l.user.idToken)
+	case refusal.Reason == gateway.WrongType, strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()):
+		f.Fix = "let the server write client_id and scope into its access tokens"
+		if s.clientID == "" {
+			f.Fix += "; if another claim names the client, give the check that client's ID"
+			f.Command = l.checkAgain(tokenFlag + " " + userClientFlag)
+		}
+		l.offerTrustedIssuer(s.token)
+	}
+}
+
+// offerTrustedIssuer gives the command with which clients can exchange JWTs like this one for Keyraft's tokens.
+func (l *life) offerTrustedIssuer(token string) {
+	jwt, err := verify.Parse(token)
+	if err != nil || jwt.Claims.Issuer == "" || slices.ContainsFunc(*l.out, func(f Finding) bool { return f.Step == stepTrustedIssuer }) {
+		return
+	}
+
+	words := []string{"trusted-issuer", "create", toPrintable(jwt.Claims.Issuer), "--token-exchange"}
+	if keys := KeysURL(l.draft); keys != "" {
+		words = append(words, "--jwks-uri", keys)
+	}
+	if len(jwt.Claims.Audience) > 0 {
+		words = append(words, "--audience", toPrintable(jwt.Claims.Audience[0]))
+	}
+	if seconds := jwt.Claims.Expires - jwt.Claims.IssuedAt; jwt.Claims.IssuedAt != 0 && seconds > 0 {
+		words = append(words, "--max-lifetime", fmt.Sprint(min(seconds, state.MaxAssertionLifetime), "s"))
+	}
+
+	fix := "add it as a trusted issuer instead; clients then exchange its JWTs for Keyraft's tokens"
+	all := membersOf(&jwt.Claims)
+	names := slices.DeleteFunc([]string{"preferred_username", "email"}, func(claim string) bool { return all[claim] == nil })
+	if len(names) > 0 || l.user.isFresh && token != l.machine.token {
+		claim := append(names, "sub")[0]
+		words = append(words, "--map-to-user", "--subject-claim", claim)
+		fix += ". Each user needs an account here that is named after her " + claim + ", and the client her consent or skip_consent"
+	}
+	l.out.addNote(stepTrustedIssuer, fix, "the server signs JWTs that say who somebody is, but not which client may do what")
+	l.out.last().Command = l.command("", words...)
+}
 
 // findIntrospection looks for the endpoint that Ory Hydra has on its admin port. The connection's secrets stay with the addresses
 // that they were saved for, so a connector that has any cannot be built for this one.
@@ -163,11 +249,8 @@ func (l *life) findIntrospection(ctx context.Context, token string) patch {
 }
 
 func adviceFor(token string, refusal Verdict) string {
-	if strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()) {
-		return "give the check the token's client too, or let the server add client_id, or set client_claims"
-	}
 	if refusal.Reason == gateway.Malformed && !isJWT(token) {
-		return "the token is opaque: let the server issue JWTs, or make introspection work and add a token_handling rule that fits no other key manager"
+		return "the token is opaque: mend the step introspection, or let the server issue JWTs"
 	}
 	if refusal.Reason == gateway.Inactive || refusal.Reason == gateway.Unreachable {
 		return "mend the step introspection, or let the server issue JWTs that gateways can validate themselves"
@@ -199,7 +282,7 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 		// The step gateway looks for the claim that names the client.
 		if _, _, err := l.r.IntrospectToken(ctx, l.v, l.draft, token); IsRefusal(err) && !errors.Is(err, verify.ErrNoClientClaim) {
 			const format = "the server calls the token active, but %s do not show it to be an access token: %v"
-			return *report(step, "let the server's answer include scope or token_type", format, listNames(found.Claims), err)
+			return *report(step, "let the server's answer include the client_id and the scope of an API", format, listNames(found.Claims), err)
 		}
 		return *l.add(step, WorksYes, "", "the server calls the token active, and tells %s", listNames(found.Claims))
 	}
@@ -216,7 +299,10 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 		f.Settings = patch
 		return *f
 	}
-	return *report(step, "let the connection introspect the tokens of all clients. Otherwise: "+fix, "%s", detail)
+	if isJWT(token) && !l.draft.GetIntrospect() {
+		return *report(step, fix, "%s", detail)
+	}
+	return *report(step, introspectAll, "%s", detail)
 }
 
 // listNames names the claims that are not empty.
@@ -230,7 +316,7 @@ func listNames(claims map[string]any) string {
 // findWay changes the draft, one refusal after the other, until a gateway finds the token valid. If it finds no way,
 // the draft stays as it was.
 func (l *life) findWay(ctx context.Context, s sample, first Verdict) (Verdict, map[string]any) {
-	const maxChanges = 4
+	const maxChanges = 5
 	m, verdict, patch := proto.CloneOf(l.draft), first, map[string]any{}
 	for range maxChanges {
 		if verdict.Claims != nil || !l.answerRefusal(ctx, m, s, verdict, patch) {
@@ -255,12 +341,9 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 	_, hasSwitched := patch["self_validate_jwt"]
 	switch {
 	case strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()) && l.proposeClientClaim(ctx, m, s, patch):
-	case reason == gateway.WrongType && err == nil && patch["scope_claims"] == nil: // without its scopes it looks like an ID token
-		names := without(claimsWith(membersOf(&jwt.Claims), "", without(s.scopes, userScopes...)), "aud")
-		if len(names) == 0 || !claimName(names[0]) {
-			return false
-		}
-		m.ScopeClaims, patch["scope_claims"] = names[:1], names[:1]
+	case reason == gateway.WrongType && err == nil && proposeScopeClaim(m, jwt, s, patch):
+	case reason == gateway.BadSignature && patch["signing_alg"] == nil && l.mayNameAlg(m, refusal):
+		m.SigningAlg, patch["signing_alg"] = jwt.Header.Alg, jwt.Header.Alg
 	case reason == gateway.LifetimeExceeded:
 		claims, _, _ := l.r.IntrospectToken(ctx, l.v, m, token)
 		if err == nil {
@@ -279,10 +362,11 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 		m.MaxTokenLifetime = max(day, min(days*day, century))
 		patch["max_token_lifetime"] = m.MaxTokenLifetime
 	case err != nil:
-		if reason != gateway.Malformed || !canIntrospect(l.connector) {
+		isUnclaimed := reason == gateway.Malformed || reason == gateway.UnknownIssuer
+		if !isUnclaimed || !canIntrospect(l.connector) || patch["token_handling"] != nil {
 			return false
 		}
-		addRule(m, patch, HandlingCustom, patternOf(token, l.secondToken(ctx, s)))
+		return l.proposeRule(m, patch, token, l.secondToken(ctx, s))
 	case reason == gateway.UnknownIssuer && jwt.Claims.Issuer != "":
 		m.FurtherIssuers = append(m.FurtherIssuers, jwt.Claims.Issuer)
 		patch["further_issuers"] = m.FurtherIssuers
@@ -292,14 +376,36 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 			m.Introspect, patch["self_validate_jwt"] = true, false
 		}
 	case !hasSwitched && (m.GetIntrospect() || canIntrospect(l.connector)):
-		isAboutKey := slices.Contains([]gateway.Reason{gateway.UnknownKey, gateway.BadSignature, gateway.Malformed}, reason)
-		if !m.GetIntrospect() && !isAboutKey {
+		mayTellMore := slices.Contains([]gateway.Reason{gateway.UnknownKey, gateway.BadSignature, gateway.Malformed, gateway.WrongType}, reason)
+		if !m.GetIntrospect() && !mayTellMore {
 			return false
 		}
 		patch["self_validate_jwt"], m.Introspect = m.GetIntrospect(), !m.GetIntrospect()
 	default:
 		return false
 	}
+	return true
+}
+
+// mayNameAlg reports whether signing_alg may cure a bad signature: gateways blame the algorithm, and one of m's keys names none.
+func (l *life) mayNameAlg(m *state.KeyManager, refusal Verdict) bool {
+	if !strings.Contains(refusal.Detail, "signing_alg") {
+		return false
+	}
+
+	keys, _ := l.v.KeyManagerKeys(m.GetTenant(), m.GetName())
+	set, _ := verify.ParseJWKS(keys.GetJwks()) // they may not have been fetched yet
+	isNamed := func(k verify.Key) bool { return k.WithAlg(verify.RS256).Alg == k.WithAlg(verify.RS512).Alg }
+	return len(set) == 0 || slices.ContainsFunc(set, func(k verify.Key) bool { return !isNamed(k) })
+}
+
+// proposeScopeClaim looks for the claim with a JWT's scopes, without which it looks like an ID token.
+func proposeScopeClaim(m *state.KeyManager, jwt *verify.Token, s sample, change patch) bool {
+	names := without(claimsWith(membersOf(&jwt.Claims), "", without(s.scopes, userScopes...)), "aud")
+	if len(names) == 0 || !claimName(names[0]) || change["scope_claims"] != nil {
+		return false
+	}
+	m.ScopeClaims, change["scope_claims"] = names[:1], names[:1]
 	return true
 }
 
@@ -318,64 +424,6 @@ func (l *life) proposeClientClaim(ctx context.Context, m *state.KeyManager, s sa
 	}
 	m.ClientClaims, patch["client_claims"] = names[:1], names[:1]
 	return true
-}
-
-// addRule appends a token_handling rule to m. A patch replaces a list, so it gets all rules.
-func addRule(m *state.KeyManager, patch map[string]any, kind, value string) {
-	rule := &state.TokenHandling{Order: 1, Kind: kind, Value: value}
-	if n := len(m.GetTokenHandling()); n > 0 {
-		rule.Order = m.GetTokenHandling()[n-1].GetOrder() + 1
-	}
-	m.TokenHandling = append(m.TokenHandling, rule)
-	var rules []map[string]any
-	for _, h := range m.GetTokenHandling() {
-		rules = append(rules, map[string]any{"order": h.GetOrder(), "kind": h.GetKind(), "value": h.GetValue()})
-	}
-	patch["token_handling"] = rules
-}
-
-// secondToken returns another token like s, to see what they have in common, or "".
-func (l *life) secondToken(ctx context.Context, s sample) string {
-	if s.token != l.token.AccessToken.Reveal() {
-		return ""
-	}
-	token, err := l.issue(ctx, l.asked)
-	if err == nil {
-		l.discard(ctx, token)
-	}
-	return token.AccessToken.Reveal()
-}
-
-var (
-	tokenPrefix = regexp.MustCompile(`^(?:[A-Za-z]{1,12}[_.:-]){1,3}`)
-	uuidToken   = regexp.MustCompile(anchorPattern(uuidPattern))
-)
-
-const uuidPattern = `[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`
-
-// patternOf returns a pattern for a server's opaque tokens, from one sample and an optional second one. It allows
-// every character of a token that is not hexadecimal, because two samples do not show the whole alphabet.
-func patternOf(token, second string) string {
-	if uuidToken.MatchString(token) {
-		return uuidPattern
-	}
-	prefix := tokenPrefix.FindString(token)
-	if second == "" || second == token || !strings.HasPrefix(second, prefix) { // it may be chance
-		prefix = ""
-	}
-	rest, other := token[len(prefix):], cmp.Or(second, token)[len(prefix):]
-	class := `[A-Za-z0-9._~+/=-]`
-	if strings.Trim(rest+other, "0123456789abcdef") == "" {
-		class = `[0-9a-f]`
-	}
-	switch {
-	case prefix != "":
-		return regexp.QuoteMeta(prefix) + class + "+"
-	case len(rest) == len(other):
-		return fmt.Sprintf("%s{%d}", class, len(rest))
-	}
-	const margin = 4
-	return fmt.Sprintf("%s{%d,%d}", class, max(1, min(len(rest), len(other))-margin), max(len(rest), len(other))+margin)
 }
 
 // findClaims reports which claims of a valid token name its client and scopes, and proposes them if gateways read

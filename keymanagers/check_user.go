@@ -2,6 +2,7 @@ package keymanagers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,8 +27,11 @@ var nameClaims = strings.Fields(`sub username preferred_username user_name user_
 func (l *life) tryUser(ctx context.Context) {
 	later := []string{stepUserName, stepUserAPI, stepIDToken, stepRefreshToken}
 	switch {
+	case errors.Is(l.signInError, errSignInScope):
+		f := l.fail(stepUserToken, "name the scopes that the client may have; with openid among them, the check adds none", "%v", l.signInError)
+		f.Command = l.checkAgain(exactScopeFlags)
 	case l.signInError != nil:
-		l.fail(stepUserToken, "look at the client and the user at the server, and sign in again", "%v", l.signInError).Command = l.checkAgain(signInFlag)
+		l.fail(stepUserToken, "look at the client and the user at the server, and sign in again", "%v", l.signInError).Command = l.checkWithUser()
 	case l.user.token == "":
 		l.skip(bringUser, "there is no token of a user", append([]string{stepUserToken}, later...)...)
 		return
@@ -52,8 +56,13 @@ func (l *life) readUserToken(ctx context.Context) bool {
 		l.propose(step, change, "a gateway refuses her access token with %s", describeRefusal(first))
 	default:
 		f := l.fail(step, adviceFor(l.user.token, first), "a gateway refuses her access token with %s", describeRefusal(first))
-		if slices.Contains([]gateway.Reason{gateway.Expired, gateway.Revoked}, first.Reason) {
-			f.Fix, f.Command = "sign in again", l.checkAgain(signInFlag)
+		switch first.Reason {
+		case gateway.Expired, gateway.Revoked:
+			f.Fix, f.Command = "sign in again", l.checkWithUser()
+		case gateway.Inactive:
+			f.Fix = introspectAll
+		default:
+			l.adviseOnToken(l.user.sample, first)
 		}
 	}
 	return verdict.Accepted
@@ -123,6 +132,11 @@ func (l *life) findUserNames(ctx context.Context) {
 	}
 	list := func(names []string) string { return toPrintable(strings.Join(names, ", ")) }
 	const noName = "her token names no user, so nobody can be revoked by name"
+	const lostName = "her name %s does not reach her token, but only %s does"
+	const useSubject = "revoke users by that value, or let the server write her name into access tokens or its introspection response"
+	name := nameInIDToken(l.user.idToken)
+	isLost := name != "" && !slices.ContainsFunc(before, func(known string) bool { return strings.EqualFold(known, name) })
+	hasOnlySubject := slices.Equal(before, []string{token.Subject})
 	switch change := l.takeProposal(); {
 	case change != nil:
 		l.propose(step, change, "the server calls her %s, but a revocation of %s would miss her token", list(wanted), list(missing))
@@ -133,12 +147,38 @@ func (l *life) findUserNames(ctx context.Context) {
 		l.propose(step, l.takeProposal(), "%s, and receipts do not say so", noName)
 	case len(before) == 0:
 		l.add(step, WorksNo, "let the server write her sub into access tokens, or into its introspection response", noName)
+	case isLost && hasOnlySubject && l.keepOnlySubject(ctx):
+		l.propose(step, l.takeProposal(), lostName+", and receipts do not say so", toPrintable(name), list(before))
+	case isLost:
+		l.add(step, WorksNo, useSubject, lostName, toPrintable(name), list(before))
 	case subject != "" && !slices.Contains(before, subject):
 		l.add(step, WorksYes, "do not revoke users by the sub of their ID tokens",
 			"a revocation of %s reaches her token, but her ID token calls her %s", list(before), toPrintable(subject))
+	case hasOnlySubject && name == "":
+		l.add(step, WorksYes, "", "only a revocation of %s reaches her token, and no other name of hers", list(before))
 	default:
 		l.add(step, WorksYes, "", "a revocation of %s reaches her token", list(before))
 	}
+}
+
+// nameInIDToken returns the name under which people know the user of an ID token, or "".
+func nameInIDToken(idToken string) string {
+	id, err := verify.ParseAnyAlgorithm(idToken)
+	if err != nil {
+		return ""
+	}
+	name, _ := membersOf(&id.Claims)["preferred_username"].(string)
+	return name
+}
+
+// keepOnlySubject proposes sub as the only user claim, so that a receipt names no claim that tokens lack. It reports whether that is
+// a change.
+func (l *life) keepOnlySubject(ctx context.Context) bool {
+	only := []string{"sub"}
+	if slices.Equal(ReadingOf(l.draft, l.vendor).UserClaims, only) {
+		return false
+	}
+	return l.tryChange(ctx, patch{"user_claims": only}, func() bool { return len(l.readNames(ctx)) > 0 })
 }
 
 // addUserClaims adds to a change what makes gateways read the claims, which have these values. known are the names that they read.
@@ -183,13 +223,22 @@ func (l *life) callAsUser(ctx context.Context) {
 	if needsMark && canCompare {
 		l.findUserMark(ctx, token)
 	}
+	if l.judgeCall(ctx, l.user.token, call).Accepted {
+		l.userPassed = &call
+	}
 	l.reportCall(ctx, step, l.user.sample, call, first)
 	switch f := l.out.last(); {
 	case needsMark && !canCompare:
 		f.Fix, f.Command = "the check can propose user_marks only beside a machine's token; "+bringClient, l.checkAgain(clientFlags)
-	case asksByParameter && l.judgeCall(ctx, l.user.token, call).Reason == gateway.WrongAudience:
-		f.Fix, f.Command = "her authorization request needs the token_parameters too; save them, and sign in again", l.checkAgain(signInFlag)
+	case asksByParameter && l.hasNewParameters() && l.judgeCall(ctx, l.user.token, call).Reason == gateway.WrongAudience:
+		f.Fix, f.Command = "her authorization request needs the token_parameters too; save them, and sign in again", l.checkWithUser()
 	}
+}
+
+// hasNewParameters reports whether her tokens may have been asked for without the draft's token_parameters.
+func (l *life) hasNewParameters() bool {
+	saved, _ := l.v.KeyManager(l.in.Tenant, l.draft.GetName())
+	return !l.user.isFresh || TokenParameters(saved).Encode() != TokenParameters(l.draft).Encode()
 }
 
 // findUserMark looks for a claim that shows her token to be a user's, but not the machine's.
@@ -214,10 +263,14 @@ func (l *life) findUserMark(ctx context.Context, token *verify.Claims) {
 // sendOtherTokens sends her ID token and her refresh token as bearer tokens, to an API that asks for nothing.
 func (l *life) sendOtherTokens(ctx context.Context) {
 	isRefused := func(token string) bool { return token == "" || !l.judge(ctx, l.draft, token).Accepted }
-	for _, other := range []struct{ step, name, token, flag string }{
-		{stepIDToken, "ID token", l.user.idToken, "--id-token-file"},
-		{stepRefreshToken, "refresh token", l.user.refreshToken, "--refresh-token-file"},
+	for _, other := range []struct{ step, name, token, flag, scope string }{
+		{stepIDToken, "ID token", l.user.idToken, "--id-token-file", "openid"},
+		{stepRefreshToken, "refresh token", l.user.refreshToken, "--refresh-token-file", "offline_access"},
 	} {
+		if other.token == "" && l.user.isFresh {
+			l.skip("", "she has got no "+other.name+"; some servers want the scope "+other.scope+" for that", other.step)
+			continue
+		}
 		if other.token == "" {
 			l.skip("if the server issues one, give it to the check with "+other.flag, "she has no "+other.name, other.step)
 			continue
@@ -244,8 +297,7 @@ func (l *life) sendOtherTokens(ctx context.Context) {
 			l.propose(other.step, l.takeProposal(), "%s", detail)
 			continue
 		}
-		f := l.fail(other.step, "let the server add a claim that only access tokens have, and run the check again", "%s", detail)
-		f.Command = l.checkAgain(signInFlag)
+		l.fail(other.step, "let the server add a claim that only access tokens have, and run the check again", "%s", detail)
 	}
 }
 
@@ -268,4 +320,32 @@ func (l *life) listAccessMarks(ctx context.Context) (marks []string) {
 	return slices.DeleteFunc(marks, func(mark string) bool {
 		return strings.HasPrefix(mark, "grant_type") || strings.ContainsAny(mark, " [") // these differ between access tokens
 	})
+}
+
+// trySignOut looks whether a revocation of a user can end her sessions at the server. It touches no real user.
+func (l *life) trySignOut(ctx context.Context, mayCall bool) {
+	const step = stepSignOut
+	keeper, ok := l.connector.(UserKeeper)
+	if !ok || !mayCall || l.in.IsGuest {
+		return
+	}
+
+	var err error
+	prober, canProve := l.connector.(SignOutProber)
+	if canProve {
+		err = prober.ProbeSignOut(ctx)
+	} else {
+		_, err = keeper.FindUsers(ctx, newCheckName())
+	}
+	switch {
+	case isOutage(ctx, err):
+		l.skip("try again when the server answers", err.Error(), step)
+	case err != nil:
+		l.add(step, WorksNo, "give Keyraft that right, or end a revoked user's sessions at the server yourself",
+			"a revocation cannot sign a user out there: %v", err)
+	case !canProve:
+		l.skip("", "Keyraft may look users up, but only a real revocation shows whether it may sign them out", step)
+	default:
+		l.add(step, WorksYes, "", "Keyraft may sign users out when you revoke them")
+	}
 }

@@ -252,6 +252,9 @@ func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, input Set
 	out := Settings{}
 	for _, f := range vendor.Application {
 		values := input[f.Name]
+		if len(values) == 0 && f.Name == authMethod && m.GetType() == genericType {
+			values = settingOf(m, authMethod).GetValues()
+		}
 		if len(values) == 0 {
 			values = f.Default
 		}

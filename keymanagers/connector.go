@@ -192,6 +192,10 @@ type (
 	CodeRedeemer interface {
 		RedeemCode(ctx context.Context, c Client, code Code) (Token, error)
 	}
+	// Refresher trades a refresh token for new tokens (RFC 6749 §6).
+	Refresher interface {
+		Refresh(ctx context.Context, c Client, token string) (Token, error)
+	}
 	// Introspector introspects a token at the server (RFC 7662).
 	Introspector interface {
 		IntrospectToken(ctx context.Context, token string) (Introspection, error)

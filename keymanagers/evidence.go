@@ -57,10 +57,14 @@ func trySecretAnywhere(ctx context.Context, connector Connector, c Client) (Evid
 	return TrySecret(ctx, connector, c)
 }
 
-const authMethod = "token_endpoint_auth_method"
+const (
+	authMethod     = "token_endpoint_auth_method"
+	secretInHeader = "client_secret_basic"
+	secretInForm   = "client_secret_post"
+)
 
 func (c Client) usesSecret() bool {
-	return c.Secret != "" && slices.Contains([]string{"", "client_secret_basic", "client_secret_post"}, c.Settings.Get(authMethod))
+	return c.Secret != "" && slices.Contains([]string{"", secretInHeader, secretInForm}, c.Settings.Get(authMethod))
 }
 
 // tokenChallenges returns requests for a token: without scopes, and with the client's, because some servers need one.

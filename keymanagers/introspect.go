@@ -61,12 +61,39 @@ func (r *Registry) introspect(ctx context.Context, v *state.View, m *state.KeyMa
 	if IsBrokenJWT(token) { // the server might take it, while its own claims and its revocation would not count
 		return nil, "", nil
 	}
-	info, err := server.IntrospectToken(withPurpose(ctx, forIntrospection), token)
+	info, err := askOnce(withPurpose(ctx, forIntrospection), server, m, token)
 	if err != nil || !info.Active {
 		return nil, "", err
 	}
 	form := PublishedManager(m, nil, r.ClaimsOf)
 	return readResponse(form.BuildRules().Claims, info.Claims, token)
+}
+
+// answersKey is the context key of the introspection responses that one check has got. A check reads each under many settings, and
+// some servers allow only a few calls a minute.
+type answersKey struct{}
+
+// withAnswers returns a context, for one goroutine, in which each token is introspected only once for each connection.
+func withAnswers(ctx context.Context) context.Context {
+	return context.WithValue(ctx, answersKey{}, map[string]Introspection{})
+}
+
+// askOnce introspects a token, unless ctx has the answer.
+func askOnce(ctx context.Context, server Introspector, m *state.KeyManager, token string) (Introspection, error) {
+	answers, ok := ctx.Value(answersKey{}).(map[string]Introspection)
+	if !ok {
+		return server.IntrospectToken(ctx, token)
+	}
+
+	key := toJSON([]any{token, m.GetEndpoints().GetIntrospect(), connectionOf(m)})
+	if _, ok := answers[key]; !ok {
+		found, err := server.IntrospectToken(ctx, token)
+		if err != nil {
+			return Introspection{}, err
+		}
+		answers[key] = found
+	}
+	return Introspection{Active: answers[key].Active, Claims: maps.Clone(answers[key].Claims)}, nil
 }
 
 // readResponse reads the members of the response by which a server calls a token active. id names the token however it is spelled,

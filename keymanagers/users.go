@@ -16,6 +16,11 @@ type UserKeeper interface {
 	EndSessions(ctx context.Context, id string) error
 }
 
+// SignOutProber is a UserKeeper that can try its right to sign users out, without changing anything.
+type SignOutProber interface {
+	ProbeSignOut(ctx context.Context) error
+}
+
 // NeedsRight adds the right that a call needs to err, if the server has forbidden that call. err may be nil.
 func NeedsRight(err error, right string) error {
 	if HasStatus(err, http.StatusForbidden) {

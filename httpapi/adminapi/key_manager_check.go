@@ -19,11 +19,13 @@ import (
 
 // checkOptions holds the members that a key manager's check shares with the sign-in for it.
 type checkOptions struct {
-	ClientID     string          `json:"client_id"`
-	ClientSecret string          `json:"client_secret"`
-	Scopes       []string        `json:"scopes"`
-	Audience     stringList      `json:"audience"`
-	Properties   access.Document `json:"additional_properties"`
+	ClientID         string          `json:"client_id"`
+	ClientSecret     string          `json:"client_secret"`
+	UserClientID     string          `json:"user_client_id"`
+	UserClientSecret string          `json:"user_client_secret"`
+	Scopes           []string        `json:"scopes"`
+	Audience         stringList      `json:"audience"`
+	Properties       access.Document `json:"additional_properties"`
 }
 
 // readCheck decodes the optional body, which contains the options, and returns the key manager and the request that these make.
@@ -48,6 +50,7 @@ func (a *api) readCheck(r *request, body any, in *checkOptions) (m *state.KeyMan
 	return m, keymanagers.CheckRequest{
 		Tenant: r.tenant, Now: a.Now(), Judge: a.newJudge(), Scopes: in.Scopes, Settings: settings, Audience: in.Audience,
 		IsGuest: m.GetGlobal() && r.caller.Tenant != "", ClientID: in.ClientID, ClientSecret: seal.Secret(in.ClientSecret),
+		UserClientID: in.UserClientID, UserClientSecret: seal.Secret(in.UserClientSecret),
 		CreateScopes: func(ctx context.Context, connector keymanagers.Connector) error {
 			return applications.CreateConfirmedScopes(ctx, r.view, r.tenant, m, connector, in.Scopes)
 		},

@@ -1282,6 +1282,12 @@ type CheckSignInRequest struct {
 
 	// Scopes As in the check
 	Scopes []string `json:"scopes,omitzero"`
+
+	// UserClientID The client of a user's tokens, if that is another one than `client_id`
+	UserClientID string `json:"user_client_id,omitzero"`
+
+	// UserClientSecret Leave it out for a public client
+	UserClientSecret string `json:"user_client_secret,omitzero"`
 }
 
 // CheckStep defines model for CheckStep.
@@ -3324,6 +3330,12 @@ type KeyManagerCheck struct {
 
 	// Token A user's access token, in place of a sign-in. It is not revoked
 	Token string `json:"token,omitzero"`
+
+	// UserClientID The client of a user's tokens, if that is another one than `client_id`
+	UserClientID string `json:"user_client_id,omitzero"`
+
+	// UserClientSecret Leave it out for a public client
+	UserClientSecret string `json:"user_client_secret,omitzero"`
 }
 
 // KeyManagerDiscovery defines model for KeyManagerDiscovery.

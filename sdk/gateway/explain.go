@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -133,12 +134,28 @@ func Check(t *verify.Token, m *match.Manager, in *wire.Manager, now time.Time) (
 		p.reading = nil
 	}
 	if _, reason = p.verifySignature(t); reason != "" {
-		return reason, nil
+		return reason, p.explainAlg(t)
 	}
 	if _, err = p.check(t, now.Unix(), 0); err != nil {
 		return ReasonOfCheck(err), err
 	}
 	return "", nil
+}
+
+// explainAlg returns an error if a key of another server has signed the token, but with another algorithm than its own.
+func (p *verifier) explainAlg(t *verify.Token) error {
+	if p.keys == nil || p.manager.Own {
+		return nil
+	}
+
+	alg := p.keys.ExpectedAlg(t, "")
+	for _, key := range p.pinned {
+		alg = cmp.Or(alg, key.ExpectedAlg(t))
+	}
+	if alg == "" {
+		return nil
+	}
+	return fmt.Errorf("the token is %s, but its key counts as %s; a key without alg has the key manager's signing_alg", t.Header.Alg, alg)
 }
 
 // decideSafely validates and authorizes the request's token, and converts a panic into a rejection.

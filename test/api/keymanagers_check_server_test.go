@@ -34,6 +34,8 @@ type habits struct {
 	keepsToken        bool // an update leaves the registration token as it is, which RFC 7592 §2.2 allows
 	wantsAudience     bool // the parameter audience gives a token one of those in its client's member audience: Ory Hydra 2.3.0
 
+	tokenPrefix string // of its tokens: CAS 6.6.12
+
 	// These are faults that any server or proxy may have.
 	keepsDeleted      bool // it answers a deletion with 204, and does nothing
 	masksSecret       bool // an update's answer has stars for the secret
@@ -242,7 +244,7 @@ func (s *habitServer) issue(w http.ResponseWriter, r *http.Request) {
 		contract.WriteError(w, http.StatusBadRequest, "invalid_scope", "")
 		return
 	}
-	token := rand.Text()
+	token := s.tokenPrefix + rand.Text()
 	s.tokens[token] = map[string]any{"active": true, "client_id": id, "scope": strings.Join(scopes, " "), "token_type": "Bearer"}
 	if audiences, _ := s.clients[id]["audience"].([]any); s.wantsAudience && slices.Contains(audiences, any(r.FormValue("audience"))) {
 		s.tokens[token]["aud"] = r.FormValue("audience")

@@ -96,6 +96,9 @@ func newShapeFixture(t *testing.T, machine tokenShape) (*habitFixture, *shapeSer
 	return f, server
 }
 
+// ownClientKeyraft makes shop another client than the one with which Keyraft introspects.
+const ownClientKeyraft = `{"connection":{"client_id":"keyraft","client_secret":"secret"}}`
+
 // paste runs a command of the check in a shell.
 func (c *Client) paste(command string, variables ...string) {
 	c.t.Helper()
@@ -183,10 +186,11 @@ func TestCheckProposesHowAServersTokensAreRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f, server := newShapeFixture(t, tt.machine)
+			f.Expect(200, "PATCH", corpManager, ownClientKeyraft)
 			signIn := func() object {
 				return object{
 					"token": server.mint(tt.access), "id_token": server.mint(tt.id), "refresh_token": server.mint(tt.refresh),
-					"audience": []string{"https://orders.example"},
+					"audience": []string{"https://orders.example"}, "client_id": "shop", "client_secret": "secret",
 				}
 			}
 			proposed := object{}
@@ -230,7 +234,7 @@ func TestCheckFailsIfItCanCallNoAPI(t *testing.T) {
 	got := f.runCLI("key-manager", "check", "corp")
 	assert.Equal(t, 1, got.code)
 	assert.Contains(t, got.out, "no API could be called")
-	assert.Contains(t, got.err, "keyraft key-manager check corp --sign-in")
+	assert.Contains(t, got.err, "keyraft key-manager check corp --access-token-file", "it has no authorization endpoint")
 }
 
 func TestCheckCallsAnAPIUntestedWithoutAnAudience(t *testing.T) {
@@ -255,7 +259,11 @@ func TestCheckAsksForNoAudienceThatAwaitsConfirmation(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{wantsAudience: true})
 	f.Expect(201, "POST", "/admin/v1/apis", `{"name":"orders","audience":"https://orders.example"}`)
-	assert.Contains(t, f.check(nil)["api"].Command, "registration_members", "an administrator's API")
+	picked := f.check(nil)["api"]
+	assert.Contains(t, picked.Detail, "orders.example", "an administrator's API")
+	assert.Nil(t, picked.Settings, "nobody has named that audience")
+	assert.Contains(t, picked.Command, "--audience")
+	assert.Contains(t, f.check(object{"audience": "https://orders.example"})["api"].Command, "registration_members")
 	at := f.server.URL
 	f.Expect(201, "POST", "/admin/v1/key-managers", object{
 		"name": "world", "type": "oidc", "global": true, "issuer": "https://world.example", "self_validate_jwt": false,
@@ -278,8 +286,10 @@ func TestCheckAdvisesOnAnIntrospectionEndpointThatIsNotPublished(t *testing.T) {
 	f, server := newShapeFixture(t, tokenShape{answer: `"client_id":"shop","iat":IAT,"exp":EXP,"scope":"read","aud":"https://orders.example"`})
 	f.Expect(200, "PATCH", corpManager, `{"endpoints":{"introspect":null}}`)
 	f.paste(f.check(nil)["gateway"].Command, "URL="+server.URL+"/introspect", "CLIENT_SECRET=secret")
-	f.expectCLI(0, "key-manager", "check", "corp", "--save")
-	assert.Equal(t, "yes", f.check(nil)["api"].Works)
+	f.Expect(200, "PATCH", corpManager, ownClientKeyraft)
+	shop := object{"client_id": "shop", "client_secret": "secret"}
+	f.paste(f.check(shop)["gateway"].Command)
+	assert.Equal(t, "yes", f.check(shop)["api"].Works)
 }
 
 func TestCheckDeletesTheClientOfASignInThatFails(t *testing.T) {

@@ -133,6 +133,9 @@ func (r *keycloakRealm) testWithoutRights(t *testing.T) {
 	r.giveRoles(t, weak.Client, "manage-clients", "view-clients")
 	s.do(http.MethodPatch, "/admin/v1/key-managers/corp",
 		map[string]any{"connection": map[string]any{"client_id": weak.Client, "client_secret": weak.Secret}}, nil)
+	signOut := s.check(map[string]any{})["sign_out"]
+	assert.Equal(t, "no", signOut.Works)
+	assert.Contains(t, signOut.Detail, "manage-users")
 
 	answer := s.revoke(map[string]any{"key_manager": "corp", "subject": strings.ToUpper(name)})
 	p.expect("401 revoked", got.Access, "/mine", "her token")

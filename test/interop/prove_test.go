@@ -87,6 +87,9 @@ func (s *scenario) prove(c candidate) {
 			s.compareWithGateway(given, token)
 		}
 	}
+	if c.login != nil && c.given != c.web && c.given.Client != "" {
+		options["user_client_id"], options["user_client_secret"] = c.web.Client, c.web.Secret
+	}
 	if c.login != nil {
 		withUser := s.followCheck(needs, func() checkReport { return s.checkWithUser(c.login, options) })
 		complete(withUser)
@@ -122,8 +125,8 @@ func (s *scenario) shell(script string) *exec.Cmd {
 }
 
 // stepsInOrder are those that propose changes. Each builds on the changes before it.
-var stepsInOrder = strings.Fields(`token registration grant_types introspection gateway claims api_settings api
-	user_token user_name user_api_settings user_api id_token refresh_token lifetime added_scope`)
+var stepsInOrder = strings.Fields(`token registration client_secret grant_types introspection gateway claims api_settings api
+	user_token user_name user_api_settings user_api id_token refresh_token lifetime refresh added_scope`)
 
 // followCheck pastes the commands with which a check proposes changes, and notes these in needs. It returns a check that has nothing
 // more to propose.
@@ -167,7 +170,8 @@ func (s *scenario) followCheck(needs map[string]bool, check func() checkReport) 
 	second := check()
 	for step, f := range second {
 		assert.Nil(s.t, f.Settings, "a second proposal for %s", step)
-		assert.True(s.t, f.OK || !slices.Contains(advised, step), "the advice for %s has not helped", step)
+		isMended := f.OK || f.Works == keymanagers.WorksUntested
+		assert.True(s.t, isMended || !slices.Contains(advised, step), "the advice for %s has not helped", step)
 	}
 	return second
 }

@@ -116,24 +116,7 @@ func (s *scenario) compareWithUser(c candidate, report checkReport, endpoints ma
 			"redirect_uris": []string{callback}, "scopes": append(scopes, c.userScopes...),
 		}, &k)
 	}
-	verifier := rand.Text() + rand.Text()
-	challenge := sha256.Sum256([]byte(verifier))
-	ask := s.tokenParameters(report)
-	maps.Copy(ask, url.Values{
-		"response_type": {"code"}, "client_id": {k.Client}, "redirect_uri": {callback}, "state": {rand.Text()}, "prompt": {"consent"},
-		"scope":          {strings.Join(append(scopes, cmp.Or(strings.Join(c.userScopes, " "), "openid")), " ")},
-		"code_challenge": {base64.RawURLEncoding.EncodeToString(challenge[:])}, "code_challenge_method": {"S256"},
-	})
-	back, err := url.Parse(c.login.signIn(t, endpoints["authorize"].(string)+"?"+ask.Encode()))
-	require.NoError(t, err)
-	var got struct {
-		Access  string `json:"access_token"`
-		ID      string `json:"id_token"`
-		Refresh string `json:"refresh_token"`
-	}
-	require.NoError(t, s.tokenEndpoint(endpoints["token"].(string), k).Call(t.Context(), http.MethodPost, "", url.Values{
-		"grant_type": {"authorization_code"}, "code": {back.Query().Get("code")}, "redirect_uri": {callback}, "code_verifier": {verifier},
-	}, &got), "%s", back)
+	got := s.signInAt(c, k, endpoints, scopes, s.tokenParameters(report))
 
 	s.compareAt("profile", report["user_api"], got.Access)
 	for step, token := range map[string]string{"id_token": got.ID, "refresh_token": got.Refresh} {
@@ -147,12 +130,38 @@ func (s *scenario) compareWithUser(c candidate, report checkReport, endpoints ma
 	for _, step := range []string{"user_token", "user_name", "user_api"} {
 		assert.Equal(t, report[step].Works, fromFiles[step].Works, "%s with the tokens of an application", step)
 	}
-	if regexp.MustCompile(`\b` + c.login.name + `\b`).MatchString(report["user_name"].Detail) {
+	if report.works("user_name") && regexp.MustCompile(`\b`+c.login.name+`\b`).MatchString(report["user_name"].Detail) {
 		s.do(http.MethodPost, "/admin/v1/revocations?wait=gateways", map[string]any{"subject": c.login.name, "key_manager": "corp"}, nil)
 		_, reason, err := s.validateToken(t.Context(), got.Access, "profile")
 		require.NoError(t, err)
 		assert.Equal(t, "revoked", reason, "after a revocation of her name")
 	}
+}
+
+// loginTokens are those of one sign-in.
+type loginTokens struct {
+	Access  string `json:"access_token"`
+	ID      string `json:"id_token"`
+	Refresh string `json:"refresh_token"`
+}
+
+// signInAt signs the server's user in at the client k. ask holds further parameters of the authorization request.
+func (s *scenario) signInAt(c candidate, k appKey, endpoints map[string]any, scopes []string, ask url.Values) (got loginTokens) {
+	t := s.t
+	verifier := rand.Text() + rand.Text()
+	challenge := sha256.Sum256([]byte(verifier))
+	maps.Copy(ask, url.Values{
+		"response_type": {"code"}, "client_id": {k.Client}, "redirect_uri": {callback}, "state": {rand.Text()}, "prompt": {"consent"},
+		"nonce":          {rand.Text()},
+		"scope":          {strings.Join(append(scopes, cmp.Or(strings.Join(c.userScopes, " "), "openid")), " ")},
+		"code_challenge": {base64.RawURLEncoding.EncodeToString(challenge[:])}, "code_challenge_method": {"S256"},
+	})
+	back, err := url.Parse(c.login.signIn(t, endpoints["authorize"].(string)+"?"+ask.Encode()))
+	require.NoError(t, err)
+	require.NoError(t, s.tokenEndpoint(endpoints["token"].(string), k).Call(t.Context(), http.MethodPost, "", url.Values{
+		"grant_type": {"authorization_code"}, "code": {back.Query().Get("code")}, "redirect_uri": {callback}, "code_verifier": {verifier},
+	}, &got), "%s", back)
+	return got
 }
 
 func (s *scenario) tokenEndpoint(endpoint string, k appKey) proc.API {

@@ -26,7 +26,7 @@ type realServer struct {
 	address                string   // to listen on; by default 127.0.0.1
 	env                    []string // further variables
 	takesInitialToken      bool     // SECRET is its initial access token too
-	hasMachine             bool     // it has the client machine, since those that Keyraft could create get no token
+	hasMachine             bool     // it has the client machine, since Keyraft can create none there, or none that gets every token
 	prepare                func(t *testing.T, c *candidate, secret string)
 }
 
@@ -34,6 +34,32 @@ const (
 	pip = "python3 -m venv env && env/bin/pip install -q --no-compile "
 	npm = "npm install --prefix . --silent --ignore-scripts --no-audit --no-fund "
 )
+
+// These servers have the user ann, and the client machine.
+var (
+	toolkit = realServer{
+		name: "django-oauth-toolkit 3.4.2", install: pip + "django-oauth-toolkit==3.4.2 Django==5.2.20", path: "/o",
+		command: `"$ROOT/env/bin/python" "$FILES/django_server.py"`, hasMachine: true, prepare: addLogin,
+	}
+	allauth = realServer{
+		name: "django-allauth 65.24.0", install: pip + "django-allauth[idp-oidc]==65.24.0 Django==5.2.20",
+		command: `"$ROOT/env/bin/python" "$FILES/allauth_server.py"`, hasMachine: true,
+		prepare: func(t *testing.T, c *candidate, password string) {
+			addLogin(t, c, password)
+			c.userScopes = []string{"openid", "profile"}
+		},
+	}
+	canaille = realServer{
+		name: "Canaille 0.3.6", install: pip + "canaille[front,oidc,sqlite]==0.3.6 Authlib==1.10.0", hasMachine: true, prepare: addLogin,
+		command: `env AUTHLIB_INSECURE_TRANSPORT=1 "$ROOT/env/bin/python" "$FILES/canaille_server.py"`,
+	}
+)
+
+func addLogin(_ *testing.T, c *candidate, password string) {
+	c.login = &login{"ann", url.Values{
+		"username": {"ann"}, "login": {"ann"}, "password": {password}, "allow": {"Authorize"}, "answer": {"accept"}, "action": {"grant"},
+	}}
+}
 
 func realServers(t *testing.T) []realServer {
 	return []realServer{
@@ -45,10 +71,7 @@ func realServers(t *testing.T) []realServer {
 			name: "better-auth 1.7.30", install: npm + "better-auth@1.7.30 @better-auth/oauth-provider@1.7.30", path: "/api/auth",
 			command: `env -C "$ROOT" node --input-type=module < "$FILES/better-auth.mjs"`, takesInitialToken: true, hasMachine: true,
 		},
-		{
-			name: "django-oauth-toolkit 3.4.2", install: pip + "django-oauth-toolkit==3.4.2 Django==5.2.20", path: "/o",
-			command: `"$ROOT/env/bin/python" "$FILES/django_server.py"`,
-		},
+		canaille, allauth, toolkit,
 		{
 			name: "django-oidc-provider 0.9.0", install: pip + "django-oidc-provider==0.9.0 Django==5.2.20", path: "/openid",
 			command: `"$ROOT/env/bin/python" "$FILES/django_oidc_provider.py"`, hasMachine: true,

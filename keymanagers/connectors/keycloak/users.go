@@ -11,7 +11,10 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
-var _ keymanagers.UserKeeper = (*Connector)(nil)
+var (
+	_ keymanagers.UserKeeper    = (*Connector)(nil)
+	_ keymanagers.SignOutProber = (*Connector)(nil)
+)
 
 const rightForUsers = "the role manage-users of realm-management"
 
@@ -71,6 +74,16 @@ func (c *Connector) EndSessions(ctx context.Context, id string) error {
 		}
 	}
 	return nil
+}
+
+// ProbeSignOut asks to create a user without a name, which needs the same role as a logout. Keycloak looks at the role first, and
+// then refuses the user. A logout of an unknown user would get 404 with view-users too.
+func (c *Connector) ProbeSignOut(ctx context.Context) error {
+	err := c.do(ctx, http.MethodPost, "/users", struct{}{}, nil)
+	if keymanagers.HasStatus(err, http.StatusBadRequest) {
+		return nil
+	}
+	return keymanagers.NeedsRight(err, rightForUsers)
 }
 
 // deleteOfflineSessions deletes the sessions in the list at path.

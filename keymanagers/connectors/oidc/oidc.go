@@ -33,7 +33,7 @@ func Vendor() keymanagers.Vendor {
 			{Name: "introspection_token", Label: "Token for introspection", Kind: "text", Secret: true, Help: "A bearer token to introspect with, in place of Keyraft's client"},
 			{
 				Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select",
-				Values: []string{"client_secret_basic", "client_secret_post"}, Help: "Where Keyraft's client sends its secret; by default in the header",
+				Values: []string{"client_secret_basic", "client_secret_post"}, Help: "Where Keyraft's client and new keys send their secret; by default in the header",
 			},
 			{Name: addScopesField, Label: "Add the scopes of subscriptions", Kind: "flag", Help: "For a server that limits a client to its registered scopes, and keeps its secret in an update"},
 			{Name: registrationMembersField, Label: "Further members of a registration", Kind: "text", Help: "A JSON object that every client is registered with, such as the audience that Ory Hydra wants"},

@@ -1,6 +1,7 @@
 package oidc
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/url"
@@ -48,7 +49,19 @@ func (s *Standard) OwnToken(ctx context.Context, resource string, scopes []strin
 
 // RedeemCode trades an authorization code for a user's tokens.
 func (s *Standard) RedeemCode(ctx context.Context, client keymanagers.Client, code keymanagers.Code) (keymanagers.Token, error) {
+	client.Resource = cmp.Or(client.Resource, s.Parameters.Get("resource"))
 	return s.Server.RedeemCode(ctx, client, code)
+}
+
+// Refresh trades a user's refresh token for new tokens.
+func (s *Standard) Refresh(ctx context.Context, client keymanagers.Client, token string) (keymanagers.Token, error) {
+	form := s.parametersFor(client.Resource)
+	form.Set("grant_type", "refresh_token")
+	form.Set("refresh_token", token)
+
+	call := LoginOf(client).call(s.Server.Endpoints.Token, form)
+	call.Repeatable, call.Once = false, true // a second use may end the grant (RFC 9700 §4.14.2)
+	return s.Server.requestToken(ctx, call)
 }
 
 // IntrospectToken introspects a token with the connection's credentials.
@@ -105,6 +118,7 @@ var (
 	_ keymanagers.Challenger     = (*Standard)(nil)
 	_ keymanagers.OwnTokenIssuer = (*Standard)(nil)
 	_ keymanagers.CodeRedeemer   = (*Standard)(nil)
+	_ keymanagers.Refresher      = (*Standard)(nil)
 	_ keymanagers.TokenIssuer    = (*Standard)(nil)
 	_ keymanagers.Introspector   = (*Standard)(nil)
 	_ keymanagers.TokenRevoker   = (*Standard)(nil)

@@ -143,7 +143,11 @@ const renewingServer = async (t) => {
     const [, path, id = randomUUID()] = request.url.split('/')
     const [caller, secret] = atob(request.headers.authorization?.match(/^Basic (.*)/)?.[1] ?? '').split(':')
     const form = new URLSearchParams(body)
-    if (path === '.well-known') return send(200, { issuer, jwks_uri: `${issuer}/.well-known/jwks`, token_endpoint: `${issuer}/token`, introspection_endpoint: `${issuer}/introspect`, registration_endpoint: `${issuer}/register` })
+    if (path === '.well-known') return send(200, { issuer, authorization_endpoint: `${issuer}/authorize/`, jwks_uri: `${issuer}/.well-known/jwks`, token_endpoint: `${issuer}/token`, introspection_endpoint: `${issuer}/introspect`, registration_endpoint: `${issuer}/register` })
+    if (path === 'authorize') {
+      const asked = new URL(request.url, issuer).searchParams
+      return response.writeHead(302, { location: `${asked.get('redirect_uri')}?code=1&state=${asked.get('state')}` }).end()
+    }
     if (path === 'register') {
       if (state.down) return send(429, {})
       if (request.method === 'DELETE') return send(200, state.clients.delete(id))
@@ -153,7 +157,7 @@ const renewingServer = async (t) => {
     if (caller && state.clients.get(caller)?.client_secret !== secret) return send(401, { error: 'invalid_client' })
     if (path === 'introspect') return send(200, state.tokens.get(form.get('token')) ?? { active: false })
     const access_token = randomUUID()
-    state.tokens.set(access_token, { active: true, client_id: caller, token_type: 'Bearer' })
+    state.tokens.set(access_token, { active: true, client_id: caller, token_type: 'Bearer', ...(form.has('code') && { sub: 'ann', auth_time: 1 }) })
     send(200, { access_token, token_type: 'Bearer' })
   })
   await new Promise((done) => server.listen(0, '127.0.0.1', done))
@@ -176,10 +180,15 @@ test('the check is offered for a new key manager, and a secret that its server c
   await window.getByText('Run the check to see').waitFor()
   await button('Run check').click()
   await window.getByRole('row', { name: /^gateway No/i }).waitFor()
+  await window.getByText('This key manager needs other settings').waitFor()
+  await window.getByRole('row', { name: /^rotation (Yes|Limitation)/ }).waitFor()
   await button('Use these settings').click()
   await window.getByText('Saved.').waitFor()
   await button('Run check').click()
   await window.getByRole('row', { name: /^gateway Yes/i }).waitFor()
+  await button('Check with a user').click()
+  await window.getByRole('link', { name: 'Sign in at that server' }).click()
+  await window.getByRole('row', { name: /^user_token Yes/i }).waitFor()
   assert.equal(other.clients.size, 0)
 
   const post = async (path, body) => (await fetch(`${address}/devportal/v1/applications${path}`, { method: 'POST', headers: { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': 'application/json' }, body: JSON.stringify(body) })).json()

@@ -5,6 +5,7 @@ import { lazy, Suspense, useEffect, useRef, useState } from 'react'
 import { Link, Route, Router, Switch, useLocation } from 'wouter'
 import { base, onEnd, send } from './api/client'
 import { Menu, pages, Tabs } from './menu'
+import { CheckReturn, checkReturnPath } from './parts/check-return'
 import { LossQuestion } from './parts/access-changes'
 import { Brand } from './parts/brand'
 import { Door, Person } from './parts/icons'
@@ -47,7 +48,7 @@ export const App = () => {
     <TextContext value={text}>
       <MantineThemeProvider theme={{ components: { PasswordInput: { defaultProps: { visibilityToggleButtonProps: { 'aria-label': text('common.show_password') } } } } }}>
         <Router base={`${base}/portal`}>
-          {who.isPending ? <Loading /> : !who.data ? <Failure error={who.error} /> : who.data.signed_in ? (
+          {location.pathname === `${base}/portal${checkReturnPath}` ? <CheckReturn /> : who.isPending ? <Loading /> : !who.data ? <Failure error={who.error} /> : who.data.signed_in ? (
             <SessionContext value={who.data}><Shell who={who.data} language={remember} /><LossQuestion /></SessionContext>
           ) : (
             <Switch>

@@ -23,7 +23,7 @@ import (
 )
 
 func newKeyManagerCheckCommand(c console, dial dialer) *cobra.Command {
-	var client, secretFile, tokenFile, idTokenFile, refreshTokenFile, redirectURI string
+	var client, secretFile, userClient, userSecretFile, tokenFile, idTokenFile, refreshTokenFile, redirectURI string
 	var scopes, audience, properties []string
 	var save, signIn bool
 	cmd := &cobra.Command{
@@ -33,13 +33,15 @@ audience and a scope as a gateway would. Then it asks for a scope too many, revo
 updates the client, renews its secret, and deletes it. If it cannot delete the client, it names it.
 
 With --sign-in it prints a URL at which you sign in as a user of that server. It then tries her
-access token at an operation for users, and looks whether her other tokens are refused. You can
-also give it her tokens in files.
+access token at an operation for users, refreshes it, and looks whether her other tokens are
+refused. You can also give it her tokens in files.
 
-With --client-id it uses that client instead of new ones, and neither changes nor deletes it.`,
+If the server has no registration, name a client for machines with --client-id, and one for users
+with --user-client-id. The check neither changes nor deletes them.`,
 		Example: "  keyraft key-manager check partner --scope orders:read --audience https://orders.example --save\n" +
 			"  keyraft key-manager check partner --sign-in\n" +
-			"  keyraft key-manager check partner --client-id shop --secret-file shop.secret",
+			"  keyraft key-manager check partner --client-id shop --secret-file shop.secret \\\n" +
+			"    --sign-in --user-client-id web --user-secret-file web.secret --redirect-uri https://web.example/callback",
 		Args: requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			body, fields := map[string]any{}, map[string]any{}
@@ -47,7 +49,8 @@ With --client-id it uses that client instead of new ones, and neither changes no
 				return err
 			}
 			for field, file := range map[string]string{
-				"client_secret": secretFile, "token": tokenFile, "id_token": idTokenFile, "refresh_token": refreshTokenFile,
+				"client_secret": secretFile, "user_client_secret": userSecretFile,
+				"token": tokenFile, "id_token": idTokenFile, "refresh_token": refreshTokenFile,
 			} {
 				if file == "" {
 					continue
@@ -60,7 +63,7 @@ With --client-id it uses that client instead of new ones, and neither changes no
 			}
 			for flag, member := range map[string]map[string]any{
 				"client-id": {"client_id": client}, "scope": {"scopes": scopes}, "audience": {"audience": audience},
-				"set": {"additional_properties": fields},
+				"set": {"additional_properties": fields}, "user-client-id": {"user_client_id": userClient},
 			} {
 				if cmd.Flags().Changed(flag) {
 					maps.Copy(body, member)
@@ -78,6 +81,8 @@ With --client-id it uses that client instead of new ones, and neither changes no
 				}
 			case redirectURI != "":
 				return usage.Errorf("--redirect-uri is for --sign-in")
+			case userClient != "" && tokenFile == "":
+				return usage.Errorf("--user-client-id is for --sign-in or --access-token-file")
 			}
 			return runCheck(c, cmd, api, args[0], body, save)
 		}),
@@ -85,6 +90,8 @@ With --client-id it uses that client instead of new ones, and neither changes no
 	fl := cmd.Flags()
 	fl.StringVar(&client, "client-id", "", "a client that exists at the key manager, to use instead of a new one (client_id)")
 	fl.StringVar(&secretFile, "secret-file", "", "file with that client's secret (client_secret)")
+	fl.StringVar(&userClient, "user-client-id", "", "the client at which users sign in, if that is another one (user_client_id)")
+	fl.StringVar(&userSecretFile, "user-secret-file", "", "file with that client's secret, unless it is public (user_client_secret)")
 	fl.BoolVar(&signIn, "sign-in", false, "sign a user in with your browser, and try her tokens too")
 	fl.StringVar(&redirectURI, "redirect-uri", "", "for --sign-in; by default a free port of 127.0.0.1. For another host, you paste the address at which the browser ends")
 	fl.StringVar(&tokenFile, "access-token-file", "", "file with a user's access token, in place of --sign-in (token)")
@@ -177,9 +184,9 @@ func agrees(c console, offer string) bool {
 
 // checkStep is one finding of a key manager's check.
 type checkStep struct {
-	Step, Works, Command string
-	OK                   bool
-	Settings             map[string]any
+	Step, Works, Detail, Command string
+	OK                           bool
+	Settings                     map[string]any
 }
 
 // printCommands prints each command of the chosen steps once.
@@ -208,6 +215,15 @@ func runCheck(c console, cmd *cobra.Command, api *api, name string, body map[str
 	if json.Unmarshal(answer, &lines) != nil || json.Unmarshal(answer, &steps) != nil {
 		return errors.New("the response is not a report")
 	}
+	var verdict []checkStep // with the command that repeats the check
+	if len(steps) > 0 && steps[0].Step == "verdict" {
+		verdict, steps = steps[:1], steps[1:]
+		if !api.out.json {
+			lines = lines[1:]
+			_, _ = fmt.Fprintf(c.Out, "%s\n\n", oneLine(verdict[0].Detail))
+		}
+	}
+
 	columns := []column{
 		{"STEP", "step", nil}, {"OK", "ok", nil}, {"WORKS", "works", nil}, {"FOUND", "detail", nil}, {"WHAT TO DO", "fix", nil},
 	}
@@ -215,11 +231,14 @@ func runCheck(c console, cmd *cobra.Command, api *api, name string, body map[str
 		return err
 	}
 	patch, failed, mended := map[string]any{}, 0, 0
-	var untested []string
+	var untested, limits []string
 	for _, step := range steps {
 		mergeSettings(patch, step.Settings)
 		if step.Works == "untested" {
 			untested = append(untested, step.Step)
+		}
+		if step.Works == "no" && step.OK {
+			limits = append(limits, step.Step)
 		}
 		if !step.OK {
 			failed++
@@ -231,8 +250,13 @@ func runCheck(c console, cmd *cobra.Command, api *api, name string, body map[str
 	if len(untested) > 0 {
 		_, _ = fmt.Fprintf(c.Err, "\nuntested: %s\n", oneLine(strings.Join(untested, ", ")))
 	}
-	printCommands(c, "to go further:", steps, func(step checkStep) bool { return step.Settings == nil })
+	if len(limits) > 0 {
+		_, _ = fmt.Fprintf(c.Err, "\nlimitations, which keep no token from working: %s\n", oneLine(strings.Join(limits, ", ")))
+	}
 	printCommands(c, "proposed settings:", steps, func(step checkStep) bool { return step.Settings != nil })
+	failedFirst := slices.Concat(
+		slices.DeleteFunc(slices.Clone(steps), func(step checkStep) bool { return step.OK }), verdict, steps)
+	printCommands(c, "to go further:", failedFirst, func(step checkStep) bool { return step.Settings == nil })
 	if len(patch) > 0 {
 		isSaved, err := offerSettings(cmd.Context(), c, api, name, patch, save)
 		if err != nil || isSaved && failed == mended {
