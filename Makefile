@@ -47,7 +47,7 @@ soak: build ## keep a cluster busy for 90 minutes, check every answer, and plot 
 
 .PHONY: golden
 golden: ## record the golden files and the schema anew; only until the first tag
-	@test -z "$$(git tag --list 'v[0-9]*' --merged HEAD)" || { echo "there is a release, whose files must stay; see CONTRIBUTING.md"; exit 2; }
+	@test -z "$$(git tag --list 'v[0-9]*' --merged HEAD)" || { echo "there is a release, whose files must stay; see docs/internals/recipes.md"; exit 2; }
 	rm -rf fsm/testdata/*_v1.* fsm/testdata/v1 test/arch/testdata/schema_v1.txt
 	$(GO) test -vet=off -count=1 ./fsm -run '^(TestGolden|TestFirstVersionOpens)$$' -write-golden
 	$(GO) test -vet=off -count=1 ./test/arch -run '^TestProtobufSchema$$' -update

@@ -224,6 +224,8 @@ nav:
       - security/conformance.md
   - Internals:
       - internals/architecture.md
+      - internals/recipes.md
+      - internals/testing.md
       - internals/reliability.md
       - internals/performance.md
       - internals/benchmarks.md

@@ -57,7 +57,7 @@ func TestProtobufSchema(t *testing.T) {
 		return
 	}
 	if !*updateSchema {
-		t.Errorf("%d lines of schema are new, the first is %q: see \"Change a .proto file\" in CONTRIBUTING.md", len(fresh), fresh[0])
+		t.Errorf("%d lines of schema are new, the first is %q: see \"Change a .proto file\" in docs/internals/recipes.md", len(fresh), fresh[0])
 		return
 	}
 	if len(raw) == 0 {

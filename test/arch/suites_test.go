@@ -35,11 +35,11 @@ func readSuites(t *testing.T) (commands map[string]string, inTiers []string) {
 
 func TestEverySuiteBelongsToATier(t *testing.T) {
 	commands, inTiers := readSuites(t)
-	guide, err := os.ReadFile("../../CONTRIBUTING.md")
+	guide, err := os.ReadFile("../../docs/internals/testing.md")
 	require.NoError(t, err)
 	for suite := range commands {
 		assert.Contains(t, inTiers, suite, "the suite %s is in no tier of .ci/run", suite)
-		assert.True(t, regexp.MustCompile("(?m)^\\|[^|]*`"+suite+"`").Match(guide), "the suite %s has no row in CONTRIBUTING.md", suite)
+		assert.True(t, regexp.MustCompile("(?m)^\\|[^|]*`"+suite+"`").Match(guide), "the suite %s has no row in docs/internals/testing.md", suite)
 	}
 	for _, suite := range inTiers {
 		assert.NotEmpty(t, commands[suite], "a tier of .ci/run lists %s, but there is no such suite", suite)

@@ -3,7 +3,7 @@
 //
 // A seed creates one cluster and runs many short histories on it. A history injects one or two faults while
 // clients send requests, then heals everything, waits until the nodes agree, and checks them. ADR 45 says
-// what is real and what is simulated. CONTRIBUTING.md shows how to run and replay seeds.
+// what is real and what is simulated. docs/internals/testing.md shows how to run and replay seeds.
 package sim
 
 import (

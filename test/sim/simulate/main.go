@@ -1,5 +1,5 @@
 // Command simulate builds the simulation with a seeded Go runtime, and runs it for many seeds. It also replays
-// one seed, hunts mutants, and sums up recorded runs. See "Simulate faults" in CONTRIBUTING.md.
+// one seed, hunts mutants, and sums up recorded runs. See "Simulate faults" in docs/internals/testing.md.
 package main
 
 import (
