@@ -13,7 +13,7 @@ import (
 
 // putAgent creates or replaces an agent, or makes a client an agent. It rejects a missing owner with NotFound,
 // a disabled owner or stopped parent with Disabled, and a full tree with NotReady.
-func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
+func (s step) putAgent(c *command.PutAgent) command.Result {
 	next := c.GetClient()
 	a := next.GetAgent()
 	fits := fitsKey(next.GetTenant(), next.GetId(), a.GetPurpose()) && fitsKey(a.GetAncestors()...)
@@ -48,24 +48,24 @@ func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
 	if r := s.checkParent(old, next, c.GetParentGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	surplus, verdict, err := s.findRoom(old, next)
-	if err != nil || verdict != command.Accepted {
-		return command.Result{Reject: verdict}, err
+	surplus, verdict := s.findRoom(old, next)
+	if verdict != command.Accepted {
+		return command.Result{Reject: verdict}
 	}
-	r, err := s.storeClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
-	if err != nil || r.Reject != command.Accepted {
-		return r, err
+	r := s.storeClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
+	if r.Reject != command.Accepted {
+		return r
 	}
 	for _, child := range surplus {
 		s.DeleteClient(child.GetTenant(), child.GetId())
 	}
 	if old == nil {
-		return r, nil
+		return r
 	}
 	r.Seq = max(r.Seq, s.revokeOutdated(old, next))
-	seq, err := s.updateDescendants(next)
+	seq := s.updateDescendants(next)
 	r.Seq = max(r.Seq, seq)
-	return r, err
+	return r
 }
 
 // checkParent checks a child agent against its parent. old is nil for a new child. Its parent must then still
@@ -93,40 +93,34 @@ func fitsParent(child, parent *state.Client) bool {
 }
 
 // checkOwner returns NotFound or Disabled unless the owner of the agent c may have running agents.
-func (s step) checkOwner(c *state.Client) (command.Reject, error) {
-	owner, err := s.User(c.GetTenant(), c.GetAgent().GetOwner())
+func (s step) checkOwner(c *state.Client) command.Reject {
+	owner := s.User(c.GetTenant(), c.GetAgent().GetOwner())
 	switch {
-	case err != nil || owner == nil:
-		return command.NotFound, err
+	case owner == nil:
+		return command.NotFound
 	case owner.GetDisabled() || s.hasEnded(owner, ""):
-		return command.Disabled, nil
+		return command.Disabled
 	}
-	return command.Accepted, nil
+	return command.Accepted
 }
 
 // findRoom checks that the owner and the tree can take the agent next, if it is new to them. If they are full,
 // it returns the tree's stopped and ended children. The caller must delete those.
-func (s step) findRoom(old, next *state.Client) (surplus []*state.Client, verdict command.Reject, err error) {
+func (s step) findRoom(old, next *state.Client) (surplus []*state.Client, verdict command.Reject) {
 	tenant, a := next.GetTenant(), next.GetAgent()
 	if old.GetAgent().GetOwner() == a.GetOwner() {
-		return nil, command.Accepted, nil
+		return nil, command.Accepted
 	}
-	if verdict, err := s.checkOwner(next); err != nil || verdict != command.Accepted {
-		return nil, verdict, err
+	if verdict := s.checkOwner(next); verdict != command.Accepted {
+		return nil, verdict
 	}
-	owned, err := s.AgentIDs(tenant, a.GetOwner(), "", math.MaxInt)
-	if err != nil {
-		return nil, command.Accepted, err
-	}
+	owned := s.AgentIDs(tenant, a.GetOwner(), "", math.MaxInt)
 	isNewChild := old == nil && a.Parent() != ""
 	top := next.GetId()
 	if isNewChild {
 		top = a.GetAncestors()[0]
 	}
-	tree, err := s.DescendantIDs(tenant, top)
-	if err != nil {
-		return nil, command.Accepted, err
-	}
+	tree := s.DescendantIDs(tenant, top)
 	excess := len(owned) + len(tree) + 1 - state.MaxAgentsOfOwner // a new owner gets the descendants too
 	if isNewChild {
 		excess = max(len(owned)+1-state.MaxAgentsOfOwner, len(tree)+1-state.MaxDescendants)
@@ -137,9 +131,9 @@ func (s step) findRoom(old, next *state.Client) (surplus []*state.Client, verdic
 		})
 	}
 	if excess > len(surplus) {
-		return nil, command.NotReady, nil
+		return nil, command.NotReady
 	}
-	return surplus, command.Accepted, nil
+	return surplus, command.Accepted
 }
 
 // revokeOutdated revokes an agent's tokens if they no longer fit its record, which changed from old to next. It
@@ -156,11 +150,8 @@ func (s step) revokeOutdated(old, next *state.Client) uint64 {
 
 // updateDescendants passes the owner, the end and a stop of the stored agent c on to its descendants. It stops
 // a child that has more rights than its parent now. It returns the last sequence number, or 0.
-func (s step) updateDescendants(c *state.Client) (seq uint64, err error) {
-	ids, err := s.DescendantIDs(c.GetTenant(), c.GetId())
-	if err != nil {
-		return 0, err
-	}
+func (s step) updateDescendants(c *state.Client) (seq uint64) {
+	ids := s.DescendantIDs(c.GetTenant(), c.GetId())
 	all := s.Agents(c.GetTenant(), ids)
 	state.SortByDepth(all)
 	for _, old := range all {
@@ -178,7 +169,7 @@ func (s step) updateDescendants(c *state.Client) (seq uint64, err error) {
 			seq = s.stopOne(next, state.StoppedForParent)
 		}
 	}
-	return seq, nil
+	return seq
 }
 
 // writeAgent stores a changed copy of an agent under a new generation. Requests in progress then decide again.
@@ -220,19 +211,19 @@ func (s step) findAgent(tenant, id string) *state.Client {
 }
 
 // stopAgent stops an agent and its descendants. A repeated stop writes a new event, so it has a receipt too.
-func (s step) stopAgent(c *command.StopAgent) (command.Result, error) {
+func (s step) stopAgent(c *command.StopAgent) command.Result {
 	agent := s.findAgent(c.GetTenant(), c.GetId())
 	if agent == nil {
 		return reject(command.NotFound)
 	}
 	own := s.stopOne(agent, state.StoppedDirectly)
-	seq, err := s.updateDescendants(agent)
-	return command.Result{Seq: max(own, seq)}, err
+	seq := s.updateDescendants(agent)
+	return command.Result{Seq: max(own, seq)}
 }
 
 // resumeAgent enables a stopped agent. It rejects an ended agent with AlreadyExpired, a disabled or deleted
 // owner with Disabled, and a child that does not fit its parent with Conflict.
-func (s step) resumeAgent(c *command.ResumeAgent) (command.Result, error) {
+func (s step) resumeAgent(c *command.ResumeAgent) command.Result {
 	old := s.findAgent(c.GetTenant(), c.GetId())
 	if old == nil {
 		return reject(command.NotFound)
@@ -240,8 +231,8 @@ func (s step) resumeAgent(c *command.ResumeAgent) (command.Result, error) {
 	if s.hasExpired(old.GetAgent().GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
-	if verdict, err := s.checkOwner(old); err != nil || verdict != command.Accepted {
-		return command.Result{Reject: command.Disabled}, err
+	if s.checkOwner(old) != command.Accepted {
+		return command.Result{Reject: command.Disabled}
 	}
 	if parent := old.GetAgent().Parent(); parent != "" && !fitsParent(old, s.findAgent(c.GetTenant(), parent)) {
 		return reject(command.Conflict)
@@ -251,33 +242,30 @@ func (s step) resumeAgent(c *command.ResumeAgent) (command.Result, error) {
 	next.Agent.StoppedAt = 0
 	next.Agent.StopReason = ""
 	s.writeAgent(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // stopAgentsOf stops the running agents that a user owns. Children have the owner of their parent, so this
 // includes all descendants.
-func (s step) stopAgentsOf(tenant, user string) error {
-	ids, err := s.AgentIDs(tenant, user, "", math.MaxInt)
+func (s step) stopAgentsOf(tenant, user string) {
+	ids := s.AgentIDs(tenant, user, "", math.MaxInt)
 	for _, c := range s.Agents(tenant, ids) {
 		if c.GetDisabled() {
 			continue
 		}
 		s.stopOne(c, state.StoppedForOwner)
 	}
-	return err
 }
 
 // stopUserAgents stops a person's agents, and revokes every token and session of the person. Tokens that other
 // issuers gave the person up to now can no longer be exchanged.
-func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err error) {
+func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result) {
 	subjects := append([]string{c.GetUser()}, c.GetSubjects()...)
 	validSubjects := max(len(subjects), len(c.GetNames())) <= maxNames && validIDs(subjects...)
 	if !validIDs(c.GetTenant()) || !validSubjects || !validTime(c.GetRevokeUntil()) {
 		return reject(command.Invalid)
 	}
-	if err := s.stopAgentsOf(c.GetTenant(), c.GetUser()); err != nil {
-		return command.Result{}, err
-	}
+	s.stopAgentsOf(c.GetTenant(), c.GetUser())
 	now := s.now / 1000
 	until := max(c.GetRevokeUntil(), now+state.DefaultLifetime) + state.RevocationGrace
 	names := namesAt(c.GetNames(), "")
@@ -290,34 +278,30 @@ func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err e
 	}
 	for _, subject := range subjects {
 		s.stopAssertions(c.GetTenant(), state.StopMarker(subject), 0)
-		if r.Seq, err = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until}); err != nil {
-			return command.Result{}, err
-		}
+		r.Seq = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until})
 	}
-	return r, nil
+	return r
 }
 
 // revokeDescendants revokes the tokens of the agents below c, up to issuedBefore (Unix seconds) unless that is 0.
-func (s step) revokeDescendants(c *state.Client, issuedBefore int64) error {
+func (s step) revokeDescendants(c *state.Client, issuedBefore int64) {
 	if c.GetAgent() == nil {
-		return nil
+		return
 	}
 	tenant, _ := s.Tenant(c.GetTenant())
-	ids, err := s.DescendantIDs(c.GetTenant(), c.GetId())
+	ids := s.DescendantIDs(c.GetTenant(), c.GetId())
 	for _, child := range s.Agents(c.GetTenant(), ids) {
 		s.revokeClientBefore(tenant, child, issuedBefore)
 	}
-	return err
 }
 
 // dropDescendants deletes the agents below c, and revokes their tokens.
-func (s step) dropDescendants(c *state.Client) error {
+func (s step) dropDescendants(c *state.Client) {
 	if c.GetAgent() == nil {
-		return nil
+		return
 	}
-	ids, err := s.DescendantIDs(c.GetTenant(), c.GetId())
+	ids := s.DescendantIDs(c.GetTenant(), c.GetId())
 	for _, child := range s.Agents(c.GetTenant(), ids) {
 		s.dropClient(child)
 	}
-	return err
 }

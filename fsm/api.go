@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -11,7 +10,7 @@ import (
 )
 
 // putAPI creates or replaces an API. The key managers that it adds must exist.
-func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
+func (s step) putAPI(c *command.PutAPI) command.Result {
 	next := c.GetApi()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetVersion(), next.GetContext()); r != command.Accepted {
 		return reject(r)
@@ -24,10 +23,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if tooLarge || !validLists(next.GetAudience(), next.GetNormalAudience(), next.GetScopes()) || !fitsKey(next.AllScopes()...) {
 		return reject(command.Invalid)
 	}
-	old, err := s.API(next.GetTenant(), next.GetName())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.API(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -81,9 +77,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if concernsSubscribers(old, next) {
 		change.Stage = state.APIChange_FOLLOW
 	}
-	if err := s.runAPIBatch(change, next); err != nil { // before the API's event, or an open one would admit whom the earlier has blocked
-		return command.Result{}, err
-	}
+	s.runAPIBatch(change, next)
 
 	wasInForce := old != nil && !old.IsOffline()
 	if isNewVersion && !wasInForce && !change.IsDone() {
@@ -91,7 +85,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 		held.Copying = true
 		s.PutAPI(next, held)
 	}
-	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, nil
+	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}
 }
 
 // createScopes creates all of an API's new scopes and their roles, or nothing.
@@ -134,14 +128,11 @@ func (s step) createScopes(api *state.API, scopes []*state.Scope, roles []string
 }
 
 // deleteAPI removes an API. Gateways then reject all tokens for it.
-func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
+func (s step) deleteAPI(c *command.DeleteAPI) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, err := s.API(c.GetTenant(), c.GetName())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.API(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -165,6 +156,7 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 	s.clearDefaultAudiences(old)
 
 	change := &state.APIChange{Tenant: c.GetTenant(), Api: c.GetName(), Stage: state.APIChange_DROP, Old: old, Purge: c.GetPurge()}
-	err = errors.Join(s.runAPIBatch(change, rest), s.passScopesOn(old))
-	return command.Result{Seq: s.Head()}, err
+	s.runAPIBatch(change, rest)
+	s.passScopesOn(old)
+	return command.Result{Seq: s.Head()}
 }

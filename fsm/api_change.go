@@ -38,37 +38,30 @@ func hasOtherScopes(old, next *state.API) bool {
 
 // isAPIBusy reports whether a change of an API is under way, or a new version is getting its subscriptions.
 func (s step) isAPIBusy(tenant, api string) bool {
-	changes, err := s.APIChangesIn(tenant)
-	s.Fail(err)
+	changes := s.APIChangesIn(tenant)
 	return slices.ContainsFunc(changes, func(c *state.APIChange) bool { return c.GetApi() == api || c.GetCopiesFrom() == api })
 }
 
 // isMovingSubscriptions reports whether some of an API's subscriptions are in the bin, where a new one could have a twin.
 func (s step) isMovingSubscriptions(api *state.API) bool {
-	change, err := s.APIChange(api.GetTenant(), api.GetName())
-	s.Fail(err)
+	change := s.APIChange(api.GetTenant(), api.GetName())
 	return api.GetDeleting() || change.GetStage() == state.APIChange_RETURN || change.GetStage() == state.APIChange_RETURN_PASSED
 }
 
 // continueAPIChange runs the next batch of a change, if one is under way.
-func (s step) continueAPIChange(c *command.ContinueAPIChange) (command.Result, error) {
+func (s step) continueAPIChange(c *command.ContinueAPIChange) command.Result {
 	if !validIDs(c.GetTenant(), c.GetApi()) {
 		return reject(command.Invalid)
 	}
-	change, err := s.APIChange(c.GetTenant(), c.GetApi())
-	if err != nil || change == nil {
-		return command.Result{Seq: s.Head()}, err
+	change := s.APIChange(c.GetTenant(), c.GetApi())
+	if change == nil {
+		return command.Result{Seq: s.Head()}
 	}
-	api, err := s.API(c.GetTenant(), c.GetApi())
-	if err != nil {
-		return command.Result{}, err
-	}
+	api := s.API(c.GetTenant(), c.GetApi())
 
-	if err := s.runAPIBatch(change, api); err != nil {
-		return command.Result{}, err
-	}
+	s.runAPIBatch(change, api)
 	if !change.IsDone() {
-		return command.Result{Seq: s.Head()}, nil
+		return command.Result{Seq: s.Head()}
 	}
 
 	s.DeleteAPIChange(change)
@@ -78,36 +71,34 @@ func (s step) continueAPIChange(c *command.ContinueAPIChange) (command.Result, e
 		s.PutAPI(api, inForce)
 		s.emitChanged(api.GetTenant(), eventAPI, api.GetName())
 	}
-	return command.Result{Seq: s.Head()}, nil
+	return command.Result{Seq: s.Head()}
 }
 
 // runAPIBatch takes a change to the next subscribers of the stored API. It moves change on, and stores it unless it is done.
-func (s step) runAPIBatch(change *state.APIChange, api *state.API) error {
+func (s step) runAPIBatch(change *state.APIChange, api *state.API) {
 	s.isAPIBatch = true
 	b := &apiBatch{step: s, change: change, api: api}
 	for head := s.Head(); !change.IsDone(); {
 		if b.work+int(s.Head()-head) >= workOfBatch {
 			s.PutAPIChange(change)
-			return nil
+			return
 		}
-		if err := b.advance(); err != nil {
-			return err
-		}
+		b.advance()
 	}
-	return nil
 }
 
 // advance deals with one subscriber, or ends a stage.
-func (b *apiBatch) advance() error {
+func (b *apiBatch) advance() {
 	switch b.change.GetStage() {
 	case state.APIChange_FOLLOW:
-		return b.followNext()
+		b.followNext()
 	case state.APIChange_COPY:
-		return b.copyNext()
+		b.copyNext()
 	case state.APIChange_DROP:
-		return b.dropNext()
+		b.dropNext()
+	default:
+		b.returnNext()
 	}
-	return b.returnNext()
 }
 
 func (b *apiBatch) begin(stage state.APIChange_Stage) {
@@ -116,10 +107,10 @@ func (b *apiBatch) begin(stage state.APIChange_Stage) {
 }
 
 // takeNext returns the next subscription to an API, or nil behind the last.
-func (b *apiBatch) takeNext(api string) (*state.Subscription, error) {
-	holders, err := b.HoldersAfter(b.api.GetTenant(), api, string(b.change.GetAfter()), 1)
-	if err != nil || len(holders) == 0 {
-		return nil, err
+func (b *apiBatch) takeNext(api string) *state.Subscription {
+	holders := b.HoldersAfter(b.api.GetTenant(), api, string(b.change.GetAfter()), 1)
+	if len(holders) == 0 {
+		return nil
 	}
 
 	b.change.After = []byte(holders[0])
@@ -135,64 +126,53 @@ func (b *apiBatch) countWork(holder string) {
 	if id == "" || sharedBy != "" || b.ScopesOfAPI(b.api.GetTenant(), b.api.GetName()) == nil {
 		return
 	}
-	keys, err := b.APIKeyIDsOf(b.api.GetTenant(), id)
-	b.Fail(err)
+	keys := b.APIKeyIDsOf(b.api.GetTenant(), id)
 	b.work += len(keys)
 }
 
 // followNext brings a subscription in line with the API's audiences, scopes and role.
-func (b *apiBatch) followNext() error {
-	found, err := b.takeNext(b.api.GetName())
+func (b *apiBatch) followNext() {
+	found := b.takeNext(b.api.GetName())
 	switch {
-	case err != nil:
-		return err
 	case found == nil && b.change.GetCopiesFrom() != "":
 		b.begin(state.APIChange_COPY)
-		return nil
+		return
 	case found == nil:
 		b.begin(state.APIChange_DONE)
-		return nil
+		return
 	}
 
 	old := b.change.GetOld()
 	b.followAudiences(old, b.api, found)
 	if asksForNewRole(old, b.api) {
-		if err := b.applySubscriptionRole(b.api, found); err != nil {
-			return err
-		}
+		b.applySubscriptionRole(b.api, found)
 	}
 	if hasOtherScopes(old, b.api) {
-		return b.publishForeignKeys(found.GetTenant(), found.GetHolder())
+		b.publishForeignKeys(found.GetTenant(), found.GetHolder())
 	}
-	return nil
 }
 
 // copyNext gives a new version a subscription of the earlier one.
-func (b *apiBatch) copyNext() error {
-	found, err := b.takeNext(b.change.GetCopiesFrom())
-	if err != nil {
-		return err
-	}
+func (b *apiBatch) copyNext() {
+	found := b.takeNext(b.change.GetCopiesFrom())
 	if found == nil {
 		b.begin(state.APIChange_DONE)
-		return nil
+		return
 	}
-	return b.copySubscription(found, b.api.GetName())
+	b.copySubscription(found, b.api.GetName())
 }
 
 // dropNext deletes a subscription of a deleted API, so that a later one of its name has none. After the last, it frees the name.
-func (b *apiBatch) dropNext() error {
-	found, err := b.takeNext(b.api.GetName())
+func (b *apiBatch) dropNext() {
+	found := b.takeNext(b.api.GetName())
 	switch {
-	case err != nil:
-		return err
 	case found == nil && len(b.change.GetAfter()) > 0: // once more, for the blocks that were added meanwhile
 		b.begin(state.APIChange_DROP)
-		return nil
+		return
 	case found == nil:
 		b.DeleteAPI(b.api)
 		b.begin(state.APIChange_DONE)
-		return nil
+		return
 	}
 
 	if !b.change.GetPurge() {
@@ -200,28 +180,25 @@ func (b *apiBatch) dropNext() error {
 	}
 	b.revokeLeftBehind(b.change.GetOld(), b.api, found)
 	b.dropSubscription(found)
-	return nil
 }
 
 // returnNext takes a part of an undeleted API from the bin.
-func (b *apiBatch) returnNext() error {
+func (b *apiBatch) returnNext() {
 	isFirstPass := b.change.GetStage() == state.APIChange_RETURN
-	part, position, err := b.NextAPIPart(b.api.GetTenant(), b.api.GetName(), b.change.GetAfter())
+	part, position := b.NextAPIPart(b.api.GetTenant(), b.api.GetName(), b.change.GetAfter())
 	switch {
-	case err != nil:
-		return err
 	case part == nil && isFirstPass:
 		b.begin(state.APIChange_RETURN_PASSED)
-		return nil
+		return
 	case part == nil:
 		b.begin(state.APIChange_DONE)
-		return nil
+		return
 	}
 
 	b.change.After = position
 	b.countWork(part.GetSubscription().GetHolder())
 	if isFirstPass && part.GetSubscription().GetPassedFrom() != "" {
-		return nil
+		return
 	}
 
 	b.DeleteAPIPart(b.api.GetTenant(), b.api.GetName(), position)
@@ -229,7 +206,6 @@ func (b *apiBatch) returnNext() error {
 	if part.GetSubscription() != nil {
 		b.returnSubscription(part)
 	}
-	return nil
 }
 
 // revokeLeftBehind ends the tokens that a subscriber has by what the API old gives no more, now that it is next.
@@ -247,17 +223,15 @@ func (s step) catchUpWithAPIChange(old, next *state.Subscription) {
 		return
 	}
 	changed := cmp.Or(next, old)
-	changes, err := s.APIChangesIn(changed.GetTenant())
-	s.Fail(err)
+	changes := s.APIChangesIn(changed.GetTenant())
 
 	for _, change := range changes {
 		if change.GetApi() == changed.GetApi() && change.GetOld() != nil && old != nil {
-			api, err := s.API(changed.GetTenant(), changed.GetApi())
-			s.Fail(err)
+			api := s.API(changed.GetTenant(), changed.GetApi())
 			s.revokeLeftBehind(change.GetOld(), api, old)
 		}
 		if change.GetCopiesFrom() == changed.GetApi() && next.IsBlock() {
-			s.Fail(s.copySubscription(next, change.GetApi()))
+			s.copySubscription(next, change.GetApi())
 		}
 	}
 }

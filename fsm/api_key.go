@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"crypto/sha256"
-	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -22,7 +21,7 @@ const revokedAPIKey = "apikey"
 
 // putAPIKey creates an API key, and revokes the key that it replaces. It returns Disabled if the key would be
 // suspended, and NotReady if a limit is reached.
-func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
+func (s step) putAPIKey(c *command.PutAPIKey) command.Result {
 	k := c.GetKey()
 	if r := s.checkCommonFields(k.GetTenant(), k.GetId(), k.GetName()); r != command.Accepted {
 		return reject(r)
@@ -30,30 +29,23 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	if !validAPIKey(k) || proto.Size(k) > maxAPIKey {
 		return reject(command.Invalid)
 	}
-	same, errSame := s.APIKey(k.GetTenant(), k.GetId())
-	replaced, errReplaced := s.APIKey(k.GetTenant(), k.GetReplaces())
-	app, errApp := s.Application(k.GetTenant(), k.GetApplication())
-	if err := errors.Join(errSame, errReplaced, errApp); err != nil {
-		return command.Result{}, err
-	}
+	same := s.APIKey(k.GetTenant(), k.GetId())
+	replaced := s.APIKey(k.GetTenant(), k.GetReplaces())
+	app := s.Application(k.GetTenant(), k.GetApplication())
 	switch {
 	case same != nil:
 		return reject(command.Exists)
 	case app == nil, k.GetReplaces() != "" && replaced.GetApplication() != app.GetId():
 		return reject(command.NotFound)
 	}
-	if err := s.applyRules(k); err != nil {
-		return command.Result{}, err
-	}
+	s.applyRules(k)
 	if k.GetSuspended() {
 		return reject(command.Disabled)
 	}
 	if replaced != nil {
-		if err := s.revokeAPIKey(replaced); err != nil {
-			return command.Result{}, err
-		}
-	} else if full, err := s.hasNoRoomFor(k); err != nil || full {
-		return command.Result{Reject: command.NotReady}, err
+		s.revokeAPIKey(replaced)
+	} else if s.hasNoRoomFor(k) {
+		return command.Result{Reject: command.NotReady}
 	}
 	k.CreatedAt = s.now
 	k.Head = s.Head()
@@ -61,8 +53,8 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	if k.GetLifetime() != 0 {
 		k.ExpiresAt = (s.now+999)/1000 + k.GetLifetime()
 	}
-	err := s.PutAPIKey(nil, k)
-	return command.Result{Seq: k.GetSeq()}, err
+	s.PutAPIKey(nil, k)
+	return command.Result{Seq: k.GetSeq()}
 }
 
 func validAPIKey(k *state.APIKey) bool {
@@ -73,16 +65,15 @@ func validAPIKey(k *state.APIKey) bool {
 }
 
 // hasNoRoomFor reports whether the application or the tenant of k has reached its limit of API keys.
-func (s step) hasNoRoomFor(k *state.APIKey) (bool, error) {
-	ids, errIDs := s.APIKeyIDsOf(k.GetTenant(), k.GetApplication())
-	count, errCount := s.APIKeyCount(k.GetTenant())
-	return len(ids) >= state.MaxAPIKeysOfApplication || count.GetKeys() >= state.MaxAPIKeysOfTenant, errors.Join(errIDs, errCount)
+func (s step) hasNoRoomFor(k *state.APIKey) bool {
+	ids := s.APIKeyIDsOf(k.GetTenant(), k.GetApplication())
+	count := s.APIKeyCount(k.GetTenant())
+	return len(ids) >= state.MaxAPIKeysOfApplication || count.GetKeys() >= state.MaxAPIKeysOfTenant
 }
 
 // hasAPIKeys reports whether a tenant has any API key.
 func (s step) hasAPIKeys(tenant string) bool {
-	count, err := s.APIKeyCount(tenant)
-	s.Fail(err)
+	count := s.APIKeyCount(tenant)
 	return count.GetKeys() > 0
 }
 
@@ -91,11 +82,9 @@ func (s step) listAPIKeys(tenant, application string) (keys []*state.APIKey) {
 	if !s.hasAPIKeys(tenant) {
 		return nil
 	}
-	ids, err := s.APIKeyIDsOf(tenant, application)
-	s.Fail(err)
-	for _, id := range ids {
-		k, err := s.APIKey(tenant, id)
-		if s.Fail(err); k != nil {
+	for _, id := range s.APIKeyIDsOf(tenant, application) {
+		k := s.APIKey(tenant, id)
+		if k != nil {
 			keys = append(keys, k)
 		}
 	}
@@ -119,18 +108,19 @@ func (s step) isRevokedKey(k *state.APIKey) bool {
 
 // renewAPIKey stores k so that it outlives the revocations so far. These go on covering the tokens that were exchanged for it. old is
 // its stored record, or nil.
-func (s step) renewAPIKey(old, k *state.APIKey) error {
+func (s step) renewAPIKey(old, k *state.APIKey) {
 	next := cloneOf(k)
 	next.Head = s.Head()
-	return errors.Join(s.applyRules(next), s.PutAPIKey(old, next))
+	s.applyRules(next)
+	s.PutAPIKey(old, next)
 }
 
 // revokeAPIKey deletes an API key and tells gateways.
-func (s step) revokeAPIKey(k *state.APIKey) error {
+func (s step) revokeAPIKey(k *state.APIKey) {
 	s.recordRevocation(&state.Event{
 		Tenant: k.GetTenant(), Kind: revokedAPIKey, Target: k.GetId(), ExpiresAt: s.now/1000 + state.APIKeyRetention,
 	})
-	return s.DeleteAPIKey(k)
+	s.DeleteAPIKey(k)
 }
 
 // revokeTokensOfKeys ends the tokens with this marker, which were exchanged from API keys.
@@ -149,25 +139,23 @@ func (s step) closeToKeys(old, next *state.API) {
 
 // endAPIKeys deletes the API keys that the recorded revocation e covers. Gateways refuse these keys as soon as
 // they have e.
-func (s step) endAPIKeys(e *state.Event) error {
+func (s step) endAPIKeys(e *state.Event) {
 	switch e.GetKind() {
 	case revokedAPIKey:
-		k, err := s.APIKey(e.GetTenant(), e.GetTarget())
+		k := s.APIKey(e.GetTenant(), e.GetTarget())
 		if k == nil { // it may be in the bin, for longer than e is stored
 			s.noteDeletion(e.GetTenant(), revokedAPIKey, e.GetTarget(), &state.Deletion{})
-			return err
+			return
 		}
-		return s.DeleteAPIKey(k)
+		s.DeleteAPIKey(k)
 	case "application":
-		err := s.dropBinnedAPIKeys(e.GetTenant(), e.GetTarget())
+		s.dropBinnedAPIKeys(e.GetTenant(), e.GetTarget())
 		for _, k := range s.listAPIKeys(e.GetTenant(), e.GetTarget()) {
 			if s.isRevokedKey(k) {
-				err = errors.Join(err, s.revokeAPIKey(k))
+				s.revokeAPIKey(k)
 			}
 		}
-		return err
 	case "keymanager":
-		return s.startReview(e.GetTenant())
+		s.startReview(e.GetTenant())
 	}
-	return nil
 }

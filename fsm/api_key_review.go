@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -21,12 +20,13 @@ const (
 )
 
 // reviewAPIKeysAfter updates the API keys that the accepted command c concerns by changing an API, a scope, a role or the tenant.
-func (s step) reviewAPIKeysAfter(c command.Command, before *state.View) error {
+func (s step) reviewAPIKeysAfter(c command.Command, before *state.View) {
 	roles, scopes, isAll := s.findMoved(c, before)
 	var api string
 	switch c := c.(type) {
 	case *command.PutTenant:
-		return s.startReview(c.GetTenant().GetId())
+		s.startReview(c.GetTenant().GetId())
+		return
 	case *command.PutScope: // a key that names an unknown scope waits for it
 		scopes = append(scopes, c.GetScope().GetName())
 	case *command.DeleteScope:
@@ -37,10 +37,11 @@ func (s step) reviewAPIKeysAfter(c command.Command, before *state.View) error {
 		api = c.GetName()
 	}
 	if isAll {
-		return s.startReview(tenantOf(c))
+		s.startReview(tenantOf(c))
+		return
 	}
 	if api == "" && len(roles)+len(scopes) == 0 || !s.hasAPIKeys(tenantOf(c)) {
-		return nil
+		return
 	}
 	tenant := tenantOf(c)
 	scopes = s.withIncluding(tenant, append(s.LookUp(tenant, state.ScopesByRole, roles...), scopes...))
@@ -48,35 +49,36 @@ func (s step) reviewAPIKeysAfter(c command.Command, before *state.View) error {
 	if old, next := before.ScopesOfAPI(tenant, api), s.ScopesOfAPI(tenant, api); !proto.Equal(old, next) {
 		apis, scopes = append(apis, api), slices.Concat(scopes, old.GetScopes(), next.GetScopes())
 	}
-	return s.updateAPIKeysWith(tenant, apis, scopes)
+	s.updateAPIKeysWith(tenant, apis, scopes)
 }
 
 // updateAPIKeysWith updates the API keys that have or name one of the scopes, or get their scopes from one of the APIs.
-func (s step) updateAPIKeysWith(tenant string, apis, scopes []string) (err error) {
+func (s step) updateAPIKeysWith(tenant string, apis, scopes []string) {
 	ids := append(s.LookUpFirst(keysAtOnce+1, tenant, state.APIKeysByScope, scopes...),
 		s.LookUpFirst(keysAtOnce+1, tenant, state.APIKeysByAPI, apis...)...)
 	applications, isComplete := s.listFewSubscribers(tenant, apis)
 	if !isComplete {
-		return s.startReview(tenant)
+		s.startReview(tenant)
+		return
 	}
 	for _, application := range applications {
 		if len(ids) > 3*keysAtOnce { // a key is found at most three times
 			break
 		}
-		found, errIDs := s.APIKeyIDsOf(tenant, application)
-		ids, err = append(ids, found...), errors.Join(err, errIDs)
+		found := s.APIKeyIDsOf(tenant, application)
+		ids = append(ids, found...)
 	}
 	if ids = state.SortedIDs(ids); len(ids) > keysAtOnce {
-		return errors.Join(err, s.startReview(tenant))
+		s.startReview(tenant)
+		return
 	}
-	return errors.Join(err, s.reviewEach(tenant, ids))
+	s.reviewEach(tenant, ids)
 }
 
 // listFewSubscribers is listSubscribedApplications, unless one of the APIs has more than subscribersAtOnce subscribers.
 func (s step) listFewSubscribers(tenant string, apis []string) (ids []string, isComplete bool) {
 	for _, api := range apis {
-		holders, err := s.HoldersAfter(tenant, api, "", subscribersAtOnce+1)
-		if s.Fail(err); len(holders) > subscribersAtOnce {
+		if len(s.HoldersAfter(tenant, api, "", subscribersAtOnce+1)) > subscribersAtOnce {
 			return nil, false
 		}
 	}
@@ -85,40 +87,32 @@ func (s step) listFewSubscribers(tenant string, apis []string) (ids []string, is
 
 // startReview begins to review all API keys of a tenant. A review that is in progress is not started anew,
 // because frequent changes would then keep it from reaching the last keys.
-func (s step) startReview(tenant string) error {
+func (s step) startReview(tenant string) {
 	if !s.hasAPIKeys(tenant) {
-		return nil
+		return
 	}
-	review, err := s.APIKeyReview(tenant)
-	switch {
-	case err != nil:
-		return err
-	case review == nil:
-		return s.continueReview(tenant, nil, keysAtOnce)
+	review := s.APIKeyReview(tenant)
+	if review == nil {
+		s.continueReview(tenant, nil, keysAtOnce)
+		return
 	}
 	review.Again = true
 	s.PutAPIKeyReview(review)
-	return nil
 }
 
 // reviewAPIKeys reviews the next API keys of a tenant.
-func (s step) reviewAPIKeys(c *command.ReviewAPIKeys) (command.Result, error) {
+func (s step) reviewAPIKeys(c *command.ReviewAPIKeys) command.Result {
 	if c.GetTenant() == "" || !fitsKey(c.GetTenant()) || c.GetLimit() == 0 {
 		return reject(command.Invalid)
 	}
-	review, err := s.APIKeyReview(c.GetTenant())
-	if err == nil {
-		err = s.continueReview(c.GetTenant(), review, int(min(c.GetLimit(), keysInBackground)))
-	}
-	return command.Result{}, err
+	review := s.APIKeyReview(c.GetTenant())
+	s.continueReview(c.GetTenant(), review, int(min(c.GetLimit(), keysInBackground)))
+	return command.Result{}
 }
 
 // continueReview reviews up to limit keys and stores the progress. review is nil at the start.
-func (s step) continueReview(tenant string, review *state.APIKeyReview, limit int) error {
-	ids, err := s.APIKeyIDs(tenant, review.GetAfter(), limit+1)
-	if err != nil {
-		return err
-	}
+func (s step) continueReview(tenant string, review *state.APIKeyReview, limit int) {
+	ids := s.APIKeyIDs(tenant, review.GetAfter(), limit+1)
 	switch {
 	case len(ids) > limit:
 		ids = ids[:limit]
@@ -128,67 +122,58 @@ func (s step) continueReview(tenant string, review *state.APIKeyReview, limit in
 	case review != nil:
 		s.DeleteAPIKeyReview(tenant)
 	}
-	return s.reviewEach(tenant, ids)
+	s.reviewEach(tenant, ids)
 }
 
 // reviewEach updates stored API keys, and deletes those that a revocation has ended.
-func (s step) reviewEach(tenant string, ids []string) (err error) {
+func (s step) reviewEach(tenant string, ids []string) {
 	for _, id := range ids {
-		k, errKey := s.APIKey(tenant, id)
+		k := s.APIKey(tenant, id)
 		switch {
-		case errKey != nil:
-			return errKey
 		case s.isRevokedKey(k):
-			err = errors.Join(err, s.revokeAPIKey(k))
+			s.revokeAPIKey(k)
 		default:
-			err = errors.Join(err, s.updateAPIKey(k))
+			s.updateAPIKey(k)
 		}
 	}
-	return err
 }
 
 // updateAPIKeysOf calls updateAPIKey for the keys of an application.
-func (s step) updateAPIKeysOf(tenant, application string) (err error) {
+func (s step) updateAPIKeysOf(tenant, application string) {
 	for _, k := range s.listLiveAPIKeys(tenant, application) {
-		err = errors.Join(err, s.updateAPIKey(k))
+		s.updateAPIKey(k)
 	}
-	return err
 }
 
 // updateAPIKey brings a stored key in line with the rules. If it loses something, so do the tokens that were exchanged for it.
-func (s step) updateAPIKey(k *state.APIKey) error {
+func (s step) updateAPIKey(k *state.APIKey) {
 	next := cloneOf(k)
-	err := s.applyRules(next)
+	s.applyRules(next)
 	keepsScopes := slices.Equal(next.GetScopes(), k.GetScopes()) && slices.Equal(next.GetWithheld(), k.GetWithheld())
-	if err != nil || keepsScopes && next.GetSuspended() == k.GetSuspended() {
-		return err
+	if keepsScopes && next.GetSuspended() == k.GetSuspended() {
+		return
 	}
 	if next.GetSuspended() && !k.GetSuspended() || len(without(k.GrantedScopes(), next.GrantedScopes())) > 0 {
 		s.revokeTokensOfKeys(k.GetTenant(), k.Marker())
 	}
-	return s.PutAPIKey(k, next)
+	s.PutAPIKey(k, next)
 }
 
 // applyRules sets the fields of k that follow from its application and the tenant's rules.
-func (s step) applyRules(k *state.APIKey) error {
+func (s step) applyRules(k *state.APIKey) {
 	tenant, _ := s.Tenant(k.GetTenant())
-	app, errApp := s.Application(k.GetTenant(), k.GetApplication())
-	owner, _, errOwner := s.findOwner(app)
-	err := errors.Join(errApp, errOwner)
-	if err != nil {
-		return err
-	}
+	app := s.Application(k.GetTenant(), k.GetApplication())
+	owner, _ := s.findOwner(app)
 	k.Suspended, k.Withheld = !tenant.AllowsAPIKeys() || app == nil || app.GetSuspended(), nil
 	isApproved := k.GetApproved() && app.GetOwner() == ""
 	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: isApproved, IsSandbox: k.GetSandbox()})
 	if k.GetAllScopes() {
-		k.Scopes, err = holder.ListScopesForAPIKey(k.GetApis()...)
-		return err
+		k.Scopes = must(holder.ListScopesForAPIKey(k.GetApis()...))
+		return
 	}
 	for _, scope := range k.GetScopes() {
 		if holder.CheckScope(scope) != nil {
 			k.Withheld = append(k.Withheld, scope)
 		}
 	}
-	return nil
 }

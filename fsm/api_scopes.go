@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -19,43 +18,33 @@ func (s step) listAssignedScopes(api *state.API) []string {
 }
 
 // listAPIsWith returns the APIs that name a scope.
-func (s step) listAPIsWith(tenant, scope string) (apis []*state.API, err error) {
+func (s step) listAPIsWith(tenant, scope string) (apis []*state.API) {
 	s.EachAPIWithScope(tenant, scope, func(rule *state.AudienceRule) bool {
 		var api *state.API
-		api, err = s.API(tenant, rule.GetApi())
+		api = s.API(tenant, rule.GetApi())
 		apis = append(apis, api)
-		return err == nil
+		return true
 	})
-	return apis, err
+	return apis
 }
 
 // publishAssignedScope tells the APIs that name a scope that it has become assigned_only, or ceased to be. It returns the number of
 // the last event, or 0.
-func (s step) publishAssignedScope(tenant, scope string) (seq uint64, err error) {
-	apis, err := s.listAPIsWith(tenant, scope)
-	if err != nil {
-		return 0, err
-	}
-	for _, old := range apis {
+func (s step) publishAssignedScope(tenant, scope string) (seq uint64) {
+	for _, old := range s.listAPIsWith(tenant, scope) {
 		next := cloneOf(old)
 		next.AssignedScopes = s.listAssignedScopes(next)
 		s.PutAPI(old, next)
-		if err := s.withdrawChosenScopes(next); err != nil {
-			return 0, err
-		}
+		s.withdrawChosenScopes(next)
 		seq = s.emitChanged(tenant, eventAPI, next.GetName())
 	}
-	return seq, nil
+	return seq
 }
 
 // withdrawChosenScopes turns the assigned_only scopes that developers have chosen without an approver into requests.
-func (s step) withdrawChosenScopes(api *state.API) error {
-	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
-	for _, holder := range holders {
-		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
-		if err != nil {
-			return err
-		}
+func (s step) withdrawChosenScopes(api *state.API) {
+	for _, holder := range s.HoldersOf(api.GetTenant(), api.GetName()) {
+		old := s.Subscription(api.GetTenant(), api.GetName(), holder)
 		chosen := old.GetGranted().GetScopes()
 		if kept := without(chosen, api.GetAssignedScopes()); old.RestsOnRule() && len(kept) < len(chosen) {
 			next := cloneOf(old)
@@ -64,14 +53,13 @@ func (s step) withdrawChosenScopes(api *state.API) error {
 			s.storeSubscription(old, next)
 		}
 	}
-	return err
 }
 
 // reserveAPIName keeps other API developers from a free name to which a scope belongs, as if the owner had deleted that API.
 func (s step) reserveAPIName(tenant, name, owner string) {
-	api, errAPI := s.API(tenant, name)
-	deletion, errDeletion := s.Deletion(tenant, state.RefAPI, name)
-	if s.Fail(errors.Join(errAPI, errDeletion)); name != "" && api == nil && deletion == nil {
+	api := s.API(tenant, name)
+	deletion := s.Deletion(tenant, state.RefAPI, name)
+	if name != "" && api == nil && deletion == nil {
 		s.noteDeletion(tenant, state.RefAPI, name, &state.Deletion{Api: &state.API{Name: name, Owner: owner}})
 	}
 }
@@ -83,8 +71,7 @@ func (s step) adoptScopes(old, next *state.API) {
 		if scope.GetApi() == "" || scope.GetApi() == next.GetName() {
 			continue
 		}
-		api, err := s.API(next.GetTenant(), scope.GetApi())
-		if s.Fail(err); api == nil {
+		if s.API(next.GetTenant(), scope.GetApi()) == nil {
 			s.moveScope(scope, next.GetName())
 		}
 	}
@@ -99,21 +86,17 @@ func (s step) moveScope(old *state.Scope, api string) {
 
 // passScopesOn gives each scope of a deleted API to another of its owner's that names it, such as a later version. The others
 // stay, and are the API's again if it comes back.
-func (s step) passScopesOn(deleted *state.API) error {
+func (s step) passScopesOn(deleted *state.API) {
 	for _, name := range deleted.SubscribableScopes() {
 		scope, _ := s.Scope(deleted.GetTenant(), name)
 		if scope.GetApi() != deleted.GetName() {
 			continue
 		}
-		apis, err := s.listAPIsWith(deleted.GetTenant(), name)
-		if err != nil {
-			return err
-		}
+		apis := s.listAPIsWith(deleted.GetTenant(), name)
 		if i := slices.IndexFunc(apis, func(a *state.API) bool { return a.GetOwner() == deleted.GetOwner() }); i >= 0 {
 			s.moveScope(scope, apis[i].GetName())
 		}
 	}
-	return nil
 }
 
 // revokeMovedScope ends the tokens that know a scope only by its former API, since no later change of it would find them.
@@ -135,22 +118,22 @@ func (s step) followSubscription(changed *state.Subscription) {
 	}
 	hasScopes := s.ScopesOfAPI(tenant, changed.GetApi()) != nil // not after its deletion, which reviews API keys by itself
 	if hasScopes || changed.ScopeRule().Limited {
-		s.Fail(s.publishForeignKeys(tenant, changed.GetHolder()))
+		s.publishForeignKeys(tenant, changed.GetHolder())
 	}
 	if hasScopes {
-		s.Fail(s.updateAPIKeysOf(tenant, id))
+		s.updateAPIKeysOf(tenant, id)
 	}
 }
 
 // publishForeignKeys publishes the keys that a holder has at other key managers, if it is an application of the tenant.
-func (s step) publishForeignKeys(tenant, holder string) error {
+func (s step) publishForeignKeys(tenant, holder string) {
 	sharedBy, id := subscription.ApplicationIn(holder)
 	if id == "" || sharedBy != "" {
-		return nil
+		return
 	}
-	keys, err := s.ApplicationKeys(tenant, id)
+	keys := s.ApplicationKeys(tenant, id)
 	keys = slices.DeleteFunc(keys, func(k *state.ApplicationKey) bool { return k.GetKeyManagerId() == 0 })
-	return errors.Join(err, s.publishKeys(tenant, nil, keys...))
+	s.publishKeys(tenant, nil, keys...)
 }
 
 // losesScopes reports whether an active subscription is replaced by one that is for fewer scopes.

@@ -19,18 +19,13 @@ func (s step) awaitsBusyAPI(old, next *state.API) bool {
 		return false
 	}
 
-	change, err := s.APIChange(next.GetTenant(), next.GetSucceeds())
-	s.Fail(err)
-	return change != nil
+	return s.APIChange(next.GetTenant(), next.GetSucceeds()) != nil
 }
 
 // copySubscription gives a new version a subscription or a block of the one that it succeeds. What was granted at the new version
 // already stays, and a block at either wins.
-func (s step) copySubscription(earlier *state.Subscription, api string) error {
-	present, err := s.Subscription(earlier.GetTenant(), api, earlier.GetHolder())
-	if err != nil {
-		return err
-	}
+func (s step) copySubscription(earlier *state.Subscription, api string) {
+	present := s.Subscription(earlier.GetTenant(), api, earlier.GetHolder())
 
 	copied := cloneOf(earlier)
 	copied.Api = api
@@ -41,5 +36,4 @@ func (s step) copySubscription(earlier *state.Subscription, api string) error {
 	case copied.IsBlock(), present.GetGranted() == nil && !present.IsBlock():
 		s.storeSubscription(present, copied)
 	}
-	return nil
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -27,7 +26,7 @@ const (
 
 // putApplication creates or replaces an application. If the application is shared with other tenants, it also
 // updates their copies of its OAuth clients.
-func (s step) putApplication(c *command.PutApplication) (command.Result, error) {
+func (s step) putApplication(c *command.PutApplication) command.Result {
 	next := c.GetApplication()
 	texts := []string{next.GetName(), next.GetDescription(), next.GetOwner()}
 	if r := s.checkCommonFields(next.GetTenant(), next.GetId(), texts...); r != command.Accepted {
@@ -37,10 +36,7 @@ func (s step) putApplication(c *command.PutApplication) (command.Result, error) 
 	if tooLarge || !validNames(next.GetGroups()) || !s.hasValidShares(next) {
 		return reject(command.Invalid)
 	}
-	old, err := s.Application(next.GetTenant(), next.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.Application(next.GetTenant(), next.GetId())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -49,9 +45,9 @@ func (s step) putApplication(c *command.PutApplication) (command.Result, error) 
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 	} else if limit := int(c.GetLimit()); limit > 0 {
-		have, err := s.ApplicationsHeldBy(next.GetTenant(), state.HeldByOwner(next.GetOwner()), limit)
-		if err != nil || len(have) >= limit {
-			return command.Result{Reject: command.NotReady}, err
+		have := s.ApplicationsHeldBy(next.GetTenant(), state.HeldByOwner(next.GetOwner()), limit)
+		if len(have) >= limit {
+			return command.Result{Reject: command.NotReady}
 		}
 		s.makeRoomFor(next, limit-len(have)-1)
 	}
@@ -79,26 +75,19 @@ func (s step) hasValidShares(a *state.Application) bool {
 // storeApplication replaces the application record old with next. An application can be shared with other
 // tenants, which get copies of its Keyraft-hosted OAuth clients. If that set of tenants has changed,
 // storeApplication updates the copies.
-func (s step) storeApplication(old, next *state.Application) (command.Result, error) {
+func (s step) storeApplication(old, next *state.Application) command.Result {
 	var shared []*state.Client
 	var among [][]string
 	tenants, before := next.ActiveShares(), old.ActiveShares()
 	if !slices.Equal(tenants, before) {
-		keys, err := s.ApplicationKeys(next.GetTenant(), next.GetId())
-		if err != nil {
-			return command.Result{}, err
-		}
-		for _, k := range keys {
+		for _, k := range s.ApplicationKeys(next.GetTenant(), next.GetId()) {
 			client, ok := s.residentClient(k)
 			if !ok {
 				continue
 			}
 			// The ID of a recreated client may be taken in a tenant with an existing share. That must not
 			// block ending a share or deleting a tenant.
-			recipients, err := s.copyableTo(client, tenants)
-			if err != nil {
-				return command.Result{}, err
-			}
+			recipients := s.copyableTo(client, tenants)
 			if slices.ContainsFunc(tenants, func(tenant string) bool {
 				return !slices.Contains(recipients, tenant) && !slices.Contains(before, tenant)
 			}) {
@@ -115,7 +104,7 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 	for i, client := range shared {
 		seq = max(seq, s.shareClient(client, among[i], accepted))
 	}
-	return command.Result{Generation: s.index, Seq: seq}, nil
+	return command.Result{Generation: s.index, Seq: seq}
 }
 
 // residentClient returns the client of the built-in key manager that k is mapped to, if any.
@@ -128,37 +117,25 @@ func (s step) residentClient(k *state.ApplicationKey) (*state.Client, bool) {
 
 // deleteApplication removes an application with all of its keys. Its team cannot while it is blocked at an API, since the block
 // also holds for the other applications of its owner.
-func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, error) {
+func (s step) deleteApplication(c *command.DeleteApplication) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
 	}
-	old, err := s.Application(c.GetTenant(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.Application(c.GetTenant(), c.GetId())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
 
-	subscriptions, err := s.SubscriptionsOf(c.GetTenant(), old.HolderIn(c.GetTenant()))
-	if err != nil {
-		return command.Result{}, err
-	}
+	subscriptions := s.SubscriptionsOf(c.GetTenant(), old.HolderIn(c.GetTenant()))
 	if c.GetByDeveloper() && slices.ContainsFunc(subscriptions, (*state.Subscription).IsBlock) {
 		return reject(command.Disabled)
 	}
 
-	keys, err := s.ApplicationKeys(c.GetTenant(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	keys := s.ApplicationKeys(c.GetTenant(), c.GetId())
 	s.binApplication(c, old, keys)
 	p := state.PrincipalOf(c.GetTenant(), keys)
 	p.IsDeleted, p.ByAdmin = true, !c.GetByDeveloper()
-	seq, err := s.endElsewhere(p, 0, 0)
-	if err != nil {
-		return command.Result{}, err
-	}
+	seq := s.endElsewhere(p, 0, 0)
 	if p.ByAdmin { // anybody who knows a client's secret can map it
 		seq = max(seq, s.revokeDeletedApplication(old, keys))
 	}
@@ -168,12 +145,12 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	s.DeleteApplication(old)
 	s.keepNameForUsage(old)
 	for _, k := range s.listAPIKeys(c.GetTenant(), c.GetId()) {
-		err = errors.Join(err, s.revokeAPIKey(k))
+		s.revokeAPIKey(k)
 	}
 	if old.GetSuspended() { // the clients that only name it work again
-		err = errors.Join(err, s.updateOwnedByClientsOf(c.GetTenant(), c.GetId()))
+		s.updateOwnedByClientsOf(c.GetTenant(), c.GetId())
 	}
-	return command.Result{Seq: seq}, err
+	return command.Result{Seq: seq}
 }
 
 // canQueueChanges reports whether a tenant's queue has room for the given number of new entries. The queue
@@ -183,14 +160,11 @@ func (s step) canQueueChanges(tenant string, more int) bool {
 }
 
 // decideShare records that a tenant accepts, or stops using, an application that another tenant shares.
-func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
+func (s step) decideShare(c *command.DecideShare) command.Result {
 	if !fitsKey(c.GetOwner(), c.GetApplication()) || c.GetState() != state.ShareActive && c.GetState() != state.ShareEnded {
 		return reject(command.Invalid)
 	}
-	old, err := s.Application(c.GetOwner(), c.GetApplication())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.Application(c.GetOwner(), c.GetApplication())
 	i := slices.IndexFunc(old.GetShares(), func(share *state.ApplicationShare) bool { return share.GetTenant() == c.GetTenant() })
 	if i < 0 {
 		return reject(command.NotFound)
@@ -199,22 +173,23 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 		return reject(command.NotReady) // the owner must offer an ended share again
 	}
 	if c.GetExpect() != 0 && old.GetShares()[i].GetState() != state.ShareEnded {
-		if offer, err := state.OfferOf(s, old); err != nil || offer.Generation != c.GetExpect() {
-			return command.Result{Reject: command.Stale}, err
+		if s.OfferOf(old).Generation != c.GetExpect() {
+			return command.Result{Reject: command.Stale}
 		}
 	}
 	next := cloneOf(old)
 	next.Shares[i].State = c.GetState()
-	r, err := s.storeApplication(old, next)
-	isStored := err == nil && r.Reject == command.Accepted
+	r := s.storeApplication(old, next)
+	isStored := r.Reject == command.Accepted
 	if !isStored || c.GetState() != state.ShareActive {
-		return r, err
+		return r
 	}
-	return r, s.acceptChanges(next, c.GetTenant())
+	s.acceptChanges(next, c.GetTenant())
+	return r
 }
 
 // putPendingChange records the result of an attempt to send a queued client change to an external server.
-func (s step) putPendingChange(c *command.PutPendingChange) (command.Result, error) {
+func (s step) putPendingChange(c *command.PutPendingChange) command.Result {
 	in := c.GetChange()
 	if !fitsKey(in.GetTenant(), in.GetApplication(), in.GetKeyId()) || len(in.GetError()) > maxText {
 		return reject(command.Invalid)
@@ -237,26 +212,24 @@ func (s step) putPendingChange(c *command.PutPendingChange) (command.Result, err
 		next.Key.State, next.Key.Step = late.GetState(), late.GetStep()
 	}
 	s.PutPendingChange(next)
-	var err error
 	if next.GetKey().GetConsumerKey() != old.GetKey().GetConsumerKey() || next.GetGivenUp() && !old.GetGivenUp() {
-		err = s.endUndeletedClient(next.GetKey(), next.GetGivenUp())
+		s.endUndeletedClient(next.GetKey(), next.GetGivenUp())
 	}
-	return command.Result{Generation: s.index}, err
+	return command.Result{Generation: s.index}
 }
 
 // endUndeletedClient ends the tokens of the client of a deleted key. remains means that Keyraft no longer
 // tries to delete it, so the client may get tokens for ever.
-func (s step) endUndeletedClient(k *state.ApplicationKey, remains bool) error {
+func (s step) endUndeletedClient(k *state.ApplicationKey, remains bool) {
 	if !s.isLive(k.GetTenant()) && !s.IsAtGlobalManager(k) {
-		return nil
+		return
 	}
 	client := &state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true, Remains: remains}
-	_, err := s.endElsewhere(client, 0, 0)
-	return err
+	s.endElsewhere(client, 0, 0)
 }
 
 // deletePendingChange removes a queued change for an external key manager once it is sent or discarded.
-func (s step) deletePendingChange(c *command.DeletePendingChange) (command.Result, error) {
+func (s step) deletePendingChange(c *command.DeletePendingChange) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetApplication(), c.GetKeyId()) {
 		return reject(command.Invalid)
 	}
@@ -266,7 +239,8 @@ func (s step) deletePendingChange(c *command.DeletePendingChange) (command.Resul
 	}
 	s.DeletePendingChange(c.GetTenant(), c.GetApplication(), c.GetKeyId())
 	if c.GetConfirmed() {
-		return command.Result{}, nil
+		return command.Result{}
 	}
-	return command.Result{}, s.endUndeletedClient(old.GetKey(), true)
+	s.endUndeletedClient(old.GetKey(), true)
+	return command.Result{}
 }

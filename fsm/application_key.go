@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"errors"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -11,7 +9,7 @@ import (
 
 // putApplicationKey creates or replaces an application key, which gives an application an OAuth client. An
 // application has one key per key manager and key type. A client belongs to at most one key.
-func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, error) {
+func (s step) putApplicationKey(c *command.PutApplicationKey) command.Result {
 	next := c.GetKey()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetId(), next.GetError()); r != command.Accepted {
 		return reject(r)
@@ -19,17 +17,11 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	if !wellFormed(next) {
 		return reject(command.Invalid)
 	}
-	application, err := s.Application(next.GetTenant(), next.GetApplication())
-	if err != nil {
-		return command.Result{}, err
-	}
+	application := s.Application(next.GetTenant(), next.GetApplication())
 	if application == nil {
 		return reject(command.NotFound)
 	}
-	keys, err := s.ApplicationKeys(next.GetTenant(), next.GetApplication())
-	if err != nil {
-		return command.Result{}, err
-	}
+	keys := s.ApplicationKeys(next.GetTenant(), next.GetApplication())
 	var old *state.ApplicationKey
 	for _, k := range keys {
 		if k.GetId() == next.GetId() {
@@ -44,21 +36,17 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	if old == nil && (len(keys) >= maxKeys || !s.hasKeyManager(next)) {
 		return reject(command.NotReady)
 	}
-	owner, err := s.ConsumerKeyOf(next)
+	owner := s.ConsumerKeyOf(next)
 	isTaken := next.GetConsumerKey() != "" && owner != "" && owner != next.FullID()
-	if err != nil || isTaken {
-		return command.Result{Reject: command.Conflict}, err
+	if isTaken {
+		return command.Result{Reject: command.Conflict}
 	}
 	if old == nil && next.GetKeyManagerId() != 0 && !s.canQueueChanges(next.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
 	client, exists := s.Client(next.GetTenant(), next.GetConsumerKey())
 	if exists && next.GetKeyManagerId() == 0 { // also one that is about to be mapped
-		recipients, err := s.copyableTo(client, application.ActiveShares())
-		if err != nil {
-			return command.Result{}, err
-		}
-		if len(recipients) < len(application.ActiveShares()) {
+		if len(s.copyableTo(client, application.ActiveShares())) < len(application.ActiveShares()) {
 			return reject(command.Conflict)
 		}
 	}
@@ -86,9 +74,9 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	}
 	if old.GetConsumerKey() != "" && old.GetConsumerKey() != next.GetConsumerKey() { // it replaces a lost client
 		lost := &state.Principal{Tenant: old.GetTenant(), Keys: []*state.ApplicationKey{old}, IsDeleted: true}
-		r.Seq, err = s.endElsewhere(lost, 0, 0)
+		r.Seq = s.endElsewhere(lost, 0, 0)
 	}
-	return r, err
+	return r
 }
 
 func wellFormed(k *state.ApplicationKey) bool {
@@ -111,14 +99,11 @@ func (s step) hasKeyManager(k *state.ApplicationKey) bool {
 }
 
 // deleteApplicationKey removes an application key.
-func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Result, error) {
+func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetApplication(), c.GetId()) {
 		return reject(command.Invalid)
 	}
-	keys, err := s.ApplicationKeys(c.GetTenant(), c.GetApplication())
-	if err != nil {
-		return command.Result{}, err
-	}
+	keys := s.ApplicationKeys(c.GetTenant(), c.GetApplication())
 	var old *state.ApplicationKey
 	for _, k := range keys {
 		if k.GetId() == c.GetId() {
@@ -132,22 +117,19 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	if !old.GetMapped() { // a mapped client is only unmapped
 		p.Keys = []*state.ApplicationKey{old}
 	}
-	ended, err := s.endElsewhere(p, 0, 0)
-	if err != nil {
-		return command.Result{}, err
-	}
-	return command.Result{Seq: max(s.dropKey(old), ended)}, nil
+	ended := s.endElsewhere(p, 0, 0)
+	return command.Result{Seq: max(s.dropKey(old), ended)}
 }
 
 // revokeApplicationKey revokes the tokens of a key's client, also in the tenants that the application is shared with.
-func (s step) revokeApplicationKey(c *command.RevokeApplicationKey) (r command.Result, err error) {
+func (s step) revokeApplicationKey(c *command.RevokeApplicationKey) (r command.Result) {
 	if !fitsKey(c.GetTenant(), c.GetApplication(), c.GetKeyId()) {
 		return reject(command.Invalid)
 	}
-	app, errApp := s.Application(c.GetTenant(), c.GetApplication())
-	k, errKey := s.ApplicationKey(c.GetTenant(), c.GetApplication(), c.GetKeyId())
-	if err := errors.Join(errApp, errKey); err != nil || app == nil || k == nil {
-		return command.Result{Reject: command.NotFound}, err
+	app := s.Application(c.GetTenant(), c.GetApplication())
+	k := s.ApplicationKey(c.GetTenant(), c.GetApplication(), c.GetKeyId())
+	if app == nil || k == nil {
+		return command.Result{Reject: command.NotFound}
 	}
 	if c.GetByDeveloper() && k.GetMapped() && !k.GetManaged() { // anybody who knows a client's secret can map it
 		return reject(command.Disabled)
@@ -155,10 +137,11 @@ func (s step) revokeApplicationKey(c *command.RevokeApplicationKey) (r command.R
 	p := state.PrincipalOf(c.GetTenant(), []*state.ApplicationKey{k})
 	p.ByAdmin = !c.GetByDeveloper()
 	head := s.Head()
-	if err = s.revokeKeys(p, 0); s.Head() > head {
+	s.revokeKeys(p, 0)
+	if s.Head() > head {
 		r.Seq = s.Head()
 	}
-	return r, err
+	return r
 }
 
 // dropKey removes k, the record that gives an application an OAuth client. It also deletes the client

@@ -10,8 +10,7 @@ import (
 
 // assertedNamesOf returns the names in the assertions that yield this sub for a person without an account.
 func (s step) assertedNamesOf(tenant, subject string) []state.AssertedName {
-	owner, err := s.IssuerOfSubject(tenant, subject)
-	s.Fail(err)
+	owner := s.IssuerOfSubject(tenant, subject)
 	values := []string{subject}
 	namespace, plain, _ := strings.Cut(subject, "#")
 	if isQualified := owner == "" || owner == namespace || s.IsQualifiedSubject(tenant, subject); isQualified && plain != "" {
@@ -73,7 +72,7 @@ func (s step) revokeTokensOfOldNames(p *state.IdentityProvider) {
 		record, _ := s.TrustedIssuer(tenant, name)
 		issuer := cmp.Or(record.GetIssuer(), name)
 		if !slices.Contains(s.SubjectClaims(tenant, issuer), cmp.Or(p.GetSubjectClaim(), "sub")) {
-			s.Fail(s.revokeExchangedFrom(issuer, tenant))
+			s.revokeExchangedFrom(issuer, tenant)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -21,25 +20,23 @@ const (
 )
 
 // runAudited applies the wrapped command and writes its audit row. A rejected command leaves no row.
-func (s step) runAudited(c *command.Audited) (command.Result, error) {
+func (s step) runAudited(c *command.Audited) command.Result {
 	if !validAuditRow(c.GetTenant(), c.GetRow()) {
 		return reject(command.Invalid)
 	}
-	inner, err := c.DecodeInner()
-	if err != nil {
-		return command.Result{}, err
-	}
+	inner := must(c.DecodeInner())
 	if s.isTenantClosed(inner) {
 		return reject(command.NotFound)
 	}
 	if HasCallerEnded(&s.View, c.GetCaller()) {
 		return reject(command.Stale)
 	}
-	result, err := s.execute(inner)
-	if err != nil || result.Reject != command.Accepted {
-		return result, err
+	result := s.execute(inner)
+	if result.Reject != command.Accepted {
+		return result
 	}
-	return result, s.writeAuditRow(c.GetTenant(), c.GetRow())
+	s.writeAuditRow(c.GetTenant(), c.GetRow())
+	return result
 }
 
 // HasCallerEnded reports whether the token of a request has been revoked or deleted. It returns false for nil.
@@ -58,7 +55,7 @@ func HasCallerEnded(v *state.View, t *state.CallerToken) bool {
 	})
 }
 
-func (s step) appendAudit(c *command.AppendAudit) (command.Result, error) {
+func (s step) appendAudit(c *command.AppendAudit) command.Result {
 	if len(c.GetRows()) == 0 || len(c.GetRows()) > maxAuditRows {
 		return reject(command.Invalid)
 	}
@@ -68,11 +65,9 @@ func (s step) appendAudit(c *command.AppendAudit) (command.Result, error) {
 		}
 	}
 	for _, row := range c.GetRows() {
-		if err := s.writeAuditRow(c.GetTenant(), row); err != nil {
-			return command.Result{}, err
-		}
+		s.writeAuditRow(c.GetTenant(), row)
 	}
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // validAuditRow reports whether the tenant ID is valid and row looks like a non-empty, single-line JSON
@@ -83,17 +78,14 @@ func validAuditRow(tenant string, row []byte) bool {
 }
 
 // writeAuditRow appends a row to a tenant's audit log.
-func (s step) writeAuditRow(tenant string, row []byte) error {
-	head, err := s.AuditHead(tenant)
-	if err != nil {
-		return err
-	}
-	return s.chainAuditRow(tenant, head, row)
+func (s step) writeAuditRow(tenant string, row []byte) {
+	head := s.AuditHead(tenant)
+	s.chainAuditRow(tenant, head, row)
 }
 
 // chainAuditRow appends a row to the tenant's hash-chained audit log, and updates head to point to that row.
 // It builds the JSON by hand, so that all nodes produce the same bytes.
-func (s step) chainAuditRow(tenant string, head *state.AuditHead, row []byte) error {
+func (s step) chainAuditRow(tenant string, head *state.AuditHead, row []byte) {
 	head.Seq++
 	line := fmt.Appendf(nil, `{"seq":%d,"time":%d.%03d,"prev":"%x",`, head.GetSeq(), s.now/1000, s.now%1000, head.GetHash())
 	line = append(line, row[1:]...)
@@ -102,7 +94,7 @@ func (s step) chainAuditRow(tenant string, head *state.AuditHead, row []byte) er
 	line = append(line[:len(line)-1], `,"hash":"`...)
 	line = hex.AppendEncode(line, sum[:])
 	s.PutAudit(tenant, head, append(line, `"}`...))
-	return s.FeedAudit(&state.AuditSpan{Tenant: tenant, LastSeq: head.GetSeq(), Count: 1, AddedAt: s.now})
+	s.FeedAudit(&state.AuditSpan{Tenant: tenant, LastSeq: head.GetSeq(), Count: 1, AddedAt: s.now})
 }
 
 // hashSuffixLen is the length of the hex hash and the closing characters at the end of an audit line.
@@ -110,21 +102,20 @@ const hashSuffixLen = len(`"}`) + 2*sha256.Size
 
 // trimAudit deletes old audit rows. It appends a row with the hash of the last deleted row, so that the
 // remaining chain stays verifiable.
-func (s step) trimAudit(c *command.TrimAudit) (command.Result, error) {
-	head, err := s.AuditHead(c.GetTenant())
-	if err != nil {
-		return command.Result{}, err
-	}
+func (s step) trimAudit(c *command.TrimAudit) command.Result {
+	head := s.AuditHead(c.GetTenant())
 	if c.GetTenant() == state.AuditFeed {
 		return s.trimAuditFeed(head, c.GetUpTo())
 	}
 	if c.GetUpTo() <= head.GetTrimmed() || c.GetUpTo() >= head.GetSeq() || !fitsKey(c.GetTenant()) {
 		return reject(command.Invalid)
 	}
-	last, err := s.AuditLine(c.GetTenant(), c.GetUpTo())
-	if err != nil || len(last) < hashSuffixLen {
-		return command.Result{}, fmt.Errorf("the audit log lacks its row %d: %w", c.GetUpTo(), err)
+
+	last := s.AuditLine(c.GetTenant(), c.GetUpTo())
+	if len(last) < hashSuffixLen {
+		state.Abort(fmt.Errorf("the audit log lacks its row %d", c.GetUpTo()))
 	}
+
 	hash := last[len(last)-hashSuffixLen : len(last)-len(`"}`)]
 	row := fmt.Appendf(nil, `{"actor":"keyraft","action":"trim","kind":"audit","target":%q,"after":{"last_seq":%d,"last_hash":"%s"}}`,
 		strconv.FormatUint(c.GetUpTo(), 10), c.GetUpTo(), hash)
@@ -133,19 +124,20 @@ func (s step) trimAudit(c *command.TrimAudit) (command.Result, error) {
 		s.TrimAuditIndex(c.GetTenant(), head.GetTrimmed()+1, c.GetUpTo())
 	}
 	head.Trimmed = c.GetUpTo()
-	return command.Result{}, s.chainAuditRow(c.GetTenant(), head, row)
+	s.chainAuditRow(c.GetTenant(), head, row)
+	return command.Result{}
 }
 
-func (s step) trimAuditFeed(head *state.AuditHead, last uint64) (command.Result, error) {
+func (s step) trimAuditFeed(head *state.AuditHead, last uint64) command.Result {
 	if last <= head.GetTrimmed() || last > head.GetSeq() {
 		return reject(command.Invalid)
 	}
 	s.TrimAuditFeed(head, last)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // indexAudit stores terms that the leader has worked out, so that Apply never depends on a JSON decoder.
-func (s step) indexAudit(c *command.IndexAudit) (command.Result, error) {
+func (s step) indexAudit(c *command.IndexAudit) command.Result {
 	isOutside := func(row uint32) bool { return row >= state.AuditBlockRows }
 	isUnfit := func(t *state.AuditTerm) bool {
 		return len(t.GetTerm()) > maxPart || slices.ContainsFunc(t.GetRows(), isOutside)
@@ -153,25 +145,22 @@ func (s step) indexAudit(c *command.IndexAudit) (command.Result, error) {
 	if !validIDs(c.GetTenant()) || slices.ContainsFunc(c.GetTerms(), isUnfit) {
 		return reject(command.Invalid)
 	}
-	head, errHead := s.AuditHead(c.GetTenant())
-	last, errLast := s.AuditLine(c.GetTenant(), c.GetUpTo())
-	if err := errors.Join(errHead, errLast); err != nil {
-		return command.Result{}, err
-	}
+	head := s.AuditHead(c.GetTenant())
+	last := s.AuditLine(c.GetTenant(), c.GetUpTo())
 	if c.GetUpTo() != head.NextBlockEnd() || !bytes.HasSuffix(last, []byte(`"`+c.GetLastHash()+`"}`)) {
 		return reject(command.Stale)
 	}
 	head.Indexed = c.GetUpTo()
 	s.IndexAudit(c.GetTenant(), head, c.GetTerms())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // pruneAuditFeed takes the logs that a restore removes or replaces out of the running cluster's feed. Their positions
 // would otherwise lead to other rows with the same numbers.
-func (r *restore) pruneAuditFeed() error {
+func (r *restore) pruneAuditFeed() {
 	ends := func(tenant string) bool { return !r.continues(tenant) }
 	if !r.isRelated || !slices.ContainsFunc(r.running.Tenants(), func(t *state.Tenant) bool { return ends(t.GetId()) }) {
-		return nil
+		return
 	}
-	return r.DropFromAuditFeed(ends)
+	r.DropFromAuditFeed(ends)
 }

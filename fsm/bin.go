@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -39,15 +38,14 @@ func (s step) findInBin(tenant, kind, id string, expect uint64) (*state.BinEntry
 	if !fitsKey(tenant, id) || !slices.Contains(state.BinKinds(), kind) {
 		return nil, command.Invalid
 	}
-	e, err := s.BinEntry(tenant, kind, id)
-	s.Fail(err)
+	e := s.BinEntry(tenant, kind, id)
 	if e != nil && kind == state.BinAPI && s.isAPIBusy(tenant, id) {
 		return nil, command.Busy
 	}
 	return e, checkGeneration(max(expect, 1), e.GetGeneration()) // its caller was authorized for this very entry
 }
 
-func (s step) purge(c *command.Purge) (command.Result, error) {
+func (s step) purge(c *command.Purge) command.Result {
 	e, verdict := s.findInBin(c.GetTenant(), c.GetRecordKind(), c.GetId(), c.GetExpect())
 	if verdict != command.Accepted {
 		return reject(verdict)
@@ -55,19 +53,17 @@ func (s step) purge(c *command.Purge) (command.Result, error) {
 	s.forgetKeyManager(e.GetKeyManager())
 	s.RemoveFromBin(c.GetTenant(), c.GetRecordKind(), c.GetId())
 	if e.GetKind() != state.BinAPI {
-		return command.Result{}, nil
+		return command.Result{}
 	}
-	successor, err := s.API(c.GetTenant(), c.GetId())
-	if successor == nil {
+	if s.API(c.GetTenant(), c.GetId()) == nil {
 		s.DeleteCounts(c.GetTenant(), c.GetId())
 	}
-	return command.Result{}, err
+	return command.Result{}
 }
 
 // makeRoomFor purges the owner's oldest deleted applications, until at most room of them are left beside the new app.
 func (s step) makeRoomFor(app *state.Application, room int) {
-	ids, err := s.BinnedApplicationsOf(app.GetTenant(), app.GetOwner())
-	s.Fail(err)
+	ids := s.BinnedApplicationsOf(app.GetTenant(), app.GetOwner())
 	ids = without(ids, []string{app.GetId()})
 	for _, id := range ids[:max(len(ids)-room, 0)] {
 		s.RemoveFromBin(app.GetTenant(), state.BinApplication, id)
@@ -108,8 +104,8 @@ func (s step) binClient(c deletion, client *state.Client) {
 		return
 	}
 	parts := s.partsOfClient(client)
-	_, key, err := s.findKeyOf(state.ClientRef{Tenant: client.GetTenant(), ID: client.GetId()}, client)
-	if s.Fail(err); key != nil {
+	_, key := s.findKeyOf(state.ClientRef{Tenant: client.GetTenant(), ID: client.GetId()}, client)
+	if key != nil {
 		parts = append(parts, &state.BinPart{Key: key})
 	}
 	s.putInBin(c, &state.BinEntry{Kind: state.BinClient, Id: client.GetId(), Name: client.GetName(), Client: client}, parts...)
@@ -133,9 +129,7 @@ func (s step) binUser(c deletion, u *state.User, credentials []*state.Credential
 	for _, credential := range credentials {
 		parts = append(parts, &state.BinPart{Credential: credential})
 	}
-	accounts, err := s.AllProviderAccounts(u.GetTenant(), u.GetId())
-	s.Fail(err)
-	for _, account := range accounts {
+	for _, account := range s.AllProviderAccounts(u.GetTenant(), u.GetId()) {
 		parts = append(parts, &state.BinPart{ProviderAccount: account})
 	}
 	s.putInBin(c, &state.BinEntry{Kind: state.BinUser, Id: u.GetId(), Name: u.GetUsername(), User: u}, parts...)
@@ -144,8 +138,8 @@ func (s step) binUser(c deletion, u *state.User, credentials []*state.Credential
 // binAPI keeps an API with its documentation. Its subscriptions and blocks follow by binSubscription.
 func (s step) binAPI(c deletion, api *state.API) {
 	var parts []*state.BinPart
-	documentation, err := s.APIDocumentation(api.GetTenant(), api.GetName())
-	if s.Fail(err); documentation != nil {
+	documentation := s.APIDocumentation(api.GetTenant(), api.GetName())
+	if documentation != nil {
 		parts = append(parts, &state.BinPart{Documentation: documentation})
 	}
 	s.putInBin(c, &state.BinEntry{Kind: state.BinAPI, Id: api.GetName(), Name: api.GetName(), Owner: api.GetOwner(), Api: api}, parts...)
@@ -159,8 +153,7 @@ func (s step) binSubscription(api *state.API, found *state.Subscription) {
 		return
 	}
 
-	isHere, err := s.hasHolder(api.GetTenant(), found.GetHolder())
-	if s.Fail(err); !isHere {
+	if !s.hasHolder(api.GetTenant(), found.GetHolder()) {
 		return
 	}
 	for _, client := range s.mappedClients(api.GetTenant(), found.GetHolder()) { // they may leave their application before the API comes back
@@ -171,11 +164,8 @@ func (s step) binSubscription(api *state.API, found *state.Subscription) {
 }
 
 func (s step) subscriptionParts(tenant, holder string) (parts []*state.BinPart) {
-	all, err := s.SubscriptionsOf(tenant, holder)
-	s.Fail(err)
-	for _, found := range all {
-		api, err := s.API(tenant, found.GetApi())
-		s.Fail(err)
+	for _, found := range s.SubscriptionsOf(tenant, holder) {
+		api := s.API(tenant, found.GetApi())
 		parts = append(parts, s.subscriptionPart(found, api))
 	}
 	return parts
@@ -196,13 +186,11 @@ func (s step) holderCreatedAt(of *state.Subscription) int64 {
 }
 
 // dropBinnedAPIKeys keeps the API keys of a deleted application from coming back with it.
-func (s step) dropBinnedAPIKeys(tenant, application string) error {
-	e, errEntry := s.BinEntry(tenant, state.BinApplication, application)
-	parts, errParts := s.BinParts(e)
-	for _, part := range parts {
+func (s step) dropBinnedAPIKeys(tenant, application string) {
+	e := s.BinEntry(tenant, state.BinApplication, application)
+	for _, part := range s.BinParts(e) {
 		if part.GetApiKey() != nil {
 			s.DeleteBinPart(e, part)
 		}
 	}
-	return errors.Join(errEntry, errParts)
 }

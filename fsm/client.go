@@ -9,7 +9,7 @@ import (
 )
 
 // putClient creates or replaces a client. It never changes who is an agent, and it never resumes an agent.
-func (s step) putClient(c *command.PutClient) (command.Result, error) {
+func (s step) putClient(c *command.PutClient) command.Result {
 	next := c.GetClient()
 	if next == nil || !fitsKey(next.GetTenant(), next.GetId()) {
 		return reject(command.Invalid)
@@ -25,7 +25,7 @@ func (s step) putClient(c *command.PutClient) (command.Result, error) {
 
 // storeClient creates or replaces a client. Disabling a client also revokes its tokens, so that gateways reject
 // them.
-func (s step) storeClient(c *command.PutClient) (command.Result, error) {
+func (s step) storeClient(c *command.PutClient) command.Result {
 	next := c.GetClient()
 	validKeys := validIDs(next.GetTenant(), next.GetId())
 	validTimes := validTime(next.GetUnusedUntil()) &&
@@ -49,8 +49,8 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 		return s.putCopy(tenant, old, next)
 	}
 	if !ok {
-		if taken, err := s.IsSubject(next.GetTenant(), next.GetId()); err != nil || taken {
-			return command.Result{Reject: command.Conflict}, err
+		if s.IsSubject(next.GetTenant(), next.GetId()) {
+			return command.Result{Reject: command.Conflict}
 		}
 	}
 	next.Generation = s.index
@@ -74,7 +74,7 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	} else {
 		r.Seq = max(r.Seq, s.syncCopies(old, next, nil))
 	}
-	return r, nil
+	return r
 }
 
 // endsTokens reports whether a change disables a client, or makes it public, so that a stolen refresh token would need no secret.
@@ -103,7 +103,7 @@ func (s step) updateLifetimes(tenant *state.Tenant, old, next *state.Client) {
 }
 
 // deleteClient removes a client and revokes its tokens.
-func (s step) deleteClient(c *command.DeleteClient) (command.Result, error) {
+func (s step) deleteClient(c *command.DeleteClient) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
 	}
@@ -117,11 +117,9 @@ func (s step) deleteClient(c *command.DeleteClient) (command.Result, error) {
 	if old.GetSharedBy() != "" {
 		return reject(command.Conflict)
 	}
-	if err := s.dropDescendants(old); err != nil {
-		return command.Result{}, err
-	}
+	s.dropDescendants(old)
 	s.binClient(c, old)
-	return command.Result{Seq: s.dropClient(old)}, nil
+	return command.Result{Seq: s.dropClient(old)}
 }
 
 // revokeClient revokes all tokens of c and returns the event's sequence number. The revocation lasts until

@@ -74,12 +74,8 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 
 // eachCopy calls fn for each OAuth client of an application that the tenant `owner` shares with `tenant`. fn
 // receives the original client as c, and the receiving tenant's stored copy as old.
-func (s step) eachCopy(owner, application, tenant string, fn func(c, old *state.Client)) error {
-	keys, err := s.ApplicationKeys(owner, application)
-	if err != nil {
-		return err
-	}
-	for _, k := range keys {
+func (s step) eachCopy(owner, application, tenant string, fn func(c, old *state.Client)) {
+	for _, k := range s.ApplicationKeys(owner, application) {
 		c, ok := s.residentClient(k)
 		if !ok {
 			continue
@@ -88,14 +84,13 @@ func (s step) eachCopy(owner, application, tenant string, fn func(c, old *state.
 			fn(c, old)
 		}
 	}
-	return nil
 }
 
 // acceptChanges runs when a tenant accepts an application that another tenant shares with it. The accepting
 // tenant has its own copy of each of the application's OAuth clients. Each copy gains the original's current
 // scopes and other access settings.
-func (s step) acceptChanges(a *state.Application, tenant string) error {
-	return s.eachCopy(a.GetTenant(), a.GetId(), tenant, func(c, old *state.Client) {
+func (s step) acceptChanges(a *state.Application, tenant string) {
+	s.eachCopy(a.GetTenant(), a.GetId(), tenant, func(c, old *state.Client) {
 		next := cloneOf(old)
 		next.CopyFields(c, state.FieldAccess)
 		next.SubjectType, next.SectorIdentifierUri = old.GetSubjectType(), old.GetSectorIdentifierUri() // keeps the users' sub values stable
@@ -118,7 +113,7 @@ func (s step) acceptChanges(a *state.Application, tenant string) error {
 // putCopy updates old, a tenant's copy of a client that another tenant shares with it. It takes the scopes,
 // redirect URIs and other permissions from want. It rejects changes to fields that the owning tenant
 // controls.
-func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) (command.Result, error) {
+func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) command.Result {
 	next, owners := cloneOf(old), cloneOf(old)
 	owners.CopyFields(want, state.FieldOfOwner)
 	if !proto.Equal(owners, old) {
@@ -131,7 +126,7 @@ func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) (command.Re
 	s.updateLifetimes(tenant, old, next)
 	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // stampApproval records the time of approval in a client that an administrator has just approved.

@@ -9,7 +9,7 @@ import (
 
 // putDocumentClient creates or replaces a client from its metadata document. It never replaces another kind of
 // client or a disabled client.
-func (s step) putDocumentClient(c *command.PutDocumentClient) (command.Result, error) {
+func (s step) putDocumentClient(c *command.PutDocumentClient) command.Result {
 	next := c.GetClient()
 	isFromDocument := next.HasDocument() && next.GetSelfRegistered() && !next.IsApproved()
 	hasAdminFields := next.GetDisabled() || len(next.GetSecrets()) > 0 || next.GetApplication() != ""
@@ -24,37 +24,30 @@ func (s step) putDocumentClient(c *command.PutDocumentClient) (command.Result, e
 	case tenant.GetDisabled() || old.GetDisabled() || !tenant.AllowsDocument(next.GetId()):
 		return reject(command.Disabled)
 	case !exists:
-		ids, err := s.DocumentClients(next.GetTenant())
-		if err != nil {
-			return command.Result{}, err
-		}
+		ids := s.DocumentClients(next.GetTenant())
 		if uint64(len(ids)) >= min(c.GetLimit(), state.MaxDocumentClients) {
 			return reject(command.NotReady)
 		}
 	}
-	r, err := s.putClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
-	if err == nil && r.Reject == command.Accepted && c.GetRevoke() {
+	r := s.putClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
+	if r.Reject == command.Accepted && c.GetRevoke() {
 		r.Seq = s.revokeClient(tenant, next)
 	}
-	return r, err
+	return r
 }
 
 // revokeDisallowedDocuments revokes the tokens of each client by document that the tenant allowed before a
 // change and no longer allows. Gateways do not know the policy, so they need these revocations. It returns the
 // last revocation's sequence number, or 0.
-func (s step) revokeDisallowedDocuments(old, next *state.Tenant) (seq uint64, err error) {
+func (s step) revokeDisallowedDocuments(old, next *state.Tenant) (seq uint64) {
 	before := old.GetSettings().GetDocumentHosts()
 	if len(before) == 0 || slices.Equal(before, next.GetSettings().GetDocumentHosts()) {
-		return 0, nil
+		return 0
 	}
-	ids, err := s.DocumentClients(next.GetId())
-	if err != nil {
-		return 0, err
-	}
-	for _, id := range ids {
+	for _, id := range s.DocumentClients(next.GetId()) {
 		if c, ok := s.Client(next.GetId(), id); ok && old.AllowsDocument(id) && !next.AllowsDocument(id) {
 			seq = s.revokeClient(next, c)
 		}
 	}
-	return seq, nil
+	return seq
 }

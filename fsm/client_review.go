@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/policy"
@@ -81,9 +80,8 @@ func (r *roleReview) endOwnTokens(c *state.Client, scopes []string) {
 // findDenied returns those of the scopes that a client cannot get for itself by the rules in v.
 func (r *roleReview) findDenied(v *state.View, c *state.Client, scopes []string) []string {
 	tenant, _ := r.Tenant(r.tenant)
-	app, errApp := r.Application(r.tenant, c.GetApplication())
-	owner, errOwner := r.User(r.tenant, app.GetOwner())
-	r.Fail(errors.Join(errApp, errOwner))
+	app := r.Application(r.tenant, c.GetApplication())
+	owner := r.User(r.tenant, app.GetOwner())
 	if v == r.before && app == nil && c.GetApplication() != "" { // the command has deleted it, and its owner's roles are unknown
 		return nil
 	}
@@ -129,9 +127,7 @@ func listAPINamesWith(v *state.View, tenant string, scopes []string) (apis []str
 // listSubscribedApplications returns the IDs of the applications, also of other tenants, that subscribe to one of the APIs.
 func (s step) listSubscribedApplications(tenant string, apis []string) (ids []string) {
 	for _, api := range apis {
-		holders, err := s.HoldersOf(tenant, api)
-		s.Fail(err)
-		for _, holder := range holders {
+		for _, holder := range s.HoldersOf(tenant, api) {
 			if _, id := subscription.ApplicationIn(holder); id != "" {
 				ids = append(ids, id)
 			}
@@ -146,8 +142,7 @@ func (r *roleReview) findApplicationsWith(scopes []string) []string {
 	ids := r.findSubscribers(scopes)
 	r.eachClientIn(r.LookUp(r.tenant, state.ClientsByScope, scopes...), func(c *state.Client) { ids = append(ids, c.GetApplication()) })
 	for _, id := range r.LookUp(r.tenant, state.APIKeysByScope, scopes...) {
-		k, err := r.APIKey(r.tenant, id)
-		r.Fail(err)
+		k := r.APIKey(r.tenant, id)
 		ids = append(ids, k.GetApplication())
 	}
 	return state.SortedIDs(ids)

@@ -23,8 +23,8 @@ func (s step) detachClients(deleted []*state.Client) {
 
 func (s step) disableCrossAppRules(tenant, client string) {
 	for _, name := range s.LookUp(tenant, state.CrossAppRulesByClient, client) {
-		rule, err := s.CrossAppRule(tenant, name)
-		if s.Fail(err); rule != nil {
+		rule := s.CrossAppRule(tenant, name)
+		if rule != nil {
 			rule.Disabled, rule.Generation = true, s.index
 			s.PutCrossAppRule(rule, rule)
 		}
@@ -37,8 +37,7 @@ func (s step) unsubscribeURL(tenant, client string) {
 	if state.DocumentHost(client) == "" {
 		return
 	}
-	all, err := s.SubscriptionsOf(tenant, subscription.OfClient(0, client))
-	s.Fail(err)
+	all := s.SubscriptionsOf(tenant, subscription.OfClient(0, client))
 	for _, old := range slices.DeleteFunc(all, (*state.Subscription).IsBlock) {
 		s.dropSubscription(old)
 	}

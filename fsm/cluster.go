@@ -10,7 +10,7 @@ import (
 
 // bootstrapCluster writes the initial state of a new cluster. It returns Exists if the cluster is already
 // bootstrapped.
-func (s step) bootstrapCluster(c *command.Bootstrap) (command.Result, error) {
+func (s step) bootstrapCluster(c *command.Bootstrap) command.Result {
 	if _, ok := s.Cluster(); ok {
 		return reject(command.Exists)
 	}
@@ -18,9 +18,7 @@ func (s step) bootstrapCluster(c *command.Bootstrap) (command.Result, error) {
 		return reject(command.Invalid)
 	}
 	level := max(c.GetFeatureLevel(), 1)
-	if err := checkLevel(level); err != nil {
-		return command.Result{}, err
-	}
+	abortOn(checkLevel(level))
 	s.SetEpoch(1)
 	s.SetLevel(level)
 	s.PutCluster(c.GetCluster())
@@ -32,7 +30,7 @@ func (s step) bootstrapCluster(c *command.Bootstrap) (command.Result, error) {
 	}
 	s.PutNode(c.GetNode())
 	s.PutAdminToken([32]byte(c.GetAdminToken()), &state.AdminToken{Id: "bootstrap", CreatedAt: s.now})
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // validBootstrap reports whether c has valid values for all required fields.
@@ -55,7 +53,7 @@ func validBootstrap(c *command.Bootstrap) bool {
 }
 
 // clockAdvance sets the cluster's clock to a later time. Only this command allows a large jump.
-func (s step) clockAdvance(c *command.ClockAdvance) (command.Result, error) {
+func (s step) clockAdvance(c *command.ClockAdvance) command.Result {
 	if c.GetTo() > maxClock {
 		return reject(command.Invalid)
 	}
@@ -63,20 +61,18 @@ func (s step) clockAdvance(c *command.ClockAdvance) (command.Result, error) {
 		return reject(command.Stale)
 	}
 	s.SetClock(c.GetTo())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // setFeatureLevel raises the cluster's feature level, the version of its replication rules. A node that does
 // not support the level halts, because rejecting it would make its state differ from newer nodes.
-func (s step) setFeatureLevel(c *command.SetFeatureLevel) (command.Result, error) {
-	if err := checkLevel(c.GetLevel()); err != nil {
-		return command.Result{}, err
-	}
+func (s step) setFeatureLevel(c *command.SetFeatureLevel) command.Result {
+	abortOn(checkLevel(c.GetLevel()))
 	if uint64(c.GetLevel()) < s.Counters().Level {
 		return reject(command.Invalid)
 	}
 	s.SetLevel(c.GetLevel())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 func checkLevel(level uint32) error {
@@ -91,7 +87,7 @@ const formerIssuers = 8
 
 // setIssuer changes the cluster's issuer URL. Tokens with a former issuer stay valid. An issuer that an
 // operator set explicitly can be replaced only by another explicit issuer.
-func (s step) setIssuer(c *command.SetIssuer) (command.Result, error) {
+func (s step) setIssuer(c *command.SetIssuer) command.Result {
 	if c.GetIssuer() == "" || !fitsKey(c.GetIssuer()) {
 		return reject(command.Invalid)
 	}
@@ -100,7 +96,7 @@ func (s step) setIssuer(c *command.SetIssuer) (command.Result, error) {
 		return reject(command.NotFound)
 	}
 	if old.GetIssuer() == c.GetIssuer() && old.GetIssuerFixed() == c.GetFixed() {
-		return command.Result{}, nil
+		return command.Result{}
 	}
 	if old.GetIssuerFixed() && !c.GetFixed() {
 		return reject(command.Conflict)
@@ -118,11 +114,11 @@ func (s step) setIssuer(c *command.SetIssuer) (command.Result, error) {
 	if s.HasOtherTenants() {
 		s.keysChanged("") // one event for all tenants, because there may be thousands
 	}
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // putClusterKey adds or updates one version of a cryptographic key that all nodes share.
-func (s step) putClusterKey(c *command.PutClusterKey) (command.Result, error) {
+func (s step) putClusterKey(c *command.PutClusterKey) command.Result {
 	k := c.GetKey()
 	if k.GetName() == "" || k.GetVersion() == 0 || !fitsKey(k.GetName()) {
 		return reject(command.Invalid)
@@ -145,10 +141,10 @@ func (s step) putClusterKey(c *command.PutClusterKey) (command.Result, error) {
 		return reject(command.NotFound)
 	}
 	s.PutClusterKey(k)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
-func (s step) putJoinToken(c *command.PutJoinToken) (command.Result, error) {
+func (s step) putJoinToken(c *command.PutJoinToken) command.Result {
 	if len(c.GetHash()) != 32 || c.GetToken() == nil {
 		return reject(command.Invalid)
 	}
@@ -162,7 +158,7 @@ func (s step) putJoinToken(c *command.PutJoinToken) (command.Result, error) {
 		return reject(command.Stale)
 	}
 	s.PutJoinToken([32]byte(c.GetHash()), c.GetToken())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // endJoinTokens deletes the unused join tokens whose maker has ended, because a member gets every key. A check at the
@@ -173,7 +169,7 @@ func (s step) endJoinTokens() {
 
 // joinNode consumes a join token and stores the new node. The same key pair may retry with the same token,
 // because the response may have been lost.
-func (s step) joinNode(c *command.Join) (command.Result, error) {
+func (s step) joinNode(c *command.Join) command.Result {
 	n := c.GetNode()
 	if len(c.GetHash()) != 32 || !validIDs(n.GetId()) || len(n.GetPublicKey()) != 32 {
 		return reject(command.Invalid)
@@ -210,12 +206,12 @@ func (s step) joinNode(c *command.Join) (command.Result, error) {
 		n.PredecessorSerial = old.GetSerial()
 	}
 	s.PutNode(n)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // putNode updates an existing member, such as its addresses, voter status or feature level. It rejects
 // unknown and removed nodes.
-func (s step) putNode(c *command.PutNode) (command.Result, error) {
+func (s step) putNode(c *command.PutNode) command.Result {
 	n := c.GetNode()
 	if !fitsKey(n.GetId()) {
 		return reject(command.Invalid)
@@ -233,10 +229,10 @@ func (s step) putNode(c *command.PutNode) (command.Result, error) {
 	n.RemovedAt = 0
 	n.JoinedAt = old.GetJoinedAt()
 	s.PutNode(n)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
-func (s step) removeNode(c *command.RemoveNode) (command.Result, error) {
+func (s step) removeNode(c *command.RemoveNode) command.Result {
 	if !fitsKey(c.GetId()) {
 		return reject(command.Invalid)
 	}
@@ -248,17 +244,17 @@ func (s step) removeNode(c *command.RemoveNode) (command.Result, error) {
 		s.forgetDeparture(old)
 	}
 	if old.GetRemoved() || c.GetHasStopped() {
-		return command.Result{}, nil
+		return command.Result{}
 	}
 	s.noteDeparture(c.GetId())
 	s.forgetOldRemovals()
 	n := cloneOf(old)
 	n.Removed, n.RemovedAt = true, s.now
 	s.PutNode(n)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
-func (s step) putGateway(c *command.PutGateway) (command.Result, error) {
+func (s step) putGateway(c *command.PutGateway) command.Result {
 	g := c.GetGateway()
 	if g.GetId() == "" || !fitsKey(g.GetId()) || len(g.GetCredential()) != 32 {
 		return reject(command.Invalid)
@@ -272,10 +268,10 @@ func (s step) putGateway(c *command.PutGateway) (command.Result, error) {
 	}
 	g.Generation = s.index
 	s.PutGateway(old, g)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
-func (s step) deleteGateway(c *command.DeleteGateway) (command.Result, error) {
+func (s step) deleteGateway(c *command.DeleteGateway) command.Result {
 	if !fitsKey(c.GetId()) {
 		return reject(command.Invalid)
 	}
@@ -284,10 +280,10 @@ func (s step) deleteGateway(c *command.DeleteGateway) (command.Result, error) {
 		return reject(command.NotFound)
 	}
 	s.DeleteGateway(g)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
-func (s step) putAdminToken(c *command.PutAdminToken) (command.Result, error) {
+func (s step) putAdminToken(c *command.PutAdminToken) command.Result {
 	if len(c.GetHash()) != 32 || c.GetToken().GetId() == "" {
 		return reject(command.Invalid)
 	}
@@ -301,12 +297,12 @@ func (s step) putAdminToken(c *command.PutAdminToken) (command.Result, error) {
 		return reject(command.NotReady)
 	}
 	s.PutAdminToken([32]byte(c.GetHash()), c.GetToken())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // recordBackup notes a stored backup. An older one replaces the newest only if that lies in the future, as it
 // does after the clock was set back.
-func (s step) recordBackup(c *command.RecordBackup) (command.Result, error) {
+func (s step) recordBackup(c *command.RecordBackup) command.Result {
 	old, ok := s.Cluster()
 	b := c.GetBackup()
 	if !ok || b.GetTakenAt() <= 0 {
@@ -320,14 +316,14 @@ func (s step) recordBackup(c *command.RecordBackup) (command.Result, error) {
 		next.LastScheduledBackup = b
 	}
 	s.PutCluster(next)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // expireLimit limits the rows that one Expire command processes, so that it does not stall Apply.
 const expireLimit = 4096
 
-func (s step) expireRows(c *command.Expire) (command.Result, error) {
+func (s step) expireRows(c *command.Expire) command.Result {
 	limit := int(min(c.GetLimit(), expireLimit))
-	n, err := s.DeleteExpired(min(c.GetUpTo(), s.now), limit)
-	return command.Result{Generation: uint64(n)}, err
+	n := s.DeleteExpired(min(c.GetUpTo(), s.now), limit)
+	return command.Result{Generation: uint64(n)}
 }

@@ -15,7 +15,7 @@ const maxKeyVersions = 64
 
 // rotateClusterKey adds the next version of an existing cluster key. If two rotations race, the second is
 // rejected with Exists.
-func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, error) {
+func (s step) rotateClusterKey(c *command.RotateClusterKey) command.Result {
 	k := c.GetKey()
 	if !validIDs(k.GetName()) || len(k.GetSealed()) == 0 || len(k.GetPublicPart()) != 0 {
 		return reject(command.Invalid)
@@ -39,22 +39,21 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, err
 	// Nothing tells the tokens of a forged grant from others, and no logout would reach those of a retired cookie or refresh token.
 	if c.GetRetireOld() && (k.GetName() == state.TagKey || k.GetName() == state.CodeKey) {
 		for _, t := range s.Tenants() {
-			s.Fail(s.revokeOwnTokens(t))
+			s.revokeOwnTokens(t)
 		}
 	}
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // revokeOwnTokens ends all sessions, tokens and API keys that Keyraft has issued in a tenant.
-func (s step) revokeOwnTokens(t *state.Tenant) error {
+func (s step) revokeOwnTokens(t *state.Tenant) {
 	if t.GetDeletion() != nil {
-		return nil
+		return
 	}
-	_, err := s.revokeAll(&state.Event{
+	s.revokeAll(&state.Event{
 		Tenant: t.GetId(), Kind: "keymanager", Target: state.ResidentKeyManager,
 		ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),
 	})
-	return err
 }
 
 func (s step) setStatus(keys []*state.ClusterKey, status string) {
@@ -69,7 +68,7 @@ func (s step) setStatus(keys []*state.ClusterKey, status string) {
 
 // resealKeys replaces sealed values. It keeps generations and writes no event, because the keys stay the same. A key
 // that was dropped or replaced since the caller read it is left alone.
-func (s step) resealKeys(c *command.ResealKeys) (command.Result, error) {
+func (s step) resealKeys(c *command.ResealKeys) command.Result {
 	cluster, ok := s.Cluster()
 	isUnfit := func(k *command.ResealedKey) bool {
 		return len(k.GetSealed()) == 0 || !fitsKey(k.GetName(), k.GetTenant(), k.GetId())
@@ -100,5 +99,5 @@ func (s step) resealKeys(c *command.ResealKeys) (command.Result, error) {
 		next.SealCheck, next.ResealedAt = c.GetSealCheck(), s.now
 		s.PutCluster(next)
 	}
-	return command.Result{}, nil
+	return command.Result{}
 }

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -18,32 +17,24 @@ const reporterTTL = 24
 
 // resetCount starts a new round for the counts of an active subscription. If its limits are those of its owner, that holds for her
 // count too, and for her other applications that share it.
-func (s step) resetCount(c *command.ResetCount) (command.Result, error) {
+func (s step) resetCount(c *command.ResetCount) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetApi(), c.GetHolder()) {
 		return reject(command.Invalid)
 	}
-	api, errAPI := s.API(c.GetTenant(), c.GetApi())
-	old, errOld := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
-	if err := errors.Join(errAPI, errOld); err != nil || !old.IsActive() {
-		return command.Result{Reject: command.NotFound}, err
+	api := s.API(c.GetTenant(), c.GetApi())
+	old := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
+	if !old.IsActive() {
+		return command.Result{Reject: command.NotFound}
 	}
 
 	round := max(s.now, state.CountRound(api, old)+1)
-	callers, err := s.listSharingCallers(api, old)
-	if err != nil {
-		return command.Result{}, err
-	}
+	callers := s.listSharingCallers(api, old)
 
 	var result command.Result
 	for _, caller := range callers {
-		if err := s.beginRound(api, caller, round); err != nil {
-			return command.Result{}, err
-		}
+		s.beginRound(api, caller, round)
 
-		found, err := s.Subscription(c.GetTenant(), c.GetApi(), caller)
-		if err != nil {
-			return command.Result{}, err
-		}
+		found := s.Subscription(c.GetTenant(), c.GetApi(), caller)
 		if found.IsActive() {
 			next := cloneOf(found)
 			next.ResetAt = max(round, found.GetResetAt())
@@ -51,50 +42,40 @@ func (s step) resetCount(c *command.ResetCount) (command.Result, error) {
 			result.Seq = s.emitChanged(c.GetTenant(), state.KindSubscription, next.Name())
 		}
 	}
-	return result, nil
+	return result
 }
 
 // listSharingCallers returns the holder of a subscription, and the others that share its limits: its owner and her applications.
-func (s step) listSharingCallers(api *state.API, shared *state.Subscription) ([]string, error) {
-	row, err := s.Subscriber(api.GetTenant(), shared.GetHolder())
-	if err != nil || row.GetOwner() == "" || shared.HasOwnCount() {
-		return []string{shared.GetHolder()}, err
+func (s step) listSharingCallers(api *state.API, shared *state.Subscription) []string {
+	row := s.Subscriber(api.GetTenant(), shared.GetHolder())
+	if row.GetOwner() == "" || shared.HasOwnCount() {
+		return []string{shared.GetHolder()}
 	}
 
-	ids, err := s.ApplicationsHeldBy(api.GetTenant(), state.HeldByOwner(row.GetOwner()), math.MaxInt)
-	if err != nil {
-		return nil, err
-	}
+	ids := s.ApplicationsHeldBy(api.GetTenant(), state.HeldByOwner(row.GetOwner()), math.MaxInt)
 	callers := []string{plans.OwnerPrefix + row.GetOwner()}
 	for _, id := range ids {
 		holder := subscription.OfApplication("", id)
-		found, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
-		if err != nil {
-			return nil, err
-		}
+		found := s.Subscription(api.GetTenant(), api.GetName(), holder)
 		if !found.HasOwnCount() {
 			callers = append(callers, holder)
 		}
 	}
-	return callers, nil
+	return callers
 }
 
 // beginRound sets a caller's counts for both key types to zero.
-func (s step) beginRound(api *state.API, caller string, round int64) error {
+func (s step) beginRound(api *state.API, caller string, round int64) {
 	for _, isSandbox := range [...]bool{false, true} {
 		key := plans.Key{Tenant: api.GetTenant(), API: api.GetName(), Caller: caller, Sandbox: isSandbox}
-		count, err := s.CountOf(key)
-		if err != nil {
-			return err
-		}
+		count := s.CountOf(key)
 		count.BeginRound(round)
 		s.PutCount(key, count, s.now/1000)
 	}
-	return nil
 }
 
 // recordCounts adds some lanes of gateways' reports, unless the leader is wrong about what is logged of them.
-func (s step) recordCounts(c *command.RecordCounts) (command.Result, error) {
+func (s step) recordCounts(c *command.RecordCounts) command.Result {
 	if len(c.GetReports()) == 0 || c.GetLanesLeft() >= state.CountLanes || slices.ContainsFunc(c.GetApis(), hasInvalidCounts) {
 		return reject(command.Invalid)
 	}
@@ -102,25 +83,22 @@ func (s step) recordCounts(c *command.RecordCounts) (command.Result, error) {
 		if !validIDs(r.GetReporter()) || r.GetLast() <= r.GetAfter() {
 			return reject(command.Invalid)
 		}
-		old, err := s.CountReporter(r.GetReporter())
-		if err != nil || old != nil && !followsLogged(r, old) {
-			return command.Result{Reject: command.Stale}, err
+		old := s.CountReporter(r.GetReporter())
+		if old != nil && !followsLogged(r, old) {
+			return command.Result{Reject: command.Stale}
 		}
 	}
 
 	for _, r := range c.GetReports() {
-		old, err := s.CountReporter(r.GetReporter())
-		s.Fail(err)
+		old := s.CountReporter(r.GetReporter())
 		next := c.LoggedAfter(r)
 		next.ExpiresAt = plans.Hour.Shift(s.now/1000, reporterTTL)
 		s.PutCountReporter(r.GetReporter(), next, old.GetExpiresAt())
 	}
 	for _, at := range c.GetApis() {
-		if err := s.recordCountsAt(at); err != nil {
-			return command.Result{}, err
-		}
+		s.recordCountsAt(at)
 	}
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 func followsLogged(r *command.ReportRange, logged *state.CountReporter) bool {
@@ -139,38 +117,34 @@ func hasInvalidCounts(at *command.APICounts) bool {
 	})
 }
 
-func (s step) recordCountsAt(at *command.APICounts) error {
-	api, err := s.API(at.GetTenant(), at.GetApi())
+func (s step) recordCountsAt(at *command.APICounts) {
+	api := s.API(at.GetTenant(), at.GetApi())
 	if tenant, exists := s.Tenant(at.GetTenant()); !exists || tenant.GetDeletion() != nil || api == nil {
-		return err
+		return
 	}
 	offered := make([]*state.Plan, len(api.GetPlans())) // read when first needed
 	for _, change := range at.GetChanges() {
 		var plan *state.Plan
 		if i := slices.Index(api.GetPlans(), change.GetPlan()); i >= 0 {
 			if offered[i] == nil {
-				offered[i], err = s.Plan(api.GetTenant(), change.GetPlan())
+				offered[i] = s.Plan(api.GetTenant(), change.GetPlan())
 			}
 			plan = offered[i]
 		}
-		if err = errors.Join(err, s.recordCount(api, plan, change), s.recordUsage(api, change)); err != nil {
-			return err
-		}
+		s.recordCount(api, plan, change)
+		s.recordUsage(api, change)
 	}
-	return s.AddRecentUsage(api.GetTenant(), api.GetName(), at.GetChanges(), s.now/1000)
+	s.AddRecentUsage(api.GetTenant(), api.GetName(), at.GetChanges(), s.now/1000)
 }
 
 // recordCount adds a change to its count. plan is the one that it names, or nil.
-func (s step) recordCount(api *state.API, plan *state.Plan, change *state.CountChange) error {
+func (s step) recordCount(api *state.API, plan *state.Plan, change *state.CountChange) {
 	if change.GetPlan() == "" {
-		return nil
+		return
 	}
 
 	key := plans.Key{Tenant: api.GetTenant(), API: api.GetName(), Caller: change.GetCaller(), Sandbox: change.GetSandbox()}
-	count, err := s.CountOf(key)
-	if err != nil {
-		return err
-	}
+	count := s.CountOf(key)
 	count.Round = max(count.GetRound(), api.GetCreatedAt())
 	if change.GetRound() > count.GetRound() { // a reset cannot list a subscriber's users
 		count.BeginRound(change.GetRound())
@@ -184,7 +158,6 @@ func (s step) recordCount(api *state.API, plan *state.Plan, change *state.CountC
 		s.announceUse(key, cmp.Or(change.GetHolder(), key.Caller), plan, count)
 	}
 	s.PutCount(key, count, s.now/1000)
-	return nil
 }
 
 // nearlyUsed is the percentage of a quota or budget from which the audit log calls it nearly used.
@@ -209,7 +182,7 @@ func (s step) announceUse(key plans.Key, holder string, plan *state.Plan, count 
 		for _, percent := range [...]int64{nearlyUsed, 100} {
 			if last.GetPercent() < percent && used*100 >= limit.Limit*percent {
 				last.Percent = percent
-				s.Fail(s.writeAuditRow(key.Tenant, s.describeUse(key, holder, plan.GetName(), kind, used, last)))
+				s.writeAuditRow(key.Tenant, s.describeUse(key, holder, plan.GetName(), kind, used, last))
 			}
 		}
 		return last
@@ -221,9 +194,8 @@ func (s step) announceUse(key plans.Key, holder string, plan *state.Plan, count 
 
 // sharesOwnersCount reports whether the limits of a count's caller are those of its owner.
 func (s step) sharesOwnersCount(key plans.Key) bool {
-	row, errRow := s.Subscriber(key.Tenant, key.Caller)
-	found, errFound := s.Subscription(key.Tenant, key.API, key.Caller)
-	s.Fail(errors.Join(errRow, errFound))
+	row := s.Subscriber(key.Tenant, key.Caller)
+	found := s.Subscription(key.Tenant, key.API, key.Caller)
 	return row.GetOwner() != "" && !found.HasOwnCount()
 }
 
@@ -249,9 +221,8 @@ func (s step) describeUse(key plans.Key, holder, plan, kind string, used int64, 
 	add("application", id)
 	add("shared_by", sharedBy)
 	if id != "" && sharedBy == "" { // another tenant's people are its own business
-		app, errApp := s.Application(key.Tenant, id)
-		owner, errOwner := s.User(key.Tenant, app.GetOwner())
-		s.Fail(errors.Join(errApp, errOwner))
+		app := s.Application(key.Tenant, id)
+		owner := s.User(key.Tenant, app.GetOwner())
 		add("application_name", app.GetName())
 		add("owner", cmp.Or(owner.GetUsername(), app.GetOwner()))
 		add("owner_email", owner.GetEmail())

@@ -168,8 +168,7 @@ func TestAuditLogIsToldOnceThatAQuotaIsNearlyAndWhollyUsed(t *testing.T) {
 		b := state.NewBatch(n.View())
 		defer b.Close()
 		for seq := before.GetSeq() + 1; seq <= after.GetSeq(); seq++ {
-			line, err := b.AuditLine("default", seq)
-			require.NoError(t, err)
+			line := b.AuditLine("default", seq)
 			var row struct {
 				Action string
 				After  map[string]any

@@ -37,15 +37,12 @@ func validCredential(m *state.Credential) bool {
 
 // putCredential adds a credential to a user. A passkey ID may belong to only one user per tenant (WebAuthn L2
 // §7.1 step 22). A linked account that replaces itself only gets new details.
-func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
+func (s step) putCredential(c *command.PutCredential) command.Result {
 	next := c.GetCredential()
 	if !validCredential(next) || !fitsKey(c.GetReplaces()) {
 		return reject(command.Invalid)
 	}
-	user, err := s.User(next.GetTenant(), next.GetUser())
-	if err != nil {
-		return command.Result{}, err
-	}
+	user := s.User(next.GetTenant(), next.GetUser())
 	if user == nil {
 		return reject(command.NotFound)
 	}
@@ -55,13 +52,10 @@ func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 	if c.GetUserGeneration() != 0 && c.GetUserGeneration() != user.GetGeneration() {
 		return reject(command.Stale)
 	}
-	if isTaken, err := s.isCredentialTaken(next); err != nil || isTaken {
-		return command.Result{Reject: command.Conflict}, err
+	if s.isCredentialTaken(next) {
+		return command.Result{Reject: command.Conflict}
 	}
-	have, err := s.CredentialsOf(next.GetTenant(), next.GetUser())
-	if err != nil {
-		return command.Result{}, err
-	}
+	have := s.CredentialsOf(next.GetTenant(), next.GetUser())
 	var replaced *state.Credential
 	for _, m := range have {
 		switch {
@@ -88,17 +82,17 @@ func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 	} else if len(have) >= maxCredentials {
 		return reject(command.NotReady)
 	}
-	if r, err := s.consumeChallenge(next.GetTenant(), c.GetChallenge(), c.GetChallengeEndsAt()); err != nil || r != command.Accepted {
-		return command.Result{Reject: r}, err
+	if r := s.consumeChallenge(next.GetTenant(), c.GetChallenge(), c.GetChallengeEndsAt()); r != command.Accepted {
+		return command.Result{Reject: r}
 	}
 	if replaced != nil {
 		s.DeleteCredential(replaced)
 	}
 	if !hasFactor { // a restore may have brought some back
-		s.Fail(s.dropLoneRecoveryCodes(user))
+		s.dropLoneRecoveryCodes(user)
 	}
 	s.addCredential(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 func (s step) addCredential(m *state.Credential) {
@@ -110,10 +104,10 @@ func (s step) addCredential(m *state.Credential) {
 }
 
 // checkFirstCredentials checks the credentials that a user is created with.
-func (s step) checkFirstCredentials(c *command.PutUser) (command.Reject, error) {
+func (s step) checkFirstCredentials(c *command.PutUser) command.Reject {
 	user, all := c.GetUser(), c.GetCredentials()
 	if len(all) > maxCredentials || len(all) > 0 && c.GetExpect() != 0 {
-		return command.Invalid, nil
+		return command.Invalid
 	}
 	for i, m := range all {
 		isHers := m.GetTenant() == user.GetTenant() && m.GetUser() == user.GetId()
@@ -121,48 +115,45 @@ func (s step) checkFirstCredentials(c *command.PutUser) (command.Reject, error) 
 			return other.GetId() == m.GetId() || other.GetKind() == m.GetKind() && !m.HasUniqueID()
 		}
 		if !isHers || !validCredential(m) || slices.ContainsFunc(all[:i], excludes) {
-			return command.Invalid, nil
+			return command.Invalid
 		}
-		if isTaken, err := s.isCredentialTaken(m); err != nil || isTaken {
-			return command.Conflict, err
+		if s.isCredentialTaken(m) {
+			return command.Conflict
 		}
 	}
-	return command.Accepted, nil
+	return command.Accepted
 }
 
 // isCredentialTaken reports whether another user has this passkey or linked account.
-func (s step) isCredentialTaken(m *state.Credential) (bool, error) {
+func (s step) isCredentialTaken(m *state.Credential) bool {
 	if !m.HasUniqueID() {
-		return false, nil
+		return false
 	}
-	owner, err := s.UserByPasskey(m.GetTenant(), m.GetId())
-	return owner != "" && owner != m.GetUser(), err
+	owner := s.UserByPasskey(m.GetTenant(), m.GetId())
+	return owner != "" && owner != m.GetUser()
 }
 
 // deleteCredential removes a credential. A linked account is a way to sign in like a password, so the user's logins end with it.
-func (s step) deleteCredential(c *command.DeleteCredential) (command.Result, error) {
-	old, err := s.findCredential(c.GetTenant(), c.GetUser(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+func (s step) deleteCredential(c *command.DeleteCredential) command.Result {
+	old := s.findCredential(c.GetTenant(), c.GetUser(), c.GetId())
 	if old == nil {
 		return reject(command.NotFound)
 	}
-	user, err := s.User(old.GetTenant(), old.GetUser())
-	if err != nil || c.GetUserGeneration() != 0 && c.GetUserGeneration() != user.GetGeneration() {
-		return command.Result{Reject: command.Stale}, err
+	user := s.User(old.GetTenant(), old.GetUser())
+	if c.GetUserGeneration() != 0 && c.GetUserGeneration() != user.GetGeneration() {
+		return command.Result{Reject: command.Stale}
 	}
 	s.DeleteCredential(old)
 	r := command.Result{Generation: s.index}
 	if old.IsFactor() {
-		err = s.dropLoneRecoveryCodes(user)
+		s.dropLoneRecoveryCodes(user)
 	}
 	if old.GetKind() == state.KindExternal {
 		s.endPendingLogins(old)
 		end := s.tokensEnd(old.GetTenant()) + state.RevocationGrace
-		r.Seq, err = s.revokeAll(&state.Event{Tenant: old.GetTenant(), Kind: "subject", Target: old.GetUser(), ExpiresAt: end})
+		r.Seq = s.revokeAll(&state.Event{Tenant: old.GetTenant(), Kind: "subject", Target: old.GetUser(), ExpiresAt: end})
 	}
-	return r, err
+	return r
 }
 
 // endPendingLogins ends the logins that are under way for those of the credentials that are linked accounts. They would no longer find
@@ -178,22 +169,21 @@ func (s step) endPendingLogins(deleted ...*state.Credential) {
 }
 
 // dropLoneRecoveryCodes deletes the recovery codes of a user who has no factor. They would stand in for her next.
-func (s step) dropLoneRecoveryCodes(user *state.User) error {
-	have, err := s.CredentialsOf(user.GetTenant(), user.GetId())
+func (s step) dropLoneRecoveryCodes(user *state.User) {
+	have := s.CredentialsOf(user.GetTenant(), user.GetId())
 	if slices.ContainsFunc(have, (*state.Credential).IsFactor) {
-		return err
+		return
 	}
 	for _, m := range have {
 		if m.GetKind() == state.KindRecovery {
 			s.DeleteCredential(m)
 		}
 	}
-	return err
 }
 
-func (s step) findCredential(tenant, user, id string) (*state.Credential, error) {
+func (s step) findCredential(tenant, user, id string) *state.Credential {
 	if !fitsKey(tenant, user, id) {
-		return nil, nil
+		return nil
 	}
 	return s.Credential(tenant, user, id)
 }
@@ -203,39 +193,31 @@ const challengeKind = "passkey challenge"
 
 // consumeChallenge marks a passkey challenge as used until its expiry time endsAt (WebAuthn L2 §13.4.3). It
 // rejects a challenge that is expired or already used. An empty challenge is accepted and not recorded.
-func (s step) consumeChallenge(tenant, challenge string, endsAt int64) (command.Reject, error) {
+func (s step) consumeChallenge(tenant, challenge string, endsAt int64) command.Reject {
 	if challenge == "" {
-		return command.Accepted, nil
+		return command.Accepted
 	}
-	r, err := s.consumeValue(&command.Consume{Tenant: tenant, ValueKind: challengeKind, Id: challenge, ExpiresAt: endsAt})
-	return r.Reject, err
+	r := s.consumeValue(&command.Consume{Tenant: tenant, ValueKind: challengeKind, Id: challenge, ExpiresAt: endsAt})
+	return r.Reject
 }
 
 // useCredential records one use of a credential that the caller has verified. It rejects replays and locked
 // accounts across all nodes.
-func (s step) useCredential(c *command.UseCredential) (command.Result, error) {
+func (s step) useCredential(c *command.UseCredential) command.Result {
 	if len(c.GetPublic()) > maxPasskey || !fitsKey(c.GetAttempts()) {
 		return reject(command.Invalid)
 	}
-	old, err := s.findCredential(c.GetTenant(), c.GetUser(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.findCredential(c.GetTenant(), c.GetUser(), c.GetId())
 	if old == nil {
 		return reject(command.NotFound)
 	}
-	user, err := s.User(c.GetTenant(), c.GetUser())
-	if err != nil {
-		return command.Result{}, err
-	}
+	user := s.User(c.GetTenant(), c.GetUser())
 	if user == nil || user.GetDisabled() {
 		return reject(command.Disabled)
 	}
 	var tried *state.Attempts
 	if c.GetAttempts() != "" {
-		if tried, err = s.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetAttempts()); err != nil {
-			return command.Result{}, err
-		}
+		tried = s.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetAttempts())
 		if tried.GetLockedUntil() > s.now {
 			return reject(command.NotReady)
 		}
@@ -244,15 +226,15 @@ func (s step) useCredential(c *command.UseCredential) (command.Result, error) {
 	if refused != command.Accepted {
 		return reject(refused)
 	}
-	if r, err := s.consumeChallenge(c.GetTenant(), c.GetChallenge(), c.GetChallengeEndsAt()); err != nil || r != command.Accepted {
-		return command.Result{Reject: r}, err
+	if r := s.consumeChallenge(c.GetTenant(), c.GetChallenge(), c.GetChallengeEndsAt()); r != command.Accepted {
+		return command.Result{Reject: r}
 	}
 	if tried != nil {
 		s.DeleteAttempts(c.GetTenant(), c.GetUser(), c.GetAttempts())
 	}
 	next.UsedAt, next.Generation = s.now, s.index
 	s.PutCredential(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // advanceCounter returns a copy of the credential with its counter updated for one more use. It rejects a

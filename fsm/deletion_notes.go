@@ -15,8 +15,7 @@ func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
 
 // deletedAt returns when a record was last deleted, in Unix milliseconds that are rounded down to seconds, or 0.
 func (s step) deletedAt(tenant, kind, id string) int64 {
-	d, err := s.Deletion(tenant, kind, id)
-	s.Fail(err)
+	d := s.Deletion(tenant, kind, id)
 	return min(d.DeletedAt(), s.now/1000) * 1000
 }
 

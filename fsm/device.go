@@ -52,7 +52,7 @@ func (s step) checkNewRequest(
 
 // startDevice stores a device authorization request. It returns Conflict if the user code is in use, and the
 // caller then generates another code.
-func (s step) startDevice(c *command.StartDevice) (command.Result, error) {
+func (s step) startDevice(c *command.StartDevice) command.Result {
 	d := c.GetRequest()
 	if d.GetUserCode() == "" || len(d.GetUserCode()) > maxUserCode || d.GetAuthorization() != nil {
 		return reject(command.Invalid)
@@ -62,19 +62,15 @@ func (s step) startDevice(c *command.StartDevice) (command.Result, error) {
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
-	old, err := s.DeviceRequest(d.GetTenant(), c.GetHash())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.DeviceRequest(d.GetTenant(), c.GetHash())
 	if old != nil {
 		if old.GetUserCode() == d.GetUserCode() {
-			return command.Result{Generation: old.GetGeneration()}, nil // a retry of the same proposal
+			return command.Result{Generation: old.GetGeneration()} // a retry of the same proposal
 		}
 		return reject(command.Exists)
 	}
-	taken, err := s.DeviceByUserCode(d.GetTenant(), d.GetUserCode())
-	if err != nil || taken != "" {
-		return command.Result{Reject: command.Conflict}, err
+	if s.DeviceByUserCode(d.GetTenant(), d.GetUserCode()) != "" {
+		return command.Result{Reject: command.Conflict}
 	}
 	d.Status = state.StatusPending
 	d.CreatedAt = s.now
@@ -84,7 +80,7 @@ func (s step) startDevice(c *command.StartDevice) (command.Result, error) {
 	d.Epoch, d.Generation = s.Epoch(), s.index
 	d.Head = s.Head()
 	s.PutDevice(nil, d, c.GetHash())
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // pendingRequest is a device or CIBA request that waits for the user's decision.
@@ -107,32 +103,32 @@ func storeDecision[T pendingRequest](s step, c interface {
 	GetTenant() string
 	GetHash() []byte
 	GetAuthorization() *state.Authorization
-}, get func(tenant string, hash []byte) (T, error), mayDecide func(old T) bool, store func(old T, status string)) (command.Result, error) {
+}, get func(tenant string, hash []byte) T, mayDecide func(old T) bool, store func(old T, status string)) command.Result {
 	if c.GetTenant() == "" || !fitsKey(c.GetTenant()) || len(c.GetHash()) != 32 {
 		return reject(command.Invalid)
 	}
 	var none T
-	old, err := get(c.GetTenant(), c.GetHash())
-	if err != nil || old == none {
-		return command.Result{Reject: command.NotFound}, err
+	old := get(c.GetTenant(), c.GetHash())
+	if old == none {
+		return command.Result{Reject: command.NotFound}
 	}
 	if !mayDecide(old) {
 		return reject(command.Conflict)
 	}
-	status, verdict, err := s.checkDecision(c.GetAuthorization(), old.GetTenant(), old.GetClientId(),
+	status, verdict := s.checkDecision(c.GetAuthorization(), old.GetTenant(), old.GetClientId(),
 		old.GetExpiresAt(), old.GetStatus(), old.GetAuthorization())
-	if err != nil || verdict != command.Accepted || status == "" {
-		return command.Result{Reject: verdict}, err
+	if verdict != command.Accepted || status == "" {
+		return command.Result{Reject: verdict}
 	}
 	if approval := c.GetAuthorization(); approval != nil {
 		approval.Head = s.Head()
 	}
 	store(old, status)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // decideDevice approves or denies a device request. Any user who knows the user code may decide.
-func (s step) decideDevice(c *command.DecideDevice) (command.Result, error) {
+func (s step) decideDevice(c *command.DecideDevice) command.Result {
 	anyUser := func(*state.DeviceRequest) bool { return true }
 	return storeDecision(s, c, s.DeviceRequest, anyUser, func(old *state.DeviceRequest, status string) {
 		next := cloneOf(old)
@@ -145,7 +141,7 @@ func (s step) decideDevice(c *command.DecideDevice) (command.Result, error) {
 }
 
 // decideBackchannel approves or denies a CIBA request. Only the user named in the request may decide.
-func (s step) decideBackchannel(c *command.DecideBackchannel) (command.Result, error) {
+func (s step) decideBackchannel(c *command.DecideBackchannel) command.Result {
 	canDecide := func(old *state.BackchannelRequest) bool {
 		return old.GetUser() == c.GetUser() && (c.GetAuthorization() == nil || c.GetAuthorization().GetUser() == c.GetUser())
 	}
@@ -164,44 +160,44 @@ func (s step) decideBackchannel(c *command.DecideBackchannel) (command.Result, e
 // the request's new status, or "" if the decision is invalid, comes too late or is already stored.
 func (s step) checkDecision(
 	a *state.Authorization, tenant, client string, expiresAt int64, status string, before *state.Authorization,
-) (string, command.Reject, error) {
+) (string, command.Reject) {
 	next := state.StatusDenied
 	if a != nil {
 		next = state.StatusApproved
 		matchesRequest := a.GetTenant() == tenant && a.GetClientId() == client
 		hasLogin := a.GetUser() != "" && a.GetSession() != ""
 		if !validAuthorization(a) || !matchesRequest || !hasLogin {
-			return "", command.Invalid, nil
+			return "", command.Invalid
 		}
 	}
 	switch {
 	case s.hasExpired(expiresAt):
-		return "", command.AlreadyExpired, nil
+		return "", command.AlreadyExpired
 	case status == next && before.GetUser() == a.GetUser():
-		return "", command.Accepted, nil
+		return "", command.Accepted
 	case status != state.StatusPending:
-		return "", command.AlreadyUsed, nil
+		return "", command.AlreadyUsed
 	}
 	if a != nil {
-		if isSignedIn, err := s.signedIn(a); err != nil || !isSignedIn {
-			return "", command.Stale, err
+		if !s.signedIn(a) {
+			return "", command.Stale
 		}
 	}
-	return next, command.Accepted, nil
+	return next, command.Accepted
 }
 
 // signedIn reports whether the authorization's user is enabled and still has its login session. The session
 // must be newer than the last event that ended all the user's sessions, such as a password change.
-func (s step) signedIn(a *state.Authorization) (bool, error) {
-	if live, err := s.hasLiveSession(a, false); err != nil || !live {
-		return false, err
+func (s step) signedIn(a *state.Authorization) bool {
+	if !s.hasLiveSession(a, false) {
+		return false
 	}
-	user, err := s.User(a.GetTenant(), a.GetUser())
-	if err != nil || user == nil || user.GetDisabled() {
-		return false, err
+	user := s.User(a.GetTenant(), a.GetUser())
+	if user == nil || user.GetDisabled() {
+		return false
 	}
-	session, err := s.Session(a.GetTenant(), a.GetSession())
-	return !s.HasSessionEnded(session, user), err
+	session := s.Session(a.GetTenant(), a.GetSession())
+	return !s.HasSessionEnded(session, user)
 }
 
 // recordPoll records when, and at which node, a client polled for a device or CIBA request. get loads the
@@ -212,23 +208,23 @@ func recordPoll[T pendingRequest](s step, c interface {
 	GetHash() []byte
 	GetNode() string
 	GetQuick() bool
-}, get func(tenant string, hash []byte) (T, error), store func(old T, interval int64)) (command.Result, error) {
+}, get func(tenant string, hash []byte) T, store func(old T, interval int64)) command.Result {
 	if c.GetTenant() == "" || !fitsKey(c.GetTenant(), c.GetNode()) || len(c.GetHash()) != 32 {
 		return reject(command.Invalid)
 	}
 	var none T
-	old, err := get(c.GetTenant(), c.GetHash())
-	if err != nil || old == none {
-		return command.Result{Reject: command.NotFound}, err
+	old := get(c.GetTenant(), c.GetHash())
+	if old == none {
+		return command.Result{Reject: command.NotFound}
 	}
 	interval, verdict := s.checkPollRate(c.GetQuick(), old.GetStatus(), old.GetExpiresAt(), old.GetInterval(), old.GetPolledAt())
 	if interval != 0 {
 		store(old, interval)
 	}
-	return command.Result{Reject: verdict, Generation: old.GetGeneration()}, nil
+	return command.Result{Reject: verdict, Generation: old.GetGeneration()}
 }
 
-func (s step) pollDevice(c *command.PollDevice) (command.Result, error) {
+func (s step) pollDevice(c *command.PollDevice) command.Result {
 	return recordPoll(s, c, s.DeviceRequest, func(old *state.DeviceRequest, interval int64) {
 		next := cloneOf(old)
 		next.Interval = interval
@@ -238,7 +234,7 @@ func (s step) pollDevice(c *command.PollDevice) (command.Result, error) {
 	})
 }
 
-func (s step) pollBackchannel(c *command.PollBackchannel) (command.Result, error) {
+func (s step) pollBackchannel(c *command.PollBackchannel) command.Result {
 	return recordPoll(s, c, s.BackchannelRequest, func(old *state.BackchannelRequest, interval int64) {
 		next := cloneOf(old)
 		next.Interval = interval
@@ -267,7 +263,7 @@ func (s step) checkPollRate(quick bool, status string, expiresAt, interval, poll
 
 // startBackchannel stores a CIBA request. It returns NotReady if the user has too many pending requests,
 // which prevents prompt flooding.
-func (s step) startBackchannel(c *command.StartBackchannel) (command.Result, error) {
+func (s step) startBackchannel(c *command.StartBackchannel) command.Result {
 	r := c.GetRequest()
 	if !validIDs(r.GetUser(), r.GetId()) || r.GetAuthorization() != nil {
 		return reject(command.Invalid)
@@ -277,24 +273,18 @@ func (s step) startBackchannel(c *command.StartBackchannel) (command.Result, err
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
-	user, err := s.User(r.GetTenant(), r.GetUser())
-	if err != nil || user == nil || user.GetDisabled() {
-		return command.Result{Reject: command.NotFound}, err
+	user := s.User(r.GetTenant(), r.GetUser())
+	if user == nil || user.GetDisabled() {
+		return command.Result{Reject: command.NotFound}
 	}
-	old, err := s.BackchannelRequest(r.GetTenant(), c.GetHash())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.BackchannelRequest(r.GetTenant(), c.GetHash())
 	if old != nil {
 		if old.GetId() == r.GetId() {
-			return command.Result{Generation: old.GetGeneration()}, nil // a retry of the same proposal
+			return command.Result{Generation: old.GetGeneration()} // a retry of the same proposal
 		}
 		return reject(command.Exists)
 	}
-	open, ofClient, err := s.openBackchannels(r.GetTenant(), r.GetUser(), r.GetClientId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	open, ofClient := s.openBackchannels(r.GetTenant(), r.GetUser(), r.GetClientId())
 	if open == maxOpenOfAll || ofClient == maxOpen {
 		return reject(command.NotReady)
 	}
@@ -306,25 +296,15 @@ func (s step) startBackchannel(c *command.StartBackchannel) (command.Result, err
 	r.Epoch, r.Generation = s.Epoch(), s.index
 	r.Head = s.Head()
 	s.PutBackchannel(nil, r, c.GetHash())
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // openBackchannels counts a user's pending CIBA requests, and those of one client among them. It removes expired requests from the
 // user's index.
-func (s step) openBackchannels(tenant, user, client string) (open, ofClient int, err error) {
-	ids, err := s.BackchannelsOf(tenant, user, maxOpenOfAll)
-	if err != nil {
-		return 0, 0, err
-	}
-	for _, id := range ids {
-		hash, err := s.BackchannelHash(tenant, user, id)
-		if err != nil {
-			return 0, 0, err
-		}
-		r, err := s.BackchannelRequest(tenant, []byte(hash))
-		if err != nil {
-			return 0, 0, err
-		}
+func (s step) openBackchannels(tenant, user, client string) (open, ofClient int) {
+	for _, id := range s.BackchannelsOf(tenant, user, maxOpenOfAll) {
+		hash := s.BackchannelHash(tenant, user, id)
+		r := s.BackchannelRequest(tenant, []byte(hash))
 		if r == nil || s.hasExpired(r.GetExpiresAt()) {
 			s.UnlistBackchannel(tenant, user, id)
 			continue
@@ -334,5 +314,5 @@ func (s step) openBackchannels(tenant, user, client string) (open, ofClient int,
 			ofClient++
 		}
 	}
-	return open, ofClient, nil
+	return open, ofClient
 }

@@ -28,7 +28,7 @@ func asciiName(name string) bool {
 
 // putUserStore creates or replaces a user store. An existing store keeps its ID, because user records refer
 // to it.
-func (s step) putUserStore(c *command.PutUserStore) (command.Result, error) {
+func (s step) putUserStore(c *command.PutUserStore) command.Result {
 	next := c.GetStore()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetId(), next.GetDisplayName(), next.GetType()); r != command.Accepted {
 		return reject(r)
@@ -58,7 +58,7 @@ func (s step) putUserStore(c *command.PutUserStore) (command.Result, error) {
 
 // deleteUserStore removes a user store, and ends its users' access. It returns Conflict if a
 // Kerberos realm uses the store.
-func (s step) deleteUserStore(c *command.DeleteUserStore) (command.Result, error) {
+func (s step) deleteUserStore(c *command.DeleteUserStore) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
@@ -76,7 +76,7 @@ func (s step) deleteUserStore(c *command.DeleteUserStore) (command.Result, error
 
 // putKerberosRealm creates or replaces a Kerberos realm. If the realm names a user store, the store must
 // exist.
-func (s step) putKerberosRealm(c *command.PutKerberosRealm) (command.Result, error) {
+func (s step) putKerberosRealm(c *command.PutKerberosRealm) command.Result {
 	next := c.GetRealm()
 	texts := []string{next.GetId(), next.GetUserStore(), next.GetDomainSid()}
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
@@ -105,9 +105,9 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) (command.Result, err
 	}
 	s.PutKerberosRealm(next)
 	seq := s.revokeLostTrust(old, next)
-	r, err := s.providerReplaced(old, next)
+	r := s.providerReplaced(old, next)
 	r.Seq = max(r.Seq, seq)
-	return r, err
+	return r
 }
 
 // revokeLostTrust ends the logins with tickets from the realms that old trusts and next does not. It returns the last event number, or 0.

@@ -20,7 +20,7 @@ const (
 // putIdentityProvider creates or replaces an identity provider. Changing issuer, kind or subject_claim
 // unlinks the provider's user accounts, because the same subject may now be a different person. The links
 // stay if c.KeepAccounts is set.
-func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Result, error) {
+func (s step) putIdentityProvider(c *command.PutIdentityProvider) command.Result {
 	next := c.GetProvider()
 	texts := []string{next.GetId(), next.GetDisplayName(), next.GetIssuer()}
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
@@ -53,7 +53,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Resul
 }
 
 // putServiceProvider creates or replaces a SAML service provider.
-func (s step) putServiceProvider(c *command.PutServiceProvider) (command.Result, error) {
+func (s step) putServiceProvider(c *command.PutServiceProvider) command.Result {
 	next := c.GetProvider()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetEntityId(), next.GetDisplayName(), next.GetNameFormat()); r != command.Accepted {
 		return reject(r)
@@ -75,21 +75,21 @@ func (s step) putServiceProvider(c *command.PutServiceProvider) (command.Result,
 	if wasEnabled := ok && !old.GetDisabled(); wasEnabled && (next.GetDisabled() || state.AllowsLess(old.GetRoles(), next.GetRoles())) {
 		s.revokeServiceProvider(next.GetTenant(), next.GetEntityId())
 	}
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // deleteServiceProvider removes a SAML service provider, and revokes the tokens that were issued for its assertions.
-func (s step) deleteServiceProvider(c *command.DeleteServiceProvider) (command.Result, error) {
-	r, err := deleteRecord(c.GetTenant(), c.GetEntityId(), c.GetExpect(), s.ServiceProvider, s.DeleteServiceProvider)
-	if err == nil && r.Reject == command.Accepted {
+func (s step) deleteServiceProvider(c *command.DeleteServiceProvider) command.Result {
+	r := deleteRecord(c.GetTenant(), c.GetEntityId(), c.GetExpect(), s.ServiceProvider, s.DeleteServiceProvider)
+	if r.Reject == command.Accepted {
 		s.revokeServiceProvider(c.GetTenant(), c.GetEntityId())
 	}
-	return r, err
+	return r
 }
 
 // deleteIdentityProvider refuses while a SCIM source names the provider. The source's changes would miss the provider's
 // links and accounts, which come back if it is undeleted.
-func (s step) deleteIdentityProvider(c *command.DeleteIdentityProvider) (command.Result, error) {
+func (s step) deleteIdentityProvider(c *command.DeleteIdentityProvider) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
@@ -97,10 +97,7 @@ func (s step) deleteIdentityProvider(c *command.DeleteIdentityProvider) (command
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	sources, err := s.ScimSources(c.GetTenant())
-	if err != nil {
-		return command.Result{}, err
-	}
+	sources := must(s.ScimSources(c.GetTenant()))
 	if slices.ContainsFunc(sources, func(source *state.ScimSource) bool { return source.GetIdentityProvider() == old.GetName() }) {
 		return reject(command.Conflict)
 	}

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -19,28 +18,26 @@ func (s step) isDeletedClient(tenant, owner string) bool {
 
 // disownDeletedClients takes the applications of a holder, or all if holder is "", from owners that are deleted clients.
 // Call it after their suspensions are up to date.
-func (s step) disownDeletedClients(tenant, holder string) error {
-	return s.eachApplication(tenant, holder, func(old *state.Application) error {
+func (s step) disownDeletedClients(tenant, holder string) {
+	s.eachApplication(tenant, holder, func(old *state.Application) {
 		if s.isDeletedClient(tenant, old.GetOwner()) {
 			next := cloneOf(old)
 			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
 			s.PutApplication(old, next)
 		}
-		return nil
 	})
 }
 
 // disownAPIs takes those of the named APIs from their owners that belong to deleted clients. Gateways do not know owners, so
 // it needs no event.
-func (s step) disownAPIs(tenant string, names []string) (err error) {
+func (s step) disownAPIs(tenant string, names []string) {
 	for _, name := range names {
-		old, errAPI := s.API(tenant, name)
-		if err = errors.Join(err, errAPI); s.isDeletedClient(tenant, old.GetOwner()) {
+		old := s.API(tenant, name)
+		if s.isDeletedClient(tenant, old.GetOwner()) {
 			next := cloneOf(old)
 			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
 			next.Draft = nil // it names her as the owner
 			s.PutAPI(old, next)
 		}
 	}
-	return err
 }

@@ -5,6 +5,9 @@
 // the network or floats. A rejection is a Result and is the same on every node. An internal error halts the
 // node. An unknown command kind or version halts it before any part of the entry is applied.
 //
+// Steps return no errors. A failed read calls state.Abort, which unwinds to apply or to restore.run. That halts the node, or fails
+// the dry run or the restore, and nothing of the entry is written.
+//
 // The package does not import raft; package cluster adapts it.
 //
 // Raft calls Apply, Restore and Snapshot from one goroutine at a time. View is wait-free and safe for
@@ -214,7 +217,8 @@ type step struct {
 	isAPIBatch   bool // it takes a change of an API to a batch of subscribers
 }
 
-func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []command.Result, error) {
+// apply applies an entry to v. A step that cannot go on, such as after a failed read, unwinds to here, and nothing is written.
+func apply(v *state.View, index, term uint64, entry []byte) (_ *state.View, _ []command.Result, err error) {
 	header, envelopes, err := command.ParseEntry(entry)
 	if err != nil {
 		return nil, nil, err
@@ -225,23 +229,25 @@ func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []comm
 			return nil, nil, err
 		}
 	}
+
 	b := state.NewBatch(v)
 	defer b.Close()
+	defer state.CatchAbort(&err)
 	b.ReserveBytes(len(entry) + len(entry)/2)
 	advanceClock(b, header)
+
 	s := step{Batch: b, index: index}
 	results := make([]command.Result, len(commands))
 	for i, c := range commands {
 		s.key, s.now = envelopes[i].Key, b.Clock() // ClockAdvance takes effect at once
 		head := b.Head()
-		if results[i], err = s.applyCommand(header, envelopes[i], c); err != nil {
-			return nil, nil, fmt.Errorf("command %d of kind %d: %w", i, envelopes[i].Kind, err)
-		}
+		results[i] = s.applyCommand(header, envelopes[i], c)
 		b.EndCommand(head)
 		results[i].Index = index
 		results[i].Head = b.Head()
 		results[i].Epoch = b.Epoch()
 	}
+
 	next, err := b.Commit(index, term)
 	return next, results, err
 }
@@ -266,12 +272,12 @@ func advanceClock(b *state.Batch, h command.Header) {
 	b.SetClock(now)
 }
 
-func reject(r command.Reject) (command.Result, error) { return command.Result{Reject: r}, nil }
+func reject(r command.Reject) command.Result { return command.Result{Reject: r} }
 
 // deleteRecord handles a command that deletes one record of a tenant and has no other effect. A nonzero
 // expect must match the record's current version (its generation).
 func deleteRecord[R interface{ GetGeneration() uint64 }](tenant, name string, expect uint64,
-	get func(tenant, name string) (R, bool), remove func(tenant, name string)) (command.Result, error) {
+	get func(tenant, name string) (R, bool), remove func(tenant, name string)) command.Result {
 	if !fitsKey(tenant, name) {
 		return reject(command.Invalid)
 	}
@@ -280,5 +286,5 @@ func deleteRecord[R interface{ GetGeneration() uint64 }](tenant, name string, ex
 		return reject(r)
 	}
 	remove(tenant, name)
-	return command.Result{}, nil
+	return command.Result{}
 }

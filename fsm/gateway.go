@@ -13,20 +13,18 @@ import (
 // operators can still see it and a late poll does not record it again.
 const endedInstanceTTL = 3_600_000
 
-func (s step) putGatewayInstance(c *command.PutGatewayInstance) (command.Result, error) {
+func (s step) putGatewayInstance(c *command.PutGatewayInstance) command.Result {
 	next := c.GetInstance()
 	statuses := []string{state.InstanceActive, state.InstanceClosing, state.InstanceClosed, state.InstanceSignedOff}
 	if !validIDs(next.GetId()) || !fitsKey(state.UnknownInstanceID(next.GetGateway())) || !slices.Contains(statuses, next.GetStatus()) {
 		return reject(command.Invalid)
 	}
-	old, err := s.GatewayInstance(next.GetId())
+	old := s.GatewayInstance(next.GetId())
 	switch {
-	case err != nil:
-		return command.Result{}, err
 	case c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration(), old.Supersedes(next):
 		return reject(command.Stale)
 	case old.Matches(next): // a process sends two polls at once
-		return command.Result{Generation: old.GetGeneration()}, nil
+		return command.Result{Generation: old.GetGeneration()}
 	}
 	next.Generation = s.index
 	next.ExpiresAt = 0
@@ -40,10 +38,10 @@ func (s step) putGatewayInstance(c *command.PutGatewayInstance) (command.Result,
 		s.DeleteGatewayInstance(state.UnknownInstanceID(next.GetGateway()))
 	}
 	s.PutGatewayInstance(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
-func (s step) writeOffGatewayInstance(c *command.WriteOffGatewayInstance) (command.Result, error) {
+func (s step) writeOffGatewayInstance(c *command.WriteOffGatewayInstance) command.Result {
 	if !fitsKey(c.GetRecords()...) {
 		return reject(command.Invalid)
 	}
@@ -53,67 +51,56 @@ func (s step) writeOffGatewayInstance(c *command.WriteOffGatewayInstance) (comma
 	for _, id := range c.GetRecords() {
 		s.DeleteGatewayInstance(id)
 	}
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // assumeUnknownInstances is for moments at which records may be missing. Receipts then wait for each gateway
 // without a record, until one of its processes polls or an operator writes it off.
-func (s step) assumeUnknownInstances() error {
-	known, err := s.GatewayInstances()
-	if err != nil {
-		return err
-	}
+func (s step) assumeUnknownInstances() {
+	known := s.GatewayInstances()
 	for _, instance := range s.UnknownInstances(known) {
 		instance.Generation = s.index
 		s.PutGatewayInstance(instance)
 	}
-	return nil
 }
 
 // reportLostHistory handles the proof that the cluster has lost events. It moves the head above every number
 // that the lost history can have used, and makes all gateways load a snapshot.
-func (s step) reportLostHistory(c *command.ReportLostHistory) (command.Result, error) {
-	span, err := s.SpanAt(c.GetSeq())
-	if err != nil {
-		return command.Result{}, err
-	}
+func (s step) reportLostHistory(c *command.ReportLostHistory) command.Result {
+	span := s.SpanAt(c.GetSeq())
 	cluster, ok := s.Cluster()
 	wellFormed := len(c.GetHash()) == state.SpanHashSize && c.GetSeq() < 1<<62
 	if !ok || !wellFormed || bytes.Equal(span.GetHash(), c.GetHash()) {
 		return reject(command.Invalid)
 	}
 	if resumed := cluster.GetLostHistory().GetResumedAt(); c.GetSeq() < resumed {
-		return command.Result{Seq: resumed}, nil // another gateway has shown this loss
+		return command.Result{Seq: resumed} // another gateway has shown this loss
 	}
-	reused, err := s.FirstEventSince(c.GetWrittenAt())
-	if err != nil {
-		return command.Result{}, err
-	}
+	reused := s.FirstEventSince(c.GetWrittenAt())
 	s.skipLostEvents(max(s.Head(), c.GetSeq()))
-	if err := s.renumberRevocations(reused); err != nil {
-		return command.Result{}, err
-	}
+	s.renumberRevocations(reused)
 	s.RequireSnapshot()
 	cluster = cloneOf(cluster)
 	cluster.LostHistory = &state.LostHistory{NoticedAt: s.now, Gateway: c.GetGateway(), Seq: c.GetSeq(), ResumedAt: s.Head()}
 	s.PutCluster(cluster)
-	return command.Result{Seq: s.Head()}, s.assumeUnknownInstances()
+	seq := s.Head()
+	s.assumeUnknownInstances()
+	return command.Result{Seq: seq}
 }
 
 // renumberRevocations repeats the revocations from the number `first` on. A token from the lost history can
 // carry a higher number than they do, and would seem to have been issued after them.
-func (s step) renumberRevocations(first uint64) error {
+func (s step) renumberRevocations(first uint64) {
 	var events []*state.Event
-	err := s.EachRevocation("", func(e *state.Event) {
+	abortOn(s.EachRevocation("", func(e *state.Event) {
 		if isRevocationKind(e.GetKind()) && e.GetSeq() >= first {
 			events = append(events, e)
 		}
-	})
+	}))
 	slices.SortFunc(events, func(a, b *state.Event) int { return cmp.Compare(a.GetSeq(), b.GetSeq()) })
 	for _, e := range events {
 		s.PutRevocation(&state.Revocation{Seq: e.GetSeq()}, e)
 	}
-	return err
 }
 
 // HeadMargin is more than the number of events that a cluster can write in a second. Times the Unix time, it stays below 2^53,

@@ -11,61 +11,60 @@ import (
 // checkGenerations checks that the tenant, client, user, issuer and consent of a grant still have the
 // versions recorded in d. It returns the tenant and the client. After a change it returns command.Stale, and
 // the grant must be validated again.
-func (s step) checkGenerations(a *state.Authorization, d *command.Decided) (*state.Tenant, *state.Client, command.Reject, error) {
+func (s step) checkGenerations(a *state.Authorization, d *command.Decided) (*state.Tenant, *state.Client, command.Reject) {
 	tenant, ok := s.Tenant(a.GetTenant())
 	if !ok {
-		return nil, nil, command.NotFound, nil
+		return nil, nil, command.NotFound
 	}
 	client, ok := s.Client(a.GetTenant(), a.GetClientId())
 	if !ok {
-		return nil, nil, command.NotFound, nil
+		return nil, nil, command.NotFound
 	}
 	if tenant.GetDisabled() || client.GetDisabled() {
-		return nil, nil, command.Disabled, nil
+		return nil, nil, command.Disabled
 	}
 	if tenant.GetGeneration() != d.GetTenant() || client.GetGeneration() != d.GetClient() {
-		return nil, nil, command.Stale, nil
+		return nil, nil, command.Stale
 	}
 	if d.GetUser() != 0 {
-		user, err := s.User(a.GetTenant(), a.GetUser())
-		if err != nil || user.GetDisabled() || user.GetGeneration() != d.GetUser() {
-			return nil, nil, command.Stale, err
+		user := s.User(a.GetTenant(), a.GetUser())
+		if user.GetDisabled() || user.GetGeneration() != d.GetUser() {
+			return nil, nil, command.Stale
 		}
 	}
 	if d.GetIssuer() != 0 && !s.isIssuerUnchanged(a, d.GetIssuer()) {
-		return nil, nil, command.Stale, nil
+		return nil, nil, command.Stale
 	}
 	if d.GetConsent() != 0 {
-		consent, err := s.Consent(a.GetTenant(), a.GetUser(), a.GetClientId())
-		if err != nil || consent.GetGeneration() != d.GetConsent() {
-			return nil, nil, command.Stale, err
+		consent := s.Consent(a.GetTenant(), a.GetUser(), a.GetClientId())
+		if consent.GetGeneration() != d.GetConsent() {
+			return nil, nil, command.Stale
 		}
 	}
-	return tenant, client, command.Accepted, nil
+	return tenant, client, command.Accepted
 }
 
 // hasLiveSession reports whether a grant's login session exists and has not expired. It returns true for
 // offline grants and grants without a session. It does not detect sessions ended by a change to the user,
 // such as a new password; call checkGenerations for that.
-func (s step) hasLiveSession(a *state.Authorization, offline bool) (bool, error) {
+func (s step) hasLiveSession(a *state.Authorization, offline bool) bool {
 	if a.GetSession() == "" || offline {
-		return true, nil
+		return true
 	}
-	session, err := s.Session(a.GetTenant(), a.GetSession())
-	return session != nil && session.GetUser() == a.GetUser() && !s.hasExpired(session.GetExpiresAt()), err
+	session := s.Session(a.GetTenant(), a.GetSession())
+	return session != nil && session.GetUser() == a.GetUser() && !s.hasExpired(session.GetExpiresAt())
 }
 
 // addSessionClient adds the grant's client to the clients that its login session has signed in to. It does
 // nothing if the grant has no session or the session has ended.
-func (s step) addSessionClient(a *state.Authorization) error {
+func (s step) addSessionClient(a *state.Authorization) {
 	if a.GetSession() == "" {
-		return nil
+		return
 	}
-	session, err := s.Session(a.GetTenant(), a.GetSession())
-	if err != nil || session == nil {
-		return err
+	if s.Session(a.GetTenant(), a.GetSession()) == nil {
+		return
 	}
-	return s.PutSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())
+	s.PutSessionClient(a.GetTenant(), a.GetSession(), a.GetClientId())
 }
 
 // validAuthorization reports whether an authorization has its required IDs and all its IDs fit in storage
@@ -78,7 +77,7 @@ func validAuthorization(a *state.Authorization) bool {
 // redeemGrant atomically consumes a one-time value, such as an authorization code, and stores the grant (I3).
 // Reuse can revoke the tokens from the first use (RFC 6749 §4.1.2). The rejection then carries the
 // revocation's sequence number.
-func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
+func (s step) redeemGrant(c *command.Redeem) command.Result {
 	a, f := c.GetAuthorization(), c.GetFamily()
 	if !validAuthorization(a) || !fitsKey(c.GetValueKind(), c.GetValueId()) {
 		return reject(command.Invalid)
@@ -91,20 +90,17 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 		if s.hasExpired(c.GetValueExpiresAt()) {
 			return reject(command.AlreadyExpired)
 		}
-		old, err := s.ConsumedValue(a.GetTenant(), c.GetValueKind(), c.GetValueId())
-		if err != nil {
-			return command.Result{}, err
-		}
+		old := s.ConsumedValue(a.GetTenant(), c.GetValueKind(), c.GetValueId())
 		if old != nil {
 			return s.handleReuse(c, old)
 		}
 	}
-	tenant, client, verdict, err := s.checkGenerations(a, c.GetDecided())
-	if err != nil || verdict != command.Accepted {
-		return command.Result{Reject: verdict}, err
+	tenant, client, verdict := s.checkGenerations(a, c.GetDecided())
+	if verdict != command.Accepted {
+		return command.Result{Reject: verdict}
 	}
-	if live, err := s.hasLiveSession(a, f.GetOffline()); err != nil || !live {
-		return command.Result{Reject: command.Stale}, err
+	if !s.hasLiveSession(a, f.GetOffline()) {
+		return command.Result{Reject: command.Stale}
 	}
 	if a.GetSector() != "" { // the loss of a role has ended only the tokens of those subjects that were on record
 		marker := state.AnyNeed.MarkerOf(a.GetUser())
@@ -118,32 +114,25 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 	if f != nil && s.hasExpired(f.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
-	if taken, err := s.isNewSubjectOfClient(a); err != nil || taken {
-		return command.Result{Reject: command.Conflict}, err
+	if s.isNewSubjectOfClient(a) {
+		return command.Result{Reject: command.Conflict}
 	}
-	if live, err := s.extendProviderLogin(a, f); err != nil || !live {
-		return command.Result{Reject: command.Stale}, err
+	if !s.extendProviderLogin(a, f) {
+		return command.Result{Reject: command.Stale}
 	}
 	if c.GetValueKind() != "" {
 		s.PutConsumed(a.GetTenant(), c.GetValueKind(), c.GetValueId(), &state.Consumed{
 			ExpiresAt: c.GetValueExpiresAt(), Proposal: s.key[:],
 		})
 	}
-	if err := s.addSessionClient(a); err != nil {
-		return command.Result{}, err
-	}
+	s.addSessionClient(a)
 	if a.GetSector() != "" {
-		if err := s.PutSector(a.GetTenant(), a.GetUser(), a.GetSector(), a.GetSubject()); err != nil {
-			return command.Result{}, err
-		}
+		s.PutSector(a.GetTenant(), a.GetUser(), a.GetSector(), a.GetSubject())
 	}
 	if f != nil {
-		old, err := s.RefreshFamily(a.GetTenant(), f.GetId())
-		if err != nil {
-			return command.Result{}, err
-		}
+		old := s.RefreshFamily(a.GetTenant(), f.GetId())
 		if old != nil && bytes.Equal(old.GetHash(), f.GetHash()) {
-			return command.Result{Generation: old.GetGeneration()}, nil // a retry of the same proposal
+			return command.Result{Generation: old.GetGeneration()} // a retry of the same proposal
 		}
 		if old != nil {
 			return reject(command.Exists)
@@ -154,11 +143,9 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 		f.Generation = s.index
 		s.PutFamily(nil, f)
 		s.raiseLongestLifetime(tenant, client, f)
-		if err := s.addToLease(f); err != nil {
-			return command.Result{}, err
-		}
+		s.addToLease(f)
 	}
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // wasEndedSince reports whether a revocation after the event number head covers a grant. That could not know of the grant's
@@ -171,8 +158,7 @@ func (s step) wasEndedSince(head uint64, a *state.Authorization, client *state.C
 		_, isRevoked := s.IsRevoked(a.GetTenant(), "", kind, target, head, s.now/1000)
 		return isRevoked
 	}
-	user, err := s.User(a.GetTenant(), a.GetUser())
-	s.Fail(err)
+	user := s.User(a.GetTenant(), a.GetUser())
 	origin := state.Origin{
 		Store: s.IdentitySourceOf(user), Provider: a.GetProvider(), Consent: state.ConsentMarker(a.GetUser(), a.GetClientId()),
 		Markers: []string{a.GetGrant()},
@@ -191,16 +177,16 @@ func (s step) wasEndedSince(head uint64, a *state.Authorization, client *state.C
 // handleReuse handles an attempt to redeem a one-time value, such as an authorization code, that was already
 // used. A retry of the command that first used it succeeds. Any other attempt is rejected, and also revokes
 // the grant if c.RevokeOnReuse is set.
-func (s step) handleReuse(c *command.Redeem, old *state.Consumed) (command.Result, error) {
+func (s step) handleReuse(c *command.Redeem, old *state.Consumed) command.Result {
 	if bytes.Equal(old.GetProposal(), s.key[:]) {
-		return command.Result{}, nil
+		return command.Result{}
 	}
 	if !c.GetRevokeOnReuse() {
 		return reject(command.AlreadyUsed)
 	}
 	a := c.GetAuthorization()
-	seq, err := s.endGrant(a.GetTenant(), a.GetClientId(), a.GetGrant())
-	return command.Result{Reject: command.AlreadyUsed, Seq: seq}, err
+	seq := s.endGrant(a.GetTenant(), a.GetClientId(), a.GetGrant())
+	return command.Result{Reject: command.AlreadyUsed, Seq: seq}
 }
 
 // raiseLongestLifetime records the lifetime of the refresh tokens in f if it is the client's longest so far.
@@ -218,16 +204,13 @@ func (s step) raiseLongestLifetime(tenant *state.Tenant, client *state.Client, f
 // rotateRefresh replaces a refresh token with a new one. Reusing an old token revokes the whole family (RFC
 // 9700 §4.14.2). During a grace period, reusing the previous token only returns command.InGrace. A provisional
 // command leaves the verdict on an old token to its node, and returns command.Conflict.
-func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
+func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	validHashes := len(c.GetPresented()) == 32 && len(c.GetNext()) == 32
 	validTimes := c.GetGrace() >= 0 && c.GetGrace() <= 1000*maxLifetime && validTime(c.GetExpiresAt())
 	if !fitsKey(c.GetTenant(), c.GetFamily()) || !validHashes || !validTimes {
 		return reject(command.Invalid)
 	}
-	f, err := s.RefreshFamily(c.GetTenant(), c.GetFamily())
-	if err != nil {
-		return command.Result{}, err
-	}
+	f := s.RefreshFamily(c.GetTenant(), c.GetFamily())
 	if f == nil {
 		return reject(command.NotFound)
 	}
@@ -238,22 +221,22 @@ func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
 	switch {
 	case bytes.Equal(f.GetHash(), c.GetPresented()):
 	case bytes.Equal(f.GetHash(), c.GetNext()) && bytes.Equal(f.GetPrevious(), c.GetPresented()):
-		return command.Result{Generation: f.GetGeneration()}, nil // a retry of the same proposal
+		return command.Result{Generation: f.GetGeneration()} // a retry of the same proposal
 	case c.GetProvisional():
 		return reject(command.Conflict)
 	case bytes.Equal(f.GetPrevious(), c.GetPresented()) && s.now < f.GetGraceUntil():
 		return reject(command.InGrace)
 	default:
-		seq, err := s.endGrant(a.GetTenant(), a.GetClientId(), f.GetId())
-		return command.Result{Reject: command.AlreadyUsed, Seq: seq}, err
+		seq := s.endGrant(a.GetTenant(), a.GetClientId(), f.GetId())
+		return command.Result{Reject: command.AlreadyUsed, Seq: seq}
 	}
-	_, _, verdict, err := s.checkGenerations(a, c.GetDecided())
-	if err != nil || verdict != command.Accepted {
-		return command.Result{Reject: verdict}, err
+	_, _, verdict := s.checkGenerations(a, c.GetDecided())
+	if verdict != command.Accepted {
+		return command.Result{Reject: verdict}
 	}
 	offline := f.GetOffline() && !c.GetBySession()
-	if live, err := s.hasLiveSession(a, offline); err != nil || !live {
-		return command.Result{Reject: command.Stale}, err
+	if !s.hasLiveSession(a, offline) {
+		return command.Result{Reject: command.Stale}
 	}
 	next := cloneOf(f)
 	next.Offline = offline
@@ -282,25 +265,23 @@ func (s step) rotateRefresh(c *command.RotateRefresh) (command.Result, error) {
 	}
 	s.PutFamily(f, next)
 	if !offline {
-		err = s.recordRefresh(a.GetTenant(), a.GetSession())
+		s.recordRefresh(a.GetTenant(), a.GetSession())
 	}
-	return command.Result{Generation: s.index}, err
+	return command.Result{Generation: s.index}
 }
 
 // confirmRefresh records that the current token of a family is handed out. It returns command.AlreadyUsed if
 // another request has confirmed or used that token.
-func (s step) confirmRefresh(c *command.ConfirmRefresh) (command.Result, error) {
+func (s step) confirmRefresh(c *command.ConfirmRefresh) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetFamily()) || c.GetGrace() < 0 || c.GetGrace() > 1000*maxLifetime {
 		return reject(command.Invalid)
 	}
-	f, err := s.RefreshFamily(c.GetTenant(), c.GetFamily())
+	f := s.RefreshFamily(c.GetTenant(), c.GetFamily())
 	switch {
-	case err != nil:
-		return command.Result{}, err
 	case f == nil:
 		return reject(command.NotFound)
 	case bytes.Equal(f.GetConfirmedBy(), s.key[:]):
-		return command.Result{}, nil // a retry of the same proposal
+		return command.Result{} // a retry of the same proposal
 	case f.GetNumber() != c.GetNumber() || !f.GetUnconfirmed():
 		return reject(command.AlreadyUsed)
 	}
@@ -312,27 +293,24 @@ func (s step) confirmRefresh(c *command.ConfirmRefresh) (command.Result, error) 
 		f.Successor = nil
 	}
 	s.PutFamily(f, f) // its expiry and indexes stay
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // endGrantCommand validates an EndGrant command, deletes the grant's refresh token family and revokes its
 // tokens.
-func (s step) endGrantCommand(c *command.EndGrant) (command.Result, error) {
+func (s step) endGrantCommand(c *command.EndGrant) command.Result {
 	if !validIDs(c.GetTenant(), c.GetGrant(), c.GetClientId()) {
 		return reject(command.Invalid)
 	}
-	seq, err := s.endGrant(c.GetTenant(), c.GetClientId(), c.GetGrant())
-	return command.Result{Seq: seq}, err
+	seq := s.endGrant(c.GetTenant(), c.GetClientId(), c.GetGrant())
+	return command.Result{Seq: seq}
 }
 
 // endGrant deletes a grant's refresh token family, if any, and revokes all tokens of the grant. The
 // revocation lasts until the last of them has expired. seq is the sequence number of the revocation
 // event.
-func (s step) endGrant(tenant, client, grant string) (seq uint64, err error) {
-	f, err := s.RefreshFamily(tenant, grant)
-	if err != nil {
-		return 0, err
-	}
+func (s step) endGrant(tenant, client, grant string) (seq uint64) {
+	f := s.RefreshFamily(tenant, grant)
 	if f != nil {
 		s.DeleteFamily(f)
 	}
@@ -341,5 +319,5 @@ func (s step) endGrant(tenant, client, grant string) (seq uint64, err error) {
 	lifetime := state.LongestAccessLifetime(t, c)
 	return s.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: "grant", Target: grant, ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
-	}), nil
+	})
 }

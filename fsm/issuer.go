@@ -18,7 +18,7 @@ const (
 )
 
 // putTrustedIssuer creates or replaces an external issuer whose assertions a tenant accepts.
-func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, error) {
+func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) command.Result {
 	next := c.GetIssuer()
 	texts := []string{
 		next.GetJwksUri(), next.GetSubjectClaim(), next.GetName(), next.GetBearerTokenFile(),
@@ -57,11 +57,10 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	if wasTrusted && cmp.Or(admitsLess(old, next), takesRolesAway(old, next), replacesKeys(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
-	var err error
 	if !ok && m.AllowsExchange() && len(s.TrustedIssuersOf(next.GetTenant(), next.GetIssuer())) == 1 {
-		err = s.revokeIssuerMarker(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
+		s.revokeIssuerMarker(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
 	}
-	return command.Result{Generation: s.index}, err
+	return command.Result{Generation: s.index}
 }
 
 // replacesKeys reports whether next may refuse a signing key that old has accepted.
@@ -117,40 +116,38 @@ func takesRolesAway(old, next *state.TrustedIssuer) bool {
 }
 
 // deleteTrustedIssuer removes a trusted issuer, and revokes the tokens that were issued for its tokens.
-func (s step) deleteTrustedIssuer(c *command.DeleteTrustedIssuer) (command.Result, error) {
+func (s step) deleteTrustedIssuer(c *command.DeleteTrustedIssuer) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetIssuer()) {
 		return reject(command.Invalid)
 	}
 	old, _ := s.TrustedIssuer(c.GetTenant(), c.GetIssuer())
-	r, err := deleteRecord(c.GetTenant(), c.GetIssuer(), c.GetExpect(), s.TrustedIssuer, s.DeleteTrustedIssuer)
-	if err != nil || r.Reject != command.Accepted {
-		return r, err
+	r := deleteRecord(c.GetTenant(), c.GetIssuer(), c.GetExpect(), s.TrustedIssuer, s.DeleteTrustedIssuer)
+	if r.Reject != command.Accepted {
+		return r
 	}
 	s.revokeTrustedIssuer(old)
-	return r, nil
+	return r
 }
 
 // claimSubject gives a sub to an outside issuer, unless it belongs to another one.
-func (s step) claimSubject(c *command.ClaimSubject) (command.Result, error) {
+func (s step) claimSubject(c *command.ClaimSubject) command.Result {
 	if !validIDs(c.GetTenant(), c.GetSubject(), c.GetIssuer()) {
 		return reject(command.Invalid)
 	}
-	owner, err := s.IssuerOfSubject(c.GetTenant(), c.GetSubject())
+	owner := s.IssuerOfSubject(c.GetTenant(), c.GetSubject())
 	switch {
-	case err != nil:
-		return command.Result{}, err
 	case owner == "":
 		s.PutIssuerOfSubject(c.GetTenant(), c.GetSubject(), c.GetIssuer())
 	case !s.ShareSubjects(c.GetTenant(), owner, c.GetIssuer()):
 		return reject(command.Conflict)
 	}
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // assignSubject gives a sub to an outside issuer, whoever had it. It revokes the former owner's tokens, which would
 // now pass for the new owner's. It also revokes those under the new owner's qualified name, because a later
 // revocation of the sub would miss them.
-func (s step) assignSubject(c *command.AssignSubject) (r command.Result, err error) {
+func (s step) assignSubject(c *command.AssignSubject) (r command.Result) {
 	tenant, subject, issuer := c.GetTenant(), c.GetSubject(), c.GetIssuer()
 	if verdict := s.checkCommonFields(tenant, subject); verdict != command.Accepted {
 		return reject(verdict)
@@ -162,23 +159,17 @@ func (s step) assignSubject(c *command.AssignSubject) (r command.Result, err err
 	if !fitsKey(qualified) {
 		return reject(command.Invalid)
 	}
-	user, err := s.UserBySubject(tenant, subject)
-	if err != nil {
-		return r, err
-	}
+	user := s.UserBySubject(tenant, subject)
 	if _, isClient := s.Client(tenant, subject); isClient || user != nil || s.IsQualifiedSubject(tenant, subject) {
 		return reject(command.Conflict)
 	}
-	owner, err := s.IssuerOfSubject(tenant, subject)
-	if err != nil {
-		return r, err
-	}
+	owner := s.IssuerOfSubject(tenant, subject)
 	s.PutIssuerOfSubject(tenant, subject, issuer)
 	r.Seq = s.Head() // the receipt of a repeated request must still wait for the first one's events
 	if owner == "" || !s.ShareSubjects(tenant, owner, issuer) {
 		r.Seq = s.revokeSubjects(tenant, []string{subject, qualified}, s.now/1000+state.MaxAssertionLifetime)
 	}
-	return r, nil
+	return r
 }
 
 // validBoundClaims reports whether a trusted issuer's conditions on token claims are complete and within the

@@ -21,8 +21,7 @@ func lockKinds(k *state.ApplicationKey) []string {
 // savedLock returns the end of the lock that waits for k's client, in Unix milliseconds, or 0.
 func (s step) savedLock(k *state.ApplicationKey) (until int64) {
 	for _, kind := range lockKinds(k) {
-		lock, err := s.ConsumedValue(state.GlobalTenant, kind, k.GetConsumerKey())
-		s.Fail(err)
+		lock := s.ConsumedValue(state.GlobalTenant, kind, k.GetConsumerKey())
 		until = max(until, lock.GetExpiresAt()*1000)
 	}
 	return until
@@ -40,9 +39,9 @@ func (s step) leaveLock(k *state.ApplicationKey) {
 }
 
 // keepLocks passes the locks of the running cluster's keys on to the restored ones.
-func (r *restore) keepLocks() error {
+func (r *restore) keepLocks() {
 	var keys []*state.ApplicationKey
-	err := r.eachChangedKey(func(_, running, restored *state.ApplicationKey) {
+	r.eachChangedKey(func(_, running, restored *state.ApplicationKey) {
 		r.leaveLock(running)
 		keys = append(keys, restored)
 	})
@@ -52,5 +51,4 @@ func (r *restore) keepLocks() error {
 			r.PutApplicationKey(k, k)
 		}
 	}
-	return err
 }

@@ -37,12 +37,12 @@ func eventTenantOf(m *state.KeyManager) string {
 
 // putKeyManager creates or replaces a key manager. Names and issuers must be unique among those that a tenant uses,
 // so that each token belongs to one record.
-func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
+func (s step) putKeyManager(c *command.PutKeyManager) command.Result {
 	return s.storeKeyManager(c, 0)
 }
 
 // storeKeyManager is putKeyManager that gives a new record this ID, unless it is 0.
-func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) (command.Result, error) {
+func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) command.Result {
 	next := c.GetKeyManager()
 	texts := []string{next.GetDisplayName(), next.GetDescription(), next.GetType()}
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
@@ -70,9 +70,8 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) (command.Resu
 	if s.HasRival(next) {
 		return reject(command.Conflict)
 	}
-	if err := cmp.Or(s.revokeUntrustedIssuers(old, next), s.revokeGainedIssuers(old, next)); err != nil {
-		return command.Result{}, err
-	}
+	s.revokeUntrustedIssuers(old, next)
+	s.revokeGainedIssuers(old, next)
 	s.stopLeftIssuers(old, next)
 	if old != nil && !hasSameNamingClaims(old, next) { // first, so that no gateway has the new claims without it
 		s.revokeKeyManager(old, 0)
@@ -95,7 +94,7 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) (command.Resu
 		s.DeleteKeyManagerKeys(old) // keys from the old source are no longer trusted
 	}
 	s.PutKeyManager(old, next)
-	return command.Result{Generation: s.index, Seq: seq}, nil
+	return command.Result{Generation: s.index, Seq: seq}
 }
 
 // hasSameNamingClaims reports whether two versions of a key manager look for a token's client and user in the same claims.
@@ -137,7 +136,7 @@ func (s step) ownKeyManager(tenant, name string) *state.KeyManager {
 
 // deleteKeyManager removes a key manager. If APIs, applications or subscriptions refer to it, c.Force is required.
 // Their leftover references grant no access, because no other key manager gets its ID.
-func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, error) {
+func (s step) deleteKeyManager(c *command.DeleteKeyManager) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
@@ -145,19 +144,13 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	used, err := s.KeyManagerUsed(old.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
-	if used && !c.GetForce() {
+	if s.KeyManagerUsed(old.GetId()) && !c.GetForce() {
 		return reject(command.Conflict)
 	}
-	if err := s.revokeUntrustedIssuers(old, nil); err != nil {
-		return command.Result{}, err
-	}
+	s.revokeUntrustedIssuers(old, nil)
 	for _, change := range s.PendingChanges("") {
 		if k := change.GetKey(); k.GetKeyManagerId() == old.GetId() {
-			s.Fail(s.endUndeletedClient(k, true))
+			s.endUndeletedClient(k, true)
 		}
 	}
 	s.stopLeftIssuers(old, nil)
@@ -165,13 +158,12 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 	if c.GetPurge() {
 		s.forgetKeyManager(old)
 	} else { // it takes the place of any of that name in the bin
-		replaced, err := s.BinEntry(c.GetTenant(), state.BinKeyManager, c.GetName())
-		s.Fail(err)
+		replaced := s.BinEntry(c.GetTenant(), state.BinKeyManager, c.GetName())
 		s.forgetKeyManager(replaced.GetKeyManager())
 	}
 	s.putInBin(c, &state.BinEntry{Kind: state.BinKeyManager, Id: old.GetName(), Name: old.GetName(), KeyManager: old})
 	s.DeleteKeyManager(old)
-	return command.Result{Seq: s.Head()}, nil
+	return command.Result{Seq: s.Head()}
 }
 
 // forgetKeyManager deletes the revocations of a purged key manager, and the subscriptions and blocks of its clients. m may be nil.
@@ -182,9 +174,7 @@ func (s step) forgetKeyManager(m *state.KeyManager) {
 	s.DeleteRevocationsIn(outside.Everywhere(m.GetId()))
 	for _, tenant := range s.tenantsSeeing(m) {
 		s.DeleteRevocationsIn(outside.InTenant(tenant, m.GetId()))
-		all, err := s.SubscriptionsAt(tenant, m.GetId())
-		s.Fail(err)
-		for _, old := range all {
+		for _, old := range s.SubscriptionsAt(tenant, m.GetId()) {
 			s.dropSubscription(old)
 		}
 	}
@@ -194,8 +184,8 @@ func (s step) forgetKeyManager(m *state.KeyManager) {
 // so its new tokens would pass when the key manager comes back.
 func (s step) endClientInBin(k *state.ApplicationKey) {
 	for _, owner := range slices.Compact([]string{k.GetTenant(), state.GlobalTenant}) {
-		e, err := s.BinEntry(owner, state.BinKeyManager, k.GetKeyManager())
-		if s.Fail(err); e.GetKeyManager().GetId() != k.GetKeyManagerId() || k.GetConsumerKey() == "" {
+		e := s.BinEntry(owner, state.BinKeyManager, k.GetKeyManager())
+		if e.GetKeyManager().GetId() != k.GetKeyManagerId() || k.GetConsumerKey() == "" {
 			continue
 		}
 		scope := outside.InTenant(owner, k.GetKeyManagerId())
@@ -210,7 +200,7 @@ func (s step) endClientInBin(k *state.ApplicationKey) {
 
 // putKeyManagerKeys stores the fetched signing keys of a key manager. It returns Stale if the key manager was
 // changed since the fetch began.
-func (s step) putKeyManagerKeys(c *command.PutKeyManagerKeys) (command.Result, error) {
+func (s step) putKeyManagerKeys(c *command.PutKeyManagerKeys) command.Result {
 	next := c.GetKeys()
 	if !fitsKey(next.GetTenant(), next.GetName()) || len(next.GetJwks()) > maxKeyManagerKeys {
 		return reject(command.Invalid)
@@ -224,5 +214,5 @@ func (s step) putKeyManagerKeys(c *command.PutKeyManagerKeys) (command.Result, e
 	}
 	next.FetchedAt = s.now
 	s.PutKeyManagerKeys(next)
-	return command.Result{Generation: s.index, Seq: s.keyManagerChanged(m)}, nil
+	return command.Result{Generation: s.index, Seq: s.keyManagerChanged(m)}
 }

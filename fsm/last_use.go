@@ -5,7 +5,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-func (s step) recordUses(c *command.RecordUses) (command.Result, error) {
+func (s step) recordUses(c *command.RecordUses) command.Result {
 	for _, use := range c.GetUses() {
 		at := min(use.GetUsedAt(), s.now) // a time in the future would hide all later uses
 		if at <= 0 || len(use.GetTenant())+len(use.GetClient())+len(use.GetCredential()) > maxUseNames {
@@ -15,25 +15,20 @@ func (s step) recordUses(c *command.RecordUses) (command.Result, error) {
 		if use.GetClient() == "" {
 			record = s.recordAPIKeyUse
 		}
-		if err := record(use, at); err != nil {
-			return command.Result{}, err
-		}
+		record(use, at)
 	}
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // maxUseNames is more bytes than the names of any existing credential have, and fewer than a key may have.
 const maxUseNames = 4096
 
-func (s step) recordClientUse(use *command.CredentialUse, at int64) error {
+func (s step) recordClientUse(use *command.CredentialUse, at int64) {
 	client, found := s.Client(use.GetTenant(), use.GetClient())
 	if !found || client.GetCreatedAt() != use.GetClientCreatedAt() {
-		return nil
+		return
 	}
-	old, err := s.LastUse(use.GetTenant(), state.UseOfClient, use.GetClient())
-	if err != nil {
-		return err
-	}
+	old := s.LastUse(use.GetTenant(), state.UseOfClient, use.GetClient())
 	if old.GetCreatedAt() != client.GetCreatedAt() { // a restore has left the row of another client
 		old = nil
 	}
@@ -48,17 +43,15 @@ func (s step) recordClientUse(use *command.CredentialUse, at int64) error {
 		}
 	}
 	s.PutLastUse(use.GetTenant(), state.UseOfClient, use.GetClient(), next)
-	return nil
 }
 
-func (s step) recordAPIKeyUse(use *command.CredentialUse, at int64) error {
-	key, err := s.APIKey(use.GetTenant(), use.GetCredential())
-	if key == nil || err != nil {
-		return err
+func (s step) recordAPIKeyUse(use *command.CredentialUse, at int64) {
+	key := s.APIKey(use.GetTenant(), use.GetCredential())
+	if key == nil {
+		return
 	}
-	old, err := s.LastUse(key.GetTenant(), state.UseOfAPIKey, key.GetId())
-	if err == nil && at > old.GetUsedAt() {
+	old := s.LastUse(key.GetTenant(), state.UseOfAPIKey, key.GetId())
+	if at > old.GetUsedAt() {
 		s.PutLastUse(key.GetTenant(), state.UseOfAPIKey, key.GetId(), &state.LastUse{UsedAt: at})
 	}
-	return err
 }

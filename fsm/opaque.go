@@ -1,13 +1,11 @@
 package fsm
 
-import (
-	"github.com/keyraft/keyraft/fsm/command"
-)
+import "github.com/keyraft/keyraft/fsm/command"
 
 // issueOpaque stores an opaque token if its client and tenant have not changed since the token request was
 // validated. It needs no duplicate check: a retry writes the same bytes, and random 256-bit tokens do not
 // collide (ADR 4).
-func (s step) issueOpaque(c *command.IssueOpaque) (command.Result, error) {
+func (s step) issueOpaque(c *command.IssueOpaque) command.Result {
 	t := c.GetToken()
 	if len(c.GetHash()) != 32 || t.GetId() == "" || !fitsKey(t.GetTenant(), t.GetClientId()) {
 		return reject(command.Invalid)
@@ -31,5 +29,5 @@ func (s step) issueOpaque(c *command.IssueOpaque) (command.Result, error) {
 	}
 	t.Proposal = append([]byte(nil), s.key[:]...) // a slice of s.key would put all of s on the heap
 	s.PutOpaque([32]byte(c.GetHash()), t)
-	return command.Result{}, nil
+	return command.Result{}
 }

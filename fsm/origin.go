@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"slices"
 
@@ -15,27 +14,26 @@ import (
 
 // revokeSession revokes the tokens that came from a session. It returns the sequence number, or 0 if no client
 // got tokens in it.
-func (s step) revokeSession(session *state.Session) (uint64, error) {
-	clients, err := s.ClientsOfSession(session.GetTenant(), session.GetId())
-	if err != nil || len(clients) == 0 {
-		return 0, err
+func (s step) revokeSession(session *state.Session) uint64 {
+	clients := s.ClientsOfSession(session.GetTenant(), session.GetId())
+	if len(clients) == 0 {
+		return 0
 	}
 	return s.recordRevocation(&state.Event{
 		Tenant: session.GetTenant(), Kind: state.SessionKind, Target: session.GetId(), ExpiresAt: s.accessEnd(session.GetTenant(), clients...),
-	}), nil
+	})
 }
 
 // revokeConsent revokes the tokens that came from a consent, and returns the last sequence number. The client
 // may have known the user by any of her subjects.
-func (s step) revokeConsent(c *command.DeleteConsent) (seq uint64, err error) {
-	subjects, err := s.subjectsOf(c.GetTenant(), c.GetUser())
-	for _, subject := range subjects {
+func (s step) revokeConsent(c *command.DeleteConsent) (seq uint64) {
+	for _, subject := range s.subjectsOf(c.GetTenant(), c.GetUser()) {
 		seq = s.recordRevocation(&state.Event{
 			Tenant: c.GetTenant(), Kind: state.MarkerKind, Target: state.ConsentMarker(subject, c.GetClientId()),
 			ExpiresAt: s.accessEnd(c.GetTenant(), c.GetClientId()),
 		})
 	}
-	return seq, err
+	return seq
 }
 
 // accessEnd returns when a revocation of the clients' access tokens may be deleted, in Unix seconds. A token that
@@ -66,13 +64,13 @@ func (s step) hasEnded(user *state.User, signedInWith string) bool {
 
 // providerReplaced returns the result of storing next in place of old, which may hold nil. It ends what came from
 // old if next is disabled, or is another provider under the same name.
-func (s step) providerReplaced(old, next provider) (r command.Result, err error) {
+func (s step) providerReplaced(old, next provider) (r command.Result) {
 	r.Generation = s.index
 	wasEnabled := old.GetId() != "" && !old.GetDisabled()
 	if wasEnabled && (old.GetId() != next.GetId() || next.GetDisabled()) {
-		r.Seq, err = s.revokeProvider(old)
+		r.Seq = s.revokeProvider(old)
 	}
-	return r, err
+	return r
 }
 
 // accessTokensEnd is accessEnd for all clients of the tenant.
@@ -82,26 +80,24 @@ func (s step) accessTokensEnd(tenant string) int64 {
 
 // deleteProvider is deleteRecord for a provider, and ends what came from it.
 func deleteProvider[P provider](s step, tenant, name string, expect uint64,
-	get func(tenant, name string) (P, bool), remove func(tenant, name string)) (command.Result, error) {
+	get func(tenant, name string) (P, bool), remove func(tenant, name string)) command.Result {
 	if !fitsKey(tenant, name) {
 		return reject(command.Invalid)
 	}
 	old, _ := get(tenant, name)
-	r, err := deleteRecord(tenant, name, expect, get, remove)
-	if err == nil && r.Reject == command.Accepted {
-		r.Seq, err = s.revokeProvider(old)
+	r := deleteRecord(tenant, name, expect, get, remove)
+	if r.Reject == command.Accepted {
+		r.Seq = s.revokeProvider(old)
 	}
-	return r, err
+	return r
 }
 
 // revokeProvider ends everything that came from p, which is disabled or deleted by now: the tokens and sessions
 // of its users, and their agents. They stay ended if p is enabled again or restored.
-func (s step) revokeProvider(p provider) (uint64, error) {
+func (s step) revokeProvider(p provider) uint64 {
 	tenant := p.GetTenant()
-	if err := s.stopOrphanedAgents(tenant); err != nil {
-		return 0, err
-	}
-	return s.revokeLogins(tenant, state.ProviderMarker(p.GetId())), nil
+	s.stopOrphanedAgents(tenant)
+	return s.revokeLogins(tenant, state.ProviderMarker(p.GetId()))
 }
 
 // revokeLogins revokes a marker for as long as any session or token can carry it, and returns the event number.
@@ -115,21 +111,16 @@ func (s step) revokeLogins(tenant, marker string) uint64 {
 }
 
 // stopOrphanedAgents stops the tenant's running agents whose owner may no longer have any.
-func (s step) stopOrphanedAgents(tenant string) error {
-	ids, err := s.AgentIDs(tenant, "", "", math.MaxInt)
+func (s step) stopOrphanedAgents(tenant string) {
+	ids := s.AgentIDs(tenant, "", "", math.MaxInt)
 	for _, c := range s.Agents(tenant, ids) {
 		if c.GetDisabled() {
 			continue
 		}
-		verdict, err := s.checkOwner(c)
-		if err != nil {
-			return err
-		}
-		if verdict != command.Accepted {
+		if s.checkOwner(c) != command.Accepted {
 			s.stopOne(c, state.StoppedForOwner)
 		}
 	}
-	return err
 }
 
 // revokeTrustedIssuer revokes the tokens that were issued for the tokens of i, which is no longer trusted.
@@ -150,48 +141,40 @@ func (s step) revokeServiceProvider(tenant, entity string) {
 
 // revokeMarker revokes marker in each of the tenants that has exchanged tokens of issuer. until is in Unix seconds. It
 // returns the last sequence number, or 0.
-func (s step) revokeMarker(tenants []string, issuer, marker string, until int64) (seq uint64, err error) {
+func (s step) revokeMarker(tenants []string, issuer, marker string, until int64) (seq uint64) {
 	until = min(until, state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime))
 	for _, tenant := range tenants {
-		isUsed, err := s.HasUsedIssuer(tenant, issuer)
-		if err != nil {
-			return 0, err
-		}
-		if isUsed || s.HasTrustedIssuer(tenant, issuer) {
+		if s.HasUsedIssuer(tenant, issuer) || s.HasTrustedIssuer(tenant, issuer) {
 			seq = s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: until})
 		}
 	}
-	return seq, nil
+	return seq
 }
 
 // revokeIssuerMarker revokes the tenants' tokens that were exchanged from any token of issuer.
-func (s step) revokeIssuerMarker(issuer string, tenants ...string) error {
-	_, err := s.revokeMarker(tenants, issuer, state.IssuerMarker(issuer), state.KeptForGood)
-	return err
+func (s step) revokeIssuerMarker(issuer string, tenants ...string) {
+	s.revokeMarker(tenants, issuer, state.IssuerMarker(issuer), state.KeptForGood)
 }
 
 // revokeExchangedFrom is revokeIssuerMarker for an issuer of a key manager. It also covers the trusted issuers that have that
 // iss under a name of their own.
-func (s step) revokeExchangedFrom(issuer string, tenants ...string) error {
-	err := s.revokeIssuerMarker(issuer, tenants...)
+func (s step) revokeExchangedFrom(issuer string, tenants ...string) {
+	s.revokeIssuerMarker(issuer, tenants...)
 	for _, tenant := range tenants {
 		for _, record := range s.TrustedIssuersOf(tenant, issuer) {
 			if record.RecordName() != issuer {
-				_, errMarker := s.revokeMarker([]string{tenant}, issuer, state.IssuerMarker(record.RecordName()), state.KeptForGood)
-				err = errors.Join(err, errMarker)
+				s.revokeMarker([]string{tenant}, issuer, state.IssuerMarker(record.RecordName()), state.KeptForGood)
 			}
 		}
 	}
-	return err
 }
 
 // revokeGainedIssuers revokes the tokens that were exchanged from an issuer before a tenant knew it as one of the key
 // manager next. They have no marker of a client or subject, so its revocations would miss them. old may be nil.
-func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
+func (s step) revokeGainedIssuers(old, next *state.KeyManager) {
 	for _, issuer := range without(next.AllIssuers(), old.AllIssuers()) {
-		err = errors.Join(err, s.revokeExchangedFrom(issuer, s.tenantsSeeing(next)...))
+		s.revokeExchangedFrom(issuer, s.tenantsSeeing(next)...)
 	}
-	return err
 }
 
 func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer {
@@ -209,18 +192,15 @@ func findsSameNames(a, b *state.KeyManager) bool {
 
 // revokeUntrustedIssuers revokes the tokens that were exchanged from the key manager old, if its new record next is disabled,
 // no longer stands for their issuer, or finds other names in a token. next is nil for a deletion, and old for a creation.
-func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
+func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) {
 	if old == nil || old.GetDisabled() && findsSameNames(old, next) {
-		return nil
+		return
 	}
 	endsAll := next.GetDisabled() || !findsSameNames(old, next)
 	for _, issuer := range old.AllIssuers() {
 		if !endsAll && slices.Contains(next.AllIssuers(), issuer) {
 			continue
 		}
-		if err := s.revokeExchangedFrom(issuer, s.tenantsSeeing(old)...); err != nil {
-			return err
-		}
+		s.revokeExchangedFrom(issuer, s.tenantsSeeing(old)...)
 	}
-	return nil
 }

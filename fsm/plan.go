@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -10,7 +9,7 @@ import (
 )
 
 // putPlan creates or replaces a plan. Gateways get it with the APIs that offer it.
-func (s step) putPlan(c *command.PutPlan) (command.Result, error) {
+func (s step) putPlan(c *command.PutPlan) command.Result {
 	next := c.GetPlan()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
@@ -25,12 +24,9 @@ func (s step) putPlan(c *command.PutPlan) (command.Result, error) {
 		return reject(command.Invalid)
 	}
 
-	old, errOld := s.Plan(next.GetTenant(), next.GetName())
-	count, errCount := s.CountPlans(next.GetTenant())
-	apis, errAPIs := s.APIsOffering(next.GetTenant(), next.GetName())
-	if err := errors.Join(errOld, errCount, errAPIs); err != nil {
-		return command.Result{}, err
-	}
+	old := s.Plan(next.GetTenant(), next.GetName())
+	count := s.CountPlans(next.GetTenant())
+	apis := s.APIsOffering(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -43,19 +39,16 @@ func (s step) putPlan(c *command.PutPlan) (command.Result, error) {
 	for _, api := range apis {
 		result.Seq = s.emitChanged(next.GetTenant(), eventAPI, api)
 	}
-	return result, nil
+	return result
 }
 
 // deletePlan removes a plan that no API offers.
-func (s step) deletePlan(c *command.DeletePlan) (command.Result, error) {
+func (s step) deletePlan(c *command.DeletePlan) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, errOld := s.Plan(c.GetTenant(), c.GetName())
-	apis, errAPIs := s.APIsOffering(c.GetTenant(), c.GetName())
-	if err := errors.Join(errOld, errAPIs); err != nil {
-		return command.Result{}, err
-	}
+	old := s.Plan(c.GetTenant(), c.GetName())
+	apis := s.APIsOffering(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -63,7 +56,7 @@ func (s step) deletePlan(c *command.DeletePlan) (command.Result, error) {
 		return reject(command.Conflict)
 	}
 	s.DeletePlan(c.GetTenant(), c.GetName())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // checkOfferedPlans rejects an API unless its plans exist, and one of them is its default.
@@ -81,9 +74,7 @@ func (s step) checkOfferedPlans(api *state.API) command.Reject {
 
 func (s step) lacksPlan(tenant string) func(name string) bool {
 	return func(name string) bool {
-		p, err := s.Plan(tenant, name)
-		s.Fail(err)
-		return p == nil
+		return s.Plan(tenant, name) == nil
 	}
 }
 

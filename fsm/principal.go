@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"github.com/keyraft/keyraft/fsm/state"
-)
+import "github.com/keyraft/keyraft/fsm/state"
 
 // A client and a user of one tenant never share an identifier, because both appear in the sub claim (RFC 9700
 // §4.15). Creating the second of the two is rejected. The rule also applies in every
@@ -20,19 +18,18 @@ func (s step) isClient(tenant, id string) bool {
 
 // isNewSubjectOfClient reports whether a has a pairwise subject identifier that is not yet stored and that
 // equals the ID of an OAuth client in the tenant.
-func (s step) isNewSubjectOfClient(a *state.Authorization) (bool, error) {
+func (s step) isNewSubjectOfClient(a *state.Authorization) bool {
 	if a.GetSector() == "" || !s.isClient(a.GetTenant(), a.GetSubject()) {
-		return false, nil
+		return false
 	}
-	known, err := s.IsSubject(a.GetTenant(), a.GetSubject())
-	return !known, err
+	return !s.IsSubject(a.GetTenant(), a.GetSubject())
 }
 
 // copyableTo returns the listed tenants that client c can be shared with. A tenant qualifies if the client's
 // ID is unused there, or if it already has a copy of this client.
-func (s step) copyableTo(c *state.Client, tenants []string) ([]string, error) {
+func (s step) copyableTo(c *state.Client, tenants []string) []string {
 	if c.GetAgent() != nil { // its owner and its end belong to one tenant
-		return nil, nil
+		return nil
 	}
 	var recipients []string
 	for _, tenant := range tenants {
@@ -40,15 +37,11 @@ func (s step) copyableTo(c *state.Client, tenants []string) ([]string, error) {
 			continue
 		}
 		if _, ok := s.Client(tenant, c.GetId()); !ok {
-			taken, err := s.IsSubject(tenant, c.GetId())
-			if err != nil {
-				return nil, err
-			}
-			if taken || c.GetId() == portalClient {
+			if s.IsSubject(tenant, c.GetId()) || c.GetId() == portalClient {
 				continue
 			}
 		}
 		recipients = append(recipients, tenant)
 	}
-	return recipients, nil
+	return recipients
 }

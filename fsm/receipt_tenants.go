@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"cmp"
-	"errors"
 	"math"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -11,13 +9,13 @@ import (
 )
 
 // noteEndedAccess ends the join tokens that the events of c cover, and notes which of these events end access beyond its tenant.
-func (s step) noteEndedAccess(c command.Command) (err error) {
+func (s step) noteEndedAccess(c command.Command) {
 	events := s.TakeEvents()
 	for _, share := range s.TakeEndedShares() { // whoever has ended it, the owner's later revocations no longer go there
-		err = cmp.Or(err, s.awaitGatewaysOf(share.Owner, share.Receiver, 0))
+		s.awaitGatewaysOf(share.Owner, share.Receiver, 0)
 	}
-	if err != nil || len(events) == 0 {
-		return err
+	if len(events) == 0 {
+		return
 	}
 	s.endJoinTokens()
 	tenant := changedTenant(c)
@@ -25,39 +23,31 @@ func (s step) noteEndedAccess(c command.Command) (err error) {
 		if tenant == "" || !reachesBeyond(tenant, e) {
 			continue
 		}
-		if err := s.PutReach(tenant, e); err != nil {
-			return err
-		}
+		s.PutReach(tenant, e)
 	}
-	return nil
 }
 
 // awaitGatewaysOf makes a tenant's receipts wait until the gateways of another have all events so far, since those have ended what it had
 // got from the tenant. until is when that has expired anyway, in Unix seconds, or 0.
-func (s step) awaitGatewaysOf(tenant, other string, until int64) error {
-	return s.PutReach(tenant, &state.Event{Tenant: other, Kind: state.KindUnshared, Seq: s.Head(), ExpiresAt: until})
+func (s step) awaitGatewaysOf(tenant, other string, until int64) {
+	s.PutReach(tenant, &state.Event{Tenant: other, Kind: state.KindUnshared, Seq: s.Head(), ExpiresAt: until})
 }
 
 // awaitDependentTenants is awaitGatewaysOf for every tenant that had an application or ID-JAGs from another, since a restore may have
 // ended that.
-func (r *restore) awaitDependentTenants() error {
+func (r *restore) awaitDependentTenants() {
 	was := state.NewBatch(r.running)
 	defer was.Close()
 	for _, t := range r.running.Tenants() {
-		shared, errShared := was.SharedWith(t.GetId(), math.MaxInt)
-		routes, errRoutes := was.IDJAGRoutes(t.GetId())
-		err := errors.Join(errShared, errRoutes)
+		shared := was.SharedWith(t.GetId(), math.MaxInt)
+		routes := was.IDJAGRoutes(t.GetId())
 		for _, app := range shared {
-			err = cmp.Or(err, r.awaitGatewaysOf(app.Owner, t.GetId(), 0))
+			r.awaitGatewaysOf(app.Owner, t.GetId(), 0)
 		}
 		for _, route := range routes {
-			err = cmp.Or(err, r.awaitGatewaysOf(t.GetId(), route.Receiver, state.RevocationExpiry(r.now/1000, state.IDJAGLifetime)))
-		}
-		if err != nil {
-			return err
+			r.awaitGatewaysOf(t.GetId(), route.Receiver, state.RevocationExpiry(r.now/1000, state.IDJAGLifetime))
 		}
 	}
-	return nil
 }
 
 // changedTenant is tenantOf, also for the commands that change the tenant's own record.

@@ -11,7 +11,7 @@ import (
 const maxUses = 1_000_000
 
 // putInitialAccessToken stores an initial access token for dynamic client registration.
-func (s step) putInitialAccessToken(c *command.PutInitialAccessToken) (command.Result, error) {
+func (s step) putInitialAccessToken(c *command.PutInitialAccessToken) command.Result {
 	t := c.GetToken()
 	validLimits := t.GetUnlimited() == (t.GetUsesLeft() == 0) && t.GetUsesLeft() <= maxUses && t.GetExpiresAt() <= maxClock/1000
 	if !validIDs(t.GetTenant(), t.GetId()) || len(t.GetHash()) != 32 || !validLimits {
@@ -28,11 +28,11 @@ func (s step) putInitialAccessToken(c *command.PutInitialAccessToken) (command.R
 	}
 	t.CreatedAt = s.now
 	s.PutInitialAccessToken(t)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // deleteInitialAccessToken revokes an initial access token.
-func (s step) deleteInitialAccessToken(c *command.DeleteInitialAccessToken) (command.Result, error) {
+func (s step) deleteInitialAccessToken(c *command.DeleteInitialAccessToken) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
 	}
@@ -40,12 +40,12 @@ func (s step) deleteInitialAccessToken(c *command.DeleteInitialAccessToken) (com
 		return reject(command.NotFound)
 	}
 	s.DeleteInitialAccessToken(c.GetTenant(), c.GetId())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // registerClient atomically consumes one use of an initial access token and creates the client.
 // Concurrent requests cannot exceed the token's use limit.
-func (s step) registerClient(c *command.RegisterClient) (command.Result, error) {
+func (s step) registerClient(c *command.RegisterClient) command.Result {
 	next := c.GetClient()
 	if !fitsKey(next.GetTenant(), c.GetToken()) || !next.GetSelfRegistered() || next.GetDisabled() {
 		return reject(command.Invalid)
@@ -66,27 +66,27 @@ func (s step) registerClient(c *command.RegisterClient) (command.Result, error) 
 	if s.RegistrationCount(next.GetTenant()) >= c.GetLimit() {
 		return reject(command.NotReady)
 	}
-	r, err := s.putClient(&command.PutClient{Client: next})
-	if err != nil || r.Reject != command.Accepted {
-		return r, err
+	r := s.putClient(&command.PutClient{Client: next})
+	if r.Reject != command.Accepted {
+		return r
 	}
 	s.countRegistered(next.GetTenant(), 1)
 	if token.GetUnlimited() {
-		return r, nil
+		return r
 	}
 	if token.GetUsesLeft() <= 1 {
 		s.DeleteInitialAccessToken(next.GetTenant(), c.GetToken())
-		return r, nil
+		return r
 	}
 	used := cloneOf(token)
 	used.UsesLeft--
 	s.PutInitialAccessToken(used)
-	return r, nil
+	return r
 }
 
 // useClient postpones or cancels the deletion of a self-registered client. The
 // version number of the client record does not change.
-func (s step) useClient(c *command.UseClient) (command.Result, error) {
+func (s step) useClient(c *command.UseClient) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) || !validTime(c.GetUntil()) || c.GetUntil() == 0 {
 		return reject(command.Invalid)
 	}
@@ -95,7 +95,7 @@ func (s step) useClient(c *command.UseClient) (command.Result, error) {
 		return reject(command.NotFound)
 	}
 	if old.GetUnusedUntil() == 0 {
-		return command.Result{}, nil
+		return command.Result{}
 	}
 	used := cloneOf(old)
 	used.UnusedUntil = c.GetUntil()
@@ -103,10 +103,10 @@ func (s step) useClient(c *command.UseClient) (command.Result, error) {
 	case old.GetLease() == nil:
 		used.Lease = &state.ClientLease{}
 	case c.GetUntil() <= old.GetUnusedUntil(): // earlier tokens rely on the later time
-		return command.Result{}, nil
+		return command.Result{}
 	}
 	s.PutClient(used)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // carryLease decides when next expires. The client may have been used since the update from old was prepared.
@@ -123,24 +123,20 @@ const maxLeaseFamilies = 8
 
 // addToLease keeps a client that expires for as long as its new refresh token family f lives. A family that no
 // longer fits into the list keeps the client until its absolute end, even if it is revoked earlier.
-func (s step) addToLease(f *state.RefreshFamily) error {
+func (s step) addToLease(f *state.RefreshFamily) {
 	client, _ := s.Client(f.GetAuthorization().GetTenant(), f.GetAuthorization().GetClientId())
 	if client.GetLease() == nil {
-		return nil
+		return
 	}
 	client = cloneOf(client)
 	families := append(client.Lease.Families, f.GetId())
 	if len(families) > maxLeaseFamilies {
-		oldest, err := s.RefreshFamily(client.GetTenant(), families[0])
-		if err != nil {
-			return err
-		}
+		oldest := s.RefreshFamily(client.GetTenant(), families[0])
 		client.UnusedUntil = min(max(client.GetUnusedUntil(), oldest.GetEndsAt()), maxClock/1000)
 		families = families[1:]
 	}
 	client.Lease.Families = families
 	s.PutClient(client)
-	return nil
 }
 
 // countRegistered adjusts the tenant's count of self-registered clients.

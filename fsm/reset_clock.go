@@ -10,7 +10,7 @@ import (
 //
 // While the cluster time was ahead, revocations and used one-time values may have been deleted too early.
 // The reset therefore ends everything that was issued before it.
-func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
+func (s step) resetClock(c *command.ResetClock) command.Result {
 	to := c.GetTo()
 	cluster, ok := s.Cluster()
 	if !ok || to <= 0 {
@@ -19,9 +19,7 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 	if to >= s.now-maxStep {
 		return reject(command.Stale)
 	}
-	if err := s.SetClockBack(to); err != nil {
-		return command.Result{}, err
-	}
+	s.SetClockBack(to)
 	// Assertions and tickets from before this time are rejected, as they are after a restore.
 	cluster = cloneOf(cluster)
 	cluster.RestoredAt = to
@@ -41,7 +39,7 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 			Tenant: t.GetId(), Kind: "keymanager", Target: state.ResidentKeyManager,
 			ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),
 		})
-		s.Fail(s.startReview(t.GetId())) // API keys would outlast that revocation
+		s.startReview(t.GetId()) // API keys would outlast that revocation
 		for _, token := range s.InitialAccessTokens(t.GetId()) {
 			s.DeleteInitialAccessToken(t.GetId(), token.GetId())
 		}
@@ -58,7 +56,7 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 	s.endExpiringAdminTokens()
 	s.DeleteJoinTokens()
 	s.RequireSnapshot() // a gateway remembers the cluster time of its last snapshot
-	return r, nil
+	return r
 }
 
 // endExpiringAdminTokens deletes the admin tokens that have an expiry, because nothing tells which of them the wrong clock has set.
@@ -78,8 +76,7 @@ func (s step) endExpiringAdminTokens() {
 			s.DeleteAdminToken(e.hash)
 			continue
 		}
-		_, err := s.DeleteTenantToken(e.token.GetTenant(), e.token.GetId())
-		s.Fail(err)
+		s.DeleteTenantToken(e.token.GetTenant(), e.token.GetId())
 	}
 }
 

@@ -166,24 +166,39 @@ func (r *restore) hasDiverged() bool {
 
 func lineageOf(c *state.Cluster) []string { return append([]string{c.GetId()}, c.GetAncestors()...) }
 
-func (r *restore) run() error {
+func (r *restore) run() (err error) {
+	defer state.CatchAbort(&err)
+
 	if err := r.checkBackup(); err != nil {
 		return err
 	}
+
 	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.skipLostEvents(max(r.backup.Head(), r.running.Head(), r.plan.Head))
 	r.SetLevel(uint32(r.running.Counters().Level))
-	for _, next := range []func() error{
-		r.copyTables, r.keepCluster, r.keepGateways, r.pruneAuditFeed,
-		r.keepRevocations, r.mergeRecords, r.emptyNewerBin, r.suspectSources, r.followKeyManagers,
-		r.finishTenants, r.revokeRemovedClients, r.renewAPIKeys, r.awaitDependentTenants,
-		func() error { return r.CheckSealedKeys(r.checkSealed) }, r.listDifferences,
-	} {
-		if err := next(); err != nil {
-			return err
-		}
+
+	r.copyTables()
+	if err := r.keepCluster(); err != nil {
+		return err
 	}
+	r.keepGateways()
+	r.pruneAuditFeed()
+	r.keepRevocations()
+	r.mergeRecords()
+	r.emptyNewerBin()
+	r.suspectSources()
+	r.followKeyManagers()
+
+	r.finishTenants()
+	r.revokeRemovedClients()
+	r.renewAPIKeys()
+	r.awaitDependentTenants()
+
+	if err := r.CheckSealedKeys(r.checkSealed); err != nil {
+		return err
+	}
+	r.listDifferences()
 	return nil
 }
 
@@ -217,29 +232,32 @@ func (r *restore) checkSealed(value []byte) error {
 }
 
 // finishTenants ends each tenant's tokens, and brings all that follows from its records in line with them.
-func (r *restore) finishTenants() error {
+func (r *restore) finishTenants() {
 	for _, t := range r.Tenants() {
 		tenant := t.GetId()
 		r.keepOutageBound(tenant)
 		r.keepFetchedKeys(tenant)
-		err := errors.Join(r.replaceKeysOfReturning(tenant), r.publishChanges(), r.reviewSubscribers(tenant), r.keepBlocks(tenant))
+		r.replaceKeysOfReturning(tenant)
+		r.publishChanges()
+		r.reviewSubscribers(tenant)
+		r.keepBlocks(tenant)
 		r.keepExternalTokensRevoked(tenant)
-		err = errors.Join(err, r.updateSuspensions(tenant), r.followRestoredSuspension(tenant),
-			r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant, r.LookUpAll(tenant, state.APIsByOwner)),
-			r.endTokens(tenant), r.publishChanges(), r.auditRestore(tenant))
-		if err != nil {
-			return err
-		}
+		r.updateSuspensions(tenant)
+		r.followRestoredSuspension(tenant)
+		r.disownDeletedClients(tenant, "")
+		r.disownAPIs(tenant, r.LookUpAll(tenant, state.APIsByOwner))
+		r.endTokens(tenant)
+		r.publishChanges()
+		r.auditRestore(tenant)
 		r.keysChanged(tenant)
 	}
-	return nil
 }
 
 // auditRestore appends the restore to a tenant's audit log. The row is part of the restored state, so no crash can
 // separate the two.
-func (r *restore) auditRestore(tenant string) error {
+func (r *restore) auditRestore(tenant string) {
 	const row = `{"actor":"keyraft","action":"restore","kind":"tenant","target":%q,"after":{"epoch":%d,"backup_index":%d,"backup_taken_at":%d,"exact":%t}}`
-	return r.writeAuditRow(tenant,
+	r.writeAuditRow(tenant,
 		fmt.Appendf(nil, row, tenant, r.Epoch(), r.header.Index, r.header.TakenAt/1000, r.plan.Exact || !r.isOwnPast))
 }
 
@@ -262,15 +280,16 @@ func (r *restore) writeSnapshot(w io.Writer, db *storage.DB) (int64, error) {
 }
 
 // eachChanged calls fn with both versions of each record of type M that has changed since the backup. A missing one is nil.
-func eachChanged[M proto.Message](r *restore, fn func(tenant string, backup, running M) error) error {
+func eachChanged[M proto.Message](r *restore, fn func(tenant string, backup, running M)) {
 	var none M
 	table := tableOf(none)
-	return table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+	abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
 		if !pair.Differs() {
 			return nil
 		}
-		return fn(table.TenantOf(pair.Key), r.decode(table, pair.Backup).(M), r.decode(table, pair.Running).(M))
-	})
+		fn(table.TenantOf(pair.Key), r.decode(table, pair.Backup).(M), r.decode(table, pair.Running).(M))
+		return nil
+	}))
 }
 
 // tableOf returns the table that holds records of this type. record may be a nil pointer.
@@ -283,20 +302,16 @@ func tableOf(record proto.Message) *state.Table {
 
 // decode returns the record in a row, or a nil pointer of its type if the row is nil. A damaged row fails the restore.
 func (r *restore) decode(table *state.Table, row []byte) proto.Message {
-	if row != nil {
-		record, err := table.DecodeRecord(row)
-		if r.Fail(err); err == nil {
-			return record
-		}
+	if row == nil {
+		return table.Record.ProtoReflect().Type().Zero().Interface()
 	}
-	return table.Record.ProtoReflect().Type().Zero().Interface()
+	return must(table.DecodeRecord(row))
 }
 
-// lookUp returns what read finds, or the zero value. A failed read fails the restore.
-func lookUp[T any](r *restore, tenant, id string, read func(tenant, id string) (T, error)) T {
-	found, err := read(tenant, id)
+// lookUp returns what a read has found, or the zero value. A failed read fails the restore.
+func lookUp[T any](found T, err error) T {
 	if !errors.Is(err, state.ErrNotFound) {
-		r.Fail(err)
+		abortOn(err)
 	}
 	return found
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,30 +9,33 @@ import (
 )
 
 // copyTables applies the restore rules that need not look into a record.
-func (r *restore) copyTables() (err error) {
+func (r *restore) copyTables() {
 	for _, table := range state.Tables() {
 		switch table.Restore {
 		case state.RestoreRunning, state.RestoreLocal, state.RestoreBoth, state.RestoreNone:
-			err = errors.Join(err, table.EachPair(r.backup, r.running, func(pair state.RowPair) error { return r.copyRow(&table, pair) }))
+			abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+				r.copyRow(&table, pair)
+				return nil
+			}))
 		}
 	}
-	return err
 }
 
-func (r *restore) copyRow(table *state.Table, pair state.RowPair) error {
+func (r *restore) copyRow(table *state.Table, pair state.RowPair) {
 	tenant := table.TenantOf(pair.Key)
 	isNewer := tenant == "" && r.isRelated || r.continues(tenant)
 	switch {
 	case table.Restore == state.RestoreNone:
-		return r.CopyRow(table, pair.Key, nil)
+		r.CopyRow(table, pair.Key, nil)
+		return
 	case !pair.Differs(), tenant != "" && !r.HasTenant(tenant), table.Restore == state.RestoreRunning && !isNewer:
-		return nil
+		return
 	case table.Restore == state.RestoreBoth:
 		if pair.Running == nil || pair.Backup != nil && !isNewer {
-			return nil
+			return
 		}
 	}
-	return r.CopyRow(table, pair.Key, pair.Running)
+	r.CopyRow(table, pair.Key, pair.Running)
 }
 
 // keepCluster copies the running cluster's identity into a backup that is being restored: its cluster record,
@@ -105,12 +107,12 @@ func (r *restore) keepCluster() error {
 
 // keepGateways gives the backup the running cluster's gateway processes, which a restore does not stop. On new
 // machines, those of the backup may still run too, beside others that started after it.
-func (r *restore) keepGateways() error {
+func (r *restore) keepGateways() {
 	if r.isRelated {
 		r.confineGateways()
 	}
-	older, errOlder := r.GatewayInstances()
-	running, errRunning := r.running.GatewayInstances()
+	older := r.GatewayInstances()
+	running := must(r.running.GatewayInstances())
 	for _, instance := range older {
 		if r.isOwnPast {
 			r.DeleteGatewayInstance(instance.GetId())
@@ -122,10 +124,10 @@ func (r *restore) keepGateways() error {
 	for _, instance := range running {
 		r.PutGatewayInstance(instance)
 	}
-	if err := errors.Join(errOlder, errRunning); err != nil || r.isOwnPast {
-		return err
+	if r.isOwnPast {
+		return
 	}
-	return r.assumeUnknownInstances()
+	r.assumeUnknownInstances()
 }
 
 // confineGateways takes from gateways the tenants that the restore removes, so that they cannot read another tenant
@@ -157,8 +159,8 @@ func (s step) isEarlierTenant(now *state.View, id string) bool {
 
 // suspectSources disables, in an exact restore, the SCIM sources that were created or changed after the backup. They keep
 // their newer tokens and settings, which may be an intruder's.
-func (r *restore) suspectSources() error {
-	return eachChanged(r, func(tenant string, _, source *state.ScimSource) error {
+func (r *restore) suspectSources() {
+	eachChanged(r, func(tenant string, _, source *state.ScimSource) {
 		isEnabled := source != nil && !source.GetDisabled()
 		if r.plan.Exact && r.continues(tenant) && isEnabled {
 			source.Disabled, source.Generation = true, r.index
@@ -166,6 +168,5 @@ func (r *restore) suspectSources() error {
 			r.warn("the SCIM source %q of the tenant %q is newer than the backup, and now disabled; "+
 				"check its settings and replace its token before you enable it", source.GetName(), tenant)
 		}
-		return nil
 	})
 }

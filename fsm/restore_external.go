@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -12,9 +11,10 @@ import (
 // that application keys have there.
 
 // followKeyManagers deals with the clients of changed keys, and with the issuers that tenants and key managers give up.
-func (r *restore) followKeyManagers() (err error) {
+func (r *restore) followKeyManagers() {
 	if r.isRelated {
-		err = errors.Join(r.followExternalClients(), r.keepLocks())
+		r.followExternalClients()
+		r.keepLocks()
 	}
 	r.followQueue()
 	for _, old := range r.running.Tenants() {
@@ -27,19 +27,17 @@ func (r *restore) followKeyManagers() (err error) {
 			}
 		}
 	}
-	return err
 }
 
 // eachChangedKey calls fn with the versions of each key at an external key manager that has changed since the backup. Any
 // of them may be nil.
-func (r *restore) eachChangedKey(fn func(backup, running, restored *state.ApplicationKey)) error {
-	return eachChanged(r, func(tenant string, backup, running *state.ApplicationKey) error {
+func (r *restore) eachChangedKey(fn func(backup, running, restored *state.ApplicationKey)) {
+	eachChanged(r, func(tenant string, backup, running *state.ApplicationKey) {
 		k := cmp.Or(backup, running)
-		restored, err := r.ApplicationKey(tenant, k.GetApplication(), k.GetId())
-		if err == nil && k.GetKeyManagerId() != 0 {
+		restored := r.ApplicationKey(tenant, k.GetApplication(), k.GetId())
+		if k.GetKeyManagerId() != 0 {
 			fn(backup, running, restored)
 		}
-		return err
 	})
 }
 
@@ -54,11 +52,11 @@ func (r *restore) cannotReturn(backup *state.ApplicationKey) bool {
 }
 
 // followExternalClients corrects the keys that were taken from the backup by what has happened to their clients since.
-func (r *restore) followExternalClients() error {
+func (r *restore) followExternalClients() {
 	isAtServer := func(f RestoreField) bool {
 		return slices.Contains([]string{"grant_types", "redirect_uris", "scopes", "settings", "sealed", "state"}, f.Name)
 	}
-	return r.eachChangedKey(func(backup, running, restored *state.ApplicationKey) {
+	r.eachChangedKey(func(backup, running, restored *state.ApplicationKey) {
 		switch {
 		case restored == nil:
 		case r.cannotReturn(backup):
@@ -96,7 +94,7 @@ func (r *restore) followQueue() {
 		}
 		if !continues || !r.hasKeyManager(change.GetKey()) {
 			r.warnOfClient(change.GetKey())
-			r.Fail(r.endUndeletedClient(change.GetKey(), true))
+			r.endUndeletedClient(change.GetKey(), true)
 		}
 	}
 }
@@ -142,15 +140,14 @@ func (r *restore) keepExternalTokensRevoked(tenant string) {
 
 // revokeRemovedClients revokes the clients that lose their keys. It leaves their deletion to the operator, because no backup
 // could undo it.
-func (r *restore) revokeRemovedClients() error {
-	return r.eachChangedKey(func(_, k, restored *state.ApplicationKey) {
+func (r *restore) revokeRemovedClients() {
+	r.eachChangedKey(func(_, k, restored *state.ApplicationKey) {
 		stays := restored != nil && (k.GetConsumerKey() == "" || k.GetConsumerKey() == restored.GetConsumerKey())
 		if k == nil || k.GetMapped() || stays {
 			return
 		}
 		r.warnOfClient(k)
 		client := &state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true, Remains: true}
-		_, err := r.endElsewhere(client, 0, 0)
-		r.Fail(err)
+		r.endElsewhere(client, 0, 0)
 	})
 }

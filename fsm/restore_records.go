@@ -3,7 +3,6 @@ package fsm
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -18,44 +17,43 @@ import (
 
 // mergeRecords applies the closed list of what never goes back, unless the restore is exact: `disabled`, secrets, passwords and
 // factors, a user's lost roles and groups, and the newer records that carry a restriction. Each table may read those before it.
-func (r *restore) mergeRecords() error {
+func (r *restore) mergeRecords() {
 	if !r.isRelated {
-		return nil
+		return
 	}
-	return errors.Join(
-		merge(r, r.DeleteTenant, func(t *state.Tenant) {
-			r.PutTenant(t)
-			r.PutHosts(nil, t)
-			r.tenantChanged(t.GetId())
-		}),
-		merge(r, r.DeleteKeyManager, func(m *state.KeyManager) {
-			r.PutKeyManager(nil, m)
-			r.keyManagerChanged(m)
-		}),
-		merge(r, r.DeleteAPI, func(a *state.API) {
-			r.dropMissingPlans(a)
-			r.PutAPI(nil, a)
-			if lookUp(r, a.GetTenant(), a.GetName(), r.backup.API) == nil { // it is newer than the backup, and stays
-				r.PutAPIDocumentation(a, lookUp(r, a.GetTenant(), a.GetName(), r.running.APIDocumentation))
-			}
-			r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
-		}),
-		merge(r, nil, r.PutTrustedIssuer),
-		merge(r, nil, r.PutIdentityProvider),
-		merge(r, nil, r.PutUserStore),
-		merge(r, nil, r.PutKerberosRealm),
-		merge(r, nil, r.PutServiceProvider),
-		merge(r, r.DeleteCrossAppRule, func(c *state.CrossAppRule) { r.PutCrossAppRule(nil, c) }),
-		merge(r, r.UnindexUser, func(u *state.User) { r.PutUser(nil, u) }),
-		r.mergeCredentials(),
-		merge(r, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) }),
-		merge(r, r.DeleteApplicationKey, func(k *state.ApplicationKey) { r.PutApplicationKey(nil, k) }),
-		merge(r, nil, r.PutClient))
+	merge(r, r.DeleteTenant, func(t *state.Tenant) {
+		r.PutTenant(t)
+		r.PutHosts(nil, t)
+		r.tenantChanged(t.GetId())
+	})
+	merge(r, r.DeleteKeyManager, func(m *state.KeyManager) {
+		r.PutKeyManager(nil, m)
+		r.keyManagerChanged(m)
+	})
+	merge(r, r.DeleteAPI, func(a *state.API) {
+		r.dropMissingPlans(a)
+		r.PutAPI(nil, a)
+		if lookUp(r.backup.API(a.GetTenant(), a.GetName())) == nil { // it is newer than the backup, and stays
+			r.PutAPIDocumentation(a, lookUp(r.running.APIDocumentation(a.GetTenant(), a.GetName())))
+		}
+		r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
+	})
+	merge(r, nil, r.PutTrustedIssuer)
+	merge(r, nil, r.PutIdentityProvider)
+	merge(r, nil, r.PutUserStore)
+	merge(r, nil, r.PutKerberosRealm)
+	merge(r, nil, r.PutServiceProvider)
+	merge(r, r.DeleteCrossAppRule, func(c *state.CrossAppRule) { r.PutCrossAppRule(nil, c) })
+	merge(r, r.UnindexUser, func(u *state.User) { r.PutUser(nil, u) })
+	r.mergeCredentials()
+	merge(r, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) })
+	merge(r, r.DeleteApplicationKey, func(k *state.ApplicationKey) { r.PutApplicationKey(nil, k) })
+	merge(r, nil, r.PutClient)
 }
 
 // merge restores the table of M. unindex, if set, removes the index rows of the backup's record before put stores the result.
-func merge[M proto.Message](r *restore, unindex, put func(M)) error {
-	return eachChanged(r, func(tenant string, backup, running M) error {
+func merge[M proto.Message](r *restore, unindex, put func(M)) {
+	eachChanged(r, func(tenant string, backup, running M) {
 		var next proto.Message
 		switch {
 		case exists(backup):
@@ -68,14 +66,13 @@ func merge[M proto.Message](r *restore, unindex, put func(M)) error {
 			}
 		}
 		if next == nil || proto.Equal(next, backup) {
-			return nil
+			return
 		}
 		if exists(backup) && unindex != nil {
 			unindex(backup)
 		}
 		setField(next, "generation", r.index)
 		put(next.(M))
-		return nil
 	})
 }
 
@@ -112,8 +109,8 @@ func (r *restore) mergeVersions(tenant string, backup, running proto.Message) pr
 				r.leaveSource(next.(*state.User))
 			}
 		case *state.Client: // it may have a newer key that stays
-			holder, err := r.ConsumerKeyOf(&state.ApplicationKey{Tenant: tenant, ConsumerKey: client.GetId()})
-			if r.Fail(err); holder != "" && client.GetApplication() == "" {
+			holder := r.ConsumerKeyOf(&state.ApplicationKey{Tenant: tenant, ConsumerKey: client.GetId()})
+			if holder != "" && client.GetApplication() == "" {
 				next.(*state.Client).Application = m.GetApplication()
 			}
 		}
@@ -124,9 +121,8 @@ func (r *restore) mergeVersions(tenant string, backup, running proto.Message) pr
 // returnsEnabled reports whether c, which may be nil, comes back as it was: an expired client by document would return by itself, and
 // the disabled application with which a key comes back stops it.
 func (r *restore) returnsEnabled(c *state.Client) bool {
-	_, key, err := r.findKeyOf(state.ClientRef{Tenant: c.GetTenant(), ID: c.GetId()}, c)
-	r.Fail(err)
-	isWithApplication := key != nil && !key.GetMapped() && lookUp(r, c.GetTenant(), c.GetApplication(), r.running.Application) == nil
+	_, key := r.findKeyOf(state.ClientRef{Tenant: c.GetTenant(), ID: c.GetId()}, c)
+	isWithApplication := key != nil && !key.GetMapped() && lookUp(r.running.Application(c.GetTenant(), c.GetApplication())) == nil
 	return isWithApplication || c.HasDocument() && c.GetUnusedUntil() != 0
 }
 
@@ -202,8 +198,7 @@ func copySecrets(to, from protoreflect.Message) {
 // keepClientSecrets lets a client authenticate as its newest version does. Without one, it loses the secrets that were replaced.
 func (r *restore) keepClientSecrets(c, newest *state.Client) {
 	if newest == nil {
-		retired, err := r.running.RetiredSecrets(cmp.Or(c.GetSharedBy(), c.GetTenant()), c.GetId())
-		r.Fail(err)
+		retired := must(r.running.RetiredSecrets(cmp.Or(c.GetSharedBy(), c.GetTenant()), c.GetId()))
 		c.Secrets = slices.DeleteFunc(c.Secrets, func(s *state.SecretHash) bool { return slices.ContainsFunc(retired, s.IsSameAs) })
 		return
 	}
@@ -241,9 +236,7 @@ func dropLostRights(u, newest *state.User) {
 func (r *restore) reconnectUser(u *state.User) {
 	u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
 	for _, p := range r.backup.IdentityProviders(u.GetTenant()) {
-		accounts, err := r.backup.ProviderAccounts(u.GetTenant(), u.GetId(), p.GetId())
-		r.Fail(err)
-		for _, account := range accounts {
+		for _, account := range must(r.backup.ProviderAccounts(u.GetTenant(), u.GetId(), p.GetId())) {
 			r.ReplaceProviderAccount(nil, account)
 		}
 	}
@@ -267,14 +260,14 @@ func (r *restore) leaveSource(u *state.User) {
 
 // mergeCredentials leaves each user the second factors and linked accounts of her newest version. If there is none, or the
 // restore is exact, she has the backup's, whose used codes stay used.
-func (r *restore) mergeCredentials() error {
+func (r *restore) mergeCredentials() {
 	var newest, older []*state.Credential
-	err := eachChanged(r, func(tenant string, backup, running *state.Credential) error {
+	eachChanged(r, func(tenant string, backup, running *state.Credential) {
 		if running != nil && r.continues(tenant) && !r.plan.Exact {
 			newest = append(newest, running)
 		}
 		if backup == nil || !r.continues(tenant) {
-			return nil
+			return
 		}
 		r.DeleteCredential(backup)
 		binned, parts := r.findInBinOf(r.running, tenant, &state.User{Id: backup.GetUser()})
@@ -285,10 +278,9 @@ func (r *restore) mergeCredentials() error {
 			backup.Counter |= running.GetCounter()
 		}
 		backup.Counter = max(backup.GetCounter(), running.GetCounter())
-		if r.plan.Exact || binned == nil && lookUp(r, tenant, backup.GetUser(), r.running.User) == nil {
+		if r.plan.Exact || binned == nil && lookUp(r.running.User(tenant, backup.GetUser())) == nil {
 			older = append(older, backup)
 		}
-		return nil
 	})
 	for _, part := range r.binParts {
 		if part.GetCredential() != nil && !r.plan.Exact {
@@ -296,12 +288,11 @@ func (r *restore) mergeCredentials() error {
 		}
 	}
 	for _, c := range slices.Concat(newest, older) { // in this order, because a passkey or an account may have passed to another user
-		isTaken := c.HasUniqueID() && lookUp(r, c.GetTenant(), c.GetId(), r.UserByPasskey) != ""
-		if !isTaken && lookUp(r, c.GetTenant(), c.GetUser(), r.User) != nil {
+		isTaken := c.HasUniqueID() && r.UserByPasskey(c.GetTenant(), c.GetId()) != ""
+		if !isTaken && r.User(c.GetTenant(), c.GetUser()) != nil {
 			r.PutCredential(c)
 		}
 	}
-	return err
 }
 
 // carriesRestriction reports whether a record from after the backup stays: it is disabled, or a block or a suspension needs it.
@@ -314,8 +305,7 @@ func (r *restore) carriesRestriction(record proto.Message) bool {
 	case *state.API:
 		return m.GetDisabled() || r.hasBlock(m.GetTenant(), m.GetName(), "")
 	case *state.Application:
-		keys, err := r.running.ApplicationKeys(m.GetTenant(), m.GetId())
-		r.Fail(err)
+		keys := must(r.running.ApplicationKeys(m.GetTenant(), m.GetId()))
 		stopsClients := m.GetSuspended() && slices.ContainsFunc(keys, (*state.ApplicationKey).GetMapped)
 		return m.GetDisabled() || stopsClients || r.hasBlock(m.GetTenant(), "", m.HolderIn(m.GetTenant()))
 	case *state.ApplicationKey:
@@ -329,8 +319,7 @@ func (r *restore) carriesRestriction(record proto.Message) bool {
 // isKeyRestricted reports whether a newer key belongs to a newer client that stays, or maps a client to an application that stops it.
 func (r *restore) isKeyRestricted(k *state.ApplicationKey) bool {
 	tenant := k.GetTenant()
-	holder, err := r.ConsumerKeyOf(k)
-	if r.Fail(err); holder != "" || lookUp(r, tenant, k.GetApplication(), r.Application) == nil {
+	if r.ConsumerKeyOf(k) != "" || r.Application(tenant, k.GetApplication()) == nil {
 		return false
 	}
 	older, _ := r.backup.Client(tenant, k.GetConsumerKey())
@@ -338,7 +327,7 @@ func (r *restore) isKeyRestricted(k *state.ApplicationKey) bool {
 	if k.GetKeyManagerId() == 0 && (!isSameRecord(older, newer) || older.GetApplication() != "") {
 		return older == nil && newer != nil && r.carriesRestriction(newer)
 	}
-	app := lookUp(r, tenant, k.GetApplication(), r.running.Application)
+	app := lookUp(r.running.Application(tenant, k.GetApplication()))
 	return k.GetMapped() && (app.GetSuspended() || r.hasBlock(tenant, "", app.HolderIn(tenant)))
 }
 
@@ -349,7 +338,7 @@ func (r *restore) hasBlock(tenant, api, holder string) bool {
 // findBlocks returns the running cluster's blocks in a tenant. api and holder narrow the search, unless they are "".
 func (r *restore) findBlocks(tenant, api, holder string) []*state.Subscription {
 	blocks, _, err := r.running.FindSubscriptions(tenant, api, holder, state.Query{Limit: math.MaxInt32}, (*state.Subscription).IsBlock)
-	r.Fail(err)
+	abortOn(err)
 	return blocks
 }
 
@@ -357,7 +346,7 @@ func (r *restore) findBlocks(tenant, api, holder string) []*state.Subscription {
 func (r *restore) fitIn(record proto.Message) proto.Message {
 	switch m := record.(type) {
 	case *state.User:
-		if lookUp(r, m.GetTenant(), m.GetKey(), r.UserIDByName) != "" {
+		if r.UserIDByName(m.GetTenant(), m.GetKey()) != "" {
 			suffix := fmt.Sprintf(".newer-%d", r.index)
 			m.Username, m.Key, m.Scim = m.GetUsername()+suffix, m.GetKey()+suffix, nil
 		}
@@ -368,7 +357,7 @@ func (r *restore) fitIn(record proto.Message) proto.Message {
 		if m.IsCountedAsRegistered() {
 			r.countRegistered(m.GetTenant(), 1)
 		}
-		if m.GetApplication() != "" && lookUp(r, m.GetTenant(), m.GetApplication(), r.Application) == nil {
+		if m.GetApplication() != "" && r.Application(m.GetTenant(), m.GetApplication()) == nil {
 			m.Application, m.Disabled = "", true // neither a sandbox nor an owner limits it any more
 		}
 	}
@@ -377,9 +366,9 @@ func (r *restore) fitIn(record proto.Message) proto.Message {
 
 // keepBlocks adds a tenant's newer blocks, also those in the bin. A client that the restore takes out of a blocked application
 // keeps that block.
-func (r *restore) keepBlocks(tenant string) error {
+func (r *restore) keepBlocks(tenant string) {
 	if r.plan.Exact || !r.continues(tenant) {
-		return nil
+		return
 	}
 	blocks := r.findBlocks(tenant, "", "")
 	for _, part := range r.binParts {
@@ -395,15 +384,13 @@ func (r *restore) keepBlocks(tenant string) error {
 			r.takeBlocksBack(state.ClientRef{Tenant: tenant, KeyManager: manager, ID: id})
 		}
 	}
-	rows, err := r.running.FindSubscribers(tenant, "", math.MaxInt32)
-	for _, old := range rows {
+	for _, old := range must(r.running.FindSubscribers(tenant, "", math.MaxInt32)) {
 		_, application := subscription.ApplicationIn(old.GetHolder())
-		if application != "" && old.GetOwner() == "" && lookUp(r, tenant, old.GetName(), r.Subscriber).GetHolder() != old.GetHolder() {
+		if application != "" && old.GetOwner() == "" && r.Subscriber(tenant, old.GetName()).GetHolder() != old.GetHolder() {
 			manager, id := subscription.ClientIn(old.GetName())
 			r.passBlocksOn(r.findBlocks(tenant, "", old.GetHolder()), state.ClientRef{Tenant: tenant, KeyManager: manager, ID: id})
 		}
 	}
-	return err
 }
 
 // takeFromBin returns the version of a record that the running cluster has in its bin, or a nil pointer of its type. The record
@@ -429,9 +416,9 @@ func (r *restore) findInBinOf(v *state.View, tenant string, record proto.Message
 	if p, isProvider := record.(*state.IdentityProvider); isProvider {
 		id = p.GetName()
 	}
-	e, errEntry := v.BinEntry(tenant, strings.ReplaceAll(tableOf(record).Name, " ", "-"), id)
-	parts, errParts := v.BinParts(e)
-	if r.Fail(errors.Join(errEntry, errParts)); e == nil || !isSameRecord(record, e.Record()) {
+	e := must(v.BinEntry(tenant, strings.ReplaceAll(tableOf(record).Name, " ", "-"), id))
+	parts := must(v.BinParts(e))
+	if e == nil || !isSameRecord(record, e.Record()) {
 		return nil, nil
 	}
 	return e, parts
@@ -439,19 +426,18 @@ func (r *restore) findInBinOf(v *state.View, tenant string, record proto.Message
 
 // emptyNewerBin purges what was deleted after the backup and has not come back with it. Otherwise a developer could undelete an
 // application with subscriptions that the restore has undone. Only administrators undelete the kinds that never expire.
-func (r *restore) emptyNewerBin() error {
-	return eachChanged(r, func(tenant string, _, running *state.BinEntry) error {
+func (r *restore) emptyNewerBin() {
+	eachChanged(r, func(tenant string, _, running *state.BinEntry) {
 		if running.GetExpiresAt() == 0 || !r.continues(tenant) {
-			return nil
+			return
 		}
-		e, err := r.BinEntry(tenant, running.GetKind(), running.GetId())
+		e := r.BinEntry(tenant, running.GetKind(), running.GetId())
 		if e.GetGeneration() == running.GetGeneration() {
 			r.RemoveFromBin(tenant, e.GetKind(), e.GetId())
 			r.report.Changes = append(r.report.Changes, RestoreChange{
 				Tenant: tenant, Kind: "deleted " + e.GetKind(), ID: e.GetId(), Name: e.GetName(), Outcome: outcomeRemoved,
 			})
 		}
-		return err
 	})
 }
 

@@ -53,7 +53,7 @@ func (r *restore) warn(format string, args ...any) {
 }
 
 // listDifferences compares the finished state with the running one, so the report cannot miss what any step has done.
-func (r *restore) listDifferences() error {
+func (r *restore) listDifferences() {
 	for _, table := range state.Tables() {
 		isClusters := false // so only a loss is news
 		switch table.Record.(type) {
@@ -65,25 +65,21 @@ func (r *restore) listDifferences() error {
 				continue
 			}
 		}
-		err := table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
-			row, err := r.Row(pair.Key)
+		abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+			row := r.Row(pair.Key)
 			if isClusters {
 				pair.Backup = row
 			}
 			if pair.Differs() || (state.RowPair{Backup: row, Running: pair.Running}).Differs() {
 				r.listRecord(table.Name, r.decode(&table, pair.Backup), r.decode(&table, pair.Running), r.decode(&table, row))
 			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
+			return nil
+		}))
 	}
 	slices.SortStableFunc(r.report.Changes, func(a, b RestoreChange) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Tenant, b.Tenant))
 	})
 	r.warnOfLosses()
-	return nil
 }
 
 // listRecord reports on the three versions of a record, of which any may be nil.
@@ -165,8 +161,8 @@ func (r *restore) spellOutScopes(running, restored proto.Message) (from, to prot
 
 	before = proto.CloneOf(before)
 	after = proto.CloneOf(after)
-	before.Granted.Scopes = before.GetGranted().ScopesAt(lookUp(r, before.GetTenant(), before.GetApi(), r.running.API))
-	after.Granted.Scopes = after.GetGranted().ScopesAt(lookUp(r, after.GetTenant(), after.GetApi(), r.API))
+	before.Granted.Scopes = before.GetGranted().ScopesAt(lookUp(r.running.API(before.GetTenant(), before.GetApi())))
+	after.Granted.Scopes = after.GetGranted().ScopesAt(r.API(after.GetTenant(), after.GetApi()))
 	if !slices.Equal(before.GetGranted().GetScopes(), after.GetGranted().GetScopes()) { // or else it is the only difference
 		before.Granted.Limited = after.GetGranted().GetLimited()
 	}
@@ -193,7 +189,7 @@ func (r *restore) describe(kind string, record proto.Message) (change RestoreCha
 		owner, id := subscription.ApplicationIn(m.GetHolder())
 		owner = cmp.Or(owner, tenant)
 		_, client := subscription.ClientIn(m.GetHolder())
-		app := cmp.Or(lookUp(r, owner, id, r.Application), lookUp(r, owner, id, r.running.Application))
+		app := cmp.Or(r.Application(owner, id), lookUp(r.running.Application(owner, id)))
 		change.ID, change.Name = cmp.Or(id, client), cmp.Or(app.GetName(), id, client)+" at "+m.GetApi()
 		if m.IsBlock() {
 			change.Kind = "block"
@@ -203,13 +199,13 @@ func (r *restore) describe(kind string, record proto.Message) (change RestoreCha
 			change.Kind = "agent"
 		}
 	case *state.APIKey:
-		app := cmp.Or(lookUp(r, tenant, m.GetApplication(), r.Application), lookUp(r, tenant, m.GetApplication(), r.running.Application))
+		app := cmp.Or(r.Application(tenant, m.GetApplication()), lookUp(r.running.Application(tenant, m.GetApplication())))
 		change.Name = cmp.Or(m.GetName(), "key") + " of " + cmp.Or(app.GetName(), m.GetApplication())
 	case *state.Credential, *state.Consent:
 		id := firstText(m, "user")
-		user := lookUp(r, tenant, id, r.User)
+		user := r.User(tenant, id)
 		change.Name = firstText(m, "kind", "client_id") + " of " + user.GetUsername()
-		return change, user != nil && lookUp(r, tenant, id, r.running.User) != nil
+		return change, user != nil && lookUp(r.running.User(tenant, id)) != nil
 	}
 	return change, true
 }
@@ -227,8 +223,7 @@ func (r *restore) warnOfLosses() {
 		if !r.continues(id) && (r.isKnown || id != state.GlobalTenant) {
 			r.warn("the restore erases the audit log of the tenant %q, which then remains only in the safety backup; export the log first, or keep that file", id)
 		}
-		sources, err := r.running.ScimSources(id)
-		r.Fail(err)
+		sources := must(r.running.ScimSources(id))
 		changesUser := func(c RestoreChange) bool { return c.Tenant == id && c.Kind == "user" && c.rank() < 2 }
 		if len(sources) > 0 && r.continues(id) && slices.ContainsFunc(r.report.Changes, changesUser) {
 			r.warn("the SCIM sources of the tenant %q do not know that its users go back; let each send all its users again", id)

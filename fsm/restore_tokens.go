@@ -1,15 +1,14 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // keepRevocations adds the revocations that the backup lacks. Those of other servers' tokens and assertions still matter.
-func (r *restore) keepRevocations() error {
-	return r.running.EachRevocation("", func(e *state.Event) {
+func (r *restore) keepRevocations() {
+	abortOn(r.running.EachRevocation("", func(e *state.Event) {
 		if !isRevocationKind(e.GetKind()) || r.backup.HasRevocation(e) {
 			return
 		}
@@ -17,14 +16,12 @@ func (r *restore) keepRevocations() error {
 			e.FirstSeq = r.firstSeq(r.running, e.GetSeq())
 		}
 		r.recordRevocation(e)
-	})
+	}))
 }
 
 // firstSeq is View.FirstSeq. A failed read fails the restore.
 func (r *restore) firstSeq(v *state.View, seq uint64) uint64 {
-	first, err := v.FirstSeq(seq)
-	r.Fail(err)
-	return first
+	return must(v.FirstSeq(seq))
 }
 
 // isRevokedSince reports whether the running cluster has a revocation that the backup lacks. One that an earlier restore has only
@@ -40,52 +37,49 @@ func (r *restore) isRevokedSince(tenant, kind, target string, issuedBefore int64
 
 // endTokens revokes all tokens that a tenant has issued so far, in this history or any other. Sessions, codes
 // and refresh tokens end with the cluster's restored_at.
-func (r *restore) endTokens(tenant string) error {
+func (r *restore) endTokens(tenant string) {
 	lifetime := max(r.backup.LongestTenantLifetime(tenant), r.running.LongestTenantLifetime(tenant))
 	r.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: state.RevocationExpiry(r.now/1000, lifetime),
 	})
-	return r.stopLostNames(tenant)
+	r.stopLostNames(tenant)
 }
 
 // stopLostNames refuses the assertions so far for the built-in users whom the restore removes or renames.
-func (r *restore) stopLostNames(tenant string) error {
+func (r *restore) stopLostNames(tenant string) {
 	issuers := r.running.TrustedIssuers(tenant)
 	if !slices.ContainsFunc(issuers, (*state.TrustedIssuer).GetMapToUser) {
-		return nil
+		return
 	}
-	return r.running.EachUserOfStore(tenant, "", func(old *state.User) error {
-		next, err := r.User(tenant, old.GetId())
+	abortOn(r.running.EachUserOfStore(tenant, "", func(old *state.User) error {
+		next := r.User(tenant, old.GetId())
 		if next.GetUsername() != old.GetUsername() {
 			r.stopNames(tenant, mappedNames(issuers, old), state.AssertedName.StopMarker, 0)
 		}
-		return err
-	})
+		return nil
+	}))
 }
 
 // replaceKeysOfReturning takes its keys and SCIM tokens from a tenant that was gone, since no rotation or revocation could reach
 // them meanwhile. The leader makes new keys.
-func (r *restore) replaceKeysOfReturning(tenant string) error {
+func (r *restore) replaceKeysOfReturning(tenant string) {
 	if r.continues(tenant) || !r.isKnown && !r.hasRevokedSigningKey(tenant) {
-		return nil
+		return
 	}
 	for _, k := range r.SigningKeys(tenant) {
 		r.DeleteSigningKey(tenant, k.GetId())
 	}
 	r.setStatus(r.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
-	sources, errSources := r.backup.ScimSources(tenant)
-	for _, source := range sources {
+	for _, source := range must(r.backup.ScimSources(tenant)) {
 		source.TokenHash, source.Generation = nil, r.index
 		r.PutScimSource(source)
 		r.warn("the SCIM source %q of the tenant %q needs a new token", source.GetName(), tenant)
 	}
 	r.stopAssertions(tenant, state.StopAllMarker, 0)
 	r.stopAssertions(tenant, state.StopIDJAGMarker(""), 0)
-	seq, err := r.endElsewhere(&state.Principal{Tenant: tenant, Kind: "keymanager", ByAdmin: true}, 0, 0)
-	if seq != 0 {
+	if r.endElsewhere(&state.Principal{Tenant: tenant, Kind: "keymanager", ByAdmin: true}, 0, 0) != 0 {
 		r.warn("the tenant %q has lost its revocations, so all tokens of its key managers end", tenant)
 	}
-	return errors.Join(errSources, err)
 }
 
 // hasRevokedSigningKey reports whether the backup trusts a key that the running cluster has revoked.
@@ -99,23 +93,23 @@ func (r *restore) hasRevokedSigningKey(tenant string) bool {
 
 // followRestoredSuspension is followSuspension for a tenant that the restore suspends, or lets work again. What follows from its
 // state so far comes partly from the backup and partly from the running cluster.
-func (r *restore) followRestoredSuspension(tenant string) error {
+func (r *restore) followRestoredSuspension(tenant string) {
 	restored, _ := r.Tenant(tenant)
 	old, _ := r.backup.Tenant(tenant)
 	if old.GetDisabled() == restored.GetDisabled() && r.continues(tenant) {
 		old, _ = r.running.Tenant(tenant)
 	}
-	return r.followSuspension(old, restored)
+	r.followSuspension(old, restored)
 }
 
 // renewAPIKeys lets the API keys go on that have not ended. It moves them past the revocations of this restore, and brings
 // them in line with the restored records.
-func (r *restore) renewAPIKeys() error {
+func (r *restore) renewAPIKeys() {
 	backup, running := step{Batch: state.NewBatch(r.backup)}, step{Batch: state.NewBatch(r.running)}
 	defer backup.Close()
 	defer running.Close()
 	table := tableOf(&state.APIKey{})
-	return table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+	abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
 		older, newer := r.decode(table, pair.Backup).(*state.APIKey), r.decode(table, pair.Running).(*state.APIKey)
 		var k *state.APIKey
 		switch {
@@ -127,15 +121,14 @@ func (r *restore) renewAPIKeys() error {
 		case older != nil && !backup.isRevokedKey(older) && r.mayReturn(older):
 			k = older
 		}
-		stored := lookUp(r, older.GetTenant(), older.GetId(), r.APIKey)
-		if k != nil && lookUp(r, k.GetTenant(), k.GetApplication(), r.Application) != nil {
-			return r.renewAPIKey(stored, k)
-		}
-		if stored != nil {
-			return r.revokeAPIKey(stored)
+		stored := r.APIKey(older.GetTenant(), older.GetId())
+		if k != nil && r.Application(k.GetTenant(), k.GetApplication()) != nil {
+			r.renewAPIKey(stored, k)
+		} else if stored != nil {
+			r.revokeAPIKey(stored)
 		}
 		return nil
-	})
+	}))
 }
 
 // mayReturn reports whether a key of the backup works although the running cluster lacks it. In the cluster's own past, only a restore

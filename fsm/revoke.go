@@ -16,7 +16,7 @@ func isRevocationKind(kind string) bool {
 
 // revokeTarget records a revocation with the next sequence number (I5). A repeated revocation of a target
 // extends the earlier one and also covers tokens issued in between.
-func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
+func (s step) revokeTarget(c *command.Revoke) command.Result {
 	isSignalled := c.GetSignalled() && c.GetKeyManager() != ""
 	// A session of ours ends by EndSession, which also deletes its row.
 	validKind := isRevocationKind(c.GetTargetKind()) && (isSignalled || c.GetTargetKind() != state.SessionKind)
@@ -48,7 +48,7 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 			s.keysChanged(c.GetTenant())
 		}
 	}
-	seq, err := s.revokeAll(&state.Event{
+	seq := s.revokeAll(&state.Event{
 		Tenant: c.GetTenant(), Kind: c.GetTargetKind(), Target: c.GetTarget(), IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
 	})
 	if c.GetByAdmin() && c.GetTargetKind() == "token" {
@@ -58,23 +58,21 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 		}
 		seq = max(seq, s.revokeOutsideID(c.GetTenant(), c.GetTarget(), before))
 	}
-	return command.Result{Seq: seq}, err
+	return command.Result{Seq: seq}
 }
 
 // revokeOutsideID ends, in the tenant, the token with this jti of each key manager and trusted issuer, and what was exchanged
 // from it. It returns the last event's number, or 0.
 func (s step) revokeOutsideID(tenant, id string, issuedBefore int64) uint64 {
-	seq, err := s.endElsewhere(&state.Principal{Tenant: tenant, Kind: "token", Target: id, ByAdmin: true}, issuedBefore, state.KeptForGood)
-	s.Fail(err)
+	seq := s.endElsewhere(&state.Principal{Tenant: tenant, Kind: "token", Target: id, ByAdmin: true}, issuedBefore, state.KeptForGood)
 	for _, i := range s.trustedIssuersWithoutManager(tenant) {
-		seq, err = s.revokeMarker([]string{tenant}, i.GetIssuer(), state.SourceMarker(i.GetIssuer(), "token", id), state.KeptForGood)
-		s.Fail(err)
+		seq = s.revokeMarker([]string{tenant}, i.GetIssuer(), state.SourceMarker(i.GetIssuer(), "token", id), state.KeptForGood)
 	}
 	return seq
 }
 
 // revokeAtManager is revokeTarget for the tokens of another key manager.
-func (s step) revokeAtManager(c *command.Revoke, issuedBefore int64) (command.Result, error) {
+func (s step) revokeAtManager(c *command.Revoke, issuedBefore int64) command.Result {
 	m, _ := s.KeyManager(c.GetTenant(), c.GetKeyManager())
 	if m.GetId() == 0 {
 		return reject(command.NotFound)
@@ -83,9 +81,9 @@ func (s step) revokeAtManager(c *command.Revoke, issuedBefore int64) (command.Re
 		Tenant: c.GetTenant(), Manager: m, Kind: c.GetTargetKind(), Target: c.GetTarget(),
 		ByAdmin: c.GetByAdmin(), OnlyHere: c.GetOnlyHere(),
 	}
-	s.Fail(s.NoteOwnClient(p))
-	seq, err := s.endElsewhere(p, issuedBefore, c.GetExpiresAt())
-	return command.Result{Seq: seq}, err
+	s.NoteOwnClient(p)
+	seq := s.endElsewhere(p, issuedBefore, c.GetExpiresAt())
+	return command.Result{Seq: seq}
 }
 
 // recordRevocation writes a revocation event, merged with any earlier event for the same target, and returns

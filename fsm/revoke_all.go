@@ -15,55 +15,46 @@ const maxSharedScan = 10_000
 // revokeAll returns the sequence number of e. It also deletes the API keys that e covers.
 //
 // Codes, refresh tokens and pending requests are not deleted. They are rejected when next used.
-func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
+func (s step) revokeAll(e *state.Event) (seq uint64) {
 	switch e.GetKind() {
 	case "subject":
-		err = s.revokeUser(e)
+		s.revokeUser(e)
 	case "client":
 		if client, ok := s.Client(e.GetTenant(), e.GetTarget()); ok {
 			s.revokeCopies(client, e.GetIssuedBefore())
-			err = s.revokeDescendants(client, e.GetIssuedBefore())
+			s.revokeDescendants(client, e.GetIssuedBefore())
 		}
 	case "application":
-		err = s.revokeApplicationClients(e)
+		s.revokeApplicationClients(e)
 	case "keymanager":
 		if e.GetTarget() == outside.AllTokens {
 			e.Target = state.ResidentKeyManager
 			s.stopAssertions(e.GetTenant(), state.StopIDJAGMarker(""), e.GetIssuedBefore())
-			_, err = s.endElsewhere(&state.Principal{Tenant: e.GetTenant(), Kind: e.GetKind(), ByAdmin: true}, e.GetIssuedBefore(), 0)
+			s.endElsewhere(&state.Principal{Tenant: e.GetTenant(), Kind: e.GetKind(), ByAdmin: true}, e.GetIssuedBefore(), 0)
 		}
 		s.endTenantSessions(e)
 	case revokedAPIKey:
 		e.ExpiresAt = max(e.GetExpiresAt(), s.now/1000+state.APIKeyRetention)
 	}
-	if err != nil {
-		return 0, err
-	}
 	s.outlastRestore(e)
 	seq = s.recordRevocation(e)
-	return seq, s.endAPIKeys(e)
+	s.endAPIKeys(e)
+	return seq
 }
 
 // revokeUser ends the sessions of the user whose sub is e.Target, and revokes the tokens issued under that
 // user's other (pairwise) sub values. It refuses her ID-JAGs so far, also if she has no account.
-func (s step) revokeUser(e *state.Event) error {
-	user, err := s.UserBySubject(e.GetTenant(), e.GetTarget())
-	if err != nil {
-		return err
-	}
+func (s step) revokeUser(e *state.Event) {
+	user := s.UserBySubject(e.GetTenant(), e.GetTarget())
 	if user == nil {
-		issuer, err := s.IssuerOfSubject(e.GetTenant(), e.GetTarget())
+		issuer := s.IssuerOfSubject(e.GetTenant(), e.GetTarget())
 		if issuer != "" || len(s.TrustedIssuers(e.GetTenant())) > 0 { // she may not have presented one yet
 			s.stopAssertions(e.GetTenant(), state.StopIDJAGMarker(e.GetTarget()), e.GetIssuedBefore())
 			s.stopNames(e.GetTenant(), s.assertedNamesOf(e.GetTenant(), e.GetTarget()), state.AssertedName.StopIDJAGMarker, e.GetIssuedBefore())
 		}
-		return err
+		return
 	}
-	subjects, err := s.subjectsOf(e.GetTenant(), user.GetId())
-	if err != nil {
-		return err
-	}
-	for _, subject := range subjects {
+	for _, subject := range s.subjectsOf(e.GetTenant(), user.GetId()) {
 		if subject == e.GetTarget() {
 			continue
 		}
@@ -78,7 +69,6 @@ func (s step) revokeUser(e *state.Event) error {
 	next.SessionsHead = s.sessionsHead(user.GetSessionsHead(), e.GetIssuedBefore())
 	next.Generation = s.index // forces refreshes and redemptions in progress to validate again
 	s.PutUser(user, next)
-	return nil
 }
 
 // sessionsEnd returns a revocation's cutoff in Unix milliseconds: sessions created up to then are invalid.
@@ -116,20 +106,17 @@ func (s step) revokeCopies(client *state.Client, issuedBefore int64) {
 // revokeApplicationClients revokes the tokens of each OAuth client of the application with ID e.Target. It
 // revokes by client because some tokens do not name their application. If e's tenant only shares another
 // tenant's application, tokens in the owning tenant stay valid.
-func (s step) revokeApplicationClients(e *state.Event) error {
-	owner, err := s.ownerOfApplication(e.GetTenant(), e.GetTarget())
-	if err != nil || owner == "" {
-		return err
+func (s step) revokeApplicationClients(e *state.Event) {
+	owner := s.ownerOfApplication(e.GetTenant(), e.GetTarget())
+	if owner == "" {
+		return
 	}
-	keys, err := s.ApplicationKeys(owner, e.GetTarget())
-	if err != nil {
-		return err
-	}
-	return s.revokeKeys(state.PrincipalOf(e.GetTenant(), keys), e.GetIssuedBefore())
+	keys := s.ApplicationKeys(owner, e.GetTarget())
+	s.revokeKeys(state.PrincipalOf(e.GetTenant(), keys), e.GetIssuedBefore())
 }
 
 // revokeKeys revokes the tokens of p's keys at every key manager, up to issuedBefore (Unix seconds) unless that is 0.
-func (s step) revokeKeys(p *state.Principal, issuedBefore int64) error {
+func (s step) revokeKeys(p *state.Principal, issuedBefore int64) {
 	tenant, _ := s.Tenant(p.Tenant)
 	for _, k := range p.Keys {
 		_, isUsed := s.residentClient(k)
@@ -138,24 +125,21 @@ func (s step) revokeKeys(p *state.Principal, issuedBefore int64) error {
 			s.revokeCopies(client, issuedBefore)
 		}
 	}
-	_, err := s.endElsewhere(p, issuedBefore, 0)
-	return err
+	s.endElsewhere(p, issuedBefore, 0)
 }
 
 // ownerOfApplication returns the tenant that owns application id: the given tenant, or a tenant that shares
 // the application with it. It returns "" if there is none.
-func (s step) ownerOfApplication(tenant, id string) (string, error) {
-	own, err := s.Application(tenant, id)
-	if err != nil || own != nil {
-		return tenant, err
+func (s step) ownerOfApplication(tenant, id string) string {
+	if s.Application(tenant, id) != nil {
+		return tenant
 	}
-	shared, err := s.SharedWith(tenant, maxSharedScan)
-	for _, share := range shared {
+	for _, share := range s.SharedWith(tenant, maxSharedScan) {
 		if share.ID == id {
-			return share.Owner, err
+			return share.Owner
 		}
 	}
-	return "", err
+	return ""
 }
 
 // endTenantSessions ends a tenant's login sessions if e revokes all of the tenant's Keyraft-issued tokens.

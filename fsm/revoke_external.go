@@ -17,23 +17,20 @@ const deletionTime = 7 * 86_400
 // endElsewhere ends p at the other key managers, and with it the tokens that were exchanged from its tokens. It
 // covers those issued up to issuedBefore, or up to now if that is 0. until is when they have all expired, or 0 if
 // only their key manager's record tells. Both are Unix seconds. It returns the last event's number, or 0.
-func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq uint64, err error) {
+func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq uint64) {
 	for _, e := range s.ExternalRevocations(p) {
 		if e.Manager == nil {
 			continue
 		}
 		namespace, end, cutoff := e.Namespace(p), s.externalExpiry(p, &e, until), s.externalCutoff(&e, issuedBefore)
 		for _, e.Target = range targetsOf(p, &e) {
-			exchanged, err := s.revokeExchanged(p, &e, end)
-			if err != nil {
-				return 0, err
-			}
+			exchanged := s.revokeExchanged(p, &e, end)
 			seq = max(seq, exchanged, s.recordRevocation(&state.Event{
 				Tenant: namespace.Tenant, Issuer: namespace.Issuer, Kind: e.Kind, Target: e.Target, IssuedBefore: cutoff, ExpiresAt: end,
 			}))
 		}
 	}
-	return seq, nil
+	return seq
 }
 
 // targetsOf returns the spellings of e's target. A jti also ends as an opaque token, because a server may take it for one, as
@@ -51,16 +48,13 @@ func targetsOf(p *state.Principal, e *state.ExternalRevocation) []string {
 // endAccountsElsewhere ends a user's tokens so far at the key managers at which she signs in. It reads her exchanged accounts, so call
 // it before they are removed.
 func (s step) endAccountsElsewhere(u *state.User) {
-	credentials, err := s.CredentialsOf(u.GetTenant(), u.GetId())
-	s.Fail(err)
+	credentials := s.CredentialsOf(u.GetTenant(), u.GetId())
 	var source *state.ScimSource
 	if u.GetScim() != nil {
-		source, err = s.ScimSource(u.GetTenant(), u.GetScim().GetSource())
-		s.Fail(err)
+		source = s.ScimSource(u.GetTenant(), u.GetScim().GetSource())
 	}
 	for _, account := range s.AccountsElsewhere(u, credentials, source) {
-		_, err := s.endElsewhere(account, 0, 0)
-		s.Fail(err)
+		s.endElsewhere(account, 0, 0)
 	}
 }
 
@@ -92,7 +86,7 @@ func (s step) externalCutoff(e *state.ExternalRevocation, issuedBefore int64) in
 
 // revokeExchanged revokes the tokens that were exchanged from those that e ends. They are newer than their source,
 // so no issued_before applies to them.
-func (s step) revokeExchanged(p *state.Principal, e *state.ExternalRevocation, until int64) (seq uint64, err error) {
+func (s step) revokeExchanged(p *state.Principal, e *state.ExternalRevocation, until int64) (seq uint64) {
 	tenants := []string{p.Tenant}
 	if e.Everywhere {
 		tenants = s.tenantsSeeing(e.Manager)
@@ -101,20 +95,16 @@ func (s step) revokeExchanged(p *state.Principal, e *state.ExternalRevocation, u
 		until = state.KeptForGood // they may be from a time when the key manager allowed longer lifetimes
 	}
 	for _, issuer := range e.Manager.AllIssuers() {
-		last, err := s.revokeMarker(tenants, issuer, state.SourceMarker(issuer, e.Kind, e.Target), until)
-		if err != nil {
-			return 0, err
-		}
+		last := s.revokeMarker(tenants, issuer, state.SourceMarker(issuer, e.Kind, e.Target), until)
 		seq = max(seq, last)
 	}
-	return seq, nil
+	return seq
 }
 
 // revokeKeyManager revokes all tokens of m, wherever it is used, up to issuedBefore (Unix seconds), or up to now if that is 0.
 func (s step) revokeKeyManager(m *state.KeyManager, issuedBefore int64) {
 	all := &state.Principal{Tenant: m.GetTenant(), Manager: m, Kind: "keymanager", Target: outside.AllTokens, ByAdmin: true}
-	_, err := s.endElsewhere(all, issuedBefore, 0)
-	s.Fail(err)
+	s.endElsewhere(all, issuedBefore, 0)
 }
 
 // tenantsSeeing returns the tenants in which m counts.

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 
@@ -53,16 +52,15 @@ type applicationLoss struct {
 
 // revokeLostScopes ends the tokens whose scopes c has taken from users and applications. It returns r, the result of c's handler, with
 // the number of the last event. before and app are from readRulesBefore.
-func (s step) revokeLostScopes(c command.Command, r command.Result, before *state.View, app *state.Application) (command.Result, error) {
+func (s step) revokeLostScopes(c command.Command, r command.Result, before *state.View, app *state.Application) command.Result {
 	var ruled string
 	if changesRules(c) && r.Reject == command.Accepted {
 		ruled = tenantOf(c)
 	}
 	changes := s.TakeOwnerChanges()
 	if len(changes) == 0 && ruled == "" {
-		return r, nil
+		return r
 	}
-	var err error
 	head := s.Head()
 	byOwner := func(a, b state.OwnerChange) int {
 		return cmp.Or(strings.Compare(a.Tenant, b.Tenant), strings.Compare(a.Owner, b.Owner))
@@ -81,15 +79,15 @@ func (s step) revokeLostScopes(c command.Command, r command.Result, before *stat
 		}
 		review := &roleReview{step: s, tenant: tenant, before: before}
 		if tenant == ruled {
-			err = errors.Join(err, review.compareRules(c, app))
+			review.compareRules(c, app)
 		}
-		err = errors.Join(err, review.compareOwners(changes))
+		review.compareOwners(changes)
 		review.revokeMarkers()
 	}
 	if s.Head() > head {
 		r.Seq = s.Head()
 	}
-	return r, err
+	return r
 }
 
 // changesRules reports whether c can take something away without writing a user or a client.
@@ -105,25 +103,25 @@ func changesRules(c command.Command) bool {
 }
 
 // compareOwners applies those of the changes that concern the tenant.
-func (r *roleReview) compareOwners(changes []state.OwnerChange) (err error) {
+func (r *roleReview) compareOwners(changes []state.OwnerChange) {
 	for _, change := range changes {
 		if change.Tenant != r.tenant {
 			continue
 		}
-		err = errors.Join(err, r.compareOwner(change))
+		r.compareOwner(change)
 		if r.isDeletedClient(r.tenant, change.Owner) {
-			err = errors.Join(err, r.disownDeletedClients(r.tenant, state.HeldByOwner(change.Owner)),
-				r.disownAPIs(r.tenant, r.LookUp(r.tenant, state.APIsByOwner, change.Owner)))
+			r.disownDeletedClients(r.tenant, state.HeldByOwner(change.Owner))
+			r.disownAPIs(r.tenant, r.LookUp(r.tenant, state.APIsByOwner, change.Owner))
 		}
 	}
-	return err
 }
 
 // compareRules finds the roles and scopes that c puts in question, and then who has lost them.
-func (r *roleReview) compareRules(c command.Command, app *state.Application) error {
+func (r *roleReview) compareRules(c command.Command, app *state.Application) {
 	switch c := c.(type) {
 	case *command.PutApplication:
-		return r.compareWritten(app, c.GetApplication().GetId())
+		r.compareWritten(app, c.GetApplication().GetId())
+		return
 	case *command.PutAPI:
 		r.api = c.GetApi().GetName()
 		for _, scope := range c.GetNewScopes() {
@@ -143,31 +141,36 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 	case *command.DeleteRole:
 		r.compareDeletedRole(c.GetName())
 	case *command.PutGroup:
-		return r.compareGroup(c.GetGroup().GetName())
+		r.compareGroup(c.GetGroup().GetName())
+		return
 	case *command.PutScimGroup:
-		return r.compareGroup(c.GetName())
+		r.compareGroup(c.GetName())
+		return
 	case *command.DeleteGroup:
-		return r.compareGroup(c.GetName())
+		r.compareGroup(c.GetName())
+		return
 	default: // a provider, directory or realm, with which any owner may have become active or inactive
 		r.compareMappings()
-		err := r.compareHolders(r.roles, r.groupsGiving(r.roles), maxUserMarkers)
-		return errors.Join(err, r.eachApplication(r.tenant, "", r.compareUnchanged))
+		r.compareHolders(r.roles, r.groupsGiving(r.roles), maxUserMarkers)
+		r.eachApplication(r.tenant, "", r.compareUnchanged)
+		return
 	}
 	r.compareChangedScopes()
 	roles := slices.Concat(r.roles, r.dropped)
-	return errors.Join(r.compareHolders(roles, r.groupsGiving(roles), maxRoleHolders), r.compareApplications())
+	r.compareHolders(roles, r.groupsGiving(roles), maxRoleHolders)
+	r.compareApplications()
 }
 
 // compareApplications compares the applications that may have one of r.narrowed, or a scope by one of r.roles.
-func (r *roleReview) compareApplications() error {
+func (r *roleReview) compareApplications() {
 	ids := r.findApplicationsWith(append(r.scopesGivenBy(r.roles), r.narrowed...))
-	return r.eachApplicationIn(r.tenant, ids, r.compareUnchanged)
+	r.eachApplicationIn(r.tenant, ids, r.compareUnchanged)
 }
 
 // compareUnchanged is compareApplication if the command has written neither the application nor its owner.
-func (r *roleReview) compareUnchanged(app *state.Application) error {
-	owner, err := r.User(r.tenant, app.GetOwner())
-	return errors.Join(err, r.compareApplication(app, app, owner))
+func (r *roleReview) compareUnchanged(app *state.Application) {
+	owner := r.User(r.tenant, app.GetOwner())
+	r.compareApplication(app, app, owner)
 }
 
 func (r *roleReview) compareScope(name string) {
@@ -263,7 +266,7 @@ func (r *roleReview) compareDeletedRole(name string) {
 }
 
 // compareGroup compares the members of a group that is gone, or gives fewer roles.
-func (r *roleReview) compareGroup(name string) error {
+func (r *roleReview) compareGroup(name string) {
 	old, _ := r.before.Group(r.tenant, name)
 	next, _ := r.Group(r.tenant, name)
 	r.roles = without(r.before.RolesGivenBy(old), r.RolesGivenBy(next))
@@ -271,9 +274,10 @@ func (r *roleReview) compareGroup(name string) error {
 		r.groups = []string{name}
 	}
 	if len(r.roles)+len(r.groups) == 0 {
-		return nil
+		return
 	}
-	return errors.Join(r.compareHolders(nil, []string{name}, maxUserMarkers), r.compareApplications())
+	r.compareHolders(nil, []string{name}, maxUserMarkers)
+	r.compareApplications()
 }
 
 // compareMappings finds the roles of the rules that have left a role_mapping, or all if a provider reads them in another way.
@@ -325,7 +329,7 @@ func (r *roleReview) groupsGiving(roles []string) (names []string) {
 
 // compareHolders compares the clients and users that have one of the roles directly, or are in one of the groups. If the users are
 // more than limit, it reads none of them.
-func (r *roleReview) compareHolders(roles, groups []string, limit int) (err error) {
+func (r *roleReview) compareHolders(roles, groups []string, limit int) {
 	if len(r.roles)+len(r.groups) > 0 { // a client's roles give it no scopes
 		ids := append(r.LookUp(r.tenant, state.ClientsByRole, roles...), r.LookUp(r.tenant, state.ClientsByGroup, groups...)...)
 		r.eachClientIn(state.SortedIDs(ids), func(c *state.Client) { r.compareClient(c, c) })
@@ -334,41 +338,37 @@ func (r *roleReview) compareHolders(roles, groups []string, limit int) (err erro
 		r.LookUpFirst(limit+1, r.tenant, state.UsersByRole, roles...), r.LookUpFirst(limit+1, r.tenant, state.UsersByGroup, groups...)...))
 	r.isTooMuch = len(ids) > limit
 	for i := 0; i < len(ids) && !r.isTooMuch; i++ {
-		u, errUser := r.User(r.tenant, ids[i])
-		err = errors.Join(err, errUser, r.compareUser(u, u))
+		u := r.User(r.tenant, ids[i])
+		r.compareUser(u, u)
 	}
-	return err
 }
 
 // compareOwner compares a user or a client that was written, and its applications.
-func (r *roleReview) compareOwner(change state.OwnerChange) error {
-	next, err := r.User(r.tenant, change.Owner)
-	if err != nil {
-		return err
-	}
+func (r *roleReview) compareOwner(change state.OwnerChange) {
+	next := r.User(r.tenant, change.Owner)
 	if client, ok := r.Client(r.tenant, change.ClientBefore.GetId()); ok {
 		r.compareClient(change.ClientBefore, client)
 		r.compareAdmission(change.ClientBefore, client)
 		r.compareOwnScopes(change.ClientBefore, client, r.listPossibleScopes(change.ClientBefore, nil))
 	}
-	return errors.Join(r.compareUser(change.Before, next), r.noteTeamDeparturesOf(change.Before, next),
-		r.eachApplication(r.tenant, state.HeldByOwner(change.Owner), func(app *state.Application) error {
-			r.NoteApplication(app)
-			return errors.Join(r.compareApplication(app, app, change.Before), r.updateAPIKeysOf(r.tenant, app.GetId()))
-		}))
+	r.compareUser(change.Before, next)
+	r.noteTeamDeparturesOf(change.Before, next)
+	r.eachApplication(r.tenant, state.HeldByOwner(change.Owner), func(app *state.Application) {
+		r.NoteApplication(app)
+		r.compareApplication(app, app, change.Before)
+		r.updateAPIKeysOf(r.tenant, app.GetId())
+	})
 }
 
-func (r *roleReview) compareUser(old, next *state.User) error {
+func (r *roleReview) compareUser(old, next *state.User) {
 	needs := r.findLostNeeds(old, next)
 	if len(needs) == 0 || r.isTooMuch {
-		return nil
+		return
 	}
-	subjects, err := r.subjectsOf(r.tenant, next.GetId())
-	for _, subject := range subjects {
+	for _, subject := range r.subjectsOf(r.tenant, next.GetId()) {
 		r.userMarkers = r.appendUserMarkers(r.userMarkers, subject, needs)
 	}
 	r.isTooMuch = len(r.userMarkers) > maxUserMarkers
-	return err
 }
 
 // findLostNeeds returns the needs that a user no longer meets, and adds their roles to r.roles. It returns none for a user
@@ -439,8 +439,7 @@ func (r *roleReview) compareAdmission(old, next *state.Client) {
 	if !state.AllowsLess(old.GetOnlyRoles(), next.GetOnlyRoles()) {
 		return
 	}
-	below, err := r.DescendantIDs(r.tenant, next.GetId())
-	r.Fail(err)
+	below := r.DescendantIDs(r.tenant, next.GetId())
 	for _, id := range append(below, next.GetId()) {
 		r.otherMarkers = append(r.otherMarkers, state.AdmissionMarker(id))
 	}
@@ -492,39 +491,40 @@ func (r *roleReview) listScopesAtStake(old, next *state.Application, oldOwner *s
 }
 
 // compareWritten compares an application that was written with its old record, which may be nil.
-func (r *roleReview) compareWritten(old *state.Application, id string) error {
-	next, errApp := r.Application(r.tenant, id)
-	owner, errOwner := r.User(r.tenant, old.GetOwner())
-	if err := errors.Join(errApp, errOwner); err != nil || next == nil {
-		return err
+func (r *roleReview) compareWritten(old *state.Application, id string) {
+	next := r.Application(r.tenant, id)
+	owner := r.User(r.tenant, old.GetOwner())
+	if next == nil {
+		return
 	}
 	r.noteTeamDeparturesFrom(old, next, owner)
-	return errors.Join(r.compareApplication(old, next, owner), r.updateAPIKeysOf(r.tenant, id))
+	r.compareApplication(old, next, owner)
+	r.updateAPIKeysOf(r.tenant, id)
 }
 
 // compareApplication suspends or resumes the stored application next, and notes the scopes that it has lost. old and
 // oldOwner are the records from before the command, and may be nil.
-func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *state.User) error {
-	isSuspended, err := r.updateSuspension(next)
+func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *state.User) {
+	isSuspended := r.updateSuspension(next)
 	hadTokens := old != nil && !old.GetSuspended()
-	if err != nil || isSuspended || !hadTokens {
-		return err
+	if isSuspended || !hadTokens {
+		return
 	}
-	owner, err := r.User(r.tenant, next.GetOwner())
+	owner := r.User(r.tenant, next.GetOwner())
 	var lost []string
 	for _, scope := range r.listScopesAtStake(old, next, oldOwner) {
 		if hasByOwner(r.before, old, oldOwner, scope) && !hasByOwner(&r.View, next, owner, scope) {
 			lost = append(lost, scope)
 		}
 	}
-	if err != nil || len(lost) == 0 {
-		return err
+	if len(lost) == 0 {
+		return
 	}
 	r.losses = append(r.losses, applicationLoss{next.GetId(), lost})
 	if len(r.listAPIKeys(r.tenant, next.GetId())) > 0 {
 		r.otherMarkers = appendMarkers(r.otherMarkers, state.APIKeySubject(next.GetId()), needsOf(nil, lost))
 	}
-	return r.updateAPIKeysOf(r.tenant, next.GetId())
+	r.updateAPIKeysOf(r.tenant, next.GetId())
 }
 
 // hasByOwner reports whether the roles of an application's owner allow it a scope.

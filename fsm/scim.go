@@ -2,23 +2,19 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-func (s step) putScimSource(c *command.PutScimSource) (command.Result, error) {
+func (s step) putScimSource(c *command.PutScimSource) command.Result {
 	next := c.GetSource()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription(), next.GetIdentityProvider()); r != command.Accepted {
 		return reject(r)
 	}
-	old, errOld := s.ScimSource(next.GetTenant(), next.GetName())
-	count, errCount := s.CountScimSources(next.GetTenant())
-	if err := errors.Join(errOld, errCount); err != nil {
-		return command.Result{}, err
-	}
+	old := s.ScimSource(next.GetTenant(), next.GetName())
+	count := s.CountScimSources(next.GetTenant())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -31,40 +27,38 @@ func (s step) putScimSource(c *command.PutScimSource) (command.Result, error) {
 	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
 	s.PutScimSource(next)
 	if old != nil && old.GetIdentityProvider() == next.GetIdentityProvider() {
-		return command.Result{Generation: s.index}, nil
+		return command.Result{Generation: s.index}
 	}
-	return command.Result{Generation: s.index}, s.joinUsersOf(next)
+	s.joinUsersOf(next)
+	return command.Result{Generation: s.index}
 }
 
-func (s step) deleteScimSource(c *command.DeleteScimSource) (command.Result, error) {
+func (s step) deleteScimSource(c *command.DeleteScimSource) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, err := s.ScimSource(c.GetTenant(), c.GetName())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.ScimSource(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
 	s.DeleteScimSource(c.GetTenant(), c.GetName())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // checkScimUser returns Conflict if another user of the same source has u's userName.
-func (s step) checkScimUser(u *state.User) (command.Reject, error) {
+func (s step) checkScimUser(u *state.User) command.Reject {
 	scim := u.GetScim()
 	if scim == nil {
-		return command.Accepted, nil
+		return command.Accepted
 	}
 	if !validIDs(scim.GetSource(), scim.GetKey()) || !fitsKey(u.GetGroups()...) {
-		return command.Invalid, nil
+		return command.Invalid
 	}
-	owners, err := s.ScimUserIDs(u.GetTenant(), scim.GetSource(), state.ScimNamed(scim.GetKey()))
+	owners := s.ScimUserIDs(u.GetTenant(), scim.GetSource(), state.ScimNamed(scim.GetKey()))
 	if len(owners) > 0 && !slices.Contains(owners, u.GetId()) {
-		return command.Conflict, err
+		return command.Conflict
 	}
-	return command.Accepted, err
+	return command.Accepted
 }
 
 // markHeld keeps the names of a source's user marked while somebody else has disabled her, so that the source cannot give them
@@ -94,8 +88,7 @@ func (s step) markDeleted(old *state.User) {
 	if old.GetScim().GetAdopted() && (s.IsAdministrator(old) || slices.ContainsFunc(old.GetDisabledBy(), isOthers)) {
 		leaver.SetDisabledBy(state.ByAdministrator, true)
 	}
-	credentials, err := s.CredentialsOf(old.GetTenant(), old.GetId())
-	s.Fail(err)
+	credentials := s.CredentialsOf(old.GetTenant(), old.GetId())
 	subjects := []string{old.GetStoreUser()}
 	for _, c := range credentials {
 		subjects = append(subjects, c.LinkedAccount().Subject)
@@ -112,26 +105,20 @@ func (s step) markDeleted(old *state.User) {
 }
 
 // putScimGroup returns Conflict if a name is taken, and NotReady if the tenant or a user would have too many groups.
-func (s step) putScimGroup(c *command.PutScimGroup) (command.Result, error) {
+func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 	tenant, source, name := c.GetTenant(), c.GetScim().GetSource(), cmp.Or(c.GetNewName(), c.GetName())
 	if r := s.checkScimGroup(c); r != command.Accepted {
 		return reject(r)
 	}
 	leaving, joining := c.GetRemove(), c.GetAdd()
 	if name != c.GetName() || c.GetRelease() {
-		members, err := s.ScimUserIDs(tenant, source, state.ScimMemberOf(c.GetName()))
-		if err != nil {
-			return command.Result{}, err
-		}
+		members := s.ScimUserIDs(tenant, source, state.ScimMemberOf(c.GetName()))
 		removed := slices.Sorted(slices.Values(leaving))
 		isRemoved := func(id string) bool { _, found := slices.BinarySearch(removed, id); return found || c.GetRelease() }
 		leaving, joining = members, slices.DeleteFunc(slices.Concat(members, joining), isRemoved)
 	}
 	for _, id := range c.GetAdd() {
-		u, err := s.User(tenant, id)
-		if err != nil {
-			return command.Result{}, err
-		}
+		u := s.User(tenant, id)
 		if u.GetScim().GetSource() == source && len(u.GetGroups())-len(u.GetStoreGroups()) >= state.MaxScimGroups {
 			return reject(command.NotReady)
 		}
@@ -150,8 +137,9 @@ func (s step) putScimGroup(c *command.PutScimGroup) (command.Result, error) {
 		next.Scim = nil
 	}
 	s.PutGroup(next)
-	err := errors.Join(s.setMembership(tenant, source, c.GetName(), leaving, false), s.setMembership(tenant, source, name, joining, true))
-	return command.Result{Generation: s.index}, err
+	s.setMembership(tenant, source, c.GetName(), leaving, false)
+	s.setMembership(tenant, source, name, joining, true)
+	return command.Result{Generation: s.index}
 }
 
 func (s step) checkScimGroup(c *command.PutScimGroup) command.Reject {
@@ -177,12 +165,9 @@ func (s step) checkScimGroup(c *command.PutScimGroup) command.Reject {
 }
 
 // setMembership adds users of a source to a group, or removes them.
-func (s step) setMembership(tenant, source, group string, ids []string, isMember bool) error {
+func (s step) setMembership(tenant, source, group string, ids []string, isMember bool) {
 	for _, id := range ids {
-		old, err := s.User(tenant, id)
-		if err != nil {
-			return err
-		}
+		old := s.User(tenant, id)
 		if old.GetScim().GetSource() != source || slices.Contains(old.GetGroups(), group) == isMember {
 			continue
 		}
@@ -194,25 +179,26 @@ func (s step) setMembership(tenant, source, group string, ids []string, isMember
 		next.Generation, next.UpdatedAt = s.index, s.now
 		s.PutUser(old, next)
 	}
-	return nil
 }
 
 // deleteGroup removes a group. Its applications and the members that a SCIM source chose leave it, or they would belong to
 // the next group with this name.
-func (s step) deleteGroup(c *command.DeleteGroup) (command.Result, error) {
+func (s step) deleteGroup(c *command.DeleteGroup) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
 	old, _ := s.Group(c.GetTenant(), c.GetName())
-	r, err := deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.Group, s.DeleteGroup)
-	if err != nil || r.Reject != command.Accepted {
-		return r, err
+	r := deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.Group, s.DeleteGroup)
+	if r.Reject != command.Accepted {
+		return r
 	}
 	s.noteDeletion(c.GetTenant(), state.RefGroup, c.GetName(), &state.Deletion{})
-	if err := s.unshareWithGroup(c.GetTenant(), c.GetName()); err != nil || old.GetScim() == nil {
-		return r, err
+	s.unshareWithGroup(c.GetTenant(), c.GetName())
+	if old.GetScim() == nil {
+		return r
 	}
 	source := old.GetScim().GetSource()
-	members, err := s.ScimUserIDs(c.GetTenant(), source, state.ScimMemberOf(c.GetName()))
-	return r, errors.Join(err, s.setMembership(c.GetTenant(), source, c.GetName(), members, false))
+	members := s.ScimUserIDs(c.GetTenant(), source, state.ScimMemberOf(c.GetName()))
+	s.setMembership(c.GetTenant(), source, c.GetName(), members, false)
+	return r
 }

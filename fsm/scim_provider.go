@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -13,15 +12,12 @@ import (
 
 // joinSourceProvider gives next, which replaces old, the provider of her source, and removes every other way to sign in. It
 // reports whether her logins must end, because they came from another identity source.
-func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool, err error) {
+func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool) {
 	if next.GetScim() == nil {
-		return false, nil
+		return false
 	}
-	source, errSource := s.ScimSource(next.GetTenant(), next.GetScim().GetSource())
-	links, errLinks := s.CredentialsOf(next.GetTenant(), next.GetId())
-	if err := errors.Join(errSource, errLinks); err != nil {
-		return false, err
-	}
+	source := s.ScimSource(next.GetTenant(), next.GetScim().GetSource())
+	links := s.CredentialsOf(next.GetTenant(), next.GetId())
 	links = slices.DeleteFunc(links, func(c *state.Credential) bool { return c.GetKind() != state.KindExternal })
 	scim, before := next.GetScim(), old.GetScim()
 	scim.Provider = before.GetProvider()
@@ -39,12 +35,12 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool, err er
 		scim.Provider = ""
 	}
 	if scim.GetProvider() == "" {
-		return false, nil
+		return false
 	}
 	next.Password, next.PasswordChangedAt, next.MustChangePassword = "", 0, false
 	next.ResetHash, next.ResetUntil = nil, 0
 	if scim.GetProvider() == before.GetProvider() {
-		return false, nil
+		return false
 	}
 	for _, c := range links {
 		isAtProvider := provider != nil && c.LinkedAccount().Provider == provider.GetId()
@@ -53,24 +49,18 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool, err er
 			s.DeleteCredential(c)
 		}
 	}
-	return old != nil, nil
+	return old != nil
 }
 
 // joinUsersOf applies joinSourceProvider to the users of a source that is new, or names another provider now.
-func (s step) joinUsersOf(source *state.ScimSource) error {
-	ids, err := s.ScimUserIDs(source.GetTenant(), source.GetName(), state.ScimEverybody)
+func (s step) joinUsersOf(source *state.ScimSource) {
+	ids := s.ScimUserIDs(source.GetTenant(), source.GetName(), state.ScimEverybody)
 	until := s.tokensEnd(source.GetTenant())
 	for _, id := range ids {
-		u, err := s.User(source.GetTenant(), id)
-		if err != nil {
-			return err
-		}
+		u := s.User(source.GetTenant(), id)
 		if u.GetStore() != "" || u.GetScim().GetProvider() == source.GetIdentityProvider() {
 			continue
 		}
-		if _, err := s.runSteps(&command.PutUser{User: u, Expect: u.GetGeneration(), RevokeUntil: until}); err != nil {
-			return err
-		}
+		s.runSteps(&command.PutUser{User: u, Expect: u.GetGeneration(), RevokeUntil: until})
 	}
-	return err
 }

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -10,7 +9,7 @@ import (
 )
 
 // putRole creates or replaces a role.
-func (s step) putRole(c *command.PutRole) (command.Result, error) {
+func (s step) putRole(c *command.PutRole) command.Result {
 	next := c.GetRole()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
@@ -24,12 +23,12 @@ func (s step) putRole(c *command.PutRole) (command.Result, error) {
 	}
 	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old.GetGeneration() != 0)
 	s.PutRole(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // deleteRole removes a role. Scopes that require the role keep that requirement, so the deletion never widens
 // access.
-func (s step) deleteRole(c *command.DeleteRole) (command.Result, error) {
+func (s step) deleteRole(c *command.DeleteRole) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
@@ -42,7 +41,7 @@ func (s step) deleteRole(c *command.DeleteRole) (command.Result, error) {
 	}
 	s.DeleteRole(c.GetTenant(), c.GetName())
 	s.noteDeletion(c.GetTenant(), state.RefRole, c.GetName(), &state.Deletion{})
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 func (s step) roleInUse(tenant, name string) bool {
@@ -60,7 +59,7 @@ func (s step) roleInUse(tenant, name string) bool {
 }
 
 // putGroup creates or replaces a group. Its roles must be registered.
-func (s step) putGroup(c *command.PutGroup) (command.Result, error) {
+func (s step) putGroup(c *command.PutGroup) command.Result {
 	next := c.GetGroup()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
@@ -78,12 +77,12 @@ func (s step) putGroup(c *command.PutGroup) (command.Result, error) {
 	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
 	next.Scim = old.GetScim()
 	s.PutGroup(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // putScope creates or replaces a scope. Its roles and included scopes must be registered, and includes must
 // not form a cycle.
-func (s step) putScope(c *command.PutScope) (command.Result, error) {
+func (s step) putScope(c *command.PutScope) command.Result {
 	next := c.GetScope()
 	tenant, name := next.GetTenant(), next.GetName()
 	texts := []string{next.GetDisplayName(), next.GetDescription(), next.GetApi(), c.GetApiOwner()}
@@ -115,14 +114,14 @@ func (s step) putScope(c *command.PutScope) (command.Result, error) {
 		s.revokeMovedScope(old)
 	}
 	if old.GetAssignedOnly() == next.GetAssignedOnly() {
-		return command.Result{Generation: s.index}, nil
+		return command.Result{Generation: s.index}
 	}
-	seq, err := s.publishAssignedScope(tenant, name)
-	return command.Result{Generation: s.index, Seq: seq}, err
+	seq := s.publishAssignedScope(tenant, name)
+	return command.Result{Generation: s.index, Seq: seq}
 }
 
 // deleteScope removes a scope. It returns Conflict if another scope includes it.
-func (s step) deleteScope(c *command.DeleteScope) (command.Result, error) {
+func (s step) deleteScope(c *command.DeleteScope) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
@@ -136,8 +135,8 @@ func (s step) deleteScope(c *command.DeleteScope) (command.Result, error) {
 		}
 	}
 	s.DeleteScope(c.GetTenant(), c.GetName())
-	api, err := s.API(c.GetTenant(), old.GetApi())
-	deletion, errDeletion := s.Deletion(c.GetTenant(), state.RefAPI, old.GetApi())
+	api := s.API(c.GetTenant(), old.GetApi())
+	deletion := s.Deletion(c.GetTenant(), state.RefAPI, old.GetApi())
 	s.noteDeletion(c.GetTenant(), state.RefScope, c.GetName(), &state.Deletion{Owner: cmp.Or(api, deletion.GetApi()).GetOwner()})
-	return command.Result{}, errors.Join(err, errDeletion)
+	return command.Result{}
 }

@@ -32,7 +32,7 @@ func validSession(m *state.Session) bool {
 // putSession creates a login session, or replaces its secret after a repeated login. It fails if the user
 // record has changed since the login. A new session is always dated after the last revocation of the user's
 // sessions. Otherwise a revocation in the same millisecond would end the new session too.
-func (s step) putSession(c *command.PutSession) (command.Result, error) {
+func (s step) putSession(c *command.PutSession) command.Result {
 	next := c.GetSession()
 	if !validSession(next) {
 		return reject(command.Invalid)
@@ -40,16 +40,10 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 	if s.hasExpired(next.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
-	user, err := s.User(next.GetTenant(), next.GetUser())
-	if err != nil {
-		return command.Result{}, err
-	}
-	old, err := s.Session(next.GetTenant(), next.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	user := s.User(next.GetTenant(), next.GetUser())
+	old := s.Session(next.GetTenant(), next.GetId())
 	if old != nil && bytes.Equal(old.GetSecret(), next.GetSecret()) && old.GetUser() == next.GetUser() {
-		return command.Result{Generation: old.GetGeneration()}, nil // a retry of the same proposal
+		return command.Result{Generation: old.GetGeneration()} // a retry of the same proposal
 	}
 	tenant, ok := s.Tenant(next.GetTenant())
 	switch {
@@ -67,8 +61,8 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 	case old.GetGeneration() != c.GetExpect() || s.HasSessionEnded(old, user) || s.hasExpired(old.GetExpiresAt()):
 		return reject(command.Stale)
 	}
-	if live, err := s.joinProviderLogin(next); err != nil || !live {
-		return command.Result{Reject: command.Stale}, err
+	if !s.joinProviderLogin(next) {
+		return command.Result{Reject: command.Stale}
 	}
 	next.CreatedAt, next.Generation = max(s.now, s.SessionsAfter(user)+1), s.index
 	next.Head = s.Head()
@@ -77,123 +71,105 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 		next.ExpiresAt = min(next.GetExpiresAt(), old.GetExpiresAt()) // never extend the expiry time
 	}
 	s.PutSession(old, next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // recordRefresh counts a refresh as a use of its session, if it has one.
-func (s step) recordRefresh(tenant, id string) error {
+func (s step) recordRefresh(tenant, id string) {
 	if id == "" {
-		return nil
+		return
 	}
-	session, err := s.Session(tenant, id)
+	session := s.Session(tenant, id)
 	t, _ := s.Tenant(tenant)
 	now := s.now / 1000
 	if session == nil || !t.IsUseDue(session.GetRefreshedAt(), now) {
-		return err
+		return
 	}
 	if now-session.GetRefreshedAt() > t.SessionIdle() {
 		session.RefreshedSince = now
 	}
 	session.RefreshedAt = now
 	s.PutSession(session, session)
-	return nil
 }
 
 // hasLoginEnded reports whether c is a user's change to her own account, and her login has ended since a node checked it.
 // Otherwise a thief could add a passkey after an administrator has ended his session and looked at the account.
-func (s step) hasLoginEnded(c command.Command) (bool, error) {
+func (s step) hasLoginEnded(c command.Command) bool {
 	own, ok := c.(interface{ GetLogin() *command.Login })
 	if !ok || own.GetLogin() == nil {
-		return false, nil
+		return false
 	}
 	l := own.GetLogin()
 	if !fitsKey(l.GetTenant(), l.GetUser(), l.GetSession(), l.GetProviderLogin()) {
-		return true, nil
+		return true
 	}
 	tenant, _ := s.Tenant(l.GetTenant())
-	user, err := s.User(l.GetTenant(), l.GetUser())
+	user := s.User(l.GetTenant(), l.GetUser())
 	if user == nil || user.GetDisabled() || tenant.GetDisabled() {
-		return true, err
+		return true
 	}
 	if l.GetSession() != "" {
-		session, err := s.Session(l.GetTenant(), l.GetSession())
-		return session == nil || s.HasSessionEnded(session, user), err
+		session := s.Session(l.GetTenant(), l.GetSession())
+		return session == nil || s.HasSessionEnded(session, user)
 	}
 	if l.GetProviderLogin() != "" {
-		if at, err := s.ProviderLogin(l.GetTenant(), l.GetUser(), l.GetProviderLogin()); at == nil || at.GetSignedOut() {
-			return true, err
+		if at := s.ProviderLogin(l.GetTenant(), l.GetUser(), l.GetProviderLogin()); at == nil || at.GetSignedOut() {
+			return true
 		}
 	}
 	origin := &state.Origin{Store: s.IdentitySourceOf(user), Provider: l.GetProvider()}
 	hasEndedAtSource := s.HasEnded(l.GetTenant(), origin, l.GetHead()) || s.HasSignedOut(l.GetTenant(), l.GetPending())
-	return hasEndedAtSource || s.HaveLoginsEnded(user, l.GetHead()), nil
+	return hasEndedAtSource || s.HaveLoginsEnded(user, l.GetHead())
 }
 
 // joinSession records that a session has signed in to a SAML service provider with a NameID. The provider may keep a
 // session for each NameID, so the earlier ones stay. None is ever dropped, because a logout would miss it.
-func (s step) joinSession(c *command.JoinSession) (command.Result, error) {
+func (s step) joinSession(c *command.JoinSession) command.Result {
 	a := c.GetApplication()
 	if !validIDs(c.GetTenant(), c.GetId(), a.GetEntityId()) || len(a.GetName()) > maxSessionText || len(a.GetFormat()) > maxSessionText {
 		return reject(command.Invalid)
 	}
-	session, err := s.Session(c.GetTenant(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	session := s.Session(c.GetTenant(), c.GetId())
 	if session == nil || s.hasExpired(session.GetExpiresAt()) {
 		return reject(command.NotFound)
 	}
 	switch {
 	case session.HasJoined(a):
-		return command.Result{}, nil
+		return command.Result{}
 	case len(session.GetApplications()) >= state.MaxSessionApplications:
 		return reject(command.NotReady)
 	}
 	session.Applications = append(session.Applications, a)
 	s.PutSession(session, session)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // endSession deletes a session and revokes the tokens that came from it, except those of grants with
 // offline_access. One command deletes at most endLimit refresh token families. If more remain, it signals that
 // by setting Result.Generation to 1, and the caller must send the command again.
-func (s step) endSession(c *command.EndSession) (command.Result, error) {
+func (s step) endSession(c *command.EndSession) command.Result {
 	if c.GetTenant() == "" || c.GetId() == "" || !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
 	}
-	session, err := s.Session(c.GetTenant(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	session := s.Session(c.GetTenant(), c.GetId())
 	var r command.Result
 	if session != nil {
-		if r.Seq, err = s.revokeSession(session); err != nil {
-			return command.Result{}, err
-		}
+		r.Seq = s.revokeSession(session)
 		s.DeleteSession(session)
 	}
-	families, err := s.FamiliesOfSession(c.GetTenant(), c.GetId(), endLimit+1)
-	if err != nil {
-		return command.Result{}, err
-	}
-	for i, id := range families {
+	for i, id := range s.FamiliesOfSession(c.GetTenant(), c.GetId(), endLimit+1) {
 		if i == endLimit {
 			r.Generation = 1
 			break
 		}
-		f, err := s.RefreshFamily(c.GetTenant(), id)
-		if err != nil {
-			return command.Result{}, err
-		}
+		f := s.RefreshFamily(c.GetTenant(), id)
 		if f == nil || f.GetOffline() {
 			s.DetachFamily(c.GetTenant(), c.GetId(), id)
 			continue
 		}
-		if r.Seq, err = s.endGrant(c.GetTenant(), f.GetAuthorization().GetClientId(), id); err != nil {
-			return command.Result{}, err
-		}
+		r.Seq = s.endGrant(c.GetTenant(), f.GetAuthorization().GetClientId(), id)
 	}
-	return r, nil
+	return r
 }
 
 func validConsent(m *state.Consent) bool {
@@ -201,15 +177,12 @@ func validConsent(m *state.Consent) bool {
 }
 
 // putConsent stores a user's consent for a client.
-func (s step) putConsent(c *command.PutConsent) (command.Result, error) {
+func (s step) putConsent(c *command.PutConsent) command.Result {
 	next := c.GetConsent()
 	if !validConsent(next) {
 		return reject(command.Invalid)
 	}
-	user, err := s.User(next.GetTenant(), next.GetUser())
-	if err != nil {
-		return command.Result{}, err
-	}
+	user := s.User(next.GetTenant(), next.GetUser())
 	client, ok := s.Client(next.GetTenant(), next.GetClientId())
 	if !ok || user == nil {
 		return reject(command.NotFound)
@@ -217,49 +190,36 @@ func (s step) putConsent(c *command.PutConsent) (command.Result, error) {
 	if client.GetDisabled() || user.GetDisabled() {
 		return reject(command.Disabled)
 	}
-	old, err := s.Consent(next.GetTenant(), next.GetUser(), next.GetClientId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.Consent(next.GetTenant(), next.GetUser(), next.GetClientId())
 	if old.GetGeneration() != c.GetExpect() {
 		return reject(command.Stale)
 	}
 	next.GrantedAt, next.Generation = s.now, s.index
 	s.PutConsent(next)
 	if c.GetExpect() == 0 { // some programs register anew at each start, and their consents would pile up
-		err = s.PruneConsents(next.GetTenant(), next.GetUser())
+		s.PruneConsents(next.GetTenant(), next.GetUser())
 	}
-	return command.Result{Generation: s.index}, err
+	return command.Result{Generation: s.index}
 }
 
 // deleteConsent deletes a user's consent for a client, and revokes the tokens that came from it. It deletes
 // the refresh token families that c lists. Any other one that relies on the consent fails at its next use.
-func (s step) deleteConsent(c *command.DeleteConsent) (command.Result, error) {
+func (s step) deleteConsent(c *command.DeleteConsent) command.Result {
 	if !validIDs(c.GetTenant(), c.GetUser(), c.GetClientId()) || len(c.GetFamilies()) > endLimit || !fitsKey(c.GetFamilies()...) {
 		return reject(command.Invalid)
 	}
-	old, err := s.Consent(c.GetTenant(), c.GetUser(), c.GetClientId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.Consent(c.GetTenant(), c.GetUser(), c.GetClientId())
 	var r command.Result
-	if r.Seq, err = s.revokeConsent(c); err != nil {
-		return command.Result{}, err
-	}
+	r.Seq = s.revokeConsent(c)
 	if old != nil {
 		s.DeleteConsent(c.GetTenant(), c.GetUser(), c.GetClientId())
 	}
 	for _, id := range c.GetFamilies() {
-		f, err := s.RefreshFamily(c.GetTenant(), id)
-		if err != nil {
-			return command.Result{}, err
-		}
+		f := s.RefreshFamily(c.GetTenant(), id)
 		if a := f.GetAuthorization(); f == nil || a.GetUser() != c.GetUser() || a.GetClientId() != c.GetClientId() {
 			continue
 		}
-		if r.Seq, err = s.endGrant(c.GetTenant(), c.GetClientId(), id); err != nil {
-			return command.Result{}, err
-		}
+		r.Seq = s.endGrant(c.GetTenant(), c.GetClientId(), id)
 	}
-	return r, nil
+	return r
 }

@@ -9,8 +9,7 @@ import (
 // handOverVersions gives the APIs that share an audience with the stored API next to its owner. Otherwise nobody could hand over
 // two versions, since each would have to wait for the other.
 func (s step) handOverVersions(next *state.API) {
-	others, err := s.Rules(next.GetTenant()).APIsWith(next.GetNormalAudience()...)
-	s.Fail(err)
+	others := must(s.Rules(next.GetTenant()).APIsWith(next.GetNormalAudience()...))
 
 	var moved []*state.API
 	for _, old := range others {
@@ -35,8 +34,7 @@ func (s step) handOverVersions(next *state.API) {
 // as their default, unless another API has it. They would otherwise get it without a subscription, or get no token at all.
 func (s step) clearDefaultAudiences(deleted *state.API) {
 	tenant := deleted.GetTenant()
-	defaults, err := s.Rules(tenant).DefaultsOf(s.AudiencesOnlyOf(deleted, deleted.AudiencesInForce()), math.MaxInt)
-	s.Fail(err)
+	defaults := must(s.Rules(tenant).DefaultsOf(s.AudiencesOnlyOf(deleted, deleted.AudiencesInForce()), math.MaxInt))
 
 	if defaults.Tenant {
 		old, _ := s.Tenant(tenant)

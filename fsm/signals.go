@@ -21,17 +21,15 @@ const (
 	maxSignalRecord  = 64 << 10 // bytes
 )
 
-func (s step) putProviderLogin(c *command.PutProviderLogin) (command.Result, error) {
+func (s step) putProviderLogin(c *command.PutProviderLogin) command.Result {
 	l := c.GetLogin()
 	if !validIDs(l.GetTenant(), l.GetUser(), l.GetId(), l.GetProvider(), l.GetSubject()) || proto.Size(c) > maxSignalRecord {
 		return reject(command.Invalid)
 	}
-	user, errUser := s.User(l.GetTenant(), l.GetUser())
-	existing, errLogin := s.ProviderLogin(l.GetTenant(), l.GetUser(), l.GetId())
-	old, errAccount := s.ProviderAccount(l.GetTenant(), l.GetUser(), l.GetProvider(), l.GetSubject())
-	switch err := cmp.Or(errUser, errLogin, errAccount); {
-	case err != nil:
-		return command.Result{}, err
+	user := s.User(l.GetTenant(), l.GetUser())
+	existing := s.ProviderLogin(l.GetTenant(), l.GetUser(), l.GetId())
+	old := s.ProviderAccount(l.GetTenant(), l.GetUser(), l.GetProvider(), l.GetSubject())
+	switch {
 	case user == nil || user.GetDisabled():
 		return reject(command.Disabled)
 	case existing != nil:
@@ -48,17 +46,17 @@ func (s step) putProviderLogin(c *command.PutProviderLogin) (command.Result, err
 	tenant, _ := s.Tenant(l.GetTenant())
 	l.CheckedAt, l.ExpiresAt = s.now, s.now/1000+tenant.SessionLifetime()+loginMargin
 	s.PutProviderLogin(l)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // joinProviderLogin adds a session to the login that it comes from, if any. It reports false if that has ended.
-func (s step) joinProviderLogin(session *state.Session) (bool, error) {
+func (s step) joinProviderLogin(session *state.Session) bool {
 	if session.GetProviderLogin() == "" {
-		return true, nil
+		return true
 	}
-	l, err := s.ProviderLogin(session.GetTenant(), session.GetUser(), session.GetProviderLogin())
+	l := s.ProviderLogin(session.GetTenant(), session.GetUser(), session.GetProviderLogin())
 	if l == nil || l.GetSignedOut() || len(l.GetSessions()) >= maxLoginSessions {
-		return false, err
+		return false
 	}
 	if !slices.Contains(l.GetSessions(), session.GetId()) {
 		l.Sessions = append(l.Sessions, session.GetId())
@@ -67,18 +65,18 @@ func (s step) joinProviderLogin(session *state.Session) (bool, error) {
 		}
 		s.PutProviderLogin(l)
 	}
-	return true, nil
+	return true
 }
 
 // extendProviderLogin keeps the login that a new grant comes from, if any, until the grant's last token has expired.
 // f may be nil. It reports false if the login has ended.
-func (s step) extendProviderLogin(a *state.Authorization, f *state.RefreshFamily) (bool, error) {
+func (s step) extendProviderLogin(a *state.Authorization, f *state.RefreshFamily) bool {
 	if a.GetProviderLogin() == "" {
-		return true, nil
+		return true
 	}
-	l, err := s.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
+	l := s.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
 	if l == nil {
-		return false, err
+		return false
 	}
 	tenant, _ := s.Tenant(a.GetTenant())
 	refreshesFor := tenant.LongestSessionLifetime()
@@ -90,24 +88,24 @@ func (s step) extendProviderLogin(a *state.Authorization, f *state.RefreshFamily
 		l.Clients = append(l.Clients, a.GetClientId())
 	}
 	s.PutProviderLogin(l)
-	return true, nil
+	return true
 }
 
 // endProviderLogin deletes no refresh tokens: they fail at their next use, because their login is gone.
-func (s step) endProviderLogin(c *command.EndProviderLogin) (r command.Result, err error) {
+func (s step) endProviderLogin(c *command.EndProviderLogin) (r command.Result) {
 	if !validIDs(c.GetTenant(), c.GetUser(), c.GetId()) {
 		return reject(command.Invalid)
 	}
-	l, err := s.ProviderLogin(c.GetTenant(), c.GetUser(), c.GetId())
+	l := s.ProviderLogin(c.GetTenant(), c.GetUser(), c.GetId())
 	switch {
 	case l == nil:
-		return r, err
+		return r
 	case len(l.GetSessions()) > int(c.GetEndedSessions()):
 		return reject(command.Stale)
 	case !c.GetOffline():
 		l.SignedOut = true
 		s.PutProviderLogin(l)
-		return r, nil
+		return r
 	}
 	s.DeleteProviderLogin(l)
 	if len(l.GetClients()) > 0 {
@@ -116,18 +114,18 @@ func (s step) endProviderLogin(c *command.EndProviderLogin) (r command.Result, e
 			ExpiresAt: s.accessEnd(l.GetTenant(), l.GetClients()...),
 		})
 	}
-	return r, nil
+	return r
 }
 
 // recheckProviderLogin returns command.Conflict for a claim while another node has one.
-func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) (command.Result, error) {
+func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) command.Result {
 	if !validIDs(c.GetTenant(), c.GetUser(), c.GetId()) || proto.Size(c) > maxSignalRecord {
 		return reject(command.Invalid)
 	}
-	l, err := s.ProviderLogin(c.GetTenant(), c.GetUser(), c.GetId())
+	l := s.ProviderLogin(c.GetTenant(), c.GetUser(), c.GetId())
 	switch {
 	case l == nil:
-		return command.Result{Reject: command.NotFound}, err
+		return command.Result{Reject: command.NotFound}
 	case l.GetRound() != c.GetRound():
 		return reject(command.Stale)
 	case c.GetClaim() && s.now < l.GetClaimedUntil():
@@ -143,25 +141,25 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) (command.Res
 	l.Renewed = c.GetRenewed()
 	l.Round++
 	s.PutProviderLogin(l)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // switchProviderAccount changes the user by PutUser, so that all of hers ends as it does when an administrator or
 // SCIM disables her. A provider lifts only its own disabling, and only once it has enabled all her accounts.
-func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command.Result, err error) {
+func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command.Result) {
 	if !validIDs(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject()) {
 		return reject(command.Invalid)
 	}
-	user, errUser := s.User(c.GetTenant(), c.GetUser())
-	old, errAccount := s.ProviderAccount(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject())
-	all, errAll := s.ProviderAccounts(c.GetTenant(), c.GetUser(), c.GetProvider())
-	if err := cmp.Or(errUser, errAccount, errAll); err != nil || user == nil || c.GetAt() < old.GetKnownAt() {
-		return r, err
+	user := s.User(c.GetTenant(), c.GetUser())
+	old := s.ProviderAccount(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject())
+	all := s.ProviderAccounts(c.GetTenant(), c.GetUser(), c.GetProvider())
+	if user == nil || c.GetAt() < old.GetKnownAt() {
+		return r
 	}
 	author := state.ByProvider + c.GetProvider()
 	isOwn := user.IsDisabledBy(author)
 	if c.GetUntilLogin() && isOwn && !old.GetUntilLogin() {
-		return r, nil // only an event undoes an event
+		return r // only an event undoes an event
 	}
 	account := &state.ProviderAccount{
 		Tenant: c.GetTenant(), User: c.GetUser(), Provider: c.GetProvider(), Subject: c.GetSubject(),
@@ -172,44 +170,44 @@ func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command
 	if isDisabled := c.GetDisabled() || isOwn && slices.ContainsFunc(all, isOtherDisabled); isDisabled != isOwn {
 		next := cloneOf(user)
 		next.SetDisabledBy(author, isDisabled)
-		r, err = s.runSteps(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
-		if err != nil || r.Reject != command.Accepted {
-			return r, err
+		r = s.runSteps(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
+		if r.Reject != command.Accepted {
+			return r
 		}
 	}
 	account.UntilLogin = c.GetDisabled() && c.GetUntilLogin()
 	s.ReplaceProviderAccount(old, account)
-	return r, nil
+	return r
 }
 
-func (s step) putSignalStream(c *command.PutSignalStream) (command.Result, error) {
+func (s step) putSignalStream(c *command.PutSignalStream) command.Result {
 	next := c.GetStream()
 	if !validIDs(next.GetTenant(), next.GetSource()) || proto.Size(next) > maxSignalRecord {
 		return reject(command.Invalid)
 	}
-	old, err := s.SignalStream(next.GetTenant(), next.GetSource())
+	old := s.SignalStream(next.GetTenant(), next.GetSource())
 	next.VerifiedAt, next.LastEventAt = old.GetVerifiedAt(), old.GetLastEventAt()
 	if old.GetId() != next.GetId() {
 		next.VerifiedAt = 0
 	}
 	s.PutSignalStream(next)
-	return command.Result{}, err
+	return command.Result{}
 }
 
-func (s step) recordSignal(c *command.RecordSignal) (command.Result, error) {
+func (s step) recordSignal(c *command.RecordSignal) command.Result {
 	if !validIDs(c.GetTenant(), c.GetId()) || !fitsKey(c.GetSource()) || !validEnd(c.GetExpiresAt()) {
 		return reject(command.Invalid)
 	}
 	s.PutConsumed(c.GetTenant(), state.SignalKind, c.GetId(), &state.Consumed{ExpiresAt: c.GetExpiresAt()})
-	stream, err := s.SignalStream(c.GetTenant(), c.GetSource())
+	stream := s.SignalStream(c.GetTenant(), c.GetSource())
 	switch {
 	case stream == nil:
-		return command.Result{}, err
+		return command.Result{}
 	case c.GetVerifies():
 		stream.VerifiedAt = s.now / 1000
 	default:
 		stream.LastEventAt = s.now / 1000
 	}
 	s.PutSignalStream(stream)
-	return command.Result{}, nil
+	return command.Result{}
 }

@@ -21,7 +21,7 @@ func withOwnKeySet(t *state.Tenant) *state.Tenant {
 }
 
 // noteKeySetUse leaves the tenant's generation alone, because no administrator has changed anything.
-func (s step) noteKeySetUse(c *command.NoteKeySetUse) (command.Result, error) {
+func (s step) noteKeySetUse(c *command.NoteKeySetUse) command.Result {
 	alg := c.GetClientAlg()
 	if !fitsKey(c.GetTenant()) || alg != "" && state.AlgIndex(alg) < 0 {
 		return reject(command.Invalid)
@@ -37,7 +37,7 @@ func (s step) noteKeySetUse(c *command.NoteKeySetUse) (command.Result, error) {
 		s.keysChanged(t.GetId()) // their order
 	}
 	s.PutTenant(t)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // forgetClientAlg removes alg from the tenant's client_algs once its last key has left the set.

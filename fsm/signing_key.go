@@ -32,7 +32,7 @@ func (s step) keyWith(tenant, alg, status string) *state.SigningKey {
 
 // putSigningKey adds a signing key. It has the status "next" until a rotation, unless it is the first of its
 // algorithm and need not wait or cannot. It replaces the next key only if the command names that key.
-func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
+func (s step) putSigningKey(c *command.PutSigningKey) command.Result {
 	k := c.GetKey()
 	if !validSigningKey(k) {
 		return reject(command.Invalid)
@@ -74,13 +74,13 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	}
 	s.PutSigningKey(k)
 	s.keysChanged(k.GetTenant())
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // rotateSigningKey atomically activates the next signing key and retires the active key. The next key must
 // have been published for long enough. With revoke_old, it skips that check and revokes the
 // old key's tokens.
-func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, error) {
+func (s step) rotateSigningKey(c *command.RotateSigningKey) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetTo()) || !validLifetimes(c.GetLongestLifetime()) {
 		return reject(command.Invalid)
 	}
@@ -118,18 +118,18 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, err
 	next.Generation = s.index
 	s.PutSigningKey(next)
 	seq := s.keysChanged(c.GetTenant())
-	return command.Result{Generation: s.index, Seq: seq}, nil
+	return command.Result{Generation: s.index, Seq: seq}
 }
 
 // markKnown records that all caches can have the active key k by now.
-func (s step) markKnown(k *state.SigningKey) (command.Result, error) {
+func (s step) markKnown(k *state.SigningKey) command.Result {
 	if k.GetKnownAt() > s.now {
 		return reject(command.NotReady)
 	}
 	k = cloneOf(k)
 	k.KnownAt, k.Generation = 0, s.index
 	s.PutSigningKey(k)
-	return command.Result{Generation: s.index, Seq: s.keysChanged(k.GetTenant())}, nil
+	return command.Result{Generation: s.index, Seq: s.keysChanged(k.GetTenant())}
 }
 
 // lastTokenExpiry returns when a key that stops signing now can be forgotten, in Unix milliseconds.
@@ -146,7 +146,7 @@ func (s step) hasRevokedKeySince(tenant string, index uint64) bool {
 
 // replaceKeys revokes all keys of a tenant and activates new ones. The command names no old key, so it also
 // covers the keys that were added while it was on its way.
-func (s step) replaceKeys(c *command.ReplaceKeys) (command.Result, error) {
+func (s step) replaceKeys(c *command.ReplaceKeys) command.Result {
 	if !validReplacement(c) {
 		return reject(command.Invalid)
 	}
@@ -168,7 +168,7 @@ func (s step) replaceKeys(c *command.ReplaceKeys) (command.Result, error) {
 		s.PutClusterKey(k)
 	}
 	if len(c.GetKeys()) == 0 {
-		return command.Result{Generation: s.index}, nil
+		return command.Result{Generation: s.index}
 	}
 	s.revokeSigningKeys(tenant, s.lastTokenExpiry(tenant, c.GetLongestLifetime()))
 	for _, k := range c.GetKeys() {
@@ -178,7 +178,7 @@ func (s step) replaceKeys(c *command.ReplaceKeys) (command.Result, error) {
 		k.Generation = s.index
 		s.PutSigningKey(k)
 	}
-	return command.Result{Generation: s.index, Seq: s.keysChanged(tenant)}, nil
+	return command.Result{Generation: s.index, Seq: s.keysChanged(tenant)}
 }
 
 func validReplacement(c *command.ReplaceKeys) bool {
@@ -222,7 +222,7 @@ func (s step) revokeSigningKeys(tenant string, lastExpiry int64) {
 }
 
 // dropSigningKey removes a key whose last token has expired, or takes an unused key out of service.
-func (s step) dropSigningKey(c *command.DropSigningKey) (command.Result, error) {
+func (s step) dropSigningKey(c *command.DropSigningKey) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) || !validLifetimes(c.GetLongestLifetime()) {
 		return reject(command.Invalid)
 	}
@@ -252,7 +252,7 @@ func (s step) dropSigningKey(c *command.DropSigningKey) (command.Result, error) 
 	}
 	s.forgetClientAlg(tenant, k.GetAlg())
 	s.keysChanged(c.GetTenant())
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // keysChanged writes an event that tells gateways that a tenant's public keys changed, or that the tenant was

@@ -10,30 +10,28 @@ import (
 // applyCommand applies one command of a Raft log entry. It rejects a command that was proposed before the
 // last restore from backup, or whose tenant is missing or being deleted. For a retry with the same
 // idempotency key, it returns the stored result.
-func (s step) applyCommand(h command.Header, e command.Envelope, c command.Command) (command.Result, error) {
+func (s step) applyCommand(h command.Header, e command.Envelope, c command.Command) command.Result {
 	if e.Remember {
-		kept, err := s.StoredResult(e.Key)
-		if err != nil {
-			return command.Result{}, err
-		}
-		if kept != nil {
+		if kept := s.StoredResult(e.Key); kept != nil {
 			if string(kept.GetBody()) != string(e.Body[:]) {
-				return command.Result{Reject: command.KeyReused}, nil
+				return command.Result{Reject: command.KeyReused}
 			}
-			return command.ParseResult(kept.GetResult())
+			return must(command.ParseResult(kept.GetResult()))
 		}
 	}
 	if epoch := s.Epoch(); epoch != h.Epoch && e.Kind != command.KindTermStart && e.Kind != command.KindClockAdvance {
-		return command.Result{Reject: command.EpochChanged}, nil
+		return command.Result{Reject: command.EpochChanged}
 	}
 	if s.isTenantClosed(c) {
-		return command.Result{Reject: command.NotFound}, nil
+		return command.Result{Reject: command.NotFound}
 	}
-	r, err := s.execute(c)
+
+	r := s.execute(c)
 	keepsResult := e.Remember && (r.Reject == command.Accepted || e.Brief)
-	if err != nil || !keepsResult {
-		return r, err
+	if !keepsResult {
+		return r
 	}
+
 	ttl := command.ResultTTL
 	if e.Brief {
 		ttl = command.BriefResultTTL
@@ -43,76 +41,65 @@ func (s step) applyCommand(h command.Header, e command.Envelope, c command.Comma
 	s.PutResult(e.Key, &state.Answered{
 		Body: append([]byte(nil), e.Body[:]...), Result: r.AppendTo(nil), ExpiresAt: s.now + ttl.Milliseconds(),
 	})
-	return r, nil
+	return r
 }
 
 // execute runs a command of the log, and notes what its receipt must wait for.
-func (s step) execute(c command.Command) (command.Result, error) {
-	r, err := s.runSteps(c)
-	if err != nil {
-		return r, err
-	}
-	return r, s.noteEndedAccess(c)
+func (s step) execute(c command.Command) command.Result {
+	r := s.runSteps(c)
+	s.noteEndedAccess(c)
+	return r
 }
 
 // runSteps takes a command through the steps that every command passes: the common checks, its own handler, and then all that follows
 // from its changes. A handler that acts through another command calls it too.
-func (s step) runSteps(c command.Command) (command.Result, error) {
-	if hasEnded, err := s.hasLoginEnded(c); err != nil || hasEnded {
-		return command.Result{Reject: command.Stale}, err
+func (s step) runSteps(c command.Command) command.Result {
+	if s.hasLoginEnded(c) {
+		return command.Result{Reject: command.Stale}
 	}
-	if verdict, err := s.checkReferences(c); err != nil || verdict != command.Accepted {
-		return command.Result{Reject: verdict}, err
+	if verdict := s.checkReferences(c); verdict != command.Accepted {
+		return command.Result{Reject: verdict}
 	}
-	before, app, err := s.readRulesBefore(c)
-	if err != nil {
-		return command.Result{}, err
-	}
+	before, app := s.readRulesBefore(c)
 
-	r, err := s.run(c)
-	if err != nil {
-		return r, err
-	}
+	r := s.run(c)
 
-	if r, err = s.revokeLostScopes(c, r, before, app); err != nil {
-		return r, err
-	}
+	r = s.revokeLostScopes(c, r, before, app)
 	if r.Reject != command.Accepted {
-		return r, s.publishChanges()
+		s.publishChanges()
+		return r
 	}
 	head := s.Head()
-	if err := s.updateSubscribers(c, before); err != nil {
-		return r, err
-	}
-	err = s.reviewAPIKeysAfter(c, before)
+	s.updateSubscribers(c, before)
+	s.reviewAPIKeysAfter(c, before)
 	if r.Seq != 0 && s.Head() > head { // its receipt must cover these events too
 		r.Seq = s.Head()
 	}
-	return r, err
+	return r
 }
 
 // readRulesBefore returns what the later steps compare with: a view that keeps the roles, scopes and APIs as they are now if c can change
 // them, and the application that c replaces, or nil.
-func (s step) readRulesBefore(c command.Command) (before *state.View, app *state.Application, err error) {
+func (s step) readRulesBefore(c command.Command) (before *state.View, app *state.Application) {
 	before = &s.View
 	if _, deletesAPI := c.(*command.DeleteAPI); deletesAPI || changesRules(c) {
 		before = new(s.View)
 	}
 	if put, ok := c.(*command.PutApplication); ok && fitsKey(tenantOf(c), put.GetApplication().GetId()) {
-		app, err = s.Application(tenantOf(c), put.GetApplication().GetId())
+		app = s.Application(tenantOf(c), put.GetApplication().GetId())
 	}
-	return before, app, err
+	return before, app
 }
 
 // run calls the handler of a command.
-func (s step) run(c command.Command) (command.Result, error) {
+func (s step) run(c command.Command) command.Result {
 	switch c := c.(type) {
 	case *command.Bootstrap:
 		return s.bootstrapCluster(c)
 	case *command.TermStart:
-		return command.Result{}, nil // a no-op that marks the start of a term
+		return command.Result{} // a no-op that marks the start of a term
 	case *command.ReserveKey:
-		return command.Result{Generation: s.index}, nil
+		return command.Result{Generation: s.index}
 	case *command.ClockAdvance:
 		return s.clockAdvance(c)
 	case *command.ResetClock:
@@ -372,6 +359,7 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.DeleteTenantToken:
 		return s.deleteTenantToken(c)
 	default:
-		return command.Result{}, fmt.Errorf("no rule for kind %d", c.Kind())
+		state.Abort(fmt.Errorf("no rule for kind %d", c.Kind()))
+		return command.Result{}
 	}
 }

@@ -16,8 +16,7 @@ import (
 // ends all tokens for the API's audiences, while the end of a subscription spares what another still gives.
 func (s step) revokeUncovered(old, next *state.Subscription) {
 	changed := cmp.Or(next, old)
-	api, err := s.API(changed.GetTenant(), changed.GetApi())
-	s.Fail(err)
+	api := s.API(changed.GetTenant(), changed.GetApi())
 	s.revokeAssignedScopes(api, old, next)
 
 	// The tokens may be from before the API's last change, so its present rule tells only who keeps them.

@@ -22,18 +22,15 @@ import (
 const maxWithheld = 256
 
 // updateSubscribers publishes what the accepted command c has changed. before has the roles, groups and scopes from before c.
-func (s step) updateSubscribers(c command.Command, before *state.View) error {
-	if err := s.publishChanges(); err != nil {
-		return err
-	}
+func (s step) updateSubscribers(c command.Command, before *state.View) {
+	s.publishChanges()
 	roles, scopes, isAll := s.findMoved(c, before)
 	switch {
 	case isAll:
-		return s.reviewSubscribers(tenantOf(c))
+		s.reviewSubscribers(tenantOf(c))
 	case len(roles)+len(scopes) > 0:
-		return s.reviewSubscribersWith(tenantOf(c), roles, scopes)
+		s.reviewSubscribersWith(tenantOf(c), roles, scopes)
 	}
-	return nil
 }
 
 // findMoved returns the roles that c may give or take without writing a user, and the scopes whose restrictions it changes. isAll is
@@ -85,12 +82,12 @@ func (s step) findMoved(c command.Command, before *state.View) (roles, scopes []
 }
 
 // reviewSubscribers brings everything up to date that depends on the roles of applications' owners.
-func (s step) reviewSubscribers(tenant string) error {
-	return s.reviewNamed(tenant, s.LookUpAll(tenant, state.SubscriptionsByRole), s.LookUpAll(tenant, state.ForeignKeysByScope))
+func (s step) reviewSubscribers(tenant string) {
+	s.reviewNamed(tenant, s.LookUpAll(tenant, state.SubscriptionsByRole), s.LookUpAll(tenant, state.ForeignKeysByScope))
 }
 
 // reviewSubscribersWith is reviewSubscribers for what depends on these roles and scopes.
-func (s step) reviewSubscribersWith(tenant string, roles, scopes []string) error {
+func (s step) reviewSubscribersWith(tenant string, roles, scopes []string) {
 	scopes = s.withIncluding(tenant, append(s.LookUp(tenant, state.ScopesByRole, roles...), scopes...))
 	var keys []string
 	if slices.ContainsFunc(scopes, oauth.IsStandardScope) { // these come unasked
@@ -98,22 +95,21 @@ func (s step) reviewSubscribersWith(tenant string, roles, scopes []string) error
 	} else if len(scopes) > 0 { // a key that names no scopes lists all that it may not have
 		keys = s.LookUp(tenant, state.ForeignKeysByScope, append(scopes, "")...)
 	}
-	return s.reviewNamed(tenant, s.LookUp(tenant, state.SubscriptionsByRole, roles...), keys)
+	s.reviewNamed(tenant, s.LookUp(tenant, state.SubscriptionsByRole, roles...), keys)
 }
 
 // reviewNamed reviews subscriptions that rest on a role, and then publishes keys at other servers. Both are results of lookups.
-func (s step) reviewNamed(tenant string, subscriptions, keys []string) error {
+func (s step) reviewNamed(tenant string, subscriptions, keys []string) {
 	if !s.isLive(tenant) {
-		return nil
+		return
 	}
-	byRole, err := s.SubscriptionsNamed(tenant, subscriptions)
-	err = errors.Join(err, s.reviewRoles(byRole))
+	byRole := s.SubscriptionsNamed(tenant, subscriptions)
+	s.reviewRoles(byRole)
 	for _, name := range keys {
 		application, id, _ := strings.Cut(name, "/")
-		k, errKey := s.ApplicationKey(tenant, application, id)
-		err = errors.Join(err, errKey, s.publishKeys(tenant, nil, k))
+		k := s.ApplicationKey(tenant, application, id)
+		s.publishKeys(tenant, nil, k)
 	}
-	return err
 }
 
 func (s step) isLive(tenant string) bool {
@@ -123,82 +119,80 @@ func (s step) isLive(tenant string) bool {
 
 // publishChanges publishes the clients, keys and applications that were written or deleted. It must run after each
 // command, because nodes group commands into batches differently.
-func (s step) publishChanges() (err error) {
+func (s step) publishChanges() {
 	changes := s.TakeSubscriberChanges()
 	isBack := func(c *state.Client) bool { return s.isClient(c.GetTenant(), c.GetId()) } // a restore deletes what it rewrites
 	s.detachClients(slices.DeleteFunc(changes.DeletedClients, isBack))
 	for _, client := range slices.Compact(changes.Clients) {
 		if s.isLive(client.Tenant) {
-			err = errors.Join(err, s.publishClient(client, true), s.reviewSubscriptionsOf(client.Tenant, client.Holder()))
+			s.publishClient(client, true)
+			s.reviewSubscriptionsOf(client.Tenant, client.Holder())
 		}
 	}
 	for _, app := range changes.Applications {
-		keys, errKeys := s.ApplicationKeys(app.GetTenant(), app.GetId())
-		err = errors.Join(err, errKeys, s.publishOwner(app.GetTenant(), app.GetId()))
+		keys := s.ApplicationKeys(app.GetTenant(), app.GetId())
+		s.publishOwner(app.GetTenant(), app.GetId())
 		for _, k := range changes.Keys { // those of a deleted application are gone
 			if k.GetTenant() == app.GetTenant() && k.GetApplication() == app.GetId() {
 				keys = append(keys, k)
 			}
 		}
-		err = errors.Join(err, s.publishKeys(app.GetTenant(), app.ActiveShares(), keys...))
+		s.publishKeys(app.GetTenant(), app.ActiveShares(), keys...)
 		for _, tenant := range append(app.ActiveShares(), app.GetTenant()) {
 			if s.isLive(tenant) {
-				err = errors.Join(err, s.reviewSubscriptionsOf(tenant, app.HolderIn(tenant)))
+				s.reviewSubscriptionsOf(tenant, app.HolderIn(tenant))
 			}
 		}
 	}
 	for _, k := range changes.Keys {
-		app, errApp := s.Application(k.GetTenant(), k.GetApplication())
-		err = errors.Join(err, errApp, s.publishKeys(k.GetTenant(), app.ActiveShares(), k))
+		app := s.Application(k.GetTenant(), k.GetApplication())
+		s.publishKeys(k.GetTenant(), app.ActiveShares(), k)
 	}
-	return err
 }
 
 // publishOwner tells gateways who owns an application, since her applications share their limits (ADR 49).
-func (s step) publishOwner(tenant, application string) error {
+func (s step) publishOwner(tenant, application string) {
 	if !s.isLive(tenant) {
-		return nil
+		return
 	}
 
 	holder := subscription.OfApplication("", application)
-	app, errApp := s.Application(tenant, application)
-	old, errOld := s.Subscriber(tenant, holder)
-	if err := errors.Join(errApp, errOld); err != nil || old.GetOwner() == app.GetOwner() {
-		return err
+	app := s.Application(tenant, application)
+	old := s.Subscriber(tenant, holder)
+	if old.GetOwner() == app.GetOwner() {
+		return
 	}
 
 	if app.GetOwner() == "" {
 		s.DeleteSubscriber(old)
 		s.emitDeleted(tenant, state.KindSubscriber, holder)
-		return nil
+		return
 	}
 	s.PutSubscriber(&state.Subscriber{Tenant: tenant, Name: holder, Holder: holder, Owner: app.GetOwner()})
 	s.emitChanged(tenant, state.KindSubscriber, holder)
-	return nil
 }
 
 // publishKeys publishes the clients of an application's keys, in its own tenant and in those that it is shared with.
-func (s step) publishKeys(owner string, shares []string, keys ...*state.ApplicationKey) (err error) {
+func (s step) publishKeys(owner string, shares []string, keys ...*state.ApplicationKey) {
 	for _, tenant := range append(shares, owner) {
 		for _, k := range keys {
 			if k.GetConsumerKey() == "" || !s.isLive(tenant) {
 				continue
 			}
-			stored, errKey := s.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
+			stored := s.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
 			livesOn := stored != nil || k.GetMapped() || k.GetKeyManagerId() == 0 // of our own, we can see it
-			err = errors.Join(err, errKey, s.publishClient(k.ClientIn(tenant), livesOn))
+			s.publishClient(k.ClientIn(tenant), livesOn)
 		}
 	}
-	return err
 }
 
 // publishClient writes or deletes a client's Subscriber if that has changed, and tells gateways. livesOn is false for a client
 // that is being deleted at its key manager.
-func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
-	old, errOld := s.Subscriber(ref.Tenant, ref.Holder())
-	next, errNext := s.describeClient(ref)
-	if err := errors.Join(errOld, errNext); err != nil || proto.Equal(old, next) {
-		return err
+func (s step) publishClient(ref state.ClientRef, livesOn bool) {
+	old := s.Subscriber(ref.Tenant, ref.Holder())
+	next := s.describeClient(ref)
+	if proto.Equal(old, next) {
+		return
 	}
 	left := old.GetHolder()
 	if old == nil && next.GetHolder() == next.GetName() { // it begins in a suspended application, as when that is shared again
@@ -206,31 +200,27 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 		if ref.KeyManager != 0 {
 			own = nil
 		}
-		app, _, err := s.findKeyOf(ref, own)
-		s.Fail(err)
+		app, _ := s.findKeyOf(ref, own)
 		left = app.HolderIn(ref.Tenant)
 	}
 	if _, application := subscription.ApplicationIn(left); application != "" && livesOn && left != next.GetHolder() {
-		all, err := s.SubscriptionsOf(ref.Tenant, left)
-		s.Fail(err)
+		all := s.SubscriptionsOf(ref.Tenant, left)
 		s.endSubscribedTokens(all, ref)
 		s.passBlocksOn(all, ref)
 	}
 	if next == nil {
 		s.DeleteSubscriber(old)
 		s.emitDeleted(ref.Tenant, state.KindSubscriber, old.GetName())
-		return nil
+		return
 	}
 	s.PutSubscriber(next)
 	s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
 	s.endLostScopes(old, next)
 	if _, joined := subscription.ApplicationIn(next.GetHolder()); joined != "" && next.GetHolder() != old.GetHolder() {
-		all, err := s.SubscriptionsOf(ref.Tenant, next.GetHolder())
-		s.Fail(err)
+		all := s.SubscriptionsOf(ref.Tenant, next.GetHolder())
 		s.endBlockedTokens(all, ref)
 	}
 	s.takeBlocksBack(ref)
-	return nil
 }
 
 // endLostScopes ends the tokens that were exchanged from those of another server's key, and have a scope that it has lost. Gateways
@@ -255,26 +245,26 @@ func (s step) endLostScopes(old, next *state.Subscriber) {
 }
 
 // describeClient returns nil for a client that stands for itself alone.
-func (s step) describeClient(ref state.ClientRef) (*state.Subscriber, error) {
+func (s step) describeClient(ref state.ClientRef) *state.Subscriber {
 	row := &state.Subscriber{Tenant: ref.Tenant, Name: ref.Holder()}
 	var client *state.Client
 	if ref.KeyManager == 0 {
 		if client, _ = s.Client(ref.Tenant, ref.ID); !client.MayHaveSubscriber() {
-			return nil, nil
+			return nil
 		}
 	}
 	if ancestors := client.GetAgent().GetAncestors(); len(ancestors) > 0 {
 		row.Holder = subscription.OfClient(0, ancestors[0])
-		return row, nil
+		return row
 	}
-	app, key, err := s.findKeyOf(ref, client)
+	app, key := s.findKeyOf(ref, client)
 	isAssigned := client.BelongsToApplication() && client.GetSharedBy() == ""
-	if isAssigned && key == nil && err == nil { // by an administrator, without a key
+	if isAssigned && key == nil { // by an administrator, without a key
 		row.Holder = subscription.OfApplication("", client.GetApplication())
-		return row, nil
+		return row
 	}
 	if key == nil {
-		return nil, err
+		return nil
 	}
 	if owner, _ := s.Tenant(app.GetTenant()); owner.GetDisabled() && app.GetTenant() != ref.Tenant {
 		app = cloneOf(app)
@@ -285,35 +275,36 @@ func (s step) describeClient(ref state.ClientRef) (*state.Subscriber, error) {
 		row.Holder = row.GetName()
 	}
 	if ref.KeyManager == 0 {
-		return row, nil
+		return row
 	}
 	row.Suspended = app.GetSuspended() && key.EndsWithSuspension()
-	return row, s.limitScopes(row, app, key)
+	s.limitScopes(row, app, key)
+	return row
 }
 
 // findKeyOf returns the key that a client is, if its application belongs to the client's tenant or shares it with that tenant.
 // Only Keyraft's clients are shared, and own is the record of such a client.
-func (s step) findKeyOf(ref state.ClientRef, own *state.Client) (*state.Application, *state.ApplicationKey, error) {
+func (s step) findKeyOf(ref state.ClientRef, own *state.Client) (*state.Application, *state.ApplicationKey) {
 	probe := &state.ApplicationKey{Tenant: cmp.Or(own.GetSharedBy(), ref.Tenant), KeyManagerId: ref.KeyManager, ConsumerKey: ref.ID}
-	fullID, err := s.ConsumerKeyOf(probe)
+	fullID := s.ConsumerKeyOf(probe)
 	parts := strings.SplitN(fullID, "/", 3)
 	if len(parts) < 3 || own != nil && own.GetApplication() != parts[1] {
-		return nil, nil, err
+		return nil, nil
 	}
-	app, errApp := s.Application(parts[0], parts[1])
-	key, errKey := s.ApplicationKey(parts[0], parts[1], parts[2])
+	app := s.Application(parts[0], parts[1])
+	key := s.ApplicationKey(parts[0], parts[1], parts[2])
 	isShared := ref.KeyManager == 0 && slices.Contains(app.ActiveShares(), ref.Tenant)
-	if err := errors.Join(errApp, errKey); err != nil || app.GetTenant() != ref.Tenant && !isShared {
-		return nil, nil, err
+	if app.GetTenant() != ref.Tenant && !isShared {
+		return nil, nil
 	}
-	return app, key, nil
+	return app, key
 }
 
 // limitScopes notes in row for which scopes the tokens of another key manager count: those of the key that it may still have.
 // A key that names none may have whatever its developer could name. Its server decides about a scope that is unknown here.
-func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *state.ApplicationKey) error {
+func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *state.ApplicationKey) {
 	tenant, _ := s.Tenant(row.GetTenant())
-	owner, _, err := s.findOwner(app)
+	owner, _ := s.findOwner(app)
 	names := key.GetCheckedScopes()
 	isLimited := state.NarrowsKey(names)
 	// An administrator who creates a key for a developer approves only what it names. A mapped client had its scopes before.
@@ -354,5 +345,4 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 		isLeftOut := func(name string) bool { return isNotStandard(name) && !slices.Contains(row.GetScopes(), name) }
 		row.ForUsers = slices.DeleteFunc(row.ForUsers, isLeftOut)
 	}
-	return err
 }

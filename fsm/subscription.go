@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 
@@ -18,19 +17,18 @@ func outlastsHolder(s *state.Subscription) bool {
 
 // hasHolder reports whether an application or client can have subscriptions in the tenant. Nothing tells whether another
 // key manager has a client, and one that is known by its document comes and goes under the same ID.
-func (s step) hasHolder(tenant, holder string) (bool, error) {
+func (s step) hasHolder(tenant, holder string) bool {
 	if owner, id := subscription.ApplicationIn(holder); id != "" {
 		if owner == "" {
-			app, err := s.Application(tenant, id)
-			return app != nil, err
+			return s.Application(tenant, id) != nil
 		}
-		app, err := s.Application(owner, id)
-		return slices.Contains(app.ActiveShares(), tenant), err
+		app := s.Application(owner, id)
+		return slices.Contains(app.ActiveShares(), tenant)
 	}
 	manager, id := subscription.ClientIn(holder)
 	_, exists := s.Client(tenant, id)
 	mayExist := manager != 0 || strings.HasPrefix(id, "https://")
-	return id != "" && (exists || mayExist), nil
+	return id != "" && (exists || mayExist)
 }
 
 // storeSubscription writes next, and ends the tokens that it no longer covers. old may be nil. It returns the number of the
@@ -74,16 +72,16 @@ func asksForNewRole(old, next *state.API) bool {
 }
 
 // applySubscriptionRole makes a subscription that nobody has approved rest on the role that the API asks for now.
-func (s step) applySubscriptionRole(api *state.API, old *state.Subscription) error {
+func (s step) applySubscriptionRole(api *state.API, old *state.Subscription) {
 	if !old.RestsOnRule() || old.GetRole() == api.GetSubscriptionRole() {
-		return nil
+		return
 	}
 
 	next := cloneOf(old)
 	next.Role = api.GetSubscriptionRole()
 	next.Generation = s.index
 	s.PutSubscription(old, next)
-	return s.reviewRoles([]*state.Subscription{next})
+	s.reviewRoles([]*state.Subscription{next})
 }
 
 // copyBlocks returns the blocks among an application's subscriptions as blocks of one of its clients.
@@ -112,8 +110,7 @@ func (s step) endSubscribedTokens(all []*state.Subscription, client state.Client
 	for _, lost := range all {
 		lost = cloneOf(lost)
 		if lost.Holder = client.Holder(); lost.IsActive() {
-			own, err := s.Subscription(client.Tenant, lost.GetApi(), client.Holder())
-			s.Fail(err)
+			own := s.Subscription(client.Tenant, lost.GetApi(), client.Holder())
 			s.revokeUncovered(lost, own)
 		}
 	}
@@ -122,10 +119,10 @@ func (s step) endSubscribedTokens(all []*state.Subscription, client state.Client
 // addBlock blocks the holder of block, and leaves it the terms that it has here. It does nothing if the API or the holder is missing,
 // or the holder is blocked anyway.
 func (s step) addBlock(block *state.Subscription) {
-	old, errOld := s.Subscription(block.GetTenant(), block.GetApi(), block.GetHolder())
-	api, errAPI := s.API(block.GetTenant(), block.GetApi())
-	exists, errHolder := s.hasHolder(block.GetTenant(), block.GetHolder())
-	if s.Fail(errors.Join(errOld, errAPI, errHolder)); api == nil || old.IsBlock() {
+	old := s.Subscription(block.GetTenant(), block.GetApi(), block.GetHolder())
+	api := s.API(block.GetTenant(), block.GetApi())
+	exists := s.hasHolder(block.GetTenant(), block.GetHolder())
+	if api == nil || old.IsBlock() {
 		return
 	}
 	if !exists && !outlastsHolder(block) {
@@ -157,15 +154,13 @@ func (s step) removePassedBlock(block *state.Subscription) {
 // takeBlocksBack lifts the blocks that a client has from its application, where that is blocked itself, so that lifting
 // one block is enough.
 func (s step) takeBlocksBack(client state.ClientRef) {
-	row, errRow := s.Subscriber(client.Tenant, client.Holder())
-	all, errAll := s.SubscriptionsOf(client.Tenant, client.Holder())
-	s.Fail(errors.Join(errRow, errAll))
-	for _, block := range all {
+	row := s.Subscriber(client.Tenant, client.Holder())
+	for _, block := range s.SubscriptionsOf(client.Tenant, client.Holder()) {
 		if block.GetPassedFrom() == "" || block.GetPassedFrom() != row.GetHolder() {
 			continue
 		}
-		source, err := s.Subscription(client.Tenant, block.GetApi(), row.GetHolder())
-		if s.Fail(err); source.IsBlock() {
+		source := s.Subscription(client.Tenant, block.GetApi(), row.GetHolder())
+		if source.IsBlock() {
 			s.removePassedBlock(block)
 		}
 	}
@@ -178,8 +173,7 @@ func (s step) mappedClients(tenant, holder string) (clients []state.ClientRef) {
 	if id == "" {
 		return nil
 	}
-	keys, err := s.ApplicationKeys(cmp.Or(owner, tenant), id)
-	s.Fail(err)
+	keys := s.ApplicationKeys(cmp.Or(owner, tenant), id)
 	for _, k := range keys {
 		isHere := owner == "" || k.GetKeyManagerId() == 0
 		if k.GetMapped() && k.GetConsumerKey() != "" && isHere {
@@ -204,14 +198,13 @@ func (s step) updateMappedClients(old, next *state.Subscription) {
 		return
 	}
 	changed := cmp.Or(next, old)
-	isHere, err := s.hasHolder(changed.GetTenant(), changed.GetHolder())
-	if s.Fail(err); !isHere && next.IsBlock() { // a share has ended, so the application's keys are no longer this tenant's business
+	isHere := s.hasHolder(changed.GetTenant(), changed.GetHolder())
+	if !isHere && next.IsBlock() { // a share has ended, so the application's keys are no longer this tenant's business
 		return
 	}
 	for _, client := range s.mappedClients(changed.GetTenant(), changed.GetHolder()) {
-		row, errRow := s.Subscriber(client.Tenant, client.Holder())
-		own, errOwn := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())
-		s.Fail(errors.Join(errRow, errOwn))
+		row := s.Subscriber(client.Tenant, client.Holder())
+		own := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())
 		switch {
 		case !next.IsBlock():
 			if own.GetPassedFrom() == changed.GetHolder() {
@@ -234,13 +227,14 @@ func (s step) endBlockedTokens(all []*state.Subscription, client state.ClientRef
 }
 
 // reviewSubscriptionsOf deletes the subscriptions of a holder that is gone, and reviews the others.
-func (s step) reviewSubscriptionsOf(tenant, holder string) error {
-	all, err := s.SubscriptionsOf(tenant, holder)
+func (s step) reviewSubscriptionsOf(tenant, holder string) {
+	all := s.SubscriptionsOf(tenant, holder)
 	if len(all) == 0 {
-		return err
+		return
 	}
-	if exists, err := s.hasHolder(tenant, holder); exists || err != nil {
-		return errors.Join(err, s.reviewRoles(all))
+	if s.hasHolder(tenant, holder) {
+		s.reviewRoles(all)
+		return
 	}
 	owner, application := subscription.ApplicationIn(holder)
 	if application != "" && owner == "" && slices.ContainsFunc(all, (*state.Subscription).IsBlock) {
@@ -255,29 +249,23 @@ func (s step) reviewSubscriptionsOf(tenant, holder string) error {
 		}
 		s.dropSubscription(old)
 	}
-	return nil
 }
 
 // reviewRoles turns the subscriptions that rest on a lost role into requests.
-func (s step) reviewRoles(all []*state.Subscription) error {
+func (s step) reviewRoles(all []*state.Subscription) {
 	for _, old := range all {
 		if old.GetRole() == "" {
 			continue
 		}
 		_, id := subscription.ApplicationIn(old.GetHolder())
-		app, errApp := s.Application(old.GetTenant(), id)
-		api, errAPI := s.API(old.GetTenant(), old.GetApi())
-		hasRole, errRole := s.ownerHasRole(app, old.GetRole())
-		if err := errors.Join(errApp, errAPI, errRole); err != nil {
-			return err
-		}
-		if !hasRole {
+		app := s.Application(old.GetTenant(), id)
+		api := s.API(old.GetTenant(), old.GetApi())
+		if !s.ownerHasRole(app, old.GetRole()) {
 			next := cloneOf(old)
 			turnIntoRequest(api, next)
 			s.storeSubscription(old, next)
 		}
 	}
-	return nil
 }
 
 // turnIntoRequest takes back what the API's rule has granted, and lets it wait for an approver.

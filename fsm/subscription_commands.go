@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"math"
 	"slices"
 
@@ -19,7 +18,7 @@ const (
 )
 
 // requestSubscription grants what the API's own rule allows of an application's request, and lets the rest wait.
-func (s step) requestSubscription(c *command.RequestSubscription) (command.Result, error) {
+func (s step) requestSubscription(c *command.RequestSubscription) command.Result {
 	tenant, holder := c.GetTenant(), subscription.OfApplication("", c.GetApplication())
 	name := subscription.Name(c.GetApi(), holder)
 	if !validIDs(tenant, c.GetApi(), name) || !validScopes(c.GetScopes()) {
@@ -29,12 +28,10 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 		return reject(command.Invalid)
 	}
 
-	api, errAPI := s.API(tenant, c.GetApi())
-	app, errApp := s.Application(tenant, c.GetApplication())
-	old, errOld := s.Subscription(tenant, c.GetApi(), holder)
-	switch err := errors.Join(errAPI, errApp, errOld); {
-	case err != nil:
-		return command.Result{}, err
+	api := s.API(tenant, c.GetApi())
+	app := s.Application(tenant, c.GetApplication())
+	old := s.Subscription(tenant, c.GetApi(), holder)
+	switch {
 	case api == nil, app == nil:
 		return reject(command.NotFound)
 	case old.IsBlock():
@@ -50,9 +47,7 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 		next = cloneOf(old)
 	}
 	next.Asked = askedTerms(old, c)
-	if err := s.grantBySelfService(api, app, next, c); err != nil {
-		return command.Result{}, err
-	}
+	s.grantBySelfService(api, app, next, c)
 	if next.GetGranted().Covers(api, next.GetAsked()) {
 		next.Asked = nil
 	}
@@ -68,14 +63,14 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 
 	// A repetition writes nothing, or a flood of them could keep overtaking a block.
 	if proto.Equal(old, next) {
-		return command.Result{Generation: old.GetGeneration()}, nil
+		return command.Result{Generation: old.GetGeneration()}
 	}
 
 	next.Requester = c.GetRequester()
 	next.Message = c.GetMessage()
 	next.Reason = ""
 	s.ForgetDeletion(tenant, withdrawnRequest, name)
-	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}
 }
 
 // askedTerms returns what a subscriber asks for after the request c. old may be nil.
@@ -96,11 +91,11 @@ func askedTerms(old *state.Subscription, c *command.RequestSubscription) *state.
 
 // grantBySelfService adds what next asks for to what it is granted, apart from assigned_only scopes, if that needs no approver.
 // An open API grants nothing, or whoever had asked would stay in when it is closed.
-func (s step) grantBySelfService(api *state.API, app *state.Application, next *state.Subscription, c *command.RequestSubscription) error {
+func (s step) grantBySelfService(api *state.API, app *state.Application, next *state.Subscription, c *command.RequestSubscription) {
 	free := cloneOf(next.GetAsked())
 	free.Scopes = without(free.GetScopes(), api.GetAssignedScopes())
 	if api.GetSubscription() != state.SelfService || next.GetGranted().Covers(api, free) {
-		return nil
+		return
 	}
 
 	// An application without an owner has no roles, so an administrator's request counts as the decision.
@@ -108,60 +103,52 @@ func (s step) grantBySelfService(api *state.API, app *state.Application, next *s
 		next.Granted = next.GetGranted().With(api, free)
 		next.ByApprover = true
 		next.Role = ""
-		return nil
+		return
 	}
 
-	hasRole, err := s.ownerHasRole(app, api.GetSubscriptionRole())
-	if err != nil || !hasRole {
-		return err
+	if !s.ownerHasRole(app, api.GetSubscriptionRole()) {
+		return
 	}
 	if next.GetByApprover() || s.deletedAt(api.GetTenant(), leftTerms, next.Name()) != 0 {
-		return nil
+		return
 	}
 	for _, person := range slices.Compact([]string{app.GetOwner(), c.GetRequester()}) {
-		if isBlocked, err := s.ownsBlockedApplication(api, person); err != nil || isBlocked {
-			return err
+		if s.ownsBlockedApplication(api, person) {
+			return
 		}
 	}
 
 	next.Granted = next.GetGranted().With(api, free)
 	next.Role = api.GetSubscriptionRole()
-	return nil
 }
 
 // ownerHasRole reports whether an application, which may be nil, has a role by its owner. Everybody has the role "".
-func (s step) ownerHasRole(app *state.Application, role string) (bool, error) {
+func (s step) ownerHasRole(app *state.Application, role string) bool {
 	if role == "" {
-		return true, nil
+		return true
 	}
-	owner, isActive, err := s.findOwner(app)
-	return owner != nil && isActive && s.HasRole(app.GetTenant(), owner, role), err
+	owner, isActive := s.findOwner(app)
+	return owner != nil && isActive && s.HasRole(app.GetTenant(), owner, role)
 }
 
 // ownsBlockedApplication reports whether the API has blocked an application of this owner.
-func (s step) ownsBlockedApplication(api *state.API, owner string) (bool, error) {
-	ids, err := s.ApplicationsHeldBy(api.GetTenant(), state.HeldByOwner(owner), math.MaxInt)
-	if err != nil {
-		return false, err
-	}
+func (s step) ownsBlockedApplication(api *state.API, owner string) bool {
+	ids := s.ApplicationsHeldBy(api.GetTenant(), state.HeldByOwner(owner), math.MaxInt)
 	return slices.ContainsFunc(ids, func(id string) bool {
 		return s.SubscriptionRule(api.GetTenant(), api.GetName(), subscription.OfApplication("", id)).IsBlock()
-	}), nil
+	})
 }
 
 // putSubscription stores an approver's decision. The API must exist, and so must the holder of a new subscription.
-func (s step) putSubscription(c *command.PutSubscription) (command.Result, error) {
+func (s step) putSubscription(c *command.PutSubscription) command.Result {
 	next := c.GetSubscription()
 	if !validSubscription(next) {
 		return reject(command.Invalid)
 	}
 
-	api, errAPI := s.API(next.GetTenant(), next.GetApi())
-	old, errOld := s.Subscription(next.GetTenant(), next.GetApi(), next.GetHolder())
-	hasHolder, errHolder := s.hasHolder(next.GetTenant(), next.GetHolder())
-	if err := errors.Join(errAPI, errOld, errHolder); err != nil {
-		return command.Result{}, err
-	}
+	api := s.API(next.GetTenant(), next.GetApi())
+	old := s.Subscription(next.GetTenant(), next.GetApi(), next.GetHolder())
+	hasHolder := s.hasHolder(next.GetTenant(), next.GetHolder())
 	if api == nil || old == nil && !hasHolder {
 		return reject(command.NotFound)
 	}
@@ -198,7 +185,7 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	if next.GetGranted() != nil {
 		s.ForgetDeletion(next.GetTenant(), leftTerms, next.Name())
 	}
-	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}
 }
 
 // isNewSubscriber reports whether next grants its holder the first terms, or makes its first request. old may be nil.
@@ -223,16 +210,13 @@ func validScopes(names []string) bool {
 	return len(names) <= state.MaxSubscribedScopes && validIDs(names...)
 }
 
-func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result, error) {
+func (s step) deleteSubscription(c *command.DeleteSubscription) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetApi(), c.GetHolder()) {
 		return reject(command.Invalid)
 	}
 
-	old, errOld := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
-	api, errAPI := s.API(c.GetTenant(), c.GetApi())
-	if err := errors.Join(errOld, errAPI); err != nil {
-		return command.Result{}, err
-	}
+	old := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
+	api := s.API(c.GetTenant(), c.GetApi())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -248,7 +232,7 @@ func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result,
 	}
 	s.revokeUncovered(old, nil)
 	s.updateMappedClients(old, nil)
-	return command.Result{Seq: s.dropSubscription(old)}, nil
+	return command.Result{Seq: s.dropSubscription(old)}
 }
 
 // holdsSubscriberBack reports whether a subscriber would be rid of an approver's decision at once by deleting s.

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -14,21 +13,21 @@ import (
 
 // updateSuspension suspends the stored application app with its API keys and ends its tokens, or lets it work again. The result
 // reports whether the application is suspended now.
-func (s step) updateSuspension(app *state.Application) (bool, error) {
-	_, hasOwner, err := s.findOwner(app)
+func (s step) updateSuspension(app *state.Application) bool {
+	_, hasOwner := s.findOwner(app)
 	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient && hasOwner {
 		client, _ := s.Client(app.GetTenant(), id)
 		hasOwner = !s.isSuspendedWithOther(client, app)
 	}
 	isSuspended := app.GetDisabled() || !hasOwner && len(app.GetGroups()) == 0
-	if err != nil || isSuspended == app.GetSuspended() {
-		return isSuspended, err
+	if isSuspended == app.GetSuspended() {
+		return isSuspended
 	}
 	next := cloneOf(app)
 	next.Suspended, next.Generation = isSuspended, s.index
 	s.PutApplication(app, next)
-	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
-	err = errors.Join(err, s.updateOwnedByClientsOf(app.GetTenant(), app.GetId()))
+	keys := s.ApplicationKeys(app.GetTenant(), app.GetId())
+	s.updateOwnedByClientsOf(app.GetTenant(), app.GetId())
 	p, apiKeys := app.AsSuspended(keys), s.listLiveAPIKeys(app.GetTenant(), app.GetId())
 	if !isSuspended { // other key managers have gone on issuing tokens
 		p.ByAdmin = false // so the revocation lasts only as long as those tokens
@@ -36,39 +35,40 @@ func (s step) updateSuspension(app *state.Application) (bool, error) {
 			p.Keys[i] = cloneOf(k)
 			p.Keys[i].Managed = true // a client that an administrator has mapped was stopped too
 		}
-		_, errEnd := s.endElsewhere(p, 0, 0)
-		return false, errors.Join(err, errEnd, s.renewAll(apiKeys))
+		s.endElsewhere(p, 0, 0)
+		s.renewAll(apiKeys)
+		return false
 	}
 	// A developer can delete a client that owns an application, and can take its last group away.
 	p.ByAdmin = app.GetDisabled() || !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
 	end := s.tokensEnd(app.GetTenant()) + state.RevocationGrace
 	e := &state.Event{Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: end}
-	err = errors.Join(err, s.revokeKeys(p, 0))
+	s.revokeKeys(p, 0)
 	s.recordRevocation(e)
-	return true, errors.Join(err, s.renewAll(apiKeys))
+	s.renewAll(apiKeys)
+	return true
 }
 
 // renewAll calls renewAPIKey for stored keys.
-func (s step) renewAll(keys []*state.APIKey) (err error) {
+func (s step) renewAll(keys []*state.APIKey) {
 	for _, k := range keys {
-		err = errors.Join(err, s.renewAPIKey(k, k))
+		s.renewAPIKey(k, k)
 	}
-	return err
 }
 
 // findOwner returns the user who owns an application, or nil if no user does. active is false if the owner, a
 // user or a client, is disabled or deleted, or if the user's provider is. It is also false for an agent, because a key would outlive the
 // agent's stop and its end.
-func (s step) findOwner(app *state.Application) (user *state.User, active bool, err error) {
+func (s step) findOwner(app *state.Application) (user *state.User, active bool) {
 	if app.GetOwner() == "" {
-		return nil, true, nil
+		return nil, true
 	}
 	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
 		client, ok := s.Client(app.GetTenant(), id)
-		return nil, ok && !client.GetDisabled() && client.GetAgent() == nil, nil
+		return nil, ok && !client.GetDisabled() && client.GetAgent() == nil
 	}
-	user, err = s.User(app.GetTenant(), app.GetOwner())
-	return user, s.IsActive(user), err
+	user = s.User(app.GetTenant(), app.GetOwner())
+	return user, s.IsActive(user)
 }
 
 // isSuspendedWithOther reports whether the client that owns app is suspended with another application.
@@ -76,113 +76,96 @@ func (s step) isSuspendedWithOther(owner *state.Client, app *state.Application) 
 	if owner.GetApplication() == "" || owner.GetApplication() == app.GetId() {
 		return false
 	}
-	other, err := s.Application(owner.GetTenant(), owner.GetApplication())
-	_, key, errKey := s.findKeyOf(state.ClientRef{Tenant: owner.GetTenant(), ID: owner.GetId()}, owner)
-	s.Fail(errors.Join(err, errKey))
+	other := s.Application(owner.GetTenant(), owner.GetApplication())
+	_, key := s.findKeyOf(state.ClientRef{Tenant: owner.GetTenant(), ID: owner.GetId()}, owner)
 	return other.GetSuspended() && (key == nil || key.EndsWithSuspension())
 }
 
 // updateOwnedByClientsOf calls updateSuspension for the applications that an application's clients own.
-func (s step) updateOwnedByClientsOf(tenant, id string) (err error) {
+func (s step) updateOwnedByClientsOf(tenant, id string) {
 	for _, client := range s.LookUp(tenant, state.ClientsByApplication, id) {
-		err = errors.Join(err, s.eachApplication(tenant, state.HeldByOwner(state.ClientOwner+client), func(owned *state.Application) error {
-			_, err := s.updateSuspension(owned)
-			return err
-		}))
+		s.eachApplication(tenant, state.HeldByOwner(state.ClientOwner+client), func(owned *state.Application) {
+			s.updateSuspension(owned)
+		})
 	}
-	return err
 }
 
 // followSuspension carries a tenant's suspension, or its end, to the tenants that take its ID-JAGs or the tokens of its clients.
 // Those cannot pause with it, so they end.
-func (s step) followSuspension(old, next *state.Tenant) error {
+func (s step) followSuspension(old, next *state.Tenant) {
 	if old.GetDisabled() == next.GetDisabled() {
-		return nil
+		return
 	}
 	if next.GetDisabled() {
 		s.revokeAtReceivers(next.GetId(), "keymanager", state.ResidentKeyManager)
-		s.Fail(s.revokeGlobalClients(next.GetId()))
+		s.revokeGlobalClients(next.GetId())
 	}
-	return s.eachApplicationIn(next.GetId(), s.LookUp(next.GetId(), state.ApplicationsByShare, ""), func(app *state.Application) error {
+	s.eachApplicationIn(next.GetId(), s.LookUp(next.GetId(), state.ApplicationsByShare, ""), func(app *state.Application) {
 		s.NoteApplication(app)
-		return s.revokeWhereShared(app)
+		s.revokeWhereShared(app)
 	})
 }
 
 // revokeGlobalClients ends the tokens of the clients that Keyraft has created for a tenant at global key managers.
-func (s step) revokeGlobalClients(tenant string) error {
+func (s step) revokeGlobalClients(tenant string) {
 	for _, m := range s.KeyManagers(tenant) {
 		if !m.GetGlobal() {
 			continue
 		}
-		clients, err := s.ClientsAt(tenant, m.GetId())
-		for _, client := range clients {
-			_, key, errKey := s.findKeyOf(client, nil)
-			if err = errors.Join(err, errKey); key != nil && !key.GetMapped() {
-				_, errEnd := s.endElsewhere(&state.Principal{Tenant: tenant, Keys: []*state.ApplicationKey{key}}, 0, 0)
-				err = errors.Join(err, errEnd)
+		for _, client := range s.ClientsAt(tenant, m.GetId()) {
+			_, key := s.findKeyOf(client, nil)
+			if key != nil && !key.GetMapped() {
+				s.endElsewhere(&state.Principal{Tenant: tenant, Keys: []*state.ApplicationKey{key}}, 0, 0)
 			}
 		}
-		if err != nil {
-			return err
-		}
 	}
-	return nil
 }
 
 // revokeWhereShared ends an application's tokens in all tenants but its own.
-func (s step) revokeWhereShared(app *state.Application) error {
-	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
-	for _, k := range keys {
+func (s step) revokeWhereShared(app *state.Application) {
+	for _, k := range s.ApplicationKeys(app.GetTenant(), app.GetId()) {
 		if client, ok := s.residentClient(k); ok {
 			s.revokeCopies(client, 0)
 		}
 	}
-	return err
 }
 
 // eachApplication calls fn for the applications of a holder, or for all of the tenant if holder is "".
-func (s step) eachApplication(tenant, holder string, fn func(*state.Application) error) (err error) {
+func (s step) eachApplication(tenant, holder string, fn func(*state.Application)) {
 	var ids []string
 	if holder == "" {
-		ids, err = s.ApplicationIDs(tenant, math.MaxInt)
+		ids = s.ApplicationIDs(tenant, math.MaxInt)
 	} else {
-		ids, err = s.ApplicationsHeldBy(tenant, holder, math.MaxInt)
+		ids = s.ApplicationsHeldBy(tenant, holder, math.MaxInt)
 	}
-	return errors.Join(err, s.eachApplicationIn(tenant, ids, fn))
+	s.eachApplicationIn(tenant, ids, fn)
 }
 
-// eachApplicationIn calls fn for those of the applications that exist, until it returns an error.
-func (s step) eachApplicationIn(tenant string, ids []string, fn func(*state.Application) error) error {
+// eachApplicationIn calls fn for those of the applications that exist.
+func (s step) eachApplicationIn(tenant string, ids []string, fn func(*state.Application)) {
 	for _, id := range ids {
-		app, err := s.Application(tenant, id)
+		app := s.Application(tenant, id)
 		if app != nil {
-			err = fn(app)
-		}
-		if err != nil {
-			return err
+			fn(app)
 		}
 	}
-	return nil
 }
 
 // updateSuspensions calls updateSuspension for all applications of a tenant.
-func (s step) updateSuspensions(tenant string) error {
-	return s.eachApplication(tenant, "", func(app *state.Application) error {
-		_, err := s.updateSuspension(app)
-		return err
+func (s step) updateSuspensions(tenant string) {
+	s.eachApplication(tenant, "", func(app *state.Application) {
+		s.updateSuspension(app)
 	})
 }
 
 // unshareWithGroup takes a deleted group off its applications.
-func (s step) unshareWithGroup(tenant, group string) error {
-	return s.eachApplication(tenant, state.HeldByGroup(group), func(app *state.Application) error {
+func (s step) unshareWithGroup(tenant, group string) {
+	s.eachApplication(tenant, state.HeldByGroup(group), func(app *state.Application) {
 		next := cloneOf(app)
 		next.Groups = slices.DeleteFunc(next.Groups, func(name string) bool { return name == group })
 		next.Generation, next.UpdatedAt = s.index, s.now
 		s.PutApplication(app, next)
 		s.noteTeamDeparturesFrom(app, next, nil)
-		_, err := s.updateSuspension(next)
-		return err
+		s.updateSuspension(next)
 	})
 }

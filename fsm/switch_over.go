@@ -12,17 +12,16 @@ import (
 const maxFormerKeys = 16 << 10
 
 // trackSwitchOver updates what follows from the former keys of next, which replaces old. old may be nil.
-func (s step) trackSwitchOver(old, next *state.Tenant) error {
+func (s step) trackSwitchOver(old, next *state.Tenant) {
 	was, until, now := old.GetSwitchOver(), next.GetSettings().GetFormerKeysUntil(), s.now/1000
 	if next.SwitchOver = was; until <= max(was.GetUntil(), now) {
-		return nil
+		return
 	}
 	next.SwitchOver = &state.SwitchOver{Head: was.GetHead(), Until: until, TokensAfter: was.GetTokensAfter()}
 	if now >= state.RevocationExpiry(was.GetUntil(), 0) { // the first one, or the revocations of the last may be gone
 		next.SwitchOver.Head, next.SwitchOver.TokensAfter = s.Head(), was.GetUntil()
 	}
-	events, err := s.RevocationsIn(outside.Namespace{Tenant: next.GetId()})
-	for _, e := range events {
+	for _, e := range must(s.RevocationsIn(outside.Namespace{Tenant: next.GetId()})) {
 		if !reachesFormerTokens(e) || e.GetExpiresAt() >= state.RevocationExpiry(until, 0) {
 			continue
 		}
@@ -30,7 +29,6 @@ func (s step) trackSwitchOver(old, next *state.Tenant) error {
 		// revoke the tokens that were issued here since.
 		s.ProlongRevocation(e, state.RevocationExpiry(until, 0))
 	}
-	return err
 }
 
 // reachesFormerTokens reports whether e may cover a former server's token and could expire before it. The revocation

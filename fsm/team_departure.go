@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"errors"
-
-	"github.com/keyraft/keyraft/fsm/state"
-)
+import "github.com/keyraft/keyraft/fsm/state"
 
 // An application's secrets go on working when somebody leaves its team, so that the others are not locked out. This file notes who
 // has left and when, by which the team learns which secrets to replace.
@@ -15,25 +11,22 @@ func (s step) noteTeamDeparture(d *state.TeamDeparture) {
 }
 
 // noteTeamDeparturesOf notes the teams that a user has left, by losing a group or by being disabled or deleted. Either record may be nil.
-func (s step) noteTeamDeparturesOf(old, next *state.User) (err error) {
+func (s step) noteTeamDeparturesOf(old, next *state.User) {
 	if old == nil || old.GetDisabled() {
-		return nil
+		return
 	}
 	tenant, left := old.GetTenant(), without(old.GetGroups(), next.GetGroups())
 	if next == nil || next.GetDisabled() {
 		left = old.GetGroups()
-		err = s.eachApplication(tenant, state.HeldByOwner(old.GetId()), func(app *state.Application) error {
+		s.eachApplication(tenant, state.HeldByOwner(old.GetId()), func(app *state.Application) {
 			s.noteTeamDeparture(&state.TeamDeparture{Tenant: tenant, Application: app.GetId(), User: old.GetId()})
-			return nil
 		})
 	}
 	for _, group := range left {
-		shared, errShared := s.ApplicationsHeldBy(tenant, state.HeldByGroup(group), 1)
-		if err = errors.Join(err, errShared); len(shared) > 0 {
+		if len(s.ApplicationsHeldBy(tenant, state.HeldByGroup(group), 1)) > 0 {
 			s.noteTeamDeparture(&state.TeamDeparture{Tenant: tenant, Group: group, User: old.GetId()})
 		}
 	}
-	return err
 }
 
 // noteTeamDeparturesFrom notes the groups that an application has lost, and its former owner. old and oldOwner may be nil.

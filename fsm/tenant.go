@@ -24,7 +24,7 @@ const (
 const eventTenant = "tenant"
 
 // putTenant creates or updates a tenant. A host name may belong to only one tenant.
-func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
+func (s step) putTenant(c *command.PutTenant) command.Result {
 	t := c.GetTenant()
 	set := t.GetSettings()
 	validTimes := validLifetimes(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(),
@@ -70,16 +70,12 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	}
 	s.trackOutageBound(old, t)
 	s.trackTenantAlg(old, t)
-	if err := s.trackSwitchOver(old, t); err != nil {
-		return command.Result{}, err
-	}
+	s.trackSwitchOver(old, t)
 	s.PutTenant(t)
 	if !ok { // an earlier tenant with this ID may have left some
 		s.setStatus(s.ClusterKeys(state.SAMLKeyPrefix+t.GetId()), statusRevoked)
 	}
-	if err := s.followSuspension(old, t); err != nil {
-		return command.Result{}, err
-	}
+	s.followSuspension(old, t)
 	moved := !slices.Equal(old.GetHosts(), t.GetHosts())
 	if moved {
 		s.PutHosts(old, t)
@@ -104,9 +100,9 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 			})
 		}
 	}
-	revoked, err := s.revokeDisallowedDocuments(old, t)
+	revoked := s.revokeDisallowedDocuments(old, t)
 	r.Seq = max(r.Seq, revoked)
-	return r, err
+	return r
 }
 
 // tenantChanged tells gateways that a tenant's enabled state or hosts changed. It returns the event number.
@@ -117,7 +113,7 @@ func (s step) tenantChanged(tenant string) uint64 {
 
 // deleteTenant starts deleting a tenant by disabling it and blocking writes to it. EraseTenant commands then
 // remove its rows.
-func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
+func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 	if c.GetId() == state.GlobalTenant || !fitsKey(c.GetId()) || !validTime(c.GetTokensEnd()) {
 		return reject(command.Invalid)
 	}
@@ -130,13 +126,13 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 			next := cloneOf(old)
 			next.Deletion.Abandoned, next.Generation = true, s.index
 			s.PutTenant(next)
-			return command.Result{Generation: s.index}, nil
+			return command.Result{Generation: s.index}
 		}
-		return command.Result{Generation: old.GetGeneration()}, nil
+		return command.Result{Generation: old.GetGeneration()}
 	}
 	if !c.GetForce() {
-		if holds, err := s.HasResources(c.GetId()); err != nil || holds {
-			return command.Result{Reject: command.Conflict}, err
+		if s.HasResources(c.GetId()) {
+			return command.Result{Reject: command.Conflict}
 		}
 	}
 	if s.UsesOutageMode() {
@@ -149,17 +145,17 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 	}
 	s.PutTenant(next)
 	s.stopLeftAddresses(old, nil)
-	err := s.followSuspension(old, next)
+	s.followSuspension(old, next)
 	seq := s.tenantChanged(c.GetId())
 	if s.HasEventsOf(c.GetId(), eventKeyManager, eventAPI, state.KindAPIKeyHash, state.KindSubscriber, state.KindSubscription) {
 		s.RequireSnapshot() // these events are erased with the tenant, so only a snapshot makes every gateway drop its records
 	}
-	return command.Result{Generation: s.index, Seq: seq}, err
+	return command.Result{Generation: s.index, Seq: seq}
 }
 
 // eraseTenant removes some rows of a tenant that is being deleted, and the tenant itself
 // when nothing is left.
-func (s step) eraseTenant(c *command.EraseTenant) (command.Result, error) {
+func (s step) eraseTenant(c *command.EraseTenant) command.Result {
 	t, ok := s.Tenant(c.GetId())
 	switch {
 	case !ok:
@@ -169,30 +165,23 @@ func (s step) eraseTenant(c *command.EraseTenant) (command.Result, error) {
 	case len(c.GetRows()) > eraseLimit:
 		return reject(command.Invalid)
 	}
-	removed, err := s.endShares(c.GetId(), c.GetSettle())
-	if err == nil && removed == 0 {
-		removed, err = s.EraseTenant(c.GetId(), int(min(c.GetLimit(), eraseLimit)), c.GetSettle())
-	}
-	if err != nil {
-		return command.Result{}, err
+	removed := s.endShares(c.GetId(), c.GetSettle())
+	if removed == 0 {
+		removed = s.EraseTenant(c.GetId(), int(min(c.GetLimit(), eraseLimit)), c.GetSettle())
 	}
 	for _, key := range c.GetRows() {
-		isDeleted, err := s.EraseSharedTableRow(c.GetId(), key)
-		if err != nil {
-			return command.Result{}, err
-		}
-		if isDeleted {
+		if s.EraseSharedTableRow(c.GetId(), key) {
 			removed++
 		}
 	}
 	if removed == 0 && c.GetLast() {
-		return command.Result{Seq: s.removeTenant(t)}, nil
+		return command.Result{Seq: s.removeTenant(t)}
 	}
 	next := cloneOf(t)
 	next.Deletion.Removed += uint64(removed)
 	next.Deletion.Settling = next.GetDeletion().GetSettling() || c.GetSettle() && removed == 0
 	s.PutTenant(next)
-	return command.Result{Generation: uint64(removed)}, nil
+	return command.Result{Generation: uint64(removed)}
 }
 
 // sharesAtOnce limits how many applications one command stops sharing with other tenants. This keeps the
@@ -203,50 +192,39 @@ const sharesAtOnce = 20
 // tenant's own applications. Each call handles one batch and returns the number of applications handled. If
 // settle is true, it also queues the deletion of their OAuth clients at external servers, and stops early if
 // that queue is full.
-func (s step) endShares(tenant string, settle bool) (n int, err error) {
-	applications, err := s.SharedWith(tenant, sharesAtOnce)
-	if err != nil {
-		return 0, err
-	}
-	own, err := s.ApplicationsOf(tenant, sharesAtOnce)
-	if err != nil {
-		return 0, err
-	}
-	for _, id := range own {
+func (s step) endShares(tenant string, settle bool) (n int) {
+	applications := s.SharedWith(tenant, sharesAtOnce)
+	for _, id := range s.ApplicationsOf(tenant, sharesAtOnce) {
 		applications = append(applications, state.SharedApplication{Owner: tenant, ID: id})
 	}
 	for _, application := range applications {
-		old, err := s.Application(application.Owner, application.ID)
-		if err != nil || old == nil {
-			return 0, err
+		old := s.Application(application.Owner, application.ID)
+		if old == nil {
+			return 0
 		}
 		var keys []*state.ApplicationKey
 		if application.Owner == tenant {
-			if keys, err = s.ApplicationKeys(tenant, application.ID); err != nil || settle && !s.canQueueChanges(tenant, len(keys)) {
-				return n, err
+			if keys = s.ApplicationKeys(tenant, application.ID); settle && !s.canQueueChanges(tenant, len(keys)) {
+				return n
 			}
 		}
 		next := cloneOf(old)
 		next.Shares = slices.DeleteFunc(next.GetShares(), func(share *state.ApplicationShare) bool {
 			return application.Owner == tenant || share.GetTenant() == tenant
 		})
-		if _, err := s.storeApplication(old, next); err != nil {
-			return 0, err
-		}
+		s.storeApplication(old, next)
 		if application.Owner == tenant {
-			if err := s.dropKeysOfTenant(keys, settle); err != nil {
-				return 0, err
-			}
+			s.dropKeysOfTenant(keys, settle)
 			s.DeleteApplication(next)
 		}
 		n++
 	}
-	return n, nil
+	return n
 }
 
 // dropKeysOfTenant ends the clients that a deleted tenant has created at global key managers, whose tokens the other
 // tenants accept. If settle is true, it queues the deletion of its clients at all external servers.
-func (s step) dropKeysOfTenant(keys []*state.ApplicationKey, settle bool) error {
+func (s step) dropKeysOfTenant(keys []*state.ApplicationKey, settle bool) {
 	for _, k := range keys {
 		if settle {
 			s.removeKeyRow(k)
@@ -255,11 +233,8 @@ func (s step) dropKeysOfTenant(keys []*state.ApplicationKey, settle bool) error 
 			continue
 		}
 		p := &state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}
-		if _, err := s.endElsewhere(p, 0, 0); err != nil {
-			return err
-		}
+		s.endElsewhere(p, 0, 0)
 	}
-	return nil
 }
 
 // removeTenant deletes the tenant record and removes the tenant from all gateway registrations. It writes an
@@ -290,7 +265,7 @@ func (s step) removeTenant(t *state.Tenant) uint64 {
 }
 
 // putTenantToken stores a new admin token for a tenant.
-func (s step) putTenantToken(c *command.PutTenantToken) (command.Result, error) {
+func (s step) putTenantToken(c *command.PutTenantToken) command.Result {
 	t := c.GetToken()
 	if len(c.GetHash()) != 32 || !validIDs(t.GetTenant(), t.GetId()) || !fitsKey(t.GetName()) {
 		return reject(command.Invalid)
@@ -301,10 +276,7 @@ func (s step) putTenantToken(c *command.PutTenantToken) (command.Result, error) 
 	if _, ok := s.AdminToken([32]byte(c.GetHash())); ok {
 		return reject(command.Exists)
 	}
-	have, err := s.TenantTokens(t.GetTenant(), maxTenantTokens)
-	if err != nil {
-		return command.Result{}, err
-	}
+	have := s.TenantTokens(t.GetTenant(), maxTenantTokens)
 	if slices.Contains(have, t.GetId()) {
 		return reject(command.Exists)
 	}
@@ -312,22 +284,21 @@ func (s step) putTenantToken(c *command.PutTenantToken) (command.Result, error) 
 		return reject(command.NotReady)
 	}
 	s.PutTenantToken([32]byte(c.GetHash()), t)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // deleteTenantToken revokes an admin token of a tenant, or of the cluster if the tenant is empty.
-func (s step) deleteTenantToken(c *command.DeleteTenantToken) (command.Result, error) {
+func (s step) deleteTenantToken(c *command.DeleteTenantToken) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
 	}
 	if c.GetTenant() == "" {
 		return s.deleteOperatorToken(c.GetId())
 	}
-	isDeleted, err := s.DeleteTenantToken(c.GetTenant(), c.GetId())
-	if err == nil && !isDeleted {
+	if !s.DeleteTenantToken(c.GetTenant(), c.GetId()) {
 		return reject(command.NotFound)
 	}
-	return command.Result{}, err
+	return command.Result{}
 }
 
 // isTenantClosed reports whether a command would write to a tenant that is missing or being deleted. Such a
@@ -370,7 +341,7 @@ func tenantOf(c command.Command) string {
 
 // deleteOperatorToken revokes a cluster admin token. It returns Conflict unless another non-expiring token
 // remains, so that operators cannot lock themselves out.
-func (s step) deleteOperatorToken(id string) (command.Result, error) {
+func (s step) deleteOperatorToken(id string) command.Result {
 	var hash [32]byte
 	found, others := false, 0
 	s.AdminTokens(func(h [32]byte, t *state.AdminToken) {
@@ -390,5 +361,5 @@ func (s step) deleteOperatorToken(id string) (command.Result, error) {
 	}
 	s.DeleteAdminToken(hash)
 	s.DeleteJoinTokens() // it may have made one, and a member has every key
-	return command.Result{}, nil
+	return command.Result{}
 }

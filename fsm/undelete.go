@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -17,7 +16,7 @@ type undeletion struct {
 	parts []*state.BinPart
 }
 
-func (s step) undelete(c *command.Undelete) (command.Result, error) {
+func (s step) undelete(c *command.Undelete) command.Result {
 	e, verdict := s.findInBin(c.GetTenant(), c.GetRecordKind(), c.GetId(), c.GetExpect())
 	if verdict != command.Accepted {
 		return reject(verdict)
@@ -27,10 +26,7 @@ func (s step) undelete(c *command.Undelete) (command.Result, error) {
 		return undeletion{step: s, entry: e}.undeleteAPI(e.GetApi())
 	}
 
-	parts, err := s.BinParts(e)
-	if err != nil {
-		return command.Result{}, err
-	}
+	parts := s.BinParts(e)
 	u := undeletion{s, e, parts}
 	switch e.GetKind() {
 	case state.BinApplication:
@@ -50,12 +46,11 @@ func (s step) undelete(c *command.Undelete) (command.Result, error) {
 	}
 	s.RemoveFromBin(e.GetTenant(), e.GetKind(), e.GetId())
 	u.returnSubscriptions()
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 func (u undeletion) create(put command.Command) command.Reject {
-	r, err := u.runSteps(put)
-	u.Fail(err)
+	r := u.runSteps(put)
 	return r.Reject
 }
 
@@ -78,9 +73,9 @@ func (u undeletion) presentOwner() string {
 func (u undeletion) undeleteApplication(app *state.Application, limit uint32) command.Reject {
 	keys := slices.DeleteFunc(slices.Clone(u.parts), func(p *state.BinPart) bool { return p.GetClient() == nil })
 	for _, p := range keys {
-		isSubject, errSubject := u.IsSubject(app.GetTenant(), p.GetClient().GetId())
-		verdict, errReferences := u.checkReferences(&command.PutClient{Client: p.GetClient()})
-		if u.Fail(errors.Join(errSubject, errReferences)); isSubject || u.isClient(app.GetTenant(), p.GetClient().GetId()) {
+		isSubject := u.IsSubject(app.GetTenant(), p.GetClient().GetId())
+		verdict := u.checkReferences(&command.PutClient{Client: p.GetClient()})
+		if isSubject || u.isClient(app.GetTenant(), p.GetClient().GetId()) {
 			return command.Conflict
 		}
 		if verdict != command.Accepted {
@@ -93,8 +88,7 @@ func (u undeletion) undeleteApplication(app *state.Application, limit uint32) co
 	if verdict := u.create(&command.PutApplication{Application: next, Limit: limit}); verdict != command.Accepted {
 		return verdict
 	}
-	stored, err := u.Application(app.GetTenant(), app.GetId())
-	u.Fail(err)
+	stored := u.Application(app.GetTenant(), app.GetId())
 	stored.CreatedAt = app.GetCreatedAt()
 	u.PutApplication(stored, stored)
 	for _, p := range keys {
@@ -113,33 +107,31 @@ func (u undeletion) undeleteApplication(app *state.Application, limit uint32) co
 
 // returnAPIKey stores an API key again, unless it has expired or was revoked while it was in the bin.
 func (u undeletion) returnAPIKey(k *state.APIKey) {
-	isFull, err := u.hasNoRoomFor(k)
-	u.Fail(err)
+	isFull := u.hasNoRoomFor(k)
 	tenant, _ := u.Tenant(k.GetTenant())
 	hasExpired := k.GetExpiresAt() != 0 && u.hasExpired(k.GetExpiresAt())
 	isRevoked := u.deletedAt(k.GetTenant(), revokedAPIKey, k.GetId()) != 0 || tenant.GetSessionsHead() > u.entry.GetHead()
-	twin, err := u.APIKey(k.GetTenant(), k.GetId()) // it may have been imported again
-	if u.Fail(err); twin != nil {
+	twin := u.APIKey(k.GetTenant(), k.GetId()) // it may have been imported again
+	if twin != nil {
 		return
 	}
 	if !hasExpired && !isRevoked && !isFull {
-		u.Fail(u.renewAPIKey(nil, k))
+		u.renewAPIKey(nil, k)
 	}
 }
 
 // undeleteClient returns Disabled for a client that has lost its application or its key. Without them, it would escape their
 // blocks, and a sandbox key would count for production.
 func (u undeletion) undeleteClient(c *state.Client) command.Reject {
-	app, err := u.Application(c.GetTenant(), c.GetApplication())
-	if u.Fail(err); app == nil && c.BelongsToApplication() {
+	if u.Application(c.GetTenant(), c.GetApplication()) == nil && c.BelongsToApplication() {
 		return command.Disabled
 	}
 	for _, p := range u.parts {
 		if p.GetKey() == nil {
 			continue
 		}
-		key, err := u.ApplicationKey(c.GetTenant(), c.GetApplication(), p.GetKey().GetId())
-		if u.Fail(err); !key.IsKeyOf(c) {
+		key := u.ApplicationKey(c.GetTenant(), c.GetApplication(), p.GetKey().GetId())
+		if !key.IsKeyOf(c) {
 			return command.Disabled
 		}
 	}
@@ -181,22 +173,21 @@ func (u undeletion) undeleteUser(user *state.User) command.Reject {
 			u.ReplaceProviderAccount(nil, account)
 			continue
 		}
-		isTaken, err := u.isCredentialTaken(p.GetCredential()) // her linked account may have led to a new user meanwhile
-		if u.Fail(err); !isTaken {
+		isTaken := u.isCredentialTaken(p.GetCredential()) // her linked account may have led to a new user meanwhile
+		if !isTaken {
 			u.PutCredential(p.GetCredential())
 		}
 	}
 	stored := cloneOf(next)
 	stored.CreatedAt = user.GetCreatedAt()
-	_, err := u.joinSourceProvider(user, stored) // again, now that she has her linked accounts
-	u.Fail(err)
+	u.joinSourceProvider(user, stored) // again, now that she has her linked accounts
 	u.PutUser(next, stored)
 	return command.Accepted
 }
 
 // undeleteAPI brings no API keys back. They belong to their applications, and have ended with the deletion. Its parts
 // follow in batches.
-func (u undeletion) undeleteAPI(api *state.API) (command.Result, error) {
+func (u undeletion) undeleteAPI(api *state.API) command.Result {
 	next := cloneOf(api)
 	next.Disabled, next.Owner = true, u.presentOwner()
 	u.dropMissingPlans(next)
@@ -219,24 +210,25 @@ func (u undeletion) undeleteAPI(api *state.API) (command.Result, error) {
 	u.TakeAPIFromBin(api.GetTenant(), api.GetName())
 
 	change := &state.APIChange{Tenant: api.GetTenant(), Api: api.GetName(), Stage: state.APIChange_RETURN}
-	return command.Result{Generation: u.index}, u.runAPIBatch(change, stored)
+	u.runAPIBatch(change, stored)
+	return command.Result{Generation: u.index}
 }
 
 // undeleteKeyManager gives a key manager its old ID, by which APIs, keys and subscriptions name it.
 func (u undeletion) undeleteKeyManager(m *state.KeyManager) command.Reject {
 	m.Disabled = true
 	put := &command.PutKeyManager{KeyManager: m}
-	verdict, err := u.checkReferences(put)
-	if u.Fail(err); verdict != command.Accepted {
+	verdict := u.checkReferences(put)
+	if verdict != command.Accepted {
 		return verdict
 	}
-	r, err := u.storeKeyManager(put, m.GetId())
-	if u.Fail(err); r.Reject != command.Accepted {
+	r := u.storeKeyManager(put, m.GetId())
+	if r.Reject != command.Accepted {
 		return r.Reject
 	}
 	u.revokeKeyManager(m, 0) // nobody could revoke its tokens while it was gone
 	for _, tenant := range u.tenantsSeeing(m) {
-		u.Fail(u.reviewSubscribers(tenant))
+		u.reviewSubscribers(tenant)
 	}
 	return command.Accepted
 }
@@ -257,10 +249,9 @@ func (u undeletion) returnSubscriptions() {
 func (s step) returnSubscription(p *state.BinPart) {
 	next := p.GetSubscription()
 	tenant := next.GetTenant()
-	api, errAPI := s.API(tenant, next.GetApi())
-	old, errOld := s.Subscription(tenant, next.GetApi(), next.GetHolder())
-	hasHolder, errHolder := s.hasHolder(tenant, next.GetHolder())
-	s.Fail(errors.Join(errAPI, errOld, errHolder))
+	api := s.API(tenant, next.GetApi())
+	old := s.Subscription(tenant, next.GetApi(), next.GetHolder())
+	hasHolder := s.hasHolder(tenant, next.GetHolder())
 	manager, client := subscription.ClientIn(next.GetHolder())
 	_, application := subscription.ApplicationIn(next.GetHolder())
 	isSameAPI := api != nil && api.GetCreatedAt() == p.GetApiCreatedAt()
@@ -304,12 +295,12 @@ func (s step) storeReturned(api *state.API, block, next *state.Subscription) {
 	}
 
 	s.storeSubscription(block, next)
-	s.Fail(s.reviewRoles([]*state.Subscription{next}))
+	s.reviewRoles([]*state.Subscription{next})
 }
 
 func (s step) passToBin(kind, id string, p *state.BinPart) {
-	other, err := s.BinEntry(p.GetSubscription().GetTenant(), kind, id)
-	if s.Fail(err); other != nil {
+	other := s.BinEntry(p.GetSubscription().GetTenant(), kind, id)
+	if other != nil {
 		s.PutBinPart(other, p)
 	}
 }

@@ -12,43 +12,35 @@ import (
 const lastCallsWithin = 7 * 86_400
 
 // recordUsage adds a change to the usage of its caller.
-func (s step) recordUsage(api *state.API, change *state.CountChange) error {
+func (s step) recordUsage(api *state.API, change *state.CountChange) {
 	hour := change.GetHour()
 	if hour.Figures() == (plans.Figures{}) {
-		return nil
+		return
 	}
 
 	key := plans.Key{Tenant: api.GetTenant(), API: api.GetName(), Caller: change.GetCaller(), Sandbox: change.GetSandbox()}
-	usage, err := s.RunningUsage(key)
-	if err != nil {
-		return err
-	}
+	usage := s.RunningUsage(key)
 
 	if plans.Day.Start(hour.GetStart()) > usage.GetDay().GetStart() {
-		if err := s.copyApplicationName(key, usage); err != nil {
-			return err
-		}
+		s.copyApplicationName(key, usage)
 	}
 	usage.Refusals = state.MergeRefusals(usage.GetRefusals(), change.GetRefusals())
-	return s.AddUsage(key, usage, hour, s.now/1000)
+	s.AddUsage(key, usage, hour, s.now/1000)
 }
 
 // copyApplicationName puts the name and the owner of an application into its usage. Another tenant's people are its own business.
-func (s step) copyApplicationName(key plans.Key, usage *state.RunningUsage) error {
+func (s step) copyApplicationName(key plans.Key, usage *state.RunningUsage) {
 	sharedBy, id := subscription.ApplicationIn(key.Caller)
 	if id == "" {
-		return nil
+		return
 	}
 
 	tenant := cmp.Or(sharedBy, key.Tenant)
-	app, err := s.Application(tenant, id)
-	if err != nil {
-		return err
-	}
+	app := s.Application(tenant, id)
 	if app == nil {
-		deleted, err := s.Deletion(tenant, state.DeletedApplication, id)
+		deleted := s.Deletion(tenant, state.DeletedApplication, id)
 		if deleted == nil {
-			return err
+			return
 		}
 		app = &state.Application{Name: deleted.GetName(), Owner: deleted.GetOwner()}
 	}
@@ -57,7 +49,6 @@ func (s step) copyApplicationName(key plans.Key, usage *state.RunningUsage) erro
 	if sharedBy == "" {
 		usage.Owner = app.GetOwner()
 	}
-	return nil
 }
 
 // keepNameForUsage remembers whose a deleted application was, since its calls may not be logged yet.

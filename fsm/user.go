@@ -11,7 +11,7 @@ import (
 const maxWindow = 10 * 366 * 86_400_000
 
 // putUser creates or replaces a user. The case-folded name must be unique in the tenant.
-func (s step) putUser(c *command.PutUser) (command.Result, error) {
+func (s step) putUser(c *command.PutUser) command.Result {
 	next := c.GetUser()
 	if !validIDs(next.GetTenant(), next.GetId(), next.GetKey()) || !fitsKey(next.GetEmailKey()) || !validTime(c.GetRevokeUntil()) {
 		return reject(command.Invalid)
@@ -19,10 +19,7 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	if _, ok := s.Tenant(next.GetTenant()); !ok {
 		return reject(command.NotFound)
 	}
-	old, err := s.User(next.GetTenant(), next.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.User(next.GetTenant(), next.GetId())
 	switch {
 	case c.GetExpect() == 0 && old != nil:
 		return reject(command.Exists)
@@ -31,24 +28,18 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	case old != nil && old.GetGeneration() != c.GetExpect():
 		return reject(command.Stale)
 	}
-	owner, err := s.UserIDByName(next.GetTenant(), next.GetKey())
-	if err != nil {
-		return command.Result{}, err
-	}
+	owner := s.UserIDByName(next.GetTenant(), next.GetKey())
 	isNameTaken := owner != "" && owner != next.GetId()
 	if isNameTaken || old == nil && s.isClient(next.GetTenant(), next.GetId()) {
 		return reject(command.Conflict)
 	}
-	if verdict, err := s.checkScimUser(next); err != nil || verdict != command.Accepted {
-		return command.Result{Reject: verdict}, err
+	if verdict := s.checkScimUser(next); verdict != command.Accepted {
+		return command.Result{Reject: verdict}
 	}
-	if verdict, err := s.checkFirstCredentials(c); err != nil || verdict != command.Accepted {
-		return command.Result{Reject: verdict}, err
+	if verdict := s.checkFirstCredentials(c); verdict != command.Accepted {
+		return command.Result{Reject: verdict}
 	}
-	subjects, err := s.subjectsOf(next.GetTenant(), next.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	subjects := s.subjectsOf(next.GetTenant(), next.GetId())
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
@@ -60,14 +51,9 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	}
 	r := command.Result{Generation: s.index}
 	settleAuthors(next)
-	changesSource, err := s.joinSourceProvider(old, next)
-	if err != nil {
-		return command.Result{}, err
-	}
+	changesSource := s.joinSourceProvider(old, next)
 	if s.IsActive(old) && !s.IsActive(next) {
-		if err := s.stopAgentsOf(next.GetTenant(), next.GetId()); err != nil {
-			return command.Result{}, err
-		}
+		s.stopAgentsOf(next.GetTenant(), next.GetId())
 	}
 	until := c.GetRevokeUntil()
 	if changesSource && until == 0 { // the caller could not know
@@ -96,58 +82,43 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	for _, m := range c.GetCredentials() {
 		s.addCredential(m)
 	}
-	return r, nil
+	return r
 }
 
 // deleteUser removes a user with their credentials and consents, and revokes their tokens. Their sessions and
 // refresh tokens become unusable and are removed when they expire.
-func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
+func (s step) deleteUser(c *command.DeleteUser) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) || c.GetRevokeUntil() < 0 || c.GetRevokeUntil() > maxClock/1000 {
 		return reject(command.Invalid)
 	}
-	old, err := s.User(c.GetTenant(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.User(c.GetTenant(), c.GetId())
 	if old == nil {
 		return reject(command.NotFound)
 	}
 	if c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration() {
 		return reject(command.Stale)
 	}
-	subjects, err := s.subjectsOf(c.GetTenant(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
-	if err := s.stopAgentsOf(c.GetTenant(), c.GetId()); err != nil {
-		return command.Result{}, err
-	}
-	credentials, err := s.CredentialsOf(c.GetTenant(), c.GetId())
-	if err != nil {
-		return command.Result{}, err
-	}
+	subjects := s.subjectsOf(c.GetTenant(), c.GetId())
+	s.stopAgentsOf(c.GetTenant(), c.GetId())
+	credentials := s.CredentialsOf(c.GetTenant(), c.GetId())
 	s.endPendingLogins(credentials...)
 	s.endAccountsElsewhere(old)
 	s.binUser(c, old, credentials)
 	s.markDeleted(old)
 	s.DeleteUser(old, subjects[1:])
-	if err := s.DeleteProviderRecords(c.GetTenant(), c.GetId()); err != nil {
-		return command.Result{}, err
-	}
-	if err := s.DeleteCredentialsAndConsents(c.GetTenant(), c.GetId()); err != nil {
-		return command.Result{}, err
-	}
+	s.DeleteProviderRecords(c.GetTenant(), c.GetId())
+	s.DeleteCredentialsAndConsents(c.GetTenant(), c.GetId())
 	s.endFormerTokensOf(old, 0)
 	s.stopMappedNames(old, state.AssertedName.StopMarker, 0)
 	seq := s.revokeSubjects(c.GetTenant(), subjects, c.GetRevokeUntil())
 	s.noteDeletion(c.GetTenant(), state.DeletedUser, c.GetId(), &state.Deletion{})
-	return command.Result{Seq: seq}, nil
+	return command.Result{Seq: seq}
 }
 
 // subjectsOf returns all sub values of a user: the user ID, followed by the pairwise subjects.
-func (s step) subjectsOf(tenant, user string) ([]string, error) {
-	pairwise, err := s.SubjectsOf(tenant, user)
-	return append([]string{user}, pairwise...), err
+func (s step) subjectsOf(tenant, user string) []string {
+	pairwise := s.SubjectsOf(tenant, user)
+	return append([]string{user}, pairwise...)
 }
 
 func (s step) revokeSubjects(tenant string, subjects []string, until int64) (seq uint64) {
@@ -160,20 +131,17 @@ func (s step) revokeSubjects(tenant string, subjects []string, until int64) (seq
 }
 
 // recordAttempt updates an account's cluster-wide count of failed logins and locks the account at the limit. A success clears the count.
-func (s step) recordAttempt(c *command.RecordAttempt) (command.Result, error) {
+func (s step) recordAttempt(c *command.RecordAttempt) command.Result {
 	validPolicy := c.GetLimit() != 0 && positiveUpTo(c.GetWindow(), maxWindow) && positiveUpTo(c.GetLock(), maxWindow)
 	if !validIDs(c.GetTenant(), c.GetUser()) || !fitsKey(c.GetClass()) || !validPolicy {
 		return reject(command.Invalid)
 	}
-	old, err := s.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetClass())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetClass())
 	if c.GetOk() {
 		if old != nil {
 			s.DeleteAttempts(c.GetTenant(), c.GetUser(), c.GetClass())
 		}
-		return command.Result{}, nil
+		return command.Result{}
 	}
 	next := &state.Attempts{WindowEndsAt: s.now + c.GetWindow()}
 	if old != nil && s.now < max(old.GetWindowEndsAt(), old.GetLockedUntil()) {
@@ -185,7 +153,7 @@ func (s step) recordAttempt(c *command.RecordAttempt) (command.Result, error) {
 	}
 	next.ExpiresAt = max(next.GetWindowEndsAt(), next.GetLockedUntil())/1000 + 1
 	s.PutAttempts(c.GetTenant(), c.GetUser(), c.GetClass(), next)
-	return command.Result{}, nil
+	return command.Result{}
 }
 
 // settleAuthors makes sure that a disabling has an author, and that only a disabled user has any.

@@ -10,7 +10,7 @@ import (
 // maxWebhook is the maximum encoded size of a webhook in bytes, which leaves room for its certificates.
 const maxWebhook = 128 << 10
 
-func (s step) putWebhook(c *command.PutWebhook) (command.Result, error) {
+func (s step) putWebhook(c *command.PutWebhook) command.Result {
 	next := c.GetWebhook()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
@@ -18,43 +18,36 @@ func (s step) putWebhook(c *command.PutWebhook) (command.Result, error) {
 	if next.GetUrl() == "" || next.GetSecret() == "" || proto.Size(next) > maxWebhook {
 		return reject(command.Invalid)
 	}
-	old, err := s.Webhook(next.GetTenant(), next.GetName())
-	if err != nil {
-		return command.Result{}, err
-	}
+	old := s.Webhook(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
 	next.CreatedAt, next.Progress = old.GetCreatedAt(), old.GetProgress()
 	if old == nil {
-		count, err := s.CountWebhooks(next.GetTenant())
-		if err != nil || count >= state.MaxWebhooks {
-			return command.Result{Reject: command.NotReady}, err
+		if s.CountWebhooks(next.GetTenant()) >= state.MaxWebhooks {
+			return command.Result{Reject: command.NotReady}
 		}
-		head, err := s.AuditHead(next.GetTenant())
-		if err != nil {
-			return command.Result{}, err
-		}
+		head := s.AuditHead(next.GetTenant())
 		next.CreatedAt, next.Progress = s.now, &state.WebhookProgress{Run: s.index, Seq: head.GetSeq()}
 	}
 	next.Generation, next.UpdatedAt = s.index, s.now
 	s.PutWebhook(next)
-	return command.Result{Generation: s.index}, nil
+	return command.Result{Generation: s.index}
 }
 
 // changeWebhook calls change with a stored webhook, unless there is none.
-func (s step) changeWebhook(tenant, name string, change func(*state.Webhook) command.Reject) (command.Result, error) {
+func (s step) changeWebhook(tenant, name string, change func(*state.Webhook) command.Reject) command.Result {
 	if !fitsKey(tenant, name) {
 		return reject(command.Invalid)
 	}
-	w, err := s.Webhook(tenant, name)
-	if err != nil || w == nil {
-		return command.Result{Reject: command.NotFound}, err
+	w := s.Webhook(tenant, name)
+	if w == nil {
+		return command.Result{Reject: command.NotFound}
 	}
-	return command.Result{Reject: change(w)}, nil
+	return command.Result{Reject: change(w)}
 }
 
-func (s step) deleteWebhook(c *command.DeleteWebhook) (command.Result, error) {
+func (s step) deleteWebhook(c *command.DeleteWebhook) command.Result {
 	return s.changeWebhook(c.GetTenant(), c.GetName(), func(w *state.Webhook) command.Reject {
 		r := checkRemovable(c.GetExpect(), w.GetGeneration())
 		if r == command.Accepted {
@@ -64,10 +57,10 @@ func (s step) deleteWebhook(c *command.DeleteWebhook) (command.Result, error) {
 	})
 }
 
-func (s step) replayWebhook(c *command.ReplayWebhook) (command.Result, error) {
+func (s step) replayWebhook(c *command.ReplayWebhook) command.Result {
 	return s.changeWebhook(c.GetTenant(), c.GetName(), func(w *state.Webhook) command.Reject {
-		head, err := s.AuditHead(c.GetTenant())
-		if s.Fail(err); c.GetFromSeq() == 0 || c.GetFromSeq() > head.GetSeq()+1 {
+		head := s.AuditHead(c.GetTenant())
+		if c.GetFromSeq() == 0 || c.GetFromSeq() > head.GetSeq()+1 {
 			return command.Invalid
 		}
 		p := w.GetProgress()
@@ -78,7 +71,7 @@ func (s step) replayWebhook(c *command.ReplayWebhook) (command.Result, error) {
 }
 
 // recordWebhookProgress leaves the generation alone, so that it fails no administrator's If-Match.
-func (s step) recordWebhookProgress(c *command.RecordWebhookProgress) (command.Result, error) {
+func (s step) recordWebhookProgress(c *command.RecordWebhookProgress) command.Result {
 	next := c.GetProgress()
 	if len(next.GetError()) > maxText {
 		return reject(command.Invalid)

@@ -67,21 +67,23 @@ func (r pebbleReader) get(key []byte) (value []byte, found bool, err error) {
 	return value, true, closer.Close()
 }
 
-func (r pebbleReader) scan(lower, upper []byte, fn func(key, value []byte) bool) error {
+func (r pebbleReader) scan(lower, upper []byte, fn func(key, value []byte) bool) (err error) {
 	it, err := r.reader.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err
 	}
+	defer func() { err = cmp.Or(err, it.Close()) }() // Close returns the iterator's error, and fn may abort a batch
+
 	for ok := it.First(); ok; ok = it.Next() {
 		value, err := it.ValueAndErr()
 		if err != nil {
-			return cmp.Or(err, it.Close())
+			return err
 		}
 		if !fn(it.Key(), value) {
 			break
 		}
 	}
-	return it.Close() // it returns the iterator's error
+	return nil
 }
 
 func (r pebbleReader) close() (err error) {

@@ -149,16 +149,16 @@ func (v *View) DescendantIDs(tenant, id string) ([]string, error) {
 }
 
 // AgentIDs is View.AgentIDs, and sees the batch's own writes.
-func (b *Batch) AgentIDs(tenant, owner, after string, limit int) ([]string, error) {
+func (b *Batch) AgentIDs(tenant, owner, after string, limit int) []string {
 	if owner == "" {
-		return lastParts(b.w.Scan, tableAgents, after, limit, tenant)
+		return must(lastParts(b.w.Scan, tableAgents, after, limit, tenant))
 	}
-	return lastParts(b.w.Scan, tableAgentsByOwner, after, limit, tenant, owner)
+	return must(lastParts(b.w.Scan, tableAgentsByOwner, after, limit, tenant, owner))
 }
 
 // DescendantIDs is View.DescendantIDs, and sees the batch's own writes.
-func (b *Batch) DescendantIDs(tenant, id string) ([]string, error) {
-	return lastParts(b.w.Scan, tableAgentsByAncestor, "", math.MaxInt, tenant, id)
+func (b *Batch) DescendantIDs(tenant, id string) []string {
+	return must(lastParts(b.w.Scan, tableAgentsByAncestor, "", math.MaxInt, tenant, id))
 }
 
 // Agents returns the agents with the given IDs, in that order. It leaves out an ID that names no agent in this

@@ -37,14 +37,13 @@ func (v *View) HasBatchesLeft(tenant string) (bool, error) {
 }
 
 // APIChange is like View.APIChange, but sees the batch's own writes.
-func (b *Batch) APIChange(tenant, api string) (*APIChange, error) {
-	c := &APIChange{}
-	return nilIfNotFound(c, b.read(storage.Key(tableAPIChanges, tenant, api), c))
+func (b *Batch) APIChange(tenant, api string) *APIChange {
+	return readRecord[APIChange](b, storage.Key(tableAPIChanges, tenant, api))
 }
 
 // APIChangesIn returns the changes that are under way in a tenant. It sees the batch's own writes.
-func (b *Batch) APIChangesIn(tenant string) ([]*APIChange, error) {
-	return scanRecords[APIChange](b.w.Scan, tableAPIChanges, tenant)
+func (b *Batch) APIChangesIn(tenant string) []*APIChange {
+	return must(scanRecords[APIChange](b.w.Scan, tableAPIChanges, tenant))
 }
 
 // PutAPIChange stores the progress of a change.

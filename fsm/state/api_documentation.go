@@ -33,9 +33,8 @@ func (v *View) APIDocumentation(tenant, api string) (*APIDocumentation, error) {
 }
 
 // APIDocumentation is like View.APIDocumentation, but sees the batch's own writes.
-func (b *Batch) APIDocumentation(tenant, api string) (*APIDocumentation, error) {
-	d := &APIDocumentation{}
-	return nilIfNotFound(d, b.read(storage.Key(tableAPIDocumentation, tenant, api), d))
+func (b *Batch) APIDocumentation(tenant, api string) *APIDocumentation {
+	return readRecord[APIDocumentation](b, storage.Key(tableAPIDocumentation, tenant, api))
 }
 
 // PutAPIDocumentation replaces an API's documentation, unless d is nil.

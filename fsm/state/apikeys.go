@@ -2,7 +2,6 @@ package state
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -95,38 +94,33 @@ func (k *APIKey) GrantedScopes() []string {
 }
 
 // APIKey returns an API key, or nil if it does not exist. It sees the batch's own writes.
-func (b *Batch) APIKey(tenant, id string) (*APIKey, error) {
-	k := &APIKey{}
-	return nilIfNotFound(k, b.read(storage.Key(tableAPIKeys, tenant, id), k))
+func (b *Batch) APIKey(tenant, id string) *APIKey {
+	return readRecord[APIKey](b, storage.Key(tableAPIKeys, tenant, id))
 }
 
 // APIKeyIDs returns up to limit IDs of a tenant's API keys, starting after the given ID.
-func (b *Batch) APIKeyIDs(tenant, after string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableAPIKeys, after, limit, tenant)
+func (b *Batch) APIKeyIDs(tenant, after string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableAPIKeys, after, limit, tenant))
 }
 
 // APIKeyIDsOf returns the IDs of an application's API keys.
-func (b *Batch) APIKeyIDsOf(tenant, application string) ([]string, error) {
-	return lastParts(b.w.Scan, tableAPIKeysByApplication, "", MaxAPIKeysOfApplication, tenant, application)
+func (b *Batch) APIKeyIDsOf(tenant, application string) []string {
+	return must(lastParts(b.w.Scan, tableAPIKeysByApplication, "", MaxAPIKeysOfApplication, tenant, application))
 }
 
 // APIKeyCount returns the number of a tenant's API keys, or nil if the tenant has never had a key.
-func (b *Batch) APIKeyCount(tenant string) (*APIKeyCount, error) {
-	c := &APIKeyCount{}
-	return nilIfNotFound(c, b.read(storage.Key(tableAPIKeyCounts, tenant), c))
+func (b *Batch) APIKeyCount(tenant string) *APIKeyCount {
+	return readRecord[APIKeyCount](b, storage.Key(tableAPIKeyCounts, tenant))
 }
 
 // PutAPIKey writes an API key and the event that announces it to gateways. It sets k.Seq. old is the previous
 // record, or nil.
-func (b *Batch) PutAPIKey(old, k *APIKey) error {
+func (b *Batch) PutAPIKey(old, k *APIKey) {
 	key := storage.Key(tableAPIKeys, k.GetTenant(), k.GetId())
 	if old != nil {
 		b.unlistAPIKey(old)
 	} else {
-		count, err := b.APIKeyCount(k.GetTenant())
-		if err != nil {
-			return err
-		}
+		count := b.APIKeyCount(k.GetTenant())
 		b.set(storage.Key(tableAPIKeyCounts, k.GetTenant()), encode(&APIKeyCount{Keys: count.GetKeys() + 1}), nil)
 		if k.GetExpiresAt() != 0 {
 			b.queueExpiry(apiKeyExpiry(k), key)
@@ -135,11 +129,10 @@ func (b *Batch) PutAPIKey(old, k *APIKey) error {
 	k.Seq = b.PutEvent(&Event{Tenant: k.GetTenant(), Kind: KindAPIKeyHash, Target: k.GetId()})
 	b.set(key, encode(k), nil)
 	b.set(k.indexKey(), nil, nil)
-	return nil
 }
 
 // DeleteAPIKey removes an API key with its event. The caller must tell gateways, unless the key has expired.
-func (b *Batch) DeleteAPIKey(k *APIKey) error {
+func (b *Batch) DeleteAPIKey(k *APIKey) {
 	key := storage.Key(tableAPIKeys, k.GetTenant(), k.GetId())
 	b.unlistAPIKey(k)
 	b.delete(key)
@@ -147,14 +140,10 @@ func (b *Batch) DeleteAPIKey(k *APIKey) error {
 	if k.GetExpiresAt() != 0 { // the entry would otherwise stay in the queue for years
 		b.delete(expiryKey(ExpiryMinute(apiKeyExpiry(k)), key))
 	}
-	count, err := b.APIKeyCount(k.GetTenant())
-	if err != nil {
-		return fmt.Errorf("count the API keys: %w", err)
-	}
+	count := b.APIKeyCount(k.GetTenant())
 	if count.GetKeys() > 0 {
 		b.set(storage.Key(tableAPIKeyCounts, k.GetTenant()), encode(&APIKeyCount{Keys: count.GetKeys() - 1}), nil)
 	}
-	return nil
 }
 
 // unlistAPIKey removes the event and the index row of an API key.
@@ -170,9 +159,8 @@ func (k *APIKey) indexKey() []byte {
 func apiKeyExpiry(m proto.Message) int64 { return expiryInSeconds(m) + APIKeyRetention }
 
 // APIKeyReview returns the review of a tenant's API keys that is in progress, or nil.
-func (b *Batch) APIKeyReview(tenant string) (*APIKeyReview, error) {
-	r := &APIKeyReview{}
-	return nilIfNotFound(r, b.read(storage.Key(tableAPIKeyReviews, tenant), r))
+func (b *Batch) APIKeyReview(tenant string) *APIKeyReview {
+	return readRecord[APIKeyReview](b, storage.Key(tableAPIKeyReviews, tenant))
 }
 
 // PutAPIKeyReview stores the progress of a review.

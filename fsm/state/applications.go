@@ -269,15 +269,14 @@ func (v *View) PendingChange(tenant, application, key string) (*PendingChange, b
 }
 
 // Application returns an application, or nil if it does not exist. It sees the batch's own writes.
-func (b *Batch) Application(tenant, id string) (*Application, error) {
-	a := &Application{}
-	return nilIfNotFound(a, b.read(storage.Key(tableApplications, tenant, id), a))
+func (b *Batch) Application(tenant, id string) *Application {
+	return readRecord[Application](b, storage.Key(tableApplications, tenant, id))
 }
 
 // ApplicationsHeldBy returns the IDs of up to limit applications that belong to an owner or a group. Build
 // holder with HeldByOwner or HeldByGroup.
-func (b *Batch) ApplicationsHeldBy(tenant, holder string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableApplicationsByHolder, "", limit, tenant, holder)
+func (b *Batch) ApplicationsHeldBy(tenant, holder string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableApplicationsByHolder, "", limit, tenant, holder))
 }
 
 // PutApplication writes an application and its index rows. old is the previous record, or nil.
@@ -333,20 +332,19 @@ func (b *Batch) DeleteApplication(a *Application) {
 
 // ApplicationKeys returns the records of an application's OAuth clients, including those written in this
 // batch.
-func (b *Batch) ApplicationKeys(tenant, application string) ([]*ApplicationKey, error) {
-	return applicationKeys(b.w.Scan, tenant, application)
+func (b *Batch) ApplicationKeys(tenant, application string) []*ApplicationKey {
+	return must(applicationKeys(b.w.Scan, tenant, application))
 }
 
 // ApplicationKey returns one key of an application, or nil. It sees the batch's own writes.
-func (b *Batch) ApplicationKey(tenant, application, id string) (*ApplicationKey, error) {
-	k := &ApplicationKey{}
-	return nilIfNotFound(k, b.read(storage.Key(tableApplicationKeys, tenant, application, id), k))
+func (b *Batch) ApplicationKey(tenant, application, id string) *ApplicationKey {
+	return readRecord[ApplicationKey](b, storage.Key(tableApplicationKeys, tenant, application, id))
 }
 
 // ConsumerKeyOf looks up which application already uses k's OAuth client ID (consumer key) at k's key
 // manager. It returns the IDs of the record that holds the client as "tenant/application/key", or "" if there
 // is none.
-func (b *Batch) ConsumerKeyOf(k *ApplicationKey) (string, error) {
+func (b *Batch) ConsumerKeyOf(k *ApplicationKey) string {
 	return b.readString(consumerKeyKey(k.GetKeyManagerId(), k.GetTenant(), k.GetConsumerKey()))
 }
 
@@ -429,13 +427,6 @@ func (v *View) KeysAt(manager uint64, tenant string, limit int) ([]KeyRef, error
 	return out, err
 }
 
-// OfferReader provides the reads needed to find the OAuth clients that an application shares with other
-// tenants. View and Batch implement it.
-type OfferReader interface {
-	ApplicationKeys(tenant, application string) ([]*ApplicationKey, error)
-	Client(tenant, id string) (*Client, bool)
-}
-
 // IsAtGlobalManager reports whether k is a client at a key manager that all tenants have.
 func (v *View) IsAtGlobalManager(k *ApplicationKey) bool {
 	m, _ := v.KeyManager(GlobalTenant, k.GetKeyManager())
@@ -454,14 +445,26 @@ type Offer struct {
 }
 
 // OfferOf returns the present offer of the application a.
-func OfferOf(r OfferReader, a *Application) (Offer, error) {
-	keys, err := r.ApplicationKeys(a.GetTenant(), a.GetId())
+func (v *View) OfferOf(a *Application) (Offer, error) {
+	keys, err := v.ApplicationKeys(a.GetTenant(), a.GetId())
+	if err != nil {
+		return Offer{}, err
+	}
+	return v.offerWith(a, keys), nil
+}
+
+// OfferOf returns the present offer of the application a.
+func (b *Batch) OfferOf(a *Application) Offer {
+	return b.offerWith(a, b.ApplicationKeys(a.GetTenant(), a.GetId()))
+}
+
+func (v *View) offerWith(a *Application, keys []*ApplicationKey) Offer {
 	offer := Offer{Generation: a.GetGeneration()}
 	for _, k := range keys {
-		if c, ok := r.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.IsKeyOf(c) {
+		if c, ok := v.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.IsKeyOf(c) {
 			offer.Clients = append(offer.Clients, c)
 			offer.Generation = max(offer.Generation, k.GetGeneration(), c.GetGeneration())
 		}
 	}
-	return offer, err
+	return offer
 }

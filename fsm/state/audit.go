@@ -28,22 +28,15 @@ func (v *View) AuditRows(tenant string, from, to uint64, fn func(seq uint64, lin
 
 // AuditHead returns the last sequence number and hash of a tenant's audit log, including the batch's own
 // writes.
-func (b *Batch) AuditHead(tenant string) (*AuditHead, error) {
+func (b *Batch) AuditHead(tenant string) *AuditHead {
 	h := &AuditHead{}
-	if err := b.read(storage.Key(tableAuditHeads, tenant), h); err != nil && !errors.Is(err, storage.ErrNotFound) {
-		return nil, err
-	}
-	return h, nil
+	b.read(storage.Key(tableAuditHeads, tenant), h)
+	return h
 }
 
 // AuditLine returns one line of a tenant's audit log, or nil if it does not exist.
-func (b *Batch) AuditLine(tenant string, seq uint64) ([]byte, error) {
-	row := &AuditRow{}
-	err := b.read(auditKey(tenant, seq), row)
-	if errors.Is(err, storage.ErrNotFound) {
-		return nil, nil
-	}
-	return row.GetLine(), err
+func (b *Batch) AuditLine(tenant string, seq uint64) []byte {
+	return readRecord[AuditRow](b, auditKey(tenant, seq)).GetLine()
 }
 
 // PutAudit appends a line to a tenant's audit log. head holds the new line's sequence number and hash.

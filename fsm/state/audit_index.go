@@ -50,15 +50,11 @@ func (b *Batch) TrimAuditIndex(tenant string, from, to uint64) {
 }
 
 // FeedAudit gives the rows of span the next positions in the feed.
-func (b *Batch) FeedAudit(span *AuditSpan) error {
-	head, err := b.AuditHead(AuditFeed)
-	if err != nil {
-		return err
-	}
+func (b *Batch) FeedAudit(span *AuditSpan) {
+	head := b.AuditHead(AuditFeed)
 	head.Seq += span.GetCount()
 	b.set(auditSpanKey(head.GetSeq()), encode(span), nil)
 	b.putAuditHead(AuditFeed, head)
-	return nil
 }
 
 // TrimAuditFeed removes the positions up to last from the feed, and updates its head.
@@ -69,13 +65,13 @@ func (b *Batch) TrimAuditFeed(head *AuditHead, last uint64) {
 }
 
 // DropFromAuditFeed removes the rows of some tenants from the feed. All others keep their positions.
-func (b *Batch) DropFromAuditFeed(isDropped func(tenant string) bool) error {
-	return eachAuditSpan(b.w.Scan, 0, func(last uint64, span *AuditSpan) bool {
+func (b *Batch) DropFromAuditFeed(isDropped func(tenant string) bool) {
+	abortOn(eachAuditSpan(b.w.Scan, 0, func(last uint64, span *AuditSpan) bool {
 		if isDropped(span.GetTenant()) {
 			b.delete(auditSpanKey(last))
 		}
 		return true
-	})
+	}))
 }
 
 func eachAuditSpan(scan scanner, from uint64, fn func(last uint64, span *AuditSpan) bool) error {

@@ -14,7 +14,7 @@ import (
 )
 
 // Batch collects the changes of one Raft entry and commits them atomically to the store and the in-memory
-// tables. Reads see the batch's own writes.
+// tables. Reads see the batch's own writes. They return no error: one that fails calls Abort.
 type Batch struct {
 	View     // in-memory lookups see the batch's own writes
 	w        *storage.Batch
@@ -25,18 +25,11 @@ type Batch struct {
 	original Counters
 	spans    []*EventSpan // see EndCommand
 	events   []*Event     // see TakeEvents
-	failed   error        // see Fail
 
 	subscriberChanges SubscriberChanges
 	ownerChanges      []OwnerChange
 	endedShares       []EndedShare
 }
-
-// Fail makes Commit return err, unless it is nil. It is for a failed read whose caller returns no error.
-func (b *Batch) Fail(err error) { b.failed = errors.Join(b.failed, err) }
-
-// Err returns the errors that were passed to Fail.
-func (b *Batch) Err() error { return b.failed }
 
 // chainKey is the key for the running hash of all state changes. It need not be secret: the hash only detects
 // accidental differences between nodes.
@@ -58,9 +51,6 @@ func (b *Batch) Close() { b.w.Close() }
 
 // Commit writes the changes together with the applied index and term, and returns the new view.
 func (b *Batch) Commit(index, term uint64) (*View, error) {
-	if b.failed != nil {
-		return nil, b.failed
-	}
 	if b.counters != b.original {
 		raw := b.counters.encode()
 		b.logChange(opSet, keyCounters, raw)
@@ -102,10 +92,10 @@ func (b *Batch) set(key, value []byte, mem any) {
 	}
 	b.logChange(opSet, key, value)
 	b.w.Set(key, value)
-	switch {
-	case isLargeTable(key):
+	switch memoryFormOf(key) {
+	case asRows:
 		b.largeTables = b.largeTables.put(b.change, key, makeRow(key, value))
-	case inMemory(key):
+	case asRecords:
 		txnOf(b).Insert(key, mem)
 		b.tree = txnOf(b).CommitOnly() // constant time; later reads of this entry see it
 	}
@@ -119,10 +109,10 @@ func (b *Batch) delete(key []byte) {
 	}
 	b.logChange(opDelete, key, nil)
 	b.w.Delete(key)
-	switch {
-	case isLargeTable(key):
+	switch memoryFormOf(key) {
+	case asRows:
 		b.largeTables = b.largeTables.remove(b.change, key)
-	case inMemory(key):
+	case asRecords:
 		txnOf(b).Delete(key)
 		b.tree = txnOf(b).CommitOnly()
 	}
@@ -349,9 +339,8 @@ func consumedKey(tenant, kind, id string) []byte {
 }
 
 // ConsumedValue returns the record of a used one-time value, or nil if the value is unused.
-func (b *Batch) ConsumedValue(tenant, kind, id string) (*Consumed, error) {
-	c := &Consumed{}
-	return nilIfNotFound(c, b.read(consumedKey(tenant, kind, id), c))
+func (b *Batch) ConsumedValue(tenant, kind, id string) *Consumed {
+	return readRecord[Consumed](b, consumedKey(tenant, kind, id))
 }
 
 // PutConsumed records a one-time value as used, until it has expired.
@@ -362,9 +351,8 @@ func (b *Batch) PutConsumed(tenant, kind, id string, c *Consumed) {
 }
 
 // StoredResult returns the result stored under an idempotency key, or nil.
-func (b *Batch) StoredResult(key [16]byte) (*Answered, error) {
-	a := &Answered{}
-	return nilIfNotFound(a, b.read(storage.Key(tableAnswered, string(key[:])), a))
+func (b *Batch) StoredResult(key [16]byte) *Answered {
+	return readRecord[Answered](b, storage.Key(tableAnswered, string(key[:])))
 }
 
 // PutResult stores a command result under its idempotency key and schedules its expiry.
@@ -374,15 +362,35 @@ func (b *Batch) PutResult(key [16]byte, a *Answered) {
 	b.queueExpiry(wholeSeconds(a.GetExpiresAt()), row)
 }
 
-func (b *Batch) read(key []byte, into proto.Message) error {
-	raw, err := b.w.Get(key)
-	if err != nil {
-		return err
+// get returns the value of a row, and whether the row exists. The value of an index row may be empty.
+func (b *Batch) get(key []byte) ([]byte, bool) {
+	value, err := b.w.Get(key)
+	if errors.Is(err, storage.ErrNotFound) {
+		return nil, false
 	}
+	return must(value, err), true
+}
+
+// read decodes a row, and reports whether it exists. If not, into stays as it is.
+func (b *Batch) read(key []byte, into proto.Message) bool {
+	raw, ok := b.get(key)
+	if !ok {
+		return false
+	}
+
 	if err := proto.Unmarshal(raw, into); err != nil {
-		return fmt.Errorf("row of table %#x: %w: the store is damaged", key[0], err)
+		Abort(fmt.Errorf("row of table %#x: %w: the store is damaged", key[0], err))
 	}
-	return nil
+	return true
+}
+
+// readRecord returns the record in a row, or nil.
+func readRecord[T any, P recordPointer[T]](b *Batch, key []byte) P {
+	record := P(new(T))
+	if !b.read(key, record) {
+		return nil
+	}
+	return record
 }
 
 func nilIfNotFound[T any](m *T, err error) (*T, error) {

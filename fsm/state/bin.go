@@ -52,9 +52,8 @@ func (v *View) BinEntry(tenant, kind, id string) (*BinEntry, error) {
 }
 
 // BinEntry is like View.BinEntry, but sees the batch's own writes.
-func (b *Batch) BinEntry(tenant, kind, id string) (*BinEntry, error) {
-	e := &BinEntry{}
-	return nilIfNotFound(e, b.read(storage.Key(tableBin, tenant, kind, id), e))
+func (b *Batch) BinEntry(tenant, kind, id string) *BinEntry {
+	return readRecord[BinEntry](b, storage.Key(tableBin, tenant, kind, id))
 }
 
 // BinParts returns what was deleted with a record. e may be nil. It reads from disk.
@@ -63,22 +62,20 @@ func (v *View) BinParts(e *BinEntry) ([]*BinPart, error) {
 }
 
 // BinParts is like View.BinParts, but sees the batch's own writes.
-func (b *Batch) BinParts(e *BinEntry) ([]*BinPart, error) {
-	return scanRecords[BinPart](b.w.Scan, tableBinParts, e.GetTenant(), e.GetKind(), e.GetId())
+func (b *Batch) BinParts(e *BinEntry) []*BinPart {
+	return must(scanRecords[BinPart](b.w.Scan, tableBinParts, e.GetTenant(), e.GetKind(), e.GetId()))
 }
 
 // NextAPIPart returns the part of a deleted API that follows the one at the position after, and its own position. It returns the
 // first for an empty position, and nil behind the last.
-func (b *Batch) NextAPIPart(tenant, api string, after []byte) (part *BinPart, position []byte, err error) {
+func (b *Batch) NextAPIPart(tenant, api string, after []byte) (part *BinPart, position []byte) {
 	prefix := storage.Key(tableBinParts, tenant, BinAPI, api)
-	err = b.w.Scan(slices.Concat(prefix, after, []byte{0}), storage.PrefixEnd(prefix), func(key, value []byte) error {
+	abortOn(b.w.Scan(slices.Concat(prefix, after, []byte{0}), storage.PrefixEnd(prefix), func(key, value []byte) error {
 		position = bytes.Clone(key[len(prefix):])
-		if part, err = decodeRow[BinPart](tableBinParts, value); err != nil {
-			return err
-		}
+		part = must(decodeRow[BinPart](tableBinParts, value))
 		return storage.ErrStop
-	})
-	return part, position, err
+	}))
+	return part, position
 }
 
 // DeleteAPIPart removes the part at a position that NextAPIPart has returned.
@@ -119,15 +116,15 @@ func (v *View) IsClientLostSince(e *BinEntry, owner string) bool {
 }
 
 // BinnedApplicationsOf returns the IDs of an owner's deleted applications, the oldest deletion first.
-func (b *Batch) BinnedApplicationsOf(tenant, owner string) (ids []string, err error) {
+func (b *Batch) BinnedApplicationsOf(tenant, owner string) (ids []string) {
 	prefix := storage.Key(tableBinByOwner, tenant, owner)
-	err = b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
+	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
 		_, rest, _ := storage.CutUint64(key[len(prefix):])
 		id, _, _ := storage.CutString(rest)
 		ids = append(ids, id)
 		return nil
-	})
-	return ids, err
+	}))
+	return ids
 }
 
 func (e *BinEntry) ownerKey() []byte {
@@ -170,8 +167,8 @@ const fewParts = 256
 
 // RemoveFromBin erases a deleted record with its parts, if the bin has it. A failed read fails the batch.
 func (b *Batch) RemoveFromBin(tenant, kind, id string) {
-	e, err := b.BinEntry(tenant, kind, id)
-	if b.Fail(err); e == nil {
+	e := b.BinEntry(tenant, kind, id)
+	if e == nil {
 		return
 	}
 	keys := [][]byte{storage.Key(tableBin, tenant, kind, id)}
@@ -179,7 +176,7 @@ func (b *Batch) RemoveFromBin(tenant, kind, id string) {
 		keys = append(keys, e.ownerKey())
 	}
 	prefix := storage.Key(tableBinParts, tenant, kind, id)
-	b.Fail(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
+	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
 		if keys = append(keys, bytes.Clone(key)); len(keys) > fewParts {
 			return storage.ErrStop
 		}
@@ -194,6 +191,6 @@ func (b *Batch) RemoveFromBin(tenant, kind, id string) {
 }
 
 // AllProviderAccounts returns a user's accounts at all providers. It sees the batch's own writes.
-func (b *Batch) AllProviderAccounts(tenant, user string) ([]*ProviderAccount, error) {
-	return scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user)
+func (b *Batch) AllProviderAccounts(tenant, user string) []*ProviderAccount {
+	return must(scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user))
 }

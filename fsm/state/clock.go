@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -12,13 +11,13 @@ import (
 // SetClockBack sets the cluster time to ms, even if ms is earlier. It also corrects the rows on disk whose
 // times would otherwise lie in the future: it deletes all sessions and all counts of failed logins, and
 // lowers each user's session cutoff to ms. It reads every user, client, credential and consent.
-func (b *Batch) SetClockBack(ms int64) error {
+func (b *Batch) SetClockBack(ms int64) {
 	b.counters.Clock = ms
 	for _, table := range [...]byte{tableSessions, tableSessionsByUser, tableSessionsAtProvider, tableSessionClients, tableAttempts} {
 		b.deleteRange([]byte{table}, storage.PrefixEnd([]byte{table}))
 	}
 	var ahead []*User
-	err := b.w.Scan([]byte{tableUsers}, storage.PrefixEnd([]byte{tableUsers}), func(_, value []byte) error {
+	abortOn(b.w.Scan([]byte{tableUsers}, storage.PrefixEnd([]byte{tableUsers}), func(_, value []byte) error {
 		u := &User{}
 		if err := proto.Unmarshal(value, u); err != nil {
 			return fmt.Errorf("user row: %w", err)
@@ -27,17 +26,19 @@ func (b *Batch) SetClockBack(ms int64) error {
 			ahead = append(ahead, u)
 		}
 		return nil
-	})
+	}))
 	for _, u := range ahead {
 		u.SessionsAfter = ms
 		b.PutUser(u, u)
 	}
-	return errors.Join(err, b.redateProviderRows(ms), b.redateCredentials(ms), b.redateClients(ms))
+	b.redateProviderRows(ms)
+	b.redateCredentials(ms)
+	b.redateClients(ms)
 }
 
 // redateClients makes each client older than its next grants, since those from before its creation count as a former client's. For the
 // same reason, it deletes the consents from the future.
-func (b *Batch) redateClients(ms int64) error {
+func (b *Batch) redateClients(ms int64) {
 	for _, t := range b.Tenants() {
 		var ahead []*Client
 		b.EachClient(t.GetId(), func(c *Client) {
@@ -50,19 +51,16 @@ func (b *Batch) redateClients(ms int64) error {
 			b.PutClient(c)
 		}
 	}
-	consents, err := scanRecords[Consent](b.w.Scan, tableConsents)
-	for _, c := range consents {
+	for _, c := range must(scanRecords[Consent](b.w.Scan, tableConsents)) {
 		if c.GetGrantedAt() > ms {
 			b.DeleteConsent(c.GetTenant(), c.GetUser(), c.GetClientId())
 		}
 	}
-	return err
 }
 
 // redateCredentials moves back what would make a second factor look newer than a login, or a fresh code used.
-func (b *Batch) redateCredentials(ms int64) error {
-	all, err := scanRecords[Credential](b.w.Scan, tableCredentials)
-	for _, c := range all {
+func (b *Batch) redateCredentials(ms int64) {
+	for _, c := range must(scanRecords[Credential](b.w.Scan, tableCredentials)) {
 		if max(c.GetCreatedAt(), c.GetUsedAt()) <= ms {
 			continue
 		}
@@ -72,16 +70,12 @@ func (b *Batch) redateCredentials(ms int64) error {
 		}
 		b.PutCredential(c)
 	}
-	return err
 }
 
 // redateProviderRows moves back what would delay rechecks, or make a provider's events look outdated.
-func (b *Batch) redateProviderRows(ms int64) error {
-	logins, errLogins := scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins)
-	accounts, errAccounts := scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts)
-	if err := errors.Join(errLogins, errAccounts); err != nil {
-		return err
-	}
+func (b *Batch) redateProviderRows(ms int64) {
+	logins := must(scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins))
+	accounts := must(scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts))
 	for _, l := range logins {
 		if l.GetCheckedAt() > ms || l.GetIssuedAt() > ms/1000 {
 			l.CheckedAt, l.IssuedAt = min(l.GetCheckedAt(), ms), min(l.GetIssuedAt(), ms/1000)
@@ -94,7 +88,6 @@ func (b *Batch) redateProviderRows(ms int64) error {
 			b.ReplaceProviderAccount(nil, a)
 		}
 	}
-	return nil
 }
 
 // RequireSnapshot makes every gateway load a new snapshot of the revocations. It marks all events so far as

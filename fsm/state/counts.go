@@ -37,9 +37,8 @@ func (v *View) CountReporter(id string) (*CountReporter, error) {
 }
 
 // CountReporter returns what is logged of a gateway process, or nil.
-func (b *Batch) CountReporter(id string) (*CountReporter, error) {
-	r := &CountReporter{}
-	return nilIfNotFound(r, b.read(storage.Key(tableCountReporters, id), r))
+func (b *Batch) CountReporter(id string) *CountReporter {
+	return readRecord[CountReporter](b, storage.Key(tableCountReporters, id))
 }
 
 // CountLanes is the number of lanes into which the leader sorts the items of reports. It sums many reports in memory, and logs the sums
@@ -78,10 +77,10 @@ func (b *Batch) PutCountReporter(id string, r *CountReporter, expiredAt int64) {
 }
 
 // CountOf returns a count, which is empty if it has no row.
-func (b *Batch) CountOf(k plans.Key) (*Count, error) {
+func (b *Batch) CountOf(k plans.Key) *Count {
 	c := &Count{}
-	_, err := nilIfNotFound(c, b.read(countKey(tableCounts, k), c))
-	return c, err
+	b.read(countKey(tableCounts, k), c)
+	return c
 }
 
 // PutCount writes a count, and keeps it until its month ends. now is in seconds.
@@ -106,8 +105,8 @@ func (b *Batch) setExpiring(key, value []byte, expiredAt, expiresAt int64) {
 // DeleteCounts removes the counts and the usage of an API, so that a later one of its name has none.
 func (b *Batch) DeleteCounts(tenant, api string) {
 	for _, table := range []byte{tableCounts, tableRunningUsage, tableUsage} {
-		callers, err := lastParts(b.w.Scan, table, "", 1, tenant, api)
-		if b.Fail(err); len(callers) > 0 { // most calls find none, and each deleted range slows reads
+		callers := must(lastParts(b.w.Scan, table, "", 1, tenant, api))
+		if len(callers) > 0 { // most calls find none, and each deleted range slows reads
 			prefix := storage.Key(table, tenant, api)
 			b.deleteRange(prefix, storage.PrefixEnd(prefix))
 		}

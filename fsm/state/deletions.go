@@ -23,9 +23,8 @@ func (v *View) Deletion(tenant, kind, id string) (*Deletion, error) {
 func (d *Deletion) DeletedAt() int64 { return max(d.GetExpiresAt()-DeletionRetention, 0) }
 
 // Deletion is like View.Deletion, but sees the batch's own writes.
-func (b *Batch) Deletion(tenant, kind, id string) (*Deletion, error) {
-	d := &Deletion{}
-	return nilIfNotFound(d, b.read(storage.Key(tableDeletions, tenant, kind, id), d))
+func (b *Batch) Deletion(tenant, kind, id string) *Deletion {
+	return readRecord[Deletion](b, storage.Key(tableDeletions, tenant, kind, id))
 }
 
 // PutDeletion writes what the deletion of a record leaves, and schedules its expiry.

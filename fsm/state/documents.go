@@ -75,8 +75,8 @@ func (v *View) APINames(tenant, audience string) (names []string) {
 }
 
 // DocumentClients returns the IDs of a tenant's clients by document.
-func (b *Batch) DocumentClients(tenant string) ([]string, error) {
-	return lastParts(b.w.Scan, tableDocumentClients, "", MaxDocumentClients, tenant)
+func (b *Batch) DocumentClients(tenant string) []string {
+	return must(lastParts(b.w.Scan, tableDocumentClients, "", MaxDocumentClients, tenant))
 }
 
 // indexDocument updates the index of clients by document when a client changes from old to next. Either may

@@ -184,7 +184,7 @@ func revocationOf(row string) Revocation {
 // decodeInMemory decodes a row of an in-memory table into its record type.
 func decodeInMemory(key, value []byte) (any, error) {
 	t := TableByNumber(key[0])
-	if t == nil || !inMemory(key) || isLargeTable(key) {
+	if t == nil || t.memory != asRecords {
 		return nil, fmt.Errorf("table %#x is not held in memory", key[0])
 	}
 	if t.Record == nil {

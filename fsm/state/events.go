@@ -115,9 +115,7 @@ func (v *View) FirstSeq(seq uint64) (uint64, error) {
 // HasEventsOf reports whether the log has an event of the tenant with one of these kinds. A failed read fails the batch.
 func (b *Batch) HasEventsOf(tenant string, kinds ...string) bool {
 	return slices.ContainsFunc(kinds, func(kind string) bool {
-		targets, err := lastParts(b.w.Scan, tableRevocations, "", 1, tenant, "", kind)
-		b.Fail(err)
-		return len(targets) > 0
+		return len(must(lastParts(b.w.Scan, tableRevocations, "", 1, tenant, "", kind))) > 0
 	})
 }
 

@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 
@@ -15,7 +14,7 @@ import (
 // DeleteExpired removes rows that have expired by upTo, in Unix milliseconds. It removes all expired opaque
 // tokens. For other rows, it processes up to limit entries of the index by expiry time, and returns the
 // number of entries processed.
-func (b *Batch) DeleteExpired(upTo int64, limit int) (int, error) {
+func (b *Batch) DeleteExpired(upTo int64, limit int) int {
 	minute := uint64(max(upTo, 0)) / 60_000 // whole minutes that are over
 	end := storage.AppendUint64([]byte{tableOpaque}, minute+1)
 	b.deleteRange([]byte{tableOpaque}, end)
@@ -30,31 +29,28 @@ func (b *Batch) DeleteExpired(upTo int64, limit int) (int, error) {
 		return nil
 	})
 	if err != nil {
-		return 0, fmt.Errorf("read the expiry queue: %w", err)
+		Abort(fmt.Errorf("read the expiry queue: %w", err))
 	}
 	for _, key := range due {
-		if err := b.expireRow(key[9:], upTo/1000); err != nil {
-			return 0, err
-		}
+		b.expireRow(key[9:], upTo/1000)
 		b.delete(key)
 	}
-	return len(due), nil
+	return len(due)
 }
 
 // expireRow deletes the row with this key when its scheduled removal is due. It keeps the row if its expiry
 // has since been extended beyond now.
-func (b *Batch) expireRow(key []byte, now int64) error {
-	raw, err := b.w.Get(key)
-	if errors.Is(err, storage.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
+func (b *Batch) expireRow(key []byte, now int64) {
+	raw, ok := b.get(key)
+	if !ok {
+		return
 	}
 	record, end, err := decodeExpiring(key[0], raw)
-	if err != nil || end > now {
-		return err
+	abortOn(err)
+	if end > now {
+		return
 	}
+
 	switch r := record.(type) { // some records have index rows or counters to update
 	case *Event:
 		seq, _, _ := storage.CutUint64(key[1:])
@@ -63,15 +59,15 @@ func (b *Batch) expireRow(key []byte, now int64) error {
 	case *RefreshFamily:
 		b.DeleteFamily(r)
 	case *APIKey:
-		return b.DeleteAPIKey(r)
+		b.DeleteAPIKey(r)
 	case *BinEntry:
 		b.RemoveFromBin(r.GetTenant(), r.GetKind(), r.GetId())
 	case *Session:
 		b.DeleteSession(r)
 	case *ProviderLogin:
-		return b.expireProviderLogin(r, now)
+		b.expireProviderLogin(r, now)
 	case *Client:
-		return b.expireClient(key, r, now)
+		b.expireClient(key, r, now)
 	case *DeviceRequest:
 		b.delete(key)
 		if r.GetStatus() == StatusPending {
@@ -85,7 +81,6 @@ func (b *Batch) expireRow(key []byte, now int64) error {
 	default:
 		b.delete(key)
 	}
-	return nil
 }
 
 // wholeSeconds converts milliseconds to seconds, rounding up.

@@ -30,9 +30,7 @@ func (v *View) RevocationsIn(namespace outside.Namespace) (all []*Event, err err
 
 // DeleteRevocationsIn removes the revocations of a namespace in which no token is looked up any more.
 func (b *Batch) DeleteRevocationsIn(namespace outside.Namespace) {
-	all, err := b.RevocationsIn(namespace)
-	b.Fail(err)
-	for _, e := range all {
+	for _, e := range must(b.RevocationsIn(namespace)) {
 		b.DeleteEvent(e.GetSeq())
 		b.delete(revocationKey(e.GetTenant(), e.GetIssuer(), e.GetKind(), e.GetTarget(), e.GetIssuedBefore()))
 	}
@@ -157,25 +155,27 @@ func (v *View) addRevocationOfKey(p *Principal, k *ApplicationKey, add func(Exte
 }
 
 // NoteOwnClient sets p.IsOwnClient. It sees the batch's own writes.
-func (b *Batch) NoteOwnClient(p *Principal) error {
+func (b *Batch) NoteOwnClient(p *Principal) {
 	if p.Kind != "client" || !p.Manager.GetGlobal() {
-		return nil
+		return
 	}
-	holder, err := b.readString(consumerKeyKey(p.Manager.GetId(), p.Tenant, p.Target))
+	holder := b.readString(consumerKeyKey(p.Manager.GetId(), p.Tenant, p.Target))
 	ids := strings.Split(holder, "/")
 	if len(ids) != 3 || ids[0] != p.Tenant {
-		return err
+		return
 	}
-	key, err := b.ApplicationKey(p.Tenant, ids[1], ids[2])
+	key := b.ApplicationKey(p.Tenant, ids[1], ids[2])
 	p.IsOwnClient = key != nil && !key.GetMapped()
-	return err
 }
 
 // NoteOwnClient sets p.IsOwnClient.
-func (v *View) NoteOwnClient(p *Principal) error {
+func (v *View) NoteOwnClient(p *Principal) (err error) {
 	b := NewBatch(v)
 	defer b.Close()
-	return b.NoteOwnClient(p)
+	defer CatchAbort(&err)
+
+	b.NoteOwnClient(p)
+	return nil
 }
 
 // FindKeyManager returns the key manager with this name and ID that a tenant uses, or nil.

@@ -81,13 +81,12 @@ func (v *View) GatewayInstance(id string) (*GatewayInstance, error) {
 func (v *View) GatewayInstances() ([]*GatewayInstance, error) { return scanInstances(v.db.Scan) }
 
 // GatewayInstance returns the record of a gateway process, or nil if there is none.
-func (b *Batch) GatewayInstance(id string) (*GatewayInstance, error) {
-	instance := &GatewayInstance{}
-	return nilIfNotFound(instance, b.read(storage.Key(tableGatewayInstances, id), instance))
+func (b *Batch) GatewayInstance(id string) *GatewayInstance {
+	return readRecord[GatewayInstance](b, storage.Key(tableGatewayInstances, id))
 }
 
 // GatewayInstances returns the records of all gateway processes.
-func (b *Batch) GatewayInstances() ([]*GatewayInstance, error) { return scanInstances(b.w.Scan) }
+func (b *Batch) GatewayInstances() []*GatewayInstance { return must(scanInstances(b.w.Scan)) }
 
 func scanInstances(scan scanner) (all []*GatewayInstance, err error) {
 	err = scan([]byte{tableGatewayInstances}, []byte{tableGatewayInstances + 1}, func(_, value []byte) error {

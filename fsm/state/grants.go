@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -198,32 +197,28 @@ func isSubject(get func(key []byte) ([]byte, error), tenant, subject string) (bo
 // The Batch methods below see the batch's own writes.
 
 // User returns a user by ID, or nil if the user does not exist.
-func (b *Batch) User(tenant, id string) (*User, error) {
-	m := &User{}
-	return nilIfNotFound(m, b.read(storage.Key(tableUsers, tenant, id), m))
+func (b *Batch) User(tenant, id string) *User {
+	return readRecord[User](b, storage.Key(tableUsers, tenant, id))
 }
 
 // UserIDByName returns the ID of the user with this case-folded name, or "".
-func (b *Batch) UserIDByName(tenant, key string) (string, error) {
+func (b *Batch) UserIDByName(tenant, key string) string {
 	return b.readString(storage.Key(tableUsersByName, tenant, key))
 }
 
 // Session returns a session by ID, or nil if it does not exist.
-func (b *Batch) Session(tenant, id string) (*Session, error) {
-	m := &Session{}
-	return nilIfNotFound(m, b.read(storage.Key(tableSessions, tenant, id), m))
+func (b *Batch) Session(tenant, id string) *Session {
+	return readRecord[Session](b, storage.Key(tableSessions, tenant, id))
 }
 
 // Consent returns a user's consent for a client, or nil if there is none.
-func (b *Batch) Consent(tenant, user, client string) (*Consent, error) {
-	m := &Consent{}
-	return nilIfNotFound(m, b.read(storage.Key(tableConsents, tenant, user, client), m))
+func (b *Batch) Consent(tenant, user, client string) *Consent {
+	return readRecord[Consent](b, storage.Key(tableConsents, tenant, user, client))
 }
 
 // RefreshFamily returns a refresh token family by ID, or nil if it does not exist.
-func (b *Batch) RefreshFamily(tenant, id string) (*RefreshFamily, error) {
-	m := &RefreshFamily{}
-	return nilIfNotFound(m, b.read(storage.Key(tableFamilies, tenant, id), m))
+func (b *Batch) RefreshFamily(tenant, id string) *RefreshFamily {
+	return readRecord[RefreshFamily](b, storage.Key(tableFamilies, tenant, id))
 }
 
 // PutFamily writes the refresh token family f and its indexes, and schedules its expiry. old is the previous
@@ -260,37 +255,29 @@ func (b *Batch) DeleteFamily(f *RefreshFamily) {
 
 // PutSessionClient records that a session has signed in to a client, for logout notifications. The row is
 // deleted with the session.
-func (b *Batch) PutSessionClient(tenant, sid, client string) error {
+func (b *Batch) PutSessionClient(tenant, sid, client string) {
 	key := storage.Key(tableSessionClients, tenant, sid, client)
-	_, err := b.w.Get(key)
-	if errors.Is(err, storage.ErrNotFound) {
+	if _, ok := b.get(key); !ok {
 		b.set(key, nil, nil)
-		return nil
 	}
-	return err
 }
 
 // PutSector stores a user's pairwise subject for a sector, and the reverse mapping. Revocations use both to
 // find all subjects of a user.
-func (b *Batch) PutSector(tenant, user, sector, subject string) error {
+func (b *Batch) PutSector(tenant, user, sector, subject string) {
 	key := storage.Key(tableSectors, tenant, user, sector)
-	have, err := b.readString(key)
-	if err == nil && have != subject {
+	if b.readString(key) != subject {
 		b.set(key, []byte(subject), nil)
 		b.set(storage.Key(tablePairwise, tenant, subject), []byte(user), nil)
 	}
-	return err
 }
 
 // IsSubject reports whether subject is a user ID or a pairwise subject in the tenant.
-func (b *Batch) IsSubject(tenant, subject string) (bool, error) {
-	return isSubject(b.w.Get, tenant, subject)
+func (b *Batch) IsSubject(tenant, subject string) bool {
+	return must(isSubject(b.w.Get, tenant, subject))
 }
 
-func (b *Batch) readString(key []byte) (string, error) {
-	raw, err := b.w.Get(key)
-	if errors.Is(err, storage.ErrNotFound) {
-		return "", nil
-	}
-	return strings.Clone(string(raw)), err
+func (b *Batch) readString(key []byte) string {
+	raw, _ := b.get(key)
+	return string(raw)
 }

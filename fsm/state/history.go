@@ -34,7 +34,7 @@ func (v *View) SpanAt(seq uint64) (*EventSpan, error) {
 func (l *Log) SpanAt(seq uint64) (*EventSpan, error) { return findSpan(l.rows.Get, l.rows.Scan, seq) }
 
 // SpanAt is like View.SpanAt. It does not know the events of this batch.
-func (b *Batch) SpanAt(seq uint64) (*EventSpan, error) { return findSpan(b.w.Get, b.w.Scan, seq) }
+func (b *Batch) SpanAt(seq uint64) *EventSpan { return must(findSpan(b.w.Get, b.w.Scan, seq)) }
 
 func findSpan(get func([]byte) ([]byte, error), scan scanner, seq uint64) (found *EventSpan, err error) {
 	raw, err := get(spanKey(seq)) // gateways usually stand at the end of a span
@@ -73,16 +73,16 @@ func decodeSpan(raw []byte) (*EventSpan, error) {
 }
 
 // FirstEventSince returns the lowest event number that was written at the cluster time ms or later.
-func (b *Batch) FirstEventSince(ms int64) (seq uint64, err error) {
+func (b *Batch) FirstEventSince(ms int64) (seq uint64) {
 	seq = b.original.Head + 1
-	err = eachSpan(b.w.Scan, 0, func(span *EventSpan) bool {
+	abortOn(eachSpan(b.w.Scan, 0, func(span *EventSpan) bool {
 		if span.GetWrittenAt() < ms {
 			return true
 		}
 		seq = span.GetFirst()
 		return false
-	})
-	return seq, err
+	}))
+	return seq
 }
 
 // EndCommand notes that the events above the number `before` come from one command, so that its receipt can

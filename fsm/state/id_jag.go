@@ -47,15 +47,13 @@ func (v *View) readCrossAppRules(tenant string, table byte, prefix ...string) ([
 }
 
 // CrossAppRule returns one rule, or nil if there is none.
-func (b *Batch) CrossAppRule(tenant, name string) (*CrossAppRule, error) {
-	r := &CrossAppRule{}
-	return nilIfNotFound(r, b.read(storage.Key(tableCrossAppRules, tenant, name), r))
+func (b *Batch) CrossAppRule(tenant, name string) *CrossAppRule {
+	return readRecord[CrossAppRule](b, storage.Key(tableCrossAppRules, tenant, name))
 }
 
 // CountCrossAppRules returns the number of a tenant's rules.
-func (b *Batch) CountCrossAppRules(tenant string) (int, error) {
-	names, err := lastParts(b.w.Scan, tableCrossAppRules, "", MaxCrossAppRules, tenant)
-	return len(names), err
+func (b *Batch) CountCrossAppRules(tenant string) int {
+	return len(must(lastParts(b.w.Scan, tableCrossAppRules, "", MaxCrossAppRules, tenant)))
 }
 
 // PutCrossAppRule writes a rule and its index row. old is the previous record, or nil.
@@ -110,12 +108,12 @@ func (l IDJAGRoute) Target(kind, target string) string {
 }
 
 // IDJAGRoutes returns a tenant's routes. A route can appear more than once.
-func (b *Batch) IDJAGRoutes(tenant string) ([]IDJAGRoute, error) {
-	ids, err := lastParts(b.w.Scan, tableConsumed, "", maxIDJAGRoutes, tenant, idJAGRouteKind)
+func (b *Batch) IDJAGRoutes(tenant string) []IDJAGRoute {
+	ids := must(lastParts(b.w.Scan, tableConsumed, "", maxIDJAGRoutes, tenant, idJAGRouteKind))
 	routes := make([]IDJAGRoute, 0, len(ids))
 	for _, id := range ids {
 		receiver, _, _ := strings.Cut(id, " ")
 		routes = append(routes, IDJAGRoute{Provider: tenant, Receiver: receiver})
 	}
-	return routes, err
+	return routes
 }

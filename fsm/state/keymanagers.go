@@ -223,24 +223,24 @@ func (b *Batch) ReleaseKeyManager(id uint64, kind, tenant, target string) {
 }
 
 // KeyManagerUsed reports whether any record refers to the key manager.
-func (b *Batch) KeyManagerUsed(id uint64) (used bool, err error) {
+func (b *Batch) KeyManagerUsed(id uint64) (used bool) {
 	prefix := storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10))
-	err = b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, _ []byte) error {
+	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, _ []byte) error {
 		used = true
 		return storage.ErrStop
-	})
-	return used, err
+	}))
+	return used
 }
 
 // SubscriptionsAt returns the subscriptions and blocks that the clients of another key manager have by themselves in a tenant.
-func (b *Batch) SubscriptionsAt(tenant string, manager uint64) (all []*Subscription, err error) {
-	names, err := lastParts(b.w.Scan, tableKeyManagerUses, "", math.MaxInt, strconv.FormatUint(manager, 10), UseSubscription, tenant)
+func (b *Batch) SubscriptionsAt(tenant string, manager uint64) (all []*Subscription) {
+	names := must(lastParts(b.w.Scan, tableKeyManagerUses, "", math.MaxInt, strconv.FormatUint(manager, 10), UseSubscription, tenant))
 	for _, name := range names {
 		api, holder := subscription.SplitName(name)
-		s, errRead := b.Subscription(tenant, api, holder)
-		all, err = append(all, s), errors.Join(err, errRead)
+		s := b.Subscription(tenant, api, holder)
+		all = append(all, s)
 	}
-	return all, err
+	return all
 }
 
 // KeyManagerUse identifies a record that refers to a key manager.
@@ -278,9 +278,8 @@ func (v *View) ListAPIs(tenant, after string, limit int) ([]*API, error) {
 }
 
 // API returns an API by name, or nil if it does not exist. It sees the batch's own writes.
-func (b *Batch) API(tenant, name string) (*API, error) {
-	a := &API{}
-	return nilIfNotFound(a, b.read(storage.Key(tableAPIs, tenant, name), a))
+func (b *Batch) API(tenant, name string) *API {
+	return readRecord[API](b, storage.Key(tableAPIs, tenant, name))
 }
 
 // PutAPI writes an API and its key manager references. old is the previous record, or nil.

@@ -14,9 +14,8 @@ func (v *View) LastUse(tenant, kind, id string) (*LastUse, error) {
 }
 
 // LastUse returns the saved last use of a client or API key, or nil if there is none.
-func (b *Batch) LastUse(tenant, kind, id string) (*LastUse, error) {
-	u := &LastUse{}
-	return nilIfNotFound(u, b.read(storage.Key(tableLastUses, tenant, kind, id), u))
+func (b *Batch) LastUse(tenant, kind, id string) *LastUse {
+	return readRecord[LastUse](b, storage.Key(tableLastUses, tenant, kind, id))
 }
 
 // PutLastUse writes the last use of a client or API key. The row is deleted with its object.

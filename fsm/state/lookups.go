@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -180,13 +179,11 @@ func shortName(name string) string {
 
 // reindex updates the lookups and the counts of lifetimes before a row gets a new value. value is ignored if isDeleted is true.
 func (b *Batch) reindex(key, value []byte, isDeleted bool) {
-	old, errOld := b.storedRecord(key)
+	old := b.storedRecord(key)
 	var next proto.Message
-	var errNext error
 	if !isDeleted {
-		next, errNext = TableByNumber(key[0]).DecodeRecord(value)
+		next = must(TableByNumber(key[0]).DecodeRecord(value))
 	}
-	b.Fail(errors.Join(errOld, errNext))
 	before, after := lookupKeys(key, old), lookupKeys(key, next)
 	for _, row := range before {
 		if _, stays := slices.BinarySearch(after, row); !stays {
@@ -204,21 +201,19 @@ func (b *Batch) reindex(key, value []byte, isDeleted bool) {
 }
 
 // storedRecord decodes a row anew, since a caller may have changed the record that it has read. It returns nil if there is no row.
-func (b *Batch) storedRecord(key []byte) (proto.Message, error) {
+func (b *Batch) storedRecord(key []byte) proto.Message {
 	if key[0] == tableClients { // spares a read from disk
 		if row, ok := b.largeTables.get(key); ok {
-			return decodeClient(row), nil
+			return decodeClient(row)
 		}
-		return nil, nil
+		return nil
 	}
-	value, err := b.w.Get(key)
-	if errors.Is(err, storage.ErrNotFound) {
-		return nil, nil
+
+	value, ok := b.get(key)
+	if !ok {
+		return nil
 	}
-	if err != nil {
-		return nil, err
-	}
-	return TableByNumber(key[0]).DecodeRecord(value)
+	return must(TableByNumber(key[0]).DecodeRecord(value))
 }
 
 // lookUp returns the IDs of the records that have one of the names, each once and in the order of their keys. It stops reading
@@ -251,15 +246,13 @@ func (b *Batch) LookUp(tenant string, by Lookup, names ...string) []string {
 
 // LookUpFirst is LookUp for at most limit records.
 func (b *Batch) LookUpFirst(limit int, tenant string, by Lookup, names ...string) []string {
-	ids, err := lookUp(b.w.Scan, tenant, by, limit, names...)
-	b.Fail(err)
-	return ids
+	return must(lookUp(b.w.Scan, tenant, by, limit, names...))
 }
 
 // LookUpAll is LookUp for any name.
 func (b *Batch) LookUpAll(tenant string, by Lookup) (ids []string) {
 	prefix := storage.Key(tableLookups, tenant, string(by))
-	b.Fail(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
+	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
 		ids = append(ids, keyPart(key, 3))
 		return nil
 	}))

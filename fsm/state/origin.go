@@ -203,12 +203,12 @@ func UsedIssuerRecord(issuer string, now int64) (id string, expires int64) {
 }
 
 // HasUsedIssuer reports whether the tenant may have unexpired tokens that were exchanged from those of issuer.
-func (b *Batch) HasUsedIssuer(tenant, issuer string) (bool, error) {
+func (b *Batch) HasUsedIssuer(tenant, issuer string) bool {
 	for _, shift := range [...]int64{0, -usedIssuerPeriod, usedIssuerPeriod} { // a node's clock may be ahead
 		id, _ := UsedIssuerRecord(issuer, b.Clock()/1000+shift)
-		if found, err := b.ConsumedValue(tenant, UsedIssuerKind, id); found != nil || err != nil {
-			return found != nil, err
+		if found := b.ConsumedValue(tenant, UsedIssuerKind, id); found != nil {
+			return found != nil
 		}
 	}
-	return false, nil
+	return false
 }

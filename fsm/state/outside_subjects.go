@@ -22,7 +22,7 @@ func (v *View) IssuerOfSubject(tenant, subject string) (string, error) {
 }
 
 // IssuerOfSubject is View.IssuerOfSubject, and sees the batch's own writes.
-func (b *Batch) IssuerOfSubject(tenant, subject string) (string, error) {
+func (b *Batch) IssuerOfSubject(tenant, subject string) string {
 	return b.readString(storage.Key(tableOutsideSubjects, tenant, subject))
 }
 

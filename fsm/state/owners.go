@@ -38,13 +38,13 @@ func (v *View) Owners(tenant string) (owners []string, err error) {
 	return slices.Compact(owners), nil
 }
 
-func (b *Batch) isOwner(tenant, user string) (bool, error) {
+func (b *Batch) isOwner(tenant, user string) bool {
 	for _, index := range ownerIndexes {
-		if ids, err := lastParts(b.w.Scan, index.table, "", 1, tenant, index.prefix+user); err != nil || len(ids) > 0 {
-			return true, err
+		if len(must(lastParts(b.w.Scan, index.table, "", 1, tenant, index.prefix+user))) > 0 {
+			return true
 		}
 	}
-	return false, nil
+	return false
 }
 
 // LoginToRecheck returns the latest of a user's logins at a provider that has a refresh token, or nil.
@@ -59,26 +59,24 @@ func LoginToRecheck(logins []*ProviderLogin, provider string) (latest *ProviderL
 }
 
 // expireProviderLogin deletes a login, unless the rechecks of an owner need it. now is in Unix seconds.
-func (b *Batch) expireProviderLogin(l *ProviderLogin, now int64) error {
-	isNeeded, err := b.isNeededForRechecks(l)
+func (b *Batch) expireProviderLogin(l *ProviderLogin, now int64) {
+	isNeeded := b.isNeededForRechecks(l)
 	switch {
-	case err != nil:
 	case isNeeded:
 		l.ExpiresAt = now + keptLoginTime
 		b.PutProviderLogin(l)
 	default:
 		b.DeleteProviderLogin(l)
 	}
-	return err
 }
 
-func (b *Batch) isNeededForRechecks(l *ProviderLogin) (bool, error) {
+func (b *Batch) isNeededForRechecks(l *ProviderLogin) bool {
 	if p, _ := b.IdentityProviderByID(l.GetTenant(), l.GetProvider()); p.GetRecheckAfter() == 0 {
-		return false, nil
+		return false
 	}
-	if isOwner, err := b.isOwner(l.GetTenant(), l.GetUser()); err != nil || !isOwner {
-		return false, err
+	if !b.isOwner(l.GetTenant(), l.GetUser()) {
+		return false
 	}
-	logins, err := scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins, l.GetTenant(), l.GetUser())
-	return LoginToRecheck(logins, l.GetProvider()).GetId() == l.GetId(), err
+	logins := must(scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins, l.GetTenant(), l.GetUser()))
+	return LoginToRecheck(logins, l.GetProvider()).GetId() == l.GetId()
 }

@@ -18,15 +18,13 @@ func (v *View) Ownership(tenant, name string) (*Ownership, error) {
 }
 
 // Ownership returns one ownership record, or nil if there is none.
-func (b *Batch) Ownership(tenant, name string) (*Ownership, error) {
-	o := &Ownership{}
-	return nilIfNotFound(o, b.read(storage.Key(tableOwnerships, tenant, name), o))
+func (b *Batch) Ownership(tenant, name string) *Ownership {
+	return readRecord[Ownership](b, storage.Key(tableOwnerships, tenant, name))
 }
 
 // CountOwnerships returns the number of a tenant's ownership records.
-func (b *Batch) CountOwnerships(tenant string) (int, error) {
-	names, err := lastParts(b.w.Scan, tableOwnerships, "", MaxOwnerships, tenant)
-	return len(names), err
+func (b *Batch) CountOwnerships(tenant string) int {
+	return len(must(lastParts(b.w.Scan, tableOwnerships, "", MaxOwnerships, tenant)))
 }
 
 // PutOwnership writes an ownership record.

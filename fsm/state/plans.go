@@ -82,8 +82,8 @@ func (v *View) APIsOffering(tenant, plan string) ([]string, error) {
 }
 
 // APIsOffering returns the names of the APIs that offer a plan. It sees the batch's own writes.
-func (b *Batch) APIsOffering(tenant, plan string) ([]string, error) {
-	return lookUp(b.w.Scan, tenant, apisByPlan, math.MaxInt, plan)
+func (b *Batch) APIsOffering(tenant, plan string) []string {
+	return must(lookUp(b.w.Scan, tenant, apisByPlan, math.MaxInt, plan))
 }
 
 // Plan returns a plan from the database snapshot that l reads, or nil.
@@ -92,15 +92,13 @@ func (l *Log) Plan(tenant, name string) (*Plan, error) {
 }
 
 // Plan returns a plan, or nil. It sees the batch's own writes.
-func (b *Batch) Plan(tenant, name string) (*Plan, error) {
-	p := &Plan{}
-	return nilIfNotFound(p, b.read(storage.Key(tablePlans, tenant, name), p))
+func (b *Batch) Plan(tenant, name string) *Plan {
+	return readRecord[Plan](b, storage.Key(tablePlans, tenant, name))
 }
 
 // CountPlans returns the number of a tenant's plans.
-func (b *Batch) CountPlans(tenant string) (int, error) {
-	names, err := lastParts(b.w.Scan, tablePlans, "", MaxPlans, tenant)
-	return len(names), err
+func (b *Batch) CountPlans(tenant string) int {
+	return len(must(lastParts(b.w.Scan, tablePlans, "", MaxPlans, tenant)))
 }
 
 // PutPlan writes a plan. The caller must tell gateways of the APIs that offer it.

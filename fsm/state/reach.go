@@ -39,13 +39,9 @@ func (b *Batch) TakeEvents() []*Event {
 }
 
 // PutReach records that a change of the tenant has caused the event e.
-func (b *Batch) PutReach(tenant string, e *Event) error {
+func (b *Batch) PutReach(tenant string, e *Event) {
 	key := storage.Key(tableReach, tenant, e.GetTenant(), e.GetIssuer(), e.GetKind())
-	old := &Reach{}
-	old, err := nilIfNotFound(old, b.read(key, old))
-	if err != nil {
-		return err
-	}
+	old := readRecord[Reach](b, key)
 	next := &Reach{Tenant: e.GetTenant(), Issuer: e.GetIssuer(), Kind: e.GetKind(), Seq: e.GetSeq(), ExpiresAt: e.GetExpiresAt()}
 	if old != nil && reachExpiry(old) >= reachExpiry(next) {
 		next.ExpiresAt = old.GetExpiresAt()
@@ -53,7 +49,6 @@ func (b *Batch) PutReach(tenant string, e *Event) error {
 		b.queueExpiry(next.GetExpiresAt(), key)
 	}
 	b.set(key, encode(next), nil)
-	return nil
 }
 
 func reachExpiry(m proto.Message) int64 { return cmp.Or(expiryInSeconds(m), math.MaxInt64) }

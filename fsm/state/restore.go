@@ -121,36 +121,31 @@ func (c *rowCursor) take(key []byte) []byte {
 }
 
 // Row returns the encoded value of a row, or nil. It sees the batch's own writes.
-func (b *Batch) Row(key []byte) ([]byte, error) {
-	value, err := b.w.Get(key)
-	if errors.Is(err, storage.ErrNotFound) {
-		return nil, nil
-	}
-	return value, err
+func (b *Batch) Row(key []byte) []byte {
+	value, _ := b.get(key)
+	return value
 }
 
 // CopyRow writes an encoded row of table t and schedules its expiry, but updates no index. A nil value deletes
 // the row.
-func (b *Batch) CopyRow(t *Table, key, value []byte) (err error) {
+func (b *Batch) CopyRow(t *Table, key, value []byte) {
 	if value == nil {
 		b.delete(key)
-		return nil
+		return
 	}
 	var decoded any
-	if inMemory(key) && !isLargeTable(key) {
-		if decoded, err = decodeInMemory(key, value); err != nil {
-			return err
-		}
+	if t.memory == asRecords {
+		decoded = must(decodeInMemory(key, value))
 	}
 	b.set(key, value, decoded)
 	if t.expiry == nil {
-		return nil
+		return
 	}
 	_, end, err := decodeExpiring(t.Number, value)
+	abortOn(err)
 	if end != 0 && end != math.MaxInt64 {
 		b.queueExpiry(end, key)
 	}
-	return err
 }
 
 // UnindexUser frees a user's name and address. The caller must then write the user as a new one.

@@ -95,8 +95,8 @@ func (v *View) ScimUserIDs(tenant, source, term string) ([]string, error) {
 }
 
 // ScimUserIDs is View.ScimUserIDs with the batch's own writes.
-func (b *Batch) ScimUserIDs(tenant, source, term string) ([]string, error) {
-	return lastParts(b.w.Scan, tableScimUsers, "", math.MaxInt, tenant, source, term)
+func (b *Batch) ScimUserIDs(tenant, source, term string) []string {
+	return must(lastParts(b.w.Scan, tableScimUsers, "", math.MaxInt, tenant, source, term))
 }
 
 // EachUserOfStore calls fn for the users whose account comes from a provider or directory, until fn returns an error.
@@ -129,15 +129,13 @@ func (v *View) ScimSources(tenant string) ([]*ScimSource, error) {
 }
 
 // ScimSource returns one source, or nil if there is none.
-func (b *Batch) ScimSource(tenant, name string) (*ScimSource, error) {
-	s := &ScimSource{}
-	return nilIfNotFound(s, b.read(storage.Key(tableScimSources, tenant, name), s))
+func (b *Batch) ScimSource(tenant, name string) *ScimSource {
+	return readRecord[ScimSource](b, storage.Key(tableScimSources, tenant, name))
 }
 
 // CountScimSources returns the number of a tenant's sources.
-func (b *Batch) CountScimSources(tenant string) (int, error) {
-	names, err := lastParts(b.w.Scan, tableScimSources, "", MaxScimSources, tenant)
-	return len(names), err
+func (b *Batch) CountScimSources(tenant string) int {
+	return len(must(lastParts(b.w.Scan, tableScimSources, "", MaxScimSources, tenant)))
 }
 
 // PutScimSource writes a source.
@@ -163,9 +161,8 @@ func (u *User) IsHeld() bool {
 // SetScimLeaver writes the mark on a term for the user u of a source, or removes it if mark is nil. old is her former record, or
 // nil. Only a user who is or was held changes a held mark, or the source could lift it with another record.
 func (b *Batch) SetScimLeaver(old, u *User, term string, mark *ScimLeaver) {
-	key, stored := storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), term), &ScimLeaver{}
-	stored, err := nilIfNotFound(stored, b.read(key, stored))
-	b.Fail(err)
+	key := storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), term)
+	stored := readRecord[ScimLeaver](b, key)
 	switch {
 	case stored.GetHeld() && !old.IsHeld() && !u.IsHeld():
 	case mark != nil:

@@ -64,14 +64,12 @@ func (v *View) ConsentsOf(tenant, user, after string, limit int) ([]string, erro
 const maxPrunedConsents = 4096
 
 // PruneConsents removes a user's consents for clients that no longer exist.
-func (b *Batch) PruneConsents(tenant, user string) error {
-	ids, err := lastParts(b.w.Scan, tableConsents, "", maxPrunedConsents, tenant, user)
-	for _, id := range ids {
+func (b *Batch) PruneConsents(tenant, user string) {
+	for _, id := range must(lastParts(b.w.Scan, tableConsents, "", maxPrunedConsents, tenant, user)) {
 		if _, ok := b.Client(tenant, id); !ok {
 			b.DeleteConsent(tenant, user, id)
 		}
 	}
-	return err
 }
 
 func credentialsOf(scan scanner, tenant, user string) ([]*Credential, error) {
@@ -126,13 +124,13 @@ func (b *Batch) DeleteSession(s *Session) {
 }
 
 // FamiliesOfSession returns the IDs of up to limit refresh token families created in a session.
-func (b *Batch) FamiliesOfSession(tenant, sid string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableFamiliesBySession, "", limit, tenant, sid)
+func (b *Batch) FamiliesOfSession(tenant, sid string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableFamiliesBySession, "", limit, tenant, sid))
 }
 
 // ClientsOfSession returns the IDs of all clients that got tokens in a session.
-func (b *Batch) ClientsOfSession(tenant, sid string) ([]string, error) {
-	return lastParts(b.w.Scan, tableSessionClients, "", math.MaxInt, tenant, sid)
+func (b *Batch) ClientsOfSession(tenant, sid string) []string {
+	return must(lastParts(b.w.Scan, tableSessionClients, "", math.MaxInt, tenant, sid))
 }
 
 // DetachFamily removes a refresh token family from its session's index.
@@ -151,18 +149,17 @@ func (b *Batch) DeleteConsent(tenant, user, client string) {
 }
 
 // Credential returns one credential of a user, or nil if it does not exist.
-func (b *Batch) Credential(tenant, user, id string) (*Credential, error) {
-	m := &Credential{}
-	return nilIfNotFound(m, b.read(storage.Key(tableCredentials, tenant, user, id), m))
+func (b *Batch) Credential(tenant, user, id string) *Credential {
+	return readRecord[Credential](b, storage.Key(tableCredentials, tenant, user, id))
 }
 
 // CredentialsOf returns all credentials of a user, including the batch's own writes.
-func (b *Batch) CredentialsOf(tenant, user string) ([]*Credential, error) {
-	return credentialsOf(b.w.Scan, tenant, user)
+func (b *Batch) CredentialsOf(tenant, user string) []*Credential {
+	return must(credentialsOf(b.w.Scan, tenant, user))
 }
 
 // UserByPasskey returns the ID of the user who owns the passkey, or "".
-func (b *Batch) UserByPasskey(tenant, passkey string) (string, error) {
+func (b *Batch) UserByPasskey(tenant, passkey string) string {
 	return b.readString(storage.Key(tableCredentialsByPasskey, tenant, passkey))
 }
 
@@ -207,29 +204,20 @@ func (b *Batch) DeleteCredential(c *Credential) {
 }
 
 // DeleteCredentials removes all credentials of a user.
-func (b *Batch) DeleteCredentials(tenant, user string) error {
-	credentials, err := b.CredentialsOf(tenant, user)
-	if err != nil {
-		return err
-	}
-	for _, c := range credentials {
+func (b *Batch) DeleteCredentials(tenant, user string) {
+	for _, c := range b.CredentialsOf(tenant, user) {
 		b.DeleteCredential(c)
 	}
-	return nil
 }
 
 // DeleteCredentialsAndConsents removes the credentials and the consents of a user.
-func (b *Batch) DeleteCredentialsAndConsents(tenant, user string) error {
-	if err := b.DeleteCredentials(tenant, user); err != nil {
-		return err
-	}
-	some, err := lastParts(b.w.Scan, tableConsents, "", 1, tenant, user)
-	if err != nil || len(some) == 0 {
-		return err
+func (b *Batch) DeleteCredentialsAndConsents(tenant, user string) {
+	b.DeleteCredentials(tenant, user)
+	if len(must(lastParts(b.w.Scan, tableConsents, "", 1, tenant, user))) == 0 {
+		return
 	}
 	consents := storage.Key(tableConsents, tenant, user)
 	b.deleteRange(consents, storage.PrefixEnd(consents))
-	return nil
 }
 
 // AddSAMLLogin notes a login that starts or renews the session. If its provider and subject have had another index, the entry

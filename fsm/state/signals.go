@@ -53,9 +53,8 @@ func (v *View) ProviderLogins(tenant, user string) ([]*ProviderLogin, error) {
 }
 
 // ProviderLogin is View.ProviderLogin, and sees the batch's own writes.
-func (b *Batch) ProviderLogin(tenant, user, id string) (*ProviderLogin, error) {
-	l := &ProviderLogin{}
-	return nilIfNotFound(l, b.read(storage.Key(tableProviderLogins, tenant, user, id), l))
+func (b *Batch) ProviderLogin(tenant, user, id string) *ProviderLogin {
+	return readRecord[ProviderLogin](b, storage.Key(tableProviderLogins, tenant, user, id))
 }
 
 func (l *ProviderLogin) keys() (row, index []byte) {
@@ -87,14 +86,13 @@ func (v *View) ProviderAccounts(tenant, user, provider string) ([]*ProviderAccou
 }
 
 // ProviderAccounts is View.ProviderAccounts with the batch's own writes.
-func (b *Batch) ProviderAccounts(tenant, user, provider string) ([]*ProviderAccount, error) {
-	return scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user, provider)
+func (b *Batch) ProviderAccounts(tenant, user, provider string) []*ProviderAccount {
+	return must(scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user, provider))
 }
 
 // ProviderAccount returns an account, or nil.
-func (b *Batch) ProviderAccount(tenant, user, provider, subject string) (*ProviderAccount, error) {
-	a := &ProviderAccount{}
-	return nilIfNotFound(a, b.read(storage.Key(tableProviderAccounts, tenant, user, provider, subject), a))
+func (b *Batch) ProviderAccount(tenant, user, provider, subject string) *ProviderAccount {
+	return readRecord[ProviderAccount](b, storage.Key(tableProviderAccounts, tenant, user, provider, subject))
 }
 
 // keys returns the key of the account's row, and then those of its index rows.
@@ -126,19 +124,13 @@ func (b *Batch) ReplaceProviderAccount(old, next *ProviderAccount) {
 }
 
 // DeleteProviderRecords removes a user's logins and accounts at all providers.
-func (b *Batch) DeleteProviderRecords(tenant, user string) error {
-	logins, err := scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins, tenant, user)
-	if err != nil {
-		return err
-	}
-	for _, l := range logins {
+func (b *Batch) DeleteProviderRecords(tenant, user string) {
+	for _, l := range must(scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins, tenant, user)) {
 		b.DeleteProviderLogin(l)
 	}
-	accounts, err := scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user)
-	for _, a := range accounts {
+	for _, a := range must(scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user)) {
 		b.ReplaceProviderAccount(a, nil)
 	}
-	return err
 }
 
 // SignalStream returns the stream of a source, or nil.
@@ -152,9 +144,8 @@ func (v *View) SignalStreams() ([]*SignalStream, error) {
 }
 
 // SignalStream is View.SignalStream, and sees the batch's own writes.
-func (b *Batch) SignalStream(tenant, source string) (*SignalStream, error) {
-	s := &SignalStream{}
-	return nilIfNotFound(s, b.read(storage.Key(tableSignalStreams, tenant, source), s))
+func (b *Batch) SignalStream(tenant, source string) *SignalStream {
+	return readRecord[SignalStream](b, storage.Key(tableSignalStreams, tenant, source))
 }
 
 // PutSignalStream writes a stream, or deletes it if it has no settings.

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -68,9 +67,8 @@ func (l *Log) Subscriber(tenant, name string) (*Subscriber, error) {
 }
 
 // Subscriber returns a subscriber, or nil if it does not exist. It sees the batch's own writes.
-func (b *Batch) Subscriber(tenant, name string) (*Subscriber, error) {
-	s := &Subscriber{}
-	return nilIfNotFound(s, b.read(storage.Key(tableSubscribers, tenant, name), s))
+func (b *Batch) Subscriber(tenant, name string) *Subscriber {
+	return readRecord[Subscriber](b, storage.Key(tableSubscribers, tenant, name))
 }
 
 // PutSubscriber writes a subscriber. The caller must tell gateways.
@@ -119,29 +117,28 @@ func (b *Batch) NoteApplication(a *Application) {
 }
 
 // ClientsAt returns the clients that the tenant's applications, and those shared with it, have at another key manager.
-func (b *Batch) ClientsAt(tenant string, manager uint64) (clients []ClientRef, err error) {
+func (b *Batch) ClientsAt(tenant string, manager uint64) (clients []ClientRef) {
 	owners := []string{tenant}
-	shared, err := lastParts(b.w.Scan, tableApplicationsByHolder, "", math.MaxInt, tenant, heldByShare)
+	shared := must(lastParts(b.w.Scan, tableApplicationsByHolder, "", math.MaxInt, tenant, heldByShare))
 	for _, share := range sharedApplications(shared) {
 		if !slices.Contains(owners, share.Owner) {
 			owners = append(owners, share.Owner)
 		}
 	}
 	for _, owner := range owners {
-		uses, errUses := lastParts(b.w.Scan, tableKeyManagerUses, "", math.MaxInt, strconv.FormatUint(manager, 10), UseKey, owner)
-		err = errors.Join(err, errUses)
+		uses := must(lastParts(b.w.Scan, tableKeyManagerUses, "", math.MaxInt, strconv.FormatUint(manager, 10), UseKey, owner))
 		for _, use := range uses {
 			application, id, _ := strings.Cut(use, "/")
-			k, errKey := b.ApplicationKey(owner, application, id)
-			if err = errors.Join(err, errKey); k.GetConsumerKey() != "" {
+			k := b.ApplicationKey(owner, application, id)
+			if k.GetConsumerKey() != "" {
 				clients = append(clients, ClientRef{tenant, manager, k.GetConsumerKey()})
 			}
 		}
 	}
-	return clients, err
+	return clients
 }
 
 // ApplicationIDs returns the IDs of up to limit applications of a tenant.
-func (b *Batch) ApplicationIDs(tenant string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableApplications, "", limit, tenant)
+func (b *Batch) ApplicationIDs(tenant string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableApplications, "", limit, tenant))
 }

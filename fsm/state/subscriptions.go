@@ -236,41 +236,34 @@ func (l *Log) Subscription(tenant, name string) (*Subscription, error) {
 }
 
 // Subscription returns a subscription, or nil. It sees the batch's own writes.
-func (b *Batch) Subscription(tenant, api, holder string) (*Subscription, error) {
-	s := &Subscription{}
-	return nilIfNotFound(s, b.read(storage.Key(tableSubscriptions, tenant, api, holder), s))
+func (b *Batch) Subscription(tenant, api, holder string) *Subscription {
+	return readRecord[Subscription](b, storage.Key(tableSubscriptions, tenant, api, holder))
 }
 
 // SubscriptionsOf returns all subscriptions of a holder.
-func (b *Batch) SubscriptionsOf(tenant, holder string) ([]*Subscription, error) {
-	names, err := lastParts(b.w.Scan, tableSubscriptionsByHolder, "", math.MaxInt, tenant, holder)
-	if err != nil {
-		return nil, err
-	}
+func (b *Batch) SubscriptionsOf(tenant, holder string) []*Subscription {
+	names := must(lastParts(b.w.Scan, tableSubscriptionsByHolder, "", math.MaxInt, tenant, holder))
 	return b.SubscriptionsNamed(tenant, names)
 }
 
 // SubscriptionsNamed returns the subscriptions with these results of Subscription.Name, which must exist.
-func (b *Batch) SubscriptionsNamed(tenant string, names []string) (all []*Subscription, err error) {
+func (b *Batch) SubscriptionsNamed(tenant string, names []string) (all []*Subscription) {
 	for _, name := range names {
 		api, holder := subscription.SplitName(name)
-		s, err := b.Subscription(tenant, api, holder)
-		if err != nil {
-			return nil, err
-		}
+		s := b.Subscription(tenant, api, holder)
 		all = append(all, s)
 	}
-	return all, nil
+	return all
 }
 
 // HoldersOf returns the holders of all subscriptions to an API.
-func (b *Batch) HoldersOf(tenant, api string) ([]string, error) {
+func (b *Batch) HoldersOf(tenant, api string) []string {
 	return b.HoldersAfter(tenant, api, "", math.MaxInt)
 }
 
 // HoldersAfter returns up to limit of HoldersOf, from behind the holder after, or from the start if that is "".
-func (b *Batch) HoldersAfter(tenant, api, after string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableSubscriptions, after, limit, tenant, api)
+func (b *Batch) HoldersAfter(tenant, api, after string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableSubscriptions, after, limit, tenant, api))
 }
 
 // PutSubscription writes a subscription. old is the previous record, or nil. The caller must tell gateways.

@@ -7,8 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The table numbers. A number is the first byte of a row's key, so a released one is never reused. Tables
-// 0x01 to 0x0b and 0x40 to 0x50 are also held in memory.
+// The table numbers. A number is the first byte of a row's key, so a released one is never reused.
 const (
 	tableMeta                  byte = 0x00 // value: fixed binary
 	tableCluster               byte = 0x01
@@ -122,22 +121,25 @@ const (
 	lastTable = tableAPIChanges
 )
 
-// Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
+// memoryForm says whether the rows of a table are held in memory as well as on disk, and how.
+type memoryForm uint8
+
 const (
-	firstInMemory  = tableCluster
-	lastInMemory   = tableRevocations
-	firstInMemory2 = 0x40
-	lastInMemory2  = 0x50
+	onDiskOnly memoryForm = iota
+	asRecords             // decoded
+	asRows                // encoded, because there may be millions; each such table needs its form in appendRow
 )
 
-func inMemory(key []byte) bool {
-	inFirstRange := key[0] >= firstInMemory && key[0] <= lastInMemory
-	return inFirstRange || key[0] >= firstInMemory2 && key[0] <= lastInMemory2
-}
+// memoryForms holds Table.memory by table number, because every write asks for it.
+var memoryForms = func() (forms [256]memoryForm) {
+	for _, t := range tables {
+		forms[t.Number] = t.memory
+	}
+	return forms
+}()
 
-// isLargeTable reports whether key belongs to an in-memory table that may have millions of rows. Such rows
-// are held encoded.
-func isLargeTable(key []byte) bool { return key[0] == tableClients || key[0] == tableRevocations }
+// memoryFormOf returns how the row with this key is held in memory.
+func memoryFormOf(key []byte) memoryForm { return memoryForms[key[0]] }
 
 // Table describes one table of the store.
 type Table struct {
@@ -152,6 +154,7 @@ type Table struct {
 	// Restore says what a restore does with the rows. Every table needs a rule.
 	Restore RestoreRule
 
+	memory   memoryForm
 	content  tableContent
 	owner    tableOwner
 	expiry   func(proto.Message) int64 // when a record in the expiry queue is deleted, in seconds
@@ -184,9 +187,9 @@ const (
 // tables lists every table. A tenant's rows are erased in this order. All nodes must erase the
 // same rows, so do not reorder existing entries.
 var tables = []Table{
-	{Number: tableClients, Name: "client", Key: "tenant|client id", Record: &Client{},
+	{Number: tableClients, Name: "client", Key: "tenant|client id", Record: &Client{}, memory: asRows,
 		Restore: RestoreMerged, content: holdsIdentity, owner: perTenant, expiry: unusedClientExpiry, resource: "clients"},
-	{Number: tableSigningKeys, Name: "signing key", Key: "tenant|kid", Record: &SigningKey{},
+	{Number: tableSigningKeys, Name: "signing key", Key: "tenant|kid", Record: &SigningKey{}, memory: asRecords,
 		Restore: RestoreRunning, content: holdsIdentity, owner: perTenant},
 	{Number: tableConsumed, Name: "consumed", Key: "tenant|kind|id", Record: &Consumed{},
 		Restore: RestoreBoth, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds, metric: "consumed"},
@@ -266,35 +269,35 @@ var tables = []Table{
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenantLate},
 	{Number: tableApplicationKeys, Name: "key of application", Key: "tenant|application|id", Record: &ApplicationKey{},
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenantLate},
-	{Number: tablePendingChanges, Name: "pending change", Key: "tenant|application|key", Record: &PendingChange{},
+	{Number: tablePendingChanges, Name: "pending change", Key: "tenant|application|key", Record: &PendingChange{}, memory: asRecords,
 		Restore: RestoreCustom, content: holdsHistory, owner: perTenantLate},
 	{Number: tableDocumentClients, Name: "client by document", Key: "tenant|client id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
-	{Number: tableUserStores, Name: "user store", Key: "tenant|lower-case name", Record: &UserStore{},
+	{Number: tableUserStores, Name: "user store", Key: "tenant|lower-case name", Record: &UserStore{}, memory: asRecords,
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant, resource: "user_stores"},
-	{Number: tableKerberosRealms, Name: "kerberos realm", Key: "tenant|name", Record: &KerberosRealm{},
+	{Number: tableKerberosRealms, Name: "kerberos realm", Key: "tenant|name", Record: &KerberosRealm{}, memory: asRecords,
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant},
-	{Number: tableIdentityProviders, Name: "identity provider", Key: "tenant|name", Record: &IdentityProvider{},
+	{Number: tableIdentityProviders, Name: "identity provider", Key: "tenant|name", Record: &IdentityProvider{}, memory: asRecords,
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant},
-	{Number: tableServiceProviders, Name: "service provider", Key: "tenant|entity id", Record: &ServiceProvider{},
+	{Number: tableServiceProviders, Name: "service provider", Key: "tenant|entity id", Record: &ServiceProvider{}, memory: asRecords,
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant},
-	{Number: tableScopes, Name: "scope", Key: "tenant|name", Record: &Scope{},
+	{Number: tableScopes, Name: "scope", Key: "tenant|name", Record: &Scope{}, memory: asRecords,
 		Restore: RestoreListed, content: holdsConfig, owner: perTenant, resource: "scopes"},
-	{Number: tableRoles, Name: "role", Key: "tenant|name", Record: &Role{},
+	{Number: tableRoles, Name: "role", Key: "tenant|name", Record: &Role{}, memory: asRecords,
 		Restore: RestoreListed, content: holdsConfig, owner: perTenant, resource: "roles"},
-	{Number: tableGroups, Name: "group", Key: "tenant|name", Record: &Group{},
+	{Number: tableGroups, Name: "group", Key: "tenant|name", Record: &Group{}, memory: asRecords,
 		Restore: RestoreListed, content: holdsConfig, owner: perTenant, resource: "groups"},
-	{Number: tableTrustedIssuers, Name: "trusted issuer", Key: "tenant|iss", Record: &TrustedIssuer{},
+	{Number: tableTrustedIssuers, Name: "trusted issuer", Key: "tenant|iss", Record: &TrustedIssuer{}, memory: asRecords,
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant, resource: "trusted_issuers"},
 	{Number: tableOutsideSubjects, Name: "outside subject", Key: "tenant|subject",
 		Restore: RestoreBoth, content: holdsHistory, owner: perTenant},
-	{Number: tableInitialAccessTokens, Name: "initial access token", Key: "tenant|id", Record: &InitialAccessToken{},
+	{Number: tableInitialAccessTokens, Name: "initial access token", Key: "tenant|id", Record: &InitialAccessToken{}, memory: asRecords,
 		Restore: RestoreNone, content: holdsIdentity, owner: perTenant, expiry: expiryInSeconds, metric: "initial_access_tokens"},
-	{Number: tableRegistrations, Name: "registrations", Key: "tenant", Record: &Registrations{},
+	{Number: tableRegistrations, Name: "registrations", Key: "tenant", Record: &Registrations{}, memory: asRecords,
 		Restore: RestoreDerived, content: holdsHistory, owner: perTenant},
-	{Number: tableKeyManagers, Name: "key manager", Key: "tenant|name", Record: &KeyManager{},
+	{Number: tableKeyManagers, Name: "key manager", Key: "tenant|name", Record: &KeyManager{}, memory: asRecords,
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenantLate, resource: "key_managers"},
-	{Number: tableKeyManagerKeys, Name: "key manager's keys", Key: "tenant|name", Record: &KeyManagerKeys{},
+	{Number: tableKeyManagerKeys, Name: "key manager's keys", Key: "tenant|name", Record: &KeyManagerKeys{}, memory: asRecords,
 		Restore: RestoreCustom, content: holdsConfig, owner: perTenant},
 	{Number: tableAudit, Name: "audit row", Key: "tenant|seq:uint", Record: &AuditRow{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
@@ -305,7 +308,7 @@ var tables = []Table{
 	{Number: tableWebhooks, Name: "webhook", Key: "tenant|name", Record: &Webhook{},
 		Restore: RestoreRunning, content: holdsConfig, owner: perTenant},
 	{Number: tableAudienceRules, Name: "audience rule", Key: "tenant|kind|audience, scope or holder|name", Record: &AudienceRule{},
-		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
+		memory: asRecords, Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableAgents, Name: "agent", Key: "tenant|client id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableAgentsByOwner, Name: "agent by owner", Key: "tenant|user id|client id",
@@ -351,10 +354,10 @@ var tables = []Table{
 	// The rows of these two go with their records, so they come after all of them.
 	{Number: tableLookups, Name: "lookup", Key: "tenant|lookup|name or its hash|id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenantLate},
-	{Number: tableLifetimes, Name: "clients by lifetime", Key: "tenant|kind|inverted seconds:uint",
+	{Number: tableLifetimes, Name: "clients by lifetime", Key: "tenant|kind|inverted seconds:uint", memory: asRecords,
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.
-	{Number: tableRevocations, Name: "revocation", Key: "tenant|issuer|kind|target|class",
+	{Number: tableRevocations, Name: "revocation", Key: "tenant|issuer|kind|target|class", memory: asRows,
 		Restore: RestoreCustom, content: holdsHistory, owner: perTenant, metric: "revocations"},
 
 	// The expiry queue is the first shared table, because an entry's tenant is read from its row.
@@ -364,11 +367,11 @@ var tables = []Table{
 		Restore: RestoreCustom, content: holdsHistory, owner: sharedTable, expiry: expiryInSeconds, metric: "events"},
 	{Number: tableOpaque, Name: "opaque", Key: "expiry minute:uint|hash:raw", Record: &OpaqueToken{},
 		Restore: RestoreChecked, content: holdsGrants, owner: sharedTable, metric: "opaque_tokens"},
-	{Number: tableAdminTokens, Name: "admin token", Key: "hash:hex", Record: &AdminToken{},
+	{Number: tableAdminTokens, Name: "admin token", Key: "hash:hex", Record: &AdminToken{}, memory: asRecords,
 		Restore: RestoreCustom, content: holdsIdentity, owner: sharedTable},
 	{Number: tableKeyManagerUses, Name: "use of key manager", Key: "key manager id|kind|tenant|used by",
 		Restore: RestoreDerived, content: holdsIndex, owner: sharedTable},
-	{Number: tableKeyManagersByIssuer, Name: "key manager by issuer", Key: "iss|tenant",
+	{Number: tableKeyManagersByIssuer, Name: "key manager by issuer", Key: "iss|tenant", memory: asRecords,
 		Restore: RestoreDerived, content: holdsIndex, owner: sharedTable},
 	{Number: tableConsumerKeys, Name: "consumer key", Key: "key manager id|tenant if built-in|consumer key",
 		Restore: RestoreDerived, content: holdsIndex, owner: sharedTable},
@@ -377,19 +380,19 @@ var tables = []Table{
 
 	{Number: tableMeta, Name: "meta", Key: "name",
 		Restore: RestoreCustom, content: holdsHistory, owner: clusterWide},
-	{Number: tableCluster, Name: "cluster", Record: &Cluster{},
+	{Number: tableCluster, Name: "cluster", Record: &Cluster{}, memory: asRecords,
 		Restore: RestoreCustom, content: holdsConfig, owner: clusterWide},
-	{Number: tableTenants, Name: "tenant", Key: "tenant", Record: &Tenant{},
+	{Number: tableTenants, Name: "tenant", Key: "tenant", Record: &Tenant{}, memory: asRecords,
 		Restore: RestoreMerged, content: holdsConfig, owner: clusterWide},
-	{Number: tableClusterKeys, Name: "cluster key", Key: "name|version:uint", Record: &ClusterKey{},
+	{Number: tableClusterKeys, Name: "cluster key", Key: "name|version:uint", Record: &ClusterKey{}, memory: asRecords,
 		Restore: RestoreCustom, content: holdsIdentity, owner: clusterWide},
-	{Number: tableNodes, Name: "node", Key: "node id", Record: &Node{},
+	{Number: tableNodes, Name: "node", Key: "node id", Record: &Node{}, memory: asRecords,
 		Restore: RestoreLocal, content: holdsIdentity, owner: clusterWide},
-	{Number: tableJoinTokens, Name: "join token", Key: "hash:hex", Record: &JoinToken{},
+	{Number: tableJoinTokens, Name: "join token", Key: "hash:hex", Record: &JoinToken{}, memory: asRecords,
 		Restore: RestoreNone, content: holdsIdentity, owner: clusterWide, expiry: expiryInMillis, metric: "join_tokens"},
-	{Number: tableGateways, Name: "gateway", Key: "gateway id", Record: &Gateway{},
+	{Number: tableGateways, Name: "gateway", Key: "gateway id", Record: &Gateway{}, memory: asRecords,
 		Restore: RestoreRunning, content: holdsIdentity, owner: clusterWide},
-	{Number: tableGatewaysByCred, Name: "gateway by credential", Key: "hash:hex",
+	{Number: tableGatewaysByCred, Name: "gateway by credential", Key: "hash:hex", memory: asRecords,
 		Restore: RestoreRunning, content: holdsIndex, owner: clusterWide},
 	{Number: tableAnswered, Name: "answered", Key: "idempotency key:hex", Record: &Answered{},
 		Restore: RestoreBackup, content: holdsHistory, owner: clusterWide, expiry: expiryInMillis, metric: "kept_answers"},
@@ -401,7 +404,7 @@ var tables = []Table{
 		Restore: RestoreBackup, content: holdsHistory, owner: clusterWide},
 	{Number: tableReach, Name: "reach", Key: "tenant|other tenant|issuer|kind", Record: &Reach{},
 		Restore: RestoreRunning, content: holdsHistory, owner: clusterWide, expiry: reachExpiry},
-	{Number: tableHosts, Name: "tenant by host", Key: "host",
+	{Number: tableHosts, Name: "tenant by host", Key: "host", memory: asRecords,
 		Restore: RestoreDerived, content: holdsIndex, owner: clusterWide},
 }
 

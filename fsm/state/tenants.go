@@ -188,15 +188,15 @@ func (b *Batch) PutTenantToken(hash [32]byte, t *AdminToken) {
 }
 
 // DeleteTenantToken removes a tenant's admin token and reports whether it existed.
-func (b *Batch) DeleteTenantToken(tenant, id string) (bool, error) {
+func (b *Batch) DeleteTenantToken(tenant, id string) bool {
 	key := storage.Key(tableTenantTokens, tenant, id)
-	hash, err := b.readString(key)
-	if err != nil || hash == "" {
-		return false, err
+	hash := b.readString(key)
+	if hash == "" {
+		return false
 	}
 	b.delete(storage.Key(tableAdminTokens, hash))
 	b.delete(key)
-	return true, nil
+	return true
 }
 
 // DeleteAdminToken removes a cluster admin token.
@@ -205,42 +205,42 @@ func (b *Batch) DeleteAdminToken(hash [32]byte) {
 }
 
 // TenantTokens returns up to limit admin token IDs of a tenant, including the batch's own writes.
-func (b *Batch) TenantTokens(tenant string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableTenantTokens, "", limit, tenant)
+func (b *Batch) TenantTokens(tenant string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableTenantTokens, "", limit, tenant))
 }
 
 // HasResources reports whether a tenant has any clients, users or other resources.
-func (b *Batch) HasResources(tenant string) (holds bool, err error) {
+func (b *Batch) HasResources(tenant string) (holds bool) {
 	for _, t := range tables {
 		if t.resource == "" {
 			continue
 		}
 		prefix := storage.Key(t.Number, tenant)
-		err := b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, _ []byte) error {
+		abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, _ []byte) error {
 			holds = true
 			return storage.ErrStop
-		})
-		if err != nil || holds {
-			return holds, err
+		}))
+		if holds {
+			return holds
 		}
 	}
-	return false, nil
+	return false
 }
 
 // ApplicationsOf returns up to limit application IDs of a tenant, including the batch's own writes.
-func (b *Batch) ApplicationsOf(tenant string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableApplications, "", limit, tenant)
+func (b *Batch) ApplicationsOf(tenant string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableApplications, "", limit, tenant))
 }
 
 // SharedWith returns up to limit applications that other tenants share with this tenant.
-func (b *Batch) SharedWith(tenant string, limit int) ([]SharedApplication, error) {
-	names, err := lastParts(b.w.Scan, tableApplicationsByHolder, "", limit, tenant, heldByShare)
-	return sharedApplications(names), err
+func (b *Batch) SharedWith(tenant string, limit int) []SharedApplication {
+	names := must(lastParts(b.w.Scan, tableApplicationsByHolder, "", limit, tenant, heldByShare))
+	return sharedApplications(names)
 }
 
 // EraseTenant deletes up to limit rows of a tenant's data and returns how many it deleted. If settle is true,
 // it skips the rows that are still needed to delete the tenant's OAuth clients at external key managers.
-func (b *Batch) EraseTenant(tenant string, limit int, settle bool) (int, error) {
+func (b *Batch) EraseTenant(tenant string, limit int, settle bool) int {
 	var keys [][]byte
 	stays := revocationKey(tenant, "", KindKeys, tenant, 0)
 	for _, table := range tenantTables {
@@ -251,7 +251,7 @@ func (b *Batch) EraseTenant(tenant string, limit int, settle bool) (int, error) 
 			continue
 		}
 		prefix := storage.Key(table, tenant)
-		err := b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
+		abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(key, _ []byte) error {
 			if len(keys) == limit {
 				return storage.ErrStop
 			}
@@ -259,36 +259,28 @@ func (b *Batch) EraseTenant(tenant string, limit int, settle bool) (int, error) 
 				keys = append(keys, bytes.Clone(key))
 			}
 			return nil
-		})
-		if err != nil {
-			return 0, err
-		}
+		}))
 	}
 	for _, key := range keys {
 		b.delete(key)
 	}
-	return len(keys), nil
+	return len(keys)
 }
 
 // EraseSharedTableRow deletes a row from a table that all tenants share, but only if the row belongs to the
 // given tenant. It reports whether it deleted the row.
-func (b *Batch) EraseSharedTableRow(tenant string, key []byte) (bool, error) {
+func (b *Batch) EraseSharedTableRow(tenant string, key []byte) bool {
 	if len(key) == 0 || bytes.IndexByte(sharedTables, key[0]) < 0 {
-		return false, nil
+		return false
 	}
-	value, err := b.w.Get(key)
-	if errors.Is(err, storage.ErrNotFound) {
-		return false, nil
+
+	value, ok := b.get(key)
+	if !ok || must(ownerOf(key, value, b.w.Get)) != tenant {
+		return false
 	}
-	if err != nil {
-		return false, err
-	}
-	owner, err := ownerOf(key, value, b.w.Get)
-	if err != nil || owner != tenant {
-		return false, err
-	}
+
 	b.delete(key)
-	return true, nil
+	return true
 }
 
 // DeleteTenant removes a tenant's own row and its hosts.

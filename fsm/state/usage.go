@@ -40,11 +40,9 @@ func (v *View) RecentUsage(tenant, api string, now int64) (sum plans.Figures, er
 }
 
 // AddRecentUsage adds the changes of some callers to the sum of their API. now is in seconds.
-func (b *Batch) AddRecentUsage(tenant, api string, changes []*CountChange, now int64) error {
+func (b *Batch) AddRecentUsage(tenant, api string, changes []*CountChange, now int64) {
 	u := &Usage{}
-	if _, err := nilIfNotFound(u, b.read(recentUsageKey(tenant, api), u)); err != nil {
-		return err
-	}
+	b.read(recentUsageKey(tenant, api), u)
 
 	oldest := plans.Hour.Shift(now, 1-recentHours)
 	u.Intervals = slices.DeleteFunc(u.Intervals, func(in *UsageInterval) bool { return in.GetStart() < oldest })
@@ -55,13 +53,12 @@ func (b *Batch) AddRecentUsage(tenant, api string, changes []*CountChange, now i
 		}
 	}
 	if len(u.Intervals) == 0 {
-		return nil
+		return
 	}
 
 	expiredAt := u.GetExpiresAt()
 	u.ExpiresAt = max(expiredAt, usageExpiry(plans.Hour, now))
 	b.setExpiring(recentUsageKey(tenant, api), encode(u), expiredAt, u.GetExpiresAt())
-	return nil
 }
 
 // RunningUsage returns the latest usage of a caller, or nil. It reads from disk.
@@ -70,14 +67,14 @@ func (v *View) RunningUsage(k plans.Key) (*RunningUsage, error) {
 }
 
 // RunningUsage returns the latest usage of a caller, which is empty if it has no row.
-func (b *Batch) RunningUsage(k plans.Key) (*RunningUsage, error) {
+func (b *Batch) RunningUsage(k plans.Key) *RunningUsage {
 	u := &RunningUsage{}
-	_, err := nilIfNotFound(u, b.read(countKey(tableRunningUsage, k), u))
-	return u, err
+	b.read(countKey(tableRunningUsage, k), u)
+	return u
 }
 
 // AddUsage adds an hour to u, which is the caller's, and writes it. now is in seconds.
-func (b *Batch) AddUsage(k plans.Key, u *RunningUsage, hour *UsageInterval, now int64) error {
+func (b *Batch) AddUsage(k plans.Key, u *RunningUsage, hour *UsageInterval, now int64) {
 	for _, by := range [...]plans.Period{plans.Hour, plans.Day, plans.Month} {
 		running := u.slot(by)
 		more := &UsageInterval{Start: by.Start(hour.GetStart())}
@@ -98,28 +95,23 @@ func (b *Batch) AddUsage(k plans.Key, u *RunningUsage, hour *UsageInterval, now 
 		if finished == nil {
 			continue
 		}
-		if err := b.addFinished(k, by, finished, now); err != nil {
-			return err
-		}
+		b.addFinished(k, by, finished, now)
 	}
 
 	expiredAt := u.GetExpiresAt()
 	u.ExpiresAt = usageExpiry(plans.Month, u.GetMonth().GetStart())
 	b.setExpiring(countKey(tableRunningUsage, k), encode(u), expiredAt, u.GetExpiresAt())
-	return nil
 }
 
 // addFinished adds an interval to the earlier ones of its kind, and drops those that are too old.
-func (b *Batch) addFinished(k plans.Key, by plans.Period, finished *UsageInterval, now int64) error {
+func (b *Batch) addFinished(k plans.Key, by plans.Period, finished *UsageInterval, now int64) {
 	oldest := by.Shift(now, 1-by.Retention())
 	if finished.GetStart() < oldest {
-		return nil
+		return
 	}
 
 	u := &Usage{}
-	if _, err := nilIfNotFound(u, b.read(usageKey(k, by), u)); err != nil {
-		return err
-	}
+	b.read(usageKey(k, by), u)
 
 	u.Intervals = slices.DeleteFunc(u.Intervals, func(in *UsageInterval) bool { return in.GetStart() < oldest })
 	u.add(finished)
@@ -127,7 +119,6 @@ func (b *Batch) addFinished(k plans.Key, by plans.Period, finished *UsageInterva
 	expiredAt := u.GetExpiresAt()
 	u.ExpiresAt = max(expiredAt, usageExpiry(by, finished.GetStart()))
 	b.setExpiring(usageKey(k, by), encode(u), expiredAt, u.GetExpiresAt())
-	return nil
 }
 
 // add adds an interval to the one with its start, or inserts it.

@@ -59,22 +59,19 @@ func (b *Batch) DeleteUser(u *User, subjects []string) {
 }
 
 // SubjectsOf returns a user's pairwise subjects, including the batch's own writes.
-func (b *Batch) SubjectsOf(tenant, user string) ([]string, error) {
+func (b *Batch) SubjectsOf(tenant, user string) []string {
 	prefix := storage.Key(tableSectors, tenant, user)
 	var out []string
-	err := b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, subject []byte) error {
+	abortOn(b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, subject []byte) error {
 		out = append(out, string(subject))
 		return nil
-	})
-	return out, err
+	}))
+	return out
 }
 
 // UserBySubject returns the user for a user ID or pairwise subject, or nil.
-func (b *Batch) UserBySubject(tenant, subject string) (*User, error) {
-	id, err := b.readString(storage.Key(tablePairwise, tenant, subject))
-	if err != nil {
-		return nil, err
-	}
+func (b *Batch) UserBySubject(tenant, subject string) *User {
+	id := b.readString(storage.Key(tablePairwise, tenant, subject))
 	id = cmp.Or(id, subject)
 	return b.User(tenant, id)
 }
@@ -88,9 +85,8 @@ func (v *View) SessionsAfter(u *User) int64 {
 
 // FailedAttempts returns one of a user's failed login counters, or nil. class names the counter: each browser
 // that the user has signed in with has its own, and all other browsers share one.
-func (b *Batch) FailedAttempts(tenant, user, class string) (*Attempts, error) {
-	m := &Attempts{}
-	return nilIfNotFound(m, b.read(storage.Key(tableAttempts, tenant, user, class), m))
+func (b *Batch) FailedAttempts(tenant, user, class string) *Attempts {
+	return readRecord[Attempts](b, storage.Key(tableAttempts, tenant, user, class))
 }
 
 // PutAttempts writes a failed login counter and schedules its expiry.

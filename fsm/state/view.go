@@ -107,7 +107,7 @@ func (v *View) load() error {
 	txn := iradix.New[any]().Txn()
 	var large rowsBuilder
 	fill := func(key, value []byte) error {
-		if isLargeTable(key) {
+		if memoryFormOf(key) == asRows {
 			return large.add(key, value)
 		}
 		row, err := decodeInMemory(key, value)
@@ -117,13 +117,21 @@ func (v *View) load() error {
 		txn.Insert(bytes.Clone(key), row)
 		return nil
 	}
-	err := v.db.ScanOnce([]byte{firstInMemory}, []byte{lastInMemory + 1}, fill)
-	if err == nil {
-		err = v.db.Scan([]byte{firstInMemory2}, []byte{lastInMemory2 + 1}, fill)
+
+	for number, form := range memoryForms { // in the order of the keys
+		if form == onDiskOnly {
+			continue
+		}
+		scan := v.db.Scan
+		if form == asRows {
+			scan = v.db.ScanOnce
+		}
+		prefix := []byte{byte(number)}
+		if err := scan(prefix, storage.PrefixEnd(prefix), fill); err != nil {
+			return fmt.Errorf("build the memory views: %w", err)
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("build the memory views: %w", err)
-	}
+
 	v.largeTables = large.finish()
 	v.tree = txn.CommitOnly()
 	v.cluster, _ = getRecord[*Cluster](v, keyCluster)

@@ -57,13 +57,12 @@ func (v *View) IsConsumed(tenant, kind, id string) (bool, error) {
 }
 
 // DeviceRequest returns a device request by the hash of its device code, or nil.
-func (b *Batch) DeviceRequest(tenant string, hash []byte) (*DeviceRequest, error) {
-	m := &DeviceRequest{}
-	return nilIfNotFound(m, b.read(storage.Key(tableDevices, tenant, string(hash)), m))
+func (b *Batch) DeviceRequest(tenant string, hash []byte) *DeviceRequest {
+	return readRecord[DeviceRequest](b, storage.Key(tableDevices, tenant, string(hash)))
 }
 
 // DeviceByUserCode returns the device code hash of the pending request with this user code, or "".
-func (b *Batch) DeviceByUserCode(tenant, code string) (string, error) {
+func (b *Batch) DeviceByUserCode(tenant, code string) string {
 	return b.readString(storage.Key(tableDevicesByUserCode, tenant, code))
 }
 
@@ -83,19 +82,18 @@ func (b *Batch) PutDevice(old, d *DeviceRequest, hash []byte) {
 }
 
 // BackchannelRequest returns a CIBA request by the hash of its auth_req_id, or nil.
-func (b *Batch) BackchannelRequest(tenant string, hash []byte) (*BackchannelRequest, error) {
-	m := &BackchannelRequest{}
-	return nilIfNotFound(m, b.read(storage.Key(tableBackchannel, tenant, string(hash)), m))
+func (b *Batch) BackchannelRequest(tenant string, hash []byte) *BackchannelRequest {
+	return readRecord[BackchannelRequest](b, storage.Key(tableBackchannel, tenant, string(hash)))
 }
 
 // BackchannelHash returns the auth_req_id hash of a user's pending CIBA request, or "" if there is none.
-func (b *Batch) BackchannelHash(tenant, user, id string) (string, error) {
+func (b *Batch) BackchannelHash(tenant, user, id string) string {
 	return b.readString(storage.Key(tableBackchannelsByUser, tenant, user, id))
 }
 
 // BackchannelsOf returns the IDs of up to limit pending CIBA requests of a user.
-func (b *Batch) BackchannelsOf(tenant, user string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableBackchannelsByUser, "", limit, tenant, user)
+func (b *Batch) BackchannelsOf(tenant, user string, limit int) []string {
+	return must(lastParts(b.w.Scan, tableBackchannelsByUser, "", limit, tenant, user))
 }
 
 // PutBackchannel stores the CIBA request r under hash, and indexes it by user while it is pending. old is the

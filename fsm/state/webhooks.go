@@ -21,15 +21,13 @@ func (v *View) AllWebhooks() ([]*Webhook, error) {
 }
 
 // Webhook is View.Webhook, and sees the batch's own writes.
-func (b *Batch) Webhook(tenant, name string) (*Webhook, error) {
-	w := &Webhook{}
-	return nilIfNotFound(w, b.read(storage.Key(tableWebhooks, tenant, name), w))
+func (b *Batch) Webhook(tenant, name string) *Webhook {
+	return readRecord[Webhook](b, storage.Key(tableWebhooks, tenant, name))
 }
 
 // CountWebhooks returns the number of a tenant's webhooks.
-func (b *Batch) CountWebhooks(tenant string) (int, error) {
-	names, err := lastParts(b.w.Scan, tableWebhooks, "", MaxWebhooks, tenant)
-	return len(names), err
+func (b *Batch) CountWebhooks(tenant string) int {
+	return len(must(lastParts(b.w.Scan, tableWebhooks, "", MaxWebhooks, tenant)))
 }
 
 // PutWebhook writes a webhook.

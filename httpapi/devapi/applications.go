@@ -90,7 +90,7 @@ type offer struct {
 // offerOf returns the scopes, grant types and redirect URIs of an application that another tenant offers to
 // share. The second result is the offer's version, which is compared with the If-Match header.
 func (r *request) offerOf(a *state.Application) (*offer, uint64) {
-	all, err := state.OfferOf(r.view, a)
+	all, err := r.view.OfferOf(a)
 	if err != nil {
 		return nil, 1 // never the generation of an offer, so If-Match fails
 	}
