@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -468,6 +469,10 @@ func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
 			return nil, oauth.InvalidTarget.Withf("%.200s is neither an audience of the subject token nor one that the client may exchange tokens for; "+
 				"ask the tenant's administrator to add it to both the client's resources and its token_exchange_audiences", a)
 		}
+	}
+
+	if i := slices.IndexFunc(s.audience, match.IsOnlyAt); i >= 0 { // a token for one API stays that
+		return append(slices.Clip(in.Audience), s.audience[i]), nil
 	}
 	return in.Audience, nil
 }

@@ -50,7 +50,9 @@ components:
 
 func download(t *testing.T, document, address string, operations ...match.Operation) string {
 	t.Helper()
-	served := Served{Address: address, Context: "/base", Operations: operations}
+	served := Served{Address: address, Context: "/base", Operations: operations, TokenServer: TokenServer{
+		TokenURL: "https://id.example/token", AuthorizationURL: "https://id.example/authorize",
+	}}
 	packed, err := PrepareDownload(mustConvert(t, document).Document(room).Document, served)
 	require.NoError(t, err)
 	text, err := gzip.NewReader(bytes.NewReader(packed))
@@ -134,5 +136,57 @@ func TestADocumentThatIsTooLargeImportsWithoutItsDownload(t *testing.T) {
 		assert.Empty(t, got.Document)
 		assert.NotEmpty(t, got.Operations)
 		assert.Contains(t, fmt.Sprint(got.Notes), "cannot read or download the document (it is too large)")
+	}
+}
+
+func TestDownloadLacksWhatOnlyClosedOperationsUse(t *testing.T) {
+	const document = `
+openapi: 3.0.3
+info: {title: Shop, version: '1'}
+tags: [{name: orders}, {name: staff, description: gone-1}, {name: introduction}]
+paths:
+  /orders:
+    get: {tags: [orders], responses: {200: {$ref: '#/components/responses/Order'}}}
+  /internal:
+    post: {tags: [staff, orders], responses: {200: {$ref: '#/components/responses/Payroll'}, 201: {$ref: '#/components/responses/Order'}}}
+components:
+  responses:
+    Order: {description: kept-1}
+    Payroll: {description: gone-2, content: {application/json: {schema: {$ref: '#/components/schemas/Salary'}}}}
+  schemas:
+    Salary: {description: gone-3, properties: {next: {$ref: '#/components/schemas/Salary'}, sum: {$ref: '#/components/schemas/Money'}}}
+    Money: {description: kept-2}
+    Refund: {description: kept-3, allOf: [{$ref: '#/components/schemas/Money'}]}
+`
+	got := download(t, document, "", match.Operation{Path: "/orders"}, match.Operation{Path: "/internal", Closed: true})
+
+	assert.NotContains(t, got, "gone-")
+	assert.Equal(t, 3, strings.Count(got, "kept-"), got)
+	assert.Contains(t, got, `"tags":[{"name":"orders"},{"name":"introduction"}]`)
+}
+
+func TestDownloadSendsClientsToOurTokenServer(t *testing.T) {
+	for _, document := range []string{`
+openapi: 3.0.3
+info: {title: Shop, version: '1'}
+paths: {/orders: {get: {}}}
+components:
+  securitySchemes:
+    linked: {$ref: '#/components/securitySchemes/oauth'}
+    openid: {type: openIdConnect, openIdConnectUrl: 'https://other.example/discovery'}
+    oauth:
+      type: oauth2
+      flows:
+        authorizationCode: {authorizationUrl: 'https://other.example/a', tokenUrl: 'https://other.example/t', refreshUrl: /r, scopes: {}}
+`, `
+swagger: '2.0'
+info: {title: Shop, version: '1'}
+paths: {/orders: {get: {}}}
+securityDefinitions:
+  oauth: {type: oauth2, flow: accessCode, authorizationUrl: 'https://other.example/a', tokenUrl: 'https://other.example/t', scopes: {}}
+`} {
+		got := download(t, document, "")
+		assert.NotContains(t, got, "other.example")
+		assert.Contains(t, got, `"authorizationUrl":"https://id.example/authorize","tokenUrl":"https://id.example/token"`)
 	}
 }

@@ -22,10 +22,17 @@ type Served struct {
 	Address    string // may be ""
 	Context    string
 	Operations []match.Operation // empty: every path
+	TokenServer
+}
+
+// TokenServer holds the URLs at which an API's callers get their tokens. Each is "" if it is not known.
+type TokenServer struct {
+	TokenURL, AuthorizationURL, DiscoveryURL string
 }
 
 // PrepareDownload returns Documentation.Document as developers get it, in JSON and compressed with gzip. Its only server is the API's
-// address, or else its context, and it lacks the operations that gateways refuse to everybody. It fails only if stored is damaged.
+// address, or else its context, and its security schemes lead to the API's token server. It lacks the operations that gateways refuse to
+// everybody, with what only they use. It fails only if stored is damaged.
 func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 	root, err := unpack(stored)
 	if err != nil {
@@ -42,6 +49,8 @@ func PrepareDownload(stored []byte, api Served) ([]byte, error) {
 			download[i].value = filter.keepServedPaths(m.value)
 		}
 	}
+	download = dropLeftovers(root, download)
+	download = filter.redirectSchemes(download, api.TokenServer)
 	download = append(download, describeServer(root.get("openapi") != nil, cmp.Or(api.Address, api.Context, "/"))...)
 
 	var packed bytes.Buffer
@@ -82,6 +91,39 @@ func describeServer(isVersion3 bool, address string) jsonObject {
 		server = append(server, newMember("host", u.Host), newMember("schemes", []string{u.Scheme}))
 	}
 	return server
+}
+
+// redirectSchemes replaces the URLs in a document's security schemes. A client that is generated from it sends its secret there, so the
+// API's developer must not choose them.
+func (f *pathFilter) redirectSchemes(document jsonObject, to TokenServer) jsonObject {
+	urls := map[string]string{
+		"tokenUrl": to.TokenURL, "refreshUrl": to.TokenURL, "authorizationUrl": to.AuthorizationURL, "openIdConnectUrl": to.DiscoveryURL,
+		"oauth2MetadataUrl": to.DiscoveryURL, "deviceAuthorizationUrl": "",
+	}
+	redirect := func(o jsonObject) jsonObject {
+		for i, m := range o {
+			if address, ok := urls[m.name]; ok {
+				o[i] = newMember(m.name, address)
+			}
+		}
+		return o
+	}
+	redirectFlows := func(flows jsonObject) jsonObject {
+		for i, flow := range flows {
+			flows[i].value = redirect(splitObject(flow.value)).join()
+		}
+		return flows
+	}
+	redirectAll := func(schemes jsonObject) jsonObject {
+		for i, scheme := range schemes {
+			schemes[i].value = redirect(f.resolveItem(scheme.value)).edit("flows", redirectFlows).join()
+		}
+		return schemes
+	}
+
+	return document.edit("securityDefinitions", redirectAll).edit("components", func(components jsonObject) jsonObject {
+		return components.edit("securitySchemes", redirectAll)
+	})
 }
 
 // pathFilter removes from a document what gateways do not serve.
@@ -142,7 +184,7 @@ func (f *pathFilter) keepServedOperations(path string, item jsonObject) jsonObje
 	return kept
 }
 
-// resolveItem returns the members of a path item, together with those that it has by reference.
+// resolveItem returns the members of a path item or a security scheme, together with those that it has by reference.
 func (f *pathFilter) resolveItem(text jsontext.Value) jsonObject {
 	var item jsonObject
 	next := splitObject(text)
@@ -218,6 +260,16 @@ func (o jsonObject) get(name string) jsontext.Value {
 		}
 	}
 	return nil
+}
+
+// edit changes the object that a member holds, if there is such a member, and returns o.
+func (o jsonObject) edit(name string, change func(jsonObject) jsonObject) jsonObject {
+	for i, m := range o {
+		if m.name == name {
+			o[i].value = change(splitObject(m.value)).join()
+		}
+	}
+	return o
 }
 
 func (o jsonObject) join() jsontext.Value {

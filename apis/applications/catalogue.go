@@ -48,14 +48,17 @@ func (c *Catalogue) needsNoApproval(api *state.API) bool {
 func (c *Catalogue) acceptedManagers(api *state.API) []string {
 	names := []string{}
 	for _, m := range c.managers {
-		isNamed := func(ref *state.KeyManagerRef) bool {
-			return ref.GetName() == m.GetName() && (ref.GetId() == m.GetId() || m.GetName() == match.Resident)
-		}
-		if api.GetEveryKeyManager() || slices.ContainsFunc(api.GetKeyManagers(), isNamed) {
+		if acceptsManager(api, m) {
 			names = append(names, m.GetName())
 		}
 	}
 	return names
+}
+
+func acceptsManager(api *state.API, m *state.KeyManager) bool {
+	return api.GetEveryKeyManager() || slices.ContainsFunc(api.GetKeyManagers(), func(ref *state.KeyManagerRef) bool {
+		return ref.GetName() == m.GetName() && (ref.GetId() == m.GetId() || m.GetName() == match.Resident)
+	})
 }
 
 // CatalogueEntry is the JSON form of an API in the list for developers. It names no roles and no applications.

@@ -1,6 +1,9 @@
 package applications
 
 import (
+	"cmp"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
@@ -24,6 +27,7 @@ type documentKey struct {
 	tenant, api string
 	generation  uint64
 	updatedAt   int64
+	server      apiimport.TokenServer
 }
 
 // NewDocuments returns an empty cache.
@@ -35,8 +39,8 @@ func NewDocuments() *Documents {
 
 // Find returns an API's OpenAPI document as apiimport.PrepareDownload makes it, or nil if the API has none. The caller must not
 // change the bytes, since all callers share them.
-func (d *Documents) Find(v *state.View, api *state.API) ([]byte, error) {
-	key := documentKey{api.GetTenant(), api.GetName(), api.GetGeneration(), api.GetUpdatedAt()}
+func (d *Documents) Find(v *state.View, api *state.API, server apiimport.TokenServer) ([]byte, error) {
+	key := documentKey{api.GetTenant(), api.GetName(), api.GetGeneration(), api.GetUpdatedAt(), server}
 	if packed, ok := d.packed.Load(key); ok {
 		return packed, nil
 	}
@@ -51,7 +55,7 @@ func (d *Documents) Find(v *state.View, api *state.API) ([]byte, error) {
 	if err != nil || len(stored.GetDocument()) == 0 {
 		return nil, err
 	}
-	served := apiimport.Served{Address: api.GetAddress(), Context: api.ExpandedContext()}
+	served := apiimport.Served{Address: api.GetAddress(), Context: api.ExpandedContext(), TokenServer: server}
 	for _, o := range keymanagers.PublishedAPI(api).Operations {
 		served.Operations = append(served.Operations, match.Operation(o))
 	}
@@ -62,4 +66,27 @@ func (d *Documents) Find(v *state.View, api *state.API) ([]byte, error) {
 
 	d.packed.Store(key, packed)
 	return packed, nil
+}
+
+// FindTokenServer returns where a reader gets her tokens for an API. That is the built-in key manager if the API accepts it, or else the
+// first that she may use. dev is nil for a reader without an account, who learns of no other key manager.
+func (s *Service) FindTokenServer(v *state.View, dev *Developer, api *state.API) apiimport.TokenServer {
+	var managers []*state.KeyManager
+	if own, ok := s.cfg.Registry.Get(v, api.GetTenant(), match.Resident); ok {
+		managers = append(managers, own)
+	}
+	if dev != nil {
+		managers = append(managers, s.OfferedManagers(v, dev)...)
+	}
+
+	i := slices.IndexFunc(managers, func(m *state.KeyManager) bool { return acceptsManager(api, m) })
+	if i < 0 {
+		return apiimport.TokenServer{}
+	}
+
+	endpoints := managers[i].GetEndpoints()
+	return apiimport.TokenServer{
+		TokenURL: cmp.Or(endpoints.GetDisplayToken(), endpoints.GetToken()), AuthorizationURL: endpoints.GetAuthorize(),
+		DiscoveryURL: strings.TrimSuffix(managers[i].GetIssuer(), "/") + "/.well-known/openid-configuration",
+	}
 }

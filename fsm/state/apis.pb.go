@@ -1618,7 +1618,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x9e\x12\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xa4\x12\n" +
 	"\x03API\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
 	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
@@ -1637,8 +1637,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"visibility\x18\r \x01(\tB\x04\x98\xb5\x18\x01R\n" +
 	"visibility\x12)\n" +
 	"\rvisible_roles\x18\x0e \x03(\tB\x04\x98\xb5\x18\x01R\fvisibleRoles\x12\x1a\n" +
-	"\bpartners\x18\x0f \x01(\bR\bpartners\x12\x1f\n" +
-	"\vpublic_docs\x18\x10 \x01(\bR\n" +
+	"\bpartners\x18\x0f \x01(\bR\bpartners\x12%\n" +
+	"\vpublic_docs\x18\x10 \x01(\bB\x04\x98\xb5\x18\x02R\n" +
 	"publicDocs\x12'\n" +
 	"\fcontact_name\x18\x11 \x01(\tB\x04\x98\xb5\x18\x01R\vcontactName\x12)\n" +
 	"\rcontact_email\x18\x12 \x01(\tB\x04\x98\xb5\x18\x01R\fcontactEmail\x12%\n" +

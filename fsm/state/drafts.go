@@ -73,6 +73,7 @@ func (a *API) WithDraft(written *API) *API {
 		next.SubscriptionRole = written.GetSubscriptionRole()
 	}
 	next.AllowCookies = a.GetAllowCookies() && written.GetAllowCookies()
+	next.PublicDocs = a.GetPublicDocs() && written.GetPublicDocs()
 	if written.GetKind() == a.GetKind() {
 		next.Operations = a.freeOperations(written.GetOperations())
 	}

@@ -120,7 +120,7 @@ func (a *api) downloadDocument(r *request) error {
 	if err != nil {
 		return err
 	}
-	packed, err := a.documents.Find(r.view, found)
+	packed, err := a.documents.Find(r.view, found, a.Applications.FindTokenServer(r.view, r.developer, found))
 	if err != nil {
 		return err
 	}

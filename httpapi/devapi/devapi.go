@@ -157,6 +157,9 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		return err
 	}
 	scopes := []string{oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster}
+	if e.isPublic { // an API's developer reads what she has published
+		scopes = append(scopes, oauth.ScopeAPIs)
+	}
 	r.recheck = func(v *state.View) (*access.Caller, error) { return a.Callers.RecheckCaller(v, presented, scopes...) }
 	var caller *access.Caller
 	return a.Applications.AwaitTurn(r.ctx, func() (err error) {

@@ -16,10 +16,13 @@ const onlyAtPrefix = "urn:only-api:"
 // OnlyAt returns the audience that limits a token to one API. It allows nothing, so the token needs the API's own audience too.
 func OnlyAt(api string) string { return onlyAtPrefix + url.PathEscape(api) }
 
+// IsOnlyAt reports whether an audience is a result of OnlyAt.
+func IsOnlyAt(audience string) bool { return strings.HasPrefix(audience, onlyAtPrefix) }
+
 // isLimitedToOther reports whether the token has an audience of OnlyAt, and it is not that of the request's API.
 func (c *AudienceCheck) isLimitedToOther() bool {
 	for _, audience := range c.Audience {
-		if strings.HasPrefix(audience, onlyAtPrefix) && (c.API == nil || audience != OnlyAt(c.API.Name)) {
+		if IsOnlyAt(audience) && (c.API == nil || audience != OnlyAt(c.API.Name)) {
 			return true
 		}
 	}

@@ -69,6 +69,18 @@ func TestADocumentLacksWhatGatewaysRefuse(t *testing.T) {
 	assert.Len(t, paths, 1)
 }
 
+func TestADocumentNamesTheTokenEndpointOfItsKeyManager(t *testing.T) {
+	t.Parallel()
+	s, admin, alice := newCatalogueFixture(t)
+	admin.Expect(200, "POST", apiImports, object{"name": "notes", "context": "/notes", "document": `
+openapi: 3.0.3
+info: {title: Notes, version: '1'}
+paths: {/notes: {get: {}}}
+components: {securitySchemes: {oauth: {type: oauth2, flows: {clientCredentials: {tokenUrl: 'https://other.example/token', scopes: {}}}}}}`})
+
+	assert.Contains(t, alice.Expect(200, "GET", cataloguePath+"/notes/document", nil).Body, `"tokenUrl": "`+s.issuer+`/oauth2/token"`)
+}
+
 func TestStrangersReadOnlyWhatAnAdministratorHasMadePublic(t *testing.T) {
 	t.Parallel()
 	s, admin, _ := newCatalogueFixture(t)
@@ -94,8 +106,12 @@ func TestStrangersReadOnlyWhatAnAdministratorHasMadePublic(t *testing.T) {
 	stranger.Expect(401, "GET", "/devportal/v1/applications", nil)
 	stranger.As("Bearer expired").Expect(401, "GET", page, nil)
 
-	pat.Expect(200, "PATCH", api, object{"public_docs": false, "visibility": "subscribers"})
+	pat.Expect(200, "PATCH", api, object{"public_docs": false})
 	stranger.Expect(401, "GET", page, nil) // hiding does not wait
+
+	pat.Expect(200, "PATCH", api, object{"visibility": "subscribers"})
+	pat.Expect(200, "GET", page+"/document", nil)
+	s.createAPIDeveloper("sam").Expect(404, "GET", page, nil)
 }
 
 func TestTheCatalogueNamesTheVersionsThatItShows(t *testing.T) {

@@ -93,6 +93,7 @@ func fieldEdits() []fieldEdit {
 		{"sunset_at", free, object{"deprecated": true, "sunset_at": 4102444800}, nil},
 		{"backend_timeout", free, object{"backend_timeout": 30}, nil},
 		{"allowed_origins", free, object{"allowed_origins": []string{"https://app.example"}}, nil},
+		{"public_docs", free, object{"public_docs": false}, object{"public_docs": true, "partners": true}},
 		{"allow_cookies", free, object{"allow_cookies": false}, object{"allow_cookies": true}},
 		{"operations", free, object{"operations": []object{ratedLogin(9)}}, object{"operations": []object{ratedLogin(5)}}},
 		{"disabled", free, object{"enabled": false}, nil},

@@ -65,7 +65,7 @@ const sendUntil = (person, status) => becomes(async () => {
 test('a stranger reads a real document, signs up, is approved and calls the sandbox', async (t) => {
   const { backend, publish, proxy } = await startProxy(t, 'edge')
   await admin('PATCH', '/tenants/default', { sign_up: 'open', branding: { name: 'Acme', accent: '#1d4ed8' } })
-  await admin('POST', '/plans', { name: 'trial', quota: { limit: 1000, per: 'month' } })
+  await admin('POST', '/plans', { name: 'trial', rate: { limit: 10, per: 'second' }, quota: { limit: 1000, per: 'month' } })
   const document = { ...example('3.0/json/star-trek'), security: [{ oauth: ['trek:read'] }] } // by itself, it asks for no token
   document.components.securitySchemes = { oauth: { type: 'openIdConnect' } }
   await publish('trek', document, { partners: true, public_docs: true }, { plans: ['trial'] })
@@ -168,6 +168,7 @@ test('a stranger reads a real document, signs up, is approved and calls the sand
     await sendUntil(eve, 200)
     await eve.dialog.getByText('"reached": "GET /sandbox/book?uid=BOMA+7%2F1"').waitFor()
     await eve.dialog.getByText('999 of 1,000 calls are left.').waitFor()
+    await eve.dialog.getByText('Your rate is 10 calls per second').waitFor()
     assert.deepEqual(backend.seen.map(({ headers }) => headers.cookie), [undefined], 'the gateway has the same host as the portal')
     await look('partner-07-answer')
   })

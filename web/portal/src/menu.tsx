@@ -27,7 +27,7 @@ const entries: Entry[] = [
     page('/apis', 'apis.title', 'apis', () => import('./pages/apis')),
     page('/subscriptions', 'subs.title', 'apis', () => import('./pages/subscriptions')),
     page('/plans', 'plans.title', 'admin', () => import('./pages/plans')),
-    page('/catalogue', 'catalogue.title', 'developer', () => import('./pages/catalogue')),
+    page('/catalogue', 'catalogue.title', 'owner', () => import('./pages/catalogue')),
   ] },
   { Icon: icons.Tiles, pages: [page('/applications', 'apps.title', 'developer', () => import('./pages/applications'))] },
   { Icon: icons.Plug, pages: [

@@ -89,7 +89,7 @@ const One = ({ id }: { id: string }) => {
       title={name} intro={isOneLine(a.description) ? a.description : undefined} back={apiList} state={<State on={a.enabled} />}
       actions={<>
         <Button component={Link} href={`/explain?${new URLSearchParams({ api: name })}`} variant="light">{t('apis.try')}</Button>
-        {developer && a.enabled && !a.unconfirmed && <Button component={Link} href={entryPage(name)} variant="light">{t('catalogue.view')}</Button>}
+        {a.enabled && !a.unconfirmed && <Button component={Link} href={entryPage(name)} variant="light">{t('catalogue.view')}</Button>}
         {owns(a) && <>
           <NewVersion of={a} />
           <Deprecate of={a} />

@@ -1,5 +1,5 @@
 import { Alert, Badge, Button, Code, Divider, Group, NativeSelect, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
-import { useMutation } from '@tanstack/react-query'
+import { useMutation, useQuery } from '@tanstack/react-query'
 import { useContext, useEffect, useRef, useState } from 'react'
 import { call } from '../api/client'
 import type { EntryPage } from '../parts/catalogue'
@@ -29,7 +29,7 @@ const Try = (props: Props) => {
 export default Try
 
 /** Credential is a key of one of the user's applications. It has no ID if it must be created first. */
-type Credential = { application: { id: string; name: string }; type: 'SANDBOX' | 'PRODUCTION'; key?: string }
+type Credential = { application: { id: string; name: string; subscription?: { id: string } }; type: 'SANDBOX' | 'PRODUCTION'; key?: string }
 
 const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
   const t = useText()
@@ -67,8 +67,7 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
           </Stack>
         </Alert>
       )}
-      {o.users_only && <Text size="sm">{t('catalogue.needs_user')}</Text>}
-      {credential?.key || (o.public && !credential) ? <Request key={nameOf(o)} api={api} shown={shown} o={o} credential={credential} /> : (
+      {o.users_only ? <Text size="sm">{t('try.users_only')}</Text> : credential?.key || (o.public && !credential) ? <Request key={nameOf(o)} api={api} shown={shown} o={o} credential={credential} /> : (
         <>
           <Text size="sm">{credential ? t('try.no_key', { application: credential.application.name }) : t(own.data?.length ? 'try.no_own_token' : 'try.no_access')}</Text>
           <Group justify="flex-end">
@@ -128,13 +127,24 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
         </Group>
         <Failure error={send.error} />
         {send.data === null && <Alert color="red" variant="light" role="alert">{t('try.unreachable', { address: api.address! })}</Alert>}
-        <div role="status">{send.data && <Result answer={send.data} />}</div>
+        <div role="status">{send.data && <Result api={api} credential={credential} answer={send.data} />}</div>
       </Stack>
     </form>
   )
 }
 
-const Result = ({ answer: { status, statusText, headers, text, isCut, ms } }: { answer: Answer }) => {
+/** QuotaLeft shows a subscription's quota, which an answer's headers leave out while its rate is tighter. Counts arrive a moment late. */
+const QuotaLeft = ({ id, type }: { id: string; type: Credential['type'] }) => {
+  const t = useText()
+  const usage = useQuery({
+    queryKey: ['subscriptions', 'usage', 'trial', id], staleTime: 0, refetchInterval: 2000,
+    queryFn: ({ signal }) => call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal }),
+  })
+  const quota = usage.data?.limits.find((l) => l.kind === 'quota' && l.key_type === type)
+  return quota && <Text size="sm">{t('try.calls_left', { left: count(t, quota.remaining), limit: count(t, quota.limit) })} {t('try.reset', { time: moment(t, quota.resets_at) })}</Text>
+}
+
+const Result = ({ api, credential, answer: { status, statusText, headers, text, isCut, ms } }: { api: EntryPage; credential?: Credential; answer: Answer }) => {
   const t = useText()
   const top = useRef<HTMLDivElement>(null)
   useEffect(() => void top.current?.scrollIntoView({ block: 'nearest' }), [])
@@ -143,6 +153,8 @@ const Result = ({ answer: { status, statusText, headers, text, isCut, ms } }: { 
   const figure = (name: string) => Number(headers.get(`X-RateLimit-${name}`) ?? NaN)
   const left = (suffix: string) => figure(`Remaining${suffix}`) >= 0 && figure(`Limit${suffix}`) > 0 && { left: count(t, figure(`Remaining${suffix}`)), limit: count(t, figure(`Limit${suffix}`)) }
   const [calls, tokens] = [left(''), left('-Tokens')]
+  const rate = api.plans?.find((plan) => plan.rate?.limit === figure('Limit') && figure('Reset') * 1000 < Date.now() + 3_700_000)?.rate
+  const subscription = credential?.application.subscription
   const isText = !/[\0\uFFFD]/.test(text.slice(0, 1000))
   return (
     <Stack gap="xs" ref={top}>
@@ -152,7 +164,9 @@ const Result = ({ answer: { status, statusText, headers, text, isCut, ms } }: { 
         <Badge variant="light" color={status < 400 ? 'green' : 'red'} autoContrast>{status} {statusText}</Badge>
         <Text size="sm" c="dimmed">{span(t, ms)}</Text>
       </Group>
-      {calls && <Text size="sm">{t('try.calls_left', calls)} {figure('Reset') * 1000 > Date.now() - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}</Text>}
+      {rate && subscription && <QuotaLeft id={subscription.id} type={credential.type} />}
+      {calls && rate && <Text size="sm">{t('try.rate_left', { ...calls, per: t(`plans.per.${rate.per}`) })}</Text>}
+      {calls && !rate && <Text size="sm">{t('try.calls_left', calls)} {figure('Reset') * 1000 > Date.now() - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}</Text>}
       {tokens && <Text size="sm">{t('try.tokens_left', tokens)}</Text>}
       {text && (isText ? <Code block tabIndex={0} className="answer">{indent(text)}</Code> : <Text size="sm" c="dimmed">{t('try.not_text')}</Text>)}
       {isCut && <Text size="sm" c="dimmed">{t('try.cut')}</Text>}

@@ -92,7 +92,7 @@ const About = ({ api }: { api: EntryPage }) => {
 const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
   const t = useText()
   const [, go] = useLocation()
-  const { admin } = useRights()
+  const { admin, developer } = useRights()
   const { signed_in } = useContext(SessionContext)
   const entry = useEntry(name)
   const { document, operations, ...loading } = useOperations(entry.data)
@@ -110,10 +110,10 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
     if (signed_in && callable !== api.address) location.replace(`${base}/portal${page}`)
     else go(page, { replace: true })
   }
-  const onTry = api.can_try && (!signed_in || api.key_managers.includes(builtIn)) ? startTrying : undefined
+  const onTry = api.can_try && (!signed_in || developer && api.key_managers.includes(builtIn)) ? startTrying : undefined
 
   const takesCallers = !api.deprecated || api.subscription === 'open'
-  const start = !signed_in ? <WaysIn /> : takesCallers && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
+  const start = !signed_in ? <WaysIn /> : developer && takesCallers && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
   const successor = api.versions?.slice(api.versions.findIndex((v) => v.name === name) + 1).find((v) => !v.deprecated)?.name ?? api.successor
   return (
     <Page title={api.title ?? api.name} intro={api.summary} back={back} actions={start} state={!api.versions && api.version && <Text size="sm" c="dimmed">{t('cluster.version')} {api.version}</Text>}>
@@ -128,7 +128,7 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
           ]} />
         </Section>
       )}
-      {signed_in && !admin && <OwnSubscriptions api={api.name} contact={contactOf(api)} />}
+      {developer && !admin && <OwnSubscriptions api={api.name} contact={contactOf(api)} />}
       <About api={api} />
       {(api.context || api.audience || api.address) && (
         <Section title={t('managers.about')} intro={api.audience && t('catalogue.audience_help')}>
@@ -149,8 +149,8 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
         )}
       </Section>
       {api.plans && <OfferedPlans plans={api.plans} usual={api.default_plan} />}
-      {signed_in && api.kind !== 'mcp' && <Call api={api} listed={operations} onTry={onTry} />}
-      {signed_in && asking && <Subscribe api={api} application={asked.get('key') ?? ''} onClose={() => setAsking(false)} />}
+      {developer && api.kind !== 'mcp' && <Call api={api} listed={operations} onTry={onTry} />}
+      {developer && asking && <Subscribe api={api} application={asked.get('key') ?? ''} onClose={() => setAsking(false)} />}
       {onTry && tried !== null && !loading.isLoading && (
         <Suspense>
           <Try api={api} shown={document} operations={operations} first={tried} onClose={stopTrying} onAsk={takesCallers ? () => { stopTrying(); setAsking(true) } : undefined} />

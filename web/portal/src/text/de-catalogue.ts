@@ -68,6 +68,8 @@ export const catalogue = {
   'try.answer': 'Antwort',
   'try.redirect': 'Die API hat mit einer Weiterleitung geantwortet, der diese Seite nicht folgt.',
   'try.calls_left': '{left} von {limit} Aufrufen sind übrig.',
+  'try.rate_left': 'Ihre Rate ist {limit} Aufrufe pro {per} und lässt gerade noch {left} zu.',
+  'try.users_only': 'Diese Operation braucht das Token eines Benutzers, das diese Seite nicht holen kann. Wählen Sie eine andere, oder lassen Sie Ihre Anwendung einen Benutzer anmelden.',
   'try.tokens_left': '{left} von {limit} Modell-Tokens sind übrig.',
   'try.reset': 'Die Zählung beginnt am {time} neu.',
   'try.not_text': 'Die Antwort ist kein Text.',
