@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/tokens"
@@ -255,6 +256,19 @@ func TestExchangeNeverWidensTheSubjectToken(t *testing.T) {
 	assert.Equal(t, "read", c["scope"])
 	out, err = w.requestExchange("front", string(w.login("app", "read", "resource", api).Token), "scope", "write")
 	w.expectError("a scope that includes it", out, err, oauth.InvalidScope)
+}
+
+func TestExchangeKeepsATokenLimitedToOneAPI(t *testing.T) {
+	t.Parallel()
+	w := newExchangeEnv(t)
+	limit := match.OnlyAt("shop")
+	w.updateClient("app", func(c *state.Client) { c.Resources = append(c.Resources, limit) })
+	login := w.login("app", "read", "resource", api, "resource", limit)
+
+	for _, pairs := range [][]string{nil, {"audience", api}} {
+		c := w.expectClaims(w.requestExchange("front", string(login.Token), pairs...))
+		assert.ElementsMatch(t, []string{api, limit}, c["aud"], pairs)
+	}
 }
 
 // TestExchangesWithoutActorAreLimited checks the limit of derived_from.
