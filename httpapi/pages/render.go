@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"html/template"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -160,7 +161,9 @@ func parseCatalogues() (httpapi.Catalogues, error) {
 		if err != nil {
 			return nil, err
 		}
+
 		texts := map[string]string{}
+		maps.Copy(texts, catalogues[i18n.English]) // for what is not translated yet; English is read first
 		if err := json.Unmarshal(data, &texts); err != nil {
 			return nil, fmt.Errorf("catalogue %s: %w", lang, err)
 		}

@@ -94,9 +94,10 @@ type draft struct {
 
 // compose fills the facts of d into the text for its kind and language.
 func (s *Service) compose(d draft) mailer.Message {
-	if s.texts[d.language] == nil {
+	if all := s.texts[d.language]; all == nil || all.Mails[d.kind].Subject == "" { // not translated
 		d.language = i18n.English
 	}
+
 	all := s.texts[d.language]
 	text := all.Mails[d.kind]
 	paragraphs := slices.Clone(text.Paragraphs)

@@ -2,14 +2,12 @@ package connectors_test
 
 import (
 	"encoding/json"
-	"maps"
 	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -62,8 +60,8 @@ func TestConnectorFieldsAreDocumented(t *testing.T) {
 	}
 }
 
-// TestPortalTranslatesTheTextsOfConnectors compares the portal's tables with the names, labels and help that connectors declare.
-func TestPortalTranslatesTheTextsOfConnectors(t *testing.T) {
+// The portal finds a translation by its English text, so a changed name, label or help leaves a stale one behind.
+func TestPortalTranslatesOnlyTextsThatConnectorsDeclare(t *testing.T) {
 	t.Parallel()
 	declared := map[string]bool{}
 	for _, v := range append(connectors.List(&plugin.Host{}), builtin.Vendor(builtin.Config{})) {
@@ -79,7 +77,8 @@ func TestPortalTranslatesTheTextsOfConnectors(t *testing.T) {
 		require.NoError(t, err)
 		var translated map[string]string
 		require.NoError(t, json.Unmarshal(data, &translated))
-		diff := cmp.Diff(slices.Sorted(maps.Keys(declared)), slices.Sorted(maps.Keys(translated)))
-		assert.Empty(t, diff, "- only in the connectors, + only in %s", file)
+		for text := range translated {
+			assert.True(t, declared[text], "%s translates %q, which no connector declares", file, text)
+		}
 	}
 }

@@ -38,11 +38,14 @@ func TestShownErrorsHaveTexts(t *testing.T) {
 	assert.Empty(t, cmp.Diff(slices.Sorted(maps.Keys(used)), slices.Sorted(maps.Keys(texts))), "- only in the code, + only in en.json")
 }
 
-func TestPortalHasTheSameKeysAndPlaceholdersInEveryLanguage(t *testing.T) {
+// A text that is not translated is shown in English.
+func TestPortalsTranslationsHaveTheEnglishKeysAndPlaceholders(t *testing.T) {
 	english := readPortalPlaceholders(t, i18n.English)
 	require.NotEmpty(t, english)
 	for _, lang := range i18n.Languages()[1:] {
-		assert.Empty(t, cmp.Diff(english, readPortalPlaceholders(t, lang)), "- in English, + in %s", lang)
+		translated := readPortalPlaceholders(t, lang)
+		require.NotEmpty(t, translated)
+		assert.Subset(t, english, translated, lang)
 	}
 }
 
