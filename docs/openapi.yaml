@@ -1518,7 +1518,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/PortalPage'}
         <<: *page-errors
-  /portal/assets/{name}:
+  /portal/assets/{build}/{name}:
     get:
       operationId: portalAsset
       tags: [Portal]
@@ -1526,10 +1526,11 @@ paths:
       x-keyraft-tenanted: false
       security: []
       parameters:
+        - {name: build, in: path, required: true, schema: {type: string}, description: A hash of all the portal's files}
         - {name: name, in: path, required: true, schema: {type: string}}
       responses:
         '200':
-          description: The file; its name changes with its content
+          description: The file
           headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/Immutable'}}
           content:
             text/javascript: {schema: {type: string}}

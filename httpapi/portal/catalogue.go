@@ -21,7 +21,7 @@ const viewerPage = `<!doctype html>
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="x-dns-prefetch-control" content="off">
 <title>OpenAPI</title>
-<script type="module" nonce="%s" src="assets/%s"></script>
+<script type="module" nonce="%s" src="assets/%s/viewer.js"></script>
 </html>
 `
 
@@ -36,7 +36,7 @@ func (p *Portal) handleViewer(c *fasthttp.RequestCtx, _ *state.View) error {
 	httpapi.AllowFraming(h)
 
 	c.SetContentType("text/html; charset=utf-8")
-	c.SetBodyString(fmt.Sprintf(viewerPage, nonce, p.files.viewer))
+	c.SetBodyString(fmt.Sprintf(viewerPage, nonce, p.files.build()))
 	return nil
 }
 

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -28,7 +30,7 @@ import (
 type files struct {
 	index  []byte
 	assets map[string]*file
-	viewer string // the name of the script for handleViewer
+	build  func() string // the folder in the assets' URLs, which changes with any of them
 }
 
 // file is a static response that is built and compressed on first use.
@@ -105,18 +107,27 @@ func loadFiles(from fs.FS) (*files, error) {
 		if !ok {
 			return nil, fmt.Errorf("asset %s of the portal: no media type is known for it", e.Name())
 		}
-		if strings.HasPrefix(e.Name(), "viewer-") {
-			out.viewer = e.Name()
-		}
 		out.assets[e.Name()] = &file{kind: kind, build: func() ([]byte, error) { return fs.ReadFile(from, path.Join("assets", e.Name())) }}
 	}
+
+	out.build = sync.OnceValue(func() string { return hashAssets(from, entries) })
 	return out, nil
 }
 
-// handleAsset serves a portal asset. The name contains a content hash, so the response is immutable.
+// hashAssets returns a short hash of all assets. The built files keep their names, so that Git can store a new build as small changes.
+func hashAssets(from fs.FS, entries []fs.DirEntry) string {
+	hash := sha256.New()
+	for _, e := range entries {
+		data, _ := fs.ReadFile(from, path.Join("assets", e.Name())) // the files are embedded
+		hash.Write(data)
+	}
+	return hex.EncodeToString(hash.Sum(nil)[:6])
+}
+
+// handleAsset serves a portal asset. The path contains a hash of the build, so the response is immutable.
 func (p *Portal) handleAsset(c *fasthttp.RequestCtx, _ *state.View) error {
 	f, ok := p.files.assets[httpapi.PathParam(c, "name")]
-	if !ok {
+	if !ok || httpapi.PathParam(c, "build") != p.files.build() {
 		return oauth.InvalidRequest.With("there is no such file").WithStatus(fasthttp.StatusNotFound)
 	}
 	c.Response.Header.Set(fasthttp.HeaderAccessControlAllowOrigin, "*") // the viewer has no origin
@@ -159,7 +170,7 @@ func (p *Portal) handleIndex(c *fasthttp.RequestCtx, _ *state.View) error {
 	root := escape(httpapi.BasePath(c))
 	fill := strings.NewReplacer(
 		noncePlaceholder, nonce, nodesPlaceholder, escape(nodes), rootPlaceholder, root, basePlaceholder, escape(httpapi.TenantPrefix(c)),
-		`"`+Path+"/assets/", `"`+root+Path+"/assets/", callablePlaceholder, url.QueryEscape(callable),
+		`"`+Path+"/assets/", `"`+root+Path+"/assets/"+p.files.build()+"/", callablePlaceholder, url.QueryEscape(callable),
 		"__BRAND__", escape(brand.Name), "__LOGO__", escape(brand.Logo), "__ACCENT__", brand.Accent, "__BACKGROUND__", brand.Background,
 	)
 	c.SetContentType("text/html; charset=utf-8")

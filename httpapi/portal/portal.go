@@ -80,7 +80,7 @@ func (p *Portal) Routes() []httpapi.Route {
 		return httpapi.Route{Method: method, Path: Path + path, Tenanted: true, Class: class, Read: read, Serve: serve}
 	}
 	routes := []httpapi.Route{
-		{Method: "GET", Path: Path + "/assets/{name}", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleAsset},
+		{Method: "GET", Path: Path + "/assets/{build}/{name}", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleAsset},
 		{Method: "GET", Path: Path + "/viewer", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleViewer},
 		{Method: "GET", Path: "/openapi.json", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleOpenAPI},
 		route("GET", "/login", httpapi.Page, state.Linearizable, p.handleLogin),

@@ -266,9 +266,10 @@ func (h *openAPISuite) checkPortal() {
 	h.check(apiCall{method: "GET", path: "/", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/portal?x=%ff", status: 200})
 	h.check(apiCall{method: "GET", path: "/portal", header: []string{"Content_Length", "1"}, status: 400})
-	asset := regexp.MustCompile(`/portal/assets/index-[\w-]+\.js`).FindString(first.Body)
+	asset := regexp.MustCompile(`/portal/assets/\w+/index\.js`).FindString(first.Body)
 	h.check(apiCall{method: "GET", path: asset, status: 200})
-	h.check(apiCall{method: "GET", path: "/portal/assets/none.js", status: 404})
+	h.check(apiCall{method: "GET", path: strings.Replace(asset, "index", "none", 1), status: 404})
+	h.check(apiCall{method: "GET", path: "/portal/assets/0123456789ab/index.js", status: 404}) // another build
 	h.check(apiCall{method: "GET", path: "/portal/viewer", status: 200})
 	h.check(apiCall{method: "GET", path: "/portal/viewer", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/openapi.json", status: 200})

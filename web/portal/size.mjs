@@ -8,7 +8,7 @@ const budget = 300_000 // bytes
 
 const files = new Set()
 const add = (text) => {
-  for (const [, name] of text.matchAll(/([\w-]+-[\w-]{8}\.(?:js|css|svg))/g)) {
+  for (const [, name] of text.matchAll(/\/([\w.-]+\.(?:js|css|svg))\b/g)) {
     if (files.has(name)) continue
     files.add(name)
     if (name.endsWith('.js')) add([...read(name).toString().matchAll(/(?:^|[;}])import(?:[\w*{}\s,$]+from)?["']([^"']+)["']/g)].map((m) => m[1]).join('\n'))

@@ -10,8 +10,8 @@ const rendererLicenses: Plugin = {
   },
 }
 
-// Asset names change with their content, so that they can be kept for ever; the base is
-// the root's, which every tenant's portal shares.
+// The built files are committed, so their names stay the same. The node serves them below a hash of the build, so that
+// browsers can keep them for ever. The base is the root's, which every tenant's portal shares.
 export default defineConfig({
   plugins: [react(), rendererLicenses],
   base: '/portal/',
@@ -19,7 +19,7 @@ export default defineConfig({
   experimental: { renderBuiltUrl: (_, { hostType }) => ({ relative: hostType !== 'html' }) },
   build: {
     target: 'es2022', sourcemap: false, assetsInlineLimit: 0, cssCodeSplit: true, modulePreload: { polyfill: false }, reportCompressedSize: false,
-    rolldownOptions: { input: { index: 'index.html', viewer: 'src/viewer/viewer.ts' } }, license: { fileName: 'licenses.md' }, chunkSizeWarningLimit: 700,
+    rolldownOptions: { input: { index: 'index.html', viewer: 'src/viewer/viewer.ts' }, output: { entryFileNames: 'assets/[name].js', chunkFileNames: 'assets/[name].js', assetFileNames: 'assets/[name][extname]' } }, license: { fileName: 'licenses.md' }, chunkSizeWarningLimit: 700,
   },
   // npm run dev, beside a node: the pages come from the sources, all else from the node.
   server: { port: 5173, proxy: Object.fromEntries(['/portal/(session|login|callback|viewer|assets)', '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)'].map((path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763'])) },
