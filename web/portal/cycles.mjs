@@ -6,15 +6,18 @@ import ts from 'typescript'
 const extension = /(\.d)?\.tsx?$/
 
 const importsOf = (file) =>
-  ts.preProcessFile(readFileSync(file, 'utf8')).importedFiles
-    .filter(({ fileName }) => fileName.startsWith('.'))
+  ts
+    .preProcessFile(readFileSync(file, 'utf8'))
+    .importedFiles.filter(({ fileName }) => fileName.startsWith('.'))
     .map(({ fileName }) => [file.replace(extension, ''), join(dirname(file), fileName)])
 
 const reportCycles = (edges) => {
   const visited = new Set()
   const visit = (node, path) => {
     if (path.includes(node)) {
-      console.error(`import cycle: ${[...path.slice(path.indexOf(node)), node].join(' → ')}; move what is shared into a file or folder below`)
+      console.error(
+        `import cycle: ${[...path.slice(path.indexOf(node)), node].join(' → ')}; move what is shared into a file or folder below`,
+      )
       process.exitCode = 1
     }
     if (visited.has(node)) return

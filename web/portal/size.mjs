@@ -11,7 +11,16 @@ const add = (text) => {
   for (const [, name] of text.matchAll(/\/([\w.-]+\.(?:js|css|svg))\b/g)) {
     if (files.has(name)) continue
     files.add(name)
-    if (name.endsWith('.js')) add([...read(name).toString().matchAll(/(?:^|[;}])import(?:[\w*{}\s,$]+from)?["']([^"']+)["']/g)].map((m) => m[1]).join('\n'))
+    if (name.endsWith('.js'))
+      add(
+        [
+          ...read(name)
+            .toString()
+            .matchAll(/(?:^|[;}])import(?:[\w*{}\s,$]+from)?["']([^"']+)["']/g),
+        ]
+          .map((m) => m[1])
+          .join('\n'),
+      )
   }
 }
 const read = (name) => readFileSync(`dist/assets/${name}`)
@@ -21,7 +30,10 @@ console.log(`first load: ${load} bytes compressed in ${files.size} files, at mos
 if (load > budget) process.exit(1)
 
 const styles = readFileSync('src/styles.ts', 'utf8')
-const sources = readdirSync('src', { recursive: true }).filter((f) => f.endsWith('.tsx')).map((f) => readFileSync(`src/${f}`, 'utf8')).join('\n')
+const sources = readdirSync('src', { recursive: true })
+  .filter((f) => f.endsWith('.tsx'))
+  .map((f) => readFileSync(`src/${f}`, 'utf8'))
+  .join('\n')
 const parts = [...sources.matchAll(/import \{([^}]*)\} from '@mantine\/core'/g)].flatMap((m) => m[1].split(',').map((n) => n.trim()))
 const bare = new Set(parts.filter((n) => existsSync(`node_modules/@mantine/core/styles/${n}.css`) && !styles.includes(`/${n}.css`)))
 if (bare.size) {

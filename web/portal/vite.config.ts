@@ -6,7 +6,11 @@ import { defineConfig, type Plugin } from 'vite'
 const rendererLicenses: Plugin = {
   name: 'renderer-licenses',
   generateBundle() {
-    this.emitFile({ type: 'asset', fileName: 'licenses-rapidoc.txt', source: readFileSync('node_modules/rapidoc/dist/rapidoc-min.js.LICENSE.txt') })
+    this.emitFile({
+      type: 'asset',
+      fileName: 'licenses-rapidoc.txt',
+      source: readFileSync('node_modules/rapidoc/dist/rapidoc-min.js.LICENSE.txt'),
+    })
   },
 }
 
@@ -18,9 +22,27 @@ export default defineConfig({
   // Scripts and styles refer to each other by relative URLs, because the issuer may have a path. The node adds that path to index.html.
   experimental: { renderBuiltUrl: (_, { hostType }) => ({ relative: hostType !== 'html' }) },
   build: {
-    target: 'es2022', sourcemap: false, assetsInlineLimit: 0, cssCodeSplit: true, modulePreload: { polyfill: false }, reportCompressedSize: false,
-    rolldownOptions: { input: { index: 'index.html', viewer: 'src/viewer/viewer.ts' }, output: { entryFileNames: 'assets/[name].js', chunkFileNames: 'assets/[name].js', assetFileNames: 'assets/[name][extname]' } }, license: { fileName: 'licenses.md' }, chunkSizeWarningLimit: 700,
+    target: 'es2022',
+    sourcemap: false,
+    assetsInlineLimit: 0,
+    cssCodeSplit: true,
+    modulePreload: { polyfill: false },
+    reportCompressedSize: false,
+    rolldownOptions: {
+      input: { index: 'index.html', viewer: 'src/viewer/viewer.ts' },
+      output: { entryFileNames: 'assets/[name].js', chunkFileNames: 'assets/[name].js', assetFileNames: 'assets/[name][extname]' },
+    },
+    license: { fileName: 'licenses.md' },
+    chunkSizeWarningLimit: 700,
   },
   // npm run dev, beside a node: the pages come from the sources, all else from the node.
-  server: { port: 5173, proxy: Object.fromEntries(['/portal/(session|login|callback|viewer|assets)', '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)'].map((path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763'])) },
+  server: {
+    port: 5173,
+    proxy: Object.fromEntries(
+      [
+        '/portal/(session|login|callback|viewer|assets)',
+        '/(admin|devportal|oauth2|account|login|continue|factor|consent|assets|t)(/|$|\\?)',
+      ].map((path) => [`^${path}`, process.env.KEYRAFT_ADDR ?? 'http://127.0.0.1:9763']),
+    ),
+  },
 })

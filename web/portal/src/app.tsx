@@ -46,14 +46,35 @@ export const App = () => {
   }
   return (
     <TextContext value={text}>
-      <MantineThemeProvider theme={{ components: { PasswordInput: { defaultProps: { visibilityToggleButtonProps: { 'aria-label': text('common.show_password') } } } } }}>
+      <MantineThemeProvider
+        theme={{
+          components: { PasswordInput: { defaultProps: { visibilityToggleButtonProps: { 'aria-label': text('common.show_password') } } } },
+        }}
+      >
         <Router base={`${base}/portal`}>
-          {location.pathname === `${base}/portal${checkReturnPath}` ? <CheckReturn /> : who.isPending ? <Loading /> : !who.data ? <Failure error={who.error} /> : who.data.signed_in ? (
-            <SessionContext value={who.data}><Shell who={who.data} language={remember} /><LossQuestion /></SessionContext>
+          {location.pathname === `${base}/portal${checkReturnPath}` ? (
+            <CheckReturn />
+          ) : who.isPending ? (
+            <Loading />
+          ) : !who.data ? (
+            <Failure error={who.error} />
+          ) : who.data.signed_in ? (
+            <SessionContext value={who.data}>
+              <Shell who={who.data} language={remember} />
+              <LossQuestion />
+            </SessionContext>
           ) : (
             <Switch>
-              {who.data.catalogue && <Route path="/catalogue"><Suspense fallback={<Loading />}><Visitor visitor={who.data} language={remember} /></Suspense></Route>}
-              <Route><SignIn visitor={who.data} language={remember} /></Route>
+              {who.data.catalogue && (
+                <Route path="/catalogue">
+                  <Suspense fallback={<Loading />}>
+                    <Visitor visitor={who.data} language={remember} />
+                  </Suspense>
+                </Route>
+              )}
+              <Route>
+                <SignIn visitor={who.data} language={remember} />
+              </Route>
             </Switch>
           )}
         </Router>
@@ -96,28 +117,53 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
   const isNarrow = useMediaQuery('(max-width: 62em)', undefined, { getInitialValueInEffect: false })
   const preferences = (
     <>
-      {rights.admin && who.tenant !== 'default' && <Text size="sm" c="dimmed" truncate maw={200}>{t('app.tenant', { tenant: who.tenant })}</Text>}
-      <Text size="sm" truncate maw={200}>{who.operator ? t('app.operator') : who.name}</Text>
+      {rights.admin && who.tenant !== 'default' && (
+        <Text size="sm" c="dimmed" truncate maw={200}>
+          {t('app.tenant', { tenant: who.tenant })}
+        </Text>
+      )}
+      <Text size="sm" truncate maw={200}>
+        {who.operator ? t('app.operator') : who.name}
+      </Text>
       <LanguageChoice choose={language} />
       <Theme />
     </>
   )
   return (
-    <AppShell transitionDuration={0} header={{ height: 56 }} navbar={{ width: 232, breakpoint: 'sm', collapsed: { mobile: !open } }} padding={{ base: 'md', sm: 'lg' }}>
-      <a className="skip" href="#content">{t('app.skip')}</a>
+    <AppShell
+      transitionDuration={0}
+      header={{ height: 56 }}
+      navbar={{ width: 232, breakpoint: 'sm', collapsed: { mobile: !open } }}
+      padding={{ base: 'md', sm: 'lg' }}
+    >
+      <a className="skip" href="#content">
+        {t('app.skip')}
+      </a>
       <AppShell.Header px="md">
         <Group h="100%" gap="xs" wrap="nowrap">
           <Burger opened={open} onClick={toggle} hiddenFrom="sm" size="sm" aria-label={t('app.menu')} aria-expanded={open} />
-          <Link href={linkTo('/')} className="brand" aria-label={t('app.name')}><Brand /></Link>
+          <Link href={linkTo('/')} className="brand" aria-label={t('app.name')}>
+            <Brand />
+          </Link>
           <Search />
           {!isNarrow && preferences}
-          {!who.operator && <IconButton label={t('app.account')} onClick={() => location.assign(`${base}/account`)}><Person /></IconButton>}
-          <IconButton label={t('app.sign_out')} onClick={() => void leave()}><Door /></IconButton>
+          {!who.operator && (
+            <IconButton label={t('app.account')} onClick={() => location.assign(`${base}/account`)}>
+              <Person />
+            </IconButton>
+          )}
+          <IconButton label={t('app.sign_out')} onClick={() => void leave()}>
+            <Door />
+          </IconButton>
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" className="menu" aria-label={t('app.menu')} data-open={open || undefined}>
         <Menu mayOperate={mayOperate} onChoose={close} />
-        {isNarrow && <Group gap="xs" p="xs" mt="auto">{preferences}</Group>}
+        {isNarrow && (
+          <Group gap="xs" p="xs" mt="auto">
+            {preferences}
+          </Group>
+        )}
       </AppShell.Navbar>
       <AppShell.Main id="content" tabIndex={-1} style={{ outline: 'none' }}>
         <Box maw={1200} mx="auto">
@@ -130,7 +176,13 @@ const Shell = ({ who, language }: { who: Session; language: (l: Language) => voi
                   {rights[needs] ? <Content /> : <NoAccess title={t(label)} mayOperate={mayOperate && needs === 'cluster'} />}
                 </Route>
               ))}
-              <Route><Page title={t('app.not_found')}><Anchor component={Link} href={linkTo('/')}>{t('app.home')}</Anchor></Page></Route>
+              <Route>
+                <Page title={t('app.not_found')}>
+                  <Anchor component={Link} href={linkTo('/')}>
+                    {t('app.home')}
+                  </Anchor>
+                </Page>
+              </Route>
             </Switch>
           </Suspense>
         </Box>

@@ -32,7 +32,10 @@ const theme = createTheme({
     Badge: { defaultProps: { tt: 'none', fw: 600, fz: 'xs', lts: 0, radius: 'sm' } },
     ModalTitle: { defaultProps: { fw: 600, fz: 'lg' } },
     ModalHeader: { defaultProps: { role: 'none' } }, // otherwise screen readers report a second page banner
-    TagsInput: withDropdown, MultiSelect: withDropdown, Select: withDropdown, Autocomplete: withDropdown,
+    TagsInput: withDropdown,
+    MultiSelect: withDropdown,
+    Select: withDropdown,
+    Autocomplete: withDropdown,
   },
   ...brandTheme,
 })
@@ -42,14 +45,36 @@ const words = { teal: '#065f46', green: '#1a6b2d', blue: '#14528f', red: '#a61e1
 const hover = { '--mantine-color-teal-filled-hover': '#066649' } // the default is too light for white text
 const contrast: CSSVariablesResolver = () => ({
   variables: {},
-  light: { ...hover, '--mantine-color-anchor': '#077352', '--mantine-color-teal-light': '#dff3ec', '--mantine-color-teal-light-hover': '#cdebe0', '--mantine-color-error': '#b3261e', '--mantine-color-dimmed': '#52606d', '--mantine-color-placeholder': '#66727e', ...Object.fromEntries(Object.entries(words).map(([name, colour]) => [`--mantine-color-${name}-light-color`, colour])), ...brandColours?.light },
-  dark: { ...hover, '--mantine-color-yellow-light': '#453510', '--mantine-color-error': '#ff8f8f', '--mantine-color-red-light-color': '#ffa8a8', '--mantine-color-dimmed': '#b0bac4', '--mantine-color-placeholder': '#a3aeb9', ...brandColours?.dark },
+  light: {
+    ...hover,
+    '--mantine-color-anchor': '#077352',
+    '--mantine-color-teal-light': '#dff3ec',
+    '--mantine-color-teal-light-hover': '#cdebe0',
+    '--mantine-color-error': '#b3261e',
+    '--mantine-color-dimmed': '#52606d',
+    '--mantine-color-placeholder': '#66727e',
+    ...Object.fromEntries(Object.entries(words).map(([name, colour]) => [`--mantine-color-${name}-light-color`, colour])),
+    ...brandColours?.light,
+  },
+  dark: {
+    ...hover,
+    '--mantine-color-yellow-light': '#453510',
+    '--mantine-color-error': '#ff8f8f',
+    '--mantine-color-red-light-color': '#ffa8a8',
+    '--mantine-color-dimmed': '#b0bac4',
+    '--mantine-color-placeholder': '#a3aeb9',
+    ...brandColours?.dark,
+  },
 })
 
 // Retry only when a node is busy or unreachable. A rejected request would be rejected again.
 const client = new QueryClient({
   defaultOptions: {
-    queries: { staleTime: 5_000, retry: (times, error) => times < 3 && error instanceof Problem && (error.status === 0 || error.status === 503), retryDelay: (n) => 500 * 2 ** n },
+    queries: {
+      staleTime: 5_000,
+      retry: (times, error) => times < 3 && error instanceof Problem && (error.status === 0 || error.status === 503),
+      retryDelay: (n) => 500 * 2 ** n,
+    },
   },
 })
 

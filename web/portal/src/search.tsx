@@ -15,15 +15,25 @@ import type { Key } from './text/en'
 import { useText, type Text as Texts } from './text/text'
 
 type Match = { to: string; name: string; detail?: string }
-type Source = { id: string; label: Key; needs: Right; all: (text: string) => string; find: (text: string, signal: AbortSignal, t: Texts) => Promise<Match[]> }
+type Source = {
+  id: string
+  label: Key
+  needs: Right
+  all: (text: string) => string
+  find: (text: string, signal: AbortSignal, t: Texts) => Promise<Match[]>
+}
 
 const mostShown = 5 // of each kind
 
 const ofKind = (of: Of): Source => {
   const { title, needs, list, page, find } = kinds[of]
   return {
-    id: of, label: title, needs, all: (search) => `${list}?${new URLSearchParams({ search })}`,
-    find: async (text, signal, t) => (await find(text, mostShown + 1, signal, t)).map(({ value, name, detail }) => ({ to: page(value), name, detail })),
+    id: of,
+    label: title,
+    needs,
+    all: (search) => `${list}?${new URLSearchParams({ search })}`,
+    find: async (text, signal, t) =>
+      (await find(text, mostShown + 1, signal, t)).map(({ value, name, detail }) => ({ to: page(value), name, detail })),
   }
 }
 
@@ -31,7 +41,10 @@ const refusalsOf = (request_id: string) => `/refusals?${new URLSearchParams({ re
 
 /** refusals finds the refusal that a caller's request ID belongs to. */
 const refusals: Source = {
-  id: 'refusals', label: 'refusals.title', needs: 'admin', all: refusalsOf,
+  id: 'refusals',
+  label: 'refusals.title',
+  needs: 'admin',
+  all: refusalsOf,
   find: async (request_id, signal) => {
     if (!isRequestID(request_id)) return []
     const { items } = await call('get', '/admin/v1/refusals', { query: { request_id, limit: 1, consistency: 'stale' }, signal })
@@ -39,7 +52,12 @@ const refusals: Source = {
   },
 }
 
-const sources = [...(['apis', 'catalogue', 'applications', 'clients', 'users', 'managers', 'scopes', 'roles', 'groups', 'gateways', 'tenants'] as const).map(ofKind), refusals]
+const sources = [
+  ...(
+    ['apis', 'catalogue', 'applications', 'clients', 'users', 'managers', 'scopes', 'roles', 'groups', 'gateways', 'tenants'] as const
+  ).map(ofKind),
+  refusals,
+]
 
 /** useMatches searches the portal's pages, and every kind of record that the user may list. */
 const useMatches = (text: string) => {
@@ -49,7 +67,9 @@ const useMatches = (text: string) => {
   const allowed = sources.filter(({ id, needs }) => rights[needs] && !(id === 'catalogue' && rights.apis))
   const found = useQueries({
     queries: allowed.map(({ id, find }) => ({
-      queryKey: ['search', id, text], enabled: text !== '' && text === rested, gcTime: 0,
+      queryKey: ['search', id, text],
+      enabled: text !== '' && text === rested,
+      gcTime: 0,
       queryFn: ({ signal }: { signal: AbortSignal }) => find(text, signal, t),
     })),
   })
@@ -60,7 +80,8 @@ const useMatches = (text: string) => {
   })
   const named = pages.filter((p) => rights[p.needs] && t(p.label).toLowerCase().includes(text.toLowerCase()))
   const groups: { label: Key; matches: Match[] }[] = [
-    { label: 'search.pages', matches: named.slice(0, mostShown).map((p) => ({ to: linkTo(p.path), name: t(p.label) })) }, ...records,
+    { label: 'search.pages', matches: named.slice(0, mostShown).map((p) => ({ to: linkTo(p.path), name: t(p.label) })) },
+    ...records,
   ]
   return {
     groups: groups.filter((group) => group.matches.length > 0),
@@ -100,10 +121,19 @@ export const Search = () => {
       <Combobox store={store} onOptionSubmit={open} withinPortal={false} keepMounted={false} width="min(30rem, 96vw)" shadow="md">
         <Combobox.Target withExpandedAttribute>
           <TextInput
-            ref={input} role="combobox" aria-label={t('search.label')} placeholder={t('search.hint')} aria-keyshortcuts="Control+K Meta+K"
-            leftSection={pending ? <Loader size={16} /> : <Lens />} spellCheck={false} maxLength={100} value={typed}
-            onChange={(e) => type(e.currentTarget.value)} onKeyDown={openFirst}
-            onFocus={() => type(typed)} onBlur={() => store.closeDropdown()}
+            ref={input}
+            role="combobox"
+            aria-label={t('search.label')}
+            placeholder={t('search.hint')}
+            aria-keyshortcuts="Control+K Meta+K"
+            leftSection={pending ? <Loader size={16} /> : <Lens />}
+            spellCheck={false}
+            maxLength={100}
+            value={typed}
+            onChange={(e) => type(e.currentTarget.value)}
+            onKeyDown={openFirst}
+            onFocus={() => type(typed)}
+            onBlur={() => store.closeDropdown()}
           />
         </Combobox.Target>
         <Combobox.Dropdown>
@@ -111,7 +141,9 @@ export const Search = () => {
             {groups.map(({ label, matches }) => (
               <Combobox.Group key={label} label={t(label)}>
                 {matches.map(({ to, name, detail }) => (
-                  <Combobox.Option key={to} value={to}><ChoiceLine name={name} detail={detail} /></Combobox.Option>
+                  <Combobox.Option key={to} value={to}>
+                    <ChoiceLine name={name} detail={detail} />
+                  </Combobox.Option>
                 ))}
               </Combobox.Group>
             ))}

@@ -40,7 +40,14 @@ export type Options<O> = {
 
 /** Problem is an API error (RFC 9457), with the message to show and the field that caused it. */
 export class Problem extends Error {
-  constructor(readonly status: number, readonly code: string, readonly detail: string, readonly field = '', readonly requestId = '', readonly members: Record<string, unknown> = {}) {
+  constructor(
+    readonly status: number,
+    readonly code: string,
+    readonly detail: string,
+    readonly field = '',
+    readonly requestId = '',
+    readonly members: Record<string, unknown> = {},
+  ) {
     super(detail)
   }
 }
@@ -54,12 +61,24 @@ const refused = async (answer: Response) => {
     // The body is not JSON, for example a proxy's error page.
   }
   const text = (name: string) => (typeof doc[name] === 'string' ? (doc[name] as string) : '')
-  return new Problem(answer.status, text('code') || text('error') || String(answer.status), text('detail') || text('error_description') || answer.statusText, text('field'), answer.headers.get('X-Request-Id') ?? '', doc)
+  return new Problem(
+    answer.status,
+    text('code') || text('error') || String(answer.status),
+    text('detail') || text('error_description') || answer.statusText,
+    text('field'),
+    answer.headers.get('X-Request-Id') ?? '',
+    doc,
+  )
 }
 
 /** send requests a path under this tenant or another prefix. It retries once if the access token has expired. */
 export const send = async (path: string, init: RequestInit = {}, below = base): Promise<Response> => {
-  const ask = () => fetch(below + path, { ...init, credentials: 'same-origin', headers: { Accept: 'application/json', 'Accept-Language': document.documentElement.lang, 'X-Keyraft-Portal': '1', ...init.headers } })
+  const ask = () =>
+    fetch(below + path, {
+      ...init,
+      credentials: 'same-origin',
+      headers: { Accept: 'application/json', 'Accept-Language': document.documentElement.lang, 'X-Keyraft-Portal': '1', ...init.headers },
+    })
   let answer: Response
   try {
     answer = await ask()
@@ -73,7 +92,13 @@ export const send = async (path: string, init: RequestInit = {}, below = base): 
     throw await refused(answer)
   }
   const isChange = (init.method ?? 'GET') !== 'GET'
-  if (isChange && answer.headers.get('Content-Type')?.includes('/json')) answered(await answer.clone().json().catch(() => undefined))
+  if (isChange && answer.headers.get('Content-Type')?.includes('/json'))
+    answered(
+      await answer
+        .clone()
+        .json()
+        .catch(() => undefined),
+    )
   return answer
 }
 
@@ -97,7 +122,9 @@ export const onEnd = (tell: () => void) => (ended = tell)
 
 /** segmentOf encodes a value for a path. A URL, such as the ID of a client by document, becomes a tilde and its base64url. */
 export const segmentOf = (value: string) =>
-  /^https:\/\/[!-~]+$/.test(value) ? `~${btoa(value).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}` : encodeURIComponent(value)
+  /^https:\/\/[!-~]+$/.test(value)
+    ? `~${btoa(value).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`
+    : encodeURIComponent(value)
 
 export type Review = (method: string, path: string, o: { query?: object; body?: unknown; asksAlways?: boolean }) => Promise<void>
 let review: Review | undefined
@@ -105,7 +132,11 @@ let review: Review | undefined
 export const onWrite = (check: Review | undefined) => void (review = check)
 
 /** call sends an API request. It throws a Problem on failure. */
-export const call = async <P extends keyof paths, M extends Method>(method: M, path: P, o: Options<Operation<P, M>> = {}): Promise<Answer<Operation<P, M>>> => {
+export const call = async <P extends keyof paths, M extends Method>(
+  method: M,
+  path: P,
+  o: Options<Operation<P, M>> = {},
+): Promise<Answer<Operation<P, M>>> => {
   if (method !== 'get') await review?.(method, path, o as Parameters<Review>[2])
   const params = (o.path ?? {}) as Record<string, string>
   let at = (path as string).replace(/\{(\w+)\}/g, (_, name: string) => segmentOf(params[name] ?? ''))
@@ -118,8 +149,15 @@ export const call = async <P extends keyof paths, M extends Method>(method: M, p
   if (o.body !== undefined) headers['Content-Type'] = method === 'patch' ? 'application/merge-patch+json' : 'application/json'
   if (o.match) headers['If-Match'] = o.match
   if (method === 'post') headers['Idempotency-Key'] = crypto.randomUUID()
-  const answer = await send(at, { method: method.toUpperCase(), headers, body: o.body === undefined ? undefined : JSON.stringify(o.body), signal: o.signal })
-  return (answer.status === 204 || !answer.headers.get('Content-Type')?.includes('json') ? undefined : await answer.json()) as Answer<Operation<P, M>>
+  const answer = await send(at, {
+    method: method.toUpperCase(),
+    headers,
+    body: o.body === undefined ? undefined : JSON.stringify(o.body),
+    signal: o.signal,
+  })
+  return (answer.status === 204 || !answer.headers.get('Content-Type')?.includes('json') ? undefined : await answer.json()) as Answer<
+    Operation<P, M>
+  >
 }
 
 /** collect reads a list until it ends or has given enough items. The server searches in parts, so a page may be empty. */
@@ -138,7 +176,7 @@ export const collect = async <T>(ask: (cursor?: string) => Promise<{ items: T[];
 const told = async <T>(answer: Response, tell: (event: T) => void) => {
   if (!answer.ok) throw await refused(answer)
   const body = answer.body!.pipeThrough(new TextDecoderStream()).getReader()
-  for (let rest = ''; ; ) {
+  for (let rest = ''; ;) {
     const { done, value } = await body.read()
     if (done) return
     const lines = (rest + value).split('\n')
@@ -152,7 +190,9 @@ export const stream = async <T>(path: string, tell: (event: T) => void, init: Re
   told(await send(path, { ...init, headers: { Accept: 'text/event-stream', ...init.headers } }), tell)
 
 // others lists the nodes that the Content Security Policy allows this page to call if its own node fails.
-const others = meta('nodes').split(' ').filter((origin) => origin && origin !== location.origin)
+const others = meta('nodes')
+  .split(' ')
+  .filter((origin) => origin && origin !== location.origin)
 const silence = 4000 // ms without an event before a node counts as down; nodes send one per second
 
 /**
@@ -163,18 +203,20 @@ const silence = 4000 // ms without an event before a node counts as down; nodes 
 export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) => void, signal: AbortSignal) => {
   const places = ['', ...others]
   let pass = ''
-  for (let at = 0, failed = 0; !signal.aborted; ) {
+  for (let at = 0, failed = 0; !signal.aborted;) {
     let next = (at + 1) % places.length
     let events = 0
     const given = new AbortController()
     const until = AbortSignal.any([signal, given.signal])
     const giveUp = () => given.abort()
     let timer = setTimeout(giveUp, silence)
-    const home = at > 0 && setInterval(async () => {
-      if (!(await fetch(`${root}/readyz`, { signal: AbortSignal.timeout(silence) }).catch(() => undefined))?.ok) return
-      next = 0
-      giveUp()
-    }, silence)
+    const home =
+      at > 0 &&
+      setInterval(async () => {
+        if (!(await fetch(`${root}/readyz`, { signal: AbortSignal.timeout(silence) }).catch(() => undefined))?.ok) return
+        next = 0
+        giveUp()
+      }, silence)
     const heard = (event: T) => {
       clearTimeout(timer)
       timer = setTimeout(giveUp, silence)
@@ -183,7 +225,16 @@ export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) 
       tell(event, at > 0)
     }
     try {
-      if (at > 0) await told(await fetch(`${places[at]}${root}/admin/v1/cluster/watch`, { method: 'POST', body: new URLSearchParams({ pass }), credentials: 'omit', signal: until }), heard)
+      if (at > 0)
+        await told(
+          await fetch(`${places[at]}${root}/admin/v1/cluster/watch`, {
+            method: 'POST',
+            body: new URLSearchParams({ pass }),
+            credentials: 'omit',
+            signal: until,
+          }),
+          heard,
+        )
       else {
         pass = (await call('post', '/admin/v1/cluster/passes', { signal: until })).pass
         await stream('/admin/v1/cluster/metrics', heard, { signal: until })

@@ -26,7 +26,9 @@ const Access = () => (
     <Route path="/access/scopes/:id">{({ id }) => <OneScope id={decodeURIComponent(id)} />}</Route>
     <Route path="/access/roles/:id">{({ id }) => <OneRole id={decodeURIComponent(id)} />}</Route>
     <Route path="/access/groups/:id">{({ id }) => <OneGroup id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Access
@@ -37,38 +39,82 @@ const All = () => {
   const { admin } = useRights()
   const [making, make] = useState<'scope' | 'role' | 'group'>()
   const shut = () => make(undefined)
-  const add = (kind: NonNullable<typeof making>) => <Button size="xs" onClick={() => make(kind)}>{t(`access.new_${kind}`)}</Button>
+  const add = (kind: NonNullable<typeof making>) => (
+    <Button size="xs" onClick={() => make(kind)}>
+      {t(`access.new_${kind}`)}
+    </Button>
+  )
   const Form = making && { scope: Scope, role: Role, group: Group }[making]
   return (
     <Page title={t('access.title')} intro={t('access.intro')}>
       <Section title={t('access.scopes')} actions={add('scope')}>
-        <Listing of={['scopes']} ask={(page, signal) => call('get', '/admin/v1/scopes', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(s) => s.name} empty={t('access.scopes_empty')} columns={[
-          { head: t('common.name'), cell: (s) => <Ref of="scopes" value={s.name} /> },
-          { head: t('access.display'), cell: (s) => s.display_name ?? '' },
-          { head: t('access.api'), cell: (s) => (s.api ? <Ref of="apis" value={s.api} /> : t('access.shared')) },
-          { head: t('access.needs'), cell: (s) => refs('roles', s.roles) ?? t('access.everyone') },
-        ]} />
+        <Listing
+          of={['scopes']}
+          ask={(page, signal) => call('get', '/admin/v1/scopes', { query: { ...page, limit: fewRows }, signal })}
+          search={t('common.search_names')}
+          rowKey={(s) => s.name}
+          empty={t('access.scopes_empty')}
+          columns={[
+            { head: t('common.name'), cell: (s) => <Ref of="scopes" value={s.name} /> },
+            { head: t('access.display'), cell: (s) => s.display_name ?? '' },
+            { head: t('access.api'), cell: (s) => (s.api ? <Ref of="apis" value={s.api} /> : t('access.shared')) },
+            { head: t('access.needs'), cell: (s) => refs('roles', s.roles) ?? t('access.everyone') },
+          ]}
+        />
       </Section>
       <Section title={t('access.roles')} actions={admin && add('role')}>
-        <Listing of={['roles']} ask={(page, signal) => call('get', '/admin/v1/roles', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('access.roles_empty')} columns={[
-          { head: t('common.name'), cell: (r) => <><Ref of="roles" value={r.name} /> <BuiltIn role={r.name} /></> },
-          { head: t('common.description'), cell: (r) => r.description ?? '' },
-        ]} />
+        <Listing
+          of={['roles']}
+          ask={(page, signal) => call('get', '/admin/v1/roles', { query: { ...page, limit: fewRows }, signal })}
+          search={t('common.search_names')}
+          rowKey={(r) => r.name}
+          empty={t('access.roles_empty')}
+          columns={[
+            {
+              head: t('common.name'),
+              cell: (r) => (
+                <>
+                  <Ref of="roles" value={r.name} /> <BuiltIn role={r.name} />
+                </>
+              ),
+            },
+            { head: t('common.description'), cell: (r) => r.description ?? '' },
+          ]}
+        />
       </Section>
-      {admin && <Section title={t('access.groups')} actions={add('group')}>
-        <Listing of={['groups']} ask={(page, signal) => call('get', '/admin/v1/groups', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(g) => g.name} empty={t('access.groups_empty')} columns={[
-          { head: t('common.name'), cell: (g) => <Ref of="groups" value={g.name} /> },
-          { head: t('access.gives'), cell: (g) => refs('roles', g.roles) },
-        ]} />
-      </Section>}
-      {Form && <Dialog opened title={t(`access.new_${making}`)} onClose={shut}><Form done={shut} /></Dialog>}
+      {admin && (
+        <Section title={t('access.groups')} actions={add('group')}>
+          <Listing
+            of={['groups']}
+            ask={(page, signal) => call('get', '/admin/v1/groups', { query: { ...page, limit: fewRows }, signal })}
+            search={t('common.search_names')}
+            rowKey={(g) => g.name}
+            empty={t('access.groups_empty')}
+            columns={[
+              { head: t('common.name'), cell: (g) => <Ref of="groups" value={g.name} /> },
+              { head: t('access.gives'), cell: (g) => refs('roles', g.roles) },
+            ]}
+          />
+        </Section>
+      )}
+      {Form && (
+        <Dialog opened title={t(`access.new_${making}`)} onClose={shut}>
+          <Form done={shut} />
+        </Dialog>
+      )}
     </Page>
   )
 }
 
 const BuiltIn = ({ role }: { role: string }) => {
   const t = useText()
-  return builtInRoles.includes(role) && <Badge variant="light" color="gray">{t('access.built_in')}</Badge>
+  return (
+    builtInRoles.includes(role) && (
+      <Badge variant="light" color="gray">
+        {t('access.built_in')}
+      </Badge>
+    )
+  )
 }
 
 /** OneScope is a scope's page. An API developer can change only the scopes of her APIs. */
@@ -77,28 +123,63 @@ const OneScope = ({ id }: { id: string }) => {
   const { admin } = useRights()
   const owns = useOwns()
   const path = { id }
-  const scope = useQuery({ queryKey: ['scopes', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/scopes/{id}', { path, signal }) })
+  const scope = useQuery({
+    queryKey: ['scopes', 'one', id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/scopes/{id}', { path, signal }),
+  })
   const api = scope.data?.api
-  const ofAPI = useQuery({ queryKey: ['apis', 'of scope', api], enabled: !admin && Boolean(api), retry: false, queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path: { id: idOf(api!) }, signal }) })
+  const ofAPI = useQuery({
+    queryKey: ['apis', 'of scope', api],
+    enabled: !admin && Boolean(api),
+    retry: false,
+    queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path: { id: idOf(api!) }, signal }),
+  })
   if (!scope.isSuccess) return <Unloaded query={scope} title={id} back={back} />
   const s = scope.data
   const mayChange = owns(ofAPI.data ?? {}) || ofAPI.isError // its API need not exist yet
   const uses = admin && <Uses of={['uses of scope', id]} ask={(signal) => call('get', '/admin/v1/scopes/{id}/usage', { path, signal })} />
   return (
     <RecordPage
-      title={s.name} intro={s.description} back={back}
-      actions={mayChange && (
-        <Delete back={back} title={s.name} changes={lists} act={() => call('delete', '/admin/v1/scopes/{id}', { path })}
-          text={<>{t('access.delete_scope')}{uses}<AccessPreview of={['delete scope', id]} ask={() => tryCall('delete', '/admin/v1/scopes/{id}', { path })} /></>} />
-      )}
+      title={s.name}
+      intro={s.description}
+      back={back}
+      actions={
+        mayChange && (
+          <Delete
+            back={back}
+            title={s.name}
+            changes={lists}
+            act={() => call('delete', '/admin/v1/scopes/{id}', { path })}
+            text={
+              <>
+                {t('access.delete_scope')}
+                {uses}
+                <AccessPreview of={['delete scope', id]} ask={() => tryCall('delete', '/admin/v1/scopes/{id}', { path })} />
+              </>
+            }
+          />
+        )
+      }
       facts={[
         [t('access.api'), s.api ? <Ref of="apis" value={s.api} /> : t('access.shared')],
-        [t('access.display'), s.display_name], [t('access.needs'), refs('roles', s.roles) ?? t('access.everyone')], [t('access.includes'), refs('scopes', s.includes)],
-        [t('access.claims'), s.claims?.join(', ')], [t('rules.title'), s.claim_rules?.map((rule) => rule.claim).join(', ')],
-        [t('rules.audiences'), s.audiences?.join(', ')], [t('access.assigned_only'), s.assigned_only && t('common.yes')],
-        [t('common.used_by'), uses], [t('common.created'), moment(t, s.created_at)],
+        [t('access.display'), s.display_name],
+        [t('access.needs'), refs('roles', s.roles) ?? t('access.everyone')],
+        [t('access.includes'), refs('scopes', s.includes)],
+        [t('access.claims'), s.claims?.join(', ')],
+        [t('rules.title'), s.claim_rules?.map((rule) => rule.claim).join(', ')],
+        [t('rules.audiences'), s.audiences?.join(', ')],
+        [t('access.assigned_only'), s.assigned_only && t('common.yes')],
+        [t('common.used_by'), uses],
+        [t('common.created'), moment(t, s.created_at)],
       ]}
-      tabs={[mayChange && settingsTab(<Section><Scope now={s} key={JSON.stringify(s)} /></Section>)]}
+      tabs={[
+        mayChange &&
+          settingsTab(
+            <Section>
+              <Scope now={s} key={JSON.stringify(s)} />
+            </Section>,
+          ),
+      ]}
     />
   )
 }
@@ -112,13 +193,36 @@ const OneRole = ({ id }: { id: string }) => {
   const r = role.data
   return (
     <RecordPage
-      title={r.name} intro={t('access.role_help')} back={back} state={<BuiltIn role={r.name} />}
-      actions={admin && !builtInRoles.includes(r.name) && (
-        <Delete back={back} title={r.name} text={`${t('access.delete_role')} ${t('access.tokens_end')}`} force={t('access.delete_role_used')} changes={lists}
-          act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path, query: { force } })} />
-      )}
-      facts={[[t('common.description'), r.description], [t('rules.keycloak_name'), r.keycloak_name], [t('common.created'), moment(t, r.created_at)]]}
-      tabs={[admin && settingsTab(<Section><Role now={r} key={JSON.stringify(r)} /></Section>)]}
+      title={r.name}
+      intro={t('access.role_help')}
+      back={back}
+      state={<BuiltIn role={r.name} />}
+      actions={
+        admin &&
+        !builtInRoles.includes(r.name) && (
+          <Delete
+            back={back}
+            title={r.name}
+            text={`${t('access.delete_role')} ${t('access.tokens_end')}`}
+            force={t('access.delete_role_used')}
+            changes={lists}
+            act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path, query: { force } })}
+          />
+        )
+      }
+      facts={[
+        [t('common.description'), r.description],
+        [t('rules.keycloak_name'), r.keycloak_name],
+        [t('common.created'), moment(t, r.created_at)],
+      ]}
+      tabs={[
+        admin &&
+          settingsTab(
+            <Section>
+              <Role now={r} key={JSON.stringify(r)} />
+            </Section>,
+          ),
+      ]}
     />
   )
 }
@@ -126,18 +230,37 @@ const OneRole = ({ id }: { id: string }) => {
 const OneGroup = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const group = useQuery({ queryKey: ['groups', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/groups/{id}', { path, signal }) })
+  const group = useQuery({
+    queryKey: ['groups', 'one', id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/groups/{id}', { path, signal }),
+  })
   if (!group.isSuccess) return <Unloaded query={group} title={id} back={back} />
   const g = group.data
   return (
     <RecordPage
-      title={g.name} intro={g.description} back={back}
-      actions={(
-        <Delete back={back} title={g.name} text={`${t('access.delete_group')} ${t('access.tokens_end')}`} changes={lists}
-          act={(query) => call('delete', '/admin/v1/groups/{id}', { path, query })} />
-      )}
-      facts={[[t('access.gives'), refs('roles', g.roles) ?? '–'], [t('common.created'), moment(t, g.created_at)]]}
-      tabs={[settingsTab(<Section><Group now={g} key={JSON.stringify(g)} /></Section>)]}
+      title={g.name}
+      intro={g.description}
+      back={back}
+      actions={
+        <Delete
+          back={back}
+          title={g.name}
+          text={`${t('access.delete_group')} ${t('access.tokens_end')}`}
+          changes={lists}
+          act={(query) => call('delete', '/admin/v1/groups/{id}', { path, query })}
+        />
+      }
+      facts={[
+        [t('access.gives'), refs('roles', g.roles) ?? '–'],
+        [t('common.created'), moment(t, g.created_at)],
+      ]}
+      tabs={[
+        settingsTab(
+          <Section>
+            <Group now={g} key={JSON.stringify(g)} />
+          </Section>,
+        ),
+      ]}
     />
   )
 }
@@ -145,20 +268,54 @@ const OneGroup = ({ id }: { id: string }) => {
 const Scope = ({ now, done }: { now?: Schemas['Scope']; done?: () => void }) => {
   const t = useText()
   const { admin } = useRights()
-  const form = useForm({ name: now?.name ?? '', api: now?.api ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [], assigned_only: now?.assigned_only ?? false, audiences: now?.audiences ?? [], claim_rules: rulesToRows(now?.claim_rules) })
+  const form = useForm({
+    name: now?.name ?? '',
+    api: now?.api ?? '',
+    display_name: now?.display_name ?? '',
+    description: now?.description ?? '',
+    roles: now?.roles ?? [],
+    includes: now?.includes ?? [],
+    claims: now?.claims ?? [],
+    assigned_only: now?.assigned_only ?? false,
+    audiences: now?.audiences ?? [],
+    claim_rules: rulesToRows(now?.claim_rules),
+  })
   const { name, ...rest } = form.values
   const bodyOf = (v: typeof form.values) => ({ ...v, api: v.api || undefined, claim_rules: rulesOf(t, v.claim_rules) })
-  const save = useAct(async () => (now
-    ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: form.patch(bodyOf), asksAlways: true })
-    : call('post', '/admin/v1/scopes', { body: bodyOf(form.values) })), lists, done)
+  const save = useAct(
+    async () =>
+      now
+        ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: form.patch(bodyOf), asksAlways: true })
+        : call('post', '/admin/v1/scopes', { body: bodyOf(form.values) }),
+    lists,
+    done,
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
-        {(admin || !now) && <Picker of="apis" label={t('access.api')} description={t(admin ? 'access.api_help_admin' : 'access.api_help')} required={!admin} {...form.pick('api')} />}
+        {(admin || !now) && (
+          <Picker
+            of="apis"
+            label={t('access.api')}
+            description={t(admin ? 'access.api_help_admin' : 'access.api_help')}
+            required={!admin}
+            {...form.pick('api')}
+          />
+        )}
         <TextInput label={t('access.display')} description={t('access.display_help')} {...form.text('display_name')} />
         <Textarea label={t('common.description')} autosize {...form.text('description')} />
-        <ListPicker of="roles" label={t('access.needs')} placeholder={rest.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
+        <ListPicker
+          of="roles"
+          label={t('access.needs')}
+          placeholder={rest.roles.length ? '' : t('access.everyone')}
+          {...form.pick('roles')}
+        />
         {admin && (
           <>
             <ListPicker of="scopes" label={t('access.includes')} {...form.pick('includes')} />
@@ -167,7 +324,11 @@ const Scope = ({ now, done }: { now?: Schemas['Scope']; done?: () => void }) => 
             <ListPicker of="catalogue" find={findAudiences} label={t('rules.audiences')} {...form.pick('audiences')} />
           </>
         )}
-        <Checkbox label={t('access.assigned_only')} checked={rest.assigned_only} onChange={(e) => form.set('assigned_only', e.currentTarget.checked)} />
+        <Checkbox
+          label={t('access.assigned_only')}
+          checked={rest.assigned_only}
+          onChange={(e) => form.set('assigned_only', e.currentTarget.checked)}
+        />
         <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
       </Stack>
     </form>
@@ -178,9 +339,21 @@ const Role = ({ now, done }: { now?: Schemas['Role']; done?: () => void }) => {
   const t = useText()
   const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', keycloak_name: now?.keycloak_name ?? '' })
   const { name } = form.values
-  const save = useAct(() => (now ? call('patch', '/admin/v1/roles/{id}', { path: { id: idOf(name) }, body: form.patch((v) => v) }) : call('post', '/admin/v1/roles', { body: form.values })), lists, done)
+  const save = useAct(
+    () =>
+      now
+        ? call('patch', '/admin/v1/roles/{id}', { path: { id: idOf(name) }, body: form.patch((v) => v) })
+        : call('post', '/admin/v1/roles', { body: form.values }),
+    lists,
+    done,
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
         <Textarea label={t('common.description')} autosize {...form.text('description')} />
@@ -195,14 +368,30 @@ const Group = ({ now, done }: { now?: Schemas['Group']; done?: () => void }) => 
   const t = useText()
   const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', roles: now?.roles ?? [] })
   const { name } = form.values
-  const save = useAct((query: ReturnType<typeof sure>) => (now ? call('patch', '/admin/v1/groups/{id}', { path: { id: idOf(name) }, query, body: form.patch((v) => v) }) : call('post', '/admin/v1/groups', { body: form.values })), lists, done)
+  const save = useAct(
+    (query: ReturnType<typeof sure>) =>
+      now
+        ? call('patch', '/admin/v1/groups/{id}', { path: { id: idOf(name) }, query, body: form.patch((v) => v) })
+        : call('post', '/admin/v1/groups', { body: form.values }),
+    lists,
+    done,
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(sure(save.error), { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(sure(save.error), { onError: form.setProblem })
+      }}
+    >
       <Stack>
         {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
         <Textarea label={t('common.description')} autosize {...form.text('description')} />
         <ListPicker of="roles" label={t('access.gives')} {...form.pick('roles')} />
-        <Submit error={form.rest} busy={save.isPending} label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : now ? undefined : t('common.create')} />
+        <Submit
+          error={form.rest}
+          busy={save.isPending}
+          label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : now ? undefined : t('common.create')}
+        />
       </Stack>
     </form>
   )

@@ -22,21 +22,37 @@ const lists = ['agents', 'clients'] as const
 const back: Back = { to: '/agents', label: 'agents.title' }
 
 /** segment returns an ID as a path segment. An ID can be a URL, which a path must hold as ~ and base64url. */
-const segment = (id: string) => (/^\w[\w-]*$/.test(id) ? id : `~${btoa(String.fromCharCode(...new TextEncoder().encode(id))).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`)
+const segment = (id: string) =>
+  /^\w[\w-]*$/.test(id)
+    ? id
+    : `~${btoa(String.fromCharCode(...new TextEncoder().encode(id)))
+        .replace(/\+/g, '-')
+        .replace(/\//g, '_')
+        .replace(/=+$/, '')}`
 
 /** Agents shows what each agent may do and did last, and stops agents, people and trees of tokens. */
 const Agents = () => (
   <Routes>
     <Route path="/agents/:id">{({ id }) => <One key={id} id={id} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Agents
 
 /** useStop runs one of the three stops. `outcome` shows the gateways' receipt, or the error. */
 const useStop = () => {
-  const work = useWork('stop', ({ path, body }: { path: string; body: object }, tell: (r: Revocation) => void) =>
-    stream(`${path}?wait=gateways&timeout=10s`, tell, { method: 'POST', headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() }, body: JSON.stringify(body) }), [...lists, 'gateways'])
+  const work = useWork(
+    'stop',
+    ({ path, body }: { path: string; body: object }, tell: (r: Revocation) => void) =>
+      stream(`${path}?wait=gateways&timeout=10s`, tell, {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() },
+        body: JSON.stringify(body),
+      }),
+    [...lists, 'gateways'],
+  )
   const shown = useRef<HTMLDivElement>(null)
   const answered = Boolean(work.told ?? work.error)
   useEffect(() => {
@@ -49,13 +65,20 @@ const useStop = () => {
     agent: (id: string) => void work.begin({ path: `/admin/v1/agents/${segment(id)}/stop`, body: {} }),
     user: (user: string) => void work.begin({ path: '/admin/v1/stops', body: { user } }),
     tree: (root: string) => void work.begin({ path: '/admin/v1/stops', body: { root } }),
-    outcome: answered && <div ref={shown}><Failure error={work.error} />{work.told && <Receipt of={work.told} waiting={work.running} />}</div>,
+    outcome: answered && (
+      <div ref={shown}>
+        <Failure error={work.error} />
+        {work.told && <Receipt of={work.told} waiting={work.running} />}
+      </div>
+    ),
   }
 }
 
 /** Stop is a button that acts at once, without a dialog: a stop is urgent, and an agent can be resumed. */
 const Stop = ({ label, of, onClick, disabled }: { label: string; of: string; onClick: () => void; disabled: boolean }) => (
-  <Button color="red" variant="subtle" size="compact-sm" aria-label={`${label}: ${of}`} onClick={onClick} disabled={disabled}>{label}</Button>
+  <Button color="red" variant="subtle" size="compact-sm" aria-label={`${label}: ${of}`} onClick={onClick} disabled={disabled}>
+    {label}
+  </Button>
 )
 
 const Status = ({ of }: { of: Agent }) => {
@@ -64,15 +87,29 @@ const Status = ({ of }: { of: Agent }) => {
   return <State on={of.status === 'active'} yes={text} no={text} />
 }
 
-const Name = ({ of }: { of: Agent }) => <Anchor component={Link} href={`/agents/${segment(of.id)}`}>{of.name}</Anchor>
+const Name = ({ of }: { of: Agent }) => (
+  <Anchor component={Link} href={`/agents/${segment(of.id)}`}>
+    {of.name}
+  </Anchor>
+)
 
 const Owner = ({ of }: { of: Agent }) => (of.owner_name ? <Ref of="users" value={of.owner} name={of.owner_name} /> : of.owner)
 
 /** didLast describes an agent's last token. names holds the names of agents by ID. */
 const didLast = (t: Texts, token?: Token, names?: Map<string, string>) => {
   if (!token) return t('agents.nothing_seen')
-  const what = token.subject === token.client_id ? t('agents.own_token') : t('agents.token_for', { name: token.subject_name ?? names?.get(token.subject) ?? token.subject })
-  return <>{what}<Text size="xs" c="dimmed">{moment(t, token.issued_at)}</Text></>
+  const what =
+    token.subject === token.client_id
+      ? t('agents.own_token')
+      : t('agents.token_for', { name: token.subject_name ?? names?.get(token.subject) ?? token.subject })
+  return (
+    <>
+      {what}
+      <Text size="xs" c="dimmed">
+        {moment(t, token.issued_at)}
+      </Text>
+    </>
+  )
 }
 
 const All = () => {
@@ -83,19 +120,51 @@ const All = () => {
   return (
     <Page title={t('agents.title')} intro={t('agents.intro')} actions={<Button onClick={() => setMaking(true)}>{t('agents.new')}</Button>}>
       {stop.outcome}
-      <Listing of={['agents']} ask={(page, signal) => call('get', '/admin/v1/agents', { query: { ...page, limit: fewRows }, signal })} rowKey={(a) => a.id} sortBy={(a) => a.name ?? a.id} empty={t('agents.empty')} search={t('agents.search')} columns={[
-        { head: t('common.name'), cell: (a) => <><Name of={a} /><Text size="xs" c="dimmed">{a.purpose}</Text>{a.parent && <Text size="xs" c="dimmed" fs="italic">{t('agents.child')}</Text>}</> },
-        { head: t('agents.owner'), cell: (a) => <Owner of={a} /> },
-        { head: t('agents.may'), cell: (a) => a.scope || '–' },
-        { head: t('agents.last'), cell: (a) => didLast(t, a.last_token) },
-        { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
-        { head: t('common.status'), cell: (a) => <Status of={a} /> },
-        { head: `!${t('common.actions')}`, end: true, cell: (a) => a.status === 'active' && <Stop label={t('agents.stop')} of={a.name} onClick={() => stop.agent(a.id)} disabled={stop.running} /> },
-      ]} />
+      <Listing
+        of={['agents']}
+        ask={(page, signal) => call('get', '/admin/v1/agents', { query: { ...page, limit: fewRows }, signal })}
+        rowKey={(a) => a.id}
+        sortBy={(a) => a.name ?? a.id}
+        empty={t('agents.empty')}
+        search={t('agents.search')}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (a) => (
+              <>
+                <Name of={a} />
+                <Text size="xs" c="dimmed">
+                  {a.purpose}
+                </Text>
+                {a.parent && (
+                  <Text size="xs" c="dimmed" fs="italic">
+                    {t('agents.child')}
+                  </Text>
+                )}
+              </>
+            ),
+          },
+          { head: t('agents.owner'), cell: (a) => <Owner of={a} /> },
+          { head: t('agents.may'), cell: (a) => a.scope || '–' },
+          { head: t('agents.last'), cell: (a) => didLast(t, a.last_token) },
+          { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
+          { head: t('common.status'), cell: (a) => <Status of={a} /> },
+          {
+            head: `!${t('common.actions')}`,
+            end: true,
+            cell: (a) =>
+              a.status === 'active' && (
+                <Stop label={t('agents.stop')} of={a.name} onClick={() => stop.agent(a.id)} disabled={stop.running} />
+              ),
+          },
+        ]}
+      />
       <Section title={t('agents.stop_person')} intro={t('agents.stop_person_help')}>
         <Group align="flex-end">
           <Picker of="users" label={t('agents.person')} value={person} onChange={setPerson} />
-          <Button color="red" variant="light" disabled={!person || stop.running} onClick={() => stop.user(person)}>{t('agents.stop_all')}</Button>
+          <Button color="red" variant="light" disabled={!person || stop.running} onClick={() => stop.user(person)}>
+            {t('agents.stop_all')}
+          </Button>
         </Group>
       </Section>
       <New opened={making} onClose={() => setMaking(false)} />
@@ -108,23 +177,50 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const [, go] = useLocation()
   const form = useForm({ name: '', owner: '', purpose: '', expires_at: localTime(Date.now() / 1000 + 86_400), scope: '' })
   const v = form.values
-  const create = useAct(() => call('post', '/admin/v1/agents', { body: { name: v.name, owner: v.owner, purpose: v.purpose, expires_at: secondsOf(v.expires_at), scope: v.scope.trim() || undefined } }), lists, onClose)
+  const create = useAct(
+    () =>
+      call('post', '/admin/v1/agents', {
+        body: { name: v.name, owner: v.owner, purpose: v.purpose, expires_at: secondsOf(v.expires_at), scope: v.scope.trim() || undefined },
+      }),
+    lists,
+    onClose,
+  )
   const made = create.data
   return (
     <>
       <Dialog opened={opened} title={t('agents.new')} onClose={onClose}>
-        <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            create.mutate(undefined, { onError: form.setProblem })
+          }}
+        >
           <Stack>
             <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
             <Picker of="users" label={t('agents.owner')} description={t('agents.owner_help')} required {...form.pick('owner')} />
             <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
-            <TextInput label={t('agents.end')} description={t('agents.end_help')} type="datetime-local" required {...form.text('expires_at')} />
+            <TextInput
+              label={t('agents.end')}
+              description={t('agents.end_help')}
+              type="datetime-local"
+              required
+              {...form.text('expires_at')}
+            />
             <ScopesPicker label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.pick('scope')} />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
       </Dialog>
-      {made && <Once title={made.name} onClose={() => go(`/agents/${segment(made.id)}`)} values={[{ label: t('agents.client_id'), value: made.client_id }, { label: t('agents.secret'), value: made.client_secret ?? '' }]} />}
+      {made && (
+        <Once
+          title={made.name}
+          onClose={() => go(`/agents/${segment(made.id)}`)}
+          values={[
+            { label: t('agents.client_id'), value: made.client_id },
+            { label: t('agents.secret'), value: made.client_secret ?? '' },
+          ]}
+        />
+      )}
     </>
   )
 }
@@ -137,19 +233,27 @@ const nest = <T extends { id: string; parent?: string }>(rows: T[]) => {
     const parent = row.parent && known.has(row.parent) ? row.parent : ''
     children.set(parent, [...(children.get(parent) ?? []), row])
   }
-  const below = (parent: string, depth: number): (T & { depth: number })[] => (children.get(parent) ?? []).flatMap((row) => [{ ...row, depth }, ...below(row.id, depth + 1)])
+  const below = (parent: string, depth: number): (T & { depth: number })[] =>
+    (children.get(parent) ?? []).flatMap((row) => [{ ...row, depth }, ...below(row.id, depth + 1)])
   return below('', 0)
 }
 
 const Indent = ({ depth, children }: { depth: number; children: ReactNode }) => (
-  <Group gap={4} wrap="nowrap" align="flex-start" ps={Math.max(Math.min(depth, 8) - 1, 0) * 16}>{depth > 0 && <span aria-hidden>↳</span>}<div>{children}</div></Group>
+  <Group gap={4} wrap="nowrap" align="flex-start" ps={Math.max(Math.min(depth, 8) - 1, 0) * 16}>
+    {depth > 0 && <span aria-hidden>↳</span>}
+    <div>{children}</div>
+  </Group>
 )
 
 /** One is the page of one agent. id is its path segment. */
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const stop = useStop()
-  const tree = useQuery({ queryKey: ['agents', 'tree', id], refetchInterval: 10_000, queryFn: ({ signal }) => call('get', '/admin/v1/agents/{id}/tree', { path: { id }, signal }) })
+  const tree = useQuery({
+    queryKey: ['agents', 'tree', id],
+    refetchInterval: 10_000,
+    queryFn: ({ signal }) => call('get', '/admin/v1/agents/{id}/tree', { path: { id }, signal }),
+  })
   const resume = useAct(() => call('post', '/admin/v1/agents/{id}/resume', { path: { id } }), lists)
   const agent = tree.data?.agents[0]
   if (!tree.data || !agent) return <Unloaded query={tree} title={t('agents.title')} back={back} />
@@ -158,51 +262,149 @@ const One = ({ id }: { id: string }) => {
   const owner = agent.owner_name ?? agent.owner
   return (
     <RecordPage
-      title={agent.name} intro={agent.purpose} back={back} state={<Status of={agent} />}
-      actions={<>
-        <RevokeThese of={{ client_id: agent.id }} />
-        {agent.status === 'active' && <Button color="red" disabled={stop.running} onClick={() => stop.agent(agent.id)}>{t('agents.stop_this')}</Button>}
-        {agent.status === 'stopped' && <Button variant="default" loading={resume.isPending} onClick={() => resume.mutate(undefined)}>{t('agents.resume')}</Button>}
-        <Delete back={back} title={agent.name} text={t('agents.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/agents/{id}', { path: { id } })} />
-      </>}
-      notices={<><Failure error={resume.error} />{agent.warnings && <Warnings of={agent.warnings} />}{stop.outcome}</>}
+      title={agent.name}
+      intro={agent.purpose}
+      back={back}
+      state={<Status of={agent} />}
+      actions={
+        <>
+          <RevokeThese of={{ client_id: agent.id }} />
+          {agent.status === 'active' && (
+            <Button color="red" disabled={stop.running} onClick={() => stop.agent(agent.id)}>
+              {t('agents.stop_this')}
+            </Button>
+          )}
+          {agent.status === 'stopped' && (
+            <Button variant="default" loading={resume.isPending} onClick={() => resume.mutate(undefined)}>
+              {t('agents.resume')}
+            </Button>
+          )}
+          <Delete
+            back={back}
+            title={agent.name}
+            text={t('agents.delete_help')}
+            changes={lists}
+            act={() => call('delete', '/admin/v1/agents/{id}', { path: { id } })}
+          />
+        </>
+      }
+      notices={
+        <>
+          <Failure error={resume.error} />
+          {agent.warnings && <Warnings of={agent.warnings} />}
+          {stop.outcome}
+        </>
+      }
       facts={[
         [t('agents.status.stopped'), agent.stop_reason && t(`agents.reason.${agent.stop_reason}`, { time: moment(t, agent.stopped_at) })],
-        [t('agents.end'), moment(t, agent.expires_at)], [t('agents.last'), didLast(t, agent.last_token, names)], [t('agents.scopes'), agent.scope],
+        [t('agents.end'), moment(t, agent.expires_at)],
+        [t('agents.last'), didLast(t, agent.last_token, names)],
+        [t('agents.scopes'), agent.scope],
         [t('agents.audiences'), [agent.default_audience, ...(agent.resources ?? [])].filter(Boolean).join(', ')],
-        [t('clients.grants'), agent.grant_types?.map((g) => g.split(':').pop()).join(', ')], [t('agents.client_id'), <Ref of="clients" value={agent.id} />],
-        [t('agents.parent'), agent.parent && <Anchor component={Link} inherit href={`/agents/${segment(agent.parent)}`}>{agent.parent}</Anchor>],
+        [t('clients.grants'), agent.grant_types?.map((g) => g.split(':').pop()).join(', ')],
+        [t('agents.client_id'), <Ref of="clients" value={agent.id} />],
+        [
+          t('agents.parent'),
+          agent.parent && (
+            <Anchor component={Link} inherit href={`/agents/${segment(agent.parent)}`}>
+              {agent.parent}
+            </Anchor>
+          ),
+        ],
       ]}
       tabs={[settingsTab(<Terms key={agent.generation} id={id} agent={agent} />)]}
     >
       <Section title={t('agents.owner')} intro={t('agents.stop_person_help')}>
         <Group justify="space-between">
-          <Text><Owner of={agent} /></Text>
-          {agent.owner_name && <Button color="red" variant="light" disabled={stop.running} onClick={() => stop.user(agent.owner)} h="auto" mih={36} styles={{ label: { whiteSpace: 'normal' } }}>{t('agents.stop_all_of', { name: owner })}</Button>}
+          <Text>
+            <Owner of={agent} />
+          </Text>
+          {agent.owner_name && (
+            <Button
+              color="red"
+              variant="light"
+              disabled={stop.running}
+              onClick={() => stop.user(agent.owner)}
+              h="auto"
+              mih={36}
+              styles={{ label: { whiteSpace: 'normal' } }}
+            >
+              {t('agents.stop_all_of', { name: owner })}
+            </Button>
+          )}
         </Group>
       </Section>
       <Section title={t('agents.tree')} intro={t('agents.tree_help')}>
-        <Rows rows={nest(agents)} rowKey={(a) => a.id} columns={[
-          { head: t('common.name'), cell: (a) => <Indent depth={a.depth}><Name of={a} /></Indent> },
-          { head: t('agents.may'), cell: (a) => a.scope || '–' },
-          { head: t('agents.last'), cell: (a) => didLast(t, a.last_token, names) },
-          { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
-          { head: t('common.status'), cell: (a) => <Status of={a} /> },
-          { head: `!${t('common.actions')}`, end: true, cell: (a) => a.status === 'active' && <Stop label={t('agents.stop')} of={a.name} onClick={() => stop.agent(a.id)} disabled={stop.running} /> },
-        ]} />
+        <Rows
+          rows={nest(agents)}
+          rowKey={(a) => a.id}
+          columns={[
+            {
+              head: t('common.name'),
+              cell: (a) => (
+                <Indent depth={a.depth}>
+                  <Name of={a} />
+                </Indent>
+              ),
+            },
+            { head: t('agents.may'), cell: (a) => a.scope || '–' },
+            { head: t('agents.last'), cell: (a) => didLast(t, a.last_token, names) },
+            { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
+            { head: t('common.status'), cell: (a) => <Status of={a} /> },
+            {
+              head: `!${t('common.actions')}`,
+              end: true,
+              cell: (a) =>
+                a.status === 'active' && (
+                  <Stop label={t('agents.stop')} of={a.name} onClick={() => stop.agent(a.id)} disabled={stop.running} />
+                ),
+            },
+          ]}
+        />
       </Section>
       <Section title={t('agents.tokens')} intro={t('agents.tokens_help')}>
-        {!all_nodes_answered && <Alert color="yellow" variant="light" role="status" mb="sm">{t('agents.node_missing')}</Alert>}
-        {tokens.length === 0 ? <Text size="sm" c="dimmed">{t('agents.nothing_seen')}</Text> : (
-          <Rows rows={nest(tokens)} rowKey={(token) => token.id} columns={[
-            { head: t('agents.holder'), cell: (token) => <Indent depth={token.depth}>{names.get(token.client_id) ?? token.client_id}</Indent> },
-            { head: t('agents.for'), cell: (token) => token.subject_name ?? names.get(token.subject) ?? token.subject },
-            { head: t('agents.scopes'), cell: (token) => token.scope || '–' },
-            { head: t('agents.audiences'), cell: (token) => token.audience.join(', ') },
-            { head: t('agents.issued'), cell: (token) => moment(t, token.issued_at) },
-            { head: t('common.status'), cell: (token) => <State on={token.status === 'active'} yes={t('agents.token.active')} no={t(`agents.token.${token.status ?? 'expired'}`)} /> },
-            { head: `!${t('common.actions')}`, end: true, cell: (token) => token.status === 'active' && <Stop label={t('agents.stop_tree')} of={token.id} onClick={() => stop.tree(token.id)} disabled={stop.running} /> },
-          ]} />
+        {!all_nodes_answered && (
+          <Alert color="yellow" variant="light" role="status" mb="sm">
+            {t('agents.node_missing')}
+          </Alert>
+        )}
+        {tokens.length === 0 ? (
+          <Text size="sm" c="dimmed">
+            {t('agents.nothing_seen')}
+          </Text>
+        ) : (
+          <Rows
+            rows={nest(tokens)}
+            rowKey={(token) => token.id}
+            columns={[
+              {
+                head: t('agents.holder'),
+                cell: (token) => <Indent depth={token.depth}>{names.get(token.client_id) ?? token.client_id}</Indent>,
+              },
+              { head: t('agents.for'), cell: (token) => token.subject_name ?? names.get(token.subject) ?? token.subject },
+              { head: t('agents.scopes'), cell: (token) => token.scope || '–' },
+              { head: t('agents.audiences'), cell: (token) => token.audience.join(', ') },
+              { head: t('agents.issued'), cell: (token) => moment(t, token.issued_at) },
+              {
+                head: t('common.status'),
+                cell: (token) => (
+                  <State
+                    on={token.status === 'active'}
+                    yes={t('agents.token.active')}
+                    no={t(`agents.token.${token.status ?? 'expired'}`)}
+                  />
+                ),
+              },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (token) =>
+                  token.status === 'active' && (
+                    <Stop label={t('agents.stop_tree')} of={token.id} onClick={() => stop.tree(token.id)} disabled={stop.running} />
+                  ),
+              },
+            ]}
+          />
         )}
       </Section>
     </RecordPage>
@@ -213,13 +415,28 @@ const One = ({ id }: { id: string }) => {
 const Terms = ({ id, agent }: { id: string; agent: Agent }) => {
   const t = useText()
   const form = useForm({ purpose: agent.purpose, expires_at: localTime(agent.expires_at) })
-  const save = useAct(() => call('patch', '/admin/v1/agents/{id}', { path: { id }, body: form.patch((v) => ({ ...v, expires_at: secondsOf(v.expires_at) })) }), lists)
+  const save = useAct(
+    () =>
+      call('patch', '/admin/v1/agents/{id}', { path: { id }, body: form.patch((v) => ({ ...v, expires_at: secondsOf(v.expires_at) })) }),
+    lists,
+  )
   return (
     <Section title={t('agents.terms')}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
-          <TextInput label={t('agents.end')} description={t('agents.end_earlier')} type="datetime-local" required {...form.text('expires_at')} />
+          <TextInput
+            label={t('agents.end')}
+            description={t('agents.end_earlier')}
+            type="datetime-local"
+            required
+            {...form.text('expires_at')}
+          />
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>

@@ -21,19 +21,46 @@ const visibilities = ['all', 'roles', 'subscribers'] as const
 
 /** accessOf returns the values of AccessFields for an API. */
 export const accessOf = (api: Partial<API> = {}) => ({
-  subscription: api.subscription ?? 'approval', subscription_role: api.subscription_role ?? '', sandbox: api.sandbox ?? false, owner: api.owner ?? '',
-  visibility: api.visibility ?? 'all', visible_roles: api.visible_roles ?? [], partners: api.partners ?? false, public_docs: api.public_docs ?? false, plans: api.plans ?? [], default_plan: api.default_plan ?? '',
+  subscription: api.subscription ?? 'approval',
+  subscription_role: api.subscription_role ?? '',
+  sandbox: api.sandbox ?? false,
+  owner: api.owner ?? '',
+  visibility: api.visibility ?? 'all',
+  visible_roles: api.visible_roles ?? [],
+  partners: api.partners ?? false,
+  public_docs: api.public_docs ?? false,
+  plans: api.plans ?? [],
+  default_plan: api.default_plan ?? '',
 })
 type Access = ReturnType<typeof accessOf>
 
 /** isForAllPartners reports whether every partner finds the API. Only then can it be public. */
-const isForAllPartners = (v: Pick<Access, 'subscription' | 'visibility' | 'partners'>) => v.subscription === 'open' || (v.visibility === 'all' && v.partners)
+const isForAllPartners = (v: Pick<Access, 'subscription' | 'visibility' | 'partners'>) =>
+  v.subscription === 'open' || (v.visibility === 'all' && v.partners)
 
 /** accessBody reverses accessOf. */
-export const accessBody = ({ subscription, subscription_role, sandbox, owner, visibility, visible_roles, partners, public_docs, plans, default_plan }: Access) => ({
-  partners, public_docs: public_docs && isForAllPartners({ subscription, visibility, partners }), plans, default_plan: default_plan || undefined,
-  subscription, subscription_role: (subscription === 'self_service' && subscription_role) || undefined, sandbox, owner: owner || undefined,
-  visibility: subscription === 'open' ? ('all' as const) : visibility, visible_roles: subscription !== 'open' && visibility === 'roles' ? visible_roles : undefined,
+export const accessBody = ({
+  subscription,
+  subscription_role,
+  sandbox,
+  owner,
+  visibility,
+  visible_roles,
+  partners,
+  public_docs,
+  plans,
+  default_plan,
+}: Access) => ({
+  partners,
+  public_docs: public_docs && isForAllPartners({ subscription, visibility, partners }),
+  plans,
+  default_plan: default_plan || undefined,
+  subscription,
+  subscription_role: (subscription === 'self_service' && subscription_role) || undefined,
+  sandbox,
+  owner: owner || undefined,
+  visibility: subscription === 'open' ? ('all' as const) : visibility,
+  visible_roles: subscription !== 'open' && visibility === 'roles' ? visible_roles : undefined,
 })
 
 /** isClient reports whether an API's owner is a program, not a user. */
@@ -50,53 +77,110 @@ export const AccessFields = ({ form, intro }: { form: AccessForm; intro?: string
   const v = form.values
   const group = v.owner.startsWith(groupOwner) ? v.owner.slice(groupOwner.length) : ''
   const setGroup = (name: string) => form.pick('owner').onChange(name && groupOwner + name)
-  return <>
-    <Section title={t('subs.who')} intro={intro}>
-      <Stack>
-        <NativeSelect label={t('subs.policy')} description={t(`subs.policy_help.${v.subscription}`)} data={policies.map((value) => ({ value, label: t(`subs.policy.${value}`) }))} {...form.text('subscription')} />
-        {v.subscription === 'self_service' && (
-          <div>
-            <Picker of="roles" label={t('subs.role')} description={t('subs.role_help')} {...form.pick('subscription_role')} />
-            <MissingNames of="roles" names={v.subscription_role ? [v.subscription_role] : []} replace={(_, by) => form.pick('subscription_role').onChange(by)} />
-          </div>
-        )}
-        {v.subscription !== 'open' && <>
-          <NativeSelect label={t('catalogue.visibility')} description={t('catalogue.visibility_help')} data={visibilities.map((value) => ({ value, label: t(`catalogue.visibility.${value}`) }))} {...form.text('visibility')} />
-          {v.visibility === 'roles' && (
+  return (
+    <>
+      <Section title={t('subs.who')} intro={intro}>
+        <Stack>
+          <NativeSelect
+            label={t('subs.policy')}
+            description={t(`subs.policy_help.${v.subscription}`)}
+            data={policies.map((value) => ({ value, label: t(`subs.policy.${value}`) }))}
+            {...form.text('subscription')}
+          />
+          {v.subscription === 'self_service' && (
             <div>
-              <ListPicker of="roles" label={t('catalogue.visible_roles')} {...form.pick('visible_roles')} />
-              <MissingNames of="roles" names={v.visible_roles} replace={(name, by) => form.pick('visible_roles').onChange(v.visible_roles.map((role) => (role === name ? by : role)))} />
+              <Picker of="roles" label={t('subs.role')} description={t('subs.role_help')} {...form.pick('subscription_role')} />
+              <MissingNames
+                of="roles"
+                names={v.subscription_role ? [v.subscription_role] : []}
+                replace={(_, by) => form.pick('subscription_role').onChange(by)}
+              />
             </div>
           )}
-          {v.visibility !== 'subscribers' && <Switch label={t('catalogue.partners')} description={t('catalogue.partners_help')} {...form.flag('partners')} />}
-        </>}
-        {isForAllPartners(v) && <Switch label={t('catalogue.public_docs')} description={t('catalogue.public_docs_help')} {...form.flag('public_docs')} />}
-        <Switch label={t('subs.sandbox')} description={t('subs.sandbox_help')} {...form.flag('sandbox')} />
-        {admin && !group && (
-          <Picker of="users" label={t('apps.owner')} description={t('subs.owner_help')} placeholder={t('subs.no_owner')}
-            known={isClient(v.owner) ? v.owner : undefined} {...form.pick('owner')} />
-        )}
-        {admin ? <Picker of="groups" label={t('subs.owner_group')} description={t('subs.owner_group_help')} value={group} onChange={setGroup} error={group && form.pick('owner').error} /> : groups.length > 0 && (
-          <NativeSelect label={t('subs.owner_group')} description={t('subs.owner_group_help')} value={group} onChange={(e) => setGroup(e.currentTarget.value)} error={form.pick('owner').error}
-            data={[{ value: '', label: '–', disabled: Boolean(group) }, ...groups]} />
-        )}
-      </Stack>
-    </Section>
-    <PlanFields form={form} />
-  </>
+          {v.subscription !== 'open' && (
+            <>
+              <NativeSelect
+                label={t('catalogue.visibility')}
+                description={t('catalogue.visibility_help')}
+                data={visibilities.map((value) => ({ value, label: t(`catalogue.visibility.${value}`) }))}
+                {...form.text('visibility')}
+              />
+              {v.visibility === 'roles' && (
+                <div>
+                  <ListPicker of="roles" label={t('catalogue.visible_roles')} {...form.pick('visible_roles')} />
+                  <MissingNames
+                    of="roles"
+                    names={v.visible_roles}
+                    replace={(name, by) => form.pick('visible_roles').onChange(v.visible_roles.map((role) => (role === name ? by : role)))}
+                  />
+                </div>
+              )}
+              {v.visibility !== 'subscribers' && (
+                <Switch label={t('catalogue.partners')} description={t('catalogue.partners_help')} {...form.flag('partners')} />
+              )}
+            </>
+          )}
+          {isForAllPartners(v) && (
+            <Switch label={t('catalogue.public_docs')} description={t('catalogue.public_docs_help')} {...form.flag('public_docs')} />
+          )}
+          <Switch label={t('subs.sandbox')} description={t('subs.sandbox_help')} {...form.flag('sandbox')} />
+          {admin && !group && (
+            <Picker
+              of="users"
+              label={t('apps.owner')}
+              description={t('subs.owner_help')}
+              placeholder={t('subs.no_owner')}
+              known={isClient(v.owner) ? v.owner : undefined}
+              {...form.pick('owner')}
+            />
+          )}
+          {admin ? (
+            <Picker
+              of="groups"
+              label={t('subs.owner_group')}
+              description={t('subs.owner_group_help')}
+              value={group}
+              onChange={setGroup}
+              error={group && form.pick('owner').error}
+            />
+          ) : (
+            groups.length > 0 && (
+              <NativeSelect
+                label={t('subs.owner_group')}
+                description={t('subs.owner_group_help')}
+                value={group}
+                onChange={(e) => setGroup(e.currentTarget.value)}
+                error={form.pick('owner').error}
+                data={[{ value: '', label: '–', disabled: Boolean(group) }, ...groups]}
+              />
+            )
+          )}
+        </Stack>
+      </Section>
+      <PlanFields form={form} />
+    </>
+  )
 }
 
 /** aboutOf returns the values of AboutFields for an API. */
 export const aboutOf = (api: Partial<API> = {}) => ({
-  title: api.title ?? '', description: api.description ?? '', documentation_url: api.documentation_url ?? '',
-  contact_name: api.contact_name ?? '', contact_email: api.contact_email ?? '', contact_url: api.contact_url ?? '',
+  title: api.title ?? '',
+  description: api.description ?? '',
+  documentation_url: api.documentation_url ?? '',
+  contact_name: api.contact_name ?? '',
+  contact_email: api.contact_email ?? '',
+  contact_url: api.contact_url ?? '',
 })
 type About = ReturnType<typeof aboutOf>
 
 /** aboutBody reverses aboutOf. */
 export const aboutBody = (v: About) => ({
-  title: v.title.trim() || undefined, description: v.description || undefined, documentation_url: v.documentation_url.trim() || undefined,
-  contact_name: v.contact_name || undefined, contact_email: v.contact_email.trim() || undefined, contact_url: v.contact_url.trim() || undefined,
+  title: v.title.trim() || undefined,
+  description: v.description || undefined,
+  documentation_url: v.documentation_url.trim() || undefined,
+  contact_name: v.contact_name || undefined,
+  contact_email: v.contact_email.trim() || undefined,
+  contact_url: v.contact_url.trim() || undefined,
 })
 
 /** AboutFields edits what developers read about an API in the catalogue. */
@@ -105,7 +189,13 @@ export const AboutFields = ({ form }: { form: Pick<ReturnType<typeof useForm<Abo
   return (
     <>
       <TextInput label={t('catalogue.api_title')} description={t('catalogue.api_title_help')} {...form.text('title')} />
-      <Textarea label={t('common.description')} description={t('catalogue.markdown_help')} autosize maxRows={16} {...form.text('description')} />
+      <Textarea
+        label={t('common.description')}
+        description={t('catalogue.markdown_help')}
+        autosize
+        maxRows={16}
+        {...form.text('description')}
+      />
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
         <TextInput label={t('catalogue.contact_name')} {...form.text('contact_name')} />
         <TextInput label={t('catalogue.contact_email')} placeholder="orders@example.com" {...form.text('contact_email')} />
@@ -120,14 +210,27 @@ export const AboutFields = ({ form }: { form: Pick<ReturnType<typeof useForm<Abo
 export const Policy = ({ of }: { of: Pick<API, 'subscription'> }) => {
   const t = useText()
   const policy = of.subscription ?? 'approval'
-  return policy === 'open' ? <Badge variant="light" color="yellow" autoContrast>{t('subs.short.open')}</Badge> : t(`subs.short.${policy}`)
+  return policy === 'open' ? (
+    <Badge variant="light" color="yellow" autoContrast>
+      {t('subs.short.open')}
+    </Badge>
+  ) : (
+    t(`subs.short.${policy}`)
+  )
 }
 
 /** Yours marks an API developer's own API or scope in a list. */
 export const Yours = ({ of }: { of: { owner?: string } }) => {
   const t = useText()
   const { admin } = useRights()
-  return useOwns()(of) && !admin && <Badge variant="light" ml="xs">{t('subs.yours')}</Badge>
+  return (
+    useOwns()(of) &&
+    !admin && (
+      <Badge variant="light" ml="xs">
+        {t('subs.yours')}
+      </Badge>
+    )
+  )
 }
 
 /** OwnerOnly stacks the sections of an API's form, and disables them unless `isOwner` is true. */
@@ -135,7 +238,14 @@ export const OwnerOnly = ({ isOwner, children }: { isOwner: boolean; children: R
   const t = useText()
   return (
     <Box component="fieldset" disabled={!isOwner} p={0} m={0} bd={0} miw={0}>
-      <Stack>{!isOwner && <Alert color="blue" role="note">{t('subs.not_yours')}</Alert>}{children}</Stack>
+      <Stack>
+        {!isOwner && (
+          <Alert color="blue" role="note">
+            {t('subs.not_yours')}
+          </Alert>
+        )}
+        {children}
+      </Stack>
     </Box>
   )
 }

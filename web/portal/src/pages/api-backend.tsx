@@ -1,4 +1,18 @@
-import { Alert, Badge, Button, Group, SimpleGrid, Stack, Switch, type SwitchProps, TagsInput, type TagsInputProps, Text, TextInput, type TextInputProps } from '@mantine/core'
+import {
+  Alert,
+  Badge,
+  Button,
+  Group,
+  SimpleGrid,
+  Stack,
+  Switch,
+  type SwitchProps,
+  TagsInput,
+  type TagsInputProps,
+  Text,
+  TextInput,
+  type TextInputProps,
+} from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
@@ -14,13 +28,26 @@ type Settings = Pick<components['schemas']['API'], 'claim_headers' | 'backend_jw
 
 /** backendOf returns the settings that BackendFields edits, for the form or for a request. */
 export const backendOf = (api: Settings) => ({
-  claim_headers: api.claim_headers ?? [], backend_jwt: api.backend_jwt ?? false,
-  access_tokens: api.access_tokens ?? true, token_header: api.token_header ?? '', websocket_token: api.websocket_token ?? false,
+  claim_headers: api.claim_headers ?? [],
+  backend_jwt: api.backend_jwt ?? false,
+  access_tokens: api.access_tokens ?? true,
+  token_header: api.token_header ?? '',
+  websocket_token: api.websocket_token ?? false,
 })
 
 /** BackendFields edits what an API's backend learns, and where its tokens may come from. */
-export const BackendFields = ({ claims, jwt, tokens, header, websocket }: {
-  claims: TagsInputProps; jwt: SwitchProps; tokens: SwitchProps; header: TextInputProps; websocket: SwitchProps
+export const BackendFields = ({
+  claims,
+  jwt,
+  tokens,
+  header,
+  websocket,
+}: {
+  claims: TagsInputProps
+  jwt: SwitchProps
+  tokens: SwitchProps
+  header: TextInputProps
+  websocket: SwitchProps
 }) => {
   const t = useText()
   return (
@@ -41,7 +68,12 @@ export const AddressFields = ({ backend, sandbox }: { backend: TextInputProps; s
   const t = useText()
   return (
     <SimpleGrid cols={{ base: 1, sm: 2 }}>
-      <TextInput label={t('apis.backend_url')} description={t('apis.backend_url_help')} placeholder="http://orders.internal:3000" {...backend} />
+      <TextInput
+        label={t('apis.backend_url')}
+        description={t('apis.backend_url_help')}
+        placeholder="http://orders.internal:3000"
+        {...backend}
+      />
       <TextInput label={t('apis.sandbox_backend')} description={t('apis.sandbox_backend_help')} {...sandbox} />
     </SimpleGrid>
   )
@@ -50,9 +82,13 @@ export const AddressFields = ({ backend, sandbox }: { backend: TextInputProps; s
 type Forwarding = Pick<components['schemas']['API'], 'keep_host' | 'backend_timeout'>
 
 /** forwardingOf returns the values of ForwardingFields, and forwardingBody their members of a request. */
-export const forwardingOf = (api: Forwarding = {}) => ({ keep_host: api.keep_host ?? false, backend_timeout: String(api.backend_timeout ?? '') })
+export const forwardingOf = (api: Forwarding = {}) => ({
+  keep_host: api.keep_host ?? false,
+  backend_timeout: String(api.backend_timeout ?? ''),
+})
 export const forwardingBody = (v: ReturnType<typeof forwardingOf>) => ({
-  keep_host: v.keep_host || undefined, backend_timeout: v.backend_timeout ? numberOf(v.backend_timeout) : undefined,
+  keep_host: v.keep_host || undefined,
+  backend_timeout: v.backend_timeout ? numberOf(v.backend_timeout) : undefined,
 })
 
 /** ForwardingFields edits how the gateways' reverse proxy calls the backend. */
@@ -60,7 +96,12 @@ export const ForwardingFields = <T extends ReturnType<typeof forwardingOf>>({ fo
   const t = useText()
   return (
     <>
-      <DurationInput label={t('apis.backend_timeout')} description={t('apis.backend_timeout_help')} preset={600} {...form.pick('backend_timeout')} />
+      <DurationInput
+        label={t('apis.backend_timeout')}
+        description={t('apis.backend_timeout_help')}
+        preset={600}
+        {...form.pick('backend_timeout')}
+      />
       <Switch label={t('apis.keep_host')} description={t('apis.keep_host_help')} {...form.flag('keep_host')} />
     </>
   )
@@ -68,30 +109,60 @@ export const ForwardingFields = <T extends ReturnType<typeof forwardingOf>>({ fo
 
 export const Unconfirmed = ({ of }: { of: { unconfirmed?: boolean } }) => {
   const t = useText()
-  return of.unconfirmed && <Badge variant="light" color="yellow" autoContrast ml="xs">{t('apis.waits')}</Badge>
+  return (
+    of.unconfirmed && (
+      <Badge variant="light" color="yellow" autoContrast ml="xs">
+        {t('apis.waits')}
+      </Badge>
+    )
+  )
 }
 
 /** fieldLabels holds the labels of the settings that wait most often. The others are shown by their names in the admin API. */
 const fieldLabels = {
-  context: 'apis.context', address: 'apis.address', backend: 'apis.backend_url', sandbox_backend: 'apis.sandbox_backend',
-  audience: 'catalogue.audience', scopes: 'apis.scopes', key_managers: 'managers.title', subscription: 'subs.policy', sandbox: 'subs.sandbox',
-  succeeds: 'apis.succeeds', keep_host: 'apis.keep_host',
-  version: 'cluster.version', claim_headers: 'apis.claim_headers', token_header: 'apis.token_header', access_tokens: 'apis.access_tokens',
-  partners: 'catalogue.partners', public_docs: 'catalogue.public_docs', allow_cookies: 'apis.cookies',
+  context: 'apis.context',
+  address: 'apis.address',
+  backend: 'apis.backend_url',
+  sandbox_backend: 'apis.sandbox_backend',
+  audience: 'catalogue.audience',
+  scopes: 'apis.scopes',
+  key_managers: 'managers.title',
+  subscription: 'subs.policy',
+  sandbox: 'subs.sandbox',
+  succeeds: 'apis.succeeds',
+  keep_host: 'apis.keep_host',
+  version: 'cluster.version',
+  claim_headers: 'apis.claim_headers',
+  token_header: 'apis.token_header',
+  access_tokens: 'apis.access_tokens',
+  partners: 'catalogue.partners',
+  public_docs: 'catalogue.public_docs',
+  allow_cookies: 'apis.cookies',
 } as const
 
 /** Difference sets what is in force beside what waits. Of a new API, nothing is in force. */
 const Difference = ({ of, isNew }: { of: components['schemas']['APIChange'][]; isNew: boolean }) => {
   const t = useText()
   type Change = (typeof of)[number]
-  const textOf = (c: Change, value: string) => (c.name === 'key_managers' ? value.replace(/[^\s,"[\]]+/g, (name) => managerName(t, name)) : value)
+  const textOf = (c: Change, value: string) =>
+    c.name === 'key_managers' ? value.replace(/[^\s,"[\]]+/g, (name) => managerName(t, name)) : value
   return (
     <div className="difference">
-      <Rows rows={of} rowKey={(c) => c.kind + c.name} columns={[
-        { head: t('draft.setting'), cell: (c) => <b>{c.name in fieldLabels ? t(fieldLabels[c.name as keyof typeof fieldLabels]) : c.name}</b> },
-        ...isNew ? [] : [{ head: t('draft.before'), cell: (c: Change) => (c.before ? <del>{textOf(c, c.before)}</del> : '–') }],
-        { head: t(isNew ? 'draft.value' : 'draft.after'), cell: (c) => (!c.after ? '–' : isNew ? textOf(c, c.after) : <ins>{textOf(c, c.after)}</ins>) },
-      ]} />
+      <Rows
+        rows={of}
+        rowKey={(c) => c.kind + c.name}
+        columns={[
+          {
+            head: t('draft.setting'),
+            cell: (c) => <b>{c.name in fieldLabels ? t(fieldLabels[c.name as keyof typeof fieldLabels]) : c.name}</b>,
+          },
+          ...(isNew ? [] : [{ head: t('draft.before'), cell: (c: Change) => (c.before ? <del>{textOf(c, c.before)}</del> : '–') }]),
+          {
+            head: t(isNew ? 'draft.value' : 'draft.after'),
+            cell: (c) => (!c.after ? '–' : isNew ? textOf(c, c.after) : <ins>{textOf(c, c.after)}</ins>),
+          },
+        ]}
+      />
     </div>
   )
 }
@@ -102,35 +173,72 @@ export const Confirmation = ({ id, isOwner }: { id: string; isOwner: boolean }) 
   const { admin, cluster } = useRights()
   const path = { id }
   const seen = useQuery({
-    queryKey: ['apis', id, 'confirmation'], queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}/confirmation', { path, signal }),
+    queryKey: ['apis', id, 'confirmation'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}/confirmation', { path, signal }),
   }).data
   const match = `"${seen?.generation}"`
   const confirm = useAct(() => call('post', '/admin/v1/apis/{id}/confirmation', { path, match, body: {} }), ['apis', 'subscriptions'])
   const withdraw = useAct(() => call('delete', '/admin/v1/apis/{id}/draft', { path, match }), ['apis'])
 
-  const warnings = confirm.data?.warnings?.map((text) => <Text key={text} size="sm" lang="en">{text}</Text>)
-  if (!seen?.unconfirmed && !seen?.waiting_for.length) return warnings && <Alert color="yellow" variant="light" role="status">{warnings}</Alert>
+  const warnings = confirm.data?.warnings?.map((text) => (
+    <Text key={text} size="sm" lang="en">
+      {text}
+    </Text>
+  ))
+  if (!seen?.unconfirmed && !seen?.waiting_for.length)
+    return (
+      warnings && (
+        <Alert color="yellow" variant="light" role="status">
+          {warnings}
+        </Alert>
+      )
+    )
 
   const names = seen.waiting_for.join(', ')
   const help = seen.has_draft ? 'apis.draft_help' : seen.unconfirmed ? 'apis.new_help' : 'apis.unconfirmed_help'
   return (
-    <Alert color="yellow" variant="light" role="status" styles={{ body: { minWidth: 0 } }} title={t(seen.unconfirmed ? 'apis.to_confirm' : 'apis.unconfirmed', { names })}>
+    <Alert
+      color="yellow"
+      variant="light"
+      role="status"
+      styles={{ body: { minWidth: 0 } }}
+      title={t(seen.unconfirmed ? 'apis.to_confirm' : 'apis.unconfirmed', { names })}
+    >
       <Stack align="flex-start" gap="xs" style={{ overflowWrap: 'anywhere' }}>
         <Text size="sm">{t(help)}</Text>
         {seen.changes.length > 0 && <Difference of={seen.changes} isNew={!seen.has_draft} />}
-        {!seen.unconfirmed && <>
-          <Text size="sm"><b>{t('catalogue.audience')}:</b> {seen.audience.join(', ') || '–'}</Text>
-          <Text size="sm"><b>{t('apis.scopes')}:</b> {seen.scopes.join(', ') || '–'}</Text>
-        </>}
+        {!seen.unconfirmed && (
+          <>
+            <Text size="sm">
+              <b>{t('catalogue.audience')}:</b> {seen.audience.join(', ') || '–'}
+            </Text>
+            <Text size="sm">
+              <b>{t('apis.scopes')}:</b> {seen.scopes.join(', ') || '–'}
+            </Text>
+          </>
+        )}
         {warnings}
-        {admin && seen.unconfirmed && <AccessPreview of={[id, seen.generation]} ask={() => tryCall('post', '/admin/v1/apis/{id}/confirmation', { path, body: {} })} />}
-        {admin && <Text size="sm">{t('apis.confirm_help')}{names && ` ${t('apis.confirm_there', { names })}`}</Text>}
+        {admin && seen.unconfirmed && (
+          <AccessPreview of={[id, seen.generation]} ask={() => tryCall('post', '/admin/v1/apis/{id}/confirmation', { path, body: {} })} />
+        )}
+        {admin && (
+          <Text size="sm">
+            {t('apis.confirm_help')}
+            {names && ` ${t('apis.confirm_there', { names })}`}
+          </Text>
+        )}
         {admin && !cluster && confirm.isSuccess && <Text size="sm">{t('apis.confirm_global')}</Text>}
         <Failure error={confirm.error ?? withdraw.error} />
         <Group gap="xs">
-          {admin && <Button size="xs" loading={confirm.isPending} onClick={() => confirm.mutate()}>{t('apis.confirm')}</Button>}
+          {admin && (
+            <Button size="xs" loading={confirm.isPending} onClick={() => confirm.mutate()}>
+              {t('apis.confirm')}
+            </Button>
+          )}
           {isOwner && seen.has_draft && (
-            <Button size="xs" variant="default" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>{t('apis.withdraw')}</Button>
+            <Button size="xs" variant="default" loading={withdraw.isPending} onClick={() => withdraw.mutate()}>
+              {t('apis.withdraw')}
+            </Button>
           )}
         </Group>
       </Stack>

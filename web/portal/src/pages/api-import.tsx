@@ -30,28 +30,59 @@ export const APIImport = () => {
   const [file, setFile] = useState<File | null>(null)
   const query = new URLSearchParams(useSearch())
   const form = useForm({
-    name: query.get('name') ?? '', succeeds: '', context: '', audience: [] as string[], schemes: [] as string[], key_managers: [] as string[], overwrite: false,
+    name: query.get('name') ?? '',
+    succeeds: '',
+    context: '',
+    audience: [] as string[],
+    schemes: [] as string[],
+    key_managers: [] as string[],
+    overwrite: false,
   })
   const settings = JSON.stringify(form.values)
   const preview = useAct(async (file: File) => {
-    const owner = form.values.name === query.get('name') ? query.get('owner') ?? undefined : undefined
-    const body: Import = { ...form.values, owner, schemes: Object.fromEntries(form.values.schemes.map(schemeOf)), document: await file.text() }
+    const owner = form.values.name === query.get('name') ? (query.get('owner') ?? undefined) : undefined
+    const body: Import = {
+      ...form.values,
+      owner,
+      schemes: Object.fromEntries(form.values.schemes.map(schemeOf)),
+      document: await file.text(),
+    }
     return { file, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
   }, [])
   const { ask, dialog } = useQuestion()
-  const save = useAct(async (body: Import) => {
-    const changes = preview.data?.report.access_changes
-    if (changes?.needs_confirmation) await ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
-    return call('post', '/admin/v1/api-imports', { body })
-  }, ['apis', 'scopes', 'roles', 'subscriptions'], (report) => go(`/apis/${idOf(report.name)}`))
+  const save = useAct(
+    async (body: Import) => {
+      const changes = preview.data?.report.access_changes
+      if (changes?.needs_confirmation)
+        await ask({ title: t('managers.preview'), body: <AccessChanges of={changes} />, label: t('changes.save_anyway') })
+      return call('post', '/admin/v1/api-imports', { body })
+    },
+    ['apis', 'scopes', 'roles', 'subscriptions'],
+    (report) => go(`/apis/${idOf(report.name)}`),
+  )
   // Only what the user has seen can be imported.
   const seen = preview.data?.file === file && preview.data?.settings === settings ? preview.data : undefined
   return (
     <Page title={t('import.title')} intro={t('import.intro')} back={apiList}>
       <Section>
-        <form onSubmit={(e) => { e.preventDefault(); if (file) preview.mutate(file) }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            if (file) preview.mutate(file)
+          }}
+        >
           <Stack>
-            <FileInput label={t('import.file')} placeholder={t('common.choose_file')} accept=".json,.yaml,.yml" required value={file} onChange={(chosen) => { setFile(chosen); if (chosen) preview.mutate(chosen) }} />
+            <FileInput
+              label={t('import.file')}
+              placeholder={t('common.choose_file')}
+              accept=".json,.yaml,.yml"
+              required
+              value={file}
+              onChange={(chosen) => {
+                setFile(chosen)
+                if (chosen) preview.mutate(chosen)
+              }}
+            />
             <SimpleGrid cols={{ base: 1, sm: 2 }}>
               <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
               <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
@@ -72,19 +103,37 @@ export const APIImport = () => {
             <Text role="status">{t(`import.${seen.report.result}`, { count: seen.report.operations })}</Text>
             {seen.report.notes.length > 0 && (
               <List size="sm" style={{ overflowWrap: 'anywhere' }}>
-                {seen.report.notes.map((n, i) => <List.Item key={i}>{n.line && `${t('import.line', { line: n.line })}, ${n.place}${n.further ? ` (+${n.further})` : ''}: `}{n.detail}</List.Item>)}
+                {seen.report.notes.map((n, i) => (
+                  <List.Item key={i}>
+                    {n.line && `${t('import.line', { line: n.line })}, ${n.place}${n.further ? ` (+${n.further})` : ''}: `}
+                    {n.detail}
+                  </List.Item>
+                ))}
               </List>
             )}
             {seen.report.access_changes && <AccessChanges of={seen.report.access_changes} />}
             <Failure error={save.error} />
-            {seen.report.result !== 'unchanged' && <Group><Button loading={save.isPending} onClick={() => save.mutate(seen.body)}>{t('import.confirm')}</Button></Group>}
+            {seen.report.result !== 'unchanged' && (
+              <Group>
+                <Button loading={save.isPending} onClick={() => save.mutate(seen.body)}>
+                  {t('import.confirm')}
+                </Button>
+              </Group>
+            )}
             {seen.report.changes.length > 0 && (
-              <Rows rows={seen.report.changes} rowKey={(c) => `${c.kind} ${c.name}`} columns={[
-                { head: t('import.action'), cell: (c) => t(`import.${c.action}`) },
-                { head: t('common.name'), cell: (c) => (c.kind === 'scope' || c.kind === 'role' ? t(`import.${c.kind}`, { name: c.name }) : c.name) },
-                { head: t('import.before'), cell: (c) => startOf(c.before) },
-                { head: t('import.after'), cell: (c) => startOf(c.after) },
-              ]} />
+              <Rows
+                rows={seen.report.changes}
+                rowKey={(c) => `${c.kind} ${c.name}`}
+                columns={[
+                  { head: t('import.action'), cell: (c) => t(`import.${c.action}`) },
+                  {
+                    head: t('common.name'),
+                    cell: (c) => (c.kind === 'scope' || c.kind === 'role' ? t(`import.${c.kind}`, { name: c.name }) : c.name),
+                  },
+                  { head: t('import.before'), cell: (c) => startOf(c.before) },
+                  { head: t('import.after'), cell: (c) => startOf(c.after) },
+                ]}
+              />
             )}
           </Stack>
         </Section>

@@ -17,7 +17,9 @@ export const NewVersion = ({ of }: { of: API }) => {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
-      <Button variant="light" onClick={() => setOpen(true)}>{t('apis.new_version')}</Button>
+      <Button variant="light" onClick={() => setOpen(true)}>
+        {t('apis.new_version')}
+      </Button>
       {isOpen && <NewVersionDialog of={of} onClose={() => setOpen(false)} />}
     </>
   )
@@ -42,7 +44,14 @@ const NewVersionDialog = ({ of, onClose }: { of: API; onClose: () => void }) => 
   const t = useText()
   const [, go] = useLocation()
   const isMCP = of.kind === 'mcp'
-  const form = useForm({ version: '', name: '', context: '', audience: '', backend: of.backend ?? '', sandbox_backend: of.sandbox_backend ?? '' })
+  const form = useForm({
+    version: '',
+    name: '',
+    context: '',
+    audience: '',
+    backend: of.backend ?? '',
+    sandbox_backend: of.sandbox_backend ?? '',
+  })
   const { audience, context, ...values } = form.values
 
   const setVersion = (version: string) => {
@@ -57,19 +66,40 @@ const NewVersionDialog = ({ of, onClose }: { of: API; onClose: () => void }) => 
   const save = useAct(
     () => call('post', '/admin/v1/apis/{id}/versions', { path: { id: idOf(of.name) }, body }),
     ['apis', 'subscriptions'],
-    () => { onClose(); go(`/apis/${idOf(values.name)}`) },
+    () => {
+      onClose()
+      go(`/apis/${idOf(values.name)}`)
+    },
   )
   return (
     <Dialog opened title={t('apis.new_version')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <Text size="sm">{t('apis.new_version_help', { name: of.name })}</Text>
-          <TextInput label={t('cluster.version')} placeholder="v2" required data-autofocus {...form.text('version')}
-            onChange={(e) => setVersion(e.currentTarget.value)} />
+          <TextInput
+            label={t('cluster.version')}
+            placeholder="v2"
+            required
+            data-autofocus
+            {...form.text('version')}
+            onChange={(e) => setVersion(e.currentTarget.value)}
+          />
           <TextInput label={t('common.name')} required {...form.text('name')} />
-          {isMCP
-            ? <TextInput label={t('apis.address')} required {...form.text('audience')} error={form.errorOf('audience') ?? form.errorOf('context')} />
-            : <TextInput label={t('apis.context')} description={t('apis.new_context_help')} {...form.text('context')} />}
+          {isMCP ? (
+            <TextInput
+              label={t('apis.address')}
+              required
+              {...form.text('audience')}
+              error={form.errorOf('audience') ?? form.errorOf('context')}
+            />
+          ) : (
+            <TextInput label={t('apis.context')} description={t('apis.new_context_help')} {...form.text('context')} />
+          )}
           <AddressFields backend={form.text('backend')} sandbox={form.text('sandbox_backend')} />
           <Submit error={form.rest} busy={save.isPending} label={t('apis.new_version')} />
         </Stack>

@@ -12,7 +12,11 @@ type Filter = Partial<Record<(typeof filters)[number] | (typeof times)[number], 
 // instant converts a minute in local time to a timestamp. For the end of a range, `more` includes the whole minute.
 const instant = (minute = '', more = 0) => (minute ? new Date(new Date(minute).getTime() + more).toISOString() : '')
 const wanted = (typed: Filter): Filter =>
-  Object.fromEntries(Object.entries({ ...typed, since: instant(typed.since), until: instant(typed.until, 59_999) }).map(([name, text]) => [name, text.trim()]).filter(([, text]) => text))
+  Object.fromEntries(
+    Object.entries({ ...typed, since: instant(typed.since), until: instant(typed.until, 59_999) })
+      .map(([name, text]) => [name, text.trim()])
+      .filter(([, text]) => text),
+  )
 
 const Audit = () => {
   const t = useText()
@@ -22,26 +26,77 @@ const Audit = () => {
   const query = new URLSearchParams({ ...asked, ...(hideLogins && { hide_logins: 'true' }) }).toString()
   const download = useAct(() => save(`/admin/v1/audit/export${query && `?${query}`}`, `keyraft-audit-${stamp()}.ndjson`), [])
   // A filter takes any text, since the log outlives its records. The latest rows suggest some.
-  const latest = useQuery({ queryKey: ['audit', 'choices'], queryFn: ({ signal }) => call('get', '/admin/v1/audit', { query: { limit: 200 }, signal }) }).data?.items ?? []
-  const field = (name: keyof Filter) => ({ label: t(`audit.${name}`), value: typed[name] ?? '', onChange: (e: ChangeEvent<HTMLInputElement>) => setTyped({ ...typed, [name]: e.currentTarget.value }) })
+  const latest =
+    useQuery({ queryKey: ['audit', 'choices'], queryFn: ({ signal }) => call('get', '/admin/v1/audit', { query: { limit: 200 }, signal }) })
+      .data?.items ?? []
+  const field = (name: keyof Filter) => ({
+    label: t(`audit.${name}`),
+    value: typed[name] ?? '',
+    onChange: (e: ChangeEvent<HTMLInputElement>) => setTyped({ ...typed, [name]: e.currentTarget.value }),
+  })
   return (
-    <Page title={t('audit.title')} intro={t('audit.intro')} actions={<Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>{t(query ? 'audit.export_found' : 'audit.export')}</Button>}>
+    <Page
+      title={t('audit.title')}
+      intro={t('audit.intro')}
+      actions={
+        <Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>
+          {t(query ? 'audit.export_found' : 'audit.export')}
+        </Button>
+      }
+    >
       <Failure error={download.error} />
-      <form role="search" onSubmit={(e) => { e.preventDefault(); setAsked(wanted(typed)) }}>
+      <form
+        role="search"
+        onSubmit={(e) => {
+          e.preventDefault()
+          setAsked(wanted(typed))
+        }}
+      >
         <Stack>
           <SimpleGrid cols={{ base: 1, xs: 2, md: 3 }}>
-            {times.map((name) => <TextInput key={name} type="datetime-local" max="9999-12-31T23:59" {...field(name)} />)}
-            {filters.map((name) => <TextInput key={name} list={`audit-${name}`} {...field(name)} />)}
+            {times.map((name) => (
+              <TextInput key={name} type="datetime-local" max="9999-12-31T23:59" {...field(name)} />
+            ))}
+            {filters.map((name) => (
+              <TextInput key={name} list={`audit-${name}`} {...field(name)} />
+            ))}
           </SimpleGrid>
-          {filters.map((name) => <datalist key={name} id={`audit-${name}`}>{[...new Set(latest.map((r) => r[name]))].sort().map((value) => value && <option key={value} value={value} />)}</datalist>)}
-          <Group><Button type="submit" variant="light">{t('common.search')}</Button><Checkbox label={t('audit.hide_logins')} checked={hideLogins} onChange={(e) => setHideLogins(e.currentTarget.checked)} /></Group>
+          {filters.map((name) => (
+            <datalist key={name} id={`audit-${name}`}>
+              {[...new Set(latest.map((r) => r[name]))].sort().map((value) => value && <option key={value} value={value} />)}
+            </datalist>
+          ))}
+          <Group>
+            <Button type="submit" variant="light">
+              {t('common.search')}
+            </Button>
+            <Checkbox label={t('audit.hide_logins')} checked={hideLogins} onChange={(e) => setHideLogins(e.currentTarget.checked)} />
+          </Group>
         </Stack>
       </form>
-      <Listing of={['audit', asked, hideLogins]} ask={(page, signal) => call('get', '/admin/v1/audit', { query: { ...asked, ...(hideLogins && { hide_logins: true }), ...page }, signal })} rowKey={(r) => String(r.seq)} empty={t('audit.empty')} columns={[
-        { head: t('audit.time'), cell: (r) => moment(t, r.time) },
-        { head: t('audit.actor'), cell: (r) => <>{r.actor}<Text size="xs" c="dimmed">{[r.address, r.client && t('audit.through', { client: r.client })].filter(Boolean).join(', ')}</Text></> },
-        { head: t('audit.what'), cell: (r) => <What row={r} /> },
-      ]} />
+      <Listing
+        of={['audit', asked, hideLogins]}
+        ask={(page, signal) =>
+          call('get', '/admin/v1/audit', { query: { ...asked, ...(hideLogins && { hide_logins: true }), ...page }, signal })
+        }
+        rowKey={(r) => String(r.seq)}
+        empty={t('audit.empty')}
+        columns={[
+          { head: t('audit.time'), cell: (r) => moment(t, r.time) },
+          {
+            head: t('audit.actor'),
+            cell: (r) => (
+              <>
+                {r.actor}
+                <Text size="xs" c="dimmed">
+                  {[r.address, r.client && t('audit.through', { client: r.client })].filter(Boolean).join(', ')}
+                </Text>
+              </>
+            ),
+          },
+          { head: t('audit.what'), cell: (r) => <What row={r} /> },
+        ]}
+      />
     </Page>
   )
 }
@@ -55,7 +110,10 @@ const What = ({ row }: { row: Row }) => {
   const t = useText()
   const name = row.after?.name ?? row.before?.name
   const known = row.user || (name !== row.target && name) // many targets are random IDs
-  const what = row.action === 'accept' && row.kind === 'login' ? [t('audit.signed_in')] : [row.action, row.kind, row.target, typeof known === 'string' && `(${known})`]
+  const what =
+    row.action === 'accept' && row.kind === 'login'
+      ? [t('audit.signed_in')]
+      : [row.action, row.kind, row.target, typeof known === 'string' && `(${known})`]
   const line = [...what, row.count && `× ${row.count}`].filter(Boolean).join(' ')
   const names = [...new Set([...Object.keys(row.before ?? {}), ...Object.keys(row.after ?? {})])]
   if (!names.length) return line
@@ -63,7 +121,17 @@ const What = ({ row }: { row: Row }) => {
   return (
     <details>
       <summary>{line}</summary>
-      {names.map((name) => <Text key={name} size="xs">{name}: {row.before && <><Code>{show(row.before[name])}</Code> → </>}<Code>{show(row.after?.[name])}</Code></Text>)}
+      {names.map((name) => (
+        <Text key={name} size="xs">
+          {name}:{' '}
+          {row.before && (
+            <>
+              <Code>{show(row.before[name])}</Code> →{' '}
+            </>
+          )}
+          <Code>{show(row.after?.[name])}</Code>
+        </Text>
+      ))}
     </details>
   )
 }

@@ -25,9 +25,15 @@ const Bin = () => {
   const chosen = own.find((kind) => kind === asked)
   return (
     <Page title={t('bin.title')} intro={t('bin.intro')}>
-      {chosen || rights.admin
-        ? <Entries kind={chosen} />
-        : own.map((kind) => <Section key={kind} title={t(kinds[homes[kind].of].title)}><Entries kind={kind} /></Section>)}
+      {chosen || rights.admin ? (
+        <Entries kind={chosen} />
+      ) : (
+        own.map((kind) => (
+          <Section key={kind} title={t(kinds[homes[kind].of].title)}>
+            <Entries kind={kind} />
+          </Section>
+        ))
+      )}
     </Page>
   )
 }
@@ -36,15 +42,21 @@ export default Bin
 const Entries = ({ kind }: { kind?: BinKind }) => {
   const t = useText()
   return (
-    <Listing of={['bin', kind]} ask={(page, signal) => listBin(kind, page, signal)} search={t('common.search_names')}
-      rowKey={(e) => `${e.kind}/${e.id}`} empty={t('bin.empty')} columns={[
+    <Listing
+      of={['bin', kind]}
+      ask={(page, signal) => listBin(kind, page, signal)}
+      search={t('common.search_names')}
+      rowKey={(e) => `${e.kind}/${e.id}`}
+      empty={t('bin.empty')}
+      columns={[
         { head: t('common.name'), cell: (e) => e.name },
         { head: t('bin.kind'), cell: (e) => t(`bin.kind.${e.kind}`) },
         { head: t('bin.deleted_at'), cell: (e) => moment(t, e.deleted_at) },
         { head: t('bin.deleted_by'), cell: (e) => e.deleted_by },
         { head: t('bin.kept_until'), cell: (e) => (e.expires_at ? moment(t, e.expires_at) : t('bin.until_purged')) },
         { head: `!${t('common.actions')}`, end: true, cell: (e) => <Actions entry={e} /> },
-      ]} />
+      ]}
+    />
   )
 }
 
@@ -53,17 +65,35 @@ const Actions = ({ entry }: { entry: BinEntry }) => {
   const [, go] = useLocation()
   const { of, record } = homes[entry.kind]
   const path = { id: idOf(entry.id) }
-  const undelete = useAct(async () => {
-    await call('post', `${record}/undelete`, { path })
-    go(kinds[of].page(entry.id)) // where it can be checked and enabled
-  }, ['everything'], undefined, 'bin.undeleted')
+  const undelete = useAct(
+    async () => {
+      await call('post', `${record}/undelete`, { path })
+      go(kinds[of].page(entry.id)) // where it can be checked and enabled
+    },
+    ['everything'],
+    undefined,
+    'bin.undeleted',
+  )
   return (
     <Stack gap="xs">
       <Group gap="xs" justify="flex-end" wrap="nowrap">
-        <Button size="compact-sm" variant="light" loading={undelete.isPending} onClick={() => undelete.mutate()}
-          aria-label={`${t('bin.undelete')}: ${entry.name}`}>{t('bin.undelete')}</Button>
-        <Danger subtle label={t('bin.purge')} title={entry.name} text={t(entry.kind === 'key-manager' ? 'bin.purge_manager_help' : 'bin.purge_help')}
-          changes={['bin']} act={() => call('delete', record, { path, query: { purge: true } })} />
+        <Button
+          size="compact-sm"
+          variant="light"
+          loading={undelete.isPending}
+          onClick={() => undelete.mutate()}
+          aria-label={`${t('bin.undelete')}: ${entry.name}`}
+        >
+          {t('bin.undelete')}
+        </Button>
+        <Danger
+          subtle
+          label={t('bin.purge')}
+          title={entry.name}
+          text={t(entry.kind === 'key-manager' ? 'bin.purge_manager_help' : 'bin.purge_help')}
+          changes={['bin']}
+          act={() => call('delete', record, { path, query: { purge: true } })}
+        />
       </Group>
       <Failure error={undelete.error} />
     </Stack>

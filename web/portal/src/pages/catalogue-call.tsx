@@ -18,22 +18,30 @@ const mostApplications = 10
 /** findAdmitted returns the first of the user's applications that may call the API. An open API has no subscriptions. */
 const findAdmitted = async (api: EntryPage, admin: boolean, signal: AbortSignal) => {
   if (api.subscription === 'open') return (await listApplications(signal)).map(({ id, name }) => ({ id, name, subscription: undefined }))
-  const all = admin ? (await call('get', '/admin/v1/subscriptions', { query: { api: api.name }, signal })).items : await listOwnSubscriptions(api.name, signal)
-  return all.filter((s) => s.state === 'active' && s.application && !s.shared_by).map((s) => ({ id: s.application!, name: s.application_name!, subscription: s }))
+  const all = admin
+    ? (await call('get', '/admin/v1/subscriptions', { query: { api: api.name }, signal })).items
+    : await listOwnSubscriptions(api.name, signal)
+  return all
+    .filter((s) => s.state === 'active' && s.application && !s.shared_by)
+    .map((s) => ({ id: s.application!, name: s.application_name!, subscription: s }))
 }
 
 /** findKeys returns the user's applications that may call the API, each with its keys whose tokens the API takes. */
 const findKeys = async (api: EntryPage, admin: boolean, signal: AbortSignal) =>
-  Promise.all((await findAdmitted(api, admin, signal)).slice(0, mostApplications).map(async (application) => {
-    const asked = { path: { id: application.id }, signal }
-    const [{ default_audience: defaultAudience }, all, managers] = await Promise.all([
-      call('get', '/devportal/v1/applications/{id}', asked), call('get', '/devportal/v1/applications/{id}/keys', asked), call('get', '/devportal/v1/applications/{id}/key-managers', asked),
-    ])
-    const keys = all.items
-      .filter((key) => key.consumer_key && api.key_managers.includes(key.key_manager))
-      .filter((key) => (key.key_type === 'SANDBOX' ? api.sandbox : application.subscription?.key_type !== 'SANDBOX'))
-    return { application, defaultAudience, keys, managers: managers.items }
-  }))
+  Promise.all(
+    (await findAdmitted(api, admin, signal)).slice(0, mostApplications).map(async (application) => {
+      const asked = { path: { id: application.id }, signal }
+      const [{ default_audience: defaultAudience }, all, managers] = await Promise.all([
+        call('get', '/devportal/v1/applications/{id}', asked),
+        call('get', '/devportal/v1/applications/{id}/keys', asked),
+        call('get', '/devportal/v1/applications/{id}/key-managers', asked),
+      ])
+      const keys = all.items
+        .filter((key) => key.consumer_key && api.key_managers.includes(key.key_manager))
+        .filter((key) => (key.key_type === 'SANDBOX' ? api.sandbox : application.subscription?.key_type !== 'SANDBOX'))
+      return { application, defaultAudience, keys, managers: managers.items }
+    }),
+  )
 
 export const useOwnKeys = (api: EntryPage) => {
   const { admin } = useRights()
@@ -48,17 +56,28 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
   const [chosenKey, chooseKey] = useState<string>()
   const [chosenOperation, chooseOperation] = useState<string>()
   if (keys.isPending) return null
-  const all = (keys.data ?? []).flatMap((of) => of.keys.map((key) => ({ ...of, key, manager: of.managers.find((m) => m.name === key.key_manager) })))
+  const all = (keys.data ?? []).flatMap((of) =>
+    of.keys.map((key) => ({ ...of, key, manager: of.managers.find((m) => m.name === key.key_manager) })),
+  )
   const usable = all.flatMap((found) => {
     const server = serverOf(own, found.manager)
-    return server && examplesFor(server, forExamples(found.key, found.manager)).length ? [{ ...found, server, value: `${found.application.id} ${found.key.id}` }] : []
+    return server && examplesFor(server, forExamples(found.key, found.manager)).length
+      ? [{ ...found, server, value: `${found.application.id} ${found.key.id}` }]
+      : []
   })
   const withAPIKey = { value: 'api key', label: t('catalogue.with_api_key') }
-  const choices = api.api_keys_only ? [withAPIKey] : [
-    ...usable.map(({ value, application, key }) => ({ value, label: [application.name, t(`catalogue.key.${key.key_type}`), key.key_manager !== builtIn && key.key_manager].filter(Boolean).join(' · ') })),
-    { value: 'token', label: t('catalogue.with_token') },
-    ...(api.api_keys ? [withAPIKey] : []),
-  ]
+  const choices = api.api_keys_only
+    ? [withAPIKey]
+    : [
+        ...usable.map(({ value, application, key }) => ({
+          value,
+          label: [application.name, t(`catalogue.key.${key.key_type}`), key.key_manager !== builtIn && key.key_manager]
+            .filter(Boolean)
+            .join(' · '),
+        })),
+        { value: 'token', label: t('catalogue.with_token') },
+        ...(api.api_keys ? [withAPIKey] : []),
+      ]
   const credential = chosenKey ?? choices[0].value
   const found = usable.find((k) => k.value === credential)
   const operations = listed.length ? listed : [anyPath]
@@ -68,29 +87,61 @@ export const Call = ({ api, listed, onTry }: { api: EntryPage; listed: Operation
   // An API without an audience takes tokens for the issuer, and the application's default would take its place.
   const audience = api.audience?.[0] ?? (found?.defaultAudience && found.server.issuer)
   const parameters = found?.key.key_manager === builtIn && audience ? { audience } : found?.server.parameters
-  const examples = found && !o.public ? examplesFor({ ...found.server, parameters }, { ...forExamples(found.key, found.manager), scopes: metSet(o, has) ?? setsOf(o)[0] }) : []
+  const examples =
+    found && !o.public
+      ? examplesFor({ ...found.server, parameters }, { ...forExamples(found.key, found.manager), scopes: metSet(o, has) ?? setsOf(o)[0] })
+      : []
   const token = examples.find((e) => !o.users_only || e.grant !== 'client_credentials') ?? examples.at(0)
   const isAPIKey = credential === 'api key'
   const header = (isAPIKey && api.api_key_header?.split(',')[0].trim()) || 'Authorization'
   const variable = isAPIKey ? 'API_KEY' : 'TOKEN'
-  const request = requestFor(api.address, api.context ?? '', o, `${quote(`${header}: ${/^authorization$/i.test(header) ? 'Bearer ' : ''}`)}"\${${variable}:?}"`)
+  const request = requestFor(
+    api.address,
+    api.context ?? '',
+    o,
+    `${quote(`${header}: ${/^authorization$/i.test(header) ? 'Bearer ' : ''}`)}"\${${variable}:?}"`,
+  )
   const variables = [...new Set([...(token?.variables ?? (o.public ? [] : [variable])), ...request.variables])]
   const start = token?.snippets[0].code
   // A snippet in braces reads input, and would take a pasted line after them for it.
   const code = start?.startsWith('{') ? `${start.slice(0, -1)}${request.code}\n}` : [start, request.code].filter(Boolean).join('\n')
   return (
-    <Section title={t('catalogue.call')} intro={api.sandbox ? t('catalogue.sandbox_help') : undefined}
-      actions={onTry && <Button size="xs" variant="light" onClick={() => onTry(nameOf(o))}>{t('catalogue.try')}</Button>}>
+    <Section
+      title={t('catalogue.call')}
+      intro={api.sandbox ? t('catalogue.sandbox_help') : undefined}
+      actions={
+        onTry && (
+          <Button size="xs" variant="light" onClick={() => onTry(nameOf(o))}>
+            {t('catalogue.try')}
+          </Button>
+        )
+      }
+    >
       <Stack gap="xs">
         <Failure error={keys.error} />
         <SimpleGrid cols={{ base: 1, md: 2 }}>
           <NativeSelect label={t('catalogue.with')} data={choices} value={credential} onChange={(e) => chooseKey(e.currentTarget.value)} />
-          {operations.length > 1 && <NativeSelect label={t('catalogue.operation')} data={[...new Set(operations.map(nameOf))]} value={nameOf(o)} onChange={(e) => chooseOperation(e.currentTarget.value)} />}
+          {operations.length > 1 && (
+            <NativeSelect
+              label={t('catalogue.operation')}
+              data={[...new Set(operations.map(nameOf))]}
+              value={nameOf(o)}
+              onChange={(e) => chooseOperation(e.currentTarget.value)}
+            />
+          )}
         </SimpleGrid>
         {found && !metSet(o, has) && <Text size="sm">{t('catalogue.lacks_scope', { scopes: setsOf(o)[0].join(' ') })}</Text>}
         {o.users_only && (isAPIKey || token?.grant === 'client_credentials') && <Text size="sm">{t('catalogue.needs_user')}</Text>}
-        {variables.length > 0 && <Text size="sm">{t('examples.variables')} <Code style={{ overflowWrap: 'anywhere' }}>{variables.join(' ')}</Code></Text>}
-        {o.body && <Text size="sm">{t('catalogue.body_file')} <Code>body</Code></Text>}
+        {variables.length > 0 && (
+          <Text size="sm">
+            {t('examples.variables')} <Code style={{ overflowWrap: 'anywhere' }}>{variables.join(' ')}</Code>
+          </Text>
+        )}
+        {o.body && (
+          <Text size="sm">
+            {t('catalogue.body_file')} <Code>body</Code>
+          </Text>
+        )}
         <Copyable key={code} label={t('catalogue.command')} value={code} />
       </Stack>
     </Section>

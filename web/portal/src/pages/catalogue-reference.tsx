@@ -8,17 +8,30 @@ import type { FromViewer, ToViewer } from '../viewer/messages'
 const mostHeight = 50_000 // pixels
 
 /** colours names the portal's variables that the viewer gets. */
-const colours = { page: '--mantine-color-body', rule: '--line', dimmed: '--mantine-color-dimmed', link: '--mantine-color-anchor', button: '--mantine-primary-color-filled', 'on-button': '--mantine-primary-color-contrast' }
+const colours = {
+  page: '--mantine-color-body',
+  rule: '--line',
+  dimmed: '--mantine-color-dimmed',
+  link: '--mantine-color-anchor',
+  button: '--mantine-primary-color-filled',
+  'on-button': '--mantine-primary-color-contrast',
+}
 
 const readLooks = (): ToViewer => {
   const style = getComputedStyle(document.documentElement)
   const scheme = document.documentElement.dataset.mantineColorScheme === 'dark' ? 'dark' : 'light'
-  return { kind: 'looks', scheme, colours: Object.fromEntries(Object.entries(colours).map(([name, variable]) => [name, style.getPropertyValue(variable)])) }
+  return {
+    kind: 'looks',
+    scheme,
+    colours: Object.fromEntries(Object.entries(colours).map(([name, variable]) => [name, style.getPropertyValue(variable)])),
+  }
 }
 
 /** needsOf says who may call an operation. */
 const needsOf = (t: Text, o: Operation) => {
-  const scopes = new Intl.ListFormat(t.language, { type: 'disjunction' }).format(alternativesOf(o).map((scope) => t('catalogue.quoted', { text: scope })))
+  const scopes = new Intl.ListFormat(t.language, { type: 'disjunction' }).format(
+    alternativesOf(o).map((scope) => t('catalogue.quoted', { text: scope })),
+  )
   const needs = o.public ? t('apis.public') : scopes ? t('catalogue.needs_scope', { scopes }) : t('catalogue.needs_no_scope')
   return [needs, o.users_only && t('apis.users_only'), o.method === '*' && t('catalogue.any_method')].filter(Boolean).join(' · ')
 }
@@ -27,7 +40,17 @@ const needsOf = (t: Text, o: Operation) => {
  * Reference shows an OpenAPI document in a sandboxed frame. The frame gets the document and nothing of the session. It can ask the page
  * to open a link, or the dialog for an operation, but only the user can send a call.
  */
-export const Reference = ({ shown, operations, tried, onTry }: { shown: object; operations: Operation[]; tried?: string; onTry?: (operation: string) => void }) => {
+export const Reference = ({
+  shown,
+  operations,
+  tried,
+  onTry,
+}: {
+  shown: object
+  operations: Operation[]
+  tried?: string
+  onTry?: (operation: string) => void
+}) => {
   const t = useText()
   const frame = useRef<HTMLIFrameElement>(null)
   const [loads, setLoads] = useState(0)
@@ -62,5 +85,15 @@ export const Reference = ({ shown, operations, tried, onTry }: { shown: object; 
     return () => removeEventListener('message', listener)
   }, [])
 
-  return <iframe ref={frame} className="reference" title={t('catalogue.reference')} src={`${root}/portal/viewer`} sandbox="allow-scripts" style={{ height: height || undefined }} onLoad={() => setLoads((n) => n + 1)} />
+  return (
+    <iframe
+      ref={frame}
+      className="reference"
+      title={t('catalogue.reference')}
+      src={`${root}/portal/viewer`}
+      sandbox="allow-scripts"
+      style={{ height: height || undefined }}
+      onLoad={() => setLoads((n) => n + 1)}
+    />
+  )
 }

@@ -29,17 +29,33 @@ export const OwnSubscriptions = ({ api, contact }: { api: string; contact: React
   const t = useText()
   const states = useStateColumns()
   const found = useQuery({
-    queryKey: ['subscriptions', 'own', api], staleTime: 0,
+    queryKey: ['subscriptions', 'own', api],
+    staleTime: 0,
     queryFn: ({ signal }) => listOwnSubscriptions(api, signal),
   })
   if (!found.data?.length) return <Failure error={found.error} />
   return (
     <Section title={t('subs.own')}>
-      <Rows rows={found.data} rowKey={(s) => s.id} columns={[
-        { head: t('subs.application'), cell: (s) => <Anchor component={Link} href={pageOf(s.application!)}>{s.application_name}</Anchor> },
-        ...states,
-      ]} />
-      {contact && found.data.some((s) => s.state === 'blocked' || isWaiting(s)) && <Text size="sm" mt="sm">{t('catalogue.ask_contact')} {contact}</Text>}
+      <Rows
+        rows={found.data}
+        rowKey={(s) => s.id}
+        columns={[
+          {
+            head: t('subs.application'),
+            cell: (s) => (
+              <Anchor component={Link} href={pageOf(s.application!)}>
+                {s.application_name}
+              </Anchor>
+            ),
+          },
+          ...states,
+        ]}
+      />
+      {contact && found.data.some((s) => s.state === 'blocked' || isWaiting(s)) && (
+        <Text size="sm" mt="sm">
+          {t('catalogue.ask_contact')} {contact}
+        </Text>
+      )}
     </Section>
   )
 }
@@ -47,7 +63,10 @@ export const OwnSubscriptions = ({ api, contact }: { api: string; contact: React
 /** createUsualKey gets credentials for a program that calls the API in its own name. */
 export const createUsualKey = async (id: string, api: Entry, key_type: 'PRODUCTION' | 'SANDBOX') => {
   await adoptAudience(id, api)
-  return call('post', '/devportal/v1/applications/{id}/keys', { path: { id }, body: { key_manager: builtIn, key_type, grant_types: ['client_credentials'], scopes: scopesForKey(api) } })
+  return call('post', '/devportal/v1/applications/{id}/keys', {
+    path: { id },
+    body: { key_manager: builtIn, key_type, grant_types: ['client_credentials'], scopes: scopesForKey(api) },
+  })
 }
 
 /** Subscribe subscribes an application to the API. If that is active at once, a new application continues with its first key. */
@@ -62,47 +81,111 @@ export const Subscribe = ({ api, application, onClose }: { api: EntryPage; appli
   const existing = useQuery({ queryKey: ['applications', 'choices'], queryFn: ({ signal }) => listApplications(signal) }).data ?? []
   const offered = isOpen ? [] : api.scopes.filter((s) => isSubscribable(s.name))
   const usual = offered.filter((s) => !s.assigned_only).map((s) => s.name)
-  const form = useForm({ application, name: '', key_type: 'PRODUCTION' as 'PRODUCTION' | 'SANDBOX', custom: !hasBuiltIn, apiKey: Boolean(api.api_keys_only), scopes: usual, message: '' })
+  const form = useForm({
+    application,
+    name: '',
+    key_type: 'PRODUCTION' as 'PRODUCTION' | 'SANDBOX',
+    custom: !hasBuiltIn,
+    apiKey: Boolean(api.api_keys_only),
+    scopes: usual,
+    message: '',
+  })
   const v = form.values
   const subscribe = async (application: string) => {
-    const ask = (scopes?: string[]) => call('post', '/devportal/v1/subscriptions', { body: { application, api: api.name, key_type: v.key_type, scopes, message: v.message.trim() } })
+    const ask = (scopes?: string[]) =>
+      call('post', '/devportal/v1/subscriptions', {
+        body: { application, api: api.name, key_type: v.key_type, scopes, message: v.message.trim() },
+      })
     const isUsual = v.scopes.length === usual.length && v.scopes.every((name) => usual.includes(name))
     let s = await ask(isUsual ? undefined : v.scopes) // without a list, it gets the API's later scopes too
     if (isUsual && !s.all_scopes) s = await ask(v.scopes) // it had a subscription for fewer
     if (!admin || (s.state === 'active' && !isWaiting(s))) return s
-    return call('post', '/admin/v1/subscriptions/{id}/approve', { path: { id: s.id }, body: { key_type: v.key_type }, match: `"${s.generation}"` })
+    return call('post', '/admin/v1/subscriptions/{id}/approve', {
+      path: { id: s.id },
+      body: { key_type: v.key_type },
+      match: `"${s.generation}"`,
+    })
   }
   const created = useRef<string>(undefined) // a second attempt must not create it again
-  const create = useAct(async () => {
-    const id = v.application || (created.current ??= (await call('post', '/devportal/v1/applications', { body: { name: v.name } })).id)
-    const isAdmitted = isOpen || (await subscribe(id)).state === 'active'
-    if (!isAdmitted || (v.application && !isOpen)) return pageOf(id)
-    const type = v.key_type
-    if (v.apiKey) return keyPage(id, api.name, type, true)
-    // If the usual key is refused, the full form says why, and offers the other choices.
-    const key = !v.custom && !v.application && await createUsualKey(id, api, type).catch(() => undefined)
-    if (!key) return keyPage(id, api.name, type)
-    leaveResult(queries, keyWork(id), key)
-    return pageOf(id)
-  }, subscriptionLists, (page) => go(page))
+  const create = useAct(
+    async () => {
+      const id = v.application || (created.current ??= (await call('post', '/devportal/v1/applications', { body: { name: v.name } })).id)
+      const isAdmitted = isOpen || (await subscribe(id)).state === 'active'
+      if (!isAdmitted || (v.application && !isOpen)) return pageOf(id)
+      const type = v.key_type
+      if (v.apiKey) return keyPage(id, api.name, type, true)
+      // If the usual key is refused, the full form says why, and offers the other choices.
+      const key = !v.custom && !v.application && (await createUsualKey(id, api, type).catch(() => undefined))
+      if (!key) return keyPage(id, api.name, type)
+      leaveResult(queries, keyWork(id), key)
+      return pageOf(id)
+    },
+    subscriptionLists,
+    (page) => go(page),
+  )
   const choices = [{ value: '', label: t('apps.new') }, ...existing.map((a) => ({ value: a.id, label: a.name }))]
   const startsKey = !waits && !v.application
   const label = waits ? 'subs.ask' : !v.application ? 'common.create' : isOpen ? 'apps.new_key' : 'subs.subscribe'
   return (
     <Dialog opened title={t(waits ? 'subs.ask' : 'catalogue.get_key')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          create.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           {!api.self_service && <Text size="sm">{t(admin ? 'subs.approved_at_once' : 'subs.needs_approval')}</Text>}
-          {!v.application && <TextInput label={t('common.name')} description={t('catalogue.application_help', { api: api.name })} required data-autofocus {...form.text('name')} />}
-          {existing.length > 0 && <NativeSelect label={t('subs.application')} data={choices} {...form.text('application')} />}
-          {api.sandbox && <NativeSelect label={t('subs.keys')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('key_type')} />}
-          {offered.length > 0 && (
-            <ScopeBoxes label={t('apis.scopes')} description={t('subs.ask_scopes_help')} value={v.scopes} onChange={(chosen) => form.set('scopes', chosen)} error={form.errorOf('scopes')}
-              choices={offered.map((s) => ({ name: s.name, note: s.assigned_only ? t('catalogue.assigned') : s.display_name ?? s.description }))} />
+          {!v.application && (
+            <TextInput
+              label={t('common.name')}
+              description={t('catalogue.application_help', { api: api.name })}
+              required
+              data-autofocus
+              {...form.text('name')}
+            />
           )}
-          {waits && <Textarea label={t('subs.message')} description={t('subs.message_help')} autosize minRows={2} maxRows={8} {...form.text('message')} />}
-          {startsKey && api.api_keys && !api.api_keys_only && <Checkbox label={t('api_keys.instead')} description={t('api_keys.instead_help')} {...form.flag('apiKey')} />}
-          {startsKey && hasBuiltIn && !v.apiKey && <Checkbox label={t(api.key_managers.length > 1 ? 'catalogue.custom' : 'catalogue.custom_grants')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
+          {existing.length > 0 && <NativeSelect label={t('subs.application')} data={choices} {...form.text('application')} />}
+          {api.sandbox && (
+            <NativeSelect
+              label={t('subs.keys')}
+              data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))}
+              {...form.text('key_type')}
+            />
+          )}
+          {offered.length > 0 && (
+            <ScopeBoxes
+              label={t('apis.scopes')}
+              description={t('subs.ask_scopes_help')}
+              value={v.scopes}
+              onChange={(chosen) => form.set('scopes', chosen)}
+              error={form.errorOf('scopes')}
+              choices={offered.map((s) => ({
+                name: s.name,
+                note: s.assigned_only ? t('catalogue.assigned') : (s.display_name ?? s.description),
+              }))}
+            />
+          )}
+          {waits && (
+            <Textarea
+              label={t('subs.message')}
+              description={t('subs.message_help')}
+              autosize
+              minRows={2}
+              maxRows={8}
+              {...form.text('message')}
+            />
+          )}
+          {startsKey && api.api_keys && !api.api_keys_only && (
+            <Checkbox label={t('api_keys.instead')} description={t('api_keys.instead_help')} {...form.flag('apiKey')} />
+          )}
+          {startsKey && hasBuiltIn && !v.apiKey && (
+            <Checkbox
+              label={t(api.key_managers.length > 1 ? 'catalogue.custom' : 'catalogue.custom_grants')}
+              description={t('catalogue.custom_help')}
+              {...form.flag('custom')}
+            />
+          )}
           <Submit error={form.rest} busy={create.isPending} label={t(label)} />
         </Stack>
       </form>

@@ -22,7 +22,16 @@ const Try = (props: Props) => {
   const { signed_in } = useContext(SessionContext)
   return (
     <Dialog opened title={t('catalogue.try')} onClose={props.onClose}>
-      {signed_in ? <WithKey {...props} /> : <><Text size="sm">{t('try.sign_in')}</Text><Group gap="xs" justify="flex-end"><WaysIn /></Group></>}
+      {signed_in ? (
+        <WithKey {...props} />
+      ) : (
+        <>
+          <Text size="sm">{t('try.sign_in')}</Text>
+          <Group gap="xs" justify="flex-end">
+            <WaysIn />
+          </Group>
+        </>
+      )}
     </Dialog>
   )
 }
@@ -40,11 +49,15 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
   const create = useAct((c: Credential) => createUsualKey(c.application.id, api, c.type), ['applications'], undefined, false)
   if (own.isPending) return <Loading />
 
-  const credentials = (api.sandbox ? ['SANDBOX', 'PRODUCTION'] as const : ['PRODUCTION'] as const).flatMap((type) => (own.data ?? []).flatMap(({ application, keys }): Credential[] => {
-    const key = keys.find((k) => k.key_manager === builtIn && k.key_type === type)
-    const isCovered = type === 'SANDBOX' || application.subscription?.key_type !== 'SANDBOX'
-    return isCovered && (!key || key.grant_types.includes('client_credentials')) ? [{ application, type, key: key?.id }] : []
-  }).toSorted((a, b) => Number(!a.key) - Number(!b.key)))
+  const credentials = (api.sandbox ? (['SANDBOX', 'PRODUCTION'] as const) : (['PRODUCTION'] as const)).flatMap((type) =>
+    (own.data ?? [])
+      .flatMap(({ application, keys }): Credential[] => {
+        const key = keys.find((k) => k.key_manager === builtIn && k.key_type === type)
+        const isCovered = type === 'SANDBOX' || application.subscription?.key_type !== 'SANDBOX'
+        return isCovered && (!key || key.grant_types.includes('client_credentials')) ? [{ application, type, key: key?.id }] : []
+      })
+      .toSorted((a, b) => Number(!a.key) - Number(!b.key)),
+  )
   const valueOf = (c: Credential) => `${c.application.id} ${c.type}`
   const credential = credentials.find((c) => valueOf(c) === chosen) ?? credentials.at(0)
   const o = operations.find((one) => nameOf(one) === chosenOperation) ?? firstToTry(operations, [])
@@ -53,10 +66,23 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
   return (
     <>
       <Failure error={own.error ?? create.error} />
-      {operations.length > 1 && <NativeSelect label={t('catalogue.operation')} description={o.summary} data={[...new Set(operations.map(nameOf))]} value={nameOf(o)} onChange={(e) => chooseOperation(e.currentTarget.value)} />}
+      {operations.length > 1 && (
+        <NativeSelect
+          label={t('catalogue.operation')}
+          description={o.summary}
+          data={[...new Set(operations.map(nameOf))]}
+          value={nameOf(o)}
+          onChange={(e) => chooseOperation(e.currentTarget.value)}
+        />
+      )}
       {credential && (
-        <NativeSelect label={t('catalogue.with')} value={valueOf(credential)} onChange={(e) => choose(e.currentTarget.value)} description={t(`try.reaches.${credential.type}`)}
-          data={credentials.map((c) => ({ value: valueOf(c), label: `${c.application.name} · ${t(`catalogue.key.${c.type}`)}` }))} />
+        <NativeSelect
+          label={t('catalogue.with')}
+          value={valueOf(credential)}
+          onChange={(e) => choose(e.currentTarget.value)}
+          description={t(`try.reaches.${credential.type}`)}
+          data={credentials.map((c) => ({ value: valueOf(c), label: `${c.application.name} · ${t(`catalogue.key.${c.type}`)}` }))}
+        />
       )}
       {made?.consumer_secret && (
         <Alert color="blue" role="status" title={t('try.key_made')}>
@@ -67,12 +93,25 @@ const WithKey = ({ api, shown, operations: listed, first, onAsk }: Props) => {
           </Stack>
         </Alert>
       )}
-      {o.users_only ? <Text size="sm">{t('try.users_only')}</Text> : credential?.key || (o.public && !credential) ? <Request key={nameOf(o)} api={api} shown={shown} o={o} credential={credential} /> : (
+      {o.users_only ? (
+        <Text size="sm">{t('try.users_only')}</Text>
+      ) : credential?.key || (o.public && !credential) ? (
+        <Request key={nameOf(o)} api={api} shown={shown} o={o} credential={credential} />
+      ) : (
         <>
-          <Text size="sm">{credential ? t('try.no_key', { application: credential.application.name }) : t(own.data?.length ? 'try.no_own_token' : 'try.no_access')}</Text>
+          <Text size="sm">
+            {credential
+              ? t('try.no_key', { application: credential.application.name })
+              : t(own.data?.length ? 'try.no_own_token' : 'try.no_access')}
+          </Text>
           <Group justify="flex-end">
-            {credential ? <Button loading={create.isPending} onClick={() => create.mutate(credential)}>{t(`try.get_key.${credential.type}`)}</Button>
-              : onAsk && <Button onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</Button>}
+            {credential ? (
+              <Button loading={create.isPending} onClick={() => create.mutate(credential)}>
+                {t(`try.get_key.${credential.type}`)}
+              </Button>
+            ) : (
+              onAsk && <Button onClick={onAsk}>{t(api.self_service ? 'catalogue.get_key' : 'subs.ask')}</Button>
+            )}
           </Group>
         </>
       )}
@@ -89,7 +128,7 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
   const [method, setMethod] = useState(o.method === '*' ? 'GET' : o.method)
   const [text, setText] = useState(() => (o.body ? exampleBody(o.body, shown) : ''))
   // Without a document, nothing says whether an operation takes a body.
-  const type = ['GET', 'HEAD'].includes(method) ? undefined : o.body?.type ?? (o.parameters ? undefined : 'application/json')
+  const type = ['GET', 'HEAD'].includes(method) ? undefined : (o.body?.type ?? (o.parameters ? undefined : 'application/json'))
   const url = urlOf(api.address!, o, values)
 
   const send = useMutation({
@@ -104,29 +143,75 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
     },
   })
 
-  const inputs = (of: Parameter[]) => of.length > 0 && (
-    <SimpleGrid cols={{ base: 1, sm: 2 }} verticalSpacing="xs">
-      {of.map((p) => (
-        <TextInput key={keyOf(p)} label={p.name === rest ? t('try.rest') : p.name} description={t(`try.in.${p.in as 'path'}`)} required={p.required} autoComplete="off" spellCheck={false}
-          value={values[keyOf(p)]} onChange={(e) => setValues({ ...values, [keyOf(p)]: e.currentTarget.value })} />
-      ))}
-    </SimpleGrid>
-  )
+  const inputs = (of: Parameter[]) =>
+    of.length > 0 && (
+      <SimpleGrid cols={{ base: 1, sm: 2 }} verticalSpacing="xs">
+        {of.map((p) => (
+          <TextInput
+            key={keyOf(p)}
+            label={p.name === rest ? t('try.rest') : p.name}
+            description={t(`try.in.${p.in as 'path'}`)}
+            required={p.required}
+            autoComplete="off"
+            spellCheck={false}
+            value={values[keyOf(p)]}
+            onChange={(e) => setValues({ ...values, [keyOf(p)]: e.currentTarget.value })}
+          />
+        ))}
+      </SimpleGrid>
+    )
   const isUsual = (p: Parameter) => p.required || p.in === 'path' || p.example !== undefined
   const others = fields.filter((p) => !isUsual(p))
   return (
-    <form onSubmit={(e) => { e.preventDefault(); if (!send.isPending) send.mutate() }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        if (!send.isPending) send.mutate()
+      }}
+    >
       <Stack>
-        {o.method === '*' && <NativeSelect label={t('try.method')} data={anyMethods} value={method} onChange={(e) => setMethod(e.currentTarget.value)} />}
+        {o.method === '*' && (
+          <NativeSelect label={t('try.method')} data={anyMethods} value={method} onChange={(e) => setMethod(e.currentTarget.value)} />
+        )}
         {inputs(fields.filter(isUsual))}
-        {others.length > 0 && <details className="more"><summary>{t('try.optional', { n: others.length })}</summary>{inputs(others)}</details>}
-        {type && <Textarea label={`${t('try.body')} (${type})`} autosize minRows={3} maxRows={12} spellCheck={false} classNames={{ input: 'code' }} value={text} onChange={(e) => setText(e.currentTarget.value)} />}
+        {others.length > 0 && (
+          <details className="more">
+            <summary>{t('try.optional', { n: others.length })}</summary>
+            {inputs(others)}
+          </details>
+        )}
+        {type && (
+          <Textarea
+            label={`${t('try.body')} (${type})`}
+            autosize
+            minRows={3}
+            maxRows={12}
+            spellCheck={false}
+            classNames={{ input: 'code' }}
+            value={text}
+            onChange={(e) => setText(e.currentTarget.value)}
+          />
+        )}
         <Group justify="flex-end" align="center" gap="xs">
-          {url ? <Code flex="1 1 16rem" p="xs" style={{ overflowWrap: 'anywhere' }}>{method} {url.replaceAll('%7B', '{').replaceAll('%7D', '}')}</Code> : <Text size="sm" role="alert">{t('try.outside')}</Text>}
-          <Button type="submit" disabled={!url}>{t(send.isPending ? 'try.sending' : 'try.send')}</Button>
+          {url ? (
+            <Code flex="1 1 16rem" p="xs" style={{ overflowWrap: 'anywhere' }}>
+              {method} {url.replaceAll('%7B', '{').replaceAll('%7D', '}')}
+            </Code>
+          ) : (
+            <Text size="sm" role="alert">
+              {t('try.outside')}
+            </Text>
+          )}
+          <Button type="submit" disabled={!url}>
+            {t(send.isPending ? 'try.sending' : 'try.send')}
+          </Button>
         </Group>
         <Failure error={send.error} />
-        {send.data === null && <Alert color="red" variant="light" role="alert">{t('try.unreachable', { address: api.address! })}</Alert>}
+        {send.data === null && (
+          <Alert color="red" variant="light" role="alert">
+            {t('try.unreachable', { address: api.address! })}
+          </Alert>
+        )}
         <div role="status">{send.data && <Result api={api} credential={credential} answer={send.data} />}</div>
       </Stack>
     </form>
@@ -137,21 +222,45 @@ const Request = ({ api, shown, o, credential }: { api: EntryPage; shown?: object
 const QuotaLeft = ({ id, type }: { id: string; type: Credential['type'] }) => {
   const t = useText()
   const usage = useQuery({
-    queryKey: ['subscriptions', 'usage', 'trial', id], staleTime: 0, refetchInterval: 2000,
+    queryKey: ['subscriptions', 'usage', 'trial', id],
+    staleTime: 0,
+    refetchInterval: 2000,
     queryFn: ({ signal }) => call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal }),
   })
   const quota = usage.data?.limits.find((l) => l.kind === 'quota' && l.key_type === type)
-  return quota && <Text size="sm">{t('try.calls_left', { left: count(t, quota.remaining), limit: count(t, quota.limit) })} {t('try.reset', { time: moment(t, quota.resets_at) })}</Text>
+  return (
+    quota && (
+      <Text size="sm">
+        {t('try.calls_left', { left: count(t, quota.remaining), limit: count(t, quota.limit) })}{' '}
+        {t('try.reset', { time: moment(t, quota.resets_at) })}
+      </Text>
+    )
+  )
 }
 
-const Result = ({ api, credential, answer: { status, statusText, headers, text, isCut, ms } }: { api: EntryPage; credential?: Credential; answer: Answer }) => {
+const Result = ({
+  api,
+  credential,
+  answer: { status, statusText, headers, text, isCut, ms },
+}: {
+  api: EntryPage
+  credential?: Credential
+  answer: Answer
+}) => {
   const t = useText()
   const top = useRef<HTMLDivElement>(null)
   useEffect(() => void top.current?.scrollIntoView({ block: 'nearest' }), [])
-  if (status === 0) return <Text size="sm" ref={top}>{t('try.redirect')}</Text>
+  if (status === 0)
+    return (
+      <Text size="sm" ref={top}>
+        {t('try.redirect')}
+      </Text>
+    )
 
   const figure = (name: string) => Number(headers.get(`X-RateLimit-${name}`) ?? NaN)
-  const left = (suffix: string) => figure(`Remaining${suffix}`) >= 0 && figure(`Limit${suffix}`) > 0 && { left: count(t, figure(`Remaining${suffix}`)), limit: count(t, figure(`Limit${suffix}`)) }
+  const left = (suffix: string) =>
+    figure(`Remaining${suffix}`) >= 0 &&
+    figure(`Limit${suffix}`) > 0 && { left: count(t, figure(`Remaining${suffix}`)), limit: count(t, figure(`Limit${suffix}`)) }
   const [calls, tokens] = [left(''), left('-Tokens')]
   const rate = api.plans?.find((plan) => plan.rate?.limit === figure('Limit') && figure('Reset') * 1000 < Date.now() + 3_700_000)?.rate
   const subscription = credential?.application.subscription
@@ -160,17 +269,46 @@ const Result = ({ api, credential, answer: { status, statusText, headers, text, 
     <Stack gap="xs" ref={top}>
       <Divider />
       <Group gap="xs">
-        <Text fw={600} size="sm">{t('try.answer')}</Text>
-        <Badge variant="light" color={status < 400 ? 'green' : 'red'} autoContrast>{status} {statusText}</Badge>
-        <Text size="sm" c="dimmed">{span(t, ms)}</Text>
+        <Text fw={600} size="sm">
+          {t('try.answer')}
+        </Text>
+        <Badge variant="light" color={status < 400 ? 'green' : 'red'} autoContrast>
+          {status} {statusText}
+        </Badge>
+        <Text size="sm" c="dimmed">
+          {span(t, ms)}
+        </Text>
       </Group>
       {rate && subscription && <QuotaLeft id={subscription.id} type={credential.type} />}
       {calls && rate && <Text size="sm">{t('try.rate_left', { ...calls, per: t(`plans.per.${rate.per}`) })}</Text>}
-      {calls && !rate && <Text size="sm">{t('try.calls_left', calls)} {figure('Reset') * 1000 > Date.now() - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}</Text>}
+      {calls && !rate && (
+        <Text size="sm">
+          {t('try.calls_left', calls)}{' '}
+          {figure('Reset') * 1000 > Date.now() - 60_000 && t('try.reset', { time: moment(t, figure('Reset')) })}
+        </Text>
+      )}
       {tokens && <Text size="sm">{t('try.tokens_left', tokens)}</Text>}
-      {text && (isText ? <Code block tabIndex={0} className="answer">{indent(text)}</Code> : <Text size="sm" c="dimmed">{t('try.not_text')}</Text>)}
-      {isCut && <Text size="sm" c="dimmed">{t('try.cut')}</Text>}
-      <details className="more"><summary>{t('try.headers')}</summary><Code block tabIndex={0} className="answer">{[...headers].map(([name, value]) => `${name}: ${value}`).join('\n')}</Code></details>
+      {text &&
+        (isText ? (
+          <Code block tabIndex={0} className="answer">
+            {indent(text)}
+          </Code>
+        ) : (
+          <Text size="sm" c="dimmed">
+            {t('try.not_text')}
+          </Text>
+        ))}
+      {isCut && (
+        <Text size="sm" c="dimmed">
+          {t('try.cut')}
+        </Text>
+      )}
+      <details className="more">
+        <summary>{t('try.headers')}</summary>
+        <Code block tabIndex={0} className="answer">
+          {[...headers].map(([name, value]) => `${name}: ${value}`).join('\n')}
+        </Code>
+      </details>
     </Stack>
   )
 }

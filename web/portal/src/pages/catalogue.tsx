@@ -39,36 +39,108 @@ const listNewest = async (page: Asked, signal: AbortSignal): Promise<{ items: En
 }
 
 /** Versions links the versions of an API, the newest first. */
-const Versions = ({ of, current }: { of: Entry; current?: string }) => (of.versions ?? []).toReversed().map((v) => (
-  <Group key={v.name} gap={0} wrap="nowrap" w="max-content" maw="100%">
-    {v.name === current ? <Text span size="sm" fw={600} aria-current="page">{v.version ?? v.name}</Text>
-      : <Anchor component={Link} href={entryPage(v.name)} size="sm" underline="always">{v.version ?? v.name}</Anchor>}
-    <DeprecatedBadge of={v} />
-  </Group>
-))
+const Versions = ({ of, current }: { of: Entry; current?: string }) =>
+  (of.versions ?? []).toReversed().map((v) => (
+    <Group key={v.name} gap={0} wrap="nowrap" w="max-content" maw="100%">
+      {v.name === current ? (
+        <Text span size="sm" fw={600} aria-current="page">
+          {v.version ?? v.name}
+        </Text>
+      ) : (
+        <Anchor component={Link} href={entryPage(v.name)} size="sm" underline="always">
+          {v.version ?? v.name}
+        </Anchor>
+      )}
+      <DeprecatedBadge of={v} />
+    </Group>
+  ))
 
 const All = () => {
   const t = useText()
   const { apis } = useRights()
   const { signed_in } = useContext(SessionContext)
-  const empty = <>{t(apis ? 'catalogue.empty_admin' : 'catalogue.empty')} <Anchor component={Link} href={apis ? '/apis/new' : '/applications'} underline="always">{t(apis ? 'apis.new' : 'overview.step.application')}</Anchor></>
+  const empty = (
+    <>
+      {t(apis ? 'catalogue.empty_admin' : 'catalogue.empty')}{' '}
+      <Anchor component={Link} href={apis ? '/apis/new' : '/applications'} underline="always">
+        {t(apis ? 'apis.new' : 'overview.step.application')}
+      </Anchor>
+    </>
+  )
   return (
     <Page title={t('catalogue.title')} intro={t('catalogue.intro')} actions={!signed_in && <WaysIn />}>
-      <Listing of={['apis', 'catalogue', 'list']} ask={listNewest} search={t('common.search_names')} rowKey={(a) => a.name} empty={empty} columns={[
-        { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.title ?? a.name}</Anchor>{!a.versions && <DeprecatedBadge of={a} />}{a.summary && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.summary}</Text>}</div> },
-        { head: t('cluster.version'), cell: (a) => (a.versions ? <Stack gap={4}><Versions of={a} /></Stack> : a.version ?? '') },
-        { head: t('apis.address'), cell: (a) => a.address ?? (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '–')) },
-        { head: t('subs.policy'), cell: (a) => t(`subs.short.${a.self_service ? a.subscription : 'approval'}`) },
-        { head: t('apis.scopes'), cell: (a) => a.scopes.slice(0, mostScopes).map((s) => s.name).join(', ') + (a.scopes.length > mostScopes ? ' …' : '') },
-      ]} />
+      <Listing
+        of={['apis', 'catalogue', 'list']}
+        ask={listNewest}
+        search={t('common.search_names')}
+        rowKey={(a) => a.name}
+        empty={empty}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (a) => (
+              <div>
+                <Anchor component={Link} href={entryPage(a.name)}>
+                  {a.title ?? a.name}
+                </Anchor>
+                {!a.versions && <DeprecatedBadge of={a} />}
+                {a.summary && (
+                  <Text size="sm" c="dimmed" lineClamp={2} maw={480}>
+                    {a.summary}
+                  </Text>
+                )}
+              </div>
+            ),
+          },
+          {
+            head: t('cluster.version'),
+            cell: (a) =>
+              a.versions ? (
+                <Stack gap={4}>
+                  <Versions of={a} />
+                </Stack>
+              ) : (
+                (a.version ?? '')
+              ),
+          },
+          {
+            head: t('apis.address'),
+            cell: (a) => a.address ?? (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '–')),
+          },
+          { head: t('subs.policy'), cell: (a) => t(`subs.short.${a.self_service ? a.subscription : 'approval'}`) },
+          {
+            head: t('apis.scopes'),
+            cell: (a) =>
+              a.scopes
+                .slice(0, mostScopes)
+                .map((s) => s.name)
+                .join(', ') + (a.scopes.length > mostScopes ? ' …' : ''),
+          },
+        ]}
+      />
     </Page>
   )
 }
 
 /** contactOf shows whom developers can ask, or returns false if the API names nobody. */
 const contactOf = ({ contact_name: name, contact_email: email, contact_url: url }: EntryPage) => {
-  const parts = [name, email && <OutsideLink to={`mailto:${email.split('@').map(encodeURIComponent).join('@')}`}>{email}</OutsideLink>, url && <OutsideLink to={url}>{url}</OutsideLink>].filter(Boolean)
-  return parts.length > 0 && <span style={{ overflowWrap: 'anywhere' }}>{parts.map((part, i) => <Fragment key={i}>{i > 0 && ' · '}{part}</Fragment>)}</span>
+  const parts = [
+    name,
+    email && <OutsideLink to={`mailto:${email.split('@').map(encodeURIComponent).join('@')}`}>{email}</OutsideLink>,
+    url && <OutsideLink to={url}>{url}</OutsideLink>,
+  ].filter(Boolean)
+  return (
+    parts.length > 0 && (
+      <span style={{ overflowWrap: 'anywhere' }}>
+        {parts.map((part, i) => (
+          <Fragment key={i}>
+            {i > 0 && ' · '}
+            {part}
+          </Fragment>
+        ))}
+      </span>
+    )
+  )
 }
 
 const About = ({ api }: { api: EntryPage }) => {
@@ -77,15 +149,34 @@ const About = ({ api }: { api: EntryPage }) => {
   const contact = contactOf(api)
   const link = api.documentation_url
   const description = api.description?.trim() !== api.summary && api.description // the page begins with the summary
-  return (description || contact || link || api.has_document) && (
-    <Section title={t('catalogue.about')} actions={api.has_document && <Button size="xs" variant="light" loading={download.isPending} onClick={() => download.mutate(undefined)}>{t('catalogue.download')}</Button>}>
-      <Stack gap="xs">
-        <Failure error={download.error} />
-        {contact && <Text size="sm"><b>{t('catalogue.contact')}:</b> {contact}</Text>}
-        {link && <Text size="sm" style={{ overflowWrap: 'anywhere' }}><b>{t('catalogue.documentation')}:</b> <OutsideLink to={link}>{link}</OutsideLink></Text>}
-        {description && <Markdown text={description} />}
-      </Stack>
-    </Section>
+  return (
+    (description || contact || link || api.has_document) && (
+      <Section
+        title={t('catalogue.about')}
+        actions={
+          api.has_document && (
+            <Button size="xs" variant="light" loading={download.isPending} onClick={() => download.mutate(undefined)}>
+              {t('catalogue.download')}
+            </Button>
+          )
+        }
+      >
+        <Stack gap="xs">
+          <Failure error={download.error} />
+          {contact && (
+            <Text size="sm">
+              <b>{t('catalogue.contact')}:</b> {contact}
+            </Text>
+          )}
+          {link && (
+            <Text size="sm" style={{ overflowWrap: 'anywhere' }}>
+              <b>{t('catalogue.documentation')}:</b> <OutsideLink to={link}>{link}</OutsideLink>
+            </Text>
+          )}
+          {description && <Markdown text={description} />}
+        </Stack>
+      </Section>
+    )
   )
 }
 
@@ -100,7 +191,12 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
   const back: Back = { to: '/catalogue', label: 'catalogue.title' }
   if (entry.isPending) return <Loading />
   const api = entry.data
-  if (!api) return <Page title={name} back={back}>{entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}</Page>
+  if (!api)
+    return (
+      <Page title={name} back={back}>
+        {entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}
+      </Page>
+    )
 
   const tried = asked.get('try')
   const stopTrying = () => go(entryPage(name), { replace: true })
@@ -110,22 +206,58 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
     if (signed_in && callable !== api.address) location.replace(`${base}/portal${page}`)
     else go(page, { replace: true })
   }
-  const onTry = api.can_try && (!signed_in || developer && api.key_managers.includes(builtIn)) ? startTrying : undefined
+  const onTry = api.can_try && (!signed_in || (developer && api.key_managers.includes(builtIn))) ? startTrying : undefined
 
   const takesCallers = !api.deprecated || api.subscription === 'open'
-  const start = !signed_in ? <WaysIn /> : developer && takesCallers && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
-  const successor = api.versions?.slice(api.versions.findIndex((v) => v.name === name) + 1).find((v) => !v.deprecated)?.name ?? api.successor
+  const start = !signed_in ? (
+    <WaysIn />
+  ) : (
+    developer &&
+    takesCallers && <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
+  )
+  const successor =
+    api.versions?.slice(api.versions.findIndex((v) => v.name === name) + 1).find((v) => !v.deprecated)?.name ?? api.successor
   return (
-    <Page title={api.title ?? api.name} intro={api.summary} back={back} actions={start} state={!api.versions && api.version && <Text size="sm" c="dimmed">{t('cluster.version')} {api.version}</Text>}>
-      {api.versions && <Group component="nav" aria-label={t('catalogue.versions')} gap="0.25rem 1rem"><Text size="sm" c="dimmed">{t('catalogue.versions')}</Text><Versions of={api} current={name} /></Group>}
+    <Page
+      title={api.title ?? api.name}
+      intro={api.summary}
+      back={back}
+      actions={start}
+      state={
+        !api.versions &&
+        api.version && (
+          <Text size="sm" c="dimmed">
+            {t('cluster.version')} {api.version}
+          </Text>
+        )
+      }
+    >
+      {api.versions && (
+        <Group component="nav" aria-label={t('catalogue.versions')} gap="0.25rem 1rem">
+          <Text size="sm" c="dimmed">
+            {t('catalogue.versions')}
+          </Text>
+          <Versions of={api} current={name} />
+        </Group>
+      )}
       <DeprecationNotice of={{ ...api, successor }} />
       <Failure error={loading.error} />
-      {loading.isLoading ? <div className="reference" role="status" aria-label={t('common.loading')} /> : document && <Reference shown={document} operations={operations} tried={tried ?? undefined} onTry={onTry} />}
+      {loading.isLoading ? (
+        <div className="reference" role="status" aria-label={t('common.loading')} />
+      ) : (
+        document && <Reference shown={document} operations={operations} tried={tried ?? undefined} onTry={onTry} />
+      )}
       {api.kind === 'mcp' && api.operations.length > 0 && (
         <Section title={t('apis.operations')} intro={t('catalogue.all_scopes')}>
-          <Rows rows={api.operations} rowKey={(o) => `${o.method} ${o.target}`} columns={[
-            { head: t('try.method'), cell: (o) => o.method }, { head: t('common.name'), cell: (o) => o.target }, { head: t('apis.scopes'), cell: (o) => o.scopes.join(', ') },
-          ]} />
+          <Rows
+            rows={api.operations}
+            rowKey={(o) => `${o.method} ${o.target}`}
+            columns={[
+              { head: t('try.method'), cell: (o) => o.method },
+              { head: t('common.name'), cell: (o) => o.target },
+              { head: t('apis.scopes'), cell: (o) => o.scopes.join(', ') },
+            ]}
+          />
         </Section>
       )}
       {developer && !admin && <OwnSubscriptions api={api.name} contact={contactOf(api)} />}
@@ -140,12 +272,45 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
         </Section>
       )}
       <Section title={t('apis.scopes')}>
-        {api.scopes.length === 0 ? <Text size="sm" c="dimmed">{t('catalogue.no_scopes')}</Text> : (
-          <Rows rows={api.scopes} rowKey={(s) => s.name} columns={[
-            { head: t('common.name'), cell: (s) => s.name },
-            { head: t('common.description'), cell: (s) => (s.display_name || s.description) && <>{s.display_name}{s.description && <Text size="sm" c="dimmed">{s.description}</Text>}</> },
-            { head: t('catalogue.access'), cell: (s) => t(s.restricted ? 'catalogue.restricted' : s.assigned_only ? 'catalogue.assigned' : api.subscription === 'open' ? 'catalogue.available' : 'catalogue.subscribed') },
-          ]} />
+        {api.scopes.length === 0 ? (
+          <Text size="sm" c="dimmed">
+            {t('catalogue.no_scopes')}
+          </Text>
+        ) : (
+          <Rows
+            rows={api.scopes}
+            rowKey={(s) => s.name}
+            columns={[
+              { head: t('common.name'), cell: (s) => s.name },
+              {
+                head: t('common.description'),
+                cell: (s) =>
+                  (s.display_name || s.description) && (
+                    <>
+                      {s.display_name}
+                      {s.description && (
+                        <Text size="sm" c="dimmed">
+                          {s.description}
+                        </Text>
+                      )}
+                    </>
+                  ),
+              },
+              {
+                head: t('catalogue.access'),
+                cell: (s) =>
+                  t(
+                    s.restricted
+                      ? 'catalogue.restricted'
+                      : s.assigned_only
+                        ? 'catalogue.assigned'
+                        : api.subscription === 'open'
+                          ? 'catalogue.available'
+                          : 'catalogue.subscribed',
+                  ),
+              },
+            ]}
+          />
         )}
       </Section>
       {api.plans && <OfferedPlans plans={api.plans} usual={api.default_plan} />}
@@ -153,7 +318,21 @@ const One = ({ name, asked }: { name: string; asked: URLSearchParams }) => {
       {developer && asking && <Subscribe api={api} application={asked.get('key') ?? ''} onClose={() => setAsking(false)} />}
       {onTry && tried !== null && !loading.isLoading && (
         <Suspense>
-          <Try api={api} shown={document} operations={operations} first={tried} onClose={stopTrying} onAsk={takesCallers ? () => { stopTrying(); setAsking(true) } : undefined} />
+          <Try
+            api={api}
+            shown={document}
+            operations={operations}
+            first={tried}
+            onClose={stopTrying}
+            onAsk={
+              takesCallers
+                ? () => {
+                    stopTrying()
+                    setAsking(true)
+                  }
+                : undefined
+            }
+          />
         </Suspense>
       )}
     </Page>

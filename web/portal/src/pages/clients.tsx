@@ -33,7 +33,9 @@ type Kind = keyof typeof kinds
 const Clients = () => (
   <Routes>
     <Route path="/clients/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Clients
@@ -42,10 +44,15 @@ const All = () => {
   const t = useText()
   const [making, setMaking] = useState(false)
   return (
-    <Page title={t('clients.title')} intro={t('clients.intro')} actions={<Button onClick={() => setMaking(true)}>{t('clients.new')}</Button>}>
+    <Page
+      title={t('clients.title')}
+      intro={t('clients.intro')}
+      actions={<Button onClick={() => setMaking(true)}>{t('clients.new')}</Button>}
+    >
       <Listing
         of={['clients']}
-        ask={(page, signal) => call('get', '/admin/v1/clients', { query: page, signal })} search={t('clients.search')}
+        ask={(page, signal) => call('get', '/admin/v1/clients', { query: page, signal })}
+        search={t('clients.search')}
         rowKey={(c) => c.client_id}
         empty={t('clients.empty')}
         columns={[
@@ -64,14 +71,21 @@ const All = () => {
 
 const nothing = { client_id: '', client_name: '', kind: 'service' as Kind, redirect_uris: [] as string[], scope: '' }
 const registration = (v: typeof nothing) => ({
-  client_id: v.client_id || undefined, client_name: v.client_name || undefined, scope: v.scope.trim() || undefined,
-  redirect_uris: v.kind === 'service' ? undefined : written(v.redirect_uris), ...kinds[v.kind], grant_types: [...kinds[v.kind].grant_types],
+  client_id: v.client_id || undefined,
+  client_name: v.client_name || undefined,
+  scope: v.scope.trim() || undefined,
+  redirect_uris: v.kind === 'service' ? undefined : written(v.redirect_uris),
+  ...kinds[v.kind],
+  grant_types: [...kinds[v.kind].grant_types],
 })
 
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm(nothing, opened ? (v, signal) => call('post', '/admin/v1/registrations/preview', { body: registration(v), signal }) : undefined)
+  const form = useForm(
+    nothing,
+    opened ? (v, signal) => call('post', '/admin/v1/registrations/preview', { body: registration(v), signal }) : undefined,
+  )
   const v = form.values
   const [made, setMade] = useState<Client & { client_secret?: string }>()
   const server = useOwnServer()
@@ -87,19 +101,45 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   return (
     <>
       <Dialog title={t('clients.new')} opened={opened} onClose={onClose}>
-        <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            create.mutate(undefined, { onError: form.setProblem })
+          }}
+        >
           <Stack>
-            <NativeSelect label={t('clients.kind')} data={(Object.keys(kinds) as Kind[]).map((value) => ({ value, label: t(`clients.kind.${value}`) }))} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as Kind)} data-autofocus />
+            <NativeSelect
+              label={t('clients.kind')}
+              data={(Object.keys(kinds) as Kind[]).map((value) => ({ value, label: t(`clients.kind.${value}`) }))}
+              value={v.kind}
+              onChange={(e) => form.set('kind', e.currentTarget.value as Kind)}
+              data-autofocus
+            />
             <TextInput label={t('common.name')} {...form.text('client_name')} />
             <TextInput label={t('clients.id')} description={t('clients.id_help')} {...form.text('client_id')} />
-            {v.kind !== 'service' && <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />}
+            {v.kind !== 'service' && (
+              <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />
+            )}
             <ScopesPicker label={t('clients.scope')} description={t('clients.scope_help')} {...form.pick('scope')} />
             <Warnings of={form.warnings} />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
       </Dialog>
-      {made && <Once title={t('clients.secret')} values={[{ label: t('clients.id'), value: made.client_id }, { label: t('clients.secret'), value: made.client_secret! }, ...firstRequest(t, server, forExamples(made), made.client_secret!)]} onClose={() => { setMade(undefined); go(`/clients/${segmentOf(made.client_id)}`) }} />}
+      {made && (
+        <Once
+          title={t('clients.secret')}
+          values={[
+            { label: t('clients.id'), value: made.client_id },
+            { label: t('clients.secret'), value: made.client_secret! },
+            ...firstRequest(t, server, forExamples(made), made.client_secret!),
+          ]}
+          onClose={() => {
+            setMade(undefined)
+            go(`/clients/${segmentOf(made.client_id)}`)
+          }}
+        />
+      )}
     </>
   )
 }
@@ -109,8 +149,10 @@ const One = ({ id }: { id: string }) => {
   const path = { id }
   const client = useQuery({ queryKey: ['clients', id], queryFn: ({ signal }) => call('get', '/admin/v1/clients/{id}', { path, signal }) })
   const owner = client.data?.application
-  const application = useQuery({ // a search, because a client may name an application that has no record
-    queryKey: ['applications', 'of client', owner], enabled: Boolean(owner),
+  const application = useQuery({
+    // a search, because a client may name an application that has no record
+    queryKey: ['applications', 'of client', owner],
+    enabled: Boolean(owner),
     queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { search: owner }, signal }),
   }).data?.items.find((a) => a.id === owner)
   const server = useOwnServer()
@@ -121,32 +163,84 @@ const One = ({ id }: { id: string }) => {
   const byDocument = c.client_id_metadata_document
   return (
     <RecordPage
-      title={title} back={back} state={<State on={c.enabled} />}
-      actions={<>
-        <RevokeThese of={{ client_id: c.client_id }} />
-        <Toggle enabled={c.enabled} title={title} changes={lists}
-          text={<>{t('clients.disable_help')}<AccessPreview of={['disable client', path]} ask={() => tryCall('patch', '/admin/v1/clients/{id}', { path, body: { enabled: false } })} /></>}
-          set={(enabled) => call('patch', '/admin/v1/clients/{id}', { path, body: { enabled } })} />
-        <Delete toBin={!c.self_registered && !byDocument} back={back} title={title} word={c.client_id} changes={lists}
-          text={<>{t('clients.delete_help')}<AccessPreview of={['delete client', path]} ask={() => tryCall('delete', '/admin/v1/clients/{id}', { path })} /></>}
-          act={() => call('delete', '/admin/v1/clients/{id}', { path })} />
-      </>}
+      title={title}
+      back={back}
+      state={<State on={c.enabled} />}
+      actions={
+        <>
+          <RevokeThese of={{ client_id: c.client_id }} />
+          <Toggle
+            enabled={c.enabled}
+            title={title}
+            changes={lists}
+            text={
+              <>
+                {t('clients.disable_help')}
+                <AccessPreview
+                  of={['disable client', path]}
+                  ask={() => tryCall('patch', '/admin/v1/clients/{id}', { path, body: { enabled: false } })}
+                />
+              </>
+            }
+            set={(enabled) => call('patch', '/admin/v1/clients/{id}', { path, body: { enabled } })}
+          />
+          <Delete
+            toBin={!c.self_registered && !byDocument}
+            back={back}
+            title={title}
+            word={c.client_id}
+            changes={lists}
+            text={
+              <>
+                {t('clients.delete_help')}
+                <AccessPreview of={['delete client', path]} ask={() => tryCall('delete', '/admin/v1/clients/{id}', { path })} />
+              </>
+            }
+            act={() => call('delete', '/admin/v1/clients/{id}', { path })}
+          />
+        </>
+      }
       facts={[
-        [t('clients.id'), c.client_id], [t('clients.method'), method], [t('clients.grants'), c.grant_types?.map((g) => g.split(':').pop()).join(', ')],
-        [t('clients.scope'), c.scope], [t('clients.redirects'), c.redirect_uris?.join(', ')], [t('clients.only_roles'), refs('roles', c.only_roles)],
-        [t('subs.application'), application ? <Ref of="applications" value={application.id} name={application.name} /> : owner], [t('common.created'), moment(t, c.client_id_issued_at)],
+        [t('clients.id'), c.client_id],
+        [t('clients.method'), method],
+        [t('clients.grants'), c.grant_types?.map((g) => g.split(':').pop()).join(', ')],
+        [t('clients.scope'), c.scope],
+        [t('clients.redirects'), c.redirect_uris?.join(', ')],
+        [t('clients.only_roles'), refs('roles', c.only_roles)],
+        [t('subs.application'), application ? <Ref of="applications" value={application.id} name={application.name} /> : owner],
+        [t('common.created'), moment(t, c.client_id_issued_at)],
       ]}
       tabs={[
-        settingsTab(<>
-          <Settings id={id} now={c} key={c.generation} />
-          <details className="fold"><summary>{t('clients.raw')}</summary><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></details>
-        </>),
+        settingsTab(
+          <>
+            <Settings id={id} now={c} key={c.generation} />
+            <details className="fold">
+              <summary>{t('clients.raw')}</summary>
+              <Copyable label="JSON" value={JSON.stringify(c, null, 2)} />
+            </details>
+          </>,
+        ),
         method.startsWith('client_secret') && { id: 'secrets', label: 'secret.title', content: <ClientSecret client={c} /> },
-        { id: 'claims', label: 'tab.claims', content: <Fragment key={c.generation}>{!byDocument && <ClientClaims now={c} />}<TokenPreview id={id} /></Fragment> },
-        server && { id: 'examples', label: 'tab.examples', content: <>
-          <Addresses server={server} client={forExamples(c)} />
-          {!byDocument && <Examples server={server} client={forExamples(c)} />}
-        </> },
+        {
+          id: 'claims',
+          label: 'tab.claims',
+          content: (
+            <Fragment key={c.generation}>
+              {!byDocument && <ClientClaims now={c} />}
+              <TokenPreview id={id} />
+            </Fragment>
+          ),
+        },
+        server && {
+          id: 'examples',
+          label: 'tab.examples',
+          content: (
+            <>
+              <Addresses server={server} client={forExamples(c)} />
+              {!byDocument && <Examples server={server} client={forExamples(c)} />}
+            </>
+          ),
+        },
       ]}
     >
       <Approval of={c} />
@@ -157,18 +251,39 @@ const One = ({ id }: { id: string }) => {
 
 const Approval = ({ of: c }: { of: Client }) => {
   const t = useText()
-  const approve = useAct((approved: boolean) => call('patch', '/admin/v1/clients/{id}', {
-    path: { id: c.client_id }, match: approved ? `"${c.generation}"` : undefined, body: { approved },
-  }), lists)
+  const approve = useAct(
+    (approved: boolean) =>
+      call('patch', '/admin/v1/clients/{id}', {
+        path: { id: c.client_id },
+        match: approved ? `"${c.generation}"` : undefined,
+        body: { approved },
+      }),
+    lists,
+  )
   return (
     <Section>
       <Stack gap="xs">
-        {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : (
-          <Switch label={t('clients.approved')} description={t('clients.approved_help')} checked={approve.isPending ? approve.variables : Boolean(c.approved)}
-            onChange={(e) => approve.mutate(e.currentTarget.checked)} />
+        {c.client_id_metadata_document ? (
+          <Text size="sm">{t('documents.client')}</Text>
+        ) : (
+          <Switch
+            label={t('clients.approved')}
+            description={t('clients.approved_help')}
+            checked={approve.isPending ? approve.variables : Boolean(c.approved)}
+            onChange={(e) => approve.mutate(e.currentTarget.checked)}
+          />
         )}
-        {c.approved_by && <Text size="sm" c="dimmed">{t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}</Text>}
-        {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
+        {c.approved_by && (
+          <Text size="sm" c="dimmed">
+            {t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}
+          </Text>
+        )}
+        {c.waiting && (
+          <>
+            <Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text>
+            <Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} />
+          </>
+        )}
         <Failure error={approve.error} />
       </Stack>
     </Section>
@@ -180,52 +295,115 @@ const read = (id: string) => call('get', '/admin/v1/clients/{id}', { path: { id 
 
 /** forExamples describes a client for the snippets. They cannot make DPoP proofs, pushed requests or signed requests. */
 const forExamples = (c: Client) => ({
-  id: c.client_id, method: c.dpop_bound_access_tokens || c.tls_client_certificate_bound_access_tokens ? '' : (c.token_endpoint_auth_method ?? 'client_secret_basic'),
-  eitherWay: Boolean(c.client_secret_post_allowed), grants: c.grant_types ?? [], scopes: words(c.scope ?? ''),
+  id: c.client_id,
+  method:
+    c.dpop_bound_access_tokens || c.tls_client_certificate_bound_access_tokens
+      ? ''
+      : (c.token_endpoint_auth_method ?? 'client_secret_basic'),
+  eitherWay: Boolean(c.client_secret_post_allowed),
+  grants: c.grant_types ?? [],
+  scopes: words(c.scope ?? ''),
   redirect: c.require_pushed_authorization_requests || c.require_signed_request_object ? undefined : c.redirect_uris?.[0],
 })
 
 const settingsOf = (c: Client) => ({
-  client_name: c.client_name ?? '', redirect_uris: c.redirect_uris ?? [], allowed_origins: c.allowed_origins ?? [], scope: c.scope ?? '', only_roles: c.only_roles ?? [],
-  default_audience: c.default_audience ?? '', access_token_typ: (c.access_token_typ ?? '') as Typ, id_token_claims: (c.id_token_claims ?? []).join(' '),
-  access_token_format: c.access_token_format ?? 'jwt', access_token_lifetime: c.access_token_lifetime ? String(c.access_token_lifetime) : '',
-  default_scopes: (c.default_scopes ?? []).join(' '), token_reuse: c.token_reuse ?? false,
-  offline_token_lifetime: String(c.offline_token_lifetime ?? ''), offline_token_idle_lifetime: String(c.offline_token_idle_lifetime ?? ''),
+  client_name: c.client_name ?? '',
+  redirect_uris: c.redirect_uris ?? [],
+  allowed_origins: c.allowed_origins ?? [],
+  scope: c.scope ?? '',
+  only_roles: c.only_roles ?? [],
+  default_audience: c.default_audience ?? '',
+  access_token_typ: (c.access_token_typ ?? '') as Typ,
+  id_token_claims: (c.id_token_claims ?? []).join(' '),
+  access_token_format: c.access_token_format ?? 'jwt',
+  access_token_lifetime: c.access_token_lifetime ? String(c.access_token_lifetime) : '',
+  default_scopes: (c.default_scopes ?? []).join(' '),
+  token_reuse: c.token_reuse ?? false,
+  offline_token_lifetime: String(c.offline_token_lifetime ?? ''),
+  offline_token_idle_lifetime: String(c.offline_token_idle_lifetime ?? ''),
 })
 const patch = (v: ReturnType<typeof settingsOf>) => ({
-  client_name: v.client_name || null, redirect_uris: written(v.redirect_uris), allowed_origins: v.allowed_origins.length ? v.allowed_origins : null, scope: v.scope.trim() || null, access_token_format: v.access_token_format,
-  default_audience: v.default_audience.trim() || null, access_token_typ: v.access_token_typ || null, id_token_claims: words(v.id_token_claims),
-  access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null, only_roles: v.only_roles, token_reuse: v.token_reuse,
-  default_scopes: words(v.default_scopes), offline_token_lifetime: v.offline_token_lifetime ? numberOf(v.offline_token_lifetime) : null,
+  client_name: v.client_name || null,
+  redirect_uris: written(v.redirect_uris),
+  allowed_origins: v.allowed_origins.length ? v.allowed_origins : null,
+  scope: v.scope.trim() || null,
+  access_token_format: v.access_token_format,
+  default_audience: v.default_audience.trim() || null,
+  access_token_typ: v.access_token_typ || null,
+  id_token_claims: words(v.id_token_claims),
+  access_token_lifetime: v.access_token_lifetime ? numberOf(v.access_token_lifetime) : null,
+  only_roles: v.only_roles,
+  token_reuse: v.token_reuse,
+  default_scopes: words(v.default_scopes),
+  offline_token_lifetime: v.offline_token_lifetime ? numberOf(v.offline_token_lifetime) : null,
   offline_token_idle_lifetime: v.offline_token_idle_lifetime ? numberOf(v.offline_token_idle_lifetime) : null,
 })
 
 const Settings = ({ id, now }: { id: string; now: Client }) => {
   const t = useText()
-  const form = useForm(settingsOf(now), (v, signal) => call('post', '/admin/v1/clients/{id}/preview', { path: { id }, body: patch(v), signal }))
+  const form = useForm(settingsOf(now), (v, signal) =>
+    call('post', '/admin/v1/clients/{id}/preview', { path: { id }, body: patch(v), signal }),
+  )
   const v = form.values
-  const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: `"${now.generation}"`, body: form.patch(patch) }), lists)
+  const save = useAct(
+    () => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: `"${now.generation}"`, body: form.patch(patch) }),
+    lists,
+  )
   return (
     <Section>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('common.name')} {...form.text('client_name')} />
             <ScopesPicker label={t('clients.scope')} {...form.pick('scope')} />
-            <NativeSelect label={t('clients.format')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} />
+            <NativeSelect
+              label={t('clients.format')}
+              data={['jwt', 'opaque']}
+              value={v.access_token_format}
+              onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')}
+            />
             <DurationInput label={t('clients.lifetime')} {...form.pick('access_token_lifetime')} />
             <DurationInput label={t('clients.offline_lifetime')} unit="day" {...form.pick('offline_token_lifetime')} />
             <DurationInput label={t('clients.offline_idle')} unit="day" {...form.pick('offline_token_idle_lifetime')} />
-            <Picker of="scopes" several label={t('clients.default_scopes')} description={t('clients.default_scopes_help')} {...form.pick('default_scopes')} />
+            <Picker
+              of="scopes"
+              several
+              label={t('clients.default_scopes')}
+              description={t('clients.default_scopes_help')}
+              {...form.pick('default_scopes')}
+            />
             <AudiencePicker {...form.pick('default_audience')} />
-            <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
-            <TextInput label={t('clients.id_token_claims')} description={t('clients.id_token_claims_help')} {...form.text('id_token_claims')} />
+            <TypSelect
+              value={v.access_token_typ}
+              onChange={(typ) => form.set('access_token_typ', typ)}
+              error={form.errorOf('access_token_typ')}
+            />
+            <TextInput
+              label={t('clients.id_token_claims')}
+              description={t('clients.id_token_claims_help')}
+              {...form.text('id_token_claims')}
+            />
           </SimpleGrid>
           {(now.token_reuse || now.grant_types?.includes('client_credentials')) && (
-            <Switch label={t('clients.reuse')} description={t('clients.reuse_help')} checked={v.token_reuse} onChange={(e) => form.set('token_reuse', e.currentTarget.checked)} />
+            <Switch
+              label={t('clients.reuse')}
+              description={t('clients.reuse_help')}
+              checked={v.token_reuse}
+              onChange={(e) => form.set('token_reuse', e.currentTarget.checked)}
+            />
           )}
           <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
-          <ListPicker of="roles" label={t('clients.only_roles')} placeholder={v.only_roles.length ? '' : t('access.everyone')} {...form.pick('only_roles')} />
+          <ListPicker
+            of="roles"
+            label={t('clients.only_roles')}
+            placeholder={v.only_roles.length ? '' : t('access.everyone')}
+            {...form.pick('only_roles')}
+          />
           <TagsInput label={t('clients.origins')} description={t('clients.origins_help')} {...form.pick('allowed_origins')} />
           <Warnings of={form.warnings.filter((text) => !now.warnings?.some((saved) => saved.includes(text)))} />
           <Submit error={form.rest} busy={save.isPending} />

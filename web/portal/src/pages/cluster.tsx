@@ -32,7 +32,10 @@ const useWatch = () => {
       queries.setQueryData(['cluster', 'status'], told.status)
       queries.setQueryData(['cluster', 'members'], { items: told.members })
       // The clock of another node may be a little behind.
-      setSeen((was) => ({ figures: [...was.figures.filter((f) => f.time < told.time), told].slice(-120), from: elsewhere ? 'elsewhere' : 'here' }))
+      setSeen((was) => ({
+        figures: [...was.figures.filter((f) => f.time < told.time), told].slice(-120),
+        from: elsewhere ? 'elsewhere' : 'here',
+      }))
     }, end.signal)
     return () => end.abort()
   }, [queries])
@@ -51,9 +54,34 @@ const Live = ({ all }: { all: Told[] }) => {
   const tokens = grants.map((g) => of(g.split(':').pop()!, (f) => f.tokens_per_second[g] ?? 0))
   return (
     <SimpleGrid cols={{ base: 1, md: 3 }}>
-      <Section title={t('cluster.tokens')}><Plot x={x} show={perSecond} label={t('cluster.tokens')} lines={[...tokens, of(t('cluster.refused'), (f) => f.refused_per_second)]} /></Section>
-      <Section title={t('cluster.times')}><Plot x={x} show={milliseconds} label={t('cluster.times')} lines={[time(t('cluster.p50'), (f) => f.token_p50_seconds), time(t('cluster.p99'), (f) => f.token_p99_seconds)]} /></Section>
-      <Section title={t('cluster.changes')}><Plot x={x} show={milliseconds} label={t('cluster.changes')} lines={[time(t('cluster.commit'), (f) => f.commit_p99_seconds), time(t('cluster.reach_p50'), (f) => f.gateways_p50_seconds), time(t('cluster.reach_p99'), (f) => f.gateways_p99_seconds)]} /></Section>
+      <Section title={t('cluster.tokens')}>
+        <Plot
+          x={x}
+          show={perSecond}
+          label={t('cluster.tokens')}
+          lines={[...tokens, of(t('cluster.refused'), (f) => f.refused_per_second)]}
+        />
+      </Section>
+      <Section title={t('cluster.times')}>
+        <Plot
+          x={x}
+          show={milliseconds}
+          label={t('cluster.times')}
+          lines={[time(t('cluster.p50'), (f) => f.token_p50_seconds), time(t('cluster.p99'), (f) => f.token_p99_seconds)]}
+        />
+      </Section>
+      <Section title={t('cluster.changes')}>
+        <Plot
+          x={x}
+          show={milliseconds}
+          label={t('cluster.changes')}
+          lines={[
+            time(t('cluster.commit'), (f) => f.commit_p99_seconds),
+            time(t('cluster.reach_p50'), (f) => f.gateways_p50_seconds),
+            time(t('cluster.reach_p99'), (f) => f.gateways_p99_seconds),
+          ]}
+        />
+      </Section>
     </SimpleGrid>
   )
 }
@@ -62,10 +90,23 @@ const Cluster = () => {
   const t = useText()
   const [joining, setJoining] = useState(false)
   const status = useQuery({ queryKey: ['cluster', 'status'], queryFn: ({ signal }) => call('get', '/admin/v1/cluster/status', { signal }) })
-  const members = useQuery({ queryKey: ['cluster', 'members'], queryFn: ({ signal }) => call('get', '/admin/v1/cluster/members', { signal }) })
+  const members = useQuery({
+    queryKey: ['cluster', 'members'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/cluster/members', { signal }),
+  })
   const { figures, from } = useWatch()
-  const promote = useAct((id: string) => call('post', '/admin/v1/cluster/members/{id}/promote', { path: { id } }), lists, undefined, 'notice.done')
-  const transfer = useAct((id: string) => call('post', '/admin/v1/cluster/transfer-leader', { body: { id } }), lists, undefined, 'notice.done')
+  const promote = useAct(
+    (id: string) => call('post', '/admin/v1/cluster/members/{id}/promote', { path: { id } }),
+    lists,
+    undefined,
+    'notice.done',
+  )
+  const transfer = useAct(
+    (id: string) => call('post', '/admin/v1/cluster/transfer-leader', { body: { id } }),
+    lists,
+    undefined,
+    'notice.done',
+  )
   const s = status.data
   const nodes = members.data?.items ?? []
   const voters = nodes.filter((n) => n.suffrage === 'voter')
@@ -77,8 +118,17 @@ const Cluster = () => {
   }
   if (!s) return <Page title={t('cluster.title')}>{status.isError ? <Failure error={status.error} /> : <Loading />}</Page>
   return (
-    <Page title={t('cluster.title')} intro={t('cluster.intro')} actions={<Button onClick={() => setJoining(true)}>{t('cluster.join')}</Button>}>
-      {from !== 'here' && <Lost teller={from === 'elsewhere' ? s.node_id : undefined} nodes={nodes.filter((n) => n.state !== 'unreachable').map((n) => n.api_addr)} />}
+    <Page
+      title={t('cluster.title')}
+      intro={t('cluster.intro')}
+      actions={<Button onClick={() => setJoining(true)}>{t('cluster.join')}</Button>}
+    >
+      {from !== 'here' && (
+        <Lost
+          teller={from === 'elsewhere' ? s.node_id : undefined}
+          nodes={nodes.filter((n) => n.state !== 'unreachable').map((n) => n.api_addr)}
+        />
+      )}
       <QuorumWarning status={s} />
       <RegionNotes status={s} />
       <SimpleGrid cols={{ base: 2, md: 4 }}>
@@ -89,27 +139,107 @@ const Cluster = () => {
       </SimpleGrid>
       <Live all={figures} />
       <Failure error={promote.error ?? transfer.error} />
-      <Rows rows={nodes} rowKey={(n) => n.id} columns={[
-        { head: t('cluster.node'), cell: (n) => <><Text size="sm" fw={n.role === 'leader' ? 700 : 400}>{n.id}</Text><Text size="xs" c="dimmed">{[n.region, n.api_addr].filter(Boolean).join(' · ')}</Text></> },
-        { head: t('common.status'), cell: (n) => <Badge variant="light" color={colours[n.state]} title={n.reason}>{t(`cluster.state.${n.state}`)}</Badge> },
-        { head: t('cluster.votes'), cell: (n) => (n.suffrage === 'voter' ? t('common.yes') : t(s.dead_voters?.includes(n.id) ? 'quorum.dead' : 'common.no')) },
-        { head: t('cluster.lag'), end: true, cell: (n) => (n.role === 'unknown' ? '–' : count(t, Math.max(0, s.commit_index - n.applied_index))) },
-        { head: t('cluster.contact'), end: true, cell: (n) => (n.last_contact_ms < 0 ? t('cluster.contact_unknown') : span(t, n.last_contact_ms)) },
-        { head: t('cluster.disk'), end: true, cell: (n) => (n.disk_size_bytes ? <Text size="sm" fw={scarce(n) ? 700 : 400} c={scarce(n) ? 'var(--mantine-color-red-light-color)' : undefined}>{t('cluster.disk_free', { free: gibibytes(t.language, n.disk_free_bytes ?? 0), whole: gibibytes(t.language, n.disk_size_bytes) })}</Text> : '') },
-        { head: t('cluster.version'), cell: (n) => n.version ?? '' },
-        {
-          head: `!${t('common.actions')}`, end: true, cell: (n) => (
-            <Group gap={4} justify="flex-end" wrap="nowrap">
-              {n.suffrage === 'nonvoter' && <Button size="compact-sm" variant="subtle" loading={promote.isPending && promote.variables === n.id} onClick={() => promote.mutate(n.id)}>{t('cluster.promote')}</Button>}
-              {n.suffrage === 'voter' && n.state === 'ready' && n.id !== s.leader_id && <Button size="compact-sm" variant="subtle" loading={transfer.isPending && transfer.variables === n.id} onClick={() => transfer.mutate(n.id)}>{t('cluster.transfer')}</Button>}
-              {nodes.length > 1 && (
-                <Danger subtle label={t('cluster.remove')} title={n.id} word={n.id} act={() => call('delete', '/admin/v1/cluster/members/{id}', { path: { id: n.id } })} changes={lists}
-                  text={<>{t('cluster.remove_help', { id: n.id })}{n.suffrage === 'voter' && cost(n.id)}</>} />
-              )}
-            </Group>
-          ),
-        },
-      ]} />
+      <Rows
+        rows={nodes}
+        rowKey={(n) => n.id}
+        columns={[
+          {
+            head: t('cluster.node'),
+            cell: (n) => (
+              <>
+                <Text size="sm" fw={n.role === 'leader' ? 700 : 400}>
+                  {n.id}
+                </Text>
+                <Text size="xs" c="dimmed">
+                  {[n.region, n.api_addr].filter(Boolean).join(' · ')}
+                </Text>
+              </>
+            ),
+          },
+          {
+            head: t('common.status'),
+            cell: (n) => (
+              <Badge variant="light" color={colours[n.state]} title={n.reason}>
+                {t(`cluster.state.${n.state}`)}
+              </Badge>
+            ),
+          },
+          {
+            head: t('cluster.votes'),
+            cell: (n) => (n.suffrage === 'voter' ? t('common.yes') : t(s.dead_voters?.includes(n.id) ? 'quorum.dead' : 'common.no')),
+          },
+          {
+            head: t('cluster.lag'),
+            end: true,
+            cell: (n) => (n.role === 'unknown' ? '–' : count(t, Math.max(0, s.commit_index - n.applied_index))),
+          },
+          {
+            head: t('cluster.contact'),
+            end: true,
+            cell: (n) => (n.last_contact_ms < 0 ? t('cluster.contact_unknown') : span(t, n.last_contact_ms)),
+          },
+          {
+            head: t('cluster.disk'),
+            end: true,
+            cell: (n) =>
+              n.disk_size_bytes ? (
+                <Text size="sm" fw={scarce(n) ? 700 : 400} c={scarce(n) ? 'var(--mantine-color-red-light-color)' : undefined}>
+                  {t('cluster.disk_free', {
+                    free: gibibytes(t.language, n.disk_free_bytes ?? 0),
+                    whole: gibibytes(t.language, n.disk_size_bytes),
+                  })}
+                </Text>
+              ) : (
+                ''
+              ),
+          },
+          { head: t('cluster.version'), cell: (n) => n.version ?? '' },
+          {
+            head: `!${t('common.actions')}`,
+            end: true,
+            cell: (n) => (
+              <Group gap={4} justify="flex-end" wrap="nowrap">
+                {n.suffrage === 'nonvoter' && (
+                  <Button
+                    size="compact-sm"
+                    variant="subtle"
+                    loading={promote.isPending && promote.variables === n.id}
+                    onClick={() => promote.mutate(n.id)}
+                  >
+                    {t('cluster.promote')}
+                  </Button>
+                )}
+                {n.suffrage === 'voter' && n.state === 'ready' && n.id !== s.leader_id && (
+                  <Button
+                    size="compact-sm"
+                    variant="subtle"
+                    loading={transfer.isPending && transfer.variables === n.id}
+                    onClick={() => transfer.mutate(n.id)}
+                  >
+                    {t('cluster.transfer')}
+                  </Button>
+                )}
+                {nodes.length > 1 && (
+                  <Danger
+                    subtle
+                    label={t('cluster.remove')}
+                    title={n.id}
+                    word={n.id}
+                    act={() => call('delete', '/admin/v1/cluster/members/{id}', { path: { id: n.id } })}
+                    changes={lists}
+                    text={
+                      <>
+                        {t('cluster.remove_help', { id: n.id })}
+                        {n.suffrage === 'voter' && cost(n.id)}
+                      </>
+                    }
+                  />
+                )}
+              </Group>
+            ),
+          },
+        ]}
+      />
       <SlowestGateways />
       <Backups last={s.last_backup} all={figures.at(-1)?.backups ?? []} />
       <Keys />
@@ -136,23 +266,49 @@ const LastBackup = ({ of }: { of?: components['schemas']['StoredBackup'] }) => {
   return <Figure name={t('cluster.backup_age')} value={t('common.ago', { time: age })} note={moment(t, of.taken_at)} />
 }
 
-const gibibytes = (language: string, bytes: number) => (bytes / 2 ** 30).toLocaleString(language, { maximumFractionDigits: bytes < 2 ** 34 ? 1 : 0 })
+const gibibytes = (language: string, bytes: number) =>
+  (bytes / 2 ** 30).toLocaleString(language, { maximumFractionDigits: bytes < 2 ** 34 ? 1 : 0 })
 /** scarce reports whether less than a tenth of a node's disk is free. */
 const scarce = (n: { disk_size_bytes?: number; disk_free_bytes?: number }) => (n.disk_free_bytes ?? 0) * 10 < (n.disk_size_bytes ?? 0)
 
 /** SlowestGateways lists the gateways that are furthest behind the event log. */
 const SlowestGateways = () => {
   const t = useText()
-  const list = useQuery({ queryKey: ['gateways', 'slowest'], queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { query: { limit: 1000 }, signal }), refetchInterval: 2000 })
+  const list = useQuery({
+    queryKey: ['gateways', 'slowest'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { query: { limit: 1000 }, signal }),
+    refetchInterval: 2000,
+  })
   const seen = (list.data?.items ?? []).filter((g) => g.instance)
   if (!seen.length || list.isError) return null
   return (
-    <Section title={t('gateways.title')} actions={<Anchor component={Link} href="/gateways" size="sm">{t('cluster.all_gateways', { n: count(t, seen.length) })}</Anchor>}>
-      <Rows rows={seen.sort((a, b) => b.head_age_ms - a.head_age_ms).slice(0, 5)} rowKey={(g) => `${g.id} ${g.instance}`} columns={[
-        { head: t('common.name'), cell: (g) => <><Ref of="gateways" value={g.id} name={g.name} /><Text size="xs" c="dimmed">{g.instance}</Text></> },
-        { head: t('gateways.age'), end: true, cell: (g) => span(t, g.head_age_ms) },
-        { head: t('gateways.seen'), end: true, cell: (g) => t('common.ago', { time: span(t, g.last_seen_ms) }) },
-      ]} />
+    <Section
+      title={t('gateways.title')}
+      actions={
+        <Anchor component={Link} href="/gateways" size="sm">
+          {t('cluster.all_gateways', { n: count(t, seen.length) })}
+        </Anchor>
+      }
+    >
+      <Rows
+        rows={seen.sort((a, b) => b.head_age_ms - a.head_age_ms).slice(0, 5)}
+        rowKey={(g) => `${g.id} ${g.instance}`}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (g) => (
+              <>
+                <Ref of="gateways" value={g.id} name={g.name} />
+                <Text size="xs" c="dimmed">
+                  {g.instance}
+                </Text>
+              </>
+            ),
+          },
+          { head: t('gateways.age'), end: true, cell: (g) => span(t, g.head_age_ms) },
+          { head: t('gateways.seen'), end: true, cell: (g) => t('common.ago', { time: span(t, g.last_seen_ms) }) },
+        ]}
+      />
     </Section>
   )
 }
@@ -173,9 +329,19 @@ const Join = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => 
           <Copyable label={t('cluster.join')} value={make.data.command} />
         </Stack>
       ) : (
-        <form onSubmit={(e) => { e.preventDefault(); make.mutate() }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            make.mutate()
+          }}
+        >
           <Stack>
-            <Checkbox label={t('cluster.join_voter')} description={t('cluster.join_voter_help')} checked={votes} onChange={(e) => setVotes(e.currentTarget.checked)} />
+            <Checkbox
+              label={t('cluster.join_voter')}
+              description={t('cluster.join_voter_help')}
+              checked={votes}
+              onChange={(e) => setVotes(e.currentTarget.checked)}
+            />
             <Submit error={make.error} busy={make.isPending} label={t('cluster.make_token')} />
           </Stack>
         </form>
@@ -192,27 +358,56 @@ const pools: Partial<Record<Name, 'nodes' | 'gateways'>> = { gossip: 'nodes', 'g
 /** Keys lists the newest version of each key that all nodes share. */
 const Keys = () => {
   const t = useText()
-  const all = useQuery({ queryKey: ['cluster', 'keys'], queryFn: ({ signal }) => call('get', '/admin/v1/cluster/keys', { query: { limit: 1000 }, signal }) })
+  const all = useQuery({
+    queryKey: ['cluster', 'keys'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/cluster/keys', { query: { limit: 1000 }, signal }),
+  })
   const rotate = (name: Name, emergency: boolean): Promise<unknown> => {
     const pool = pools[name]
-    return pool ? call('post', '/admin/v1/cluster/gossip-keys/rotate', { body: { pool } }) : call('post', '/admin/v1/cluster/keys/{name}/rotate', { path: { name }, body: { emergency } })
+    return pool
+      ? call('post', '/admin/v1/cluster/gossip-keys/rotate', { body: { pool } })
+      : call('post', '/admin/v1/cluster/keys/{name}/rotate', { path: { name }, body: { emergency } })
   }
   return (
     <Section title={t('cluster.keys')} intro={t('cluster.keys_help')}>
       <Failure error={all.error} />
       {all.isPending && <Loading />}
       {all.data && (
-        <Rows rows={keys.flatMap((name) => all.data.items.findLast((k) => k.name === name) ?? [])} rowKey={(k) => k.name} columns={[
-          { head: t('common.name'), cell: (k) => <><Text size="sm">{t(`cluster.key.${k.name as Name}`)}</Text><Text size="xs" c="dimmed">{k.name}</Text></> },
-          { head: t('cluster.version'), end: true, cell: (k) => k.version },
-          { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
-          {
-            head: `!${t('common.actions')}`, end: true, cell: ({ name }) => (
-              <Rotation subtle title={t(`cluster.key.${name as Name}`)} text={t(name === 'gateway-gossip' ? 'cluster.key_gateways' : 'cluster.key_help')} changes={lists} act={(emergency) => rotate(name as Name, emergency)}
-                leaked={name === 'code' || name === 'nonce' || name === 'hash' || name === 'tag' ? t(`cluster.leaked.${name}`) : undefined} />
-            ),
-          },
-        ]} />
+        <Rows
+          rows={keys.flatMap((name) => all.data.items.findLast((k) => k.name === name) ?? [])}
+          rowKey={(k) => k.name}
+          columns={[
+            {
+              head: t('common.name'),
+              cell: (k) => (
+                <>
+                  <Text size="sm">{t(`cluster.key.${k.name as Name}`)}</Text>
+                  <Text size="xs" c="dimmed">
+                    {k.name}
+                  </Text>
+                </>
+              ),
+            },
+            { head: t('cluster.version'), end: true, cell: (k) => k.version },
+            { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
+            {
+              head: `!${t('common.actions')}`,
+              end: true,
+              cell: ({ name }) => (
+                <Rotation
+                  subtle
+                  title={t(`cluster.key.${name as Name}`)}
+                  text={t(name === 'gateway-gossip' ? 'cluster.key_gateways' : 'cluster.key_help')}
+                  changes={lists}
+                  act={(emergency) => rotate(name as Name, emergency)}
+                  leaked={
+                    name === 'code' || name === 'nonce' || name === 'hash' || name === 'tag' ? t(`cluster.leaked.${name}`) : undefined
+                  }
+                />
+              ),
+            },
+          ]}
+        />
       )}
     </Section>
   )
@@ -229,21 +424,36 @@ const RestoreReport = ({ result }: { result: Restored }) => {
     const items = [...(f.added ?? []).map((item) => `+ ${item}`), ...(f.removed ?? []).map((item) => `− ${item}`)]
     return `    ${f.name}${f.secret ? '' : `: ${items.join(', ') || `${f.from ?? '–'} → ${f.to ?? '–'}`}`}`
   }
-  const lines = (c: Change) => [`${[c.tenant, c.kind, c.name ?? c.id].join(' ').trim()}: ${t(`cluster.outcome_${c.outcome}`)}`, ...(c.fields ?? []).map(field)]
+  const lines = (c: Change) => [
+    `${[c.tenant, c.kind, c.name ?? c.id].join(' ').trim()}: ${t(`cluster.outcome_${c.outcome}`)}`,
+    ...(c.fields ?? []).map(field),
+  ]
   return (
     <Stack gap="xs">
-      {result.safety_backup && <Text size="sm">{t('cluster.restore_safety', { file: result.safety_backup.file, node: result.safety_backup.node_id })}</Text>}
+      {result.safety_backup && (
+        <Text size="sm">{t('cluster.restore_safety', { file: result.safety_backup.file, node: result.safety_backup.node_id })}</Text>
+      )}
       {!result.changes && <Text size="sm">{t('cluster.restore_same')}</Text>}
       {(['access', 'other', 'stays'] as const).map((group) => {
         const changes = result.changes?.filter((c) => groupOf(c) === group) ?? []
-        return changes.length > 0 && (
-          <div key={group}>
-            <Text size="sm" fw={600}>{t(`cluster.restore_${group}`)} ({count(t, changes.length)})</Text>
-            <Text component="pre" size="sm" m={0} mah={320} tabIndex={0} style={{ overflow: 'auto' }}>{changes.flatMap(lines).join('\n')}</Text>
-          </div>
+        return (
+          changes.length > 0 && (
+            <div key={group}>
+              <Text size="sm" fw={600}>
+                {t(`cluster.restore_${group}`)} ({count(t, changes.length)})
+              </Text>
+              <Text component="pre" size="sm" m={0} mah={320} tabIndex={0} style={{ overflow: 'auto' }}>
+                {changes.flatMap(lines).join('\n')}
+              </Text>
+            </div>
+          )
         )
       })}
-      {result.warnings?.map((warning) => <Alert key={warning} color="yellow" variant="light" role="note">{warning}</Alert>)}
+      {result.warnings?.map((warning) => (
+        <Alert key={warning} color="yellow" variant="light" role="note">
+          {warning}
+        </Alert>
+      ))}
     </Stack>
   )
 }
@@ -255,39 +465,87 @@ const Backups = ({ all, last }: { all: Backup[]; last?: components['schemas']['S
   const [foreign, setForeign] = useState(false)
   const download = useAct(() => saveLarge('/admin/v1/cluster/snapshot', `keyraft-${stamp()}.snapshot`), [])
   const upload = async (body: File, dryRun: boolean) => {
-    const answer = await send(`/admin/v1/cluster/snapshot?foreign=${foreign}&dry_run=${dryRun}`, { method: 'POST', headers: { 'Content-Type': 'application/octet-stream' }, body })
+    const answer = await send(`/admin/v1/cluster/snapshot?foreign=${foreign}&dry_run=${dryRun}`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/octet-stream' },
+      body,
+    })
     return (await answer.json()) as Restored
   }
   const [preview, setPreview] = useState<{ file: File; foreign: boolean; result: Restored }>()
   const compare = useAct(async (file: File) => setPreview({ file, foreign, result: await upload(file, true) }), [])
   const planned = preview?.file === file && preview.foreign === foreign ? preview.result : undefined
-  const restore = useWork('restore', async (body: File, tell: (result: Restored) => void) => tell(await upload(body, false)), ['everything'])
-  const size = (bytes: number) => (bytes < 2 ** 20 ? `${count(t, Math.ceil(bytes / 2 ** 10))} KiB` : `${(bytes / 2 ** 20).toLocaleString(t.language, { maximumFractionDigits: 1 })} MiB`)
+  const restore = useWork('restore', async (body: File, tell: (result: Restored) => void) => tell(await upload(body, false)), [
+    'everything',
+  ])
+  const size = (bytes: number) =>
+    bytes < 2 ** 20
+      ? `${count(t, Math.ceil(bytes / 2 ** 10))} KiB`
+      : `${(bytes / 2 ** 20).toLocaleString(t.language, { maximumFractionDigits: 1 })} MiB`
   const way = (b: Backup) => {
     if (b.state === 'failed') return `${t(b.kind === 'save' ? 'cluster.download' : 'cluster.restore')}: ${b.error}`
     if (b.kind === 'save') return t(b.state === 'done' ? 'cluster.saved' : 'cluster.came', { size: size(b.bytes) })
     if (b.state === 'done') return t('cluster.restored', { epoch: b.epoch ?? '' })
-    return !b.size || b.bytes < b.size ? t('cluster.sent', { size: size(b.bytes), whole: b.size ? size(b.size) : '?' }) : t('cluster.restoring')
+    return !b.size || b.bytes < b.size
+      ? t('cluster.sent', { size: size(b.bytes), whole: b.size ? size(b.size) : '?' })
+      : t('cluster.restoring')
   }
-  const untold = restore.error instanceof Problem && all.some((b) => b.error === (restore.error as Problem).detail) ? undefined : restore.error
+  const untold =
+    restore.error instanceof Problem && all.some((b) => b.error === (restore.error as Problem).detail) ? undefined : restore.error
   return (
     <Section title={t('cluster.snapshot')} intro={t('cluster.snapshot_help')}>
       <Stack>
         <Text size="sm" fw={600}>
-          {last ? t('cluster.last_backup', { time: moment(t, last.taken_at), size: size(last.bytes), place: last.location }) : t('cluster.no_backup')}
+          {last
+            ? t('cluster.last_backup', { time: moment(t, last.taken_at), size: size(last.bytes), place: last.location })
+            : t('cluster.no_backup')}
         </Text>
         <Text size="sm">{t('cluster.snapshot_key')}</Text>
         <Group>
-          <Button variant="light" loading={download.isPending} onClick={() => download.mutate()}>{t('cluster.download')}</Button>
-          <FileButton onChange={setFile}>{(props) => <Button {...props} variant="default">{file?.name ?? t('cluster.restore')}</Button>}</FileButton>
-          {file && !planned && <Button loading={compare.isPending} onClick={() => compare.mutate(file)}>{t('cluster.restore_compare')}</Button>}
-          {file && planned && <Danger label={t('cluster.restore')} title={t('cluster.restore')} text={t('cluster.restore_help')} word={file.name} act={async () => void restore.begin(file)} changes={[]} done={() => { setFile(null); setForeign(false) }} />}
+          <Button variant="light" loading={download.isPending} onClick={() => download.mutate()}>
+            {t('cluster.download')}
+          </Button>
+          <FileButton onChange={setFile}>
+            {(props) => (
+              <Button {...props} variant="default">
+                {file?.name ?? t('cluster.restore')}
+              </Button>
+            )}
+          </FileButton>
+          {file && !planned && (
+            <Button loading={compare.isPending} onClick={() => compare.mutate(file)}>
+              {t('cluster.restore_compare')}
+            </Button>
+          )}
+          {file && planned && (
+            <Danger
+              label={t('cluster.restore')}
+              title={t('cluster.restore')}
+              text={t('cluster.restore_help')}
+              word={file.name}
+              act={async () => void restore.begin(file)}
+              changes={[]}
+              done={() => {
+                setFile(null)
+                setForeign(false)
+              }}
+            />
+          )}
         </Group>
-        {file && <Checkbox label={t('cluster.restore_foreign')} description={t('cluster.restore_foreign_help')} checked={foreign} onChange={(e) => setForeign(e.currentTarget.checked)} />}
+        {file && (
+          <Checkbox
+            label={t('cluster.restore_foreign')}
+            description={t('cluster.restore_foreign_help')}
+            checked={foreign}
+            onChange={(e) => setForeign(e.currentTarget.checked)}
+          />
+        )}
         <Stack gap="xs" role="status">
           {all.map((b) => (
             <div key={`${b.node_id} ${b.id}`}>
-              <Text size="sm" c={b.state === 'failed' ? 'var(--mantine-color-red-light-color)' : undefined}>{moment(t, b.began_at)}, {b.node_id}: {way(b)}</Text>
+              <Text size="sm" c={b.state === 'failed' ? 'var(--mantine-color-red-light-color)' : undefined}>
+                {moment(t, b.began_at)}, {b.node_id}: {way(b)}
+              </Text>
               {b.state === 'running' && b.size && <Progress mt={4} value={(100 * b.bytes) / b.size} aria-label={t('cluster.restore')} />}
             </div>
           ))}
@@ -306,7 +564,18 @@ const Lost = ({ teller, nodes }: { teller?: string; nodes: (string | undefined)[
   const others = nodes.filter((n) => n && n !== location.host)
   return (
     <Alert color="yellow" variant="light" role="status">
-      {teller ? t('cluster.told_by', { node: teller }) : <>{t('cluster.lost')} {others.length > 0 && t('cluster.elsewhere')}</>} {others.map((n) => <Anchor key={n} mr="xs" size="sm" c="inherit" underline="always" href={`${location.protocol}//${n}${location.pathname}`}>{n}</Anchor>)}
+      {teller ? (
+        t('cluster.told_by', { node: teller })
+      ) : (
+        <>
+          {t('cluster.lost')} {others.length > 0 && t('cluster.elsewhere')}
+        </>
+      )}{' '}
+      {others.map((n) => (
+        <Anchor key={n} mr="xs" size="sm" c="inherit" underline="always" href={`${location.protocol}//${n}${location.pathname}`}>
+          {n}
+        </Anchor>
+      ))}
     </Alert>
   )
 }

@@ -18,9 +18,13 @@ const pageOf = (name: string) => `/cross-app/rules/${idOf(name)}`
 
 const CrossApp = () => (
   <Routes>
-    <Route path="/cross-app/new"><New /></Route>
+    <Route path="/cross-app/new">
+      <New />
+    </Route>
     <Route path="/cross-app/rules/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default CrossApp
@@ -28,42 +32,87 @@ export default CrossApp
 const All = () => {
   const t = useText()
   return (
-    <Page title={t('cross.title')} intro={t('cross.intro')} actions={<Button component={Link} href="/cross-app/new">{t('cross.new')}</Button>}>
-      <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/cross-app-rules', { query: page, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('cross.empty')} columns={[
-        { head: t('common.name'), cell: (r) => <Anchor component={Link} href={pageOf(r.name)}>{r.name}</Anchor> },
-        { head: t('cross.client'), cell: (r) => <Ref of="clients" value={r.client_id} /> },
-        { head: t('cross.users'), cell: (r) => (r.all_users ? t('cross.all_users') : [...(r.groups ?? []), ...(r.roles ?? [])].join(', ')) },
-        { head: t('cross.server'), cell: (r) => r.audience },
-        { head: t('cross.scopes'), cell: (r) => r.scopes?.join(' ') },
-        { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
-      ]} />
+    <Page
+      title={t('cross.title')}
+      intro={t('cross.intro')}
+      actions={
+        <Button component={Link} href="/cross-app/new">
+          {t('cross.new')}
+        </Button>
+      }
+    >
+      <Listing
+        of={lists}
+        ask={(page, signal) => call('get', '/admin/v1/cross-app-rules', { query: page, signal })}
+        search={t('common.search_names')}
+        rowKey={(r) => r.name}
+        empty={t('cross.empty')}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (r) => (
+              <Anchor component={Link} href={pageOf(r.name)}>
+                {r.name}
+              </Anchor>
+            ),
+          },
+          { head: t('cross.client'), cell: (r) => <Ref of="clients" value={r.client_id} /> },
+          {
+            head: t('cross.users'),
+            cell: (r) => (r.all_users ? t('cross.all_users') : [...(r.groups ?? []), ...(r.roles ?? [])].join(', ')),
+          },
+          { head: t('cross.server'), cell: (r) => r.audience },
+          { head: t('cross.scopes'), cell: (r) => r.scopes?.join(' ') },
+          { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
+        ]}
+      />
     </Page>
   )
 }
 
 const New = () => {
   const t = useText()
-  return <Page title={t('cross.new')} intro={t('cross.intro')} back={back}><Edit now={{}} /></Page>
+  return (
+    <Page title={t('cross.new')} intro={t('cross.intro')} back={back}>
+      <Edit now={{}} />
+    </Page>
+  )
 }
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const rule = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/cross-app-rules/{id}', { path, signal }) })
+  const rule = useQuery({
+    queryKey: [...lists, id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/cross-app-rules/{id}', { path, signal }),
+  })
   if (!rule.isSuccess) return <Unloaded query={rule} title={id} back={back} />
   const r = rule.data
   const warning = { title: r.name, text: t('cross.delete_help'), changes: lists }
   return (
     <RecordPage
-      title={r.name} intro={r.description} back={back} state={<State on={r.enabled} />}
-      actions={<>
-        <Toggle enabled={r.enabled} {...warning} set={(enabled) => call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: { enabled } })} />
-        <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} />
-      </>}
+      title={r.name}
+      intro={r.description}
+      back={back}
+      state={<State on={r.enabled} />}
+      actions={
+        <>
+          <Toggle
+            enabled={r.enabled}
+            {...warning}
+            set={(enabled) => call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: { enabled } })}
+          />
+          <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} />
+        </>
+      }
       facts={[
-        [t('cross.client'), <Ref of="clients" value={r.client_id} />], [t('cross.users'), r.all_users && t('cross.all_users')],
-        [t('users.groups'), refs('groups', r.groups)], [t('users.roles'), refs('roles', r.roles)],
-        [t('cross.server'), r.audience], [t('cross.resources'), r.resources?.join(', ')], [t('cross.scopes'), r.scopes?.join(', ')],
+        [t('cross.client'), <Ref of="clients" value={r.client_id} />],
+        [t('cross.users'), r.all_users && t('cross.all_users')],
+        [t('users.groups'), refs('groups', r.groups)],
+        [t('users.roles'), refs('roles', r.roles)],
+        [t('cross.server'), r.audience],
+        [t('cross.resources'), r.resources?.join(', ')],
+        [t('cross.scopes'), r.scopes?.join(', ')],
       ]}
       tabs={[settingsTab(<Edit now={r} exists key={JSON.stringify(r)} />)]}
     />
@@ -74,17 +123,39 @@ const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
   const form = useForm({
-    name: now.name ?? '', description: now.description ?? '', enabled: now.enabled ?? true,
-    client_id: now.client_id ?? '', all_users: now.all_users ?? false, groups: now.groups ?? [], roles: now.roles ?? [],
-    audience: now.audience ?? '', resources: now.resources ?? [], scopes: now.scopes ?? [], authorization_details_types: now.authorization_details_types ?? [],
-    audience_client_id: now.audience_client_id ?? '', sso_client_id: now.sso_client_id ?? '', include_email: now.include_email ?? false,
+    name: now.name ?? '',
+    description: now.description ?? '',
+    enabled: now.enabled ?? true,
+    client_id: now.client_id ?? '',
+    all_users: now.all_users ?? false,
+    groups: now.groups ?? [],
+    roles: now.roles ?? [],
+    audience: now.audience ?? '',
+    resources: now.resources ?? [],
+    scopes: now.scopes ?? [],
+    authorization_details_types: now.authorization_details_types ?? [],
+    audience_client_id: now.audience_client_id ?? '',
+    sso_client_id: now.sso_client_id ?? '',
+    include_email: now.include_email ?? false,
   })
   const v = form.values
   const path = { id: idOf(v.name) }
   const bodyOf = (x: typeof v) => (x.all_users ? { ...x, groups: [], roles: [] } : x)
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/cross-app-rules', { body: bodyOf(v) })), lists, () => exists || go(pageOf(v.name)))
+  const save = useAct(
+    () =>
+      exists
+        ? call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: form.patch(bodyOf) })
+        : call('post', '/admin/v1/cross-app-rules', { body: bodyOf(v) }),
+    lists,
+    () => exists || go(pageOf(v.name)),
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         <Section title={t('cross.rule')}>
           <Stack>
@@ -103,7 +174,14 @@ const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
         </Section>
         <Section title={t('cross.what')}>
           <Stack>
-            <TextInput type="url" label={t('cross.server')} description={t('cross.server_help')} placeholder="https://auth.chat.example" required {...form.text('audience')} />
+            <TextInput
+              type="url"
+              label={t('cross.server')}
+              description={t('cross.server_help')}
+              placeholder="https://auth.chat.example"
+              required
+              {...form.text('audience')}
+            />
             <TagsInput label={t('cross.resources')} description={t('cross.resources_help')} {...form.pick('resources')} />
             <TagsInput label={t('cross.scopes')} description={t('cross.scopes_help')} splitChars={[' ']} {...form.pick('scopes')} />
             <TagsInput label={t('cross.details')} description={t('cross.details_help')} {...form.pick('authorization_details_types')} />

@@ -21,12 +21,21 @@ export const Dashboard = () => {
   const { cluster } = useRights()
   const status = useStatus()
   const { data: traffic, error } = useQuery({
-    queryKey: ['traffic'], refetchInterval, queryFn: ({ signal }) => call('get', '/admin/v1/traffic', { query: stale, signal }),
+    queryKey: ['traffic'],
+    refetchInterval,
+    queryFn: ({ signal }) => call('get', '/admin/v1/traffic', { query: stale, signal }),
   })
   return (
     <>
       <SimpleGrid cols={{ base: 2, md: cluster ? 4 : 3 }}>
-        {cluster ? <><ClusterHealth status={status.data} isSilent={status.isError} /><GatewayHealth /></> : <NodeHealth />}
+        {cluster ? (
+          <>
+            <ClusterHealth status={status.data} isSilent={status.isError} />
+            <GatewayHealth />
+          </>
+        ) : (
+          <NodeHealth />
+        )}
         <Figure name={t('overview.tokens')} value={count(t, traffic?.tokens)} note={t('traffic.day')} />
         <Figure name={t('overview.refused')} value={count(t, traffic?.refused)} note={t('traffic.day')} />
       </SimpleGrid>
@@ -35,7 +44,10 @@ export const Dashboard = () => {
         {traffic?.complete === false && <Warnings of={[t('refusals.incomplete')]} />}
         {traffic && <TrafficChart of={traffic} />}
       </Section>
-      <SimpleGrid cols={{ base: 1, md: cluster ? 2 : 1 }}><LatestRefusals />{cluster && <LaggingGateways />}</SimpleGrid>
+      <SimpleGrid cols={{ base: 1, md: cluster ? 2 : 1 }}>
+        <LatestRefusals />
+        {cluster && <LaggingGateways />}
+      </SimpleGrid>
       <Expiring cluster={cluster} />
     </>
   )
@@ -44,30 +56,63 @@ export const Dashboard = () => {
 const NodeHealth = () => {
   const t = useText()
   const { data: ready } = useQuery({
-    queryKey: ['ready'], refetchInterval, queryFn: ({ signal }) => fetch(`${root}/readyz`, { signal }).then((r) => r.ok, () => false),
+    queryKey: ['ready'],
+    refetchInterval,
+    queryFn: ({ signal }) =>
+      fetch(`${root}/readyz`, { signal }).then(
+        (r) => r.ok,
+        () => false,
+      ),
   })
   if (ready === undefined) return <Health />
   return <Health tone={ready ? 'green' : 'red'} note={t(ready ? 'health.ready' : 'health.not_ready')} />
 }
 
-const More = ({ to, label }: { to: string; label: string }) => <Anchor component={Link} href={to} size="sm">{label}</Anchor>
+const More = ({ to, label }: { to: string; label: string }) => (
+  <Anchor component={Link} href={to} size="sm">
+    {label}
+  </Anchor>
+)
 
 const Line = ({ text, notes }: { text: string; notes: (string | undefined)[] }) => (
-  <div><Text size="sm" lineClamp={2}>{text}</Text><Text size="xs" c="dimmed">{notes.filter(Boolean).join(' · ')}</Text></div>
+  <div>
+    <Text size="sm" lineClamp={2}>
+      {text}
+    </Text>
+    <Text size="xs" c="dimmed">
+      {notes.filter(Boolean).join(' · ')}
+    </Text>
+  </div>
 )
 
 const LatestRefusals = () => {
   const t = useText()
   const { data, error } = useQuery({
-    queryKey: ['refusals', 'latest'], refetchInterval,
+    queryKey: ['refusals', 'latest'],
+    refetchInterval,
     queryFn: ({ signal }) => call('get', '/admin/v1/refusals', { query: { ...stale, limit: mostShown }, signal }),
   })
   return (
     <Section title={t('overview.refusals')} actions={<More to="/refusals" label={t('usage.all')} />}>
       <Stack gap="xs">
         <Failure error={error} />
-        {data?.items.length === 0 && <Text size="sm" c="dimmed">{t('refusals.empty')}</Text>}
-        {data?.items.map((r, i) => <Line key={i} text={r.cause} notes={[r.client_id ?? r.caller, r.gateway && t('refusals.gateway', { name: r.gateway }), r.route ?? r.path, moment(t, r.at_ms / 1000)]} />)}
+        {data?.items.length === 0 && (
+          <Text size="sm" c="dimmed">
+            {t('refusals.empty')}
+          </Text>
+        )}
+        {data?.items.map((r, i) => (
+          <Line
+            key={i}
+            text={r.cause}
+            notes={[
+              r.client_id ?? r.caller,
+              r.gateway && t('refusals.gateway', { name: r.gateway }),
+              r.route ?? r.path,
+              moment(t, r.at_ms / 1000),
+            ]}
+          />
+        ))}
       </Stack>
     </Section>
   )
@@ -80,12 +125,21 @@ const LaggingGateways = () => {
     <Section title={t('overview.lagging')} actions={<More to="/gateways" label={t('overview.all_gateways')} />}>
       <Stack gap="xs">
         <Failure error={error} />
-        {!error && data?.lagging.length === 0 && <Text size="sm" c="dimmed">{t(data.total ? 'overview.no_lag' : 'next.gateway')}</Text>}
+        {!error && data?.lagging.length === 0 && (
+          <Text size="sm" c="dimmed">
+            {t(data.total ? 'overview.no_lag' : 'next.gateway')}
+          </Text>
+        )}
         {data?.lagging.slice(0, mostShown).map((g) => (
-          <Line key={`${g.id} ${g.instance}`} text={g.name || g.id} notes={[
-            g.instance, t(g.live ? 'gateways.connected' : 'gateways.disconnected'),
-            g.head_age_ms < 0 ? undefined : t('overview.behind', { time: span(t, g.head_age_ms) }),
-          ]} />
+          <Line
+            key={`${g.id} ${g.instance}`}
+            text={g.name || g.id}
+            notes={[
+              g.instance,
+              t(g.live ? 'gateways.connected' : 'gateways.disconnected'),
+              g.head_age_ms < 0 ? undefined : t('overview.behind', { time: span(t, g.head_age_ms) }),
+            ]}
+          />
         ))}
       </Stack>
     </Section>

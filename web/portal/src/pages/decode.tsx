@@ -23,13 +23,33 @@ const Decode = () => {
   const left = exp * 1000 - Date.now()
   return (
     <Page title={t('decode.title')} intro={t('decode.intro')}>
-      <Textarea label={t('decode.token')} autosize minRows={4} spellCheck={false} value={token} onChange={(e) => setToken(e.currentTarget.value)} styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }} />
-      {(read || token.startsWith('kr1_')) && <Group><WouldPass token={token.trim()} /></Group>}
+      <Textarea
+        label={t('decode.token')}
+        autosize
+        minRows={4}
+        spellCheck={false}
+        value={token}
+        onChange={(e) => setToken(e.currentTarget.value)}
+        styles={{ input: { fontFamily: 'var(--mantine-font-family-monospace)' } }}
+      />
+      {(read || token.startsWith('kr1_')) && (
+        <Group>
+          <WouldPass token={token.trim()} />
+        </Group>
+      )}
       {token.startsWith('kr1_') && <Alert variant="light">{t('decode.opaque', { time: moment(t, endOf(token)) })}</Alert>}
-      {token && !read && !token.startsWith('kr1_') && <Alert color="yellow" variant="light" role="status">{t('decode.not')}</Alert>}
+      {token && !read && !token.startsWith('kr1_') && (
+        <Alert color="yellow" variant="light" role="status">
+          {t('decode.not')}
+        </Alert>
+      )}
       {read && (
         <Stack>
-          {exp > 0 && <Text role="status">{left > 0 ? t('decode.valid', { time: span(t, left) }) : t('decode.expired', { time: span(t, -left) })}</Text>}
+          {exp > 0 && (
+            <Text role="status">
+              {left > 0 ? t('decode.valid', { time: span(t, left) }) : t('decode.expired', { time: span(t, -left) })}
+            </Text>
+          )}
           <SimpleGrid cols={{ base: 1, md: 2 }}>
             <Copyable label={t('decode.header')} value={JSON.stringify(read.header, null, 2)} />
             <Copyable label={t('decode.payload')} value={JSON.stringify(read.payload, null, 2)} />

@@ -13,25 +13,65 @@ import { useText } from '../text/text'
 /** Explain shows why a token is accepted or rejected. The URL can preselect the API, as in ?api=orders. */
 const Explain = () => {
   const t = useText()
-  const form = useForm({ token: useCarried(), api: new URLSearchParams(useSearch()).get('api') ?? '', method: 'GET', url: '', tool: '', address: '' })
+  const form = useForm({
+    token: useCarried(),
+    api: new URLSearchParams(useSearch()).get('api') ?? '',
+    method: 'GET',
+    url: '',
+    tool: '',
+    address: '',
+  })
   const v = form.values
   const [search] = useDebouncedValue(v.api, 200)
   const mcp = useQuery({
-    queryKey: ['apis', 'is MCP', search], enabled: search !== '',
-    queryFn: async ({ signal }) => (await call('get', '/admin/v1/apis', { query: { search }, signal })).items.some((a) => a.name === search && a.kind === 'mcp'),
+    queryKey: ['apis', 'is MCP', search],
+    enabled: search !== '',
+    queryFn: async ({ signal }) =>
+      (await call('get', '/admin/v1/apis', { query: { search }, signal })).items.some((a) => a.name === search && a.kind === 'mcp'),
   }).data
-  const ask = useAct(() => call('post', '/admin/v1/explain', { body: { token: v.token.trim(), api: v.api || undefined, address: v.address || undefined, ...(v.url && { method: v.method, url: v.url }), ...(mcp && v.tool && { tool: v.tool }) } }), [])
+  const ask = useAct(
+    () =>
+      call('post', '/admin/v1/explain', {
+        body: {
+          token: v.token.trim(),
+          api: v.api || undefined,
+          address: v.address || undefined,
+          ...(v.url && { method: v.method, url: v.url }),
+          ...(mcp && v.tool && { tool: v.tool }),
+        },
+      }),
+    [],
+  )
   const answer = ask.data
   return (
     <Page title={t('explain.title')} intro={t('explain.intro')}>
-      <form onSubmit={(e) => { e.preventDefault(); ask.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          ask.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <Textarea label={t('decode.token')} required autosize minRows={3} maxRows={10} spellCheck={false} {...form.text('token')} />
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
-            <Picker of="apis" label={t('explain.api')} description={t('explain.api_help')} placeholder={t('common.optional')} {...form.pick('api')} />
-            <NativeSelect label={t('apis.method')} description={t('explain.method_help')} data={methods} value={v.method} onChange={(e) => form.set('method', e.currentTarget.value)} />
+            <Picker
+              of="apis"
+              label={t('explain.api')}
+              description={t('explain.api_help')}
+              placeholder={t('common.optional')}
+              {...form.pick('api')}
+            />
+            <NativeSelect
+              label={t('apis.method')}
+              description={t('explain.method_help')}
+              data={methods}
+              value={v.method}
+              onChange={(e) => form.set('method', e.currentTarget.value)}
+            />
             <TextInput label={t('apis.path')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
-            {v.token.trim().startsWith('krk1_') && <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />}
+            {v.token.trim().startsWith('krk1_') && (
+              <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />
+            )}
           </SimpleGrid>
           {mcp && <TextInput label={t('mcp.tool')} description={t('mcp.explain_help')} {...form.text('tool')} />}
           <Submit error={form.rest} busy={ask.isPending} label={t('explain.do')} />
@@ -39,10 +79,22 @@ const Explain = () => {
       </form>
       {answer && (
         <Section title={answer.accepted ? t('explain.accepted') : t('explain.refused', { reason: answer.reason })}>
-          <Alert role="status" color={answer.accepted ? 'green' : 'red'} variant="light">{answer.detail}</Alert>
-          {answer.scope && <Text size="sm" mt="sm">{t('explain.enough')}: {answer.scope}</Text>}
-          <Text size="sm" mt="sm">{t('explain.rule')}: {answer.rule}</Text>
-          {answer.key_manager && <Text size="sm">{t('explain.key_manager')}: <Ref of="managers" value={answer.key_manager} /></Text>}
+          <Alert role="status" color={answer.accepted ? 'green' : 'red'} variant="light">
+            {answer.detail}
+          </Alert>
+          {answer.scope && (
+            <Text size="sm" mt="sm">
+              {t('explain.enough')}: {answer.scope}
+            </Text>
+          )}
+          <Text size="sm" mt="sm">
+            {t('explain.rule')}: {answer.rule}
+          </Text>
+          {answer.key_manager && (
+            <Text size="sm">
+              {t('explain.key_manager')}: <Ref of="managers" value={answer.key_manager} />
+            </Text>
+          )}
         </Section>
       )}
     </Page>

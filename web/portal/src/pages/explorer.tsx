@@ -23,16 +23,43 @@ const Explorer = () => {
       <Paper withBorder px="md" py="xs" hidden={!found.length}>
         {[...new Set(found.map((o) => o.tag))].map((tag) => (
           <Box component="details" key={tag} open={Boolean(filter) || undefined}>
-            <Box component="summary" py="xs" style={{ cursor: 'pointer' }}><Title order={2} size="h6" display="inline">{tag}</Title> <Text span size="sm" c="dimmed">{count(t, found.filter((o) => o.tag === tag).length)}</Text></Box>
-            {found.filter((o) => o.tag === tag).map((o) => {
-              const id = idOf(o)
-              return (
-                <NavLink key={id} component="button" type="button" aria-expanded={chosen === id} opened={chosen === id} onClick={() => setChosen(chosen === id ? undefined : id)}
-                  leftSection={<Badge w={70} color={colours[o.method]} variant="light">{o.method}</Badge>} label={<Text size="sm" ff="monospace">{o.path}</Text>} description={o.summary} childrenOffset={0}>
-                  {chosen === id && <Try of={o} />}
-                </NavLink>
-              )
-            })}
+            <Box component="summary" py="xs" style={{ cursor: 'pointer' }}>
+              <Title order={2} size="h6" display="inline">
+                {tag}
+              </Title>{' '}
+              <Text span size="sm" c="dimmed">
+                {count(t, found.filter((o) => o.tag === tag).length)}
+              </Text>
+            </Box>
+            {found
+              .filter((o) => o.tag === tag)
+              .map((o) => {
+                const id = idOf(o)
+                return (
+                  <NavLink
+                    key={id}
+                    component="button"
+                    type="button"
+                    aria-expanded={chosen === id}
+                    opened={chosen === id}
+                    onClick={() => setChosen(chosen === id ? undefined : id)}
+                    leftSection={
+                      <Badge w={70} color={colours[o.method]} variant="light">
+                        {o.method}
+                      </Badge>
+                    }
+                    label={
+                      <Text size="sm" ff="monospace">
+                        {o.path}
+                      </Text>
+                    }
+                    description={o.summary}
+                    childrenOffset={0}
+                  >
+                    {chosen === id && <Try of={o} />}
+                  </NavLink>
+                )
+              })}
           </Box>
         ))}
       </Paper>
@@ -60,11 +87,38 @@ const Try = ({ of }: { of: Operation }) => {
   }, [])
   return (
     <Section title={of.summary || of.path} intro={of.description}>
-      <form onSubmit={(e) => { e.preventDefault(); ask.mutate() }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          ask.mutate()
+        }}
+      >
         <Stack>
-          {of.parameters.map((p) => <TextInput key={p.name} label={p.name} description={p.description} required={p.required} value={values[p.name] ?? ''} onChange={(e) => setValues({ ...values, [p.name]: e.currentTarget.value })} />)}
-          {of.type && <Textarea label={t('explorer.body')} autosize minRows={3} spellCheck={false} value={body} onChange={(e) => setBody(e.currentTarget.value)} />}
-          <Group><Button type="submit" loading={ask.isPending}>{t('explorer.send')}</Button></Group>
+          {of.parameters.map((p) => (
+            <TextInput
+              key={p.name}
+              label={p.name}
+              description={p.description}
+              required={p.required}
+              value={values[p.name] ?? ''}
+              onChange={(e) => setValues({ ...values, [p.name]: e.currentTarget.value })}
+            />
+          ))}
+          {of.type && (
+            <Textarea
+              label={t('explorer.body')}
+              autosize
+              minRows={3}
+              spellCheck={false}
+              value={body}
+              onChange={(e) => setBody(e.currentTarget.value)}
+            />
+          )}
+          <Group>
+            <Button type="submit" loading={ask.isPending}>
+              {t('explorer.send')}
+            </Button>
+          </Group>
           <Failure error={ask.error} />
           {ask.error instanceof Problem && <Copyable label={t('explorer.answer')} value={JSON.stringify(ask.error.members, null, 2)} />}
           {ask.data !== undefined && <Copyable label={t('explorer.answer')} value={ask.data} />}

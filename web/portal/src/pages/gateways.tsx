@@ -6,7 +6,23 @@ import { call, collect, root } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { NextStep } from '../parts/next-step'
-import { Copyable, Danger, Dialog, Empty, Failure, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back, type Column } from '../parts/parts'
+import {
+  Copyable,
+  Danger,
+  Dialog,
+  Empty,
+  Failure,
+  Listing,
+  Once,
+  Page,
+  Rows,
+  Section,
+  State,
+  Submit,
+  useAct,
+  type Back,
+  type Column,
+} from '../parts/parts'
 import { ListPicker } from '../parts/picker'
 import { Delete, RecordPage, Ref, refs, Unloaded } from '../parts/record'
 import { quote } from '../parts/snippets'
@@ -20,22 +36,42 @@ type Process = components['schemas']['GatewayList']['items'][number]
 const Gateways = () => (
   <Routes>
     <Route path="/gateways/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Gateways
 
 const useProcessColumns = (): Column<Process>[] => {
   const t = useText()
-  const writeOff = (g: Process) => call('delete', '/admin/v1/gateways/{id}/instances/{instance}', { path: { id: g.id, instance: g.instance } })
+  const writeOff = (g: Process) =>
+    call('delete', '/admin/v1/gateways/{id}/instances/{instance}', { path: { id: g.id, instance: g.instance } })
   return [
     { head: t('common.status'), cell: (g) => <State on={g.live} yes={t('gateways.connected')} no={t('gateways.disconnected')} /> },
     { head: t('gateways.age'), end: true, cell: (g) => (g.head_age_ms >= 0 ? span(t, g.head_age_ms) : '–') },
-    { head: t('gateways.seen'), end: true, cell: (g) => (g.last_seen_ms >= 0 ? t('common.ago', { time: span(t, g.last_seen_ms) }) : g.instance ? '–' : t('common.never')) },
+    {
+      head: t('gateways.seen'),
+      end: true,
+      cell: (g) => (g.last_seen_ms >= 0 ? t('common.ago', { time: span(t, g.last_seen_ms) }) : g.instance ? '–' : t('common.never')),
+    },
     { head: t('gateways.mode'), cell: (g) => (g.fail_mode ? t(`gateways.mode.${g.fail_mode}`) : '') },
-    { head: `!${t('common.actions')}`, end: true, cell: (g) => g.instance && !g.live && (
-      <Danger subtle label={t('gateways.write_off')} title={g.instance} text={t('gateways.write_off_help')} act={() => writeOff(g)} changes={lists} />
-    ) },
+    {
+      head: `!${t('common.actions')}`,
+      end: true,
+      cell: (g) =>
+        g.instance &&
+        !g.live && (
+          <Danger
+            subtle
+            label={t('gateways.write_off')}
+            title={g.instance}
+            text={t('gateways.write_off_help')}
+            act={() => writeOff(g)}
+            changes={lists}
+          />
+        ),
+    },
   ]
 }
 
@@ -43,27 +79,47 @@ const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
   const columns = useProcessColumns()
-  const gateway = useQuery({ queryKey: ['gateways', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/gateways/{id}', { path, signal }) })
+  const gateway = useQuery({
+    queryKey: ['gateways', 'one', id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/gateways/{id}', { path, signal }),
+  })
   const g = gateway.data
   const processes = useQuery({
-    queryKey: ['gateways', 'processes', id], enabled: Boolean(g), refetchInterval: 3000,
+    queryKey: ['gateways', 'processes', id],
+    enabled: Boolean(g),
+    refetchInterval: 3000,
     queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/gateways', { query: { search: g!.id, cursor }, signal })),
   })
   if (!g || gateway.isError) return <Unloaded query={gateway} title={id} back={back} />
   const seen = processes.data?.filter((p) => p.id === g.id && p.instance)
   return (
     <RecordPage
-      title={g.name} back={back} state={seen && <State on={seen.some((p) => p.live)} yes={t('gateways.connected')} no={t('gateways.disconnected')} />}
-      actions={<Delete back={back} title={g.name} text={t('gateways.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/gateways/{id}', { path })} />}
+      title={g.name}
+      back={back}
+      state={seen && <State on={seen.some((p) => p.live)} yes={t('gateways.connected')} no={t('gateways.disconnected')} />}
+      actions={
+        <Delete
+          back={back}
+          title={g.name}
+          text={t('gateways.delete_help')}
+          changes={lists}
+          act={() => call('delete', '/admin/v1/gateways/{id}', { path })}
+        />
+      }
       facts={[
-        [t('tenants.id'), g.id], [t('tenants.title'), refs('tenants', g.tenants) ?? t('managers.all_grants')], [t('gateways.certificate'), g.certificate_name],
-        [t('gateways.revocations_only'), g.revocations_only && t('common.yes')], [t('common.created'), moment(t, g.created_at)],
+        [t('tenants.id'), g.id],
+        [t('tenants.title'), refs('tenants', g.tenants) ?? t('managers.all_grants')],
+        [t('gateways.certificate'), g.certificate_name],
+        [t('gateways.revocations_only'), g.revocations_only && t('common.yes')],
+        [t('common.created'), moment(t, g.created_at)],
       ]}
     >
       <Section title={t('gateways.processes')}>
         <Failure error={processes.error} />
         {seen?.length === 0 && <Empty>{t('gateways.no_process')}</Empty>}
-        {seen && seen.length > 0 && <Rows rows={seen} rowKey={(p) => p.instance} columns={[{ head: t('common.name'), cell: (p) => p.instance }, ...columns]} />}
+        {seen && seen.length > 0 && (
+          <Rows rows={seen} rowKey={(p) => p.instance} columns={[{ head: t('common.name'), cell: (p) => p.instance }, ...columns]} />
+        )}
       </Section>
     </RecordPage>
   )
@@ -77,25 +133,68 @@ const All = () => {
   const form = useForm({ name: '', certificate_name: '', tenants: [] as string[], revocations_only: false })
   const v = form.values
   const body = { ...v, certificate_name: v.certificate_name || undefined, revocations_only: v.revocations_only || undefined }
-  const create = useAct(() => call('post', '/admin/v1/gateways', { body }), lists, () => setMaking(false))
+  const create = useAct(
+    () => call('post', '/admin/v1/gateways', { body }),
+    lists,
+    () => setMaking(false),
+  )
   return (
-    <Page title={t('gateways.title')} intro={t('gateways.intro')} actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}>
-      <Listing of={['gateways']} refresh={3000} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} search={t('common.search_names')} empty={t('gateways.empty')} columns={[
-        { head: t('common.name'), cell: (g) => <>
-          {g.deleted ? g.name || g.id : <Ref of="gateways" value={g.id} name={g.name} />}
-          {g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}
-          {g.revocations_only && <Text size="xs" c="dimmed">{t('gateways.revocations_only')}</Text>}
-        </> },
-        ...columns,
-      ]} />
+    <Page
+      title={t('gateways.title')}
+      intro={t('gateways.intro')}
+      actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}
+    >
+      <Listing
+        of={['gateways']}
+        refresh={3000}
+        ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })}
+        rowKey={(g) => `${g.id} ${g.instance}`}
+        search={t('common.search_names')}
+        empty={t('gateways.empty')}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (g) => (
+              <>
+                {g.deleted ? g.name || g.id : <Ref of="gateways" value={g.id} name={g.name} />}
+                {g.instance !== g.name && (
+                  <Text size="xs" c="dimmed">
+                    {g.instance}
+                  </Text>
+                )}
+                {g.revocations_only && (
+                  <Text size="xs" c="dimmed">
+                    {t('gateways.revocations_only')}
+                  </Text>
+                )}
+              </>
+            ),
+          },
+          ...columns,
+        ]}
+      />
       <Try />
       <Dialog opened={making} title={t('gateways.new')} onClose={() => setMaking(false)}>
-        <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            create.mutate(undefined, { onError: form.setProblem })
+          }}
+        >
           <Stack>
             <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
             <TextInput label={t('gateways.certificate')} description={t('gateways.certificate_help')} {...form.text('certificate_name')} />
-            <ListPicker of="tenants" label={t('tenants.title')} placeholder={v.tenants.length ? '' : t('managers.all_grants')} {...form.pick('tenants')} />
-            <Checkbox label={t('gateways.revocations_only')} description={t('gateways.revocations_only_help')} {...form.flag('revocations_only')} />
+            <ListPicker
+              of="tenants"
+              label={t('tenants.title')}
+              placeholder={v.tenants.length ? '' : t('managers.all_grants')}
+              {...form.pick('tenants')}
+            />
+            <Checkbox
+              label={t('gateways.revocations_only')}
+              description={t('gateways.revocations_only_help')}
+              {...form.flag('revocations_only')}
+            />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
@@ -107,15 +206,19 @@ const All = () => {
 
 type API = components['schemas']['API']
 
-const useAPIs = () => useQuery({ queryKey: ['apis', 'first', 'page'], queryFn: ({ signal }) => call('get', '/admin/v1/apis', { signal }) }).data?.items
+const useAPIs = () =>
+  useQuery({ queryKey: ['apis', 'first', 'page'], queryFn: ({ signal }) => call('get', '/admin/v1/apis', { signal }) }).data?.items
 const canTry = (api: API) => api.enabled && api.kind !== 'mcp'
 
 /** requestFor returns a command that asks a gateway about $TOKEN, for the API's first operation that needs a token. */
 const requestFor = (api: API) => {
   const operation = api.operations?.find((r) => !r.public && !r.closed)
-  const path = (api.context ?? '').replaceAll('{version}', api.version ?? '').replace(/\/$/, '') + (operation?.path ?? '/').replace(/\{[^}]*\}|\*/g, '1')
+  const path =
+    (api.context ?? '').replaceAll('{version}', api.version ?? '').replace(/\/$/, '') +
+    (operation?.path ?? '/').replace(/\{[^}]*\}|\*/g, '1')
   return [
-    `curl -sSi ${quote(`http://127.0.0.1:9768/validate?api=${encodeURIComponent(api.name)}`)}`, '-H "Authorization: Bearer ${TOKEN:?}"',
+    `curl -sSi ${quote(`http://127.0.0.1:9768/validate?api=${encodeURIComponent(api.name)}`)}`,
+    '-H "Authorization: Bearer ${TOKEN:?}"',
     `-H ${quote(`X-Forwarded-Method: ${operation?.method || 'GET'}`)} -H ${quote(`X-Forwarded-Uri: ${path}`)}`,
   ].join(' \\\n  ')
 }
@@ -127,9 +230,17 @@ const Registered = ({ made, forLibrary, onClose }: RegisteredProps) => {
   const t = useText()
   const api = useAPIs()?.find(canTry)
   const nodes = location.origin + root
-  const secrets = [{ label: t('gateways.credential'), value: made.credential ?? '' }, { label: t('gateways.gossip'), value: made.gossip_key ?? '' }]
+  const secrets = [
+    { label: t('gateways.credential'), value: made.credential ?? '' },
+    { label: t('gateways.gossip'), value: made.gossip_key ?? '' },
+  ]
   const shown = { title: made.name, values: secrets.filter(({ value }) => value), onClose }
-  if (forLibrary) return <Once {...shown}><Copyable label={t('gateways.node')} value={nodes} /></Once>
+  if (forLibrary)
+    return (
+      <Once {...shown}>
+        <Copyable label={t('gateways.node')} value={nodes} />
+      </Once>
+    )
   const start = `keyraft gateway --nodes ${quote(nodes)}`
   const command = made.credential
     ? `(umask 077; echo ${quote(made.credential)} > gateway.credential)\n${start} --credential-file gateway.credential`
@@ -154,7 +265,15 @@ const Try = () => {
   return (
     <Section title={t('gateways.try')} intro={t('gateways.try_help')}>
       <Stack>
-        {usable.length > 1 && <NativeSelect label={t('explain.api')} maw={420} data={usable.map((a) => a.name)} value={api.name} onChange={(e) => setName(e.currentTarget.value)} />}
+        {usable.length > 1 && (
+          <NativeSelect
+            label={t('explain.api')}
+            maw={420}
+            data={usable.map((a) => a.name)}
+            value={api.name}
+            onChange={(e) => setName(e.currentTarget.value)}
+          />
+        )}
         <Copyable label={t('gateways.request')} value={requestFor(api)} />
         <NextStep text={t('next.revoke')} label={t('overview.step.revoke')} to="/revoke" />
       </Stack>

@@ -26,11 +26,17 @@ const back: Back = { to: at, label: 'providers.title' }
 
 const Elsewhere = () => (
   <Routes>
-    <Route path={`${at}/new`}><NewProvider /></Route>
-    <Route path={`${at}/new-application`}><NewService /></Route>
+    <Route path={`${at}/new`}>
+      <NewProvider />
+    </Route>
+    <Route path={`${at}/new-application`}>
+      <NewService />
+    </Route>
     <Route path={`${at}/provider/:id`}>{({ id }) => <OneProvider id={decodeURIComponent(id)} />}</Route>
     <Route path={`${at}/application/:id`}>{({ id }) => <OneService id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Elsewhere
@@ -39,22 +45,66 @@ const All = () => {
   const t = useText()
   return (
     <Page title={t('providers.title')} intro={t('providers.intro')}>
-      <Section title={t('providers.providers')} intro={t('providers.providers_help')} actions={<Button size="xs" component={Link} href={`${at}/new`}>{t('providers.new_provider')}</Button>}>
-        <Listing of={['providers']} ask={(page, signal) => call('get', '/admin/v1/identity-providers', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(p) => p.name} empty={t('providers.no_provider')} columns={[
-          { head: t('common.name'), cell: (p) => <Anchor component={Link} href={`${at}/provider/${idOf(p.name)}`}>{p.display_name || p.name}</Anchor> },
-          { head: t('providers.kind'), cell: (p) => (p.kind === 'saml' ? 'SAML 2.0' : 'OpenID Connect') },
-          { head: t('issuers.issuer'), cell: (p) => p.issuer ?? '' },
-          { head: t('common.status'), cell: (p) => <State on={p.enabled ?? true} /> },
-        ]} />
+      <Section
+        title={t('providers.providers')}
+        intro={t('providers.providers_help')}
+        actions={
+          <Button size="xs" component={Link} href={`${at}/new`}>
+            {t('providers.new_provider')}
+          </Button>
+        }
+      >
+        <Listing
+          of={['providers']}
+          ask={(page, signal) => call('get', '/admin/v1/identity-providers', { query: { ...page, limit: fewRows }, signal })}
+          search={t('common.search_names')}
+          rowKey={(p) => p.name}
+          empty={t('providers.no_provider')}
+          columns={[
+            {
+              head: t('common.name'),
+              cell: (p) => (
+                <Anchor component={Link} href={`${at}/provider/${idOf(p.name)}`}>
+                  {p.display_name || p.name}
+                </Anchor>
+              ),
+            },
+            { head: t('providers.kind'), cell: (p) => (p.kind === 'saml' ? 'SAML 2.0' : 'OpenID Connect') },
+            { head: t('issuers.issuer'), cell: (p) => p.issuer ?? '' },
+            { head: t('common.status'), cell: (p) => <State on={p.enabled ?? true} /> },
+          ]}
+        />
         <BinLink kind="identity-provider" />
       </Section>
-      <Section title={t('providers.services')} intro={t('providers.services_help')} actions={<Button size="xs" component={Link} href={`${at}/new-application`}>{t('providers.new_service')}</Button>}>
+      <Section
+        title={t('providers.services')}
+        intro={t('providers.services_help')}
+        actions={
+          <Button size="xs" component={Link} href={`${at}/new-application`}>
+            {t('providers.new_service')}
+          </Button>
+        }
+      >
         <Stack>
-          <Listing of={['services']} ask={(page, signal) => call('get', '/admin/v1/service-providers', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(s) => s.entity_id} empty={t('providers.no_service')} columns={[
-            { head: t('common.name'), cell: (s) => <Anchor component={Link} href={`${at}/application/${idOf(s.entity_id)}`}>{s.display_name || s.entity_id}</Anchor> },
-            { head: t('providers.entity'), cell: (s) => s.entity_id },
-            { head: t('common.status'), cell: (s) => <State on={s.enabled ?? true} /> },
-          ]} />
+          <Listing
+            of={['services']}
+            ask={(page, signal) => call('get', '/admin/v1/service-providers', { query: { ...page, limit: fewRows }, signal })}
+            search={t('common.search_names')}
+            rowKey={(s) => s.entity_id}
+            empty={t('providers.no_service')}
+            columns={[
+              {
+                head: t('common.name'),
+                cell: (s) => (
+                  <Anchor component={Link} href={`${at}/application/${idOf(s.entity_id)}`}>
+                    {s.display_name || s.entity_id}
+                  </Anchor>
+                ),
+              },
+              { head: t('providers.entity'), cell: (s) => s.entity_id },
+              { head: t('common.status'), cell: (s) => <State on={s.enabled ?? true} /> },
+            ]}
+          />
           <Copyable label={t('providers.our_metadata')} value={`${location.origin}${base}/saml/metadata`} />
         </Stack>
       </Section>
@@ -64,32 +114,63 @@ const All = () => {
 
 const NewProvider = () => {
   const t = useText()
-  return <Page title={t('providers.new_provider')} intro={t('providers.providers_help')} back={back}><EditProvider now={{}} /></Page>
+  return (
+    <Page title={t('providers.new_provider')} intro={t('providers.providers_help')} back={back}>
+      <EditProvider now={{}} />
+    </Page>
+  )
 }
 
 const OneProvider = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const provider = useQuery({ queryKey: ['providers', id], queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers/{id}', { path, signal }) })
+  const provider = useQuery({
+    queryKey: ['providers', id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers/{id}', { path, signal }),
+  })
   if (!provider.isSuccess) return <Unloaded query={provider} title={id} back={back} />
   const p = provider.data
   const saml = p.kind === 'saml'
   return (
     <RecordPage
-      title={p.display_name || p.name} back={back} state={<State on={p.enabled} />}
-      actions={<>
-        <Toggle enabled={p.enabled} title={p.name} text={t('providers.disable_help')} changes={lists}
-          set={(enabled) => call('patch', '/admin/v1/identity-providers/{id}', { path, body: { enabled } })} />
-        <Delete toBin back={back} title={p.name} text={t('providers.delete_help')} word={p.name} changes={lists}
-          act={() => call('delete', '/admin/v1/identity-providers/{id}', { path })} />
-      </>}
+      title={p.display_name || p.name}
+      back={back}
+      state={<State on={p.enabled} />}
+      actions={
+        <>
+          <Toggle
+            enabled={p.enabled}
+            title={p.name}
+            text={t('providers.disable_help')}
+            changes={lists}
+            set={(enabled) => call('patch', '/admin/v1/identity-providers/{id}', { path, body: { enabled } })}
+          />
+          <Delete
+            toBin
+            back={back}
+            title={p.name}
+            text={t('providers.delete_help')}
+            word={p.name}
+            changes={lists}
+            act={() => call('delete', '/admin/v1/identity-providers/{id}', { path })}
+          />
+        </>
+      }
       facts={[
-        [t('common.name'), p.name], [t('providers.kind'), saml ? 'SAML 2.0' : 'OpenID Connect'], [t('issuers.issuer'), p.issuer], [t('clients.id'), p.client_id],
-        [t('providers.provision'), t(p.provision ? 'common.yes' : 'common.no')], [t('common.created'), moment(t, p.created_at)],
+        [t('common.name'), p.name],
+        [t('providers.kind'), saml ? 'SAML 2.0' : 'OpenID Connect'],
+        [t('issuers.issuer'), p.issuer],
+        [t('clients.id'), p.client_id],
+        [t('providers.provision'), t(p.provision ? 'common.yes' : 'common.no')],
+        [t('common.created'), moment(t, p.created_at)],
       ]}
       tabs={[
         settingsTab(<EditProvider now={p} exists key={JSON.stringify(p)} />),
-        !saml && { id: 'signals', label: 'tab.signals', content: <Signals of="providers" id={id} now={p} key={JSON.stringify([p.signals, p.recheck_after, p.recheck_disables])} /> },
+        !saml && {
+          id: 'signals',
+          label: 'tab.signals',
+          content: <Signals of="providers" id={id} now={p} key={JSON.stringify([p.signals, p.recheck_after, p.recheck_disables])} />,
+        },
       ]}
     >
       <Check intro={t('providers.check_help')} act={() => call('post', '/admin/v1/identity-providers/{id}/check', { path })} />
@@ -99,46 +180,131 @@ const OneProvider = ({ id }: { id: string }) => {
 
 /** credentialOf lets a new secret take the place of a stored key. */
 const credentialOf = (v: Record<'client_secret' | 'private_key' | 'private_key_id', string>) =>
-  (v.client_secret ? { client_secret: v.client_secret, private_key: v.private_key } : { private_key: v.private_key || undefined, private_key_id: v.private_key_id })
+  v.client_secret
+    ? { client_secret: v.client_secret, private_key: v.private_key }
+    : { private_key: v.private_key || undefined, private_key_id: v.private_key_id }
 
 const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
   const form = useForm({
-    name: now.name ?? '', kind: now.kind ?? 'oidc', display_name: now.display_name ?? '', enabled: now.enabled ?? true, issuer: now.issuer ?? '', client_id: now.client_id ?? '', client_secret: '', metadata: now.metadata ?? '',
-    ...tlsValues(now), private_key: '', private_key_id: now.private_key_id ?? '', signing_alg: now.signing_alg ?? '',
-    provision: now.provision ?? false, make_developers: now.make_developers ?? false, make_partners: now.make_partners ?? false, link_email: now.link_email ?? false, trust_auth_time: now.trust_auth_time ?? false, keep_accounts: false, roles_claim: now.roles_claim ?? '', role_mapping: now.role_mapping ?? [], claim_mapping: pairsToText(now.claim_mapping),
+    name: now.name ?? '',
+    kind: now.kind ?? 'oidc',
+    display_name: now.display_name ?? '',
+    enabled: now.enabled ?? true,
+    issuer: now.issuer ?? '',
+    client_id: now.client_id ?? '',
+    client_secret: '',
+    metadata: now.metadata ?? '',
+    ...tlsValues(now),
+    private_key: '',
+    private_key_id: now.private_key_id ?? '',
+    signing_alg: now.signing_alg ?? '',
+    provision: now.provision ?? false,
+    make_developers: now.make_developers ?? false,
+    make_partners: now.make_partners ?? false,
+    link_email: now.link_email ?? false,
+    trust_auth_time: now.trust_auth_time ?? false,
+    keep_accounts: false,
+    roles_claim: now.roles_claim ?? '',
+    role_mapping: now.role_mapping ?? [],
+    claim_mapping: pairsToText(now.claim_mapping),
   })
   const v = form.values
   const saml = v.kind === 'saml'
   const path = { id: idOf(v.name) }
   const bodyOf = (v: typeof form.values) => ({
-    kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, make_developers: v.make_developers, make_partners: v.make_partners, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: v.role_mapping, claim_mapping: pairsOf(v.claim_mapping),
-    ...(v.keep_accounts && { keep_accounts: true }), ...(v.roles_claim && { roles_claim: v.roles_claim }), ...(v.issuer && { issuer: v.issuer }),
-    ...tlsOf(v), ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, signing_alg: v.signing_alg, ...credentialOf(v) }),
+    kind: v.kind,
+    display_name: v.display_name,
+    enabled: v.enabled,
+    provision: v.provision,
+    make_developers: v.make_developers,
+    make_partners: v.make_partners,
+    link_email: v.link_email,
+    trust_auth_time: v.trust_auth_time,
+    role_mapping: v.role_mapping,
+    claim_mapping: pairsOf(v.claim_mapping),
+    ...(v.keep_accounts && { keep_accounts: true }),
+    ...(v.roles_claim && { roles_claim: v.roles_claim }),
+    ...(v.issuer && { issuer: v.issuer }),
+    ...tlsOf(v),
+    ...(saml
+      ? { metadata: extractEntity(v.metadata, v.issuer) }
+      : { client_id: v.client_id, signing_alg: v.signing_alg, ...credentialOf(v) }),
   })
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/identity-providers', { body: { ...bodyOf(v), name: v.name } })), lists, () => exists || go(kinds.providers.page(v.name)))
+  const save = useAct(
+    () =>
+      exists
+        ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) })
+        : call('post', '/admin/v1/identity-providers', { body: { ...bodyOf(v), name: v.name } }),
+    lists,
+    () => exists || go(kinds.providers.page(v.name)),
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         <Section title={t('stores.where')}>
           <Stack>
             <SimpleGrid cols={{ base: 1, sm: 2 }}>
               <TextInput label={t('common.name')} description={t('managers.name_help')} required disabled={exists} {...form.text('name')} />
-              <NativeSelect label={t('providers.kind')} disabled={exists} data={[{ value: 'oidc', label: 'OpenID Connect' }, { value: 'saml', label: 'SAML 2.0' }]} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as 'oidc')} />
+              <NativeSelect
+                label={t('providers.kind')}
+                disabled={exists}
+                data={[
+                  { value: 'oidc', label: 'OpenID Connect' },
+                  { value: 'saml', label: 'SAML 2.0' },
+                ]}
+                value={v.kind}
+                onChange={(e) => form.set('kind', e.currentTarget.value as 'oidc')}
+              />
               <TextInput label={t('providers.button')} {...form.text('display_name')} />
               <TextInput label={t('issuers.issuer')} required={!saml} {...form.text('issuer')} />
               {!saml && <TextInput label={t('clients.id')} required {...form.text('client_id')} />}
-              {!saml && <PasswordInput label={t('clients.secret')} autoComplete="off" placeholder={exists ? t('managers.secret_kept') : ''} {...form.text('client_secret')} />}
+              {!saml && (
+                <PasswordInput
+                  label={t('clients.secret')}
+                  autoComplete="off"
+                  placeholder={exists ? t('managers.secret_kept') : ''}
+                  {...form.text('client_secret')}
+                />
+              )}
             </SimpleGrid>
-            {!saml && <PemInput label={t('providers.private_key')} description={t('providers.private_key_help')} placeholder={now.private_key ? t('managers.secret_kept') : ''} {...form.text('private_key')} />}
-            {Boolean(v.private_key || now.private_key) && <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />}
+            {!saml && (
+              <PemInput
+                label={t('providers.private_key')}
+                description={t('providers.private_key_help')}
+                placeholder={now.private_key ? t('managers.secret_kept') : ''}
+                {...form.text('private_key')}
+              />
+            )}
+            {Boolean(v.private_key || now.private_key) && (
+              <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />
+            )}
             {!saml && <SigningAlgSelect {...form.text('signing_alg')} />}
-            {saml && <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />}
+            {saml && (
+              <Textarea
+                label={t('providers.metadata')}
+                description={t('providers.metadata_help')}
+                required
+                autosize
+                minRows={2}
+                maxRows={8}
+                {...form.text('metadata')}
+              />
+            )}
             {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
           </Stack>
         </Section>
-        <Section title={t('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>
+        <Section title={t('issuers.private')}>
+          <Stack>
+            <TLSFields text={form.text} now={now} />
+          </Stack>
+        </Section>
         <Section title={t('providers.accounts')}>
           <Stack>
             <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
@@ -149,7 +315,13 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
             {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}
             <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
             <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
-            <Textarea label={t('stores.claims')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('claim_mapping')} />
+            <Textarea
+              label={t('stores.claims')}
+              description={t('stores.mapping_help')}
+              autosize
+              minRows={2}
+              {...form.text('claim_mapping')}
+            />
           </Stack>
         </Section>
         <Submit error={form.rest} busy={save.isPending} />
@@ -160,25 +332,41 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
 
 const NewService = () => {
   const t = useText()
-  return <Page title={t('providers.new_service')} intro={t('providers.services_help')} back={back}><EditService now={{}} /></Page>
+  return (
+    <Page title={t('providers.new_service')} intro={t('providers.services_help')} back={back}>
+      <EditService now={{}} />
+    </Page>
+  )
 }
 
 const OneService = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const service = useQuery({ queryKey: ['services', id], queryFn: ({ signal }) => call('get', '/admin/v1/service-providers/{id}', { path, signal }) })
+  const service = useQuery({
+    queryKey: ['services', id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/service-providers/{id}', { path, signal }),
+  })
   if (!service.isSuccess) return <Unloaded query={service} title={id} back={back} />
   const s = service.data
   const warning = { title: s.entity_id, text: t('providers.delete_service_help'), changes: lists }
   return (
     <RecordPage
-      title={s.display_name || s.entity_id} back={back} state={<State on={s.enabled} />}
-      actions={<>
-        <Toggle enabled={s.enabled} {...warning} set={(enabled) => call('patch', '/admin/v1/service-providers/{id}', { path, body: { enabled } })} />
-        <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/service-providers/{id}', { path })} />
-      </>}
+      title={s.display_name || s.entity_id}
+      back={back}
+      state={<State on={s.enabled} />}
+      actions={
+        <>
+          <Toggle
+            enabled={s.enabled}
+            {...warning}
+            set={(enabled) => call('patch', '/admin/v1/service-providers/{id}', { path, body: { enabled } })}
+          />
+          <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/service-providers/{id}', { path })} />
+        </>
+      }
       facts={[
-        [t('providers.entity'), s.entity_id], [t('providers.name_format'), t(`providers.format.${s.name_format ?? 'automatic'}`)],
+        [t('providers.entity'), s.entity_id],
+        [t('providers.name_format'), t(`providers.format.${s.name_format ?? 'automatic'}`)],
         [t('providers.only_roles'), refs('roles', s.roles) ?? t('access.everyone')],
       ]}
       tabs={[settingsTab(<EditService now={s} exists key={JSON.stringify(s)} />)]}
@@ -194,25 +382,74 @@ const EditService = ({ now, exists }: { now: Partial<Service>; exists?: boolean 
   const t = useText()
   const [, go] = useLocation()
   const form = useForm({
-    entity_id: now.entity_id ?? '', display_name: now.display_name ?? '', enabled: now.enabled ?? true, metadata: now.metadata ?? '', name_format: (now.name_format ?? 'automatic') as (typeof formats)[number],
-    roles: now.roles ?? [], encrypt_assertions: now.encrypt_assertions ?? false, signed_requests: now.signed_requests ?? false, claim_mapping: pairsToText(now.claim_mapping),
+    entity_id: now.entity_id ?? '',
+    display_name: now.display_name ?? '',
+    enabled: now.enabled ?? true,
+    metadata: now.metadata ?? '',
+    name_format: (now.name_format ?? 'automatic') as (typeof formats)[number],
+    roles: now.roles ?? [],
+    encrypt_assertions: now.encrypt_assertions ?? false,
+    signed_requests: now.signed_requests ?? false,
+    claim_mapping: pairsToText(now.claim_mapping),
   })
   const v = form.values
   const path = { id: idOf(v.entity_id) }
-  const bodyOf = (v: typeof form.values) => ({ ...v, entity_id: undefined, metadata: extractEntity(v.metadata, v.entity_id), claim_mapping: pairsOf(v.claim_mapping), name_format: v.name_format === 'automatic' ? undefined : v.name_format })
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/service-providers/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/service-providers', { body: { ...bodyOf(v), entity_id: v.entity_id || undefined } })), lists, (s) => exists || go(`${at}/application/${idOf(s.entity_id)}`))
+  const bodyOf = (v: typeof form.values) => ({
+    ...v,
+    entity_id: undefined,
+    metadata: extractEntity(v.metadata, v.entity_id),
+    claim_mapping: pairsOf(v.claim_mapping),
+    name_format: v.name_format === 'automatic' ? undefined : v.name_format,
+  })
+  const save = useAct(
+    () =>
+      exists
+        ? call('patch', '/admin/v1/service-providers/{id}', { path, body: form.patch(bodyOf) })
+        : call('post', '/admin/v1/service-providers', { body: { ...bodyOf(v), entity_id: v.entity_id || undefined } }),
+    lists,
+    (s) => exists || go(`${at}/application/${idOf(s.entity_id)}`),
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Section title={t('stores.where')}>
         <Stack>
-          <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />
+          <Textarea
+            label={t('providers.metadata')}
+            description={t('providers.metadata_help')}
+            required
+            autosize
+            minRows={2}
+            maxRows={8}
+            {...form.text('metadata')}
+          />
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('providers.entity')} required disabled={exists} {...form.text('entity_id')} />
             <TextInput label={t('access.display')} {...form.text('display_name')} />
-            <NativeSelect label={t('providers.name_format')} data={formats.map((value) => ({ value, label: t(`providers.format.${value}`) }))} value={v.name_format} onChange={(e) => form.set('name_format', e.currentTarget.value as 'email')} />
-            <ListPicker of="roles" label={t('providers.only_roles')} placeholder={v.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
+            <NativeSelect
+              label={t('providers.name_format')}
+              data={formats.map((value) => ({ value, label: t(`providers.format.${value}`) }))}
+              value={v.name_format}
+              onChange={(e) => form.set('name_format', e.currentTarget.value as 'email')}
+            />
+            <ListPicker
+              of="roles"
+              label={t('providers.only_roles')}
+              placeholder={v.roles.length ? '' : t('access.everyone')}
+              {...form.pick('roles')}
+            />
           </SimpleGrid>
-          <Textarea label={t('stores.claims')} description={t('providers.attributes_help')} autosize minRows={2} {...form.text('claim_mapping')} />
+          <Textarea
+            label={t('stores.claims')}
+            description={t('providers.attributes_help')}
+            autosize
+            minRows={2}
+            {...form.text('claim_mapping')}
+          />
           <Checkbox label={t('providers.encrypt')} {...form.flag('encrypt_assertions')} />
           <Checkbox label={t('providers.signed')} {...form.flag('signed_requests')} />
           {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}

@@ -20,9 +20,13 @@ type Realm = components['schemas']['KerberosRealm']
 
 const Kerberos = () => (
   <Routes>
-    <Route path="/kerberos/new"><New /></Route>
+    <Route path="/kerberos/new">
+      <New />
+    </Route>
     <Route path="/kerberos/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Kerberos
@@ -30,38 +34,71 @@ export default Kerberos
 const All = () => {
   const t = useText()
   return (
-    <Page title={t('kerberos.title')} intro={t('kerberos.intro')} actions={<Button component={Link} href="/kerberos/new">{t('kerberos.new')}</Button>}>
-      <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/kerberos-realms', { query: page, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('kerberos.empty')} columns={[
-        { head: t('kerberos.realm'), cell: (r) => <Ref of="realms" value={r.name} /> },
-        { head: t('kerberos.services'), cell: (r) => r.services.join(', ') },
-        { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
-      ]} />
+    <Page
+      title={t('kerberos.title')}
+      intro={t('kerberos.intro')}
+      actions={
+        <Button component={Link} href="/kerberos/new">
+          {t('kerberos.new')}
+        </Button>
+      }
+    >
+      <Listing
+        of={lists}
+        ask={(page, signal) => call('get', '/admin/v1/kerberos-realms', { query: page, signal })}
+        search={t('common.search_names')}
+        rowKey={(r) => r.name}
+        empty={t('kerberos.empty')}
+        columns={[
+          { head: t('kerberos.realm'), cell: (r) => <Ref of="realms" value={r.name} /> },
+          { head: t('kerberos.services'), cell: (r) => r.services.join(', ') },
+          { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
+        ]}
+      />
     </Page>
   )
 }
 
 const New = () => {
   const t = useText()
-  return <Page title={t('kerberos.new')} intro={t('kerberos.intro')} back={back}><Edit now={{}} /></Page>
+  return (
+    <Page title={t('kerberos.new')} intro={t('kerberos.intro')} back={back}>
+      <Edit now={{}} />
+    </Page>
+  )
 }
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const realm = useQuery({ queryKey: ['realms', id], queryFn: ({ signal }) => call('get', '/admin/v1/kerberos-realms/{id}', { path, signal }) })
+  const realm = useQuery({
+    queryKey: ['realms', id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/kerberos-realms/{id}', { path, signal }),
+  })
   if (!realm.isSuccess) return <Unloaded query={realm} title={id} back={back} />
   const r = realm.data
   const warning = { title: r.name, text: t('kerberos.delete_help'), changes: lists }
   return (
     <RecordPage
-      title={r.name} back={back} state={<State on={r.enabled} />}
-      actions={<>
-        <Toggle enabled={r.enabled} {...warning} set={(enabled) => call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { enabled } })} />
-        <Delete back={back} {...warning} word={r.name} act={() => call('delete', '/admin/v1/kerberos-realms/{id}', { path })} />
-      </>}
+      title={r.name}
+      back={back}
+      state={<State on={r.enabled} />}
+      actions={
+        <>
+          <Toggle
+            enabled={r.enabled}
+            {...warning}
+            set={(enabled) => call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { enabled } })}
+          />
+          <Delete back={back} {...warning} word={r.name} act={() => call('delete', '/admin/v1/kerberos-realms/{id}', { path })} />
+        </>
+      }
       facts={[
-        [t('kerberos.services'), r.services.join(', ')], [t('kerberos.keytab'), r.keys?.join(', ')], [t('kerberos.trusted'), refs('realms', r.trusted_realms)],
-        [t('kerberos.user_store'), r.user_store && <Ref of="stores" value={r.user_store} />], [t('common.created'), moment(t, r.created_at)],
+        [t('kerberos.services'), r.services.join(', ')],
+        [t('kerberos.keytab'), r.keys?.join(', ')],
+        [t('kerberos.trusted'), refs('realms', r.trusted_realms)],
+        [t('kerberos.user_store'), r.user_store && <Ref of="stores" value={r.user_store} />],
+        [t('common.created'), moment(t, r.created_at)],
       ]}
       tabs={[settingsTab(<Edit now={r} exists key={JSON.stringify(r)} />)]}
     >
@@ -76,23 +113,48 @@ const Edit = ({ now, exists }: { now: Partial<Realm>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
   const [keytab, setKeytab] = useState<File | null>(null)
-  const form = useForm({ name: now.name ?? '', enabled: now.enabled ?? true, services: now.services ?? [], trusted_realms: now.trusted_realms ?? [], user_store: now.user_store ?? '', spnego: now.spnego ?? false, domain_sid: now.domain_sid ?? '', role_mapping: now.role_mapping ?? [] })
+  const form = useForm({
+    name: now.name ?? '',
+    enabled: now.enabled ?? true,
+    services: now.services ?? [],
+    trusted_realms: now.trusted_realms ?? [],
+    user_store: now.user_store ?? '',
+    spnego: now.spnego ?? false,
+    domain_sid: now.domain_sid ?? '',
+    role_mapping: now.role_mapping ?? [],
+  })
   const v = form.values
   const path = { id: idOf(v.name) }
   const bodyOf = (x: typeof v) => ({ ...x, user_store: x.user_store || undefined, domain_sid: x.domain_sid || undefined })
-  const save = useAct(async () => {
-    const file = keytab && { keytab: await base64(keytab) }
-    return exists
-      ? call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { ...form.patch(bodyOf), ...file } })
-      : call('post', '/admin/v1/kerberos-realms', { body: { ...bodyOf(v), ...file } })
-  }, lists, () => exists || go(kinds.realms.page(v.name)))
+  const save = useAct(
+    async () => {
+      const file = keytab && { keytab: await base64(keytab) }
+      return exists
+        ? call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { ...form.patch(bodyOf), ...file } })
+        : call('post', '/admin/v1/kerberos-realms', { body: { ...bodyOf(v), ...file } })
+    },
+    lists,
+    () => exists || go(kinds.realms.page(v.name)),
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Section title={t('stores.where')}>
         <Stack>
           <TextInput label={t('kerberos.realm')} description={t('kerberos.realm_help')} required disabled={exists} {...form.text('name')} />
           <TagsInput label={t('kerberos.services')} description={t('kerberos.services_help')} {...form.pick('services')} />
-          <FileInput label={t('kerberos.keytab')} description={t('kerberos.keytab_help')} required={!exists && v.services.length > 0} placeholder={exists ? t('managers.secret_kept') : t('common.choose_file')} value={keytab} onChange={setKeytab} />
+          <FileInput
+            label={t('kerberos.keytab')}
+            description={t('kerberos.keytab_help')}
+            required={!exists && v.services.length > 0}
+            placeholder={exists ? t('managers.secret_kept') : t('common.choose_file')}
+            value={keytab}
+            onChange={setKeytab}
+          />
           <ListPicker of="realms" label={t('kerberos.trusted')} description={t('kerberos.trusted_help')} {...form.pick('trusted_realms')} />
           <Picker of="stores" label={t('kerberos.user_store')} {...form.pick('user_store')} />
           <Checkbox label={t('kerberos.spnego')} {...form.flag('spnego')} />

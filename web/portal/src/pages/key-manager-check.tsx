@@ -16,13 +16,14 @@ type Patch = Record<string, unknown>
 const isPatch = (value: unknown): value is Patch => typeof value === 'object' && value !== null && !Array.isArray(value)
 
 /** merge joins two merge patches that delete nothing. */
-const merge = (a: Patch, b: Patch): Patch => Object.entries(b).reduce((all, [name, value]) => {
-  const old = all[name]
-  return { ...all, [name]: isPatch(old) && isPatch(value) ? merge(old, value) : value }
-}, a)
+const merge = (a: Patch, b: Patch): Patch =>
+  Object.entries(b).reduce((all, [name, value]) => {
+    const old = all[name]
+    return { ...all, [name]: isPatch(old) && isPatch(value) ? merge(old, value) : value }
+  }, a)
 
 /** outcomeOf tells a limitation, which keeps no token from working, from a fault. */
-const outcomeOf = (s: Finding) => (s.works === 'no' && s.ok ? 'limited' : s.works ?? 'untested')
+const outcomeOf = (s: Finding) => (s.works === 'no' && s.ok ? 'limited' : (s.works ?? 'untested'))
 
 const colours = { yes: 'green', no: 'red', limited: 'yellow', untested: 'gray' }
 
@@ -31,17 +32,32 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
   const t = useText()
   const path = { id }
   const form = useForm({
-    client_id: '', client_secret: '', user_client_id: '', user_client_secret: '', redirect_uri: checkReturnURI(),
-    token: '', id_token: '', refresh_token: '',
-    scopes: [] as string[], audience: [] as string[], fields: [] as string[],
+    client_id: '',
+    client_secret: '',
+    user_client_id: '',
+    user_client_secret: '',
+    redirect_uri: checkReturnURI(),
+    token: '',
+    id_token: '',
+    refresh_token: '',
+    scopes: [] as string[],
+    audience: [] as string[],
+    fields: [] as string[],
   })
   const { fields, redirect_uri, token, id_token, refresh_token, ...shared } = form.values
   const options = { ...shared, additional_properties: Object.fromEntries(fields.map((pair) => pair.split(/=(.*)/, 2))) }
   // The report may name a client that was left behind, so it must outlast a visit to another page.
-  const work = useWork(`check of ${id}`, async (body: components['schemas']['KeyManagerCheck'], tell: (steps: Finding[]) => void) => {
-    tell(await call('post', '/admin/v1/key-managers/{id}/check', { path, body }))
-  }, [])
-  const signIn = useAct<void, SignIn>(() => call('post', '/admin/v1/key-managers/{id}/check/sign-in', { path, body: { ...options, redirect_uri } }), [])
+  const work = useWork(
+    `check of ${id}`,
+    async (body: components['schemas']['KeyManagerCheck'], tell: (steps: Finding[]) => void) => {
+      tell(await call('post', '/admin/v1/key-managers/{id}/check', { path, body }))
+    },
+    [],
+  )
+  const signIn = useAct<void, SignIn>(
+    () => call('post', '/admin/v1/key-managers/{id}/check/sign-in', { path, body: { ...options, redirect_uri } }),
+    [],
+  )
   const [address, setAddress] = useState('')
   const verdict = work.told?.find((s) => s.step === 'verdict')
   const steps = work.told?.filter((s) => s !== verdict) ?? []
@@ -60,14 +76,22 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
   useEffect(() => signIn.data && awaitReturn(signIn.data.url, run))
   const actions = !signIn.data && (
     <Group gap="xs">
-      <Button variant="default" loading={signIn.isPending} disabled={work.running} onClick={() => signIn.mutate()}>{t('managers.check_user')}</Button>
-      <Button variant={isNew ? 'filled' : 'light'} loading={work.running} onClick={() => run()}>{t('managers.check_do')}</Button>
+      <Button variant="default" loading={signIn.isPending} disabled={work.running} onClick={() => signIn.mutate()}>
+        {t('managers.check_user')}
+      </Button>
+      <Button variant={isNew ? 'filled' : 'light'} loading={work.running} onClick={() => run()}>
+        {t('managers.check_do')}
+      </Button>
     </Group>
   )
   return (
     <Section title={t('managers.check')} intro={t('managers.check_help')} actions={actions}>
       <Stack>
-        {isNew && !work.told && <Alert color="blue" role="note">{t('managers.check_offer')}</Alert>}
+        {isNew && !work.told && (
+          <Alert color="blue" role="note">
+            {t('managers.check_offer')}
+          </Alert>
+        )}
         <details>
           <summary>{t('managers.check_more')}</summary>
           <Stack mt="xs">
@@ -75,8 +99,17 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
             <PasswordInput label={t('managers.check_secret')} autoComplete="off" {...form.text('client_secret')} />
             <TextInput label={t('managers.check_user_client')} {...form.text('user_client_id')} />
             <PasswordInput label={t('managers.check_user_secret')} autoComplete="off" {...form.text('user_client_secret')} />
-            <TextInput label={t('managers.check_redirect')} description={t('managers.check_redirect_help')} {...form.text('redirect_uri')} />
-            <PasswordInput label={t('managers.check_token')} description={t('managers.check_token_help')} autoComplete="off" {...form.text('token')} />
+            <TextInput
+              label={t('managers.check_redirect')}
+              description={t('managers.check_redirect_help')}
+              {...form.text('redirect_uri')}
+            />
+            <PasswordInput
+              label={t('managers.check_token')}
+              description={t('managers.check_token_help')}
+              autoComplete="off"
+              {...form.text('token')}
+            />
             <PasswordInput label={t('managers.check_id_token')} autoComplete="off" {...form.text('id_token')} />
             <PasswordInput label={t('managers.check_refresh_token')} autoComplete="off" {...form.text('refresh_token')} />
             <TagsInput label={t('managers.check_scopes')} {...form.pick('scopes')} />
@@ -87,31 +120,81 @@ export const ManagerCheck = ({ id, isNew, mayChange }: { id: string; isNew: bool
         <Failure error={signIn.error} />
         {signIn.data && (
           <Stack gap="xs">
-            <Anchor href={signIn.data.url} target="_blank" rel="noreferrer">{t('managers.check_sign_in')}</Anchor>
-            {redirect_uri !== checkReturnURI() && <TextInput label={t('managers.check_address')} description={t('managers.check_address_help')} autoComplete="off" value={address} onChange={(e) => setAddress(e.currentTarget.value)} />}
+            <Anchor href={signIn.data.url} target="_blank" rel="noreferrer">
+              {t('managers.check_sign_in')}
+            </Anchor>
+            {redirect_uri !== checkReturnURI() && (
+              <TextInput
+                label={t('managers.check_address')}
+                description={t('managers.check_address_help')}
+                autoComplete="off"
+                value={address}
+                onChange={(e) => setAddress(e.currentTarget.value)}
+              />
+            )}
             <Group gap="xs">
-              {redirect_uri !== checkReturnURI() && <Button disabled={!address.trim()} onClick={() => run(address)}>{t('managers.check_do')}</Button>}
-              <Button variant="default" onClick={() => run()}>{t('managers.check_give_up')}</Button>
+              {redirect_uri !== checkReturnURI() && (
+                <Button disabled={!address.trim()} onClick={() => run(address)}>
+                  {t('managers.check_do')}
+                </Button>
+              )}
+              <Button variant="default" onClick={() => run()}>
+                {t('managers.check_give_up')}
+              </Button>
             </Group>
           </Stack>
         )}
         <Failure error={work.error} />
-        {verdict && <Alert color={verdict.ok ? 'green' : 'red'} role="status">{verdict.detail}</Alert>}
+        {verdict && (
+          <Alert color={verdict.ok ? 'green' : 'red'} role="status">
+            {verdict.detail}
+          </Alert>
+        )}
         {work.told && <Steps of={steps.filter((s) => !s.works)} />}
         {issuer && <Code block>{issuer.command}</Code>}
         {life.length > 0 && (
-          <Rows rows={life} rowKey={(s) => s.step} columns={[
-            { head: t('managers.check_step'), cell: (s) => s.step },
-            { head: t('managers.check_works'), cell: (s) => <Badge variant="light" color={colours[outcomeOf(s)]} miw="max-content">{t(`managers.check_${outcomeOf(s)}`)}</Badge> },
-            { head: t('managers.check_seen'), cell: (s) => <>{s.detail}{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}{commandOf(s) && <Code>{s.command}</Code>}</> },
-          ]} />
+          <Rows
+            rows={life}
+            rowKey={(s) => s.step}
+            columns={[
+              { head: t('managers.check_step'), cell: (s) => s.step },
+              {
+                head: t('managers.check_works'),
+                cell: (s) => (
+                  <Badge variant="light" color={colours[outcomeOf(s)]} miw="max-content">
+                    {t(`managers.check_${outcomeOf(s)}`)}
+                  </Badge>
+                ),
+              },
+              {
+                head: t('managers.check_seen'),
+                cell: (s) => (
+                  <>
+                    {s.detail}
+                    {s.fix && (
+                      <Text size="sm" c="dimmed">
+                        {s.fix}
+                      </Text>
+                    )}
+                    {commandOf(s) && <Code>{s.command}</Code>}
+                  </>
+                ),
+              },
+            ]}
+          />
         )}
         {life.some((s) => outcomeOf(s) === 'limited') && <Text size="sm">{t('managers.check_limited_help')}</Text>}
         {Object.keys(proposed).length > 0 && !save.isSuccess && (
           <Alert color="blue" role="note" title={t('managers.check_proposed')}>
             <Code block>{JSON.stringify(proposed, null, 2)}</Code>
             <Failure error={save.error} />
-            {mayChange && <Group mt="xs"><Button size="xs" loading={save.isPending} onClick={() => save.mutate()}>{t('managers.check_save')}</Button></Group>}
+            {mayChange && (
+              <Group mt="xs">
+                <Button size="xs" loading={save.isPending} onClick={() => save.mutate()}>
+                  {t('managers.check_save')}
+                </Button>
+              </Group>
+            )}
           </Alert>
         )}
       </Stack>

@@ -1,4 +1,18 @@
-import { Alert, Box, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import {
+  Alert,
+  Box,
+  Button,
+  Checkbox,
+  Group,
+  NativeSelect,
+  SimpleGrid,
+  Stack,
+  Switch,
+  TagsInput,
+  Text,
+  Textarea,
+  TextInput,
+} from '@mantine/core'
 import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
 import { call, Problem } from '../api/client'
@@ -23,11 +37,26 @@ type Connector = components['schemas']['Connector']
 const columns = { base: 1, sm: 2 }
 export const offers = ['registration', 'token_generation', 'out_of_band'] as const
 const endpoints = [
-  'token', 'authorize', 'introspect', 'revoke', 'userinfo', 'register', 'scopes', 'jwks', 'display_token', 'display_revoke',
+  'token',
+  'authorize',
+  'introspect',
+  'revoke',
+  'userinfo',
+  'register',
+  'scopes',
+  'jwks',
+  'display_token',
+  'display_revoke',
 ] as const
 
 const readingLists = [
-  'client_claims', 'scope_claims', 'user_claims', 'user_marks', 'client_marks', 'access_token_marks', 'default_audience',
+  'client_claims',
+  'scope_claims',
+  'user_claims',
+  'user_marks',
+  'client_marks',
+  'access_token_marks',
+  'default_audience',
 ] as const
 type Reading = Record<(typeof readingLists)[number], string[]>
 
@@ -38,15 +67,35 @@ const readingOf = (m: Partial<Reading>) => Object.fromEntries(readingLists.map((
 const keysOf = (m: Manager) => (m.certificates?.value === m.endpoints?.jwks ? '' : (m.certificates?.value ?? ''))
 
 const valuesOf = (m: Manager) => ({
-  name: m.name ?? '', display_name: m.display_name ?? '', description: m.description ?? '', enabled: m.enabled ?? true,
-  global: m.global ?? false, issuer: m.issuer ?? '', further_issuers: m.further_issuers ?? [], alias: m.alias ?? '',
-  jwts_without_iss: m.jwts_without_iss ?? false, token_type: m.token_type ?? 'direct', self_validate_jwt: m.self_validate_jwt ?? true, certificates: keysOf(m),
-  well_known_url: m.well_known_url ?? '', endpoints: m.endpoints ?? {}, connection: (m.connection ?? {}) as Values,
-  ...readingOf(m), fixed_token_lifetime: String(m.fixed_token_lifetime ?? ''), claim_mappings: pairsToText(m.claim_mappings),
-  signing_alg: m.signing_alg ?? '', subject_claim: m.subject_claim ?? '', max_token_lifetime: String(m.max_token_lifetime ?? ''),
-  registration: m.registration ?? true, token_generation: m.token_generation ?? true, out_of_band: m.out_of_band ?? true,
-  grant_types: m.grant_types ?? [], permissions: { kind: m.permissions?.kind ?? 'public', roles: m.permissions?.roles ?? [] },
-  token_handling: handlingToRows(m.token_handling), constraints: limitsToRows(m.constraints), ...tlsValues(m),
+  name: m.name ?? '',
+  display_name: m.display_name ?? '',
+  description: m.description ?? '',
+  enabled: m.enabled ?? true,
+  global: m.global ?? false,
+  issuer: m.issuer ?? '',
+  further_issuers: m.further_issuers ?? [],
+  alias: m.alias ?? '',
+  jwts_without_iss: m.jwts_without_iss ?? false,
+  token_type: m.token_type ?? 'direct',
+  self_validate_jwt: m.self_validate_jwt ?? true,
+  certificates: keysOf(m),
+  well_known_url: m.well_known_url ?? '',
+  endpoints: m.endpoints ?? {},
+  connection: (m.connection ?? {}) as Values,
+  ...readingOf(m),
+  fixed_token_lifetime: String(m.fixed_token_lifetime ?? ''),
+  claim_mappings: pairsToText(m.claim_mappings),
+  signing_alg: m.signing_alg ?? '',
+  subject_claim: m.subject_claim ?? '',
+  max_token_lifetime: String(m.max_token_lifetime ?? ''),
+  registration: m.registration ?? true,
+  token_generation: m.token_generation ?? true,
+  out_of_band: m.out_of_band ?? true,
+  grant_types: m.grant_types ?? [],
+  permissions: { kind: m.permissions?.kind ?? 'public', roles: m.permissions?.roles ?? [] },
+  token_handling: handlingToRows(m.token_handling),
+  constraints: limitsToRows(m.constraints),
+  ...tlsValues(m),
 })
 type Form = ReturnType<typeof useForm<ReturnType<typeof valuesOf>>>
 
@@ -55,7 +104,13 @@ const claimRulesOf = (v: Form['values']) => ({ ...readingOf(v), subject_claim: v
 const bodyOf = (v: Form['values'], now: Manager) => {
   const { display_name, description, enabled, grant_types, registration, token_generation, out_of_band } = v
   const common = {
-    display_name, description, enabled, grant_types, registration, token_generation, out_of_band,
+    display_name,
+    description,
+    enabled,
+    grant_types,
+    registration,
+    token_generation,
+    out_of_band,
     permissions: v.permissions.kind === 'public' ? { kind: 'public', roles: [] } : v.permissions,
     constraints: limitsOf(v.constraints, now.constraints),
   }
@@ -63,7 +118,12 @@ const bodyOf = (v: Form['values'], now: Manager) => {
   const keys = v.certificates || (now.certificates && v.endpoints.jwks)
   const isStoredSecret = (value: unknown) => typeof value === 'object' && !Array.isArray(value)
   return {
-    ...v, ...common, ...tlsOf(v), ...claimRulesOf(v), name: undefined, token_handling: handlingOf(v.token_handling),
+    ...v,
+    ...common,
+    ...tlsOf(v),
+    ...claimRulesOf(v),
+    name: undefined,
+    token_handling: handlingOf(v.token_handling),
     max_token_lifetime: v.max_token_lifetime.trim() || (now.max_token_lifetime ? null : undefined),
     fixed_token_lifetime: v.fixed_token_lifetime.trim() || (now.fixed_token_lifetime ? null : undefined),
     certificates: keys ? { kind: /^https?:/.test(keys) ? 'jwks' : 'pem', value: keys } : now.certificates && null,
@@ -75,7 +135,8 @@ const bodyOf = (v: Form['values'], now: Manager) => {
 const useGlobalQuestion = () => {
   const t = useText()
   const { ask, dialog } = useQuestion()
-  const confirm = () => ask({ title: t('managers.make_global'), body: <Text>{t('managers.global_warning')}</Text>, label: t('managers.global_confirm') })
+  const confirm = () =>
+    ask({ title: t('managers.make_global'), body: <Text>{t('managers.global_warning')}</Text>, label: t('managers.global_confirm') })
   return { confirm, dialog }
 }
 
@@ -89,26 +150,50 @@ export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
   const t = useText()
   const form = useForm(valuesOf(now))
   const question = useQuestion()
-  const save = useAct(async (query: Sure) => {
-    const body = form.patch((v) => bodyOf(v, now))
-    if (namingClaims.some((member) => member in body) && !query.confirm_lockout) {
-      await question.ask({ title: t('managers.claims_change'), body: <Text>{t('managers.claims_warning')}</Text>, label: t('managers.claims_change') })
-    }
-    return call('patch', '/admin/v1/key-managers/{id}', { path: { id: idOf(form.values.name) }, query, body, asksAlways: true })
-  }, ['managers'])
+  const save = useAct(
+    async (query: Sure) => {
+      const body = form.patch((v) => bodyOf(v, now))
+      if (namingClaims.some((member) => member in body) && !query.confirm_lockout) {
+        await question.ask({
+          title: t('managers.claims_change'),
+          body: <Text>{t('managers.claims_warning')}</Text>,
+          label: t('managers.claims_change'),
+        })
+      }
+      return call('patch', '/admin/v1/key-managers/{id}', { path: { id: idOf(form.values.name) }, query, body, asksAlways: true })
+    },
+    ['managers'],
+  )
   const again = sure(save.error)
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(again, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(again, { onError: form.setProblem })
+      }}
+    >
       <Box component="fieldset" disabled={readOnly} p={0} m={0} bd={0} miw={0}>
         <Stack>
           {part === 'settings' && <General form={form} external={now.type !== builtIn} />}
-          {part === 'connection' && <>
-            <Connection form={form} fields={connector?.connection ?? []} exists />
-            <Endpoints form={form} reloadsAs={now.type} />
-            <PrivateServer form={form} now={now} />
-          </>}
-          {part === 'tokens' && <><Tokens form={form} /><Claims form={form} connector={connector} /></>}
-          {part === 'developers' && <><Developers form={form} exists /><Limits form={form} connector={connector} /></>}
+          {part === 'connection' && (
+            <>
+              <Connection form={form} fields={connector?.connection ?? []} exists />
+              <Endpoints form={form} reloadsAs={now.type} />
+              <PrivateServer form={form} now={now} />
+            </>
+          )}
+          {part === 'tokens' && (
+            <>
+              <Tokens form={form} />
+              <Claims form={form} connector={connector} />
+            </>
+          )}
+          {part === 'developers' && (
+            <>
+              <Developers form={form} exists />
+              <Limits form={form} connector={connector} />
+            </>
+          )}
           {/* The button repeats an error, because its field may be on another tab. */}
           {!readOnly && <Submit error={save.error} busy={save.isPending} label={again.confirm_lockout && t('managers.confirm')} />}
         </Stack>
@@ -140,9 +225,15 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
     const next = await call('post', '/admin/v1/key-managers/discover', { body: { url: v.well_known_url, type: wanted, ...tlsOf(v) } })
     const [before, after] = [found, next].map((m) => valuesOf({ ...m, name, display_name: '' }))
     const isSame = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b)
-    const learned = (Object.keys(after) as (keyof typeof v)[]).filter((key) => isSame(v[key], before[key]) && !isSame(after[key], before[key]))
-    const changes: Partial<typeof v> = { ...Object.fromEntries(learned.map((key) => [key, after[key]])), well_known_url: after.well_known_url }
-    if (!wanted && next.type !== type) { // keep what she has typed, as far as the other connector has it too
+    const learned = (Object.keys(after) as (keyof typeof v)[]).filter(
+      (key) => isSame(v[key], before[key]) && !isSame(after[key], before[key]),
+    )
+    const changes: Partial<typeof v> = {
+      ...Object.fromEntries(learned.map((key) => [key, after[key]])),
+      well_known_url: after.well_known_url,
+    }
+    if (!wanted && next.type !== type) {
+      // keep what she has typed, as far as the other connector has it too
       const isKnown = ([field]: [string, unknown]) => connectorOf(next.type)?.connection.some((f) => f.name === field)
       changes.connection = { ...after.connection, ...Object.fromEntries(Object.entries(v.connection).filter(isKnown)) }
     }
@@ -151,15 +242,19 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
     return { next, values: { ...v, ...changes } }
   }
   const load = useAct(discover, [], undefined, 'managers.loaded')
-  const create = useAct(async () => {
-    const fresh = v.well_known_url && !isLoaded ? await discover(chosen) : undefined
-    if (fresh?.next.warnings?.length) throw null // the page shows them, and the next press saves
-    const values = fresh?.values ?? v
-    if (values.global) await question.confirm()
-    const kind = fresh?.next.type ?? type
-    const body = { ...bodyOf(values, { ...(fresh?.next ?? found), type: kind }), name: v.name, type: kind }
-    return call('post', '/admin/v1/key-managers', { body: body as never })
-  }, ['managers'], () => go(kinds.managers.page(v.name), { state: { isNew: true } }))
+  const create = useAct(
+    async () => {
+      const fresh = v.well_known_url && !isLoaded ? await discover(chosen) : undefined
+      if (fresh?.next.warnings?.length) throw null // the page shows them, and the next press saves
+      const values = fresh?.values ?? v
+      if (values.global) await question.confirm()
+      const kind = fresh?.next.type ?? type
+      const body = { ...bodyOf(values, { ...(fresh?.next ?? found), type: kind }), name: v.name, type: kind }
+      return call('post', '/admin/v1/key-managers', { body: body as never })
+    },
+    ['managers'],
+    () => go(kinds.managers.page(v.name), { state: { isNew: true } }),
+  )
   const fail = (error: unknown) => {
     form.setProblem(error)
     const isInSight = ['', 'url', 'name', ...main.map((f) => `connection.${f.name}`)]
@@ -171,29 +266,63 @@ export const NewManagerForm = ({ name, connectors }: { name: string; connectors:
   }
   const main = connector?.connection.filter((f, i) => f.required || i < mainFields) ?? []
   return (
-    <form onSubmit={(e) => { e.preventDefault(); load.reset(); create.mutate(undefined, { onError: fail }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        load.reset()
+        create.mutate(undefined, { onError: fail })
+      }}
+    >
       <Stack>
         {better && (
           <Alert color="blue" role="note">
             <Group justify="space-between">
               {t('managers.recognised', { type: t.connector(better.display_name) ?? better.type })}
-              <Button size="xs" onClick={() => { choose(better.type); load.mutate(better.type) }}>{t('managers.switch')}</Button>
+              <Button
+                size="xs"
+                onClick={() => {
+                  choose(better.type)
+                  load.mutate(better.type)
+                }}
+              >
+                {t('managers.switch')}
+              </Button>
             </Group>
           </Alert>
         )}
         <Section>
           <Stack>
             <Group align="flex-start" gap="xs">
-              <TextInput label={t('managers.url')} description={t('managers.url_help')} type="url" flex="1 1 16rem" autoFocus data-autofocus
-                {...form.text('well_known_url')} />
-              <Button variant="default" mt={{ xs: 27 }} disabled={!v.well_known_url} loading={load.isPending} onClick={() => { create.reset(); load.mutate(chosen) }}>
+              <TextInput
+                label={t('managers.url')}
+                description={t('managers.url_help')}
+                type="url"
+                flex="1 1 16rem"
+                autoFocus
+                data-autofocus
+                {...form.text('well_known_url')}
+              />
+              <Button
+                variant="default"
+                mt={{ xs: 27 }}
+                disabled={!v.well_known_url}
+                loading={load.isPending}
+                onClick={() => {
+                  create.reset()
+                  load.mutate(chosen)
+                }}
+              >
                 {t('managers.read')}
               </Button>
             </Group>
             <SimpleGrid cols={columns}>
               <TextInput label={t('common.name')} description={t('managers.name_help')} required {...form.text('name')} />
-              <NativeSelect label={t('managers.type')} value={type} onChange={(e) => choose(e.currentTarget.value)}
-                data={connectors.map((c) => ({ value: c.type, label: t.connector(c.display_name) ?? c.type }))} />
+              <NativeSelect
+                label={t('managers.type')}
+                value={type}
+                onChange={(e) => choose(e.currentTarget.value)}
+                data={connectors.map((c) => ({ value: c.type, label: t.connector(c.display_name) ?? c.type }))}
+              />
               <ConnectionFields key={type} form={form} fields={main} />
             </SimpleGrid>
           </Stack>
@@ -230,7 +359,9 @@ const General = ({ form, external, isNew }: { form: Form; external: boolean; isN
         {external && <TextInput label={t('access.display')} {...form.text('display_name')} />}
         <Textarea label={t('common.description')} autosize {...form.text('description')} />
         {isNew && <Switch label={t('common.enabled')} description={t('managers.enabled_help')} {...form.flag('enabled')} />}
-        {isNew && <Switch label={t('managers.make_global')} description={t('managers.global_help')} disabled={!mayShare} {...form.flag('global')} />}
+        {isNew && (
+          <Switch label={t('managers.make_global')} description={t('managers.global_help')} disabled={!mayShare} {...form.flag('global')} />
+        )}
       </Stack>
     </Section>
   )
@@ -242,28 +373,46 @@ const ConnectionFields = ({ form, fields, exists }: ConnectionProps) => {
   const v = form.values
   const needsCredentials = offers.some((offer) => v[offer]) // not if it only validates tokens
   return (
-    <Fields fields={fields.map((f) => ({ ...f, required: f.required && needsCredentials }))} values={v.connection} exists={exists}
-      onChange={(values) => form.set('connection', values)} errorOf={(name) => form.errorAt(`connection.${name}`)} />
+    <Fields
+      fields={fields.map((f) => ({ ...f, required: f.required && needsCredentials }))}
+      values={v.connection}
+      exists={exists}
+      onChange={(values) => form.set('connection', values)}
+      errorOf={(name) => form.errorAt(`connection.${name}`)}
+    />
   )
 }
 
 const Connection = (props: ConnectionProps) => {
   const t = useText()
-  return props.fields.length > 0 && (
-    <Section title={t('managers.connection')} intro={t('managers.connection_help')}>
-      <SimpleGrid cols={columns}><ConnectionFields {...props} /></SimpleGrid>
-    </Section>
+  return (
+    props.fields.length > 0 && (
+      <Section title={t('managers.connection')} intro={t('managers.connection_help')}>
+        <SimpleGrid cols={columns}>
+          <ConnectionFields {...props} />
+        </SimpleGrid>
+      </Section>
+    )
   )
 }
 
 const PrivateServer = ({ form, now }: { form: Form; now?: Manager }) => (
-  <Section title={useText()('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>
+  <Section title={useText()('issuers.private')}>
+    <Stack>
+      <TLSFields text={form.text} now={now} />
+    </Stack>
+  </Section>
 )
 
 const Limits = ({ form, connector }: { form: Form; connector?: Connector }) => {
   const t = useText()
-  return connector && connector.application.length > 0 && (
-    <Section title={t('managers.limits')} intro={t('managers.limits_help')}><LimitsInput fields={connector.application} {...form.pick('constraints')} /></Section>
+  return (
+    connector &&
+    connector.application.length > 0 && (
+      <Section title={t('managers.limits')} intro={t('managers.limits_help')}>
+        <LimitsInput fields={connector.application} {...form.pick('constraints')} />
+      </Section>
+    )
   )
 }
 
@@ -272,8 +421,12 @@ const Endpoints = ({ form, reloadsAs: type }: { form: Form; reloadsAs?: string }
   const t = useText()
   const v = form.values
   const tls = v.client_key ? tlsOf(v) : { ca_certificates: v.ca_certificates } // discovery cannot use a stored key
-  const reload = useAct(() => call('post', '/admin/v1/key-managers/discover', { body: { url: v.well_known_url, type, ...tls } }), [],
-    (found) => form.set('endpoints', { ...v.endpoints, ...found.endpoints }), 'managers.reloaded')
+  const reload = useAct(
+    () => call('post', '/admin/v1/key-managers/discover', { body: { url: v.well_known_url, type, ...tls } }),
+    [],
+    (found) => form.set('endpoints', { ...v.endpoints, ...found.endpoints }),
+    'managers.reloaded',
+  )
   return (
     <Section title={t('managers.endpoints')}>
       <Stack>
@@ -288,8 +441,14 @@ const Endpoints = ({ form, reloadsAs: type }: { form: Form; reloadsAs?: string }
         <Failure error={reload.error} />
         <SimpleGrid cols={columns}>
           {endpoints.map((name) => (
-            <TextInput key={name} label={t(`examples.address.${name}`)} type="url" error={form.errorAt(`endpoints.${name}`)}
-              value={v.endpoints[name] ?? ''} onChange={(e) => form.set('endpoints', { ...v.endpoints, [name]: e.currentTarget.value })} />
+            <TextInput
+              key={name}
+              label={t(`examples.address.${name}`)}
+              type="url"
+              error={form.errorAt(`endpoints.${name}`)}
+              value={v.endpoints[name] ?? ''}
+              onChange={(e) => form.set('endpoints', { ...v.endpoints, [name]: e.currentTarget.value })}
+            />
           ))}
         </SimpleGrid>
       </Stack>
@@ -310,13 +469,19 @@ const Tokens = ({ form }: { form: Form }) => {
             <NativeSelect label={t('managers.use')} data={uses} {...form.text('token_type')} />
             {form.values.token_type !== 'direct' && <TextInput label={t('managers.alias')} {...form.text('alias')} />}
           </SimpleGrid>
-          <Checkbox label={t('managers.jwts_without_iss')} description={t('managers.jwts_without_iss_help')} {...form.flag('jwts_without_iss')} />
+          <Checkbox
+            label={t('managers.jwts_without_iss')}
+            description={t('managers.jwts_without_iss_help')}
+            {...form.flag('jwts_without_iss')}
+          />
           <Checkbox label={t('managers.self_validate_jwt')} description={t('managers.validate_help')} {...form.flag('self_validate_jwt')} />
           <Textarea label={t('managers.keys')} description={t('managers.keys_help')} autosize maxRows={8} {...form.text('certificates')} />
           <SigningAlgSelect {...form.text('signing_alg')} />
         </Stack>
       </Section>
-      <Section title={t('managers.handling')} intro={t('managers.handling_help')}><HandlingInput {...form.pick('token_handling')} /></Section>
+      <Section title={t('managers.handling')} intro={t('managers.handling_help')}>
+        <HandlingInput {...form.pick('token_handling')} />
+      </Section>
     </>
   )
 }
@@ -328,15 +493,39 @@ const Claims = ({ form, connector }: { form: Form; connector?: Connector }) => {
       <Stack>
         <SimpleGrid cols={columns}>
           {readingLists.map((name) => (
-            <TagsInput key={name} label={t(`managers.${name}`)} description={t(`managers.${name}_help`)}
-              placeholder={form.values[name].length ? '' : connector?.[name]?.join(', ')} {...form.pick(name)} />
+            <TagsInput
+              key={name}
+              label={t(`managers.${name}`)}
+              description={t(`managers.${name}_help`)}
+              placeholder={form.values[name].length ? '' : connector?.[name]?.join(', ')}
+              {...form.pick(name)}
+            />
           ))}
-          <TextInput label={t('managers.subject_claim')} description={t('managers.subject_claim_help')} placeholder="sub" {...form.text('subject_claim')} />
-          <TextInput label={t('managers.max_token_lifetime')} description={t('managers.max_token_lifetime_help')} placeholder="720h" {...form.text('max_token_lifetime')} />
-          <TextInput label={t('managers.fixed_token_lifetime')} description={t('managers.fixed_token_lifetime_help')} {...form.text('fixed_token_lifetime')} />
+          <TextInput
+            label={t('managers.subject_claim')}
+            description={t('managers.subject_claim_help')}
+            placeholder="sub"
+            {...form.text('subject_claim')}
+          />
+          <TextInput
+            label={t('managers.max_token_lifetime')}
+            description={t('managers.max_token_lifetime_help')}
+            placeholder="720h"
+            {...form.text('max_token_lifetime')}
+          />
+          <TextInput
+            label={t('managers.fixed_token_lifetime')}
+            description={t('managers.fixed_token_lifetime_help')}
+            {...form.text('fixed_token_lifetime')}
+          />
         </SimpleGrid>
-        <Textarea label={t('managers.claim_mappings')} description={t('stores.mapping_help')} placeholder="upn = login" autosize
-          {...form.text('claim_mappings')} />
+        <Textarea
+          label={t('managers.claim_mappings')}
+          description={t('stores.mapping_help')}
+          placeholder="upn = login"
+          autosize
+          {...form.text('claim_mappings')}
+        />
         <ClaimsTrial rules={{ type: connector?.type, ...claimRulesOf(form.values) }} />
       </Stack>
     </Section>
@@ -346,7 +535,10 @@ const Claims = ({ form, connector }: { form: Form; connector?: Connector }) => {
 const Developers = ({ form, exists }: { form: Form; exists?: boolean }) => {
   const t = useText()
   const { name, permissions, grant_types } = form.values
-  const preview = useAct(() => call('post', '/admin/v1/key-managers/{id}/permissions/preview', { path: { id: idOf(name) }, body: permissions }), [])
+  const preview = useAct(
+    () => call('post', '/admin/v1/key-managers/{id}/permissions/preview', { path: { id: idOf(name) }, body: permissions }),
+    [],
+  )
   const permit = (part: Partial<typeof permissions>) => {
     preview.reset()
     form.set('permissions', { ...permissions, ...part })
@@ -356,15 +548,39 @@ const Developers = ({ form, exists }: { form: Form; exists?: boolean }) => {
   return (
     <Section title={t('managers.developers')} intro={t('managers.developers_help')}>
       <Stack>
-        <Group>{offers.map((offer) => <Checkbox key={offer} label={t(`managers.${offer}`)} {...form.flag(offer)} />)}</Group>
-        <TagsInput label={t('clients.grants')} placeholder={grant_types.length ? '' : t('managers.all_grants')} {...form.pick('grant_types')} />
-        <NativeSelect label={t('managers.permissions')} data={kinds} value={permissions.kind}
-          onChange={(e) => permit({ kind: e.currentTarget.value as typeof permissions.kind })} />
-        {permissions.kind !== 'public' && <>
-          <ListPicker of="roles" label={t('users.roles')} value={permissions.roles} onChange={(roles) => permit({ roles })} />
-          {exists && <Group><Button variant="default" loading={preview.isPending} onClick={() => preview.mutate()}>{t('managers.preview')}</Button></Group>}
-        </>}
-        {losers && <Text size="sm" role="status">{t(losers.length ? 'managers.loses' : 'managers.loses_none', { users: losers.join(', ') })}</Text>}
+        <Group>
+          {offers.map((offer) => (
+            <Checkbox key={offer} label={t(`managers.${offer}`)} {...form.flag(offer)} />
+          ))}
+        </Group>
+        <TagsInput
+          label={t('clients.grants')}
+          placeholder={grant_types.length ? '' : t('managers.all_grants')}
+          {...form.pick('grant_types')}
+        />
+        <NativeSelect
+          label={t('managers.permissions')}
+          data={kinds}
+          value={permissions.kind}
+          onChange={(e) => permit({ kind: e.currentTarget.value as typeof permissions.kind })}
+        />
+        {permissions.kind !== 'public' && (
+          <>
+            <ListPicker of="roles" label={t('users.roles')} value={permissions.roles} onChange={(roles) => permit({ roles })} />
+            {exists && (
+              <Group>
+                <Button variant="default" loading={preview.isPending} onClick={() => preview.mutate()}>
+                  {t('managers.preview')}
+                </Button>
+              </Group>
+            )}
+          </>
+        )}
+        {losers && (
+          <Text size="sm" role="status">
+            {t(losers.length ? 'managers.loses' : 'managers.loses_none', { users: losers.join(', ') })}
+          </Text>
+        )}
         <Failure error={preview.error} />
       </Stack>
     </Section>

@@ -12,8 +12,8 @@ const wide = '1 1 11rem'
 const examples = { reference: 'corp_', custom: '[0-9a-f]{32}' }
 type Handling = { kind: keyof typeof examples; value: string; order: string }
 
-export const handlingToRows = (rules: Manager['token_handling'] = []) => rules.map(({ kind, value, order }): Handling =>
-  ({ kind, value, order: String(order ?? '') }))
+export const handlingToRows = (rules: Manager['token_handling'] = []) =>
+  rules.map(({ kind, value, order }): Handling => ({ kind, value, order: String(order ?? '') }))
 export const handlingOf = (rows: Handling[]) => rows.map((row) => ({ ...row, order: row.order ? Number(row.order) : undefined }))
 
 /** HandlingInput edits the rules that recognise a key manager's opaque tokens. */
@@ -22,14 +22,32 @@ export const HandlingInput = (bound: Bound<Handling>) => {
   const kinds = (Object.keys(examples) as Handling['kind'][]).map((value) => ({ value, label: t(`managers.handling.${value}`) }))
   return (
     <RowsInput<Handling> {...bound} add={t('managers.handling_add')} blank={{ kind: 'reference', value: '', order: '' }}>
-      {(row, change) => <>
-        <NativeSelect label={t('managers.handling_kind')} data={kinds} value={row.kind}
-          onChange={(e) => change({ kind: e.currentTarget.value as Handling['kind'] })} />
-        <TextInput label={t('apps.value')} required flex={wide} placeholder={examples[row.kind]} value={row.value}
-          onChange={(e) => change({ value: e.currentTarget.value })} />
-        <TextInput label={t('stores.order')} type="number" min={0} w={110} value={row.order}
-          onChange={(e) => change({ order: e.currentTarget.value })} />
-      </>}
+      {(row, change) => (
+        <>
+          <NativeSelect
+            label={t('managers.handling_kind')}
+            data={kinds}
+            value={row.kind}
+            onChange={(e) => change({ kind: e.currentTarget.value as Handling['kind'] })}
+          />
+          <TextInput
+            label={t('apps.value')}
+            required
+            flex={wide}
+            placeholder={examples[row.kind]}
+            value={row.value}
+            onChange={(e) => change({ value: e.currentTarget.value })}
+          />
+          <TextInput
+            label={t('stores.order')}
+            type="number"
+            min={0}
+            w={110}
+            value={row.order}
+            onChange={(e) => change({ order: e.currentTarget.value })}
+          />
+        </>
+      )}
     </RowsInput>
   )
 }
@@ -52,13 +70,24 @@ export const LimitsInput = ({ fields, ...bound }: Bound<Limit> & { fields: Field
   const kinds = (['max', 'min', 'range', 'enum', 'regex'] as const).map((value) => ({ value, label: t(`managers.limit.${value}`) }))
   return (
     <RowsInput<Limit> {...bound} add={t('managers.limit_add')} blank={free.length ? blankFor(free[0]) : undefined}>
-      {(row, change) => <>
-        <NativeSelect label={t('managers.limit_field')} flex="2 1 11rem" value={row.field} onChange={(e) => change(blankFor(e.currentTarget.value))}
-          data={[row.field, ...free].sort().map((value) => ({ value, label: t.connector(fieldOf(value)?.label) ?? value }))} />
-        <NativeSelect label={t('managers.limit_kind')} data={kinds} value={row.kind}
-          onChange={(e) => change({ kind: e.currentTarget.value as Limit['kind'], values: [] })} />
-        <LimitValues limit={row} field={fieldOf(row.field)} onChange={(values) => change({ values })} />
-      </>}
+      {(row, change) => (
+        <>
+          <NativeSelect
+            label={t('managers.limit_field')}
+            flex="2 1 11rem"
+            value={row.field}
+            onChange={(e) => change(blankFor(e.currentTarget.value))}
+            data={[row.field, ...free].sort().map((value) => ({ value, label: t.connector(fieldOf(value)?.label) ?? value }))}
+          />
+          <NativeSelect
+            label={t('managers.limit_kind')}
+            data={kinds}
+            value={row.kind}
+            onChange={(e) => change({ kind: e.currentTarget.value as Limit['kind'], values: [] })}
+          />
+          <LimitValues limit={row} field={fieldOf(row.field)} onChange={(values) => change({ values })} />
+        </>
+      )}
     </RowsInput>
   )
 }
@@ -74,8 +103,10 @@ const LimitValues = ({ limit, field, onChange }: { limit: Limit; field?: Field; 
   const values = labels.map((_, i) => limit.values[i] ?? '')
   return labels.map((label, i) => {
     const common = { label, required: true, flex: wide, placeholder: '', value: values[i] }
-    return field?.unit && limit.kind !== 'regex'
-      ? <DurationInput key={label} {...common} onChange={(seconds) => onChange(values.with(i, seconds))} />
-      : <TextInput key={label} {...common} onChange={(e) => onChange(values.with(i, e.currentTarget.value))} />
+    return field?.unit && limit.kind !== 'regex' ? (
+      <DurationInput key={label} {...common} onChange={(seconds) => onChange(values.with(i, seconds))} />
+    ) : (
+      <TextInput key={label} {...common} onChange={(e) => onChange(values.with(i, e.currentTarget.value))} />
+    )
   })
 }

@@ -21,13 +21,18 @@ import { ManagerForm, NewManagerForm, offers, type Part } from './key-manager-fo
 
 const lists = ['managers'] as const
 const back: Back = { to: '/key-managers', label: 'managers.title' }
-const useConnectors = () => useQuery({ queryKey: ['connectors'], queryFn: ({ signal }) => call('get', '/admin/v1/connectors', { signal }), staleTime: Infinity })
+const useConnectors = () =>
+  useQuery({ queryKey: ['connectors'], queryFn: ({ signal }) => call('get', '/admin/v1/connectors', { signal }), staleTime: Infinity })
 
 const KeyManagers = () => (
   <Routes>
-    <Route path="/key-managers/new"><New /></Route>
+    <Route path="/key-managers/new">
+      <New />
+    </Route>
     <Route path="/key-managers/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default KeyManagers
@@ -36,13 +41,42 @@ const All = () => {
   const t = useText()
   const products = useConnectors().data
   return (
-    <Page title={t('managers.title')} intro={t('managers.intro')} actions={<Button component={Link} href="/key-managers/new">{t('managers.new')}</Button>}>
-      <Listing of={['managers']} ask={(page, signal) => call('get', '/admin/v1/key-managers', { query: page, signal })} search={t('common.search_names')} rowKey={(m) => m.name} empty="" columns={[
-        { head: t('common.name'), cell: (m) => <Ref of="managers" value={m.name} name={m.display_name} /> },
-        { head: t('managers.type'), cell: (m) => (m.type === builtIn ? t('managers.own_product') : (t.connector(products?.find((c) => c.type === m.type)?.display_name) ?? m.type)) },
-        { head: t('issuers.issuer'), cell: (m) => m.issuer ?? '' },
-        { head: t('common.status'), cell: (m) => <Group gap={4}><State on={m.enabled} />{m.global && <Badge variant="light">{t('managers.global')}</Badge>}</Group> },
-      ]} />
+    <Page
+      title={t('managers.title')}
+      intro={t('managers.intro')}
+      actions={
+        <Button component={Link} href="/key-managers/new">
+          {t('managers.new')}
+        </Button>
+      }
+    >
+      <Listing
+        of={['managers']}
+        ask={(page, signal) => call('get', '/admin/v1/key-managers', { query: page, signal })}
+        search={t('common.search_names')}
+        rowKey={(m) => m.name}
+        empty=""
+        columns={[
+          { head: t('common.name'), cell: (m) => <Ref of="managers" value={m.name} name={m.display_name} /> },
+          {
+            head: t('managers.type'),
+            cell: (m) =>
+              m.type === builtIn
+                ? t('managers.own_product')
+                : (t.connector(products?.find((c) => c.type === m.type)?.display_name) ?? m.type),
+          },
+          { head: t('issuers.issuer'), cell: (m) => m.issuer ?? '' },
+          {
+            head: t('common.status'),
+            cell: (m) => (
+              <Group gap={4}>
+                <State on={m.enabled} />
+                {m.global && <Badge variant="light">{t('managers.global')}</Badge>}
+              </Group>
+            ),
+          },
+        ]}
+      />
       <BinLink kind="key-manager" />
       <PendingChanges />
     </Page>
@@ -56,19 +90,51 @@ const PendingChanges = () => {
   const t = useText()
   const [limit, setLimit] = useState(100)
   const pending = useQuery({
-    queryKey: [...debts, limit], queryFn: ({ signal }) => call('get', '/admin/v1/pending-changes', { query: { limit }, signal }), placeholderData: keepPreviousData,
+    queryKey: [...debts, limit],
+    queryFn: ({ signal }) => call('get', '/admin/v1/pending-changes', { query: { limit }, signal }),
+    placeholderData: keepPreviousData,
     refetchInterval: (now) => (now.state.data?.items.length ? 5000 : false), // the server retries in the background
   }).data
   if (!pending?.items.length) return null
   return (
     <Section title={t('managers.pending')} intro={t('managers.pending_help')}>
-      <Rows rows={pending.items} rowKey={(e) => `${e.application} ${e.key}`} columns={[
-        { head: t('managers.pending_to'), cell: (e) => <Ref of="managers" value={e.key_manager} /> },
-        { head: t('managers.pending_what'), cell: (e) => <>{t('managers.pending_delete')}<Text size="xs" c="dimmed">{e.client_name || e.consumer_key}</Text></> },
-        { head: t('common.status'), cell: (e) => <>{e.given_up ? t('managers.pending_given_up') : t('managers.pending_next', { time: moment(t, e.next_at) })}<Text size="xs" c="dimmed">{e.error}</Text></> },
-        { head: `!${t('common.actions')}`, end: true, cell: (e) => <Settle of={e} /> },
-      ]} />
-      {pending.next_cursor && limit < 1000 && <Group justify="center" mt="md"><Button variant="default" onClick={() => setLimit(1000)}>{t('common.more')}</Button></Group>}
+      <Rows
+        rows={pending.items}
+        rowKey={(e) => `${e.application} ${e.key}`}
+        columns={[
+          { head: t('managers.pending_to'), cell: (e) => <Ref of="managers" value={e.key_manager} /> },
+          {
+            head: t('managers.pending_what'),
+            cell: (e) => (
+              <>
+                {t('managers.pending_delete')}
+                <Text size="xs" c="dimmed">
+                  {e.client_name || e.consumer_key}
+                </Text>
+              </>
+            ),
+          },
+          {
+            head: t('common.status'),
+            cell: (e) => (
+              <>
+                {e.given_up ? t('managers.pending_given_up') : t('managers.pending_next', { time: moment(t, e.next_at) })}
+                <Text size="xs" c="dimmed">
+                  {e.error}
+                </Text>
+              </>
+            ),
+          },
+          { head: `!${t('common.actions')}`, end: true, cell: (e) => <Settle of={e} /> },
+        ]}
+      />
+      {pending.next_cursor && limit < 1000 && (
+        <Group justify="center" mt="md">
+          <Button variant="default" onClick={() => setLimit(1000)}>
+            {t('common.more')}
+          </Button>
+        </Group>
+      )}
     </Section>
   )
 }
@@ -80,8 +146,17 @@ const Settle = ({ of: e }: { of: components['schemas']['PendingChange'] }) => {
   return (
     <>
       <Group gap={4} justify="flex-end">
-        <Button variant="subtle" size="compact-sm" loading={retry.isPending} onClick={() => retry.mutate()}>{t('managers.pending_retry')}</Button>
-        <Danger subtle label={t('managers.pending_forget')} title={e.client_name || e.consumer_key || e.key} text={t('managers.pending_forget_help')} act={() => call('delete', '/admin/v1/pending-changes/{id}/{key}', { path })} changes={debts} />
+        <Button variant="subtle" size="compact-sm" loading={retry.isPending} onClick={() => retry.mutate()}>
+          {t('managers.pending_retry')}
+        </Button>
+        <Danger
+          subtle
+          label={t('managers.pending_forget')}
+          title={e.client_name || e.consumer_key || e.key}
+          text={t('managers.pending_forget_help')}
+          act={() => call('delete', '/admin/v1/pending-changes/{id}/{key}', { path })}
+          changes={debts}
+        />
       </Group>
       <Failure error={retry.error} />
     </>
@@ -107,7 +182,10 @@ const One = ({ id }: { id: string }) => {
   const path = { id }
   const connectors = useConnectors()
   const [isNew] = useState(Boolean((history.state as { isNew?: boolean } | null)?.isNew))
-  const manager = useQuery({ queryKey: ['managers', id], queryFn: ({ signal }) => call('get', '/admin/v1/key-managers/{id}', { path, signal }) })
+  const manager = useQuery({
+    queryKey: ['managers', id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/key-managers/{id}', { path, signal }),
+  })
   if (!manager.isSuccess) return <Unloaded query={manager} title={id} back={back} />
   if (connectors.isPending) return <Loading />
   const m = manager.data
@@ -118,48 +196,122 @@ const One = ({ id }: { id: string }) => {
   const everywhere = m.global && t('managers.delete_global')
   const uses = <Uses of={['managers', id]} ask={(signal) => call('get', '/admin/v1/key-managers/{id}/usage', { path, signal })} />
   const form = (part: Part) => <ManagerForm key={JSON.stringify(m)} part={part} now={m} connector={connector} readOnly={!mayChange} />
-  const offered = offers.filter((offer) => m[offer]).map((offer) => t(`managers.${offer}`)).join(', ')
+  const offered = offers
+    .filter((offer) => m[offer])
+    .map((offer) => t(`managers.${offer}`))
+    .join(', ')
   const { kind = 'public', roles } = m.permissions ?? {}
   return (
     <RecordPage
-      title={title} intro={m.description} back={back} state={<><State on={m.enabled} />{m.global && <Badge variant="light">{t('managers.global')}</Badge>}</>}
-      actions={<>
-        <RevokeThese of={{ all: '', key_manager: m.name }} />
-        {mayChange && (
-          <Toggle enabled={m.enabled} title={title} changes={lists}
-            text={<>{t('managers.enabled_help')} {everywhere}{uses}<AccessPreview of={['disable manager', m.name]}
-              ask={() => tryCall('patch', '/admin/v1/key-managers/{id}', { path, query: { confirm_lockout: true }, body: { enabled: false } })} /></>}
-            set={(enabled, query) => call('patch', '/admin/v1/key-managers/{id}', { path, query, body: { enabled } })} />
-        )}
-        {external && mayChange && (
-          <Delete toBin back={back} title={m.name} word={m.name} force={t('managers.delete_used')}
-            text={<>{t('managers.delete_help')} {everywhere}{uses}<AccessPreview of={['delete manager', m.name]}
-              ask={() => tryCall('delete', '/admin/v1/key-managers/{id}', { path, query: { force: true } })} /></>}
-            changes={lists} act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, query: { force } })} />
-        )}
-      </>}
-      notices={<><Failure error={connectors.error} />{!mayChange && <Shared name={m.name} />}</>}
+      title={title}
+      intro={m.description}
+      back={back}
+      state={
+        <>
+          <State on={m.enabled} />
+          {m.global && <Badge variant="light">{t('managers.global')}</Badge>}
+        </>
+      }
+      actions={
+        <>
+          <RevokeThese of={{ all: '', key_manager: m.name }} />
+          {mayChange && (
+            <Toggle
+              enabled={m.enabled}
+              title={title}
+              changes={lists}
+              text={
+                <>
+                  {t('managers.enabled_help')} {everywhere}
+                  {uses}
+                  <AccessPreview
+                    of={['disable manager', m.name]}
+                    ask={() =>
+                      tryCall('patch', '/admin/v1/key-managers/{id}', { path, query: { confirm_lockout: true }, body: { enabled: false } })
+                    }
+                  />
+                </>
+              }
+              set={(enabled, query) => call('patch', '/admin/v1/key-managers/{id}', { path, query, body: { enabled } })}
+            />
+          )}
+          {external && mayChange && (
+            <Delete
+              toBin
+              back={back}
+              title={m.name}
+              word={m.name}
+              force={t('managers.delete_used')}
+              text={
+                <>
+                  {t('managers.delete_help')} {everywhere}
+                  {uses}
+                  <AccessPreview
+                    of={['delete manager', m.name]}
+                    ask={() => tryCall('delete', '/admin/v1/key-managers/{id}', { path, query: { force: true } })}
+                  />
+                </>
+              }
+              changes={lists}
+              act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, query: { force } })}
+            />
+          )}
+        </>
+      }
+      notices={
+        <>
+          <Failure error={connectors.error} />
+          {!mayChange && <Shared name={m.name} />}
+        </>
+      }
       facts={[
-        [t('common.name'), external && m.name], [t('managers.type'), external ? t.connector(connector?.display_name) : t('managers.own_product')], [t('issuers.issuer'), m.issuer],
-        [t('managers.use'), external && t(`managers.use.${m.token_type ?? 'direct'}`)], [t('managers.developers'), offered],
+        [t('common.name'), external && m.name],
+        [t('managers.type'), external ? t.connector(connector?.display_name) : t('managers.own_product')],
+        [t('issuers.issuer'), m.issuer],
+        [t('managers.use'), external && t(`managers.use.${m.token_type ?? 'direct'}`)],
+        [t('managers.developers'), offered],
         [t('clients.grants'), m.grant_types?.map((g) => g.split(':').pop()).join(', ') || t('managers.all_grants')],
-        [t('managers.permissions'), <>{t(`managers.permission.${kind}`)}{kind !== 'public' && <>: {refs('roles', roles)}</>}</>], [t('common.used_by'), uses],
+        [
+          t('managers.permissions'),
+          <>
+            {t(`managers.permission.${kind}`)}
+            {kind !== 'public' && <>: {refs('roles', roles)}</>}
+          </>,
+        ],
+        [t('common.used_by'), uses],
       ]}
       tabs={[
         external && { id: 'connection', label: 'managers.connection', content: form('connection') },
         external && { id: 'tokens', label: 'tab.tokens', content: form('tokens') },
         { id: 'developers', label: 'tab.developers', content: form('developers') },
-        mayChange && { id: 'signals', label: 'tab.signals', content: <>{external && m.issuer && <Signals of="managers" id={id} now={m} key={JSON.stringify(m.signals)} />}<NotifyCredential id={id} /></> },
-        external && { id: 'comparison', label: 'tab.comparison', content: <>
-          {connector?.abilities.includes('scopes') && <RemoteScopes id={id} mayCopy={mayChange} />}
-          <Compare id={id} />
-        </> },
+        mayChange && {
+          id: 'signals',
+          label: 'tab.signals',
+          content: (
+            <>
+              {external && m.issuer && <Signals of="managers" id={id} now={m} key={JSON.stringify(m.signals)} />}
+              <NotifyCredential id={id} />
+            </>
+          ),
+        },
+        external && {
+          id: 'comparison',
+          label: 'tab.comparison',
+          content: (
+            <>
+              {connector?.abilities.includes('scopes') && <RemoteScopes id={id} mayCopy={mayChange} />}
+              <Compare id={id} />
+            </>
+          ),
+        },
         settingsTab(form('settings')),
       ]}
     >
-      {external
-        ? <ManagerCheck id={id} isNew={isNew} mayChange={mayChange} />
-        : <Check intro={t('managers.check_own')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path, body: {} })} />}
+      {external ? (
+        <ManagerCheck id={id} isNew={isNew} mayChange={mayChange} />
+      ) : (
+        <Check intro={t('managers.check_own')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path, body: {} })} />
+      )}
     </RecordPage>
   )
 }
@@ -173,7 +325,9 @@ const Shared = ({ name }: { name: string }) => {
       {t('managers.shared')}
       {tenant !== 'default' && (
         <Group gap="xs" mt="xs">
-          <Button size="xs" variant="default" component="a" href={`${root}/portal/key-managers/${idOf(name)}`}>{t('managers.open_global')}</Button>
+          <Button size="xs" variant="default" component="a" href={`${root}/portal/key-managers/${idOf(name)}`}>
+            {t('managers.open_global')}
+          </Button>
         </Group>
       )}
     </Alert>
@@ -185,16 +339,34 @@ const RemoteScopes = ({ id, mayCopy }: { id: string; mayCopy: boolean }) => {
   const t = useText()
   const sync = useAct((method: 'get' | 'post') => call(method, '/admin/v1/key-managers/{id}/scopes', { path: { id } }), [])
   const button = (method: 'get' | 'post') => (
-    <Button variant="light" loading={sync.isPending && sync.variables === method} onClick={() => sync.mutate(method)}>{t(`managers.scopes_${method}`)}</Button>
+    <Button variant="light" loading={sync.isPending && sync.variables === method} onClick={() => sync.mutate(method)}>
+      {t(`managers.scopes_${method}`)}
+    </Button>
   )
   return (
-    <Section title={t('managers.scopes')} intro={t('managers.scopes_help')} actions={<Group gap="xs">{button('get')}{mayCopy && button('post')}</Group>}>
+    <Section
+      title={t('managers.scopes')}
+      intro={t('managers.scopes_help')}
+      actions={
+        <Group gap="xs">
+          {button('get')}
+          {mayCopy && button('post')}
+        </Group>
+      }
+    >
       <Failure error={sync.error} />
       {sync.data && (
-        <Rows rows={sync.data.items} rowKey={(s) => s.name} columns={[
-          { head: t('common.name'), cell: (s) => s.name },
-          { head: t('common.status'), cell: (s) => s.error ?? <State on={s.there} yes={t('managers.scope_there')} no={t('managers.scope_missing')} /> },
-        ]} />
+        <Rows
+          rows={sync.data.items}
+          rowKey={(s) => s.name}
+          columns={[
+            { head: t('common.name'), cell: (s) => s.name },
+            {
+              head: t('common.status'),
+              cell: (s) => s.error ?? <State on={s.there} yes={t('managers.scope_there')} no={t('managers.scope_missing')} />,
+            },
+          ]}
+        />
       )}
     </Section>
   )
@@ -204,11 +376,29 @@ const RemoteScopes = ({ id, mayCopy }: { id: string; mayCopy: boolean }) => {
 const NotifyCredential = ({ id }: { id: string }) => {
   const t = useText()
   const [credential, setCredential] = useState<string>()
-  const make = useAct(() => call('post', '/admin/v1/key-managers/{id}/notify-credential', { path: { id } }), [], (made) => setCredential(made.credential))
+  const make = useAct(
+    () => call('post', '/admin/v1/key-managers/{id}/notify-credential', { path: { id } }),
+    [],
+    (made) => setCredential(made.credential),
+  )
   return (
-    <Section title={t('managers.notify')} intro={t('managers.notify_help')} actions={<Button variant="light" loading={make.isPending} onClick={() => make.mutate()}>{t('managers.notify_make')}</Button>}>
+    <Section
+      title={t('managers.notify')}
+      intro={t('managers.notify_help')}
+      actions={
+        <Button variant="light" loading={make.isPending} onClick={() => make.mutate()}>
+          {t('managers.notify_make')}
+        </Button>
+      }
+    >
       <Failure error={make.error} />
-      {credential && <Once title={t('managers.notify')} values={[{ label: t('managers.notify_credential'), value: credential }]} onClose={() => setCredential(undefined)} />}
+      {credential && (
+        <Once
+          title={t('managers.notify')}
+          values={[{ label: t('managers.notify_credential'), value: credential }]}
+          onClose={() => setCredential(undefined)}
+        />
+      )}
     </Section>
   )
 }
@@ -217,21 +407,58 @@ const NotifyCredential = ({ id }: { id: string }) => {
 const Compare = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const work = useWork(`compare ${id}`, async (repair: boolean, tell: (found: components['schemas']['DifferenceList']) => void) =>
-    tell(await (repair ? call('post', '/admin/v1/key-managers/{id}/reconcile', { path }) : call('get', '/admin/v1/key-managers/{id}/reconcile', { path }))), ['applications'])
+  const work = useWork(
+    `compare ${id}`,
+    async (repair: boolean, tell: (found: components['schemas']['DifferenceList']) => void) =>
+      tell(
+        await (repair
+          ? call('post', '/admin/v1/key-managers/{id}/reconcile', { path })
+          : call('get', '/admin/v1/key-managers/{id}/reconcile', { path })),
+      ),
+    ['applications'],
+  )
   const found = work.told?.items ?? []
   return (
-    <Section title={t('managers.compare')} intro={t('managers.compare_help')} actions={<Button variant="light" loading={work.running} onClick={() => void work.begin(false)}>{t('managers.compare_do')}</Button>}>
+    <Section
+      title={t('managers.compare')}
+      intro={t('managers.compare_help')}
+      actions={
+        <Button variant="light" loading={work.running} onClick={() => void work.begin(false)}>
+          {t('managers.compare_do')}
+        </Button>
+      }
+    >
       <Stack>
-        {work.told && !found.length && <Text size="sm" role="status">{t(work.told.both_sides ? 'managers.compare_same' : 'managers.compare_half')}</Text>}
-        {found.length > 0 && (
-          <Rows rows={found} rowKey={(d) => `${d.only} ${d.application} ${d.key} ${d.consumer_key}`} columns={[
-            { head: t('apps.consumer_key'), cell: (d) => d.consumer_key || d.key },
-            { head: t('common.name'), cell: (d) => d.client_name },
-            { head: t('common.status'), cell: (d) => (d.repaired ? t('managers.compare_repaired') : d.error || t(`managers.compare_${d.only}`)) },
-          ]} />
+        {work.told && !found.length && (
+          <Text size="sm" role="status">
+            {t(work.told.both_sides ? 'managers.compare_same' : 'managers.compare_half')}
+          </Text>
         )}
-        {found.some((d) => !d.repaired) && <Group><Danger label={t('managers.compare_repair')} title={id} text={t('managers.compare_repair_help')} act={async () => void work.begin(true)} changes={[]} /></Group>}
+        {found.length > 0 && (
+          <Rows
+            rows={found}
+            rowKey={(d) => `${d.only} ${d.application} ${d.key} ${d.consumer_key}`}
+            columns={[
+              { head: t('apps.consumer_key'), cell: (d) => d.consumer_key || d.key },
+              { head: t('common.name'), cell: (d) => d.client_name },
+              {
+                head: t('common.status'),
+                cell: (d) => (d.repaired ? t('managers.compare_repaired') : d.error || t(`managers.compare_${d.only}`)),
+              },
+            ]}
+          />
+        )}
+        {found.some((d) => !d.repaired) && (
+          <Group>
+            <Danger
+              label={t('managers.compare_repair')}
+              title={id}
+              text={t('managers.compare_repair_help')}
+              act={async () => void work.begin(true)}
+              changes={[]}
+            />
+          </Group>
+        )}
         <Failure error={work.error} />
       </Stack>
     </Section>

@@ -22,21 +22,53 @@ const Keys = () => {
   const [asking, setAsking] = useState(false)
   const keys = useQuery({ queryKey: ['keys'], queryFn: ({ signal }) => ask(signal), refetchInterval: 60_000 })
   return (
-    <Page title={t('keys.title')} intro={t('keys.intro')} actions={<Button onClick={() => setAsking(true)} disabled={!keys.data}>{t('keys.rotate')}</Button>}>
+    <Page
+      title={t('keys.title')}
+      intro={t('keys.intro')}
+      actions={
+        <Button onClick={() => setAsking(true)} disabled={!keys.data}>
+          {t('keys.rotate')}
+        </Button>
+      }
+    >
       <Failure error={keys.error} />
       {keys.isPending && <Loading />}
       {keys.data && (
         <>
           <Timeline keys={keys.data.items} now={keys.dataUpdatedAt / 1000} />
-          <Rows rows={keys.data.items} rowKey={(k) => k.kid} columns={[
-            { head: 'kid', cell: (k) => <Text size="sm" ff="monospace" miw={{ base: 150, md: 380 }} style={{ wordBreak: 'break-all' }}>{k.kid}</Text> },
-            { head: 'alg', cell: (k) => k.alg },
-            { head: t('keys.signer'), cell: (k) => k.signer },
-            { head: t('common.status'), cell: (k) => <Badge variant="light" color={colours[k.state]}>{t(`keys.state.${k.state}`)}</Badge> },
-            { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
-            { head: t('keys.next'), cell: (k) => future(t, k) },
-          ]} />
-          {asking && <Rotate algs={algsOf(keys.data.items)} external={keys.data.items.some((k) => k.signer !== 'builtin')} onClose={() => setAsking(false)} />}
+          <Rows
+            rows={keys.data.items}
+            rowKey={(k) => k.kid}
+            columns={[
+              {
+                head: 'kid',
+                cell: (k) => (
+                  <Text size="sm" ff="monospace" miw={{ base: 150, md: 380 }} style={{ wordBreak: 'break-all' }}>
+                    {k.kid}
+                  </Text>
+                ),
+              },
+              { head: 'alg', cell: (k) => k.alg },
+              { head: t('keys.signer'), cell: (k) => k.signer },
+              {
+                head: t('common.status'),
+                cell: (k) => (
+                  <Badge variant="light" color={colours[k.state]}>
+                    {t(`keys.state.${k.state}`)}
+                  </Badge>
+                ),
+              },
+              { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
+              { head: t('keys.next'), cell: (k) => future(t, k) },
+            ]}
+          />
+          {asking && (
+            <Rotate
+              algs={algsOf(keys.data.items)}
+              external={keys.data.items.some((k) => k.signer !== 'builtin')}
+              onClose={() => setAsking(false)}
+            />
+          )}
         </>
       )}
       <Saml />
@@ -48,18 +80,50 @@ export default Keys
 /** Saml lists the tenant's SAML keys. They exist once the SAML metadata has been requested. */
 const Saml = () => {
   const t = useText()
-  const keys = useQuery({ queryKey: ['saml-keys'], queryFn: ({ signal }) => call('get', '/admin/v1/saml-keys', { query: { limit: 1000 }, signal }) })
+  const keys = useQuery({
+    queryKey: ['saml-keys'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/saml-keys', { query: { limit: 1000 }, signal }),
+  })
   if (keys.isError) return <Failure error={keys.error} />
   if (!keys.data?.items.length) return null
-  const rotate = <Rotation title={t('keys.saml')} text={t('keys.saml_rotate')} leaked={t('keys.saml_leaked')} changes={['saml-keys']} act={(emergency) => call('post', '/admin/v1/saml-keys/rotate', { body: { emergency } })} />
+  const rotate = (
+    <Rotation
+      title={t('keys.saml')}
+      text={t('keys.saml_rotate')}
+      leaked={t('keys.saml_leaked')}
+      changes={['saml-keys']}
+      act={(emergency) => call('post', '/admin/v1/saml-keys/rotate', { body: { emergency } })}
+    />
+  )
   return (
     <Section title={t('keys.saml')} intro={t('keys.saml_help')} actions={rotate}>
-      <Rows rows={keys.data.items} rowKey={(k) => k.certificate} columns={[
-        { head: t('common.status'), cell: (k) => <Badge variant="light" color={colours[k.state]}>{t(k.state === 'retired' ? 'keys.saml_retired' : `keys.state.${k.state}`)}</Badge> },
-        { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
-        { head: t('keys.signs'), cell: (k) => moment(t, k.signs_from) },
-        { head: t('keys.certificate'), cell: (k) => <details><summary style={{ cursor: 'pointer' }}>PEM</summary><Code block tabIndex={0}>{k.certificate}</Code></details> },
-      ]} />
+      <Rows
+        rows={keys.data.items}
+        rowKey={(k) => k.certificate}
+        columns={[
+          {
+            head: t('common.status'),
+            cell: (k) => (
+              <Badge variant="light" color={colours[k.state]}>
+                {t(k.state === 'retired' ? 'keys.saml_retired' : `keys.state.${k.state}`)}
+              </Badge>
+            ),
+          },
+          { head: t('common.created'), cell: (k) => moment(t, k.created_at) },
+          { head: t('keys.signs'), cell: (k) => moment(t, k.signs_from) },
+          {
+            head: t('keys.certificate'),
+            cell: (k) => (
+              <details>
+                <summary style={{ cursor: 'pointer' }}>PEM</summary>
+                <Code block tabIndex={0}>
+                  {k.certificate}
+                </Code>
+              </details>
+            ),
+          },
+        ]}
+      />
     </Section>
   )
 }
@@ -78,36 +142,62 @@ const Timeline = ({ keys, now }: { keys: Key[]; now: number }) => {
   const share = (time: number) => (time - from) / (end - from)
   const at = (time: number) => `${share(time) * 100}%`
   const part = (kind: 'published' | 'signs' | 'checked' | 'revoked', since?: number, until?: number) =>
-    since !== undefined && until !== undefined && until > since && <span className={`life ${kind}`} style={{ left: at(since), right: `calc(100% - ${at(until)})` }} />
+    since !== undefined &&
+    until !== undefined &&
+    until > since && <span className={`life ${kind}`} style={{ left: at(since), right: `calc(100% - ${at(until)})` }} />
   const day = (time: number) => new Date(time * 1000).toLocaleDateString(t.language, { day: 'numeric', month: 'short', year: 'numeric' })
   return (
     <Section title={t('keys.timeline')} intro={t('keys.timeline_help')}>
       <Stack gap="md">
         {algsOf(keys).map((alg) => (
           <div key={alg}>
-            <Title order={3} size="sm" mb={4}>{alg}</Title>
+            <Title order={3} size="sm" mb={4}>
+              {alg}
+            </Title>
             <Box component="ul" p={0} m={0} style={{ listStyle: 'none' }}>
-              {keys.filter((k) => k.alg === alg).sort((a, b) => a.created_at - b.created_at).map((k) => (
-                <Box component="li" key={k.kid} mb="xs">
-                  <Group gap="0 var(--mantine-spacing-xs)" justify="space-between"><Text size="xs" ff="monospace">{k.kid.slice(0, 8)}</Text><Text size="xs">{t(`keys.state.${k.state}`)}{k.state === 'active' ? ' ' : ', '}{future(t, k)}</Text></Group>
-                  <div className="lives" aria-hidden>
-                    {part('published', k.created_at, k.active_at)}
-                    {part('signs', k.active_at, k.retires_at ?? end)}
-                    {part(k.state === 'revoked' ? 'revoked' : 'checked', k.retires_at, k.gone_at)}
-                    <span className="planned" style={{ left: at(now) }} />
-                  </div>
-                </Box>
-              ))}
+              {keys
+                .filter((k) => k.alg === alg)
+                .sort((a, b) => a.created_at - b.created_at)
+                .map((k) => (
+                  <Box component="li" key={k.kid} mb="xs">
+                    <Group gap="0 var(--mantine-spacing-xs)" justify="space-between">
+                      <Text size="xs" ff="monospace">
+                        {k.kid.slice(0, 8)}
+                      </Text>
+                      <Text size="xs">
+                        {t(`keys.state.${k.state}`)}
+                        {k.state === 'active' ? ' ' : ', '}
+                        {future(t, k)}
+                      </Text>
+                    </Group>
+                    <div className="lives" aria-hidden>
+                      {part('published', k.created_at, k.active_at)}
+                      {part('signs', k.active_at, k.retires_at ?? end)}
+                      {part(k.state === 'revoked' ? 'revoked' : 'checked', k.retires_at, k.gone_at)}
+                      <span className="planned" style={{ left: at(now) }} />
+                    </div>
+                  </Box>
+                ))}
             </Box>
           </div>
         ))}
         <Box pos="relative" h="1.2em" fz="xs" aria-hidden>
           {share(now) > 0.36 && <span className="date">{day(start)}</span>}
-          <b className="date" style={{ left: `clamp(1.5em, ${at(now)}, 100% - 1.5em)`, transform: 'translateX(-50%)' }}>{t('keys.now')}</b>
-          {share(now) < 0.64 && <span className="date" style={{ right: 0 }}>{day(end)}</span>}
+          <b className="date" style={{ left: `clamp(1.5em, ${at(now)}, 100% - 1.5em)`, transform: 'translateX(-50%)' }}>
+            {t('keys.now')}
+          </b>
+          {share(now) < 0.64 && (
+            <span className="date" style={{ right: 0 }}>
+              {day(end)}
+            </span>
+          )}
         </Box>
         <Group gap="md" aria-hidden>
-          {(['published', 'signs', 'checked', 'revoked'] as const).map((kind) => <Text key={kind} size="xs"><span className={`life sample ${kind}`} /> {t(`keys.life.${kind}`)}</Text>)}
+          {(['published', 'signs', 'checked', 'revoked'] as const).map((kind) => (
+            <Text key={kind} size="xs">
+              <span className={`life sample ${kind}`} /> {t(`keys.life.${kind}`)}
+            </Text>
+          ))}
         </Group>
       </Stack>
     </Section>
@@ -119,7 +209,10 @@ const Rotate = ({ algs, external, onClose }: { algs: Key['alg'][]; external: boo
   const [alg, setAlg] = useState<Key['alg']>(algs.includes('ES256') ? 'ES256' : algs[0])
   const [emergency, setEmergency] = useState(false)
   const [chosen, setChosen] = useState('')
-  const signers = useQuery({ queryKey: ['signers'], queryFn: ({ signal }) => call('get', '/admin/v1/signers', { query: { limit: 1000 }, signal }) })
+  const signers = useQuery({
+    queryKey: ['signers'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/signers', { query: { limit: 1000 }, signal }),
+  })
   const offered = (signers.data?.items ?? []).filter((s) => s.algs.includes(alg))
   const signer = offered.find((s) => s.name === chosen)?.name // the choice may not support another algorithm
   const choices = offered.map((s) => ({ value: s.name, label: s.available ? s.name : t('keys.signer_down', { name: s.name }) }))
@@ -129,16 +222,38 @@ const Rotate = ({ algs, external, onClose }: { algs: Key['alg'][]; external: boo
     <Dialog opened title={t('keys.rotate')} onClose={onClose}>
       {done ? (
         <Stack>
-          <Text role="status">{done.active ? t('keys.rotated', { kid: done.kid }) : t('keys.rotates', { kid: done.kid, time: moment(t, done.signs_from) })}</Text>
-          <Group justify="flex-end"><Button onClick={onClose} data-autofocus autoFocus>{t('common.close')}</Button></Group>
+          <Text role="status">
+            {done.active ? t('keys.rotated', { kid: done.kid }) : t('keys.rotates', { kid: done.kid, time: moment(t, done.signs_from) })}
+          </Text>
+          <Group justify="flex-end">
+            <Button onClick={onClose} data-autofocus autoFocus>
+              {t('common.close')}
+            </Button>
+          </Group>
         </Stack>
       ) : (
-        <form onSubmit={(e) => { e.preventDefault(); rotate.mutate() }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            rotate.mutate()
+          }}
+        >
           <Stack>
             <Text>{t('keys.rotate_help')}</Text>
-            <NativeSelect label={t('keys.alg')} data={algs} value={alg} onChange={(e) => setAlg(e.currentTarget.value as Key['alg'])} data-autofocus />
+            <NativeSelect
+              label={t('keys.alg')}
+              data={algs}
+              value={alg}
+              onChange={(e) => setAlg(e.currentTarget.value as Key['alg'])}
+              data-autofocus
+            />
             {(external || offered.length > 1) && (
-              <NativeSelect label={t('keys.signer')} data={[{ value: '', label: t('keys.signer_keep') }, ...choices]} value={signer ?? ''} onChange={(e) => setChosen(e.currentTarget.value)} />
+              <NativeSelect
+                label={t('keys.signer')}
+                data={[{ value: '', label: t('keys.signer_keep') }, ...choices]}
+                value={signer ?? ''}
+                onChange={(e) => setChosen(e.currentTarget.value)}
+              />
             )}
             <Checkbox label={t('keys.emergency')} checked={emergency} onChange={(e) => setEmergency(e.currentTarget.checked)} />
             <Submit error={rotate.error} busy={rotate.isPending} label={t('keys.rotate')} />

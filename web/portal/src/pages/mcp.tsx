@@ -34,9 +34,13 @@ const createScope = async (name: string, api: string) => {
   }
 }
 
-const usePolicy = () => useQuery({ queryKey: ['registration'], queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+const usePolicy = () =>
+  useQuery({ queryKey: ['registration'], queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
 
-const operationOf = ({ method, name, scopes }: Rule) => ({ ...(method === toolsCall && name ? { tool: name } : { mcp_method: method, mcp_name: name || undefined }), scopes: words(scopes) })
+const operationOf = ({ method, name, scopes }: Rule) => ({
+  ...(method === toolsCall && name ? { tool: name } : { mcp_method: method, mcp_name: name || undefined }),
+  scopes: words(scopes),
+})
 
 /** MCPForm connects a new MCP server, or edits the server `now`. Settings that the form does not show are kept. */
 export const MCPForm = ({ now }: { now?: API }) => {
@@ -46,23 +50,44 @@ export const MCPForm = ({ now }: { now?: API }) => {
   const isOwner = useOwns()(now ?? {}) || !now
   const paths = (now?.operations ?? []).filter((r) => r.path)
   const form = useForm({
-    name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), open: false, documents: false,
-    ...aboutOf(now), backend: now?.backend ?? '', sandbox_backend: now?.sandbox_backend ?? '', ...forwardingOf(now),
+    name: now?.name ?? '',
+    audience: now?.audience?.[0] ?? '',
+    scopes: (now?.scopes ?? []).join(' '),
+    open: false,
+    documents: false,
+    ...aboutOf(now),
+    backend: now?.backend ?? '',
+    sandbox_backend: now?.sandbox_backend ?? '',
+    ...forwardingOf(now),
     ...originsOf(now),
     ...accessOf(now ?? { subscription: 'open' }),
-    operations: (now?.operations ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
+    operations: (now?.operations ?? [])
+      .filter((r) => !r.path)
+      .map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
   const v = form.values
   const policy = usePolicy()
   const path = { id: useContext(SessionContext).tenant }
-  const tenant = useQuery({ queryKey: ['tenants', path.id], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path, signal }) })
+  const tenant = useQuery({
+    queryKey: ['tenants', path.id],
+    enabled: admin,
+    queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path, signal }),
+  })
   const change = (i: number, part: Partial<Rule>) => form.set('operations', v.operations.with(i, { ...v.operations[i], ...part }))
   // A later step can fail after the server is stored. The next attempt must then update it.
   const [stored, setStored] = useState(Boolean(now))
   const bodyOf = (v: typeof form.values) => ({
-    name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes),
-    backend: v.backend.trim() || undefined, sandbox_backend: v.sandbox_backend.trim() || undefined, ...forwardingBody(v),
-    operations: [...v.operations.map(operationOf), ...paths], ...aboutBody(v), ...accessBody(v), ...originsOf(v),
+    name: v.name,
+    kind: 'mcp' as const,
+    audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)],
+    scopes: words(v.scopes),
+    backend: v.backend.trim() || undefined,
+    sandbox_backend: v.sandbox_backend.trim() || undefined,
+    ...forwardingBody(v),
+    operations: [...v.operations.map(operationOf), ...paths],
+    ...aboutBody(v),
+    ...accessBody(v),
+    ...originsOf(v),
   })
   const save = useAct(
     async () => {
@@ -76,43 +101,119 @@ export const MCPForm = ({ now }: { now?: API }) => {
       setStored(true)
       if (!admin) return
       if (v.documents) await call('patch', '/admin/v1/tenants/{id}', { path, body: { client_id_metadata_documents: 'all' } })
-      if (v.open) await call('put', '/admin/v1/registration-policy', { body: { ...(await call('get', '/admin/v1/registration-policy')), open: true } })
+      if (v.open)
+        await call('put', '/admin/v1/registration-policy', {
+          body: { ...(await call('get', '/admin/v1/registration-policy')), open: true },
+        })
     },
     lists,
     () => now || go(`/apis/${idOf(v.name)}`),
   )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <OwnerOnly isOwner={isOwner}>
         <Section title={t('mcp.server')}>
           <Stack>
             <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
-            <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
+            <TextInput
+              label={t('mcp.address')}
+              description={t('mcp.address_help')}
+              placeholder="https://mcp.example.com/mcp"
+              type="url"
+              required
+              {...form.text('audience')}
+            />
             <AddressFields backend={form.text('backend')} sandbox={form.text('sandbox_backend')} />
             {now && <ForwardingFields form={form} />}
             <AboutFields form={form} />
-            {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
-            {admin && policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
+            {tenant.data?.client_id_metadata_documents === 'off' && (
+              <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />
+            )}
+            {admin && policy.data?.open === false && (
+              <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />
+            )}
           </Stack>
         </Section>
         <AccessFields form={form} intro={t('mcp.needs_open')} />
         <Section title={t('apis.scopes')} intro={t('mcp.scopes_created')}>
           <Stack>
-            <Picker of="scopes" several label={t('mcp.wide')} description={t('mcp.wide_help')} placeholder="orders:read" {...form.pick('scopes')} />
+            <Picker
+              of="scopes"
+              several
+              label={t('mcp.wide')}
+              description={t('mcp.wide_help')}
+              placeholder="orders:read"
+              {...form.pick('scopes')}
+            />
             {v.operations.map((r, i) => (
               <Group key={i} align="flex-end" wrap="wrap" pt="sm" style={ruled}>
-                <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} style={wide} />
-                <TextInput label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')} placeholder={t('mcp.any')} value={r.name} onChange={(e) => change(i, { name: e.currentTarget.value })} style={wide} />
-                <Picker of="scopes" several label={t('mcp.further')} placeholder="orders:admin" value={r.scopes} onChange={(scopes) => change(i, { scopes })} style={wide} />
-                <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('operations', v.operations.toSpliced(i, 1))} />
+                <Autocomplete
+                  label={t('mcp.method')}
+                  required
+                  data={[toolsCall, 'resources/read', 'prompts/get']}
+                  filter={({ options }) => options}
+                  value={r.method}
+                  onChange={(method) => change(i, { method })}
+                  style={wide}
+                />
+                <TextInput
+                  label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')}
+                  placeholder={t('mcp.any')}
+                  value={r.name}
+                  onChange={(e) => change(i, { name: e.currentTarget.value })}
+                  style={wide}
+                />
+                <Picker
+                  of="scopes"
+                  several
+                  label={t('mcp.further')}
+                  placeholder="orders:admin"
+                  value={r.scopes}
+                  onChange={(scopes) => change(i, { scopes })}
+                  style={wide}
+                />
+                <CloseButton
+                  size="lg"
+                  aria-label={`${t('common.delete')}: ${r.method} ${r.name}`}
+                  onClick={() => form.set('operations', v.operations.toSpliced(i, 1))}
+                />
               </Group>
             ))}
-            <MissingNames of="scopes" api={v.name} onlyTypos names={[v.scopes, ...v.operations.map((r) => r.scopes)].flatMap(words)}
-              replace={(name, by) => form.setValues({ ...v, scopes: replaceWord(v.scopes, name, by), operations: v.operations.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })) })} />
-            {form.errorOf('operations') && <Text c="red" size="sm" role="alert">{form.errorOf('operations')}</Text>}
+            <MissingNames
+              of="scopes"
+              api={v.name}
+              onlyTypos
+              names={[v.scopes, ...v.operations.map((r) => r.scopes)].flatMap(words)}
+              replace={(name, by) =>
+                form.setValues({
+                  ...v,
+                  scopes: replaceWord(v.scopes, name, by),
+                  operations: v.operations.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })),
+                })
+              }
+            />
+            {form.errorOf('operations') && (
+              <Text c="red" size="sm" role="alert">
+                {form.errorOf('operations')}
+              </Text>
+            )}
             <Group>
-              <Button variant="default" onClick={() => form.set('operations', [...v.operations, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
-              {now && isOwner && <Anchor component={Link} href="/access" size="sm">{t('mcp.roles')}</Anchor>}
+              <Button
+                variant="default"
+                onClick={() => form.set('operations', [...v.operations, { method: toolsCall, name: '', scopes: '' }])}
+              >
+                {t('mcp.add')}
+              </Button>
+              {now && isOwner && (
+                <Anchor component={Link} href="/access" size="sm">
+                  {t('mcp.roles')}
+                </Anchor>
+              )}
             </Group>
           </Stack>
         </Section>
@@ -141,7 +242,9 @@ export const Setup = ({ api }: { api: API }) => {
         {isClosed && <Warnings of={[`${t('mcp.closed')} ${t(admin ? 'mcp.closed_admin' : 'mcp.closed_ask')}`]} />}
         <Copyable label={t('mcp.gateway')} value={gateway} />
         <Copyable label={t('mcp.client')} value={JSON.stringify({ mcpServers: { [api.name]: { type: 'http', url: address } } }, null, 2)} />
-        <Text size="sm" c="dimmed">{t('mcp.own_proxy')}</Text>
+        <Text size="sm" c="dimmed">
+          {t('mcp.own_proxy')}
+        </Text>
       </Stack>
     </Section>
   )

@@ -9,13 +9,28 @@ import { TokenForm } from './sign-in'
 export const NoAccess = ({ title, mayOperate }: { title: string; mayOperate: boolean }) => {
   const t = useText()
   const [at] = useLocation()
-  if (!mayOperate) return <Page title={title} intro={t('no_access.intro')}><Anchor component={Link} href={`~${base}/portal`}>{t('app.home')}</Anchor></Page>
+  if (!mayOperate)
+    return (
+      <Page title={title} intro={t('no_access.intro')}>
+        <Anchor component={Link} href={`~${base}/portal`}>
+          {t('app.home')}
+        </Anchor>
+      </Page>
+    )
   return (
     <Page title={title} intro={t('no_access.cluster')}>
-      <Section title={t('no_access.token')} intro={t('no_access.token_help')}><Box maw={420}><TokenForm /></Box></Section>
+      <Section title={t('no_access.token')} intro={t('no_access.token_help')}>
+        <Box maw={420}>
+          <TokenForm />
+        </Box>
+      </Section>
       <Section title={t('no_access.account')}>
-        <Text size="sm" mb="xs">{t('no_access.account_help', { setting: t('tokens.accounts') })}</Text>
-        <Anchor size="sm" href={`${base}/portal/login?${new URLSearchParams({ again: '1', to: at })}`}>{t('common.again')}</Anchor>
+        <Text size="sm" mb="xs">
+          {t('no_access.account_help', { setting: t('tokens.accounts') })}
+        </Text>
+        <Anchor size="sm" href={`${base}/portal/login?${new URLSearchParams({ again: '1', to: at })}`}>
+          {t('common.again')}
+        </Anchor>
       </Section>
     </Page>
   )

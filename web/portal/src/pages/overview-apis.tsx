@@ -30,37 +30,65 @@ export const Waiting = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
   const [receipt, setReceipt] = useState<Schemas['Revocation']>()
   const waiting = useWaiting()
   const unconfirmed = useQuery({
-    queryKey: ['apis', { unconfirmed: true }], staleTime: 0, refetchInterval: 60_000,
-    queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/apis', { query: { unconfirmed: true, cursor }, signal }), mostTasks + 1),
+    queryKey: ['apis', { unconfirmed: true }],
+    staleTime: 0,
+    refetchInterval: 60_000,
+    queryFn: ({ signal }) =>
+      collect((cursor) => call('get', '/admin/v1/apis', { query: { unconfirmed: true, cursor }, signal }), mostTasks + 1),
   })
   const accounts = useUnapproved().data?.items ?? []
   const requests = waiting.data?.toSorted((a, b) => a.updated_at - b.updated_at) ?? []
   const apis = unconfirmed.data?.filter(owns) ?? []
   const error = waiting.error ?? unconfirmed.error
   const isEmpty = requests.length + apis.length + accounts.length === 0 && !error
-  const all = requests.length > 0 && <Anchor component={Link} href="/subscriptions" size="sm">{t('home.all_requests')}</Anchor>
+  const all = requests.length > 0 && (
+    <Anchor component={Link} href="/subscriptions" size="sm">
+      {t('home.all_requests')}
+    </Anchor>
+  )
   return (
     <>
       {!(isEmpty && (hidesEmpty || waiting.isPending || unconfirmed.isPending)) && (
         <Section title={t('home.waiting')} actions={all}>
           <Failure error={error} />
-          {isEmpty && <Text size="sm" c="dimmed">{t('home.nothing_waits')}</Text>}
+          {isEmpty && (
+            <Text size="sm" c="dimmed">
+              {t('home.nothing_waits')}
+            </Text>
+          )}
           <ul className="tasks">
             {requests.slice(0, mostTasks).map((s) => (
-              <Task key={s.id} text={t(s.state === 'active' ? 'home.asks_more' : 'home.asks', { name: shorten(nameOf(s)), api: s.api })}
-                note={[shorten(s.requester?.name ?? s.requester?.username ?? ''), moment(t, s.updated_at)].filter(Boolean).join(' · ')}>
+              <Task
+                key={s.id}
+                text={t(s.state === 'active' ? 'home.asks_more' : 'home.asks', { name: shorten(nameOf(s)), api: s.api })}
+                note={[shorten(s.requester?.name ?? s.requester?.username ?? ''), moment(t, s.updated_at)].filter(Boolean).join(' · ')}
+              >
                 <Review of={s} report={setReceipt} />
               </Task>
             ))}
-            {requests.length > mostTasks && <Task text={t('home.more_requests')}><TaskLink to="/subscriptions" label={t('subs.review')} /></Task>}
+            {requests.length > mostTasks && (
+              <Task text={t('home.more_requests')}>
+                <TaskLink to="/subscriptions" label={t('subs.review')} />
+              </Task>
+            )}
             {apis.slice(0, mostTasks).map((a) => (
               <Task key={a.name} text={t(admin ? 'home.api_waits' : 'home.own_api_waits', { api: shorten(a.name) })}>
                 <TaskLink to={kinds.apis.page(a.name)} label={t(admin ? 'apis.review' : 'home.view')} />
               </Task>
             ))}
-            {apis.length > mostTasks && <Task text={t('home.more_apis')}><TaskLink to="/apis" label={t('home.view')} /></Task>}
+            {apis.length > mostTasks && (
+              <Task text={t('home.more_apis')}>
+                <TaskLink to="/apis" label={t('home.view')} />
+              </Task>
+            )}
             {accounts.length > 0 && (
-              <Task text={t('sign_up.waiting')} note={accounts.slice(0, mostTasks).map((u) => shorten(u.username)).join(', ')}>
+              <Task
+                text={t('sign_up.waiting')}
+                note={accounts
+                  .slice(0, mostTasks)
+                  .map((u) => shorten(u.username))
+                  .join(', ')}
+              >
                 <TaskLink to="/users" label={t('home.review_accounts')} />
               </Task>
             )}
@@ -83,29 +111,64 @@ const results = ['served', 'failed', 'refused', 'throttled'] as const
 export const BusyAPIs = ({ hidesEmpty }: { hidesEmpty: boolean }) => {
   const t = useText()
   const { data, error } = useQuery({
-    queryKey: ['usage', 'recent'], refetchInterval: 30_000,
-    queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/usage', { query: { cursor, limit: 1000, consistency: 'stale' }, signal }), mostRanked),
+    queryKey: ['usage', 'recent'],
+    refetchInterval: 30_000,
+    queryFn: ({ signal }) =>
+      collect((cursor) => call('get', '/admin/v1/usage', { query: { cursor, limit: 1000, consistency: 'stale' }, signal }), mostRanked),
   })
   if (!error && (!data || (hidesEmpty && !data.length))) return null
 
-  const rows = data?.toSorted((a, b) => Math.sign(failingOf(b)) - Math.sign(failingOf(a)) || callsOf(b) - callsOf(a)).slice(0, mostAPIs) ?? []
+  const rows =
+    data?.toSorted((a, b) => Math.sign(failingOf(b)) - Math.sign(failingOf(a)) || callsOf(b) - callsOf(a)).slice(0, mostAPIs) ?? []
   const top = Math.max(...rows.map(callsOf))
   const percent = (share: number) => share.toLocaleString(t.language, { style: 'percent' })
   const columns: Column<Usage>[] = [
-    { head: t('api_keys.api'), cell: (u) => <>
-      <Anchor component={Link} href={`${kinds.apis.page(u.api)}?tab=usage`} mr="xs">{u.api}</Anchor>
-      {failingOf(u) > 0 && <Badge variant="light" color="red" autoContrast>{t('home.failing', { share: percent(failingOf(u)) })}</Badge>}
-    </> },
-    { head: `!${t('calls.calls')}`, cell: (u) => (
-      <div className="calls share" aria-hidden>{results.map((kind) => u[kind] > 0 && <span key={kind} data-kind={kind} style={{ width: `${(100 * u[kind]) / top}%` }} />)}</div>
-    ) },
+    {
+      head: t('api_keys.api'),
+      cell: (u) => (
+        <>
+          <Anchor component={Link} href={`${kinds.apis.page(u.api)}?tab=usage`} mr="xs">
+            {u.api}
+          </Anchor>
+          {failingOf(u) > 0 && (
+            <Badge variant="light" color="red" autoContrast>
+              {t('home.failing', { share: percent(failingOf(u)) })}
+            </Badge>
+          )}
+        </>
+      ),
+    },
+    {
+      head: `!${t('calls.calls')}`,
+      cell: (u) => (
+        <div className="calls share" aria-hidden>
+          {results.map((kind) => u[kind] > 0 && <span key={kind} data-kind={kind} style={{ width: `${(100 * u[kind]) / top}%` }} />)}
+        </div>
+      ),
+    },
     ...results.map((kind) => ({ head: t(`calls.${kind}`), end: true, cell: (u: Usage) => count(t, u[kind]) })),
   ]
   const intro = data && data.length >= mostRanked ? t('home.busy_some', { n: count(t, data.length) }) : t('home.busy_help')
   return (
-    <Section title={t('home.busy')} intro={intro} actions={<Anchor component={Link} href="/apis" size="sm">{t('home.all_apis')}</Anchor>}>
+    <Section
+      title={t('home.busy')}
+      intro={intro}
+      actions={
+        <Anchor component={Link} href="/apis" size="sm">
+          {t('home.all_apis')}
+        </Anchor>
+      }
+    >
       <Failure error={error} />
-      {rows.length > 0 ? <Rows rows={rows} rowKey={(u) => u.api} columns={columns} /> : data && <Text size="sm" c="dimmed">{t('calls.empty')}</Text>}
+      {rows.length > 0 ? (
+        <Rows rows={rows} rowKey={(u) => u.api} columns={columns} />
+      ) : (
+        data && (
+          <Text size="sm" c="dimmed">
+            {t('calls.empty')}
+          </Text>
+        )
+      )}
     </Section>
   )
 }

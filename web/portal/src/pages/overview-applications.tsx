@@ -30,13 +30,17 @@ const toneOf = (l: Limit) => (!l.remaining ? 'red' : l.remaining <= l.limit * lo
 /** readApplications returns the user's first applications, with their subscriptions and credentials. */
 const readApplications = async (signal: AbortSignal) => {
   const list = await call('get', '/devportal/v1/applications', { query: { limit: mostApplications }, signal })
-  const items = await Promise.all(list.items.map(async (a) => {
-    const path = { id: a.id }
-    const [subscriptions, keys, apiKeys] = await Promise.all([
-      listSubscriptions(a.id, signal), call('get', '/devportal/v1/applications/{id}/keys', { path, signal }), call('get', '/devportal/v1/applications/{id}/api-keys', { path, signal }),
-    ])
-    return { ...a, subscriptions, keys: keys.items, apiKeys: apiKeys.items }
-  }))
+  const items = await Promise.all(
+    list.items.map(async (a) => {
+      const path = { id: a.id }
+      const [subscriptions, keys, apiKeys] = await Promise.all([
+        listSubscriptions(a.id, signal),
+        call('get', '/devportal/v1/applications/{id}/keys', { path, signal }),
+        call('get', '/devportal/v1/applications/{id}/api-keys', { path, signal }),
+      ])
+      return { ...a, subscriptions, keys: keys.items, apiKeys: apiKeys.items }
+    }),
+  )
   return { items: items.sort((a, b) => a.name.localeCompare(b.name)), hasMore: Boolean(list.next_cursor) }
 }
 type Application = Awaited<ReturnType<typeof readApplications>>['items'][number]
@@ -44,14 +48,25 @@ type Application = Awaited<ReturnType<typeof readApplications>>['items'][number]
 type Todo = { text: string; note?: string; tone?: 'red' | 'yellow'; to: string; label: string }
 
 /** listExpiring returns an application's secrets and API keys that expire within a month, or have done so within the last. */
-const listExpiring = (t: Texts, a: Application): Todo[] => [
-  ...a.keys.map((k) => ({ what: t('home.secret', { type: t(`apps.type.${k.key_type}`) }), at: k.consumer_secret_expires_at, to: `${pageOf(a.id)}/${encodeURIComponent(k.id)}` })),
-  ...a.apiKeys.map((k) => ({ what: t('home.api_key', { name: k.name ?? k.id }), at: k.expires_at, to: `${pageOf(a.id)}?tab=api-keys` })),
-].flatMap(({ what, at, to }) => {
-  const left = (at ?? 0) - Date.now() / 1000
-  if (Math.abs(left) > soon) return []
-  return { text: t(left > 0 ? 'home.expires' : 'home.expired', { what, time: moment(t, at) }), note: a.name, tone: left > 0 ? 'yellow' : 'red', to, label: t('home.replace') }
-})
+const listExpiring = (t: Texts, a: Application): Todo[] =>
+  [
+    ...a.keys.map((k) => ({
+      what: t('home.secret', { type: t(`apps.type.${k.key_type}`) }),
+      at: k.consumer_secret_expires_at,
+      to: `${pageOf(a.id)}/${encodeURIComponent(k.id)}`,
+    })),
+    ...a.apiKeys.map((k) => ({ what: t('home.api_key', { name: k.name ?? k.id }), at: k.expires_at, to: `${pageOf(a.id)}?tab=api-keys` })),
+  ].flatMap(({ what, at, to }) => {
+    const left = (at ?? 0) - Date.now() / 1000
+    if (Math.abs(left) > soon) return []
+    return {
+      text: t(left > 0 ? 'home.expires' : 'home.expired', { what, time: moment(t, at) }),
+      note: a.name,
+      tone: left > 0 ? 'yellow' : 'red',
+      to,
+      label: t('home.replace'),
+    }
+  })
 
 /** listTodos returns what a developer should know of one subscription. */
 const listTodos = (t: Texts, a: Application, s: Subscription, usage?: Usage) => {
@@ -60,10 +75,23 @@ const listTodos = (t: Texts, a: Application, s: Subscription, usage?: Usage) => 
   for (const l of usage?.limits ?? []) {
     const tone = toneOf(l)
     const note = [a.name, t(`apps.type.${l.key_type}`), t('calls.resets', { when: moment(t, l.resets_at) })].join(' · ')
-    if (tone) todos.push({ text: t(`home.${l.remaining ? 'low' : 'used_up'}.${l.kind}`, { api }), note, tone, to: usagePage(s), label: t('home.view_usage') })
+    if (tone)
+      todos.push({
+        text: t(`home.${l.remaining ? 'low' : 'used_up'}.${l.kind}`, { api }),
+        note,
+        tone,
+        to: usagePage(s),
+        label: t('home.view_usage'),
+      })
   }
 
-  if (s.state === 'declined') todos.push({ text: t('home.declined', { api }), note: [a.name, s.reason].filter(Boolean).join(' · '), to: pageOf(a.id), label: t('home.view') })
+  if (s.state === 'declined')
+    todos.push({
+      text: t('home.declined', { api }),
+      note: [a.name, s.reason].filter(Boolean).join(' · '),
+      to: pageOf(a.id),
+      label: t('home.view'),
+    })
   if (s.state !== 'active' || s.api_disabled) return todos
 
   if (s.api_deprecated) {
@@ -71,7 +99,12 @@ const listTodos = (t: Texts, a: Application, s: Subscription, usage?: Usage) => 
     const text = t(hasEnded ? 'home.ended' : s.api_sunset_at ? 'home.ends' : 'home.deprecated', { api, time: moment(t, s.api_sunset_at) })
     todos.push({ text, note: a.name, tone: hasEnded ? 'red' : 'yellow', to: entryPage(api), label: t('home.view_api') })
   } else if (!a.keys.length && !a.apiKeys.length) {
-    todos.push({ text: t('home.no_key', { api }), note: a.name, to: keyPage(a.id, api, s.key_type ?? 'PRODUCTION'), label: t('catalogue.get_key') })
+    todos.push({
+      text: t('home.no_key', { api }),
+      note: a.name,
+      to: keyPage(a.id, api, s.key_type ?? 'PRODUCTION'),
+      label: t('catalogue.get_key'),
+    })
   }
   return todos
 }
@@ -79,14 +112,22 @@ const listTodos = (t: Texts, a: Application, s: Subscription, usage?: Usage) => 
 /** OwnApplications shows what needs a developer's attention, what is left to each of her applications, and their latest refusals. */
 export const OwnApplications = () => {
   const t = useText()
-  const { data, error, isPending } = useQuery({ queryKey: ['applications', 'home'], staleTime: 0, refetchInterval: 60_000, queryFn: ({ signal }) => readApplications(signal) })
+  const { data, error, isPending } = useQuery({
+    queryKey: ['applications', 'home'],
+    staleTime: 0,
+    refetchInterval: 60_000,
+    queryFn: ({ signal }) => readApplications(signal),
+  })
   const all = data?.items.flatMap((a) => a.subscriptions.map((s) => ({ a, s }))) ?? []
   const counted = all.filter(({ s }) => s.state === 'active' || s.state === 'blocked')
   const asked = counted.slice(0, mostUsages)
   const usages = useQueries({
     queries: asked.map(({ s: { id } }) => ({
-      queryKey: ['subscriptions', 'usage', 'home', id], staleTime: 0, refetchInterval: 60_000,
-      queryFn: ({ signal }: { signal: AbortSignal }) => call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal }),
+      queryKey: ['subscriptions', 'usage', 'home', id],
+      staleTime: 0,
+      refetchInterval: 60_000,
+      queryFn: ({ signal }: { signal: AbortSignal }) =>
+        call('get', '/devportal/v1/subscriptions/{id}/usage', { path: { id }, query: { by: 'hour' }, signal }),
     })),
   })
   if (isPending) return <Loading />
@@ -94,39 +135,97 @@ export const OwnApplications = () => {
 
   const usageOf = (s: Subscription) => usages[asked.findIndex((one) => one.s === s)]?.data
   const urgency = (todo: Todo) => ['red', 'yellow', undefined].indexOf(todo.tone)
-  const todos = [...all.flatMap(({ a, s }) => listTodos(t, a, s, usageOf(s))), ...data.items.flatMap((a) => listExpiring(t, a))].sort((a, b) => urgency(a) - urgency(b))
-  const refusals = asked.flatMap(({ a, s }) => usageOf(s)?.refusals.map((r) => ({ ...r, a, s })) ?? []).sort((a, b) => b.at - a.at).slice(0, mostRefusals)
+  const todos = [...all.flatMap(({ a, s }) => listTodos(t, a, s, usageOf(s))), ...data.items.flatMap((a) => listExpiring(t, a))].sort(
+    (a, b) => urgency(a) - urgency(b),
+  )
+  const refusals = asked
+    .flatMap(({ a, s }) => usageOf(s)?.refusals.map((r) => ({ ...r, a, s })) ?? [])
+    .sort((a, b) => b.at - a.at)
+    .slice(0, mostRefusals)
   const isPartial = data.hasMore || counted.length > asked.length
   return (
     <>
       <Failure error={error ?? usages.find((u) => u.error)?.error} />
       {todos.length > 0 && (
         <Section title={t('home.attention')}>
-          <ul className="tasks">{todos.map(({ to, label, ...todo }, i) => <Task key={i} {...todo}><TaskLink to={to} label={label} /></Task>)}</ul>
+          <ul className="tasks">
+            {todos.map(({ to, label, ...todo }, i) => (
+              <Task key={i} {...todo}>
+                <TaskLink to={to} label={label} />
+              </Task>
+            ))}
+          </ul>
         </Section>
       )}
-      <Section title={t('home.applications')} intro={isPartial ? t('home.some_applications') : undefined}
-        actions={<Button component={Link} href="/catalogue" size="xs">{t('subs.find')}</Button>}>
+      <Section
+        title={t('home.applications')}
+        intro={isPartial ? t('home.some_applications') : undefined}
+        actions={
+          <Button component={Link} href="/catalogue" size="xs">
+            {t('subs.find')}
+          </Button>
+        }
+      >
         <SimpleGrid cols={{ base: 1, md: Math.min(data.items.length, 2) }}>
           {data.items.map((a) => (
             <Stack key={a.id} className="framed" gap="sm" p="md">
               <Group gap="xs">
-                <Title order={3} size="h6"><Anchor component={Link} href={pageOf(a.id)} inherit>{a.name}</Anchor></Title>
-                {a.suspended && <Badge variant="light" color="gray" autoContrast>{t(a.enabled === false ? 'common.disabled' : 'apps.suspended')}</Badge>}
+                <Title order={3} size="h6">
+                  <Anchor component={Link} href={pageOf(a.id)} inherit>
+                    {a.name}
+                  </Anchor>
+                </Title>
+                {a.suspended && (
+                  <Badge variant="light" color="gray" autoContrast>
+                    {t(a.enabled === false ? 'common.disabled' : 'apps.suspended')}
+                  </Badge>
+                )}
               </Group>
-              {a.subscriptions.length === 0 && <Text size="sm" c="dimmed">{t('subs.empty')}</Text>}
-              {a.subscriptions.map((s) => <Subscribed key={s.id} of={s} usage={usageOf(s)} />)}
+              {a.subscriptions.length === 0 && (
+                <Text size="sm" c="dimmed">
+                  {t('subs.empty')}
+                </Text>
+              )}
+              {a.subscriptions.map((s) => (
+                <Subscribed key={s.id} of={s} usage={usageOf(s)} />
+              ))}
             </Stack>
           ))}
         </SimpleGrid>
       </Section>
       {refusals.length > 0 && (
         <Section title={t('calls.refusals')}>
-          <Rows rows={refusals} rowKey={(r) => r.s.id + r.key_type + r.reason} columns={[
-            { head: t('calls.when'), cell: (r) => <span className="one-line">{moment(t, r.at)}</span> },
-            { head: t('api_keys.api'), cell: (r) => <><Anchor component={Link} href={usagePage(r.s)}>{r.s.api}</Anchor><Text size="xs" c="dimmed" miw="9rem">{r.a.name} · {t(`apps.type.${r.key_type}`)}</Text></> },
-            { head: t('calls.reason'), cell: (r) => <>{r.reason}<Text size="xs" c="dimmed" lang="en">{r.message}</Text></> },
-          ]} />
+          <Rows
+            rows={refusals}
+            rowKey={(r) => r.s.id + r.key_type + r.reason}
+            columns={[
+              { head: t('calls.when'), cell: (r) => <span className="one-line">{moment(t, r.at)}</span> },
+              {
+                head: t('api_keys.api'),
+                cell: (r) => (
+                  <>
+                    <Anchor component={Link} href={usagePage(r.s)}>
+                      {r.s.api}
+                    </Anchor>
+                    <Text size="xs" c="dimmed" miw="9rem">
+                      {r.a.name} · {t(`apps.type.${r.key_type}`)}
+                    </Text>
+                  </>
+                ),
+              },
+              {
+                head: t('calls.reason'),
+                cell: (r) => (
+                  <>
+                    {r.reason}
+                    <Text size="xs" c="dimmed" lang="en">
+                      {r.message}
+                    </Text>
+                  </>
+                ),
+              },
+            ]}
+          />
         </Section>
       )}
     </>
@@ -135,25 +234,47 @@ export const OwnApplications = () => {
 
 const Subscribed = ({ of: s, usage }: { of: Subscription; usage?: Usage }) => {
   const t = useText()
-  const limits = s.state === 'active' ? usage?.limits ?? [] : []
+  const limits = s.state === 'active' ? (usage?.limits ?? []) : []
   return (
     <Stack gap={6} className="subscribed">
       <Group gap={0}>
-        <Text size="sm" fw={500}>{s.api}</Text>
-        {s.state !== 'active' && <Badge variant="light" color={stateColours[s.state]} autoContrast ml="xs">{t(`subs.state.${s.state}`)}</Badge>}
-        {s.api_disabled && <Badge variant="light" color="gray" autoContrast ml="xs">{t('subs.api_disabled')}</Badge>}
+        <Text size="sm" fw={500}>
+          {s.api}
+        </Text>
+        {s.state !== 'active' && (
+          <Badge variant="light" color={stateColours[s.state]} autoContrast ml="xs">
+            {t(`subs.state.${s.state}`)}
+          </Badge>
+        )}
+        {s.api_disabled && (
+          <Badge variant="light" color="gray" autoContrast ml="xs">
+            {t('subs.api_disabled')}
+          </Badge>
+        )}
         <DeprecatedBadge of={{ deprecated: s.api_deprecated, sunset_at: s.api_sunset_at }} />
-        {usage?.plan && <Text size="xs" c="dimmed" ml="auto">{t('plans.plan')}: {usage.plan.name}</Text>}
+        {usage?.plan && (
+          <Text size="xs" c="dimmed" ml="auto">
+            {t('plans.plan')}: {usage.plan.name}
+          </Text>
+        )}
       </Group>
-      {s.state === 'active' && usage && !limits.length && <Text size="xs" c="dimmed">{usage.plan ? describeLimits(t, usage.plan) : t('plans.unlimited')}</Text>}
+      {s.state === 'active' && usage && !limits.length && (
+        <Text size="xs" c="dimmed">
+          {usage.plan ? describeLimits(t, usage.plan) : t('plans.unlimited')}
+        </Text>
+      )}
       {limits.map((l) => {
         const name = `${t(`calls.left.${l.kind}`)} · ${t(`apps.type.${l.key_type}`)}`
         const tone = toneOf(l)
         return (
           <div key={name}>
             <Group justify="space-between" gap={0} mb={2}>
-              <Text size="xs" c="dimmed">{name}</Text>
-              <Text size="xs" fw={600} c={tone && `var(--${tone})`}>{t('calls.left_of', { left: count(t, l.remaining), limit: count(t, l.limit) })}</Text>
+              <Text size="xs" c="dimmed">
+                {name}
+              </Text>
+              <Text size="xs" fw={600} c={tone && `var(--${tone})`}>
+                {t('calls.left_of', { left: count(t, l.remaining), limit: count(t, l.limit) })}
+              </Text>
             </Group>
             <Progress size="sm" value={(100 * l.remaining) / l.limit} color={tone && `var(--${tone})`} aria-label={`${s.api}: ${name}`} />
           </div>

@@ -27,16 +27,54 @@ const hasRevoked = async () => {
 
 // firstSteps lead from an empty cluster to a gateway that refuses a revoked token. Each step's page links to the next.
 const firstSteps: Step[] = [
-  { to: '/apis/new', then: '/apis', title: 'overview.step.api', help: 'overview.step.api_help', who: 'apis', done: () => some(call('get', '/admin/v1/apis', { query })) },
-  { to: '/catalogue', title: 'overview.step.key', help: 'overview.step.key_help', who: 'developer', done: () => some(call('get', '/devportal/v1/applications', { query })) },
-  { to: '/gateways?new', then: '/gateways', title: 'overview.step.gateway', help: 'overview.step.gateway_help', who: 'cluster', done: async () => (await call('get', '/admin/v1/gateways')).items.some((g) => g.instance) },
+  {
+    to: '/apis/new',
+    then: '/apis',
+    title: 'overview.step.api',
+    help: 'overview.step.api_help',
+    who: 'apis',
+    done: () => some(call('get', '/admin/v1/apis', { query })),
+  },
+  {
+    to: '/catalogue',
+    title: 'overview.step.key',
+    help: 'overview.step.key_help',
+    who: 'developer',
+    done: () => some(call('get', '/devportal/v1/applications', { query })),
+  },
+  {
+    to: '/gateways?new',
+    then: '/gateways',
+    title: 'overview.step.gateway',
+    help: 'overview.step.gateway_help',
+    who: 'cluster',
+    done: async () => (await call('get', '/admin/v1/gateways')).items.some((g) => g.instance),
+  },
   { to: '/revoke', title: 'overview.step.revoke', help: 'overview.step.revoke_help', who: 'admin', done: hasRevoked },
 ]
 
 const laterSteps: Step[] = [
-  { to: '/users', title: 'overview.step.user', help: 'overview.step.user_help', who: 'admin', done: () => some(call('get', '/admin/v1/users', { query })) },
-  { to: '/access', title: 'overview.step.scope', help: 'overview.step.scope_help', who: 'admin', done: () => some(call('get', '/admin/v1/scopes', { query })) },
-  { to: '/key-managers', title: 'overview.step.key_manager', help: 'overview.step.key_manager_help', who: 'admin', done: () => some(call('get', '/admin/v1/key-managers', { query }), 2) },
+  {
+    to: '/users',
+    title: 'overview.step.user',
+    help: 'overview.step.user_help',
+    who: 'admin',
+    done: () => some(call('get', '/admin/v1/users', { query })),
+  },
+  {
+    to: '/access',
+    title: 'overview.step.scope',
+    help: 'overview.step.scope_help',
+    who: 'admin',
+    done: () => some(call('get', '/admin/v1/scopes', { query })),
+  },
+  {
+    to: '/key-managers',
+    title: 'overview.step.key_manager',
+    help: 'overview.step.key_manager_help',
+    who: 'admin',
+    done: () => some(call('get', '/admin/v1/key-managers', { query }), 2),
+  },
   { to: '/applications', title: 'overview.step.application', help: 'overview.step.application_help', who: 'developer' },
 ]
 
@@ -63,14 +101,37 @@ const Overview = () => {
   }
   const leads = !(admin && hidden) && first.some((step) => step.isKnown && !step.isDone)
   const status = useStatus()
-  if (!first.length) return <Page title={t('overview.title')} intro={t('overview.nothing')}>{null}</Page>
+  if (!first.length)
+    return (
+      <Page title={t('overview.title')} intro={t('overview.nothing')}>
+        {null}
+      </Page>
+    )
   const quorum = <QuorumWarning status={status.data} link />
-  if (first.some((step) => step.isPending)) return <Page title={t('overview.title')}>{quorum}<Loading /></Page>
+  if (first.some((step) => step.isPending))
+    return (
+      <Page title={t('overview.title')}>
+        {quorum}
+        <Loading />
+      </Page>
+    )
   const progress = first.length > 1 && t('overview.progress', { n: first.filter((step) => step.isDone).length, all: first.length })
-  const hide = admin && leads && <Button variant="subtle" size="compact-sm" onClick={skip}>{t('overview.hide')}</Button>
+  const hide = admin && leads && (
+    <Button variant="subtle" size="compact-sm" onClick={skip}>
+      {t('overview.hide')}
+    </Button>
+  )
   const steps = (
     <>
-      <Group gap="xs"><Title order={2} size="h5">{t('overview.first')}</Title><Text size="sm" c="dimmed" mr="auto">{progress}</Text>{hide}</Group>
+      <Group gap="xs">
+        <Title order={2} size="h5">
+          {t('overview.first')}
+        </Title>
+        <Text size="sm" c="dimmed" mr="auto">
+          {progress}
+        </Text>
+        {hide}
+      </Group>
       <Cards of={first} numbered />
     </>
   )
@@ -83,7 +144,14 @@ const Overview = () => {
       {developer && !admin && <OwnApplications />}
       {admin && <Dashboard />}
       {admin && !leads && steps}
-      {admin && later.length > 0 && <><Title order={2} size="h5">{t('overview.later')}</Title><Cards of={later} /></>}
+      {admin && later.length > 0 && (
+        <>
+          <Title order={2} size="h5">
+            {t('overview.later')}
+          </Title>
+          <Cards of={later} />
+        </>
+      )}
     </Page>
   )
 }
@@ -95,10 +163,26 @@ const Cards = ({ of, numbered }: { of: ReturnType<typeof useSteps>; numbered?: b
   return (
     <SimpleGrid cols={{ base: 1, xs: 2, lg: Math.max(2, of.length) }}>
       {of.map((step, i) => (
-        <Card key={step.to} component={Link} href={(step.isDone && step.then) || step.to} withBorder c="inherit" mod={{ next: step === next }}>
-          <Text size="sm" fw={600}>{numbered && `${i + 1}. `}{t(step.title)}</Text>
-          <Text size="sm" c="dimmed" mt={4} mb="auto">{t(step.help)}</Text>
-          {step.isDone && <Group mt="xs"><State on yes={t('overview.done')} /></Group>}
+        <Card
+          key={step.to}
+          component={Link}
+          href={(step.isDone && step.then) || step.to}
+          withBorder
+          c="inherit"
+          mod={{ next: step === next }}
+        >
+          <Text size="sm" fw={600}>
+            {numbered && `${i + 1}. `}
+            {t(step.title)}
+          </Text>
+          <Text size="sm" c="dimmed" mt={4} mb="auto">
+            {t(step.help)}
+          </Text>
+          {step.isDone && (
+            <Group mt="xs">
+              <State on yes={t('overview.done')} />
+            </Group>
+          )}
         </Card>
       ))}
     </SimpleGrid>

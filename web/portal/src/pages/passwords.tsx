@@ -23,26 +23,45 @@ export default Passwords
 const Form = ({ now }: { now: components['schemas']['Tenant'] }) => {
   const t = useText()
   const form = useForm({
-    password_min_length: String(now.password_min_length ?? ''), lockout_failures: String(now.lockout_failures ?? ''),
-    password_help_url: now.password_help_url ?? '', password_help_text: now.password_help_text ?? '',
+    password_min_length: String(now.password_min_length ?? ''),
+    lockout_failures: String(now.lockout_failures ?? ''),
+    password_help_url: now.password_help_url ?? '',
+    password_help_text: now.password_help_text ?? '',
     disable_forgot_password: Boolean(now.disable_forgot_password),
   })
   const number = (text: string) => (text ? numberOf(text) : null)
-  const save = useAct(() => call('patch', '/admin/v1/tenants/{id}', {
-    path: { id: now.id },
-    body: form.patch((v) => ({
-      ...v, password_min_length: number(v.password_min_length), lockout_failures: number(v.lockout_failures),
-      password_help_url: v.password_help_url.trim() || null, password_help_text: v.password_help_text.trim() || null,
-    })),
-  }), ['tenants'])
+  const save = useAct(
+    () =>
+      call('patch', '/admin/v1/tenants/{id}', {
+        path: { id: now.id },
+        body: form.patch((v) => ({
+          ...v,
+          password_min_length: number(v.password_min_length),
+          lockout_failures: number(v.lockout_failures),
+          password_help_url: v.password_help_url.trim() || null,
+          password_help_text: v.password_help_text.trim() || null,
+        })),
+      }),
+    ['tenants'],
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         <Section title={t('policy.passwords')}>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             {(['password_min_length', 'lockout_failures'] as const).map((name) => (
-              <TextInput key={name} label={t(`policy.${name}`)} placeholder={t('policy.default', { n: now.defaults?.[name] ?? '–' })}
-                inputMode="numeric" {...form.text(name)} />
+              <TextInput
+                key={name}
+                label={t(`policy.${name}`)}
+                placeholder={t('policy.default', { n: now.defaults?.[name] ?? '–' })}
+                inputMode="numeric"
+                {...form.text(name)}
+              />
             ))}
           </SimpleGrid>
         </Section>
@@ -50,8 +69,11 @@ const Form = ({ now }: { now: components['schemas']['Tenant'] }) => {
           <Stack gap="sm">
             <TextInput label={t('mail.help_url')} {...form.text('password_help_url')} />
             <TextInput label={t('mail.help_text')} {...form.text('password_help_text')} />
-            <Checkbox label={t('policy.disable_forgot_password')} description={t('policy.disable_forgot_password_help')}
-              {...form.flag('disable_forgot_password')} />
+            <Checkbox
+              label={t('policy.disable_forgot_password')}
+              description={t('policy.disable_forgot_password_help')}
+              {...form.flag('disable_forgot_password')}
+            />
           </Stack>
         </Section>
         <Submit error={form.rest} busy={save.isPending} />

@@ -18,9 +18,13 @@ const pageOf = (name: string) => `/plans/named/${idOf(name)}`
 
 const Plans = () => (
   <Routes>
-    <Route path="/plans/new"><New /></Route>
+    <Route path="/plans/new">
+      <New />
+    </Route>
     <Route path="/plans/named/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Plans
@@ -28,19 +32,45 @@ export default Plans
 const All = () => {
   const t = useText()
   return (
-    <Page title={t('plans.title')} intro={t('plans.intro')} actions={<Button component={Link} href="/plans/new">{t('plans.new')}</Button>}>
-      <Listing of={['plans', 'list']} ask={(page, signal) => call('get', '/admin/v1/plans', { query: page, signal })} search={t('common.search_names')} rowKey={(p) => p.name} empty={t('plans.empty')} columns={[
-        { head: t('common.name'), cell: (p) => <Anchor component={Link} href={pageOf(p.name)}>{p.name}</Anchor> },
-        { head: t('plans.limits'), cell: (p) => describeLimits(t, p) },
-        { head: t('common.description'), cell: (p) => p.description },
-      ]} />
+    <Page
+      title={t('plans.title')}
+      intro={t('plans.intro')}
+      actions={
+        <Button component={Link} href="/plans/new">
+          {t('plans.new')}
+        </Button>
+      }
+    >
+      <Listing
+        of={['plans', 'list']}
+        ask={(page, signal) => call('get', '/admin/v1/plans', { query: page, signal })}
+        search={t('common.search_names')}
+        rowKey={(p) => p.name}
+        empty={t('plans.empty')}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (p) => (
+              <Anchor component={Link} href={pageOf(p.name)}>
+                {p.name}
+              </Anchor>
+            ),
+          },
+          { head: t('plans.limits'), cell: (p) => describeLimits(t, p) },
+          { head: t('common.description'), cell: (p) => p.description },
+        ]}
+      />
     </Page>
   )
 }
 
 const New = () => {
   const t = useText()
-  return <Page title={t('plans.new')} intro={t('plans.intro')} back={back}><Edit now={{}} /></Page>
+  return (
+    <Page title={t('plans.new')} intro={t('plans.intro')} back={back}>
+      <Edit now={{}} />
+    </Page>
+  )
 }
 
 const One = ({ id }: { id: string }) => {
@@ -51,41 +81,80 @@ const One = ({ id }: { id: string }) => {
   const p = plan.data
   return (
     <RecordPage
-      title={p.name} intro={p.description} back={back}
-      actions={<Delete back={back} title={p.name} text={t('plans.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/plans/{id}', { path })} />}
-      facts={[[t('plans.limits'), describeLimits(t, p)], [t('common.created'), moment(t, p.created_at)]]}
+      title={p.name}
+      intro={p.description}
+      back={back}
+      actions={
+        <Delete
+          back={back}
+          title={p.name}
+          text={t('plans.delete_help')}
+          changes={lists}
+          act={() => call('delete', '/admin/v1/plans/{id}', { path })}
+        />
+      }
+      facts={[
+        [t('plans.limits'), describeLimits(t, p)],
+        [t('common.created'), moment(t, p.created_at)],
+      ]}
       tabs={[settingsTab(<Edit now={p} exists key={JSON.stringify(p)} />)]}
     />
   )
 }
 
-const periods = { rate: ['second', 'minute', 'hour'], quota: ['day', 'month'], model_tokens: ['day', 'month'], model_token_rate: ['minute'] } as const
+const periods = {
+  rate: ['second', 'minute', 'hour'],
+  quota: ['day', 'month'],
+  model_tokens: ['day', 'month'],
+  model_token_rate: ['minute'],
+} as const
 
-const limitOf = <P,>(text: string, per: P) => (text.trim() ? { limit: numberOf(text.trim().replace(/[.,\s](?=\d{3}\b)/g, '')), per } : undefined)
+const limitOf = <P,>(text: string, per: P) =>
+  text.trim() ? { limit: numberOf(text.trim().replace(/[.,\s](?=\d{3}\b)/g, '')), per } : undefined
 
 const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
   const form = useForm({
-    name: now.name ?? '', description: now.description ?? '', per_user: now.per_user ?? false,
-    rate: String(now.rate?.limit ?? ''), rate_per: now.rate?.per ?? 'second',
-    quota: String(now.quota?.limit ?? ''), quota_per: now.quota?.per ?? 'day',
-    model_tokens: String(now.model_tokens?.limit ?? ''), model_tokens_per: now.model_tokens?.per ?? 'month',
-    model_token_rate: String(now.model_token_rate?.limit ?? ''), model_token_rate_per: 'minute' as const,
+    name: now.name ?? '',
+    description: now.description ?? '',
+    per_user: now.per_user ?? false,
+    rate: String(now.rate?.limit ?? ''),
+    rate_per: now.rate?.per ?? 'second',
+    quota: String(now.quota?.limit ?? ''),
+    quota_per: now.quota?.per ?? 'day',
+    model_tokens: String(now.model_tokens?.limit ?? ''),
+    model_tokens_per: now.model_tokens?.per ?? 'month',
+    model_token_rate: String(now.model_token_rate?.limit ?? ''),
+    model_token_rate_per: 'minute' as const,
     models: now.models ?? [],
   })
   const v = form.values
   const bodyOf = (x: typeof v) => ({
-    name: x.name, description: x.description, per_user: x.per_user,
-    rate: limitOf(x.rate, x.rate_per), quota: limitOf(x.quota, x.quota_per), model_tokens: limitOf(x.model_tokens, x.model_tokens_per),
-    model_token_rate: limitOf(x.model_token_rate, x.model_token_rate_per), models: x.models.length ? x.models : undefined,
+    name: x.name,
+    description: x.description,
+    per_user: x.per_user,
+    rate: limitOf(x.rate, x.rate_per),
+    quota: limitOf(x.quota, x.quota_per),
+    model_tokens: limitOf(x.model_tokens, x.model_tokens_per),
+    model_token_rate: limitOf(x.model_token_rate, x.model_token_rate_per),
+    models: x.models.length ? x.models : undefined,
   })
   const save = useAct(
-    () => (exists ? call('patch', '/admin/v1/plans/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) }) : call('post', '/admin/v1/plans', { body: bodyOf(v) })),
-    [...lists, 'subscriptions', 'apis'], () => exists || go(pageOf(v.name)),
+    () =>
+      exists
+        ? call('patch', '/admin/v1/plans/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) })
+        : call('post', '/admin/v1/plans', { body: bodyOf(v) }),
+    [...lists, 'subscriptions', 'apis'],
+    () => exists || go(pageOf(v.name)),
   )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         <Section title={t('plans.plan')}>
           <Stack>
@@ -98,8 +167,12 @@ const Edit = ({ now, exists }: { now: Partial<Plan>; exists?: boolean }) => {
             {limitKinds.map((kind) => (
               <SimpleGrid key={kind} cols={2} maw={560}>
                 <TextInput label={t(`plans.${kind}`)} inputMode="numeric" placeholder={t('plans.unlimited')} {...form.text(kind)} />
-                <NativeSelect label={t('plans.per')} aria-label={`${t(`plans.${kind}`)}: ${t('plans.per')}`} {...form.text(`${kind}_per`)}
-                  data={periods[kind].map((value) => ({ value, label: t(`plans.per.${value}`) }))} />
+                <NativeSelect
+                  label={t('plans.per')}
+                  aria-label={`${t(`plans.${kind}`)}: ${t('plans.per')}`}
+                  {...form.text(`${kind}_per`)}
+                  data={periods[kind].map((value) => ({ value, label: t(`plans.per.${value}`) }))}
+                />
               </SimpleGrid>
             ))}
             <Switch label={t('plans.per_user')} description={t('plans.per_user_help')} {...form.flag('per_user')} />

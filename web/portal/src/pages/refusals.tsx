@@ -20,12 +20,25 @@ const List = ({ given }: { given: URLSearchParams }) => {
   const t = useText()
   const [typed, setTyped] = useState({ request: given.get('request_id') ?? '', client: given.get('client_id') ?? '' })
   const [asked] = useDebouncedValue(typed, 300)
-  const query = { request_id: asked.request.trim() || undefined, client_id: asked.client.trim() || undefined, consistency: 'stale' as const }
-  const found = useQuery({ queryKey: ['refusals', query], queryFn: ({ signal }) => call('get', '/admin/v1/refusals', { query, signal }), placeholderData: keepPreviousData, refetchInterval: 10_000 })
+  const query = {
+    request_id: asked.request.trim() || undefined,
+    client_id: asked.client.trim() || undefined,
+    consistency: 'stale' as const,
+  }
+  const found = useQuery({
+    queryKey: ['refusals', query],
+    queryFn: ({ signal }) => call('get', '/admin/v1/refusals', { query, signal }),
+    placeholderData: keepPreviousData,
+    refetchInterval: 10_000,
+  })
   return (
     <Page title={t('refusals.title')} intro={t('refusals.intro')}>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
-        <TextInput label={t('refusals.request_id')} value={typed.request} onChange={(e) => setTyped({ ...typed, request: e.currentTarget.value })} />
+        <TextInput
+          label={t('refusals.request_id')}
+          value={typed.request}
+          onChange={(e) => setTyped({ ...typed, request: e.currentTarget.value })}
+        />
         <Picker of="clients" label={t('refusals.client_id')} value={typed.client} onChange={(client) => setTyped({ ...typed, client })} />
       </SimpleGrid>
       <Failure error={found.error} />

@@ -21,17 +21,56 @@ const Registration = () => {
   const policy = useQuery({ queryKey: lists, queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
   return (
     <Page title={t('registration.title')} intro={t('registration.intro')}>
-      <Section title={t('registration.tokens')} intro={t('registration.tokens_help')} actions={<Button size="xs" onClick={() => setMaking(true)}>{t('registration.new')}</Button>}>
-        <Listing of={[...lists, 'tokens']} ask={(page, signal) => call('get', '/admin/v1/initial-access-tokens', { query: { ...page, limit: fewRows }, signal })} rowKey={(x) => x.id} empty={t('registration.empty')} columns={[
-          { head: t('tenants.id'), cell: (x) => x.id },
-          { head: t('registration.left'), cell: (x) => (x.uses_left === undefined ? t('registration.any') : count(t, x.uses_left)) },
-          { head: t('registration.ends'), cell: (x) => moment(t, x.expires_at) },
-          { head: `!${t('common.actions')}`, end: true, cell: (x) => <Danger subtle label={t('common.delete')} title={x.id} text={t('registration.delete_help')} act={() => call('delete', '/admin/v1/initial-access-tokens/{id}', { path: { id: x.id } })} changes={lists} /> },
-        ]} />
+      <Section
+        title={t('registration.tokens')}
+        intro={t('registration.tokens_help')}
+        actions={
+          <Button size="xs" onClick={() => setMaking(true)}>
+            {t('registration.new')}
+          </Button>
+        }
+      >
+        <Listing
+          of={[...lists, 'tokens']}
+          ask={(page, signal) => call('get', '/admin/v1/initial-access-tokens', { query: { ...page, limit: fewRows }, signal })}
+          rowKey={(x) => x.id}
+          empty={t('registration.empty')}
+          columns={[
+            { head: t('tenants.id'), cell: (x) => x.id },
+            { head: t('registration.left'), cell: (x) => (x.uses_left === undefined ? t('registration.any') : count(t, x.uses_left)) },
+            { head: t('registration.ends'), cell: (x) => moment(t, x.expires_at) },
+            {
+              head: `!${t('common.actions')}`,
+              end: true,
+              cell: (x) => (
+                <Danger
+                  subtle
+                  label={t('common.delete')}
+                  title={x.id}
+                  text={t('registration.delete_help')}
+                  act={() => call('delete', '/admin/v1/initial-access-tokens/{id}', { path: { id: x.id } })}
+                  changes={lists}
+                />
+              ),
+            },
+          ]}
+        />
       </Section>
-      {policy.isPending ? <Loading /> : policy.isError ? <Failure error={policy.error} /> : <Rules now={policy.data} key={JSON.stringify(policy.data)} />}
+      {policy.isPending ? (
+        <Loading />
+      ) : policy.isError ? (
+        <Failure error={policy.error} />
+      ) : (
+        <Rules now={policy.data} key={JSON.stringify(policy.data)} />
+      )}
       {making && <New onClose={() => setMaking(false)} done={setToken} />}
-      {token && <Once title={t('registration.new')} values={[{ label: t('registration.token'), value: token }]} onClose={() => setToken(undefined)} />}
+      {token && (
+        <Once
+          title={t('registration.new')}
+          values={[{ label: t('registration.token'), value: token }]}
+          onClose={() => setToken(undefined)}
+        />
+      )}
     </Page>
   )
 }
@@ -43,16 +82,39 @@ const New = ({ onClose, done }: { onClose: () => void; done: (token: string) => 
   const t = useText()
   const form = useForm({ uses: '1', ttl: String(day) })
   const v = form.values
-  const make = useAct(() => call('post', '/admin/v1/initial-access-tokens', { body: { uses: Number(v.uses), ttl: Number(v.ttl) } }), lists, (x) => {
-    onClose()
-    done(x.token)
-  })
+  const make = useAct(
+    () => call('post', '/admin/v1/initial-access-tokens', { body: { uses: Number(v.uses), ttl: Number(v.ttl) } }),
+    lists,
+    (x) => {
+      onClose()
+      done(x.token)
+    },
+  )
   return (
     <Dialog opened title={t('registration.new')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); make.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          make.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
-          <TextInput label={t('registration.uses')} description={t('registration.uses_help')} type="number" min={0} required data-autofocus {...form.text('uses')} />
-          <NativeSelect label={t('registration.ttl')} data={[1, 7, 30].map((days) => ({ value: String(days * day), label: duration(t, days * day) }))} value={v.ttl} onChange={(e) => form.set('ttl', e.currentTarget.value)} error={form.errorOf('ttl')} />
+          <TextInput
+            label={t('registration.uses')}
+            description={t('registration.uses_help')}
+            type="number"
+            min={0}
+            required
+            data-autofocus
+            {...form.text('uses')}
+          />
+          <NativeSelect
+            label={t('registration.ttl')}
+            data={[1, 7, 30].map((days) => ({ value: String(days * day), label: duration(t, days * day) }))}
+            value={v.ttl}
+            onChange={(e) => form.set('ttl', e.currentTarget.value)}
+            error={form.errorOf('ttl')}
+          />
           <Submit error={form.rest} busy={make.isPending} label={t('common.create')} />
         </Stack>
       </form>
@@ -68,9 +130,19 @@ const keysOf = (text: string): Pick<Issuer, 'jwks' | 'jwks_uri'> => {
     return { jwks_uri: text }
   }
 }
-const issuerTo = ({ issuer, jwks, jwks_uri, alg, software_ids }: Issuer) => ({ issuer, keys: jwks ? JSON.stringify(jwks) : (jwks_uri ?? ''), alg: alg ?? '', software_ids: software_ids ?? [] })
+const issuerTo = ({ issuer, jwks, jwks_uri, alg, software_ids }: Issuer) => ({
+  issuer,
+  keys: jwks ? JSON.stringify(jwks) : (jwks_uri ?? ''),
+  alg: alg ?? '',
+  software_ids: software_ids ?? [],
+})
 type Written = ReturnType<typeof issuerTo>
-const issuerOf = ({ issuer, keys, alg, software_ids }: Written): Issuer => ({ issuer, ...keysOf(keys.trim()), alg: (alg as Issuer['alg']) || undefined, software_ids })
+const issuerOf = ({ issuer, keys, alg, software_ids }: Written): Issuer => ({
+  issuer,
+  ...keysOf(keys.trim()),
+  alg: (alg as Issuer['alg']) || undefined,
+  software_ids,
+})
 
 const wide = { flex: 1, minWidth: 'min(340px, 100%)' } // two fields per row, or one on a phone
 
@@ -83,14 +155,42 @@ const Issuers = ({ value, onChange, error }: { value: Written[]; onChange: (v: W
       <Stack my="xs" gap="lg">
         {value.map((x, i) => (
           <Group key={i} align="flex-end">
-            <TextInput label={t('issuers.issuer')} required value={x.issuer} onChange={(e) => put(i, { issuer: e.currentTarget.value })} style={wide} />
-            <TextInput label={t('registration.issuer_keys')} required value={x.keys} onChange={(e) => put(i, { keys: e.currentTarget.value })} style={wide} />
-            <TagsInput label={t('registration.software')} placeholder={x.software_ids.length ? '' : t('managers.all_grants')} value={x.software_ids} onChange={(software_ids) => put(i, { software_ids })} style={wide} />
-            <TextInput label={t('keys.alg')} placeholder={t('common.default')} value={x.alg} onChange={(e) => put(i, { alg: e.currentTarget.value })} w={110} />
+            <TextInput
+              label={t('issuers.issuer')}
+              required
+              value={x.issuer}
+              onChange={(e) => put(i, { issuer: e.currentTarget.value })}
+              style={wide}
+            />
+            <TextInput
+              label={t('registration.issuer_keys')}
+              required
+              value={x.keys}
+              onChange={(e) => put(i, { keys: e.currentTarget.value })}
+              style={wide}
+            />
+            <TagsInput
+              label={t('registration.software')}
+              placeholder={x.software_ids.length ? '' : t('managers.all_grants')}
+              value={x.software_ids}
+              onChange={(software_ids) => put(i, { software_ids })}
+              style={wide}
+            />
+            <TextInput
+              label={t('keys.alg')}
+              placeholder={t('common.default')}
+              value={x.alg}
+              onChange={(e) => put(i, { alg: e.currentTarget.value })}
+              w={110}
+            />
             <CloseButton size="lg" aria-label={`${t('common.delete')}: ${x.issuer}`} onClick={() => onChange(value.toSpliced(i, 1))} />
           </Group>
         ))}
-        <Group><Button variant="default" onClick={() => onChange([...value, issuerTo({ issuer: '' })])}>{t('issuers.new')}</Button></Group>
+        <Group>
+          <Button variant="default" onClick={() => onChange([...value, issuerTo({ issuer: '' })])}>
+            {t('issuers.new')}
+          </Button>
+        </Group>
       </Stack>
     </Input.Wrapper>
   )
@@ -101,23 +201,62 @@ const numbers = [...limits, 'unused_lifetime'] as const
 
 const Rules = ({ now }: { now: Policy }) => {
   const t = useText()
-  const form = useForm({ ...now, statement_issuers: now.statement_issuers.map(issuerTo), ...Object.fromEntries(numbers.map((name) => [name, now[name] ? String(now[name]) : ''])) as Record<(typeof numbers)[number], string> })
+  const form = useForm({
+    ...now,
+    statement_issuers: now.statement_issuers.map(issuerTo),
+    ...(Object.fromEntries(numbers.map((name) => [name, now[name] ? String(now[name]) : ''])) as Record<(typeof numbers)[number], string>),
+  })
   const v = form.values
-  const bodyOf = (of: typeof v) => ({ ...of, statement_issuers: of.statement_issuers.map(issuerOf), ...Object.fromEntries(numbers.map((name) => [name, numberOf(of[name])])) as Record<(typeof numbers)[number], number> })
-  const save = useAct(async () => call('put', '/admin/v1/registration-policy', { body: { ...(await call('get', '/admin/v1/registration-policy')), ...form.patch(bodyOf) } }), lists)
+  const bodyOf = (of: typeof v) => ({
+    ...of,
+    statement_issuers: of.statement_issuers.map(issuerOf),
+    ...(Object.fromEntries(numbers.map((name) => [name, numberOf(of[name])])) as Record<(typeof numbers)[number], number>),
+  })
+  const save = useAct(
+    async () =>
+      call('put', '/admin/v1/registration-policy', {
+        body: { ...(await call('get', '/admin/v1/registration-policy')), ...form.patch(bodyOf) },
+      }),
+    lists,
+  )
   return (
     <Section title={t('registration.rules')} intro={t('registration.rules_help')}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <Checkbox label={t('registration.open')} {...form.flag('open')} />
           <Checkbox label={t('registration.statement')} {...form.flag('require_software_statement')} />
-          <Checkbox label={t('registration.endpoint_audience')} description={t('registration.endpoint_audience_help')} {...form.flag('assertion_audience_token_endpoint')} />
-          <Issuers value={v.statement_issuers} onChange={(x) => form.set('statement_issuers', x)} error={form.errorOf('statement_issuers')} />
-          <TagsInput label={t('clients.grants')} placeholder={v.grant_types.length ? '' : 'authorization_code, refresh_token'} {...form.pick('grant_types')} />
+          <Checkbox
+            label={t('registration.endpoint_audience')}
+            description={t('registration.endpoint_audience_help')}
+            {...form.flag('assertion_audience_token_endpoint')}
+          />
+          <Issuers
+            value={v.statement_issuers}
+            onChange={(x) => form.set('statement_issuers', x)}
+            error={form.errorOf('statement_issuers')}
+          />
+          <TagsInput
+            label={t('clients.grants')}
+            placeholder={v.grant_types.length ? '' : 'authorization_code, refresh_token'}
+            {...form.pick('grant_types')}
+          />
           <TagsInput label={t('clients.origins')} description={t('registration.origins_help')} {...form.pick('allowed_origins')} />
           <ListPicker of="scopes" label={t('clients.scope')} description={t('registration.scopes_help')} {...form.pick('scopes')} />
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
-            {limits.map((name) => <TextInput key={name} label={t(`registration.${name}`)} inputMode="numeric" placeholder={t('common.default')} {...form.text(name)} />)}
+            {limits.map((name) => (
+              <TextInput
+                key={name}
+                label={t(`registration.${name}`)}
+                inputMode="numeric"
+                placeholder={t('common.default')}
+                {...form.text(name)}
+              />
+            ))}
             <DurationInput label={t('registration.unused_lifetime')} unit="day" {...form.pick('unused_lifetime')} />
           </SimpleGrid>
           <Submit error={form.rest} busy={save.isPending} />

@@ -34,7 +34,11 @@ export default Revoke
 const Form = ({ asked }: { asked: URLSearchParams }) => {
   const t = useText()
   const first = kinds.find((k) => k !== 'token' && asked.has(k))
-  const form = useForm({ kind: (first ?? 'token') as Kind, value: (first && asked.get(first)) ?? '', key_manager: asked.get('key_manager') ?? '' })
+  const form = useForm({
+    kind: (first ?? 'token') as Kind,
+    value: (first && asked.get(first)) ?? '',
+    key_manager: asked.get('key_manager') ?? '',
+  })
   const v = form.values
   const key_manager = foreign.includes(v.kind) ? v.key_manager : ''
   const isAll = v.kind === 'all'
@@ -44,8 +48,16 @@ const Form = ({ asked }: { asked: URLSearchParams }) => {
   const [isFresh, setFresh] = useState(true) // later fields must not take the focus from the one that replaces them
   useEffect(() => setFresh(false), [])
   const [last, remember] = useState('') // the last revoked target, which needs no preview
-  const revoke = useWork('revoke', (what: Target, tell: (r: Revocation) => void) =>
-    stream('/admin/v1/revocations?wait=gateways&timeout=10s', tell, { method: 'POST', headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() }, body: JSON.stringify(what) }), ['gateways', 'affected'])
+  const revoke = useWork(
+    'revoke',
+    (what: Target, tell: (r: Revocation) => void) =>
+      stream('/admin/v1/revocations?wait=gateways&timeout=10s', tell, {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() },
+        body: JSON.stringify(what),
+      }),
+    ['gateways', 'affected'],
+  )
   const check = useAct(() => call('get', '/admin/v1/receipt', { query: { timeout: '5s' } }), [])
   const question = useQuestion()
   const submit = async () => {
@@ -57,22 +69,46 @@ const Form = ({ asked }: { asked: URLSearchParams }) => {
     remember(now)
     await revoke.begin(target)
   }
-  const checkButton = <Button variant="default" loading={check.isPending} onClick={() => check.mutate()}>{t('revoke.check')}</Button>
+  const checkButton = (
+    <Button variant="default" loading={check.isPending} onClick={() => check.mutate()}>
+      {t('revoke.check')}
+    </Button>
+  )
   return (
     <Page title={t('revoke.title')} intro={t('revoke.intro')} actions={checkButton}>
       <Failure error={check.error} />
       {check.data && <Receipt of={check.data} waiting={false} title={t('revoke.checked', { seq: check.data.seq })} />}
       <Section>
-        <form onSubmit={(e) => { e.preventDefault(); submit().catch(() => {}) }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            submit().catch(() => {})
+          }}
+        >
           <Stack>
-            <NativeSelect label={t('revoke.what')} data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))} value={v.kind} onChange={(e) => form.setValues({ ...v, kind: e.currentTarget.value as Kind, value: '' })} />
+            <NativeSelect
+              label={t('revoke.what')}
+              data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))}
+              value={v.kind}
+              onChange={(e) => form.setValues({ ...v, kind: e.currentTarget.value as Kind, value: '' })}
+            />
             {v.kind !== 'all' && (
-              <TargetField kind={v.kind} isForeign={![builtIn, ''].includes(key_manager)} autoFocus={isFresh}
-                value={v.value} onChange={(value) => form.set('value', value)} />
+              <TargetField
+                kind={v.kind}
+                isForeign={![builtIn, ''].includes(key_manager)}
+                autoFocus={isFresh}
+                value={v.value}
+                onChange={(value) => form.set('value', value)}
+              />
             )}
             {foreign.includes(v.kind) && (
-              <Picker of="managers" label={t('explain.key_manager')} description={t('revoke.key_manager_help')}
-                placeholder={t(isAll ? 'apis.all' : 'managers.built_in')} {...form.pick('key_manager')} />
+              <Picker
+                of="managers"
+                label={t('explain.key_manager')}
+                description={t('revoke.key_manager_help')}
+                placeholder={t(isAll ? 'apis.all' : 'managers.built_in')}
+                {...form.pick('key_manager')}
+              />
             )}
             {hasTarget && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
             <Submit error={revoke.error} busy={revoke.running} label={t('revoke.do')} />
@@ -97,7 +133,16 @@ const TargetField = ({ kind, isForeign, onChange, ...rest }: FieldProps) => {
   if (kind === 'token' || kind === 'root' || isForeign) {
     return <Textarea autosize minRows={1} maxRows={8} spellCheck={false} onChange={(e) => onChange(e.currentTarget.value)} {...common} />
   }
-  return <Picker key={kind} of={pickers[kind]} takesNames={kind === 'subject'} placeholder={t('common.search_names')} onChange={onChange} {...common} />
+  return (
+    <Picker
+      key={kind}
+      of={pickers[kind]}
+      takesNames={kind === 'subject'}
+      placeholder={t('common.search_names')}
+      onChange={onChange}
+      {...common}
+    />
+  )
 }
 
 /** Affected previews who a revocation would affect. */
@@ -106,18 +151,49 @@ const Affected = ({ target }: { target: Target }) => {
   const explain = useExplain()
   const now = JSON.stringify(target)
   const [asked] = useDebouncedValue(now, 300)
-  const found = useQuery({ queryKey: ['affected', asked], enabled: asked === now, retry: false, queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: JSON.parse(asked), signal }) })
-  if (found.error) return <Text size="sm" role="status" c="dimmed">{explain(found.error)}</Text>
+  const found = useQuery({
+    queryKey: ['affected', asked],
+    enabled: asked === now,
+    retry: false,
+    queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: JSON.parse(asked), signal }),
+  })
+  if (found.error)
+    return (
+      <Text size="sm" role="status" c="dimmed">
+        {explain(found.error)}
+      </Text>
+    )
   const x = found.data
   if (!x) return null
-  if (!x.complete && !x.users.count && !x.clients.count) return <><Text size="sm" role="status" c="dimmed">{t('revoke.unknown')}</Text><Endings of={x} /></>
-  const party = (name: string, p: typeof x.users) => p.count > 0 && <Text size="sm">{name}: {count(t, p.count)} ({p.names.join(', ')}{p.count > p.names.length && ' …'})</Text>
+  if (!x.complete && !x.users.count && !x.clients.count)
+    return (
+      <>
+        <Text size="sm" role="status" c="dimmed">
+          {t('revoke.unknown')}
+        </Text>
+        <Endings of={x} />
+      </>
+    )
+  const party = (name: string, p: typeof x.users) =>
+    p.count > 0 && (
+      <Text size="sm">
+        {name}: {count(t, p.count)} ({p.names.join(', ')}
+        {p.count > p.names.length && ' …'})
+      </Text>
+    )
   return (
     <Alert variant="light" color="blue" role="status" title={t('revoke.affected')}>
       {party(t('users.title'), x.users)}
       {party(t('clients.title'), x.clients)}
-      {x.sessions > 0 && <Text size="sm">{t('revoke.sessions')}: {count(t, x.sessions)}</Text>}
-      <Text size="sm">{t('revoke.refresh_tokens')}: {count(t, x.refresh_tokens)}{!x.complete && ` ${t('revoke.perhaps_more')}`}</Text>
+      {x.sessions > 0 && (
+        <Text size="sm">
+          {t('revoke.sessions')}: {count(t, x.sessions)}
+        </Text>
+      )}
+      <Text size="sm">
+        {t('revoke.refresh_tokens')}: {count(t, x.refresh_tokens)}
+        {!x.complete && ` ${t('revoke.perhaps_more')}`}
+      </Text>
       <Endings of={x} />
     </Alert>
   )

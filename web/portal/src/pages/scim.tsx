@@ -21,9 +21,13 @@ const pageOf = kinds['scim-sources'].page
 
 const Scim = () => (
   <Routes>
-    <Route path="/scim/new"><New /></Route>
+    <Route path="/scim/new">
+      <New />
+    </Route>
     <Route path="/scim/sources/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Scim
@@ -31,35 +35,80 @@ export default Scim
 const All = () => {
   const t = useText()
   return (
-    <Page title={t('scim.title')} intro={t('scim.intro')} actions={<Button component={Link} href="/scim/new">{t('scim.new')}</Button>}>
-      <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/scim-sources', { query: page, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('scim.empty')} columns={[
-        { head: t('common.name'), cell: (r) => <Anchor component={Link} href={pageOf(r.name)}>{r.name}</Anchor> },
-        { head: t('scim.provider'), cell: (r) => r.identity_provider && <Ref of="providers" value={r.identity_provider} /> },
-        { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
-      ]} />
+    <Page
+      title={t('scim.title')}
+      intro={t('scim.intro')}
+      actions={
+        <Button component={Link} href="/scim/new">
+          {t('scim.new')}
+        </Button>
+      }
+    >
+      <Listing
+        of={lists}
+        ask={(page, signal) => call('get', '/admin/v1/scim-sources', { query: page, signal })}
+        search={t('common.search_names')}
+        rowKey={(r) => r.name}
+        empty={t('scim.empty')}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (r) => (
+              <Anchor component={Link} href={pageOf(r.name)}>
+                {r.name}
+              </Anchor>
+            ),
+          },
+          { head: t('scim.provider'), cell: (r) => r.identity_provider && <Ref of="providers" value={r.identity_provider} /> },
+          { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
+        ]}
+      />
     </Page>
   )
 }
 
 const New = () => {
   const t = useText()
-  return <Page title={t('scim.new')} intro={t('scim.intro')} back={back}><Edit /></Page>
+  return (
+    <Page title={t('scim.new')} intro={t('scim.intro')} back={back}>
+      <Edit />
+    </Page>
+  )
 }
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const source = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/scim-sources/{id}', { path, signal }) })
+  const source = useQuery({
+    queryKey: [...lists, id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/scim-sources/{id}', { path, signal }),
+  })
   if (!source.isSuccess) return <Unloaded query={source} title={id} back={back} />
   const s = source.data
   return (
     <RecordPage
-      title={s.name} intro={s.description} back={back} state={<State on={s.enabled} />}
-      actions={<>
-        <Toggle enabled={s.enabled} title={s.name} text={t('scim.disable_help')} changes={lists}
-          set={(enabled) => call('patch', '/admin/v1/scim-sources/{id}', { path, body: { enabled } })} />
-        <Delete back={back} title={s.name} text={t('scim.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/scim-sources/{id}', { path })} />
-      </>}
+      title={s.name}
+      intro={s.description}
+      back={back}
+      state={<State on={s.enabled} />}
+      actions={
+        <>
+          <Toggle
+            enabled={s.enabled}
+            title={s.name}
+            text={t('scim.disable_help')}
+            changes={lists}
+            set={(enabled) => call('patch', '/admin/v1/scim-sources/{id}', { path, body: { enabled } })}
+          />
+          <Delete
+            back={back}
+            title={s.name}
+            text={t('scim.delete_help')}
+            changes={lists}
+            act={() => call('delete', '/admin/v1/scim-sources/{id}', { path })}
+          />
+        </>
+      }
       facts={[
         [t('scim.provider'), s.identity_provider ? <Ref of="providers" value={s.identity_provider} /> : t('scim.no_provider')],
         [t('scim.join'), s.join_by],
@@ -78,14 +127,27 @@ const Connection = ({ source }: { source: Source }) => {
   const [token, setToken] = useState<string>()
   const create = async () => setToken((await call('post', '/admin/v1/scim-sources/{id}/token', { path: { id: idOf(source.name) } })).token)
   const first = useAct(create, lists)
-  const action = source.has_token
-    ? <Danger label={t('scim.token_replace')} title={source.name} text={t('scim.token_replace_help')} act={create} changes={lists} />
-    : <Button loading={first.isPending} onClick={() => first.mutate()}>{t('scim.token_make')}</Button>
+  const action = source.has_token ? (
+    <Danger label={t('scim.token_replace')} title={source.name} text={t('scim.token_replace_help')} act={create} changes={lists} />
+  ) : (
+    <Button loading={first.isPending} onClick={() => first.mutate()}>
+      {t('scim.token_make')}
+    </Button>
+  )
   return (
     <Section title={t('scim.connection')} actions={action}>
       <Copyable label={t('scim.url')} value={source.url} />
       <Failure error={first.error} />
-      {token && <Once title={t('scim.connection')} values={[{ label: t('scim.url'), value: source.url }, { label: t('scim.token'), value: token }]} onClose={() => setToken(undefined)} />}
+      {token && (
+        <Once
+          title={t('scim.connection')}
+          values={[
+            { label: t('scim.url'), value: source.url },
+            { label: t('scim.token'), value: token },
+          ]}
+          onClose={() => setToken(undefined)}
+        />
+      )}
     </Section>
   )
 }
@@ -94,20 +156,48 @@ const Unjoined = ({ source }: { source: Source }) => {
   const t = useText()
   const [done, setDone] = useState<components['schemas']['UnjoinedDisabled']>()
   const path = { id: idOf(source.name) }
-  const disable = async () => setDone(await call('post', '/admin/v1/scim-sources/{id}/disable-unjoined', { path, query: { wait: 'gateways' } }))
-  const action = <Danger label={t('scim.unjoined_disable')} title={source.name} text={t('scim.unjoined_disable_help')} act={disable} changes={lists} />
+  const disable = async () =>
+    setDone(await call('post', '/admin/v1/scim-sources/{id}/disable-unjoined', { path, query: { wait: 'gateways' } }))
+  const action = (
+    <Danger label={t('scim.unjoined_disable')} title={source.name} text={t('scim.unjoined_disable_help')} act={disable} changes={lists} />
+  )
   return (
     <>
       <Section title={t('scim.unjoined')} intro={t('scim.unjoined_help')} actions={action}>
         <Stack>
-          {source.provisioned_only && <Text size="sm" fw={600}>{t('scim.only_on')}</Text>}
-          <Listing of={[...lists, source.name, 'unjoined']} ask={(page, signal) => call('get', '/admin/v1/scim-sources/{id}/unjoined', { path, query: page, signal })}
-            search={t('common.search_names')} rowKey={(r) => r.id} sortBy={(r) => r.username} empty={t('scim.unjoined_empty')} columns={[
-              { head: t('common.name'), cell: (r) => <><Anchor component={Link} href={`/users/${encodeURIComponent(r.id)}`}>{r.username}</Anchor>{r.administrator && <Text size="xs" c="dimmed">{t('scim.administrator')}</Text>}</> },
+          {source.provisioned_only && (
+            <Text size="sm" fw={600}>
+              {t('scim.only_on')}
+            </Text>
+          )}
+          <Listing
+            of={[...lists, source.name, 'unjoined']}
+            ask={(page, signal) => call('get', '/admin/v1/scim-sources/{id}/unjoined', { path, query: page, signal })}
+            search={t('common.search_names')}
+            rowKey={(r) => r.id}
+            sortBy={(r) => r.username}
+            empty={t('scim.unjoined_empty')}
+            columns={[
+              {
+                head: t('common.name'),
+                cell: (r) => (
+                  <>
+                    <Anchor component={Link} href={`/users/${encodeURIComponent(r.id)}`}>
+                      {r.username}
+                    </Anchor>
+                    {r.administrator && (
+                      <Text size="xs" c="dimmed">
+                        {t('scim.administrator')}
+                      </Text>
+                    )}
+                  </>
+                ),
+              },
               { head: t('scim.email'), cell: (r) => r.email },
               { head: t('scim.subject'), cell: (r) => r.subject },
               { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
-            ]} />
+            ]}
+          />
         </Stack>
       </Section>
       {done && <Receipt of={done} waiting={false} title={t('scim.unjoined_done', { n: done.disabled })} />}
@@ -119,22 +209,44 @@ const Edit = ({ now }: { now?: Source }) => {
   const t = useText()
   const [, go] = useLocation()
   const form = useForm({
-    name: now?.name ?? '', description: now?.description ?? '', enabled: now?.enabled ?? true, identity_provider: now?.identity_provider ?? '',
-    join_by: now?.join_by ?? 'externalId', provisioned_only: now?.provisioned_only ?? false,
-    adopt_existing: now?.adopt_existing ?? false, trust_email: now?.trust_email ?? false,
+    name: now?.name ?? '',
+    description: now?.description ?? '',
+    enabled: now?.enabled ?? true,
+    identity_provider: now?.identity_provider ?? '',
+    join_by: now?.join_by ?? 'externalId',
+    provisioned_only: now?.provisioned_only ?? false,
+    adopt_existing: now?.adopt_existing ?? false,
+    trust_email: now?.trust_email ?? false,
   })
   const body = form.values
   const path = { id: idOf(body.name) }
-  const save = useAct(() => (now ? call('patch', '/admin/v1/scim-sources/{id}', { path, body: form.patch((v) => v) }) : call('post', '/admin/v1/scim-sources', { body })), lists, () => now || go(pageOf(body.name)))
+  const save = useAct(
+    () =>
+      now
+        ? call('patch', '/admin/v1/scim-sources/{id}', { path, body: form.patch((v) => v) })
+        : call('post', '/admin/v1/scim-sources', { body }),
+    lists,
+    () => now || go(pageOf(body.name)),
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         <Section title={t('scim.source')}>
           <Stack>
             <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
             <TextInput label={t('common.description')} {...form.text('description')} />
-            <Picker of="providers" label={t('scim.provider')} description={t('scim.provider_help')} placeholder={t('scim.no_provider')}
-              {...form.pick('identity_provider')} />
+            <Picker
+              of="providers"
+              label={t('scim.provider')}
+              description={t('scim.provider_help')}
+              placeholder={t('scim.no_provider')}
+              {...form.pick('identity_provider')}
+            />
             <Radio.Group label={t('scim.join')} description={t('scim.join_help')} {...form.pick('join_by')}>
               <Stack gap="xs" my="xs">
                 <Radio value="externalId" label="externalId" description={t('scim.join_id')} disabled={!!now} />

@@ -27,17 +27,48 @@ export const SignIn = ({ visitor, language }: { visitor: Session; language: (l: 
       <Stack w="100%" maw={420}>
         <Paper withBorder p="xl" shadow="sm">
           <Stack>
-            <div className="brand"><Brand /></div>
-            <Title order={1} size="h3">{t('sign_in.title')}</Title>
-            {wrong in en && <Alert color="yellow" variant="light" role="alert">{t(wrong as Key)}</Alert>}
+            <div className="brand">
+              <Brand />
+            </div>
+            <Title order={1} size="h3">
+              {t('sign_in.title')}
+            </Title>
+            {wrong in en && (
+              <Alert color="yellow" variant="light" role="alert">
+                {t(wrong as Key)}
+              </Alert>
+            )}
             <Text size="sm">{t(visitor.partners ? 'sign_in.partner_help' : 'sign_in.user_help')}</Text>
-            <Button component="a" size="md" href={`${base}/portal/login?${new URLSearchParams({ to, locale: t.language })}`}>{t('sign_in.user')}</Button>
-            {visitor.sign_up && <Button component="a" size="md" variant="default" href={`${base}/sign-up?${new URLSearchParams({ to, ui_locales: t.language })}`}>{t('sign_in.sign_up')}</Button>}
-            {visitor.catalogue && <Anchor component={Link} href="/catalogue" ta="center" underline="always">{t('catalogue.browse')}</Anchor>}
+            <Button component="a" size="md" href={`${base}/portal/login?${new URLSearchParams({ to, locale: t.language })}`}>
+              {t('sign_in.user')}
+            </Button>
+            {visitor.sign_up && (
+              <Button
+                component="a"
+                size="md"
+                variant="default"
+                href={`${base}/sign-up?${new URLSearchParams({ to, ui_locales: t.language })}`}
+              >
+                {t('sign_in.sign_up')}
+              </Button>
+            )}
+            {visitor.catalogue && (
+              <Anchor component={Link} href="/catalogue" ta="center" underline="always">
+                {t('catalogue.browse')}
+              </Anchor>
+            )}
             <Divider />
-            {showsToken ? <TokenForm help={visitor.no_users ? t('sign_in.token_help') : undefined} />
-              : <Anchor component="button" size="sm" c="dimmed" onClick={() => setShowsToken(true)}>{t('sign_in.operators')}</Anchor>}
-            <Group gap="xs" justify="center"><LanguageChoice choose={language} /><Theme /></Group>
+            {showsToken ? (
+              <TokenForm help={visitor.no_users ? t('sign_in.token_help') : undefined} />
+            ) : (
+              <Anchor component="button" size="sm" c="dimmed" onClick={() => setShowsToken(true)}>
+                {t('sign_in.operators')}
+              </Anchor>
+            )}
+            <Group gap="xs" justify="center">
+              <LanguageChoice choose={language} />
+              <Theme />
+            </Group>
           </Stack>
         </Paper>
       </Stack>
@@ -54,7 +85,11 @@ export const TokenForm = ({ help }: { help?: string }) => {
     e.preventDefault()
     setBusy(true)
     try {
-      await send('/portal/session/token', { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(form.values) })
+      await send('/portal/session/token', {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json' },
+        body: JSON.stringify(form.values),
+      })
       location.reload() // the page's Content Security Policy depends on the user
     } catch (error) {
       form.setProblem(error)
@@ -64,9 +99,19 @@ export const TokenForm = ({ help }: { help?: string }) => {
   return (
     <form onSubmit={withToken}>
       <Stack>
-        <PasswordInput label={t('sign_in.token_label')} description={help} autoComplete="off" autoFocus={Boolean(help)} required withAsterisk={false} {...form.text('token')} />
+        <PasswordInput
+          label={t('sign_in.token_label')}
+          description={help}
+          autoComplete="off"
+          autoFocus={Boolean(help)}
+          required
+          withAsterisk={false}
+          {...form.text('token')}
+        />
         <Failure error={form.rest} />
-        <Button type="submit" variant="default" loading={busy}>{t('sign_in.token')}</Button>
+        <Button type="submit" variant="default" loading={busy}>
+          {t('sign_in.token')}
+        </Button>
       </Stack>
     </form>
   )

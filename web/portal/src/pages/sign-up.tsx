@@ -16,7 +16,11 @@ const approving = (id: string) => call('patch', '/admin/v1/users/{id}', { path: 
 
 const useTenant = () => {
   const { tenant: id } = useContext(SessionContext)
-  return useQuery({ queryKey: ['tenants', id], enabled: useRights().admin, queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path: { id }, signal }) })
+  return useQuery({
+    queryKey: ['tenants', id],
+    enabled: useRights().admin,
+    queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path: { id }, signal }),
+  })
 }
 
 /** SignUpSettings says whether partners can create their own accounts. */
@@ -37,33 +41,74 @@ const mostOpenAPIs = 200 // that the dialog lists
 const OpenAPIs = () => {
   const t = useText()
   const open = useQuery({
-    queryKey: ['apis', 'open'], staleTime: 0,
+    queryKey: ['apis', 'open'],
+    staleTime: 0,
     queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/apis', { query: { open: true, cursor }, signal }), mostOpenAPIs),
   })
   if (open.isPending) return <Loading />
   if (open.isError) return <Failure error={open.error} />
   if (open.data.length === 0) return <Text size="sm">{t('sign_up.no_open_apis')}</Text>
   const names = open.data.map((api) => api.name).join(', ') + (open.data.length >= mostOpenAPIs ? ' …' : '')
-  return <Alert color="yellow" variant="light" role="status">{t('sign_up.open_apis', { names })}</Alert>
+  return (
+    <Alert color="yellow" variant="light" role="status">
+      {t('sign_up.open_apis', { names })}
+    </Alert>
+  )
 }
 
 const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void }) => {
   const t = useText()
-  const form = useForm({ sign_up: now.sign_up ?? 'off', sign_up_domains: now.sign_up_domains ?? [], sign_up_notify: now.sign_up_notify ?? '', sign_up_limit: String(now.sign_up_limit ?? '') })
-  const save = useAct(() => call('patch', '/admin/v1/tenants/{id}', {
-    path: { id: now.id }, body: form.patch((v) => ({ ...v, sign_up_notify: v.sign_up_notify.trim() || null, sign_up_limit: Number(v.sign_up_limit) || null })),
-  }), ['tenants'], onClose)
+  const form = useForm({
+    sign_up: now.sign_up ?? 'off',
+    sign_up_domains: now.sign_up_domains ?? [],
+    sign_up_notify: now.sign_up_notify ?? '',
+    sign_up_limit: String(now.sign_up_limit ?? ''),
+  })
+  const save = useAct(
+    () =>
+      call('patch', '/admin/v1/tenants/{id}', {
+        path: { id: now.id },
+        body: form.patch((v) => ({
+          ...v,
+          sign_up_notify: v.sign_up_notify.trim() || null,
+          sign_up_limit: Number(v.sign_up_limit) || null,
+        })),
+      }),
+    ['tenants'],
+    onClose,
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
         <Text size="sm">{t('sign_up.intro')}</Text>
         <Radio.Group label={t('sign_up.mode')} {...form.pick('sign_up')}>
-          <Stack gap="xs" my="xs">{modes.map((mode) => <Radio key={mode} value={mode} label={t(`sign_up.${mode}`)} />)}</Stack>
+          <Stack gap="xs" my="xs">
+            {modes.map((mode) => (
+              <Radio key={mode} value={mode} label={t(`sign_up.${mode}`)} />
+            ))}
+          </Stack>
         </Radio.Group>
         {form.values.sign_up !== 'off' && <OpenAPIs />}
-        <TagsInput label={t('sign_up.domains')} description={t('sign_up.domains_help')} placeholder="partner.example" {...form.pick('sign_up_domains')} />
+        <TagsInput
+          label={t('sign_up.domains')}
+          description={t('sign_up.domains_help')}
+          placeholder="partner.example"
+          {...form.pick('sign_up_domains')}
+        />
         <TextInput label={t('sign_up.notify')} type="email" {...form.text('sign_up_notify')} />
-        <TextInput label={t('sign_up.limit')} description={t('sign_up.limit_help')} type="number" min={1} placeholder="50" {...form.text('sign_up_limit')} />
+        <TextInput
+          label={t('sign_up.limit')}
+          description={t('sign_up.limit_help')}
+          type="number"
+          min={1}
+          placeholder="50"
+          {...form.text('sign_up_limit')}
+        />
         <Submit error={form.rest} busy={save.isPending} />
       </Stack>
     </form>
@@ -73,7 +118,11 @@ const Form = ({ now, onClose }: { now: Schemas['Tenant']; onClose: () => void })
 /** useUnapproved returns the first accounts that wait for the user's approval. */
 export const useUnapproved = () => {
   const enabled = useTenant().data?.sign_up === 'approval'
-  return useQuery({ queryKey: ['users', 'unapproved'], enabled, queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { unapproved: true, limit: 50 }, signal }) })
+  return useQuery({
+    queryKey: ['users', 'unapproved'],
+    enabled,
+    queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { unapproved: true, limit: 50 }, signal }),
+  })
 }
 
 /** Unapproved lists the accounts that wait for an approval, if the tenant asks for one. */
@@ -85,12 +134,29 @@ export const Unapproved = () => {
   return (
     <Section title={t('sign_up.waiting')} intro={t('sign_up.waiting_help')}>
       <Failure error={approve.error} />
-      <Rows rows={list.data.items} rowKey={(u) => u.id} columns={[
-        { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
-        { head: t('users.full_name'), cell: (u) => u.name ?? '' },
-        { head: t('common.created'), cell: (u) => moment(t, u.created_at) },
-        { head: `!${t('common.actions')}`, end: true, cell: (u) => <Button size="compact-sm" variant="subtle" loading={approve.isPending && approve.variables === u.id} onClick={() => approve.mutate(u.id)}>{t('sign_up.approve')}</Button> },
-      ]} />
+      <Rows
+        rows={list.data.items}
+        rowKey={(u) => u.id}
+        columns={[
+          { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
+          { head: t('users.full_name'), cell: (u) => u.name ?? '' },
+          { head: t('common.created'), cell: (u) => moment(t, u.created_at) },
+          {
+            head: `!${t('common.actions')}`,
+            end: true,
+            cell: (u) => (
+              <Button
+                size="compact-sm"
+                variant="subtle"
+                loading={approve.isPending && approve.variables === u.id}
+                onClick={() => approve.mutate(u.id)}
+              >
+                {t('sign_up.approve')}
+              </Button>
+            ),
+          },
+        ]}
+      />
     </Section>
   )
 }
@@ -100,13 +166,20 @@ export const SignedUp = ({ user }: { user: Schemas['User'] }) => {
   const t = useText()
   const approve = useAct(() => approving(user.id), lists)
   if (!user.signed_up) return null
-  if (user.roles?.length || user.groups?.length) return <Alert color="blue" role="note">{t('sign_up.account')}</Alert>
+  if (user.roles?.length || user.groups?.length)
+    return (
+      <Alert color="blue" role="note">
+        {t('sign_up.account')}
+      </Alert>
+    )
   return (
     <Alert color="yellow" variant="light" role="status" title={t('sign_up.waiting')}>
       <Stack align="flex-start" gap="xs">
         <Text size="sm">{t('sign_up.waiting_help')}</Text>
         <Failure error={approve.error} />
-        <Button size="xs" loading={approve.isPending} onClick={() => approve.mutate()}>{t('sign_up.approve')}</Button>
+        <Button size="xs" loading={approve.isPending} onClick={() => approve.mutate()}>
+          {t('sign_up.approve')}
+        </Button>
       </Stack>
     </Alert>
   )

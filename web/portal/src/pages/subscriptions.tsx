@@ -4,6 +4,10 @@ import { useText } from '../text/text'
 
 const Subscriptions = () => {
   const t = useText()
-  return <Page title={t('subs.title')} intro={t('subs.intro')}><Decisions /></Page>
+  return (
+    <Page title={t('subs.title')} intro={t('subs.intro')}>
+      <Decisions />
+    </Page>
+  )
 }
 export default Subscriptions

@@ -21,7 +21,9 @@ const builtInRoles = ['admin', 'api-developer', 'developer', 'partner'] as const
 const Users = () => (
   <Routes>
     <Route path="/users/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Users
@@ -31,12 +33,24 @@ const All = () => {
   const [making, setMaking] = useState(false)
   const [setting, setSetting] = useState(false)
   return (
-    <Page title={t('users.title')} intro={t('users.intro')} actions={<><Button variant="light" onClick={() => setSetting(true)}>{t('sign_up.title')}</Button><Button onClick={() => setMaking(true)}>{t('users.new')}</Button></>}>
+    <Page
+      title={t('users.title')}
+      intro={t('users.intro')}
+      actions={
+        <>
+          <Button variant="light" onClick={() => setSetting(true)}>
+            {t('sign_up.title')}
+          </Button>
+          <Button onClick={() => setMaking(true)}>{t('users.new')}</Button>
+        </>
+      }
+    >
       <Unapproved />
       <Locked />
       <Listing
         of={['users']}
-        ask={(page, signal) => call('get', '/admin/v1/users', { query: { ...page, order: 'name' }, signal })} search={t('users.search')}
+        ask={(page, signal) => call('get', '/admin/v1/users', { query: { ...page, order: 'name' }, signal })}
+        search={t('users.search')}
         rowKey={(u) => u.id}
         empty={t('users.empty')}
         columns={[
@@ -59,17 +73,38 @@ const unlocking = (id: string) => call('delete', '/admin/v1/users/{id}/lockout',
 /** Locked lists any accounts that are locked after too many wrong passwords. */
 const Locked = () => {
   const t = useText()
-  const list = useQuery({ queryKey: ['users', 'locked'], queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { locked: true, order: 'name', limit: 50 }, signal }), refetchInterval: 30_000 })
+  const list = useQuery({
+    queryKey: ['users', 'locked'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/users', { query: { locked: true, order: 'name', limit: 50 }, signal }),
+    refetchInterval: 30_000,
+  })
   const unlock = useAct(unlocking, lists, undefined, 'users.unlocked')
   if (!list.data?.items.length) return null
   return (
     <Section title={t('users.locked')} intro={t('users.locked_help')}>
       <Failure error={unlock.error} />
-      <Rows rows={list.data.items} rowKey={(u) => u.id} columns={[
-        { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
-        { head: t('users.locked_until'), cell: (u) => moment(t, u.locked_until!) },
-        { head: `!${t('common.actions')}`, end: true, cell: (u) => <Button size="compact-sm" variant="subtle" loading={unlock.isPending && unlock.variables === u.id} onClick={() => unlock.mutate(u.id)}>{t('users.unlock')}</Button> },
-      ]} />
+      <Rows
+        rows={list.data.items}
+        rowKey={(u) => u.id}
+        columns={[
+          { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
+          { head: t('users.locked_until'), cell: (u) => moment(t, u.locked_until!) },
+          {
+            head: `!${t('common.actions')}`,
+            end: true,
+            cell: (u) => (
+              <Button
+                size="compact-sm"
+                variant="subtle"
+                loading={unlock.isPending && unlock.variables === u.id}
+                onClick={() => unlock.mutate(u.id)}
+              >
+                {t('users.unlock')}
+              </Button>
+            ),
+          },
+        ]}
+      />
     </Section>
   )
 }
@@ -77,12 +112,31 @@ const Locked = () => {
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({ username: '', password: '', email: '', name: '', admin: false, 'api-developer': false, developer: false, partner: false, must_change_password: true })
+  const form = useForm({
+    username: '',
+    password: '',
+    email: '',
+    name: '',
+    admin: false,
+    'api-developer': false,
+    developer: false,
+    partner: false,
+    must_change_password: true,
+  })
   const v = form.values
   const create = useAct(
     () => {
       const roles = builtInRoles.filter((name) => v[name])
-      return call('post', '/admin/v1/users', { body: { username: v.username, password: v.password || undefined, email: v.email || undefined, name: v.name || undefined, roles, must_change_password: v.must_change_password && Boolean(v.password) } })
+      return call('post', '/admin/v1/users', {
+        body: {
+          username: v.username,
+          password: v.password || undefined,
+          email: v.email || undefined,
+          name: v.name || undefined,
+          roles,
+          must_change_password: v.must_change_password && Boolean(v.password),
+        },
+      })
     },
     lists,
     (u) => {
@@ -92,14 +146,26 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   )
   return (
     <Dialog title={t('users.new')} opened={opened} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          create.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <TextInput label={t('users.username')} required autoComplete="off" data-autofocus {...form.text('username')} />
           <TextInput label={t('users.full_name')} autoComplete="off" {...form.text('name')} />
           <TextInput label={t('users.email')} type="email" autoComplete="off" {...form.text('email')} />
-          <PasswordInput label={t('users.password')} description={t('mail.no_password')} autoComplete="new-password" {...form.text('password')} />
+          <PasswordInput
+            label={t('users.password')}
+            description={t('mail.no_password')}
+            autoComplete="new-password"
+            {...form.text('password')}
+          />
           <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
-          {builtInRoles.map((role) => <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />)}
+          {builtInRoles.map((role) => (
+            <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />
+          ))}
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>
       </form>
@@ -109,26 +175,49 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
 
 /** browserOf returns the browser's name from a User-Agent. Most agents name several browsers, so the first match wins. */
 const browserOf = (agent: string) => {
-  const first = (names: string[]) => names.map((n) => n.split('=')).find(([mark]) => agent.includes(mark))?.at(-1)
+  const first = (names: string[]) =>
+    names
+      .map((n) => n.split('='))
+      .find(([mark]) => agent.includes(mark))
+      ?.at(-1)
   const browser = first(['Edg=Edge', 'OPR/=Opera', 'Firefox', 'FxiOS=Firefox', 'CriOS=Chrome', 'Chrome', 'Safari'])
-  return browser ? [browser, first(['Android', 'iPhone', 'iPad', 'Windows', 'CrOS=ChromeOS', 'Mac OS X=macOS', 'Linux'])].filter(Boolean).join(', ') : agent
+  return browser
+    ? [browser, first(['Android', 'iPhone', 'iPad', 'Windows', 'CrOS=ChromeOS', 'Mac OS X=macOS', 'Linux'])].filter(Boolean).join(', ')
+    : agent
 }
 
 /** Suspends says which applications end with a user and which go on, and what ends or cannot be ended at other key managers. */
 const Suspends = ({ id }: { id: string }) => {
   const t = useText()
   const { data, error } = useQuery({
-    queryKey: ['leaving of', id], gcTime: 0, queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: { subject: id }, signal }),
+    queryKey: ['leaving of', id],
+    gcTime: 0,
+    queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: { subject: id }, signal }),
   })
   const of = data?.suspends
   return (
     <Stack gap="xs" role="status">
       <Failure error={error} />
-      {data?.ended?.map((e, i) => <Text size="sm" key={i}>{t('users.ends_elsewhere', { name: e.key_manager })}</Text>)}
+      {data?.ended?.map((e, i) => (
+        <Text size="sm" key={i}>
+          {t('users.ends_elsewhere', { name: e.key_manager })}
+        </Text>
+      ))}
       <Endings of={{ not_ended: data?.not_ended }} />
-      {of && <><Text size="sm">{t('users.suspends', { n: of.count, names: of.names.join(', ') })}</Text><Endings of={of} /></>}
-      {data?.shared_applications && <Text size="sm">{t('users.leaves_shared', { n: data.shared_applications.count, names: data.shared_applications.names.join(', ') })}</Text>}
-      {data?.owned_apis && <Text size="sm">{t('users.leaves_apis', { n: data.owned_apis.count, names: data.owned_apis.names.join(', ') })}</Text>}
+      {of && (
+        <>
+          <Text size="sm">{t('users.suspends', { n: of.count, names: of.names.join(', ') })}</Text>
+          <Endings of={of} />
+        </>
+      )}
+      {data?.shared_applications && (
+        <Text size="sm">
+          {t('users.leaves_shared', { n: data.shared_applications.count, names: data.shared_applications.names.join(', ') })}
+        </Text>
+      )}
+      {data?.owned_apis && (
+        <Text size="sm">{t('users.leaves_apis', { n: data.owned_apis.count, names: data.owned_apis.names.join(', ') })}</Text>
+      )}
     </Stack>
   )
 }
@@ -139,28 +228,69 @@ const One = ({ id }: { id: string }) => {
   const path = { id }
   const user = useQuery({ queryKey: ['users', id], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}', { path, signal }) })
   const unlock = useAct(() => unlocking(id), lists, undefined, 'users.unlocked')
-  const reset = useAct(() => call('post', '/admin/v1/users/{id}/reset-link', { path }), lists, (r) => setLink(r.url))
+  const reset = useAct(
+    () => call('post', '/admin/v1/users/{id}/reset-link', { path }),
+    lists,
+    (r) => setLink(r.url),
+  )
   if (!user.isSuccess) return <Unloaded query={user} title={id} back={back} />
   const u = user.data
-  const warning = (text: Key) => ({ title: u.username, text: <Stack gap="xs">{t(text)}<Suspends id={id} /></Stack>, changes: lists })
+  const warning = (text: Key) => ({
+    title: u.username,
+    text: (
+      <Stack gap="xs">
+        {t(text)}
+        <Suspends id={id} />
+      </Stack>
+    ),
+    changes: lists,
+  })
   return (
     <RecordPage
-      title={u.name || u.username} back={back} state={<State on={u.enabled} />}
-      actions={<>
-        <RevokeThese of={{ subject: id }} />
-        <Toggle enabled={u.enabled} {...warning('users.disable_help')} set={(enabled, query) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } })} />
-        <Delete toBin back={back} {...warning('users.delete_help')} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} />
-      </>}
-      notices={<>
-        <SignedUp user={u} />
-        {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
-        {u.scim_source && <Alert color="blue" role="note">{t('scim.managed', { source: u.scim_source })}</Alert>}
-      </>}
+      title={u.name || u.username}
+      back={back}
+      state={<State on={u.enabled} />}
+      actions={
+        <>
+          <RevokeThese of={{ subject: id }} />
+          <Toggle
+            enabled={u.enabled}
+            {...warning('users.disable_help')}
+            set={(enabled, query) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } })}
+          />
+          <Delete
+            toBin
+            back={back}
+            {...warning('users.delete_help')}
+            word={u.username}
+            act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })}
+          />
+        </>
+      }
+      notices={
+        <>
+          <SignedUp user={u} />
+          {u.locked_until && (
+            <Alert color="yellow" variant="light" role="status">
+              {t('users.is_locked', { time: moment(t, u.locked_until) })}
+            </Alert>
+          )}
+          {u.scim_source && (
+            <Alert color="blue" role="note">
+              {t('scim.managed', { source: u.scim_source })}
+            </Alert>
+          )}
+        </>
+      }
       facts={[
-        [t('users.username'), u.username], [t('users.email'), u.email], [t('tenants.id'), u.id],
-        [t('users.roles'), refs('roles', u.roles)], [t('users.groups'), refs('groups', u.groups)],
+        [t('users.username'), u.username],
+        [t('users.email'), u.email],
+        [t('tenants.id'), u.id],
+        [t('users.roles'), refs('roles', u.roles)],
+        [t('users.groups'), refs('groups', u.groups)],
         [t('kerberos.user_store'), u.user_store && <Ref of="stores" value={u.user_store} />],
-        [t('scim.source'), u.scim_source && <Ref of="scim-sources" value={u.scim_source} />], [t('common.created'), moment(t, u.created_at)],
+        [t('scim.source'), u.scim_source && <Ref of="scim-sources" value={u.scim_source} />],
+        [t('common.created'), moment(t, u.created_at)],
       ]}
       tabs={[
         settingsTab(<Profile id={id} now={u} key={u.generation} />),
@@ -170,14 +300,20 @@ const One = ({ id }: { id: string }) => {
       <Section title={t('users.password')}>
         <Stack>
           <Group gap="xs">
-            <Button variant="light" loading={reset.isPending} onClick={() => reset.mutate()}>{t('users.reset')}</Button>
-            <Button variant="default" loading={unlock.isPending} onClick={() => unlock.mutate()}>{t('users.unlock')}</Button>
+            <Button variant="light" loading={reset.isPending} onClick={() => reset.mutate()}>
+              {t('users.reset')}
+            </Button>
+            <Button variant="default" loading={unlock.isPending} onClick={() => unlock.mutate()}>
+              {t('users.unlock')}
+            </Button>
           </Group>
           <Failure error={unlock.error ?? reset.error} />
         </Stack>
       </Section>
       <UserMail user={u} key={u.email} />
-      {link && <Once title={t('users.reset')} values={[{ label: t('users.reset_link'), value: link }]} onClose={() => setLink(undefined)} />}
+      {link && (
+        <Once title={t('users.reset')} values={[{ label: t('users.reset_link'), value: link }]} onClose={() => setLink(undefined)} />
+      )}
     </RecordPage>
   )
 }
@@ -186,38 +322,114 @@ const One = ({ id }: { id: string }) => {
 const SignIns = ({ id, username }: { id: string; username: string }) => {
   const t = useText()
   const path = { id }
-  const sessions = useQuery({ queryKey: ['users', id, 'sessions'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/sessions', { path, signal }) })
-  const consents = useQuery({ queryKey: ['users', id, 'consents'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/consents', { path, signal }) })
-  const factors = useQuery({ queryKey: ['users', id, 'credentials'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/credentials', { path, signal }) })
+  const sessions = useQuery({
+    queryKey: ['users', id, 'sessions'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/sessions', { path, signal }),
+  })
+  const consents = useQuery({
+    queryKey: ['users', id, 'consents'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/consents', { path, signal }),
+  })
+  const factors = useQuery({
+    queryKey: ['users', id, 'credentials'],
+    queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/credentials', { path, signal }),
+  })
   return (
     <>
-      <Section title={t('users.sessions')} actions={<Danger subtle label={t('users.end_sessions')} title={username} text={t('users.end_sessions_help')} act={() => call('delete', '/admin/v1/users/{id}/logins', { path })} changes={lists} />}>
+      <Section
+        title={t('users.sessions')}
+        actions={
+          <Danger
+            subtle
+            label={t('users.end_sessions')}
+            title={username}
+            text={t('users.end_sessions_help')}
+            act={() => call('delete', '/admin/v1/users/{id}/logins', { path })}
+            changes={lists}
+          />
+        }
+      >
         <Failure error={sessions.error} />
-        {sessions.data?.items.length === 0 ? <Text size="sm" c="dimmed">{t('users.no_sessions')}</Text> : (
-          <Rows rows={(sessions.data?.items ?? []).toSorted((a, b) => b.created_at - a.created_at)} rowKey={(s) => s.id} columns={[
-            { head: t('common.created'), cell: (s) => moment(t, s.created_at) },
-            { head: t('cluster.address'), cell: (s) => s.address ?? '' },
-            { head: t('users.browser'), cell: (s) => <span title={s.user_agent}>{browserOf(s.user_agent ?? '')}</span> },
-            { head: `!${t('common.actions')}`, end: true, cell: (s) => <Danger subtle label={t('app.sign_out')} title={t('app.sign_out')} text={`${browserOf(s.user_agent ?? s.id)}, ${moment(t, s.created_at)}`} act={() => call('delete', '/admin/v1/users/{id}/sessions/{sid}', { path: { id, sid: s.id } })} changes={lists} /> },
-          ]} />
+        {sessions.data?.items.length === 0 ? (
+          <Text size="sm" c="dimmed">
+            {t('users.no_sessions')}
+          </Text>
+        ) : (
+          <Rows
+            rows={(sessions.data?.items ?? []).toSorted((a, b) => b.created_at - a.created_at)}
+            rowKey={(s) => s.id}
+            columns={[
+              { head: t('common.created'), cell: (s) => moment(t, s.created_at) },
+              { head: t('cluster.address'), cell: (s) => s.address ?? '' },
+              { head: t('users.browser'), cell: (s) => <span title={s.user_agent}>{browserOf(s.user_agent ?? '')}</span> },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (s) => (
+                  <Danger
+                    subtle
+                    label={t('app.sign_out')}
+                    title={t('app.sign_out')}
+                    text={`${browserOf(s.user_agent ?? s.id)}, ${moment(t, s.created_at)}`}
+                    act={() => call('delete', '/admin/v1/users/{id}/sessions/{sid}', { path: { id, sid: s.id } })}
+                    changes={lists}
+                  />
+                ),
+              },
+            ]}
+          />
         )}
       </Section>
       {Boolean(factors.data?.items.length) && (
         <Section title={t('users.credentials')}>
-          <Rows rows={factors.data!.items} rowKey={(c) => c.id} columns={[
-            { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}` as Key) },
-            { head: t('common.created'), cell: (c) => moment(t, c.created_at) },
-            { head: `!${t('common.actions')}`, end: true, cell: (c) => <Danger subtle label={t('common.delete')} title={t(`users.factor.${c.kind}` as Key)} text={c.name ?? ''} act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })} changes={lists} /> },
-          ]} />
+          <Rows
+            rows={factors.data!.items}
+            rowKey={(c) => c.id}
+            columns={[
+              { head: t('common.name'), cell: (c) => c.name || t(`users.factor.${c.kind}` as Key) },
+              { head: t('common.created'), cell: (c) => moment(t, c.created_at) },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (c) => (
+                  <Danger
+                    subtle
+                    label={t('common.delete')}
+                    title={t(`users.factor.${c.kind}` as Key)}
+                    text={c.name ?? ''}
+                    act={() => call('delete', '/admin/v1/users/{id}/credentials/{credential}', { path: { id, credential: c.id } })}
+                    changes={lists}
+                  />
+                ),
+              },
+            ]}
+          />
         </Section>
       )}
       {Boolean(consents.data?.items.length) && (
         <Section title={t('users.consents')}>
-          <Rows rows={consents.data!.items} rowKey={(c) => c.client_id} columns={[
-            { head: t('explain.client'), cell: (c) => <Ref of="clients" value={c.client_id} /> },
-            { head: t('clients.scope'), cell: (c) => c.scopes.join(' ') },
-            { head: `!${t('common.actions')}`, end: true, cell: (c) => <Danger subtle label={t('common.delete')} title={c.client_id} text={c.scopes.join(' ')} act={() => call('delete', '/admin/v1/users/{id}/consents/{client}', { path: { id, client: c.client_id } })} changes={lists} /> },
-          ]} />
+          <Rows
+            rows={consents.data!.items}
+            rowKey={(c) => c.client_id}
+            columns={[
+              { head: t('explain.client'), cell: (c) => <Ref of="clients" value={c.client_id} /> },
+              { head: t('clients.scope'), cell: (c) => c.scopes.join(' ') },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (c) => (
+                  <Danger
+                    subtle
+                    label={t('common.delete')}
+                    title={c.client_id}
+                    text={c.scopes.join(' ')}
+                    act={() => call('delete', '/admin/v1/users/{id}/consents/{client}', { path: { id, client: c.client_id } })}
+                    changes={lists}
+                  />
+                ),
+              },
+            ]}
+          />
         </Section>
       )}
     </>
@@ -228,27 +440,58 @@ const read = (id: string) => call('get', '/admin/v1/users/{id}', { path: { id } 
 
 const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>> }) => {
   const t = useText()
-  const form = useForm({ name: now.name ?? '', email: now.email ?? '', email_verified: Boolean(now.email_verified), roles: now.roles ?? [], groups: now.groups ?? [] })
+  const form = useForm({
+    name: now.name ?? '',
+    email: now.email ?? '',
+    email_verified: Boolean(now.email_verified),
+    roles: now.roles ?? [],
+    groups: now.groups ?? [],
+  })
   const v = form.values
-  const save = useAct((query: ReturnType<typeof sure>) => call('patch', '/admin/v1/users/{id}', { path: { id }, query, match: `"${now.generation}"`, body: { ...v, name: v.name || null, email: v.email || null, email_verified: now.user_store ? undefined : v.email_verified } }), lists)
+  const save = useAct(
+    (query: ReturnType<typeof sure>) =>
+      call('patch', '/admin/v1/users/{id}', {
+        path: { id },
+        query,
+        match: `"${now.generation}"`,
+        body: { ...v, name: v.name || null, email: v.email || null, email_verified: now.user_store ? undefined : v.email_verified },
+      }),
+    lists,
+  )
   const changeAddress = (email: string) => {
     form.set('email', email)
     form.set('email_verified', email === now.email && Boolean(now.email_verified)) // nobody has verified a new address
   }
   return (
     <Section>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(sure(save.error), { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(sure(save.error), { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('users.full_name')} {...form.text('name')} />
             <Stack gap="xs">
-              <TextInput label={t('users.email')} type="email" {...form.text('email')} onChange={(e) => changeAddress(e.currentTarget.value)} />
-              {v.email && !now.user_store && <Checkbox label={t('mail.verified')} description={t('mail.verified_help')} {...form.flag('email_verified')} />}
+              <TextInput
+                label={t('users.email')}
+                type="email"
+                {...form.text('email')}
+                onChange={(e) => changeAddress(e.currentTarget.value)}
+              />
+              {v.email && !now.user_store && (
+                <Checkbox label={t('mail.verified')} description={t('mail.verified_help')} {...form.flag('email_verified')} />
+              )}
             </Stack>
             <ListPicker of="roles" label={t('users.roles')} {...form.pick('roles')} />
             <ListPicker of="groups" label={t('users.groups')} {...form.pick('groups')} />
           </SimpleGrid>
-          <Submit error={form.rest} busy={save.isPending} label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : undefined} />
+          <Submit
+            error={form.rest}
+            busy={save.isPending}
+            label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : undefined}
+          />
         </Stack>
       </form>
     </Section>

@@ -18,11 +18,20 @@ const Visitor = ({ visitor, language }: { visitor: Session; language: (l: Langua
     <SessionContext value={visitor}>
       <Box component="header" className="visitor">
         <Group gap="xs" h={56} maw={1200} mx="auto" wrap="nowrap">
-          <Link href="/catalogue" className="brand"><Brand /></Link>
-          <Group gap="xs" ml="auto" wrap="nowrap" flex="none"><LanguageChoice choose={language} /><Theme /></Group>
+          <Link href="/catalogue" className="brand">
+            <Brand />
+          </Link>
+          <Group gap="xs" ml="auto" wrap="nowrap" flex="none">
+            <LanguageChoice choose={language} />
+            <Theme />
+          </Group>
         </Group>
       </Box>
-      <Box component="main" id="content" mih="calc(100vh - 57px)" p={{ base: 'md', sm: 'lg' }}><Box maw={1200} mx="auto"><Catalogue /></Box></Box>
+      <Box component="main" id="content" mih="calc(100vh - 57px)" p={{ base: 'md', sm: 'lg' }}>
+        <Box maw={1200} mx="auto">
+          <Catalogue />
+        </Box>
+      </Box>
     </SessionContext>
   )
 }

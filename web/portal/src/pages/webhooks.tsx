@@ -17,63 +17,137 @@ const back: Back = { to: '/webhooks', label: 'hooks.title' }
 const refresh = 5000 // as often as the leader stores the status
 type Webhook = components['schemas']['Webhook']
 
-const suggestions = ['subscription.*', 'subscription.request', 'application.*', 'application_key.*', 'api_key.*', 'api.*', 'client.*', 'user.*', 'login.refuse', '*.delete', '!login.*']
+const suggestions = [
+  'subscription.*',
+  'subscription.request',
+  'application.*',
+  'application_key.*',
+  'api_key.*',
+  'api.*',
+  'client.*',
+  'user.*',
+  'login.refuse',
+  '*.delete',
+  '!login.*',
+]
 
 const pageOf = (name: string) => `/webhooks/receivers/${idOf(name)}`
 
 const lagOf = (t: Texts, { status: s }: Webhook) =>
-  s.pending || s.more_pending ? t('hooks.behind', { lag: span(t, Math.max(s.lag, 1) * 1000), n: count(t, s.pending) + (s.more_pending ? '+' : '') }) : t('hooks.up_to_date')
+  s.pending || s.more_pending
+    ? t('hooks.behind', { lag: span(t, Math.max(s.lag, 1) * 1000), n: count(t, s.pending) + (s.more_pending ? '+' : '') })
+    : t('hooks.up_to_date')
 
 const Webhooks = () => (
   <Routes>
-    <Route path="/webhooks/new"><New /></Route>
+    <Route path="/webhooks/new">
+      <New />
+    </Route>
     <Route path="/webhooks/receivers/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
-    <Route><All /></Route>
+    <Route>
+      <All />
+    </Route>
   </Routes>
 )
 export default Webhooks
 
 const Health = ({ of }: { of: Webhook }) => {
   const t = useText()
-  return of.status.failing_since ? <Badge variant="light" color="red" autoContrast>{t('hooks.failing')}</Badge> : <State on={of.enabled} />
+  return of.status.failing_since ? (
+    <Badge variant="light" color="red" autoContrast>
+      {t('hooks.failing')}
+    </Badge>
+  ) : (
+    <State on={of.enabled} />
+  )
 }
 
 const All = () => {
   const t = useText()
   return (
-    <Page title={t('hooks.title')} intro={t('hooks.intro')} actions={<Button component={Link} href="/webhooks/new">{t('hooks.new')}</Button>}>
-      <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/webhooks', { query: page, signal })} refresh={refresh} search={t('common.search_names')} rowKey={(w) => w.name} empty={t('hooks.empty')} columns={[
-        { head: t('common.name'), cell: (w) => <Anchor component={Link} href={pageOf(w.name)}>{w.name}</Anchor> },
-        { head: t('hooks.url'), cell: (w) => w.url },
-        { head: t('hooks.events'), cell: (w) => w.events?.join(', ') || t('hooks.all_events') },
-        { head: t('hooks.lag'), cell: (w) => lagOf(t, w) },
-        { head: t('common.status'), cell: (w) => <Health of={w} /> },
-      ]} />
+    <Page
+      title={t('hooks.title')}
+      intro={t('hooks.intro')}
+      actions={
+        <Button component={Link} href="/webhooks/new">
+          {t('hooks.new')}
+        </Button>
+      }
+    >
+      <Listing
+        of={lists}
+        ask={(page, signal) => call('get', '/admin/v1/webhooks', { query: page, signal })}
+        refresh={refresh}
+        search={t('common.search_names')}
+        rowKey={(w) => w.name}
+        empty={t('hooks.empty')}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (w) => (
+              <Anchor component={Link} href={pageOf(w.name)}>
+                {w.name}
+              </Anchor>
+            ),
+          },
+          { head: t('hooks.url'), cell: (w) => w.url },
+          { head: t('hooks.events'), cell: (w) => w.events?.join(', ') || t('hooks.all_events') },
+          { head: t('hooks.lag'), cell: (w) => lagOf(t, w) },
+          { head: t('common.status'), cell: (w) => <Health of={w} /> },
+        ]}
+      />
     </Page>
   )
 }
 
 const New = () => {
   const t = useText()
-  return <Page title={t('hooks.new')} intro={t('hooks.intro')} back={back}><Edit /></Page>
+  return (
+    <Page title={t('hooks.new')} intro={t('hooks.intro')} back={back}>
+      <Edit />
+    </Page>
+  )
 }
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
   const path = { id }
-  const hook = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/webhooks/{id}', { path, signal }), refetchInterval: refresh })
+  const hook = useQuery({
+    queryKey: [...lists, id],
+    queryFn: ({ signal }) => call('get', '/admin/v1/webhooks/{id}', { path, signal }),
+    refetchInterval: refresh,
+  })
   if (!hook.data) return <Unloaded query={hook} title={id} back={back} />
   const w = hook.data
   const { status: s, ...settings } = w // the form must outlast a new status
   return (
     <RecordPage
-      title={w.name} intro={w.description} back={back} state={<Health of={w} />}
-      actions={<>
-        <Toggle enabled={w.enabled} title={w.name} text={t('hooks.disable_help')} changes={lists} set={(enabled) => call('patch', '/admin/v1/webhooks/{id}', { path, body: { enabled } })} />
-        <Delete back={back} title={w.name} text={t('hooks.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/webhooks/{id}', { path })} />
-      </>}
+      title={w.name}
+      intro={w.description}
+      back={back}
+      state={<Health of={w} />}
+      actions={
+        <>
+          <Toggle
+            enabled={w.enabled}
+            title={w.name}
+            text={t('hooks.disable_help')}
+            changes={lists}
+            set={(enabled) => call('patch', '/admin/v1/webhooks/{id}', { path, body: { enabled } })}
+          />
+          <Delete
+            back={back}
+            title={w.name}
+            text={t('hooks.delete_help')}
+            changes={lists}
+            act={() => call('delete', '/admin/v1/webhooks/{id}', { path })}
+          />
+        </>
+      }
       facts={[
-        [t('hooks.url'), w.url], [t('hooks.events'), w.events?.join(', ') || t('hooks.all_events')], [t('hooks.lag'), lagOf(t, w)],
+        [t('hooks.url'), w.url],
+        [t('hooks.events'), w.events?.join(', ') || t('hooks.all_events')],
+        [t('hooks.lag'), lagOf(t, w)],
         [t('hooks.delivered'), s.delivered_at ? moment(t, s.delivered_at) : t('common.never')],
         [t('hooks.last_error'), s.last_error && `${moment(t, s.failed_at)}: ${s.last_error}`],
         [t('hooks.missed'), s.missed ? count(t, s.missed) : undefined],
@@ -97,19 +171,43 @@ const Delivery = ({ of: { name, status } }: { of: Webhook }) => {
   return (
     <Section title={t('hooks.delivery')} intro={t('hooks.delivery_help')}>
       <Stack>
-        {status.failing_since && <Text size="sm">{t('hooks.failing_help', { since: moment(t, status.failing_since), seq, next: moment(t, status.retry_at) })}</Text>}
+        {status.failing_since && (
+          <Text size="sm">
+            {t('hooks.failing_help', { since: moment(t, status.failing_since), seq, next: moment(t, status.retry_at) })}
+          </Text>
+        )}
         <Group>
-          <Button variant="light" loading={test.isPending} onClick={() => test.mutate()}>{t('hooks.test')}</Button>
-          <Button variant="default" onClick={() => setReplaying(true)}>{t('hooks.replay')}</Button>
-          {status.failing_since && <>
-            <Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>{t('hooks.retry')}</Button>
-            <Danger label={t('hooks.skip')} title={name} text={t('hooks.skip_help', { seq })} act={() => replay(seq + 1)} changes={lists} />
-          </>}
+          <Button variant="light" loading={test.isPending} onClick={() => test.mutate()}>
+            {t('hooks.test')}
+          </Button>
+          <Button variant="default" onClick={() => setReplaying(true)}>
+            {t('hooks.replay')}
+          </Button>
+          {status.failing_since && (
+            <>
+              <Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>
+                {t('hooks.retry')}
+              </Button>
+              <Danger
+                label={t('hooks.skip')}
+                title={name}
+                text={t('hooks.skip_help', { seq })}
+                act={() => replay(seq + 1)}
+                changes={lists}
+              />
+            </>
+          )}
         </Group>
-        {test.data && <Alert color={test.data.delivered ? 'green' : 'red'} variant="light" role="status">{test.data.delivered ? t('hooks.test_passed') : t('hooks.test_failed', { error: test.data.error ?? '' })}</Alert>}
+        {test.data && (
+          <Alert color={test.data.delivered ? 'green' : 'red'} variant="light" role="status">
+            {test.data.delivered ? t('hooks.test_passed') : t('hooks.test_failed', { error: test.data.error ?? '' })}
+          </Alert>
+        )}
         <Failure error={test.error ?? retry.error} />
       </Stack>
-      <Dialog title={t('hooks.replay')} opened={replaying} onClose={() => setReplaying(false)}><Replay name={name} done={() => setReplaying(false)} /></Dialog>
+      <Dialog title={t('hooks.replay')} opened={replaying} onClose={() => setReplaying(false)}>
+        <Replay name={name} done={() => setReplaying(false)} />
+      </Dialog>
     </Section>
   )
 }
@@ -117,11 +215,28 @@ const Delivery = ({ of: { name, status } }: { of: Webhook }) => {
 const Replay = ({ name, done }: { name: string; done: () => void }) => {
   const t = useText()
   const form = useForm({ since: localTime(Date.now() / 1000 - 3600) })
-  const replay = useAct(() => call('post', '/admin/v1/webhooks/{id}/replay', { path: { id: idOf(name) }, body: { since: secondsOf(form.values.since) } }), lists, done, 'notice.done')
+  const replay = useAct(
+    () => call('post', '/admin/v1/webhooks/{id}/replay', { path: { id: idOf(name) }, body: { since: secondsOf(form.values.since) } }),
+    lists,
+    done,
+    'notice.done',
+  )
   return (
-    <form onSubmit={(e) => { e.preventDefault(); replay.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        replay.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
-        <TextInput label={t('hooks.since')} description={t('hooks.since_help')} type="datetime-local" required data-autofocus {...form.text('since')} />
+        <TextInput
+          label={t('hooks.since')}
+          description={t('hooks.since_help')}
+          type="datetime-local"
+          required
+          data-autofocus
+          {...form.text('since')}
+        />
         <Submit error={form.rest} busy={replay.isPending} label={t('hooks.replay')} />
       </Stack>
     </form>
@@ -133,26 +248,52 @@ const Secret = ({ of: { name, status } }: { of: Webhook }) => {
   const [rotating, setRotating] = useState(false)
   const [keep, setKeep] = useState('86400')
   const [secret, setSecret] = useState<string>()
-  const rotate = useAct(() => call('post', '/admin/v1/webhooks/{id}/secret', { path: { id: idOf(name) }, body: { keep: Number(keep) } }), lists, (made) => {
-    setRotating(false)
-    setSecret(made.secret)
-  })
-  const overlaps = [...[604_800, 86_400, 3600].map((seconds) => ({ value: String(seconds), label: duration(t, seconds) })), { value: '0', label: t('secret.keep_none') }]
+  const rotate = useAct(
+    () => call('post', '/admin/v1/webhooks/{id}/secret', { path: { id: idOf(name) }, body: { keep: Number(keep) } }),
+    lists,
+    (made) => {
+      setRotating(false)
+      setSecret(made.secret)
+    },
+  )
+  const overlaps = [
+    ...[604_800, 86_400, 3600].map((seconds) => ({ value: String(seconds), label: duration(t, seconds) })),
+    { value: '0', label: t('secret.keep_none') },
+  ]
   return (
     <Section title={t('hooks.secret')} intro={t('hooks.secret_help')}>
       <Stack>
-        {status.previous_secret_expires_at && <Text size="sm">{t('hooks.previous_until', { when: moment(t, status.previous_secret_expires_at) })}</Text>}
-        <Group><Button variant="light" onClick={() => setRotating(true)}>{t('clients.rotate')}</Button></Group>
+        {status.previous_secret_expires_at && (
+          <Text size="sm">{t('hooks.previous_until', { when: moment(t, status.previous_secret_expires_at) })}</Text>
+        )}
+        <Group>
+          <Button variant="light" onClick={() => setRotating(true)}>
+            {t('clients.rotate')}
+          </Button>
+        </Group>
       </Stack>
       <Dialog title={t('clients.rotate')} opened={rotating} onClose={() => setRotating(false)}>
-        <form onSubmit={(e) => { e.preventDefault(); rotate.mutate() }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            rotate.mutate()
+          }}
+        >
           <Stack>
-            <NativeSelect label={t('secret.keep')} data={overlaps} value={keep} onChange={(e) => setKeep(e.currentTarget.value)} data-autofocus />
+            <NativeSelect
+              label={t('secret.keep')}
+              data={overlaps}
+              value={keep}
+              onChange={(e) => setKeep(e.currentTarget.value)}
+              data-autofocus
+            />
             <Submit error={rotate.error} busy={rotate.isPending} />
           </Stack>
         </form>
       </Dialog>
-      {secret && <Once title={t('hooks.secret')} values={[{ label: t('hooks.secret'), value: secret }]} onClose={() => setSecret(undefined)} />}
+      {secret && (
+        <Once title={t('hooks.secret')} values={[{ label: t('hooks.secret'), value: secret }]} onClose={() => setSecret(undefined)} />
+      )}
     </Section>
   )
 }
@@ -161,28 +302,70 @@ const Edit = ({ now }: { now?: Webhook }) => {
   const t = useText()
   const [, go] = useLocation()
   const [created, setCreated] = useState<Webhook>()
-  const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', enabled: now?.enabled ?? true, url: now?.url ?? '', events: now?.events ?? [], ...tlsValues(now ?? {}) })
+  const form = useForm({
+    name: now?.name ?? '',
+    description: now?.description ?? '',
+    enabled: now?.enabled ?? true,
+    url: now?.url ?? '',
+    events: now?.events ?? [],
+    ...tlsValues(now ?? {}),
+  })
   const v = form.values
   const bodyOf = (x: typeof v) => ({ ...x, ...tlsOf(x) })
-  const save = useAct(() => (now ? call('patch', '/admin/v1/webhooks/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) }) : call('post', '/admin/v1/webhooks', { body: bodyOf(v) })), lists, (w) => now || setCreated(w))
+  const save = useAct(
+    () =>
+      now
+        ? call('patch', '/admin/v1/webhooks/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) })
+        : call('post', '/admin/v1/webhooks', { body: bodyOf(v) }),
+    lists,
+    (w) => now || setCreated(w),
+  )
   return (
     <>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <Section title={t('hooks.receiver')}>
             <Stack>
               <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
               <TextInput label={t('common.description')} {...form.text('description')} />
-              <TextInput type="url" label={t('hooks.url')} description={t('hooks.url_help')} placeholder="https://crm.example/keyraft" required {...form.text('url')} />
-              <TagsInput label={t('hooks.events')} description={t('hooks.events_help')} data={suggestions} splitChars={[' ', ',']} {...form.pick('events')} />
+              <TextInput
+                type="url"
+                label={t('hooks.url')}
+                description={t('hooks.url_help')}
+                placeholder="https://crm.example/keyraft"
+                required
+                {...form.text('url')}
+              />
+              <TagsInput
+                label={t('hooks.events')}
+                description={t('hooks.events_help')}
+                data={suggestions}
+                splitChars={[' ', ',']}
+                {...form.pick('events')}
+              />
               {!now && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
             </Stack>
           </Section>
-          <Section title={t('hooks.tls')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>
+          <Section title={t('hooks.tls')}>
+            <Stack>
+              <TLSFields text={form.text} now={now} />
+            </Stack>
+          </Section>
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>
-      {created?.secret && <Once title={t('hooks.secret')} values={[{ label: t('hooks.secret'), value: created.secret }]} onClose={() => go(pageOf(created.name))} />}
+      {created?.secret && (
+        <Once
+          title={t('hooks.secret')}
+          values={[{ label: t('hooks.secret'), value: created.secret }]}
+          onClose={() => go(pageOf(created.name))}
+        />
+      )}
     </>
   )
 }

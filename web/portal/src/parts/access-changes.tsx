@@ -39,9 +39,18 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
   }
   return (
     <>
-      <Text size="sm" fw={600}>{t(`changes.${kind}`, { n: of.count })}</Text>
+      <Text size="sm" fw={600}>
+        {t(`changes.${kind}`, { n: of.count })}
+      </Text>
       <List size="sm" style={{ overflowWrap: 'anywhere' }}>
-        {of.items.map((e, i) => <List.Item key={i}>{nameOf(e)}{e.key_type && ` (${t(`changes.${e.key_type}`)})`} · {e.tenant && `${e.tenant}/`}{e.api}{detailOf(e) && `: ${detailOf(e)}`}</List.Item>)}
+        {of.items.map((e, i) => (
+          <List.Item key={i}>
+            {nameOf(e)}
+            {e.key_type && ` (${t(`changes.${e.key_type}`)})`} · {e.tenant && `${e.tenant}/`}
+            {e.api}
+            {detailOf(e) && `: ${detailOf(e)}`}
+          </List.Item>
+        ))}
         {of.count > of.items.length && <List.Item>{t('changes.unlisted', { n: of.count - of.items.length })}</List.Item>}
       </List>
     </>
@@ -51,13 +60,15 @@ const Callers = ({ of, kind }: { of: Schemas['AccessChangeList']; kind: 'loses' 
 /** AccessChanges lists the applications and clients that lose or gain an API. */
 export const AccessChanges = ({ of }: { of: Changes }) => {
   const t = useText()
-  return !isEmpty(of) && (
-    <Stack gap="xs">
-      <Callers of={of.loses} kind="loses" />
-      <Callers of={of.gains} kind="gains" />
-      {of.cleared_defaults && <Callers of={of.cleared_defaults} kind="cleared_defaults" />}
-      {of.incomplete && <Text size="sm">{t('changes.incomplete')}</Text>}
-    </Stack>
+  return (
+    !isEmpty(of) && (
+      <Stack gap="xs">
+        <Callers of={of.loses} kind="loses" />
+        <Callers of={of.gains} kind="gains" />
+        {of.cleared_defaults && <Callers of={of.cleared_defaults} kind="cleared_defaults" />}
+        {of.incomplete && <Text size="sm">{t('changes.incomplete')}</Text>}
+      </Stack>
+    )
   )
 }
 
@@ -67,7 +78,13 @@ const inDialogs = new Set<string>()
 /** AccessPreview shows, where a write is confirmed, what `ask` finds with tryCall, or why the write would be refused. `of` identifies the write. */
 export const AccessPreview = ({ of, ask }: { of: unknown[]; ask: () => Promise<Changes> }) => {
   const t = useText()
-  const { data, error } = useQuery({ queryKey: ['access changes', ...of], gcTime: 0, retry: false, refetchOnWindowFocus: false, queryFn: ask })
+  const { data, error } = useQuery({
+    queryKey: ['access changes', ...of],
+    gcTime: 0,
+    retry: false,
+    refetchOnWindowFocus: false,
+    queryFn: ask,
+  })
   const box = useRef<HTMLDivElement>(null)
   useEffect(() => {
     if (!data || !box.current?.closest('[role=dialog]')) return
@@ -75,7 +92,12 @@ export const AccessPreview = ({ of, ask }: { of: unknown[]; ask: () => Promise<C
     inDialogs.add(losses)
     return () => void inDialogs.delete(losses)
   }, [data])
-  if (error) return <Box mt="sm"><Failure error={error} /></Box>
+  if (error)
+    return (
+      <Box mt="sm">
+        <Failure error={error} />
+      </Box>
+    )
   return (
     <Box ref={box} mt="sm" aria-live="polite">
       {data && !isEmpty(data) ? <AccessChanges of={data} /> : <Text size="sm">{t(data ? 'managers.loses_none' : 'common.looking')}</Text>}
@@ -112,7 +134,8 @@ export const LossQuestion = () => {
       const changes = await tryCall(method as Args[0], path as Args[1], o)
       const body = <AccessChanges of={changes} />
       if (changes.loses.count || changes.needs_confirmation) {
-        if (!inDialogs.has(JSON.stringify(changes.loses))) await ask({ title: t('managers.preview'), body, label: t('changes.save_anyway') })
+        if (!inDialogs.has(JSON.stringify(changes.loses)))
+          await ask({ title: t('managers.preview'), body, label: t('changes.save_anyway') })
       } else if (changes.gains.count && o.asksAlways) {
         await ask({ title: t('changes.who_gains'), body, label: t('changes.save_and_admit') })
       }

@@ -9,9 +9,16 @@ import { Danger, Dialog, Failure, Listing, Once, Section, Submit, useAct } from 
 import { SessionContext } from './session'
 
 // list fetches a tenant's admin tokens, or the cluster's admin tokens if id is undefined.
-const list = (id: string | undefined, query: { cursor?: string }, signal: AbortSignal) => (id ? call('get', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, query, signal }) : call('get', '/admin/v1/admin-tokens', { query, signal }))
-const make = (id: string | undefined, body: { name: string; ttl?: number; backup_only?: boolean }) => (id ? call('post', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, body }) : call('post', '/admin/v1/admin-tokens', { body }))
-const remove = (id: string | undefined, token: string) => (id ? call('delete', '/admin/v1/tenants/{id}/admin-tokens/{token}', { path: { id, token } }) : call('delete', '/admin/v1/admin-tokens/{token}', { path: { token } }))
+const list = (id: string | undefined, query: { cursor?: string }, signal: AbortSignal) =>
+  id
+    ? call('get', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, query, signal })
+    : call('get', '/admin/v1/admin-tokens', { query, signal })
+const make = (id: string | undefined, body: { name: string; ttl?: number; backup_only?: boolean }) =>
+  id ? call('post', '/admin/v1/tenants/{id}/admin-tokens', { path: { id }, body }) : call('post', '/admin/v1/admin-tokens', { body })
+const remove = (id: string | undefined, token: string) =>
+  id
+    ? call('delete', '/admin/v1/tenants/{id}/admin-tokens/{token}', { path: { id, token } })
+    : call('delete', '/admin/v1/admin-tokens/{token}', { path: { token } })
 
 const lists = ['admin-tokens'] as const
 const lives = [1, 30, 365]
@@ -22,13 +29,53 @@ export const AdminTokens = ({ tenant }: { tenant?: string }) => {
   const [making, setMaking] = useState(false)
   const [token, setToken] = useState<string>()
   return (
-    <Section title={t('tokens.title')} intro={t(tenant ? 'tokens.help' : 'tokens.cluster_help')} actions={<Button size="xs" variant="light" onClick={() => setMaking(true)}>{t('tokens.new')}</Button>}>
-      <Listing of={[...lists, tenant]} ask={({ cursor }, signal) => list(tenant, { cursor }, signal)} rowKey={(x) => x.id} sortBy={(x) => x.name ?? ''} empty={t('tokens.empty')} columns={[
-        { head: t('common.name'), cell: (x) => <>{x.name || x.id}{x.backup_only && <Text size="xs" c="dimmed">{t('tokens.backup_only')}</Text>}</> },
-        { head: t('common.created'), cell: (x) => moment(t, x.created_at) },
-        { head: t('registration.ends'), cell: (x) => (x.expires_at ? moment(t, x.expires_at) : t('common.never')) },
-        { head: `!${t('common.actions')}`, end: true, cell: (x) => <Danger subtle label={t('common.delete')} title={x.name || x.id} text={t('tokens.delete_help')} act={() => remove(tenant, x.id)} changes={lists} /> },
-      ]} />
+    <Section
+      title={t('tokens.title')}
+      intro={t(tenant ? 'tokens.help' : 'tokens.cluster_help')}
+      actions={
+        <Button size="xs" variant="light" onClick={() => setMaking(true)}>
+          {t('tokens.new')}
+        </Button>
+      }
+    >
+      <Listing
+        of={[...lists, tenant]}
+        ask={({ cursor }, signal) => list(tenant, { cursor }, signal)}
+        rowKey={(x) => x.id}
+        sortBy={(x) => x.name ?? ''}
+        empty={t('tokens.empty')}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (x) => (
+              <>
+                {x.name || x.id}
+                {x.backup_only && (
+                  <Text size="xs" c="dimmed">
+                    {t('tokens.backup_only')}
+                  </Text>
+                )}
+              </>
+            ),
+          },
+          { head: t('common.created'), cell: (x) => moment(t, x.created_at) },
+          { head: t('registration.ends'), cell: (x) => (x.expires_at ? moment(t, x.expires_at) : t('common.never')) },
+          {
+            head: `!${t('common.actions')}`,
+            end: true,
+            cell: (x) => (
+              <Danger
+                subtle
+                label={t('common.delete')}
+                title={x.name || x.id}
+                text={t('tokens.delete_help')}
+                act={() => remove(tenant, x.id)}
+                changes={lists}
+              />
+            ),
+          },
+        ]}
+      />
       {!tenant && <ByAccount />}
       {making && <New tenant={tenant} onClose={() => setMaking(false)} done={setToken} />}
       {token && <Once title={t('tokens.one')} values={[{ label: t('tokens.one'), value: token }]} onClose={() => setToken(undefined)} />}
@@ -44,16 +91,30 @@ const ByAccount = () => {
   const { operator } = useContext(SessionContext)
   const path = { id: 'default' }
   const now = useQuery({ queryKey: ['tenants', path.id], queryFn: () => call('get', '/admin/v1/tenants/{id}', { path }) })
-  const set = useAct(({ on, ...query }: { on: boolean } & ReturnType<typeof sure>) => call('patch', '/admin/v1/tenants/{id}', { path, query, body: { operates_cluster: on } }), ['tenants'], (_, { on }) => {
-    if (on || operator) return
-    go(`~${base}/portal`) // the user has lost access to this page
-    void queries.invalidateQueries({ queryKey: ['session'] })
-  })
-  return now.data && (
-    <>
-      <Switch mt="md" label={t('tokens.accounts')} description={t('tokens.accounts_help')} checked={now.data.operates_cluster} disabled={set.isPending} onChange={(e) => set.mutate({ on: e.currentTarget.checked, ...sure(set.error) })} />
-      <Failure error={set.error} />
-    </>
+  const set = useAct(
+    ({ on, ...query }: { on: boolean } & ReturnType<typeof sure>) =>
+      call('patch', '/admin/v1/tenants/{id}', { path, query, body: { operates_cluster: on } }),
+    ['tenants'],
+    (_, { on }) => {
+      if (on || operator) return
+      go(`~${base}/portal`) // the user has lost access to this page
+      void queries.invalidateQueries({ queryKey: ['session'] })
+    },
+  )
+  return (
+    now.data && (
+      <>
+        <Switch
+          mt="md"
+          label={t('tokens.accounts')}
+          description={t('tokens.accounts_help')}
+          checked={now.data.operates_cluster}
+          disabled={set.isPending}
+          onChange={(e) => set.mutate({ on: e.currentTarget.checked, ...sure(set.error) })}
+        />
+        <Failure error={set.error} />
+      </>
+    )
   )
 }
 
@@ -61,17 +122,40 @@ const New = ({ tenant, onClose, done }: { tenant?: string; onClose: () => void; 
   const t = useText()
   const form = useForm({ name: '', days: '365', backup_only: false })
   const v = form.values
-  const create = useAct(() => make(tenant, { name: v.name, ttl: Number(v.days) * 86_400 || undefined, backup_only: v.backup_only || undefined }), lists, (x) => {
-    onClose()
-    done(x.token)
-  })
+  const create = useAct(
+    () => make(tenant, { name: v.name, ttl: Number(v.days) * 86_400 || undefined, backup_only: v.backup_only || undefined }),
+    lists,
+    (x) => {
+      onClose()
+      done(x.token)
+    },
+  )
   return (
     <Dialog opened title={t('tokens.new')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          create.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <TextInput label={t('tokens.for')} description={t('tokens.for_help')} required data-autofocus {...form.text('name')} />
-          <NativeSelect label={t('registration.ttl')} data={[...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) })), { value: '0', label: t('tokens.for_ever') }]} value={v.days} onChange={(e) => form.set('days', e.currentTarget.value)} />
-          {!tenant && <Switch label={t('tokens.backup_only')} checked={v.backup_only} onChange={(e) => form.set('backup_only', e.currentTarget.checked)} />}
+          <NativeSelect
+            label={t('registration.ttl')}
+            data={[
+              ...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) })),
+              { value: '0', label: t('tokens.for_ever') },
+            ]}
+            value={v.days}
+            onChange={(e) => form.set('days', e.currentTarget.value)}
+          />
+          {!tenant && (
+            <Switch
+              label={t('tokens.backup_only')}
+              checked={v.backup_only}
+              onChange={(e) => form.set('backup_only', e.currentTarget.checked)}
+            />
+          )}
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>
       </form>

@@ -23,15 +23,20 @@ const lists = ['applications'] as const
 const lifetimes = [30, 90, 365, 0] // days; 0: never expires
 
 /** useOffered returns those of the named APIs for which the application may have API keys. */
-const useOffered = (id: string, names: string[]) => useQueries({
-  queries: names.map((search) => ({
-    queryKey: ['applications', id, 'apis', search],
-    queryFn: ({ signal }: { signal: AbortSignal }) => call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, query: { limit: 100, search }, signal }),
-  })),
-}).flatMap((found, i) => found.data?.items.filter((a) => a.name === names[i]) ?? [])
+const useOffered = (id: string, names: string[]) =>
+  useQueries({
+    queries: names.map((search) => ({
+      queryKey: ['applications', id, 'apis', search],
+      queryFn: ({ signal }: { signal: AbortSignal }) =>
+        call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, query: { limit: 100, search }, signal }),
+    })),
+  }).flatMap((found, i) => found.data?.items.filter((a) => a.name === names[i]) ?? [])
 
 export const useAPIKeys = (id: string) =>
-  useQuery({ queryKey: ['applications', id, 'api-keys'], queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items })
+  useQuery({
+    queryKey: ['applications', id, 'api-keys'],
+    queryFn: async ({ signal }) => (await call('get', '/devportal/v1/applications/{id}/api-keys', { path: { id }, signal })).items,
+  })
 
 /** APIKeys lists an application's API keys, and creates, regenerates and revokes them. */
 export const APIKeys = ({ id }: { id: string }) => {
@@ -40,35 +45,87 @@ export const APIKeys = ({ id }: { id: string }) => {
   const [made, setMade] = useState<NewKey>()
   const [receipt, setReceipt] = useState<Revocation>()
   const keys = useAPIKeys(id)
-  const regenerate = async (key: string) => setMade(await call('post', '/devportal/v1/applications/{id}/api-keys/{key}/regenerate', { path: { id, key } }))
-  const revoke = async (key: string) => setReceipt((await call('delete', '/devportal/v1/applications/{id}/api-keys/{key}', { path: { id, key }, query: { wait: 'gateways' } })) as Revocation | undefined)
+  const regenerate = async (key: string) =>
+    setMade(await call('post', '/devportal/v1/applications/{id}/api-keys/{key}/regenerate', { path: { id, key } }))
+  const revoke = async (key: string) =>
+    setReceipt(
+      (await call('delete', '/devportal/v1/applications/{id}/api-keys/{key}', { path: { id, key }, query: { wait: 'gateways' } })) as
+        Revocation | undefined,
+    )
   return (
     <>
-      <Section title={t('api_keys.title')} intro={t('api_keys.intro')} actions={<Button size="xs" variant="light" onClick={() => setCreating(true)}>{t('api_keys.new')}</Button>}>
+      <Section
+        title={t('api_keys.title')}
+        intro={t('api_keys.intro')}
+        actions={
+          <Button size="xs" variant="light" onClick={() => setCreating(true)}>
+            {t('api_keys.new')}
+          </Button>
+        }
+      >
         <Failure error={keys.error} />
         {keys.data?.length === 0 && <Empty>{t('api_keys.empty')}</Empty>}
         {keys.data && keys.data.length > 0 && (
-          <Rows rows={keys.data} rowKey={(k) => k.id} columns={[
-            { head: t('common.name'), cell: (k) => <>{k.name}<Text size="xs" c="dimmed" ff="monospace">{k.id}</Text></> },
-            { head: t('api_keys.apis'), cell: (k) => (k.apis.length > 0 ? refs('catalogue', k.apis) : t('api_keys.all_apis')) },
-            { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
-            { head: t('apis.scopes'), cell: (k) => k.scopes.join(' ') || '–' },
-            { head: t('api_keys.networks'), cell: (k) => k.networks.join(', ') || t('api_keys.anywhere') },
-            { head: t('api_keys.expires'), cell: (k) => (k.expires_at ? moment(t, k.expires_at) : t('common.never')) },
-            { head: t('usage.last'), cell: (k) => (k.last_used_at ? moment(t, k.last_used_at) : t('usage.none')) },
-            { head: t('common.status'), cell: (k) => (
-              <>
-                <State on={k.state === 'active'} yes={t('api_keys.active')} no={t(`api_keys.${k.state}`)} />
-                {k.suspended_by && <Text size="xs" c="dimmed">{t(`api_keys.suspended_by.${k.suspended_by}`)}</Text>}
-              </>
-            ) },
-            { head: `!${t('common.actions')}`, end: true, cell: (k) => (
-              <Group gap={4} display="inline-flex" justify="flex-end">
-                <Danger subtle label={t('api_keys.regenerate')} title={k.name || k.id} text={t('api_keys.regenerate_help')} act={() => regenerate(k.id)} changes={lists} />
-                <Danger subtle label={t('api_keys.revoke')} title={k.name || k.id} text={t('api_keys.revoke_help')} act={() => revoke(k.id)} changes={lists} />
-              </Group>
-            ) },
-          ]} />
+          <Rows
+            rows={keys.data}
+            rowKey={(k) => k.id}
+            columns={[
+              {
+                head: t('common.name'),
+                cell: (k) => (
+                  <>
+                    {k.name}
+                    <Text size="xs" c="dimmed" ff="monospace">
+                      {k.id}
+                    </Text>
+                  </>
+                ),
+              },
+              { head: t('api_keys.apis'), cell: (k) => (k.apis.length > 0 ? refs('catalogue', k.apis) : t('api_keys.all_apis')) },
+              { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
+              { head: t('apis.scopes'), cell: (k) => k.scopes.join(' ') || '–' },
+              { head: t('api_keys.networks'), cell: (k) => k.networks.join(', ') || t('api_keys.anywhere') },
+              { head: t('api_keys.expires'), cell: (k) => (k.expires_at ? moment(t, k.expires_at) : t('common.never')) },
+              { head: t('usage.last'), cell: (k) => (k.last_used_at ? moment(t, k.last_used_at) : t('usage.none')) },
+              {
+                head: t('common.status'),
+                cell: (k) => (
+                  <>
+                    <State on={k.state === 'active'} yes={t('api_keys.active')} no={t(`api_keys.${k.state}`)} />
+                    {k.suspended_by && (
+                      <Text size="xs" c="dimmed">
+                        {t(`api_keys.suspended_by.${k.suspended_by}`)}
+                      </Text>
+                    )}
+                  </>
+                ),
+              },
+              {
+                head: `!${t('common.actions')}`,
+                end: true,
+                cell: (k) => (
+                  <Group gap={4} display="inline-flex" justify="flex-end">
+                    <Danger
+                      subtle
+                      label={t('api_keys.regenerate')}
+                      title={k.name || k.id}
+                      text={t('api_keys.regenerate_help')}
+                      act={() => regenerate(k.id)}
+                      changes={lists}
+                    />
+                    <Danger
+                      subtle
+                      label={t('api_keys.revoke')}
+                      title={k.name || k.id}
+                      text={t('api_keys.revoke_help')}
+                      act={() => revoke(k.id)}
+                      changes={lists}
+                    />
+                  </Group>
+                ),
+              },
+            ]}
+          />
         )}
       </Section>
       {receipt && <Receipt of={receipt} waiting={false} />}
@@ -88,29 +145,89 @@ export const NewAPIKey = (props: NewProps) => {
 
 const Create = ({ id, api, type = 'PRODUCTION', onClose, done }: NewProps & { done: (key: NewKey) => void }) => {
   const t = useText()
-  const form = useForm({ apis: api ? [api] : [], name: '', key_type: type, expires_in: '90', networks: [] as string[], scopes: undefined as string[] | undefined })
+  const form = useForm({
+    apis: api ? [api] : [],
+    name: '',
+    key_type: type,
+    expires_in: '90',
+    networks: [] as string[],
+    scopes: undefined as string[] | undefined,
+  })
   const v = form.values
-  const find = finder((r) => call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, ...r }), (a) => ({ value: a.name, name: a.name }))
+  const find = finder(
+    (r) => call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, ...r }),
+    (a) => ({ value: a.name, name: a.name }),
+  )
   const scopes = [...new Set(useOffered(id, v.apis).flatMap((a) => a.scopes))]
-  const create = useAct(() => call('post', '/devportal/v1/applications/{id}/api-keys', {
-    path: { id }, body: { apis: v.apis, name: v.name || undefined, key_type: v.key_type, expires_in: Number(v.expires_in) * 86400, networks: v.networks, scopes: v.scopes },
-  }), lists, done)
+  const create = useAct(
+    () =>
+      call('post', '/devportal/v1/applications/{id}/api-keys', {
+        path: { id },
+        body: {
+          apis: v.apis,
+          name: v.name || undefined,
+          key_type: v.key_type,
+          expires_in: Number(v.expires_in) * 86400,
+          networks: v.networks,
+          scopes: v.scopes,
+        },
+      }),
+    lists,
+    done,
+  )
   return (
     <Dialog opened title={t('api_keys.new')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          create.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <TextInput label={t('common.name')} description={t('api_keys.name_help')} data-autofocus {...form.text('name')} />
-          <NativeSelect label={t('apps.for')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`apps.type.${value}`) }))} {...form.text('key_type')} />
-          <ListPicker of="catalogue" find={find} label={t('api_keys.only_apis')} description={t('api_keys.only_apis_help')}
-            {...form.pick('apis')} onChange={(apis) => { form.set('apis', apis); form.set('scopes', undefined) }} />
+          <NativeSelect
+            label={t('apps.for')}
+            data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`apps.type.${value}`) }))}
+            {...form.text('key_type')}
+          />
+          <ListPicker
+            of="catalogue"
+            find={find}
+            label={t('api_keys.only_apis')}
+            description={t('api_keys.only_apis_help')}
+            {...form.pick('apis')}
+            onChange={(apis) => {
+              form.set('apis', apis)
+              form.set('scopes', undefined)
+            }}
+          />
           {scopes.length > 0 && (
-            <Checkbox.Group label={t('apis.scopes')} value={v.scopes ?? scopes} onChange={(chosen) => form.set('scopes', chosen)} error={form.errorOf('scopes')}>
-              <Group mt="xs">{scopes.map((s) => <Checkbox key={s} value={s} label={s} />)}</Group>
+            <Checkbox.Group
+              label={t('apis.scopes')}
+              value={v.scopes ?? scopes}
+              onChange={(chosen) => form.set('scopes', chosen)}
+              error={form.errorOf('scopes')}
+            >
+              <Group mt="xs">
+                {scopes.map((s) => (
+                  <Checkbox key={s} value={s} label={s} />
+                ))}
+              </Group>
             </Checkbox.Group>
           )}
-          <NativeSelect label={t('api_keys.expires')} value={v.expires_in} onChange={(e) => form.set('expires_in', e.currentTarget.value)} error={form.errorOf('expires_in')}
-            data={lifetimes.map((days) => ({ value: String(days), label: days ? t('api_keys.days', { days }) : t('common.never') }))} />
-          <TagsInput label={t('api_keys.networks')} description={t('api_keys.networks_help')} placeholder="192.0.2.0/24" {...form.pick('networks')} />
+          <NativeSelect
+            label={t('api_keys.expires')}
+            value={v.expires_in}
+            onChange={(e) => form.set('expires_in', e.currentTarget.value)}
+            error={form.errorOf('expires_in')}
+            data={lifetimes.map((days) => ({ value: String(days), label: days ? t('api_keys.days', { days }) : t('common.never') }))}
+          />
+          <TagsInput
+            label={t('api_keys.networks')}
+            description={t('api_keys.networks_help')}
+            placeholder="192.0.2.0/24"
+            {...form.pick('networks')}
+          />
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>
       </form>
@@ -130,7 +247,8 @@ const exampleFor = (api: EntryPage | null | undefined, operations: Operation[], 
 const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
   const t = useText()
   const first = useQuery({
-    queryKey: ['applications', made.application, 'first api'], enabled: made.apis.length === 0,
+    queryKey: ['applications', made.application, 'first api'],
+    enabled: made.apis.length === 0,
     queryFn: ({ signal }) => call('get', '/devportal/v1/subscriptions', { query: { application: made.application }, signal }),
   }).data?.items.find((s) => s.state === 'active')?.api
   const api = useEntry(made.apis[0] ?? first).data
@@ -139,9 +257,24 @@ const Shown = ({ made, onClose }: { made: NewKey; onClose: () => void }) => {
   const { address, operation } = exampleFor(api, useOperations(api).operations, made.scopes)
   const { code, variables } = requestFor(address, api?.context ?? '', operation, quote(`${header}: ${value}`))
   return (
-    <Once title={t('api_keys.key')} values={[{ label: t('api_keys.key'), value: made.key ?? '' }, { label: t('gateways.request'), value: code }]} onClose={onClose}>
-      {variables.length > 0 && <Text size="sm">{t('examples.variables')} <Code>{variables.join(' ')}</Code></Text>}
-      {operation.body && <Text size="sm">{t('catalogue.body_file')} <Code>body</Code></Text>}
+    <Once
+      title={t('api_keys.key')}
+      values={[
+        { label: t('api_keys.key'), value: made.key ?? '' },
+        { label: t('gateways.request'), value: code },
+      ]}
+      onClose={onClose}
+    >
+      {variables.length > 0 && (
+        <Text size="sm">
+          {t('examples.variables')} <Code>{variables.join(' ')}</Code>
+        </Text>
+      )}
+      {operation.body && (
+        <Text size="sm">
+          {t('catalogue.body_file')} <Code>body</Code>
+        </Text>
+      )}
     </Once>
   )
 }

@@ -22,30 +22,75 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
   const { sub, groups: mine = [] } = useContext(SessionContext)
   const [, go] = useLocation()
   const groups = [...new Set([...mine, ...(now.groups ?? [])])]
-  const form = useForm({ name: now.name, description: now.description ?? '', groups: now.groups ?? [], owner: now.owner ?? '', access_token_format: now.access_token_format ?? 'jwt', default_audience: now.default_audience ?? '', attributes: attributesOf(now) })
-  const v = form.values
-  const save = useAct(async () => {
-    const rows = written(v.attributes)
-    const twice = rows.find((r, i) => rows.findIndex((other) => other.name === r.name) < i)
-    if (twice) throw new Problem(400, 'invalid_request', t('apps.attribute_twice', { name: twice.name }), 'attributes')
-    const gone = Object.keys(now.attributes ?? {}).map((name) => [name, null])
-    const attributes = Object.fromEntries([...gone, ...rows.map((r) => [r.name, r.value])])
-    return call('patch', '/devportal/v1/applications/{id}', { path: { id: now.id }, match: `"${now.generation}"`, body: { ...v, owner: v.owner || undefined, attributes } })
-  }, ['applications'], (a) => {
-    if (!admin && a.owner !== sub && !a.groups?.some((g) => mine.includes(g))) go('/applications') // the user has lost access to the application
+  const form = useForm({
+    name: now.name,
+    description: now.description ?? '',
+    groups: now.groups ?? [],
+    owner: now.owner ?? '',
+    access_token_format: now.access_token_format ?? 'jwt',
+    default_audience: now.default_audience ?? '',
+    attributes: attributesOf(now),
   })
+  const v = form.values
+  const save = useAct(
+    async () => {
+      const rows = written(v.attributes)
+      const twice = rows.find((r, i) => rows.findIndex((other) => other.name === r.name) < i)
+      if (twice) throw new Problem(400, 'invalid_request', t('apps.attribute_twice', { name: twice.name }), 'attributes')
+      const gone = Object.keys(now.attributes ?? {}).map((name) => [name, null])
+      const attributes = Object.fromEntries([...gone, ...rows.map((r) => [r.name, r.value])])
+      return call('patch', '/devportal/v1/applications/{id}', {
+        path: { id: now.id },
+        match: `"${now.generation}"`,
+        body: { ...v, owner: v.owner || undefined, attributes },
+      })
+    },
+    ['applications'],
+    (a) => {
+      if (!admin && a.owner !== sub && !a.groups?.some((g) => mine.includes(g))) go('/applications') // the user has lost access to the application
+    },
+  )
   return (
     <Section>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('common.name')} required {...form.text('name')} />
             <Textarea label={t('common.description')} autosize {...form.text('description')} />
-            {admin ? <ListPicker of="groups" label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />
-              : <MultiSelect data={groups} disabled={!groups.length} label={t('apps.groups')} description={t(groups.length ? 'apps.groups_help' : 'apps.no_groups')} {...form.pick('groups')} />}
-            <NativeSelect label={t('clients.format')} description={t('apps.format_help')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} error={form.errorOf('access_token_format')} />
+            {admin ? (
+              <ListPicker of="groups" label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />
+            ) : (
+              <MultiSelect
+                data={groups}
+                disabled={!groups.length}
+                label={t('apps.groups')}
+                description={t(groups.length ? 'apps.groups_help' : 'apps.no_groups')}
+                {...form.pick('groups')}
+              />
+            )}
+            <NativeSelect
+              label={t('clients.format')}
+              description={t('apps.format_help')}
+              data={['jwt', 'opaque']}
+              value={v.access_token_format}
+              onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')}
+              error={form.errorOf('access_token_format')}
+            />
             <AudiencePicker {...form.pick('default_audience')} />
-            {admin && <Picker of="users" label={t('apps.owner')} placeholder={t('apps.no_owner')} known={now.owner_name ?? now.owner} {...form.pick('owner')} />}
+            {admin && (
+              <Picker
+                of="users"
+                label={t('apps.owner')}
+                placeholder={t('apps.no_owner')}
+                known={now.owner_name ?? now.owner}
+                {...form.pick('owner')}
+              />
+            )}
           </SimpleGrid>
           <Attributes value={v.attributes} onChange={(x) => form.set('attributes', x)} error={form.errorOf('attributes')} />
           <Submit error={form.rest} busy={save.isPending} />
@@ -62,17 +107,37 @@ const Attributes = ({ value, onChange, error }: { value: Attribute[]; onChange: 
   const shown = last && !last.name && !last.value ? value : [...value, { name: '', value: '' }]
   return (
     <Box component="fieldset" p={0} m={0} bd={0} miw={0}>
-      <Box component="legend" p={0}><Input.Label labelElement="div">{t('apps.attributes')}</Input.Label></Box>
-      <Text size="xs" c="dimmed" mb={6}>{t('apps.attributes_help')}</Text>
+      <Box component="legend" p={0}>
+        <Input.Label labelElement="div">{t('apps.attributes')}</Input.Label>
+      </Box>
+      <Text size="xs" c="dimmed" mb={6}>
+        {t('apps.attributes_help')}
+      </Text>
       <Stack gap="xs">
         {shown.map((row, i) => (
           <Group key={i} wrap="nowrap" grow>
-            <TextInput aria-label={t('apps.attribute_name', { n: i + 1 })} placeholder={t('common.name')} autoComplete="off" required={Boolean(row.value)} error={Boolean(error && row.name)} value={row.name} onChange={(e) => onChange(shown.with(i, { ...row, name: e.currentTarget.value }))} />
-            <TextInput aria-label={t('apps.attribute_value', { n: i + 1 })} placeholder={t('apps.value')} autoComplete="off" value={row.value} onChange={(e) => onChange(shown.with(i, { ...row, value: e.currentTarget.value }))} />
+            <TextInput
+              aria-label={t('apps.attribute_name', { n: i + 1 })}
+              placeholder={t('common.name')}
+              autoComplete="off"
+              required={Boolean(row.value)}
+              error={Boolean(error && row.name)}
+              value={row.name}
+              onChange={(e) => onChange(shown.with(i, { ...row, name: e.currentTarget.value }))}
+            />
+            <TextInput
+              aria-label={t('apps.attribute_value', { n: i + 1 })}
+              placeholder={t('apps.value')}
+              autoComplete="off"
+              value={row.value}
+              onChange={(e) => onChange(shown.with(i, { ...row, value: e.currentTarget.value }))}
+            />
           </Group>
         ))}
       </Stack>
-      <Input.Error mt={5} aria-live="polite">{error}</Input.Error>
+      <Input.Error mt={5} aria-live="polite">
+        {error}
+      </Input.Error>
     </Box>
   )
 }

@@ -19,5 +19,11 @@ export const useCarried = () => {
 /** WouldPass opens the page that explains whether gateways accept the token. */
 export const WouldPass = ({ token }: { token: string }) => {
   const t = useText()
-  return useRights().apis && <Button component={Link} href="/explain" variant="light" onClick={() => (carried = token)}>{t('explain.title')}</Button>
+  return (
+    useRights().apis && (
+      <Button component={Link} href="/explain" variant="light" onClick={() => (carried = token)}>
+        {t('explain.title')}
+      </Button>
+    )
+  )
 }

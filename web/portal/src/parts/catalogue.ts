@@ -9,19 +9,25 @@ export type EntryPage = components['schemas']['CataloguePage']
 export type Rule = EntryPage['operations'][number]
 
 /** useEntry returns the catalogue's entry for an API, or null if the user may not see one of that name. */
-export const useEntry = (name: string | null) => useQuery({
-  queryKey: ['apis', 'catalogue', 'entry', name], enabled: Boolean(name),
-  queryFn: ({ signal }) => call('get', '/devportal/v1/apis/{id}', { path: { id: idOf(name!) }, signal }).catch((e) => {
-    if (e instanceof Problem && e.status === 404) return null
-    throw e
-  }),
-})
+export const useEntry = (name: string | null) =>
+  useQuery({
+    queryKey: ['apis', 'catalogue', 'entry', name],
+    enabled: Boolean(name),
+    queryFn: ({ signal }) =>
+      call('get', '/devportal/v1/apis/{id}', { path: { id: idOf(name!) }, signal }).catch((e) => {
+        if (e instanceof Problem && e.status === 404) return null
+        throw e
+      }),
+  })
 
 /** useCatalogueScopes returns the scopes of the catalogue's first APIs, as suggestions. */
-export const useCatalogueScopes = () => useQuery({
-  queryKey: ['apis', 'catalogue', 'scopes'],
-  queryFn: async ({ signal }) => [...new Set((await call('get', '/devportal/v1/apis', { signal })).items.flatMap((api) => api.scopes.map((s) => s.name)))],
-}).data ?? []
+export const useCatalogueScopes = () =>
+  useQuery({
+    queryKey: ['apis', 'catalogue', 'scopes'],
+    queryFn: async ({ signal }) => [
+      ...new Set((await call('get', '/devportal/v1/apis', { signal })).items.flatMap((api) => api.scopes.map((s) => s.name))),
+    ],
+  }).data ?? []
 
 /** entryPage returns the path of an API's page in the catalogue. */
 export const entryPage = (name: string) => `/catalogue?${new URLSearchParams({ api: name })}`
@@ -34,16 +40,25 @@ export const keyPage = (application: string, api: string, type: 'PRODUCTION' | '
 export const adoptAudience = async (id: string, api: Entry) => {
   if (!api.audience?.length) return
   const path = { id }
-  const [now, keys] = await Promise.all([call('get', '/devportal/v1/applications/{id}', { path }), call('get', '/devportal/v1/applications/{id}/keys', { path })])
+  const [now, keys] = await Promise.all([
+    call('get', '/devportal/v1/applications/{id}', { path }),
+    call('get', '/devportal/v1/applications/{id}/keys', { path }),
+  ])
   if (now.default_audience || keys.items.some((k) => k.key_manager === builtIn)) return
-  await call('patch', '/devportal/v1/applications/{id}', { path, match: `"${now.generation}"`, body: { default_audience: api.audience[0] } })
+  await call('patch', '/devportal/v1/applications/{id}', {
+    path,
+    match: `"${now.generation}"`,
+    body: { default_audience: api.audience[0] },
+  })
 }
 
 /** alternativesOf returns the ways to satisfy an operation, such as "read + write" and "admin". */
-export const alternativesOf = (operation: { scopes?: string[] | null; scope_sets?: string[][] }) => operation.scope_sets?.map((set) => set.join(' + ')) ?? operation.scopes ?? []
+export const alternativesOf = (operation: { scopes?: string[] | null; scope_sets?: string[][] }) =>
+  operation.scope_sets?.map((set) => set.join(' + ')) ?? operation.scopes ?? []
 
 /** scopesForKey returns the scopes that a new key names for an API. Only an open API's must be named, since a subscription gives the others. */
-export const scopesForKey = (api?: Entry) => (api?.subscription === 'open' ? api.scopes.filter((s) => !s.restricted && !s.assigned_only).map((s) => s.name) : [])
+export const scopesForKey = (api?: Entry) =>
+  api?.subscription === 'open' ? api.scopes.filter((s) => !s.restricted && !s.assigned_only).map((s) => s.name) : []
 
 const builtInScope = /^(openid|offline_access|profile|email|address|phone|keyraft:.*)$/
 

@@ -29,5 +29,9 @@ export const CheckReturn = () => {
     channel.close()
     window.close() // browsers do this only for some tabs
   }, [])
-  return <Container component="main" py="xl"><Text role="status">{t('managers.check_returned')}</Text></Container>
+  return (
+    <Container component="main" py="xl">
+      <Text role="status">{t('managers.check_returned')}</Text>
+    </Container>
+  )
 }

@@ -15,10 +15,26 @@ export const Steps = ({ of }: { of: Step[] }) => {
     <div>
       <List role="status" listStyleType="none">
         {of.map((s, n) => (
-          <List.Item key={n}><Text span size="sm" fw={600}>{mark(s)} {s.step}</Text> <Text span size="sm">{s.detail}</Text>{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}</List.Item>
+          <List.Item key={n}>
+            <Text span size="sm" fw={600}>
+              {mark(s)} {s.step}
+            </Text>{' '}
+            <Text span size="sm">
+              {s.detail}
+            </Text>
+            {s.fix && (
+              <Text size="sm" c="dimmed">
+                {s.fix}
+              </Text>
+            )}
+          </List.Item>
         ))}
       </List>
-      {of.every((s) => s.ok) && of.some((s) => s.fix) && <Text size="sm" mt="xs">{t('check.notes')}</Text>}
+      {of.every((s) => s.ok) && of.some((s) => s.fix) && (
+        <Text size="sm" mt="xs">
+          {t('check.notes')}
+        </Text>
+      )}
     </div>
   )
 }
@@ -28,7 +44,15 @@ export const Check = ({ intro, act, children }: { intro: string; act: () => Prom
   const t = useText()
   const check = useAct<void, Step[]>(act, [])
   return (
-    <Section title={t('managers.check')} intro={intro} actions={<Button variant="light" loading={check.isPending} onClick={() => check.mutate()}>{t('managers.check_do')}</Button>}>
+    <Section
+      title={t('managers.check')}
+      intro={intro}
+      actions={
+        <Button variant="light" loading={check.isPending} onClick={() => check.mutate()}>
+          {t('managers.check_do')}
+        </Button>
+      }
+    >
       {children}
       <Failure error={check.error} />
       {check.data && <Steps of={check.data} />}

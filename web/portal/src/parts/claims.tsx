@@ -19,21 +19,53 @@ export const ClaimsTrial = ({ rules }: { rules: Rules }) => {
   const [token, setToken] = useState('')
   const payload = partsOf(token)?.payload
   const [asked] = useDebouncedValue(payload ? JSON.stringify({ ...rules, claims: payload }) : '', 250)
-  const read = useQuery({ queryKey: ['claims', asked], enabled: asked !== '', placeholderData: keepPreviousData, queryFn: ({ signal }) => call('post', '/admin/v1/claims/preview', { body: JSON.parse(asked), signal }) })
+  const read = useQuery({
+    queryKey: ['claims', asked],
+    enabled: asked !== '',
+    placeholderData: keepPreviousData,
+    queryFn: ({ signal }) => call('post', '/admin/v1/claims/preview', { body: JSON.parse(asked), signal }),
+  })
   return (
     <Stack>
-      <Textarea label={t('managers.try_token')} description={t('managers.try_token_help')} autosize minRows={2} maxRows={6} spellCheck={false} value={token} onChange={(e) => setToken(e.currentTarget.value)} error={token && !payload ? t('decode.not') : undefined} />
+      <Textarea
+        label={t('managers.try_token')}
+        description={t('managers.try_token_help')}
+        autosize
+        minRows={2}
+        maxRows={6}
+        spellCheck={false}
+        value={token}
+        onChange={(e) => setToken(e.currentTarget.value)}
+        error={token && !payload ? t('decode.not') : undefined}
+      />
       {payload && <Failure error={read.error} />}
       {payload && read.data && !read.error && (
         <Stack gap="xs" role="status">
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
-            {([['explain.client', read.data.client_id], ['explain.subject', read.data.sub], ['clients.scope', read.data.scope]] as const).map(([label, value]) => (
-              <div key={label}><Text size="sm" c="dimmed">{t(label)}</Text><Text size="sm" fw={600} style={{ overflowWrap: 'anywhere' }}>{value || '–'}</Text></div>
+            {(
+              [
+                ['explain.client', read.data.client_id],
+                ['explain.subject', read.data.sub],
+                ['clients.scope', read.data.scope],
+              ] as const
+            ).map(([label, value]) => (
+              <div key={label}>
+                <Text size="sm" c="dimmed">
+                  {t(label)}
+                </Text>
+                <Text size="sm" fw={600} style={{ overflowWrap: 'anywhere' }}>
+                  {value || '–'}
+                </Text>
+              </div>
             ))}
           </SimpleGrid>
-          {read.data.refusal
-            ? <Alert color="red" role="note" title={t('managers.would_refuse')}>{read.data.refusal}</Alert>
-            : <Text size="sm">{t(read.data.for_user ? 'managers.for_user' : 'managers.not_for_user')}</Text>}
+          {read.data.refusal ? (
+            <Alert color="red" role="note" title={t('managers.would_refuse')}>
+              {read.data.refusal}
+            </Alert>
+          ) : (
+            <Text size="sm">{t(read.data.for_user ? 'managers.for_user' : 'managers.not_for_user')}</Text>
+          )}
           <Copyable label={t('managers.read_as')} value={JSON.stringify(read.data.claims, null, 2)} />
         </Stack>
       )}

@@ -6,7 +6,13 @@ import { useForm } from './form'
 import { Dialog, Failure, Once, Section, Submit, useAct } from './parts'
 import { localTime, secondsOf } from './time'
 
-type Client = { client_id: string; shared_by?: string; client_secret_expires_at?: number; previous_secret_valid?: boolean; previous_secret_expires_at?: number }
+type Client = {
+  client_id: string
+  shared_by?: string
+  client_secret_expires_at?: number
+  previous_secret_valid?: boolean
+  previous_secret_expires_at?: number
+}
 
 const lists = ['clients'] as const
 
@@ -15,25 +21,60 @@ export const ClientSecret = ({ client: c }: { client: Client }) => {
   const t = useText()
   const [dialog, setDialog] = useState<'rotate' | 'expiry'>()
   const [generated, setGenerated] = useState<string>()
-  const revoke = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id: c.client_id }, body: { previous_secret_keep: 0 } }), lists)
+  const revoke = useAct(
+    () => call('patch', '/admin/v1/clients/{id}', { path: { id: c.client_id }, body: { previous_secret_keep: 0 } }),
+    lists,
+  )
   const close = () => setDialog(undefined)
   return (
     <Section title={t('secret.title')}>
       <Stack>
-        <Text size="sm">{c.client_secret_expires_at ? t('secret.until', { when: moment(t, c.client_secret_expires_at) }) : t('secret.endless')}</Text>
-        {c.previous_secret_valid && <Text size="sm">{c.previous_secret_expires_at ? t('secret.previous_until', { when: moment(t, c.previous_secret_expires_at) }) : t('secret.previous_endless')}</Text>}
+        <Text size="sm">
+          {c.client_secret_expires_at ? t('secret.until', { when: moment(t, c.client_secret_expires_at) }) : t('secret.endless')}
+        </Text>
+        {c.previous_secret_valid && (
+          <Text size="sm">
+            {c.previous_secret_expires_at
+              ? t('secret.previous_until', { when: moment(t, c.previous_secret_expires_at) })
+              : t('secret.previous_endless')}
+          </Text>
+        )}
         {!c.shared_by && (
           <Group>
-            <Button variant="light" onClick={() => setDialog('rotate')}>{t('clients.rotate')}</Button>
-            <Button variant="default" onClick={() => setDialog('expiry')}>{t('secret.set_expiry')}</Button>
-            {c.previous_secret_valid && <Button variant="default" loading={revoke.isPending} onClick={() => revoke.mutate()}>{t('secret.end_previous')}</Button>}
+            <Button variant="light" onClick={() => setDialog('rotate')}>
+              {t('clients.rotate')}
+            </Button>
+            <Button variant="default" onClick={() => setDialog('expiry')}>
+              {t('secret.set_expiry')}
+            </Button>
+            {c.previous_secret_valid && (
+              <Button variant="default" loading={revoke.isPending} onClick={() => revoke.mutate()}>
+                {t('secret.end_previous')}
+              </Button>
+            )}
           </Group>
         )}
         <Failure error={revoke.error} />
       </Stack>
-      <Dialog title={t('clients.rotate')} opened={dialog === 'rotate'} onClose={close}><Rotate client={c} done={(secret) => { close(); setGenerated(secret) }} /></Dialog>
-      <Dialog title={t('secret.set_expiry')} opened={dialog === 'expiry'} onClose={close}><Expiry client={c} done={close} /></Dialog>
-      {generated && <Once title={t('clients.secret')} values={[{ label: t('clients.secret'), value: generated }]} onClose={() => setGenerated(undefined)} />}
+      <Dialog title={t('clients.rotate')} opened={dialog === 'rotate'} onClose={close}>
+        <Rotate
+          client={c}
+          done={(secret) => {
+            close()
+            setGenerated(secret)
+          }}
+        />
+      </Dialog>
+      <Dialog title={t('secret.set_expiry')} opened={dialog === 'expiry'} onClose={close}>
+        <Expiry client={c} done={close} />
+      </Dialog>
+      {generated && (
+        <Once
+          title={t('clients.secret')}
+          values={[{ label: t('clients.secret'), value: generated }]}
+          onClose={() => setGenerated(undefined)}
+        />
+      )}
     </Section>
   )
 }
@@ -42,18 +83,42 @@ const Rotate = ({ client, done }: { client: Client; done: (generated?: string) =
   const t = useText()
   const form = useForm({ client_secret: '', client_secret_expires_at: '', keep: '' })
   const v = form.values
-  const body = { client_secret: v.client_secret.trim() || undefined, client_secret_expires_at: secondsOf(v.client_secret_expires_at) || undefined, keep: v.keep ? Number(v.keep) : undefined }
-  const rotate = useAct(() => call('post', '/admin/v1/clients/{id}/secret', { path: { id: client.client_id }, body }), lists, (c) => done(c.client_secret))
+  const body = {
+    client_secret: v.client_secret.trim() || undefined,
+    client_secret_expires_at: secondsOf(v.client_secret_expires_at) || undefined,
+    keep: v.keep ? Number(v.keep) : undefined,
+  }
+  const rotate = useAct(
+    () => call('post', '/admin/v1/clients/{id}/secret', { path: { id: client.client_id }, body }),
+    lists,
+    (c) => done(c.client_secret),
+  )
   const overlaps = [
     { value: '', label: t('secret.keep_endless') },
     ...[604_800, 86_400, 3600].map((seconds) => ({ value: String(seconds), label: duration(t, seconds) })),
     { value: '0', label: t('secret.keep_none') },
   ]
   return (
-    <form onSubmit={(e) => { e.preventDefault(); rotate.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        rotate.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
-        <PasswordInput label={t('secret.chosen')} description={t('secret.chosen_help')} autoComplete="new-password" data-autofocus {...form.text('client_secret')} />
-        <TextInput label={t('secret.expiry')} description={t('secret.expiry_help')} type="datetime-local" {...form.text('client_secret_expires_at')} />
+        <PasswordInput
+          label={t('secret.chosen')}
+          description={t('secret.chosen_help')}
+          autoComplete="new-password"
+          data-autofocus
+          {...form.text('client_secret')}
+        />
+        <TextInput
+          label={t('secret.expiry')}
+          description={t('secret.expiry_help')}
+          type="datetime-local"
+          {...form.text('client_secret_expires_at')}
+        />
         <NativeSelect label={t('secret.keep')} data={overlaps} value={v.keep} onChange={(e) => form.set('keep', e.currentTarget.value)} />
         <Submit error={form.rest} busy={rotate.isPending} />
       </Stack>
@@ -67,9 +132,20 @@ const Expiry = ({ client, done }: { client: Client; done: () => void }) => {
   const body = { client_secret_expires_at: secondsOf(form.values.client_secret_expires_at) }
   const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id: client.client_id }, body }), lists, done)
   return (
-    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        save.mutate(undefined, { onError: form.setProblem })
+      }}
+    >
       <Stack>
-        <TextInput label={t('secret.expiry')} description={t('secret.expiry_help')} type="datetime-local" data-autofocus {...form.text('client_secret_expires_at')} />
+        <TextInput
+          label={t('secret.expiry')}
+          description={t('secret.expiry_help')}
+          type="datetime-local"
+          data-autofocus
+          {...form.text('client_secret_expires_at')}
+        />
         <Submit error={form.rest} busy={save.isPending} />
       </Stack>
     </form>

@@ -18,7 +18,11 @@ export const DeprecatedBadge = ({ of }: { of: Retiring }) => {
   const t = useText()
   if (!of.deprecated) return null
   const label = hasEnded(of) ? 'sunset.retired' : of.sunset_at ? 'sunset.ends' : 'sunset.deprecated'
-  return <Badge variant="light" color={hasEnded(of) ? 'gray' : 'orange'} autoContrast ml="xs">{t(label, { time: moment(t, of.sunset_at) })}</Badge>
+  return (
+    <Badge variant="light" color={hasEnded(of) ? 'gray' : 'orange'} autoContrast ml="xs">
+      {t(label, { time: moment(t, of.sunset_at) })}
+    </Badge>
+  )
 }
 
 /** DeprecationNotice says what a deprecation means for the API's callers, and where they can go. */
@@ -29,7 +33,15 @@ export const DeprecationNotice = ({ of }: { of: Retiring & { successor?: string 
   return (
     <Alert color="orange" variant="light" role="status">
       {t(text, { time: moment(t, of.sunset_at) })}
-      {of.successor && <> {t('sunset.successor')} <Anchor component={Link} href={entryPage(of.successor)} size="sm" c="inherit" fw={600} underline="always">{of.successor}</Anchor></>}
+      {of.successor && (
+        <>
+          {' '}
+          {t('sunset.successor')}{' '}
+          <Anchor component={Link} href={entryPage(of.successor)} size="sm" c="inherit" fw={600} underline="always">
+            {of.successor}
+          </Anchor>
+        </>
+      )}
     </Alert>
   )
 }
@@ -40,7 +52,9 @@ export const Deprecate = ({ of }: { of: Retiring & { name: string } }) => {
   const [isOpen, setOpen] = useState(false)
   return (
     <>
-      <Button variant="default" onClick={() => setOpen(true)}>{t(of.deprecated ? 'sunset.change' : 'sunset.deprecate')}</Button>
+      <Button variant="default" onClick={() => setOpen(true)}>
+        {t(of.deprecated ? 'sunset.change' : 'sunset.deprecate')}
+      </Button>
       {isOpen && <DeprecateDialog of={of} onClose={() => setOpen(false)} />}
     </>
   )
@@ -57,14 +71,31 @@ const DeprecateDialog = ({ of, onClose }: { of: Retiring & { name: string }; onC
   const undo = useAct(() => patch({ deprecated: false, sunset_at: null }), ['apis'], onClose)
   return (
     <Dialog opened title={of.name} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <Text size="sm">{t('sunset.help')}</Text>
-          <TextInput label={t('sunset.time')} description={t('sunset.time_help')} type="datetime-local" max="9999-12-30T23:59" data-autofocus
-            {...form.text('sunset_at')} />
+          <TextInput
+            label={t('sunset.time')}
+            description={t('sunset.time_help')}
+            type="datetime-local"
+            max="9999-12-30T23:59"
+            data-autofocus
+            {...form.text('sunset_at')}
+          />
           <Submit error={form.rest} busy={save.isPending} label={of.deprecated ? undefined : t('sunset.deprecate')} />
           <Failure error={undo.error} />
-          {of.deprecated && <Group><Button variant="default" loading={undo.isPending} onClick={() => undo.mutate(undefined)}>{t('sunset.undo')}</Button></Group>}
+          {of.deprecated && (
+            <Group>
+              <Button variant="default" loading={undo.isPending} onClick={() => undo.mutate(undefined)}>
+                {t('sunset.undo')}
+              </Button>
+            </Group>
+          )}
         </Stack>
       </form>
     </Dialog>

@@ -36,17 +36,33 @@ export const DurationInput = ({ value, onChange, preset, unit: usual = preset ? 
   }
   const choice = (
     <select
-      className="unit" aria-label={t('unit.label')} aria-describedby={`${id}-label`} disabled={rest.disabled}
-      value={unit} onChange={(e) => change(amount, e.currentTarget.value as Unit)}
+      className="unit"
+      aria-label={t('unit.label')}
+      aria-describedby={`${id}-label`}
+      disabled={rest.disabled}
+      value={unit}
+      onChange={(e) => change(amount, e.currentTarget.value as Unit)}
     >
-      {(Object.keys(units) as Unit[]).map((name) => <option key={name} value={name}>{t(`unit.${name}`)}</option>)}
+      {(Object.keys(units) as Unit[]).map((name) => (
+        <option key={name} value={name}>
+          {t(`unit.${name}`)}
+        </option>
+      ))}
     </select>
   )
   return (
     <TextInput
-      id={id} maw={580} inputMode="decimal" autoComplete="off" rightSection={choice} rightSectionWidth={112} rightSectionPointerEvents="all"
+      id={id}
+      maw={580}
+      inputMode="decimal"
+      autoComplete="off"
+      rightSection={choice}
+      rightSectionWidth={112}
+      rightSectionPointerEvents="all"
       placeholder={preset ? t('policy.default', { n: duration(t, preset) }) : t('common.default')}
-      value={amount} onChange={(e) => change(e.currentTarget.value, unit)} {...rest}
+      value={amount}
+      onChange={(e) => change(e.currentTarget.value, unit)}
+      {...rest}
     />
   )
 }

@@ -15,12 +15,20 @@ const query = { limit: 1000 }
 type Item = { kind: string; id: string; tenant?: string; detail?: string }
 
 /** pageOf returns the page on which an item is renewed, if there is one. */
-const pageOf = ({ kind, id }: Item) => ({
-  client_secret: kinds.clients.page(id), client_certificate: kinds.clients.page(id), agent: `/agents/${idOf(id)}`,
-  trusted_issuer: kinds.issuers.page(id), user_store: kinds.stores.page(id), key_manager: kinds.managers.page(id),
-  identity_provider: kinds.providers.page(id), service_provider: `/identity-providers/application/${idOf(id)}`,
-  initial_access_token: '/registration', signing_key: '/keys', saml_key: '/keys',
-})[kind]
+const pageOf = ({ kind, id }: Item) =>
+  ({
+    client_secret: kinds.clients.page(id),
+    client_certificate: kinds.clients.page(id),
+    agent: `/agents/${idOf(id)}`,
+    trusted_issuer: kinds.issuers.page(id),
+    user_store: kinds.stores.page(id),
+    key_manager: kinds.managers.page(id),
+    identity_provider: kinds.providers.page(id),
+    service_provider: `/identity-providers/application/${idOf(id)}`,
+    initial_access_token: '/registration',
+    signing_key: '/keys',
+    saml_key: '/keys',
+  })[kind]
 
 const Name = ({ of }: { of: Item }) => {
   const t = useText()
@@ -31,8 +39,16 @@ const Name = ({ of }: { of: Item }) => {
   const page = !foreign && pageOf(of)
   return (
     <>
-      {page ? <Anchor component={Link} href={page}>{name}</Anchor> : name}
-      <Text size="xs" c="dimmed">{[foreign, detail].filter(Boolean).join(' · ')}</Text>
+      {page ? (
+        <Anchor component={Link} href={page}>
+          {name}
+        </Anchor>
+      ) : (
+        name
+      )}
+      <Text size="xs" c="dimmed">
+        {[foreign, detail].filter(Boolean).join(' · ')}
+      </Text>
     </>
   )
 }
@@ -40,24 +56,64 @@ const Name = ({ of }: { of: Item }) => {
 /** Expiring lists what somebody must renew within 30 days, in the tenant or the whole cluster. */
 export const Expiring = ({ cluster }: { cluster: boolean }) => {
   const t = useText()
-  const { data, error } = useQuery({ queryKey: ['expiring', cluster], staleTime: 10_000, refetchOnWindowFocus: false, queryFn: ({ signal }) => (cluster ? call('get', '/admin/v1/cluster/expiring', { query: { ...query, consistency: 'stale' }, signal }) : call('get', '/admin/v1/expiring', { query, signal })) })
+  const { data, error } = useQuery({
+    queryKey: ['expiring', cluster],
+    staleTime: 10_000,
+    refetchOnWindowFocus: false,
+    queryFn: ({ signal }) =>
+      cluster
+        ? call('get', '/admin/v1/cluster/expiring', { query: { ...query, consistency: 'stale' }, signal })
+        : call('get', '/admin/v1/expiring', { query, signal }),
+  })
   const [shown, setShown] = useState(5)
   const due = data?.items.filter((e) => e.expired || !e.automatic) ?? []
-  if (error) return <Section title={t('expiring.title')}><Failure error={error} /></Section>
+  if (error)
+    return (
+      <Section title={t('expiring.title')}>
+        <Failure error={error} />
+      </Section>
+    )
   if (!data) return null
   return (
     <Section title={t('expiring.title')} intro={data.next_cursor ? t('expiring.more') : undefined}>
       <Warnings of={data?.missing_nodes?.map((node) => t('expiring.missing', { node }))} />
-      {!due.length && !data.next_cursor && <Text size="sm" c="dimmed">{t('expiring.none')}</Text>}
-      {due.length > 0 && <Rows rows={due.slice(0, shown)} rowKey={(e) => JSON.stringify(e)} columns={[
-        { head: t('expiring.kind'), cell: (e) => t(`expiring.${e.kind}`) },
-        { head: t('common.name'), cell: (e) => <Name of={e} /> },
-        { head: t('registration.ends'), cell: (e) => <>
-          {e.expired ? <Text inherit fw={600} c="var(--red)">{t('expiring.expired')}</Text> : t('expiring.in', { time: span(t, e.expires_at * 1000 - Date.now()) })}
-          <Text size="xs" c="dimmed">{moment(t, e.expires_at)}</Text>
-        </> },
-      ]} />}
-      {due.length > shown && <Button variant="default" size="xs" mt="xs" onClick={() => setShown(shown + 50)}>{t('common.more')}</Button>}
+      {!due.length && !data.next_cursor && (
+        <Text size="sm" c="dimmed">
+          {t('expiring.none')}
+        </Text>
+      )}
+      {due.length > 0 && (
+        <Rows
+          rows={due.slice(0, shown)}
+          rowKey={(e) => JSON.stringify(e)}
+          columns={[
+            { head: t('expiring.kind'), cell: (e) => t(`expiring.${e.kind}`) },
+            { head: t('common.name'), cell: (e) => <Name of={e} /> },
+            {
+              head: t('registration.ends'),
+              cell: (e) => (
+                <>
+                  {e.expired ? (
+                    <Text inherit fw={600} c="var(--red)">
+                      {t('expiring.expired')}
+                    </Text>
+                  ) : (
+                    t('expiring.in', { time: span(t, e.expires_at * 1000 - Date.now()) })
+                  )}
+                  <Text size="xs" c="dimmed">
+                    {moment(t, e.expires_at)}
+                  </Text>
+                </>
+              ),
+            },
+          ]}
+        />
+      )}
+      {due.length > shown && (
+        <Button variant="default" size="xs" mt="xs" onClick={() => setShown(shown + 50)}>
+          {t('common.more')}
+        </Button>
+      )}
     </Section>
   )
 }

@@ -28,8 +28,14 @@ export const FewFields = (of: Parameters<typeof Fields>[0]) => {
       <Fields {...of} fields={of.fields.filter((f) => !waiting.includes(f.name))} />
       {waiting.length > 0 && (
         <details open={open} onToggle={(e) => setOpen(e.currentTarget.open)}>
-          <summary style={{ cursor: 'pointer' }}><Text span size="sm" fw={500}>{t('common.advanced')}</Text></summary>
-          <Stack mt="sm"><Fields {...of} fields={of.fields.filter((f) => waiting.includes(f.name))} /></Stack>
+          <summary style={{ cursor: 'pointer' }}>
+            <Text span size="sm" fw={500}>
+              {t('common.advanced')}
+            </Text>
+          </summary>
+          <Stack mt="sm">
+            <Fields {...of} fields={of.fields.filter((f) => waiting.includes(f.name))} />
+          </Stack>
         </details>
       )}
     </>
@@ -37,28 +43,57 @@ export const FewFields = (of: Parameters<typeof Fields>[0]) => {
 }
 
 /** Fields renders a form from the fields that a connector declares, so a new connector needs no portal code. */
-export const Fields = ({ fields, values, onChange, errorOf, exists }: { fields: Field[]; values: Values; onChange: (v: Values) => void; errorOf?: (name: string) => string | undefined; exists?: boolean }) => {
+export const Fields = ({
+  fields,
+  values,
+  onChange,
+  errorOf,
+  exists,
+}: {
+  fields: Field[]
+  values: Values
+  onChange: (v: Values) => void
+  errorOf?: (name: string) => string | undefined
+  exists?: boolean
+}) => {
   const t = useText()
   const set = (name: string, value: unknown) => onChange({ ...values, [name]: value })
   return fields.map((f) => {
     const kept = typeof values[f.name] === 'object' && !Array.isArray(values[f.name])
-    const common = { key: f.name, label: t.connector(f.label), description: t.connector(f.help), required: f.required && !(f.secret && kept), disabled: exists && f.fixed_after_creation, error: errorOf?.(f.name) }
-    const value = kept ? '' : list(values[f.name] ?? f.default)[0] ?? ''
+    const common = {
+      key: f.name,
+      label: t.connector(f.label),
+      description: t.connector(f.help),
+      required: f.required && !(f.secret && kept),
+      disabled: exists && f.fixed_after_creation,
+      error: errorOf?.(f.name),
+    }
+    const value = kept ? '' : (list(values[f.name] ?? f.default)[0] ?? '')
     const text = { ...common, value, onChange: (e: { currentTarget: { value: string } }) => set(f.name, e.currentTarget.value) }
     if (f.secret) {
       const Input = f.name === 'private_key' ? PemInput : PasswordInput
       return (
         <div key={f.name}>
           <Input {...text} key={f.name} autoComplete="off" placeholder={kept ? t('managers.secret_kept') : ''} />
-          {kept && !f.required && <Button variant="subtle" size="compact-sm" onClick={() => set(f.name, '')}>{t('managers.secret_remove')}</Button>}
+          {kept && !f.required && (
+            <Button variant="subtle" size="compact-sm" onClick={() => set(f.name, '')}>
+              {t('managers.secret_remove')}
+            </Button>
+          )}
         </div>
       )
     }
     if (f.unit === 'seconds') return <DurationInput {...common} key={f.name} value={value} onChange={(seconds) => set(f.name, seconds)} />
-    if (f.kind === 'flag') return <Checkbox {...common} key={f.name} checked={value === 'true'} onChange={(e) => set(f.name, String(e.currentTarget.checked))} />
-    if (f.multiple && f.values?.length) return <MultiSelect {...common} key={f.name} data={f.values} value={list(values[f.name] ?? f.default)} onChange={(v) => set(f.name, v)} />
+    if (f.kind === 'flag')
+      return <Checkbox {...common} key={f.name} checked={value === 'true'} onChange={(e) => set(f.name, String(e.currentTarget.checked))} />
+    if (f.multiple && f.values?.length)
+      return (
+        <MultiSelect {...common} key={f.name} data={f.values} value={list(values[f.name] ?? f.default)} onChange={(v) => set(f.name, v)} />
+      )
     if (f.multiple) return <TagsInput {...common} key={f.name} value={list(values[f.name] ?? f.default)} onChange={(v) => set(f.name, v)} />
     if (f.values?.length) return <NativeSelect {...text} key={f.name} data={f.required ? f.values : ['', ...f.values]} />
-    return <TextInput {...text} key={f.name} type={f.kind === 'url' ? 'url' : 'text'} inputMode={f.kind === 'number' ? 'numeric' : undefined} />
+    return (
+      <TextInput {...text} key={f.name} type={f.kind === 'url' ? 'url' : 'text'} inputMode={f.kind === 'number' ? 'numeric' : undefined} />
+    )
   })
 }

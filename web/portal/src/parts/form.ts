@@ -15,11 +15,12 @@ const told = { 'aria-live': 'polite' } as const
 
 const member = (field: string) => field.split(/[.[]/)[0]
 
-const difference = <B extends object>(before: B, after: B) => Object.fromEntries(
-  (Object.keys({ ...before, ...after }) as (keyof B)[])
-    .filter((name) => JSON.stringify(before[name]) !== JSON.stringify(after[name]))
-    .map((name) => [name, after[name] ?? null]),
-) as Partial<B>
+const difference = <B extends object>(before: B, after: B) =>
+  Object.fromEntries(
+    (Object.keys({ ...before, ...after }) as (keyof B)[])
+      .filter((name) => JSON.stringify(before[name]) !== JSON.stringify(after[name]))
+      .map((name) => [name, after[name] ?? null]),
+  ) as Partial<B>
 
 /**
  * useForm holds the values of a form. An error that names a visible field is shown at that field. Other errors are
@@ -31,7 +32,11 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
   const [problem, setProblem] = useState<unknown>()
   const [typed] = useDebouncedValue(JSON.stringify(values), 400)
   const found = useQuery({
-    queryKey: ['preview', useId(), typed], enabled: Boolean(look), placeholderData: keepPreviousData, gcTime: 0, retry: false,
+    queryKey: ['preview', useId(), typed],
+    enabled: Boolean(look),
+    placeholderData: keepPreviousData,
+    gcTime: 0,
+    retry: false,
     queryFn: ({ signal }) => look!(JSON.parse(typed) as T, signal),
   })
   const set = <K extends keyof T>(name: K, value: T[K]) => {
@@ -39,8 +44,10 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
     if (problem instanceof Problem && member(problem.field) === name) setProblem(undefined)
   }
   /** errorAt returns the error at an exact path, such as redirect_uris[1]. errorOf also includes a field's nested paths. */
-  const errorAt = (place: string) => (problem instanceof Problem && problem.field === place ? problem.detail : found.data?.problems.find((p) => p.field === place)?.detail)
-  const errorOf = (name: keyof T) => (problem instanceof Problem && member(problem.field) === name ? problem.detail : errorAt(name as string))
+  const errorAt = (place: string) =>
+    problem instanceof Problem && problem.field === place ? problem.detail : found.data?.problems.find((p) => p.field === place)?.detail
+  const errorOf = (name: keyof T) =>
+    problem instanceof Problem && member(problem.field) === name ? problem.detail : errorAt(name as string)
   /** warningsAt returns the warnings for a value that is accepted but risky. */
   const warningsAt = (place: string) => (found.data?.warnings ?? []).filter((w) => w.field === place).map((w) => w.detail)
   return {
@@ -57,11 +64,25 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
     warnings: (found.data?.warnings ?? []).filter((w) => !w.field.startsWith('redirect_uris[')).map((w) => w.detail),
     rest: problem instanceof Problem && member(problem.field) in values ? undefined : problem,
     /** text binds a text field */
-    text: (name: keyof T) => ({ value: (values[name] ?? '') as string, onChange: (e: Event) => set(name, e.currentTarget.value as T[keyof T]), error: errorOf(name), wrapperProps: told }),
+    text: (name: keyof T) => ({
+      value: (values[name] ?? '') as string,
+      onChange: (e: Event) => set(name, e.currentTarget.value as T[keyof T]),
+      error: errorOf(name),
+      wrapperProps: told,
+    }),
     /** flag binds a check box or a switch */
-    flag: (name: keyof T) => ({ checked: Boolean(values[name]), onChange: (e: ChangeEvent<HTMLInputElement>) => set(name, e.currentTarget.checked as T[keyof T]), error: errorOf(name) }),
+    flag: (name: keyof T) => ({
+      checked: Boolean(values[name]),
+      onChange: (e: ChangeEvent<HTMLInputElement>) => set(name, e.currentTarget.checked as T[keyof T]),
+      error: errorOf(name),
+    }),
     /** pick binds an input whose onChange passes a value instead of an event */
-    pick: (name: keyof T) => ({ value: values[name] as never, onChange: (value: unknown) => set(name, value as T[keyof T]), error: errorOf(name), wrapperProps: told }),
+    pick: (name: keyof T) => ({
+      value: values[name] as never,
+      onChange: (value: unknown) => set(name, value as T[keyof T]),
+      error: errorOf(name),
+      wrapperProps: told,
+    }),
   }
 }
 
@@ -69,7 +90,11 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
 export const methods = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS']
 
 /** lines splits a text at line breaks. words splits a text at spaces. */
-export const lines = (text: string) => text.split('\n').map((s) => s.trim()).filter(Boolean)
+export const lines = (text: string) =>
+  text
+    .split('\n')
+    .map((s) => s.trim())
+    .filter(Boolean)
 export const words = (text: string) => text.split(/\s+/).filter(Boolean)
 
 /** numberOf parses a number. Invalid input is returned unchanged, so that the server reports the error. */

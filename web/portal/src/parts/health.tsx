@@ -15,7 +15,8 @@ const readGateways = async (signal: AbortSignal) => {
   const lagging = processes.filter((g) => !g.live || (g.head < head && g.head_age_ms > toleratedLag))
   return { total: processes.length, lagging: lagging.sort((a, b) => b.head_age_ms - a.head_age_ms) }
 }
-export const useGateways = () => useQuery({ queryKey: ['gateways', 'lag'], refetchInterval: 10_000, queryFn: ({ signal }) => readGateways(signal) })
+export const useGateways = () =>
+  useQuery({ queryKey: ['gateways', 'lag'], refetchInterval: 10_000, queryFn: ({ signal }) => readGateways(signal) })
 
 export const Health = ({ tone, note }: { tone?: 'green' | 'yellow' | 'red'; note?: string }) => {
   const t = useText()

@@ -1,6 +1,8 @@
 // These 20 by 20 line icons are defined here because an icon package would be larger than the portal.
 const icon = (path: string) => () => (
-  <svg className="icon" width="20" height="20" viewBox="0 0 20 20" aria-hidden="true"><path d={path} /></svg>
+  <svg className="icon" width="20" height="20" viewBox="0 0 20 20" aria-hidden="true">
+    <path d={path} />
+  </svg>
 )
 const circle = (x: number, y: number, r: number) => `M${x - r} ${y}a${r} ${r} 0 1 0 ${2 * r} 0a${r} ${r} 0 1 0 ${-2 * r} 0`
 const box = (x: number, y: number, width: number, height: number) =>

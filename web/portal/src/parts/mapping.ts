@@ -14,7 +14,9 @@ type Bound = Record<string, unknown>
 
 /** boundToText formats claim conditions as one "claim = value" pair per line. */
 export const boundToText = (bound?: Bound) =>
-  Object.entries(bound ?? {}).flatMap(([name, values]) => [values].flat().map((value) => `${name} = ${value}`)).join('\n')
+  Object.entries(bound ?? {})
+    .flatMap(([name, values]) => [values].flat().map((value) => `${name} = ${value}`))
+    .join('\n')
 
 /** boundOf parses claim conditions. Claims that appear only in `before` become null, which deletes them (RFC 7396). */
 export const boundOf = (text: string, before?: Bound) => {
@@ -32,13 +34,24 @@ export const boundOf = (text: string, before?: Bound) => {
  * its base64url encoding.
  */
 export const idOf = (name: string) =>
-  /^[\w.-]+$/.test(name) && /[^.]/.test(name) ? name : `~${btoa(String.fromCharCode(...new TextEncoder().encode(name))).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`
+  /^[\w.-]+$/.test(name) && /[^.]/.test(name)
+    ? name
+    : `~${btoa(String.fromCharCode(...new TextEncoder().encode(name)))
+        .replace(/\+/g, '-')
+        .replace(/\//g, '_')
+        .replace(/=+$/, '')}`
 
 type ClientRule = { client_id: string; bound_claims: Bound }
 
 /** clientRulesToText formats a client mapping as one "client: claim = value" condition per line. */
 export const clientRulesToText = (rules?: ClientRule[]) =>
-  (rules ?? []).map((rule) => lines(boundToText(rule.bound_claims)).map((line) => `${rule.client_id}: ${line}`).join('\n')).join('\n\n')
+  (rules ?? [])
+    .map((rule) =>
+      lines(boundToText(rule.bound_claims))
+        .map((line) => `${rule.client_id}: ${line}`)
+        .join('\n'),
+    )
+    .join('\n\n')
 
 /** clientRulesOf parses a client mapping. Neighbouring lines of one client form a rule, and an empty line ends it. */
 export const clientRulesOf = (text: string) => {

@@ -25,11 +25,13 @@ const distance = (a: string, b: string) => {
   return row[b.length]
 }
 
-const mostSimilar = (name: string, known: string[]) => known
-  .filter((other) => Math.abs(other.length - name.length) <= mostTypos)
-  .map((other) => ({ other, typos: distance(name.toLowerCase(), other.toLowerCase()) }))
-  .filter(({ typos }) => typos <= mostTypos && typos < name.length / 2)
-  .sort((x, y) => x.typos - y.typos).at(0)?.other
+const mostSimilar = (name: string, known: string[]) =>
+  known
+    .filter((other) => Math.abs(other.length - name.length) <= mostTypos)
+    .map((other) => ({ other, typos: distance(name.toLowerCase(), other.toLowerCase()) }))
+    .filter(({ typos }) => typos <= mostTypos && typos < name.length / 2)
+    .sort((x, y) => x.typos - y.typos)
+    .at(0)?.other
 
 /** findMissing returns those names that are not registered in this tenant. It throws a Problem on failure. */
 export const findMissing = async (of: Kind, names: string[], signal?: AbortSignal): Promise<Missing[]> => {
@@ -61,8 +63,17 @@ export const MissingNames = ({ of, names, replace, onlyTypos, api }: Props) => {
   const rights = useRights()
   const mayCreate = api === undefined ? rights.admin : rights.apis && api !== ''
   const [rested] = useDebouncedValue(JSON.stringify(names), 400)
-  const found = useQuery({ queryKey: [of, 'missing', rested], placeholderData: keepPreviousData, queryFn: ({ signal }) => findMissing(of, JSON.parse(rested) as string[], signal) })
-  const create = useAct((name: string) => call('post', `/admin/v1/${of}`, { body: { name, api } }), [of], (_, name) => replace(name, name), `missing.${of}.created`)
+  const found = useQuery({
+    queryKey: [of, 'missing', rested],
+    placeholderData: keepPreviousData,
+    queryFn: ({ signal }) => findMissing(of, JSON.parse(rested) as string[], signal),
+  })
+  const create = useAct(
+    (name: string) => call('post', `/admin/v1/${of}`, { body: { name, api } }),
+    [of],
+    (_, name) => replace(name, name),
+    `missing.${of}.created`,
+  )
   const missing = (found.data ?? []).filter((m) => names.includes(m.name) && (m.similar || !onlyTypos))
   const note = useRef<HTMLDivElement>(null)
   useEffect(() => {
@@ -77,9 +88,25 @@ export const MissingNames = ({ of, names, replace, onlyTypos, api }: Props) => {
           <Stack gap="xs">
             {missing.map(({ name, similar }) => (
               <Group key={name} gap="xs">
-                <Text size="sm">{t(`missing.${of}`, { name })}{similar && ` ${t('missing.similar', { name: similar })}`}</Text>
-                {similar && <Button size="compact-sm" variant="default" onClick={() => replace(name, similar)}>{t('missing.use', { name: similar })}</Button>}
-                {mayCreate && <Button size="compact-sm" variant="default" loading={create.isPending && create.variables === name} onClick={() => create.mutate(name)}>{t(`missing.${of}.create`, { name })}</Button>}
+                <Text size="sm">
+                  {t(`missing.${of}`, { name })}
+                  {similar && ` ${t('missing.similar', { name: similar })}`}
+                </Text>
+                {similar && (
+                  <Button size="compact-sm" variant="default" onClick={() => replace(name, similar)}>
+                    {t('missing.use', { name: similar })}
+                  </Button>
+                )}
+                {mayCreate && (
+                  <Button
+                    size="compact-sm"
+                    variant="default"
+                    loading={create.isPending && create.variables === name}
+                    onClick={() => create.mutate(name)}
+                  >
+                    {t(`missing.${of}.create`, { name })}
+                  </Button>
+                )}
               </Group>
             ))}
             <Failure error={create.error} />
@@ -91,4 +118,8 @@ export const MissingNames = ({ of, names, replace, onlyTypos, api }: Props) => {
 }
 
 /** replaceWord replaces one word in a list of words that are separated by spaces. */
-export const replaceWord = (list: string, word: string, by: string) => list.split(/(\s+)/).map((part) => (part === word ? by : part)).join('')
+export const replaceWord = (list: string, word: string, by: string) =>
+  list
+    .split(/(\s+)/)
+    .map((part) => (part === word ? by : part))
+    .join('')

@@ -9,8 +9,12 @@ import { useRights } from './session'
 export const NextStep = ({ text, label, to }: { text: string; label: string; to: string }) => (
   <Paper p="md" bg="var(--mantine-primary-color-light)">
     <Group justify="space-between">
-      <Text size="sm" style={{ flex: '1 1 16rem' }}>{text}</Text>
-      <Button component={Link} href={to} size="xs">{label}</Button>
+      <Text size="sm" style={{ flex: '1 1 16rem' }}>
+        {text}
+      </Text>
+      <Button component={Link} href={to} size="xs">
+        {label}
+      </Button>
     </Group>
   </Paper>
 )
@@ -19,7 +23,11 @@ export const NextStep = ({ text, label, to }: { text: string; label: string; to:
 export const useGatewayStep = () => {
   const t = useText()
   const { cluster } = useRights()
-  const gateways = useQuery({ queryKey: ['gateways', 'live'], enabled: cluster, queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { signal }) })
+  const gateways = useQuery({
+    queryKey: ['gateways', 'live'],
+    enabled: cluster,
+    queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { signal }),
+  })
   return gateways.data?.items.some((g) => g.live) === false ? { label: t('overview.step.gateway'), to: '/gateways?new' } : undefined
 }
 

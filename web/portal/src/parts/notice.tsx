@@ -29,5 +29,9 @@ export const announce = (key?: Key) => {
 export const Notice = () => {
   const t = useText()
   const now = useSyncExternalStore(subscribe, () => notice)
-  return <div role="status" className="notice">{now && <div key={now.number}>{t(now.key)}</div>}</div>
+  return (
+    <div role="status" className="notice">
+      {now && <div key={now.number}>{t(now.key)}</div>}
+    </div>
+  )
 }

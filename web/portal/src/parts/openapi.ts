@@ -27,22 +27,36 @@ const follow = (document: Part, value: unknown) => {
   for (let hops = 0; typeof at.$ref === 'string'; hops++) {
     const [start, ...names] = at.$ref.replace(/%7B/gi, '{').replace(/%7D/gi, '}').split('/')
     if (start !== '#' || hops > mostHops) return {}
-    at = partOf(names.reduce<unknown>((from, name) => (from as Part | undefined)?.[name.replaceAll('~1', '/').replaceAll('~0', '~')], document))
+    at = partOf(
+      names.reduce<unknown>((from, name) => (from as Part | undefined)?.[name.replaceAll('~1', '/').replaceAll('~0', '~')], document),
+    )
   }
   return at
 }
 
 /** exampleOf returns the first example of a parameter or a media type. */
-const exampleOf = (document: Part, of: Part) => of.example ?? of['x-example'] ?? follow(document, Object.values(partOf(of.examples))[0]).value
+const exampleOf = (document: Part, of: Part) =>
+  of.example ?? of['x-example'] ?? follow(document, Object.values(partOf(of.examples))[0]).value
 
-const textOf = (value: unknown): string => (Array.isArray(value) ? value.map(textOf).join(',') : typeof value === 'object' ? JSON.stringify(value) : String(value))
+const textOf = (value: unknown): string =>
+  Array.isArray(value) ? value.map(textOf).join(',') : typeof value === 'object' ? JSON.stringify(value) : String(value)
 
 const readParameter = (document: Part, p: Part): Parameter => {
   const schema = p.schema ? follow(document, p.schema) : p // as in Swagger 2
   const required = p.required === true || p.in === 'path'
-  const example = exampleOf(document, p) ?? schema.example ?? listOf(schema.examples)[0] ?? (required ? schema.default ?? listOf(schema.enum)[0] : undefined)
-  const explodes = p.schema ? p.explode ?? (p.style ?? 'form') === 'form' : p.collectionFormat === 'multi'
-  return { name: String(p.name), in: String(p.in), required, example: example == null ? undefined : textOf(example), repeats: schema.type === 'array' && explodes === true }
+  const example =
+    exampleOf(document, p) ??
+    schema.example ??
+    listOf(schema.examples)[0] ??
+    (required ? (schema.default ?? listOf(schema.enum)[0]) : undefined)
+  const explodes = p.schema ? (p.explode ?? (p.style ?? 'form') === 'form') : p.collectionFormat === 'multi'
+  return {
+    name: String(p.name),
+    in: String(p.in),
+    required,
+    example: example == null ? undefined : textOf(example),
+    repeats: schema.type === 'array' && explodes === true,
+  }
 }
 
 const readBody = (document: Part, operation: Part, parameters: Part[]): Body | undefined => {
@@ -55,7 +69,9 @@ const readBody = (document: Part, operation: Part, parameters: Part[]): Body | u
   const body = parameters.find((p) => p.in === 'body')
   if (body) return { type: consumes.find((name) => name.includes('json')) ?? consumes.at(0) ?? 'application/json', schema: body.schema }
   const fields = parameters.filter((p) => p.in === 'formData').map((p) => [p.name, readParameter(document, p).example ?? ''])
-  return fields.length ? { type: consumes.find((name) => name.includes('form')) ?? 'application/x-www-form-urlencoded', example: Object.fromEntries(fields) } : undefined
+  return fields.length
+    ? { type: consumes.find((name) => name.includes('form')) ?? 'application/x-www-form-urlencoded', example: Object.fromEntries(fields) }
+    : undefined
 }
 
 const readRequest = (document: Part, item: Part, operation: Part) => {
@@ -78,9 +94,13 @@ const covers = (rule: Rule, method: string, path: string) => {
 /** describe joins an API's document, which may be missing, and its rules. What only a rule names is added to the document. */
 const describe = (api: EntryPage, imported?: Part) => {
   const document = imported ?? { openapi: '3.1.0', info: { title: api.name, version: api.version ?? '' } }
-  const paths = new Map(Object.entries({ ...partOf(document['x-ms-paths']), ...partOf(document.paths) }).map(([path, item]) => [path, { ...partOf(item) }]))
+  const paths = new Map(
+    Object.entries({ ...partOf(document['x-ms-paths']), ...partOf(document.paths) }).map(([path, item]) => [path, { ...partOf(item) }]),
+  )
   const byShape = new Map(api.operations.map((rule) => [`${rule.method} ${shapeOf(rule.target)}`, rule]))
-  const closest = api.operations.toSorted((a, b) => b.target.replace(/\{[^{}]*\}|\*/g, '').length - a.target.replace(/\{[^{}]*\}|\*/g, '').length)
+  const closest = api.operations.toSorted(
+    (a, b) => b.target.replace(/\{[^{}]*\}|\*/g, '').length - a.target.replace(/\{[^{}]*\}|\*/g, '').length,
+  )
   const unused = new Set(api.operations)
 
   const operations: Operation[] = []
@@ -90,7 +110,14 @@ const describe = (api: EntryPage, imported?: Part) => {
       const rule = byShape.get(`${method} ${shapeOf(target)}`) ?? closest.find((r) => covers(r, method, target))
       if (rule) unused.delete(rule)
       const { summary } = partOf(item[name])
-      operations.push({ scopes: [], ...rule, method, target, summary: typeof summary === 'string' ? summary : undefined, ...readRequest(document, item, partOf(item[name])) })
+      operations.push({
+        scopes: [],
+        ...rule,
+        method,
+        target,
+        summary: typeof summary === 'string' ? summary : undefined,
+        ...readRequest(document, item, partOf(item[name])),
+      })
     }
   }
 
@@ -99,7 +126,13 @@ const describe = (api: EntryPage, imported?: Part) => {
     const name = rule.method === '*' ? 'get' : rule.method.toLowerCase() // OpenAPI cannot say "any method"
     operations.push(rule)
     if (rule.target === '/*' || !methods.includes(name) || name in item) continue
-    const parameters = [...rule.target.matchAll(/\{([^{}]+)\}/g)].map(([, name]) => ({ name, in: 'path', required: true, type: 'string', schema: { type: 'string' } }))
+    const parameters = [...rule.target.matchAll(/\{([^{}]+)\}/g)].map(([, name]) => ({
+      name,
+      in: 'path',
+      required: true,
+      type: 'string',
+      schema: { type: 'string' },
+    }))
     paths.set(rule.target, { ...item, [name]: { summary: rule.summary, deprecated: rule.deprecated, parameters, responses: {} } })
   }
   return { document: paths.size ? { ...document, paths: Object.fromEntries(paths) } : undefined, operations }
@@ -110,7 +143,9 @@ export const documentPath = (api: string) => `/devportal/v1/apis/${segmentOf(idO
 /** useOperations returns an API's document and operations. Until the document is there, it has only what the rules say. */
 export const useOperations = (api?: EntryPage | null) => {
   const { data, error, isLoading } = useQuery({
-    queryKey: ['apis', 'catalogue', 'document', api?.name], enabled: Boolean(api?.has_document), refetchOnWindowFocus: false,
+    queryKey: ['apis', 'catalogue', 'document', api?.name],
+    enabled: Boolean(api?.has_document),
+    refetchOnWindowFocus: false,
     queryFn: async ({ signal }) => partOf(await (await send(documentPath(api!.name), { signal })).json()),
   })
   const described = useMemo(() => (api && api.kind !== 'mcp' ? describe(api, data) : { document: undefined, operations: [] }), [api, data])

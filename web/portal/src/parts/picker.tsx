@@ -18,14 +18,20 @@ const useChoices = (of: Of, text: string, wanted: boolean, find?: Finder) => {
   const field = useId()
   const mayList = useRights()[kinds[of].needs]
   const found = useQuery({
-    queryKey: [of, 'choices', find && field, search], enabled: wanted && mayList, placeholderData: keepPreviousData,
+    queryKey: [of, 'choices', find && field, search],
+    enabled: wanted && mayList,
+    placeholderData: keepPreviousData,
     queryFn: ({ signal }) => (find ?? kinds[of].find)(search, mostOffered, signal, t),
   })
   const choices = found.data ?? []
   return { choices, isWhole: search === text && !found.isPlaceholderData && choices.length < mostOffered }
 }
 
-export const ChoiceLine = ({ name, detail }: Omit<Choice, 'value'>) => <div className="choice">{name} <small>{detail}</small></div>
+export const ChoiceLine = ({ name, detail }: Omit<Choice, 'value'>) => (
+  <div className="choice">
+    {name} <small>{detail}</small>
+  </div>
+)
 
 type Props = Omit<TextInputProps, 'value' | 'onChange'> & {
   of: Of
@@ -53,7 +59,9 @@ export const Picker = ({ of, value, onChange, find, known, takesNames, several, 
   const [isAsked, ask] = useState(false)
   const isOwn = shown?.value === value // otherwise the form has set the value
   const name = useQuery({
-    queryKey: [of, 'name of', value], enabled: useRights()[needs] && Boolean(nameOf && value) && !isOwn, retry: false,
+    queryKey: [of, 'name of', value],
+    enabled: useRights()[needs] && Boolean(nameOf && value) && !isOwn,
+    retry: false,
     queryFn: ({ signal }) => nameOf!(value, signal),
   }).data
   const text = isOwn ? shown.text : of === 'managers' ? managerName(t, value) : (name ?? value)
@@ -87,7 +95,8 @@ export const Picker = ({ of, value, onChange, find, known, takesNames, several, 
   }
   const press = (e: KeyboardEvent) => {
     if (e.key === 'ArrowDown') ask(true)
-    if (e.key === 'Enter' && several) { // in a list of names, people press it to end a name
+    if (e.key === 'Enter' && several) {
+      // in a list of names, people press it to end a name
       e.preventDefault()
       ask(false)
     }
@@ -96,15 +105,26 @@ export const Picker = ({ of, value, onChange, find, known, takesNames, several, 
     <Combobox store={store} onOptionSubmit={choose} keepMounted={false} shadow="md">
       <Combobox.Target withExpandedAttribute>
         <TextInput
-          autoComplete="off" spellCheck={false} inputWrapperOrder={['label', 'error', 'input', 'description']}
-          rightSection={<Combobox.Chevron />} rightSectionPointerEvents="none" {...rest}
-          value={text} onChange={(e) => type(e.currentTarget.value)} onClick={() => ask(true)}
-          onKeyDown={press} onBlur={() => ask(false)}
+          autoComplete="off"
+          spellCheck={false}
+          inputWrapperOrder={['label', 'error', 'input', 'description']}
+          rightSection={<Combobox.Chevron />}
+          rightSectionPointerEvents="none"
+          {...rest}
+          value={text}
+          onChange={(e) => type(e.currentTarget.value)}
+          onClick={() => ask(true)}
+          onKeyDown={press}
+          onBlur={() => ask(false)}
         />
       </Combobox.Target>
       <Combobox.Dropdown>
         <Combobox.Options aria-label={t('search.matches')} mah={240} style={{ overflowY: 'auto' }}>
-          {choices.map((c) => <Combobox.Option key={c.value} value={c.value}><ChoiceLine name={c.name} detail={c.detail} /></Combobox.Option>)}
+          {choices.map((c) => (
+            <Combobox.Option key={c.value} value={c.value}>
+              <ChoiceLine name={c.name} detail={c.detail} />
+            </Combobox.Option>
+          ))}
         </Combobox.Options>
       </Combobox.Dropdown>
     </Combobox>
@@ -134,11 +154,23 @@ export const ListPicker = ({ of, find, value = [], onChange, ...rest }: TagsInpu
   const byTag = new Map(choices.map((c) => [toTag(c.value), c]))
   const input = (
     <TagsInput
-      data={[...byTag.keys()]} filter={({ options }) => options} searchValue={typed} onSearchChange={setTyped}
-      renderOption={({ option }) => <ChoiceLine name={byTag.get(option.value)?.name ?? option.value} detail={byTag.get(option.value)?.detail} />}
-      value={value.map(toTag)} onChange={(tags) => onChange?.(tags.map(toName))} {...rest}
+      data={[...byTag.keys()]}
+      filter={({ options }) => options}
+      searchValue={typed}
+      onSearchChange={setTyped}
+      renderOption={({ option }) => (
+        <ChoiceLine name={byTag.get(option.value)?.name ?? option.value} detail={byTag.get(option.value)?.detail} />
+      )}
+      value={value.map(toTag)}
+      onChange={(tags) => onChange?.(tags.map(toName))}
+      {...rest}
     />
   )
   if (of !== 'roles' && of !== 'scopes') return input
-  return <div>{input}<MissingNames of={of} names={value} replace={(name, by) => onChange?.([...new Set(value.map((n) => (n === name ? by : n)))])} /></div>
+  return (
+    <div>
+      {input}
+      <MissingNames of={of} names={value} replace={(name, by) => onChange?.([...new Set(value.map((n) => (n === name ? by : n)))])} />
+    </div>
+  )
 }

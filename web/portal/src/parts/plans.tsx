@@ -15,25 +15,50 @@ type Offer = Pick<Schemas['API'], 'plans' | 'default_plan'>
 export const limitKinds = ['rate', 'quota', 'model_tokens', 'model_token_rate'] as const
 
 /** describeLimits says what a plan allows, such as "5 calls per minute, 1,000 calls per day". */
-export const describeLimits = (t: Texts, plan: Limits) => limitKinds.flatMap((kind) => {
-  const l = plan[kind]
-  return l ? t(kind.startsWith('model_') ? 'plans.tokens_per' : 'plans.calls_per', { n: count(t, l.limit), per: t(`plans.per.${l.per}`) }) : []
-}).concat(plan.per_user ? t('plans.for_each_user') : []).concat(plan.models?.length ? t('plans.only_models', { models: plan.models.join(', ') }) : []).join(', ') || t('plans.unlimited')
+export const describeLimits = (t: Texts, plan: Limits) =>
+  limitKinds
+    .flatMap((kind) => {
+      const l = plan[kind]
+      return l
+        ? t(kind.startsWith('model_') ? 'plans.tokens_per' : 'plans.calls_per', { n: count(t, l.limit), per: t(`plans.per.${l.per}`) })
+        : []
+    })
+    .concat(plan.per_user ? t('plans.for_each_user') : [])
+    .concat(plan.models?.length ? t('plans.only_models', { models: plan.models.join(', ') }) : [])
+    .join(', ') || t('plans.unlimited')
 
-export const usePlans = () => useQuery({
-  queryKey: ['plans', 'all'], queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/plans', { query: { cursor }, signal })),
-})
+export const usePlans = () =>
+  useQuery({
+    queryKey: ['plans', 'all'],
+    queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/plans', { query: { cursor }, signal })),
+  })
 
 /** OfferedPlans shows developers the plans of an API. */
 export const OfferedPlans = ({ plans, usual }: { plans: Limits[]; usual?: string }) => {
   const t = useText()
   return (
     <Section title={t('plans.title')} intro={t('plans.catalogue_help')}>
-      <Rows rows={plans} rowKey={(p) => p.name} columns={[
-        { head: t('common.name'), cell: (p) => <>{p.name}{p.name === usual && <Badge variant="light" ml="xs">{t('plans.is_default')}</Badge>}</> },
-        { head: t('plans.limits'), cell: (p) => describeLimits(t, p) },
-        { head: t('common.description'), cell: (p) => p.description },
-      ]} />
+      <Rows
+        rows={plans}
+        rowKey={(p) => p.name}
+        columns={[
+          {
+            head: t('common.name'),
+            cell: (p) => (
+              <>
+                {p.name}
+                {p.name === usual && (
+                  <Badge variant="light" ml="xs">
+                    {t('plans.is_default')}
+                  </Badge>
+                )}
+              </>
+            ),
+          },
+          { head: t('plans.limits'), cell: (p) => describeLimits(t, p) },
+          { head: t('common.description'), cell: (p) => p.description },
+        ]}
+      />
     </Section>
   )
 }
@@ -53,14 +78,27 @@ export const PlanFields = ({ form }: { form: Pick<ReturnType<typeof useForm<Requ
       <Stack>
         <Failure error={all.error} />
         {all.data?.length === 0 && (
-          <Text size="sm" c="dimmed">{t('plans.none_yet')} {admin && <Anchor component={Link} href="/plans/new" underline="always" inherit>{t('plans.new')}</Anchor>}</Text>
+          <Text size="sm" c="dimmed">
+            {t('plans.none_yet')}{' '}
+            {admin && (
+              <Anchor component={Link} href="/plans/new" underline="always" inherit>
+                {t('plans.new')}
+              </Anchor>
+            )}
+          </Text>
         )}
         {Boolean(all.data?.length) && (
           <Checkbox.Group label={t('plans.offered')} value={v.plans} onChange={offer} error={form.pick('plans').error}>
-            <Stack gap="xs" mt="xs">{all.data?.map((p) => <Checkbox key={p.name} value={p.name} label={p.name} description={describeLimits(t, p)} />)}</Stack>
+            <Stack gap="xs" mt="xs">
+              {all.data?.map((p) => (
+                <Checkbox key={p.name} value={p.name} label={p.name} description={describeLimits(t, p)} />
+              ))}
+            </Stack>
           </Checkbox.Group>
         )}
-        {v.plans.length > 1 && <NativeSelect label={t('plans.default')} description={t('plans.default_help')} data={v.plans} {...form.text('default_plan')} />}
+        {v.plans.length > 1 && (
+          <NativeSelect label={t('plans.default')} description={t('plans.default_help')} data={v.plans} {...form.text('default_plan')} />
+        )}
       </Stack>
     </Section>
   )
@@ -74,6 +112,9 @@ export const PlanSelect = ({ api, ...input }: { api: Offer } & Parameters<typeof
     const plan = all?.find((p) => p.name === name)
     return plan ? `${name}: ${describeLimits(t, plan)}` : name
   }
-  const choices = [{ value: '', label: t('plans.follow_default', { name: api.default_plan ?? '' }) }, ...(api.plans ?? []).map((value) => ({ value, label: describe(value) }))]
+  const choices = [
+    { value: '', label: t('plans.follow_default', { name: api.default_plan ?? '' }) },
+    ...(api.plans ?? []).map((value) => ({ value, label: describe(value) })),
+  ]
   return <NativeSelect label={t('plans.plan')} data={choices} {...input} />
 }

@@ -10,13 +10,32 @@ const alone = (plot: uPlot, series: number) => {
   const values = plot.data[series]
   return [...values.keys()].filter((i) => values[i] != null && values[i - 1] == null && values[i + 1] == null)
 }
-const colours = ['--mantine-primary-color-filled', '--mantine-color-orange-filled', '--mantine-color-blue-filled', '--mantine-color-grape-filled', '--mantine-color-red-filled', '--mantine-color-yellow-filled']
+const colours = [
+  '--mantine-primary-color-filled',
+  '--mantine-color-orange-filled',
+  '--mantine-color-blue-filled',
+  '--mantine-color-grape-filled',
+  '--mantine-color-red-filled',
+  '--mantine-color-yellow-filled',
+]
 
 /**
  * Plot charts the last few minutes, with x in seconds and y starting at zero. The latest values also appear as text
  * below the chart.
  */
-export const Plot = ({ x, lines, show, label, height = 150 }: { x: number[]; lines: Line[]; show: (n: number) => string; label: string; height?: number }) => {
+export const Plot = ({
+  x,
+  lines,
+  show,
+  label,
+  height = 150,
+}: {
+  x: number[]
+  lines: Line[]
+  show: (n: number) => string
+  label: string
+  height?: number
+}) => {
   const box = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(undefined)
   const scheme = useComputedColorScheme('light')
@@ -25,12 +44,37 @@ export const Plot = ({ x, lines, show, label, height = 150 }: { x: number[]; lin
     const at = box.current!
     const colour = (name: string) => getComputedStyle(at).getPropertyValue(name)
     const axis = { stroke: colour('--mantine-color-dimmed'), grid: { stroke: colour('--mantine-color-default-border'), width: 1 } }
-    plot.current = new uPlot({
-      width: at.clientWidth, height, cursor: { show: false }, legend: { show: false },
-      scales: { x: { range: (_, min, max) => (max ? [Math.min(min, max - 10), max] : [null, null]) }, y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] } },
-      axes: [{ ...axis, space: 90, values: (_, ticks) => ticks.map((s) => new Date(s * 1000).toLocaleTimeString(document.documentElement.lang)) }, { ...axis, size: 70, values: (_, ticks) => ticks.map(show) }],
-      series: [{}, ...names.split('\n').map((_, i) => ({ stroke: colour(colours[i % colours.length]), width: 2, spanGaps: true, points: { show: true, size: 5, filter: alone } }))],
-    }, [[], ...names.split('\n').map(() => [])], at)
+    plot.current = new uPlot(
+      {
+        width: at.clientWidth,
+        height,
+        cursor: { show: false },
+        legend: { show: false },
+        scales: {
+          x: { range: (_, min, max) => (max ? [Math.min(min, max - 10), max] : [null, null]) },
+          y: { range: (_, __, max) => [0, max > 0 ? max * 1.1 : 1] },
+        },
+        axes: [
+          {
+            ...axis,
+            space: 90,
+            values: (_, ticks) => ticks.map((s) => new Date(s * 1000).toLocaleTimeString(document.documentElement.lang)),
+          },
+          { ...axis, size: 70, values: (_, ticks) => ticks.map(show) },
+        ],
+        series: [
+          {},
+          ...names.split('\n').map((_, i) => ({
+            stroke: colour(colours[i % colours.length]),
+            width: 2,
+            spanGaps: true,
+            points: { show: true, size: 5, filter: alone },
+          })),
+        ],
+      },
+      [[], ...names.split('\n').map(() => [])],
+      at,
+    )
     const resized = new ResizeObserver(() => plot.current?.setSize({ width: at.clientWidth, height }))
     resized.observe(at)
     return () => {
@@ -48,7 +92,12 @@ export const Plot = ({ x, lines, show, label, height = 150 }: { x: number[]; lin
       <div ref={box} aria-hidden style={{ minHeight: height }} />
       <Group component="figcaption" gap="0 1rem">
         {lines.map((l, i) => (
-          <Text key={l.name} size="xs"><span aria-hidden style={{ color: `var(${colours[i % colours.length]})` }}>■</span> {l.name} {last(l.values)}</Text>
+          <Text key={l.name} size="xs">
+            <span aria-hidden style={{ color: `var(${colours[i % colours.length]})` }}>
+              ■
+            </span>{' '}
+            {l.name} {last(l.values)}
+          </Text>
         ))}
       </Group>
     </figure>

@@ -38,9 +38,21 @@ export const Endings = ({ of }: { of: Pick<Revocation, 'ended' | 'not_ended'> })
   const claims = (e: ExternalRevocation) => e.claims && ` ${t('revoke.claims', { claims: e.claims.join(', ') })}`
   return (
     <>
-      {missed.map((e, i) => <Text size="sm" fw={600} key={i}>{t('revoke.not_ended', { what: what(e) })} {e.reason && t(`revoke.gap.${e.reason}`)}</Text>)}
-      {ended.map((e, i) => <Text size="sm" key={i}>{what(e)}{claims(e)}{e.all_tenants && ` ${t('revoke.all_tenants')}`}</Text>)}
-      {[...missed, ...ended].map((e, i) => <EndedUser of={e} key={i} />)}
+      {missed.map((e, i) => (
+        <Text size="sm" fw={600} key={i}>
+          {t('revoke.not_ended', { what: what(e) })} {e.reason && t(`revoke.gap.${e.reason}`)}
+        </Text>
+      ))}
+      {ended.map((e, i) => (
+        <Text size="sm" key={i}>
+          {what(e)}
+          {claims(e)}
+          {e.all_tenants && ` ${t('revoke.all_tenants')}`}
+        </Text>
+      ))}
+      {[...missed, ...ended].map((e, i) => (
+        <EndedUser of={e} key={i} />
+      ))}
     </>
   )
 }
@@ -57,30 +69,66 @@ export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boole
     if (g.closes_at) return t('revoke.closes', { time: timeOf(g.closes_at) })
     return g.reason ? t(`revoke.reason.${g.reason}`) : ''
   }
-  const lingering = gateways.filter((g) => g.linger_ms && !g.ok).map((g) => {
-    const values = { name: g.name || g.gateway, time: timeOf(g.lingers_until), span: duration(t, Math.ceil(g.linger_ms! / 1000)) }
-    if (g.linger_ms! < 0) return t('revoke.lingers', values)
-    return t(g.lingers_until ? 'revoke.lingers_until' : 'revoke.lingers_for', values)
-  })
-  const missing = nodes.length ? 'revoke.reason.cut_off' : of.not_ended?.length && confirmed === gateways.length ? 'revoke.some_stay' : 'revoke.incomplete'
+  const lingering = gateways
+    .filter((g) => g.linger_ms && !g.ok)
+    .map((g) => {
+      const values = { name: g.name || g.gateway, time: timeOf(g.lingers_until), span: duration(t, Math.ceil(g.linger_ms! / 1000)) }
+      if (g.linger_ms! < 0) return t('revoke.lingers', values)
+      return t(g.lingers_until ? 'revoke.lingers_until' : 'revoke.lingers_for', values)
+    })
+  const missing = nodes.length
+    ? 'revoke.reason.cut_off'
+    : of.not_ended?.length && confirmed === gateways.length
+      ? 'revoke.some_stay'
+      : 'revoke.incomplete'
   const [colour, text] = of.complete
     ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
-    : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t(missing)]
+    : waiting
+      ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })]
+      : ['yellow', t(missing)]
   return (
     <Section title={title ?? t('revoke.done', { seq: of.seq })}>
       <Stack ref={reveal}>
-        <Alert role="status" color={colour} variant="light">{text}</Alert>
+        <Alert role="status" color={colour} variant="light">
+          {text}
+        </Alert>
         <Warnings of={lingering} />
-        {!waiting && nodes.map((n, i) => <Text size="sm" key={i}>{t('revoke.node_closes', { node: n.node ?? '', time: timeOf(n.closes_at) })}</Text>)}
-        {of.found && <Text size="sm">{t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}{!of.found.complete && ` ${t('revoke.perhaps_more')}`}</Text>}
+        {!waiting &&
+          nodes.map((n, i) => (
+            <Text size="sm" key={i}>
+              {t('revoke.node_closes', { node: n.node ?? '', time: timeOf(n.closes_at) })}
+            </Text>
+          ))}
+        {of.found && (
+          <Text size="sm">
+            {t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}
+            {!of.found.complete && ` ${t('revoke.perhaps_more')}`}
+          </Text>
+        )}
         <Endings of={of} />
         {gateways.length > 0 && (
-          <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[
-            { head: t('revoke.gateway'), cell: (g) => <>{g.name || g.gateway}{(!g.ok || hasTwin(g)) && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
-            { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
-            { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t('revoke.confirmed')} no={t('revoke.waiting')} /> },
-            ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),
-          ]} />
+          <Rows
+            rows={gateways}
+            rowKey={(g) => `${g.gateway} ${g.instance}`}
+            columns={[
+              {
+                head: t('revoke.gateway'),
+                cell: (g) => (
+                  <>
+                    {g.name || g.gateway}
+                    {(!g.ok || hasTwin(g)) && (
+                      <Text size="xs" c="dimmed">
+                        {g.instance}
+                      </Text>
+                    )}
+                  </>
+                ),
+              },
+              { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
+              { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t('revoke.confirmed')} no={t('revoke.waiting')} /> },
+              ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),
+            ]}
+          />
         )}
       </Stack>
     </Section>

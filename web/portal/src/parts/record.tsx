@@ -35,7 +35,18 @@ export const RecordPage = ({ notices, facts, children, tabs = [], ...head }: Pro
   const t = useText()
   const [at] = useLocation()
   const asked = new URLSearchParams(useSearch()).get('tab')
-  const summary: Tab = { id: 'summary', label: 'tab.summary', content: <><Section><Facts of={facts} /></Section>{children}</> }
+  const summary: Tab = {
+    id: 'summary',
+    label: 'tab.summary',
+    content: (
+      <>
+        <Section>
+          <Facts of={facts} />
+        </Section>
+        {children}
+      </>
+    ),
+  }
   const all = [summary, ...tabs.filter((tab) => !!tab).sort((a, b) => Number(a.id === 'settings') - Number(b.id === 'settings'))]
   const current = all.find((tab) => tab.id === asked) ?? summary
   const [visited, setVisited] = useState([current.id])
@@ -46,13 +57,19 @@ export const RecordPage = ({ notices, facts, children, tabs = [], ...head }: Pro
       {all.length > 1 && (
         <nav className="tabs of-record" aria-label={t('tab.label')}>
           {all.map((tab) => (
-            <Link key={tab.id} href={tab === summary ? at : `${at}?tab=${tab.id}`} aria-current={tab === current ? 'page' : undefined}>{t(tab.label)}</Link>
+            <Link key={tab.id} href={tab === summary ? at : `${at}?tab=${tab.id}`} aria-current={tab === current ? 'page' : undefined}>
+              {t(tab.label)}
+            </Link>
           ))}
         </nav>
       )}
-      {all.filter((tab) => visited.includes(tab.id)).map((tab) => (
-        <Activity key={tab.id} mode={tab === current ? 'visible' : 'hidden'}><Stack>{tab.content}</Stack></Activity>
-      ))}
+      {all
+        .filter((tab) => visited.includes(tab.id))
+        .map((tab) => (
+          <Activity key={tab.id} mode={tab === current ? 'visible' : 'hidden'}>
+            <Stack>{tab.content}</Stack>
+          </Activity>
+        ))}
     </Page>
   )
 }
@@ -61,12 +78,27 @@ export const RecordPage = ({ notices, facts, children, tabs = [], ...head }: Pro
 export const settingsTab = (content: ReactNode): Tab => ({ id: 'settings', label: 'nav.settings', content })
 
 export const Facts = ({ of }: { of: Fact[] }) => (
-  <dl className="facts">{of.filter(([, value]) => value).map(([name, value]) => <div key={name}><dt>{name}</dt><dd>{value}</dd></div>)}</dl>
+  <dl className="facts">
+    {of
+      .filter(([, value]) => value)
+      .map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+  </dl>
 )
 
 /** Unloaded stands in for a record that is still loading, or cannot be read. */
 export const Unloaded = ({ query, title, back }: { query: UseQueryResult; title: string; back: Back }) =>
-  (query.isPending ? <Loading /> : <Page title={title} back={back}><Failure error={query.error} /></Page>)
+  query.isPending ? (
+    <Loading />
+  ) : (
+    <Page title={title} back={back}>
+      <Failure error={query.error} />
+    </Page>
+  )
 
 /** Ref names a record, as a link if the user may open it. */
 export const Ref = ({ of, value, name }: { of: Of; value: string; name?: string }) => {
@@ -74,12 +106,25 @@ export const Ref = ({ of, value, name }: { of: Of; value: string; name?: string 
   const rights = useRights()
   const text = of === 'managers' ? managerName(t, value, name) : name || value
   const mayOpen = rights[of === 'managers' ? 'admin' : kinds[of].needs]
-  return mayOpen ? <Anchor component={Link} href={kinds[of].page(value)} inherit>{text}</Anchor> : text
+  return mayOpen ? (
+    <Anchor component={Link} href={kinds[of].page(value)} inherit>
+      {text}
+    </Anchor>
+  ) : (
+    text
+  )
 }
 
 /** refs lists links to records, or returns undefined if there are none. */
 export const refs = (of: Of, values: string[] = []) =>
-  (values.length ? values.map((value, i) => <Fragment key={value}>{i > 0 && ', '}<Ref of={of} value={value} /></Fragment>) : undefined)
+  values.length
+    ? values.map((value, i) => (
+        <Fragment key={value}>
+          {i > 0 && ', '}
+          <Ref of={of} value={value} />
+        </Fragment>
+      ))
+    : undefined
 
 type ToggleProps = {
   enabled: boolean
@@ -94,8 +139,16 @@ type ToggleProps = {
 export const Toggle = ({ enabled, title, text, set, changes }: ToggleProps) => {
   const t = useText()
   const enable = useAct(() => set(true, {}), changes)
-  if (enabled) return <Danger plain label={t('common.disable')} title={title} text={text} act={(sure) => set(false, sure)} changes={changes} />
-  return <><Button loading={enable.isPending} onClick={() => enable.mutate()}>{t('common.enable')}</Button><Failure error={enable.error} /></>
+  if (enabled)
+    return <Danger plain label={t('common.disable')} title={title} text={text} act={(sure) => set(false, sure)} changes={changes} />
+  return (
+    <>
+      <Button loading={enable.isPending} onClick={() => enable.mutate()}>
+        {t('common.enable')}
+      </Button>
+      <Failure error={enable.error} />
+    </>
+  )
 }
 
 type DeleteProps = Omit<ComponentProps<typeof Danger>, 'label'> & { back: Back; toBin?: boolean }
@@ -108,12 +161,28 @@ export const Delete = ({ back, act, toBin, text, changes, ...rest }: DeleteProps
   const t = useText()
   const [, go] = useLocation()
   return (
-    <Danger plain label={t('common.delete')} act={async (sure) => { await act(sure); go(back.to) }} changes={[...changes, 'bin']}
-      text={<>{text}{toBin && <Text mt="xs">{t('bin.can_undo')}</Text>}</>} {...rest} />
+    <Danger
+      plain
+      label={t('common.delete')}
+      act={async (sure) => {
+        await act(sure)
+        go(back.to)
+      }}
+      changes={[...changes, 'bin']}
+      text={
+        <>
+          {text}
+          {toBin && <Text mt="xs">{t('bin.can_undo')}</Text>}
+        </>
+      }
+      {...rest}
+    />
   )
 }
 
 /** RevokeThese leads to the revocation page, with the target filled in. */
 export const RevokeThese = ({ of }: { of: Record<string, string> }) => (
-  <Button component={Link} href={`/revoke?${new URLSearchParams(of)}`} variant="default">{useText()('revoke.these')}</Button>
+  <Button component={Link} href={`/revoke?${new URLSearchParams(of)}`} variant="default">
+    {useText()('revoke.these')}
+  </Button>
 )

@@ -8,7 +8,10 @@ export const requestFor = (address: string | undefined, context: string, o: Oper
     const example = o.parameters?.find((p) => p.in === place && p.name === name)?.example
     if (example) return quote(encode(example))
     // The prefix keeps a parameter such as path from getting the value of a variable that the shell has set.
-    const variable = `PARAM_${name.replace(/([a-z])([A-Z])/g, '$1_$2').replace(/\W/g, '_').toUpperCase()}`
+    const variable = `PARAM_${name
+      .replace(/([a-z])([A-Z])/g, '$1_$2')
+      .replace(/\W/g, '_')
+      .toUpperCase()}`
     variables.push(variable)
     return `"\${${variable}:?}"`
   }
@@ -23,7 +26,9 @@ export const requestFor = (address: string | undefined, context: string, o: Oper
   const code = [
     `curl -sS -i ${method}${url}`,
     ...(credential && !o.public ? [`-H ${credential}`] : []),
-    ...required('header').filter((name) => /^[\w-]+$/.test(name) && !/^authorization$/i.test(name)).map((name) => `-H ${quote(`${name}: `)}${valueOf('header', name, String)}`),
+    ...required('header')
+      .filter((name) => /^[\w-]+$/.test(name) && !/^authorization$/i.test(name))
+      .map((name) => `-H ${quote(`${name}: `)}${valueOf('header', name, String)}`),
     ...(o.body ? [`-H ${quote(`Content-Type: ${o.body.type}`)} --data-binary @body`] : []),
   ].join(' \\\n  ')
   return { code, variables }
@@ -37,7 +42,8 @@ const isSimple = (o: Operation) => ['GET', '*'].includes(o.method) && !o.users_o
 export const anyPath: Operation = { method: '*', target: '/*', scopes: [] }
 
 /** metSet returns the scopes with which a holder of `has` may call an operation, or undefined if she may not. */
-export const metSet = (o: Operation, has: string[]) => (setsOf(o).length ? setsOf(o).find((set) => set.every((name) => has.includes(name))) : [])
+export const metSet = (o: Operation, has: string[]) =>
+  setsOf(o).length ? setsOf(o).find((set) => set.every((name) => has.includes(name))) : []
 
 /** firstToTry returns the operation that suits a first call with these scopes. */
 export const firstToTry = (operations: Operation[], has: string[]) => {

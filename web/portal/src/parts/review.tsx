@@ -23,26 +23,47 @@ export const nameOf = (s: Subscription) => s.application_name ?? s.application ?
 export const shorten = (name: string) => ([...name].length > 40 ? `${[...name].slice(0, 39).join('')}…` : name)
 
 /** useAPIOf loads a subscription's API without its warnings, which would appear on the page. */
-export const useAPIOf = (s: Subscription) => useQuery({
-  queryKey: ['apis', 'of subscription', s.api], enabled: s.state !== 'blocked',
-  queryFn: async ({ signal }) => ({ ...await call('get', '/admin/v1/apis/{id}', { path: { id: idOf(s.api) }, signal }), warnings: undefined }),
-})
+export const useAPIOf = (s: Subscription) =>
+  useQuery({
+    queryKey: ['apis', 'of subscription', s.api],
+    enabled: s.state !== 'blocked',
+    queryFn: async ({ signal }) => ({
+      ...(await call('get', '/admin/v1/apis/{id}', { path: { id: idOf(s.api) }, signal })),
+      warnings: undefined,
+    }),
+  })
 
 /** block blocks a subscriber, and an application even if its developer has withdrawn the subscription meanwhile. */
-export const block = async (s: Subscription) => (await (s.application
-  ? call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
-  : call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, query: withReceipt, body: { state: 'blocked' } }))) as Schemas['Revocation']
+export const block = async (s: Subscription) =>
+  (await (s.application
+    ? call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
+    : call('patch', '/admin/v1/subscriptions/{id}', {
+        path: { id: s.id },
+        query: withReceipt,
+        body: { state: 'blocked' },
+      }))) as Schemas['Revocation']
 
 /** Requester shows who is behind a subscription. */
 export const Requester = ({ of: s }: { of: Subscription }) => {
   const t = useText()
   const who = s.requester
   const address = who?.email && (who.email_verified ? who.email : t('subs.unverified', { address: who.email }))
-  const details = [who?.name && who.username !== who.email && who.username, address, s.groups && t('subs.team', { names: s.groups.join(', ') })]
+  const details = [
+    who?.name && who.username !== who.email && who.username,
+    address,
+    s.groups && t('subs.team', { names: s.groups.join(', ') }),
+  ]
   return (
     <>
       {shorten(who?.name ?? who?.username ?? who?.client_id ?? '–')}
-      {details.map((text) => text && <Text key={text} size="xs" c="dimmed">{text}</Text>)}
+      {details.map(
+        (text) =>
+          text && (
+            <Text key={text} size="xs" c="dimmed">
+              {text}
+            </Text>
+          ),
+      )}
     </>
   )
 }
@@ -53,7 +74,9 @@ export const Review = ({ of, report }: { of: Subscription; report: Report }) => 
   const [seen, setSeen] = useState<Subscription>()
   return (
     <>
-      <Button size="xs" onClick={() => setSeen(of)}>{t('review.open')}</Button>
+      <Button size="xs" onClick={() => setSeen(of)}>
+        {t('review.open')}
+      </Button>
       {seen && <ReviewDialog of={seen} report={report} onClose={() => setSeen(undefined)} />}
     </>
   )
@@ -65,14 +88,30 @@ const ReviewDialog = (props: Props) => {
   const t = useText()
   const s = props.of
   const api = useAPIOf(s)
-  const asked = [s.production_requested && t('apps.type.PRODUCTION'), ...s.requested_scopes ?? []].filter(Boolean).join(', ')
+  const asked = [s.production_requested && t('apps.type.PRODUCTION'), ...(s.requested_scopes ?? [])].filter(Boolean).join(', ')
   return (
     <Dialog opened title={t('review.title', { api: s.api })} onClose={props.onClose}>
-      <Facts of={[
-        [t('subs.subscriber'), <>{nameOf(s)}<Text size="xs" c="dimmed">{s.application}</Text></>], [t('subs.requester'), s.requester && <Requester of={s} />],
-        [t('subs.since'), moment(t, s.updated_at)], [t('review.more'), s.state === 'active' && asked],
-      ]} />
-      {s.message && <Text size="sm" className="framed" style={{ whiteSpace: 'pre-line' }}>{s.message}</Text>}
+      <Facts
+        of={[
+          [
+            t('subs.subscriber'),
+            <>
+              {nameOf(s)}
+              <Text size="xs" c="dimmed">
+                {s.application}
+              </Text>
+            </>,
+          ],
+          [t('subs.requester'), s.requester && <Requester of={s} />],
+          [t('subs.since'), moment(t, s.updated_at)],
+          [t('review.more'), s.state === 'active' && asked],
+        ]}
+      />
+      {s.message && (
+        <Text size="sm" className="framed" style={{ whiteSpace: 'pre-line' }}>
+          {s.message}
+        </Text>
+      )}
       {api.data ? <Decide {...props} api={api.data} /> : api.isPending ? <Loading /> : <Failure error={api.error} />}
     </Dialog>
   )
@@ -82,8 +121,11 @@ const Decide = ({ of: s, api, report, onClose }: Props & { api: Schemas['API'] }
   const t = useText()
   const [step, setStep] = useState<'approve' | 'decline' | 'block'>('approve')
   const asked = {
-    key_type: s.production_requested ? 'PRODUCTION' : s.key_type ?? 'PRODUCTION', plan: api.plans?.find((name) => name === s.plan) ?? '',
-    which: s.all_scopes && !s.requested_scopes ? 'all' : 'some', scopes: [...s.scopes, ...s.requested_scopes ?? []], reason: '',
+    key_type: s.production_requested ? 'PRODUCTION' : (s.key_type ?? 'PRODUCTION'),
+    plan: api.plans?.find((name) => name === s.plan) ?? '',
+    which: s.all_scopes && !s.requested_scopes ? 'all' : 'some',
+    scopes: [...s.scopes, ...(s.requested_scopes ?? [])],
+    reason: '',
   }
   const form = useForm(asked)
   const v = form.values
@@ -91,14 +133,26 @@ const Decide = ({ of: s, api, report, onClose }: Props & { api: Schemas['API'] }
   const request = { path: { id: s.id }, match: `"${s.generation}"` }
 
   const approve = async () => {
-    if (JSON.stringify({ ...v, reason: '' }) === JSON.stringify(asked)) return void await call('post', '/admin/v1/subscriptions/{id}/approve', { ...request, body: {} })
+    if (JSON.stringify({ ...v, reason: '' }) === JSON.stringify(asked))
+      return void (await call('post', '/admin/v1/subscriptions/{id}/approve', { ...request, body: {} }))
 
-    const body = { state: 'active', key_type: v.key_type, ...(hasScopes && scopesBody(v)), ...(v.plan !== asked.plan && { plan: v.plan }) } as const
-    if (s.state !== 'active') return void await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body })
+    const body = {
+      state: 'active',
+      key_type: v.key_type,
+      ...(hasScopes && scopesBody(v)),
+      ...(v.plan !== asked.plan && { plan: v.plan }),
+    } as const
+    if (s.state !== 'active') return void (await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body }))
     return (await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body, query: withReceipt })) as Schemas['Revocation'] // it may lose something
   }
-  const decline = async () => void await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body: { state: 'declined', reason: v.reason.trim() } })
-  const decide = useAct(async () => report(await { approve, decline, block: () => block(s) }[step]()), subscriptionLists, onClose, 'notice.done')
+  const decline = async () =>
+    void (await call('patch', '/admin/v1/subscriptions/{id}', { ...request, body: { state: 'declined', reason: v.reason.trim() } }))
+  const decide = useAct(
+    async () => report(await { approve, decline, block: () => block(s) }[step]()),
+    subscriptionLists,
+    onClose,
+    'notice.done',
+  )
   const queries = useQueryClient()
   const onError = (error: unknown) => {
     form.setProblem(error)
@@ -110,36 +164,81 @@ const Decide = ({ of: s, api, report, onClose }: Props & { api: Schemas['API'] }
   }
 
   return (
-    <form onSubmit={(e) => { e.preventDefault(); decide.mutate(undefined, { onError }) }}>
+    <form
+      onSubmit={(e) => {
+        e.preventDefault()
+        decide.mutate(undefined, { onError })
+      }}
+    >
       <Stack>
-        {step === 'approve' && <>
-          {api.sandbox && asked.key_type === 'PRODUCTION' && (
-            <NativeSelect label={t('subs.keys')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('key_type')} />
-          )}
-          {(api.plans?.length ?? 0) > 1 && <PlanSelect api={api} {...form.text('plan')} />}
-          {hasScopes && <ScopeFields of={s} api={api} value={v} onChange={(choice) => form.setValues({ ...v, ...choice })} error={form.errorOf('scopes')} />}
-        </>}
-        {step === 'decline' && <>
-          <Text size="sm">{t(s.state === 'requested' ? 'subs.decline_help' : s.production_requested ? 'subs.decline_production' : 'subs.decline_scopes')}</Text>
-          <Textarea label={t('subs.reason')} description={t('subs.reason_help')} autosize maxRows={8} autoFocus {...form.text('reason')} />
-        </>}
+        {step === 'approve' && (
+          <>
+            {api.sandbox && asked.key_type === 'PRODUCTION' && (
+              <NativeSelect
+                label={t('subs.keys')}
+                data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))}
+                {...form.text('key_type')}
+              />
+            )}
+            {(api.plans?.length ?? 0) > 1 && <PlanSelect api={api} {...form.text('plan')} />}
+            {hasScopes && (
+              <ScopeFields
+                of={s}
+                api={api}
+                value={v}
+                onChange={(choice) => form.setValues({ ...v, ...choice })}
+                error={form.errorOf('scopes')}
+              />
+            )}
+          </>
+        )}
+        {step === 'decline' && (
+          <>
+            <Text size="sm">
+              {t(
+                s.state === 'requested' ? 'subs.decline_help' : s.production_requested ? 'subs.decline_production' : 'subs.decline_scopes',
+              )}
+            </Text>
+            <Textarea
+              label={t('subs.reason')}
+              description={t('subs.reason_help')}
+              autosize
+              maxRows={8}
+              autoFocus
+              {...form.text('reason')}
+            />
+          </>
+        )}
         {step === 'block' && (
           <Text size="sm" component="div">
             {t('subs.block_help')}
-            <AccessPreview of={[s.id, 'block']} ask={() => tryCall('patch', '/admin/v1/subscriptions/{id}', { path: request.path, body: { state: 'blocked' } })} />
+            <AccessPreview
+              of={[s.id, 'block']}
+              ask={() => tryCall('patch', '/admin/v1/subscriptions/{id}', { path: request.path, body: { state: 'blocked' } })}
+            />
           </Text>
         )}
         <Failure error={form.rest} />
         {step === 'approve' ? (
           <Group key="approve" gap="xs" justify="flex-end">
-            <Button variant="subtle" color="gray" mr="auto" onClick={() => go('block')}>{t('subs.block')}</Button>
-            <Button variant="default" onClick={() => go('decline')}>{t('subs.decline')}</Button>
-            <Button type="submit" loading={decide.isPending}>{t('subs.approve')}</Button>
+            <Button variant="subtle" color="gray" mr="auto" onClick={() => go('block')}>
+              {t('subs.block')}
+            </Button>
+            <Button variant="default" onClick={() => go('decline')}>
+              {t('subs.decline')}
+            </Button>
+            <Button type="submit" loading={decide.isPending}>
+              {t('subs.approve')}
+            </Button>
           </Group>
         ) : (
           <Group key="refuse" gap="xs" justify="flex-end">
-            <Button variant="default" autoFocus={step === 'block'} onClick={() => go('approve')}>{t('review.back')}</Button>
-            <Button type="submit" color="red" loading={decide.isPending}>{t(`subs.${step}`)}</Button>
+            <Button variant="default" autoFocus={step === 'block'} onClick={() => go('approve')}>
+              {t('review.back')}
+            </Button>
+            <Button type="submit" color="red" loading={decide.isPending}>
+              {t(`subs.${step}`)}
+            </Button>
           </Group>
         )}
       </Stack>

@@ -7,11 +7,30 @@ import { Dialog, Submit, useAct } from './parts'
  * Rotation lets the user rotate a key. `leaked` describes what an emergency rotation invalidates, and is set only for
  * keys that support one.
  */
-export const Rotation = ({ title, text, leaked, act, changes, subtle }: { title: string; text: ReactNode; leaked?: string; act: (emergency: boolean) => Promise<unknown>; changes: readonly string[]; subtle?: boolean }) => {
+export const Rotation = ({
+  title,
+  text,
+  leaked,
+  act,
+  changes,
+  subtle,
+}: {
+  title: string
+  text: ReactNode
+  leaked?: string
+  act: (emergency: boolean) => Promise<unknown>
+  changes: readonly string[]
+  subtle?: boolean
+}) => {
   const t = useText()
   const [open, setOpen] = useState(false)
   const [emergency, setEmergency] = useState(false)
-  const rotate = useAct(() => act(emergency), changes, () => setOpen(false), 'notice.done')
+  const rotate = useAct(
+    () => act(emergency),
+    changes,
+    () => setOpen(false),
+    'notice.done',
+  )
   const begin = () => {
     rotate.reset()
     setEmergency(false)
@@ -19,12 +38,31 @@ export const Rotation = ({ title, text, leaked, act, changes, subtle }: { title:
   }
   return (
     <>
-      <Button size={subtle ? 'compact-sm' : 'xs'} variant={subtle ? 'subtle' : 'light'} onClick={begin} aria-label={`${t('keys.rotate')}: ${title}`}>{t('keys.rotate')}</Button>
+      <Button
+        size={subtle ? 'compact-sm' : 'xs'}
+        variant={subtle ? 'subtle' : 'light'}
+        onClick={begin}
+        aria-label={`${t('keys.rotate')}: ${title}`}
+      >
+        {t('keys.rotate')}
+      </Button>
       <Dialog opened={open} title={title} onClose={() => setOpen(false)}>
-        <form onSubmit={(e) => { e.preventDefault(); rotate.mutate() }}>
+        <form
+          onSubmit={(e) => {
+            e.preventDefault()
+            rotate.mutate()
+          }}
+        >
           <Stack>
             <Text>{text}</Text>
-            {leaked && <Checkbox label={t('keys.leaked')} description={leaked} checked={emergency} onChange={(e) => setEmergency(e.currentTarget.checked)} />}
+            {leaked && (
+              <Checkbox
+                label={t('keys.leaked')}
+                description={leaked}
+                checked={emergency}
+                onChange={(e) => setEmergency(e.currentTarget.checked)}
+              />
+            )}
             <Submit error={rotate.error} busy={rotate.isPending} label={t('keys.rotate')} />
           </Stack>
         </form>

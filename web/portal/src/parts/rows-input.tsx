@@ -22,13 +22,25 @@ export const RowsInput = <T,>({ value, onChange, error, label, add, blank, frame
     <Stack gap="xs" role="group" aria-label={label}>
       {label && <Input.Label labelElement="div">{label}</Input.Label>}
       {value.map((row, i) => (
-        <Group key={i} align={framed ? 'flex-start' : 'flex-end'} gap="xs" wrap={framed ? 'nowrap' : 'wrap'} className={framed ? 'framed' : undefined}>
+        <Group
+          key={i}
+          align={framed ? 'flex-start' : 'flex-end'}
+          gap="xs"
+          wrap={framed ? 'nowrap' : 'wrap'}
+          className={framed ? 'framed' : undefined}
+        >
           {children(row, (part) => onChange(value.with(i, { ...row, ...part })))}
           <CloseButton size="lg" aria-label={t('common.remove_row', { n: i + 1 })} onClick={() => onChange(value.toSpliced(i, 1))} />
         </Group>
       ))}
       {error && <Input.Error role="alert">{error}</Input.Error>}
-      {blank && <Group><Button variant="default" onClick={() => onChange([...value, blank])}>{add}</Button></Group>}
+      {blank && (
+        <Group>
+          <Button variant="default" onClick={() => onChange([...value, blank])}>
+            {add}
+          </Button>
+        </Group>
+      )}
     </Stack>
   )
 }
@@ -38,10 +50,25 @@ export const RoleMappingInput = ({ label, value, onChange, error }: Bound<Pair> 
   const t = useText()
   return (
     <RowsInput<Pair> label={label} value={value} onChange={onChange} error={error} add={t('mapping.add')} blank={{ remote: '', local: '' }}>
-      {(row, change) => <>
-        <TextInput label={t('mapping.remote')} required flex="2 1 11rem" value={row.remote} onChange={(e) => change({ remote: e.currentTarget.value })} />
-        <Picker of="roles" label={t('mapping.role')} required flex="1 1 11rem" value={row.local} onChange={(local) => change({ local })} />
-      </>}
+      {(row, change) => (
+        <>
+          <TextInput
+            label={t('mapping.remote')}
+            required
+            flex="2 1 11rem"
+            value={row.remote}
+            onChange={(e) => change({ remote: e.currentTarget.value })}
+          />
+          <Picker
+            of="roles"
+            label={t('mapping.role')}
+            required
+            flex="1 1 11rem"
+            value={row.local}
+            onChange={(local) => change({ local })}
+          />
+        </>
+      )}
     </RowsInput>
   )
 }

@@ -14,19 +14,21 @@ type Choice = { name: string; note?: string }
 export const ScopeBoxes = ({ choices, ...group }: { choices: Choice[] } & Omit<CheckboxGroupProps, 'children'>) => (
   <Checkbox.Group {...group}>
     <Stack gap="xs" mt="xs" p={3} mah={280} style={{ overflowY: 'auto', overflowWrap: 'anywhere' }}>
-      {choices.map((c) => <Checkbox key={c.name} value={c.name} label={c.name} description={c.note} />)}
+      {choices.map((c) => (
+        <Checkbox key={c.name} value={c.name} label={c.name} description={c.note} />
+      ))}
     </Stack>
   </Checkbox.Group>
 )
 
-const scopesIn = (operations: API['operations'] = []) => operations.flatMap((r) => [...r.scopes ?? [], ...r.scope_sets?.flat() ?? []])
+const scopesIn = (operations: API['operations'] = []) => operations.flatMap((r) => [...(r.scopes ?? []), ...(r.scope_sets?.flat() ?? [])])
 
 /** scopesOfAPI returns the scopes that a subscription to an API can give. */
-export const scopesOfAPI = (api: API) => [...new Set([...api.scopes ?? [], ...scopesIn(api.operations)])].filter(isSubscribable).sort()
+export const scopesOfAPI = (api: API) => [...new Set([...(api.scopes ?? []), ...scopesIn(api.operations)])].filter(isSubscribable).sort()
 
 /** readingScopes returns the scopes that an API names only for GET and HEAD. */
 const readingScopes = (api: API) => {
-  const others = [...api.scopes ?? [], ...scopesIn(api.operations?.filter((r) => r.method !== 'GET' && r.method !== 'HEAD'))]
+  const others = [...(api.scopes ?? []), ...scopesIn(api.operations?.filter((r) => r.method !== 'GET' && r.method !== 'HEAD'))]
   return scopesOfAPI(api).filter((name) => !others.includes(name))
 }
 
@@ -42,7 +44,10 @@ export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsPro
   const t = useText()
   const choose = (scopes: string[]) => onChange({ which: 'some', scopes })
   const reading = readingScopes(api)
-  const choices = scopesOfAPI(api).map((name) => ({ name, note: s.requested_scopes?.includes(name) ? t('subs.scope_requested') : undefined }))
+  const choices = scopesOfAPI(api).map((name) => ({
+    name,
+    note: s.requested_scopes?.includes(name) ? t('subs.scope_requested') : undefined,
+  }))
   return (
     <>
       <Radio.Group label={t('subs.gives')} value={v.which} onChange={(which) => onChange({ which, scopes: v.scopes })}>
@@ -53,7 +58,15 @@ export const ScopeFields = ({ of: s, api, value: v, onChange, error }: FieldsPro
       </Radio.Group>
       {v.which === 'some' && <ScopeBoxes label={t('apis.scopes')} choices={choices} value={v.scopes} onChange={choose} error={error} />}
       {reading.length > 0 && reading.length < choices.length && (
-        <Group><Button size="xs" variant="default" onClick={() => choose(reading.filter((name) => s.scopes.includes(name) || s.requested_scopes?.includes(name)))}>{t('subs.read_only')}</Button></Group>
+        <Group>
+          <Button
+            size="xs"
+            variant="default"
+            onClick={() => choose(reading.filter((name) => s.scopes.includes(name) || s.requested_scopes?.includes(name)))}
+          >
+            {t('subs.read_only')}
+          </Button>
+        </Group>
       )}
       {api.subscription === 'open' && <Text size="sm">{t('subs.open_limits_nothing')}</Text>}
     </>
@@ -69,7 +82,12 @@ export const ChooseScopes = ({ of: s, api, title, decide, onClose }: Props) => {
   const save = useAct(() => decide(scopesBody(form.values)), subscriptionLists, onClose)
   return (
     <Dialog opened title={title} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <ScopeFields of={s} api={api} value={form.values} onChange={form.setValues} error={form.errorOf('scopes')} />
           {api.subscription !== 'open' && <Text size="sm">{t('subs.scopes_at_once')}</Text>}

@@ -21,42 +21,77 @@ export const Signals = ({ id, of, now }: Props) => {
   const isProvider = of === 'providers'
   const s = now.signals ?? {}
   const status = useQuery({
-    queryKey: [of, id, 'signals'], refetchInterval: s.delivery ? 3000 : false,
-    queryFn: ({ signal }) => (isProvider
-      ? call('get', '/admin/v1/identity-providers/{id}/signals', { path, signal })
-      : call('get', '/admin/v1/key-managers/{id}/signals', { path, signal })),
+    queryKey: [of, id, 'signals'],
+    refetchInterval: s.delivery ? 3000 : false,
+    queryFn: ({ signal }) =>
+      isProvider
+        ? call('get', '/admin/v1/identity-providers/{id}/signals', { path, signal })
+        : call('get', '/admin/v1/key-managers/{id}/signals', { path, signal }),
   })
   const form = useForm({
-    delivery: s.delivery ?? '', client_id: s.client_id ?? '', client_secret: '', scope: s.scope ?? '', bearer_token: '',
-    issuer: s.issuer ?? '', audience: s.audience ?? '', poll_url: s.poll_url ?? '', logout_audiences: s.logout_audiences ?? [],
-    recheck_after: String(now.recheck_after ?? ''), recheck_disables: now.recheck_disables ?? false,
+    delivery: s.delivery ?? '',
+    client_id: s.client_id ?? '',
+    client_secret: '',
+    scope: s.scope ?? '',
+    bearer_token: '',
+    issuer: s.issuer ?? '',
+    audience: s.audience ?? '',
+    poll_url: s.poll_url ?? '',
+    logout_audiences: s.logout_audiences ?? [],
+    recheck_after: String(now.recheck_after ?? ''),
+    recheck_disables: now.recheck_disables ?? false,
   })
   const v = form.values
   const pollsByHand = (of: Pick<typeof v, 'delivery' | 'audience'>) => of.delivery === 'poll' && of.audience !== ''
   const bodyOf = ({ recheck_after, recheck_disables, ...stream }: typeof v) => ({
-    signals: { ...stream, ...(stream.client_id ? { bearer_token: '' } : { client_secret: '' }), poll_url: pollsByHand(stream) ? stream.poll_url : '' },
-    recheck_after: numberOf(recheck_after), recheck_disables,
+    signals: {
+      ...stream,
+      ...(stream.client_id ? { bearer_token: '' } : { client_secret: '' }),
+      poll_url: pollsByHand(stream) ? stream.poll_url : '',
+    },
+    recheck_after: numberOf(recheck_after),
+    recheck_disables,
   })
   const save = useAct(async () => {
     if (isProvider) await call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) })
     else await call('patch', '/admin/v1/key-managers/{id}', { path, body: form.patch(bodyOf) })
   }, [of])
   const secret = (name: 'client_secret' | 'bearer_token') => (
-    <PasswordInput label={t(`signals.${name}`)} autoComplete="off" placeholder={s[name] ? t('managers.secret_kept') : ''} {...form.text(name)} />
+    <PasswordInput
+      label={t(`signals.${name}`)}
+      autoComplete="off"
+      placeholder={s[name] ? t('managers.secret_kept') : ''}
+      {...form.text(name)}
+    />
   )
   return (
     <Section title={t('signals.title')} intro={t('signals.intro')}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <form
+        onSubmit={(e) => {
+          e.preventDefault()
+          save.mutate(undefined, { onError: form.setProblem })
+        }}
+      >
         <Stack>
           <Failure error={status.error} />
           {status.data && <Copyable label={t('signals.logout_url')} value={status.data.logout_url} />}
-          {isProvider
-            ? <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
-            : <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />}
-          {v.recheck_after && <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />}
-          <NativeSelect label={t('signals.delivery')} {...form.text('delivery')} data={[
-            { value: '', label: t('signals.off') }, { value: 'poll', label: t('signals.poll') }, { value: 'push', label: t('signals.push') },
-          ]} />
+          {isProvider ? (
+            <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
+          ) : (
+            <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />
+          )}
+          {v.recheck_after && (
+            <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />
+          )}
+          <NativeSelect
+            label={t('signals.delivery')}
+            {...form.text('delivery')}
+            data={[
+              { value: '', label: t('signals.off') },
+              { value: 'poll', label: t('signals.poll') },
+              { value: 'push', label: t('signals.push') },
+            ]}
+          />
           {v.delivery && (
             <SimpleGrid cols={{ base: 1, sm: 2 }}>
               <TextInput label={t('signals.client_id')} {...form.text('client_id')} />
@@ -86,7 +121,11 @@ const Stream = ({ status }: { status: components['schemas']['SignalStatus'] }) =
         <Text size="sm">{t('signals.times', { verified: moment(t, status.verified_at), event: moment(t, status.last_event_at) })}</Text>
       </Group>
       {status.error && <Alert color="red">{status.error}</Alert>}
-      {status.last_refusal && <Alert color="yellow" title={t('signals.last_refusal')}>{status.last_refusal}</Alert>}
+      {status.last_refusal && (
+        <Alert color="yellow" title={t('signals.last_refusal')}>
+          {status.last_refusal}
+        </Alert>
+      )}
     </>
   )
 }

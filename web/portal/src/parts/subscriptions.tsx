@@ -22,30 +22,71 @@ const listOf = (scopes: string[]) => scopes.slice(0, mostScopes).join(', ') + (s
 
 export const stateColours = { requested: 'yellow', declined: 'gray', active: 'green', blocked: 'red' }
 
-export const isWaiting = (s: Subscription) => s.state === 'requested' || (s.state === 'active' && Boolean(s.production_requested ?? s.requested_scopes))
+export const isWaiting = (s: Subscription) =>
+  s.state === 'requested' || (s.state === 'active' && Boolean(s.production_requested ?? s.requested_scopes))
 
 /** useStateColumns returns the columns that say what a subscription gives. */
 export const useStateColumns = (): Column<Subscription>[] => {
   const t = useText()
   return [
-    { head: t('subs.keys'), cell: (s) => <>{s.key_type ? t(`subs.keys.${s.key_type}`) : '–'}{s.production_requested && <Text size="xs" c="dimmed">{t('subs.production_requested')}</Text>}</> },
-    { head: t('apis.scopes'), cell: (s) => (
-      <>
-        {listOf(s.scopes) || '–'}
-        {s.requested_scopes && <Text size="xs" c="dimmed">{t('subs.scopes_requested', { names: s.requested_scopes.join(', ') })}</Text>}
-      </>
-    ) },
-    { head: t('common.status'), cell: (s) => (
-      <>
-        {s.api_disabled && s.state === 'active'
-          ? <Badge variant="light" color="gray" autoContrast>{t('subs.api_disabled')}</Badge>
-          : <Badge variant="light" color={stateColours[s.state]} autoContrast>{t(`subs.state.${s.state}`)}</Badge>}
-        <DeprecatedBadge of={{ deprecated: s.api_deprecated, sunset_at: s.api_sunset_at }} />
-        {s.effective_plan && s.state !== 'blocked' && <Text size="xs" c="dimmed">{t('plans.plan')}: {s.effective_plan.name}</Text>}
-        {s.reason && <Text size="xs" maw={280} style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>{t('subs.declined_for', { reason: s.reason })}</Text>}
-        {s.role && <Text size="xs" c="dimmed">{t('subs.by_role', { role: s.role })}</Text>}
-      </>
-    ) },
+    {
+      head: t('subs.keys'),
+      cell: (s) => (
+        <>
+          {s.key_type ? t(`subs.keys.${s.key_type}`) : '–'}
+          {s.production_requested && (
+            <Text size="xs" c="dimmed">
+              {t('subs.production_requested')}
+            </Text>
+          )}
+        </>
+      ),
+    },
+    {
+      head: t('apis.scopes'),
+      cell: (s) => (
+        <>
+          {listOf(s.scopes) || '–'}
+          {s.requested_scopes && (
+            <Text size="xs" c="dimmed">
+              {t('subs.scopes_requested', { names: s.requested_scopes.join(', ') })}
+            </Text>
+          )}
+        </>
+      ),
+    },
+    {
+      head: t('common.status'),
+      cell: (s) => (
+        <>
+          {s.api_disabled && s.state === 'active' ? (
+            <Badge variant="light" color="gray" autoContrast>
+              {t('subs.api_disabled')}
+            </Badge>
+          ) : (
+            <Badge variant="light" color={stateColours[s.state]} autoContrast>
+              {t(`subs.state.${s.state}`)}
+            </Badge>
+          )}
+          <DeprecatedBadge of={{ deprecated: s.api_deprecated, sunset_at: s.api_sunset_at }} />
+          {s.effective_plan && s.state !== 'blocked' && (
+            <Text size="xs" c="dimmed">
+              {t('plans.plan')}: {s.effective_plan.name}
+            </Text>
+          )}
+          {s.reason && (
+            <Text size="xs" maw={280} style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>
+              {t('subs.declined_for', { reason: s.reason })}
+            </Text>
+          )}
+          {s.role && (
+            <Text size="xs" c="dimmed">
+              {t('subs.by_role', { role: s.role })}
+            </Text>
+          )}
+        </>
+      ),
+    },
   ]
 }
 
@@ -58,40 +99,102 @@ export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (
   const states = useStateColumns()
   const [receipt, setReceipt] = useState<Revocation>()
   const list = useQuery({
-    queryKey: ['applications', id, 'subscriptions'], queryFn: ({ signal }) => listSubscriptions(id, signal),
+    queryKey: ['applications', id, 'subscriptions'],
+    queryFn: ({ signal }) => listSubscriptions(id, signal),
     refetchInterval: (now) => (now.state.data?.some(isWaiting) ? 15_000 : false),
   })
-  const widen = useAct((api: string) => call('post', '/devportal/v1/subscriptions', { body: { application: id, api, key_type: 'PRODUCTION' } }), subscriptionLists)
-  const leave = async (s: Subscription) => setReceipt(await call('delete', '/devportal/v1/subscriptions/{id}', { path: { id: s.id }, query: { wait: s.state === 'active' ? 'gateways' : undefined } }))
+  const widen = useAct(
+    (api: string) => call('post', '/devportal/v1/subscriptions', { body: { application: id, api, key_type: 'PRODUCTION' } }),
+    subscriptionLists,
+  )
+  const leave = async (s: Subscription) =>
+    setReceipt(
+      await call('delete', '/devportal/v1/subscriptions/{id}', {
+        path: { id: s.id },
+        query: { wait: s.state === 'active' ? 'gateways' : undefined },
+      }),
+    )
   const offers = (s: Subscription) => (
     <>
-      {s.state === 'active' && <Button size="compact-sm" variant="subtle" onClick={() => getKey(s)}>{t('catalogue.get_key')}</Button>}
-      {s.state === 'declined' && <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>{t('subs.ask_again')}</Button>}
-      {s.state !== 'declined' && s.key_type === 'SANDBOX' && !s.production_requested && (
-        <Button size="compact-sm" variant="subtle" loading={widen.isPending && widen.variables === s.api} onClick={() => widen.mutate(s.api)}>{t('subs.ask_production')}</Button>
+      {s.state === 'active' && (
+        <Button size="compact-sm" variant="subtle" onClick={() => getKey(s)}>
+          {t('catalogue.get_key')}
+        </Button>
       )}
-      {s.state === 'active' && !s.all_scopes && <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>{t('subs.ask_scopes')}</Button>}
+      {s.state === 'declined' && (
+        <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>
+          {t('subs.ask_again')}
+        </Button>
+      )}
+      {s.state !== 'declined' && s.key_type === 'SANDBOX' && !s.production_requested && (
+        <Button
+          size="compact-sm"
+          variant="subtle"
+          loading={widen.isPending && widen.variables === s.api}
+          onClick={() => widen.mutate(s.api)}
+        >
+          {t('subs.ask_production')}
+        </Button>
+      )}
+      {s.state === 'active' && !s.all_scopes && (
+        <Button size="compact-sm" variant="subtle" component={Link} href={`${entryPage(s.api)}&${new URLSearchParams({ key: id })}`}>
+          {t('subs.ask_scopes')}
+        </Button>
+      )}
     </>
   )
-  const actions = (s: Subscription) => s.state !== 'blocked' && (
-    <Group gap={4} display="inline-flex" justify="flex-end">
-      {!s.api_disabled && offers(s)}
-      <Danger subtle label={t('subs.leave')} title={s.api} act={() => leave(s)} changes={subscriptionLists}
-        text={<>{t('subs.delete_help')}<AccessPreview of={['leave', s.id]} ask={() => tryCall('delete', '/devportal/v1/subscriptions/{id}', { path: { id: s.id } })} /></>} />
-    </Group>
+  const actions = (s: Subscription) =>
+    s.state !== 'blocked' && (
+      <Group gap={4} display="inline-flex" justify="flex-end">
+        {!s.api_disabled && offers(s)}
+        <Danger
+          subtle
+          label={t('subs.leave')}
+          title={s.api}
+          act={() => leave(s)}
+          changes={subscriptionLists}
+          text={
+            <>
+              {t('subs.delete_help')}
+              <AccessPreview
+                of={['leave', s.id]}
+                ask={() => tryCall('delete', '/devportal/v1/subscriptions/{id}', { path: { id: s.id } })}
+              />
+            </>
+          }
+        />
+      </Group>
+    )
+  const find = (
+    <Button size="xs" variant="light" component={Link} href="/catalogue">
+      {t('subs.find')}
+    </Button>
   )
-  const find = <Button size="xs" variant="light" component={Link} href="/catalogue">{t('subs.find')}</Button>
   return (
     <>
       <Section title={t('subs.title')} intro={t(list.data?.some(isWaiting) ? 'subs.own_waiting' : 'subs.own_help')} actions={find}>
         <Failure error={list.error ?? widen.error} />
         {list.data?.length === 0 && <Empty>{t('subs.empty')}</Empty>}
         {list.data && list.data.length > 0 && (
-          <Rows rows={list.data} rowKey={(s) => s.id} columns={[
-            { head: t('api_keys.api'), cell: (s) => (s.api_disabled ? s.api : <Anchor component={Link} href={entryPage(s.api)}>{s.api}</Anchor>) },
-            ...states,
-            { head: `!${t('common.actions')}`, end: true, cell: actions },
-          ]} />
+          <Rows
+            rows={list.data}
+            rowKey={(s) => s.id}
+            columns={[
+              {
+                head: t('api_keys.api'),
+                cell: (s) =>
+                  s.api_disabled ? (
+                    s.api
+                  ) : (
+                    <Anchor component={Link} href={entryPage(s.api)}>
+                      {s.api}
+                    </Anchor>
+                  ),
+              },
+              ...states,
+              { head: `!${t('common.actions')}`, end: true, cell: actions },
+            ]}
+          />
         )}
       </Section>
       {receipt && <Receipt of={receipt} waiting={false} />}

@@ -15,7 +15,14 @@ export const keyOf = (p: Parameter) => `${p.in} ${p.name}`
 
 /** fieldsOf returns the parameters that a user can fill in, starting with those that the path has. */
 export const fieldsOf = (o: Operation): Parameter[] => [
-  ...[...o.target.matchAll(/\{([^{}]+)\}/g)].map(([, name]) => o.parameters?.find((p) => p.in === 'path' && p.name === name.replace(/\+$/, '')) ?? { name: name.replace(/\+$/, ''), in: 'path', required: true }),
+  ...[...o.target.matchAll(/\{([^{}]+)\}/g)].map(
+    ([, name]) =>
+      o.parameters?.find((p) => p.in === 'path' && p.name === name.replace(/\+$/, '')) ?? {
+        name: name.replace(/\+$/, ''),
+        in: 'path',
+        required: true,
+      },
+  ),
   ...(o.target.endsWith('/*') ? [{ name: rest, in: 'path' }] : []),
   ...(o.parameters ?? []).filter((p) => p.in === 'query' || (p.in === 'header' && !ownHeaders.test(p.name))),
 ]
@@ -24,20 +31,29 @@ export const fieldsOf = (o: Operation): Parameter[] => [
 export const exampleBody = ({ type, example, schema }: Body, document?: object) => {
   let value = example
   try {
-    value ??= sample(partOf(schema), { skipReadOnly: true, quiet: true, maxSampleDepth: 6, format: type.includes('xml') ? 'xml' : 'json' }, document)
+    value ??= sample(
+      partOf(schema),
+      { skipReadOnly: true, quiet: true, maxSampleDepth: 6, format: type.includes('xml') ? 'xml' : 'json' },
+      document,
+    )
   } catch {
     return '' // the schema is broken, or refers to another file
   }
   if (value == null || typeof value === 'string') return value ?? ''
   if (!type.includes('form')) return JSON.stringify(value, null, 2)
-  return String(new URLSearchParams(Object.entries(value).map(([name, field]) => [name, typeof field === 'object' ? JSON.stringify(field) : String(field)])))
+  return String(
+    new URLSearchParams(
+      Object.entries(value).map(([name, field]) => [name, typeof field === 'object' ? JSON.stringify(field) : String(field)]),
+    ),
+  )
 }
 
 /** urlOf returns the URL of a call, or undefined if the values would lead it away from the API's address. */
 export const urlOf = (address: string, o: Operation, values: Record<string, string>) => {
   const base = new URL(address).href.replace(/\/$/, '')
   const segments = (name: string) => (values[`path ${name}`] ?? '').split('/').map(encodeURIComponent)
-  const path = o.target.replace(/\/\*$/, () => `/${segments(rest).filter(Boolean).join('/')}`)
+  const path = o.target
+    .replace(/\/\*$/, () => `/${segments(rest).filter(Boolean).join('/')}`)
     .replace(/\{([^{}]+?)(\+?)\}/g, (all, name: string, isRest: string) => segments(name).join(isRest ? '/' : '%2F') || all)
   if (!path.startsWith('/')) return undefined
 
@@ -66,7 +82,15 @@ const readStart = async (answer: Response) => {
 
 /** sendTrial sends a call without cookies, and follows no redirect, which gives the status 0. It throws if no answer can be read. */
 export const sendTrial = async ({ method, url, headers, body }: Trial): Promise<Answer> => {
-  const init: RequestInit = { method, headers, credentials: 'omit', redirect: 'manual', cache: 'no-store', referrerPolicy: 'strict-origin', signal: AbortSignal.timeout(patience) }
+  const init: RequestInit = {
+    method,
+    headers,
+    credentials: 'omit',
+    redirect: 'manual',
+    cache: 'no-store',
+    referrerPolicy: 'strict-origin',
+    signal: AbortSignal.timeout(patience),
+  }
   if (body?.type.startsWith('multipart/')) {
     const form = new FormData()
     new URLSearchParams(body.text).forEach((value, name) => form.append(name, value))

@@ -9,5 +9,14 @@ export type Typ = '' | 'at+jwt' | 'JWT'
 export const TypSelect = ({ value, onChange, error }: { value: Typ; onChange: (typ: Typ) => void; error?: ReactNode }) => {
   const t = useText()
   const data = [{ value: '', label: t('common.default') }, 'at+jwt', 'JWT']
-  return <NativeSelect label={t('typ.label')} description={t(value === 'JWT' ? 'typ.risk' : 'typ.help')} data={data} value={value} onChange={(e) => onChange(e.currentTarget.value as Typ)} error={error} />
+  return (
+    <NativeSelect
+      label={t('typ.label')}
+      description={t(value === 'JWT' ? 'typ.risk' : 'typ.help')}
+      data={data}
+      value={value}
+      onChange={(e) => onChange(e.currentTarget.value as Typ)}
+      error={error}
+    />
+  )
 }

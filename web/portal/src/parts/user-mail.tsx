@@ -14,16 +14,32 @@ const kindFor = (u: User): Kind => (!u.has_password ? 'invitation' : u.email_ver
 export const UserMail = ({ user }: { user: User }) => {
   const t = useText()
   const status = useQuery({ queryKey: ['mail'], queryFn: ({ signal }) => call('get', '/admin/v1/mail', { signal }) })
-  const send = useAct((kind: Kind) => call('post', '/admin/v1/users/{id}/mail', { path: { id: user.id }, body: { kind, to: user.email } }), ['users'], undefined, false) // the section says where the mail went
+  const send = useAct(
+    (kind: Kind) => call('post', '/admin/v1/users/{id}/mail', { path: { id: user.id }, body: { kind, to: user.email } }),
+    ['users'],
+    undefined,
+    false,
+  ) // the section says where the mail went
   if (user.user_store || !status.data) return null
   const kind = kindFor(user)
   const ready = status.data.enabled && Boolean(user.email)
   return (
-    <Section title={t('mail.title')} intro={!status.data.enabled ? t('mail.off') : user.email ? t(`mail.${kind}_help`, { address: user.email }) : t('mail.no_address')}>
+    <Section
+      title={t('mail.title')}
+      intro={!status.data.enabled ? t('mail.off') : user.email ? t(`mail.${kind}_help`, { address: user.email }) : t('mail.no_address')}
+    >
       {ready && (
         <Stack>
-          <Group><Button variant="light" loading={send.isPending} onClick={() => send.mutate(kind)}>{t(`mail.${kind}`)}</Button></Group>
-          {send.data && <Text size="sm" role="status">{t('mail.sent', { address: send.data.to, time: moment(t, send.data.expires_at) })}</Text>}
+          <Group>
+            <Button variant="light" loading={send.isPending} onClick={() => send.mutate(kind)}>
+              {t(`mail.${kind}`)}
+            </Button>
+          </Group>
+          {send.data && (
+            <Text size="sm" role="status">
+              {t('mail.sent', { address: send.data.to, time: moment(t, send.data.expires_at) })}
+            </Text>
+          )}
           <Failure error={send.error} />
         </Stack>
       )}

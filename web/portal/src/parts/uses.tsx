@@ -18,7 +18,17 @@ export const Uses = ({ of, ask }: { of: readonly string[]; ask: (signal: AbortSi
         const n = found!.counts[kind]
         const names = found!.used_by.filter((u) => u.kind === kind).map((u) => u.name)
         const links = kind !== 'key' && kind !== 'subscription' && refs(linked[kind], names)
-        return <div key={kind}>{t(`common.uses.${kind}`, { n: count(t, n) })}{links && <>: {links}{n > names.length && ' …'}</>}</div>
+        return (
+          <div key={kind}>
+            {t(`common.uses.${kind}`, { n: count(t, n) })}
+            {links && (
+              <>
+                : {links}
+                {n > names.length && ' …'}
+              </>
+            )}
+          </div>
+        )
       })}
     </div>
   )

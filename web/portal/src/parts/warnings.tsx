@@ -42,12 +42,21 @@ export const changeWarnings = {
   findBox: () => (latest.texts.length ? document.querySelector<HTMLElement>('main .warnings') : null),
 }
 
-const Texts = ({ of }: { of: string[] }) => [...new Set(of)].map((text) => <div key={text} className="warning">{text}</div>)
+const Texts = ({ of }: { of: string[] }) =>
+  [...new Set(of)].map((text) => (
+    <div key={text} className="warning">
+      {text}
+    </div>
+  ))
 
 /** Warnings shows messages about things that are allowed, but probably not meant. */
 export const Warnings = ({ of = [] }: { of?: string[] }) => (
   <div aria-live="polite" className="warnings" tabIndex={-1}>
-    {of.length > 0 && <Alert color="yellow" role="note" icon={<Caution />} p="sm"><Texts of={of} /></Alert>}
+    {of.length > 0 && (
+      <Alert color="yellow" role="note" icon={<Caution />} p="sm">
+        <Texts of={of} />
+      </Alert>
+    )}
   </div>
 )
 
@@ -76,10 +85,12 @@ export const DialogWarnings = () => {
 export const RowWarnings = ({ row }: { row: unknown }) => {
   const t = useText()
   const texts = warningsOf(row)
-  return texts.length > 0 && (
-    <details className="row-warnings">
-      <summary>{t(texts.length > 1 ? 'common.warnings' : 'common.warning', { n: texts.length })}</summary>
-      <Texts of={texts} />
-    </details>
+  return (
+    texts.length > 0 && (
+      <details className="row-warnings">
+        <summary>{t(texts.length > 1 ? 'common.warnings' : 'common.warning', { n: texts.length })}</summary>
+        <Texts of={texts} />
+      </details>
+    )
   )
 }

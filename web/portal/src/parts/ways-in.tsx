@@ -13,8 +13,18 @@ export const WaysIn = () => {
   const to = useSearch() ? at + location.search : at
   return (
     <>
-      <Button component="a" variant={sign_up ? 'default' : 'filled'} href={`${base}/portal/login?${new URLSearchParams({ to, locale: t.language })}`}>{t('catalogue.sign_in')}</Button>
-      {sign_up && <Button component="a" href={`${base}/sign-up?${new URLSearchParams({ to, ui_locales: t.language })}`}>{t('sign_in.sign_up')}</Button>}
+      <Button
+        component="a"
+        variant={sign_up ? 'default' : 'filled'}
+        href={`${base}/portal/login?${new URLSearchParams({ to, locale: t.language })}`}
+      >
+        {t('catalogue.sign_in')}
+      </Button>
+      {sign_up && (
+        <Button component="a" href={`${base}/sign-up?${new URLSearchParams({ to, ui_locales: t.language })}`}>
+          {t('sign_in.sign_up')}
+        </Button>
+      )}
     </>
   )
 }

@@ -6,7 +6,11 @@ type Work<T> = { running: boolean; told?: T; error?: unknown }
  * useWork runs a long task and keeps its progress and result when the user moves between pages. Closing the window ends
  * the task. The status of jobs that continue on a node must be fetched from that node.
  */
-export const useWork = <A, T>(name: string, work: (argument: A, tell: (soFar: T) => void) => Promise<unknown>, changes: readonly string[]) => {
+export const useWork = <A, T>(
+  name: string,
+  work: (argument: A, tell: (soFar: T) => void) => Promise<unknown>,
+  changes: readonly string[],
+) => {
   const queries = useQueryClient()
   const queryKey = ['work', name]
   const now = useQuery<Work<T>>({ queryKey, queryFn: skipToken, gcTime: Infinity }).data ?? { running: false }
@@ -34,4 +38,5 @@ export const useWork = <A, T>(name: string, work: (argument: A, tell: (soFar: T)
 export const keyWork = (application: string) => `key of ${application}`
 
 /** leaveResult leaves a result for the page that shows the task of this name. */
-export const leaveResult = <T>(queries: QueryClient, name: string, told: T) => queries.setQueryData<Work<T>>(['work', name], { running: false, told })
+export const leaveResult = <T>(queries: QueryClient, name: string, told: T) =>
+  queries.setQueryData<Work<T>>(['work', name], { running: false, told })

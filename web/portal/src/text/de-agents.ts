@@ -34,7 +34,8 @@ export const agents = {
   'agents.stop_this': 'Diesen Agenten stoppen',
   'agents.stop_tree': 'Diesen Baum stoppen',
   'agents.stop_person': 'Alles stoppen, was eine Person gestartet hat',
-  'agents.stop_person_help': 'Ein Stopp beendet sofort alle Agenten, Tokens und Sitzungen der Person. Die Person kann sich wieder anmelden.',
+  'agents.stop_person_help':
+    'Ein Stopp beendet sofort alle Agenten, Tokens und Sitzungen der Person. Die Person kann sich wieder anmelden.',
   'agents.person': 'Person',
   'agents.stop_all': 'Alles stoppen',
   'agents.stop_all_of': 'Alles stoppen, was {name} gestartet hat',
@@ -43,7 +44,8 @@ export const agents = {
   'agents.tree': 'Baum der Agenten',
   'agents.tree_help': 'Wenn ein Agent stoppt, stoppen auch alle Agenten unter ihm.',
   'agents.tokens': 'Letzte Tokens',
-  'agents.tokens_help': 'Ein Baum ist ein Token mit allen Tokens, die daraus getauscht wurden. Ein Stopp widerruft sie, auch wenn sie hier fehlen. Die Agenten laufen weiter. Die Knoten vergessen diese Liste bei einem Neustart.',
+  'agents.tokens_help':
+    'Ein Baum ist ein Token mit allen Tokens, die daraus getauscht wurden. Ein Stopp widerruft sie, auch wenn sie hier fehlen. Die Agenten laufen weiter. Die Knoten vergessen diese Liste bei einem Neustart.',
   'agents.node_missing': 'Ein Knoten hat nicht geantwortet, daher fehlen seine Tokens.',
   'agents.holder': 'Ausgestellt an',
   'agents.for': 'Im Auftrag von',

@@ -1,7 +1,8 @@
 // Texts for API keys.
 export const apiKeys = {
   'api_keys.title': 'API-Schlüssel',
-  'api_keys.intro': 'Ein API-Schlüssel ist ein langlebiger Wert für alle APIs, die die Anwendung abonniert hat. Sie sendet ihn bei jedem Aufruf und braucht keine Tokens.',
+  'api_keys.intro':
+    'Ein API-Schlüssel ist ein langlebiger Wert für alle APIs, die die Anwendung abonniert hat. Sie sendet ihn bei jedem Aufruf und braucht keine Tokens.',
   'api_keys.empty': 'Noch kein API-Schlüssel.',
   'api_keys.new': 'Neuer API-Schlüssel',
   'api_keys.key': 'API-Schlüssel',
@@ -9,7 +10,8 @@ export const apiKeys = {
   'api_keys.apis': 'APIs',
   'api_keys.all_apis': 'Alle abonnierten',
   'api_keys.only_apis': 'Nur für diese APIs',
-  'api_keys.only_apis_help': 'Ohne Eintrag gilt der API-Schlüssel bei jeder API, die die Anwendung zulässt, auch nach einer späteren Genehmigung.',
+  'api_keys.only_apis_help':
+    'Ohne Eintrag gilt der API-Schlüssel bei jeder API, die die Anwendung zulässt, auch nach einer späteren Genehmigung.',
   'api_keys.name_help': 'Wo der API-Schlüssel verwendet wird, für Ihre Unterlagen.',
   'api_keys.networks': 'Netze',
   'api_keys.networks_help': 'Der API-Schlüssel gilt nur von diesen Adressen oder Netzen aus. Ohne Eintrag gilt er überall.',
@@ -27,7 +29,8 @@ export const apiKeys = {
   'api_keys.regenerate_help': 'Sie erhalten einen neuen API-Schlüssel mit denselben Einstellungen. Der alte gilt sofort nicht mehr.',
   'api_keys.revoke': 'API-Schlüssel widerrufen',
   'api_keys.revoke_help': 'Der API-Schlüssel gilt sofort nicht mehr. Das lässt sich nicht rückgängig machen.',
-  'api_keys.also': 'Dieses Formular gibt Client-ID und Secret, mit denen Ihr Programm Tokens holt. Falls Ihre Bibliothek einen API-Schlüssel verlangt, wie die für KI-Modelle:',
+  'api_keys.also':
+    'Dieses Formular gibt Client-ID und Secret, mit denen Ihr Programm Tokens holt. Falls Ihre Bibliothek einen API-Schlüssel verlangt, wie die für KI-Modelle:',
   'api_keys.instead': 'Stattdessen einen API-Schlüssel holen',
   'api_keys.instead_help': 'Für Bibliotheken, die einen verlangen, wie die für KI-Modelle. Sonst erhalten Sie Client-ID und Secret.',
   'api_keys.only_these': 'Die Anwendung nutzt API-Schlüssel; sie stehen im Reiter „API-Schlüssel“. Client-ID und Secret hat sie nicht.',
@@ -36,13 +39,15 @@ export const apiKeys = {
   'api_keys.header': 'Header für den API-Schlüssel',
   'api_keys.header_help': 'Trennen Sie mehrere durch Kommas. Ohne Angabe lesen Gateways Authorization (als Bearer), ApiKey und X-API-Key.',
   'api_keys.query': 'Query-Parameter für den API-Schlüssel',
-  'api_keys.query_help': 'Nur für Aufrufer, die keinen Header senden können, denn URLs landen in Protokollen. Trennen Sie mehrere durch Kommas.',
+  'api_keys.query_help':
+    'Nur für Aufrufer, die keinen Header senden können, denn URLs landen in Protokollen. Trennen Sie mehrere durch Kommas.',
   'api_keys.address': 'IP-Adresse des Aufrufers',
   'known.title': 'Jemand hat das Team verlassen',
   'known.group': 'die Gruppe {name}',
   'known.deleted': 'ein gelöschter Benutzer',
   'known.left': 'Nicht mehr im Team: {names}.',
-  'known.help': 'Diese Secrets gelten noch, und wer gegangen ist, könnte sie kennen. Geben Sie jedem Schlüssel ein neues Secret, und erzeugen Sie jeden API-Schlüssel neu.',
+  'known.help':
+    'Diese Secrets gelten noch, und wer gegangen ist, könnte sie kennen. Geben Sie jedem Schlüssel ein neues Secret, und erzeugen Sie jeden API-Schlüssel neu.',
   'known.key': 'Secret des Schlüssels {name}',
   'known.api_key': 'API-Schlüssel {name}',
 }

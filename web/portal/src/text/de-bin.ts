@@ -1,7 +1,8 @@
 // Texts for the bin.
 export const bin = {
   'bin.title': 'Papierkorb',
-  'bin.intro': 'Ein gelöschter Eintrag bleibt hier 30 Tage. Er kommt deaktiviert zurück, damit Sie ihn prüfen können, bevor Sie ihn aktivieren.',
+  'bin.intro':
+    'Ein gelöschter Eintrag bleibt hier 30 Tage. Er kommt deaktiviert zurück, damit Sie ihn prüfen können, bevor Sie ihn aktivieren.',
   'bin.link': 'Gelöschte Einträge zeigen',
   'bin.empty': 'Der Papierkorb ist leer.',
   'bin.kind': 'Art',
@@ -19,6 +20,7 @@ export const bin = {
   'bin.undeleted': 'Der Eintrag ist zurück. Prüfen und aktivieren Sie ihn.',
   'bin.purge': 'Endgültig löschen',
   'bin.purge_help': 'Der Eintrag lässt sich danach nicht mehr wiederherstellen.',
-  'bin.purge_manager_help': 'Der Key-Manager lässt sich danach nicht mehr wiederherstellen. Wenn Sie seinen Server wieder hinzufügen, können dort widerrufene Tokens wieder gelten.',
+  'bin.purge_manager_help':
+    'Der Key-Manager lässt sich danach nicht mehr wiederherstellen. Wenn Sie seinen Server wieder hinzufügen, können dort widerrufene Tokens wieder gelten.',
   'bin.can_undo': 'Sie können den Eintrag aus dem Papierkorb zurückholen.',
 }

@@ -18,7 +18,8 @@ export const catalogue = {
   'catalogue.lacks_scope': 'Diese Operation braucht Scopes, die der Schlüssel noch nicht hat: {scopes}',
   'catalogue.needs_user': 'Diese Operation ist nur für Benutzer. Sie braucht einen Schlüssel, mit dem diese sich anmelden.',
   'catalogue.visibility': 'Im Katalog sichtbar für',
-  'catalogue.visibility_help': 'Andere können die API weder finden noch anfragen. Eigentümer, Abonnenten und Administratoren sehen sie immer.',
+  'catalogue.visibility_help':
+    'Andere können die API weder finden noch anfragen. Eigentümer, Abonnenten und Administratoren sehen sie immer.',
   'catalogue.visibility.all': 'Alle Entwickler',
   'catalogue.visibility.roles': 'Ausgewählte Rollen',
   'catalogue.visibility.subscribers': 'Nur ihre Abonnenten',
@@ -45,7 +46,8 @@ export const catalogue = {
   'catalogue.public_docs': 'Ohne Konto lesbar',
   'catalogue.public_docs_help': 'Jeder kann dann ihre Seite im Katalog lesen, samt Dokument. Ein Administrator muss das bestätigen.',
   'try.sign_in': 'Für einen Aufruf brauchen Sie ein Konto.',
-  'try.no_access': 'Noch hat keine Ihrer Anwendungen Zugang zu dieser API. Wenn Sie ihn angefragt haben, können Sie sie nach der Genehmigung ausprobieren.',
+  'try.no_access':
+    'Noch hat keine Ihrer Anwendungen Zugang zu dieser API. Wenn Sie ihn angefragt haben, können Sie sie nach der Genehmigung ausprobieren.',
   'try.no_own_token': 'Ihre Schlüssel erhalten Tokens nur für Benutzer. Verwenden Sie den Befehl am Ende der Seite.',
   'try.no_key': '{application} braucht für diesen Aufruf einen Schlüssel.',
   'try.get_key.SANDBOX': 'Sandbox-Schlüssel holen',
@@ -64,12 +66,14 @@ export const catalogue = {
   'try.outside': 'Diese Werte führen aus der Adresse der API heraus.',
   'try.send': 'Senden',
   'try.sending': 'Wird gesendet …',
-  'try.unreachable': 'Ihr Browser hat von {address} keine Antwort erhalten. Laden Sie die Seite neu und versuchen Sie es noch einmal, oder verwenden Sie den Befehl an ihrem Ende.',
+  'try.unreachable':
+    'Ihr Browser hat von {address} keine Antwort erhalten. Laden Sie die Seite neu und versuchen Sie es noch einmal, oder verwenden Sie den Befehl an ihrem Ende.',
   'try.answer': 'Antwort',
   'try.redirect': 'Die API hat mit einer Weiterleitung geantwortet, der diese Seite nicht folgt.',
   'try.calls_left': '{left} von {limit} Aufrufen sind übrig.',
   'try.rate_left': 'Ihre Rate ist {limit} Aufrufe pro {per} und lässt gerade noch {left} zu.',
-  'try.users_only': 'Diese Operation braucht das Token eines Benutzers, das diese Seite nicht holen kann. Wählen Sie eine andere, oder lassen Sie Ihre Anwendung einen Benutzer anmelden.',
+  'try.users_only':
+    'Diese Operation braucht das Token eines Benutzers, das diese Seite nicht holen kann. Wählen Sie eine andere, oder lassen Sie Ihre Anwendung einen Benutzer anmelden.',
   'try.tokens_left': '{left} von {limit} Modell-Tokens sind übrig.',
   'try.reset': 'Die Zählung beginnt am {time} neu.',
   'try.not_text': 'Die Antwort ist kein Text.',

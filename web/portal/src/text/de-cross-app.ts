@@ -1,7 +1,8 @@
 // Texts for cross-app rules (ID-JAG).
 export const crossApp = {
   'cross.title': 'Zugriff zwischen Anwendungen',
-  'cross.intro': 'Eine Regel erlaubt einer Anwendung, für angemeldete Benutzer ohne Rückfrage auf einen anderen Server zuzugreifen. Die Anwendung erhält dafür eine kurzlebige Assertion (ID-JAG). Dies ist eine Vorschau: Regeln gelten erst, wenn ID-JAGs in den Token-Regeln eingeschaltet sind.',
+  'cross.intro':
+    'Eine Regel erlaubt einer Anwendung, für angemeldete Benutzer ohne Rückfrage auf einen anderen Server zuzugreifen. Die Anwendung erhält dafür eine kurzlebige Assertion (ID-JAG). Dies ist eine Vorschau: Regeln gelten erst, wenn ID-JAGs in den Token-Regeln eingeschaltet sind.',
   'cross.empty': 'Noch keine Regel. Deshalb erhält keine Anwendung eine Assertion für einen anderen Server.',
   'cross.new': 'Neue Regel',
   'cross.rule': 'Regel',
@@ -26,5 +27,6 @@ export const crossApp = {
   'cross.sso': 'Anmelde-Client des anderen Servers',
   'cross.sso_help': 'Nur bei paarweisen Subjects nötig. Die Assertion nennt den Benutzer dann so wie die ID-Tokens dieses Clients.',
   'cross.email': 'Bestätigte E-Mail-Adresse mitsenden',
-  'cross.delete_help': 'Die Anwendung erhält über diese Regel keine Assertions mehr. Bereits ausgestellte bleiben bis zu fünf Minuten gültig.',
+  'cross.delete_help':
+    'Die Anwendung erhält über diese Regel keine Assertions mehr. Bereits ausgestellte bleiben bis zu fünf Minuten gültig.',
 }

@@ -20,7 +20,8 @@ export const firstSteps = {
   'examples.variables': 'Setzen Sie zuerst diese Umgebungsvariablen:',
   'examples.run': 'Speichern Sie den Code als {file}, und starten Sie ihn:',
   'examples.first': 'Jetzt ein Token holen: in eine Shell einfügen. Das setzt $TOKEN.',
-  'examples.none': 'Für die Grant-Types und die Authentifizierung dieses Clients gibt es kein Beispiel. Richten Sie Ihre OAuth-Bibliothek mit dem Aussteller und den Endpunkten ein.',
+  'examples.none':
+    'Für die Grant-Types und die Authentifizierung dieses Clients gibt es kein Beispiel. Richten Sie Ihre OAuth-Bibliothek mit dem Aussteller und den Endpunkten ein.',
   'examples.address.introspect': 'Introspection-Endpunkt',
   'examples.address.register': 'Registrierungs-Endpunkt',
   'examples.address.scopes': 'Endpunkt der Scope-Verwaltung',
@@ -29,12 +30,14 @@ export const firstSteps = {
 
   'catalogue.title': 'API-Katalog',
   'catalogue.intro': 'Öffnen Sie eine API, um ihre Dokumentation zu lesen, Zugang zu erhalten und sie auszuprobieren.',
-  'catalogue.empty': 'Noch steht Ihnen keine API offen. Bitten Sie einen Administrator um Zugriff. Benutzer können sich schon jetzt bei Ihrer Anwendung anmelden:',
+  'catalogue.empty':
+    'Noch steht Ihnen keine API offen. Bitten Sie einen Administrator um Zugriff. Benutzer können sich schon jetzt bei Ihrer Anwendung anmelden:',
   'catalogue.empty_admin': 'Noch ist keine API aktiv.',
   'catalogue.unknown': 'Diese API gibt es nicht, sie ist inaktiv, oder sie steht Ihnen nicht offen.',
   'catalogue.get_key': 'Schlüssel für diese API holen',
   'catalogue.audience': 'Empfänger (aud)',
-  'catalogue.audience_help': 'Tokens müssen diesen Empfänger haben. Senden Sie ihn als Parameter audience, oder setzen Sie ihn als Standard-Empfänger Ihrer Anwendung.',
+  'catalogue.audience_help':
+    'Tokens müssen diesen Empfänger haben. Senden Sie ihn als Parameter audience, oder setzen Sie ihn als Standard-Empfänger Ihrer Anwendung.',
   'catalogue.no_scopes': 'Diese API verlangt keine Scopes.',
   'catalogue.access': 'Zugriff',
   'catalogue.available': 'für Sie verfügbar',
@@ -99,14 +102,17 @@ export const firstSteps = {
   'gateways.connected': 'verbunden',
   'gateways.disconnected': 'nicht verbunden',
   'gateways.try': 'Ein Gateway ausprobieren',
-  'gateways.try_help': 'Das curl-Beispiel eines Clients oder einer Anwendung setzt $TOKEN. Führen Sie dies in derselben Shell aus, auf dem Rechner des Gateways. Der Status 204 heißt, dass das Token angenommen wird.',
+  'gateways.try_help':
+    'Das curl-Beispiel eines Clients oder einer Anwendung setzt $TOKEN. Führen Sie dies in derselben Shell aus, auf dem Rechner des Gateways. Der Status 204 heißt, dass das Token angenommen wird.',
   'gateways.request': 'Testanfrage',
 
   'no_access.menu': 'braucht ein Admin-Token',
   'no_access.intro': 'Ihr Konto darf diese Seite nicht öffnen. Bitten Sie einen Administrator um Zugriff.',
-  'no_access.cluster': 'Ihr Konto verwaltet diesen Mandanten, aber nicht den Cluster. Nur Betreiber des Clusters können die Seiten Cluster, Gateways und Mandanten öffnen.',
+  'no_access.cluster':
+    'Ihr Konto verwaltet diesen Mandanten, aber nicht den Cluster. Nur Betreiber des Clusters können die Seiten Cluster, Gateways und Mandanten öffnen.',
   'no_access.token': 'Mit einem Admin-Token fortfahren',
-  'no_access.token_help': 'Der erste Knoten hat dieses Token beim Start ausgegeben. Es ersetzt Ihr Konto in diesem Portal, bis Sie sich abmelden.',
+  'no_access.token_help':
+    'Der erste Knoten hat dieses Token beim Start ausgegeben. Es ersetzt Ihr Konto in diesem Portal, bis Sie sich abmelden.',
   'no_access.account': 'Den Cluster mit Ihrem Konto betreiben',
   'no_access.account_help': 'Ein Betreiber muss auf der Seite Cluster „{setting}“ einschalten. Melden Sie sich danach neu an.',
 }

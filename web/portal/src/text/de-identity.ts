@@ -35,10 +35,14 @@ export const identity = {
   'users.credentials': 'Zweite Faktoren',
   'users.reset': 'Link zum Zurücksetzen des Passworts erzeugen',
   'users.reset_link': 'Link zum Zurücksetzen des Passworts',
-  'users.ends_elsewhere': 'Das beendet auch die Tokens bei {name}. Dort kann der Benutzer neue bekommen; deaktivieren Sie ihn deshalb auch dort.',
-  'users.leaves_apis': 'Seine APIs ({n}) laufen weiter, aber bis sie einen neuen Eigentümer haben, können nur Administratoren sie verwalten: {names}.',
-  'users.leaves_shared': 'Die Schlüssel und API-Schlüssel seiner geteilten Anwendungen ({n}) gelten weiter, auch wenn kein Mitglied übrig ist: {names}. Ersetzen Sie die Secrets, oder deaktivieren Sie die Anwendung, um ihren Zugriff zu beenden.',
-  'users.suspends': 'Wird dieser Benutzer deaktiviert oder gelöscht, sind seine Anwendungen ({n}) ausgesetzt, bis jemand sie übernimmt: {names}.',
+  'users.ends_elsewhere':
+    'Das beendet auch die Tokens bei {name}. Dort kann der Benutzer neue bekommen; deaktivieren Sie ihn deshalb auch dort.',
+  'users.leaves_apis':
+    'Seine APIs ({n}) laufen weiter, aber bis sie einen neuen Eigentümer haben, können nur Administratoren sie verwalten: {names}.',
+  'users.leaves_shared':
+    'Die Schlüssel und API-Schlüssel seiner geteilten Anwendungen ({n}) gelten weiter, auch wenn kein Mitglied übrig ist: {names}. Ersetzen Sie die Secrets, oder deaktivieren Sie die Anwendung, um ihren Zugriff zu beenden.',
+  'users.suspends':
+    'Wird dieser Benutzer deaktiviert oder gelöscht, sind seine Anwendungen ({n}) ausgesetzt, bis jemand sie übernimmt: {names}.',
   'users.delete_help': 'Benutzer, Sitzungen und Einwilligungen verschwinden, und jedes Token wird sofort abgelehnt.',
   'users.factor.totp': 'Authenticator',
   'users.factor.passkey': 'Passkey',
@@ -50,7 +54,8 @@ export const identity = {
   'access.scopes': 'Scopes',
   'access.roles': 'Rollen',
   'access.groups': 'Gruppen',
-  'access.scopes_empty': 'Noch kein Scope. Registrieren Sie jeden, der eine Rolle verlangt oder auf der Einwilligungsseite einen Text braucht.',
+  'access.scopes_empty':
+    'Noch kein Scope. Registrieren Sie jeden, der eine Rolle verlangt oder auf der Einwilligungsseite einen Text braucht.',
   'access.roles_empty': 'Noch keine Rolle. Rollen geben Benutzern Zugriff auf Scopes.',
   'access.groups_empty': 'Noch keine Gruppe. Eine Gruppe gibt ihren Mitgliedern Rollen.',
   'access.new_scope': 'Neuer Scope',
@@ -70,14 +75,16 @@ export const identity = {
   'access.api_help_admin': 'Ihr Eigentümer verwaltet den Scope. Ohne Angabe ist er gemeinsam, und nur Administratoren verwalten ihn.',
   'access.assigned_only': 'Muss von einem Administrator oder bei der Genehmigung zugewiesen werden',
   'access.role_help': 'Benutzer bekommen Rollen auf ihrer eigenen Seite oder durch eine Gruppe.',
-  'access.delete_scope': 'Neue Tokens und API-Schlüssel bekommen diesen Scope nicht mehr. Solange eine API oder eine andere Regel ihn nennt, können Sie ihn nicht löschen.',
+  'access.delete_scope':
+    'Neue Tokens und API-Schlüssel bekommen diesen Scope nicht mehr. Solange eine API oder eine andere Regel ihn nennt, können Sie ihn nicht löschen.',
   'access.delete_role': 'Benutzer mit dieser Rolle erhalten keine neuen Tokens mit den Scopes, die sie verlangen.',
   'access.delete_role_used': 'Trotzdem löschen; die Scopes bleiben gesperrt',
   'access.delete_group': 'Ihre Mitglieder verlieren die Rollen, die sie gibt.',
 
   'issuers.title': 'Vertrauenswürdige Aussteller',
   'issuers.intro': 'Clients können Assertions und Tokens dieser Aussteller gegen Tokens von Keyraft tauschen.',
-  'issuers.empty': 'Noch kein vertrauenswürdiger Aussteller. Fügen Sie einen hinzu, um seine Assertions gegen Tokens von Keyraft zu tauschen.',
+  'issuers.empty':
+    'Noch kein vertrauenswürdiger Aussteller. Fügen Sie einen hinzu, um seine Assertions gegen Tokens von Keyraft zu tauschen.',
   'issuers.new': 'Einem Aussteller vertrauen',
   'issuers.issuer': 'Aussteller',
   'issuers.issuer_help': 'Muss genau dem Claim iss entsprechen.',
@@ -102,10 +109,12 @@ export const identity = {
   'issuers.keys_at_help': 'Leer: wird aus dem Discovery-Dokument des Ausstellers gelesen.',
   'issuers.one_time': 'Jedes JWT nur einmal annehmen (braucht eine jti)',
   'issuers.workloads': 'Workloads ohne Secrets',
-  'issuers.workloads_help': 'Ein Token, das zu einem Client gehört, braucht kein Client-Secret. Wer ein solches Token hat, kann als dieser Client handeln.',
+  'issuers.workloads_help':
+    'Ein Token, das zu einem Client gehört, braucht kein Client-Secret. Wer ein solches Token hat, kann als dieser Client handeln.',
   'issuers.client_id': 'Client, zu dem die Tokens gehören',
   'issuers.client_mapping': 'Andere Clients, nach Claim',
-  'issuers.client_mapping_help': 'Eine pro Zeile: Client: Claim = Wert. Aufeinanderfolgende Zeilen eines Clients bilden eine Regel. Die erste passende Regel gilt.',
+  'issuers.client_mapping_help':
+    'Eine pro Zeile: Client: Claim = Wert. Aufeinanderfolgende Zeilen eines Clients bilden eine Regel. Die erste passende Regel gilt.',
   'issuers.exchange': 'Token-Tausch erlauben (RFC 8693)',
   'issuers.who': 'Allgemein',
   'issuers.kind.jwt': 'JWT',
@@ -113,12 +122,14 @@ export const identity = {
   'issuers.kind_help': 'Das Format der Assertions des Ausstellers.',
   'issuers.pem': 'Oder seine öffentlichen Schlüssel (PEM)',
   'issuers.certificates': 'Oder seine Zertifikate (PEM)',
-  'issuers.enabled_help': 'Ist der Aussteller inaktiv, werden alle seine Assertions abgelehnt und die dafür ausgestellten Tokens widerrufen.',
+  'issuers.enabled_help':
+    'Ist der Aussteller inaktiv, werden alle seine Assertions abgelehnt und die dafür ausgestellten Tokens widerrufen.',
   'issuers.gives': 'Einschränkungen',
   'issuers.scopes': 'Erlaubte Scopes',
   'issuers.clients': 'Erlaubte Clients',
   'issuers.bound': 'Bedingungen an Claims',
-  'issuers.bound_help': 'Je Zeile: Claim = Wert. Alle Claims müssen passen, mehrere Zeilen für einen Claim sind Alternativen. * steht für beliebigen Text.',
+  'issuers.bound_help':
+    'Je Zeile: Claim = Wert. Alle Claims müssen passen, mehrere Zeilen für einen Claim sind Alternativen. * steht für beliebigen Text.',
   'issuers.audiences': 'Weitere Empfänger (aud)',
   'issuers.audiences_help': 'Seine Tokens müssen für diesen Server bestimmt sein oder für einen davon.',
   'issuers.lifetime': 'Längste Lebensdauer seiner Tokens',
@@ -127,9 +138,11 @@ export const identity = {
   'issuers.subject_claim': 'Claim für das Subjekt',
   'issuers.roles': 'Zuordnung von Rollen',
   'issuers.check_help': 'Prüft die Metadaten und Zertifikate des Ausstellers.',
-  'issuers.delete_help': 'Assertions und Tokens dieses Ausstellers werden nicht mehr angenommen, und die dafür ausgestellten Tokens werden widerrufen.',
+  'issuers.delete_help':
+    'Assertions und Tokens dieses Ausstellers werden nicht mehr angenommen, und die dafür ausgestellten Tokens werden widerrufen.',
   'issuers.shares': 'Teilt seine Subjekte mit',
-  'issuers.shares_help': 'Ein anderer Aussteller, bei dem jedes Subjekt dasselbe bedeutet. Sonst ergeben zwei Aussteller nie dasselbe Subjekt.',
+  'issuers.shares_help':
+    'Ein anderer Aussteller, bei dem jedes Subjekt dasselbe bedeutet. Sonst ergeben zwei Aussteller nie dasselbe Subjekt.',
 
   'registration.title': 'Selbstregistrierung',
   'registration.intro': 'Legen Sie fest, wie sich Clients selbst registrieren (RFC 7591).',
@@ -149,7 +162,8 @@ export const identity = {
   'registration.rules_help': 'Das gilt für neue Clients und für ihre eigenen späteren Änderungen.',
   'registration.open': 'Jeder darf sich registrieren, ohne Einladung',
   'registration.endpoint_audience': 'Den Token-Endpunkt als aud von Client-Assertions annehmen',
-  'registration.endpoint_audience_help': 'Gilt für alle Clients des Mandanten. Spring und Quarkus senden dieses aud standardmäßig. Ein bösartiger Server, den ein Client ebenfalls nutzt, kann eine solche Assertion erhalten.',
+  'registration.endpoint_audience_help':
+    'Gilt für alle Clients des Mandanten. Spring und Quarkus senden dieses aud standardmäßig. Ein bösartiger Server, den ein Client ebenfalls nutzt, kann eine solche Assertion erhalten.',
   'registration.statement': 'Nur mit einem Software Statement von jemandem, dem vertraut wird',
   'registration.issuers': 'Vertrauenswürdige Aussteller von Software Statements',
   'registration.issuers_help': 'Werte in einem Software Statement haben Vorrang vor den Werten, die der Client sendet.',
@@ -177,7 +191,8 @@ export const identity = {
   'providers.make_developers': 'Jedem solchen Konto die Rolle developer geben',
   'providers.make_partners': 'Jedes solche Konto zum Partner machen',
   'sign_up.title': 'Registrierung',
-  'sign_up.intro': 'Partner können ihr Konto selbst anlegen, mit einer bestätigten Adresse. Sie erhalten die Rolle partner. Diese hat nur die APIs, Key-Manager und Clients, die Sie für sie freigeben.',
+  'sign_up.intro':
+    'Partner können ihr Konto selbst anlegen, mit einer bestätigten Adresse. Sie erhalten die Rolle partner. Diese hat nur die APIs, Key-Manager und Clients, die Sie für sie freigeben.',
   'sign_up.open_apis': 'Wer sich registriert, kann diese offenen APIs aufrufen: {names}',
   'sign_up.no_open_apis': 'Keine API ist für alle offen.',
   'sign_up.mode': 'Wer sich registrieren kann',
@@ -192,13 +207,15 @@ export const identity = {
   'sign_up.waiting': 'Wartet auf Freigabe',
   'sign_up.waiting_help': 'Die Freigabe gibt die Rolle partner. Um ein Konto abzulehnen, löschen oder deaktivieren Sie es.',
   'sign_up.approve': 'Freigeben',
-  'sign_up.account': 'Dieser Partner hat sich selbst registriert. Das Konto hat unabhängig von seinen Rollen nur, was Sie für Partner freigeben.',
+  'sign_up.account':
+    'Dieser Partner hat sich selbst registriert. Das Konto hat unabhängig von seinen Rollen nur, was Sie für Partner freigeben.',
   'providers.trust_auth_time': 'Eine Anmeldung dort gilt als eben erfolgt, auch wenn der Anbieter die Zeit nicht nennt',
   'providers.keep_accounts': 'Verknüpfte Konten behalten, wenn sich der Aussteller ändert',
   'providers.roles_claim': 'Claim für Rollen',
   'providers.check_help': 'Prüft Metadaten, Signaturschlüssel und Uhr des Anbieters.',
   'providers.check_service_help': 'Prüft Metadaten, Zertifikate und Abmeldung der Anwendung.',
-  'providers.delete_help': 'Niemand meldet sich mehr darüber an, und die Sitzungen und Tokens daraus enden. Konten, die er angelegt hat, bleiben, verlieren aber ihre Agenten. Ihre Anwendungen ohne Gruppe werden ausgesetzt.',
+  'providers.delete_help':
+    'Niemand meldet sich mehr darüber an, und die Sitzungen und Tokens daraus enden. Konten, die er angelegt hat, bleiben, verlieren aber ihre Agenten. Ihre Anwendungen ohne Gruppe werden ausgesetzt.',
   'providers.services': 'SAML-Anwendungen',
   'providers.services_help': 'Sie lassen ihre Benutzer sich hier anmelden.',
   'providers.new_service': 'Anwendung hinzufügen',
@@ -216,7 +233,8 @@ export const identity = {
   'providers.attributes_help': 'Je Zeile: Attribut = Claim.',
   'providers.encrypt': 'Assertions verschlüsseln',
   'providers.signed': 'Nur signierte Anfragen annehmen',
-  'providers.disable_help': 'Niemand meldet sich mehr darüber an, und die Sitzungen und Tokens daraus enden. Anwendungen seiner Benutzer, die keine Gruppe haben, sind so lange samt API-Schlüsseln ausgesetzt.',
+  'providers.disable_help':
+    'Niemand meldet sich mehr darüber an, und die Sitzungen und Tokens daraus enden. Anwendungen seiner Benutzer, die keine Gruppe haben, sind so lange samt API-Schlüsseln ausgesetzt.',
 
   'kerberos.title': 'Kerberos',
   'kerberos.intro': 'Tickets eines Realms, für Tokens und zum Anmelden ohne Passwort.',
@@ -225,7 +243,8 @@ export const identity = {
   'kerberos.realm': 'Realm',
   'kerberos.realm_help': 'Wie Tickets es schreiben, etwa EXAMPLE.COM.',
   'kerberos.services': 'Dienste (Principals)',
-  'kerberos.services_help': 'Für die Tickets sein dürfen, etwa HTTP/login.example.com. Keine, wenn seine Leute nur über eine Vertrauensstellung kommen; dann braucht es keine Keytab.',
+  'kerberos.services_help':
+    'Für die Tickets sein dürfen, etwa HTTP/login.example.com. Keine, wenn seine Leute nur über eine Vertrauensstellung kommen; dann braucht es keine Keytab.',
   'kerberos.trusted': 'Realms, denen vertraut wird',
   'kerberos.trusted_help': 'Andere Realms dieser Liste, deren Leute mit Tickets für diese Dienste kommen dürfen.',
   'kerberos.keytab': 'Keytab',
@@ -248,7 +267,8 @@ export const identity = {
   'tenants.state.suspended': 'ausgesetzt',
   'tenants.state.deleting': 'wird gelöscht',
   'tenants.suspend': 'Aussetzen',
-  'tenants.suspend_help': 'Solange er ausgesetzt ist, kann sich niemand anmelden, es gibt keine neuen Tokens, und Gateways lehnen vorhandene ab. Nichts geht verloren.',
+  'tenants.suspend_help':
+    'Solange er ausgesetzt ist, kann sich niemand anmelden, es gibt keine neuen Tokens, und Gateways lehnen vorhandene ab. Nichts geht verloren.',
   'tenants.resume': 'Fortsetzen',
   'tenants.delete_help': 'Alles darin verschwindet: Benutzer, Clients, Signaturschlüssel, Tokens. Das lässt sich nicht rückgängig machen.',
   'tenants.delete_all': 'Mandanten und alle seine Daten löschen',
@@ -267,14 +287,16 @@ export const identity = {
   'tokens.help': 'Für Programme und den ersten Administrator: Sie gelten nur für diesen Mandanten.',
   'tokens.cluster_help': 'Für Betreiber und ihre Programme: Sie gelten für alles, in jedem Mandanten.',
   'tokens.accounts': 'Administratoren betreiben den Cluster mit ihren Konten',
-  'tokens.accounts_help': 'Alle, die den Mandanten default verwalten, dürfen dann, was auf dieser Seite steht, sobald sie sich neu anmelden. Sie können dort jedes Konto übernehmen, deshalb gilt es für alle oder keinen.',
+  'tokens.accounts_help':
+    'Alle, die den Mandanten default verwalten, dürfen dann, was auf dieser Seite steht, sobald sie sich neu anmelden. Sie können dort jedes Konto übernehmen, deshalb gilt es für alle oder keinen.',
   'tokens.empty': 'Noch kein Token. Legen Sie für jedes Programm ein eigenes an, damit Sie es einzeln beenden können.',
   'tokens.new': 'Neues Admin-Token',
   'tokens.one': 'Admin-Token',
   'tokens.for': 'Zweck',
   'tokens.for_help': 'Daran erkennen Sie es wieder.',
   'tokens.for_ever': 'bis es gelöscht wird',
-  'tokens.delete_help': 'Wer es benutzt, wird sofort abgelehnt. Achten Sie darauf, dass Sie ein anderes haben oder das Konto eines Administrators.',
+  'tokens.delete_help':
+    'Wer es benutzt, wird sofort abgelehnt. Achten Sie darauf, dass Sie ein anderes haben oder das Konto eines Administrators.',
 
   'stores.title': 'Verzeichnisse',
   'stores.intro': 'Verzeichnisdienste, deren Leute sich hier anmelden: LDAP und Active Directory.',
@@ -292,7 +314,8 @@ export const identity = {
   'stores.certificates': 'Zertifikate seiner Zertifizierungsstelle (PEM)',
   'stores.certificates_help': 'Ohne Angabe gelten die des Systems.',
   'stores.bind_dn': 'Bind-DN',
-  'stores.enabled_help': 'Ist es ausgeschaltet, können sich seine Benutzer nicht anmelden und verlieren ihre Sitzungen, Tokens und Agenten. Ihre Anwendungen ohne Gruppe werden ausgesetzt.',
+  'stores.enabled_help':
+    'Ist es ausgeschaltet, können sich seine Benutzer nicht anmelden und verlieren ihre Sitzungen, Tokens und Agenten. Ihre Anwendungen ohne Gruppe werden ausgesetzt.',
   'stores.people': 'Benutzer und Gruppen',
   'stores.user_base': 'Basis-DN der Benutzer',
   'stores.user_filter': 'Filter',
@@ -307,5 +330,6 @@ export const identity = {
   'stores.trust_email': 'Seine E-Mail-Adressen gelten als bestätigt',
   'stores.check_help': 'Prüft jede Adresse, das Bind-Konto und eine Suche.',
   'stores.somebody': 'Auch diesen Benutzer nachschlagen',
-  'stores.delete_help': 'Seine Benutzer können sich nicht mehr anmelden und verlieren ihre Sitzungen, Tokens und Agenten. Ihre Anwendungen ohne Gruppe werden ausgesetzt. Das Verzeichnis bleibt, wie es ist.',
+  'stores.delete_help':
+    'Seine Benutzer können sich nicht mehr anmelden und verlieren ihre Sitzungen, Tokens und Agenten. Ihre Anwendungen ohne Gruppe werden ausgesetzt. Das Verzeichnis bleibt, wie es ist.',
 } as const

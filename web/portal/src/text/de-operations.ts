@@ -9,7 +9,8 @@ export const operations = {
   'quorum.dead': 'Erst nach seiner Rückkehr',
   'quorum.open': 'Knoten anzeigen',
   'cluster.contact_unknown': 'unbekannt',
-  'cluster.snapshot_key': 'Zum Wiederherstellen auf anderen Maschinen brauchen Sie auch den Versiegelungsschlüssel des Clusters: den Schlüssel aus der Einstellung seal.key_file oder die Datei seal.key im Datenordner. Die Sicherung enthält ihn nicht. Bewahren Sie eine Kopie an einem anderen Ort auf.',
+  'cluster.snapshot_key':
+    'Zum Wiederherstellen auf anderen Maschinen brauchen Sie auch den Versiegelungsschlüssel des Clusters: den Schlüssel aus der Einstellung seal.key_file oder die Datei seal.key im Datenordner. Die Sicherung enthält ihn nicht. Bewahren Sie eine Kopie an einem anderen Ort auf.',
   'cluster.restore_safety': 'Der vorige Stand liegt als {file} im Datenordner des Knotens {node}.',
   'cluster.restore_compare': 'Änderungen anzeigen',
   'cluster.restore_same': 'Kein Eintrag weicht von der Sicherung ab.',

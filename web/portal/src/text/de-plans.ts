@@ -2,7 +2,8 @@
 export const plans = {
   'plans.title': 'Tarife',
   'plans.plan': 'Tarif',
-  'plans.intro': 'Ein Tarif begrenzt, wie oft jeder Abonnent eine API aufrufen darf. Eine API bietet Tarife an, und wer ein Abonnement genehmigt, wählt einen aus.',
+  'plans.intro':
+    'Ein Tarif begrenzt, wie oft jeder Abonnent eine API aufrufen darf. Eine API bietet Tarife an, und wer ein Abonnement genehmigt, wählt einen aus.',
   'plans.empty': 'Noch keine Tarife, also hat keine API ein Limit.',
   'plans.new': 'Neuer Tarif',
   'plans.delete_help': 'APIs können ihn nicht mehr anbieten. Bietet ihn noch eine an, entfernen Sie ihn zuerst dort.',

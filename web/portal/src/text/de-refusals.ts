@@ -1,7 +1,8 @@
 // Texts for refused requests and the use of credentials.
 export const refusals = {
   'refusals.title': 'Ablehnungen',
-  'refusals.intro': 'Kürzlich abgelehnte Anfragen an allen Knoten und Gateways, mit ihrer wahren Ursache. Jede Antwort nennt ihre Anfrage-ID im Header X-Request-Id.',
+  'refusals.intro':
+    'Kürzlich abgelehnte Anfragen an allen Knoten und Gateways, mit ihrer wahren Ursache. Jede Antwort nennt ihre Anfrage-ID im Header X-Request-Id.',
   'refusals.empty': 'Keine neueren Ablehnungen. Ältere stehen in den Logs.',
   'refusals.incomplete': 'Ein Knoten hat nicht geantwortet. Seine Angaben fehlen.',
   'refusals.request': 'Anfrage',

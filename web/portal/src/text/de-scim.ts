@@ -14,10 +14,12 @@ export const scim = {
   'scim.only': 'Nur provisionierte Personen zulassen',
   'scim.only_on': 'Der Anbieter lässt nur provisionierte Personen und Administratoren zu.',
   'scim.unjoined': 'Nicht zugeordnete Konten',
-  'scim.unjoined_help': 'Diese Personen melden sich beim Anbieter an, aber die Quelle hat sie nicht zugeordnet und kann ihren Zugriff nicht beenden.',
+  'scim.unjoined_help':
+    'Diese Personen melden sich beim Anbieter an, aber die Quelle hat sie nicht zugeordnet und kann ihren Zugriff nicht beenden.',
   'scim.unjoined_empty': 'Der Anbieter hat keine nicht zugeordneten Konten.',
   'scim.unjoined_disable': 'Nicht zugeordnete Konten deaktivieren',
-  'scim.unjoined_disable_help': 'Die nicht zugeordneten Konten werden deaktiviert, außer denen von Administratoren. Ihre Sitzungen, Tokens und Agenten enden. Danach lässt der Anbieter nur provisionierte Personen zu. Warten Sie das Ende der ersten Synchronisierung ab.',
+  'scim.unjoined_disable_help':
+    'Die nicht zugeordneten Konten werden deaktiviert, außer denen von Administratoren. Ihre Sitzungen, Tokens und Agenten enden. Danach lässt der Anbieter nur provisionierte Personen zu. Warten Sie das Ende der ersten Synchronisierung ab.',
   'scim.unjoined_done': 'Deaktivierte Konten: {n}',
   'scim.administrator': 'Administrator, bleibt aktiv',
   'scim.email': 'E-Mail',
@@ -30,7 +32,8 @@ export const scim = {
   'scim.token_make': 'Token erstellen',
   'scim.token_replace': 'Token ersetzen',
   'scim.token_replace_help': 'Die Provisionierung ruht, bis die Quelle das neue Token hat.',
-  'scim.delete_help': 'Ihr Token wird ungültig, und von ihr gelöschte oder nie provisionierte Personen können sich wieder über den Anbieter anmelden. Ihre Benutzer und Gruppen bleiben.',
+  'scim.delete_help':
+    'Ihr Token wird ungültig, und von ihr gelöschte oder nie provisionierte Personen können sich wieder über den Anbieter anmelden. Ihre Benutzer und Gruppen bleiben.',
   'scim.no_provider': 'Keiner',
   'scim.managed': 'Die SCIM-Quelle {source} verwaltet diesen Benutzer und kann Ihre Änderungen überschreiben.',
   'scim.disable_help': 'Die Provisionierung stoppt. Ihre Benutzer und Gruppen bleiben.',

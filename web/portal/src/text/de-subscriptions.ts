@@ -51,14 +51,17 @@ export const subscriptions = {
   'subs.scope_requested': 'beantragt',
   'subs.scopes_requested': 'außerdem beantragt: {names}',
   'subs.scopes_at_once': 'Gateways folgen sofort, auch bei Tokens und API-Schlüsseln, die schon in Gebrauch sind.',
-  'subs.open_limits_nothing': 'Die API ist offen, daher kann ein Entwickler weiterhin jeden Scope nennen, der nicht zugewiesen werden muss.',
+  'subs.open_limits_nothing':
+    'Die API ist offen, daher kann ein Entwickler weiterhin jeden Scope nennen, der nicht zugewiesen werden muss.',
   'subs.decline_scopes': 'Das Abonnement behält die Scopes, die es hat.',
   'subs.ask_scopes': 'Weitere Scopes beantragen',
   'subs.ask_scopes_help': 'Die Schlüssel der Anwendung erhalten die, die das Abonnement gibt.',
   'subs.key_scopes_all': 'Die der Abonnements',
-  'subs.key_scopes_help': 'Nennen Sie Scopes nur, um den Schlüssel einzuschränken, oder für eine offene API. Er hat dann keine anderen. Die Scopes von OpenID schränken ihn nicht ein.',
+  'subs.key_scopes_help':
+    'Nennen Sie Scopes nur, um den Schlüssel einzuschränken, oder für eine offene API. Er hat dann keine anderen. Die Scopes von OpenID schränken ihn nicht ein.',
   'subs.block': 'Sperren',
-  'subs.block_help': 'Gateways weisen die Tokens und API-Keys für diese API ab. Wem die Anwendung gehört, kann nicht erneut anfragen und braucht für weitere Anwendungen eine Genehmigung.',
+  'subs.block_help':
+    'Gateways weisen die Tokens und API-Keys für diese API ab. Wem die Anwendung gehört, kann nicht erneut anfragen und braucht für weitere Anwendungen eine Genehmigung.',
   'subs.unblock': 'Entsperren',
   'subs.unblock_PRODUCTION': 'Das Abonnement gilt wieder, für alle Schlüssel.',
   'subs.unblock_SANDBOX': 'Das Abonnement gilt wieder, für die Sandbox.',
@@ -83,7 +86,8 @@ export const subscriptions = {
   'subs.policy.open': 'Nicht nötig: offen für jeden Client',
   'subs.policy_help.approval': 'Entwickler fragen im Katalog an. Der Besitzer der API oder ein Administrator entscheidet.',
   'subs.policy_help.self_service': 'Entwickler abonnieren die API im Katalog und können sie sofort aufrufen.',
-  'subs.policy_help.open': 'Jeder Client, der nicht gesperrt ist, darf die API aufrufen, auch ein selbst registrierter. Scopes gelten weiterhin.',
+  'subs.policy_help.open':
+    'Jeder Client, der nicht gesperrt ist, darf die API aufrufen, auch ein selbst registrierter. Scopes gelten weiterhin.',
   'subs.short.approval': 'mit Genehmigung',
   'subs.short.self_service': 'Selbstbedienung',
   'subs.short.open': 'offen',
@@ -147,5 +151,6 @@ export const subscriptions = {
   'changes.gains_operation': 'kann jetzt {operation} aufrufen',
   'changes.gains_audience': 'erhält Tokens für {audience} ohne Abonnement',
   'subs.narrow': 'Auf Sandbox beschränken',
-  'subs.narrow_help': 'Seine Produktionsschlüssel verlieren sofort den Zugang zu dieser API. Der Entwickler kann die Produktion erneut anfragen.',
+  'subs.narrow_help':
+    'Seine Produktionsschlüssel verlieren sofort den Zugang zu dieser API. Der Entwickler kann die Produktion erneut anfragen.',
 }

@@ -6,10 +6,12 @@ export const webhooks = {
   'hooks.new': 'Neuer Webhook',
   'hooks.receiver': 'Empfänger',
   'hooks.url': 'URL',
-  'hooks.url_help': 'Eine https-Adresse, die öffentlich ist oder in einem vom Betreiber erlaubten Netz liegt. Weiterleitungen wird nicht gefolgt.',
+  'hooks.url_help':
+    'Eine https-Adresse, die öffentlich ist oder in einem vom Betreiber erlaubten Netz liegt. Weiterleitungen wird nicht gefolgt.',
   'hooks.events': 'Ereignisse',
   'hooks.all_events': 'Alle',
-  'hooks.events_help': 'Art und Handlung wie im Prüfprotokoll, etwa subscription.request. * steht für beliebigen Text, ein ! am Anfang schließt aus. Leer lassen für alle Ereignisse.',
+  'hooks.events_help':
+    'Art und Handlung wie im Prüfprotokoll, etwa subscription.request. * steht für beliebigen Text, ein ! am Anfang schließt aus. Leer lassen für alle Ereignisse.',
   'hooks.tls': 'Eigene CA und gegenseitiges TLS',
   'hooks.lag': 'Rückstand',
   'hooks.up_to_date': 'Auf dem neuesten Stand',
@@ -26,10 +28,12 @@ export const webhooks = {
   'hooks.test_failed': 'Das Testereignis wurde nicht zugestellt: {error}',
   'hooks.retry': 'Jetzt erneut versuchen',
   'hooks.skip': 'Ereignis überspringen',
-  'hooks.skip_help': 'Der Empfänger erhält Eintrag {seq} des Prüfprotokolls nicht, und die Zustellung geht mit dem nächsten Ereignis weiter.',
+  'hooks.skip_help':
+    'Der Empfänger erhält Eintrag {seq} des Prüfprotokolls nicht, und die Zustellung geht mit dem nächsten Ereignis weiter.',
   'hooks.replay': 'Erneut senden',
   'hooks.since': 'Ereignisse seit',
-  'hooks.since_help': 'Alle Ereignisse ab diesem Zeitpunkt werden mit ihren ursprünglichen IDs erneut gesendet. Frühere, die noch warten, werden übersprungen.',
+  'hooks.since_help':
+    'Alle Ereignisse ab diesem Zeitpunkt werden mit ihren ursprünglichen IDs erneut gesendet. Frühere, die noch warten, werden übersprungen.',
   'hooks.secret': 'Secret für die Signatur',
   'hooks.secret_help': 'Der Empfänger prüft damit jede Anfrage, mit einer Bibliothek für Standard Webhooks.',
   'hooks.previous_until': 'Bis {when} werden Anfragen auch mit dem vorigen Secret signiert.',

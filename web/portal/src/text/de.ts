@@ -60,7 +60,8 @@ export const de: Record<string, string> = {
   'sign_in.sign_up': 'Konto anlegen',
   'sign_in.operators': 'Für Betreiber',
   'sign_in.token': 'Admin-Token benutzen',
-  'sign_in.token_help': 'Ein neuer Cluster hat noch keine Benutzer. Sein erster Knoten hat beim Start ein Admin-Token ausgegeben; legen Sie damit den ersten Benutzer mit der Rolle admin an.',
+  'sign_in.token_help':
+    'Ein neuer Cluster hat noch keine Benutzer. Sein erster Knoten hat beim Start ein Admin-Token ausgegeben; legen Sie damit den ersten Benutzer mit der Rolle admin an.',
   'sign_in.token_label': 'Admin-Token',
   'sign_in.error.access_denied': 'Die Anmeldung wurde abgebrochen.',
   'sign_in.error.no_rights': 'Dieses Konto darf hier nichts. Bitten Sie einen Administrator um eine Rolle.',
@@ -132,7 +133,8 @@ export const de: Record<string, string> = {
   'common.used_by': 'Verwendet von',
 
   'overview.title': 'Willkommen',
-  'overview.nothing': 'Ihr Konto darf hier noch nichts. Bitten Sie einen Administrator um eine Rolle. Die Werkzeuge im Menü sind für alle da.',
+  'overview.nothing':
+    'Ihr Konto darf hier noch nichts. Bitten Sie einen Administrator um eine Rolle. Die Werkzeuge im Menü sind für alle da.',
   'overview.done': 'erledigt',
   'overview.step.user': 'Den ersten Administrator anlegen',
   'overview.step.user_help': 'Wer die Rolle admin hat, meldet sich hier ohne Admin-Token an.',
@@ -196,7 +198,8 @@ export const de: Record<string, string> = {
   'clients.method': 'Authentifizierung',
   'clients.grants': 'Grant-Types',
   'clients.reuse': 'Tokens wiederverwenden',
-  'clients.reuse_help': 'Für Anwendungen, die bei jedem Aufruf ein Token anfordern: Anfragen mit Client Credentials erhalten für die Hälfte seiner Lebensdauer dasselbe Token.',
+  'clients.reuse_help':
+    'Für Anwendungen, die bei jedem Aufruf ein Token anfordern: Anfragen mit Client Credentials erhalten für die Hälfte seiner Lebensdauer dasselbe Token.',
   'clients.format': 'Access-Tokens',
   'clients.offline_lifetime': 'Offline-Tokens enden nach',
   'clients.offline_idle': 'Unbenutzte Offline-Tokens enden nach',
@@ -206,9 +209,11 @@ export const de: Record<string, string> = {
   'clients.disable_help': 'Der Client erhält keine Tokens mehr, und seine bisherigen werden widerrufen.',
   'clients.delete_help': 'Der Client und alle seine Tokens sind sofort weg.',
   'clients.approved': 'Von einem Administrator freigegeben',
-  'clients.approved_help': 'Prüfen Sie zuerst Redirect-URIs und Scopes. Benutzer eines Clients ohne Freigabe werden gewarnt und immer gefragt.',
+  'clients.approved_help':
+    'Prüfen Sie zuerst Redirect-URIs und Scopes. Benutzer eines Clients ohne Freigabe werden gewarnt und immer gefragt.',
   'clients.approved_by': 'Freigegeben von {who}, {when}',
-  'clients.waiting': 'Der Mandant {tenant} hat seinem Client Folgendes hinzugefügt. Hier wirkt es erst, wenn Sie die Anwendung noch einmal annehmen:',
+  'clients.waiting':
+    'Der Mandant {tenant} hat seinem Client Folgendes hinzugefügt. Hier wirkt es erst, wenn Sie die Anwendung noch einmal annehmen:',
   'clients.self': 'hat sich selbst registriert',
   'clients.snippets': 'Ausprobieren',
   'clients.raw': 'Alle Angaben',
@@ -239,7 +244,8 @@ export const de: Record<string, string> = {
   'managers.scope_claims': 'Claims mit den Scopes',
   'managers.scope_claims_help': 'Alle zählen.',
   'managers.user_claims': 'Claims, die einen Benutzer nennen',
-  'managers.user_claims_help': 'Mit jedem davon können Sie seine Tokens widerrufen. Schreiben Sie none, wenn die Tokens keinen Benutzer nennen.',
+  'managers.user_claims_help':
+    'Mit jedem davon können Sie seine Tokens widerrufen. Schreiben Sie none, wenn die Tokens keinen Benutzer nennen.',
   'managers.user_marks': 'Merkmale des Tokens eines Benutzers',
   'managers.user_marks_help': 'Ein Claim oder claim=wert. Mit sub gilt jedes Subject außer dem Client als Benutzer.',
   'managers.client_marks': 'Merkmale des eigenen Tokens eines Clients',
@@ -259,7 +265,8 @@ export const de: Record<string, string> = {
   'managers.max_token_lifetime_help': 'In Sekunden oder etwa 24h. Tokens, die länger leben, werden abgelehnt.',
   'managers.claim_mappings': 'Claims, die anders heißen sollen',
   'managers.try_token': 'An einem Token ausprobieren',
-  'managers.try_token_help': 'Es wird in dieser Seite zerlegt. Nur seine Claims werden gesendet, ohne die Signatur, sodass niemand sie benutzen kann.',
+  'managers.try_token_help':
+    'Es wird in dieser Seite zerlegt. Nur seine Claims werden gesendet, ohne die Signatur, sodass niemand sie benutzen kann.',
   'managers.read_as': 'Claims aus Sicht der Gateways',
   'managers.developers': 'Optionen für Entwickler',
   'managers.developers_help': 'Das gilt für neue Schlüssel. Vorhandene arbeiten weiter.',
@@ -279,7 +286,8 @@ export const de: Record<string, string> = {
   'managers.delete_help': 'Keins seiner Tokens wird ab dann angenommen. Seine Clients bleiben dort.',
   'managers.delete_used': 'Löschen und beenden, was ihn benutzt',
   'managers.pending': 'Ausstehende Änderungen',
-  'managers.pending_help': 'Clients und Änderungen, von denen ein Key-Manager nichts erfahren konnte. Es wird eine Woche lang immer seltener wieder versucht.',
+  'managers.pending_help':
+    'Clients und Änderungen, von denen ein Key-Manager nichts erfahren konnte. Es wird eine Woche lang immer seltener wieder versucht.',
   'managers.pending_to': 'Key-Manager',
   'managers.pending_what': 'Änderung',
   'managers.pending_delete': 'Client löschen',
@@ -290,7 +298,8 @@ export const de: Record<string, string> = {
   'managers.pending_forget_help': 'Es wird nicht mehr versucht. Was beim Key-Manager übrig ist, bleibt dort.',
   'managers.check': 'Geht es?',
   'managers.notify': 'Meldung von Widerrufen',
-  'managers.notify_help': 'Sein Server kann melden, welche Tokens er widerrufen hat. Die Zugangsdaten dafür gelten für nichts anderes; neue ersetzen die alten.',
+  'managers.notify_help':
+    'Sein Server kann melden, welche Tokens er widerrufen hat. Die Zugangsdaten dafür gelten für nichts anderes; neue ersetzen die alten.',
   'managers.notify_make': 'Zugangsdaten erzeugen',
   'managers.notify_credential': 'Zugangsdaten für Widerrufsmeldungen',
   'managers.check_help': 'Legt dort einen Client an, versucht sein Token an einer API, ändert ihn und löscht ihn wieder.',
@@ -329,20 +338,24 @@ export const de: Record<string, string> = {
   'managers.check_save': 'Diese Einstellungen übernehmen',
   'managers.check_do': 'Prüfen',
   'managers.compare': 'Vergleich der Clients',
-  'managers.compare_help': 'Vergleicht die Schlüssel der Anwendungen mit den Clients beim Key-Manager. Das kann Minuten dauern und läuft weiter, während Sie auf einer anderen Seite sind.',
+  'managers.compare_help':
+    'Vergleicht die Schlüssel der Anwendungen mit den Clients beim Key-Manager. Das kann Minuten dauern und läuft weiter, während Sie auf einer anderen Seite sind.',
   'managers.compare_do': 'Vergleichen',
   'managers.compare_same': 'Beide Seiten haben dieselben Clients.',
   'managers.compare_half': 'Kein Client fehlt. Der Key-Manager zählt seine Clients nicht auf; weitere lassen sich nicht finden.',
   'managers.compare_here': 'nur hier: sein Server hat keinen solchen Client',
   'managers.compare_there': 'Client gehört zu keiner Anwendung',
   'managers.compare_repair': 'Beide Seiten angleichen',
-  'managers.compare_repair_help': 'Clients ohne Anwendung werden dort gelöscht. Schlüssel, deren Client fehlt, müssen ihre Entwickler neu erzeugen.',
+  'managers.compare_repair_help':
+    'Clients ohne Anwendung werden dort gelöscht. Schlüssel, deren Client fehlt, müssen ihre Entwickler neu erzeugen.',
   'managers.compare_repaired': 'angeglichen',
   'managers.secret_remove': 'Gespeicherten Wert entfernen',
   'managers.switch': 'Diesen Konnektor benutzen',
   'managers.make_global': 'Global: für alle Mandanten verfügbar',
-  'managers.global_help': 'Jeder Mandant akzeptiert seine Tokens. Nur Betreiber des Clusters stellen das ein, im Mandanten default. Es lässt sich später nicht ändern.',
-  'managers.global_warning': 'Jede API jedes Mandanten, die alle Key-Manager annimmt, nimmt dann seine Tokens an, und Entwickler aller Mandanten können bei ihm Schlüssel holen.',
+  'managers.global_help':
+    'Jeder Mandant akzeptiert seine Tokens. Nur Betreiber des Clusters stellen das ein, im Mandanten default. Es lässt sich später nicht ändern.',
+  'managers.global_warning':
+    'Jede API jedes Mandanten, die alle Key-Manager annimmt, nimmt dann seine Tokens an, und Entwickler aller Mandanten können bei ihm Schlüssel holen.',
   'managers.global_confirm': 'Global machen',
   'managers.shared': 'Dieser Key-Manager ist global. Nur Betreiber des Clusters können ihn ändern, im Mandanten default.',
   'managers.open_global': 'Im Mandanten default öffnen',
@@ -355,7 +368,8 @@ export const de: Record<string, string> = {
   'managers.jwts_without_iss': 'Seine JWTs haben keinen Aussteller',
   'managers.jwts_without_iss_help': 'Alle JWTs ohne iss gehören dann zu diesem Key-Manager. Das kann nur einer je Mandant.',
   'managers.claims_change': 'Claims ändern',
-  'managers.claims_warning': 'Alle bisherigen Tokens dieses Servers werden abgelehnt, weil frühere Widerrufe sie verfehlen könnten. Anwendungen müssen neue holen.',
+  'managers.claims_warning':
+    'Alle bisherigen Tokens dieses Servers werden abgelehnt, weil frühere Widerrufe sie verfehlen könnten. Anwendungen müssen neue holen.',
   'managers.further_issuers': 'Weitere Aussteller',
   'managers.use': 'Seine Tokens werden',
   'managers.use.direct': 'an APIs gesendet',
@@ -411,7 +425,8 @@ export const de: Record<string, string> = {
   'clients.id_token_claims': 'Claims in ID-Tokens',
   'clients.id_token_claims_help': 'Zum Beispiel: email groups',
   'apis.audience': 'Erlaubte Empfänger (aud)',
-  'apis.audience_help': 'Ein Token muss einen dieser Empfänger haben. Ist die Liste leer, lehnen Gateways nur Tokens ab, die für einen anderen Empfänger bestimmt sind.',
+  'apis.audience_help':
+    'Ein Token muss einen dieser Empfänger haben. Ist die Liste leer, lehnen Gateways nur Tokens ab, die für einen anderen Empfänger bestimmt sind.',
   'apis.address': 'Adresse',
   'apis.closed': 'Gesperrt',
   'apis.pages': 'Aufrufe von Webseiten',
@@ -439,7 +454,8 @@ export const de: Record<string, string> = {
   'apis.shown': '{shown} von {count} werden angezeigt.',
   'apis.for_developers': 'Entwickler sehen das im Katalog.',
   'import.title': 'Dokument importieren',
-  'import.intro': 'Erstellen oder aktualisieren Sie eine API aus ihrem OpenAPI-Dokument oder aus der api.yaml eines apictl-Projekts. Zuerst sehen Sie die Unterschiede.',
+  'import.intro':
+    'Erstellen oder aktualisieren Sie eine API aus ihrem OpenAPI-Dokument oder aus der api.yaml eines apictl-Projekts. Zuerst sehen Sie die Unterschiede.',
   'import.file': 'Datei in JSON oder YAML',
   'import.from_document': 'Aus dem Dokument',
   'import.schemes': 'Scopes anstelle anderer Sicherheitsverfahren',
@@ -461,7 +477,8 @@ export const de: Record<string, string> = {
   'import.before': 'Jetzt',
   'import.after': 'Im Dokument',
   'apis.operations': 'Operationen',
-  'apis.operations_help': 'Ein Token braucht einen der Scopes einer Operation, wobei „read + write“ beide verlangt. Sobald Sie Operationen eintragen, lehnen Gateways alle anderen Anfragen ab.',
+  'apis.operations_help':
+    'Ein Token braucht einen der Scopes einer Operation, wobei „read + write“ beide verlangt. Sobald Sie Operationen eintragen, lehnen Gateways alle anderen Anfragen ab.',
   'apis.method': 'Methode',
   'apis.path': 'Pfad',
   'apis.unconfirmed': 'Nicht bestätigt für {names}',
@@ -502,7 +519,8 @@ export const de: Record<string, string> = {
   'apps.empty': 'Noch keine Anwendung. Legen Sie eine an und holen Sie dann ihren Schlüssel.',
   'apps.new': 'Neue Anwendung',
   'apps.keys': 'Schlüssel',
-  'apps.keys_help': 'Ein Schlüssel besteht aus Client-ID und Secret; damit holt die Anwendung kurzlebige Tokens. Jeder Key-Manager gibt einen für die Produktion und einen für die Sandbox.',
+  'apps.keys_help':
+    'Ein Schlüssel besteht aus Client-ID und Secret; damit holt die Anwendung kurzlebige Tokens. Jeder Key-Manager gibt einen für die Produktion und einen für die Sandbox.',
   'apps.no_keys': 'Noch kein Schlüssel.',
   'apps.new_key': 'Schlüssel holen',
   'apps.change_key': 'Einstellungen des Clients',
@@ -527,7 +545,8 @@ export const de: Record<string, string> = {
   'apps.before_help': 'Das alte Secret gilt sofort nicht mehr.',
   'apps.leaked': 'Das alte Secret ist bekannt geworden',
   'apps.leaked_help': 'Alle Tokens, die dieser Schlüssel bisher erhalten hat, werden ebenfalls widerrufen.',
-  'apps.revoke_help': 'Gateways lehnen alle Tokens ab, die dieser Schlüssel bisher erhalten hat. Das Secret erhält weiterhin neue. Wenn es bekannt geworden ist, erzeugen Sie stattdessen ein neues Secret.',
+  'apps.revoke_help':
+    'Gateways lehnen alle Tokens ab, die dieser Schlüssel bisher erhalten hat. Das Secret erhält weiterhin neue. Wenn es bekannt geworden ist, erzeugen Sie stattdessen ein neues Secret.',
   'apps.for_ever': 'bis zum Widerruf',
   'apps.test': 'Test-Token holen',
   'apps.token': 'Test-Token',
@@ -544,17 +563,21 @@ export const de: Record<string, string> = {
   'apps.token_passes': 'Ein Gateway nähme es an: {detail}',
   'apps.token_refused': 'Ein Gateway wiese es ab: {detail}',
   'apps.clean': 'Aufräumen',
-  'apps.delete_help': 'Die Anwendung verschwindet samt Schlüsseln und API-Schlüsseln, und ihre Tokens werden sofort abgelehnt. Schlüssel bei anderen Key-Managern sind endgültig verloren.',
+  'apps.delete_help':
+    'Die Anwendung verschwindet samt Schlüsseln und API-Schlüsseln, und ihre Tokens werden sofort abgelehnt. Schlüssel bei anderen Key-Managern sind endgültig verloren.',
   'apps.delete_key_help': 'Auch der Client beim Key-Manager verschwindet.',
   'apps.owner': 'Besitzer',
   'apps.suspended': 'Ausgesetzt',
-  'apps.disable_help': 'Ihre Tokens werden widerrufen. Bis Sie sie einschalten, erhält sie keine neuen, und ihre API-Schlüssel sind ausgesetzt.',
+  'apps.disable_help':
+    'Ihre Tokens werden widerrufen. Bis Sie sie einschalten, erhält sie keine neuen, und ihre API-Schlüssel sind ausgesetzt.',
   'apps.disabled_help': 'Diese Anwendung ist ausgeschaltet und erhält keine Tokens, bis ein Administrator sie einschaltet.',
-  'apps.suspended_help': 'Eine Anwendung erhält keine Tokens, solange sie weder einen aktiven Besitzer noch eine Gruppe hat. Ein Administrator kann das in ihren Einstellungen ändern.',
+  'apps.suspended_help':
+    'Eine Anwendung erhält keine Tokens, solange sie weder einen aktiven Besitzer noch eine Gruppe hat. Ein Administrator kann das in ihren Einstellungen ändern.',
   'apps.no_owner': 'die Verwaltung',
   'apps.groups': 'Geteilt mit Gruppen',
   'apps.groups_help': 'Ihre Mitglieder dürfen alles, was der Besitzer darf.',
-  'apps.no_groups': 'Um die Anwendung mit Kollegen zu teilen, bitten Sie einen Administrator um eine gemeinsame Gruppe. Jeder braucht ein eigenes Konto.',
+  'apps.no_groups':
+    'Um die Anwendung mit Kollegen zu teilen, bitten Sie einen Administrator um eine gemeinsame Gruppe. Jeder braucht ein eigenes Konto.',
   'apps.format_help': 'Gilt für neue Schlüssel vom eingebauten Key-Manager.',
   'apps.attributes': 'Attribute',
   'apps.attributes_help': 'Was Programme in der API dazu finden, etwa eine Kostenstelle.',
@@ -583,7 +606,8 @@ export const de: Record<string, string> = {
   'apps.end_share_help': 'Die Anwendung bekommt dort keine Tokens mehr, und ihre vorhandenen werden sofort abgelehnt.',
   'apps.keys_of': 'Schlüssel von {name}',
   'apps.credentials': 'Client-ID und Secrets',
-  'apps.revoke_all_help': 'Gateways lehnen alle Tokens ab, die die Schlüssel der Anwendung bisher erhalten haben. Ihre Secrets erhalten weiterhin neue, und API-Schlüssel bleiben gültig.',
+  'apps.revoke_all_help':
+    'Gateways lehnen alle Tokens ab, die die Schlüssel der Anwendung bisher erhalten haben. Ihre Secrets erhalten weiterhin neue, und API-Schlüssel bleiben gültig.',
 
   'policy.title': 'Token-Regeln',
   'policy.intro': 'Wie lange Tokens leben und was jeder Client tun muss. Für leere Felder gilt die Vorgabe.',
@@ -595,7 +619,8 @@ export const de: Record<string, string> = {
   'policy.refresh_token_lifetime': 'Refresh-Tokens',
   'policy.refresh_idle_lifetime': 'Refresh-Tokens, die niemand benutzt',
   'policy.sessions': 'Anmeldesitzungen',
-  'policy.sessions_help': 'Ein Refresh-Token ohne offline_access endet spätestens mit seiner Sitzung. Laufende Sitzungen behalten ihr Ende.',
+  'policy.sessions_help':
+    'Ein Refresh-Token ohne offline_access endet spätestens mit seiner Sitzung. Laufende Sitzungen behalten ihr Ende.',
   'policy.session_lifetime': 'Längste Sitzung',
   'policy.session_idle_lifetime': 'Längste Zeit ohne Besuch oder Refresh',
   'policy.remember_me': 'Nach dem Schließen des Browsers',
@@ -603,7 +628,8 @@ export const de: Record<string, string> = {
   'policy.remember_ask': 'Benutzer können angemeldet bleiben',
   'policy.remember_always': 'Benutzer bleiben angemeldet',
   'policy.outage': 'Notbetrieb',
-  'policy.outage_help': 'Knoten und Gateways, die vom Cluster abgeschnitten sind, stellen weiter Tokens aus und nehmen sie an. Widerrufe erreichen sie erst, wenn die Verbindung wieder steht.',
+  'policy.outage_help':
+    'Knoten und Gateways, die vom Cluster abgeschnitten sind, stellen weiter Tokens aus und nehmen sie an. Widerrufe erreichen sie erst, wenn die Verbindung wieder steht.',
   'policy.outage_bound': 'Längster Ausfall',
   'policy.outage_bound_help': 'Höchstens 24 Stunden. Ein leeres Feld schaltet den Notbetrieb ab.',
   'policy.id_token_lifetime': 'ID-Tokens',
@@ -611,23 +637,27 @@ export const de: Record<string, string> = {
   'policy.require_pkce': 'PKCE',
   'policy.require_pkce_help': 'Eine Anmeldung braucht eine Code-Challenge; ein gestohlener Code nützt dann nichts.',
   'policy.require_pushed_authorization_requests': 'Vorab gesendete Anfragen (PAR)',
-  'policy.require_pushed_authorization_requests_help': 'Clients senden ihre Anfrage zuerst an den Server; der Browser trägt nur einen Verweis darauf.',
+  'policy.require_pushed_authorization_requests_help':
+    'Clients senden ihre Anfrage zuerst an den Server; der Browser trägt nur einen Verweis darauf.',
   'policy.require_signed_request_object': 'Signierte Anfragen',
   'policy.require_signed_request_object_help': 'Clients signieren ihre Anfrage, damit unterwegs niemand sie ändert.',
   'policy.dpop_bound_access_tokens': 'An einen privaten Schlüssel gebundene Tokens (DPoP)',
-  'policy.dpop_bound_access_tokens_help': 'Clients beweisen bei jedem Aufruf, dass sie den Schlüssel haben; ein gestohlenes Token nützt dann nichts. Ein Zertifikat genügt auch.',
+  'policy.dpop_bound_access_tokens_help':
+    'Clients beweisen bei jedem Aufruf, dass sie den Schlüssel haben; ein gestohlenes Token nützt dann nichts. Ein Zertifikat genügt auch.',
   'policy.scopes': 'Scopes',
   'policy.narrow_scopes': 'Nicht erlaubte Scopes weglassen',
   'policy.narrow_scopes_help': 'Wer mehr Scopes will, als Client oder Benutzer haben dürfen, bekommt die erlaubten.',
   'policy.refuse_unknown_scopes': 'Nicht registrierte Scopes ablehnen',
-  'policy.refuse_unknown_scopes_help': 'Tokens und API-Schlüssel haben nur Scopes, die registriert oder üblich sind oder zu einem Muster passen. Sonst steht ein vertippter Scope allen offen.',
+  'policy.refuse_unknown_scopes_help':
+    'Tokens und API-Schlüssel haben nur Scopes, die registriert oder üblich sind oder zu einem Muster passen. Sonst steht ein vertippter Scope allen offen.',
   'policy.redirect_schemes': 'Schemas von Apps',
   'policy.redirect_schemes_help': 'Schemas ohne Punkt, die Redirect-URIs haben dürfen, etwa cursor. Trennen Sie sie mit Leerzeichen.',
   'policy.others': 'Kompatibilität',
   'policy.wso2_compatibility': 'WSO2-Clients unterstützen',
   'policy.wso2_compatibility_help': 'Programme für Server von WSO2 finden die Pfade und Antworten, die sie kennen.',
   'policy.session_management': 'OpenID Connect Session Management unterstützen',
-  'policy.session_management_help': 'Anwendungen im Browser können über einen verborgenen Frame prüfen, ob ihr Benutzer noch angemeldet ist.',
+  'policy.session_management_help':
+    'Anwendungen im Browser können über einen verborgenen Frame prüfen, ob ihr Benutzer noch angemeldet ist.',
   'policy.id_jag': 'ID-JAGs ausstellen und annehmen (Vorschau)',
   'policy.id_jag_help': 'Der anwendungsübergreifende Zugriff braucht dies, beim Identitätsanbieter wie beim anderen Server.',
   'policy.wso2_gateways': 'Gateways von WSO2 bedienen (Vorschau)',
@@ -640,7 +670,8 @@ export const de: Record<string, string> = {
   'keys.intro': 'Sie signieren Tokens und wechseln von selbst. Ein neuer wird veröffentlicht, bevor er signiert.',
   'keys.rotate': 'Jetzt wechseln',
   'keys.rotate_help': 'Der nächste Signaturschlüssel signiert, sobald ihn alle kennen können.',
-  'keys.emergency': 'Ein Signaturschlüssel ist bekannt geworden: alle Signaturschlüssel, auch die für SAML, sofort ersetzen und ihre Tokens ablehnen',
+  'keys.emergency':
+    'Ein Signaturschlüssel ist bekannt geworden: alle Signaturschlüssel, auch die für SAML, sofort ersetzen und ihre Tokens ablehnen',
   'keys.state.next': 'veröffentlicht',
   'keys.state.active': 'signiert',
   'keys.state.retired': 'wird noch geprüft',
@@ -667,8 +698,10 @@ export const de: Record<string, string> = {
   'keys.certificate': 'Zertifikat',
   'keys.saml': 'SAML-Signaturschlüssel',
   'keys.saml_help': 'Sie signieren, was andere SAML-Server bekommen, und bleiben, bis Sie wechseln.',
-  'keys.saml_rotate': 'Der nächste SAML-Signaturschlüssel steht sofort in unseren Metadaten und signiert zwei Wochen später. Wer sie nicht von selbst liest, braucht bis dahin das neue Zertifikat.',
-  'keys.saml_leaked': 'Der neue SAML-Signaturschlüssel ersetzt sofort alle anderen. Wer sein Zertifikat noch nicht kennt, lehnt diesen Mandanten ab.',
+  'keys.saml_rotate':
+    'Der nächste SAML-Signaturschlüssel steht sofort in unseren Metadaten und signiert zwei Wochen später. Wer sie nicht von selbst liest, braucht bis dahin das neue Zertifikat.',
+  'keys.saml_leaked':
+    'Der neue SAML-Signaturschlüssel ersetzt sofort alle anderen. Wer sein Zertifikat noch nicht kennt, lehnt diesen Mandanten ab.',
   'keys.saml_retired': 'ersetzt',
 
   'revoke.title': 'Tokens widerrufen',
@@ -699,14 +732,18 @@ export const de: Record<string, string> = {
   'revoke.external.all': 'alle Tokens.',
   'revoke.all_tenants': 'Das gilt in allen Mandanten.',
   'revoke.not_ended': 'Nicht beendet bei {what}',
-  'revoke.gap.key_manager_gone': 'Diesen Key-Manager gibt es nicht mehr. Wenn Sie seinem Server unter anderem Namen vertrauen, widerrufen Sie den Client dort. Löschen Sie dann den Schlüssel.',
-  'revoke.gap.token_unconfirmed': 'Genau dieser Text wird abgelehnt, aber sein Server bestätigt ihn nicht als Token. Prüfen Sie, ob Sie ihn genau kopiert haben.',
-  'revoke.gap.no_subject_claim': 'Seine Tokens nennen keinen Benutzer. Legen Sie die Claims fest, die einen Benutzer nennen, oder widerrufen Sie ihren Client.',
+  'revoke.gap.key_manager_gone':
+    'Diesen Key-Manager gibt es nicht mehr. Wenn Sie seinem Server unter anderem Namen vertrauen, widerrufen Sie den Client dort. Löschen Sie dann den Schlüssel.',
+  'revoke.gap.token_unconfirmed':
+    'Genau dieser Text wird abgelehnt, aber sein Server bestätigt ihn nicht als Token. Prüfen Sie, ob Sie ihn genau kopiert haben.',
+  'revoke.gap.no_subject_claim':
+    'Seine Tokens nennen keinen Benutzer. Legen Sie die Claims fest, die einen Benutzer nennen, oder widerrufen Sie ihren Client.',
   'revoke.some_stay': 'Einige Tokens anderer Key-Manager bleiben gültig.',
   'revoke.claims': 'Der Name wird mit diesen Claims verglichen: {claims}.',
   'revoke.user.ids': 'Auch die ID bei {name} ist widerrufen: {ids}.',
   'revoke.user.unknown': '{name} kennt keinen Benutzer „{target}“. Prüfen Sie die Schreibweise, falls er dort nicht gelöscht wurde.',
-  'revoke.user.unconfirmed': 'Niemand hat bestätigt, dass es bei {name} einen Benutzer „{target}“ gibt. Prüfen Sie die Schreibweise. Die Prüfung mit einem Benutzer auf der Seite des Key-Managers zeigt, welche Namen seine Tokens erreichen.',
+  'revoke.user.unconfirmed':
+    'Niemand hat bestätigt, dass es bei {name} einen Benutzer „{target}“ gibt. Prüfen Sie die Schreibweise. Die Prüfung mit einem Benutzer auf der Seite des Key-Managers zeigt, welche Namen seine Tokens erreichen.',
   'revoke.user.sessions_ended': '{name} hat die Sitzungen und Refresh-Tokens beendet.',
   'revoke.user.sessions_remain': 'Sitzungen und Refresh-Tokens bei {name} können neue Tokens liefern, bis Sie sie dort beenden.',
   'revoke.user.error': 'Ein Aufruf jenes Servers ist fehlgeschlagen: {error}',
@@ -726,14 +763,16 @@ export const de: Record<string, string> = {
   'revoke.reason.cut_off': 'Manche Knoten sind abgeschnitten und nehmen die Tokens im Notbetrieb vielleicht noch an.',
   'revoke.node_closes': 'Knoten {node} hört spätestens {time} auf.',
   'revoke.waiting': 'noch nicht',
-  'revoke.reason.lingering': 'Es lehnt die Tokens ab, aber offene Verbindungen können sie noch nutzen. Warten Sie, oder starten Sie es neu.',
+  'revoke.reason.lingering':
+    'Es lehnt die Tokens ab, aber offene Verbindungen können sie noch nutzen. Warten Sie, oder starten Sie es neu.',
   'revoke.lingers': 'Schon offene Verbindungen bei {name} behalten ihren Zugriff, bis sie enden.',
   'revoke.lingers_until': 'Schon offene Verbindungen bei {name} können ihren Zugriff bis {time} behalten.',
   'revoke.lingers_for': 'Schon offene Verbindungen bei {name} können ihren Zugriff nach der Bestätigung noch {span} behalten.',
   'revoke.check': 'Frühere Widerrufe prüfen',
   'revoke.checked': 'Alle Widerrufe bis zum Ereignis {seq}',
   'revoke.kind.all': 'Alle Tokens',
-  'revoke.all_help': 'Das widerruft jedes Token dieses Mandanten, bei allen Key-Managern. Alle Benutzer müssen sich neu anmelden, und alle Clients brauchen neue Tokens.',
+  'revoke.all_help':
+    'Das widerruft jedes Token dieses Mandanten, bei allen Key-Managern. Alle Benutzer müssen sich neu anmelden, und alle Clients brauchen neue Tokens.',
   'revoke.all_at': '{name}: Das widerruft jedes Token, das er bisher ausgestellt hat. Alle seine Benutzer und Clients brauchen neue.',
 
   'cluster.title': 'Cluster',
@@ -757,21 +796,25 @@ export const de: Record<string, string> = {
   'cluster.remove': 'Entfernen',
   'cluster.remove_help': 'Knoten {id} verlässt den Cluster und kommt nur mit einem neuen Token zurück.',
   'cluster.remove_quorum': 'Ohne ihn antworten noch {left} von {voters} Stimmen: ein weiterer Ausfall hält alle Änderungen an.',
-  'cluster.remove_majority': 'Ohne ihn antworten noch {left} von {voters} Stimmen. Das ist keine Mehrheit: nichts ließe sich mehr ändern. Bringen Sie zuerst einen Knoten zurück.',
+  'cluster.remove_majority':
+    'Ohne ihn antworten noch {left} von {voters} Stimmen. Das ist keine Mehrheit: nichts ließe sich mehr ändern. Bringen Sie zuerst einen Knoten zurück.',
   'cluster.promote': 'Abstimmen lassen',
   'cluster.transfer': 'Zum Leader machen',
   'cluster.snapshot': 'Sicherung',
-  'cluster.snapshot_help': 'Der ganze Zustand als eine Datei, beim Lesen geprüft. Sie enthält Geheimnisse, bewahren Sie sie also sicher auf.',
+  'cluster.snapshot_help':
+    'Der ganze Zustand als eine Datei, beim Lesen geprüft. Sie enthält Geheimnisse, bewahren Sie sie also sicher auf.',
   'cluster.download': 'Sicherung herunterladen',
   'cluster.restore': 'Sicherung einspielen',
-  'cluster.restore_help': 'Setzt den ganzen Cluster auf die Sicherung zurück, mit den aufgeführten Änderungen. Alle Sitzungen und Tokens enden, also müssen sich alle neu anmelden. API-Schlüssel gelten weiter. Einen einzelnen gelöschten Eintrag holen Sie aus dem Papierkorb zurück.',
+  'cluster.restore_help':
+    'Setzt den ganzen Cluster auf die Sicherung zurück, mit den aufgeführten Änderungen. Alle Sitzungen und Tokens enden, also müssen sich alle neu anmelden. API-Schlüssel gelten weiter. Einen einzelnen gelöschten Eintrag holen Sie aus dem Papierkorb zurück.',
   'cluster.came': 'Herunterladen: bisher {size}.',
   'cluster.saved': 'Heruntergeladen: {size}.',
   'cluster.sent': 'Einspielen: {size} von {whole} sind angekommen. Lassen Sie dieses Fenster offen, bis alles da ist.',
   'cluster.restoring': 'Einspielen: Alles ist da, die Knoten übernehmen es. Das läuft ohne Sie weiter.',
   'cluster.restored': 'Eingespielt: Epoche {epoch}.',
   'cluster.lost': 'Dieser Knoten antwortet nicht. Die Seite geht von selbst weiter, wenn einer antwortet.',
-  'cluster.told_by': 'Der Knoten, von dem diese Seite kam, antwortet nicht; was Sie sehen, sagt {node}. Um etwas zu ändern, gehen Sie zu einem anderen:',
+  'cluster.told_by':
+    'Der Knoten, von dem diese Seite kam, antwortet nicht; was Sie sehen, sagt {node}. Um etwas zu ändern, gehen Sie zu einem anderen:',
   'cluster.quorum_lost': 'Kein Leader: Tokens gibt es noch für einen Augenblick, aber nichts lässt sich ändern.',
   'cluster.state.ready': 'bereit',
   'cluster.state.not_ready': 'nicht bereit',
@@ -796,8 +839,10 @@ export const de: Record<string, string> = {
   'cluster.key.gossip': 'Gossip der Knoten',
   'cluster.key.gateway-gossip': 'Gossip der Gateways',
   'cluster.key_help': 'Der neue Cluster-Schlüssel gilt sofort. Was mit dem alten gemacht wurde, bleibt bis zu seinem eigenen Ende gut.',
-  'cluster.key_gateways': 'Gateways mit Gossip brauchen den neuen Gossip-Schlüssel; er wird gezeigt, wenn ein Gateway registriert wird. Der alte gilt bis zum nächsten Wechsel.',
-  'cluster.leaked.code': 'Codes, Cookies und laufende Anmeldungen werden sofort abgelehnt: Alle melden sich neu an, auch Sie. Refresh-Tokens gelten weiter.',
+  'cluster.key_gateways':
+    'Gateways mit Gossip brauchen den neuen Gossip-Schlüssel; er wird gezeigt, wenn ein Gateway registriert wird. Der alte gilt bis zum nächsten Wechsel.',
+  'cluster.leaked.code':
+    'Codes, Cookies und laufende Anmeldungen werden sofort abgelehnt: Alle melden sich neu an, auch Sie. Refresh-Tokens gelten weiter.',
   'cluster.leaked.hash': 'Gateways laden alle Widerrufe neu. Gespeicherte Secrets gelten weiter.',
   'cluster.leaked.tag': 'Alle Refresh-Tokens werden sofort abgelehnt, ihre Benutzer melden sich neu an.',
   'cluster.leaked.nonce': 'Frühere Nonces werden sofort abgelehnt. Clients bekommen von selbst neue.',
@@ -825,7 +870,8 @@ export const de: Record<string, string> = {
   'gateways.mode.closed': 'lehnt Tokens ab',
   'gateways.mode.open': 'nimmt Tokens an',
   'gateways.write_off': 'Abschreiben',
-  'gateways.write_off_help': 'Widerrufe warten nicht mehr auf diesen Prozess. Ist er nur abgeschnitten, nimmt er widerrufene Tokens womöglich weiter an.',
+  'gateways.write_off_help':
+    'Widerrufe warten nicht mehr auf diesen Prozess. Ist er nur abgeschnitten, nimmt er widerrufene Tokens womöglich weiter an.',
   'gateways.delete_help': 'Seine Zugangsdaten gelten ab dann nichts mehr.',
   'gateways.revocations_only': 'Liest nur Widerrufe',
   'gateways.revocations_only_help': 'Für einen Dienst, der die Bibliothek für Java, Node oder Python benutzt.',

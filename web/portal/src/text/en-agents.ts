@@ -43,7 +43,8 @@ export const agents = {
   'agents.tree': 'Tree of agents',
   'agents.tree_help': 'When an agent stops, all agents below it stop too.',
   'agents.tokens': 'Latest tokens',
-  'agents.tokens_help': 'A tree is a token and all tokens that were exchanged from it. Stopping a tree revokes them, also those that are not shown. The agents keep running. Nodes forget this list at a restart.',
+  'agents.tokens_help':
+    'A tree is a token and all tokens that were exchanged from it. Stopping a tree revokes them, also those that are not shown. The agents keep running. Nodes forget this list at a restart.',
   'agents.node_missing': 'A node did not answer, so its tokens are missing.',
   'agents.holder': 'Issued to',
   'agents.for': 'On behalf of',

@@ -1,7 +1,8 @@
 // Texts for API keys.
 export const apiKeys = {
   'api_keys.title': 'API keys',
-  'api_keys.intro': 'An API key is one long-lived value for all APIs that the application is subscribed to. The application sends it with each call, and needs no tokens.',
+  'api_keys.intro':
+    'An API key is one long-lived value for all APIs that the application is subscribed to. The application sends it with each call, and needs no tokens.',
   'api_keys.empty': 'No API keys yet.',
   'api_keys.new': 'New API key',
   'api_keys.key': 'API key',
@@ -27,7 +28,8 @@ export const apiKeys = {
   'api_keys.regenerate_help': 'You get a new API key with the same settings. The old one stops working at once.',
   'api_keys.revoke': 'Revoke API key',
   'api_keys.revoke_help': 'The API key stops working at once. This cannot be undone.',
-  'api_keys.also': 'This form gives a client ID and secret, with which your program gets tokens. If your library asks for an API key, as those for AI models do:',
+  'api_keys.also':
+    'This form gives a client ID and secret, with which your program gets tokens. If your library asks for an API key, as those for AI models do:',
   'api_keys.instead': 'Get an API key instead',
   'api_keys.instead_help': 'For libraries that ask for one, as those for AI models do. Otherwise you get a client ID and secret.',
   'api_keys.only_these': 'The application uses API keys, which are on the tab “API keys”. It has no client ID and secret.',

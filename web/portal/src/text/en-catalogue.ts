@@ -69,7 +69,8 @@ export const catalogue = {
   'try.redirect': 'The API has answered with a redirect, which this page does not follow.',
   'try.calls_left': '{left} of {limit} calls are left.',
   'try.rate_left': 'Your rate is {limit} calls per {per}, and has room for {left} right now.',
-  'try.users_only': 'This operation needs a user’s token, which this page cannot get. Choose another, or let your application sign a user in.',
+  'try.users_only':
+    'This operation needs a user’s token, which this page cannot get. Choose another, or let your application sign a user in.',
   'try.tokens_left': '{left} of {limit} model tokens are left.',
   'try.reset': 'The count starts anew on {time}.',
   'try.not_text': 'The answer is not text.',

@@ -1,7 +1,8 @@
 // Texts for cross-app rules (ID-JAG).
 export const crossApp = {
   'cross.title': 'Cross-app access',
-  'cross.intro': 'A rule lets an application reach another server for a signed-in user, without asking that user. The application gets a short-lived assertion (ID-JAG) for that server. This is a preview: rules count only once ID-JAGs are turned on in the token policy.',
+  'cross.intro':
+    'A rule lets an application reach another server for a signed-in user, without asking that user. The application gets a short-lived assertion (ID-JAG) for that server. This is a preview: rules count only once ID-JAGs are turned on in the token policy.',
   'cross.empty': 'No rule yet, so no application gets an assertion for another server.',
   'cross.new': 'New rule',
   'cross.rule': 'Rule',
@@ -26,5 +27,6 @@ export const crossApp = {
   'cross.sso': 'Sign-in client of the other server',
   'cross.sso_help': 'Needed only with pairwise subjects. The assertion then names the user as this client’s ID tokens do.',
   'cross.email': 'Include the verified e-mail address',
-  'cross.delete_help': 'The application gets no more assertions by this rule. Assertions that it already has stay valid for up to five minutes.',
+  'cross.delete_help':
+    'The application gets no more assertions by this rule. Assertions that it already has stay valid for up to five minutes.',
 }

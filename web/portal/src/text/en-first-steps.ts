@@ -20,7 +20,8 @@ export const firstSteps = {
   'examples.variables': 'First set these environment variables:',
   'examples.run': 'Save the code as {file}, then run:',
   'examples.first': 'Get a token now: paste this into a shell. It sets $TOKEN.',
-  'examples.none': 'There is no example for this client’s grant types and authentication method. Configure your OAuth library with the issuer and the endpoints.',
+  'examples.none':
+    'There is no example for this client’s grant types and authentication method. Configure your OAuth library with the issuer and the endpoints.',
   'examples.address.introspect': 'Introspection endpoint',
   'examples.address.register': 'Registration endpoint',
   'examples.address.scopes': 'Scope management endpoint',
@@ -29,12 +30,14 @@ export const firstSteps = {
 
   'catalogue.title': 'API catalogue',
   'catalogue.intro': 'Open an API to read its documentation, get access and try it.',
-  'catalogue.empty': 'No API is open to you yet. Ask an administrator for access. You can already let users sign in to your own application:',
+  'catalogue.empty':
+    'No API is open to you yet. Ask an administrator for access. You can already let users sign in to your own application:',
   'catalogue.empty_admin': 'No API is enabled yet.',
   'catalogue.unknown': 'This API does not exist, is disabled, or is not open to you.',
   'catalogue.get_key': 'Get a key for this API',
   'catalogue.audience': 'Audience (aud)',
-  'catalogue.audience_help': 'Tokens must have this audience. Send it as the parameter audience, or set it as your application’s default audience.',
+  'catalogue.audience_help':
+    'Tokens must have this audience. Send it as the parameter audience, or set it as your application’s default audience.',
   'catalogue.no_scopes': 'This API requires no scopes.',
   'catalogue.access': 'Access',
   'catalogue.available': 'available to you',
@@ -99,12 +102,14 @@ export const firstSteps = {
   'gateways.connected': 'connected',
   'gateways.disconnected': 'not connected',
   'gateways.try': 'Try a gateway',
-  'gateways.try_help': 'The curl example of a client or an application sets $TOKEN. Run this in the same shell, on the gateway’s machine. The status 204 means that the token is accepted.',
+  'gateways.try_help':
+    'The curl example of a client or an application sets $TOKEN. Run this in the same shell, on the gateway’s machine. The status 204 means that the token is accepted.',
   'gateways.request': 'Test request',
 
   'no_access.menu': 'needs an admin token',
   'no_access.intro': 'Your account may not open this page. Ask an administrator for access.',
-  'no_access.cluster': 'Your account administers this tenant, but not the cluster. Only cluster operators can open the pages Cluster, Gateways and Tenants.',
+  'no_access.cluster':
+    'Your account administers this tenant, but not the cluster. Only cluster operators can open the pages Cluster, Gateways and Tenants.',
   'no_access.token': 'Continue with an admin token',
   'no_access.token_help': 'The first node printed this token at startup. It replaces your account in this portal until you sign out.',
   'no_access.account': 'Operate the cluster with your account',

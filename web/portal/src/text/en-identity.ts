@@ -37,7 +37,8 @@ export const identity = {
   'users.reset_link': 'Password reset link',
   'users.ends_elsewhere': 'This ends their tokens at {name} too. It can still give them new ones, so also disable them there.',
   'users.leaves_apis': 'Their APIs ({n}) go on, but only administrators can manage them until they get a new owner: {names}.',
-  'users.leaves_shared': 'The keys and API keys of their shared applications ({n}) go on working, even if no member is left: {names}. Replace the secrets, or disable the application to end its access.',
+  'users.leaves_shared':
+    'The keys and API keys of their shared applications ({n}) go on working, even if no member is left: {names}. Replace the secrets, or disable the application to end its access.',
   'users.suspends': 'Disabling or deleting this user suspends their applications ({n}) until somebody takes them over: {names}.',
   'users.delete_help': 'This deletes the user with their sessions and consents, and revokes all their tokens.',
   'users.factor.totp': 'authenticator',
@@ -105,7 +106,8 @@ export const identity = {
   'issuers.workloads_help': 'A token that belongs to a client needs no client secret. Whoever has such a token can act as that client.',
   'issuers.client_id': 'Client that the tokens belong to',
   'issuers.client_mapping': 'Other clients, by claim',
-  'issuers.client_mapping_help': 'One per line: client: claim = value. Lines that follow each other and name the same client form one rule. The first matching rule applies.',
+  'issuers.client_mapping_help':
+    'One per line: client: claim = value. Lines that follow each other and name the same client form one rule. The first matching rule applies.',
   'issuers.exchange': 'Allow token exchange (RFC 8693)',
   'issuers.who': 'General',
   'issuers.kind.jwt': 'JWT',
@@ -118,7 +120,8 @@ export const identity = {
   'issuers.scopes': 'Allowed scopes',
   'issuers.clients': 'Allowed clients',
   'issuers.bound': 'Conditions on claims',
-  'issuers.bound_help': 'One per line: claim = value. All claims must match. Several lines for one claim are alternatives. * matches any text.',
+  'issuers.bound_help':
+    'One per line: claim = value. All claims must match. Several lines for one claim are alternatives. * matches any text.',
   'issuers.audiences': 'Additional audiences',
   'issuers.audiences_help': 'The audience of a token must be this server or one of these values.',
   'issuers.lifetime': 'Maximum token lifetime',
@@ -127,7 +130,8 @@ export const identity = {
   'issuers.subject_claim': 'Subject claim',
   'issuers.roles': 'Role mapping',
   'issuers.check_help': 'Checks the issuer’s metadata and certificates.',
-  'issuers.delete_help': 'Assertions and tokens from this issuer are no longer accepted, and the tokens that were issued for them are revoked.',
+  'issuers.delete_help':
+    'Assertions and tokens from this issuer are no longer accepted, and the tokens that were issued for them are revoked.',
   'issuers.shares': 'Shares its subjects with',
   'issuers.shares_help': 'Another issuer at which each subject means the same. Otherwise, two issuers never yield the same subject.',
 
@@ -149,7 +153,8 @@ export const identity = {
   'registration.rules_help': 'The policy applies when a client registers and when it updates its registration.',
   'registration.open': 'Anybody may register, without an invitation',
   'registration.endpoint_audience': 'Accept the token endpoint as aud of client assertions',
-  'registration.endpoint_audience_help': 'Applies to all clients of the tenant. Spring and Quarkus send this aud by default. A malicious server that a client also uses can obtain such an assertion.',
+  'registration.endpoint_audience_help':
+    'Applies to all clients of the tenant. Spring and Quarkus send this aud by default. A malicious server that a client also uses can obtain such an assertion.',
   'registration.statement': 'Require a software statement from a trusted issuer',
   'registration.issuers': 'Trusted software statement issuers',
   'registration.issuers_help': 'Values in a software statement override the values that the client sends.',
@@ -177,7 +182,8 @@ export const identity = {
   'providers.make_developers': 'Give each such account the role developer',
   'providers.make_partners': 'Make each such account a partner',
   'sign_up.title': 'Sign-up',
-  'sign_up.intro': 'Partners can create their own accounts, with a verified address. They get the role partner, which has only the APIs, key managers and clients that you open to it.',
+  'sign_up.intro':
+    'Partners can create their own accounts, with a verified address. They get the role partner, which has only the APIs, key managers and clients that you open to it.',
   'sign_up.open_apis': 'Whoever signs up can call these open APIs: {names}',
   'sign_up.no_open_apis': 'No API is open to everybody.',
   'sign_up.mode': 'Who can sign up',
@@ -198,7 +204,8 @@ export const identity = {
   'providers.roles_claim': 'Roles claim',
   'providers.check_help': 'Checks the provider’s metadata, signing keys and clock.',
   'providers.check_service_help': 'Checks the application’s metadata, certificates and logout support.',
-  'providers.delete_help': 'Users can no longer sign in through this provider, and lose the sessions and tokens that came from it. The accounts that it created are kept, but lose their agents. Their applications without a group are suspended.',
+  'providers.delete_help':
+    'Users can no longer sign in through this provider, and lose the sessions and tokens that came from it. The accounts that it created are kept, but lose their agents. Their applications without a group are suspended.',
   'providers.services': 'SAML applications',
   'providers.services_help': 'These applications use Keyraft as their identity provider.',
   'providers.new_service': 'Add an application',
@@ -216,7 +223,8 @@ export const identity = {
   'providers.attributes_help': 'One per line: attribute = claim.',
   'providers.encrypt': 'Encrypt assertions',
   'providers.signed': 'Require signed requests',
-  'providers.disable_help': 'Users can no longer sign in through this provider, and lose the sessions and tokens that came from it. Applications of its users that have no group are suspended meanwhile, with their API keys.',
+  'providers.disable_help':
+    'Users can no longer sign in through this provider, and lose the sessions and tokens that came from it. Applications of its users that have no group are suspended meanwhile, with their API keys.',
 
   'kerberos.title': 'Kerberos',
   'kerberos.intro': 'Users can use Kerberos tickets to get tokens and to sign in without a password.',
@@ -225,7 +233,8 @@ export const identity = {
   'kerberos.realm': 'Realm',
   'kerberos.realm_help': 'The name as it appears in tickets, such as EXAMPLE.COM.',
   'kerberos.services': 'Service principals',
-  'kerberos.services_help': 'Tickets must be for one of these, such as HTTP/login.example.com. A realm that is used only through a trust needs no principals and no keytab.',
+  'kerberos.services_help':
+    'Tickets must be for one of these, such as HTTP/login.example.com. A realm that is used only through a trust needs no principals and no keytab.',
   'kerberos.trusted': 'Trusted realms',
   'kerberos.trusted_help': 'Users of these other registered realms may also present tickets for these services.',
   'kerberos.keytab': 'Keytab',
@@ -248,7 +257,8 @@ export const identity = {
   'tenants.state.suspended': 'suspended',
   'tenants.state.deleting': 'being deleted',
   'tenants.suspend': 'Suspend',
-  'tenants.suspend_help': 'A suspended tenant allows no logins and issues no tokens. Gateways reject its existing tokens. No data is deleted.',
+  'tenants.suspend_help':
+    'A suspended tenant allows no logins and issues no tokens. Gateways reject its existing tokens. No data is deleted.',
   'tenants.resume': 'Resume',
   'tenants.delete_help': 'This deletes all users, clients, signing keys and tokens of the tenant. This can’t be undone.',
   'tenants.delete_all': 'Delete the tenant and all its data',
@@ -267,7 +277,8 @@ export const identity = {
   'tokens.help': 'Use admin tokens for programs and to create the first administrator. They are valid only for this tenant.',
   'tokens.cluster_help': 'These tokens are for operators and their programs. They allow everything in every tenant.',
   'tokens.accounts': 'Administrators operate the cluster with their accounts',
-  'tokens.accounts_help': 'All administrators of the default tenant become cluster operators at their next login. You can’t choose only some, because they can take over each other’s accounts.',
+  'tokens.accounts_help':
+    'All administrators of the default tenant become cluster operators at their next login. You can’t choose only some, because they can take over each other’s accounts.',
   'tokens.empty': 'No tokens yet. Create one for each program, so that you can delete them separately.',
   'tokens.new': 'New admin token',
   'tokens.one': 'Admin token',
@@ -292,7 +303,8 @@ export const identity = {
   'stores.certificates': 'CA certificates (PEM)',
   'stores.certificates_help': 'Leave empty to use the system’s CA certificates.',
   'stores.bind_dn': 'Bind DN',
-  'stores.enabled_help': 'If disabled, users of this directory cannot sign in, and lose their sessions, tokens and agents. Their applications without a group are suspended.',
+  'stores.enabled_help':
+    'If disabled, users of this directory cannot sign in, and lose their sessions, tokens and agents. Their applications without a group are suspended.',
   'stores.people': 'Users and groups',
   'stores.user_base': 'User base DN',
   'stores.user_filter': 'Filter',
@@ -307,5 +319,6 @@ export const identity = {
   'stores.trust_email': 'Treat e-mail addresses as verified',
   'stores.check_help': 'Checks each address, the bind account and a search.',
   'stores.somebody': 'Also look up this user',
-  'stores.delete_help': 'Users of this directory can no longer sign in, and lose their sessions, tokens and agents. Their applications without a group are suspended. The directory is not changed.',
+  'stores.delete_help':
+    'Users of this directory can no longer sign in, and lose their sessions, tokens and agents. Their applications without a group are suspended. The directory is not changed.',
 } as const

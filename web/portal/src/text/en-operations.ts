@@ -9,7 +9,8 @@ export const operations = {
   'quorum.dead': 'Not until it returns',
   'quorum.open': 'Show the nodes',
   'cluster.contact_unknown': 'unknown',
-  'cluster.snapshot_key': 'A restore on other machines also needs the cluster’s sealing key: the key from the setting seal.key_file, or the file seal.key in the data folder. The backup does not contain that key. Keep a copy of the key in a separate place.',
+  'cluster.snapshot_key':
+    'A restore on other machines also needs the cluster’s sealing key: the key from the setting seal.key_file, or the file seal.key in the data folder. The backup does not contain that key. Keep a copy of the key in a separate place.',
   'cluster.restore_safety': 'The safety backup is {file} in the data folder of node {node}.',
   'cluster.restore_compare': 'Show what would change',
   'cluster.restore_same': 'No record differs from the backup.',

@@ -1,7 +1,8 @@
 // Texts for refused requests and the use of credentials.
 export const refusals = {
   'refusals.title': 'Refusals',
-  'refusals.intro': 'Recently refused requests at all nodes and gateways, with their true causes. Each response has its request ID in the header X-Request-Id.',
+  'refusals.intro':
+    'Recently refused requests at all nodes and gateways, with their true causes. Each response has its request ID in the header X-Request-Id.',
   'refusals.empty': 'No recent refusals. Older ones are in the logs.',
   'refusals.incomplete': 'A node did not answer, so what it has seen is missing.',
   'refusals.request': 'Request',

@@ -17,7 +17,8 @@ export const scim = {
   'scim.unjoined_help': 'These people sign in at the provider, but the source has not joined them and cannot end their access.',
   'scim.unjoined_empty': 'The provider has no unjoined accounts.',
   'scim.unjoined_disable': 'Disable unjoined accounts',
-  'scim.unjoined_disable_help': 'The unjoined accounts are disabled, except those of administrators, and their sessions, tokens and agents end. From then on the provider admits only provisioned people. Wait until the first synchronization has finished.',
+  'scim.unjoined_disable_help':
+    'The unjoined accounts are disabled, except those of administrators, and their sessions, tokens and agents end. From then on the provider admits only provisioned people. Wait until the first synchronization has finished.',
   'scim.unjoined_done': 'Accounts disabled: {n}',
   'scim.administrator': 'Administrator, stays enabled',
   'scim.email': 'Email',
@@ -30,7 +31,8 @@ export const scim = {
   'scim.token_make': 'Create token',
   'scim.token_replace': 'Replace token',
   'scim.token_replace_help': 'Provisioning stops until the source has the new token.',
-  'scim.delete_help': 'Its token stops working, and people whom it has deleted or never provisioned can sign in at the provider again. Its users and groups stay.',
+  'scim.delete_help':
+    'Its token stops working, and people whom it has deleted or never provisioned can sign in at the provider again. Its users and groups stay.',
   'scim.no_provider': 'None',
   'scim.managed': 'The SCIM source {source} manages this user, and may overwrite your changes.',
   'scim.disable_help': 'Provisioning stops. Its users and groups stay.',

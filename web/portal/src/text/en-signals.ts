@@ -6,7 +6,8 @@ export const signals = {
   'signals.logout_audiences': 'Accept logout tokens for',
   'signals.logout_help': 'Its clients, or * for all of them.',
   'signals.recheck': 'Ask again at a refresh after',
-  'signals.recheck_help': 'Empty means never. With a time, grants last no longer than the provider’s refresh token, and earlier logins must be repeated.',
+  'signals.recheck_help':
+    'Empty means never. With a time, grants last no longer than the provider’s refresh token, and earlier logins must be repeated.',
   'signals.disables': 'Disable a user who is refused without a known cause',
   'signals.disables_help': 'Her agents end for good, and her applications without a group are suspended.',
   'signals.delivery': 'Shared Signals events',

@@ -56,9 +56,11 @@ export const subscriptions = {
   'subs.ask_scopes': 'Ask for more scopes',
   'subs.ask_scopes_help': 'The application’s keys get those that the subscription gives.',
   'subs.key_scopes_all': 'Those of the subscriptions',
-  'subs.key_scopes_help': 'Name scopes only to narrow the key, or for an open API. It then has no others. OpenID’s scopes do not narrow it.',
+  'subs.key_scopes_help':
+    'Name scopes only to narrow the key, or for an open API. It then has no others. OpenID’s scopes do not narrow it.',
   'subs.block': 'Block',
-  'subs.block_help': 'Gateways refuse its tokens and API keys for this API. Its developer cannot ask again, and needs an approval for her other applications.',
+  'subs.block_help':
+    'Gateways refuse its tokens and API keys for this API. Its developer cannot ask again, and needs an approval for her other applications.',
   'subs.unblock': 'Unblock',
   'subs.unblock_PRODUCTION': 'The subscription counts again, for all keys.',
   'subs.unblock_SANDBOX': 'The subscription counts again, for the sandbox.',

@@ -9,7 +9,8 @@ export const webhooks = {
   'hooks.url_help': 'An https address that is public, or in a network that the operator allows. Redirects are not followed.',
   'hooks.events': 'Events',
   'hooks.all_events': 'All',
-  'hooks.events_help': 'Record type and action as in the audit log, such as subscription.request. * matches any text, and a leading ! excludes. Leave this empty for all events.',
+  'hooks.events_help':
+    'Record type and action as in the audit log, such as subscription.request. * matches any text, and a leading ! excludes. Leave this empty for all events.',
   'hooks.tls': 'Private CA and mutual TLS',
   'hooks.lag': 'Lag',
   'hooks.up_to_date': 'Up to date',
@@ -29,7 +30,8 @@ export const webhooks = {
   'hooks.skip_help': 'The receiver does not get entry {seq} of the audit log, and delivery goes on with the next event.',
   'hooks.replay': 'Replay',
   'hooks.since': 'Events since',
-  'hooks.since_help': 'All events from this time on are sent again, with their original IDs. Earlier events that are still waiting are skipped.',
+  'hooks.since_help':
+    'All events from this time on are sent again, with their original IDs. Earlier events that are still waiting are skipped.',
   'hooks.secret': 'Signing secret',
   'hooks.secret_help': 'The receiver checks each request with it, using a Standard Webhooks library.',
   'hooks.previous_until': 'Requests are also signed with the previous secret until {when}.',

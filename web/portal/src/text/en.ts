@@ -59,7 +59,8 @@ export const en = {
   'sign_in.sign_up': 'Create an account',
   'sign_in.operators': 'For operators',
   'sign_in.token': 'Use an admin token',
-  'sign_in.token_help': 'A new cluster has no users yet. Its first node printed an admin token at startup. Use this token to create the first administrator.',
+  'sign_in.token_help':
+    'A new cluster has no users yet. Its first node printed an admin token at startup. Use this token to create the first administrator.',
   'sign_in.token_label': 'Admin token',
   'sign_in.error.access_denied': 'The login was cancelled.',
   'sign_in.error.no_rights': 'This account has no permissions here. Ask an administrator for a role.',
@@ -195,7 +196,8 @@ export const en = {
   'clients.method': 'Authentication',
   'clients.grants': 'Grant types',
   'clients.reuse': 'Reuse tokens',
-  'clients.reuse_help': 'For applications that ask for a token at every call: client credentials requests get the same token for half of its life.',
+  'clients.reuse_help':
+    'For applications that ask for a token at every call: client credentials requests get the same token for half of its life.',
   'clients.format': 'Access tokens',
   'clients.offline_lifetime': 'Offline tokens end after',
   'clients.offline_idle': 'Unused offline tokens end after',
@@ -205,9 +207,11 @@ export const en = {
   'clients.disable_help': 'The client gets no more tokens, and those that it has are revoked.',
   'clients.delete_help': 'This deletes the client and revokes all its tokens.',
   'clients.approved': 'Approved by an administrator',
-  'clients.approved_help': 'Review the redirect URIs and scopes first. Without approval, users see a warning and are always asked for consent.',
+  'clients.approved_help':
+    'Review the redirect URIs and scopes first. Without approval, users see a warning and are always asked for consent.',
   'clients.approved_by': 'Approved by {who}, {when}',
-  'clients.waiting': 'The tenant {tenant} added these settings to its client. They have no effect here until you accept the application again:',
+  'clients.waiting':
+    'The tenant {tenant} added these settings to its client. They have no effect here until you accept the application again:',
   'clients.self': 'self-registered',
   'clients.snippets': 'Try it',
   'clients.raw': 'All fields',
@@ -289,7 +293,8 @@ export const en = {
   'managers.pending_forget_help': 'Keyraft stops retrying this change. The client at the key manager stays as it is.',
   'managers.check': 'Configuration check',
   'managers.notify': 'Revocation notices',
-  'managers.notify_help': 'The key manager can report its revoked tokens with a credential that allows nothing else. A new credential replaces the old one.',
+  'managers.notify_help':
+    'The key manager can report its revoked tokens with a credential that allows nothing else. A new credential replaces the old one.',
   'managers.notify_make': 'Create credential',
   'managers.notify_credential': 'Credential for revocation notices',
   'managers.check_help': 'Creates a client there, tries its token at an API, changes it and deletes it again.',
@@ -328,20 +333,24 @@ export const en = {
   'managers.check_save': 'Use these settings',
   'managers.check_do': 'Run check',
   'managers.compare': 'Client comparison',
-  'managers.compare_help': 'Compares the keys of applications with the clients at the key manager. This can take minutes, and continues if you open another page.',
+  'managers.compare_help':
+    'Compares the keys of applications with the clients at the key manager. This can take minutes, and continues if you open another page.',
   'managers.compare_do': 'Compare',
   'managers.compare_same': 'Both sides have the same clients.',
   'managers.compare_half': 'No client is missing. The key manager can’t list its clients, so Keyraft can’t find additional ones.',
   'managers.compare_here': 'client is missing at the key manager',
   'managers.compare_there': 'client belongs to no application',
   'managers.compare_repair': 'Repair differences',
-  'managers.compare_repair_help': 'Clients that belong to no application are deleted at the key manager. Developers must recreate keys whose client is missing.',
+  'managers.compare_repair_help':
+    'Clients that belong to no application are deleted at the key manager. Developers must recreate keys whose client is missing.',
   'managers.compare_repaired': 'repaired',
   'managers.secret_remove': 'Remove the stored value',
   'managers.switch': 'Use that connector',
   'managers.make_global': 'Global: available to all tenants',
-  'managers.global_help': 'Every tenant accepts its tokens. Only cluster operators can set this, in the default tenant. It cannot be changed later.',
-  'managers.global_warning': 'Every API of every tenant that accepts all key managers will then accept its tokens, and developers of all tenants can get keys from it.',
+  'managers.global_help':
+    'Every tenant accepts its tokens. Only cluster operators can set this, in the default tenant. It cannot be changed later.',
+  'managers.global_warning':
+    'Every API of every tenant that accepts all key managers will then accept its tokens, and developers of all tenants can get keys from it.',
   'managers.global_confirm': 'Make it global',
   'managers.shared': 'This key manager is global. Only cluster operators can change it, in the default tenant.',
   'managers.open_global': 'Open it in the default tenant',
@@ -354,7 +363,8 @@ export const en = {
   'managers.jwts_without_iss': 'Its JWTs have no issuer',
   'managers.jwts_without_iss_help': 'All JWTs without iss then belong to this key manager. Only one in a tenant can take them.',
   'managers.claims_change': 'Change the claims',
-  'managers.claims_warning': 'All tokens that this server has issued so far will be refused, because earlier revocations could miss them. Applications must get new ones.',
+  'managers.claims_warning':
+    'All tokens that this server has issued so far will be refused, because earlier revocations could miss them. Applications must get new ones.',
   'managers.further_issuers': 'Further issuers',
   'managers.use': 'Its tokens are',
   'managers.use.direct': 'sent to APIs',
@@ -410,7 +420,8 @@ export const en = {
   'clients.id_token_claims': 'Claims in ID tokens',
   'clients.id_token_claims_help': 'For example: email groups',
   'apis.audience': 'Allowed audiences (aud)',
-  'apis.audience_help': 'A token must have one of these audiences. If the list is empty, gateways reject only tokens that are meant for another recipient.',
+  'apis.audience_help':
+    'A token must have one of these audiences. If the list is empty, gateways reject only tokens that are meant for another recipient.',
   'apis.address': 'Address',
   'apis.closed': 'Closed',
   'apis.pages': 'Calls from web pages',
@@ -438,7 +449,8 @@ export const en = {
   'apis.shown': '{shown} of {count} are shown.',
   'apis.for_developers': 'Developers see this in the catalogue.',
   'import.title': 'Import a document',
-  'import.intro': 'Create or update an API from its OpenAPI document, or from the api.yaml of an apictl project. You see the differences first.',
+  'import.intro':
+    'Create or update an API from its OpenAPI document, or from the api.yaml of an apictl project. You see the differences first.',
   'import.file': 'File in JSON or YAML',
   'import.from_document': 'From the document',
   'import.schemes': 'Scopes in place of other security schemes',
@@ -460,7 +472,8 @@ export const en = {
   'import.before': 'Now',
   'import.after': 'In the document',
   'apis.operations': 'Operations',
-  'apis.operations_help': 'A token needs one of the scopes of an operation, where “read + write” means both. If you list any operations, gateways reject all other requests.',
+  'apis.operations_help':
+    'A token needs one of the scopes of an operation, where “read + write” means both. If you list any operations, gateways reject all other requests.',
   'apis.method': 'Method',
   'apis.path': 'Path',
   'apis.unconfirmed': 'Not confirmed for {names}',
@@ -501,7 +514,8 @@ export const en = {
   'apps.empty': 'No applications yet. Create one, then get its key.',
   'apps.new': 'New application',
   'apps.keys': 'Keys',
-  'apps.keys_help': 'A key is a client ID and secret, with which the application gets short-lived tokens. Each key manager gives one for production and one for a sandbox.',
+  'apps.keys_help':
+    'A key is a client ID and secret, with which the application gets short-lived tokens. Each key manager gives one for production and one for a sandbox.',
   'apps.no_keys': 'No keys yet.',
   'apps.new_key': 'Get a key',
   'apps.change_key': 'Client settings',
@@ -526,7 +540,8 @@ export const en = {
   'apps.before_help': 'The old secret stops working immediately.',
   'apps.leaked': 'The old secret has leaked',
   'apps.leaked_help': 'All tokens that this key has got so far are revoked, too.',
-  'apps.revoke_help': 'Gateways refuse all tokens that this key has got so far. The secret still gets new ones; if it has leaked, choose “New secret” instead.',
+  'apps.revoke_help':
+    'Gateways refuse all tokens that this key has got so far. The secret still gets new ones; if it has leaked, choose “New secret” instead.',
   'apps.for_ever': 'until revoked',
   'apps.test': 'Get a test token',
   'apps.token': 'Test token',
@@ -543,17 +558,20 @@ export const en = {
   'apps.token_passes': 'A gateway would take it: {detail}',
   'apps.token_refused': 'A gateway would refuse it: {detail}',
   'apps.clean': 'Clean up',
-  'apps.delete_help': 'This deletes the application with its keys and API keys, and revokes its tokens. Keys at other key managers are lost for good.',
+  'apps.delete_help':
+    'This deletes the application with its keys and API keys, and revokes its tokens. Keys at other key managers are lost for good.',
   'apps.delete_key_help': 'This also deletes the client at the key manager.',
   'apps.owner': 'Owner',
   'apps.suspended': 'Suspended',
   'apps.disable_help': 'Its tokens are revoked. Until you enable it, it gets no new ones, and its API keys are suspended.',
   'apps.disabled_help': 'This application is disabled, and gets no tokens until an administrator enables it.',
-  'apps.suspended_help': 'An application gets no tokens while it has no enabled owner and no group. An administrator can give it one in its settings.',
+  'apps.suspended_help':
+    'An application gets no tokens while it has no enabled owner and no group. An administrator can give it one in its settings.',
   'apps.no_owner': 'the administrators',
   'apps.groups': 'Shared with groups',
   'apps.groups_help': 'Members of these groups have the same permissions as the owner.',
-  'apps.no_groups': 'To share this application with a colleague, ask an administrator to put both of you into a group. Your colleague needs an account of their own.',
+  'apps.no_groups':
+    'To share this application with a colleague, ask an administrator to put both of you into a group. Your colleague needs an account of their own.',
   'apps.format_help': 'Applies to new keys from the built-in key manager.',
   'apps.attributes': 'Attributes',
   'apps.attributes_help': 'Custom data that programs can read through the API, such as a cost centre.',
@@ -582,7 +600,8 @@ export const en = {
   'apps.end_share_help': 'The application gets no more tokens from that tenant. Its existing tokens there are revoked.',
   'apps.keys_of': 'Key of {name}',
   'apps.credentials': 'Client ID and secrets',
-  'apps.revoke_all_help': 'Gateways refuse all tokens that the application’s keys have got so far. Their secrets still get new ones, and API keys stay valid.',
+  'apps.revoke_all_help':
+    'Gateways refuse all tokens that the application’s keys have got so far. Their secrets still get new ones, and API keys stay valid.',
 
   'policy.title': 'Token policy',
   'policy.intro': 'Set token lifetimes and the requirements for all clients. An empty field uses the default.',
@@ -594,7 +613,8 @@ export const en = {
   'policy.refresh_token_lifetime': 'Refresh tokens',
   'policy.refresh_idle_lifetime': 'Unused refresh tokens',
   'policy.sessions': 'Login sessions',
-  'policy.sessions_help': 'A refresh token without offline_access ends with its session at the latest. Sessions that have begun keep their end.',
+  'policy.sessions_help':
+    'A refresh token without offline_access ends with its session at the latest. Sessions that have begun keep their end.',
   'policy.session_lifetime': 'Longest session',
   'policy.session_idle_lifetime': 'Longest time without a visit or refresh',
   'policy.remember_me': 'After the browser was closed',
@@ -602,7 +622,8 @@ export const en = {
   'policy.remember_ask': 'Users can choose to stay signed in',
   'policy.remember_always': 'Users stay signed in',
   'policy.outage': 'Outage mode',
-  'policy.outage_help': 'Nodes and gateways that are cut off from the cluster keep issuing and accepting tokens. Revocations reach them only when the line is back.',
+  'policy.outage_help':
+    'Nodes and gateways that are cut off from the cluster keep issuing and accepting tokens. Revocations reach them only when the line is back.',
   'policy.outage_bound': 'Longest outage',
   'policy.outage_bound_help': 'Up to 24 hours. Leave it empty to turn the mode off.',
   'policy.id_token_lifetime': 'ID tokens',
@@ -610,16 +631,19 @@ export const en = {
   'policy.require_pkce': 'PKCE',
   'policy.require_pkce_help': 'Each login needs a code challenge, so nobody can use a stolen authorization code.',
   'policy.require_pushed_authorization_requests': 'Pushed authorization requests',
-  'policy.require_pushed_authorization_requests_help': 'Clients send their request to the server first; the browser carries only a reference to it.',
+  'policy.require_pushed_authorization_requests_help':
+    'Clients send their request to the server first; the browser carries only a reference to it.',
   'policy.require_signed_request_object': 'Signed request objects',
   'policy.require_signed_request_object_help': 'Clients sign their request, so nobody can change it.',
   'policy.dpop_bound_access_tokens': 'Tokens bound to a private key (DPoP)',
-  'policy.dpop_bound_access_tokens_help': 'Clients prove with each call that they have the key, so a stolen token is useless. Certificate-bound tokens are also allowed.',
+  'policy.dpop_bound_access_tokens_help':
+    'Clients prove with each call that they have the key, so a stolen token is useless. Certificate-bound tokens are also allowed.',
   'policy.scopes': 'Scopes',
   'policy.narrow_scopes': 'Drop scopes that are not allowed',
   'policy.narrow_scopes_help': 'A request for too many scopes gets the allowed ones, instead of an error.',
   'policy.refuse_unknown_scopes': 'Refuse scopes that are not registered',
-  'policy.refuse_unknown_scopes_help': 'Tokens and API keys get only scopes that are registered, are standard, or match a pattern. Without this, a mistyped scope is open to everybody.',
+  'policy.refuse_unknown_scopes_help':
+    'Tokens and API keys get only scopes that are registered, are standard, or match a pattern. Without this, a mistyped scope is open to everybody.',
   'policy.redirect_schemes': 'App schemes',
   'policy.redirect_schemes_help': 'Schemes without a dot that redirect URIs may have, such as cursor. Separate them with spaces.',
   'policy.others': 'Compatibility',
@@ -666,8 +690,10 @@ export const en = {
   'keys.certificate': 'Certificate',
   'keys.saml': 'SAML signing keys',
   'keys.saml_help': 'They sign SAML messages. They change only when you rotate them.',
-  'keys.saml_rotate': 'The next SAML signing key appears in the metadata now and starts signing in two weeks. Before then, send the new certificate to partners that don’t reload the metadata.',
-  'keys.saml_leaked': 'The new SAML signing key replaces all others now. Partners reject this tenant’s messages until they have the new certificate.',
+  'keys.saml_rotate':
+    'The next SAML signing key appears in the metadata now and starts signing in two weeks. Before then, send the new certificate to partners that don’t reload the metadata.',
+  'keys.saml_leaked':
+    'The new SAML signing key replaces all others now. Partners reject this tenant’s messages until they have the new certificate.',
   'keys.saml_retired': 'replaced',
 
   'revoke.title': 'Revoke tokens',
@@ -698,14 +724,17 @@ export const en = {
   'revoke.external.all': 'all tokens.',
   'revoke.all_tenants': 'This counts in all tenants.',
   'revoke.not_ended': 'Not ended at {what}',
-  'revoke.gap.key_manager_gone': 'This key manager is gone. If you trust its server under another name, revoke the client there. Then delete the key.',
-  'revoke.gap.token_unconfirmed': 'This exact text is refused, but its server does not confirm it as a token. Check that you have copied it exactly.',
+  'revoke.gap.key_manager_gone':
+    'This key manager is gone. If you trust its server under another name, revoke the client there. Then delete the key.',
+  'revoke.gap.token_unconfirmed':
+    'This exact text is refused, but its server does not confirm it as a token. Check that you have copied it exactly.',
   'revoke.gap.no_subject_claim': 'Its tokens name no user. Set the claims that name a user, or revoke their client.',
   'revoke.some_stay': 'Some tokens of other key managers stay valid.',
   'revoke.claims': 'The name is compared with these claims: {claims}.',
   'revoke.user.ids': 'Their ID at {name} is revoked too: {ids}.',
   'revoke.user.unknown': '{name} knows no user “{target}”. Check the spelling, unless the user has been deleted there.',
-  'revoke.user.unconfirmed': 'Nobody has confirmed that {name} has a user “{target}”, so check the spelling. “Check with a user” on the key manager’s page shows which names reach her tokens.',
+  'revoke.user.unconfirmed':
+    'Nobody has confirmed that {name} has a user “{target}”, so check the spelling. “Check with a user” on the key manager’s page shows which names reach her tokens.',
   'revoke.user.sessions_ended': '{name} has ended their sessions and refresh tokens.',
   'revoke.user.sessions_remain': 'Their sessions and refresh tokens at {name} can give them new tokens until you end them there.',
   'revoke.user.error': 'A call to that server has failed: {error}',
@@ -713,7 +742,8 @@ export const en = {
   'revoke.confirmed': 'confirmed',
   'revoke.done': 'Revoked (event {seq}).',
   'revoke.complete': 'Every gateway has confirmed.',
-  'revoke.incomplete': 'Some gateways have not confirmed yet. By default, a gateway rejects all tokens when it gets no updates for too long.',
+  'revoke.incomplete':
+    'Some gateways have not confirmed yet. By default, a gateway rejects all tokens when it gets no updates for too long.',
   'revoke.no_gateway': 'No gateway is connected. Nodes refuse these tokens from now on.',
   'revoke.gateway': 'Gateway',
   'revoke.after': 'Confirmed after',
@@ -732,7 +762,8 @@ export const en = {
   'revoke.check': 'Check earlier revocations',
   'revoke.checked': 'All revocations up to event {seq}',
   'revoke.kind.all': 'All tokens',
-  'revoke.all_help': 'This revokes every token of this tenant, at all key managers. All users must sign in again, and all clients need new tokens.',
+  'revoke.all_help':
+    'This revokes every token of this tenant, at all key managers. All users must sign in again, and all clients need new tokens.',
   'revoke.all_at': '{name}: this revokes every token that it has issued so far. All its users and clients need new ones.',
 
   'cluster.title': 'Cluster',
@@ -756,14 +787,16 @@ export const en = {
   'cluster.remove': 'Remove',
   'cluster.remove_help': 'Node {id} leaves the cluster and can come back only with a new token.',
   'cluster.remove_quorum': 'After the removal, {left} of {voters} voters are reachable: one more failure stops all writes.',
-  'cluster.remove_majority': 'After the removal, {left} of {voters} voters are reachable. That is not a majority, so all writes would stop. Bring a node back first.',
+  'cluster.remove_majority':
+    'After the removal, {left} of {voters} voters are reachable. That is not a majority, so all writes would stop. Bring a node back first.',
   'cluster.promote': 'Promote to voter',
   'cluster.transfer': 'Make leader',
   'cluster.snapshot': 'Backup',
   'cluster.snapshot_help': 'A backup is one verified file with all data of the cluster. It contains secrets, so store it safely.',
   'cluster.download': 'Download a backup',
   'cluster.restore': 'Restore a backup',
-  'cluster.restore_help': 'This sets the whole cluster back to the backup, with the listed changes. All sessions and tokens end, so everybody must sign in again. API keys go on. To get just one deleted record back, use the bin instead.',
+  'cluster.restore_help':
+    'This sets the whole cluster back to the backup, with the listed changes. All sessions and tokens end, so everybody must sign in again. API keys go on. To get just one deleted record back, use the bin instead.',
   'cluster.came': 'Download: {size} so far.',
   'cluster.saved': 'Downloaded: {size}.',
   'cluster.sent': 'Restore: {size} of {whole} uploaded. Keep this window open until the upload is complete.',
@@ -795,8 +828,10 @@ export const en = {
   'cluster.key.gossip': 'Gossip of the nodes',
   'cluster.key.gateway-gossip': 'Gossip of the gateways',
   'cluster.key_help': 'The new cluster key is used immediately. Values created with the old one stay valid until they expire.',
-  'cluster.key_gateways': 'Gateways that use gossip need the new gossip key; it is shown when a gateway is registered. The old one works until the next rotation.',
-  'cluster.leaked.code': 'Existing codes, cookies and unfinished logins become invalid. All users must sign in again, including you. Refresh tokens stay valid.',
+  'cluster.key_gateways':
+    'Gateways that use gossip need the new gossip key; it is shown when a gateway is registered. The old one works until the next rotation.',
+  'cluster.leaked.code':
+    'Existing codes, cookies and unfinished logins become invalid. All users must sign in again, including you. Refresh tokens stay valid.',
   'cluster.leaked.hash': 'Gateways load all revocations again. Stored secrets stay valid.',
   'cluster.leaked.tag': 'All refresh tokens become invalid, so their users must sign in again.',
   'cluster.leaked.nonce': 'Existing nonces become invalid. Clients get a new nonce automatically.',
@@ -866,7 +901,8 @@ export const en = {
   'explorer.careful': 'These calls are real and use your permissions.',
 
   'audit.title': 'Audit log',
-  'audit.intro': 'The log shows all changes and rejected requests. Each entry contains the hash of the previous one, so a removed entry can be detected.',
+  'audit.intro':
+    'The log shows all changes and rejected requests. Each entry contains the hash of the previous one, so a removed entry can be detected.',
   'audit.empty': 'No matches. Remove or shorten a filter.',
   'audit.export': 'Download all',
   'audit.export_found': 'Download matches',

@@ -33,22 +33,33 @@ export type Text = {
 }
 
 export const textOf = (words: Words, language: Language): Text =>
-  Object.assign((key: Key, values: Record<string, string | number> = {}) => words.own[key].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? (name === 'brand' ? brand.name : ''))), {
-    language,
-    connector: (text?: string) => (text && Object.hasOwn(words.connectors, text) ? words.connectors[text] : text),
-  })
+  Object.assign(
+    (key: Key, values: Record<string, string | number> = {}) =>
+      words.own[key].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? (name === 'brand' ? brand.name : ''))),
+    {
+      language,
+      connector: (text?: string) => (text && Object.hasOwn(words.connectors, text) ? words.connectors[text] : text),
+    },
+  )
 
 export const TextContext = createContext<Text>(textOf(english, 'en'))
 /** useText gives the texts of the present language. */
 export const useText = () => useContext(TextContext)
 
 /** Dates and numbers as the language writes them; instants of the API are seconds. */
-export const moment = (t: Text, seconds?: number) => (seconds ? new Date(seconds * 1000).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'short' }) : '–')
+export const moment = (t: Text, seconds?: number) =>
+  seconds ? new Date(seconds * 1000).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'short' }) : '–'
 export const count = (t: Text, n?: number) => (n === undefined ? '–' : n.toLocaleString(t.language))
 
 /** span is a duration of so many milliseconds in its largest fitting unit. */
 export const span = (t: Text, ms: number) => {
-  const units = [['day', 86_400_000], ['hour', 3_600_000], ['minute', 60_000], ['second', 1000], ['millisecond', 1]] as const
+  const units = [
+    ['day', 86_400_000],
+    ['hour', 3_600_000],
+    ['minute', 60_000],
+    ['second', 1000],
+    ['millisecond', 1],
+  ] as const
   const [unit, size] = units.find(([, size]) => Math.abs(ms) >= size) ?? units[4]
   return new Intl.NumberFormat(t.language, { style: 'unit', unit, unitDisplay: 'short', maximumFractionDigits: 0 }).format(ms / size)
 }
