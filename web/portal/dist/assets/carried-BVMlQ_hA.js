@@ -1,1 +1,0 @@
-import{$n as e,Mt as t,Nt as n,Or as r,Ot as i,gn as a,xr as o}from"./index-CA0wwOhC.js";var s=r(o(),1),c=e(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:e})=>{let r=i();return t().apis&&c.jsx(a,{component:n,href:`/explain`,variant:`light`,onClick:()=>l=e,children:r(`explain.title`)})};export{u as n,d as t};

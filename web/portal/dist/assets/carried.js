@@ -1,0 +1,1 @@
+import{Ar as e,At as t,Cr as n,Ft as r,Pt as i,tr as a,vn as o}from"./index.js";var s=e(n(),1),c=a(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:e})=>{let n=t();return i().apis&&c.jsx(o,{component:r,href:`/explain`,variant:`light`,onClick:()=>l=e,children:n(`explain.title`)})};export{u as n,d as t};

@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-BaCymeRV.js";import{$n as t,L as n,Ot as r}from"./index-CA0wwOhC.js";var i=t(),a=()=>{let t=r();return i.jsx(n,{title:t(`subs.title`),intro:t(`subs.intro`),children:i.jsx(e,{})})};export{a as default};

@@ -1,1 +1,0 @@
-import{$n as e,Ot as t,ln as n}from"./index-CA0wwOhC.js";var r=e(),i=({value:e,onChange:i,error:a})=>{let o=t(),s=[{value:``,label:o(`common.default`)},`at+jwt`,`JWT`];return r.jsx(n,{label:o(`typ.label`),description:o(e===`JWT`?`typ.risk`:`typ.help`),data:s,value:e,onChange:e=>i(e.currentTarget.value),error:a})};export{i as t};

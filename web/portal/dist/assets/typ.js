@@ -1,0 +1,1 @@
+import{At as e,dn as t,tr as n}from"./index.js";var r=n(),i=({value:n,onChange:i,error:a})=>{let o=e(),s=[{value:``,label:o(`common.default`)},`at+jwt`,`JWT`];return r.jsx(t,{label:o(`typ.label`),description:o(n===`JWT`?`typ.risk`:`typ.help`),data:s,value:n,onChange:e=>i(e.currentTarget.value),error:a})};export{i as t};
