@@ -31,7 +31,8 @@ func TestArchitecturePageListsTheLayersInOrder(t *testing.T) {
 // TestNamedFilesExist checks that the pages for contributors name only files that exist.
 func TestNamedFilesExist(t *testing.T) {
 	fileName := regexp.MustCompile("`(\\w[\\w/-]*/[\\w.-]+\\.\\w+)`")
-	for _, page := range []string{"CONTRIBUTING.md", "docs/internals/architecture.md", "docs/internals/recipes.md", "docs/internals/testing.md"} {
+	pages := []string{"CONTRIBUTING.md", "docs/internals/architecture.md", "docs/internals/recipes.md", "docs/internals/testing.md"}
+	for _, page := range pages {
 		for _, match := range fileName.FindAllStringSubmatch(readPage(t, page), -1) {
 			_, err := os.Stat(filepath.Join("..", "..", match[1]))
 			assert.NoError(t, err, page)
