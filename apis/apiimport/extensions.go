@@ -25,14 +25,16 @@ var (
 
 	// mildExtensions have a restricting name, but keep nobody out.
 	mildExtensions = strings.Fields(`x-wso2-disable-security x-amazon-apigateway-security-policy x-kong-plugin-rate-limiting
-		x-kong-plugin-rate-limiting-advanced x-kong-plugin-request-validator`)
+		x-kong-plugin-rate-limiting-advanced x-kong-plugin-request-validator x-kong-plugin-request-size-limiting`)
 	schemeMembers = strings.Fields("x-scopes-bindings x-amazon-apigateway-authtype")
 
 	harmlessKongPlugins = strings.Fields(`cors correlation-id prometheus opentelemetry zipkin datadog statsd file-log http-log tcp-log
-		udp-log syslog loggly kafka-log proxy-cache proxy-cache-advanced request-size-limiting acme`)
+		udp-log syslog loggly kafka-log proxy-cache proxy-cache-advanced acme statsd-advanced solace-log app-dynamics`)
 	harmlessAPISIXPlugins = strings.Fields(`cors request-id prometheus opentelemetry zipkin skywalking datadog file-logger http-logger
-		tcp-logger udp-logger kafka-logger loki-logger syslog loggly gzip brotli proxy-cache client-control`)
-	mildAPISIXPlugins = strings.Fields("limit-count limit-req limit-conn request-validation")
+		tcp-logger udp-logger kafka-logger loki-logger syslog loggly gzip brotli proxy-cache clickhouse-logger elasticsearch-logger
+		error-log-logger google-cloud-logging rocketmq-logger skywalking-logger sls-logger splunk-hec-logging tencent-cloud-cls lago
+		log-rotate node-status server-info`)
+	mildAPISIXPlugins = strings.Fields("limit-count limit-req limit-conn request-validation client-control")
 )
 
 // IsHarmlessKongPlugin reports whether a plugin of Kong has no say in who may call, or in what the caller gets.

@@ -107,7 +107,17 @@ func readAPIDocument(path string) (string, error) {
 			return "", usage.Errorf("%s: line %d is not text in UTF-8; convert or unpack the file", path, number)
 		}
 	}
-	return string(text), err
+	if err != nil {
+		return "", err
+	}
+
+	return apiimport.AttachDefinition(string(text), func(name string) ([]byte, error) {
+		beside := filepath.Join(filepath.Dir(path), name)
+		if _, err := os.Stat(beside); err != nil {
+			return nil, err
+		}
+		return usage.ReadFile(beside, apiimport.MaxDocument)
+	})
 }
 
 func printAPIImport(cmd *cobra.Command, out printer, answer json.RawMessage) error {

@@ -22,8 +22,7 @@ import (
 func newImportCommand(dial dialer) *cobra.Command {
 	cmd := newParentCommand("import", "Import clients, users or APIs from another server or gateway", "  keyraft import keycloak export/ --dry-run\n  keyraft import hydra clients.json --secrets secrets.csv\n  keyraft import wso2 --clients apps.csv --users users.csv\n  keyraft import kong kong.yaml",
 		newImportKeycloakCommand(dial), newImportHydraCommand(dial), newImportWSO2Command(dial),
-		newImportGatewayCommand(dial, "Kong", `"deck gateway dump" or "kong config db_export"`, kong.Parse),
-		newImportGatewayCommand(dial, "APISIX", `the standalone mode, or of "adc dump"`, apisix.Parse))
+		newImportKongCommand(dial), newImportAPISIXCommand(dial))
 	addClientFlags(cmd)
 	return cmd
 }
@@ -150,15 +149,27 @@ the existing one or was refused.`,
 	return cmd
 }
 
-// newImportGatewayCommand builds the import of a gateway's declarative file. source says where that comes from.
-func newImportGatewayCommand(dial dialer, product, source string, parse routes.Parser) *cobra.Command {
-	var flags migrationFlags
+func newImportKongCommand(dial dialer) *cobra.Command {
+	const source = `a declarative file of "deck gateway dump" or "kong config db_export"`
+	return newImportGatewayCommand(dial, "Kong", source, kong.Parse, &routes.Options{})
+}
+
+func newImportAPISIXCommand(dial dialer) *cobra.Command {
+	const source = "a file with the lists of the Admin API, or the apisix.yaml of the standalone mode"
 	var options routes.Options
+	cmd := newImportGatewayCommand(dial, "APISIX", source, apisix.Parse, &options)
+	cmd.Flags().BoolVar(&options.OpenPublic, "open-public", false, "open the public routes of a dump by ADC, which may lack what guards them")
+	return cmd
+}
+
+// newImportGatewayCommand builds the import of a gateway's file. source says what that is.
+func newImportGatewayCommand(dial dialer, product, source string, parse routes.Parser, options *routes.Options) *cobra.Command {
+	var flags migrationFlags
 	name := strings.ToLower(product)
 	cmd := &cobra.Command{
 		Use:   name + " FILE",
 		Short: "Import the routes and consumers of " + product + ", with their API keys",
-		Long: "Import a declarative file of " + source + `.
+		Long: "Import " + source + `.
 Routes become APIs, consumers applications with subscriptions, and limits plans. API keys
 keep working. See docs/guides/migrate/from-` + name + `.md.
 
@@ -169,7 +180,7 @@ from the existing one or was refused.`,
 			"  keyraft import " + name + " " + name + ".yaml --host api.example.com --ignore-plugin my-logger",
 		Args: requireArgs("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			gateway, err := routes.ReadFile(args[0], parse, options)
+			gateway, err := routes.ReadFile(args[0], parse, *options)
 			if err != nil {
 				return err
 			}
@@ -177,7 +188,7 @@ from the existing one or was refused.`,
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().StringVar(&options.Host, "host", "", "import only the routes that serve this host")
+	cmd.Flags().StringVar(&options.Host, "host", "", "import only the routes that serve this host, and let them answer at every host")
 	cmd.Flags().StringSliceVar(&options.IgnoredPlugins, "ignore-plugin", nil, "plugins that keep nobody out, so that their routes may open without them; known guards such as jwt are refused")
 	return cmd
 }

@@ -240,19 +240,27 @@ func TestAPISIXsKeysOpenWhatTheyOpenedAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestADumpOfADCIsImported(t *testing.T) {
+func TestADumpOfADCOpensNoPublicRouteUnasked(t *testing.T) {
 	t.Parallel()
 	s := startSite(t)
-	s.migrate(0, "apisix", s.write(`
-global_rules: {key-auth: {}}
+	file := s.write(`
+global_rules: {prometheus: {}}
 services:
   - name: orders
     upstream: {nodes: [{host: orders.internal, port: 8080, weight: 1}]}
-    routes: [{name: all, uris: [/orders/*], plugins: {consumer-restriction: {whitelist: [shop]}}}]
+    routes: [{name: all, uris: [/orders/*], plugins: {key-auth: {}, consumer-restriction: {whitelist: [shop]}}}]
+  - name: site
+    upstream: {nodes: [{host: site.internal, port: 8080, weight: 1}]}
+    routes: [{name: pages, uris: [/site/*]}]
 consumers:
-  - {username: shop, credentials: [{name: first, type: key-auth, config: {key: `+gatewayKeys["shop"]+`}}]}
-  - {username: former, credentials: [{name: first, type: key-auth, config: {key: `+gatewayKeys["former"]+`}}]}`))
-	s.expectDoors([]door{{"GET /orders/7", "shop", "orders /orders/7"}}, gatewayKeys, s.inHeader("apikey"))
+  - {username: shop, credentials: [{name: first, type: key-auth, config: {key: ` + gatewayKeys["shop"] + `}}]}
+  - {username: former, credentials: [{name: first, type: key-auth, config: {key: ` + gatewayKeys["former"] + `}}]}`)
+
+	expectGaps(t, s.migrate(1, "apisix", file), map[string][]string{"apisix": {"dump by ADC lacks"}, "site": {"--open-public"}})
+	s.expectDoors([]door{{"GET /orders/7", "shop", "orders /orders/7"}, {"GET /site/about", "", ""}}, gatewayKeys, s.inHeader("apikey"))
+
+	s.migrate(0, "apisix", file, "--open-public")
+	s.expectDoors([]door{{"GET /site/about", everybody, "site /site/about"}}, gatewayKeys, s.inHeader("apikey"))
 }
 
 // kongFile returns a file in which each service needs a key, and the consumer shop has one.
@@ -316,7 +324,7 @@ services:
   - name: orders
     url: http://orders.internal:8080
     routes:
-      - {name: inside, paths: [/orders], hosts: [orders.corp.example]}
+      - {name: inside, paths: [/orders], hosts: ["*.corp.example"]}
       - {name: outside, paths: [/orders], hosts: ["*.shop.example:8443"], plugins: [name: key-auth]}
   - name: stock
     url: http://stock.internal:8080
@@ -528,7 +536,7 @@ func TestTheReportSaysWhatAPluginThatIsLeftOutMeansForCallers(t *testing.T) {
 	} {
 		report := runMigration(t, o, 0, product, writeTempCSV(t, text), "--ignore-plugin", "ours", "--dry-run")
 		expectGaps(t, report, map[string][]string{"open": {"is public without the plugin ours"}})
-		assert.Equal(t, product == "apisix", strings.Contains(apitest.ToJSON(report), "other origins fail"))
+		assert.NotContains(t, apitest.ToJSON(report), "other origins fail")
 		assert.NotContains(t, apitest.ToJSON(report), "keyed is public")
 		assert.Equal(t, product == "kong", strings.Contains(apitest.ToJSON(report), "custom_id"))
 	}
@@ -540,18 +548,20 @@ func TestAnImportCarriesHostTimeoutOriginsAndPublicRates(t *testing.T) {
 	kong := writeTempCSV(t, `{_format_version: '3.0', services: [{url: 'http://a.example', read_timeout: 1500, routes: [
 		{name: login, paths: [/login], preserve_host: true, plugins: [{name: rate-limiting, config: {minute: 5}},
 			{name: cors, config: {origins: ['https://app.example:443', 'https://.*[.]example'], credentials: true, max_age: 60}}]},
-		{name: any, paths: [/any], plugins: [{name: cors, config: {credentials: true}}, {name: rate-limiting, config: {day: 9}}]},
+		{name: any, paths: [/any], plugins: [{name: cors, config: {credentials: true}}, {name: rate-limiting, config: {day: 960}}]},
 		{name: read, paths: [/mixed], methods: [GET], plugins: [name: cors, {name: rate-limiting, config: {hour: 7}}]},
 		{name: write, paths: [/mixed], methods: [POST]}]}]}`)
 	apisix := writeTempCSV(t, `{routes: [
 		{name: pass, uri: /pass/*, upstream: {nodes: {'a.example': 1}, timeout: {read: 3}}, plugins: {limit-count: {count: 5, time_window: 60}}},
 		{name: node, uri: /node/*, timeout: {read: 9}, upstream: {nodes: {'a.example': 1}, pass_host: node, timeout: {read: 3}}},
-		{name: other, uri: /other/*, upstream: {nodes: {'a.example': 1}, pass_host: rewrite}}]}`)
+		{name: other, uri: /other/*, upstream: {nodes: {'a.example': 1}, pass_host: rewrite, upstream_host: b.example}},
+		{name: own, uri: /own/*, upstream: {nodes: {'a.example:443': 1}, scheme: https, pass_host: rewrite, upstream_host: a.example},
+			plugins: {cors: {allow_origins: 'https://app.example,https://shop.example', allow_credential: true}}}]}`)
 
 	expectGaps(t, runMigration(t, o, 0, "kong", kong), map[string][]string{
-		"login": {"no exact origin"}, "any": {"cannot send cookies", "becomes unlimited"}, "read": {"differ in cors"},
+		"login": {"no exact origin"}, "any": {"cannot send cookies", "becomes 40-per-hour"}, "read": {"differ in cors"},
 	})
-	expectGaps(t, runMigration(t, o, 0, "apisix", apisix), map[string][]string{"other": {"pass_host"}})
+	expectGaps(t, runMigration(t, o, 1, "apisix", apisix), map[string][]string{"other": {"must get a Host"}})
 	assert.NotContains(t, apitest.ToJSON(runMigration(t, o, 0, "kong", kong)), "differs")
 
 	const fivePerMinute = `"rate_per_address":{"limit":5,"per":"minute"}`
@@ -559,7 +569,11 @@ func TestAnImportCarriesHostTimeoutOriginsAndPublicRates(t *testing.T) {
 		"login": {has: []string{
 			`"keep_host":true`, `"backend_timeout":2`, `"allowed_origins":["https://app.example"]`, `"allow_cookies":true`, fivePerMinute,
 		}},
-		"any":  {[]string{`"allowed_origins":["*"]`}, []string{`"keep_host":true`, `"allow_cookies":true`, "rate_per_address"}},
+		"any": {[]string{`"allowed_origins":["*"]`, `{"limit":40,"per":"hour"}`}, []string{`"keep_host":true`, `"allow_cookies":true`}},
+		"own": {[]string{
+			`"allowed_origins":["https://app.example","https://shop.example"]`, `"allow_cookies":true`, `"backend_timeout":60`,
+			`"backend":"https://a.example/own/"`,
+		}, []string{`"keep_host":true`}},
 		"read": {[]string{`"rate_per_address":{"limit":7,"per":"hour"}`}, []string{`"allowed_origins":["`}},
 		"pass": {has: []string{`"keep_host":true`, `"backend_timeout":3`, fivePerMinute}},
 		"node": {[]string{`"backend_timeout":9`}, []string{`"keep_host":true`}},

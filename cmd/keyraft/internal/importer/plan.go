@@ -78,6 +78,24 @@ func FitPlan(windows []Window) (p Plan, isExact bool) {
 	return p, !slices.ContainsFunc(windows, func(w Window) bool { return w != p.Rate && w != p.Quota })
 }
 
+// FitRate returns a rate that allows no more calls than any of the windows, neither at once nor on average. Of those for a second, a minute
+// and an hour, it takes the one with the highest product of both. It is zero if even one call an hour is too many.
+func FitRate(windows []Window) (rate Window) {
+	var best float64
+	for _, seconds := range []int64{Second, Minute, Hour} {
+		calls := int64(maxRate)
+		for _, w := range windows {
+			calls = min(calls, w.Calls, w.scale(seconds).Calls)
+		}
+
+		if product := float64(calls) * float64(calls) / float64(seconds); product > best {
+			best = product
+			rate = Window{calls, seconds}
+		}
+	}
+	return rate
+}
+
 // Name returns a name that says what the plan allows, such as 60-per-minute.
 func (p Plan) Name() string {
 	var parts []string

@@ -33,3 +33,11 @@ func TestAPlanAllowsNoMoreOnAverageThanAnyLimit(t *testing.T) {
 		assert.Equal(t, tt.isExact, isExact, tt.limits)
 	}
 }
+
+func TestARateAllowsNoMoreThanAnyLimit(t *testing.T) {
+	t.Parallel()
+	assert.Equal(t, Window{600, Minute}, FitRate([]Window{{600, Minute}}))
+	assert.Equal(t, Window{50, Hour}, FitRate([]Window{{50, Minute}, {100, Hour}}))
+	assert.Equal(t, Window{41, Hour}, FitRate([]Window{{1000, Day}}))
+	assert.Zero(t, FitRate([]Window{{9, Day}}))
+}

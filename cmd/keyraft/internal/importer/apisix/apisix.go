@@ -1,4 +1,5 @@
-// Package apisix converts the declarative file of Apache APISIX: the apisix.yaml of its standalone mode, or a dump by ADC.
+// Package apisix converts the configuration of Apache APISIX: the lists of its Admin API, the apisix.yaml of its standalone mode, or a dump
+// by ADC.
 package apisix
 
 import (
@@ -25,13 +26,25 @@ var (
 	}, bookkeeping...)
 )
 
-// hasHosts is a trait of a route, because the default router looks at the host before the path.
-const hasHosts = 1
+// inertInFile lists the members that are not converted, and guard no route for HTTP. Those of config.yaml mean nothing in this file.
+var inertInFile = importer.Harmless{
+	"plugins", "plugin_metadata", "protos", "secrets", "stream_routes", "x-*", "apisix", "deployment", "nginx_config", "plugin_attr",
+}
+
+// conditions narrow down the requests of a route, in ways that an API cannot.
+var conditions = importer.Harmless{"vars", "remote_addr", "remote_addrs", "filter_func"}
+
+// The default router tries the routes of a host, then those of a wildcard, and then the others.
+const (
+	rankOfWildcard = 1
+	rankOfHost     = 2
+)
 
 type consumer struct {
 	*routes.Consumer
 	group   string
 	plugins plugins // with those of its group
+	problem string  // why it gets in nowhere, or ""
 }
 
 type file struct {
@@ -40,6 +53,8 @@ type file struct {
 	upstreams, services, configs map[string]importer.Members // by ID
 	global                       []plugins
 	consumers                    []*consumer
+	problem                      string // why every route is closed, or ""
+	isFromADC                    bool
 }
 
 // Parse converts a file. It fails if that is malformed. What is only not understood becomes a gap, and closes what it covers.
@@ -47,17 +62,16 @@ func Parse(text []byte, options routes.Options) (*routes.Gateway, error) {
 	f := &file{Gateway: &routes.Gateway{Options: options, Product: "apisix"}}
 	root := f.Parse(text)
 	if root["_format_version"] != nil || root["routes"] == nil && root["services"] == nil {
-		f.Fail("it has no routes of APISIX; name its apisix.yaml, or a file from 'adc dump'")
+		f.Fail("it has no routes of APISIX; name its apisix.yaml, or see %s", guide)
 	}
+
+	f.unwrapLists(root)
+	f.checkForADC(root)
 	f.upstreams, f.services, f.configs = f.index(root, "upstreams"), f.index(root, "services"), f.index(root, "plugin_configs")
-	if rules := importer.Read[importer.Members](root, "global_rules"); rules != nil { // ADC has only the plugins
-		f.global = append(f.global, f.readPlugins(root, "global_rules"))
-	} else {
-		for _, rule := range f.Objects(root, "global_rules") {
-			f.global = append(f.global, f.readPlugins(rule, "plugins"))
-		}
-	}
+	f.readGlobalRules(root)
+	f.readCertificates(root)
 	f.readConsumers(root)
+
 	for _, m := range f.Objects(root, "routes") {
 		f.convertRoute(m, f.find(f.services, m, "service_id"))
 	}
@@ -66,8 +80,30 @@ func Parse(text []byte, options routes.Options) (*routes.Gateway, error) {
 			f.convertRoute(m, service)
 		}
 	}
-	f.Gaps = append(f.Gaps, root.ListGaps("the member", nil)...)
+	f.CloseForUnread(root, nil, inertInFile)
 	return f.Gateway, f.Err
+}
+
+func (f *file) readGlobalRules(root importer.Members) {
+	if importer.Read[importer.Members](root, "global_rules") != nil { // ADC has only the plugins
+		f.global = append(f.global, f.readPlugins(root, "global_rules"))
+		return
+	}
+
+	for _, rule := range f.Objects(root, "global_rules") {
+		f.global = append(f.global, f.readPlugins(rule, "plugins"))
+		f.problem = cmp.Or(f.problem, routes.ListUnread(rule, "a global rule's member", bookkeeping))
+	}
+}
+
+// readCertificates looks for one that makes callers show theirs.
+func (f *file) readCertificates(root importer.Members) {
+	for _, m := range slices.Concat(f.Objects(root, "ssls"), f.Objects(root, "ssl")) {
+		f.NoteGap("the certificates are left out", "give them to the gateway, in its settings tls.*")
+		if len(f.Object(m, "client")) > 0 {
+			f.problem = cmp.Or(f.problem, "an entry of ssls demands a client certificate")
+		}
+	}
 }
 
 func idOf(m importer.Members) string { return cmp.Or(m.Text("id"), m.Text("name")) }
@@ -90,7 +126,7 @@ func (f *file) find(all map[string]importer.Members, m importer.Members, member 
 		return nil
 	}
 	if all[id] == nil {
-		f.Fail("it has the %s %.100q, but nothing with that ID; add it", member, id)
+		f.Fail("it has the %s %.100q, but nothing with that ID; export all lists as in %s", member, id, guide)
 	}
 	return all[id]
 }
@@ -106,7 +142,9 @@ func (f *file) readConsumers(root importer.Members) {
 		for _, credential := range f.Objects(m, "credentials") {
 			f.addCredential(c, credential.Text("type"), f.Object(credential, "config"))
 		}
-		c.Gaps = append(c.Gaps, m.ListGaps("its member", bookkeeping)...)
+		m.Text("group_id")
+		group.Text("consumers") // ADC nests them
+		c.problem = cmp.Or(routes.ListUnread(m, "its member", bookkeeping), routes.ListUnread(group, "its group's member", bookkeeping))
 		byName[c.Name], f.consumers, f.Consumers = c, append(f.consumers, c), append(f.Consumers, c.Consumer)
 	}
 	all := f.Objects(root, "consumers")
@@ -123,6 +161,7 @@ func (f *file) readConsumers(root importer.Members) {
 	for _, m := range all {
 		if name, _, isCredential := strings.Cut(m.Text("id"), "/credentials/"); isCredential && byName[name] != nil {
 			f.readCredentials(byName[name], m)
+			byName[name].problem = cmp.Or(byName[name].problem, routes.ListUnread(m, "its credential's member", bookkeeping))
 		} else if isCredential {
 			f.Fail("it has a credential of %.100q, but no such consumer; add it", name)
 		}
@@ -159,56 +198,106 @@ func (f *file) listOf(m importer.Members, single string) []string {
 	return []string{m.Text(single)}
 }
 
-// convertRoute adds a route for each of m's paths. service may be nil.
+// convertRoute adds a route for each of m's hosts and paths. service may be nil.
 func (f *file) convertRoute(m, service importer.Members) {
 	id := cmp.Or(m.Text("id"), m.Text("name"), strconv.Itoa(len(f.Routes)+1))
 	r := routes.Route{
 		Name: cmp.Or(m.Text("name"), service.Text("name"), "route-"+id), Service: service.Text("name"),
 		Methods: f.Texts(m, "methods"), Hosts: f.listOf(m, "host"),
 	}
-	if m.Text("status") == "0" {
+	switch m.Text("status") {
+	case "", "1":
+	case "0":
 		f.NoteGap(fmt.Sprintf("the route %s is disabled, and left out", r.Name), "enable it in the file if you need it")
 		return
+	default:
+		r.CloseWith("its status is neither 0 nor 1", "correct it in the file")
 	}
 	if inherited := f.listOf(service, "host"); len(r.Hosts) == 0 {
 		r.Hosts = inherited
 	}
-	if len(r.Hosts) > 0 {
-		r.Traits = hasHosts
-	}
-	r.Priority, _ = strconv.Atoi(m.Text("priority")) // the default is 0
-	f.convertUpstream(&r, m, service)
+	r.Priority, _ = strconv.ParseInt(m.Text("priority"), 10, 64) // the default is 0
+
+	passesHost := f.convertUpstream(&r, m, service)
+	config := f.find(f.configs, m, "plugin_config_id")
 	running := f.readPlugins(service, "plugins")
-	maps.Copy(running, f.readPlugins(f.find(f.configs, m, "plugin_config_id"), "plugins"))
+	maps.Copy(running, f.readPlugins(config, "plugins"))
 	maps.Copy(running, f.readPlugins(m, "plugins"))
+	f.applyForwarding(&r, running, passesHost)
 	f.applyPlugins(&r, running, map[string]string{"route_id": id, "service_id": idOf(service)})
-	service.Text("routes") // ADC nests them
-	prefix := strings.TrimSuffix(service.Text("path_prefix"), "/")
-	if prefix != "" {
-		r.Close("its service has a path_prefix")
-	}
-	r.Close(routes.ListUnread(service, "its service's member", append(importer.Harmless{"strip_path_prefix"}, bookkeeping...)))
+
 	uris := f.listOf(m, "uri")
-	if m.Text("script")+m.Text("script_id") != "" {
-		r.Close("it has a script")
-	}
-	if r.Doubt = routes.ListUnread(m, "its condition", bookkeeping); len(uris) == 0 {
+	if len(uris) == 0 {
 		f.Fail("the route %.100s has no uri", r.Name)
 	}
+	prefix := strings.TrimSuffix(service.Text("path_prefix"), "/")
+	if prefix != "" {
+		r.CloseWith("its service has a path_prefix", "write the prefix into its routes' paths")
+	}
+	f.checkMembers(&r, m, service, config)
+
 	for _, uri := range uris {
+		f.addRoute(r, prefix+uri)
+	}
+}
+
+// checkMembers closes a route for what has not been read of it, or of the objects that it uses.
+func (f *file) checkMembers(r *routes.Route, m, service, config importer.Members) {
+	for _, problem := range []string{
+		f.problem,
+		routes.ListUnread(m, "its member", slices.Concat(bookkeeping, conditions)),
+		routes.ListUnread(service, "its service's member", append(importer.Harmless{"routes", "strip_path_prefix"}, bookkeeping...)),
+		routes.ListUnread(config, "its plugin_config's member", bookkeeping),
+	} {
+		r.CloseWith(problem, routes.AdviseOnUnread)
+	}
+	r.Doubt = routes.ListUnread(m, "its condition", bookkeeping)
+
+	if r.IsPublic && f.isFromADC && !f.OpenPublic {
+		r.CloseWith("a dump by ADC does not show whether it is really public",
+			"import the Admin API's lists as in "+guide+", or check the routes there and pass --open-public")
+	}
+}
+
+var (
+	parameter = regexp.MustCompile(`/:\w+`)
+	// catchAll matches the end of a uri that takes any rest, such as /files* or /files/*name.
+	catchAll = regexp.MustCompile(`\*$|(/)\*\w+$`)
+)
+
+// addRoute adds a route with this uri for each of r's hosts, because the router ranks each host by itself.
+func (f *file) addRoute(r routes.Route, uri string) {
+	path := catchAll.ReplaceAllString(uri, "$1")
+	template := parameter.ReplaceAllLiteralString(path, "/"+routes.AnySegment)
+	hasPartialParameter := strings.Count(template+"/", routes.AnySegment+"/") != strings.Count(template, routes.AnySegment)
+	if strings.ContainsAny(template, ":*") || hasPartialParameter {
+		r.SetPattern(uri[:max(strings.IndexAny(uri, ":*"), 0)])
+	} else {
+		r.SetTemplate(template, path == uri)
+	}
+
+	r.IsTentative = template != path
+	if r.IsTentative {
+		r.NoteGap(fmt.Sprintf("the route %s has parameters, which APISIX reads only with the router radixtree_uri_with_parameter", r.Name),
+			"if it has another router, remove the route from the file")
+	}
+
+	if len(r.Hosts) == 0 {
+		f.Routes = append(f.Routes, &r)
+	}
+	for _, host := range r.Hosts {
 		one := r
-		uri = prefix + uri
-		if i := strings.IndexAny(uri, ":*"); i >= 0 && uri[i:] != "*" {
-			one.SetPattern(uri[:i])
-		} else {
-			one.SetPath(strings.TrimSuffix(uri, "*"), i < 0)
+		one.Hosts = []string{host}
+		one.Rank = rankOfWildcard
+		if one.HasPlainHosts() {
+			one.Rank = rankOfHost
 		}
 		f.Routes = append(f.Routes, &one)
 	}
 }
 
-// convertUpstream sets the route's backend.
-func (f *file) convertUpstream(r *routes.Route, route, service importer.Members) {
+// convertUpstream sets the route's backend, and reports whether its upstream leaves Host as it is.
+func (f *file) convertUpstream(r *routes.Route, route, service importer.Members) (passesHost bool) {
 	var upstream importer.Members
 	for _, m := range []importer.Members{service, route} {
 		for _, found := range []importer.Members{f.Object(m, "upstream"), f.find(f.upstreams, m, "upstream_id")} {
@@ -228,49 +317,24 @@ func (f *file) convertUpstream(r *routes.Route, route, service importer.Members)
 		}
 	}
 	scheme := cmp.Or(upstream.Text("scheme"), "http")
-	if r.Origin = scheme + "://" + cmp.Or(nodes...); len(nodes) == 0 || scheme != "http" && scheme != "https" {
+	r.SetOrigin(scheme, cmp.Or(nodes...))
+	if len(nodes) == 0 || scheme != "http" && scheme != "https" {
 		r.Close("its upstream has no node for HTTP")
 	}
 	if len(nodes) > 1 {
 		r.NoteGap("an API has one backend, so it gets the first node of its upstream", "name a load balancer with 'keyraft api update --backend'")
 	}
 
-	switch cmp.Or(upstream.Text("pass_host"), "pass") {
-	case "pass":
-		r.KeepsHost = true
-	case "rewrite":
-		r.NoteGap("the backend gets its own name in Host, although pass_host names another", "name that host with 'keyraft api update --backend'")
+	mode, name := cmp.Or(upstream.Text("pass_host"), "pass"), upstream.Text("upstream_host")
+	r.KeepsHost = mode == "pass"
+	if mode == "rewrite" {
+		r.SendHost(name)
 	}
+
+	r.Timeout = routes.DefaultTimeout
 	for _, m := range []importer.Members{upstream, route} {
 		r.Timeout = cmp.Or(routes.Timeout(importer.Read[importer.Members](m, "timeout"), "read", 1), r.Timeout)
 	}
 	r.Gaps = append(r.Gaps, upstream.ListGaps("the upstream's member", harmlessInUpstream)...)
-}
-
-// prefixPattern matches a regular expression that captures all after a plain prefix.
-var prefixPattern = regexp.MustCompile(`^\^(/[\w/-]*)\(\.\*\)\$?$`)
-
-// convertRewrite returns what proxy-rewrite does to a path, or nil unless it only replaces a prefix or the whole path.
-func (f *file) convertRewrite(config importer.Members) func(string) string {
-	isPlain := func(text string) bool { return strings.HasPrefix(text, "/") && !strings.ContainsAny(text, "$?") }
-	pair := f.Texts(config, "regex_uri")
-	if uri := config.Text("uri"); isPlain(uri) {
-		return func(string) string { return uri }
-	} else if uri != "" || len(pair) != 2 {
-		return nil
-	}
-	found := prefixPattern.FindStringSubmatch(pair[0])
-	target, keepsRest := strings.CutSuffix(pair[1], "$1")
-	if found == nil || !keepsRest || !isPlain(cmp.Or(target, "/")) {
-		return nil
-	}
-	return func(path string) string {
-		if rest, isBelow := strings.CutPrefix(path, found[1]); isBelow {
-			return target + rest
-		}
-		if known, isOpen := strings.CutSuffix(path, routes.AnySegment); isOpen && strings.HasPrefix(found[1], known) {
-			return "" // it rewrites only some of these paths
-		}
-		return path
-	}
+	return mode == "pass"
 }

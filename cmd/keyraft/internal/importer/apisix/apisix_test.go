@@ -60,6 +60,71 @@ routes:
 	}
 }
 
+func TestWhatIsNotUnderstoodClosesWhatItCovers(t *testing.T) {
+	t.Parallel()
+	const file = `
+global_rules: [{id: 1, plugins: {key-auth: {}}, RULE}]
+plugin_configs: [{id: 1, CONFIG}]
+consumer_groups: [{id: gold, GROUP}]
+consumers: [{username: ann, group_id: gold, CONSUMER}, {username: bob}]
+routes: [{uri: /*, plugin_config_id: 1, upstream: {nodes: {orders.internal: 1}}, ROUTE}]
+FILE`
+	for _, tt := range []struct{ place, text, want string }{
+		{"FILE", "guards: [a]", "closed"},
+		{"FILE", "ssls: [client: {ca: a}]", "closed"},
+		{"FILE", "ssls: [cert: a]", "ann bob"},
+		{"RULE", "script: a", "closed"},
+		{"CONFIG", "script: a", "closed"},
+		{"ROUTE", "script: a", "closed"},
+		{"ROUTE", "status: off", "closed"},
+		{"CONSUMER", "expires: 1", "bob"},
+		{"GROUP", "expires: 1", "bob"},
+		{"ROUTE", "plugins: {elasticsearch-logger: {timeout: 1}}", "ann bob"},
+		{"ROUTE", "plugins: {traffic-split: {}}", "closed"},
+		{"ROUTE", "plugins: {proxy-rewrite: {headers: {a: b}}}", "ann bob"},
+		{"ROUTE", "plugins: {proxy-rewrite: {uri: /$arg_a}}", "closed"},
+		{"ROUTE", "plugins: {proxy-rewrite: {host: other.example}}", "closed"},
+		{"ROUTE", "plugins: {proxy-rewrite: {method: GET}}", "closed"},
+		{"ROUTE", "plugins: {proxy-rewrite: {uri: /a, _meta: {filter: [[arg_a, ==, b]]}}}", "closed"},
+		{"CONSUMER", "plugins: {proxy-rewrite: {uri: /a}}", "bob"},
+	} {
+		text := strings.NewReplacer(
+			tt.place, tt.text, "RULE", "", "CONFIG", "", "GROUP", "", "CONSUMER", "", "ROUTE", "", "FILE", "").Replace(file)
+		g, err := Parse([]byte(text), routes.Options{IgnoredPlugins: []string{"proxy-rewrite", "traffic-split"}})
+		require.NoError(t, err, tt.text)
+		assert.Equal(t, tt.want, describeAccess(g.Routes[0]), "%s at %s", tt.text, tt.place)
+	}
+}
+
+func TestARewriteIsKnownOnlyIfItTreatsAllPathsAlike(t *testing.T) {
+	t.Parallel()
+	const rest = routes.AnyRest
+	for _, tt := range []struct{ pattern, replacement, want string }{
+		{`^/api(/.*)`, "$1", "/" + rest},
+		{`^/api/(.*)$`, "/v2/${1}", "/v2/" + rest},
+		{`/api/(.*)`, "/$1", "/" + rest},
+		{`^/api(/|$)(.*)`, "/$2", "/" + rest},
+		{`^/other/(.*)`, "/$1", "/api/" + rest},
+		{`^/api/admin/(.*)`, "/$1", ""},
+		{`/admin/(.*)`, "/$1", ""},
+	} {
+		assert.Equal(t, tt.want, compileRewrite([]string{tt.pattern, tt.replacement})("/api/"+rest), tt.pattern)
+	}
+	assert.Nil(t, compileRewrite([]string{`^/api/(\d+)`, "/$1"}))
+}
+
+func TestListsOfTheAdminAPIMustBeWhole(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`{"routes": {"total": 0, "list": []}}`:                                             "lacks global_rules",
+		`{"routes": {"total": 11, "list": []}, "global_rules": {"total": 0, "list": []}}`:  "routes is no whole list",
+		`{"routes": {"total": 0, "list": {}}, "global_rules": {"error_msg": "wrong key"}}`: "global_rules is no whole list",
+	} {
+		_, err := Parse([]byte(text), routes.Options{})
+		assert.ErrorContains(t, err, want)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	text, err := os.ReadFile("testdata/apisix.yaml")
 	require.NoError(f, err)

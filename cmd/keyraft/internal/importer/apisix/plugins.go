@@ -19,6 +19,7 @@ const (
 	limitCount   = "limit-count"
 	limitRequest = "limit-req"
 	proxyRewrite = "proxy-rewrite"
+	cors         = "cors"
 )
 
 var (
@@ -55,29 +56,72 @@ type plugin struct {
 	limits    []importer.Window
 	countedBy string // unless by consumer
 
-	rewrite func(string) string
+	rewrite func(string) string // proxy-rewrite; nil if it leaves the path alone
+	host    string
+
+	cors *routes.CORS
 }
 
 func (f *file) readPlugins(m importer.Members, member string) plugins {
 	all, configs := plugins{}, f.Object(m, member)
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
-		p := &plugin{config: f.Object(configs, name)}
-		meta := f.Object(p.config, "_meta")
-		switch p.isOff = f.Bool(meta, "disable", false); {
-		case apiimport.IsHarmlessAPISIXPlugin(name):
+		if apiimport.IsHarmlessAPISIXPlugin(name) && name != cors {
 			f.NoteLeftOut(name)
-		case f.Ignores(name):
-			p.ignored, all[name] = name, p
-		default:
-			isKnown := f.readSettings(p, name)
-			p.problem = cmp.Or(routes.ListUnread(meta, name+"'s _meta", importer.Harmless{"error_response"}),
-				routes.ListUnread(p.config, name+"'s setting", harmlessSettings[name]))
-			if all[name] = p; !isKnown {
-				p.problem = fmt.Sprintf("the plugin %.100s is not converted", name)
-			}
+			continue
 		}
+		all[name] = f.readPlugin(name, f.Object(configs, name))
 	}
 	return all
+}
+
+func (f *file) readPlugin(name string, config importer.Members) *plugin {
+	meta := f.Object(config, "_meta")
+	p := &plugin{config: config, isOff: f.Bool(meta, "disable", false)}
+	inMeta := routes.ListUnread(meta, name+"'s _meta", importer.Harmless{"error_response"})
+
+	switch {
+	case f.Ignores(name):
+		p.ignored = name
+		if name == proxyRewrite {
+			f.readRewrite(p)
+		}
+		if p.rewrite != nil || p.host != "" {
+			p.problem = cmp.Or(p.problem, inMeta)
+		}
+	case name == cors && inMeta != "": // it may run only sometimes, but keeps nobody out
+		f.NoteLeftOut(cors)
+	case name == cors:
+		p.cors = f.readCORS(config)
+	case f.readSettings(p, name):
+		p.problem = cmp.Or(p.problem, inMeta, routes.ListUnread(config, name+"'s setting", harmlessSettings[name]))
+	default:
+		p.problem = fmt.Sprintf("the plugin %.100s is not converted", name)
+	}
+	return p
+}
+
+// readCORS reads the origins of a cors plugin, and whether their pages may send cookies.
+func (f *file) readCORS(config importer.Members) *routes.CORS {
+	c := &routes.CORS{AllowsCookies: f.Bool(config, "allow_credential", false)}
+	listed := cmp.Or(config.Text("allow_origins"), "*")
+	patterns := f.Texts(config, "allow_origins_by_regex")
+
+	if len(f.Texts(config, "allow_origins_by_metadata")) > 0 {
+		c.Gaps = append(c.Gaps, importer.Gap{What: "calls from web pages in allow_origins_by_metadata fail", Fix: apiimport.AdviceOnCORS})
+		if listed == "*" { // then neither it nor the patterns count
+			return c
+		}
+	}
+
+	for _, pattern := range patterns {
+		c.AllowPattern(pattern)
+	}
+	if len(patterns) == 0 { // they take the list's place
+		for origin := range strings.SplitSeq(strings.ReplaceAll(listed, "**", "*"), ",") {
+			c.Allow(strings.TrimSpace(origin))
+		}
+	}
+	return c
 }
 
 func (f *file) readSettings(p *plugin, name string) (isKnown bool) {
@@ -100,8 +144,7 @@ func (f *file) readSettings(p *plugin, name string) (isKnown bool) {
 			p.countedBy = key
 		}
 	case proxyRewrite:
-		p.rewrite = f.convertRewrite(config)
-		return p.rewrite != nil
+		f.readRewrite(p)
 	default:
 		return false
 	}
@@ -120,25 +163,46 @@ func (f *file) listRunning(ofRoute plugins) (running []*plugin) {
 	return running
 }
 
+// applyForwarding says with which path and Host a route's requests arrive, and which web pages may send them.
+func (f *file) applyForwarding(r *routes.Route, own plugins, passesHost bool) {
+	var rewrite *plugin
+	for _, p := range f.listRunning(own) {
+		if p.cors != nil {
+			r.CORS = *p.cors
+		}
+		if p.rewrite == nil && p.host == "" {
+			continue
+		}
+		if rewrite != nil {
+			r.Close("a global rule repeats one of its plugins")
+		}
+		rewrite = p
+	}
+
+	r.Rewrite = func(path string) string { return path }
+	if rewrite != nil && rewrite.rewrite != nil {
+		r.Rewrite = rewrite.rewrite
+	}
+	if rewrite != nil && rewrite.host != "" && passesHost {
+		r.SendHost(rewrite.host)
+	}
+}
+
 // applyPlugins says whom a route admits. facts holds what a restriction may ask about the route.
 func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]string) {
-	var auth, rewrite *plugin
+	var auth *plugin
 	common := f.listRunning(own)
 	for _, p := range common {
 		r.Close(p.problem)
-		if repeatsAuth := p.header != "" && auth != nil; repeatsAuth || p.rewrite != nil && rewrite != nil {
+		if p.header == "" {
+			continue
+		}
+		if auth != nil {
 			r.Close("a global rule repeats one of its plugins")
 		}
-		if p.header != "" {
-			auth = p
-		}
-		if p.rewrite != nil {
-			rewrite = p
-		}
+		auth = p
 	}
-	if r.Rewrite = func(path string) string { return path }; rewrite != nil {
-		r.Rewrite = rewrite.rewrite
-	}
+
 	if r.IsPublic = auth == nil; r.IsPublic {
 		for _, p := range common {
 			if p.subject != "" {
@@ -174,10 +238,15 @@ func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]strin
 
 // admit adds a consumer to the route's callers, unless one of the plugins keeps it out.
 func admit(r *routes.Route, c *consumer, running []*plugin, facts map[string]string) {
-	if own := c.plugins[proxyRewrite]; own != nil && own.ignored == "" {
-		c.NoteGap("it is not subscribed, because it has a proxy-rewrite of its own", routes.AdviseOnClosed)
+	if c.problem != "" {
+		c.NoteGap("it is not subscribed, because "+c.problem, routes.AdviseOnUnread)
 		return
 	}
+	if own := c.plugins[proxyRewrite]; own != nil && (own.rewrite != nil || own.host != "") {
+		c.NoteGap("it is not subscribed, because it has a proxy-rewrite of its own", "give it a route of its own in the file")
+		return
+	}
+
 	var grant routes.Grant
 	for _, p := range running {
 		if p.problem != "" {

@@ -1,51 +1,36 @@
 package kong
 
 import (
-	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
-	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer/routes"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// plainOrigin matches an origin that is no regular expression.
-var plainOrigin = regexp.MustCompile(`^[a-z][a-z0-9-]*://[a-z0-9-]+(\.[a-z0-9-]+)*(:\d{1,5})?$`)
+// literalOrigin matches an origin that Kong does not take for a regular expression.
+var literalOrigin = regexp.MustCompile(`^[A-Za-z0-9.:/-]*$`)
 
 // readCORS reads the origins of a cors plugin, and whether their pages may send cookies.
-func (f *file) readCORS(p *plugin, config importer.Members) {
+func (f *file) readCORS(config importer.Members) routes.CORS {
+	c := routes.CORS{AllowsCookies: f.Bool(config, "credentials", false)}
 	listed := f.Texts(config, "origins")
-	p.cors.AllowsCookies = f.Bool(config, "credentials", false)
-
-	if len(listed) == 0 || slices.Contains(listed, "*") || slices.Contains(listed, ".*") {
-		if p.cors.AllowsCookies {
-			p.gaps = append(p.gaps, importer.Gap{
-				What: "web pages cannot send cookies, because cors allows every origin",
-				Fix:  apiimport.AdviceOnCORS + ", and set allow_cookies",
-			})
-		}
-		p.cors.Origins = []string{match.AnyOrigin}
-		p.cors.AllowsCookies = false
-		return
+	if len(listed) == 0 {
+		listed = []string{match.AnyOrigin}
 	}
 
-	var origins []string
 	for _, text := range listed {
-		origin := strings.ToLower(strings.TrimSuffix(text, "/"))
-		if !plainOrigin.MatchString(origin) {
-			p.gaps = append(p.gaps, importer.Gap{
-				What: fmt.Sprintf("calls from web pages at %.200q fail, because that is no exact origin", text),
-				Fix:  apiimport.AdviceOnCORS,
-			})
-			continue
+		switch {
+		case text == ".*":
+			c.Allow(match.AnyOrigin)
+		case text == match.AnyOrigin, literalOrigin.MatchString(text):
+			c.Allow(text)
+		case strings.Contains(text, ":"):
+			c.AllowPattern(text)
+		default: // Kong compares it with the host alone
+			c.AllowPattern("https?://(" + text + ")")
 		}
-		if asSent := oauth.Origin(origin); asSent != "" { // without a default port
-			origin = asSent
-		}
-		origins = append(origins, origin)
 	}
-	p.cors.Origins = importer.SortedSet(origins)
+	return c
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
@@ -19,16 +19,25 @@ var (
 	bookkeeping     = importer.Harmless{"id", "tags", "created_at", "updated_at", "ws_id", "_comment", "_ignore"}
 	harmlessInFile  = append(importer.Harmless{"_transform", "_workspace", "_konnect", "parameters", "workspaces"}, bookkeeping...)
 	harmlessInRoute = append(importer.Harmless{
-		"https_redirect_status_code", "regex_priority", "request_buffering", "response_buffering",
+		"https_redirect_status_code", "request_buffering", "response_buffering",
 	}, bookkeeping...)
 	harmlessInService = append(importer.Harmless{"retries", "connect_timeout", "write_timeout"}, bookkeeping...)
 )
 
-// Kong prefers the route with more of these conditions, even to one with a longer path.
-const (
-	hasMethods = 1 << iota
-	hasHosts
+// The members that are not converted, and guard nothing unless a plugin uses them. They are reported, but close nothing.
+var (
+	credentials = importer.Harmless{
+		"basicauth_credentials", "hmacauth_credentials", "jwt_secrets", "oauth2_*", "mtls_auth_credentials", "keyauth_enc_credentials",
+	}
+	inertInFile = append(importer.Harmless{
+		"certificates", "ca_certificates", "snis", "vaults", "keys", "key_sets", "licenses", "rbac_*", "sessions", "acme_storage", "partials",
+		"_plugin_configs", "x-*",
+	}, credentials...)
+	inertInService = importer.Harmless{"client_certificate", "ca_certificates", "tls_*"}
 )
+
+// conditions narrow down the requests of a route, in ways that an API cannot.
+var conditions = importer.Harmless{"headers", "snis", "sources", "destinations", "priority"}
 
 // The kinds of entities that others refer to.
 const (
@@ -50,6 +59,12 @@ type entity struct {
 	consumer *routes.Consumer
 	acls     []string
 	groups   []*entity
+	problem  string // why it gets in nowhere, or ""
+}
+
+type upstream struct {
+	targets []string
+	host    string // for the header, or ""
 }
 
 type file struct {
@@ -58,14 +73,14 @@ type file struct {
 	byName    map[[2]string]*entity // by kind and each name or ID
 	all       map[string][]*entity  // by kind
 	global    []*plugin
-	upstreams map[string][]string // to their targets
+	upstreams map[string]upstream // by name
 }
 
 // Parse converts a file. It fails if that is malformed. What is only not understood becomes a gap, and closes what it covers.
 func Parse(text []byte, options routes.Options) (*routes.Gateway, error) {
 	f := &file{
 		Gateway: &routes.Gateway{Options: options, Product: "kong"},
-		byName:  map[[2]string]*entity{}, all: map[string][]*entity{}, upstreams: map[string][]string{},
+		byName:  map[[2]string]*entity{}, all: map[string][]*entity{}, upstreams: map[string]upstream{},
 	}
 	root := f.Parse(text)
 	version := root.Text("_format_version")
@@ -83,13 +98,12 @@ func Parse(text []byte, options routes.Options) (*routes.Gateway, error) {
 	f.readUpstreams(root)
 	f.readConsumers(root)
 	f.readPlugins(root)
+	f.checkConsumers()
+
 	for _, e := range f.all[kindRoute] {
 		f.convertRoute(e, version >= "3")
 	}
-	for _, e := range f.all[kindConsumer] {
-		e.consumer.Gaps = append(e.consumer.Gaps, e.ListGaps("its member", bookkeeping)...)
-	}
-	f.Gaps = append(f.Gaps, root.ListGaps("the member", harmlessInFile)...)
+	f.CloseForUnread(root, harmlessInFile, inertInFile)
 	return f.Gateway, f.Err
 }
 
@@ -158,11 +172,28 @@ func (f *file) readUpstreams(root importer.Members) {
 				targets = append(targets, target)
 			}
 		}
-		f.upstreams[m.Text("name")] = []string{}
+
+		u := upstream{host: m.Text("host_header")}
 		for _, target := range targets {
 			if target.Text("weight") != "0" {
-				f.upstreams[m.Text("name")] = append(f.upstreams[m.Text("name")], target.Text("target"))
+				u.targets = append(u.targets, target.Text("target"))
 			}
+		}
+		f.upstreams[m.Text("name")] = u
+	}
+}
+
+// checkConsumers finds the consumers that have a member which is not understood, or whose group has one.
+func (f *file) checkConsumers() {
+	for _, e := range f.all[kindConsumer] {
+		e.consumer.Gaps = append(e.consumer.Gaps, e.ListGaps("its member", bookkeeping)...)
+
+		e.problem = routes.ListUnread(e.Members, "its member", slices.Concat(bookkeeping, credentials, importer.Harmless{"type=0", "username_lower"}))
+		for _, group := range e.groups {
+			e.problem = cmp.Or(e.problem, routes.ListUnread(group.Members, "its group's member", bookkeeping))
+		}
+		if e.problem != "" {
+			e.consumer.NoteGap("it is not subscribed, because "+e.problem, routes.AdviseOnUnread)
 		}
 	}
 }
@@ -183,6 +214,10 @@ func (f *file) eachOfConsumers(root importer.Members, list string, visit func(*e
 
 func (f *file) readConsumers(root importer.Members) {
 	f.eachOfConsumers(root, "keyauth_credentials", func(e *entity, m importer.Members) {
+		if problem := routes.ListUnread(m, "its member", append(importer.Harmless{"key", "ttl", kindConsumer}, bookkeeping...)); problem != "" {
+			e.consumer.NoteGap("a key is left out, because "+problem, routes.AdviseOnUnread)
+			return
+		}
 		if cmp.Or(m.Text("ttl"), "0") == "0" {
 			e.consumer.Keys = append(e.consumer.Keys, m.Text("key"))
 			return
@@ -210,82 +245,54 @@ func (f *file) readConsumers(root importer.Members) {
 	}
 }
 
-// simpleExpression matches an expression that asks only for a path or its beginning.
-var simpleExpression = regexp.MustCompile(`^\(?http\.path *(==|\^=) *"([^"\\]*)"\)?$`)
-
 // convertRoute adds a route for each of e's paths. Before format 3, a regular expression has no mark.
 func (f *file) convertRoute(e *entity, marksPatterns bool) {
 	if e.service != nil && !f.Bool(e.service.Members, "enabled", true) {
 		f.NoteGap(fmt.Sprintf("the service %s is disabled, and left out", e.service.name), "enable it in the file if you need it")
 		return
 	}
-	r := routes.Route{Name: e.name, Hosts: f.Texts(e.Members, "hosts")}
+
+	r := routes.Route{Name: e.name, Hosts: f.Texts(e.Members, "hosts"), KeepsHost: f.Bool(e.Members, "preserve_host", false)}
 	for _, method := range f.Texts(e.Members, "methods") {
-		r.Methods, r.Traits = append(r.Methods, strings.ToUpper(method)), hasMethods
-	}
-	if len(r.Hosts) > 0 {
-		r.Traits |= hasHosts
+		r.Methods = append(r.Methods, strings.ToUpper(method))
 	}
 	switch protocols := f.Texts(e.Members, "protocols"); {
 	case len(protocols) == 0, slices.Contains(protocols, "http"):
 	case slices.Contains(protocols, "https"):
 		r.NoteGap("it was only for HTTPS", "let callers reach the gateway only over TLS")
-	default:
+	case slices.Contains([]string{"tcp", "udp", "tls", "tls_passthrough"}, protocols[0]):
 		f.NoteGap(fmt.Sprintf("the route %s is not for HTTP, and left out", e.name), "keep it at another proxy")
 		return
+	default: // gRPC shares its paths with HTTP
+		r.CloseWith("it is not for plain HTTP", "keep it at another proxy")
 	}
-	r.KeepsHost = f.Bool(e.Members, "preserve_host", false)
-	base := f.convertService(&r, e.service)
-	f.applyPlugins(&r, e)
-	strips, isV1 := f.Bool(e.Members, "strip_path", true), e.Text("path_handling") == "v1"
+
+	way := forwarding{
+		base: f.convertService(&r, e.service), strips: f.Bool(e.Members, "strip_path", true), isV1: e.Text("path_handling") == "v1",
+	}
+	way.fixedPath = f.applyPlugins(&r, e)
+
 	paths := f.Texts(e.Members, "paths")
-	expression := simpleExpression.FindStringSubmatch(strings.TrimSpace(importer.Read[string](e.Members, "expression")))
-	if r.Doubt = routes.ListUnread(e.Members, "its condition", harmlessInRoute); e.Text("expression") != "" {
-		r.Doubt = "it is an expression"
+	expression := e.Text("expression")
+	priority, _ := strconv.ParseInt(e.Text("regex_priority"), 10, 32) // the default is 0
+	r.CloseWith(routes.ListUnread(e.Members, "its member", slices.Concat(harmlessInRoute, conditions)), routes.AdviseOnUnread)
+	r.Doubt = routes.ListUnread(e.Members, "its condition", harmlessInRoute)
+	r.Rank = rankByConditions(&r, paths)
+
+	if expression != "" {
+		f.addExpression(r, expression, way)
+		return
 	}
 	if len(paths) == 0 {
 		paths = []string{"/"}
 	}
 	for _, path := range paths {
-		one := r
-		pattern, isPattern := strings.CutPrefix(path, "~")
-		switch {
-		case expression != nil:
-			one.SetPath(expression[2], expression[1] == "==")
-		case isPattern || !marksPatterns && strings.ContainsAny(path, `\^$*+?()[]{}|`):
-			one.SetPattern(findPrefix(pattern))
-		default:
-			one.SetPath(path, false)
+		if pattern, isMarked := strings.CutPrefix(path, "~"); isMarked || !marksPatterns && !unmarkedPrefix.MatchString(path) {
+			f.addPattern(r, pattern, priority, way)
+		} else {
+			f.addPrefix(r, path, way)
 		}
-		one.Rewrite = func(request string) string {
-			if strips {
-				return joinPaths(base, strings.TrimPrefix(request, one.Path), isV1)
-			}
-			return joinPaths(base, strings.TrimPrefix(request, "/"), isV1)
-		}
-		f.Routes = append(f.Routes, &one)
 	}
-}
-
-// findPrefix returns a text with which each match of a regular expression begins.
-func findPrefix(pattern string) string {
-	compiled, err := regexp.Compile(strings.TrimPrefix(pattern, "^"))
-	if err != nil {
-		return ""
-	}
-	prefix, _ := compiled.LiteralPrefix()
-	return prefix
-}
-
-// joinPaths appends the rest of a request's path to that of a service. The path handling v1 adds no slash between them.
-func joinPaths(base, rest string, isV1 bool) string {
-	switch {
-	case rest == "":
-		return base
-	case isV1 && !strings.HasSuffix(base, "/"):
-		return base + rest
-	}
-	return strings.TrimSuffix(base, "/") + "/" + strings.TrimPrefix(rest, "/")
 }
 
 // convertService sets the route's backend, and returns the path there.
@@ -295,7 +302,8 @@ func (f *file) convertService(r *routes.Route, s *entity) string {
 		return "/"
 	}
 	r.Service = s.name
-	r.Timeout = routes.Timeout(s.Members, "read_timeout", 1000)
+	r.Timeout = cmp.Or(routes.Timeout(s.Members, "read_timeout", 1000), routes.DefaultTimeout)
+
 	target := &url.URL{Scheme: cmp.Or(s.Text("protocol"), "http"), Host: s.Text("host"), Path: s.Text("path")}
 	if port := s.Text("port"); port != "" {
 		target.Host = net.JoinHostPort(strings.Trim(target.Host, "[]"), port)
@@ -304,17 +312,25 @@ func (f *file) convertService(r *routes.Route, s *entity) string {
 		parsed, _ := url.Parse(address) // the error would quote it
 		target = cmp.Or(parsed, &url.URL{})
 	}
-	if targets, isUpstream := f.upstreams[target.Hostname()]; isUpstream {
-		if target.Host = cmp.Or(targets...); target.Port() == "" && target.Host != "" {
+	u, isUpstream := f.upstreams[target.Hostname()]
+	if isUpstream {
+		if target.Host = cmp.Or(u.targets...); target.Port() == "" && target.Host != "" {
 			target.Host += ":8000"
 		}
-		if len(targets) > 1 {
+		if len(u.targets) > 1 {
 			r.NoteGap("an API has one backend, so it gets the first target of its upstream", "name a load balancer with 'keyraft api update --backend'")
 		}
 	}
-	if r.Origin = target.Scheme + "://" + target.Host; target.Host == "" || target.Scheme != "http" && target.Scheme != "https" {
+
+	r.SetOrigin(target.Scheme, target.Host)
+	if target.Host == "" || target.Scheme != "http" && target.Scheme != "https" {
 		r.Close("its service has no address for HTTP")
 	}
+	if u.host != "" && !r.KeepsHost {
+		r.SendHost(u.host)
+	}
+
+	r.CloseWith(routes.ListUnread(s.Members, "its service's member", slices.Concat(harmlessInService, inertInService)), routes.AdviseOnUnread)
 	for _, gap := range s.ListGaps("the service's member", harmlessInService) {
 		r.NoteGap(gap.What, gap.Fix)
 	}

@@ -81,12 +81,60 @@ plugins: `
 	}
 }
 
+func TestWhatIsNotUnderstoodClosesWhatItCovers(t *testing.T) {
+	t.Parallel()
+	const file = head + `
+plugins: [name: key-auth, PLUGIN]
+consumer_groups: [{name: gold, GROUP}]
+consumers: [{username: ann, groups: [name: gold], CONSUMER}, {username: bob}]
+services: [{url: "http://orders.internal", routes: [{name: list, ROUTE}], SERVICE}]
+FILE`
+	transform := func(config string) string { return "{name: request-transformer, config: {" + config + "}}" }
+	for _, tt := range []struct{ place, text, want string }{
+		{"FILE", "filter_chains: [route: list]", "closed"},
+		{"FILE", "certificates: [cert: a]", "ann bob"},
+		{"SERVICE", "filter_chains: [name: guard]", "closed"},
+		{"SERVICE", "tls_verify: true", "ann bob"},
+		{"ROUTE", "filter_chains: [name: guard]", "closed"},
+		{"ROUTE", "protocols: [grpc]", "closed"},
+		{"CONSUMER", "expires: 1", "bob"},
+		{"GROUP", "expires: 1", "bob"},
+		{"PLUGIN", "name: request-size-limiting", "closed"},
+		{"PLUGIN", "name: canary", "closed"},
+		{"PLUGIN", transform("add: {headers: ['a:b']}"), "ann bob"},
+		{"PLUGIN", transform("replace: {uri: '/$(headers.a)'}"), "closed"},
+		{"PLUGIN", transform("replace: {headers: ['Host:b']}"), "closed"},
+		{"PLUGIN", transform("http_method: GET"), "closed"},
+		{"CONSUMER", "plugins: [" + transform("replace: {uri: /a}") + "]", "bob"},
+	} {
+		text := strings.NewReplacer(
+			tt.place, tt.text, "PLUGIN", "", "GROUP", "", "CONSUMER", "", "ROUTE", "", "SERVICE", "", "FILE", "").Replace(file)
+		g, err := Parse([]byte(text), routes.Options{IgnoredPlugins: []string{"request-transformer", "canary"}})
+		require.NoError(t, err, tt.text)
+		assert.Equal(t, tt.want, describeAccess(g.Routes[0]), "%s at %s", tt.text, tt.place)
+	}
+}
+
+func TestOriginsThatAPatternSpellsOutComeAlong(t *testing.T) {
+	t.Parallel()
+	for pattern, want := range map[string][]string{
+		`^https://(www\.)?shop\.example$`: {"https://shop.example", "https://www.shop.example"},
+		`shop\.example`:                   {"http://shop.example", "https://shop.example"},
+		`https://.*\.example`:             nil,
+	} {
+		g, err := Parse([]byte(head+"routes: [plugins: [{name: cors, config: {origins: ['"+pattern+"']}}]]"), routes.Options{})
+		require.NoError(t, err)
+		assert.Equal(t, want, g.Routes[0].CORS.Origins, pattern)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	text, err := os.ReadFile("testdata/kong.yaml")
 	require.NoError(f, err)
 	f.Add(text)
 	f.Add([]byte("{_format_version: '1.1', routes: [{paths: ['', '(', ../a], uris: [':a']}, null], services: &a [*a]}"))
 	f.Add([]byte("{routes: [{uris: ['', '*', /a/../b, '/:a/*'], plugins: {limit-count: {count: 1}}}], consumers: [{}]}"))
+	f.Add([]byte(head + `routes: [paths: ['~/a/(?<id>[^#?/]+)/b/?$', '~/(a|b)/.*']]`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		g, err := Parse(text, routes.Options{})
 		if err != nil {

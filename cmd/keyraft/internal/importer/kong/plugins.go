@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/keyraft/keyraft/apis/apiimport"
@@ -16,15 +17,20 @@ const (
 	acl          = "acl"
 	rateLimiting = "rate-limiting"
 	cors         = "cors"
+	transformer  = "request-transformer"
 )
+
+// isTransformer reports whether a plugin has the settings of request-transformer.
+func isTransformer(name string) bool { return name == transformer || name == transformer+"-advanced" }
 
 // harmlessSettings lists, for each plugin that is converted, the settings that have no say in who may call.
 var harmlessSettings = map[string]importer.Harmless{
-	keyAuth: {"hide_credentials", "run_on_preflight", "realm", "identity_realms"},
+	keyAuth: {"hide_credentials", "realm", "identity_realms"},
 	acl:     {"hide_groups_header", "always_use_authenticated_groups"},
 	rateLimiting: {
 		"policy", "fault_tolerant", "redis*", "hide_client_headers", "error_code", "error_message", "sync_rate", "header_name", "path",
 	},
+	transformer: nil,
 }
 
 // plugin is an enabled plugin with the entities that it is limited to, each of which may be nil.
@@ -35,6 +41,8 @@ type plugin struct {
 	isIgnored                       bool
 
 	headers, queries []string // key-auth
+	skipsPreflights  bool     // key-auth
+	fixedPath        string   // request-transformer
 	allow, deny      []string // acl
 	countsGroups     bool     // acl: consumer groups count beside those of acls
 	limits           []importer.Window
@@ -72,29 +80,37 @@ func (f *file) readPlugin(m importer.Members, limitedTo map[string]*entity) {
 	if !f.Bool(m, "enabled", true) {
 		return
 	}
-	isConverted := name == cors && !slices.Contains(f.IgnoredPlugins, cors)
-	if apiimport.IsHarmlessKongPlugin(name) && !isConverted {
+	if apiimport.IsHarmlessKongPlugin(name) && name != cors {
 		f.NoteLeftOut(name)
 		return
 	}
+
 	find := func(kind string) *entity { return cmp.Or(f.find(kind, nameIn(m, kind)), limitedTo[kind]) }
 	p := &plugin{name: name, service: find(kindService), route: find(kindRoute), consumer: find(kindConsumer), group: find(kindGroup)}
 	config := f.Object(m, "config")
-	if p.isIgnored = f.Ignores(name); !p.isIgnored {
+	p.isIgnored = f.Ignores(name)
+	if !p.isIgnored || isTransformer(name) {
 		f.readSettings(p, config)
 	}
+
 	harmless, isKnown := harmlessSettings[name]
 	protocols := f.Texts(m, "protocols")
+	unread := routes.ListUnread(m, name+"'s member", append(importer.Harmless{"instance_name", "config"}, bookkeeping...))
 	switch {
-	case p.isIgnored, name == cors: // no setting of cors closes a route
+	case name == cors && unread != "": // its settings may be elsewhere, but none of them closes a route
+		p.cors = routes.CORS{}
+		f.NoteLeftOut(cors)
+	case name == cors, p.isIgnored && !isTransformer(name):
+	case len(protocols) > 0 && !slices.Contains(protocols, "http") && !slices.Contains(protocols, "https") && isKnown:
+		return
+	case p.isIgnored:
+		p.problem = cmp.Or(p.problem, unread)
 	case !isKnown, name != rateLimiting && cmp.Or(p.consumer, p.group) != nil:
 		p.problem = fmt.Sprintf("the plugin %.100s is not converted", name)
-	case len(protocols) > 0 && !slices.Contains(protocols, "http") && !slices.Contains(protocols, "https"):
-		return
 	default:
-		p.problem = cmp.Or(routes.ListUnread(m, name+"'s member", append(importer.Harmless{"instance_name"}, bookkeeping...)),
-			routes.ListUnread(config, name+"'s setting", harmless))
+		p.problem = cmp.Or(p.problem, unread, routes.ListUnread(config, name+"'s setting", harmless))
 	}
+
 	if holder := cmp.Or(p.consumer, p.group, p.route, p.service); holder != nil {
 		holder.plugins = append(holder.plugins, p)
 	} else {
@@ -115,6 +131,7 @@ func (f *file) readSettings(p *plugin, config importer.Members) {
 		if f.Bool(config, "key_in_query", true) {
 			p.queries = names
 		}
+		p.skipsPreflights = !f.Bool(config, "run_on_preflight", true)
 		if f.Bool(config, "key_in_body", false) {
 			p.gaps = append(p.gaps, importer.Gap{What: "a key in the body is not read", Fix: "let its callers send it in a header"})
 		}
@@ -126,7 +143,9 @@ func (f *file) readSettings(p *plugin, config importer.Members) {
 		p.deny = append(f.Texts(config, "deny"), f.Texts(config, "blacklist")...)
 		p.countsGroups = f.Bool(config, "include_consumer_groups", false)
 	case cors:
-		f.readCORS(p, config)
+		p.cors = f.readCORS(config)
+	case transformer, transformer + "-advanced":
+		f.readTransformer(p, config)
 	case rateLimiting:
 		p.limits = slices.Concat(
 			f.Windows(config, "second", importer.Second), f.Windows(config, "minute", importer.Minute), f.Windows(config, "hour", importer.Hour),
@@ -135,6 +154,43 @@ func (f *file) readSettings(p *plugin, config importer.Members) {
 			p.countedBy = by
 		}
 	}
+}
+
+// readTransformer reads the path that a transformer sets. What else decides where a request arrives is a problem even if the plugin is
+// ignored, and its other changes are one unless it is.
+func (f *file) readTransformer(p *plugin, config importer.Members) {
+	for _, action := range []string{"remove", "rename", "replace", "add", "append"} {
+		changes := f.Object(config, action)
+		if action == "replace" {
+			p.fixedPath = changes.Text("uri")
+		}
+		if !p.isIgnored {
+			p.problem = cmp.Or(p.problem, routes.ListUnread(changes, fmt.Sprintf("in %s's %s, the setting", p.name, action), nil))
+		}
+		if slices.ContainsFunc(f.Texts(changes, "headers"), namesHost.MatchString) {
+			p.problem = p.name + " changes the header Host"
+		}
+	}
+
+	if p.fixedPath != "" && !routes.IsFixedPath(p.fixedPath) {
+		p.problem = p.name + " sets a path that is not fixed"
+	}
+	if config.Text("http_method") != "" {
+		p.problem = p.name + " changes the method"
+	}
+}
+
+// namesHost matches a transformer's change of the header Host, or a renaming to it.
+var namesHost = regexp.MustCompile(`(?i)^host(:|$)|:\s*host$`)
+
+// findFixedPath returns the path that the running transformers set, or "". The advanced one runs first.
+func findFixedPath(running map[string]*plugin) string {
+	for _, name := range []string{transformer, transformer + "-advanced"} {
+		if p := running[name]; p != nil && p.fixedPath != "" {
+			return p.fixedPath
+		}
+	}
+	return ""
 }
 
 // choosePlugins returns the plugins that run at a route, by name: those that run anyway, and the more specific ones of the candidates.
@@ -160,14 +216,14 @@ func findProblem(running map[string]*plugin) (problem string) {
 	return problem
 }
 
-// applyPlugins says whom a route admits.
-func (f *file) applyPlugins(r *routes.Route, e *entity) {
+// applyPlugins says whom a route admits. It returns the path that they put in place of every request's, or "".
+func (f *file) applyPlugins(r *routes.Route, e *entity) (fixedPath string) {
 	common := choosePlugins(map[string]*plugin{}, e, slices.Concat(f.global, cmp.Or(e.service, &entity{}).plugins, e.plugins))
 	r.Close(findProblem(common))
 	if p := common[cors]; p != nil {
 		r.CORS = p.cors
-		r.Gaps = append(r.Gaps, p.gaps...)
 	}
+	fixedPath = findFixedPath(common)
 
 	auth := common[keyAuth]
 	if r.IsPublic = auth == nil; r.IsPublic {
@@ -185,8 +241,10 @@ func (f *file) applyPlugins(r *routes.Route, e *entity) {
 				r.NotePublicWithout(name)
 			}
 		}
-		return
+		return fixedPath
 	}
+
+	r.PassesPreflights = auth.skipsPreflights
 	r.KeyHeaders, r.KeyQueries, r.Callers = auth.headers, auth.queries, map[*routes.Consumer]routes.Grant{}
 	r.Gaps = append(r.Gaps, auth.gaps...)
 	for _, c := range f.all[kindConsumer] {
@@ -194,18 +252,24 @@ func (f *file) applyPlugins(r *routes.Route, e *entity) {
 		for _, group := range c.groups {
 			running = choosePlugins(running, e, group.plugins)
 		}
-		if r.Closed != "" || !common[acl].admits(c) {
+		if r.Closed != "" || c.problem != "" || !common[acl].admits(c) {
 			continue
 		}
 		if problem := findProblem(running); problem != "" {
 			c.consumer.NoteGap("it is not subscribed where "+problem, routes.AdviseOnClosed)
 			continue
 		}
+		if findFixedPath(running) != fixedPath {
+			c.consumer.NoteGap("it is not subscribed where a transformer gives it a path of its own", "give it a route of its own in the file")
+			continue
+		}
+
 		limit := cmp.Or(running[rateLimiting], &plugin{})
 		if r.Callers[c.consumer] = (routes.Grant{Limits: limit.limits}); limit.countedBy != "" {
 			r.NoteCountedBy(limit.countedBy)
 		}
 	}
+	return fixedPath
 }
 
 // admits reports whether an acl, which may be nil, lets a consumer in.

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,11 +20,17 @@ import (
 type Options struct {
 	Host           string   // only the routes that serve this host count; "": all
 	IgnoredPlugins []string // they have no say in who may call
+	OpenPublic     bool     // the public routes of a dump by ADC are public at the source too
 }
 
 // guardingPlugin matches the plugins that decide who may call, such as jwt, basic-auth or ip-restriction.
 var guardingPlugin = regexp.MustCompile(
 	`(?i)(^|[-_])(o?auth[z2]?|jw[te]|oidc|openid|saml|acl|opa|rbac|restriction|termination|blocker|bot|csrf)([-_]|$)`)
+
+// divertingPlugin matches the plugins that may send a request elsewhere, or answer it themselves.
+var divertingPlugin = regexp.MustCompile(`^(route-|ai-proxy|serverless|ext-plugin|grpc-|mcp-bridge)|dubbo|function|-upstream$|` +
+	`^(traffic-split|canary|redirect|mocking|fault-injection|workflow|aws-lambda|openwhisk|public-api|forward-proxy|kafka-proxy|` +
+	`degraphql|datakit|request-callout)$`)
 
 // otherAuthentication is the manual's section on the routes that such plugins guard.
 const otherAuthentication = "docs/guides/migrate/from-kong.md#routes-with-other-authentication"
@@ -46,28 +52,46 @@ type Gateway struct {
 	Gaps      []importer.Gap // about the whole file
 }
 
-// NoteGap records something about the whole file.
+// NoteGap records something about the whole file, once.
 func (g *Gateway) NoteGap(what, fix string) {
-	g.Gaps = append(g.Gaps, importer.Gap{What: what, Fix: fix})
+	if gap := (importer.Gap{What: what, Fix: fix}); !slices.Contains(g.Gaps, gap) {
+		g.Gaps = append(g.Gaps, gap)
+	}
 }
 
-// Ignores reports whether the operator has said that a plugin keeps nobody out, and notes that it is left out.
+// Ignores reports whether the operator has said that a plugin keeps nobody out, and notes that it is left out. A plugin that may decide
+// where a request arrives is never ignored.
 func (g *Gateway) Ignores(plugin string) bool {
-	isIgnored := slices.Contains(g.IgnoredPlugins, plugin)
-	if isIgnored {
-		g.NoteLeftOut(plugin)
+	if !slices.Contains(g.IgnoredPlugins, plugin) {
+		return false
 	}
-	return isIgnored
+	if divertingPlugin.MatchString(plugin) {
+		g.NoteGap(fmt.Sprintf("the plugin %.100s is not ignored, because it may decide where a request arrives", plugin),
+			"if it does not, remove it from the file")
+		return false
+	}
+
+	g.NoteLeftOut(plugin)
+	return true
 }
 
 // NoteLeftOut reports a plugin that keeps nobody out, and does not come along.
 func (g *Gateway) NoteLeftOut(plugin string) {
-	gap := importer.Gap{What: fmt.Sprintf("the plugin %.100s is left out", plugin), Fix: "if you need it, let a proxy or the backend do its work"}
+	what := fmt.Sprintf("the plugin %.100s is left out", plugin)
 	if plugin == "cors" {
-		gap = importer.Gap{What: gap.What + ", so calls from web pages at other origins fail", Fix: apiimport.AdviceOnCORS}
+		g.NoteGap(what+", so calls from web pages at other origins fail", apiimport.AdviceOnCORS)
+		return
 	}
-	if !slices.Contains(g.Gaps, gap) {
-		g.Gaps = append(g.Gaps, gap)
+	g.NoteGap(what, "if you need it, let a proxy or the backend do its work")
+}
+
+// CloseForUnread closes all routes if the top of the file has a member that was not read. Those that are inert are only reported.
+func (g *Gateway) CloseForUnread(root importer.Members, harmless, inert importer.Harmless) {
+	g.Gaps = append(g.Gaps, root.ListGaps("the member", harmless)...)
+
+	problem := ListUnread(root, "the file's member", slices.Concat(harmless, inert))
+	for _, r := range g.Routes {
+		r.CloseWith(problem, AdviseOnUnread)
 	}
 }
 
@@ -89,27 +113,35 @@ func (c *Consumer) NoteGap(what, fix string) {
 type Route struct {
 	Name, Service string
 
-	Path    string // the requests' paths begin with it, even within a segment
-	IsExact bool   // they equal it
+	Path     string         // the requests' paths begin with it, even within a segment
+	IsExact  bool           // they equal it, or its template
+	template string         // the whole path, if it has parameters; Path then ends before the first
+	pattern  *regexp.Regexp // of the template
+
 	Methods []string
 	Hosts   []string
 	// Doubt says why it may not get all of these requests, such as a regular expression. It then opens nothing by itself.
 	Doubt string
 
-	// A route goes before another if its path is at least as long, and it has all of the other's Traits, which are bits. Priority
-	// decides between otherwise equal ones.
-	Traits, Priority int
+	// A route goes before one of a lower Rank. Within a rank, the longer path decides, and then Priority, unless it IsUnordered.
+	Rank, Priority int64
+	IsUnordered    bool
+	// IsTentative says that it depends on a setting outside the file. The routes that would get its requests otherwise keep their say.
+	IsTentative bool
 
 	Origin  string                   // of the backend, such as http://orders:8080
-	Rewrite func(path string) string // returns the backend's path, or "" if that is unknown
+	Rewrite func(path string) string // returns the backend's path, or "" if that is unknown; it also gets shapes
 
 	KeepsHost bool  // the backend gets the caller's Host header
-	Timeout   int64 // seconds to wait for the backend; 0 if the file does not say
+	Timeout   int64 // seconds to wait for the backend
 	CORS      CORS
+
+	PassesPreflights bool // they need no key
 
 	AddressLimits []importer.Window // of a public route, for each address
 
 	Closed     string // why nobody gets in, or ""
+	advice     string // how to open it
 	IsPublic   bool
 	KeyHeaders []string
 	KeyQueries []string
@@ -131,10 +163,21 @@ func (r *Route) NoteGap(what, fix string) {
 }
 
 // Close keeps everybody out. The first reason counts, and "" is none.
-func (r *Route) Close(reason string) { r.Closed = cmp.Or(r.Closed, reason) }
+func (r *Route) Close(reason string) { r.CloseWith(reason, AdviseOnClosed) }
 
-// AdviseOnClosed is the advice for what a plugin or a setting has closed.
-const AdviseOnClosed = "if a plugin keeps nobody out, import with --ignore-plugin NAME; otherwise see " + otherAuthentication
+// CloseWith is Close with other advice than that for a plugin.
+func (r *Route) CloseWith(reason, advice string) {
+	if r.Closed == "" {
+		r.Closed = reason
+		r.advice = advice
+	}
+}
+
+// The advice for what a plugin or its setting has closed, and for what another member of the file has.
+const (
+	AdviseOnClosed = "if a plugin keeps nobody out, import with --ignore-plugin NAME; otherwise see " + otherAuthentication
+	AdviseOnUnread = "if that keeps nobody out, remove it from the file"
+)
 
 // NotePublicWithout reports that a route is public, and that a plugin of it is ignored.
 func (r *Route) NotePublicWithout(plugin string) {
@@ -148,9 +191,12 @@ func (r *Route) NoteCountedBy(what string) {
 
 var plainPath = regexp.MustCompile(`^(/[\w.~:@-]+)*/?$`)
 
+func isPlain(path string) bool {
+	return plainPath.MatchString(path) && !strings.Contains(path+"/", "./")
+}
+
 // SetPath sets the path. Of one with unusual characters, only the plain segments before them count.
 func (r *Route) SetPath(text string, isExact bool) {
-	isPlain := func(p string) bool { return plainPath.MatchString(p) && !strings.Contains(p+"/", "./") }
 	for r.Path, r.IsExact = cmp.Or(text, "/"), isExact; !isPlain(r.Path); {
 		r.Doubt, r.IsExact = cmp.Or(r.Doubt, "its path is no plain prefix"), false
 		r.Path = cmp.Or(r.Path[:strings.LastIndex(strings.TrimSuffix(r.Path, "/"), "/")+1], "/")
@@ -165,55 +211,60 @@ func (r *Route) SetPattern(prefix string) {
 
 func (r *Route) context() string { return strings.TrimSuffix(r.Path, "/") }
 
-// matches reports whether the route may get a request. The method "" stands for those that no route names.
-func (r *Route) matches(method, path string) bool {
-	fitsPath := path == r.Path || !r.IsExact && strings.HasPrefix(path, r.Path)
-	return fitsPath && (len(r.Methods) == 0 || slices.Contains(r.Methods, method))
+// matchesPath reports whether the route may get the requests for a path or a shape.
+func (r *Route) matchesPath(path string) bool {
+	if r.pattern != nil {
+		return r.pattern.MatchString(path)
+	}
+	return path == r.Path || !r.IsExact && strings.HasPrefix(path, r.Path)
+}
+
+// matchesMethod reports whether the route takes a method. "" stands for those that no route names.
+func (r *Route) matchesMethod(method string) bool {
+	return len(r.Methods) == 0 || slices.Contains(r.Methods, method)
+}
+
+// reaches reports whether the route's path is at a context or above it.
+func (r *Route) reaches(context string) bool { return strings.HasPrefix(context+"/", r.Path) }
+
+func (r *Route) narrowness() int {
+	if r.IsExact && r.template == "" {
+		return len(r.Path) + 1
+	}
+	return len(r.Path)
 }
 
 // precedes reports whether r surely gets a request that both routes match.
 func (r *Route) precedes(other *Route) bool {
-	rank := func(r *Route) int {
-		if r.IsExact {
-			return len(r.Path) + 1
-		}
-		return len(r.Path)
+	switch {
+	case r.Doubt != "" || other.Doubt != "":
+		return false
+	case r.Rank != other.Rank:
+		return r.Rank > other.Rank
+	case r.IsUnordered || !slices.Equal(r.listWildcards(), other.listWildcards()):
+		return false
 	}
-	order := cmp.Or(rank(r)-rank(other), r.Traits-other.Traits, cmp.Compare(r.Priority, other.Priority))
-	areCertain := r.Doubt == "" && other.Doubt == ""
-	return areCertain && r.Traits&other.Traits == other.Traits && order > 0
+
+	order := cmp.Or(r.narrowness()-other.narrowness(), cmp.Compare(r.Priority, other.Priority))
+	return order > 0 || order == 0 && r.template != "" && other.template == ""
 }
 
-// selectHost leaves out the routes of other hosts. The gateways here do not route by host, so without the option the routes must agree.
-func (g *Gateway) selectHost() {
-	isServed := func(pattern string) bool {
-		pattern, _, _ = strings.Cut(pattern, ":")
-		ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(g.Host)) // a malformed one matches nothing
-		return ok
-	}
-	lists := map[string]bool{}
-	g.Routes = slices.DeleteFunc(g.Routes, func(r *Route) bool {
-		lists[strings.Join(importer.SortedSet(r.Hosts), " ")] = true
-		isOthers := g.Host != "" && len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, isServed)
-		if isOthers {
-			g.NoteGap(fmt.Sprintf("the route %s is for other hosts", r.Name), "import those into tenants of their own")
-		}
-		return isOthers
-	})
-	for _, r := range g.Routes {
-		if len(r.Hosts) > 0 && g.Host == "" && len(lists) > 1 {
-			r.Doubt = cmp.Or(r.Doubt, "it is only for some hosts, and --host names none")
-		} else if len(r.Hosts) > 0 {
-			g.NoteGap("the APIs answer at every host that leads to the gateway", "let only the routes' hosts lead there")
-		}
-	}
+// displaces reports whether the other route has no say in a request that both match. A narrower route keeps its say even if it comes
+// second, because its author has meant it to guard these paths, and other routers of the same product let it.
+func (r *Route) displaces(other *Route) bool {
+	return r.precedes(other) && !r.IsTentative && r.narrowness() >= other.narrowness()
 }
 
-// api is what the routes say about the requests below one context.
+// api is what the routes say about the requests below one context, at one host.
 type api struct {
 	*importer.Row
 	context  string   // without a slash at its end
-	owner    *Route   // the first that has this context
+	host     string   // "": those that have no API of their own at this context
+	routes   []*Route // that may serve its host
+	owner    *Route   // after which it is named
+	suffix   string   // of its name, if the owner is another API's
+	rivals   []*api   // that are created at its context, itself included
+	shields  *api     // if it admits nobody: the rival that would otherwise get its requests
 	lead     *Route   // whose backend it has
 	backend  string   // path, without a slash at its end
 	address  string   // of the backend, as in the API's record
@@ -241,37 +292,67 @@ func (r rule) admitsSame(other rule) bool {
 	return r.isPublic == other.isPublic && r.rate == other.rate && maps.Equal(r.callers, other.callers)
 }
 
-// listAPIs returns an API for each distinct path of the routes.
+func (a *api) admitsAnybody() bool {
+	return slices.ContainsFunc(a.rules, func(r rule) bool { return !r.isClosed() })
+}
+
+// listAPIs returns the APIs for each distinct path of the routes.
 func (g *Gateway) listAPIs() (apis []*api) {
-	g.selectHost()
+	byHost := g.listRoutesByHost()
+	hosts := slices.Sorted(maps.Keys(byHost))
+
 	seen := map[string]bool{}
-	for _, r := range g.Routes {
-		if context := r.context(); !seen[context] {
-			seen[context] = true
-			apis = append(apis, &api{Row: &importer.Row{}, context: context, owner: r, limits: map[*Consumer][]importer.Window{}})
+	for _, first := range g.Routes {
+		context := first.context()
+		if seen[context] {
+			continue
 		}
+		seen[context] = true
+
+		var rivals []*api
+		for _, host := range hosts {
+			if host == "" || slices.ContainsFunc(byHost[host], func(r *Route) bool { return len(r.Hosts) > 0 && r.reaches(context) }) {
+				rivals = append(rivals, newAPI(first, host, byHost[host]))
+			}
+		}
+		apis = append(apis, linkRivals(rivals)...)
 	}
+
 	nameAPIs(apis)
-	for _, a := range apis {
-		a.findRules(g.Routes)
-	}
 	return apis
+}
+
+// newAPI returns the API for a host at the context of a route.
+func newAPI(first *Route, host string, routes []*Route) *api {
+	a := &api{Row: &importer.Row{}, context: first.context(), host: host, routes: routes, limits: map[*Consumer][]importer.Window{}}
+	if i := slices.IndexFunc(routes, func(r *Route) bool { return a.owns(r) && (host == "" || len(r.Hosts) > 0) }); i >= 0 {
+		a.owner = routes[i]
+	} else {
+		a.owner = first
+		a.suffix = "-" + cmp.Or(host, "other-hosts")
+	}
+
+	a.findRules()
+	return a
 }
 
 var notInName = regexp.MustCompile(`[^\w.]+`)
 
-// nameAPIs names each API after its service, or its route, or its route and path: the first that no other shares.
+// nameAPIs names each API after its service, or its route, or its route with path and host: the first that no other shares.
 func nameAPIs(apis []*api) {
-	clean := func(text string) string { return strings.Trim(notInName.ReplaceAllString(text, "-"), "-") }
 	taken := map[string]bool{"": true}
 	for _, nameOf := range []func(*api) string{
-		func(a *api) string { return clean(a.owner.Service) },
-		func(a *api) string { return clean(a.owner.Name) },
-		func(a *api) string { return clean(a.owner.Name + a.context) },
+		func(a *api) string { return a.owner.Service },
+		func(a *api) string { return a.owner.Name },
+		func(a *api) string { return a.owner.Name + a.context },
+		func(a *api) string { return a.owner.Name + a.context + "-" + a.host },
 	} {
 		claims := map[string]int{}
 		for _, a := range apis {
-			a.Name = nameOf(a)
+			a.Name = cleanName(nameOf(a))
+			if a.Name != "" {
+				a.Name = cleanName(a.Name + a.suffix)
+			}
 			claims[a.Name]++
 		}
 		apis = slices.DeleteFunc(slices.Clone(apis), func(a *api) bool {
@@ -282,112 +363,241 @@ func nameAPIs(apis []*api) {
 	}
 }
 
-// AnySegment stands for the rest of a path that no route names. Route.Rewrite gets it too.
-const AnySegment = "\x00"
+func cleanName(text string) string { return strings.Trim(notInName.ReplaceAllString(text, "-"), "-") }
 
 func (a *api) owns(r *Route) bool { return r.context() == a.context }
 
-// findRules sets the rules for the context itself, and for what lies below it.
-func (a *api) findRules(all []*Route) {
-	near := slices.DeleteFunc(slices.Clone(all), func(r *Route) bool { return !strings.HasPrefix(a.context+"/", r.Path) })
-	methods := []string{""}
-	for _, r := range near {
-		if isOpen := r.Doubt == "" && r.Closed == ""; a.lead == nil && isOpen && a.owns(r) {
-			a.lead = r
+// contest holds the routes that may get the requests of one operation.
+type contest struct {
+	method, operation string
+	paths             []string // samples of the requests
+	contenders        []*Route // each must admit a caller
+	winners           []*Route // one of these passes the request on
+}
+
+// findRules sets the rules for what lies below the context, for the context itself, and for the templates.
+func (a *api) findRules() {
+	shapes, isWhole := a.listShapes()
+	if !isWhole {
+		a.NoteGap("its routes' templates overlap in too many ways", "give the routes separate prefixes in the file")
+		return
+	}
+
+	below, self := []string{a.context + "/" + AnyRest}, []string{a.context, a.context + "/"}
+	methods := a.listMethods(slices.Concat(below, self))
+	contests := [][]contest{a.listContests("/*", methods, below), a.listContests("/", methods, self)}
+	for _, shape := range shapes {
+		if bare, hasSlash := strings.CutSuffix(shape, "/"); !hasSlash || !slices.Contains(shapes, bare) {
+			contests = append(contests, a.listContestsOfShape(shape, slices.Contains(shapes, shape+"/")))
+		}
+	}
+	a.chooseLead(slices.Concat(contests...))
+
+	groups := make([][]rule, len(contests))
+	for i, group := range contests {
+		for _, c := range group {
+			groups[i] = append(groups[i], a.findRule(c))
+		}
+	}
+	if len(shapes) == 0 && slices.EqualFunc(groups[0], groups[1], rule.admitsSame) {
+		groups = groups[:1]
+	}
+	for _, group := range groups {
+		a.addRules(group)
+	}
+}
+
+// addRules adds the rules of one path. The first is for any method, and those that say the same are left out.
+func (a *api) addRules(group []rule) {
+	// A gateway lets preflights through to the backend, unless it answers them itself or an operation names their method.
+	guardsPreflights := len(a.chooseCORS().Origins) == 0 && !slices.ContainsFunc(a.open, func(r *Route) bool { return r.PassesPreflights })
+	hasOpenRule := slices.ContainsFunc(group, func(r rule) bool { return !r.isClosed() })
+
+	for i, r := range group {
+		isForPreflights := r.method == http.MethodOptions && !r.isPublic && guardsPreflights
+		if i == 0 || !r.admitsSame(group[0]) || isForPreflights && hasOpenRule {
+			a.rules = append(a.rules, r)
+		}
+	}
+}
+
+// listMethods returns the methods that may have a rule of their own at these paths, after "" for all others.
+func (a *api) listMethods(paths []string) []string {
+	methods := []string{"", http.MethodOptions}
+	for _, r := range a.routes {
+		if !slices.ContainsFunc(paths, r.matchesPath) {
+			continue
 		}
 		methods = append(methods, r.Methods...)
 		for _, grant := range r.Callers {
 			methods = append(methods, grant.Methods...)
 		}
 	}
-	var below, self []rule
-	for _, method := range importer.SortedSet(methods) {
-		below = append(below, a.findRule(near, method, "/*", a.context+"/"+AnySegment))
+	return importer.SortedSet(methods)
+}
+
+// listContests returns a contest for each method of an operation, which gets the requests for these paths. Among them, those of the API's
+// own routes and of templates count.
+func (a *api) listContests(operation string, methods, paths []string) (contests []contest) {
+	near := keep(a.routes, func(r *Route) bool { return slices.ContainsFunc(paths, r.matchesPath) })
+	for _, method := range methods {
+		c := contest{method: method, operation: operation, paths: paths}
+		for i, path := range paths {
+			matching := keep(near, func(r *Route) bool { return r.matchesMethod(method) && r.matchesPath(path) })
+			found := keepUnbeaten(matching, (*Route).displaces)
+			isLastResort := i == len(paths)-1 && c.contenders == nil
+			if isLastResort || slices.ContainsFunc(found, func(r *Route) bool { return a.owns(r) || r.template != "" }) {
+				c.contenders = union(c.contenders, found)
+				c.winners = union(c.winners, keepUnbeaten(found, (*Route).precedes))
+			}
+		}
+		contests = append(contests, c)
 	}
-	for _, method := range importer.SortedSet(methods) {
-		self = append(self, a.findRule(near, method, "/", a.context, a.context+"/"))
+	return contests
+}
+
+// listContestsOfShape returns the contests of a shape. An API cannot list its twin with a final slash too, so that one's routes join in.
+func (a *api) listContestsOfShape(shape string, hasTwin bool) []contest {
+	operation := formatShape(shape[len(a.context):])
+	if !hasTwin {
+		return a.listContests(operation, a.listMethods([]string{shape}), []string{shape})
 	}
-	if slices.EqualFunc(below, self, rule.admitsSame) {
-		self = nil
+
+	a.NoteGap(fmt.Sprintf("calls to %s%s/ may be refused, because an API lists a path only once", a.context, operation),
+		"let callers leave out the final slash")
+	paths := []string{shape, shape + "/"}
+	methods := a.listMethods(paths)
+	contests, twins := a.listContests(operation, methods, paths[:1]), a.listContests(operation, methods, paths[1:])
+	for i := range contests {
+		if c := &contests[i]; len(c.contenders) > 0 {
+			c.paths = paths
+			c.contenders = union(c.contenders, twins[i].contenders)
+			c.winners = union(c.winners, twins[i].winners)
+		}
 	}
-	for _, rules := range [][]rule{below, self} {
-		for i, r := range rules {
-			if i == 0 || !r.admitsSame(rules[0]) { // the first is for any method
-				a.rules = append(a.rules, r)
+	return contests
+}
+
+func keep(routes []*Route, isWanted func(*Route) bool) (kept []*Route) {
+	for _, r := range routes {
+		if isWanted(r) {
+			kept = append(kept, r)
+		}
+	}
+	return kept
+}
+
+func keepUnbeaten(routes []*Route, beats func(r, other *Route) bool) []*Route {
+	return keep(routes, func(r *Route) bool {
+		return !slices.ContainsFunc(routes, func(other *Route) bool { return beats(other, r) })
+	})
+}
+
+func union(routes, more []*Route) []*Route {
+	return append(routes, keep(more, func(r *Route) bool { return !slices.Contains(routes, r) })...)
+}
+
+// chooseLead gives the API the backend of the first of its own routes that can pass something on.
+func (a *api) chooseLead(contests []contest) {
+	for _, r := range keep(a.routes, func(r *Route) bool { return a.owns(r) && r.Doubt == "" && r.Closed == "" }) {
+		for _, c := range contests {
+			if !slices.Contains(c.winners, r) {
+				continue
+			}
+			if backend, isPlain := a.findBackend(r, c); isPlain {
+				a.lead = r
+				a.backend = backend
+				return
 			}
 		}
 	}
 }
 
-// findContenders returns the routes of which one gets a request.
-func findContenders(near []*Route, method, path string) []*Route {
-	matching := slices.DeleteFunc(slices.Clone(near), func(r *Route) bool { return !r.matches(method, path) })
-	return slices.DeleteFunc(slices.Clone(matching), func(r *Route) bool {
-		return slices.ContainsFunc(matching, func(other *Route) bool { return other.precedes(r) })
-	})
-}
+func (a *api) findRule(c contest) rule {
+	out := rule{method: c.method, path: c.operation}
+	if !a.accept(c) {
+		return out
+	}
 
-// findRule returns the rule for an operation, which gets the requests for these paths. Among them, those of the API's own routes count.
-func (a *api) findRule(near []*Route, method, operation string, paths ...string) rule {
-	var contenders []*Route
-	for i, p := range paths {
-		found := findContenders(near, method, p)
-		isLastResort := i == len(paths)-1 && contenders == nil
-		if isLastResort || slices.ContainsFunc(found, a.owns) {
-			contenders = append(contenders, slices.DeleteFunc(found, func(r *Route) bool { return slices.Contains(contenders, r) })...)
-		}
-	}
-	out := rule{method: method, path: operation}
-	if a.accept(contenders) {
-		a.intersect(&out, contenders)
-		a.open = append(a.open, contenders...)
-	}
+	a.intersect(&out, c.contenders)
+	a.open = union(a.open, c.winners)
 	if out.isPublic {
-		out.rate = a.chooseRate(contenders)
+		out.rate, out.isPublic = a.chooseRate(c.contenders)
 	}
 	return out
 }
 
 // accept reports whether the API can pass on what one of the routes does, and notes why not.
-func (a *api) accept(contenders []*Route) bool {
-	for _, r := range contenders {
+func (a *api) accept(c contest) bool {
+	for _, r := range c.contenders {
 		if r.Doubt != "" {
-			a.NoteGap(fmt.Sprintf("the route %s opens nothing, because %s", r.Name, r.Doubt), "give it a plain prefix in the file, or set it up by hand")
+			a.NoteGap(fmt.Sprintf("the route %s opens nothing, because %s", r.Name, r.Doubt), "simplify it in the file, or set it up by hand")
 		}
 		if r.Closed != "" {
-			a.NoteGap(fmt.Sprintf("the route %s is closed, because %s", r.Name, r.Closed), AdviseOnClosed)
+			a.NoteGap(fmt.Sprintf("the route %s is closed, because %s", r.Name, r.Closed), r.advice)
 		}
 	}
-	first := slices.IndexFunc(contenders, func(r *Route) bool { return r.Doubt == "" })
-	if first < 0 || slices.ContainsFunc(contenders, func(r *Route) bool { return r.Closed != "" }) {
+	sure := keep(c.winners, func(r *Route) bool { return r.Doubt == "" })
+	if len(sure) == 0 || slices.ContainsFunc(c.contenders, func(r *Route) bool { return r.Closed != "" }) {
 		return false
 	}
-	lead, keyed := cmp.Or(a.lead, contenders[first]), a.keyed
-	backend, _ := a.findBackend(lead)
-	for _, r := range contenders {
-		if !r.IsPublic {
-			keyed = cmp.Or(keyed, r)
+
+	lead, backend := a.lead, a.backend
+	if lead == nil {
+		lead = sure[0]
+		backend, _ = a.findBackend(lead, c)
+	}
+	for _, r := range c.winners {
+		own, isPlain := a.findBackend(r, c)
+		if r.Doubt == "" && !isPlain {
+			a.NoteGap(fmt.Sprintf("the route %s is closed at %s, because an API can only replace the beginning of a path", r.Name,
+				a.context+c.operation), "if callers need that, let the backend serve these paths")
+			return false
 		}
-		own, isPlain := a.findBackend(r)
-		hasOtherPlaces := !r.IsPublic && !(slices.Equal(r.KeyHeaders, keyed.KeyHeaders) && slices.Equal(r.KeyQueries, keyed.KeyQueries))
-		hasOtherPath := r.Doubt == "" && (!isPlain || own != backend)
-		if r.Origin != lead.Origin || hasOtherPath || hasOtherPlaces {
-			a.NoteGap(fmt.Sprintf("what the route %s may get here is closed, because an API has one backend and one place for keys", r.Name),
-				"give the routes separate paths in the file")
+		if r.Origin != lead.Origin || r.Doubt == "" && own != backend {
+			a.noteConflict(r, "one backend")
 			return false
 		}
 	}
-	a.lead, a.backend, a.keyed = lead, backend, keyed
+
+	keyed := a.keyed
+	for _, r := range keep(c.contenders, func(r *Route) bool { return !r.IsPublic }) {
+		keyed = cmp.Or(keyed, r)
+		if !slices.Equal(r.KeyHeaders, keyed.KeyHeaders) || !slices.Equal(r.KeyQueries, keyed.KeyQueries) {
+			a.noteConflict(r, "one place for keys")
+			return false
+		}
+	}
+
+	a.lead = lead
+	a.backend = backend
+	a.keyed = keyed
 	return true
 }
 
-// findBackend returns the path that a route puts in place of the context. isPlain is false if it changes paths in another way.
-func (a *api) findBackend(r *Route) (base string, isPlain bool) {
-	if r.IsExact {
-		target := r.Rewrite(r.Path)
+func (a *api) noteConflict(r *Route, limit string) {
+	a.NoteGap(fmt.Sprintf("what the route %s may get here is closed, because an API has %s", r.Name, limit),
+		"give the routes separate paths in the file")
+}
+
+// findBackend returns the path that a route of a contest puts in place of the context. isPlain is false if it changes paths in another way.
+func (a *api) findBackend(r *Route, c contest) (base string, isPlain bool) {
+	if everything := a.context + "/" + AnyRest; r.matchesPath(everything) {
+		if base, isPlain := a.cutBase(r, everything); isPlain {
+			return base, true
+		}
+	}
+	return a.cutBase(r, c.paths[slices.IndexFunc(c.paths, r.matchesPath)])
+}
+
+func (a *api) cutBase(r *Route, path string) (base string, isPlain bool) {
+	target := r.Rewrite(path)
+	if path == a.context {
 		return strings.TrimSuffix(target, "/"), target != ""
 	}
-	return strings.CutSuffix(r.Rewrite(a.context+"/"+AnySegment), "/"+AnySegment)
+
+	base, keepsRest := strings.CutSuffix(target, path[len(a.context):])
+	return base, keepsRest && IndexMark(base) < 0 && !strings.HasSuffix(base, "/")
 }
 
 // intersect admits those whom all routes admit.

@@ -59,13 +59,12 @@ func (g *Gateway) storeAPIs(ctx context.Context, m *importer.Migration, apis []*
 		contexts = append(contexts, a.context)
 	}
 	plans, needs := map[string]*importer.Row{}, map[*api][]*importer.Row{}
-	var rows, scopes []*importer.Row
+	var scopes []*importer.Row
 	for _, a := range apis {
-		rows = append(rows, a.Row)
 		if !slices.ContainsFunc(existing, func(other importer.API) bool { return other.Name == a.Name }) {
-			a.RefuseTakeover(a.context, existing, contexts)
+			a.RefuseTakeover(a.context, slices.DeleteFunc(slices.Clone(existing), a.isRival), contexts)
 		}
-		if !slices.ContainsFunc(a.rules, func(r rule) bool { return !r.isClosed() }) {
+		if !a.admitsAnybody() && a.shields == nil {
 			a.NoteGap("it admits nobody, so it is not created", "create it by hand if you need it")
 			a.Result = importer.ResultRefused
 		}
@@ -94,8 +93,36 @@ func (g *Gateway) storeAPIs(ctx context.Context, m *importer.Migration, apis []*
 			a.RefuseWithout(r.Kind+" "+r.Name, r)
 		}
 	}
-	return m.ImportRows(ctx, importer.KindAPI, rows)
+	return importInStages(ctx, m, apis)
 }
+
+// isRival reports whether an API of the tenant stands for one that the file has at the same context.
+func (a *api) isRival(other importer.API) bool {
+	return other.ExpandedContext() == a.context && slices.ContainsFunc(a.rivals, func(rival *api) bool { return rival.Name == other.Name })
+}
+
+// importInStages stores the APIs. One whose rival is refused is refused too, because it would get the requests for that one's host.
+func importInStages(ctx context.Context, m *importer.Migration, apis []*api) error {
+	for stage := range stages {
+		var rows []*importer.Row
+		for _, a := range apis {
+			if a.stage() != stage {
+				continue
+			}
+			if i := slices.IndexFunc(a.rivals, (*api).isRefused); i >= 0 && a.Result == "" {
+				a.RefuseWithout("API "+a.rivals[i].Name, a.rivals[i].Row)
+			}
+			rows = append(rows, a.Row)
+		}
+
+		if err := m.ImportRows(ctx, importer.KindAPI, rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *api) isRefused() bool { return a.Result == importer.ResultRefused }
 
 // listScopes gives a scope to each rule that admits only some of the API's callers, and returns the rows of these scopes.
 func (a *api) listScopes() (rows []*importer.Row) {
@@ -112,6 +139,9 @@ func (a *api) listScopes() (rows []*importer.Row) {
 		if r.path == "/" {
 			r.scope += "-root"
 		}
+		if slices.ContainsFunc(rows, func(other *importer.Row) bool { return other.Name == r.scope }) {
+			r.scope += fmt.Sprint("-", len(rows)+1)
+		}
 		rows = append(rows, &importer.Row{Name: r.scope, Body: map[string]any{"name": r.scope, "api": a.Name, "assigned_only": true}})
 	}
 	return rows
@@ -123,6 +153,9 @@ func (a *api) listOperations(all []*Route) (operations []match.Operation) {
 		operations = append(operations, match.Operation{
 			Method: r.method, Path: r.path, Scopes: strings.Fields(r.scope), Public: r.isPublic, Closed: r.isClosed(),
 		})
+	}
+	if len(operations) == 0 { // an API without operations allows every path
+		operations = append(operations, match.Operation{Path: "/*", Closed: true})
 	}
 	for _, path := range a.listNarrower(all) {
 		operations = append(operations, match.Operation{Path: path, Closed: true})
@@ -149,19 +182,21 @@ func (a *api) describe(all []*Route) {
 		}
 		operations = append(operations, operation)
 	}
-	// A request for the bare context goes where it went before, or else where the one with a final slash did.
-	path := a.backend + "/"
-	for _, r := range all {
-		servesBare := r.Doubt == "" && r.Closed == "" && r.Path == a.context
-		if servesBare && r.Origin == a.lead.Origin && r.Rewrite(r.Path) == a.backend {
-			path = cmp.Or(a.backend, "/")
-		}
-	}
-	a.address = a.lead.Origin + path
+
+	a.address = cmp.Or(a.shields, a).backendAddress()
 	a.Body = map[string]any{
 		"name": a.Name, "context": cmp.Or(a.context, "/"), "backend": a.address, "operations": operations, "subscription": "approval",
 		"access_tokens": false, "pass_token": true, // the source has left Authorization to the backend
 	}
+	if a.host != "" {
+		a.Body["address"] = a.publicAddress()
+	}
+	if a.shields != nil {
+		a.NoteGap(fmt.Sprintf("it admits nobody, and keeps the API %s from answering at %s", a.shields.Name, cmp.Or(a.host, "other hosts")),
+			"keep it as long as that API exists")
+		return
+	}
+
 	a.describeForwarding()
 	a.describeCORS()
 
@@ -170,6 +205,19 @@ func (a *api) describe(all []*Route) {
 		headers, queries = a.keyed.KeyHeaders, a.keyed.KeyQueries
 	}
 	a.SetTexts(map[string]string{"api_key_header": strings.Join(headers, ","), "api_key_query": strings.Join(queries, ",")})
+}
+
+// backendAddress returns the backend as the API's record has it. A request for the bare context goes where it went before, or else where
+// the one with a final slash did.
+func (a *api) backendAddress() string {
+	isForSlash := slices.ContainsFunc(a.open, func(r *Route) bool { return r.Path == a.context+"/" && r.template == "" })
+	for _, r := range a.open {
+		servesBare := r.Doubt == "" && r.matchesPath(a.context) && (a.owns(r) || !isForSlash)
+		if servesBare && r.Rewrite(a.context) == a.backend {
+			return a.lead.Origin + cmp.Or(a.backend, "/")
+		}
+	}
+	return a.lead.Origin + a.backend + "/"
 }
 
 // listKeyPlaces returns the headers and query parameters from which the routes read keys. If there are more than an API can name, it

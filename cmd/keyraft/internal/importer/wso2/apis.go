@@ -75,12 +75,12 @@ func readProjects(folder string) (all []*project, err error) {
 		return nil, nil
 	}
 	err = filepath.WalkDir(folder, func(name string, entry fs.DirEntry, err error) error {
-		var text []byte
+		var text string
 		switch {
 		case err != nil:
 			return err
 		case entry.Name() == projectFile:
-			text, err = readProjectFile(os.DirFS(filepath.Dir(name)), projectFile)
+			text, err = readProject(os.DirFS(filepath.Dir(name)), ".")
 		case filepath.Ext(name) == ".zip" && !entry.IsDir():
 			text, err = readArchive(name)
 		default:
@@ -89,7 +89,7 @@ func readProjects(folder string) (all []*project, err error) {
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		all = append(all, newProject(name, string(text)))
+		all = append(all, newProject(name, text))
 		return nil
 	})
 	if err != nil {
@@ -101,17 +101,27 @@ func readProjects(folder string) (all []*project, err error) {
 	return all, nil
 }
 
-func readArchive(name string) ([]byte, error) {
+func readArchive(name string) (string, error) {
 	archive, err := zip.OpenReader(name)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer func() { _ = archive.Close() }() // only read
 	found, err := fs.Glob(archive, path.Join("*", projectFile))
 	if err != nil || len(found) != 1 {
-		return nil, fmt.Errorf("it does not hold one folder with an %s", projectFile)
+		return "", fmt.Errorf("it does not hold one folder with an %s", projectFile)
 	}
-	return readProjectFile(archive, found[0])
+	return readProject(archive, path.Dir(found[0]))
+}
+
+// readProject returns the document that describes the project in a folder.
+func readProject(files fs.FS, folder string) (string, error) {
+	read := func(name string) ([]byte, error) { return readProjectFile(files, path.Join(folder, name)) }
+	text, err := read(projectFile)
+	if err != nil {
+		return "", err
+	}
+	return apiimport.AttachDefinition(string(text), read)
 }
 
 func readProjectFile(files fs.FS, name string) ([]byte, error) {
