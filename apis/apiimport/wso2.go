@@ -54,7 +54,7 @@ func (c *converter) convertProject(data value) {
 	if len(c.operations) == 0 && c.root.has(definitionMember) {
 		c.convertDefinition(c.root.get(definitionMember), transport, credential)
 	} else if len(c.operations) == 0 {
-		data.get("operations").fail("the file lists no operations; run 'keyraft api import' on the folder that also has Definitions/swagger.yaml")
+		data.get("operations").fail("the file lists no operations; import the project's folder, with its Definitions/swagger.yaml")
 	}
 	if isDefault := data.get("isDefaultVersion"); !isUnset(isDefault, 0) {
 		isDefault.note("there is no default version here, so callers who leave the version out of the path get 404; let them add it")

@@ -170,6 +170,28 @@ func TestTheListsOfAPISIXsAdminAPIAreImported(t *testing.T) {
 	}, gatewayKeys, s.inHeader("apikey"))
 }
 
+func TestAStarWithinAURIOpensOneSegmentAndYieldsToWholePaths(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	report := s.migrate(1, "apisix", s.write(`
+consumers: [{username: shop, plugins: {key-auth: {key: `+gatewayKeys["shop"]+`}}}]
+upstreams: [{id: site, nodes: {"site.internal:8080": 1}}, {id: orders, nodes: {"orders.internal:8080": 1}}]
+routes:
+  - {name: pages, uri: /*, upstream_id: site}
+  - {name: finish, uri: /jobs/*/finish, upstream_id: orders, plugins: {key-auth: {}}}
+  - {name: answer, uri: /tasks/*/answer, upstream_id: site, plugins: {forward-auth: {}}}
+  - {name: register, uri: /tasks/register, upstream_id: orders}`))
+
+	s.expectDoors([]door{
+		{"POST /jobs/7/finish", "shop", "orders /jobs/7/finish"},
+		{"POST /jobs/7/8/finish", "", ""},
+		{"POST /tasks/7/answer", "", ""},
+		{"POST /tasks/register", everybody, "orders /tasks/register"},
+		{"POST /tasks/register/answer", "", ""},
+	}, gatewayKeys, s.inHeader("apikey"))
+	expectGaps(t, report, map[string][]string{"register": {"/tasks/register/ too, which the route answer has guarded"}})
+}
+
 func TestAProjectsOperationsComeFromTheDocumentBesideIt(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"api import", "import wso2 --apis"} {

@@ -80,7 +80,7 @@ func Parse(text []byte, options routes.Options) (*routes.Gateway, error) {
 			f.convertRoute(m, service)
 		}
 	}
-	f.CloseForUnread(root, nil, inertInFile)
+	f.CloseForUnread(root, importer.Harmless{"name", "version"}, inertInFile)
 	return f.Gateway, f.Err
 }
 
@@ -238,6 +238,9 @@ func (f *file) convertRoute(m, service importer.Members) {
 
 	for _, uri := range uris {
 		f.addRoute(r, prefix+uri)
+		if strings.Contains(uri, "/*/") { // of what such a star matches, an API can list a single segment
+			f.addRoute(r, prefix+innerStars.Replace(innerStars.Replace(uri)))
+		}
 	}
 }
 
@@ -261,6 +264,8 @@ func (f *file) checkMembers(r *routes.Route, m, service, config importer.Members
 
 var (
 	parameter = regexp.MustCompile(`/:\w+`)
+	// innerStars needs two passes, because neighbouring stars share a slash.
+	innerStars = strings.NewReplacer("/*/", "/"+routes.AnySegment+"/")
 	// catchAll matches the end of a uri that takes any rest, such as /files* or /files/*name.
 	catchAll = regexp.MustCompile(`\*$|(/)\*\w+$`)
 )
@@ -271,13 +276,13 @@ func (f *file) addRoute(r routes.Route, uri string) {
 	template := parameter.ReplaceAllLiteralString(path, "/"+routes.AnySegment)
 	hasPartialParameter := strings.Count(template+"/", routes.AnySegment+"/") != strings.Count(template, routes.AnySegment)
 	if strings.ContainsAny(template, ":*") || hasPartialParameter {
-		r.SetPattern(uri[:max(strings.IndexAny(uri, ":*"), 0)])
+		r.SetPattern(uri[:max(strings.IndexAny(uri, ":*"+routes.AnySegment), 0)])
 	} else {
 		r.SetTemplate(template, path == uri)
 	}
 
-	r.IsTentative = template != path
-	if r.IsTentative {
+	r.IsTentative = strings.Contains(template, routes.AnySegment)
+	if template != path {
 		r.NoteGap(fmt.Sprintf("the route %s has parameters, which APISIX reads only with the router radixtree_uri_with_parameter", r.Name),
 			"if it has another router, remove the route from the file")
 	}
@@ -335,6 +340,9 @@ func (f *file) convertUpstream(r *routes.Route, route, service importer.Members)
 	for _, m := range []importer.Members{upstream, route} {
 		r.Timeout = cmp.Or(routes.Timeout(importer.Read[importer.Members](m, "timeout"), "read", 1), r.Timeout)
 	}
+
+	r.CloseWith(routes.ListUnread(upstream, "its upstream's member", append(importer.Harmless{"tls"}, harmlessInUpstream...)),
+		routes.AdviseOnUnread)
 	r.Gaps = append(r.Gaps, upstream.ListGaps("the upstream's member", harmlessInUpstream)...)
 	return mode == "pass"
 }

@@ -67,7 +67,7 @@ global_rules: [{id: 1, plugins: {key-auth: {}}, RULE}]
 plugin_configs: [{id: 1, CONFIG}]
 consumer_groups: [{id: gold, GROUP}]
 consumers: [{username: ann, group_id: gold, CONSUMER}, {username: bob}]
-routes: [{uri: /*, plugin_config_id: 1, upstream: {nodes: {orders.internal: 1}}, ROUTE}]
+routes: [{uri: /*, plugin_config_id: 1, upstream: {nodes: {orders.internal: 1}, BACKEND}, ROUTE}]
 FILE`
 	for _, tt := range []struct{ place, text, want string }{
 		{"FILE", "guards: [a]", "closed"},
@@ -77,6 +77,8 @@ FILE`
 		{"CONFIG", "script: a", "closed"},
 		{"ROUTE", "script: a", "closed"},
 		{"ROUTE", "status: off", "closed"},
+		{"BACKEND", "guard: a", "closed"},
+		{"BACKEND", "tls: {verify: true}", "ann bob"},
 		{"CONSUMER", "expires: 1", "bob"},
 		{"GROUP", "expires: 1", "bob"},
 		{"ROUTE", "plugins: {elasticsearch-logger: {timeout: 1}}", "ann bob"},
@@ -89,10 +91,20 @@ FILE`
 		{"CONSUMER", "plugins: {proxy-rewrite: {uri: /a}}", "bob"},
 	} {
 		text := strings.NewReplacer(
-			tt.place, tt.text, "RULE", "", "CONFIG", "", "GROUP", "", "CONSUMER", "", "ROUTE", "", "FILE", "").Replace(file)
+			tt.place, tt.text, "RULE", "", "CONFIG", "", "GROUP", "", "CONSUMER", "", "ROUTE", "", "BACKEND", "", "FILE", "").Replace(file)
 		g, err := Parse([]byte(text), routes.Options{IgnoredPlugins: []string{"proxy-rewrite", "traffic-split"}})
 		require.NoError(t, err, tt.text)
 		assert.Equal(t, tt.want, describeAccess(g.Routes[0]), "%s at %s", tt.text, tt.place)
+	}
+}
+
+func TestAnEarlyDumpOfADCOpensItsPublicRoutesOnlyIfAsked(t *testing.T) {
+	t.Parallel()
+	const file = "{name: shop, version: 1.0.0, routes: [{uri: /*, upstream: {nodes: {orders.internal: 1}}}]}"
+	for isAsked, want := range map[bool]string{false: "closed", true: "public"} {
+		g, err := Parse([]byte(file), routes.Options{OpenPublic: isAsked})
+		require.NoError(t, err)
+		assert.Equal(t, want, describeAccess(g.Routes[0]))
 	}
 }
 

@@ -68,9 +68,10 @@ func (f *file) listValues(answer importer.Members, name string) []map[string]any
 	return values
 }
 
-// checkForADC recognizes a dump by ADC, which has the routes inside their services.
+// checkForADC recognizes a dump by ADC, which has the routes inside their services. Its early releases wrote a name and a version instead.
 func (f *file) checkForADC(root importer.Members) {
-	f.isFromADC = slices.ContainsFunc(f.Objects(root, "services"), func(service importer.Members) bool { return service["routes"] != nil })
+	nestsRoutes := slices.ContainsFunc(f.Objects(root, "services"), func(service importer.Members) bool { return service["routes"] != nil })
+	f.isFromADC = nestsRoutes || root["name"] != nil && root["version"] != nil
 	if f.isFromADC {
 		f.NoteGap("a dump by ADC lacks routes without a service, some plugins and upstreams, and whether a route is disabled",
 			"import the Admin API's lists instead; see "+guide)

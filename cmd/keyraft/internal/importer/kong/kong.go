@@ -21,7 +21,10 @@ var (
 	harmlessInRoute = append(importer.Harmless{
 		"https_redirect_status_code", "request_buffering", "response_buffering",
 	}, bookkeeping...)
-	harmlessInService = append(importer.Harmless{"retries", "connect_timeout", "write_timeout"}, bookkeeping...)
+	harmlessInService  = append(importer.Harmless{"retries", "connect_timeout", "write_timeout"}, bookkeeping...)
+	harmlessInUpstream = append(importer.Harmless{
+		"name", "algorithm", "slots", "hash_*", "healthchecks", "sticky_sessions_*", "use_srv_name", "client_certificate",
+	}, bookkeeping...)
 )
 
 // The members that are not converted, and guard nothing unless a plugin uses them. They are reported, but close nothing.
@@ -33,7 +36,8 @@ var (
 		"certificates", "ca_certificates", "snis", "vaults", "keys", "key_sets", "licenses", "rbac_*", "sessions", "acme_storage", "partials",
 		"_plugin_configs", "x-*",
 	}, credentials...)
-	inertInService = importer.Harmless{"client_certificate", "ca_certificates", "tls_*"}
+	inertInService  = importer.Harmless{"client_certificate", "ca_certificates", "tls_*"}
+	inertInConsumer = slices.Concat(bookkeeping, credentials, importer.Harmless{"type=0", "username_lower"})
 )
 
 // conditions narrow down the requests of a route, in ways that an API cannot.
@@ -65,6 +69,7 @@ type entity struct {
 type upstream struct {
 	targets []string
 	host    string // for the header, or ""
+	problem string // why it is not understood, or ""
 }
 
 type file struct {
@@ -174,6 +179,7 @@ func (f *file) readUpstreams(root importer.Members) {
 		}
 
 		u := upstream{host: m.Text("host_header")}
+		u.problem = routes.ListUnread(m, "its upstream's member", harmlessInUpstream)
 		for _, target := range targets {
 			if target.Text("weight") != "0" {
 				u.targets = append(u.targets, target.Text("target"))
@@ -188,7 +194,7 @@ func (f *file) checkConsumers() {
 	for _, e := range f.all[kindConsumer] {
 		e.consumer.Gaps = append(e.consumer.Gaps, e.ListGaps("its member", bookkeeping)...)
 
-		e.problem = routes.ListUnread(e.Members, "its member", slices.Concat(bookkeeping, credentials, importer.Harmless{"type=0", "username_lower"}))
+		e.problem = routes.ListUnread(e.Members, "its member", inertInConsumer)
 		for _, group := range e.groups {
 			e.problem = cmp.Or(e.problem, routes.ListUnread(group.Members, "its group's member", bookkeeping))
 		}
@@ -330,6 +336,7 @@ func (f *file) convertService(r *routes.Route, s *entity) string {
 		r.SendHost(u.host)
 	}
 
+	r.CloseWith(u.problem, routes.AdviseOnUnread)
 	r.CloseWith(routes.ListUnread(s.Members, "its service's member", slices.Concat(harmlessInService, inertInService)), routes.AdviseOnUnread)
 	for _, gap := range s.ListGaps("the service's member", harmlessInService) {
 		r.NoteGap(gap.What, gap.Fix)

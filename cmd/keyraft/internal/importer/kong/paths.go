@@ -22,7 +22,8 @@ var (
 	// simpleExpression matches an expression that asks only for a path or its beginning.
 	simpleExpression = regexp.MustCompile(`^\(?http\.path *(==|\^=) *"([^"\\]*)"\)?$`)
 	// pathForm splits an expanded pattern into a path with parameters, and the marks that end it.
-	pathForm = regexp.MustCompile("^" + routes.Start + "+(/[[:print:]" + routes.AnySegment + "]*)(" + routes.AnyRest + "?)(" + routes.End + "*)$")
+	pathForm = regexp.MustCompile("^" + routes.Start + "+(/[[:print:]" + routes.AnySegment + "]*)" +
+		"(" + routes.AnyRest + "?)(" + routes.End + "*)$")
 )
 
 // rankByConditions returns the rank of a route. Kong prefers the one with more kinds of conditions, even to one with a longer path.
@@ -57,8 +58,9 @@ func (w forwarding) rewrite(request, rest string) string {
 	}
 
 	trimmed := strings.TrimSuffix(w.base, "/")
+	keepsBase := w.isV1 || request == "/" || w.base == "/"
 	switch {
-	case rest == "" && (w.isV1 || request == "/" || w.base == "/"):
+	case rest == "" && keepsBase:
 		return w.base
 	case rest == "" && !strings.HasSuffix(request, "/"):
 		return trimmed

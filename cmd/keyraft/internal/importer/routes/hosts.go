@@ -104,7 +104,8 @@ func linkRivals(all []*api) []*api {
 	open := slices.IndexFunc(all, (*api).admitsAnybody)
 	var rivals []*api
 	for i, a := range all {
-		if !a.admitsAnybody() && open >= 0 && (i == 0 || open == 0) {
+		wouldLoseRequests := open == 0 || open > 0 && i == 0
+		if wouldLoseRequests && !a.admitsAnybody() {
 			a.shields = all[open]
 		}
 		if a.admitsAnybody() || a.shields != nil {

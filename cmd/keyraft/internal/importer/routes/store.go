@@ -212,8 +212,10 @@ func (a *api) describe(all []*Route) {
 func (a *api) backendAddress() string {
 	isForSlash := slices.ContainsFunc(a.open, func(r *Route) bool { return r.Path == a.context+"/" && r.template == "" })
 	for _, r := range a.open {
-		servesBare := r.Doubt == "" && r.matchesPath(a.context) && (a.owns(r) || !isForSlash)
-		if servesBare && r.Rewrite(a.context) == a.backend {
+		if r.Doubt != "" || isForSlash && !a.owns(r) {
+			continue
+		}
+		if r.matchesPath(a.context) && r.Rewrite(a.context) == a.backend {
 			return a.lead.Origin + cmp.Or(a.backend, "/")
 		}
 	}
