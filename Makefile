@@ -186,7 +186,7 @@ portal: ## rebuild the web portal from its sources (needs npm)
 .PHONY: docs
 docs: build/docs-tools/installed ## build the manual as a searchable site in build/site, and check its links (needs Python with venv)
 	build/docs-tools/bin/zensical build --clean --strict
-	@rm -f build/site/docs.go # or "go test ./..." would find a package there
+	@rm -f build/site/*.go # or "go test ./..." would find a package there
 	@echo "To read it: python3 -m http.server --bind 127.0.0.1 --directory build/site"
 
 build/docs-tools/installed: tools/docs/requirements.txt
@@ -203,8 +203,13 @@ proto: ## regenerate the protobuf code (needs protoc, Debian: protobuf-compiler 
 		--go-grpc_out=. --go-grpc_opt=module=github.com/keyraft/keyraft \
 		fsm/state/*.proto fsm/command/*.proto cluster/peer/peer.proto sdk/plugin/plugin.proto
 
-admin-client: ## regenerate sdk/admin from docs/openapi.yaml
-	cd tools/oapi-codegen && $(GO) tool oapi-codegen -config config.yaml ../../docs/openapi.yaml
+.PHONY: openapi
+openapi: ## join docs/openapi.yaml and docs/openapi/ into build/openapi.json, the document that nodes serve
+	@mkdir -p build
+	$(GO) run ./tools/openapi > build/openapi.json
+
+admin-client: openapi ## regenerate sdk/admin from the OpenAPI document
+	cd tools/oapi-codegen && $(GO) tool oapi-codegen -config config.yaml ../../build/openapi.json
 
 # cosign's private key: a file outside the repository, or a KMS address. COSIGN_PASSWORD holds its password.
 RELEASE_KEY ?=

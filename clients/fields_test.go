@@ -1,7 +1,7 @@
 package clients
 
 import (
-	"bytes"
+	"encoding/json"
 	"reflect"
 	"testing"
 
@@ -16,11 +16,19 @@ import (
 // rule rejects an invalid value.
 func TestEveryRegistrationFieldIsDocumentedAndChecked(t *testing.T) {
 	t.Parallel()
-	_, schema, _ := bytes.Cut(docs.OpenAPI, []byte("&client-fields"))
-	schema, _, _ = bytes.Cut(schema, []byte("\n\n"))
+	document, err := docs.OpenAPI()
+	require.NoError(t, err)
+	var api struct {
+		Components struct {
+			Schemas map[string]struct{ Properties map[string]any }
+		}
+	}
+	require.NoError(t, json.Unmarshal(document, &api))
+	documented := api.Components.Schemas["ClientRegistration"].Properties
+
 	for i, f := range clientFields() {
-		if f.name != "-" && !bytes.Contains(schema, []byte(" "+f.name+":")) {
-			t.Errorf("%s is missing from ClientRegistration in docs/openapi.yaml", f.name)
+		if f.name != "-" && documented[f.name] == nil {
+			t.Errorf("%s is missing from ClientRegistration in docs/openapi/clients.yaml", f.name)
 		}
 		if f.rule == "" {
 			continue

@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"html"
@@ -18,7 +17,6 @@ import (
 	"sync"
 
 	"github.com/valyala/fasthttp"
-	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/docs"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -139,16 +137,8 @@ func (p *Portal) handleOpenAPI(c *fasthttp.RequestCtx, _ *state.View) error {
 	return openAPI.serveFile(c, "public, max-age=300") // short, because it changes when the node is upgraded
 }
 
-// openAPI is the OpenAPI document as JSON. The servers of a process share it, because the conversion is slow.
-var openAPI = &file{kind: "application/json", build: convertOpenAPI}
-
-func convertOpenAPI() ([]byte, error) {
-	var doc map[string]any
-	if err := yaml.Unmarshal(docs.OpenAPI, &doc); err != nil {
-		return nil, fmt.Errorf("parse the OpenAPI document: %w", err)
-	}
-	return json.Marshal(doc)
-}
+// openAPI is the OpenAPI document as JSON. The servers of a process share it, because joining its files is slow.
+var openAPI = &file{kind: "application/json", build: docs.OpenAPI}
 
 // handleIndex serves the portal's index.html with a Content-Security-Policy that forbids inline scripts. For
 // cluster operators, the policy lets the page call other nodes, in case this node fails. An API's page may call that API.

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -110,8 +109,7 @@ func TestWhatWasReadCanBePutBack(t *testing.T) {
 	s := newFixture(t)
 	paths := createOneOfEachKind(t, s)
 
-	doc, err := openapi3.NewLoader().LoadFromFile("../../docs/openapi.yaml")
-	require.NoError(t, err)
+	doc := readDocument(t)
 	canPatch := map[string]bool{}
 	for template, item := range doc.Paths.Map() {
 		if item.Put == nil || !strings.HasPrefix(template, "/admin/v1/") && !strings.HasPrefix(template, "/devportal/v1/") {

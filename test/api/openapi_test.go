@@ -21,6 +21,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/docs"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
@@ -92,12 +93,20 @@ func TestOpenAPI(t *testing.T) {
 	h.checkCoverage()
 }
 
+func readDocument(t *testing.T) *openapi3.T {
+	t.Helper()
+	text, err := docs.OpenAPI()
+	require.NoError(t, err)
+	doc, err := openapi3.NewLoader().LoadFromData(text)
+	require.NoError(t, err)
+	return doc
+}
+
 // loadDocument reads and validates the OpenAPI document. It closes all schemas, so that undocumented
 // fields fail.
 func loadDocument(t *testing.T) *openapi3.T {
 	t.Helper()
-	doc, err := openapi3.NewLoader().LoadFromFile("../../docs/openapi.yaml")
-	require.NoError(t, err)
+	doc := readDocument(t)
 	require.NoError(t, doc.Validate(t.Context()))
 	for _, s := range doc.Components.Schemas {
 		closeSchema(s.Value)

@@ -73,6 +73,9 @@ func TestLinksToAndFromTheManualResolve(t *testing.T) {
 		if path.Ext(name) == ".md" {
 			check(name, readPage(t, name), sourceLink)
 		}
+		if path.Dir(name) == "docs/openapi" {
+			check(name, readPage(t, name), pageName)
+		}
 		return err
 	}))
 }

@@ -105,8 +105,8 @@ func TestRetiredWordsStayOut(t *testing.T) {
 	}
 	code := regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
 	for _, pattern := range []string{
-		"README.md", "sdk/*/README.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "docs/openapi.yaml", "web/portal/src/text/en*.ts",
-		"httpapi/pages/catalogue/en.json",
+		"README.md", "sdk/*/README.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "docs/openapi.yaml", "docs/openapi/*.yaml",
+		"web/portal/src/text/en*.ts", "httpapi/pages/catalogue/en.json",
 	} {
 		paths, err := filepath.Glob("../../" + pattern)
 		require.NoError(t, err)

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/docs"
 )
@@ -19,12 +19,15 @@ type operation struct{ method, path string }
 // readOperations returns the operations of openapi.yaml that are no GET, by their ID.
 func readOperations(t *testing.T) map[string]operation {
 	type described struct {
-		ID string `yaml:"operationId"`
+		ID string `json:"operationId"`
 	}
 	var doc struct {
 		Paths map[string]struct{ Post, Put, Patch, Delete described }
 	}
-	require.NoError(t, yaml.Unmarshal(docs.OpenAPI, &doc))
+	document, err := docs.OpenAPI()
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(document, &doc))
+
 	all := map[string]operation{}
 	for path, at := range doc.Paths {
 		for method, op := range map[string]described{"POST": at.Post, "PUT": at.Put, "PATCH": at.Patch, "DELETE": at.Delete} {

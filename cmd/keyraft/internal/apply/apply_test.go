@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/docs"
 )
@@ -24,15 +23,11 @@ type openAPI struct {
 }
 
 var readOpenAPI = sync.OnceValue(func() (api openAPI) {
-	var doc map[string]any
-	if err := yaml.Unmarshal(docs.OpenAPI, &doc); err != nil {
+	document, err := docs.OpenAPI()
+	if err != nil {
 		panic(err)
 	}
-	text, err := json.Marshal(doc)
-	if err == nil {
-		err = json.Unmarshal(text, &api)
-	}
-	if err != nil {
+	if err := json.Unmarshal(document, &api); err != nil {
 		panic(err)
 	}
 	return api

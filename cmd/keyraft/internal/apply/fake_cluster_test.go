@@ -2,14 +2,12 @@ package apply
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"go.yaml.in/yaml/v4"
 
 	"github.com/keyraft/keyraft/docs"
 )
@@ -18,9 +16,7 @@ import (
 // path is an empty list. Later changes of responses take effect.
 func newFakeCluster(t *testing.T, responses map[string]string) Caller {
 	t.Helper()
-	var doc object
-	require.NoError(t, yaml.Unmarshal(docs.OpenAPI, &doc))
-	description, err := json.Marshal(object{"components": doc["components"]})
+	description, err := docs.OpenAPI()
 	require.NoError(t, err)
 	responses["/openapi.json"] = string(description)
 	return func(_ context.Context, r Request) (Response, error) {

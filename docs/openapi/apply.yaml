@@ -1,0 +1,243 @@
+# Dry runs, and the records of "keyraft apply".
+paths:
+  /admin/v1/dry-runs:
+    post:
+      operationId: createDryRun
+      tags: [Configuration files]
+      summary: Start a dry run
+      description: |-
+        The node makes a private copy of the state. Your requests to this node with `?dry_run_id=ID` read and change
+        that copy, and pass the same checks as real ones. This works for users, for new keys, for imports, and for all
+        that `keyraft apply` manages; other calls refuse the parameter. A dry run ends after two minutes without a
+        request, or after an hour. Its requests then get 410 `dry_run_unknown`. When the node has no more memory for
+        dry runs, they get 429 `dry_run_too_large`.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      responses:
+        '201':
+          description: The dry run has started
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          content:
+            application/json:
+              schema: {type: object, required: [id], properties: {id: {type: string}}}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/dry-runs/{id}:
+    delete:
+      operationId: deleteDryRun
+      tags: [Configuration files]
+      summary: End a dry run and discard its changes
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - {$ref: 'common.yaml#/components/parameters/Id'}
+      responses:
+        '204':
+          description: The dry run has ended
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/dry-runs/{id}/access-changes:
+    get:
+      operationId: getAccessChanges
+      tags: [Configuration files]
+      summary: List who loses or gains an API by a dry run
+      description: |-
+        It compares the dry run with the state from which it began, for all its writes to APIs, subscriptions, scopes and
+        key managers together. A node that does not have the dry run answers 410 `dry_run_unknown`.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - {$ref: 'common.yaml#/components/parameters/Id'}
+      responses:
+        '200':
+          description: The changes
+          headers: {$ref: 'common.yaml#/x-headers/index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DryRunResult'}
+        '410': {description: '`dry_run_unknown`: this node has no such dry run', headers: {$ref: 'common.yaml#/x-headers/request-id'}, content: {application/problem+json: {schema: {$ref: 'common.yaml#/components/schemas/Problem'}}}}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/ownerships:
+    post:
+      operationId: createOwnership
+      tags: [Configuration files]
+      summary: Add an ownership record
+      description: |-
+        `keyraft apply` writes one record for each object that a folder of files manages. The server never acts on
+        the record. The scope `keyraft:apis` is sufficient for the records of one's own APIs, scopes and subscriptions.
+        Those of gateways and global key managers need an operator.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/OwnershipMembers'}
+      responses:
+        '201':
+          description: Added
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Ownership'}
+        $ref: 'common.yaml#/x-errors/create-problems'
+    get:
+      operationId: listOwnerships
+      tags: [Configuration files]
+      summary: List ownership records
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Limit'
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+        - $ref: 'common.yaml#/components/parameters/Search'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers: {$ref: 'common.yaml#/x-headers/index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OwnershipList'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/ownerships/{id}:
+    get:
+      operationId: getOwnership
+      tags: [Configuration files]
+      summary: Get an ownership record
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The ownership record
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Ownership'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+    patch:
+      operationId: patchOwnership
+      tags: [Configuration files]
+      summary: Update fields of an ownership record (RFC 7396)
+      description: |-
+        Omitted fields keep their values. `null` resets a field to its default.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+          application/merge-patch+json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Ownership'}
+        $ref: 'common.yaml#/x-errors/update-problems'
+    delete:
+      operationId: deleteOwnership
+      tags: [Configuration files]
+      summary: Delete an ownership record
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Deleted'}
+        $ref: 'common.yaml#/x-errors/delete-problems'
+components:
+  schemas:
+    DryRunResult:
+      type: object
+      required: [access_changes]
+      additionalProperties: false
+      properties:
+        access_changes: {$ref: '#/components/schemas/AccessChanges'}
+    AccessChanges:
+      type: object
+      description: The applications and clients that lose or gain an API. Users are not listed
+      required: [loses, gains, needs_confirmation, incomplete]
+      properties:
+        loses: {$ref: '#/components/schemas/AccessChangeList'}
+        gains: {$ref: '#/components/schemas/AccessChangeList'}
+        cleared_defaults:
+          allOf: [{$ref: '#/components/schemas/AccessChangeList'}]
+          description: Those whose `default_audience` is cleared, because its last API is deleted. An item that names nobody stands for the tenant
+        needs_confirmation: {type: boolean, description: 'Somebody may lose an API, other than by a block or because something is disabled. The command line then needs `--yes`'}
+        incomplete: {type: boolean, description: There were too many callers to compare them all}
+    AccessChangeList:
+      type: object
+      required: [count, items]
+      properties:
+        count: {type: integer, description: A caller counts once for each API}
+        items:
+          type: array
+          maxItems: 20
+          description: The first of them. A developer gets only the subscribers of her own APIs, and her own applications
+          items: {$ref: '#/components/schemas/AccessChange'}
+    AccessChange:
+      type: object
+      description: An application, or a client that has none. With only a `key_manager`, it stands for the clients of that server which Keyraft does not know
+      required: [api]
+      properties:
+        tenant: {type: string, description: Only if it is not that of the request}
+        api: {type: string}
+        application: {type: string, description: Its ID}
+        application_name: {type: string}
+        client_id: {type: string}
+        key_manager: {type: string}
+        anonymous: {type: boolean, description: It stands for all who call public operations without a credential}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: 'If it has keys of both types, and only those of one lose'}
+        other_api: {type: string, description: 'With `path_taken`: the API whose context or backend lies at the path in `operation`'}
+        setting: {type: string, description: 'With `api_changed`, `key_manager_changed`, `caller_changed` or `tenant_changed`: the first setting that may hit it. Nobody can tell whether it does'}
+        reason:
+          type: string
+          description: Why it loses the API. With `audience_restricted`, it has had tokens for an audience that no API had, and with `scope_needed`, it can get the scope that an operation now needs, but its tokens may lack it
+          enum: [api_deleted, api_disabled, api_sunset, key_manager_disabled, key_manager_refused, api_keys_refused, tokens_refused, no_sandbox, not_subscribed, subscription_blocked, audience_changed, audience_restricted, scope_needed, operation_refused, caller_deleted, caller_disabled, limit_lowered, path_taken, host_taken, api_changed, key_manager_changed, caller_changed, tenant_changed]
+        operation: {type: string, description: 'The first operation that it loses or gains, unless that is the whole API'}
+        audience: {type: string, description: 'The audience that it now needs, or whose tokens it loses or gains'}
+
+    OwnershipMembers:
+      type: object
+      additionalProperties: false
+      required: [name, owner]
+      properties:
+        name: {type: string, maxLength: 1024, description: 'The kind and the name of the object, as in `Client/shop`'}
+        owner: {type: string, minLength: 1, maxLength: 100, description: The name in the Owner document of the folder}
+        object_created_at: {type: integer, format: int64, description: When the object was created. A later object of the same name is not owned}
+        object_id: {type: string, maxLength: 1400, description: 'The ID of an application or a subscription, whose name can change'}
+        marks: {type: array, maxItems: 200, items: {type: string, maxLength: 64}, description: Identifies the references to secrets that the command has sent. It holds no secrets}
+        lapsed: {$ref: 'common.yaml#/x-properties/read-only'}
+        generation: {$ref: 'common.yaml#/x-properties/read-only'}
+    Ownership:
+      type: object
+      required: [name, owner, generation, created_at]
+      properties:
+        name: {type: string}
+        owner: {type: string}
+        object_created_at: {type: integer, format: int64}
+        object_id: {type: string}
+        marks: {type: array, items: {type: string}}
+        lapsed: {type: boolean, description: 'Whoever wrote the record last is another developer or may not delete the object now, so `keyraft apply` neither prunes by it nor believes its marks'}
+        generation: {type: integer, format: int64}
+        created_at: {type: integer, format: int64}
+    OwnershipList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Ownership'}}
+        next_cursor: {type: string}

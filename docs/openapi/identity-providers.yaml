@@ -1,0 +1,448 @@
+# Identity providers and SAML service providers.
+paths:
+  /admin/v1/identity-providers:
+    post:
+      operationId: createIdentityProvider
+      tags: [Identity providers]
+      summary: Register an identity provider
+      description: |-
+        An identity provider is an external server where the tenant's users can sign in. An OpenID Connect provider is
+        discovered from its issuer. A SAML 2.0 provider is configured from its metadata.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/IgnoreBin'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/IdentityProviderMembers'}
+      responses:
+        '201':
+          description: Registered
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/IdentityProvider'}
+        $ref: 'common.yaml#/x-errors/create-problems'
+    get:
+      operationId: listIdentityProviders
+      tags: [Identity providers]
+      summary: List identity providers by name
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Limit'
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+        - $ref: 'common.yaml#/components/parameters/Search'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers: {$ref: 'common.yaml#/x-headers/index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/IdentityProviderList'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/identity-providers/{id}:
+    get:
+      operationId: getIdentityProvider
+      tags: [Identity providers]
+      summary: Get an identity provider
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The identity provider
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/IdentityProvider'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+    put:
+      operationId: replaceIdentityProvider
+      tags: [Identity providers]
+      summary: Replace an identity provider
+      description: |-
+        Omitted fields are reset to their defaults, except `enabled`. The name does not change.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/IdentityProviderMembers'}
+      responses:
+        '200':
+          description: Updated
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/IdentityProvider'}
+        $ref: 'common.yaml#/x-errors/update-problems'
+    patch:
+      operationId: patchIdentityProvider
+      tags: [Identity providers]
+      summary: Update fields of an identity provider (RFC 7396)
+      description: |-
+        Omitted fields keep their values. `null` resets a field other than `enabled` to its default.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+          application/merge-patch+json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/IdentityProvider'}
+        $ref: 'common.yaml#/x-errors/update-problems'
+    delete:
+      operationId: deleteIdentityProvider
+      tags: [Identity providers]
+      summary: Delete an identity provider
+      description: Answers 409 while a SCIM source names the provider.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/Purge'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Deleted'}
+        $ref: 'common.yaml#/x-errors/delete-problems'
+  /admin/v1/identity-providers/{id}/undelete:
+    post:
+      operationId: undeleteIdentityProvider
+      tags: [Identity providers]
+      summary: Bring an identity provider back from the bin, disabled
+      description: |-
+        Its users keep their accounts.
+        Earlier tokens stay revoked. The answer is 404 if the caller has no such record in the bin, and 409 if another one is in its way.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '200':
+          description: Undeleted
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/IdentityProvider'}
+        $ref: 'common.yaml#/x-errors/action-problems'
+  /admin/v1/identity-providers/{id}/signals:
+    get:
+      operationId: getIdentityProviderSignals
+      tags: [Identity providers]
+      summary: Show where an identity provider sends logouts and events, and how its stream is doing
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+      responses:
+        '200':
+          description: The status
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SignalStatus'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/identity-providers/{id}/check:
+    post:
+      operationId: checkIdentityProvider
+      tags: [Identity providers]
+      summary: Test an identity provider and report problems
+      description: |-
+        Checks that the provider is reachable, reports the expected issuer, and has valid keys and certificates. Also
+        compares its clock with Keyraft's clock.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+      responses:
+        '200':
+          description: The report
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: 'common.yaml#/components/schemas/CheckStep'}}
+        $ref: 'common.yaml#/x-errors/body-problems'
+        '422': {$ref: 'common.yaml#/components/responses/P422'}
+  /admin/v1/service-providers:
+    post:
+      operationId: createServiceProvider
+      tags: [Identity providers]
+      summary: Register a service provider
+      description: |-
+        A service provider is an application whose users sign in at Keyraft with SAML 2.0. Keyraft sends responses only
+        to URLs in the application's metadata. A metadata URL is fetched only once.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ServiceProviderMembers'}
+      responses:
+        '201':
+          description: Registered
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ServiceProvider'}
+        $ref: 'common.yaml#/x-errors/create-problems'
+    get:
+      operationId: listServiceProviders
+      tags: [Identity providers]
+      summary: List service providers by name
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Limit'
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+        - $ref: 'common.yaml#/components/parameters/Search'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers: {$ref: 'common.yaml#/x-headers/index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ServiceProviderList'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/service-providers/{id}:
+    get:
+      operationId: getServiceProvider
+      tags: [Identity providers]
+      summary: Get a service provider
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The service provider
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ServiceProvider'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+    put:
+      operationId: replaceServiceProvider
+      tags: [Identity providers]
+      summary: Replace a service provider
+      description: |-
+        Omitted fields are reset to their defaults, except `enabled`. The name does not change.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/ServiceProviderMembers'}
+      responses:
+        '200':
+          description: Updated
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ServiceProvider'}
+        $ref: 'common.yaml#/x-errors/update-problems'
+    patch:
+      operationId: patchServiceProvider
+      tags: [Identity providers]
+      summary: Update fields of a service provider (RFC 7396)
+      description: |-
+        Omitted fields keep their values. `null` resets a field other than `enabled` to its default.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+          application/merge-patch+json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ServiceProvider'}
+        $ref: 'common.yaml#/x-errors/update-problems'
+    delete:
+      operationId: deleteServiceProvider
+      tags: [Identity providers]
+      summary: Delete a service provider
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Deleted'}
+        $ref: 'common.yaml#/x-errors/delete-problems'
+  /admin/v1/service-providers/{id}/check:
+    post:
+      operationId: checkServiceProvider
+      tags: [Identity providers]
+      summary: Check a service provider and report problems
+      description: |-
+        Checks that the metadata and certificates are still valid, and whether the service provider receives logout
+        requests. The service provider is not contacted.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+      responses:
+        '200':
+          description: The report
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: 'common.yaml#/components/schemas/CheckStep'}}
+        $ref: 'common.yaml#/x-errors/body-problems'
+        '422': {$ref: 'common.yaml#/components/responses/P422'}
+components:
+  schemas:
+    Signals:
+      type: object
+      additionalProperties: false
+      description: How a key manager or an OpenID Connect provider ends access here
+      properties:
+        delivery: {type: string, description: '`poll` (RFC 8936) or `push` (RFC 8935). Without it, there is no Shared Signals stream'}
+        issuer: {type: string, maxLength: 512, description: 'The issuer of its events, if that is not the issuer of its tokens. Its metadata names the keys and endpoints'}
+        client_id: {type: string, maxLength: 512, description: A client there that may manage and read streams}
+        client_secret: {format: password, description: 'Its secret. Responses show `{"set": true}`. If omitted, the stored secret is kept'}
+        scope: {type: string, maxLength: 512, description: Defaults to `ssf.read ssf.manage`}
+        bearer_token: {format: password, description: A token to use instead of a client. It is shown and kept like `client_secret`}
+        audience: {type: string, maxLength: 512, description: 'The `aud` of a stream that was created by hand. Without it, Keyraft creates the stream'}
+        poll_url: {type: string, maxLength: 2048, description: The poll endpoint of a stream that was created by hand}
+        logout_audiences: {type: array, maxItems: 100, items: {type: string}, description: 'Key managers only. The clients whose logout tokens count, or `*` for all'}
+    SignalStatus:
+      type: object
+      required: [logout_url, push_url, state]
+      properties:
+        logout_url: {type: string, description: The back-channel logout URI to register there}
+        push_url: {type: string, description: Where pushed events arrive}
+        state: {type: string, description: '`off`, `starting`, `enabled` or `failing`, or `paused` or `disabled` by the transmitter'}
+        error: {type: string, description: Why the stream is failing}
+        stream_id: {type: string}
+        events_delivered: {type: array, items: {type: string}}
+        verified_at: {type: integer, format: int64, description: When a verification event last arrived}
+        last_event_at: {type: integer, format: int64}
+        last_refusal: {type: string, description: Why a polled event was last refused}
+    IdentityProviderMembers:
+      type: object
+      additionalProperties: false
+      properties:
+        <<: &identity-provider-fields
+          name: {type: string, minLength: 1, maxLength: 512}
+          kind: {type: string, enum: [oidc, saml], description: Defaults to oidc}
+          display_name: {type: string, maxLength: 512, description: Label of the provider's button on the login page}
+          enabled: {type: boolean, description: 'If false, users cannot sign in with this provider'}
+          order: {type: integer, description: Position on the login page}
+          issuer: {type: string, maxLength: 512, description: "The exact issuer of the provider's ID tokens, or its entity ID for SAML"}
+          client_id: {type: string, maxLength: 512, description: Keyraft's client ID at the provider}
+          private_key: {format: password, description: 'A key in PEM format or as a JWK, which signs client assertions in place of `client_secret`. For Microsoft, add its certificate. It is shown and kept like `client_key`, and "" removes it'}
+          private_key_id: {type: string, maxLength: 512, description: The `kid` of that key at the provider}
+          ca_certificates: {$ref: 'common.yaml#/x-properties/ca_certificates'}
+          client_certificate: {$ref: 'common.yaml#/x-properties/client_certificate'}
+          client_key: {$ref: 'common.yaml#/x-properties/client_key'}
+          scope: {type: string, description: Defaults to `openid profile email`}
+          metadata: {type: string, description: The SAML metadata document or its HTTPS URL}
+          clients: {type: array, maxItems: 100, items: {type: string}, description: Clients whose login page offers this provider. Defaults to all clients}
+          provision: {type: boolean, description: Creates an account for each new user at the first login}
+          link_email: {type: boolean, description: 'Links a login to the account whose user name is the email address, if both the provider and Keyraft have verified the address'}
+          trust_email: {type: boolean, description: "Treats the provider's email addresses as verified, even if the provider does not mark them as verified"}
+          trust_auth_time: {type: boolean, description: 'Uses the current time as the authentication time if the provider sends none (`auth_time`, AuthnInstant)'}
+          signing_alg: {$ref: 'key-managers.yaml#/components/schemas/KeyManagerMembers/properties/signing_alg'}
+          make_developers: {type: boolean, description: Gives the role `developer` to each account that a login creates}
+          make_partners: {type: boolean, description: 'Gives the role `partner` to each account that a login creates, and marks it as `signed_up`. It wins over `make_developers`'}
+          signals: {$ref: '#/components/schemas/Signals'}
+          recheck_disables: {type: boolean, description: 'Disables a user whom the provider refuses without a known cause, until she signs in there again'}
+          subject_claim: {type: string, maxLength: 512, description: The claim that permanently identifies a user at the provider. Defaults to `sub` or the NameID}
+          username_claim: {type: string, maxLength: 512}
+          roles_claim: {type: string, maxLength: 512}
+          role_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}, description: "Maps the provider's roles to Keyraft roles. If omitted, all roles except admin are matched by name, and they grant no scopes that start with `keyraft:`"}
+          claim_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}}
+        client_secret: {type: string, format: password, writeOnly: true, description: 'Never returned. If omitted, the stored secret is kept. Send it again when the issuer changes'}
+        confidential: {type: boolean, description: Read-only. True if a client secret is stored. An update ignores it}
+        recheck_after: {description: 'A duration, in seconds or such as `15m`, after which a refresh asks the provider again. 0 or omitted means never'}
+        keep_accounts: {type: boolean, writeOnly: true, description: 'When issuer, kind or subject_claim changes, confirms that the users are the same and keep their accounts'}
+        created_at: {$ref: 'common.yaml#/x-properties/read-only'}
+    IdentityProvider:
+      type: object
+      required: [name, enabled, created_at]
+      properties:
+        <<: *identity-provider-fields
+        confidential: {type: boolean, description: True if a client secret is stored}
+        recheck_after: {type: integer, format: int64, description: Seconds after which a refresh asks the provider again}
+        created_at: {type: integer, format: int64}
+    IdentityProviderList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/IdentityProvider'}}
+        next_cursor: {type: string}
+    ServiceProviderMembers:
+      type: object
+      additionalProperties: false
+      properties:
+        <<: &service-provider-fields
+          entity_id: {type: string, minLength: 1, maxLength: 512}
+          display_name: {type: string, maxLength: 512}
+          enabled: {type: boolean}
+          metadata: {type: string, description: The SAML metadata document or its HTTPS URL. The URL is fetched only once}
+          name_format: {type: string, enum: [persistent, transient, email, username], description: 'The NameID format if a request asks for none. Defaults to persistent, unless the metadata lists only other formats. With persistent or transient, a request for the email format is refused'}
+          claim_mapping: {type: array, maxItems: 100, items: {$ref: 'key-managers.yaml#/components/schemas/ClaimMapping'}, description: Maps a user claim (`local`) to a SAML attribute (`remote`)}
+          encrypt_assertions: {type: boolean}
+          signed_requests: {type: boolean, description: Rejects unsigned requests from the service provider}
+          roles: {type: array, maxItems: 100, items: {type: string}, description: 'A user needs one of these roles to sign in to the application. If omitted, all users can sign in'}
+        created_at: {$ref: 'common.yaml#/x-properties/read-only'}
+    ServiceProvider:
+      type: object
+      required: [entity_id, enabled, created_at]
+      properties:
+        <<: *service-provider-fields
+        created_at: {type: integer, format: int64}
+    ServiceProviderList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/ServiceProvider'}}
+        next_cursor: {type: string}

@@ -1,0 +1,390 @@
+# Plans, usage and statements.
+paths:
+  /admin/v1/plans:
+    post:
+      operationId: createPlan
+      tags: [Plans]
+      summary: Add a plan
+      description: A plan limits nobody until an API offers it. Only administrators write plans, and API developers can read them.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/PlanMembers'}
+      responses:
+        '201':
+          description: Added
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Plan'}
+        $ref: 'common.yaml#/x-errors/create-problems'
+    get:
+      operationId: listPlans
+      tags: [Plans]
+      summary: List plans by name
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Limit'
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+        - $ref: 'common.yaml#/components/parameters/Search'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers: {$ref: 'common.yaml#/x-headers/index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/PlanList'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/plans/{id}:
+    get:
+      operationId: getPlan
+      tags: [Plans]
+      summary: Get a plan
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: The plan
+          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Plan'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+    put:
+      operationId: replacePlan
+      tags: [Plans]
+      summary: Replace a plan
+      description: |-
+        Omitted fields are reset to their defaults. The name does not change. The new limits apply at once, to what is already counted.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
+        - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/PlanMembers'}
+      responses:
+        '200':
+          description: Updated
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Plan'}
+        $ref: 'common.yaml#/x-errors/update-problems'
+    patch:
+      operationId: patchPlan
+      tags: [Plans]
+      summary: Update fields of a plan (RFC 7396)
+      description: |-
+        Omitted fields keep their values. `null` resets a field to its default.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+        - $ref: 'common.yaml#/components/parameters/DryRun'
+        - $ref: 'common.yaml#/components/parameters/ListAccessChanges'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+          application/merge-patch+json:
+            schema: {$ref: 'common.yaml#/components/schemas/RegistryPatch'}
+      responses:
+        '200':
+          description: Updated
+          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Plan'}
+        $ref: 'common.yaml#/x-errors/update-problems'
+    delete:
+      operationId: deletePlan
+      tags: [Plans]
+      summary: Delete a plan that no API offers
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/IfMatch'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '204': {$ref: 'common.yaml#/components/responses/Deleted'}
+        $ref: 'common.yaml#/x-errors/delete-problems'
+  /admin/v1/subscriptions/{id}/reset:
+    post:
+      operationId: resetSubscriptionCount
+      tags: [Plans]
+      summary: Give an active subscription its whole rate, quota and budget again
+      description: Its usage stays. The call waits up to two seconds for the gateways.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
+      responses:
+        '204':
+          description: Reset
+          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+        $ref: 'common.yaml#/x-errors/action-problems'
+  /admin/v1/subscriptions/{id}/usage:
+    get:
+      operationId: getSubscriptionUsage
+      tags: [Plans]
+      summary: Get a subscription's usage, and what is left of its limits
+      description: The figures include the gateways' latest reports, which are about a second old at most.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Id'
+        - $ref: 'common.yaml#/components/parameters/UsageBy'
+        - $ref: 'common.yaml#/components/parameters/UsageKeyType'
+      responses:
+        '200':
+          description: The usage
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SubscriptionUsage'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/apis/{id}/usage:
+    get:
+      operationId: getAPIUsage
+      tags: [Plans]
+      summary: Get an API's usage, in sum and by subscriber
+      description: The figures include the gateways' latest reports, which are about a second old at most.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - $ref: 'common.yaml#/components/parameters/UsageBy'
+        - $ref: 'common.yaml#/components/parameters/UsageKeyType'
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}, description: The most subscribers to list}
+      responses:
+        '200':
+          description: The usage
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/APIUsage'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/usage:
+    get:
+      operationId: listRecentUsage
+      tags: [Plans]
+      summary: List the APIs that were called in the last 24 hours, by name
+      description: An API developer gets only her own. The figures are up to ten seconds old. A page may be short or empty.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/Limit'
+        - $ref: 'common.yaml#/components/parameters/Cursor'
+        - $ref: 'common.yaml#/components/parameters/Consistency'
+      responses:
+        '200':
+          description: One page of the list
+          headers: {$ref: 'common.yaml#/x-headers/index'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RecentUsageList'}
+        $ref: 'common.yaml#/x-errors/read-problems'
+  /admin/v1/apis/{id}/statement:
+    get:
+      operationId: getAPIStatement
+      tags: [Plans]
+      summary: Get one month of an API's usage as CSV, with a row for each subscriber and key type
+      description: |-
+        It includes those who have left. The columns are `month`, `api`, `name`, `owner`, `plan`, `key_type`, `served`, `failed`,
+        `refused`, `throttled`, `application`, `owner_id`, `shared_by`, `client_id` and `key_manager`. In a month with model tokens,
+        columns for them follow.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: 'common.yaml#/components/parameters/RegistryName'
+        - {name: month, in: query, required: true, schema: {type: string}, description: 'One of the last 24 months of UTC, such as `2027-01`'}
+      responses:
+        '200':
+          description: The statement, with the names of its columns in the first line
+          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          content:
+            text/csv:
+              schema: {type: string}
+        $ref: 'common.yaml#/x-errors/read-problems'
+
+components:
+  schemas:
+    PlanRate:
+      type: object
+      additionalProperties: false
+      description: The calls that a caller may make in each second, minute or hour. It may make as many at once.
+      required: [limit, per]
+      properties:
+        limit: {type: integer, format: int64, minimum: 1, maximum: 1000000}
+        per: {type: string, enum: [second, minute, hour]}
+    PlanAmount:
+      type: object
+      additionalProperties: false
+      description: The calls or model tokens that a caller may use in each day or month of UTC.
+      required: [limit, per]
+      properties:
+        limit: {type: integer, format: int64, minimum: 1, maximum: 1000000000000000}
+        per: {type: string, enum: [day, month]}
+    PlanTokenRate:
+      type: object
+      additionalProperties: false
+      description: The model tokens that a caller may use in each minute.
+      required: [limit, per]
+      properties:
+        limit: {type: integer, format: int64, minimum: 1, maximum: 1000000000}
+        per: {type: string, enum: [minute]}
+    PlanMembers:
+      type: object
+      additionalProperties: false
+      description: A limit that is left out is none.
+      properties:
+        <<: &plan-fields
+          <<: &plan-limit-fields
+            rate: {$ref: '#/components/schemas/PlanRate'}
+            quota: {$ref: '#/components/schemas/PlanAmount'}
+            model_tokens: {$ref: '#/components/schemas/PlanAmount'}
+            per_user: {type: boolean, description: 'Each user of a subscriber has the limits to herself. Tokens without a user share one count'}
+            model_token_rate: {$ref: '#/components/schemas/PlanTokenRate'}
+            models: {type: array, maxItems: 50, items: {type: string, minLength: 1, maxLength: 200}, description: 'The only values that `model` may have in the body of a call. Without any, every model is allowed'}
+          name: {type: string, minLength: 1, maxLength: 255}
+          description: {type: string, maxLength: 2000}
+        created_at: {$ref: 'common.yaml#/x-properties/read-only'}
+    Plan:
+      type: object
+      required: [name, created_at]
+      properties:
+        <<: *plan-fields
+        created_at: {type: integer, format: int64}
+    PlanList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Plan'}}
+        next_cursor: {type: string}
+    PlanLimits:
+      type: object
+      description: A plan that counts for a subscription, or that an API offers.
+      required: [name]
+      properties:
+        <<: *plan-limit-fields
+        name: {type: string}
+    ModelUsage:
+      type: object
+      required: [model, input_tokens, output_tokens, cached_tokens]
+      properties:
+        model: {type: string, description: Empty for all models that the caller's plan does not list}
+        input_tokens: {type: integer, format: int64, description: Without the cached ones}
+        output_tokens: {type: integer, format: int64}
+        cached_tokens: {type: integer, format: int64, description: Input that the provider has read from its cache}
+    UsageFigures:
+      type: object
+      required: [accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
+      properties: &usage-fields
+        accepted: {type: integer, format: int64, description: The sum of `served` and `failed`}
+        served: {type: integer, format: int64, description: Whatever the backend has answered}
+        failed: {type: integer, format: int64, description: Keyraft's own proxy could not send them to the backend}
+        refused: {type: integer, format: int64, description: For any reason but a limit}
+        throttled: {type: integer, format: int64, description: 'By a rate, a quota or a budget'}
+        model_tokens: {type: integer, format: int64}
+        estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
+        models: {type: array, items: {$ref: '#/components/schemas/ModelUsage'}, description: '`model_tokens` by model and kind; absent if there are none'}
+    RecentUsage:
+      type: object
+      description: The `UsageFigures` of an API in the running hour and the 23 before.
+      required: [api, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
+      properties:
+        api: {type: string}
+        accepted: {type: integer, format: int64}
+        served: {type: integer, format: int64}
+        failed: {type: integer, format: int64}
+        refused: {type: integer, format: int64}
+        throttled: {type: integer, format: int64}
+        model_tokens: {type: integer, format: int64}
+        estimated_tokens: {type: integer, format: int64}
+    RecentUsageList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/RecentUsage'}}
+        next_cursor: {type: string}
+    UsageInterval:
+      type: object
+      required: [start, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
+      properties:
+        <<: *usage-fields
+        start: {type: integer, format: int64, description: Unix seconds}
+    UsageLimit:
+      type: object
+      description: What is left of a quota or a budget for one key type.
+      required: [key_type, kind, limit, per, used, remaining, resets_at, count_of]
+      properties:
+        count_of: {type: string, enum: [subscription, owner], description: "`owner` if no approver has decided, so that her other applications share the count. Under a plan for each user, it is the count of the tokens without a user"}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
+        kind: {type: string, enum: [quota, model_tokens]}
+        limit: {type: integer, format: int64}
+        per: {type: string, enum: [day, month]}
+        used: {type: integer, format: int64, description: Since the period began or the count was reset. It can exceed the limit}
+        remaining: {type: integer, format: int64}
+        resets_at: {type: integer, format: int64, description: Unix seconds}
+    UsageRefusal:
+      type: object
+      required: [key_type, reason, at]
+      properties:
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
+        reason: {type: string, description: As in the header `X-Keyraft-Reason`}
+        message: {type: string, description: What it means and what to do}
+        at: {type: integer, format: int64, description: Unix seconds}
+    SubscriptionUsage:
+      type: object
+      required: [by, total, intervals, limits, refusals]
+      properties:
+        by: {type: string, enum: [hour, day, month]}
+        total: {$ref: '#/components/schemas/UsageFigures'}
+        intervals: {type: array, items: {$ref: '#/components/schemas/UsageInterval'}, description: 'Oldest first, without gaps'}
+        plan: {$ref: '#/components/schemas/PlanLimits'}
+        limits: {type: array, items: {$ref: '#/components/schemas/UsageLimit'}}
+        refusals: {type: array, items: {$ref: '#/components/schemas/UsageRefusal'}, description: 'The latest for each of up to five reasons and each key type, newest first'}
+    SubscriberUsage:
+      type: object
+      description: The sum of one subscription's intervals. It may have been deleted since.
+      required: [subscription, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
+      properties:
+        <<: *usage-fields
+        subscription: {type: string, description: Its ID}
+        application: {type: string}
+        application_name: {type: string}
+        shared_by: {type: string}
+        client_id: {type: string}
+        key_manager: {type: string}
+    APIUsage:
+      type: object
+      required: [by, total, intervals, subscribers, more_subscribers, others]
+      properties:
+        by: {type: string, enum: [hour, day, month]}
+        total: {$ref: '#/components/schemas/UsageFigures'}
+        intervals: {$ref: '#/components/schemas/SubscriptionUsage/properties/intervals'}
+        subscribers: {type: array, items: {$ref: '#/components/schemas/SubscriberUsage'}, description: Those with the most calls come first}
+        more_subscribers: {type: integer, description: How many `limit` has left out}
+        others: {$ref: '#/components/schemas/UsageFigures'}
