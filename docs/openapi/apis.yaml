@@ -566,6 +566,7 @@ components:
         <<: &api-fields
           kind: {type: string, enum: [http, mcp], description: 'mcp for a server of the Model Context Protocol, whose audience is its address. The default is http'}
           scopes: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Only for an MCP server. Every request needs all of these scopes}
+          name: {type: string, minLength: 1, maxLength: 255, description: Required on creation}
           version: {type: string, maxLength: 255}
           context: {type: string, maxLength: 1000, description: "The path below which the API is served. {version} is replaced with the API's version"}
           description: {type: string, maxLength: 65536, description: 'For the catalogue, in Markdown. HTML and images are not shown'}
@@ -616,7 +617,6 @@ components:
           access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
           warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
           unconfirmed: {type: boolean, description: 'Read-only. The API or its draft waits for an administrator. Its developer reads and edits the API with its draft, and everybody else as it is in force'}
-        name: {type: string, minLength: 1, maxLength: 255, description: Required on creation}
         audience:
           description: A token needs one of these audiences. If omitted, the audience setting of the gateway decides
           oneOf:
@@ -628,7 +628,6 @@ components:
       required: [name, key_managers, enabled, created_at]
       properties:
         <<: *api-fields
-        name: {type: string, minLength: 1, maxLength: 255}
         audience: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A token needs one of these audiences. If omitted, the audience setting of the gateway decides'}
         created_at: {type: integer, format: int64}
     APIList:

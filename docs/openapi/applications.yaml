@@ -793,6 +793,7 @@ components:
       required: [id, application, apis, key_type, state, scopes, networks, created_at]
       properties:
         <<: &api-key-fields
+          id: {type: string, description: "The first 24 hexadecimal digits of the API key's SHA-256, or of a hash of that if it was imported"}
           name: {type: string}
           application: {type: string}
           apis: {type: array, items: {type: string}, description: The only APIs at which it works. Empty if it works at all that admit the application}
@@ -805,14 +806,12 @@ components:
           networks: {type: array, items: {type: string}}
           created_at: {type: integer, format: int64}
           expires_at: {type: integer, format: int64, description: Absent if the API key never expires}
-        id: {type: string, description: "The first 24 hexadecimal digits of the API key's SHA-256, or of a hash of that if it was imported"}
         last_used_at: {type: integer, format: int64, description: When a gateway last accepted the API key. Absent if none has reported that}
     NewAPIKey:
       type: object
       required: [id, application, apis, key_type, state, scopes, networks, created_at, header]
       properties:
         <<: *api-key-fields
-        id: {type: string, description: The first 24 hexadecimal digits of the API key's SHA-256}
         key: {type: string, pattern: '^krk1_[0-9A-Za-z]{49}$', description: Absent for an imported key}
         header: {type: string, description: 'The request header to send the API key in, at the first API that it names or else by default. An API can name others'}
         seq: {type: integer, format: int64, description: 'Only with `wait=gateways`, like head, receipt and complete'}
@@ -845,12 +844,12 @@ components:
       additionalProperties: false
       properties:
         <<: &application-fields
+          name: {type: string, minLength: 1, maxLength: 100}
+          description: {type: string, maxLength: 512}
+          attributes: {type: object, maxProperties: 64, additionalProperties: {type: string}, description: 'A value has at most 1 KiB, and all names and values together 20 KiB'}
+          groups: {type: array, description: Groups whose members manage its keys and subscriptions, items: {type: string}}
           access_token_format: {type: string, enum: [jwt, opaque], description: Default token format for the application's keys at the built-in key manager}
           default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}
-        name: {type: string, minLength: 1, maxLength: 100}
-        description: {type: string, maxLength: 512}
-        attributes: {type: object, maxProperties: 64, additionalProperties: {type: string}, description: 'A value has at most 1 KiB, and all names and values together 20 KiB'}
-        groups: {type: array, description: Groups whose members manage its keys and subscriptions, items: {type: string}}
         tenants: {type: array, description: Tenants that the application is shared with. Their issuers sign tokens for its clients, items: {type: string}}
         owner: {type: string, description: 'User ID of the new owner. Only administrators can set it. If omitted, the owner does not change'}
         enabled: {type: boolean, description: 'False suspends the application with its API keys, and ends its tokens. Only administrators can change it, but its developers can enable it while `undeleted` is true. If omitted, it does not change'}
@@ -921,10 +920,6 @@ components:
       properties:
         <<: *application-fields
         id: {type: string}
-        name: {type: string}
-        description: {type: string}
-        attributes: {type: object, additionalProperties: {type: string}}
-        groups: {type: array, items: {type: string}}
         tenants: {type: array, description: Tenants that the application is shared with or offered to, items: {type: string}}
         shares: {type: array, items: {type: object, required: [tenant, state], properties: {tenant: {type: string}, state: {type: string, enum: [offered, active, ended]}}}}
         owner: {type: string, description: 'A user ID, or `client ` followed by a client ID. Omitted if the administrators own the application'}
@@ -1012,12 +1007,12 @@ components:
       additionalProperties: false
       properties:
         <<: &application-key-fields
+          key_manager: {type: string, description: 'Name of the key manager. Defaults to `resident`, the built-in key manager'}
           key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
           grant_types: {type: array, items: {type: string}}
           redirect_uris: {type: array, items: {type: string}}
           scopes: {type: array, items: {type: string}}
           additional_properties: {$ref: 'key-managers.yaml#/components/schemas/FieldValues'}
-        key_manager: {type: string, description: 'Name of the key manager. Defaults to `resident`, the built-in key manager'}
         id: {$ref: 'common.yaml#/x-properties/read-only'}
         state: {$ref: 'common.yaml#/x-properties/read-only'}
         step: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -1051,7 +1046,6 @@ components:
       properties:
         <<: *application-key-fields
         id: {type: string}
-        key_manager: {type: string}
         state: {type: string, enum: [created, pending, failed]}
         step: {type: string, enum: [register], description: The step that is pending or has failed}
         error: {type: string, description: The key manager's error message}
@@ -1074,14 +1068,14 @@ components:
       type: object
       description: What revoking the tokens of a key has done. It has a receipt if one was requested
       properties:
-        ended: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/ExternalRevocation'}, description: What ends at another key manager}
-        not_ended: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/ExternalRevocation'}, description: What cannot be ended there}
+        ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/ended'}
+        not_ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/not_ended'}
         warnings: {type: array, items: {type: string}}
         error: {type: string, description: 'After a leak: why tokens may still be valid, although the secret is new'}
-        seq: {type: integer, format: int64}
+        seq: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/seq'}
         head: {type: integer, format: int64}
         receipt: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/Confirmation'}}
-        complete: {type: boolean}
+        complete: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/complete'}
 
     ApplicationKeyList:
       type: object

@@ -216,10 +216,11 @@ components:
       additionalProperties: false
       required: [name, owner]
       properties:
-        name: {type: string, maxLength: 1024, description: 'The kind and the name of the object, as in `Client/shop`'}
-        owner: {type: string, minLength: 1, maxLength: 100, description: The name in the Owner document of the folder}
-        object_created_at: {type: integer, format: int64, description: When the object was created. A later object of the same name is not owned}
-        object_id: {type: string, maxLength: 1400, description: 'The ID of an application or a subscription, whose name can change'}
+        <<: &ownership-fields
+          name: {type: string, maxLength: 1024, description: 'The kind and the name of the object, as in `Client/shop`'}
+          owner: {type: string, minLength: 1, maxLength: 100, description: The name in the Owner document of the folder}
+          object_created_at: {type: integer, format: int64, description: When the object was created. A later object of the same name is not owned}
+          object_id: {type: string, maxLength: 1400, description: 'The ID of an application or a subscription, whose name can change'}
         marks: {type: array, maxItems: 200, items: {type: string, maxLength: 64}, description: Identifies the references to secrets that the command has sent. It holds no secrets}
         lapsed: {$ref: 'common.yaml#/x-properties/read-only'}
         generation: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -227,10 +228,7 @@ components:
       type: object
       required: [name, owner, generation, created_at]
       properties:
-        name: {type: string}
-        owner: {type: string}
-        object_created_at: {type: integer, format: int64}
-        object_id: {type: string}
+        <<: *ownership-fields
         marks: {type: array, items: {type: string}}
         lapsed: {type: boolean, description: 'Whoever wrote the record last is another developer or may not delete the object now, so `keyraft apply` neither prunes by it nor believes its marks'}
         generation: {type: integer, format: int64}

@@ -981,38 +981,31 @@ components:
     RegistrationPolicyRequest:
       type: object
       properties:
-        grant_types: {type: array, items: {type: string}, description: 'Allowed grant types. An empty list means [authorization_code, refresh_token]'}
-        scopes: {type: array, items: {type: string}, description: 'Scopes allowed in addition to openid, profile, email, address, phone and offline_access'}
-        max_clients: {type: integer, minimum: 0, description: Maximum number of self-registered clients. 0 means 1000}
+        <<: &registration-policy-fields
+          grant_types: {type: array, items: {type: string}, description: 'Allowed grant types. An empty list means [authorization_code, refresh_token]'}
+          scopes: {type: array, items: {type: string}, description: 'Scopes allowed in addition to openid, profile, email, address, phone and offline_access'}
+          max_clients: {type: integer, minimum: 0, description: Maximum number of self-registered clients. 0 means 1000}
+          max_per_address: {type: integer, minimum: 0, description: 'Maximum registrations per IP address, and updates per client, in an hour at one node. 0 means 100'}
+          allowed_origins: {type: array, items: {type: string}, description: Web origins whose pages may register clients (CORS)}
+          open: {type: boolean, description: Allows anyone to register without an initial access token}
+          statement_issuers:
+            type: array
+            description: Trusted issuers of software statements (RFC 7591 §2.3)
+            items: {$ref: '#/components/schemas/StatementIssuer'}
+          require_software_statement: {type: boolean, description: Requires a software statement for every registration}
+          assertion_audience_token_endpoint:
+            type: boolean
+            description: Lets the assertions of all the tenant's clients use the token endpoint as their audience, in addition to the issuer
         unused_lifetime:
           oneOf: [{type: integer, minimum: 0}, {type: string}]
           description: A client that registered without an initial access token is deleted once it has obtained no token for this long, and has none that is still valid. Use seconds or a duration such as 240h. 0 means 30 days
-        max_per_address: {type: integer, minimum: 0, description: 'Maximum registrations per IP address, and updates per client, in an hour at one node. 0 means 100'}
-        allowed_origins: {type: array, items: {type: string}, description: Web origins whose pages may register clients (CORS)}
-        open: {type: boolean, description: Allows anyone to register without an initial access token}
-        statement_issuers:
-          type: array
-          description: Trusted issuers of software statements (RFC 7591 §2.3)
-          items: {$ref: '#/components/schemas/StatementIssuer'}
-        require_software_statement: {type: boolean, description: Requires a software statement for every registration}
-        assertion_audience_token_endpoint:
-          type: boolean
-          description: Lets the assertions of all the tenant's clients use the token endpoint as their audience, in addition to the issuer
       additionalProperties: false
     RegistrationPolicy:
       type: object
       required: [grant_types, scopes, max_clients, max_per_address, unused_lifetime, allowed_origins, open, assertion_audience_token_endpoint, statement_issuers, require_software_statement]
       properties:
-        grant_types: {type: array, items: {type: string}}
-        scopes: {type: array, items: {type: string}}
-        statement_issuers: {type: array, items: {$ref: '#/components/schemas/StatementIssuer'}}
-        require_software_statement: {type: boolean}
-        max_clients: {type: integer}
-        max_per_address: {type: integer}
+        <<: *registration-policy-fields
         unused_lifetime: {type: integer}
-        allowed_origins: {type: array, items: {type: string}}
-        open: {type: boolean}
-        assertion_audience_token_endpoint: {type: boolean}
     ClientWithSecret:
       type: object
       required: [client_id, enabled, client_id_issued_at, generation]

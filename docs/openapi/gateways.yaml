@@ -832,10 +832,11 @@ components:
       type: object
       required: [name]
       properties:
-        name: {type: string, minLength: 1, maxLength: 55}
-        tenants: {type: array, items: {type: string}, description: Tenants that the gateway serves. Defaults to all}
-        certificate_name: {type: string, maxLength: 255, description: Host name or URI in the gateway's client certificate. The gateway then authenticates with the certificate instead of a credential}
-        revocations_only: {type: boolean, description: 'It may read only revocations, public keys and the list of nodes, and gets no gossip key'}
+        <<: &gateway-fields
+          name: {type: string, minLength: 1, maxLength: 55}
+          tenants: {type: array, items: {type: string}, description: Tenants that the gateway serves. Defaults to all}
+          certificate_name: {type: string, maxLength: 255, description: Host name or URI in the gateway's client certificate. The gateway then authenticates with the certificate instead of a credential}
+          revocations_only: {type: boolean, description: 'It may read only revocations, public keys and the list of nodes, and gets no gossip key'}
         credential: {type: string, format: password, description: 'A credential of your own, with 32 to 200 random characters. By default, the server generates one'}
       additionalProperties: false
     GatewayPatch:
@@ -848,13 +849,10 @@ components:
       type: object
       required: [id, name]
       properties:
-        tenants: {type: array, items: {type: string}}
-        revocations_only: {type: boolean}
+        <<: *gateway-fields
         created_at: {type: integer, format: int64}
         id: {type: string}
-        name: {type: string}
         credential: {type: string, format: password, description: Only in the response in which the server has generated it}
-        certificate_name: {type: string}
         gossip_key: {type: string, format: password, description: Encoded in base64}
     GatewayList:
       type: object

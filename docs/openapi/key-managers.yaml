@@ -646,85 +646,82 @@ components:
         client_key: {format: password, description: 'The key of `client_certificate`. The response leaves it out'}
     KeyManagerMembers:
       type: object
-      properties:
-        <<: &key-manager-fields
-          display_name: {type: string, maxLength: 100}
-          description: {type: string, maxLength: 1000}
-          type: {type: string, description: The connector type. It cannot be changed}
-          enabled: {type: boolean, description: 'If false, all tokens of the key manager are rejected'}
-          issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
-          further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
-          jwts_without_iss: {type: boolean, description: 'The JWTs that have no iss belong to this key manager. Only one in a tenant can take them'}
-          signing_alg: {type: string, description: 'The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512'}
-          signals: {$ref: 'identity-providers.yaml#/components/schemas/Signals'}
-          alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
-          well_known_url: {type: string, description: URL of the discovery document}
-          ca_certificates: {$ref: 'common.yaml#/x-properties/ca_certificates'}
-          client_certificate: {$ref: 'common.yaml#/x-properties/client_certificate'}
-          client_key: {$ref: 'common.yaml#/x-properties/client_key'}
-          endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
-          certificates:
+      properties: &key-manager-fields
+        name: {type: string, minLength: 1, maxLength: 100, description: Required on creation. It cannot be changed}
+        display_name: {type: string, maxLength: 100}
+        description: {type: string, maxLength: 1000}
+        type: {type: string, description: The connector type. It cannot be changed}
+        enabled: {type: boolean, description: 'If false, all tokens of the key manager are rejected'}
+        issuer: {type: string, maxLength: 512, description: The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers}
+        further_issuers: {type: array, maxItems: 10, items: {type: string}, description: Additional iss values of the key manager's tokens}
+        jwts_without_iss: {type: boolean, description: 'The JWTs that have no iss belong to this key manager. Only one in a tenant can take them'}
+        signing_alg: {type: string, description: 'The algorithm of its RSA keys that name none: RS256 (the default), RS384, RS512, PS256, PS384 or PS512'}
+        signals: {$ref: 'identity-providers.yaml#/components/schemas/Signals'}
+        alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
+        well_known_url: {type: string, description: URL of the discovery document}
+        ca_certificates: {$ref: 'common.yaml#/x-properties/ca_certificates'}
+        client_certificate: {$ref: 'common.yaml#/x-properties/client_certificate'}
+        client_key: {$ref: 'common.yaml#/x-properties/client_key'}
+        endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
+        certificates:
+          type: object
+          required: [kind, value]
+          description: Keys for verifying the key manager's tokens. Defaults to `endpoints.jwks`
+          properties:
+            kind: {type: string, enum: [pem, jwks]}
+            value: {type: string, description: 'Certificates or public keys, or the URL of the key set'}
+        grant_types: {type: array, maxItems: 100, items: {type: string}, description: Grant types that developers can choose. Defaults to all}
+        client_claims: {type: array, maxItems: 16, items: {type: string}, description: 'The claims that name the client. The first that is present counts, and a token with none is refused. An empty list of claims or marks stands for that of the connector'}
+        user_claims: {type: array, maxItems: 16, items: {type: string}, description: 'The claims with the names by which a user can be revoked. `[none]` says that the tokens name no user'}
+        subject_claim: {type: string, description: 'The claim with the subject that backends get. The default is `sub`, or else `username`'}
+        scope_claims: {type: array, maxItems: 16, items: {type: string}, description: 'The claims that contain the scopes'}
+        user_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A token is that of a user if it has a subject, one of these marks, and no client mark. A mark is the name of a claim or `claim=value`, and the value may begin or end with `*`'}
+        client_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A client has got the token for itself if it has one of these marks, or the client as its subject'}
+        access_token_marks: {type: array, maxItems: 16, items: {type: string}, description: 'If there are any, a token without one of these marks is refused'}
+        default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that name none, or only their own client or a vendor''s default'}
+        fixed_token_lifetime: {$ref: 'common.yaml#/components/schemas/Lifetime', description: 'How long the tokens without `iat` live, so that their age follows from `exp`. One with more time left, or without `exp`, is refused'}
+        max_token_lifetime: {$ref: 'common.yaml#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
+        claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
+        token_handling:
+          type: array
+          maxItems: 20
+          description: Rules that assign tokens without an issuer to this key manager. The first matching rule applies
+          items:
             type: object
             required: [kind, value]
-            description: Keys for verifying the key manager's tokens. Defaults to `endpoints.jwks`
             properties:
-              kind: {type: string, enum: [pem, jwks]}
-              value: {type: string, description: 'Certificates or public keys, or the URL of the key set'}
-          grant_types: {type: array, maxItems: 100, items: {type: string}, description: Grant types that developers can choose. Defaults to all}
-          client_claims: {type: array, maxItems: 16, items: {type: string}, description: 'The claims that name the client. The first that is present counts, and a token with none is refused. An empty list of claims or marks stands for that of the connector'}
-          user_claims: {type: array, maxItems: 16, items: {type: string}, description: 'The claims with the names by which a user can be revoked. `[none]` says that the tokens name no user'}
-          subject_claim: {type: string, description: 'The claim with the subject that backends get. The default is `sub`, or else `username`'}
-          scope_claims: {type: array, maxItems: 16, items: {type: string}, description: 'The claims that contain the scopes'}
-          user_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A token is that of a user if it has a subject, one of these marks, and no client mark. A mark is the name of a claim or `claim=value`, and the value may begin or end with `*`'}
-          client_marks: {type: array, maxItems: 16, items: {type: string}, description: 'A client has got the token for itself if it has one of these marks, or the client as its subject'}
-          access_token_marks: {type: array, maxItems: 16, items: {type: string}, description: 'If there are any, a token without one of these marks is refused'}
-          default_audience: {type: array, maxItems: 16, items: {type: string}, description: 'The audience of the tokens that name none, or only their own client or a vendor''s default'}
-          fixed_token_lifetime: {$ref: 'common.yaml#/components/schemas/Lifetime', description: 'How long the tokens without `iat` live, so that their age follows from `exp`. One with more time left, or without `exp`, is refused'}
-          max_token_lifetime: {$ref: 'common.yaml#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
-          claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
-          token_handling:
-            type: array
-            maxItems: 20
-            description: Rules that assign tokens without an issuer to this key manager. The first matching rule applies
-            items:
-              type: object
-              required: [kind, value]
-              properties:
-                order: {type: integer, minimum: 0}
-                kind: {type: string, enum: [reference, custom]}
-                value: {type: string, description: 'A prefix for `reference`, or an RE2 pattern that matches the whole token for `custom`'}
-          self_validate_jwt: {type: boolean, description: 'If false, Keyraft calls the key manager to validate each JWT'}
-          registration: {type: boolean, description: Lets developers create clients at the key manager}
-          token_generation: {type: boolean, description: Lets developers get test tokens}
-          out_of_band: {type: boolean, description: Lets developers map clients that already exist at the key manager}
-          token_type: {type: string, enum: [direct, exchanged, both], description: "Whether the key manager's tokens are sent directly to APIs, or first exchanged for Keyraft tokens"}
-          permissions: {$ref: '#/components/schemas/Permissions'}
-          connection: {type: object, additionalProperties: true, description: 'The connector''s fields. A secret is returned as `{"set": true}`. Omit a secret to keep it, or send "" to remove it'}
-          constraints:
+              order: {type: integer, minimum: 0}
+              kind: {type: string, enum: [reference, custom]}
+              value: {type: string, description: 'A prefix for `reference`, or an RE2 pattern that matches the whole token for `custom`'}
+        self_validate_jwt: {type: boolean, description: 'If false, Keyraft calls the key manager to validate each JWT'}
+        registration: {type: boolean, description: Lets developers create clients at the key manager}
+        token_generation: {type: boolean, description: Lets developers get test tokens}
+        out_of_band: {type: boolean, description: Lets developers map clients that already exist at the key manager}
+        token_type: {type: string, enum: [direct, exchanged, both], description: "Whether the key manager's tokens are sent directly to APIs, or first exchanged for Keyraft tokens"}
+        permissions: {$ref: '#/components/schemas/Permissions'}
+        connection: {type: object, additionalProperties: true, description: 'The connector''s fields. A secret is returned as `{"set": true}`. Omit a secret to keep it, or send "" to remove it'}
+        constraints:
+          type: object
+          description: Limits on the values that developers can enter
+          additionalProperties:
             type: object
-            description: Limits on the values that developers can enter
-            additionalProperties:
-              type: object
-              required: [kind, values]
-              properties:
-                kind: {type: string, enum: [max, min, range, regex, enum]}
-                values: {type: array, items: {}}
-          global: {type: boolean, description: 'Makes the key manager available to all tenants. Only cluster operators can set it, and only at creation'}
-        name: {type: string, minLength: 1, maxLength: 100, description: Required on creation. It cannot be changed}
+            required: [kind, values]
+            properties:
+              kind: {type: string, enum: [max, min, range, regex, enum]}
+              values: {type: array, items: {}}
+        global: {type: boolean, description: 'Makes the key manager available to all tenants. Only cluster operators can set it, and only at creation'}
     DiscoveredKeyManager:
       type: object
       required: [type, recognised, warnings]
       properties:
-        <<: &stored-key-manager-fields
-          <<: *key-manager-fields
-          name: {type: string, minLength: 1, maxLength: 100}
+        <<: *key-manager-fields
         recognised: {type: string, description: 'The vendor type detected from the URL, or "" if no vendor was detected'}
         warnings: {type: array, items: {type: string}, description: Warnings to review before saving the key manager}
     KeyManager:
       type: object
       required: [name, type, enabled, global, created_at]
       properties:
-        <<: *stored-key-manager-fields
+        <<: *key-manager-fields
         warnings: {type: array, items: {type: string}, description: The parts of a request in WSO2's format that were ignored}
         created_at: {type: integer, format: int64}
     KeyManagerEndpoints:

@@ -301,28 +301,23 @@ components:
     UsageFigures:
       type: object
       required: [accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
-      properties: &usage-fields
-        accepted: {type: integer, format: int64, description: The sum of `served` and `failed`}
-        served: {type: integer, format: int64, description: Whatever the backend has answered}
-        failed: {type: integer, format: int64, description: Keyraft's own proxy could not send them to the backend}
-        refused: {type: integer, format: int64, description: For any reason but a limit}
-        throttled: {type: integer, format: int64, description: 'By a rate, a quota or a budget'}
-        model_tokens: {type: integer, format: int64}
-        estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
+      properties:
+        <<: &usage-fields
+          accepted: {type: integer, format: int64, description: The sum of `served` and `failed`}
+          served: {type: integer, format: int64, description: Whatever the backend has answered}
+          failed: {type: integer, format: int64, description: Keyraft's own proxy could not send them to the backend}
+          refused: {type: integer, format: int64, description: For any reason but a limit}
+          throttled: {type: integer, format: int64, description: 'By a rate, a quota or a budget'}
+          model_tokens: {type: integer, format: int64}
+          estimated_tokens: {type: integer, format: int64, description: The part of `model_tokens` that no answer has stated}
         models: {type: array, items: {$ref: '#/components/schemas/ModelUsage'}, description: '`model_tokens` by model and kind; absent if there are none'}
     RecentUsage:
       type: object
       description: The `UsageFigures` of an API in the running hour and the 23 before.
       required: [api, accepted, served, failed, refused, throttled, model_tokens, estimated_tokens]
       properties:
+        <<: *usage-fields
         api: {type: string}
-        accepted: {type: integer, format: int64}
-        served: {type: integer, format: int64}
-        failed: {type: integer, format: int64}
-        refused: {type: integer, format: int64}
-        throttled: {type: integer, format: int64}
-        model_tokens: {type: integer, format: int64}
-        estimated_tokens: {type: integer, format: int64}
     RecentUsageList:
       type: object
       required: [items]
@@ -335,6 +330,7 @@ components:
       properties:
         <<: *usage-fields
         start: {type: integer, format: int64, description: Unix seconds}
+        models: {$ref: '#/components/schemas/UsageFigures/properties/models'}
     UsageLimit:
       type: object
       description: What is left of a quota or a budget for one key type.
@@ -378,6 +374,7 @@ components:
         shared_by: {type: string}
         client_id: {type: string}
         key_manager: {type: string}
+        models: {$ref: '#/components/schemas/UsageFigures/properties/models'}
     APIUsage:
       type: object
       required: [by, total, intervals, subscribers, more_subscribers, others]

@@ -624,13 +624,13 @@ components:
       required: [disabled, seq, head]
       properties:
         disabled: {type: integer, description: How many accounts this request has disabled}
-        seq: {type: integer, format: int64}
+        seq: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/seq'}
         head: {type: integer, format: int64}
-        ended: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/ExternalRevocation'}}
-        not_ended: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/ExternalRevocation'}}
+        ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/ended'}
+        not_ended: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/not_ended'}
         warnings: {type: array, items: {type: string}}
         receipt: {type: array, items: {$ref: 'revocations.yaml#/components/schemas/Confirmation'}}
-        complete: {type: boolean}
+        complete: {$ref: 'revocations.yaml#/components/schemas/Revocation/properties/complete'}
     SCIMToken:
       type: object
       required: [token, url]

@@ -213,6 +213,8 @@ components:
       additionalProperties: false
       properties:
         <<: &trusted-issuer-fields
+          name: {type: string, minLength: 1, maxLength: 512, description: 'Identifies the record, and defaults to `issuer`. JWT issuers with the same `issuer` need names of up to 64 letters, digits, dots, hyphens and underscores'}
+          issuer: {type: string, minLength: 1, maxLength: 512, description: "The exact iss value of the issuer's tokens. Defaults to `name`, and cannot change"}
           ca_certificates: {$ref: 'common.yaml#/x-properties/ca_certificates'}
           client_certificate: {$ref: 'common.yaml#/x-properties/client_certificate'}
           client_key: {$ref: 'common.yaml#/x-properties/client_key'}
@@ -243,8 +245,6 @@ components:
           client_id: {type: string, maxLength: 120, description: "The approved client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client"}
           client_mapping: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClientRule'}, description: "Other clients than client_id for the tokens that meet conditions. The first matching rule counts, unless the request names a client"}
           bound_claims: {$ref: '#/components/schemas/BoundClaims'}
-        name: {type: string, minLength: 1, maxLength: 512, description: 'Identifies the record, and defaults to `issuer`. JWT issuers with the same `issuer` need names of up to 64 letters, digits, dots, hyphens and underscores'}
-        issuer: {type: string, minLength: 1, maxLength: 512, description: "The exact iss value of the issuer's tokens. Defaults to `name`, and cannot change"}
         bearer_token: {type: string, format: password, writeOnly: true, description: 'A token for fetching its public keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA'}
         has_bearer_token: {type: boolean, description: Read-only. True if a bearer token is stored. An update ignores it}
         created_at: {$ref: 'common.yaml#/x-properties/read-only'}
@@ -253,9 +253,7 @@ components:
       required: [name, issuer, enabled, created_at]
       properties:
         <<: *trusted-issuer-fields
-        name: {type: string, minLength: 1, maxLength: 512}
         has_bearer_token: {type: boolean, description: True if a bearer token is stored}
-        issuer: {type: string, minLength: 1, maxLength: 512}
         created_at: {type: integer, format: int64}
     TrustedIssuerList:
       type: object

@@ -84,6 +84,8 @@ type API struct {
 
 	// Kind mcp for a server of the Model Context Protocol, whose audience is its address. The default is http
 	Kind string `json:"kind,omitzero"`
+
+	// Name Required on creation
 	Name string `json:"name"`
 
 	// Openapi The API's OpenAPI document for the catalogue. Unlike an import, it changes no other member. It stays unless a request has `text`, and null removes it. Only the API's owner and administrators see this member, and lists leave it out
@@ -2469,7 +2471,9 @@ type DiscoveredKeyManager struct {
 
 	// MaxTokenLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
 	MaxTokenLifetime Lifetime `json:"max_token_lifetime,omitzero"`
-	Name             string   `json:"name,omitzero"`
+
+	// Name Required on creation. It cannot be changed
+	Name string `json:"name,omitzero"`
 
 	// OutOfBand Lets developers map clients that already exist at the key manager
 	OutOfBand *bool `json:"out_of_band,omitzero"`
@@ -2705,6 +2709,7 @@ type Found struct {
 
 // GatewayCredential defines model for GatewayCredential.
 type GatewayCredential struct {
+	// CertificateName Host name or URI in the gateway's client certificate. The gateway then authenticates with the certificate instead of a credential
 	CertificateName string `json:"certificate_name,omitzero"`
 	CreatedAt       *int64 `json:"created_at,omitzero"`
 
@@ -2712,11 +2717,15 @@ type GatewayCredential struct {
 	Credential string `json:"credential,omitzero"`
 
 	// GossipKey Encoded in base64
-	GossipKey       string   `json:"gossip_key,omitzero"`
-	ID              string   `json:"id"`
-	Name            string   `json:"name"`
-	RevocationsOnly *bool    `json:"revocations_only,omitzero"`
-	Tenants         []string `json:"tenants,omitzero"`
+	GossipKey string `json:"gossip_key,omitzero"`
+	ID        string `json:"id"`
+	Name      string `json:"name"`
+
+	// RevocationsOnly It may read only revocations, public keys and the list of nodes, and gets no gossip key
+	RevocationsOnly *bool `json:"revocations_only,omitzero"`
+
+	// Tenants Tenants that the gateway serves. Defaults to all
+	Tenants []string `json:"tenants,omitzero"`
 }
 
 // GatewayList defines model for GatewayList.
@@ -3244,7 +3253,9 @@ type KeyManager struct {
 
 	// MaxTokenLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
 	MaxTokenLifetime Lifetime `json:"max_token_lifetime,omitzero"`
-	Name             string   `json:"name"`
+
+	// Name Required on creation. It cannot be changed
+	Name string `json:"name"`
 
 	// OutOfBand Lets developers map clients that already exist at the key manager
 	OutOfBand *bool `json:"out_of_band,omitzero"`
@@ -3579,12 +3590,20 @@ type Ownership struct {
 	Generation int64 `json:"generation"`
 
 	// Lapsed Whoever wrote the record last is another developer or may not delete the object now, so `keyraft apply` neither prunes by it nor believes its marks
-	Lapsed          *bool    `json:"lapsed,omitzero"`
-	Marks           []string `json:"marks,omitzero"`
-	Name            string   `json:"name"`
-	ObjectCreatedAt *int64   `json:"object_created_at,omitzero"`
-	ObjectID        string   `json:"object_id,omitzero"`
-	Owner           string   `json:"owner"`
+	Lapsed *bool    `json:"lapsed,omitzero"`
+	Marks  []string `json:"marks,omitzero"`
+
+	// Name The kind and the name of the object, as in `Client/shop`
+	Name string `json:"name"`
+
+	// ObjectCreatedAt When the object was created. A later object of the same name is not owned
+	ObjectCreatedAt *int64 `json:"object_created_at,omitzero"`
+
+	// ObjectID The ID of an application or a subscription, whose name can change
+	ObjectID string `json:"object_id,omitzero"`
+
+	// Owner The name in the Owner document of the folder
+	Owner string `json:"owner"`
 }
 
 // OwnershipList defines model for OwnershipList.
@@ -3824,14 +3843,25 @@ type Problem struct {
 
 // RecentUsage The `UsageFigures` of an API in the running hour and the 23 before.
 type RecentUsage struct {
-	Accepted        int64  `json:"accepted"`
-	API             string `json:"api"`
-	EstimatedTokens int64  `json:"estimated_tokens"`
-	Failed          int64  `json:"failed"`
-	ModelTokens     int64  `json:"model_tokens"`
-	Refused         int64  `json:"refused"`
-	Served          int64  `json:"served"`
-	Throttled       int64  `json:"throttled"`
+	// Accepted The sum of `served` and `failed`
+	Accepted int64  `json:"accepted"`
+	API      string `json:"api"`
+
+	// EstimatedTokens The part of `model_tokens` that no answer has stated
+	EstimatedTokens int64 `json:"estimated_tokens"`
+
+	// Failed Keyraft's own proxy could not send them to the backend
+	Failed      int64 `json:"failed"`
+	ModelTokens int64 `json:"model_tokens"`
+
+	// Refused For any reason but a limit
+	Refused int64 `json:"refused"`
+
+	// Served Whatever the backend has answered
+	Served int64 `json:"served"`
+
+	// Throttled By a rate, a quota or a budget
+	Throttled int64 `json:"throttled"`
 }
 
 // RecentUsageList defines model for RecentUsageList.
@@ -3904,16 +3934,33 @@ type RefusedRequestList struct {
 
 // RegistrationPolicy defines model for RegistrationPolicy.
 type RegistrationPolicy struct {
-	AllowedOrigins                 []string          `json:"allowed_origins"`
-	AssertionAudienceTokenEndpoint bool              `json:"assertion_audience_token_endpoint"`
-	GrantTypes                     []string          `json:"grant_types"`
-	MaxClients                     int               `json:"max_clients"`
-	MaxPerAddress                  int               `json:"max_per_address"`
-	Open                           bool              `json:"open"`
-	RequireSoftwareStatement       bool              `json:"require_software_statement"`
-	Scopes                         []string          `json:"scopes"`
-	StatementIssuers               []StatementIssuer `json:"statement_issuers"`
-	UnusedLifetime                 int               `json:"unused_lifetime"`
+	// AllowedOrigins Web origins whose pages may register clients (CORS)
+	AllowedOrigins []string `json:"allowed_origins"`
+
+	// AssertionAudienceTokenEndpoint Lets the assertions of all the tenant's clients use the token endpoint as their audience, in addition to the issuer
+	AssertionAudienceTokenEndpoint bool `json:"assertion_audience_token_endpoint"`
+
+	// GrantTypes Allowed grant types. An empty list means [authorization_code, refresh_token]
+	GrantTypes []string `json:"grant_types"`
+
+	// MaxClients Maximum number of self-registered clients. 0 means 1000
+	MaxClients int `json:"max_clients"`
+
+	// MaxPerAddress Maximum registrations per IP address, and updates per client, in an hour at one node. 0 means 100
+	MaxPerAddress int `json:"max_per_address"`
+
+	// Open Allows anyone to register without an initial access token
+	Open bool `json:"open"`
+
+	// RequireSoftwareStatement Requires a software statement for every registration
+	RequireSoftwareStatement bool `json:"require_software_statement"`
+
+	// Scopes Scopes allowed in addition to openid, profile, email, address, phone and offline_access
+	Scopes []string `json:"scopes"`
+
+	// StatementIssuers Trusted issuers of software statements (RFC 7591 §2.3)
+	StatementIssuers []StatementIssuer `json:"statement_issuers"`
+	UnusedLifetime   int               `json:"unused_lifetime"`
 }
 
 // RegistrationPolicyRequest defines model for RegistrationPolicyRequest.
@@ -5754,8 +5801,10 @@ type TrustedIssuer struct {
 	Enabled bool `json:"enabled"`
 
 	// HasBearerToken True if a bearer token is stored
-	HasBearerToken *bool  `json:"has_bearer_token,omitzero"`
-	Issuer         string `json:"issuer"`
+	HasBearerToken *bool `json:"has_bearer_token,omitzero"`
+
+	// Issuer The exact iss value of the issuer's tokens. Defaults to `name`, and cannot change
+	Issuer string `json:"issuer"`
 
 	// JWKS The issuer's public keys. Set at most one of `jwks`, `jwks_uri` and `pem`. Without any of them, Keyraft reads `jwks_uri` from the issuer's discovery document
 	JWKS map[string]any `json:"jwks,omitzero"`
@@ -5774,7 +5823,9 @@ type TrustedIssuer struct {
 
 	// Metadata The issuer's SAML metadata document or its HTTPS URL. From a document, Keyraft stores the certificates
 	Metadata string `json:"metadata,omitzero"`
-	Name     string `json:"name"`
+
+	// Name Identifies the record, and defaults to `issuer`. JWT issuers with the same `issuer` need names of up to 64 letters, digits, dots, hyphens and underscores
+	Name string `json:"name"`
 
 	// OneTime Accepts each JWT only once, by its jti. A JWT without a jti is then rejected. Defaults to false. A SAML assertion is always accepted only once
 	OneTime *bool `json:"one_time,omitzero"`
@@ -5928,16 +5979,23 @@ type UnjoinedAccountList struct {
 
 // UnjoinedDisabled The other members are those of a `Revocation`
 type UnjoinedDisabled struct {
+	// Complete Every recorded gateway process has confirmed the revocation, has signed off or has closed, and none may have a connection of the tokens open, and `not_ended` is empty
 	Complete *bool `json:"complete,omitzero"`
 
 	// Disabled How many accounts this request has disabled
-	Disabled int                  `json:"disabled"`
-	Ended    []ExternalRevocation `json:"ended,omitzero"`
-	Head     int64                `json:"head"`
+	Disabled int `json:"disabled"`
+
+	// Ended What ends at other key managers
+	Ended []ExternalRevocation `json:"ended,omitzero"`
+	Head  int64                `json:"head"`
+
+	// NotEnded What cannot be ended there. A receipt is then not complete
 	NotEnded []ExternalRevocation `json:"not_ended,omitzero"`
 	Receipt  []Confirmation       `json:"receipt,omitzero"`
-	Seq      int64                `json:"seq"`
-	Warnings []string             `json:"warnings,omitzero"`
+
+	// Seq Position in the event log. The revocation covers tokens issued at a lower head
+	Seq      int64    `json:"seq"`
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // Usage defines model for Usage.
