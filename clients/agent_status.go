@@ -18,8 +18,8 @@ func isStoppedAgent(v *state.View, client *state.Client) bool {
 	if client.GetAgent() == nil || !client.GetDisabled() {
 		return false
 	}
-	tenant, found := v.Tenant(client.GetTenant())
-	return found && !tenant.GetDisabled()
+	tenant := v.Tenant(client.GetTenant())
+	return tenant != nil && !tenant.GetDisabled()
 }
 
 // checkAgentRuns returns invalid_client if client is an agent that is stopped or has ended. The error names the

@@ -138,8 +138,8 @@ func checkAgentChange(v *state.View, old, next *state.Client) error {
 	if old.GetDisabled() && !next.GetDisabled() {
 		return fieldErrorf("enabled", "the client is a stopped agent; resume the agent, or keep the client disabled")
 	}
-	parent, ok := v.Client(old.GetTenant(), old.GetAgent().Parent())
-	if !ok || next.GetDisabled() {
+	parent := v.Client(old.GetTenant(), old.GetAgent().Parent())
+	if parent == nil || next.GetDisabled() {
 		return nil
 	}
 	if field := next.ExceedsParent(parent); field != "" {

@@ -89,7 +89,7 @@ func addsAssignedScope(v *state.View, old, next *state.Client) bool {
 }
 
 func isAssignedOnly(v *state.View, tenant, name string) bool {
-	scope, _ := v.Scope(tenant, name)
+	scope := v.Scope(tenant, name)
 	return scope.GetAssignedOnly()
 }
 
@@ -159,7 +159,7 @@ func WaitingFor(v *state.View, c *state.Client) *Waiting {
 	if c.GetSharedBy() == "" {
 		return nil
 	}
-	original, _ := v.Client(c.GetSharedBy(), c.GetId())
+	original := v.Client(c.GetSharedBy(), c.GetId())
 	missing := func(now, have []string) []string {
 		return slices.DeleteFunc(slices.Clone(now), func(s string) bool { return slices.Contains(have, s) })
 	}

@@ -169,8 +169,8 @@ func (a *Authenticator) identify(ctx context.Context, v *state.View, r *Request)
 	if claimed.id == oauth.PortalClient && !r.IsPortal {
 		return Authenticated{}, oauth.InvalidClient.With("this client is only for the built-in portal; register one of your own")
 	}
-	client, known := v.Client(r.Tenant, claimed.id)
-	if (!known || client.HasDocument()) && a.mayHaveDocument(&claimed) {
+	client := v.Client(r.Tenant, claimed.id)
+	if (client == nil || client.HasDocument()) && a.mayHaveDocument(&claimed) {
 		return a.authenticateByURL(ctx, v, r, &claimed)
 	}
 	err = a.verifyCredentials(ctx, v, r, client, &claimed)
@@ -180,9 +180,9 @@ func (a *Authenticator) identify(ctx context.Context, v *state.View, r *Request)
 		if viewErr != nil {
 			return Authenticated{}, WrapViewError(viewErr)
 		}
-		if recordsDiffer(v, fresh, r.Tenant, claimed.id, client, known) {
+		if recordsDiffer(v, fresh, r.Tenant, claimed.id, client, client != nil) {
 			v = fresh
-			client, _ = v.Client(r.Tenant, claimed.id)
+			client = v.Client(r.Tenant, claimed.id)
 			err = a.verifyCredentials(ctx, v, r, client, &claimed)
 		}
 	}
@@ -211,7 +211,7 @@ func (a *Authenticator) Reauthenticate(ctx context.Context, v *state.View, r *Re
 		p.Client, p.View, p.Workload = verified.Client, v, verified.Workload
 		return nil
 	}
-	client, _ := v.Client(r.Tenant, claimed.id)
+	client := v.Client(r.Tenant, claimed.id)
 	if err := a.verifyCredentials(ctx, v, r, client, &claimed); err != nil {
 		return err
 	}
@@ -262,14 +262,14 @@ func recordsDiffer(old, fresh *state.View, tenant, id string, client *state.Clie
 	if old == fresh {
 		return false
 	}
-	c, ok := fresh.Client(tenant, id)
-	if ok != known || c.GetGeneration() != client.GetGeneration() || old.Epoch() != fresh.Epoch() {
+	c := fresh.Client(tenant, id)
+	if (c != nil) != known || c.GetGeneration() != client.GetGeneration() || old.Epoch() != fresh.Epoch() {
 		return true
 	}
-	oldTenant, _ := old.Tenant(tenant)
-	freshTenant, _ := fresh.Tenant(tenant)
-	oldCluster, _ := old.Cluster()
-	freshCluster, _ := fresh.Cluster()
+	oldTenant := old.Tenant(tenant)
+	freshTenant := fresh.Tenant(tenant)
+	oldCluster := old.Cluster()
+	freshCluster := fresh.Cluster()
 	return oldTenant != freshTenant || oldCluster != freshCluster
 }
 
@@ -371,8 +371,8 @@ func (a *Authenticator) verifyNamedClient(
 
 // isEnabled reports whether the client and its tenant are enabled, and the tenant allows the client's document.
 func isEnabled(v *state.View, client *state.Client) bool {
-	tenant, found := v.Tenant(client.GetTenant())
-	return found && !tenant.GetDisabled() && !client.GetDisabled() &&
+	tenant := v.Tenant(client.GetTenant())
+	return tenant != nil && !tenant.GetDisabled() && !client.GetDisabled() &&
 		(!client.HasDocument() || tenant.AllowsDocument(client.GetId()))
 }
 

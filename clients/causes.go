@@ -24,8 +24,8 @@ func (r *Request) IDForLog(v *state.View) string {
 	if len(id) > maxURLID {
 		return ""
 	}
-	_, isKnown := v.Client(r.Tenant, id)
-	tenant, _ := v.Tenant(r.Tenant)
+	isKnown := v.Client(r.Tenant, id) != nil
+	tenant := v.Tenant(r.Tenant)
 	isDocument := IsURLID(id) && !strings.ContainsAny(id, "@?") && tenant.AllowsDocument(id)
 	if isKnown || isDocument {
 		return id
@@ -36,7 +36,7 @@ func (r *Request) IDForLog(v *state.View) string {
 // explainRefusal returns errRefused with its true cause. client is nil if it is unknown. All causes are at hand
 // already, so that each takes the same time.
 func explainRefusal(v *state.View, tenantID string, client *state.Client, c *credentials) error {
-	tenant, _ := v.Tenant(tenantID)
+	tenant := v.Tenant(tenantID)
 	cause := FindObstacle(tenant, client)
 	registered, sent := client.GetAuthMethod(), credentialOf(c.method)
 	switch {

@@ -56,8 +56,8 @@ func checkClaimReferences(v *state.View, c, old *state.Client) error {
 			return fieldErrorf("extra_audiences", "%.200s is not among the client's resources; add it there too", audience)
 		}
 	}
-	isRole := func(name string) bool { _, ok := v.Role(c.GetTenant(), name); return ok }
-	isGroup := func(name string) bool { _, ok := v.Group(c.GetTenant(), name); return ok }
+	isRole := func(name string) bool { ; return v.Role(c.GetTenant(), name) != nil }
+	isGroup := func(name string) bool { ; return v.Group(c.GetTenant(), name) != nil }
 	return cmp.Or(
 		checkMemberships("roles", c.GetRoles(), old.GetRoles(), isRole), checkMemberships("groups", c.GetGroups(), old.GetGroups(), isGroup),
 	)

@@ -124,12 +124,12 @@ func (d *Documents) admitLatest(ctx context.Context, tenant, id string) (Found, 
 
 // admitClient makes the checks that need no document. It returns the client's row, which may be missing.
 func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error) {
-	row, stored := v.Client(tenant, id)
-	t, ok := v.Tenant(tenant)
+	row := v.Client(tenant, id)
+	t := v.Tenant(tenant)
 	switch {
-	case stored && !row.HasDocument():
+	case row != nil && !row.HasDocument():
 		return Found{row, v}, nil
-	case !ok || t.GetDisabled() || row.GetDisabled():
+	case t == nil || t.GetDisabled() || row.GetDisabled():
 		return Found{}, oauth.InvalidClient.With("there is no such client here, or it is disabled").ShownAs("refusal.client_unknown").
 			Because(oauth.Fixed(FindObstacle(t, row)))
 	case !t.AllowsDocument(id):
@@ -144,7 +144,7 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 	}
 	// The ID is the aud of ID tokens and the iss of assertions, so it must not name another party (§10.1).
 	trusted := v.HasTrustedIssuer(tenant, id)
-	_, managed := v.KeyManagerOf(tenant, id)
+	managed := v.KeyManagerOf(tenant, id) != nil
 	isIssuer := trusted || managed || oauth.SameAudience(id, issuer)
 	isAPI := oauth.SameAudience(id, t.GetSettings().GetDefaultAudience()) || len(v.APINames(tenant, oauth.NormalizeAudience(id))) > 0
 	bringsID := func(s *state.Scope) bool { return oauth.HasAudience(s.GetAudiences(), id) }
@@ -178,7 +178,7 @@ func (d *Documents) applyDocument(ctx context.Context, stored Found, req httpcac
 	if err != nil {
 		return Found{}, explainDocumentError(err)
 	}
-	tenant, _ := v.Tenant(req.Tenant)
+	tenant := v.Tenant(req.Tenant)
 	next, err := d.registry.buildDocumentClient(ctx, v, tenant, req.URL, old, members)
 	if err != nil {
 		return Found{}, explainDocumentError(err)
@@ -255,7 +255,7 @@ func (d *Documents) StoreClient(ctx context.Context, v *state.View, shown *state
 			return oauth.TemporarilyUnavailable.With("you have allowed too many new applications; try again in an hour").
 				ShownAs("refusal.many_applications").WithStatus(http.StatusTooManyRequests)
 		}
-		tenant, _ := found.View.Tenant(req.Tenant)
+		tenant := found.View.Tenant(req.Tenant)
 		found.Client.UnusedUntil = now.Add(unusedDocumentLifetime).Unix()
 		limit := cmp.Or(tenant.GetSettings().GetRegistration().GetMaxClients(), defaultMaxSelfRegistered)
 		if err := d.putClient(ctx, &command.PutDocumentClient{Client: found.Client, Limit: limit}); !errors.Is(err, command.Stale) {
@@ -303,7 +303,7 @@ func (a *Authenticator) mayHaveDocument(c *credentials) bool {
 func (a *Authenticator) authenticateByURL(ctx context.Context, v *state.View, r *Request, c *credentials) (Authenticated, error) {
 	d := a.documents
 	found, err := d.find(ctx, v, httpcache.Request{Tenant: r.Tenant, URL: c.id, AllowStale: true})
-	if row, stored := v.Client(r.Tenant, c.id); err != nil && stored && r.EndsAccess {
+	if row := v.Client(r.Tenant, c.id); err != nil && row != nil && r.EndsAccess {
 		found, err = Found{row, v}, nil
 	}
 	if err == nil {

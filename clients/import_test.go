@@ -30,7 +30,7 @@ func TestImportedClientKeepsItsSecret(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, has.Text, made.Secret(), "%s: the answer holds another secret", id)
 		for secret, want := range map[string]bool{wso2Secret: true, wso2Digest: false, wso2Secret + "x": false, "": false} {
-			c, _ := k.view().Client("default", id)
+			c := k.view().Client("default", id)
 			ok, err := k.registry.VerifySecret(k.view(), c, secret)
 			require.NoError(t, err, "%s takes %q", id, secret)
 			assert.Equal(t, want, ok, "%s takes %q", id, secret)

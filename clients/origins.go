@@ -111,7 +111,7 @@ const (
 
 // Allows reports whether an enabled client of the tenant allows the origin.
 func (x *OriginIndex) Allows(v *state.View, tenant, origin string) bool {
-	if _, ok := v.Tenant(tenant); !ok {
+	if v.Tenant(tenant) == nil {
 		x.tenants.Delete(tenant)
 		return false
 	}
@@ -124,7 +124,7 @@ func (x *OriginIndex) Allows(v *state.View, tenant, origin string) bool {
 	t.update(v, tenant)
 	for _, pattern := range originPatterns(origin) {
 		for id := range t.clients[pattern] {
-			if c, _ := v.Client(tenant, id); slices.Contains(originsOf(c), pattern) {
+			if c := v.Client(tenant, id); slices.Contains(originsOf(c), pattern) {
 				return true
 			}
 			delete(t.clients[pattern], id)

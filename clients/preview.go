@@ -33,7 +33,7 @@ func (r *Registry) PreviewRegistration(
 	draft.allowSchemes(v, tenant, old)
 	effective := draft.withDefaults()
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: effective.collectWarnings()}
-	switch _, taken := v.Client(tenant, draft.ClientID); {
+	switch taken := v.Client(tenant, draft.ClientID) != nil; {
 	case old != nil && draft.ClientID != old.GetId():
 		p.Problems = append(p.Problems, metadataError("client_id", "an id never changes; register a new client"))
 	case old == nil && taken && reg.ClientID != "":
@@ -128,7 +128,7 @@ func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 		w := "client_secret: the secret still has the slow hash of another server; its first use replaces the hash, unless the secret has fewer than 20 characters"
 		out.Warnings = append(out.Warnings, w)
 	}
-	tenant, _ := v.Tenant(c.GetTenant())
+	tenant := v.Tenant(c.GetTenant())
 	out.Warnings = append(out.Warnings, warnOfAlgs(v, tenant, c)...)
 	for _, name := range c.GetScopes() {
 		if !v.KnowsScope(tenant, name) {
@@ -137,7 +137,7 @@ func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 		if !c.IsApproved() && isAssignedOnly(v, c.GetTenant(), name) {
 			out.Warnings = append(out.Warnings, unapprovedWarning(name))
 		}
-		if _, registered := v.Scope(c.GetTenant(), name); !registered && (name == "groups" || name == "roles") {
+		if v.Scope(c.GetTenant(), name) == nil && (name == "groups" || name == "roles") {
 			w := fmt.Sprintf("scope: the scope %s releases no claim until the tenant defines it; create the scope %[1]s with the claim %[1]s", name)
 			out.Warnings = append(out.Warnings, w)
 		}

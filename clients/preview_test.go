@@ -30,7 +30,7 @@ func TestPreviewListsEveryProblem(t *testing.T) {
 		_, err := k.registry.Create(t.Context(), view(), "default", &clients.Registration{ClientID: id})
 		require.NoError(t, err)
 	}
-	old, _ := view().Client("default", "web")
+	old := view().Client("default", "web")
 	service := []string{"client_credentials"}
 	for _, tt := range []struct {
 		name               string

@@ -138,7 +138,7 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, r *Request, client *
 // allowsEndpointAudience reports whether the client's assertions may name an endpoint as audience.
 // The client's registration or its tenant's policy may allow that.
 func allowsEndpointAudience(v *state.View, client *state.Client) bool {
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	return client.GetAssertionAudienceTokenEndpoint() || tenant.GetSettings().GetRegistration().GetAssertionAudienceTokenEndpoint()
 }
 
@@ -146,7 +146,7 @@ func allowsEndpointAudience(v *state.View, client *state.Client) bool {
 // JWT must be rejected, because the restore may have erased the record of its use. issuedAt is in Unix
 // seconds, and life is the maximum lifetime of such JWTs in seconds.
 func IssuedBeforeRestore(v *state.View, issuedAt, life int64) bool {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	restored := cluster.GetRestoredAt()
 	return restored != 0 && issuedAt <= restored/1000 && v.Clock() < restored+(life+2*assertionSkew)*1000
 }

@@ -56,14 +56,14 @@ func AllowsScheme(t *state.Tenant, uri string) bool {
 
 // AllowsLogoutRedirect reports whether a logout of client c, which may be nil, may end at uri.
 func AllowsLogoutRedirect(v *state.View, c *state.Client, uri string) bool {
-	t, _ := v.Tenant(c.GetTenant())
+	t := v.Tenant(c.GetTenant())
 	return RedirectMatches(c.GetPostLogoutRedirectUris(), uri) && AllowsScheme(t, uri)
 }
 
 // allowSchemes lets r use the tenant's schemes. Those of old, which may be nil, pass too, so that an administrator
 // can still edit a client whose scheme was withdrawn.
 func (r *Registration) allowSchemes(v *state.View, tenant string, old *state.Client) {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	r.schemes = slices.Concat(t.GetSettings().GetRedirectSchemes(), schemesOf(old.GetRedirectUris()),
 		schemesOf(old.GetPostLogoutRedirectUris()))
 }

@@ -334,8 +334,8 @@ func (r *Registry) remove(ctx context.Context, c *command.DeleteClient) (seq uin
 // clientForUpdate returns the client to update, or command.NotFound. *expect is the record version that the
 // update requires (optimistic locking). If *expect is 0, it is set to the current version.
 func clientForUpdate(v *state.View, tenant, id string, expect *uint64) (*state.Client, error) {
-	old, ok := v.Client(tenant, id)
-	if !ok {
+	old := v.Client(tenant, id)
+	if old == nil {
 		return nil, fmt.Errorf("client %q: %w", id, command.NotFound)
 	}
 	if *expect == 0 {
@@ -374,8 +374,8 @@ func (r *Registry) store(ctx context.Context, write clientWrite, secret string) 
 	if err != nil {
 		return nil, fmt.Errorf("read client %q back: %w", c.GetId(), err)
 	}
-	stored, ok := v.Client(c.GetTenant(), c.GetId())
-	if !ok {
+	stored := v.Client(c.GetTenant(), c.GetId())
+	if stored == nil {
 		return nil, fmt.Errorf("client %q was deleted meanwhile: %w", c.GetId(), command.NotFound)
 	}
 	if secret != "" {

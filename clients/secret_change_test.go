@@ -37,7 +37,7 @@ func TestRepeatingARotationNeitherEndsNorExtendsTheOverlap(t *testing.T) {
 	k.advanceClock(21 * time.Minute)
 	assert.False(t, k.acceptsSecret(t, k.view(), "orders", first))
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", wso2Secret))
-	stored, _ := k.view().Client("default", "orders")
+	stored := k.view().Client("default", "orders")
 	assert.False(t, clients.Describe(k.view(), stored, k.now()).PreviousSecretValid)
 }
 

@@ -48,7 +48,7 @@ func TestClientSecretJWT(t *testing.T) {
 	}
 	err := k.authenticate(asserts(k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")))
 	assert.NoError(t, err, "a good assertion is refused")
-	stored, _ := k.view().Client("default", "mac")
+	stored := k.view().Client("default", "mac")
 	row := stored.GetSecrets()[0]
 	require.NotEmpty(t, row.GetSealed(), "the secret is not kept sealed")
 	assert.NotContains(t, string(row.GetSealed()), made.Secret(), "the secret is not kept sealed")
@@ -87,7 +87,7 @@ func TestASecretIsSealedForItsMethodOnly(t *testing.T) {
 	back, err := k.registry.Update(ctx, k.view(), "default", "a", &clients.Registration{AuthMethod: "client_secret_post"}, 0)
 	require.NoError(t, err, "another secret")
 	require.Empty(t, back.Secret(), "another secret")
-	stored, _ := k.view().Client("default", "a")
+	stored := k.view().Client("default", "a")
 	for _, s := range stored.GetSecrets() {
 		assert.Empty(t, s.GetSealed(), "a secret is kept sealed that nobody needs so")
 	}

@@ -114,8 +114,8 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 	if err != nil {
 		return nil, fmt.Errorf("read an initial access token back: %w", err)
 	}
-	row, ok := fresh.InitialAccessToken(tenant, id)
-	if !ok || subtle.ConstantTimeCompare(row.GetHash(), hash[:]) != 1 { // a late retry
+	row := fresh.InitialAccessToken(tenant, id)
+	if row == nil || subtle.ConstantTimeCompare(row.GetHash(), hash[:]) != 1 { // a late retry
 		return nil, fmt.Errorf("the token created with this Idempotency-Key is used up or deleted; create one with a new key: %w", command.Stale)
 	}
 	return &InitialToken{token, row}, nil
@@ -154,7 +154,7 @@ func (r *Registry) Register(
 		}
 	}
 	token := m.registrationToken(c)
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	policy := t.GetSettings().GetRegistration()
 	limit := cmp.Or(policy.GetMaxClients(), defaultMaxSelfRegistered)
 	if row == nil { // open registration, without an initial access token
@@ -190,7 +190,7 @@ func (r *Registry) AdmitRegistration(v *state.View, tenant, initial, address str
 
 // countWrite returns ErrTooMany once a source has used up the tenant's max_per_address.
 func (r *Registry) countWrite(v *state.View, tenant, source string) error {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	limit := cmp.Or(int(t.GetSettings().GetRegistration().GetMaxPerAddress()), defaultMaxPerAddress)
 	if r.perAddress.Add(r.cfg.Now(), tenant, source) > limit {
 		return ErrTooMany
@@ -204,7 +204,7 @@ func (r *Registry) authorizeRegistration(v *state.View, tenant, initial string) 
 	if initial != "" {
 		return r.initialToken(v, tenant, initial)
 	}
-	if t, _ := v.Tenant(tenant); !t.GetSettings().GetRegistration().GetOpen() || t.GetDisabled() {
+	if t := v.Tenant(tenant); !t.GetSettings().GetRegistration().GetOpen() || t.GetDisabled() {
 		return nil, errClosed
 	}
 	return nil, nil
@@ -216,9 +216,9 @@ func IsInitialToken(text string) bool { return strings.HasPrefix(text, initialPr
 // initialToken verifies a presented initial access token and returns its record.
 func (r *Registry) initialToken(v *state.View, tenant, token string) (*state.InitialAccessToken, error) {
 	id, _, found := strings.Cut(strings.TrimPrefix(token, initialPrefix), ".")
-	row, ok := v.InitialAccessToken(tenant, id)
+	row := v.InitialAccessToken(tenant, id)
 	isWellFormed := found && len(token) <= maxSecret && strings.HasPrefix(token, initialPrefix)
-	if !isWellFormed || !ok {
+	if !isWellFormed || row == nil {
 		return nil, errToken.Because("the initial access token is not stored; it is deleted once it is used up or has expired")
 	}
 	key, err := r.cfg.Keys.Version(v, row.GetHashKey())
@@ -226,7 +226,7 @@ func (r *Registry) initialToken(v *state.View, tenant, token string) (*state.Ini
 		return nil, err
 	}
 	hash := seal.Hash(key, []byte(token))
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	isExpired := row.GetExpiresAt() <= max(r.cfg.Now().Unix(), v.Clock()/1000)
 	switch {
 	case subtle.ConstantTimeCompare(hash[:], row.GetHash()) != 1:
@@ -258,9 +258,9 @@ func (r *Registry) clientByToken(v *state.View, tenant, id, token string) (*stat
 	if err != nil {
 		return nil, err
 	}
-	c, ok := v.Client(tenant, id)
+	c := v.Client(tenant, id)
 	stored := make([]byte, 32)
-	if ok && len(c.GetRegistrationToken()) == len(stored) {
+	if c != nil && len(c.GetRegistrationToken()) == len(stored) {
 		stored = c.GetRegistrationToken()
 		if c.GetRegistrationTokenKey() != version {
 			if key, err = r.cfg.Keys.Version(v, c.GetRegistrationTokenKey()); err != nil {
@@ -269,7 +269,7 @@ func (r *Registry) clientByToken(v *state.View, tenant, id, token string) (*stat
 		}
 	}
 	hash := seal.Hash(key, []byte(token))
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	if subtle.ConstantTimeCompare(hash[:], stored) != 1 || c.GetDisabled() || t.GetDisabled() {
 		return nil, errRegistration.Because(oauth.Fixed(cmp.Or(FindObstacle(t, c), "wrong registration access token")))
 	}
@@ -367,8 +367,8 @@ func (r *Registry) ownResponse(ctx context.Context, c *state.Client, secret, tok
 	if err != nil {
 		return nil, fmt.Errorf("read client %q back: %w", c.GetId(), err)
 	}
-	stored, ok := v.Client(c.GetTenant(), c.GetId())
-	if !ok {
+	stored := v.Client(c.GetTenant(), c.GetId())
+	if stored == nil {
 		return nil, fmt.Errorf("client %q was deleted meanwhile: %w", c.GetId(), command.NotFound)
 	}
 	out := redactApproval(stored)
@@ -394,8 +394,8 @@ func jsonString(raw json.RawMessage) (s string, ok bool) {
 func (r *Registry) selfClient(
 	ctx context.Context, v *state.View, tenant, id string, old *state.Client, members map[string]json.RawMessage,
 ) (*state.Client, error) {
-	t, ok := v.Tenant(tenant)
-	if !ok {
+	t := v.Tenant(tenant)
+	if t == nil {
 		return nil, errToken.Because("unknown tenant")
 	}
 	statement, members, err := r.applyStatement(ctx, v, t, old, members)

@@ -13,7 +13,7 @@ import (
 // permission, and encrypted tokens need a suitable recipient key. An unchanged lifetime is always accepted,
 // so that the client can still be edited after the rules change.
 func checkTenantPolicy(v *state.View, c, old *state.Client) error {
-	t, _ := v.Tenant(c.GetTenant())
+	t := v.Tenant(c.GetTenant())
 	for _, m := range [...]struct {
 		field    string
 		now, was int64
@@ -66,7 +66,7 @@ func checkOnlyRoles(v *state.View, c, old *state.Client) error {
 		if slices.Contains(c.GetOnlyRoles()[:i], role) || len(role) > 255 {
 			return fieldErrorf("only_roles", "each name must have 1 to 255 bytes and appear only once")
 		}
-		if _, ok := v.Role(c.GetTenant(), role); !ok && !slices.Contains(old.GetOnlyRoles(), role) {
+		if v.Role(c.GetTenant(), role) == nil && !slices.Contains(old.GetOnlyRoles(), role) {
 			return fieldErrorf("only_roles", "there is no role %q; create it first", role)
 		}
 	}
@@ -79,8 +79,8 @@ func checkRecipientKey(v *state.View, c *state.Client) error {
 	if c.GetAccessTokenEncryptedAlg() == "" || EncryptionRecipient(c) == c.GetId() {
 		return nil // checkEncryption covers the client's own key
 	}
-	server, ok := v.Client(c.GetTenant(), EncryptionRecipient(c))
-	if !ok {
+	server := v.Client(c.GetTenant(), EncryptionRecipient(c))
+	if server == nil {
 		return fieldErrorf("access_token_encrypted_for", "there is no client with that id; register the resource server as a client first, with its public key in jwks")
 	}
 	if _, err := verify.FindEncryptionKey(server.GetJwks(), c.GetAccessTokenEncryptedAlg()); err != nil {

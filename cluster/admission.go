@@ -77,8 +77,8 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 	if err != nil {
 		return nil, err
 	}
-	token, known := v.JoinToken(hash)
-	if !known { // unauthenticated caller: reveal, sign and change nothing
+	token := v.JoinToken(hash)
+	if token == nil { // unauthenticated caller: reveal, sign and change nothing
 		return nil, joinRefusal(command.NotFound, req.NodeID)
 	}
 	if req.Format != dataFormat {
@@ -91,7 +91,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 	if err := ad.clock.Read().Err(); err != nil { // the certificate would have wrong dates
 		return nil, fmt.Errorf("member %s admits no node: %w", ad.id.NodeID, err)
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	if len(req.SealCheck) > 0 { // before the token is used up
 		if err := ad.keys.Check(req.SealCheck); err != nil {
 			return nil, fmt.Errorf("the joining node seals under key %s, this cluster under %s: give that node the cluster's sealing key (seal.key_file, seal.key_env or seal.key_exec) and start it with the same token",
@@ -133,7 +133,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 		NonVoter: nonVoter, SealCheck: cluster.GetSealCheck(), Index: r.Index,
 		NodeID: ad.id.NodeID, Addr: ad.group.ownAddr(),
 	}
-	if _, reused := v.Node(req.NodeID); reused {
+	if v.Node(req.NodeID) != nil {
 		applied := ad.fsm.View().Applied()
 		resp.VoteFrom = &logPosition{Term: applied.Term, Index: applied.Index}
 	}
@@ -168,8 +168,8 @@ func (ad *admission) proposeJoin(ctx context.Context, join *command.Join, from n
 // clearHalfJoined frees the ID of a node that was admitted but never contacted the leader. Call it only after
 // the caller has presented a valid join token.
 func (ad *admission) clearHalfJoined(ctx context.Context, id string) (freed bool, err error) {
-	row, ok := ad.fsm.View().Node(id)
-	if !ok || row.GetRemoved() {
+	row := ad.fsm.View().Node(id)
+	if row == nil || row.GetRemoved() {
 		return false, nil
 	}
 	s, err := ad.group.serverOf(id)
@@ -295,7 +295,7 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	default:
 		return "", time.Time{}, member.Refuse(member.Conflict, "refused", "the join token was refused: %s", r.Reject)
 	}
-	if row, ok := n.fsm.View().JoinToken(hash); ok {
+	if row := n.fsm.View().JoinToken(hash); row != nil {
 		expires = time.UnixMilli(row.GetExpiresAt())
 	}
 	return t.Encode(), expires, nil

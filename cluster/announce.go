@@ -51,8 +51,8 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	if m.progress.confirmedAt.Load() == 0 { // a replayed record may be old, and writing it back would undo later changes
 		return ErrStale
 	}
-	row, ok := m.fsm.View().Node(m.id.NodeID)
-	if !ok {
+	row := m.fsm.View().Node(m.id.NodeID)
+	if row == nil {
 		return errors.New("this node's record has not been replicated yet")
 	}
 	want := cloneNode(row)

@@ -134,7 +134,7 @@ func (l *leader) finishBootstrap(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := l.fsm.View().Cluster(); !ok {
+	if l.fsm.View().Cluster() == nil {
 		cmd := &command.Bootstrap{}
 		if err := proto.Unmarshal(raw, cmd); err != nil {
 			return fmt.Errorf("%s is damaged: %w", bootstrapFile, err)

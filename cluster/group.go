@@ -93,8 +93,8 @@ func (g *group) clientOf(id string) (peer.PeerClient, error) {
 	if addr := g.addrs.addrOf(id, ""); addr != "" {
 		return g.peers.clientFor(id, addr)
 	}
-	row, ok := g.fsm.View().Node(id)
-	if !ok || row.GetRemoved() {
+	row := g.fsm.View().Node(id)
+	if row == nil || row.GetRemoved() {
 		return nil, fmt.Errorf("node %q is not a member", id)
 	}
 	return g.peers.clientFor(id, row.GetClusterAddr())

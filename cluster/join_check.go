@@ -152,7 +152,7 @@ func (ad *admission) handleJoinCheck(ctx context.Context, req joinRequest, from 
 	if err != nil {
 		return &joinResponse{}
 	}
-	if token, ok := v.JoinToken(hash); !ok || token.GetUsedBy() != "" || token.GetExpiresAt() <= ad.cfg.Now().UnixMilli() {
+	if token := v.JoinToken(hash); token == nil || token.GetUsedBy() != "" || token.GetExpiresAt() <= ad.cfg.Now().UnixMilli() {
 		return &joinResponse{}
 	}
 	result := &joinCheckResult{SeenFrom: hostOf(from.String())}

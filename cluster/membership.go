@@ -148,11 +148,11 @@ func (m *membership) changeAsLeader(ctx context.Context, req *peer.ChangeRequest
 // member.
 func (m *membership) addServer(req *peer.ChangeRequest) error {
 	v := m.fsm.View()
-	if _, ok := v.Cluster(); !ok {
+	if v.Cluster() == nil {
 		return command.ErrUnavailable // the cluster is not bootstrapped yet
 	}
-	row, ok := v.Node(req.GetNodeId())
-	if !ok || row.GetRemoved() {
+	row := v.Node(req.GetNodeId())
+	if row == nil || row.GetRemoved() {
 		return member.Refuse(member.Forbidden, "removed", "node %s is not a member of this cluster: it needs a new join token", req.GetNodeId())
 	}
 	have, err := m.group.serverOf(req.GetNodeId())
@@ -188,8 +188,8 @@ func wrapUnavailable(err error) error {
 // Remove permanently removes a node from the cluster; a leader first hands over leadership. If too few
 // reachable voters would remain, Remove fails and changes nothing, unless force is set.
 func (n *Node) Remove(ctx context.Context, id string, force bool) error {
-	row, ok := n.fsm.View().Node(id)
-	if !ok || row.GetRemoved() {
+	row := n.fsm.View().Node(id)
+	if row == nil || row.GetRemoved() {
 		return member.Refuse(member.NotFound, "not_found", "there is no node %q among the members", id)
 	}
 	req := &peer.ChangeRequest{Kind: changeRemove, NodeId: id, Force: force}
@@ -250,7 +250,7 @@ func (m *membership) removeAsLeader(ctx context.Context, id string, force bool) 
 	}
 	m.awaitRemovalApplied(ctx, id, r.Index)
 	m.releaseFromReceipts(ctx, id)
-	if row, ok := m.fsm.View().Node(id); ok && !row.GetRemoved() {
+	if row := m.fsm.View().Node(id); row != nil && !row.GetRemoved() {
 		return nil // a new node has joined under this ID meanwhile, and takes the place without a vote
 	}
 	err = m.group.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout).Error()
@@ -319,8 +319,8 @@ func (n *Node) PromoteNode(ctx context.Context, id string) error {
 }
 
 func (m *membership) promoteAsLeader(ctx context.Context, id string) error {
-	row, ok := m.fsm.View().Node(id)
-	if !ok || row.GetRemoved() {
+	row := m.fsm.View().Node(id)
+	if row == nil || row.GetRemoved() {
 		return member.Refuse(member.NotFound, "not_found", "there is no node %q", id)
 	}
 	have, err := m.group.serverOf(id)
@@ -349,7 +349,7 @@ func (m *membership) promoteAsLeader(ctx context.Context, id string) error {
 func (m *membership) makeVoter(ctx context.Context, s raft.Server) error {
 	m.voting <- struct{}{}
 	defer func() { <-m.voting }()
-	if row, ok := m.fsm.View().Node(string(s.ID)); !ok || row.GetRemoved() {
+	if row := m.fsm.View().Node(string(s.ID)); row == nil || row.GetRemoved() {
 		return member.Refuse(member.NotFound, "not_found", "there is no node %q", s.ID)
 	}
 	if err := m.awaitVoters(ctx, string(s.ID)); err != nil {
@@ -407,11 +407,11 @@ func (m *membership) promoteJob(ctx context.Context) error {
 	}
 	v := m.fsm.View()
 	for _, s := range servers {
-		row, ok := v.Node(string(s.ID))
+		row := v.Node(string(s.ID))
 		if s.Suffrage == raft.Voter {
 			m.healthySince.Delete(s.ID)
 		}
-		shouldVote := ok && !row.GetNonVoter() && !row.GetRemoved()
+		shouldVote := row != nil && !row.GetNonVoter() && !row.GetRemoved()
 		if s.Suffrage == raft.Voter || !shouldVote {
 			continue
 		}
@@ -442,7 +442,7 @@ func (m *membership) finishRemovalsJob(context.Context) error {
 	}
 	v := m.fsm.View()
 	for _, s := range servers {
-		if row, ok := v.Node(string(s.ID)); ok && row.GetRemoved() && string(s.ID) != m.id.NodeID {
+		if row := v.Node(string(s.ID)); row != nil && row.GetRemoved() && string(s.ID) != m.id.NodeID {
 			if err := m.group.raft.RemoveServer(s.ID, 0, changeTimeout).Error(); err != nil {
 				return err
 			}

@@ -336,7 +336,7 @@ func (n *Node) CheckReady() error {
 	if err := n.checkOwnData(); err != nil {
 		return err
 	}
-	if _, ok := n.fsm.View().Cluster(); !ok {
+	if n.fsm.View().Cluster() == nil {
 		return fmt.Errorf("%w: its state is empty so far (applied index %d)", ErrStale, n.fsm.View().Index())
 	}
 	if err := n.CheckFresh(); err != nil {

@@ -45,7 +45,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.folder.reconcileStores(config); err != nil {
 		return err
 	}
-	if c, ok := n.fsm.View().Cluster(); ok && c.GetId() != n.id.ClusterID {
+	if c := n.fsm.View().Cluster(); c != nil && c.GetId() != n.id.ClusterID {
 		return n.dataFolderError("the state belongs to cluster %s, but %s to cluster %s", c.GetId(), identityFile, n.id.ClusterID)
 	}
 	if err := n.folder.claimFolder(); err != nil {
@@ -156,7 +156,7 @@ func (n *Node) openStores(salvage bool) error {
 func (n *Node) observeView(v *state.View) {
 	n.integrity.chains.record(pointOf(v))
 	n.progress.observeView(v)
-	if row, ok := v.Node(n.id.NodeID); ok && row.GetRemoved() && hasSerial(row, n.id.certSerial()) {
+	if row := v.Node(n.id.NodeID); row != nil && row.GetRemoved() && hasSerial(row, n.id.certSerial()) {
 		n.removal.noteRemoved()
 	}
 }

@@ -204,7 +204,7 @@ func (n *Node) PersistEvents() error {
 const topicLeft = "left"
 
 func (n *Node) answerLeft(context.Context, string, []byte) ([]byte, error) {
-	if row, _ := n.fsm.View().Node(n.id.NodeID); !row.GetRemoved() || !hasSerial(row, n.id.certSerial()) {
+	if row := n.fsm.View().Node(n.id.NodeID); !row.GetRemoved() || !hasSerial(row, n.id.certSerial()) {
 		return nil, errors.New("this node has not applied its removal")
 	}
 	n.removal.noteRemoved()

@@ -23,7 +23,7 @@ const resignedFor = 5 * time.Minute
 
 // regionOf returns the region in a member's record, or "".
 func (e *env) regionOf(id string) string {
-	row, _ := e.fsm.View().Node(id)
+	row := e.fsm.View().Node(id)
 	return row.GetRegion()
 }
 

@@ -24,7 +24,7 @@ func TestOneOfTwoVotersLeaves(t *testing.T) {
 		var looking sync.WaitGroup
 		looking.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(100 * time.Microsecond) { // quicker than a packet
-				if row, ok := leader.FSM().View().Node(x.Name); ok && row.GetRemoved() {
+				if row := leader.FSM().View().Node(x.Name); row != nil && row.GetRemoved() {
 					c.Net.FreezeNode(x.Name)
 					return
 				}

@@ -66,8 +66,8 @@ func (r *removal) wasRemoved() bool {
 	if err == nil && r.id.certSerial() != "" && string(kept) == r.id.certSerial() {
 		return true
 	}
-	row, ok := r.fsm.View().Node(r.id.NodeID)
-	return ok && row.GetRemoved() && hasSerial(row, r.id.certSerial())
+	row := r.fsm.View().Node(r.id.NodeID)
+	return row != nil && row.GetRemoved() && hasSerial(row, r.id.certSerial())
 }
 
 // peerReportsRemoved asks the member at addr whether this node was removed. It returns false on any error.
@@ -96,6 +96,6 @@ func askRemoved(conn net.Conn, node, serial string) bool {
 
 // handleRemovalQuery responds with whether the node with the given certificate serial number was removed.
 func (r *removal) handleRemovalQuery(req joinRequest) *joinResponse {
-	row, _ := r.fsm.View().Node(req.NodeID)
+	row := r.fsm.View().Node(req.NodeID)
 	return &joinResponse{Removed: row.GetRemoved() && hasSerial(row, req.MemberSerial) || isPredecessor(row, req.MemberSerial)}
 }

@@ -83,8 +83,8 @@ func (c *certificates) renewCertificate(ctx context.Context) error {
 		return err
 	}
 	v := c.fsm.View()
-	row, ok := v.Node(c.id.NodeID)
-	if !ok || row.GetRemoved() {
+	row := v.Node(c.id.NodeID)
+	if row == nil || row.GetRemoved() {
 		return errors.New("this node is not a member of the cluster")
 	}
 	authority, err := c.loadCA(v)

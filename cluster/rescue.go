@@ -119,10 +119,10 @@ func (d *folder) replayLog(before uint64, out *RescueResult) error {
 
 func (d *folder) rescueTo(w io.Writer, out *RescueResult) error {
 	v := d.fsm.View()
-	if _, ok := v.Cluster(); !ok {
+	if v.Cluster() == nil {
 		return errors.New("the folder holds a node that had not got the cluster's state yet; rescue from another node's folder")
 	}
-	if row, ok := v.Node(out.NodeID); ok && row.GetRemoved() {
+	if row := v.Node(out.NodeID); row != nil && row.GetRemoved() {
 		return fmt.Errorf("node %s was removed from its cluster, so its data is out of date; rescue from another node's folder", out.NodeID)
 	}
 	out.Epoch = v.Epoch()

@@ -54,7 +54,7 @@ func (n *Node) ownSealing() member.Sealing {
 // It takes a snapshot first, so that neither a crash nor a repair returns to a state that needs the old one. Only
 // renewLoop may call it.
 func (c *certificates) followSealingKey() error {
-	cluster, _ := c.fsm.View().Cluster()
+	cluster := c.fsm.View().Cluster()
 	first := c.keys.KeyID()
 	if *c.id.sealedWith.Load() == first || seal.KeyIDOf(cluster.GetSealCheck()) != first || c.progress.confirmedAt.Load() == 0 {
 		return nil

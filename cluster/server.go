@@ -52,10 +52,10 @@ func (n *Node) checkPeer(id ca.Identity) error {
 		return fmt.Errorf("it has recovery generation %d, but this cluster is at %d: it must join again", id.Generation, n.id.Generation)
 	}
 	v := n.fsm.View()
-	if _, ok := v.Cluster(); !ok {
+	if v.Cluster() == nil {
 		return nil
 	}
-	row, ok := v.Node(id.NodeID)
+	row := v.Node(id.NodeID)
 	if isPredecessor(row, id.Serial) { // even without a leader, or two processes could vote under one ID
 		return errors.New("it was removed from this cluster, and another node has its ID now")
 	}
@@ -64,7 +64,7 @@ func (n *Node) checkPeer(id ca.Identity) error {
 		return nil // the peer may have joined recently, and may be the leader
 	}
 	switch {
-	case !ok:
+	case row == nil:
 		return errors.New("it is not a member of this cluster")
 	case !known:
 		return errors.New("its certificate is not this member's current certificate")

@@ -148,6 +148,6 @@ func (n *Node) VoterStatus() (votes, should bool) {
 	if err != nil {
 		return false, false
 	}
-	row, ok := n.fsm.View().Node(n.id.NodeID)
-	return s != nil && s.Suffrage == raft.Voter, ok && !row.GetNonVoter()
+	row := n.fsm.View().Node(n.id.NodeID)
+	return s != nil && s.Suffrage == raft.Voter, row != nil && !row.GetNonVoter()
 }

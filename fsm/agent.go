@@ -20,7 +20,7 @@ func (s step) putAgent(c *command.PutAgent) command.Result {
 	if !fits || !validIDs(a.GetOwner()) || !validEnd(a.GetExpiresAt()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.Client(next.GetTenant(), next.GetId())
+	old := s.Client(next.GetTenant(), next.GetId())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -75,7 +75,7 @@ func (s step) checkParent(old, next *state.Client, generation uint64) command.Re
 	if len(ancestors) == 0 || old != nil && next.GetDisabled() {
 		return command.Accepted
 	}
-	parent, _ := s.Client(next.GetTenant(), next.GetAgent().Parent())
+	parent := s.Client(next.GetTenant(), next.GetAgent().Parent())
 	switch {
 	case parent.GetAgent() == nil || parent.GetDisabled():
 		return command.Disabled
@@ -139,7 +139,7 @@ func (s step) findRoom(old, next *state.Client) (surplus []*state.Client, verdic
 // revokeOutdated revokes an agent's tokens if they no longer fit its record, which changed from old to next. It
 // returns the sequence number, or 0. The tokens of a client that was no agent lack the act claim.
 func (s step) revokeOutdated(old, next *state.Client) uint64 {
-	tenant, _ := s.Tenant(next.GetTenant())
+	tenant := s.Tenant(next.GetTenant())
 	before, after := old.GetAgent(), next.GetAgent()
 	mayOutlive := after.GetExpiresAt() < min(before.GetExpiresAt(), state.RevocationExpiry(s.now/1000, state.LongestLifetime(tenant, next)))
 	if next.GetDisabled() || before.GetOwner() == after.GetOwner() && !mayOutlive {
@@ -155,7 +155,7 @@ func (s step) updateDescendants(c *state.Client) (seq uint64) {
 	all := s.Agents(c.GetTenant(), ids)
 	state.SortByDepth(all)
 	for _, old := range all {
-		parent, _ := s.Client(old.GetTenant(), old.GetAgent().Parent())
+		parent := s.Client(old.GetTenant(), old.GetAgent().Parent())
 		next := old
 		parentAgent, agent := parent.GetAgent(), old.GetAgent()
 		if parentAgent != nil && (parentAgent.GetOwner() != agent.GetOwner() || parentAgent.GetExpiresAt() < agent.GetExpiresAt()) {
@@ -195,7 +195,7 @@ func (s step) stopOne(c *state.Client, reason string) uint64 {
 		s.markStopped(c, reason)
 		s.writeAgent(c)
 	}
-	tenant, _ := s.Tenant(c.GetTenant())
+	tenant := s.Tenant(c.GetTenant())
 	return s.revokeClient(tenant, c)
 }
 
@@ -204,7 +204,7 @@ func (s step) findAgent(tenant, id string) *state.Client {
 	if !fitsKey(tenant, id) {
 		return nil
 	}
-	if c, _ := s.Client(tenant, id); c.GetAgent() != nil {
+	if c := s.Client(tenant, id); c.GetAgent() != nil {
 		return c
 	}
 	return nil
@@ -288,7 +288,7 @@ func (s step) revokeDescendants(c *state.Client, issuedBefore int64) {
 	if c.GetAgent() == nil {
 		return
 	}
-	tenant, _ := s.Tenant(c.GetTenant())
+	tenant := s.Tenant(c.GetTenant())
 	ids := s.DescendantIDs(c.GetTenant(), c.GetId())
 	for _, child := range s.Agents(c.GetTenant(), ids) {
 		s.revokeClientBefore(tenant, child, issuedBefore)

@@ -112,8 +112,8 @@ func TestAgentChangesReachDescendants(t *testing.T) {
 		if r.Seq != 0 && r.Seq != r.Head {
 			t.Errorf("%s: the receipt would wait for event %d, but the last is %d", tt.name, r.Seq, r.Head)
 		}
-		a, _ := n.View().Client("default", "a")
-		if c, ok := n.View().Client("default", "c"); ok && c.GetAgent().GetExpiresAt() != a.GetAgent().GetExpiresAt() {
+		a := n.View().Client("default", "a")
+		if c := n.View().Client("default", "c"); c != nil && c.GetAgent().GetExpiresAt() != a.GetAgent().GetExpiresAt() {
 			t.Errorf("%s: the grandchild has another end", tt.name)
 		}
 	}
@@ -163,8 +163,7 @@ func TestChildrenAreBounded(t *testing.T) {
 	n.mustReject(n.childOf("b", "extra"), command.NotReady)
 	n.must(&command.StopAgent{Tenant: "default", Id: "d"})
 	n.mustStartChild("b", "extra")
-	_, ok := n.View().Client("default", "e")
-	assert.False(t, ok, "a stopped child did not make room")
+	assert.Nil(t, n.View().Client("default", "e"), "a stopped child did not make room")
 }
 
 func TestEndedChildrenAreDeleted(t *testing.T) {
@@ -228,7 +227,7 @@ func TestLinksAreRevokedOnlyWhereTheyExist(t *testing.T) {
 		n.must(&command.Revoke{Tenant: tt.by, KeyManager: m.GetName(), TargetKind: "token", Target: "j", ExpiresAt: seconds(600)})
 		got := ""
 		for _, tenant := range n.View().Tenants() {
-			if _, ok := n.View().Revocation(tenant.GetId(), "", state.MarkerKind, state.SourceMarker(m.GetIssuer(), "token", "j"), 0); ok {
+			if n.View().Revocation(tenant.GetId(), "", state.MarkerKind, state.SourceMarker(m.GetIssuer(), "token", "j"), 0).Seq != 0 {
 				got += tenant.GetId()
 			}
 		}

@@ -101,7 +101,7 @@ func (s step) createScopes(api *state.API, scopes []*state.Scope, roles []string
 		if !validIDs(name) {
 			return command.Invalid
 		}
-		if _, exists := s.Role(tenant, name); exists {
+		if s.Role(tenant, name) != nil {
 			return command.Stale
 		}
 	}
@@ -111,7 +111,7 @@ func (s step) createScopes(api *state.API, scopes []*state.Scope, roles []string
 		if verdict != command.Accepted || !validLists(scope.GetRoles()) {
 			return command.Invalid
 		}
-		if _, exists := s.Scope(tenant, scope.GetName()); exists || slices.ContainsFunc(scope.GetRoles(), isMissing) {
+		if s.Scope(tenant, scope.GetName()) != nil || slices.ContainsFunc(scope.GetRoles(), isMissing) {
 			return command.Stale
 		}
 	}

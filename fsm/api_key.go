@@ -99,8 +99,8 @@ func (s step) listLiveAPIKeys(tenant, application string) []*state.APIKey {
 // isRevokedKey reports whether a revocation of its application or tenant covers a key. Those of a tenant are deleted only in batches.
 func (s step) isRevokedKey(k *state.APIKey) bool {
 	isRevokedWith := func(kind, target string) bool {
-		all, _ := s.Revocation(k.GetTenant(), "", kind, target, 0)
-		before, _ := s.Revocation(k.GetTenant(), "", kind, target, 1)
+		all := s.Revocation(k.GetTenant(), "", kind, target, 0)
+		before := s.Revocation(k.GetTenant(), "", kind, target, 1)
 		return k.GetHead() < all.Seq || k.GetHead() < before.Seq && k.GetCreatedAt()/1000 <= before.IssuedBefore
 	}
 	return isRevokedWith("application", k.GetApplication()) || isRevokedWith("keymanager", state.ResidentKeyManager)

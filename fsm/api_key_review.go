@@ -161,7 +161,7 @@ func (s step) updateAPIKey(k *state.APIKey) {
 
 // applyRules sets the fields of k that follow from its application and the tenant's rules.
 func (s step) applyRules(k *state.APIKey) {
-	tenant, _ := s.Tenant(k.GetTenant())
+	tenant := s.Tenant(k.GetTenant())
 	app := s.Application(k.GetTenant(), k.GetApplication())
 	owner, _ := s.findOwner(app)
 	k.Suspended, k.Withheld = !tenant.AllowsAPIKeys() || app == nil || app.GetSuspended(), nil

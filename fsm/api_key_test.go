@@ -143,7 +143,7 @@ func TestManyAPIKeysAreReviewedInBatches(t *testing.T) {
 	}
 	n.mustReject(putAPIKeyCommand("one too many"), command.NotReady)
 
-	tenant := cloneOf(recordOnly(n.View().Tenant("default")))
+	tenant := cloneOf(n.View().Tenant("default"))
 	tenant.Settings = &state.TenantSettings{DpopBound: true}
 	n.must(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
 	last := strconv.Itoa(1000 + total - 1)

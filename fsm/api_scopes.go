@@ -12,7 +12,7 @@ import (
 
 func (s step) listAssignedScopes(api *state.API) []string {
 	return slices.DeleteFunc(api.SubscribableScopes(), func(name string) bool {
-		scope, _ := s.Scope(api.GetTenant(), name)
+		scope := s.Scope(api.GetTenant(), name)
 		return !scope.GetAssignedOnly()
 	})
 }
@@ -67,7 +67,7 @@ func (s step) reserveAPIName(tenant, name, owner string) {
 // adoptScopes gives the stored API next the scopes that it begins to name, if theirs does not exist. old may be nil.
 func (s step) adoptScopes(old, next *state.API) {
 	for _, name := range without(next.SubscribableScopes(), old.SubscribableScopes()) {
-		scope, _ := s.Scope(next.GetTenant(), name)
+		scope := s.Scope(next.GetTenant(), name)
 		if scope.GetApi() == "" || scope.GetApi() == next.GetName() {
 			continue
 		}
@@ -88,7 +88,7 @@ func (s step) moveScope(old *state.Scope, api string) {
 // stay, and are the API's again if it comes back.
 func (s step) passScopesOn(deleted *state.API) {
 	for _, name := range deleted.SubscribableScopes() {
-		scope, _ := s.Scope(deleted.GetTenant(), name)
+		scope := s.Scope(deleted.GetTenant(), name)
 		if scope.GetApi() != deleted.GetName() {
 			continue
 		}

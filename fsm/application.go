@@ -61,7 +61,7 @@ func (s step) hasValidShares(a *state.Application) bool {
 		return false
 	}
 	for i, share := range a.GetShares() {
-		_, ok := s.Tenant(share.GetTenant())
+		ok := s.Tenant(share.GetTenant()) != nil
 		known := share.GetState() == state.ShareOffered || share.GetState() == state.ShareActive || share.GetState() == state.ShareEnded
 		isOtherTenant := ok && share.GetTenant() != a.GetTenant()
 		sameTenant := func(o *state.ApplicationShare) bool { return o.GetTenant() == share.GetTenant() }
@@ -109,7 +109,7 @@ func (s step) storeApplication(old, next *state.Application) command.Result {
 
 // residentClient returns the client of the built-in key manager that k is mapped to, if any.
 func (s step) residentClient(k *state.ApplicationKey) (*state.Client, bool) {
-	if client, _ := s.Client(k.GetTenant(), k.GetConsumerKey()); k.IsKeyOf(client) {
+	if client := s.Client(k.GetTenant(), k.GetConsumerKey()); k.IsKeyOf(client) {
 		return client, true
 	}
 	return nil, false
@@ -194,7 +194,7 @@ func (s step) putPendingChange(c *command.PutPendingChange) command.Result {
 	if !fitsKey(in.GetTenant(), in.GetApplication(), in.GetKeyId()) || len(in.GetError()) > maxText {
 		return reject(command.Invalid)
 	}
-	old, _ := s.PendingChange(in.GetTenant(), in.GetApplication(), in.GetKeyId())
+	old := s.PendingChange(in.GetTenant(), in.GetApplication(), in.GetKeyId())
 	if r := checkGeneration(max(c.GetExpect(), 1), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -233,7 +233,7 @@ func (s step) deletePendingChange(c *command.DeletePendingChange) command.Result
 	if !fitsKey(c.GetTenant(), c.GetApplication(), c.GetKeyId()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.PendingChange(c.GetTenant(), c.GetApplication(), c.GetKeyId())
+	old := s.PendingChange(c.GetTenant(), c.GetApplication(), c.GetKeyId())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}

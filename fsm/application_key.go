@@ -44,8 +44,8 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) command.Result {
 	if old == nil && next.GetKeyManagerId() != 0 && !s.canQueueChanges(next.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
-	client, exists := s.Client(next.GetTenant(), next.GetConsumerKey())
-	if exists && next.GetKeyManagerId() == 0 { // also one that is about to be mapped
+	client := s.Client(next.GetTenant(), next.GetConsumerKey())
+	if client != nil && next.GetKeyManagerId() == 0 { // also one that is about to be mapped
 		if len(s.copyableTo(client, application.ActiveShares())) < len(application.ActiveShares()) {
 			return reject(command.Conflict)
 		}
@@ -94,8 +94,8 @@ func (s step) hasKeyManager(k *state.ApplicationKey) bool {
 	if k.GetKeyManager() == state.ResidentKeyManager {
 		return k.GetKeyManagerId() == 0
 	}
-	m, ok := s.KeyManager(k.GetTenant(), k.GetKeyManager())
-	return ok && m.GetId() == k.GetKeyManagerId()
+	m := s.KeyManager(k.GetTenant(), k.GetKeyManager())
+	return m != nil && m.GetId() == k.GetKeyManagerId()
 }
 
 // deleteApplicationKey removes an application key.

@@ -62,8 +62,8 @@ func (n *testNode) isClientRevoked(tenant, id string) bool {
 func TestACopyFollowsItsSharedClient(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithSharedApp(t)
-	clientCopy, ok := n.View().Client("acme", "shop")
-	require.True(t, ok)
+	clientCopy := n.View().Client("acme", "shop")
+	require.NotNil(t, clientCopy)
 	require.Equal(t, "default", clientCopy.GetSharedBy())
 	require.Empty(t, clientCopy.GetScopes(), "acme has accepted none")
 	require.False(t, clientCopy.GetSkipConsent())
@@ -73,11 +73,11 @@ func TestACopyFollowsItsSharedClient(t *testing.T) {
 	n.mustReject(&command.PutClient{Client: renamed, Expect: clientCopy.GetGeneration()}, command.Conflict)
 	n.mustReject(&command.DeleteClient{Tenant: "acme", Id: "shop"}, command.Conflict)
 
-	original, _ := n.View().Client("default", "shop")
+	original := n.View().Client("default", "shop")
 	changed := cloneOf(original)
 	changed.Name, changed.SharedWith, changed.Disabled = "Other", nil, true
 	n.must(&command.PutClient{Client: changed, Expect: original.GetGeneration()})
-	clientCopy, _ = n.View().Client("acme", "shop")
+	clientCopy = n.View().Client("acme", "shop")
 	assert.Equal(t, "Other", clientCopy.GetName())
 	assert.True(t, clientCopy.GetDisabled())
 	assert.True(t, n.isClientRevoked("acme", "shop"))
@@ -86,13 +86,10 @@ func TestACopyFollowsItsSharedClient(t *testing.T) {
 	next := cloneOf(a)
 	next.Shares = []*state.ApplicationShare{{Tenant: "beta", State: state.ShareActive}}
 	n.must(&command.PutApplication{Application: next, Expect: a.GetGeneration()})
-	_, ok = n.View().Client("acme", "shop")
-	assert.False(t, ok, "acme has the client after its share ended")
-	_, ok = n.View().Client("beta", "shop")
-	assert.True(t, ok, "beta has no client")
+	assert.Nil(t, n.View().Client("acme", "shop"), "acme has the client after its share ended")
+	assert.NotNil(t, n.View().Client("beta", "shop"), "beta has no client")
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "beta", State: state.ShareEnded})
-	_, hasCopy := n.View().Client("beta", "shop")
-	assert.False(t, hasCopy, "beta has the client after its share ended")
+	assert.Nil(t, n.View().Client("beta", "shop"), "beta has the client after its share ended")
 	assert.True(t, n.isClientRevoked("beta", "shop"), "beta's tokens must be revoked")
 	if !changed.GetDisabled() {
 		assert.False(t, n.isClientRevoked("default", "shop"), "the owner's tokens must stay valid")
@@ -111,7 +108,7 @@ func TestAShareTakesNoOthersClient(t *testing.T) {
 	next := cloneOf(a)
 	next.Shares = append(next.Shares, &state.ApplicationShare{Tenant: "beta", State: state.ShareActive})
 	n.mustReject(&command.PutApplication{Application: next, Expect: a.GetGeneration()}, command.Conflict)
-	c, _ := n.View().Client("beta", "shop")
+	c := n.View().Client("beta", "shop")
 	assert.Empty(t, c.GetSharedBy(), "beta's own client was replaced")
 }
 
@@ -121,7 +118,7 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithSharedApp(t)
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	m, _ := n.View().KeyManager("default", "okta")
+	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutApplicationKey{Key: applicationKey("k1", "okta", m.GetId())})
 	sandbox := applicationKey("k2", "okta", m.GetId())
 	sandbox.KeyType, sandbox.Mapped = "SANDBOX", true
@@ -131,8 +128,7 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 	n.must(&command.DeleteApplication{Tenant: "default", Id: "a1"})
 	v := n.View()
 	for _, tenant := range []string{"default", "acme"} {
-		_, ok := v.Client(tenant, "shop")
-		assert.False(t, ok, "%s has the client or its tokens yet", tenant)
+		assert.Nil(t, v.Client(tenant, "shop"), "%s has the client or its tokens yet", tenant)
 		assert.True(t, n.isClientRevoked(tenant, "shop"), "%s has the client or its tokens yet", tenant)
 	}
 	assert.True(t, n.isEnded("default", "okta", "client", "k1"), "the tokens of the client at okta are taken yet")
@@ -178,13 +174,12 @@ func TestAnIDThatWasTakenSince(t *testing.T) {
 
 	n.must(&command.DeleteTenant{Id: "acme", Force: true})
 	for range 5 {
-		if _, ok := n.View().Tenant("acme"); !ok {
+		if n.View().Tenant("acme") == nil {
 			break
 		}
 		n.must(&command.EraseTenant{Id: "acme", Limit: 1000, Last: true})
 	}
-	_, ok := n.View().Tenant("acme")
-	assert.False(t, ok, "acme is never gone")
-	c, _ := n.View().Client("beta", "shop")
+	assert.Nil(t, n.View().Tenant("acme"), "acme is never gone")
+	c := n.View().Client("beta", "shop")
 	assert.Empty(t, c.GetSharedBy(), "beta's own client was replaced")
 }

@@ -19,7 +19,7 @@ func (s step) assertedNamesOf(tenant, subject string) []state.AssertedName {
 	var issuers []string
 	for _, name := range s.OutsideIssuers(tenant) {
 		if owner != "" && s.ShareSubjects(tenant, owner, name) {
-			record, _ := s.TrustedIssuer(tenant, name)
+			record := s.TrustedIssuer(tenant, name)
 			issuers = append(issuers, cmp.Or(record.GetIssuer(), name))
 		}
 	}
@@ -69,7 +69,7 @@ func (s step) stopNames(tenant string, names []state.AssertedName, marker func(s
 func (s step) revokeTokensOfOldNames(p *state.IdentityProvider) {
 	tenant := p.GetTenant()
 	for _, name := range s.OutsideIssuers(tenant) {
-		record, _ := s.TrustedIssuer(tenant, name)
+		record := s.TrustedIssuer(tenant, name)
 		issuer := cmp.Or(record.GetIssuer(), name)
 		if !slices.Contains(s.SubjectClaims(tenant, issuer), cmp.Or(p.GetSubjectClaim(), "sub")) {
 			s.revokeExchangedFrom(issuer, tenant)

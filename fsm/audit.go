@@ -42,7 +42,7 @@ func (s step) runAudited(c *command.Audited) command.Result {
 // HasCallerEnded reports whether the token of a request has been revoked or deleted. It returns false for nil.
 func HasCallerEnded(v *state.View, t *state.CallerToken) bool {
 	if hash := t.GetAdminToken(); len(hash) == 32 {
-		_, exists := v.AdminOrBackupToken([32]byte(hash))
+		exists := v.AdminOrBackupToken([32]byte(hash)) != nil
 		return !exists
 	}
 	return slices.ContainsFunc(t.GetTargets(), func(name string) bool {

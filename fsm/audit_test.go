@@ -44,8 +44,7 @@ func TestAChangeAndItsAuditRowAreAtomic(t *testing.T) {
 	for _, row := range []string{"", "{}", `["a"]`, "{\"a\":\n1}", `{"a":"` + strings.Repeat("x", maxAuditRow) + `"}`} {
 		n.mustReject(withAuditRow(row, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "other"}}), command.Invalid)
 	}
-	_, ok := n.View().Role("default", "other")
-	assert.False(t, ok, "a change without a row")
+	assert.Nil(t, n.View().Role("default", "other"), "a change without a row")
 	lines := n.auditLines(t)
 	require.Len(t, lines, 1)
 	assert.True(t, strings.HasPrefix(lines[0], `{"seq":1,"time":1700000`), "%q", lines)

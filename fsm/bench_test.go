@@ -57,7 +57,7 @@ func BenchmarkViewClient(b *testing.B) {
 	v := n.View()
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, ok := v.Client("default", "client-07777"); !ok {
+		if v.Client("default", "client-07777") == nil {
 			b.Fatal("no client")
 		}
 	}

@@ -179,7 +179,7 @@ func (s step) subscriptionPart(found *state.Subscription, api *state.API) *state
 // whose names never pass to somebody else.
 func (s step) holderCreatedAt(of *state.Subscription) int64 {
 	manager, id := subscription.ClientIn(of.GetHolder())
-	if client, _ := s.Client(of.GetTenant(), id); manager == 0 && !client.HasDocument() {
+	if client := s.Client(of.GetTenant(), id); manager == 0 && !client.HasDocument() {
 		return client.GetCreatedAt()
 	}
 	return 0

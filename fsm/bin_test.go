@@ -106,8 +106,8 @@ func TestAClientGetsItsPlaceInTrustedIssuersBack(t *testing.T) {
 		n.must(&command.DeleteClient{Tenant: "default", Id: "job"})
 	}
 	n.undelete("default", state.BinClient, "job")
-	assert.Equal(t, []string{"job"}, recordOnly(n.View().TrustedIssuer("default", "https://ci.example")).GetClients())
-	assert.Equal(t, []string{"deleted/job"}, recordOnly(n.View().TrustedIssuer("default", "https://earlier.example")).GetClients())
+	assert.Equal(t, []string{"job"}, n.View().TrustedIssuer("default", "https://ci.example").GetClients())
+	assert.Equal(t, []string{"deleted/job"}, n.View().TrustedIssuer("default", "https://earlier.example").GetClients())
 }
 
 func TestAClientThatHasRegisteredItselfIsDeletedAtOnce(t *testing.T) {

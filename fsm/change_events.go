@@ -32,7 +32,7 @@ func (s step) replaceEvent(e *state.Event) uint64 {
 	tenant := e.GetTenant()
 	kind := e.GetKind()
 	target := e.GetTarget()
-	if old, ok := s.Revocation(tenant, "", kind, target, 0); ok {
+	if old := s.Revocation(tenant, "", kind, target, 0); old.Seq != 0 {
 		return s.PutRevocation(&old, e)
 	}
 	return s.PutRevocation(nil, e)

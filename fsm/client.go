@@ -14,7 +14,7 @@ func (s step) putClient(c *command.PutClient) command.Result {
 	if next == nil || !fitsKey(next.GetTenant(), next.GetId()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.Client(next.GetTenant(), next.GetId())
+	old := s.Client(next.GetTenant(), next.GetId())
 	if old.GetAgent() == nil {
 		next.Agent = nil
 		return s.storeClient(c)
@@ -33,22 +33,22 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	if !validKeys || !validTimes || len(next.GetSecrets()) > 2 {
 		return reject(command.Invalid)
 	}
-	tenant, ok := s.Tenant(next.GetTenant())
-	if !ok {
+	tenant := s.Tenant(next.GetTenant())
+	if tenant == nil {
 		return reject(command.NotFound)
 	}
-	old, ok := s.Client(next.GetTenant(), next.GetId())
+	old := s.Client(next.GetTenant(), next.GetId())
 	switch {
-	case c.GetExpect() == 0 && ok:
+	case c.GetExpect() == 0 && old != nil:
 		return reject(command.Exists)
-	case c.GetExpect() != 0 && !ok:
+	case c.GetExpect() != 0 && old == nil:
 		return reject(command.NotFound)
-	case ok && old.GetGeneration() != c.GetExpect():
+	case old != nil && old.GetGeneration() != c.GetExpect():
 		return reject(command.Stale)
 	case old.GetSharedBy() != "":
 		return s.putCopy(tenant, old, next)
 	}
-	if !ok {
+	if old == nil {
 		if s.IsSubject(next.GetTenant(), next.GetId()) {
 			return command.Result{Reject: command.Conflict}
 		}
@@ -57,7 +57,7 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	next.UpdatedAt = s.now
 	next.CreatedAt = s.now
 	next.SharedBy, next.SharedWith = "", old.GetSharedWith() // only the application controls sharing
-	if ok {
+	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 		carryLease(old, next)
 	}
@@ -107,8 +107,8 @@ func (s step) deleteClient(c *command.DeleteClient) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.Client(c.GetTenant(), c.GetId())
-	if !ok {
+	old := s.Client(c.GetTenant(), c.GetId())
+	if old == nil {
 		return reject(command.NotFound)
 	}
 	if c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration() {

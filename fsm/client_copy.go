@@ -80,7 +80,7 @@ func (s step) eachCopy(owner, application, tenant string, fn func(c, old *state.
 		if !ok {
 			continue
 		}
-		if old, ok := s.Client(tenant, c.GetId()); ok && old.GetSharedBy() == owner {
+		if old := s.Client(tenant, c.GetId()); old != nil && old.GetSharedBy() == owner {
 			fn(c, old)
 		}
 	}

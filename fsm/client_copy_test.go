@@ -68,8 +68,8 @@ func mustShareApplication(n *testNode) {
 
 func (n *testNode) mustGetClient(tenant, id string) *state.Client {
 	n.t.Helper()
-	c, ok := n.View().Client(tenant, id)
-	require.True(n.t, ok, "%s has no client %s", tenant, id)
+	c := n.View().Client(tenant, id)
+	require.NotNil(n.t, c, "%s has no client %s", tenant, id)
 	return c
 }
 
@@ -158,8 +158,7 @@ func TestAnEndedShareIsOver(t *testing.T) {
 	}
 	n.must(decide(state.ShareEnded))
 	n.mustReject(decide(state.ShareActive), command.NotReady)
-	_, ok := n.View().Client("acme", "shop")
-	assert.False(t, ok, "acme has the client again")
+	assert.Nil(t, n.View().Client("acme", "shop"), "acme has the client again")
 	a, _ := n.View().Application("default", "a1")
 	n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareOffered), Expect: a.GetGeneration()})
 	n.must(decide(state.ShareActive))
@@ -178,14 +177,14 @@ func TestACopyNeverNamesTheReceiversApplication(t *testing.T) {
 	original := cloneOf(n.mustGetClient("default", "shop"))
 	original.Application = "victim"
 	n.must(&command.PutClient{Client: original, Expect: original.GetGeneration()})
-	assert.Nil(t, recordOnly(n.View().Client("acme", "shop")), "it has left the shared application")
+	assert.Nil(t, n.View().Client("acme", "shop"), "it has left the shared application")
 	assert.True(t, n.isClientRevoked("acme", "shop"))
 	a, _ := n.View().Application("default", "a1")
 	for _, what := range []string{state.ShareEnded, state.ShareActive} {
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", what), Expect: a.GetGeneration()})
 		a, _ = n.View().Application("default", "a1")
 	}
-	assert.Nil(t, recordOnly(n.View().Client("acme", "shop")), "it is shared again")
+	assert.Nil(t, n.View().Client("acme", "shop"), "it is shared again")
 }
 
 // TestARemovedURIGetsNoNotifications checks that login and logout notifications stop going to a URI that the owner has

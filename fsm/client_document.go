@@ -16,14 +16,14 @@ func (s step) putDocumentClient(c *command.PutDocumentClient) command.Result {
 	if !isFromDocument || hasAdminFields || !fitsKey(next.GetTenant(), next.GetId()) {
 		return reject(command.Invalid)
 	}
-	tenant, _ := s.Tenant(next.GetTenant())
-	old, exists := s.Client(next.GetTenant(), next.GetId())
+	tenant := s.Tenant(next.GetTenant())
+	old := s.Client(next.GetTenant(), next.GetId())
 	switch {
-	case exists && !old.HasDocument():
+	case old != nil && !old.HasDocument():
 		return reject(command.Conflict)
 	case tenant.GetDisabled() || old.GetDisabled() || !tenant.AllowsDocument(next.GetId()):
 		return reject(command.Disabled)
-	case !exists:
+	case old == nil:
 		ids := s.DocumentClients(next.GetTenant())
 		if uint64(len(ids)) >= min(c.GetLimit(), state.MaxDocumentClients) {
 			return reject(command.NotReady)
@@ -45,7 +45,7 @@ func (s step) revokeDisallowedDocuments(old, next *state.Tenant) (seq uint64) {
 		return 0
 	}
 	for _, id := range s.DocumentClients(next.GetId()) {
-		if c, ok := s.Client(next.GetId(), id); ok && old.AllowsDocument(id) && !next.AllowsDocument(id) {
+		if c := s.Client(next.GetId(), id); c != nil && old.AllowsDocument(id) && !next.AllowsDocument(id) {
 			seq = s.revokeClient(next, c)
 		}
 	}

@@ -39,7 +39,7 @@ func TestDocumentClientsAreCheckedAgainOnApply(t *testing.T) {
 
 	n.must(documentTenant(tenant, "a.example"))
 	for id, want := range map[string]bool{a: false, b: true, own: false} {
-		_, revoked := n.View().Revocation("open", "", "client", id, 0)
+		revoked := n.View().Revocation("open", "", "client", id, 0).Seq != 0
 		assert.Equal(t, want, revoked, id)
 	}
 	n.must(&command.DeleteClient{Tenant: "open", Id: b})

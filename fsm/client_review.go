@@ -31,15 +31,15 @@ func (r *roleReview) compareChangedScopes() {
 
 // wasForAllClients reports whether any client could get a scope by a pattern, as at WSO2. Only an administrator registers such a scope.
 func (r *roleReview) wasForAllClients(name string) bool {
-	tenant, _ := r.Tenant(r.tenant)
-	_, wasRegistered := r.before.Scope(r.tenant, name)
+	tenant := r.Tenant(r.tenant)
+	wasRegistered := r.before.Scope(r.tenant, name) != nil
 	return !wasRegistered && tenant.GetSettings().GetWso2Compatibility() && r.MatchesScopePattern(tenant, name)
 }
 
 // listPossibleScopes returns the scopes that a client had by its registration or its subscriptions, and those of others that a
 // pattern may have given it.
 func (r *roleReview) listPossibleScopes(c *state.Client, others []string) []string {
-	tenant, _ := r.Tenant(r.tenant)
+	tenant := r.Tenant(r.tenant)
 	holder := policy.ForClient(r.before, tenant, c)
 	scopes := r.before.WithIncluded(r.tenant, holder.AppendScopes(nil))
 	for _, name := range others {
@@ -79,7 +79,7 @@ func (r *roleReview) endOwnTokens(c *state.Client, scopes []string) {
 
 // findDenied returns those of the scopes that a client cannot get for itself by the rules in v.
 func (r *roleReview) findDenied(v *state.View, c *state.Client, scopes []string) []string {
-	tenant, _ := r.Tenant(r.tenant)
+	tenant := r.Tenant(r.tenant)
 	app := r.Application(r.tenant, c.GetApplication())
 	owner := r.User(r.tenant, app.GetOwner())
 	if v == r.before && app == nil && c.GetApplication() != "" { // the command has deleted it, and its owner's roles are unknown
@@ -92,7 +92,7 @@ func (r *roleReview) findDenied(v *state.View, c *state.Client, scopes []string)
 
 func (r *roleReview) eachClientIn(ids []string, fn func(*state.Client)) {
 	for _, id := range ids {
-		if c, ok := r.Client(r.tenant, id); ok {
+		if c := r.Client(r.tenant, id); c != nil {
 			fn(c)
 		}
 	}

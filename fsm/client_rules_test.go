@@ -29,7 +29,7 @@ func TestRulesDoNotPassToTheNextClientWithAnID(t *testing.T) {
 				i, rule := testIssuer(issuer, 0), crossAppRule("chat", id)
 				i.Tenant, rule.Tenant, i.ClientId, i.Clients = c.tenant, c.tenant, id, []string{id, "other"}
 				i.ClientMapping = []*state.ClientRule{{ClientId: id, BoundClaims: []*state.BoundClaim{{Name: "sub", Patterns: []string{"job"}}}}}
-				n.must(&command.PutTrustedIssuer{Issuer: i, Expect: recordOnly(n.View().TrustedIssuer(c.tenant, issuer)).GetGeneration()})
+				n.must(&command.PutTrustedIssuer{Issuer: i, Expect: n.View().TrustedIssuer(c.tenant, issuer).GetGeneration()})
 				n.must(&command.PutCrossAppRule{Rule: rule, Expect: recordOnly(n.View().CrossAppRule(c.tenant, "chat")).GetGeneration()})
 			}
 			nameInRules("first")
@@ -45,7 +45,7 @@ func TestRulesDoNotPassToTheNextClientWithAnID(t *testing.T) {
 				n.must(&command.DeleteClient{Tenant: "default", Id: c.id})
 			}
 
-			i, deleted := recordOnly(n.View().TrustedIssuer(c.tenant, issuer)), "deleted/"+c.id
+			i, deleted := n.View().TrustedIssuer(c.tenant, issuer), "deleted/"+c.id
 			assert.Equal(t, deleted, i.GetClientId())
 			assert.Equal(t, deleted, i.GetClientMapping()[0].GetClientId())
 			assert.Equal(t, []string{deleted, "other"}, i.GetClients())
@@ -119,7 +119,7 @@ func TestRestoreReturnsARegisteredClientInPlaceOfADocument(t *testing.T) {
 	n.must(documentCommand(clientURL, 0))
 	n.restoreWith(t, backup, nil)
 
-	c := recordOnly(n.View().Client("open", clientURL))
+	c := n.View().Client("open", clientURL)
 	assert.False(t, c.HasDocument(), "the backup's rules were made for the registered client")
 	assert.True(t, c.GetDisabled())
 }

@@ -11,7 +11,7 @@ import (
 // bootstrapCluster writes the initial state of a new cluster. It returns Exists if the cluster is already
 // bootstrapped.
 func (s step) bootstrapCluster(c *command.Bootstrap) command.Result {
-	if _, ok := s.Cluster(); ok {
+	if s.Cluster() != nil {
 		return reject(command.Exists)
 	}
 	if !validBootstrap(c) {
@@ -91,8 +91,8 @@ func (s step) setIssuer(c *command.SetIssuer) command.Result {
 	if c.GetIssuer() == "" || !fitsKey(c.GetIssuer()) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.Cluster()
-	if !ok {
+	old := s.Cluster()
+	if old == nil {
 		return reject(command.NotFound)
 	}
 	if old.GetIssuer() == c.GetIssuer() && old.GetIssuerFixed() == c.GetFixed() {
@@ -151,7 +151,7 @@ func (s step) putJoinToken(c *command.PutJoinToken) command.Result {
 	if c.GetToken().GetExpiresAt() <= s.now {
 		return reject(command.AlreadyExpired)
 	}
-	if _, ok := s.JoinToken([32]byte(c.GetHash())); ok {
+	if s.JoinToken([32]byte(c.GetHash())) != nil {
 		return reject(command.Exists)
 	}
 	if HasCallerEnded(&s.View, c.GetToken().GetMaker()) {
@@ -177,9 +177,9 @@ func (s step) joinNode(c *command.Join) command.Result {
 	if cas := s.ClusterKeys("ca"); len(cas) > 0 && cas[len(cas)-1].GetVersion() != c.GetCaVersion() {
 		return reject(command.Stale) // the node would not trust the new CA, and the rotation would wait for it for ever
 	}
-	t, ok := s.JoinToken([32]byte(c.GetHash()))
+	t := s.JoinToken([32]byte(c.GetHash()))
 	switch {
-	case !ok:
+	case t == nil:
 		return reject(command.NotFound)
 	case t.GetExpiresAt() <= s.now:
 		return reject(command.AlreadyExpired)
@@ -188,11 +188,11 @@ func (s step) joinNode(c *command.Join) command.Result {
 	case t.GetNonVoter() && !n.GetNonVoter():
 		return reject(command.Conflict)
 	}
-	old, ok := s.Node(n.GetId())
+	old := s.Node(n.GetId())
 	switch {
-	case ok && !old.GetRemoved() && !bytes.Equal(old.GetPublicKey(), n.GetPublicKey()):
+	case old != nil && !old.GetRemoved() && !bytes.Equal(old.GetPublicKey(), n.GetPublicKey()):
 		return reject(command.Exists)
-	case ok && old.GetRemoved() && t.GetUsedBy() != "":
+	case old != nil && old.GetRemoved() && t.GetUsedBy() != "":
 		return reject(command.AlreadyUsed) // a removed node needs a new token
 	}
 	used := cloneOf(t)
@@ -216,9 +216,9 @@ func (s step) putNode(c *command.PutNode) command.Result {
 	if !fitsKey(n.GetId()) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.Node(n.GetId())
+	old := s.Node(n.GetId())
 	switch {
-	case !ok:
+	case old == nil:
 		return reject(command.NotFound)
 	case old.GetRemoved():
 		return reject(command.Disabled)
@@ -236,8 +236,8 @@ func (s step) removeNode(c *command.RemoveNode) command.Result {
 	if !fitsKey(c.GetId()) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.Node(c.GetId())
-	if !ok {
+	old := s.Node(c.GetId())
+	if old == nil {
 		return reject(command.NotFound)
 	}
 	if old.GetRemoved() && c.GetHasStopped() {
@@ -259,11 +259,11 @@ func (s step) putGateway(c *command.PutGateway) command.Result {
 	if g.GetId() == "" || !fitsKey(g.GetId()) || len(g.GetCredential()) != 32 {
 		return reject(command.Invalid)
 	}
-	old, _ := s.Gateway(g.GetId())
+	old := s.Gateway(g.GetId())
 	if c.GetExpect() != 0 && c.GetExpect() != old.GetGeneration() {
 		return reject(command.Stale)
 	}
-	if other, ok := s.GatewayByCredential([32]byte(g.GetCredential())); ok && other.GetId() != g.GetId() {
+	if other := s.GatewayByCredential([32]byte(g.GetCredential())); other != nil && other.GetId() != g.GetId() {
 		return reject(command.Conflict)
 	}
 	g.Generation = s.index
@@ -275,8 +275,8 @@ func (s step) deleteGateway(c *command.DeleteGateway) command.Result {
 	if !fitsKey(c.GetId()) {
 		return reject(command.Invalid)
 	}
-	g, ok := s.Gateway(c.GetId())
-	if !ok {
+	g := s.Gateway(c.GetId())
+	if g == nil {
 		return reject(command.NotFound)
 	}
 	s.DeleteGateway(g)
@@ -303,9 +303,9 @@ func (s step) putAdminToken(c *command.PutAdminToken) command.Result {
 // recordBackup notes a stored backup. An older one replaces the newest only if that lies in the future, as it
 // does after the clock was set back.
 func (s step) recordBackup(c *command.RecordBackup) command.Result {
-	old, ok := s.Cluster()
+	old := s.Cluster()
 	b := c.GetBackup()
-	if !ok || b.GetTakenAt() <= 0 {
+	if old == nil || b.GetTakenAt() <= 0 {
 		return reject(command.Invalid)
 	}
 	next := cloneOf(old)

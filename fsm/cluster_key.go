@@ -69,11 +69,11 @@ func (s step) setStatus(keys []*state.ClusterKey, status string) {
 // resealKeys replaces sealed values. It keeps generations and writes no event, because the keys stay the same. A key
 // that was dropped or replaced since the caller read it is left alone.
 func (s step) resealKeys(c *command.ResealKeys) command.Result {
-	cluster, ok := s.Cluster()
+	cluster := s.Cluster()
 	isUnfit := func(k *command.ResealedKey) bool {
 		return len(k.GetSealed()) == 0 || !fitsKey(k.GetName(), k.GetTenant(), k.GetId())
 	}
-	if !ok || slices.ContainsFunc(c.GetKeys(), isUnfit) {
+	if cluster == nil || slices.ContainsFunc(c.GetKeys(), isUnfit) {
 		return reject(command.Invalid)
 	}
 	for _, k := range c.GetKeys() {
@@ -81,7 +81,7 @@ func (s step) resealKeys(c *command.ResealKeys) command.Result {
 			sum := sha256.Sum256(sealed)
 			return bytes.Equal(sum[:], k.GetPrevious())
 		}
-		if old, ok := s.SigningKey(k.GetTenant(), k.GetId()); ok && isReplaced(old.GetSealed()) {
+		if old := s.SigningKey(k.GetTenant(), k.GetId()); old != nil && isReplaced(old.GetSealed()) {
 			next := cloneOf(old)
 			next.Sealed = k.GetSealed()
 			s.PutSigningKey(next)

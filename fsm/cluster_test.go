@@ -34,8 +34,8 @@ func TestBootstrapSucceedsOnlyOnce(t *testing.T) {
 	v := n.View()
 	assert.EqualValues(t, 1, v.Epoch())
 	assert.EqualValues(t, 1, v.Counters().Level)
-	a, ok := n.View().AdminToken(digest32("admin"))
-	require.True(t, ok, "no admin token")
+	a := n.View().AdminToken(digest32("admin"))
+	require.NotNil(t, a, "no admin token")
 	assert.Equal(t, "bootstrap", a.GetId(), "no admin token")
 }
 
@@ -80,7 +80,7 @@ func TestJoinNeedsAValidUnusedToken(t *testing.T) {
 	again := join("t2", "n2", "k9")
 	again.Node.NonVoter = true
 	n.must(again)
-	m, _ := n.View().Node("n2")
+	m := n.View().Node("n2")
 	assert.False(t, m.GetRemoved(), "rejoined")
 	assert.Equal(t, string(digest("k9")), string(m.GetPublicKey()), "rejoined")
 	assert.Equal(t, t0, m.GetJoinedAt(), "rejoined")
@@ -98,7 +98,7 @@ func TestMemberRecordsCanBeChanged(t *testing.T) {
 	n.mustReject(node("none", "n1 key"), command.NotFound)
 	n.mustReject(node("n1", "another"), command.Conflict)
 	n.must(node("n1", "n1 key"))
-	m, _ := n.View().Node("n1")
+	m := n.View().Node("n1")
 	assert.False(t, m.GetRemoved(), "after the change")
 	assert.Equal(t, t0, m.GetJoinedAt(), "after the change")
 	assert.Equal(t, "new", m.GetApiAddr(), "after the change")
@@ -118,7 +118,7 @@ func TestANewIssuerReachesGateways(t *testing.T) {
 	n.must(set("https://c", true))
 	n.mustReject(set("https://d", false), command.Conflict)
 	n.must(set("https://b", true))
-	c, _ := n.View().Cluster()
+	c := n.View().Cluster()
 	got := c.GetFormerIssuers()
 	require.Len(t, got, 2)
 	assert.Equal(t, "https://c", got[0])
@@ -126,7 +126,7 @@ func TestANewIssuerReachesGateways(t *testing.T) {
 	for _, name := range []string{"1", "2", "3", "4", "5", "6", "7", "8", "9", "10"} {
 		n.must(set("https://"+name, true))
 	}
-	c, _ = n.View().Cluster()
+	c = n.View().Cluster()
 	assert.Len(t, c.GetFormerIssuers(), formerIssuers)
 }
 
@@ -142,7 +142,7 @@ func TestTenantsAndSharedKeysCanBeUpdated(t *testing.T) {
 	n.mustReject(tenant("default", 9), command.Stale)
 	n.must(tenant("acme", 0))
 	n.must(tenant("default", 1))
-	d, _ := n.View().Tenant("default")
+	d := n.View().Tenant("default")
 	assert.EqualValues(t, 600, d.GetLongestLifetime(), "the longest lifetime that was ever allowed is forgotten")
 
 	put := func(version uint32, fresh bool, public string) *command.PutClusterKey {

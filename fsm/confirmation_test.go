@@ -22,6 +22,7 @@ func TestARestoreKeepsWhoHasDisabledAnAPI(t *testing.T) {
 		n.restoreWith(t, backup, nil)
 		restored, err := n.View().API("default", disabled.GetName())
 		require.NoError(t, err)
+		require.NotNil(t, restored)
 		assert.True(t, restored.GetDisabled())
 		assert.Equal(t, byAdmin, restored.GetDisabledByAdmin())
 	}

@@ -119,7 +119,7 @@ func hasInvalidCounts(at *command.APICounts) bool {
 
 func (s step) recordCountsAt(at *command.APICounts) {
 	api := s.API(at.GetTenant(), at.GetApi())
-	if tenant, exists := s.Tenant(at.GetTenant()); !exists || tenant.GetDeletion() != nil || api == nil {
+	if tenant := s.Tenant(at.GetTenant()); tenant == nil || tenant.GetDeletion() != nil || api == nil {
 		return
 	}
 	offered := make([]*state.Plan, len(api.GetPlans())) // read when first needed

@@ -132,6 +132,7 @@ func TestUsageKeepsTheNameOfAnApplicationThatWasPurgedBeforeItsReport(t *testing
 	n := newMeteredNode(t)
 	app, err := n.View().Application("default", "a1")
 	require.NoError(t, err)
+	require.NotNil(t, app)
 	n.must(&command.DeleteApplication{Tenant: "default", Id: "a1", Purge: true})
 	n.must(recordCalls(0, 1, callsAt(t0/1000, 1)))
 	assert.Equal(t, app.GetName(), n.meteredUsage().GetName())
@@ -202,6 +203,7 @@ func TestOfferedPlanMustExistAndCannotBeDeleted(t *testing.T) {
 	n.undelete("default", state.BinAPI, "metered")
 	api, err := n.View().API("default", "metered")
 	require.NoError(t, err)
+	require.NotNil(t, api)
 	assert.Empty(t, api.GetPlans())
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 func testCredential(owner, id, kind string) *state.Credential {
@@ -116,7 +117,7 @@ func TestAChallengeIsAnsweredOnce(t *testing.T) {
 	n.mustReject(use("p", "c2", seconds(300)), command.AlreadyUsed)
 	n.mustReject(use("p", "c3", seconds(-1)), command.AlreadyExpired)
 	n.mustReject(use("p", strings.Repeat("c", maxPart+1), seconds(300)), command.Invalid)
-	_, err := n.View().Credential("default", "u1", "q")
+	_, err := teststate.Required(n.View().Credential("default", "u1", "q"))
 	assert.Error(t, err, "a refused passkey is stored")
 }
 

@@ -34,11 +34,11 @@ func (s step) checkNewRequest(
 	if size > maxWaitingText {
 		return command.Invalid
 	}
-	t, ok := s.Tenant(tenant)
-	c, known := s.Client(tenant, client)
-	known = known || generation == 0 && t.AllowsDocument(client) // such a client has no row until a user consents
+	t := s.Tenant(tenant)
+	c := s.Client(tenant, client)
+	known := c != nil || generation == 0 && t.AllowsDocument(client) // such a client has no row until a user consents
 	switch {
-	case !ok || !known:
+	case t == nil || !known:
 		return command.NotFound
 	case t.GetDisabled() || c.GetDisabled():
 		return command.Disabled

@@ -43,6 +43,7 @@ func (n *testNode) mustGetDevice(t *testing.T) *state.DeviceRequest {
 	t.Helper()
 	d, err := n.View().DeviceRequest("default", digest("d1"))
 	require.NoError(t, err)
+	require.NotNil(t, d)
 	return d
 }
 
@@ -116,8 +117,9 @@ func TestADecisionIsMadeOnce(t *testing.T) {
 	assert.Equal(t, state.StatusApproved, d.GetStatus())
 	assert.Equal(t, "g1", d.GetAuthorization().GetGrant())
 	assert.NotZero(t, d.GetDecidedAt())
-	_, err := n.View().DeviceByUserCode("default", "BCDF")
-	assert.True(t, isMissingRow(t, err), "the user code of a decided request still finds it")
+	found, _, err := n.View().DeviceByUserCode("default", "BCDF")
+	require.NoError(t, err)
+	assert.Nil(t, found, "the user code of a decided request still finds it")
 	n.must(startDevice("d2", "BCDF"))
 	n.must(&command.DecideDevice{Tenant: "default", Hash: digest("d2")})
 	n.mustReject(&command.DecideDevice{Tenant: "default", Hash: digest("d2"), Authorization: testAuthorization("g3")}, command.AlreadyUsed)
@@ -145,6 +147,7 @@ func TestAnEndedLoginDecidesNoRequest(t *testing.T) {
 		n := newNodeWithRequests(t)
 		alice, err := n.View().User("default", "u1")
 		require.NoError(t, err)
+		require.NotNil(t, alice)
 		next := testUser("u1", "alice")
 		next.Disabled = disabled
 		n.now += 1000

@@ -37,17 +37,17 @@ func (s step) putUserStore(c *command.PutUserStore) command.Result {
 	if !asciiName(next.GetName()) || !isComplete || proto.Size(next) > maxDirectory {
 		return reject(command.Invalid)
 	}
-	old, ok := s.UserStore(next.GetTenant(), next.GetName())
+	old := s.UserStore(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !ok && len(s.UserStores(next.GetTenant())) >= maxDirectories {
+	if old == nil && len(s.UserStores(next.GetTenant())) >= maxDirectories {
 		return reject(command.NotReady)
 	}
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
-	if ok {
+	if old != nil {
 		next.Id = old.GetId()
 		next.Name = old.GetName()
 		next.CreatedAt = old.GetCreatedAt()
@@ -62,12 +62,12 @@ func (s step) deleteUserStore(c *command.DeleteUserStore) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.UserStore(c.GetTenant(), c.GetName())
+	old := s.UserStore(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
 	for _, realm := range s.KerberosRealms(c.GetTenant()) {
-		if used, ok := s.UserStore(c.GetTenant(), realm.GetUserStore()); ok && used.GetId() == old.GetId() {
+		if used := s.UserStore(c.GetTenant(), realm.GetUserStore()); used != nil && used.GetId() == old.GetId() {
 			return reject(command.Conflict)
 		}
 	}
@@ -85,22 +85,22 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) command.Result {
 	if next.GetId() == "" || proto.Size(next) > maxDirectory || !validLists(next.GetServices(), next.GetTrustedRealms()) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.KerberosRealm(next.GetTenant(), next.GetName())
+	old := s.KerberosRealm(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !ok && len(s.KerberosRealms(next.GetTenant())) >= maxDirectories {
+	if old == nil && len(s.KerberosRealms(next.GetTenant())) >= maxDirectories {
 		return reject(command.NotReady)
 	}
 	if next.GetUserStore() != "" {
-		if _, ok := s.UserStore(next.GetTenant(), next.GetUserStore()); !ok {
+		if s.UserStore(next.GetTenant(), next.GetUserStore()) == nil {
 			return reject(command.Conflict)
 		}
 	}
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
-	if ok {
+	if old != nil {
 		next.Id, next.CreatedAt = old.GetId(), old.GetCreatedAt()
 	}
 	s.PutKerberosRealm(next)
@@ -113,7 +113,7 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) command.Result {
 // revokeLostTrust ends the logins with tickets from the realms that old trusts and next does not. It returns the last event number, or 0.
 func (s step) revokeLostTrust(old, next *state.KerberosRealm) (seq uint64) {
 	for _, name := range old.GetTrustedRealms() {
-		if other, ok := s.KerberosRealm(old.GetTenant(), name); ok && !slices.Contains(next.GetTrustedRealms(), name) {
+		if other := s.KerberosRealm(old.GetTenant(), name); other != nil && !slices.Contains(next.GetTrustedRealms(), name) {
 			seq = s.revokeLogins(old.GetTenant(), state.TrustMarker(old.GetId(), other.GetId()))
 		}
 	}

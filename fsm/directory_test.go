@@ -32,11 +32,11 @@ func TestUserStoresAndRealmsKeepTheirIdentityWhenChanged(t *testing.T) {
 	n.must(&command.PutUserStore{Store: userStore("CORP")})
 	again := userStore("corp")
 	n.mustReject(&command.PutUserStore{Store: again}, command.Exists)
-	first, _ := n.View().UserStore("default", "Corp")
+	first := n.View().UserStore("default", "Corp")
 	again.Id, again.Order = "another", 7
 	n.must(&command.PutUserStore{Store: again, Expect: first.GetGeneration()})
-	got, ok := n.View().UserStoreByID("default", first.GetId())
-	require.True(t, ok, "a change makes it another one")
+	got := n.View().UserStoreByID("default", first.GetId())
+	require.NotNil(t, got, "a change makes it another one")
 	assert.Equal(t, "CORP", got.GetName(), "a change makes it another one")
 	assert.EqualValues(t, 7, got.GetOrder(), "a change makes it another one")
 	assert.Equal(t, first.GetCreatedAt(), got.GetCreatedAt(), "a change makes it another one")
@@ -54,8 +54,7 @@ func TestUserStoresAndRealmsKeepTheirIdentityWhenChanged(t *testing.T) {
 		assert.Equal(t, command.Invalid, n.applyOne(&command.PutUserStore{Store: bad}).Reject, name)
 	}
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
-	_, ok = n.View().KerberosRealm("default", "example.com")
-	assert.False(t, ok, "a realm in small letters is another realm (RFC 4120 §6.1)")
+	assert.Nil(t, n.View().KerberosRealm("default", "example.com"), "a realm in small letters is another realm (RFC 4120 §6.1)")
 	nowhere := kerberosRealm("LAB")
 	nowhere.UserStore = "gone"
 	n.mustReject(&command.PutKerberosRealm{Realm: nowhere}, command.Conflict)

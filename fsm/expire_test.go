@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // TestExpireTakesNothingEarly checks that a row is deleted only after it expires by the cluster clock,
@@ -120,7 +121,7 @@ func TestOneRangeTakesManyOpaqueTokens(t *testing.T) {
 	n.now += 180_000
 	n.must(&command.Expire{UpTo: n.now})
 	for i := range int64(5) {
-		_, err := n.View().OpaqueToken(state.ExpiryMinute(seconds(60*(i+1))), digest32(fmt.Sprint(i)))
+		_, err := teststate.Required(n.View().OpaqueToken(state.ExpiryMinute(seconds(60*(i+1))), digest32(fmt.Sprint(i))))
 		if i < 3 {
 			assert.ErrorIs(t, err, storage.ErrNotFound, "the token of %d s", 60*(i+1))
 		} else {

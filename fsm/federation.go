@@ -30,17 +30,17 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) command.Result
 	if !asciiName(next.GetName()) || !isComplete || proto.Size(next) > maxProvider {
 		return reject(command.Invalid)
 	}
-	old, ok := s.IdentityProvider(next.GetTenant(), next.GetName())
+	old := s.IdentityProvider(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !ok && len(s.IdentityProviders(next.GetTenant())) >= maxProviders {
+	if old == nil && len(s.IdentityProviders(next.GetTenant())) >= maxProviders {
 		return reject(command.NotReady)
 	}
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
-	if ok {
+	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 		same := old.GetIssuer() == next.GetIssuer() && old.GetKind() == next.GetKind() && old.GetSubjectClaim() == next.GetSubjectClaim()
 		if same || c.GetKeepAccounts() {
@@ -61,18 +61,19 @@ func (s step) putServiceProvider(c *command.PutServiceProvider) command.Result {
 	if len(next.GetMetadata()) == 0 || !validNames(next.GetRoles()) || proto.Size(next) > maxProvider {
 		return reject(command.Invalid)
 	}
-	old, ok := s.ServiceProvider(next.GetTenant(), next.GetEntityId())
+	old := s.ServiceProvider(next.GetTenant(), next.GetEntityId())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !ok && len(s.ServiceProviders(next.GetTenant())) >= maxProviders {
+	if old == nil && len(s.ServiceProviders(next.GetTenant())) >= maxProviders {
 		return reject(command.NotReady)
 	}
 	next.Generation = s.index
-	next.CreatedAt = s.creationTime(old, ok)
+	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
 	s.PutServiceProvider(next)
-	if wasEnabled := ok && !old.GetDisabled(); wasEnabled && (next.GetDisabled() || state.AllowsLess(old.GetRoles(), next.GetRoles())) {
+	wasEnabled := old != nil && !old.GetDisabled()
+	if wasEnabled && (next.GetDisabled() || state.AllowsLess(old.GetRoles(), next.GetRoles())) {
 		s.revokeServiceProvider(next.GetTenant(), next.GetEntityId())
 	}
 	return command.Result{Generation: s.index}
@@ -93,7 +94,7 @@ func (s step) deleteIdentityProvider(c *command.DeleteIdentityProvider) command.
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.IdentityProvider(c.GetTenant(), c.GetName())
+	old := s.IdentityProvider(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}

@@ -33,12 +33,12 @@ func TestAProviderKeepsItsIDUntilDeleted(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
-	first, _ := n.View().IdentityProvider("default", "corp")
+	first := n.View().IdentityProvider("default", "corp")
 	again := identityProvider("corp")
 	again.Id = "other"
 	n.must(&command.PutIdentityProvider{Provider: again, Expect: first.GetGeneration()})
-	p, ok := n.View().IdentityProviderByID("default", "p-corp")
-	require.True(t, ok, "a change gave the provider another id")
+	p := n.View().IdentityProviderByID("default", "p-corp")
+	require.NotNil(t, p, "a change gave the provider another id")
 	assert.Equal(t, "corp", p.GetName(), "a change gave the provider another id")
 	n.mustReject(&command.PutIdentityProvider{Provider: identityProvider("corp")}, command.Exists)
 	n.mustReject(&command.PutIdentityProvider{Provider: identityProvider("corp"), Expect: first.GetGeneration()}, command.Stale)
@@ -83,12 +83,12 @@ func TestAProviderThatMovesGetsANewID(t *testing.T) {
 		}{{true, "p-corp"}, {false, "new"}} {
 			n := newBootedNode(t)
 			n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
-			old, _ := n.View().IdentityProvider("default", "corp")
+			old := n.View().IdentityProvider("default", "corp")
 			next := identityProvider("corp")
 			next.Id = "new"
 			change(next)
 			n.must(&command.PutIdentityProvider{Provider: next, Expect: old.GetGeneration(), KeepAccounts: c.keep})
-			p, _ := n.View().IdentityProvider("default", "corp")
+			p := n.View().IdentityProvider("default", "corp")
 			assert.Equal(t, c.id, p.GetId(), "another %s, keep %v", name, c.keep)
 			assert.Equal(t, old.GetCreatedAt(), p.GetCreatedAt(), "another %s, keep %v", name, c.keep)
 		}

@@ -119,7 +119,7 @@ func (p tenantPart) commands(manager uint64) []command.Command {
 func (n *testNode) addParts(count int) {
 	n.t.Helper()
 	n.must(&command.PutKeyManager{KeyManager: keyManager("elsewhere")})
-	m, _ := n.View().KeyManager("default", "elsewhere")
+	m := n.View().KeyManager("default", "elsewhere")
 	var all []command.Command
 	for p := range tenantPart(count) {
 		all = append(all, p.commands(m.GetId())...)
@@ -292,7 +292,7 @@ func TestAScopeThatNoTokenCanHaveEndsNoTokenWithOtherScopes(t *testing.T) {
 	n.addRole("clerk")
 	head := n.View().Head()
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "new", Roles: []string{"clerk"}, Api: "orders"}})
-	_, isRevoked := n.View().Revocation("default", "", state.MarkerKind, state.ScopeMarker("new"), 0)
+	isRevoked := n.View().Revocation("default", "", state.MarkerKind, state.ScopeMarker("new"), 0).Seq != 0
 	assert.True(t, isRevoked)
 	assert.Equal(t, head+1, n.View().Head())
 }
@@ -301,7 +301,7 @@ func TestTheTenantsLongestLifetimeFollowsItsClients(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	put := func(id string, access, refresh int64) {
-		old, _ := n.View().Client("default", id)
+		old := n.View().Client("default", id)
 		c := &state.Client{Tenant: "default", Id: id, AccessTokenLifetime: access, RefreshTokenLifetime: refresh}
 		n.must(&command.PutClient{Client: c, Expect: old.GetGeneration()})
 	}

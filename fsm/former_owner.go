@@ -12,7 +12,7 @@ const formerOwner = "former "
 // isDeletedClient reports whether an owner is a client that does not exist.
 func (s step) isDeletedClient(tenant, owner string) bool {
 	id, isClient := strings.CutPrefix(owner, state.ClientOwner)
-	_, exists := s.Client(tenant, id)
+	exists := s.Client(tenant, id) != nil
 	return isClient && !exists
 }
 

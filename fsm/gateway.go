@@ -68,9 +68,9 @@ func (s step) assumeUnknownInstances() {
 // that the lost history can have used, and makes all gateways load a snapshot.
 func (s step) reportLostHistory(c *command.ReportLostHistory) command.Result {
 	span := s.SpanAt(c.GetSeq())
-	cluster, ok := s.Cluster()
+	cluster := s.Cluster()
 	wellFormed := len(c.GetHash()) == state.SpanHashSize && c.GetSeq() < 1<<62
-	if !ok || !wellFormed || bytes.Equal(span.GetHash(), c.GetHash()) {
+	if cluster == nil || !wellFormed || bytes.Equal(span.GetHash(), c.GetHash()) {
 		return reject(command.Invalid)
 	}
 	if resumed := cluster.GetLostHistory().GetResumedAt(); c.GetSeq() < resumed {

@@ -12,12 +12,12 @@ import (
 // versions recorded in d. It returns the tenant and the client. After a change it returns command.Stale, and
 // the grant must be validated again.
 func (s step) checkGenerations(a *state.Authorization, d *command.Decided) (*state.Tenant, *state.Client, command.Reject) {
-	tenant, ok := s.Tenant(a.GetTenant())
-	if !ok {
+	tenant := s.Tenant(a.GetTenant())
+	if tenant == nil {
 		return nil, nil, command.NotFound
 	}
-	client, ok := s.Client(a.GetTenant(), a.GetClientId())
-	if !ok {
+	client := s.Client(a.GetTenant(), a.GetClientId())
+	if client == nil {
 		return nil, nil, command.NotFound
 	}
 	if tenant.GetDisabled() || client.GetDisabled() {
@@ -314,8 +314,8 @@ func (s step) endGrant(tenant, client, grant string) (seq uint64) {
 	if f != nil {
 		s.DeleteFamily(f)
 	}
-	t, _ := s.Tenant(tenant)
-	c, _ := s.Client(tenant, client)
+	t := s.Tenant(tenant)
+	c := s.Client(tenant, client)
 	lifetime := state.LongestAccessLifetime(t, c)
 	return s.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: "grant", Target: grant, ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),

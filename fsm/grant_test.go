@@ -8,13 +8,14 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // newNodeWithCode returns a node with one client, and a command that redeems a code.
 func newNodeWithCode(t *testing.T) (*testNode, *command.Redeem) {
 	t.Helper()
 	n := newBootedNode(t)
-	app, _ := n.View().Client("default", "app")
+	app := n.View().Client("default", "app")
 	generation := app.GetGeneration()
 	return n, &command.Redeem{
 		ValueKind: "code", ValueId: "c1", ValueExpiresAt: seconds(60), RevokeOnReuse: true,
@@ -31,7 +32,7 @@ func rotateCommand(decided *command.Decided, presented, next string, grace int64
 
 func (n *testNode) family(t *testing.T) *state.RefreshFamily {
 	t.Helper()
-	f, err := n.View().RefreshFamily("default", "g1")
+	f, err := teststate.Required(n.View().RefreshFamily("default", "g1"))
 	if err != nil {
 		return nil
 	}
@@ -184,7 +185,7 @@ func TestAFamilyLengthensItsClientsRevocations(t *testing.T) {
 	n, redeem := newNodeWithCode(t)
 	redeem.Family.ExpiresAt = seconds(90 * 86_400)
 	n.must(redeem)
-	c, _ := n.View().Client("default", "app")
+	c := n.View().Client("default", "app")
 	assert.GreaterOrEqual(t, c.GetLongestLifetime(), int64(90*86_400-1))
 }
 

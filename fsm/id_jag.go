@@ -56,7 +56,7 @@ func (s step) revokeAtReceivers(tenant, kind, target string) {
 	routes := s.IDJAGRoutes(tenant)
 	for _, route := range slices.Compact(routes) {
 		end := state.RevocationExpiry(s.now/1000, state.IDJAGLifetime) // such a token expires with its ID-JAG
-		if t, ok := s.Tenant(route.Receiver); ok && t.GetDeletion() == nil {
+		if t := s.Tenant(route.Receiver); t != nil && t.GetDeletion() == nil {
 			s.mergeRevocation(&state.Event{Tenant: route.Receiver, Kind: state.MarkerKind, Target: route.Target(kind, target), ExpiresAt: end})
 		} else if route.Receiver != tenant {
 			s.awaitGatewaysOf(tenant, route.Receiver, end)

@@ -38,26 +38,26 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) command.Result {
 	if !validBoundClaims(next.GetBoundClaims()) || !validClientMapping(next) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.TrustedIssuer(next.GetTenant(), next.RecordName())
+	old := s.TrustedIssuer(next.GetTenant(), next.RecordName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if ok && old.GetIssuer() != next.GetIssuer() { // the new issuer would take over the old one's subjects
+	if old != nil && old.GetIssuer() != next.GetIssuer() { // the new issuer would take over the old one's subjects
 		return reject(command.Invalid)
 	}
-	if !ok && len(s.TrustedIssuers(next.GetTenant())) >= maxIssuers {
+	if old == nil && len(s.TrustedIssuers(next.GetTenant())) >= maxIssuers {
 		return reject(command.NotReady)
 	}
 	next.Generation = s.index
-	next.CreatedAt = s.creationTime(old, ok)
+	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
-	m, _ := s.KeyManagerOf(next.GetTenant(), next.GetIssuer())
-	wasTrusted := ok && !old.GetDisabled()
+	m := s.KeyManagerOf(next.GetTenant(), next.GetIssuer())
+	wasTrusted := old != nil && !old.GetDisabled()
 	if wasTrusted && cmp.Or(admitsLess(old, next), takesRolesAway(old, next), replacesKeys(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
-	if !ok && m.AllowsExchange() && len(s.TrustedIssuersOf(next.GetTenant(), next.GetIssuer())) == 1 {
+	if old == nil && m.AllowsExchange() && len(s.TrustedIssuersOf(next.GetTenant(), next.GetIssuer())) == 1 {
 		s.revokeIssuerMarker(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
 	}
 	return command.Result{Generation: s.index}
@@ -120,7 +120,7 @@ func (s step) deleteTrustedIssuer(c *command.DeleteTrustedIssuer) command.Result
 	if !fitsKey(c.GetTenant(), c.GetIssuer()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.TrustedIssuer(c.GetTenant(), c.GetIssuer())
+	old := s.TrustedIssuer(c.GetTenant(), c.GetIssuer())
 	r := deleteRecord(c.GetTenant(), c.GetIssuer(), c.GetExpect(), s.TrustedIssuer, s.DeleteTrustedIssuer)
 	if r.Reject != command.Accepted {
 		return r
@@ -160,7 +160,7 @@ func (s step) assignSubject(c *command.AssignSubject) (r command.Result) {
 		return reject(command.Invalid)
 	}
 	user := s.UserBySubject(tenant, subject)
-	if _, isClient := s.Client(tenant, subject); isClient || user != nil || s.IsQualifiedSubject(tenant, subject) {
+	if s.Client(tenant, subject) != nil || user != nil || s.IsQualifiedSubject(tenant, subject) {
 		return reject(command.Conflict)
 	}
 	owner := s.IssuerOfSubject(tenant, subject)
@@ -202,10 +202,10 @@ func keysFit(i *state.TrustedIssuer) bool {
 // isIssuerUnchanged reports whether the external issuer whose token or assertion was exchanged for
 // authorization a is still enabled and unmodified. generation is the expected version of the issuer's record.
 func (s step) isIssuerUnchanged(a *state.Authorization, generation uint64) bool {
-	if issuer, ok := s.TrustedIssuer(a.GetTenant(), a.GetIssuer()); ok {
+	if issuer := s.TrustedIssuer(a.GetTenant(), a.GetIssuer()); issuer != nil {
 		return !issuer.GetDisabled() && issuer.GetGeneration() == generation
 	}
-	m, ok := s.KeyManagerOf(a.GetTenant(), a.GetIssuer())
-	canExchange := ok && m.AllowsExchange() && !m.GetDisabled()
+	m := s.KeyManagerOf(a.GetTenant(), a.GetIssuer())
+	canExchange := m != nil && m.AllowsExchange() && !m.GetDisabled()
 	return canExchange && m.GetGeneration() == generation
 }

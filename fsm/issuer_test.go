@@ -34,8 +34,8 @@ func TestTrustedIssuerWritesCheckTheGeneration(t *testing.T) {
 	n := newBootedNode(t)
 	const iss = "https://idp.example"
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 0)})
-	first, ok := n.View().TrustedIssuer("default", iss)
-	require.True(t, ok)
+	first := n.View().TrustedIssuer("default", iss)
+	require.NotNil(t, first)
 	require.NotZero(t, first.GetGeneration())
 	require.NotZero(t, first.GetCreatedAt())
 	n.mustReject(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 60)}, command.Exists)
@@ -43,13 +43,12 @@ func TestTrustedIssuerWritesCheckTheGeneration(t *testing.T) {
 	n.mustReject(&command.PutTrustedIssuer{Issuer: testIssuer(iss+"/", 60), Expect: 3}, command.NotFound)
 	n.now += 5000
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 60), Expect: first.GetGeneration()})
-	second, _ := n.View().TrustedIssuer("default", iss)
+	second := n.View().TrustedIssuer("default", iss)
 	assert.Greater(t, second.GetGeneration(), first.GetGeneration(), "changed")
 	assert.Equal(t, first.GetCreatedAt(), second.GetCreatedAt(), "changed")
 	assert.NotEqual(t, first.GetUpdatedAt(), second.GetUpdatedAt(), "changed")
 	for _, other := range []string{"https://IDP.example", iss + "/", "https://idp.example:443"} {
-		_, ok := n.View().TrustedIssuer("default", other)
-		assert.False(t, ok, "%s passes for %s", other, iss)
+		assert.Nil(t, n.View().TrustedIssuer("default", other), "%s passes for %s", other, iss)
 	}
 	n.mustReject(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: iss, Expect: first.GetGeneration()}, command.Stale)
 	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: iss})
@@ -110,9 +109,9 @@ func TestAGrantFailsIfItsIssuerChanged(t *testing.T) {
 			t.Parallel()
 			n := newBootedNode(t)
 			n.must(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 0)})
-			c, _ := n.View().Client("default", "app")
-			i, _ := n.View().TrustedIssuer("default", iss)
-			tenant, _ := n.View().Tenant("default")
+			c := n.View().Client("default", "app")
+			i := n.View().TrustedIssuer("default", iss)
+			tenant := n.View().Tenant("default")
 			redeem := func(id string) *command.Redeem {
 				return &command.Redeem{
 					ValueKind: "grant assertion", ValueId: id, ValueExpiresAt: seconds(600),
@@ -138,7 +137,7 @@ func TestARestoreKeepsRecordsOfOneIssuerApart(t *testing.T) {
 	n.must(&command.PutTrustedIssuer{Issuer: record("east", issuer, "old")})
 	n.must(&command.PutTrustedIssuer{Issuer: record("west", issuer, "")})
 	backup := n.snapshot()
-	east, _ := n.View().TrustedIssuer("default", "east")
+	east := n.View().TrustedIssuer("default", "east")
 	n.must(&command.PutTrustedIssuer{Issuer: record("east", issuer, "new"), Expect: east.GetGeneration()})
 	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: "west"})
 	n.must(&command.PutTrustedIssuer{Issuer: record("north", issuer, "")})

@@ -22,7 +22,7 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newFilledNode(t)
-			m, _ := n.View().KeyManager("default", "okta")
+			m := n.View().KeyManager("default", "okta")
 			link := func(until int64, expect uint64) uint64 {
 				k := applicationKey("k3", m.GetName(), m.GetId())
 				k.KeyType, k.Mapped, k.Until = "SANDBOX", true, until
@@ -31,6 +31,7 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 			lockOf := func(id string) int64 {
 				k, err := n.View().ApplicationKey("default", "a1", id)
 				require.NoError(t, err)
+				require.NotNil(t, k)
 				return k.GetUntil()
 			}
 			generation := link(0, 0)
@@ -44,7 +45,7 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 				n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact, p.Clock = true, n.now })
 			case c.moves:
 				n.must(&command.PutKeyManager{KeyManager: keyManager("again")})
-				m, _ = n.View().KeyManager("default", "again")
+				m = n.View().KeyManager("default", "again")
 				link(0, 0)
 			case c.findsLater:
 				k := applicationKey("k3", "okta", m.GetId())

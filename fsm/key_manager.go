@@ -127,8 +127,8 @@ func dropsCertificate(old, next [][]byte) bool {
 // ownKeyManager returns the tenant's own key manager with this name, or nil. It ignores inherited global key
 // managers.
 func (s step) ownKeyManager(tenant, name string) *state.KeyManager {
-	m, ok := s.KeyManager(tenant, name)
-	if !ok || m.GetTenant() != tenant {
+	m := s.KeyManager(tenant, name)
+	if m == nil || m.GetTenant() != tenant {
 		return nil
 	}
 	return m

@@ -27,7 +27,7 @@ func TestNotifyCredentialStays(t *testing.T) {
 	n.addRole("developer")
 	result := n.must(&command.PutKeyManager{KeyManager: withNotifyCredential(keyManager("okta"))})
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta"), Expect: result.Generation})
-	if m, _ := n.View().KeyManager("default", "okta"); !bytes.Equal(m.GetNotifyCredential(), digest("notify")) {
+	if m := n.View().KeyManager("default", "okta"); !bytes.Equal(m.GetNotifyCredential(), digest("notify")) {
 		t.Errorf("%x", m.GetNotifyCredential())
 	}
 }
@@ -73,18 +73,17 @@ func TestIssuerBelongsToOneKeyManagerPerTenant(t *testing.T) {
 	n.mustReject(putManager("acme", "g", "https://h", true), command.Invalid) // only the default tenant can have global key managers
 	n.must(putManager("acme", "c", "", false))
 	n.must(putManager("acme", "d", "", false)) // an empty issuer never conflicts
-	m, ok := n.View().KeyManager("acme", "everyone")
-	require.True(t, ok)
+	m := n.View().KeyManager("acme", "everyone")
+	require.NotNil(t, m)
 	assert.Equal(t, "https://g", m.GetIssuer())
-	_, ok = n.View().KeyManager("acme", "b")
-	assert.False(t, ok, "acme has a key manager of the default tenant that is not global")
+	assert.Nil(t, n.View().KeyManager("acme", "b"), "acme has a key manager of the default tenant that is not global")
 	var names []string
 	for _, m := range n.View().KeyManagers("acme") {
 		names = append(names, m.GetName())
 	}
 	assert.Empty(t, cmp.Diff([]string{"a", "c", "d", "everyone"}, names, cmpopts.EquateEmpty()))
 	// Deleting the key manager or changing its issuer frees the issuer.
-	old, _ := n.View().KeyManager("default", "a")
+	old := n.View().KeyManager("default", "a")
 	moved := putManager("default", "a", "https://moved", false)
 	moved.Expect = old.GetGeneration()
 	n.must(moved)
@@ -99,7 +98,7 @@ func TestARecreatedKeyManagerGetsANewID(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	first, _ := n.View().KeyManager("default", "okta")
+	first := n.View().KeyManager("default", "okta")
 	n.mustReject(&command.PutAPI{Api: api("orders", "okta", first.GetId()+1)}, command.Conflict)
 	n.must(&command.PutAPI{Api: api("orders", "okta", first.GetId())})
 	uses, err := n.View().KeyManagerUses(first.GetId(), state.UseAPI, "", 10)
@@ -109,9 +108,10 @@ func TestARecreatedKeyManagerGetsANewID(t *testing.T) {
 	n.mustReject(&command.DeleteKeyManager{Tenant: "default", Name: "okta"}, command.Conflict)
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta", Force: true})
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	second, _ := n.View().KeyManager("default", "okta")
+	second := n.View().KeyManager("default", "okta")
 	a, err := n.View().API("default", "orders")
 	require.NoError(t, err, "the API names the new one")
+	require.NotNil(t, a)
 	require.NotEqual(t, second.GetId(), a.GetKeyManagers()[0].GetId(), "the API names the new one")
 	stale := api("orders", "okta", first.GetId())
 	n.must(&command.PutAPI{Api: stale, Expect: a.GetGeneration()}) // an update may keep what it had
@@ -125,7 +125,7 @@ func TestKeyManagerChangesReachGatewaysOnce(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	m, _ := n.View().KeyManager("default", "okta")
+	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: "default", Name: "okta", Id: m.GetId(), Jwks: []byte("{}")}})
 	n.mustReject(&command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: "default", Name: "okta", Id: m.GetId() + 1}}, command.Stale)
 	n.must(&command.PutAPI{Api: api("orders", "okta", m.GetId())})
@@ -148,7 +148,7 @@ func TestDeletionEventsLastAWeek(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	m, _ := n.View().KeyManager("default", "okta")
+	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutAPI{Api: api("orders", "okta", m.GetId())})
 	n.must(&command.PutAPI{Api: api("again", "okta", m.GetId())})
 	for _, name := range []string{"orders", "again"} {
@@ -171,7 +171,7 @@ func TestDeletionEventsLastAWeek(t *testing.T) {
 	got = eventNames()
 	assert.Equal(t, []string{"okta", "again"}, got, "after it: %d", deletionSeq)
 	assert.Equal(t, deletionSeq-1, n.View().Counters().Floor, "after it")
-	_, ok := n.View().Revocation("default", "", "api", "orders", 0)
+	ok := n.View().Revocation("default", "", "api", "orders", 0).Seq != 0
 	assert.False(t, ok, "its row in memory is still there")
 }
 
@@ -202,12 +202,11 @@ func TestKeysThatWereFetchedWithOlderSettingsAreRefused(t *testing.T) {
 	m := keyManager("corp")
 	m.Certificates, m.Tls = "https://new.example/keys", &state.ServerTLS{CaCertificates: [][]byte{{1}}}
 	second := n.must(&command.PutKeyManager{KeyManager: cloneOf(m), Expect: first}).Generation
-	stored, _ := n.View().KeyManager("default", "corp")
+	stored := n.View().KeyManager("default", "corp")
 	keys := &state.KeyManagerKeys{Tenant: "default", Name: "corp", Id: stored.GetId(), Jwks: []byte(`{"keys":[]}`)}
 	n.mustReject(&command.PutKeyManagerKeys{Keys: keys, Expect: first}, command.Stale)
 	n.must(&command.PutKeyManagerKeys{Keys: keys, Expect: second})
 	m.Tls = nil
 	n.must(&command.PutKeyManager{KeyManager: m, Expect: second})
-	_, hasKeys := n.View().KeyManagerKeys("default", "corp")
-	assert.False(t, hasKeys, "the CA that vouched for them is gone")
+	assert.Nil(t, n.View().KeyManagerKeys("default", "corp"), "the CA that vouched for them is gone")
 }

@@ -24,8 +24,8 @@ func (s step) recordUses(c *command.RecordUses) command.Result {
 const maxUseNames = 4096
 
 func (s step) recordClientUse(use *command.CredentialUse, at int64) {
-	client, found := s.Client(use.GetTenant(), use.GetClient())
-	if !found || client.GetCreatedAt() != use.GetClientCreatedAt() {
+	client := s.Client(use.GetTenant(), use.GetClient())
+	if client == nil || client.GetCreatedAt() != use.GetClientCreatedAt() {
 		return
 	}
 	old := s.LastUse(use.GetTenant(), state.UseOfClient, use.GetClient())

@@ -25,7 +25,7 @@ func TestLastUseMovesForwardAndEndsWithItsObject(t *testing.T) {
 		return use
 	}
 	n.must(&command.PutClient{Client: client("shop")})
-	shop, _ := n.View().Client("default", "shop")
+	shop := n.View().Client("default", "shop")
 	secret := shop.GetSecrets()[0].GetId()
 	n.must(useOf("shop", shop.GetCreatedAt()-1, secret, 9))
 	assert.Nil(t, read(state.UseOfClient, "shop"), "an earlier client of that name")

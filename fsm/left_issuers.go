@@ -43,7 +43,7 @@ func (s step) stopLeftAddresses(old, next *state.Tenant) {
 	for _, host := range without(old.GetHosts(), next.GetHosts()) {
 		s.stopAssertions(state.GlobalTenant, state.StopHostMarker(host), cutoff)
 	}
-	cluster, _ := s.Cluster()
+	cluster := s.Cluster()
 	if left := without(cluster.IssuersOf(old), cluster.IssuersOf(next)); old != nil && len(left) > 0 {
 		s.disableTrustIn(left)
 	}

@@ -101,7 +101,7 @@ func (w *revocationModel) pick(label string, from ...string) string {
 
 func (w *revocationModel) step() {
 	n, id := w.n, w.pick("client", "a", "b")
-	c, ok := n.View().Client("default", id)
+	c := n.View().Client("default", id)
 	switch p := rapid.IntRange(0, 19).Draw(w.T, "step"); {
 	case p < 5:
 		w.mint(id)
@@ -114,10 +114,10 @@ func (w *revocationModel) step() {
 		if r := n.must(&command.PutClient{Client: next, Expect: c.GetGeneration()}); r.Seq != 0 {
 			w.recordRevocation(r.Seq, "client", id, 0)
 		}
-	case p == 11 && ok:
+	case p == 11 && c != nil:
 		w.recordRevocation(n.must(&command.DeleteClient{Tenant: "default", Id: id}).Seq, "client", id, 0)
 	case p == 12:
-		tenant, _ := n.View().Tenant("default")
+		tenant := n.View().Tenant("default")
 		n.must(&command.PutTenant{
 			Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
 				Id: "default", Settings: &state.TenantSettings{AccessTokenLifetime: rapid.Int64Range(0, 9000).Draw(w.T, "tenant life")},
@@ -147,11 +147,11 @@ func (w *revocationModel) mint(id string) {
 	if len(w.views) > 0 {
 		v = rapid.SampledFrom(w.views).Draw(w.T, "view")
 	}
-	c, ok := v.Client("default", id)
-	if !ok || c.GetDisabled() {
+	c := v.Client("default", id)
+	if c == nil || c.GetDisabled() {
 		return
 	}
-	tenant, _ := v.Tenant("default")
+	tenant := v.Tenant("default")
 	life := c.GetAccessTokenLifetime()
 	if life == 0 {
 		life = tenant.GetSettings().GetAccessTokenLifetime()
@@ -186,8 +186,8 @@ func (w *revocationModel) revoke() {
 	case "client":
 		target = w.pick("client to revoke", "a", "b")
 		lasts = w.n.View().LongestTenantLifetime("default")
-		if c, ok := w.n.View().Client("default", target); ok {
-			tenant, _ := w.n.View().Tenant("default")
+		if c := w.n.View().Client("default", target); c != nil {
+			tenant := w.n.View().Tenant("default")
 			lasts = state.LongestLifetime(tenant, c)
 		}
 	default:

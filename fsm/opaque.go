@@ -13,12 +13,12 @@ func (s step) issueOpaque(c *command.IssueOpaque) command.Result {
 	if s.hasExpired(t.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
-	client, ok := s.Client(t.GetTenant(), t.GetClientId())
-	if !ok {
+	client := s.Client(t.GetTenant(), t.GetClientId())
+	if client == nil {
 		return reject(command.NotFound)
 	}
-	tenant, ok := s.Tenant(t.GetTenant())
-	if !ok {
+	tenant := s.Tenant(t.GetTenant())
+	if tenant == nil {
 		return reject(command.NotFound)
 	}
 	if client.GetDisabled() || tenant.GetDisabled() {

@@ -39,10 +39,10 @@ func (s step) revokeConsent(c *command.DeleteConsent) (seq uint64) {
 // accessEnd returns when a revocation of the clients' access tokens may be deleted, in Unix seconds. A token that
 // another client got by exchange expires no later.
 func (s step) accessEnd(tenant string, clients ...string) int64 {
-	t, _ := s.Tenant(tenant)
+	t := s.Tenant(tenant)
 	var longest int64
 	for _, id := range clients {
-		c, _ := s.Client(tenant, id)
+		c := s.Client(tenant, id)
 		longest = max(longest, state.LongestAccessLifetime(t, c))
 	}
 	return state.RevocationExpiry(s.now/1000, longest)
@@ -80,11 +80,11 @@ func (s step) accessTokensEnd(tenant string) int64 {
 
 // deleteProvider is deleteRecord for a provider, and ends what came from it.
 func deleteProvider[P provider](s step, tenant, name string, expect uint64,
-	get func(tenant, name string) (P, bool), remove func(tenant, name string)) command.Result {
+	get func(tenant, name string) P, remove func(tenant, name string)) command.Result {
 	if !fitsKey(tenant, name) {
 		return reject(command.Invalid)
 	}
-	old, _ := get(tenant, name)
+	old := get(tenant, name)
 	r := deleteRecord(tenant, name, expect, get, remove)
 	if r.Reject == command.Accepted {
 		r.Seq = s.revokeProvider(old)
@@ -102,7 +102,7 @@ func (s step) revokeProvider(p provider) uint64 {
 
 // revokeLogins revokes a marker for as long as any session or token can carry it, and returns the event number.
 func (s step) revokeLogins(tenant, marker string) uint64 {
-	t, _ := s.Tenant(tenant)
+	t := s.Tenant(tenant)
 	longest := max(s.LongestTenantLifetime(tenant), s.LongestTenantAccessLifetime(tenant), t.LongestSessionLifetime())
 	return s.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: state.MarkerKind, Target: marker,
@@ -179,7 +179,7 @@ func (s step) revokeGainedIssuers(old, next *state.KeyManager) {
 
 func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer {
 	return slices.DeleteFunc(s.TrustedIssuers(tenant), func(i *state.TrustedIssuer) bool {
-		_, hasManager := s.KeyManagerOf(tenant, i.GetIssuer())
+		hasManager := s.KeyManagerOf(tenant, i.GetIssuer()) != nil
 		return hasManager
 	})
 }

@@ -14,9 +14,9 @@ import (
 // expectEventLife checks for how many seconds from now a revocation is stored, not counting the grace.
 func (n *testNode) expectEventLife(kind, target string, want int64) {
 	n.t.Helper()
-	row, ok := n.View().Revocation("default", "", kind, target, 0)
+	row := n.View().Revocation("default", "", kind, target, 0)
 	got := row.ExpiresAt - n.View().Clock()/1000 - state.RevocationGrace
-	require.True(n.t, ok, "the revocation of the %s %s exists", kind, target)
+	require.NotZero(n.t, row.Seq, "the revocation of the %s %s exists", kind, target)
 	assert.Equal(n.t, want, got, "the revocation of the %s %s exists", kind, target)
 }
 
@@ -25,7 +25,7 @@ func (n *testNode) signInToApp() {
 	alice := n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation
 	n.must(&command.PutSession{Session: testSession("s1", "cookie"), UserGeneration: alice})
 	n.must(&command.PutConsent{Consent: testConsent("read")})
-	tenant, _ := n.View().Tenant("default")
+	tenant := n.View().Tenant("default")
 	n.must(&command.Redeem{
 		Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Session: "s1", Grant: "g1"},
 		Family:        &state.RefreshFamily{Id: "g1", Hash: digest("r1"), ExpiresAt: seconds(30 * 86_400)},
@@ -43,7 +43,7 @@ func TestNoRefreshTokenIsStoredAfterAnEndingThatItsNodeHasMissed(t *testing.T) {
 		"every token": revocation("keymanager", state.ResidentKeyManager, 0, seconds(3600)),
 	} {
 		n := newBootedNode(t)
-		if _, ok := n.View().Client("default", "app"); !ok {
+		if n.View().Client("default", "app") == nil {
 			n.must(&command.PutClient{Client: client("app")})
 		}
 		n.must(&command.PutUser{User: testUser("u1", "alice")})
@@ -53,7 +53,7 @@ func TestNoRefreshTokenIsStoredAfterAnEndingThatItsNodeHasMissed(t *testing.T) {
 			n.must(revocation)
 			want = command.Stale
 		}
-		tenant, _ := n.View().Tenant("default")
+		tenant := n.View().Tenant("default")
 		assert.Equal(t, want, n.do(&command.Redeem{
 			Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Grant: "g1"},
 			Family:        &state.RefreshFamily{Id: "g1", Hash: digest("r1"), ExpiresAt: seconds(30 * 86_400), Offline: true},
@@ -76,7 +76,7 @@ func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newBootedNode(t)
-			if _, ok := n.View().Client("default", "app"); !ok {
+			if n.View().Client("default", "app") == nil {
 				n.must(&command.PutClient{Client: client("app")})
 			}
 			for _, life := range tt.lifetimes {
@@ -198,7 +198,7 @@ func TestASessionEndsByTheOrderOfWrites(t *testing.T) {
 			after(n)
 			n.must(&command.PutSession{Session: testSession("later", "cookie"), UserGeneration: user(n).GetGeneration()})
 
-			tenant, _ := n.View().Tenant("default")
+			tenant := n.View().Tenant("default")
 			n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "default"}, Expect: tenant.GetGeneration()})
 			n.must(&command.PutUser{User: testUser("u1", "alice"), Expect: user(n).GetGeneration()})
 			n.must(&command.ClockAdvance{To: seconds(5000) * 1000})
@@ -217,7 +217,7 @@ func TestAProvidersEndOutlivesSessionsOfAnEarlierLifetime(t *testing.T) {
 	const month = 30 * 86_400
 	n := newBootedNode(t)
 	setLifetime := func(lifetime int64) {
-		old, _ := n.View().Tenant("default")
+		old := n.View().Tenant("default")
 		next := &state.Tenant{Id: "default", Settings: &state.TenantSettings{SessionLifetime: lifetime}}
 		n.must(&command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
 	}
@@ -238,5 +238,6 @@ func TestAProvidersEndOutlivesSessionsOfAnEarlierLifetime(t *testing.T) {
 	user, _ := n.View().User("default", "u1")
 	stored, err := n.View().Session("default", "s1")
 	require.NoError(t, err)
+	require.NotNil(t, stored)
 	assert.True(t, n.View().HasSessionEnded(stored, user))
 }

@@ -29,7 +29,7 @@ func (s step) trackOutageBound(old, next *state.Tenant) {
 	}
 	// A retired signing key must stay published for the last token that a cut-off node can sign with it.
 	next.LongestLifetime = max(next.GetLongestLifetime(), longest+state.OutageLifetime)
-	if cluster, ok := s.Cluster(); ok && !cluster.GetUsesOutageMode() {
+	if cluster := s.Cluster(); cluster != nil && !cluster.GetUsesOutageMode() {
 		cluster = cloneOf(cluster)
 		cluster.UsesOutageMode = true
 		s.PutCluster(cluster)
@@ -43,7 +43,7 @@ func (s step) noteRemovedTenant(t *state.Tenant) {
 	}
 	removed := &state.Tenant{Id: t.GetId()}
 	s.trackOutageBound(t, removed)
-	cluster, _ := s.Cluster()
+	cluster := s.Cluster()
 	cluster = cloneOf(cluster)
 	cluster.RemovedTenants = slices.DeleteFunc(append(cluster.RemovedTenants, removed), func(t *state.Tenant) bool {
 		return t.OutageReach(s.now) <= 0
@@ -53,7 +53,7 @@ func (s step) noteRemovedTenant(t *state.Tenant) {
 
 // outlastOutage makes the revocation e last until the tokens have expired that a cut-off node may still issue.
 func (s step) outlastOutage(e *state.Event) {
-	t, _ := s.Tenant(e.GetTenant())
+	t := s.Tenant(e.GetTenant())
 	if reach := t.OutageReach(s.now); reach > 0 && e.GetExpiresAt() != 0 {
 		e.ExpiresAt = max(e.GetExpiresAt(), state.RevocationExpiry((s.now+reach)/1000, state.OutageLifetime))
 	}
@@ -77,7 +77,7 @@ func (s step) forgetDeparture(n *state.Node) {
 }
 
 func (s step) changeDepartures(change func([]*state.Departure) []*state.Departure) {
-	cluster, _ := s.Cluster()
+	cluster := s.Cluster()
 	if !cluster.GetUsesOutageMode() {
 		return
 	}
@@ -91,8 +91,8 @@ func (s step) changeDepartures(change func([]*state.Departure) []*state.Departur
 // departuresOfBackup returns the nodes of another cluster whose backup is restored. Some may only be cut off, and
 // still serve with the same keys.
 func (r *restore) departuresOfBackup() []*state.Departure {
-	backed, _ := r.backup.Cluster()
-	running, _ := r.running.Cluster()
+	backed := r.backup.Cluster()
+	running := r.running.Cluster()
 	if !backed.GetUsesOutageMode() || backed.GetId() == running.GetId() {
 		return nil
 	}
@@ -107,9 +107,9 @@ func (r *restore) departuresOfBackup() []*state.Departure {
 
 // keepOutageBound treats a restore like any other change of a tenant's outage bound.
 func (r *restore) keepOutageBound(tenant string) {
-	restored, _ := r.Tenant(tenant)
-	old, ok := r.running.Tenant(tenant)
-	if !ok {
+	restored := r.Tenant(tenant)
+	old := r.running.Tenant(tenant)
+	if old == nil {
 		old = restored
 	}
 	if old.OutageReach(r.now) > 0 || restored.OutageReach(r.now) > 0 {
@@ -126,7 +126,7 @@ func (r *restore) keepRemovedTenants() {
 			r.noteRemovedTenant(t)
 		}
 	}
-	if backed, _ := r.backup.Cluster(); !r.isOwnPast {
+	if backed := r.backup.Cluster(); !r.isOwnPast {
 		for _, t := range backed.GetRemovedTenants() {
 			r.noteRemovedTenant(t)
 		}

@@ -11,10 +11,10 @@ import (
 )
 
 func (n *testNode) setOutageBound(bound int64) *state.Tenant {
-	old, _ := n.View().Tenant("default")
+	old := n.View().Tenant("default")
 	next := &state.Tenant{Id: "default", Settings: &state.TenantSettings{OutageBound: bound}}
 	n.must(&command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
-	t, _ := n.View().Tenant("default")
+	t := n.View().Tenant("default")
 	return t
 }
 
@@ -36,7 +36,7 @@ func TestRevocationsAndKeysOutlastTheTokensOfAnOutage(t *testing.T) {
 	assert.EqualValues(t, 7200+state.OutageLifetime, state.LongestLifetime(tenant, nil), "how long a retired key stays published")
 	for kind, want := range map[string]int64{"subject": seconds(7200 + state.OutageLifetime + state.RevocationGrace), "token": seconds(600)} {
 		n.must(&command.Revoke{Tenant: "default", TargetKind: kind, Target: "x", ExpiresAt: seconds(600)})
-		row, _ := n.View().Revocation("default", "", kind, "x", 0)
+		row := n.View().Revocation("default", "", kind, "x", 0)
 		assert.Equal(t, want, row.ExpiresAt, kind)
 	}
 }
@@ -52,7 +52,7 @@ func TestADepartureOutlivesASuccessorWithTheSameID(t *testing.T) {
 		n.must(&command.RemoveNode{Id: "n2"})
 	}
 	n.must(&command.RemoveNode{Id: "n2", HasStopped: true})
-	cluster, _ := n.View().Cluster()
+	cluster := n.View().Cluster()
 	assert.Len(t, cluster.GetDepartures(), 1)
 }
 
@@ -64,7 +64,7 @@ func TestARebuiltClusterKeepsTheOldNodesOnReceipts(t *testing.T) {
 	first.Cluster.Id = "c2"
 	rebuilt.must(first)
 	rebuilt.restoreWith(t, old.snapshot(), func(p *RestorePlan) { p.Foreign = true })
-	cluster, _ := rebuilt.View().Cluster()
+	cluster := rebuilt.View().Cluster()
 	assert.Len(t, cluster.GetDepartures(), 1)
 }
 
@@ -74,7 +74,7 @@ func TestATenantThatARestoreRemovesKeepsItsOutageBound(t *testing.T) {
 	backup := n.snapshot()
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{OutageBound: 60}}})
 	n.restoreWith(t, backup, func(*RestorePlan) {})
-	cluster, _ := n.View().Cluster()
+	cluster := n.View().Cluster()
 	require.Len(t, cluster.GetRemovedTenants(), 1)
 	assert.EqualValues(t, 60_000, cluster.GetRemovedTenants()[0].OutageReach(n.now))
 }

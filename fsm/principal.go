@@ -12,8 +12,7 @@ const portalClient = "keyraft-portal"
 
 // isClient reports whether the tenant has a client with this ID, including one shared by another tenant.
 func (s step) isClient(tenant, id string) bool {
-	_, ok := s.Client(tenant, id)
-	return ok
+	return s.Client(tenant, id) != nil
 }
 
 // isNewSubjectOfClient reports whether a has a pairwise subject identifier that is not yet stored and that
@@ -36,7 +35,7 @@ func (s step) copyableTo(c *state.Client, tenants []string) []string {
 		if !s.canCopy(c, []string{tenant}) {
 			continue
 		}
-		if _, ok := s.Client(tenant, c.GetId()); !ok {
+		if s.Client(tenant, c.GetId()) == nil {
 			if s.IsSubject(tenant, c.GetId()) || c.GetId() == portalClient {
 				continue
 			}

@@ -16,7 +16,7 @@ func TestClientsAndUsersNeverShareAnID(t *testing.T) {
 	n.mustReject(&command.PutUser{User: testUser("app", "eve")}, command.Conflict)
 
 	settings := &state.TenantSettings{Registration: &state.RegistrationPolicy{Open: true}}
-	tenant, _ := n.View().Tenant("default")
+	tenant := n.View().Tenant("default")
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "default", Settings: settings}, Expect: tenant.GetGeneration()})
 	self := client("bob-id")
 	self.SelfRegistered = true
@@ -35,8 +35,8 @@ func TestPairwiseSubjectsAreNoClients(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	generation := n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation
-	app, _ := n.View().Client("default", "app")
-	tenant, _ := n.View().Tenant("default")
+	app := n.View().Client("default", "app")
+	tenant := n.View().Tenant("default")
 	login := func(sector, subject, grant string) *command.Redeem {
 		return &command.Redeem{
 			Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Sector: sector, Subject: subject, Grant: grant},

@@ -75,7 +75,7 @@ func (s step) checkCommonFields(tenant, name string, texts ...string) command.Re
 			return command.Invalid
 		}
 	}
-	if _, ok := s.Tenant(tenant); !ok {
+	if s.Tenant(tenant) == nil {
 		return command.NotFound
 	}
 	return command.Accepted
@@ -84,7 +84,7 @@ func (s step) checkCommonFields(tenant, name string, texts ...string) command.Re
 // rolesExist reports whether all names are registered roles of the tenant.
 func (s step) rolesExist(tenant string, names []string) bool {
 	for _, name := range names {
-		if _, ok := s.Role(tenant, name); !ok {
+		if s.Role(tenant, name) == nil {
 			return false
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func (n *testNode) refuseUnknownScopes() {
-	tenant := cloneOf(recordOnly(n.View().Tenant("default")))
+	tenant := cloneOf(n.View().Tenant("default"))
 	tenant.Settings = state.NewTenantSettings()
 	n.must(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
 }
@@ -42,7 +42,7 @@ func TestADisabledAPIStaysClosedAfterARestore(t *testing.T) {
 	v, hasRule := n.View(), false
 	v.EachAudienceRule("default", "bank", func(rule *state.AudienceRule) bool { hasRule = rule.GetDormant(); return false })
 	assert.True(t, hasRule)
-	assert.False(t, v.KnowsScope(recordOnly(v.Tenant("default")), "pay"))
+	assert.False(t, v.KnowsScope(v.Tenant("default"), "pay"))
 }
 
 func TestAnIssuerThatLimitsAKeyManagerCannotBeDeleted(t *testing.T) {

@@ -20,10 +20,10 @@ func (s step) putInitialAccessToken(c *command.PutInitialAccessToken) command.Re
 	if s.hasExpired(t.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
-	if _, ok := s.Tenant(t.GetTenant()); !ok {
+	if s.Tenant(t.GetTenant()) == nil {
 		return reject(command.NotFound)
 	}
-	if _, ok := s.InitialAccessToken(t.GetTenant(), t.GetId()); ok {
+	if s.InitialAccessToken(t.GetTenant(), t.GetId()) != nil {
 		return reject(command.Exists)
 	}
 	t.CreatedAt = s.now
@@ -36,7 +36,7 @@ func (s step) deleteInitialAccessToken(c *command.DeleteInitialAccessToken) comm
 	if !fitsKey(c.GetTenant(), c.GetId()) {
 		return reject(command.Invalid)
 	}
-	if _, ok := s.InitialAccessToken(c.GetTenant(), c.GetId()); !ok {
+	if s.InitialAccessToken(c.GetTenant(), c.GetId()) == nil {
 		return reject(command.NotFound)
 	}
 	s.DeleteInitialAccessToken(c.GetTenant(), c.GetId())
@@ -50,17 +50,17 @@ func (s step) registerClient(c *command.RegisterClient) command.Result {
 	if !fitsKey(next.GetTenant(), c.GetToken()) || !next.GetSelfRegistered() || next.GetDisabled() {
 		return reject(command.Invalid)
 	}
-	tenant, known := s.Tenant(next.GetTenant())
-	token, ok := s.InitialAccessToken(next.GetTenant(), c.GetToken())
+	tenant := s.Tenant(next.GetTenant())
+	token := s.InitialAccessToken(next.GetTenant(), c.GetToken())
 	switch open := tenant.GetSettings().GetRegistration().GetOpen(); {
 	case c.GetToken() == "" && open: // open registration needs no token
 		token = &state.InitialAccessToken{Unlimited: true}
-	case !ok || subtle.ConstantTimeCompare(token.GetHash(), c.GetHash()) != 1:
+	case token == nil || subtle.ConstantTimeCompare(token.GetHash(), c.GetHash()) != 1:
 		return reject(command.AlreadyUsed)
 	case s.hasExpired(token.GetExpiresAt()):
 		return reject(command.AlreadyExpired)
 	}
-	if !known || tenant.GetDisabled() {
+	if tenant == nil || tenant.GetDisabled() {
 		return reject(command.Disabled)
 	}
 	if s.RegistrationCount(next.GetTenant()) >= c.GetLimit() {
@@ -90,8 +90,8 @@ func (s step) useClient(c *command.UseClient) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) || !validTime(c.GetUntil()) || c.GetUntil() == 0 {
 		return reject(command.Invalid)
 	}
-	old, ok := s.Client(c.GetTenant(), c.GetId())
-	if !ok {
+	old := s.Client(c.GetTenant(), c.GetId())
+	if old == nil {
 		return reject(command.NotFound)
 	}
 	if old.GetUnusedUntil() == 0 {
@@ -124,7 +124,7 @@ const maxLeaseFamilies = 8
 // addToLease keeps a client that expires for as long as its new refresh token family f lives. A family that no
 // longer fits into the list keeps the client until its absolute end, even if it is revoked earlier.
 func (s step) addToLease(f *state.RefreshFamily) {
-	client, _ := s.Client(f.GetAuthorization().GetTenant(), f.GetAuthorization().GetClientId())
+	client := s.Client(f.GetAuthorization().GetTenant(), f.GetAuthorization().GetClientId())
 	if client.GetLease() == nil {
 		return
 	}

@@ -37,13 +37,12 @@ func TestAnInitialAccessTokenIsGoodForItsUses(t *testing.T) {
 	n := newBootedNode(t)
 	n.must(initialToken(2))
 	n.must(registerCommand("a"))
-	row, ok := n.View().InitialAccessToken("default", "t1")
-	require.True(t, ok, "after one use")
+	row := n.View().InitialAccessToken("default", "t1")
+	require.NotNil(t, row, "after one use")
 	assert.EqualValues(t, 1, row.GetUsesLeft(), "after one use")
 	n.must(registerCommand("b"))
 	n.mustReject(registerCommand("c"), command.AlreadyUsed)
-	_, ok = n.View().Client("default", "c")
-	assert.False(t, ok, "a refused registration has made the client")
+	assert.Nil(t, n.View().Client("default", "c"), "a refused registration has made the client")
 	assert.EqualValues(t, 2, n.View().RegistrationCount("default"))
 }
 
@@ -68,7 +67,7 @@ func TestRegisterClientRefuses(t *testing.T) {
 		t.Log(name)
 		n.mustReject(c, tt.want)
 	}
-	row, _ := n.View().InitialAccessToken("default", "t1")
+	row := n.View().InitialAccessToken("default", "t1")
 	assert.EqualValues(t, 5, row.GetUsesLeft(), "refused registrations have used the token")
 	n.must(&command.ClockAdvance{To: t0 + 600_000})
 	n.mustReject(registerCommand("late"), command.AlreadyExpired)
@@ -125,7 +124,7 @@ func TestOpenRegistrationNeedsNoToken(t *testing.T) {
 	}
 	policy := func(on bool) {
 		t.Helper()
-		tenant, _ := n.View().Tenant("default")
+		tenant := n.View().Tenant("default")
 		next := cloneOf(tenant)
 		next.Settings = &state.TenantSettings{Registration: &state.RegistrationPolicy{Open: on}}
 		n.must(&command.PutTenant{Tenant: next, Expect: tenant.GetGeneration()})
@@ -152,7 +151,7 @@ func TestAnUnusedClientGoes(t *testing.T) {
 	n.must(&command.UseClient{Tenant: "default", Id: "used", Until: seconds(86_400)})
 	n.mustReject(&command.UseClient{Tenant: "default", Id: "nobody", Until: seconds(86_400)}, command.NotFound)
 	row := func(id string) *state.Client {
-		c, _ := n.View().Client("default", id)
+		c := n.View().Client("default", id)
 		return c
 	}
 	stale := unusedFor("used", 600) // as it was read before its use
@@ -185,14 +184,14 @@ func TestLeaseNeverShrinksUntilTheClientIsAdopted(t *testing.T) {
 	n.must(&command.UseClient{Tenant: "default", Id: "own", Until: seconds(700)})
 	n.mustReject(&command.UseClient{Tenant: "default", Id: "own", Until: -1}, command.Invalid)
 	n.must(&command.PutClient{Client: unusedFor("own", 600), Expect: generation}) // as it was read before its use
-	client, _ := n.View().Client("default", "own")
+	client := n.View().Client("default", "own")
 	assert.Equal(t, seconds(900), client.GetUnusedUntil())
 
 	adopted := cloneOf(client)
 	adopted.UnusedUntil = 0
 	n.must(&command.PutClient{Client: adopted, Expect: client.GetGeneration()})
 	n.must(&command.UseClient{Tenant: "default", Id: "own", Until: seconds(1000)})
-	client, _ = n.View().Client("default", "own")
+	client = n.View().Client("default", "own")
 	assert.Zero(t, client.GetUnusedUntil())
 	assert.Nil(t, client.GetLease())
 }

@@ -12,8 +12,8 @@ import (
 // The reset therefore ends everything that was issued before it.
 func (s step) resetClock(c *command.ResetClock) command.Result {
 	to := c.GetTo()
-	cluster, ok := s.Cluster()
-	if !ok || to <= 0 {
+	cluster := s.Cluster()
+	if cluster == nil || to <= 0 {
 		return reject(command.Invalid)
 	}
 	if to >= s.now-maxStep {

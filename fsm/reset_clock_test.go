@@ -9,6 +9,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // TestResetClockEndsWhatTheWrongTimeIssued checks that ResetClock sets the cluster time back, that nothing from
@@ -41,12 +43,12 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 		return session
 	}
 	login("future")
-	tenant, _ := n.View().Tenant("default")
+	tenant := n.View().Tenant("default")
 	for _, idle := range []int64{60, 600} {
 		tenant = cloneOf(tenant)
 		tenant.Settings = &state.TenantSettings{SessionIdleLifetime: idle}
 		n.must(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
-		tenant, _ = n.View().Tenant("default")
+		tenant = n.View().Tenant("default")
 	}
 	before := n.View().Head()
 
@@ -63,7 +65,7 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 		_, ok = v.IsRevoked("default", "", state.MarkerKind, state.StopAllMarker, 0, issuedAt)
 		assert.Equal(t, want, ok, "an assertion's stop may be forgotten too")
 	}
-	tenant, _ = v.Tenant("default")
+	tenant = v.Tenant("default")
 	assert.Zero(t, tenant.GetIdleBefore(), "every new session would count as timed out")
 	assert.Equal(t, v.Head(), v.Counters().Floor, "gateways need not load a snapshot, and keep the wrong cluster time")
 	for line := range strings.Lines(n.dump()) {
@@ -71,7 +73,7 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 		assert.False(t, strings.HasPrefix(line, "attempts"), "a row from the wrong time stays: %s", line)
 	}
 	for id, want := range map[string]int64{"k1": n.now, "k2": n.now + 600_000} {
-		k, _ := v.SigningKey("default", id)
+		k := v.SigningKey("default", id)
 		assert.Equal(t, want, k.GetSignsFrom(), "the key %s is dated in the future", id)
 		assert.Equal(t, n.now, k.GetCreatedAt(), "the key %s is dated in the future", id)
 	}
@@ -94,8 +96,7 @@ func TestResetClockDeletesTheCredentialsThatMayLastTooLong(t *testing.T) {
 	n.must(&command.PutJoinToken{Hash: digest("join"), Token: &state.JoinToken{ExpiresAt: n.now + 600_000}})
 	n.now = t0 + 5000
 	n.must(&command.ResetClock{To: n.now})
-	_, canJoin := n.View().JoinToken([32]byte(digest("join")))
-	assert.False(t, canJoin)
+	assert.Nil(t, n.View().JoinToken([32]byte(digest("join"))))
 	assert.Empty(t, n.View().InitialAccessTokens("default"))
 }
 
@@ -150,9 +151,9 @@ func TestAfterAResetOfTheClockOnlyANewConsentCounts(t *testing.T) {
 
 	n.now = t0 + 5000
 	n.must(&command.ResetClock{To: n.now})
-	_, err := n.View().ValidConsent("default", "u1", "new")
-	assert.ErrorIs(t, err, state.ErrNotFound)
+	_, err := teststate.Required(n.View().ValidConsent("default", "u1", "new"))
+	assert.ErrorIs(t, err, storage.ErrNotFound)
 	n.must(&command.PutConsent{Consent: consent})
-	_, err = n.View().ValidConsent("default", "u1", "new")
+	_, err = teststate.Required(n.View().ValidConsent("default", "u1", "new"))
 	assert.NoError(t, err)
 }

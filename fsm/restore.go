@@ -47,7 +47,7 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	if err != nil {
 		return RestoreReport{}, err
 	}
-	cluster, _ := p.Now.Cluster()
+	cluster := p.Now.Cluster()
 	if in.Header.Cluster != cluster.GetId() && !p.Foreign {
 		return RestoreReport{}, fmt.Errorf("%w: it says %q, this is %q; if that is meant, restore it with the option foreign", ErrForeign, in.Header.Cluster, cluster.GetId())
 	}
@@ -131,8 +131,8 @@ type restore struct {
 }
 
 func newRestore(backup *state.View, header Header, p RestorePlan) *restore {
-	older, _ := backup.Cluster()
-	newer, _ := p.Now.Cluster()
+	older := backup.Cluster()
+	newer := p.Now.Cluster()
 	hasSameSource := older.GetSourceId() == newer.GetSourceId() && older.GetSourceIndex() == newer.GetSourceIndex()
 	isSource := header.Cluster == newer.GetSourceId() && header.Index <= newer.GetSourceIndex()
 	r := &restore{
@@ -147,19 +147,19 @@ func newRestore(backup *state.View, header Header, p RestorePlan) *restore {
 
 // continues reports whether a tenant of the backup lives on in the running cluster.
 func (r *restore) continues(tenant string) bool {
-	running, ok := r.running.Tenant(tenant)
-	if !ok || !r.isRelated || running.GetDeletion() != nil {
+	running := r.running.Tenant(tenant)
+	if running == nil || !r.isRelated || running.GetDeletion() != nil {
 		return false
 	}
-	older, ok := r.backup.Tenant(tenant)
-	return ok && (tenant == state.GlobalTenant || older.GetCreatedAt() == running.GetCreatedAt())
+	older := r.backup.Tenant(tenant)
+	return older != nil && (tenant == state.GlobalTenant || older.GetCreatedAt() == running.GetCreatedAt())
 }
 
 // hasDiverged reports whether the backup is from another cluster with which this one has a common past, by any number of restores.
 // Each may have ended access since, so neither state can take the place of the other.
 func (r *restore) hasDiverged() bool {
-	backed, _ := r.backup.Cluster()
-	running, _ := r.running.Cluster()
+	backed := r.backup.Cluster()
+	running := r.running.Cluster()
 	isCommon := func(id string) bool { return slices.Contains(lineageOf(running), id) }
 	return !r.isOwnPast && backed.GetId() != running.GetId() && slices.ContainsFunc(lineageOf(backed), isCommon)
 }
@@ -217,7 +217,7 @@ func (r *restore) checkBackup() error {
 	if r.isOwnPast { // the keys come from the running state
 		return nil
 	}
-	backed, _ := r.backup.Cluster()
+	backed := r.backup.Cluster()
 	return r.checkSealed(backed.GetSealCheck())
 }
 
@@ -306,14 +306,6 @@ func (r *restore) decode(table *state.Table, row []byte) proto.Message {
 		return table.Record.ProtoReflect().Type().Zero().Interface()
 	}
 	return must(table.DecodeRecord(row))
-}
-
-// lookUp returns what a read has found, or the zero value. A failed read fails the restore.
-func lookUp[T any](found T, err error) T {
-	if !errors.Is(err, state.ErrNotFound) {
-		abortOn(err)
-	}
-	return found
 }
 
 // exists reports whether record is not a nil pointer.

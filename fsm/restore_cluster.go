@@ -43,8 +43,8 @@ func (r *restore) copyRow(table *state.Table, pair state.RowPair) {
 // with them, such as those of admin tokens, stay valid.
 func (r *restore) keepCluster() error {
 	now := r.running
-	c, _ := now.Cluster()
-	backed, _ := r.Cluster()
+	c := now.Cluster()
+	backed := r.Cluster()
 	if backed.GetIssuer() != c.GetIssuer() {
 		r.warn("the backup has the issuer %s, but this cluster keeps its issuer %s; clients and APIs must use the issuer of this cluster", backed.GetIssuer(), c.GetIssuer())
 	}
@@ -98,7 +98,7 @@ func (r *restore) keepCluster() error {
 	now.AdminTokens(func(hash [32]byte, t *state.AdminToken) {
 		if t.GetTenant() == "" {
 			r.PutAdminToken(hash, t)
-		} else if _, ok := r.Tenant(t.GetTenant()); ok && !r.isEarlierTenant(now, t.GetTenant()) {
+		} else if r.Tenant(t.GetTenant()) != nil && !r.isEarlierTenant(now, t.GetTenant()) {
 			r.PutTenantToken(hash, t)
 		}
 	})
@@ -152,9 +152,9 @@ func (r *restore) confineGateways() {
 // isEarlierTenant reports whether the backup's tenant was deleted, and another in the state now has its ID. That one's credentials
 // must not give access to the restored tenant.
 func (s step) isEarlierTenant(now *state.View, id string) bool {
-	restored, ok := s.Tenant(id)
-	running, exists := now.Tenant(id)
-	return ok && exists && restored.GetCreatedAt() != running.GetCreatedAt()
+	restored := s.Tenant(id)
+	running := now.Tenant(id)
+	return restored != nil && running != nil && restored.GetCreatedAt() != running.GetCreatedAt()
 }
 
 // suspectSources disables, in an exact restore, the SCIM sources that were created or changed after the backup. They keep

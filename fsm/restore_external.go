@@ -19,10 +19,10 @@ func (r *restore) followKeyManagers() {
 	r.followQueue()
 	for _, old := range r.running.Tenants() {
 		tenant := old.GetId()
-		next, stays := r.Tenant(tenant)
+		next := r.Tenant(tenant)
 		r.stopLeftAddresses(old, next)
 		for _, m := range r.running.KeyManagers(tenant) {
-			if m.GetTenant() == tenant && stays {
+			if m.GetTenant() == tenant && next != nil {
 				r.stopLeftIssuers(m, r.ownKeyManager(tenant, m.GetName()))
 			}
 		}
@@ -47,7 +47,7 @@ func (r *restore) cannotReturn(backup *state.ApplicationKey) bool {
 	if backup == nil || backup.GetMapped() {
 		return false
 	}
-	_, isQueued := r.running.PendingChange(backup.GetTenant(), backup.GetApplication(), backup.GetId())
+	isQueued := r.running.PendingChange(backup.GetTenant(), backup.GetApplication(), backup.GetId()) != nil
 	return isQueued || !backup.HasClient()
 }
 
@@ -82,7 +82,7 @@ func (r *restore) followExternalClients() {
 // still apply, and names the deletions that the restored cluster cannot send.
 func (r *restore) followQueue() {
 	for _, change := range r.backup.PendingChanges("") {
-		_, isQueued := r.running.PendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId())
+		isQueued := r.running.PendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId()) != nil
 		if !isQueued && r.isOwnPast && r.continues(change.GetTenant()) {
 			r.DeletePendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId())
 		}
@@ -112,8 +112,8 @@ func (r *restore) keepFetchedKeys(tenant string) {
 			continue
 		}
 		r.DeleteKeyManagerKeys(m)
-		running, _ := r.running.KeyManager(tenant, m.GetName())
-		if keys, ok := r.running.KeyManagerKeys(tenant, m.GetName()); ok && keys.GetId() == m.GetId() && keepsKeySource(running, m) {
+		running := r.running.KeyManager(tenant, m.GetName())
+		if keys := r.running.KeyManagerKeys(tenant, m.GetName()); keys != nil && keys.GetId() == m.GetId() && keepsKeySource(running, m) {
 			r.PutKeyManagerKeys(keys)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 func TestRestoreAccountsForEveryExternalClient(t *testing.T) {
@@ -30,7 +32,7 @@ func TestRestoreAccountsForEveryExternalClient(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newFilledNode(t)
-			m, _ := n.View().KeyManager("default", "okta")
+			m := n.View().KeyManager("default", "okta")
 			older := applicationKey("k3", "okta", m.GetId())
 			older.KeyType, older.ConsumerKey = "SANDBOX", c.older
 			newer := cloneOf(older)
@@ -52,13 +54,12 @@ func TestRestoreAccountsForEveryExternalClient(t *testing.T) {
 			for _, warning := range []string{remains, differs, returns} {
 				assert.Equal(t, warning == c.warning, strings.Contains(strings.Join(report, "\n"), warning), report)
 			}
-			_, isRevoked := n.View().Revocation("default", outside.InTenant("default", m.GetId()).Issuer, "client", "new", 0)
+			isRevoked := n.View().Revocation("default", outside.InTenant("default", m.GetId()).Issuer, "client", "new", 0).Seq != 0
 			assert.Equal(t, c.isRevoked, isRevoked, "revoked")
-			_, isQueued := n.View().PendingChange("default", "a1", "k3")
-			assert.Equal(t, c.isQueued, isQueued, "queued")
-			k, err := n.View().ApplicationKey("default", "a1", "k3")
+			assert.Equal(t, c.isQueued, n.View().PendingChange("default", "a1", "k3") != nil, "queued")
+			k, err := teststate.Required(n.View().ApplicationKey("default", "a1", "k3"))
 			if c.older == failed || c.isQueued {
-				require.ErrorIs(t, err, state.ErrNotFound)
+				require.ErrorIs(t, err, storage.ErrNotFound)
 				assertListed(t, report, "key of application k3 "+map[bool]string{false: "removed", true: "deleted"}[c.isDeleted])
 				return
 			}
@@ -74,7 +75,7 @@ func TestRestoreNamesTheClientThatItCanNoLongerDelete(t *testing.T) {
 	n := newFilledNode(t)
 	backup := n.snapshot()
 	n.must(&command.PutKeyManager{KeyManager: keyManager("newer")})
-	m, _ := n.View().KeyManager("default", "newer")
+	m := n.View().KeyManager("default", "newer")
 	n.must(&command.PutApplicationKey{Key: applicationKey("k3", "newer", m.GetId())})
 	n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
 
@@ -92,8 +93,7 @@ func TestRestoreDoesNotRepeatADroppedChange(t *testing.T) {
 		}
 
 		n.restoreWith(t, backup, nil)
-		_, isQueued := n.View().PendingChange("default", "a1", "k2")
-		assert.Equal(t, !isDropped, isQueued)
+		assert.Equal(t, !isDropped, n.View().PendingChange("default", "a1", "k2") != nil)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestRestoreKeepsTheNewerLinkThatStopsAnExternalClient(t *testing.T) {
 		backup := n.snapshot()
 		app := &state.Application{Tenant: "default", Id: "newer", Name: "newer", Owner: "u1"}
 		n.must(&command.PutApplication{Application: app})
-		k := applicationKey("k3", "okta", recordOnly(n.View().KeyManager("default", "okta")).GetId())
+		k := applicationKey("k3", "okta", n.View().KeyManager("default", "okta").GetId())
 		k.Application, k.KeyType, k.Mapped = "newer", "SANDBOX", true
 		n.must(&command.PutApplicationKey{Key: k})
 		app.Disabled = isDisabled

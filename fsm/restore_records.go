@@ -33,8 +33,8 @@ func (r *restore) mergeRecords() {
 	merge(r, r.DeleteAPI, func(a *state.API) {
 		r.dropMissingPlans(a)
 		r.PutAPI(nil, a)
-		if lookUp(r.backup.API(a.GetTenant(), a.GetName())) == nil { // it is newer than the backup, and stays
-			r.PutAPIDocumentation(a, lookUp(r.running.APIDocumentation(a.GetTenant(), a.GetName())))
+		if must(r.backup.API(a.GetTenant(), a.GetName())) == nil { // it is newer than the backup, and stays
+			r.PutAPIDocumentation(a, must(r.running.APIDocumentation(a.GetTenant(), a.GetName())))
 		}
 		r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
 	})
@@ -122,7 +122,7 @@ func (r *restore) mergeVersions(tenant string, backup, running proto.Message) pr
 // the disabled application with which a key comes back stops it.
 func (r *restore) returnsEnabled(c *state.Client) bool {
 	_, key := r.findKeyOf(state.ClientRef{Tenant: c.GetTenant(), ID: c.GetId()}, c)
-	isWithApplication := key != nil && !key.GetMapped() && lookUp(r.running.Application(c.GetTenant(), c.GetApplication())) == nil
+	isWithApplication := key != nil && !key.GetMapped() && must(r.running.Application(c.GetTenant(), c.GetApplication())) == nil
 	return isWithApplication || c.HasDocument() && c.GetUnusedUntil() != 0
 }
 
@@ -211,8 +211,8 @@ func (r *restore) keepClientSecrets(c, newest *state.Client) {
 
 // followOriginal applies the closed list to the copy of a shared client, if that copy was deleted.
 func (r *restore) followOriginal(c *state.Client) {
-	older, _ := r.backup.Client(c.GetSharedBy(), c.GetId())
-	newer, _ := r.running.Client(c.GetSharedBy(), c.GetId())
+	older := r.backup.Client(c.GetSharedBy(), c.GetId())
+	newer := r.running.Client(c.GetSharedBy(), c.GetId())
 	if original, ok := r.mergeVersions(c.GetSharedBy(), older, newer).(*state.Client); ok && original != nil {
 		r.keepClientSecrets(c, original)
 		c.Disabled = original.GetDisabled()
@@ -249,7 +249,7 @@ func (r *restore) leaveSource(u *state.User) {
 		return
 	}
 	u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool {
-		g, _ := r.backup.Group(u.GetTenant(), name)
+		g := r.backup.Group(u.GetTenant(), name)
 		return g.GetScim().GetSource() == u.GetScim().GetSource()
 	})
 	if u.HasPasswordOfSource() {
@@ -278,7 +278,7 @@ func (r *restore) mergeCredentials() {
 			backup.Counter |= running.GetCounter()
 		}
 		backup.Counter = max(backup.GetCounter(), running.GetCounter())
-		if r.plan.Exact || binned == nil && lookUp(r.running.User(tenant, backup.GetUser())) == nil {
+		if r.plan.Exact || binned == nil && must(r.running.User(tenant, backup.GetUser())) == nil {
 			older = append(older, backup)
 		}
 	})
@@ -322,12 +322,12 @@ func (r *restore) isKeyRestricted(k *state.ApplicationKey) bool {
 	if r.ConsumerKeyOf(k) != "" || r.Application(tenant, k.GetApplication()) == nil {
 		return false
 	}
-	older, _ := r.backup.Client(tenant, k.GetConsumerKey())
-	newer, _ := r.running.Client(tenant, k.GetConsumerKey())
+	older := r.backup.Client(tenant, k.GetConsumerKey())
+	newer := r.running.Client(tenant, k.GetConsumerKey())
 	if k.GetKeyManagerId() == 0 && (!isSameRecord(older, newer) || older.GetApplication() != "") {
 		return older == nil && newer != nil && r.carriesRestriction(newer)
 	}
-	app := lookUp(r.running.Application(tenant, k.GetApplication()))
+	app := must(r.running.Application(tenant, k.GetApplication()))
 	return k.GetMapped() && (app.GetSuspended() || r.hasBlock(tenant, "", app.HolderIn(tenant)))
 }
 

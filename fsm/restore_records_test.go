@@ -58,7 +58,7 @@ func assertListed(t *testing.T, report []string, wanted ...string) {
 	}
 }
 
-func recordOnly[M, Status any](record M, _ Status) M { return record }
+func recordOnly[M any](record M, _ error) M { return record }
 
 func (n *testNode) editUser(id string, change func(*state.User)) {
 	u := recordOnly(n.View().User("default", id))
@@ -117,18 +117,18 @@ func TestDeletedRecordsComeBackDisabledIfTheyCan(t *testing.T) {
 			proto.Message
 			GetDisabled() bool
 		}{
-			recordOnly(v.UserByName(tenant, "alice")), recordOnly(v.Client(tenant, "native")), recordOnly(v.Client(tenant, "helper")),
-			recordOnly(v.TrustedIssuer(tenant, "https://idp.example")), recordOnly(v.API(tenant, "orders")),
-			recordOnly(v.KeyManager(tenant, "okta")), recordOnly(v.Application(tenant, "a1")),
-			recordOnly(v.UserStore(tenant, "CORP")), recordOnly(v.IdentityProvider(tenant, "corp")),
-			recordOnly(v.ServiceProvider(tenant, "urn:wiki")),
-			recordOnly(v.KerberosRealm(tenant, "EXAMPLE.COM")), recordOnly(v.CrossAppRule(tenant, "chat")), recordOnly(v.Tenant("acme")),
+			recordOnly(v.UserByName(tenant, "alice")), v.Client(tenant, "native"), v.Client(tenant, "helper"),
+			v.TrustedIssuer(tenant, "https://idp.example"), recordOnly(v.API(tenant, "orders")),
+			v.KeyManager(tenant, "okta"), recordOnly(v.Application(tenant, "a1")),
+			v.UserStore(tenant, "CORP"), v.IdentityProvider(tenant, "corp"),
+			v.ServiceProvider(tenant, "urn:wiki"),
+			v.KerberosRealm(tenant, "EXAMPLE.COM"), recordOnly(v.CrossAppRule(tenant, "chat")), v.Tenant("acme"),
 		} {
 			assert.True(t, exists(record), "exact %v: the %T is missing", exact, record)
 			assert.Equal(t, !exact, record.GetDisabled(), "exact %v: whether the %T is disabled", exact, record)
 		}
 		for _, record := range []proto.Message{
-			recordOnly(v.Role(tenant, "clerk")), recordOnly(v.Group(tenant, "staff")), recordOnly(v.Scope(tenant, "read")),
+			v.Role(tenant, "clerk"), v.Group(tenant, "staff"), v.Scope(tenant, "read"),
 			recordOnly(v.Consent(tenant, "u1", "app")),
 		} {
 			assert.True(t, exists(record), "exact %v: the %T is missing", exact, record)
@@ -136,7 +136,7 @@ func TestDeletedRecordsComeBackDisabledIfTheyCan(t *testing.T) {
 		assert.Nil(t, recordOnly(v.ApplicationKey(tenant, "a1", "k2")), "exact %v: its client is waiting to be deleted", exact)
 		assert.Equal(t, "u1", recordOnly(v.UserByPasskey(tenant, "p1")), "exact %v", exact)
 		assertListed(t, report, "role clerk returned!", "api key key1 deleted")
-		assert.False(t, exists(recordOnly(v.Gateway("g"))))
+		assert.False(t, exists(v.Gateway("g")))
 		if exact {
 			assertListed(t, report, "user u1 returned!", "tenant acme returned!")
 		} else {
@@ -292,15 +292,15 @@ func TestARestoreBringsNoReplacedSecretBack(t *testing.T) {
 	n.must(&command.DeleteClient{Tenant: "default", Id: "shop"})
 	binned := n.snapshot()
 	n.restoreWith(t, backup, nil)
-	assert.Equal(t, "next", recordOnly(n.View().Client("default", "shop")).GetSecrets()[0].GetId(), "the bin has the newest secret")
+	assert.Equal(t, "next", n.View().Client("default", "shop").GetSecrets()[0].GetId(), "the bin has the newest secret")
 
 	n.mustRestore(bytes.NewReader(binned))
 	entry := recordOnly(n.View().BinEntry("default", state.BinClient, "shop"))
 	n.must(&command.Purge{Tenant: "default", RecordKind: state.BinClient, Id: "shop", Expect: entry.GetGeneration()})
 	n.restoreWith(t, backup, nil)
 
-	restored, ok := n.View().Client("default", "shop")
-	require.True(t, ok)
+	restored := n.View().Client("default", "shop")
+	require.NotNil(t, restored)
 	assert.Empty(t, restored.GetSecrets())
 	retired, err := n.View().RetiredSecrets("default", "shop")
 	require.NoError(t, err)
@@ -340,8 +340,8 @@ func TestANewClusterKnowsOnlyItsOwnWithdrawals(t *testing.T) {
 	foreign := func(p *RestorePlan) { p.Foreign = true }
 	report := n.restoreWith(t, backup, foreign)
 	assertWarned(t, report, "cannot know")
-	c, ok := n.View().Client("default", "native")
-	require.True(t, ok)
+	c := n.View().Client("default", "native")
+	require.NotNil(t, c)
 	assert.False(t, c.GetDisabled())
 	n.must(&command.DeleteClient{Tenant: "default", Id: "native"})
 	assertListed(t, n.restoreWith(t, backup, foreign), "client native disabled")
@@ -362,7 +362,7 @@ func TestARestoreTakesARemovedTenantFromGateways(t *testing.T) {
 	report := n.restoreWith(t, backup, nil)
 	assertListed(t, report, "gateway one removed")
 	assertWarned(t, report, `audit log of the tenant "acme"`)
-	assert.Equal(t, []string{"default"}, recordOnly(n.View().Gateway("both")).GetTenants())
+	assert.Equal(t, []string{"default"}, n.View().Gateway("both").GetTenants())
 }
 
 func TestARestoreDoesNotTurnThePortalBackOn(t *testing.T) {
@@ -373,7 +373,7 @@ func TestARestoreDoesNotTurnThePortalBackOn(t *testing.T) {
 	portal.Disabled = true
 	n.must(&command.PutClient{Client: portal})
 	n.restoreWith(t, backup, nil)
-	kept, _ := n.View().Client("default", "keyraft-portal")
+	kept := n.View().Client("default", "keyraft-portal")
 	assert.True(t, kept.GetDisabled())
 }
 

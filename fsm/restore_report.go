@@ -161,7 +161,7 @@ func (r *restore) spellOutScopes(running, restored proto.Message) (from, to prot
 
 	before = proto.CloneOf(before)
 	after = proto.CloneOf(after)
-	before.Granted.Scopes = before.GetGranted().ScopesAt(lookUp(r.running.API(before.GetTenant(), before.GetApi())))
+	before.Granted.Scopes = before.GetGranted().ScopesAt(must(r.running.API(before.GetTenant(), before.GetApi())))
 	after.Granted.Scopes = after.GetGranted().ScopesAt(r.API(after.GetTenant(), after.GetApi()))
 	if !slices.Equal(before.GetGranted().GetScopes(), after.GetGranted().GetScopes()) { // or else it is the only difference
 		before.Granted.Limited = after.GetGranted().GetLimited()
@@ -189,7 +189,7 @@ func (r *restore) describe(kind string, record proto.Message) (change RestoreCha
 		owner, id := subscription.ApplicationIn(m.GetHolder())
 		owner = cmp.Or(owner, tenant)
 		_, client := subscription.ClientIn(m.GetHolder())
-		app := cmp.Or(r.Application(owner, id), lookUp(r.running.Application(owner, id)))
+		app := cmp.Or(r.Application(owner, id), must(r.running.Application(owner, id)))
 		change.ID, change.Name = cmp.Or(id, client), cmp.Or(app.GetName(), id, client)+" at "+m.GetApi()
 		if m.IsBlock() {
 			change.Kind = "block"
@@ -199,13 +199,13 @@ func (r *restore) describe(kind string, record proto.Message) (change RestoreCha
 			change.Kind = "agent"
 		}
 	case *state.APIKey:
-		app := cmp.Or(r.Application(tenant, m.GetApplication()), lookUp(r.running.Application(tenant, m.GetApplication())))
+		app := cmp.Or(r.Application(tenant, m.GetApplication()), must(r.running.Application(tenant, m.GetApplication())))
 		change.Name = cmp.Or(m.GetName(), "key") + " of " + cmp.Or(app.GetName(), m.GetApplication())
 	case *state.Credential, *state.Consent:
 		id := firstText(m, "user")
 		user := r.User(tenant, id)
 		change.Name = firstText(m, "kind", "client_id") + " of " + user.GetUsername()
-		return change, user != nil && lookUp(r.running.User(tenant, id)) != nil
+		return change, user != nil && must(r.running.User(tenant, id)) != nil
 	}
 	return change, true
 }

@@ -84,32 +84,29 @@ func TestABackupRestoresIntoItsOwnCluster(t *testing.T) {
 			t.Errorf("event %v lies within the seqs that were known before", e)
 		}
 	}
-	_, ok := v.Client("default", "long")
-	assert.False(t, ok, "a client of after the backup is there")
-	c, _ := v.Cluster()
+	assert.Nil(t, v.Client("default", "long"), "a client of after the backup is there")
+	c := v.Cluster()
 	assert.Equal(t, p.Clock, c.GetRestoredAt())
 	assert.Equal(t, "https://new.example", c.GetIssuer())
 	assert.Equal(t, "c1", c.GetId())
-	m, _ := v.Node("n1")
+	m := v.Node("n1")
 	require.Len(t, v.Nodes(), 2)
 	assert.Equal(t, "new", m.GetClusterAddr())
 	ca, hashes := v.ClusterKeys("ca"), v.ClusterKeys("hash")
 	require.Len(t, ca, 2)
 	assert.Len(t, hashes, 2)
 	for _, name := range []string{"j", "j2", "j3"} {
-		_, ok := v.JoinToken(digest32(name))
-		assert.False(t, ok, "join token %q came back", name)
+		assert.Nil(t, v.JoinToken(digest32(name)), "join token %q came back", name)
 	}
 	for _, name := range []string{"admin", "op", "newer"} {
-		_, ok := v.AdminToken(digest32(name))
-		assert.True(t, ok, "operator's token %q is gone", name)
+		assert.NotNil(t, v.AdminToken(digest32(name)), "operator's token %q is gone", name)
 	}
 	// Union of the revocations.
 	for _, user := range []string{"bob", "alice"} {
 		_, ok := v.IsRevoked("default", "", "subject", user, old.Head(), seconds(10))
 		assert.True(t, ok, "the revocation of %s after the backup is forgotten", user)
 	}
-	_, ok = v.IsRevoked("default", "", "token", "j1", 0, 0)
+	_, ok := v.IsRevoked("default", "", "token", "j1", 0, 0)
 	assert.True(t, ok, "a revocation of the backup is forgotten")
 	n.now = p.Clock
 	r := n.must(revocation("subject", "next", 0, seconds(9000)))
@@ -163,8 +160,8 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 			t.Errorf("foreign %v: keys %v, want %v", foreign, status, want)
 		}
 		for id, ok := range gateways {
-			_, row := v.Gateway(id)
-			_, index := v.GatewayByCredential(digest32(id))
+			row := v.Gateway(id) != nil
+			index := v.GatewayByCredential(digest32(id)) != nil
 			assert.Equal(t, ok, row, "foreign %v: %s", foreign, id)
 			assert.Equal(t, ok, index, "foreign %v: %s", foreign, id)
 		}
@@ -216,15 +213,12 @@ func TestForeignBackupsNeedPermission(t *testing.T) {
 	p.Reseal = fakeReseal
 	n.mustRestore(bytes.NewReader(mustPrepare(t, backup, p)))
 	v := n.View()
-	c, _ := v.Cluster()
-	_, ok := v.Client("default", "foreign")
-	require.True(t, ok, "client there")
+	c := v.Cluster()
+	require.NotNil(t, v.Client("default", "foreign"), "client there")
 	assert.Equal(t, "c1", c.GetId(), "client there")
 	assert.Len(t, v.Nodes(), 2, "client there")
-	_, ok = v.AdminToken(digest32("foreign admin"))
-	assert.False(t, ok, "an operator of the other cluster is let in")
-	_, ok = v.AdminToken(digest32("admin"))
-	assert.True(t, ok, "this cluster's operator is locked out")
+	assert.Nil(t, v.AdminToken(digest32("foreign admin")), "an operator of the other cluster is let in")
+	assert.NotNil(t, v.AdminToken(digest32("admin")), "this cluster's operator is locked out")
 	ca := v.ClusterKeys("ca")
 	require.Len(t, ca, 2)
 	assert.Equal(t, "ca cert", string(ca[0].GetPublicPart()))
@@ -267,8 +261,7 @@ func TestDamagedBackupsWriteNothing(t *testing.T) {
 	n.mustRestore(bytes.NewReader(mustPrepare(t, ahead.snapshot(), n.plan())))
 	n.now = n.View().Clock()
 	n.must(&command.PutClient{Client: client("goes on")})
-	_, ok := n.View().Client("default", "goes on")
-	require.True(t, ok, "a command behind the restore was swallowed")
+	require.NotNil(t, n.View().Client("default", "goes on"), "a command behind the restore was swallowed")
 	assert.Less(t, n.index, uint64(1<<40), "a command behind the restore was swallowed")
 }
 

@@ -27,12 +27,12 @@ func (r *restore) firstSeq(v *state.View, seq uint64) uint64 {
 // isRevokedSince reports whether the running cluster has a revocation that the backup lacks. One that an earlier restore has only
 // recorded again does not count.
 func (r *restore) isRevokedSince(tenant, kind, target string, issuedBefore int64) bool {
-	running, ok := r.running.Revocation(tenant, "", kind, target, issuedBefore)
-	if !ok {
+	running := r.running.Revocation(tenant, "", kind, target, issuedBefore)
+	if running.Seq == 0 {
 		return false
 	}
-	backed, ok := r.backup.Revocation(tenant, "", kind, target, issuedBefore)
-	return !ok || r.firstSeq(r.running, running.Seq) != r.firstSeq(r.backup, backed.Seq)
+	backed := r.backup.Revocation(tenant, "", kind, target, issuedBefore)
+	return backed.Seq == 0 || r.firstSeq(r.running, running.Seq) != r.firstSeq(r.backup, backed.Seq)
 }
 
 // endTokens revokes all tokens that a tenant has issued so far, in this history or any other. Sessions, codes
@@ -85,8 +85,8 @@ func (r *restore) replaceKeysOfReturning(tenant string) {
 // hasRevokedSigningKey reports whether the backup trusts a key that the running cluster has revoked.
 func (r *restore) hasRevokedSigningKey(tenant string) bool {
 	return slices.ContainsFunc(r.backup.SigningKeys(tenant), func(k *state.SigningKey) bool {
-		running, _ := r.running.SigningKey(tenant, k.GetId())
-		_, revoked := r.running.Revocation(tenant, "", "key", k.GetId(), 0)
+		running := r.running.SigningKey(tenant, k.GetId())
+		revoked := r.running.Revocation(tenant, "", "key", k.GetId(), 0).Seq != 0
 		return k.GetStatus() != statusRevoked && (revoked || running.GetStatus() == statusRevoked)
 	})
 }
@@ -94,10 +94,10 @@ func (r *restore) hasRevokedSigningKey(tenant string) bool {
 // followRestoredSuspension is followSuspension for a tenant that the restore suspends, or lets work again. What follows from its
 // state so far comes partly from the backup and partly from the running cluster.
 func (r *restore) followRestoredSuspension(tenant string) {
-	restored, _ := r.Tenant(tenant)
-	old, _ := r.backup.Tenant(tenant)
+	restored := r.Tenant(tenant)
+	old := r.backup.Tenant(tenant)
 	if old.GetDisabled() == restored.GetDisabled() && r.continues(tenant) {
-		old, _ = r.running.Tenant(tenant)
+		old = r.running.Tenant(tenant)
 	}
 	r.followSuspension(old, restored)
 }
@@ -142,8 +142,8 @@ func (r *restore) mayReturn(k *state.APIKey) bool {
 		return true
 	}
 
-	older, _ := r.backup.Tenant(tenant)
-	newer, _ := r.running.Tenant(tenant)
+	older := r.backup.Tenant(tenant)
+	newer := r.running.Tenant(tenant)
 	if newer.GetSessionsHead() > older.GetSessionsHead() || newer.GetSessionsAfter() > older.GetSessionsAfter() {
 		return false
 	}
@@ -156,7 +156,7 @@ func (r *restore) mayReturn(k *state.APIKey) bool {
 
 // outlastRestore prolongs the revocation of an application while an undo can return API keys that it covers.
 func (s step) outlastRestore(e *state.Event) {
-	if cluster, _ := s.Cluster(); e.GetKind() == "application" && cluster.GetRestoredAt() != 0 {
+	if cluster := s.Cluster(); e.GetKind() == "application" && cluster.GetRestoredAt() != 0 {
 		e.ExpiresAt = max(e.GetExpiresAt(), cluster.GetRestoredAt()/1000+state.APIKeyRetention)
 	}
 }

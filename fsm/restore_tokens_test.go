@@ -80,8 +80,8 @@ func TestAnUnknownClustersBackupRevivesNoSigningKey(t *testing.T) {
 	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256")})
 	n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "k2", RevokeOld: true})
 	n.restoreWith(t, newFilledNode(t).snapshot(), exactly)
-	k, ok := n.View().SigningKey("default", "k1")
-	assert.False(t, ok, "got the key %v, want none", k)
+	k := n.View().SigningKey("default", "k1")
+	assert.Nil(t, k, "got the key %v, want none", k)
 }
 
 func TestTheSafetyBackupReturnsOnlyKeysThatTheRestoreRemoved(t *testing.T) {
@@ -198,6 +198,7 @@ func (n *testNode) deleteAndUndeleteApplication(id string) {
 
 	app, err := n.View().Application("default", id)
 	require.NoError(n.t, err)
+	require.NotNil(n.t, app)
 	app.Disabled = false
 	n.must(&command.PutApplication{Application: app, Expect: app.GetGeneration()})
 }
@@ -225,7 +226,7 @@ func TestARestoreRevokesTheExternalClientOfARemovedKey(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)
 	backup := n.snapshot()
-	m, _ := n.View().KeyManager("default", "okta")
+	m := n.View().KeyManager("default", "okta")
 	key := applicationKey("k3", "okta", m.GetId())
 	key.KeyType = "SANDBOX"
 	n.must(&command.PutApplicationKey{Key: key})

@@ -38,7 +38,7 @@ func (s step) revokeTarget(c *command.Revoke) command.Result {
 		return s.revokeAtManager(c, before)
 	}
 	if c.GetTargetKind() == "key" {
-		if k, ok := s.SigningKey(c.GetTenant(), c.GetTarget()); ok && k.GetStatus() != statusRevoked {
+		if k := s.SigningKey(c.GetTenant(), c.GetTarget()); k != nil && k.GetStatus() != statusRevoked {
 			if k.GetStatus() == statusActive {
 				return reject(command.NotReady) // the active key must be rotated first
 			}
@@ -73,7 +73,7 @@ func (s step) revokeOutsideID(tenant, id string, issuedBefore int64) uint64 {
 
 // revokeAtManager is revokeTarget for the tokens of another key manager.
 func (s step) revokeAtManager(c *command.Revoke, issuedBefore int64) command.Result {
-	m, _ := s.KeyManager(c.GetTenant(), c.GetKeyManager())
+	m := s.KeyManager(c.GetTenant(), c.GetKeyManager())
 	if m.GetId() == 0 {
 		return reject(command.NotFound)
 	}
@@ -99,8 +99,8 @@ func (s step) recordRevocation(e *state.Event) (seq uint64) {
 
 // mergeRevocation is recordRevocation for an event that concerns no other tenant.
 func (s step) mergeRevocation(e *state.Event) (seq uint64) {
-	old, ok := s.Revocation(e.GetTenant(), e.GetIssuer(), e.GetKind(), e.GetTarget(), e.GetIssuedBefore())
-	if !ok {
+	old := s.Revocation(e.GetTenant(), e.GetIssuer(), e.GetKind(), e.GetTarget(), e.GetIssuedBefore())
+	if old.Seq == 0 {
 		return s.PutRevocation(nil, e)
 	}
 	if e.GetKind() == "token" && e.GetIssuedBefore() == 0 && e.GetExpiresAt() <= old.ExpiresAt {

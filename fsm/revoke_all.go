@@ -20,7 +20,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64) {
 	case "subject":
 		s.revokeUser(e)
 	case "client":
-		if client, ok := s.Client(e.GetTenant(), e.GetTarget()); ok {
+		if client := s.Client(e.GetTenant(), e.GetTarget()); client != nil {
 			s.revokeCopies(client, e.GetIssuedBefore())
 			s.revokeDescendants(client, e.GetIssuedBefore())
 		}
@@ -94,11 +94,11 @@ func (s step) sessionsHead(old uint64, issuedBefore int64) uint64 {
 // tokens issued up to issuedBefore (Unix seconds), or all tokens if that is 0.
 func (s step) revokeCopies(client *state.Client, issuedBefore int64) {
 	for _, id := range client.GetSharedWith() {
-		shared, ok := s.Client(id, client.GetId())
-		if !ok || shared.GetSharedBy() != client.GetTenant() {
+		shared := s.Client(id, client.GetId())
+		if shared == nil || shared.GetSharedBy() != client.GetTenant() {
 			continue
 		}
-		tenant, _ := s.Tenant(id)
+		tenant := s.Tenant(id)
 		s.revokeClientBefore(tenant, shared, issuedBefore)
 	}
 }
@@ -117,10 +117,10 @@ func (s step) revokeApplicationClients(e *state.Event) {
 
 // revokeKeys revokes the tokens of p's keys at every key manager, up to issuedBefore (Unix seconds) unless that is 0.
 func (s step) revokeKeys(p *state.Principal, issuedBefore int64) {
-	tenant, _ := s.Tenant(p.Tenant)
+	tenant := s.Tenant(p.Tenant)
 	for _, k := range p.Keys {
 		_, isUsed := s.residentClient(k)
-		if client, ok := s.Client(p.Tenant, k.GetConsumerKey()); ok && isUsed { // the original, or its copy
+		if client := s.Client(p.Tenant, k.GetConsumerKey()); client != nil && isUsed { // the original, or its copy
 			s.revokeClientBefore(tenant, client, issuedBefore)
 			s.revokeCopies(client, issuedBefore)
 		}
@@ -144,8 +144,8 @@ func (s step) ownerOfApplication(tenant, id string) string {
 
 // endTenantSessions ends a tenant's login sessions if e revokes all of the tenant's Keyraft-issued tokens.
 func (s step) endTenantSessions(e *state.Event) {
-	tenant, ok := s.Tenant(e.GetTenant())
-	if !ok || e.GetTarget() != state.ResidentKeyManager {
+	tenant := s.Tenant(e.GetTenant())
+	if tenant == nil || e.GetTarget() != state.ResidentKeyManager {
 		return
 	}
 	next := cloneOf(tenant)
@@ -157,7 +157,7 @@ func (s step) endTenantSessions(e *state.Event) {
 // revokeDeletedApplication revokes the tokens of the clients that were only mapped to an application that an administrator
 // deletes. It returns the last revocation's event number, or 0 if none.
 func (s step) revokeDeletedApplication(a *state.Application, keys []*state.ApplicationKey) (seq uint64) {
-	tenant, _ := s.Tenant(a.GetTenant())
+	tenant := s.Tenant(a.GetTenant())
 	var lifetime int64
 	for _, k := range keys {
 		if client, ok := s.residentClient(k); ok && k.GetMapped() {

@@ -15,7 +15,7 @@ func withPairwise(t *testing.T, n *testNode) *testNode {
 	t.Helper()
 	u := n.must(&command.PutUser{User: testUser("u1", "alice")})
 	n.must(&command.PutSession{Session: testSession("s1", "first"), UserGeneration: u.Generation})
-	client, _ := n.View().Client("default", "app")
+	client := n.View().Client("default", "app")
 	n.must(&command.Redeem{
 		Authorization: &state.Authorization{
 			Tenant: "default", ClientId: "app", Subject: "pairwise-1", User: "u1", Grant: "g1", Sector: "web.example",
@@ -63,9 +63,9 @@ func TestRevokedUpToAMoment(t *testing.T) {
 			}
 		}
 		// Updating the tenant preserves the cutoff time.
-		tenant, _ := n.View().Tenant("default")
+		tenant := n.View().Tenant("default")
 		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "default", DisplayName: "New"}, Expect: tenant.GetGeneration()})
-		if now, _ := n.View().Tenant("default"); now.GetSessionsAfter() != tenant.GetSessionsAfter() {
+		if now := n.View().Tenant("default"); now.GetSessionsAfter() != tenant.GetSessionsAfter() {
 			t.Errorf("%s: a change of the tenant brings its sessions back", c.GetTargetKind())
 		}
 	}
@@ -81,8 +81,7 @@ func TestARevokedClientIsRevokedWhereItIsShared(t *testing.T) {
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareActive)})
 		n.must(&command.PutClient{Client: linkedClient("app"), Expect: n.mustGetClient("default", "app").GetGeneration()})
 		n.must(&command.PutApplicationKey{Key: applicationKey("app", "resident", 0)})
-		_, ok := n.View().Client("acme", "app")
-		require.True(t, ok, "the client is not shared")
+		require.NotNil(t, n.View().Client("acme", "app"), "the client is not shared")
 		n.must(c)
 		for _, tenant := range []string{"default", "acme"} {
 			if _, ok := n.View().IsRevoked(tenant, "", "client", "app", 0, 0); !ok {
@@ -92,7 +91,7 @@ func TestARevokedClientIsRevokedWhereItIsShared(t *testing.T) {
 		// The receiving tenant revokes only its copy.
 		before := n.View().Head()
 		n.must(&command.Revoke{Tenant: "acme", TargetKind: c.GetTargetKind(), Target: c.GetTarget(), ExpiresAt: seconds(600)})
-		_, ok = n.View().IsRevoked("default", "", "client", "app", before, 0)
+		_, ok := n.View().IsRevoked("default", "", "client", "app", before, 0)
 		assert.False(t, ok, "a tenant has revoked what another one's issuer gave")
 	}
 }

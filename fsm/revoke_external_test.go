@@ -15,22 +15,22 @@ import (
 
 // changeWorld creates or changes the key manager world, and returns its record.
 func (n *testNode) changeWorld(change func(*state.KeyManager)) *state.KeyManager {
-	m, ok := n.View().KeyManager("default", "world")
-	if !ok {
+	m := n.View().KeyManager("default", "world")
+	if m == nil {
 		m = keyManager("world")
 	}
 	next := cloneOf(m)
 	change(next)
 	n.must(&command.PutKeyManager{KeyManager: next, Expect: m.GetGeneration()})
-	m, _ = n.View().KeyManager("default", "world")
+	m = n.View().KeyManager("default", "world")
 	return m
 }
 
 // isEnded looks up a target's old tokens as a gateway does, at one of the tenant's key managers.
 func (n *testNode) isEnded(tenant, manager, kind, target string) bool {
 	n.t.Helper()
-	m, ok := n.View().KeyManager(tenant, manager)
-	require.True(n.t, ok, manager)
+	m := n.View().KeyManager(tenant, manager)
+	require.NotNil(n.t, m, manager)
 	return slices.ContainsFunc(outside.Namespaces(tenant, m.GetId(), m.GetGlobal()), func(namespace outside.Namespace) bool {
 		_, revoked := n.View().IsRevoked(namespace.Tenant, namespace.Issuer, kind, target, 0, 1)
 		return revoked
@@ -171,8 +171,8 @@ func TestAClientThatCouldNotBeDeletedStaysRevoked(t *testing.T) {
 		n.must(&command.PutApplicationKey{Key: applicationKey("shop", "world", world.GetId())})
 		n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "shop"})
 		n.must(tt.end(cloneOf(n.View().PendingChanges("default")[0])))
-		revoked, ok := n.View().Revocation("default", outside.InTenant("default", world.GetId()).Issuer, "client", "shop", 0)
-		require.True(t, ok, name)
+		revoked := n.View().Revocation("default", outside.InTenant("default", world.GetId()).Issuer, "client", "shop", 0)
+		require.NotZero(t, revoked.Seq, name)
 		assert.Equal(t, tt.forGood, revoked.ExpiresAt == state.KeptForGood, name)
 	}
 }

@@ -74,7 +74,7 @@ func (s step) revokeLostScopes(c command.Command, r command.Result, before *stat
 	tenants = append(tenants, ruled)
 	slices.Sort(tenants)
 	for _, tenant := range slices.Compact(tenants) {
-		if t, ok := s.Tenant(tenant); !ok || t.GetDeletion() != nil {
+		if t := s.Tenant(tenant); t == nil || t.GetDeletion() != nil {
 			continue
 		}
 		review := &roleReview{step: s, tenant: tenant, before: before}
@@ -128,13 +128,13 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) {
 			r.compareScope(scope.GetName())
 		}
 	case *command.PutScope:
-		if old, existed := r.before.Scope(r.tenant, c.GetScope().GetName()); !existed || old.GetApi() == c.GetScope().GetApi() {
+		if old := r.before.Scope(r.tenant, c.GetScope().GetName()); old == nil || old.GetApi() == c.GetScope().GetApi() {
 			r.api = c.GetScope().GetApi()
 		}
 		r.compareScope(c.GetScope().GetName())
 		r.compareIncludes(c.GetScope().GetName())
 	case *command.DeleteScope:
-		old, _ := r.before.Scope(r.tenant, c.GetName())
+		old := r.before.Scope(r.tenant, c.GetName())
 		r.api = old.GetApi()
 		r.compareScope(c.GetName())
 		r.compareIncludes(c.GetName())
@@ -202,23 +202,23 @@ func (r *roleReview) compareScope(name string) {
 // compareRestrictions adds a scope to r.changed if it decides otherwise now. Users' tokens with it end if it is closed in a way
 // that no later loss of a role would find.
 func (r *roleReview) compareRestrictions(name string) {
-	old, existed := r.before.Scope(r.tenant, name)
-	next, exists := r.Scope(r.tenant, name)
-	tenant, _ := r.Tenant(r.tenant)
+	old := r.before.Scope(r.tenant, name)
+	next := r.Scope(r.tenant, name)
+	tenant := r.Tenant(r.tenant)
 	isClosed := next.GetAssignedOnly() && !old.GetAssignedOnly()
-	isGone := !exists && (len(old.GetRoles()) > 0 || !r.KnowsScope(tenant, name))
-	if existed && (isClosed || isGone) {
+	isGone := next == nil && (len(old.GetRoles()) > 0 || !r.KnowsScope(tenant, name))
+	if old != nil && (isClosed || isGone) {
 		r.otherMarkers = append(r.otherMarkers, r.markersOfScope(name)...)
 	}
 	keepsLists := slices.Equal(old.GetRoles(), next.GetRoles()) && slices.Equal(old.GetIncludes(), next.GetIncludes())
-	if isClosed || existed != exists || !keepsLists {
+	if isClosed || (old != nil) != (next != nil) || !keepsLists {
 		r.changed = append(r.changed, name)
 	}
 }
 
 // markersOfScope returns the markers of all tokens that users and workloads may have with a scope that the command changes.
 func (r *roleReview) markersOfScope(name string) []string {
-	if tenant, _ := r.Tenant(r.tenant); !r.before.KnowsScope(tenant, name) { // so a new scope spares the tokens with many others
+	if tenant := r.Tenant(r.tenant); !r.before.KnowsScope(tenant, name) { // so a new scope spares the tokens with many others
 		return []string{state.ScopeMarker(name)}
 	}
 	return append(r.markersOfUnlisted(), state.ScopeMarker(name))
@@ -243,8 +243,8 @@ func (r *roleReview) appendUserMarkers(markers []string, holder string, needs []
 
 // compareIncludes ends the tokens that have a scope only because another included it, until the scope name was changed.
 func (r *roleReview) compareIncludes(name string) {
-	old, _ := r.before.Scope(r.tenant, name)
-	next, _ := r.Scope(r.tenant, name)
+	old := r.before.Scope(r.tenant, name)
+	next := r.Scope(r.tenant, name)
 	if len(without(old.GetIncludes(), next.GetIncludes())) == 0 {
 		return
 	}
@@ -267,8 +267,8 @@ func (r *roleReview) compareDeletedRole(name string) {
 
 // compareGroup compares the members of a group that is gone, or gives fewer roles.
 func (r *roleReview) compareGroup(name string) {
-	old, _ := r.before.Group(r.tenant, name)
-	next, _ := r.Group(r.tenant, name)
+	old := r.before.Group(r.tenant, name)
+	next := r.Group(r.tenant, name)
 	r.roles = without(r.before.RolesGivenBy(old), r.RolesGivenBy(next))
 	if old != nil && next == nil {
 		r.groups = []string{name}
@@ -285,8 +285,8 @@ func (r *roleReview) compareMappings() {
 	var stores []string
 	for _, p := range r.before.IdentityProviders(r.tenant) {
 		stores = append(stores, p.GetId())
-		next, exists := r.IdentityProviderByID(r.tenant, p.GetId())
-		if exists && p.RoleSource() != "" && next.RoleSource() != p.RoleSource() {
+		next := r.IdentityProviderByID(r.tenant, p.GetId())
+		if next != nil && p.RoleSource() != "" && next.RoleSource() != p.RoleSource() {
 			for _, role := range r.AllRoles(r.tenant) {
 				r.roles = append(r.roles, role.GetName())
 			}
@@ -346,7 +346,7 @@ func (r *roleReview) compareHolders(roles, groups []string, limit int) {
 // compareOwner compares a user or a client that was written, and its applications.
 func (r *roleReview) compareOwner(change state.OwnerChange) {
 	next := r.User(r.tenant, change.Owner)
-	if client, ok := r.Client(r.tenant, change.ClientBefore.GetId()); ok {
+	if client := r.Client(r.tenant, change.ClientBefore.GetId()); client != nil {
 		r.compareClient(change.ClientBefore, client)
 		r.compareAdmission(change.ClientBefore, client)
 		r.compareOwnScopes(change.ClientBefore, client, r.listPossibleScopes(change.ClientBefore, nil))
@@ -403,7 +403,7 @@ func (r *roleReview) findLostNeeds(old, next *state.User) []state.Need {
 // findShortenedLists returns the needs for the groups and the entitlements, if one of them is lost.
 func (r *roleReview) findShortenedLists(old, next *state.User) (needs []state.Need) {
 	isLost := func(group string) bool {
-		_, existed := r.before.Group(r.tenant, group)
+		existed := r.before.Group(r.tenant, group) != nil
 		return existed && (slices.Contains(r.groups, group) || !slices.Contains(next.GetGroups(), group))
 	}
 	if slices.ContainsFunc(old.GetGroups(), isLost) {
@@ -529,7 +529,7 @@ func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *
 
 // hasByOwner reports whether the roles of an application's owner allow it a scope.
 func hasByOwner(v *state.View, app *state.Application, owner *state.User, name string) bool {
-	scope, _ := v.Scope(app.GetTenant(), name)
+	scope := v.Scope(app.GetTenant(), name)
 	if app.GetOwner() == "" || len(scope.GetRoles()) == 0 {
 		return true
 	}

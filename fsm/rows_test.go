@@ -34,7 +34,7 @@ func (n *testNode) tableSizes() map[string]int {
 func TestRowCountsReturnAfterExpiry(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
-	app, _ := n.View().Client("default", "app")
+	app := n.View().Client("default", "app")
 	decided := &command.Decided{Client: app.GetGeneration(), Tenant: 1}
 	before, idle := rowsOnly(n.dump()), n.tableSizes()
 	const limit = 16

@@ -124,7 +124,7 @@ func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 		}
 	}
 	next := &state.Group{Tenant: tenant, CreatedAt: s.now}
-	if old, ok := s.Group(tenant, c.GetName()); ok {
+	if old := s.Group(tenant, c.GetName()); old != nil {
 		next = cloneOf(old)
 		s.DeleteGroup(tenant, c.GetName())
 	}
@@ -150,15 +150,15 @@ func (s step) checkScimGroup(c *command.PutScimGroup) command.Reject {
 	if !validIDs(scim.GetSource(), scim.GetId()) || !fitsKey(c.GetNewName()) || !fitsKey(slices.Concat(c.GetAdd(), c.GetRemove())...) {
 		return command.Invalid
 	}
-	old, exists := s.Group(tenant, c.GetName())
+	old := s.Group(tenant, c.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return r
 	}
-	_, isTaken := s.Group(tenant, c.GetNewName())
+	isTaken := s.Group(tenant, c.GetNewName()) != nil
 	switch {
 	case isTaken, old.GetScim() != nil && old.GetScim().GetSource() != scim.GetSource():
 		return command.Conflict
-	case !exists && len(s.Groups(tenant)) >= maxRegistered:
+	case old == nil && len(s.Groups(tenant)) >= maxRegistered:
 		return command.NotReady
 	}
 	return command.Accepted
@@ -187,7 +187,7 @@ func (s step) deleteGroup(c *command.DeleteGroup) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.Group(c.GetTenant(), c.GetName())
+	old := s.Group(c.GetTenant(), c.GetName())
 	r := deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.Group, s.DeleteGroup)
 	if r.Reject != command.Accepted {
 		return r

@@ -24,7 +24,7 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool) {
 	if source != nil && next.GetStore() == "" {
 		scim.Provider = source.GetIdentityProvider()
 	}
-	provider, _ := s.IdentityProvider(next.GetTenant(), scim.GetProvider())
+	provider := s.IdentityProvider(next.GetTenant(), scim.GetProvider())
 	isHerSubject := func(c *state.Credential) bool {
 		return c.GetId() == state.LinkedAccountID(provider.GetId(), scim.GetExternalId())
 	}

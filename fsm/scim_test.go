@@ -50,6 +50,7 @@ func TestScimGroupTakesOnlyUsersOfItsSource(t *testing.T) {
 	for id, want := range map[string][]string{"own": {"sales"}, "other": nil} {
 		u, err := n.View().User("default", id)
 		require.NoError(t, err)
+		require.NotNil(t, u)
 		assert.Equal(t, want, u.GetGroups(), id)
 	}
 }
@@ -63,5 +64,5 @@ func TestReleasedGroupDoesNotBeginToAdminister(t *testing.T) {
 	release := scimGroup("ops", "", r.Generation)
 	release.Release = true
 	n.must(release)
-	assert.Equal(t, []string{"staff"}, n.View().RolesGivenBy(recordOnly(n.View().Group("default", "ops"))))
+	assert.Equal(t, []string{"staff"}, n.View().RolesGivenBy(n.View().Group("default", "ops")))
 }

@@ -14,11 +14,11 @@ func (s step) putRole(c *command.PutRole) command.Result {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
 	}
-	old, ok := s.Role(next.GetTenant(), next.GetName())
+	old := s.Role(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !ok && len(s.Roles(next.GetTenant())) >= maxRegistered {
+	if old == nil && len(s.Roles(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}
 	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old.GetGeneration() != 0)
@@ -32,7 +32,7 @@ func (s step) deleteRole(c *command.DeleteRole) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.Role(c.GetTenant(), c.GetName())
+	old := s.Role(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -67,14 +67,14 @@ func (s step) putGroup(c *command.PutGroup) command.Result {
 	if !validNames(next.GetRoles()) || !s.rolesExist(next.GetTenant(), next.GetRoles()) {
 		return reject(command.Invalid)
 	}
-	old, ok := s.Group(next.GetTenant(), next.GetName())
+	old := s.Group(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !ok && len(s.Groups(next.GetTenant())) >= maxRegistered {
+	if old == nil && len(s.Groups(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
+	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
 	next.Scim = old.GetScim()
 	s.PutGroup(next)
 	return command.Result{Generation: s.index}
@@ -94,23 +94,23 @@ func (s step) putScope(c *command.PutScope) command.Result {
 		return reject(command.Invalid)
 	}
 	for _, other := range next.GetIncludes() {
-		if _, ok := s.Scope(tenant, other); !ok || s.ScopeImplies(tenant, other, name) {
+		if s.Scope(tenant, other) == nil || s.ScopeImplies(tenant, other, name) {
 			return reject(command.Invalid)
 		}
 	}
-	old, ok := s.Scope(tenant, name)
+	old := s.Scope(tenant, name)
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !ok && len(s.Scopes(tenant)) >= maxRegistered {
+	if old == nil && len(s.Scopes(tenant)) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
+	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
 	s.PutScope(next)
 	if old.GetApi() != next.GetApi() {
 		s.reserveAPIName(tenant, next.GetApi(), c.GetApiOwner())
 	}
-	if ok && old.GetApi() != next.GetApi() && next.GetApi() != "" { // a change of a shared one ends all tokens with many scopes
+	if old != nil && old.GetApi() != next.GetApi() && next.GetApi() != "" { // a change of a shared one ends all tokens with many scopes
 		s.revokeMovedScope(old)
 	}
 	if old.GetAssignedOnly() == next.GetAssignedOnly() {
@@ -125,7 +125,7 @@ func (s step) deleteScope(c *command.DeleteScope) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.Scope(c.GetTenant(), c.GetName())
+	old := s.Scope(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}

@@ -32,7 +32,7 @@ func TestScopesCannotIncludeEachOther(t *testing.T) {
 	n := newNodeWithScopes(t)
 	n.must(&command.PutScope{Scope: testScope("write", "read")})
 	n.must(&command.PutScope{Scope: testScope("all", "write")})
-	read, _ := n.View().Scope("default", "read")
+	read := n.View().Scope("default", "read")
 	for _, includes := range []string{"read", "write", "all"} {
 		n.mustReject(&command.PutScope{Scope: testScope("read", includes), Expect: read.GetGeneration()}, command.Invalid)
 	}
@@ -80,11 +80,11 @@ func TestARoleInUseStays(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithScopes(t)
 	n.mustReject(&command.DeleteRole{Tenant: "default", Name: "clerk"}, command.Conflict)
-	read, _ := n.View().Scope("default", "read")
+	read := n.View().Scope("default", "read")
 	n.must(&command.PutScope{Scope: testScope("read"), Expect: read.GetGeneration()})
 	n.mustReject(&command.DeleteRole{Tenant: "default", Name: "clerk"}, command.Conflict) // the group
 	n.must(&command.DeleteRole{Tenant: "default", Name: "clerk", Force: true})
-	g, _ := n.View().Group("default", "staff")
+	g := n.View().Group("default", "staff")
 	assert.Len(t, g.GetRoles(), 1)
 	closed := testScope("closed")
 	closed.Roles = []string{"clerk"}
@@ -97,9 +97,9 @@ func TestARoleInUseStays(t *testing.T) {
 func TestRegistryWritesCheckTheGeneration(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithScopes(t)
-	r, _ := n.View().Role("default", "clerk")
-	g, _ := n.View().Group("default", "staff")
-	s, _ := n.View().Scope("default", "read")
+	r := n.View().Role("default", "clerk")
+	g := n.View().Group("default", "staff")
+	s := n.View().Scope("default", "read")
 	put := func(expect [3]uint64) []command.Command {
 		return []command.Command{
 			&command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}, Expect: expect[0]},
@@ -118,7 +118,7 @@ func TestRegistryWritesCheckTheGeneration(t *testing.T) {
 	for _, c := range put(now) {
 		n.must(c)
 	}
-	again, _ := n.View().Scope("default", "read")
+	again := n.View().Scope("default", "read")
 	assert.Equal(t, s.GetCreatedAt(), again.GetCreatedAt(), "replaced")
 	assert.Empty(t, again.GetRoles(), "replaced")
 	for _, c := range []command.Command{

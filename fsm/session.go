@@ -45,9 +45,9 @@ func (s step) putSession(c *command.PutSession) command.Result {
 	if old != nil && bytes.Equal(old.GetSecret(), next.GetSecret()) && old.GetUser() == next.GetUser() {
 		return command.Result{Generation: old.GetGeneration()} // a retry of the same proposal
 	}
-	tenant, ok := s.Tenant(next.GetTenant())
+	tenant := s.Tenant(next.GetTenant())
 	switch {
-	case !ok, user == nil, c.GetExpect() != 0 && old == nil:
+	case tenant == nil, user == nil, c.GetExpect() != 0 && old == nil:
 		return reject(command.NotFound)
 	case tenant.GetDisabled() || user.GetDisabled() || s.hasEnded(user, next.GetIdentityProvider()):
 		return reject(command.Disabled)
@@ -80,7 +80,7 @@ func (s step) recordRefresh(tenant, id string) {
 		return
 	}
 	session := s.Session(tenant, id)
-	t, _ := s.Tenant(tenant)
+	t := s.Tenant(tenant)
 	now := s.now / 1000
 	if session == nil || !t.IsUseDue(session.GetRefreshedAt(), now) {
 		return
@@ -103,7 +103,7 @@ func (s step) hasLoginEnded(c command.Command) bool {
 	if !fitsKey(l.GetTenant(), l.GetUser(), l.GetSession(), l.GetProviderLogin()) {
 		return true
 	}
-	tenant, _ := s.Tenant(l.GetTenant())
+	tenant := s.Tenant(l.GetTenant())
 	user := s.User(l.GetTenant(), l.GetUser())
 	if user == nil || user.GetDisabled() || tenant.GetDisabled() {
 		return true
@@ -183,8 +183,8 @@ func (s step) putConsent(c *command.PutConsent) command.Result {
 		return reject(command.Invalid)
 	}
 	user := s.User(next.GetTenant(), next.GetUser())
-	client, ok := s.Client(next.GetTenant(), next.GetClientId())
-	if !ok || user == nil {
+	client := s.Client(next.GetTenant(), next.GetClientId())
+	if client == nil || user == nil {
 		return reject(command.NotFound)
 	}
 	if client.GetDisabled() || user.GetDisabled() {

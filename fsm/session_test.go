@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 func testSession(id, secret string) *state.Session {
@@ -40,7 +41,7 @@ func newNodeWithUser(t *testing.T) (*testNode, uint64) {
 // mustStartFamily starts a refresh family of u1 at app.
 func (n *testNode) mustStartFamily(id, sid string, offline bool) {
 	n.t.Helper()
-	app, _ := n.View().Client("default", "app")
+	app := n.View().Client("default", "app")
 	n.must(&command.Redeem{
 		Authorization: &state.Authorization{Tenant: "default", ClientId: "app", Subject: "u1", User: "u1", Session: sid, Grant: id},
 		Family:        &state.RefreshFamily{Id: id, Hash: digest(id), ExpiresAt: seconds(3600), Offline: offline},
@@ -111,17 +112,20 @@ func TestASessionNeedsAnUnchangedUser(t *testing.T) {
 	generation = n.must(&command.PutUser{User: ended, Expect: generation, EndLogins: true}).Generation
 	old, err := n.View().Session("default", "s1")
 	require.NoError(t, err)
+	require.NotNil(t, old)
 	n.mustReject(put(func(c *command.PutSession) { c.Session.Secret, c.Expect = digest("b"), old.GetGeneration() }), command.Stale)
 	n.must(put(func(c *command.PutSession) { c.Session.Id = "s2" })) // in the millisecond of the change
 	u, _ := n.View().User("default", "u1")
 	s, err := n.View().Session("default", "s2")
 	require.NoError(t, err, "a login after the change of password is not good")
+	require.NotNil(t, s)
 	assert.Greater(t, s.GetCreatedAt(), u.GetSessionsAfter(), "a login after the change of password is not good")
 	// The clock has not moved. Ending all logins again also ends the one created in between.
 	generation = n.must(&command.PutUser{User: ended, Expect: generation, EndLogins: true}).Generation
 	u, _ = n.View().User("default", "u1")
 	s, err = n.View().Session("default", "s2")
 	require.NoError(t, err, "a login of the same millisecond outlives the end of all")
+	require.NotNil(t, s)
 	assert.LessOrEqual(t, s.GetCreatedAt(), u.GetSessionsAfter(), "a login of the same millisecond outlives the end of all")
 	ended.Disabled = true
 	generation = n.must(&command.PutUser{User: ended, Expect: generation}).Generation
@@ -140,6 +144,7 @@ func TestAStepUpChangesTheSecret(t *testing.T) {
 	n.must(&command.PutSession{Session: next, Expect: sessionGeneration, UserGeneration: generation})
 	s, err := n.View().Session("default", "s1")
 	require.NoError(t, err)
+	require.NotNil(t, s)
 	assert.Equal(t, string(digest("after")), string(s.GetSecret()))
 	assert.Equal(t, "2", s.GetAcr())
 	assert.Equal(t, t0, s.GetCreatedAt())
@@ -165,7 +170,7 @@ func TestEndingASessionEndsItsGrants(t *testing.T) {
 	head := n.View().Head()
 	r := n.must(&command.EndSession{Tenant: "default", Id: "s1"})
 	require.EqualValues(t, 1, r.Generation, "it does not say that more is left")
-	_, err := n.View().Session("default", "s1")
+	_, err := teststate.Required(n.View().Session("default", "s1"))
 	require.True(t, isMissingRow(t, err), "the session is there while its families end")
 	d := n.dump()
 	assert.NotContains(t, d, "session by user ", "its other rows are left")
@@ -191,7 +196,7 @@ func TestSessionsExpire(t *testing.T) {
 	n.mustStartFamily("g1", "s1", false)
 	n.now = t0 + 7_199_000
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 100})
-	_, err := n.View().Session("default", "s1")
+	_, err := teststate.Required(n.View().Session("default", "s1"))
 	require.NoError(t, err, "gone before its end")
 	n.now = t0 + 7_260_000
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 100})
@@ -212,13 +217,13 @@ func TestAConsentThatIsTakenBack(t *testing.T) {
 	n.must(&command.PutConsent{Consent: testConsent("read", "write"), Expect: g})
 	n.mustStartFamily("mine", "", false)
 	n.must(&command.DeleteConsent{Tenant: "default", User: "u2", ClientId: "app", Families: []string{"mine"}})
-	_, err := n.View().RefreshFamily("default", "mine")
+	_, err := teststate.Required(n.View().RefreshFamily("default", "mine"))
 	require.NoError(t, err, "another user's call ended it")
 	n.mustReject(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app", Families: make([]string, endLimit+1)}, command.Invalid)
 	r := n.must(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app", Families: []string{"mine", "none"}})
 	assert.NotZero(t, r.Seq, "no event")
-	_, err = n.View().Consent("default", "u1", "app")
-	_, err2 := n.View().RefreshFamily("default", "mine")
+	_, err = teststate.Required(n.View().Consent("default", "u1", "app"))
+	_, err2 := teststate.Required(n.View().RefreshFamily("default", "mine"))
 	assert.True(t, isMissingRow(t, err), "consent or family is left")
 	assert.True(t, isMissingRow(t, err2), "consent or family is left")
 }
@@ -242,6 +247,7 @@ func TestASessionRecordsEachApplicationOnce(t *testing.T) {
 		t.Helper()
 		s, err := n.View().Session("default", "s1")
 		require.NoError(t, err)
+		require.NotNil(t, s)
 		for _, a := range s.GetApplications() {
 			out = append(out, a.GetEntityId()+" "+a.GetName())
 		}

@@ -37,7 +37,7 @@ func (s step) clearDefaultAudiences(deleted *state.API) {
 	defaults := must(s.Rules(tenant).DefaultsOf(s.AudiencesOnlyOf(deleted, deleted.AudiencesInForce()), math.MaxInt))
 
 	if defaults.Tenant {
-		old, _ := s.Tenant(tenant)
+		old := s.Tenant(tenant)
 		next := cloneOf(old)
 		next.Settings.DefaultAudience = ""
 		next.Generation = s.index
@@ -55,7 +55,7 @@ func (s step) clearDefaultAudiences(deleted *state.API) {
 	}
 
 	for _, id := range defaults.Clients {
-		old, _ := s.Client(tenant, id)
+		old := s.Client(tenant, id)
 		next := cloneOf(old)
 		next.DefaultAudience = ""
 		next.Generation = s.index

@@ -14,7 +14,7 @@ import (
 // canCopy reports whether client c can be shared with all listed tenants without a client ID conflict.
 func (s step) canCopy(c *state.Client, tenants []string) bool {
 	for _, tenant := range tenants {
-		if other, ok := s.Client(tenant, c.GetId()); ok && other.GetSharedBy() != c.GetTenant() {
+		if other := s.Client(tenant, c.GetId()); other != nil && other.GetSharedBy() != c.GetTenant() {
 			return false
 		}
 	}
@@ -45,11 +45,11 @@ func (s step) shareClient(c *state.Client, tenants, accepted []string) (seq uint
 // copy becomes disabled or public, its tokens are revoked. seq is the last such revocation's event number, or 0.
 func (s step) syncCopies(before, c *state.Client, accepted []string) (seq uint64) {
 	for _, id := range c.GetSharedWith() {
-		tenant, ok := s.Tenant(id)
-		if !ok {
+		tenant := s.Tenant(id)
+		if tenant == nil {
 			continue
 		}
-		old, _ := s.Client(id, c.GetId())
+		old := s.Client(id, c.GetId())
 		var next *state.Client
 		if old == nil {
 			next = newCopyOf(c, id, slices.Contains(accepted, id), s.now)
@@ -73,12 +73,12 @@ func isOwnScope(scope string) bool { return strings.HasPrefix(scope, "keyraft:")
 // endCopy deletes a tenant's copy of a client that another tenant shared with it, and revokes the copy's
 // tokens. It returns the revocation's sequence number, or 0 if there is no such client.
 func (s step) endCopy(tenant, id string) uint64 {
-	c, ok := s.Client(tenant, id)
-	if !ok {
+	c := s.Client(tenant, id)
+	if c == nil {
 		return 0
 	}
 	s.DeleteClient(tenant, id)
-	t, _ := s.Tenant(tenant)
+	t := s.Tenant(tenant)
 	return s.revokeClient(t, c)
 }
 
@@ -92,6 +92,6 @@ func (s step) dropClient(c *state.Client) uint64 {
 	if c.IsCountedAsRegistered() {
 		s.countRegistered(c.GetTenant(), -1)
 	}
-	t, _ := s.Tenant(c.GetTenant())
+	t := s.Tenant(c.GetTenant())
 	return s.revokeClient(t, c)
 }

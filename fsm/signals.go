@@ -43,7 +43,7 @@ func (s step) putProviderLogin(c *command.PutProviderLogin) command.Result {
 		Answer: c.GetAnswer(), AnsweredAt: s.index,
 	})
 	l.Sessions, l.Clients = nil, nil
-	tenant, _ := s.Tenant(l.GetTenant())
+	tenant := s.Tenant(l.GetTenant())
 	l.CheckedAt, l.ExpiresAt = s.now, s.now/1000+tenant.SessionLifetime()+loginMargin
 	s.PutProviderLogin(l)
 	return command.Result{}
@@ -78,7 +78,7 @@ func (s step) extendProviderLogin(a *state.Authorization, f *state.RefreshFamily
 	if l == nil {
 		return false
 	}
-	tenant, _ := s.Tenant(a.GetTenant())
+	tenant := s.Tenant(a.GetTenant())
 	refreshesFor := tenant.LongestSessionLifetime()
 	if f != nil && (f.GetOffline() || a.GetSession() == "") {
 		refreshesFor = min(cmp.Or(f.GetEndsAt(), maxClock), maxClock/1000) - s.now/1000

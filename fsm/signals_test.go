@@ -85,7 +85,7 @@ func TestRestoreBringsNoProviderLoginBack(t *testing.T) {
 func TestProviderLoginLastsAsLongAsItsOfflineGrants(t *testing.T) {
 	n, _ := newNodeWithUser(t)
 	n.must(providerLogin("default", "u1", "l1"))
-	app, _ := n.View().Client("default", "app")
+	app := n.View().Client("default", "app")
 	n.must(&command.Redeem{
 		Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Grant: "g", ProviderLogin: "l1"},
 		Family:        &state.RefreshFamily{Id: "g", Hash: digest("g"), ExpiresAt: seconds(3600), EndsAt: seconds(9_000_000), Offline: true},
@@ -134,6 +134,7 @@ func TestAProviderEnablesAUserOnlyWithAllHerAccounts(t *testing.T) {
 		n.must(c)
 		user, err := n.View().User("default", "u1")
 		require.NoError(t, err)
+		require.NotNil(t, user)
 		return user.GetDisabled()
 	}
 	assert.True(t, isDisabledAfter("b", true, true), "by a recheck")

@@ -9,7 +9,7 @@ import (
 )
 
 func (s step) algStates(t *state.Tenant) state.AlgStates {
-	cluster, _ := s.Cluster()
+	cluster := s.Cluster()
 	return state.NewAlgStates(s.SigningKeys(t.GetId()), state.KeysMayBeCached(cluster, t))
 }
 
@@ -26,8 +26,8 @@ func (s step) noteKeySetUse(c *command.NoteKeySetUse) command.Result {
 	if !fitsKey(c.GetTenant()) || alg != "" && state.AlgIndex(alg) < 0 {
 		return reject(command.Invalid)
 	}
-	t, ok := s.Tenant(c.GetTenant())
-	if !ok {
+	t := s.Tenant(c.GetTenant())
+	if t == nil {
 		return reject(command.NotFound)
 	}
 	t = withOwnKeySet(t)

@@ -37,11 +37,11 @@ func (s step) putSigningKey(c *command.PutSigningKey) command.Result {
 	if !validSigningKey(k) {
 		return reject(command.Invalid)
 	}
-	tenant, ok := s.Tenant(k.GetTenant())
-	if !ok {
+	tenant := s.Tenant(k.GetTenant())
+	if tenant == nil {
 		return reject(command.NotFound)
 	}
-	if _, ok := s.SigningKey(k.GetTenant(), k.GetId()); ok {
+	if s.SigningKey(k.GetTenant(), k.GetId()) != nil {
 		return reject(command.Exists)
 	}
 	if c.GetReadIndex() != 0 && s.hasRevokedKeySince(k.GetTenant(), c.GetReadIndex()) {
@@ -84,11 +84,11 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetTo()) || !validLifetimes(c.GetLongestLifetime()) {
 		return reject(command.Invalid)
 	}
-	next, ok := s.SigningKey(c.GetTenant(), c.GetTo())
+	next := s.SigningKey(c.GetTenant(), c.GetTo())
 	if next.GetStatus() == statusActive && next.GetKnownAt() != 0 && !c.GetRevokeOld() {
 		return s.markKnown(next)
 	}
-	if !ok || next.GetAlg() != c.GetAlg() || next.GetStatus() != statusNext {
+	if next == nil || next.GetAlg() != c.GetAlg() || next.GetStatus() != statusNext {
 		return reject(command.NotFound)
 	}
 	old := s.keyWith(c.GetTenant(), c.GetAlg(), statusActive)
@@ -134,7 +134,7 @@ func (s step) markKnown(k *state.SigningKey) command.Result {
 
 // lastTokenExpiry returns when a key that stops signing now can be forgotten, in Unix milliseconds.
 func (s step) lastTokenExpiry(tenant string, longestLifetime int64) int64 {
-	t, _ := s.Tenant(tenant)
+	t := s.Tenant(tenant)
 	return s.now + (max(longestLifetime, state.DefaultLifetime, t.GetLongestLifetime())+state.RevocationGrace)*1000
 }
 
@@ -152,7 +152,7 @@ func (s step) replaceKeys(c *command.ReplaceKeys) command.Result {
 	}
 	tenant := c.GetTenant()
 	for _, k := range c.GetKeys() {
-		if _, ok := s.SigningKey(tenant, k.GetId()); ok {
+		if s.SigningKey(tenant, k.GetId()) != nil {
 			return reject(command.Exists)
 		}
 		newest := cmp.Or(s.keyWith(tenant, k.GetAlg(), statusNext), s.keyWith(tenant, k.GetAlg(), statusActive))
@@ -226,11 +226,11 @@ func (s step) dropSigningKey(c *command.DropSigningKey) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) || !validLifetimes(c.GetLongestLifetime()) {
 		return reject(command.Invalid)
 	}
-	k, ok := s.SigningKey(c.GetTenant(), c.GetId())
-	if !ok {
+	k := s.SigningKey(c.GetTenant(), c.GetId())
+	if k == nil {
 		return reject(command.NotFound)
 	}
-	tenant, _ := s.Tenant(c.GetTenant())
+	tenant := s.Tenant(c.GetTenant())
 	maySign := k.GetStatus() == statusActive || k.GetStatus() == statusNext
 	if maySign != c.GetUnused() || k.GetGoneAt() > s.now {
 		return reject(command.NotReady)

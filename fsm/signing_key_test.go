@@ -48,7 +48,7 @@ func TestExactlyOneSigningKeyIsActive(t *testing.T) {
 	assert.Equal(t, command.NotFound, got[1].Reject, "the second of two rotations")
 	want("e1=active k1=retired k2=active ")
 	assert.Equal(t, got[0].Head, got[0].Seq, "no event tells gateways of the rotation")
-	k1, _ := n.View().SigningKey("default", "k1")
+	k1 := n.View().SigningKey("default", "k1")
 	if k1.GetGoneAt() < n.now+(state.DefaultLifetime+state.RevocationGrace)*1000 {
 		t.Errorf("k1 goes %d ms after the rotation: before its last token", k1.GetGoneAt()-n.now)
 	}
@@ -78,7 +78,7 @@ func TestSealingAKeyAnewChangesOnlyTheSeal(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
-	before, head := cloneOf(recordOnly(n.View().SigningKey("default", "k1"))), n.View().Head()
+	before, head := cloneOf(n.View().SigningKey("default", "k1")), n.View().Head()
 	ca := n.View().ClusterKeys("ca")[0]
 	hashOf := func(sealed []byte) []byte { return new(sha256.Sum256(sealed))[:] }
 	n.must(&command.ResealKeys{Keys: []*command.ResealedKey{

@@ -51,7 +51,7 @@ const (
 )
 
 func headerOf(v *state.View) Header {
-	c, _ := v.Cluster()
+	c := v.Cluster()
 	return newHeader(v.Applied(), v.Counters(), c)
 }
 

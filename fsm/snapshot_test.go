@@ -39,7 +39,7 @@ func fillTables(n *testNode) {
 	n.must(&command.PutConsent{Consent: testConsent("read")})
 	n.must(&command.PutCredential{Credential: testCredential("u1", "p1", "passkey")})
 	n.must(attemptCommand("u1", false))
-	app, _ := n.View().Client("default", "app")
+	app := n.View().Client("default", "app")
 	n.must(&command.Redeem{
 		Authorization: &state.Authorization{
 			Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Session: "of-u1", Sector: "app.example", Grant: "g1",
@@ -48,7 +48,7 @@ func fillTables(n *testNode) {
 		Decided: &command.Decided{Client: app.GetGeneration(), Tenant: 1},
 	})
 	device, backchannel := startDevice("d1", "BCDF"), startBackchannel("b1")
-	app, _ = n.View().Client("default", "app")
+	app = n.View().Client("default", "app")
 	device.Request.ClientGeneration, backchannel.Request.ClientGeneration = app.GetGeneration(), app.GetGeneration()
 	n.must(device)
 	n.must(backchannel)
@@ -66,7 +66,7 @@ func fillTables(n *testNode) {
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://idp.example", 0)})
 	n.must(&command.ClaimSubject{Tenant: "default", Subject: "job", Issuer: "https://idp.example"})
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	m, _ := n.View().KeyManager("default", "okta")
+	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: "default", Name: "okta", Id: m.GetId(), Jwks: []byte("{}")}})
 	n.must(&command.PutAPI{Api: api("orders", "okta", m.GetId()), Documentation: &state.APIDocumentation{Document: []byte("x")}})
 	n.must(&command.PutAPI{
@@ -113,7 +113,7 @@ func fillTables(n *testNode) {
 	n.must(tenantToken("acme", "ops"))
 	n.must(idJAGRouteCommand())
 	n.must(revocation("client", "gone", 0, seconds(600)))
-	edge, _ := n.View().Gateway("g")
+	edge := n.View().Gateway("g")
 	n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "g", Credential: digest("g2")}, Expect: edge.GetGeneration()})
 	n.must(initialToken(2))
 	n.must(registerCommand("own"))
@@ -189,8 +189,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	assert.NoError(t, b.View().CheckMemory())
 	assert.NotSame(t, stale, b.View(), "the observer was not told of the restored state")
 	assert.Same(t, b.View(), b.seen[len(b.seen)-1], "the observer was not told of the restored state")
-	_, ok := stale.Client("default", "only here")
-	assert.True(t, ok, "a view that a request still holds has changed under it")
+	assert.NotNil(t, stale.Client("default", "only here"), "a view that a request still holds has changed under it")
 	for _, n := range []*testNode{a, b} {
 		n.must(&command.PutClient{Client: client("after")})
 	}

@@ -37,8 +37,8 @@ func (s step) updateSubscribers(c command.Command, before *state.View) {
 // true if these can be any.
 func (s step) findMoved(c command.Command, before *state.View) (roles, scopes []string, isAll bool) {
 	ofScope := func(name string) (_, scopes []string, isAll bool) {
-		old, _ := before.Scope(tenantOf(c), name)
-		next, _ := s.Scope(tenantOf(c), name)
+		old := before.Scope(tenantOf(c), name)
+		next := s.Scope(tenantOf(c), name)
 		keepsLists := slices.Equal(old.GetRoles(), next.GetRoles()) && slices.Equal(old.GetIncludes(), next.GetIncludes())
 		if keepsLists && old.GetAssignedOnly() == next.GetAssignedOnly() {
 			return nil, nil, false
@@ -46,8 +46,8 @@ func (s step) findMoved(c command.Command, before *state.View) (roles, scopes []
 		return nil, []string{name}, state.MakesAdminRoles(name)
 	}
 	ofGroup := func(name string) (roles, _ []string, _ bool) {
-		old, _ := before.Group(tenantOf(c), name)
-		next, _ := s.Group(tenantOf(c), name)
+		old := before.Group(tenantOf(c), name)
+		next := s.Group(tenantOf(c), name)
 		had, has := before.RolesGivenBy(old), s.RolesGivenBy(next)
 		return append(without(had, has), without(has, had)...), nil, false
 	}
@@ -113,8 +113,8 @@ func (s step) reviewNamed(tenant string, subscriptions, keys []string) {
 }
 
 func (s step) isLive(tenant string) bool {
-	t, ok := s.Tenant(tenant)
-	return ok && t.GetDeletion() == nil
+	t := s.Tenant(tenant)
+	return t != nil && t.GetDeletion() == nil
 }
 
 // publishChanges publishes the clients, keys and applications that were written or deleted. It must run after each
@@ -196,7 +196,7 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) {
 	}
 	left := old.GetHolder()
 	if old == nil && next.GetHolder() == next.GetName() { // it begins in a suspended application, as when that is shared again
-		own, _ := s.Client(ref.Tenant, ref.ID)
+		own := s.Client(ref.Tenant, ref.ID)
 		if ref.KeyManager != 0 {
 			own = nil
 		}
@@ -249,7 +249,7 @@ func (s step) describeClient(ref state.ClientRef) *state.Subscriber {
 	row := &state.Subscriber{Tenant: ref.Tenant, Name: ref.Holder()}
 	var client *state.Client
 	if ref.KeyManager == 0 {
-		if client, _ = s.Client(ref.Tenant, ref.ID); !client.MayHaveSubscriber() {
+		if client = s.Client(ref.Tenant, ref.ID); !client.MayHaveSubscriber() {
 			return nil
 		}
 	}
@@ -266,7 +266,7 @@ func (s step) describeClient(ref state.ClientRef) *state.Subscriber {
 	if key == nil {
 		return nil
 	}
-	if owner, _ := s.Tenant(app.GetTenant()); owner.GetDisabled() && app.GetTenant() != ref.Tenant {
+	if owner := s.Tenant(app.GetTenant()); owner.GetDisabled() && app.GetTenant() != ref.Tenant {
 		app = cloneOf(app)
 		app.Suspended = true
 	}
@@ -303,7 +303,7 @@ func (s step) findKeyOf(ref state.ClientRef, own *state.Client) (*state.Applicat
 // limitScopes notes in row for which scopes the tokens of another key manager count: those of the key that it may still have.
 // A key that names none may have whatever its developer could name. Its server decides about a scope that is unknown here.
 func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *state.ApplicationKey) {
-	tenant, _ := s.Tenant(row.GetTenant())
+	tenant := s.Tenant(row.GetTenant())
 	owner, _ := s.findOwner(app)
 	names := key.GetCheckedScopes()
 	isLimited := state.NarrowsKey(names)

@@ -26,7 +26,7 @@ func (s step) hasHolder(tenant, holder string) bool {
 		return slices.Contains(app.ActiveShares(), tenant)
 	}
 	manager, id := subscription.ClientIn(holder)
-	_, exists := s.Client(tenant, id)
+	exists := s.Client(tenant, id) != nil
 	mayExist := manager != 0 || strings.HasPrefix(id, "https://")
 	return id != "" && (exists || mayExist)
 }

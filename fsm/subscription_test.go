@@ -145,7 +145,7 @@ func TestGatewaysLearnTheApplicationOfAKey(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithAPI(t, "", "")
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	m, _ := n.View().KeyManager("default", "okta")
+	m := n.View().KeyManager("default", "okta")
 	key := applicationKey("k1", "okta", m.GetId())
 	key.KeyType, key.CheckedScopes = subscription.Sandbox, []string{"read", "pay"}
 	generation := n.must(&command.PutApplicationKey{Key: key}).Generation
@@ -174,7 +174,7 @@ func TestAFullQueueOfChangesStopsOnlyNewKeys(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithAPI(t, "", "")
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
-	m, _ := n.View().KeyManager("default", "okta")
+	m := n.View().KeyManager("default", "okta")
 	kept := applicationKey("kept", "okta", m.GetId())
 	kept.KeyType = subscription.Sandbox
 	generation := n.must(&command.PutApplicationKey{Key: cloneOf(kept)}).Generation

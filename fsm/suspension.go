@@ -16,7 +16,7 @@ import (
 func (s step) updateSuspension(app *state.Application) bool {
 	_, hasOwner := s.findOwner(app)
 	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient && hasOwner {
-		client, _ := s.Client(app.GetTenant(), id)
+		client := s.Client(app.GetTenant(), id)
 		hasOwner = !s.isSuspendedWithOther(client, app)
 	}
 	isSuspended := app.GetDisabled() || !hasOwner && len(app.GetGroups()) == 0
@@ -64,8 +64,8 @@ func (s step) findOwner(app *state.Application) (user *state.User, active bool) 
 		return nil, true
 	}
 	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
-		client, ok := s.Client(app.GetTenant(), id)
-		return nil, ok && !client.GetDisabled() && client.GetAgent() == nil
+		client := s.Client(app.GetTenant(), id)
+		return nil, client != nil && !client.GetDisabled() && client.GetAgent() == nil
 	}
 	user = s.User(app.GetTenant(), app.GetOwner())
 	return user, s.IsActive(user)

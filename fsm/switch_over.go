@@ -43,7 +43,7 @@ func reachesFormerTokens(e *state.Event) bool {
 
 // outlastSwitchOver makes the revocation e last as long as a former server's tokens count.
 func (s step) outlastSwitchOver(e *state.Event) {
-	t, _ := s.Tenant(e.GetTenant())
+	t := s.Tenant(e.GetTenant())
 	end := state.RevocationExpiry(t.GetSwitchOver().GetUntil(), 0)
 	if end <= s.now/1000 || !reachesFormerTokens(e) {
 		return
@@ -59,7 +59,7 @@ func (s step) endFormerTokensOf(user *state.User, issuedBefore int64) {
 }
 
 func (s step) endFormerName(tenant, name string, issuedBefore int64) {
-	t, _ := s.Tenant(tenant)
+	t := s.Tenant(tenant)
 	if end := state.RevocationExpiry(t.GetSwitchOver().GetUntil(), 0); end > s.now/1000 {
 		marker := state.FormerNameMarker(name)
 		s.mergeRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, IssuedBefore: issuedBefore, ExpiresAt: end})

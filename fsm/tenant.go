@@ -36,13 +36,13 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	if isWellFormed = isWellFormed && validFormer; !isWellFormed || !validBound || t.GetDeletion() != nil {
 		return reject(command.Invalid)
 	}
-	old, ok := s.Tenant(t.GetId())
+	old := s.Tenant(t.GetId())
 	switch {
-	case c.GetExpect() == 0 && ok:
+	case c.GetExpect() == 0 && old != nil:
 		return reject(command.Exists)
-	case c.GetExpect() != 0 && !ok:
+	case c.GetExpect() != 0 && old == nil:
 		return reject(command.NotFound)
-	case ok && old.GetGeneration() != c.GetExpect():
+	case old != nil && old.GetGeneration() != c.GetExpect():
 		return reject(command.Stale)
 	case old.GetDeletion() != nil:
 		return reject(command.Disabled)
@@ -51,7 +51,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 		if host == "" || !fitsKey(host) || slices.Contains(t.GetHosts()[:i], host) {
 			return reject(command.Invalid)
 		}
-		if owner, taken := s.TenantByHost([]byte(host)); taken && owner != t.GetId() {
+		if owner := s.TenantByHost([]byte(host)); owner != "" && owner != t.GetId() {
 			return reject(command.Conflict)
 		}
 	}
@@ -62,7 +62,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	// An ID token can be exchanged, so revocations must outlast it too.
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
 	t.LongestSession = max(old.GetLongestSession(), old.GetSettings().GetSessionLifetime(), set.GetSessionLifetime())
-	if t.IdleBefore = old.GetIdleBefore(); ok && t.SessionIdle() > old.SessionIdle() {
+	if t.IdleBefore = old.GetIdleBefore(); old != nil && t.SessionIdle() > old.SessionIdle() {
 		t.IdleBefore = max(old.GetIdleBefore(), s.now/1000-old.SessionIdle())
 	}
 	if t.LinkVersion = old.GetLinkVersion(); set.GetDisableForgotPassword() && !old.GetSettings().GetDisableForgotPassword() {
@@ -72,7 +72,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	s.trackTenantAlg(old, t)
 	s.trackSwitchOver(old, t)
 	s.PutTenant(t)
-	if !ok { // an earlier tenant with this ID may have left some
+	if old == nil { // an earlier tenant with this ID may have left some
 		s.setStatus(s.ClusterKeys(state.SAMLKeyPrefix+t.GetId()), statusRevoked)
 	}
 	s.followSuspension(old, t)
@@ -89,7 +89,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	sameFormerKeys := bytes.Equal(set.GetFormerKeys(), was.GetFormerKeys()) && set.GetFormerKeysUntil() == was.GetFormerKeysUntil()
 	if moved || t.GetDisabled() != old.GetDisabled() {
 		r.Seq = s.tenantChanged(t.GetId())
-	} else if ok && (concernsGateways || !sameFormerKeys) {
+	} else if old != nil && (concernsGateways || !sameFormerKeys) {
 		r.Seq = s.keysChanged(t.GetId()) // gateways receive these settings together with the keys
 	}
 	if old.OperatesCluster() && !t.OperatesCluster() { // or they would come back with the setting
@@ -117,7 +117,7 @@ func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 	if c.GetId() == state.GlobalTenant || !fitsKey(c.GetId()) || !validTime(c.GetTokensEnd()) {
 		return reject(command.Invalid)
 	}
-	old, _ := s.Tenant(c.GetId())
+	old := s.Tenant(c.GetId())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -156,9 +156,9 @@ func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 // eraseTenant removes some rows of a tenant that is being deleted, and the tenant itself
 // when nothing is left.
 func (s step) eraseTenant(c *command.EraseTenant) command.Result {
-	t, ok := s.Tenant(c.GetId())
+	t := s.Tenant(c.GetId())
 	switch {
-	case !ok:
+	case t == nil:
 		return reject(command.NotFound)
 	case t.GetDeletion() == nil:
 		return reject(command.NotReady)
@@ -273,7 +273,7 @@ func (s step) putTenantToken(c *command.PutTenantToken) command.Result {
 	if t.GetExpiresAt() != 0 && t.GetExpiresAt() <= s.now {
 		return reject(command.AlreadyExpired)
 	}
-	if _, ok := s.AdminToken([32]byte(c.GetHash())); ok {
+	if s.AdminToken([32]byte(c.GetHash())) != nil {
 		return reject(command.Exists)
 	}
 	have := s.TenantTokens(t.GetTenant(), maxTenantTokens)
@@ -308,12 +308,12 @@ func (s step) isTenantClosed(c command.Command) bool {
 	if id == "" || !fitsKey(id) { // the command's own validation handles this
 		return false
 	}
-	t, ok := s.Tenant(id)
+	t := s.Tenant(id)
 	switch c.(type) {
 	case *command.PutPendingChange, *command.DeletePendingChange: // needed to finish the deletion
-		return !ok
+		return t == nil
 	}
-	return !ok || t.GetDeletion() != nil
+	return t == nil || t.GetDeletion() != nil
 }
 
 // tenantOf returns the tenant that a command writes to, from the tenant field of the command or its record.

@@ -54,7 +54,7 @@ func TestTrustInAHostEndsWhenItsTenantGivesItUp(t *testing.T) {
 	}
 	n.must(&command.PutTenant{Expect: acme.Generation, Tenant: &state.Tenant{Id: "acme", Hosts: []string{"kept.example"}}})
 	for issuer, want := range ends {
-		assert.Equal(t, want, recordOnly(n.View().TrustedIssuer("default", issuer)).GetDisabled(), issuer)
+		assert.Equal(t, want, n.View().TrustedIssuer("default", issuer).GetDisabled(), issuer)
 	}
 }
 
@@ -77,9 +77,8 @@ func TestHostsBelongToOneTenant(t *testing.T) {
 	for host, want := range map[string]string{
 		"login.acme.example": "acme", "id.acme.example": "globex", "acme.example": "", "": "", strings.Repeat("a", 300): "",
 	} {
-		got, ok := n.View().TenantByHost([]byte(host))
+		got := n.View().TenantByHost([]byte(host))
 		assert.Equal(t, want, got, "%.40q", host)
-		assert.Equal(t, want != "", ok, "%.40q %q", host, want)
 	}
 	assert.NoError(t, n.View().CheckMemory())
 }
@@ -93,8 +92,8 @@ func TestGatewaysHearOfSuspension(t *testing.T) {
 	assert.Zero(t, at.Seq, "a new tenant has nothing that a gateway must hear of")
 	for _, disabled := range []bool{true, false} {
 		at = n.must(&command.PutTenant{Expect: at.Generation, Tenant: &state.Tenant{Id: "acme", Disabled: disabled}})
-		r, ok := n.View().Revocation("acme", "", "keys", "acme", 0)
-		require.True(t, ok, "disabled %v", disabled)
+		r := n.View().Revocation("acme", "", "keys", "acme", 0)
+		require.NotZero(t, r.Seq, "disabled %v", disabled)
 		assert.Equal(t, at.Seq, r.Seq, "disabled %v", disabled)
 		assert.Equal(t, n.View().Head(), at.Seq, "disabled %v", disabled)
 	}
@@ -161,7 +160,7 @@ func (n *testNode) mustDeleteTenant(id string) {
 			c.Rows = found
 		}
 		r := n.must(c)
-		if _, ok := n.View().Tenant(id); !ok {
+		if n.View().Tenant(id) == nil {
 			return
 		}
 		last = r.Generation == 0
@@ -233,14 +232,14 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 	owner := client("app")
 	owner.Tenant = "acme"
 	result := n.must(&command.PutClient{Client: owner})
-	tenant, _ := n.View().Tenant("acme")
+	tenant := n.View().Tenant("acme")
 	n.mustReject(&command.DeleteTenant{Id: "acme"}, command.Conflict)
 	n.mustReject(&command.DeleteTenant{Id: "acme", Expect: 1, Force: true}, command.Stale)
 	n.mustReject(&command.DeleteTenant{Id: "default", Force: true}, command.Invalid)
 	n.mustReject(&command.EraseTenant{Id: "acme"}, command.NotReady)
 	n.must(&command.DeleteTenant{Id: "acme", Expect: tenant.GetGeneration(), Force: true})
 	n.mustReject(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}}, command.Exists)
-	now, _ := n.View().Tenant("acme")
+	now := n.View().Tenant("acme")
 	n.mustReject(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}, Expect: now.GetGeneration()}, command.Disabled)
 	n.mustReject(&command.IssueOpaque{Hash: digest("token"), ClientGeneration: result.Generation, TenantGeneration: tenant.GetGeneration(),
 		Token: &state.OpaqueToken{Tenant: "acme", Id: "j1", ClientId: "app", ExpiresAt: seconds(600)}}, command.Disabled)
@@ -256,12 +255,11 @@ func TestGatewaysOfADeletedTenantAreDeleted(t *testing.T) {
 		n.must(&command.PutGateway{Gateway: &state.Gateway{Id: id, Credential: digest(id), Tenants: tenants}})
 	}
 	n.mustDeleteTenant("acme")
-	_, ok := n.View().Gateway("only")
-	assert.False(t, ok, "the gateway of the deleted tenant is there")
-	both, _ := n.View().Gateway("both")
-	all, ok := n.View().Gateway("all")
+	assert.Nil(t, n.View().Gateway("only"), "the gateway of the deleted tenant is there")
+	both := n.View().Gateway("both")
+	all := n.View().Gateway("all")
 	assert.Equal(t, []string{"default"}, both.GetTenants())
-	assert.True(t, ok, "the gateway of all tenants must stay")
+	assert.NotNil(t, all, "the gateway of all tenants must stay")
 	assert.Nil(t, all.GetTenants())
 }
 
@@ -272,7 +270,7 @@ func TestDeletingATenantQueuesTheDeletionOfExternalClients(t *testing.T) {
 	n := newBootedNode(t)
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	n.must(forTenantAcme(&command.PutKeyManager{KeyManager: keyManager("okta")}))
-	manager, _ := n.View().KeyManager("acme", "okta")
+	manager := n.View().KeyManager("acme", "okta")
 	n.must(forTenantAcme(&command.PutUser{User: testUser("u1", "alice")}))
 	n.must(forTenantAcme(&command.PutClient{Client: client("own")}))
 	n.must(forTenantAcme(&command.PutApplication{Application: testApplication("a1")}))
@@ -299,22 +297,21 @@ func TestDeletingATenantQueuesTheDeletionOfExternalClients(t *testing.T) {
 	require.NoError(t, err, "what waits for it")
 	require.Len(t, left, 1, "what waits for it")
 	assert.Equal(t, "key_managers", left[0].Name, "what waits for it")
-	now, _ := n.View().Tenant("acme")
+	now := n.View().Tenant("acme")
 	assert.True(t, now.GetDeletion().GetSettling())
 	assert.False(t, now.GetDeletion().GetAbandoned())
 	tried := cloneOf(owed[0])
 	tried.Attempts, tried.Error = 1, "unreachable"
 	n.must(&command.PutPendingChange{Change: tried, Expect: tried.GetGeneration()})
 	n.must(&command.DeleteTenant{Id: "acme", Abandon: true})
-	now, _ = n.View().Tenant("acme")
+	now = n.View().Tenant("acme")
 	assert.True(t, now.GetDeletion().GetAbandoned(), "abandoned")
 	assert.True(t, now.GetDeletion().GetSettling(), "abandoned")
 	n.must(&command.DeletePendingChange{Tenant: "acme", Application: "a1", KeyId: "k1"})
 	n.must(&command.DeletePendingChange{Tenant: "acme", Application: "a2", KeyId: "k2"})
 	n.must(&command.EraseTenant{Id: "acme", Limit: 1000})
 	n.must(&command.EraseTenant{Id: "acme", Limit: 1000, Last: true})
-	_, ok := n.View().Tenant("acme")
-	assert.False(t, ok, "the tenant is never gone")
+	assert.Nil(t, n.View().Tenant("acme"), "the tenant is never gone")
 	assert.NoError(t, n.View().CheckMemory())
 }
 
@@ -333,11 +330,11 @@ func TestTenantTokensAreBounded(t *testing.T) {
 	n.mustReject(extraToken, command.AlreadyExpired)
 	got, err := n.View().TenantToken("default", "a")
 	require.NoError(t, err)
+	require.NotNil(t, got)
 	assert.Equal(t, "for tests", got.GetName())
 	n.must(&command.DeleteTenantToken{Tenant: "default", Id: "a"})
 	n.mustReject(&command.DeleteTenantToken{Tenant: "default", Id: "a"}, command.NotFound)
-	_, ok := n.View().AdminToken(digest32("token default a"))
-	assert.False(t, ok, "a deleted token is good")
+	assert.Nil(t, n.View().AdminToken(digest32("token default a")), "a deleted token is good")
 	for i := range maxTenantTokens {
 		n.must(tenantToken("default", strings.Repeat("x", i+1)))
 	}
@@ -352,9 +349,10 @@ func TestSharesOfADeletedTenantEnd(t *testing.T) {
 	n.mustDeleteTenant("acme")
 	a, err := n.View().Application("default", "a1")
 	require.NoError(t, err)
+	require.NotNil(t, a)
 	assert.Empty(t, a.GetShares())
-	c, ok := n.View().Client("default", "app")
-	require.True(t, ok, "the owner's client")
+	c := n.View().Client("default", "app")
+	require.NotNil(t, c, "the owner's client")
 	assert.Empty(t, c.GetSharedWith(), "the owner's client")
 	own := linkedClient("tool")
 	own.Tenant = "beta"
@@ -365,11 +363,9 @@ func TestSharesOfADeletedTenantEnd(t *testing.T) {
 	key := applicationKey("tool", "resident", 0)
 	key.Tenant = "beta"
 	n.must(&command.PutApplicationKey{Key: key})
-	_, ok = n.View().Client("default", "tool")
-	require.True(t, ok, "the client is not shared")
+	require.NotNil(t, n.View().Client("default", "tool"), "the client is not shared")
 	n.mustDeleteTenant("beta")
-	_, ok = n.View().Client("default", "tool")
-	assert.False(t, ok, "a client of the deleted tenant is good in another")
+	assert.Nil(t, n.View().Client("default", "tool"), "a client of the deleted tenant is good in another")
 	shares, err := n.View().SharedWith("default", "", 10)
 	require.NoError(t, err)
 	assert.Empty(t, shares)

@@ -108,7 +108,7 @@ func (u undeletion) undeleteApplication(app *state.Application, limit uint32) co
 // returnAPIKey stores an API key again, unless it has expired or was revoked while it was in the bin.
 func (u undeletion) returnAPIKey(k *state.APIKey) {
 	isFull := u.hasNoRoomFor(k)
-	tenant, _ := u.Tenant(k.GetTenant())
+	tenant := u.Tenant(k.GetTenant())
 	hasExpired := k.GetExpiresAt() != 0 && u.hasExpired(k.GetExpiresAt())
 	isRevoked := u.deletedAt(k.GetTenant(), revokedAPIKey, k.GetId()) != 0 || tenant.GetSessionsHead() > u.entry.GetHead()
 	twin := u.APIKey(k.GetTenant(), k.GetId()) // it may have been imported again
@@ -149,7 +149,7 @@ func (u undeletion) createClient(c *state.Client) command.Reject {
 	next.CreatedAt = c.GetCreatedAt()
 	u.PutClient(next)
 	for _, p := range u.parts {
-		if issuer, ok := u.TrustedIssuer(c.GetTenant(), p.GetTrustedIssuer()); ok {
+		if issuer := u.TrustedIssuer(c.GetTenant(), p.GetTrustedIssuer()); issuer != nil {
 			u.renameInIssuer(issuer, state.DeletedClientID(c.GetId()), c.GetId())
 		}
 	}
@@ -161,7 +161,7 @@ func (u undeletion) undeleteUser(user *state.User) command.Reject {
 	next.Disabled, next.DisabledBy = true, []string{state.ByAdministrator}
 	next.Roles, next.Groups = u.withoutDeleted(state.RefRole, user.GetRoles()), u.withoutDeleted(state.RefGroup, user.GetGroups())
 	next.Groups = slices.DeleteFunc(next.Groups, func(name string) bool { // its source had no way to take her out
-		g, _ := u.Group(user.GetTenant(), name)
+		g := u.Group(user.GetTenant(), name)
 		return g.GetScim() != nil && g.GetGeneration() > u.entry.GetGeneration()
 	})
 	next.ResetHash, next.ResetUntil, next.LinkVersion = nil, 0, user.GetLinkVersion()+1 // the links in earlier mails stay dead

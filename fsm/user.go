@@ -16,7 +16,7 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	if !validIDs(next.GetTenant(), next.GetId(), next.GetKey()) || !fitsKey(next.GetEmailKey()) || !validTime(c.GetRevokeUntil()) {
 		return reject(command.Invalid)
 	}
-	if _, ok := s.Tenant(next.GetTenant()); !ok {
+	if s.Tenant(next.GetTenant()) == nil {
 		return reject(command.NotFound)
 	}
 	old := s.User(next.GetTenant(), next.GetId())

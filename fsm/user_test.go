@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 func testUser(id, name string) *state.User {
@@ -31,6 +32,7 @@ func TestUserNamesAreUnique(t *testing.T) {
 	n.must(&command.PutUser{User: testUser("u2", "alice")})
 	u, err := n.View().UserByName("default", "alice")
 	require.NoError(t, err)
+	require.NotNil(t, u)
 	assert.Equal(t, "u2", u.GetId())
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u2"})
 	n.mustReject(&command.DeleteUser{Tenant: "default", Id: "u2"}, command.NotFound)
@@ -57,19 +59,21 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 	}
 	u, err := n.View().User("default", "u1")
 	require.NoError(t, err)
+	require.NotNil(t, u)
 	assert.Equal(t, n.now, u.GetSessionsAfter())
 	for _, subject := range []string{"u1", "pairwise"} { // both subjects identify the user (OpenID Connect Core §8)
 		same, err := n.View().UserBySubject("default", subject)
 		require.NoError(t, err, subject)
+		require.NotNil(t, same)
 		assert.Equal(t, "u1", same.GetId(), subject)
 	}
-	_, err = n.View().UserBySubject("acme", "pairwise")
+	_, err = teststate.Required(n.View().UserBySubject("acme", "pairwise"))
 	assert.Error(t, err, "another tenant knows the subject")
 	next := rotateCommand(redeem.Decided, "r1", "r2", 0)
 	next.Decided = &command.Decided{Client: next.Decided.Client, Tenant: 1, User: u.GetGeneration()}
 	n.mustReject(next, command.Stale) // a disabled user cannot refresh, whatever view was used
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
-	_, err = n.View().UserBySubject("default", "pairwise")
+	_, err = teststate.Required(n.View().UserBySubject("default", "pairwise"))
 	assert.Error(t, err, "the subject of a deleted user stands for somebody")
 }
 
@@ -79,7 +83,7 @@ func TestRepeatedFailuresLockAnAccount(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	locked := func(id string) bool {
-		a, err := n.View().FailedAttempts("default", id, "")
+		a, err := teststate.Required(n.View().FailedAttempts("default", id, ""))
 		return err == nil && a.GetLockedUntil() > n.now
 	}
 	n.do(attemptCommand("u1", false), attemptCommand("u1", false))
@@ -96,6 +100,6 @@ func TestRepeatedFailuresLockAnAccount(t *testing.T) {
 	assert.False(t, locked("u1"), "an old count goes on after its time")
 	n.now += 600_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
-	_, err := n.View().FailedAttempts("default", "u1", "")
+	_, err := teststate.Required(n.View().FailedAttempts("default", "u1", ""))
 	assert.Error(t, err, "a counter stays for ever")
 }

@@ -13,7 +13,7 @@ import (
 // it returns invalid_grant if the user needs a second factor or a new password, and insufficient_scope if the
 // user is not an administrator.
 func (p *Pipeline) AuthenticateAdmin(ctx context.Context, v *state.View, tenant, username, password string) (*state.User, error) {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	if t == nil || t.GetDisabled() {
 		return nil, oauth.InsufficientScope.With("the tenant is suspended; ask the operators of this cluster").ShownAs("refusal.suspended")
 	}

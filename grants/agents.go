@@ -106,7 +106,7 @@ func findAgents(in *Input, presented ...*presentedToken) (found []*state.Client)
 			if kind != verify.KindClient {
 				return true
 			}
-			if c, _ := in.View.Client(in.Tenant.GetId(), target); c.GetAgent() != nil {
+			if c := in.View.Client(in.Tenant.GetId(), target); c.GetAgent() != nil {
 				found = append(found, c)
 			}
 			return true

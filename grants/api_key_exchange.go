@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/subtle"
 	"encoding/hex"
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -78,7 +77,7 @@ func isSharedAudience(in *Input, audience string) bool {
 	if policy := in.audiencePolicy(); policy.posesAsIDToken(audience) {
 		return true
 	}
-	cluster, _ := in.View.Cluster()
+	cluster := in.View.Cluster()
 	defaults := []string{tokens.IssuerOf(cluster, in.Tenant.GetId()), in.Tenant.GetSettings().GetDefaultAudience()}
 	return oauth.HasAudience(slices.Concat(defaults, tokens.OtherIssuers(cluster, in.Tenant)), audience)
 }
@@ -93,10 +92,10 @@ func findActiveAPIKey(in *Input, now int64) (*state.APIKey, error) {
 		return nil, errInactiveAPIKey
 	}
 	key, err := in.View.APIKey(tenant, hash.ID())
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return nil, err
 	}
-	if err != nil || subtle.ConstantTimeCompare([]byte(hash), hex.AppendEncode(nil, key.GetHash())) != 1 {
+	if key == nil || subtle.ConstantTimeCompare([]byte(hash), hex.AppendEncode(nil, key.GetHash())) != 1 {
 		return nil, errInactiveAPIKey
 	}
 	// Such keys are deleted only in batches.
@@ -119,9 +118,9 @@ func chooseAPIOfKey(in *Input, key *state.APIKey) (chosen *state.API, err error)
 
 	for _, name := range names {
 		switch api, err := in.View.API(in.Tenant.GetId(), name); {
-		case err != nil && !errors.Is(err, state.ErrNotFound):
+		case err != nil:
 			return nil, err
-		case err != nil, !in.View.AdmitsAPIKey(api, key):
+		case api == nil, !in.View.AdmitsAPIKey(api, key):
 		case chosen == nil:
 			chosen = api
 		case !oauth.ShareAudience(chosen.GetAudience(), api.GetAudience()):

@@ -145,7 +145,7 @@ func (a *assertions) read(ctx context.Context, in *Input, text string, use jwtUs
 // answers only for access tokens, so a trusted issuer's JWTs that declare another type pass without that.
 func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, text string, x *assertion, code oauth.Code) (err error) {
 	issuer := x.issuer.GetIssuer()
-	m, _ := v.KeyManagerOf(tenant, issuer)
+	m := v.KeyManagerOf(tenant, issuer)
 	if !m.GetIntrospect() || v.HasTrustedIssuer(tenant, issuer) && !x.mayBeAccessToken() {
 		return nil
 	}
@@ -396,11 +396,9 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	}
 	user, err := in.View.UserByName(tenant, key)
 	switch {
-	case errors.Is(err, state.ErrNotFound):
-		return errUnknownSubject(code)
 	case err != nil:
 		return err
-	case user.GetUsername() != out.subject: // otherwise two subjects would map to one user
+	case user == nil, user.GetUsername() != out.subject: // otherwise two subjects would map to one user
 		return errUnknownSubject(code)
 	}
 	out.user = user

@@ -39,7 +39,7 @@ func (p *Pipeline) parseStartTargets(v *state.View, client *state.Client, form F
 	if err != nil {
 		return nil, err
 	}
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	return ParseTargets(v, tenant, client, issuer, form)
 }
 
@@ -302,7 +302,7 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) err
 		}
 	}
 	for name := range strings.SplitSeq(d.Scope, " ") {
-		scope, _ := policy.v.Scope(policy.tenant.GetId(), name)
+		scope := policy.v.Scope(policy.tenant.GetId(), name)
 		offered = append(offered, scope.GetAudiences()...)
 	}
 	token := x.describeToken()

@@ -111,7 +111,10 @@ func (p *audiencePolicy) checkTarget(target string, granted bool) error {
 // explainUnknownTarget tells the audience of an API whose name was sent instead, but only to a client that may have its tokens.
 func (p *audiencePolicy) explainUnknownTarget(target string) error {
 	api, err := p.v.API(p.tenant.GetId(), target)
-	if err != nil || len(api.GetAudience()) == 0 {
+	if err != nil {
+		return err
+	}
+	if len(api.GetAudience()) == 0 {
 		return errUnknownTarget(target)
 	}
 
@@ -127,7 +130,7 @@ func (p *audiencePolicy) explainUnknownTarget(target string) error {
 // posesAsIDToken reports whether an API developer's API has an audience that is the ID of another client that signs users in.
 // That one might take the token for its ID token.
 func (p *audiencePolicy) posesAsIDToken(audience string) (hasOwner bool) {
-	other, _ := p.v.Client(p.tenant.GetId(), audience)
+	other := p.v.Client(p.tenant.GetId(), audience)
 	signsUsersIn := func(grant string) bool {
 		return grant != string(oauth.GrantClientCredentials) && grant != string(oauth.GrantTokenExchange)
 	}
@@ -136,7 +139,7 @@ func (p *audiencePolicy) posesAsIDToken(audience string) (hasOwner bool) {
 	}
 	p.v.EachAudienceRule(p.tenant.GetId(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
 		api, err := p.v.API(p.tenant.GetId(), rule.GetApi())
-		hasOwner = err != nil || api.GetOwner() != ""
+		hasOwner = err != nil || api == nil || api.GetOwner() != ""
 		return !hasOwner
 	})
 	return hasOwner
@@ -144,7 +147,7 @@ func (p *audiencePolicy) posesAsIDToken(audience string) (hasOwner bool) {
 
 // standsFor reports whether a scope names the audience, or an API with that audience uses it.
 func (p *audiencePolicy) standsFor(name, audience string) (found bool) {
-	if scope, _ := p.v.Scope(p.tenant.GetId(), name); oauth.HasAudience(scope.GetAudiences(), audience) {
+	if scope := p.v.Scope(p.tenant.GetId(), name); oauth.HasAudience(scope.GetAudiences(), audience) {
 		return true
 	}
 	p.v.EachAudienceRule(p.tenant.GetId(), oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {

@@ -124,10 +124,13 @@ func (p *Pipeline) resolveUserHint(ctx context.Context, v *state.View, client *s
 		return "", oauth.InvalidRequest.With("send login_hint or id_token_hint, one of the two")
 	}
 	user, err := p.userOfHint(v, client, name, token)
-	if errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return "", err
+	}
+	if user == nil {
 		return "", errHint.Because("unknown user")
 	}
-	if err == nil && user.GetStore() != "" {
+	if user.GetStore() != "" {
 		user, err = p.cfg.refreshUser(ctx, v, user, name != "")
 	}
 	if errors.Is(err, command.Stale) || errors.Is(err, oauth.InvalidGrant) {

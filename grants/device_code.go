@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 
 	"google.golang.org/protobuf/proto"
 
@@ -86,7 +85,7 @@ func (p *Pipeline) validateStart(
 	if err != nil {
 		return validStart{}, err
 	}
-	tenant, _ := proved.View.Tenant(proved.Client.GetTenant())
+	tenant := proved.View.Tenant(proved.Client.GetTenant())
 	if err = cmp.Or(checkAllowed(tenant, proved.Client, grant), CheckSuspension(proved.View, proved.Client)); err != nil {
 		return validStart{}, err
 	}
@@ -100,7 +99,7 @@ func (p *Pipeline) validateStart(
 // parseAccess sets the scope and the authorization details that form asks for.
 func (s *validStart) parseAccess(form Form) (err error) {
 	v, client := s.auth.View, s.auth.Client
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	targets, err := readTargets(form)
 	if err != nil {
 		return err
@@ -218,12 +217,14 @@ func (w *polledRequest) authorizePoll(in *Input, out *Decision, cfg *Config, use
 // after the approval.
 func (w *polledRequest) checkApprover(in *Input, cfg *Config) error {
 	user, err := in.View.User(in.Tenant.GetId(), w.allowed.GetUser())
-	ended := err == nil && (w.decidedAt <= in.View.SessionsAfter(user) || in.View.HaveLoginsEnded(user, w.allowed.GetHead()))
-	if ended || errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return err
+	}
+	if user == nil || w.decidedAt <= in.View.SessionsAfter(user) || in.View.HaveLoginsEnded(user, w.allowed.GetHead()) {
 		return errUserDenied.Because("the user's logins were ended after the approval")
 	}
-	if err != nil || cfg.Locked == nil {
-		return err
+	if cfg.Locked == nil {
+		return nil
 	}
 	locked, err := cfg.Locked(in.View, in.Tenant.GetId(), user.GetId())
 	if err == nil && locked {

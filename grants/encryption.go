@@ -15,8 +15,8 @@ import (
 // resource server that the client is configured to encrypt for. It fails if that server is disabled or
 // deleted, has no suitable key, or does not serve every value in audience.
 func (p *Pipeline) recipientKey(ctx context.Context, v *state.View, client *state.Client, audience []string) (verify.EncryptionKey, error) {
-	server, ok := v.Client(client.GetTenant(), clients.EncryptionRecipient(client))
-	if !ok || server.GetDisabled() {
+	server := v.Client(client.GetTenant(), clients.EncryptionRecipient(client))
+	if server == nil || server.GetDisabled() {
 		return verify.EncryptionKey{}, oauth.InvalidTarget.Withf("the resource server %.120s, to whose key the client's access tokens are encrypted, was disabled or deleted; ask the client's owner", clients.EncryptionRecipient(client))
 	}
 	if !clients.ServesAudience(server, audience) {
@@ -42,7 +42,7 @@ func canDecrypt(v *state.View, client *state.Client, audience string) bool {
 	if client.GetAccessTokenEncryptedAlg() == "" {
 		return true
 	}
-	server, _ := v.Client(client.GetTenant(), clients.EncryptionRecipient(client))
+	server := v.Client(client.GetTenant(), clients.EncryptionRecipient(client))
 	return clients.ServesAudience(server, []string{audience})
 }
 

@@ -38,8 +38,8 @@ func findForeignKeys(readClaims claimsReader, in *Input, x *assertion, code oaut
 	if x == nil || readClaims == nil {
 		return "", nil, nil
 	}
-	m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
-	if !ok {
+	m := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
+	if m == nil {
 		return "", nil, nil
 	}
 	read := x.readBy(readClaims, m)
@@ -85,7 +85,7 @@ func (p *Pipeline) noteOutsideClient(in *Input, x *assertion, out *Decision, cod
 	if client == "" || err != nil {
 		return err
 	}
-	m, _ := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
+	m := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
 	note := func(client string) {
 		if client != out.RootClient && !slices.Contains(out.outsideClients, client) {
 			out.outsideClients = append(out.outsideClients, client)
@@ -155,7 +155,7 @@ func (a *assertions) standsForClient(in *Input, x *assertion) bool {
 	mapping := verify.ClaimMapping{Reading: verify.Reading{ClientClaims: []string{"client_id", "azp", "cid", "appid"}}}
 	_, _ = mapping.Apply(&plain) // it finds the names and marks in any case
 	forms := []verify.Claims{plain}
-	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer()); ok && a.readClaims != nil {
+	if m := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer()); m != nil && a.readClaims != nil {
 		forms = append(forms, x.readBy(a.readClaims, m))
 	}
 	return slices.ContainsFunc(forms, func(c verify.Claims) bool { return c.ForClient || c.NamesClient(x.subject) })

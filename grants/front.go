@@ -25,8 +25,8 @@ const (
 func (p *Pipeline) IssueImplicit(
 	ctx context.Context, v *state.View, a *state.Authorization, tokenKinds Front, code, clientState string, out *Response,
 ) error {
-	tenant, _ := v.Tenant(a.GetTenant())
-	client, _ := v.Client(a.GetTenant(), a.GetClientId())
+	tenant := v.Tenant(a.GetTenant())
+	client := v.Client(a.GetTenant(), a.GetClientId())
 	err := p.issueImplicit(ctx, v, tenant, client, a, tokenKinds, code, clientState, out)
 	if err == nil && p.cfg.Issued != nil {
 		p.cfg.Issued(tenant, client, false)

@@ -91,7 +91,7 @@ func findCrossAppRules(in *Input, user *state.User) ([]*state.CrossAppRule, erro
 // admitsUser reports whether a rule covers the user. Deleted roles and groups cover nobody.
 func admitsUser(v *state.View, r *state.CrossAppRule, user *state.User) bool {
 	isMember := func(group string) bool {
-		_, exists := v.Group(r.GetTenant(), group)
+		exists := v.Group(r.GetTenant(), group) != nil
 		return exists && slices.Contains(user.GetGroups(), group)
 	}
 	return r.GetAllUsers() || v.HasRole(r.GetTenant(), user, r.GetRoles()...) || slices.ContainsFunc(r.GetGroups(), isMember)
@@ -182,9 +182,9 @@ func findSSOClient(v *state.View, client *state.Client, r *state.CrossAppRule) (
 }
 
 func findRuleClient(v *state.View, tenant, field, id string) (*state.Client, error) {
-	client, ok := v.Client(tenant, id)
+	client := v.Client(tenant, id)
 	switch {
-	case !ok || oauth.IsOwnClient(id):
+	case client == nil || oauth.IsOwnClient(id):
 		return nil, validation.Errorf(field, "there is no client %.120q; create the client first", id)
 	case !client.IsApproved():
 		return nil, validation.Errorf(field, "no administrator has approved the client %.120q; approve it first", id)

@@ -101,7 +101,7 @@ func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer 
 	}
 	// A user who manages APIs must not be able to offer Keyraft's own scopes, the users' claims or other clients' scopes.
 	offer.all = slices.DeleteFunc(offer.all, func(item string) bool {
-		scope, _ := v.Scope(client.GetTenant(), item)
+		scope := v.Scope(client.GetTenant(), item)
 		releasesClaims := len(scope.GetClaims())+len(scope.GetClaimRules()) > 0 && !oauth.IsStandardScope(item)
 		return strings.HasPrefix(item, oauth.OwnScopes) || releasesClaims || scope.GetAssignedOnly()
 	})

@@ -164,7 +164,7 @@ func (p *Pipeline) buildMarkers(in *Input, x *assertion) (markers []string) {
 		return markers
 	}
 	read := verify.Claims{JTI: x.claims.TokenID()} // only a key manager has revocations of clients and subjects
-	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), issuer); ok && p.cfg.ReadExternal != nil {
+	if m := in.View.KeyManagerOf(in.Tenant.GetId(), issuer); m != nil && p.cfg.ReadExternal != nil {
 		read = x.readBy(p.cfg.ReadExternal, m)
 	}
 	verify.ForEachTarget(&read, func(kind, target string) bool {
@@ -231,7 +231,7 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 	}
 	var hasManager bool // whose revocations count in place of its issuer's stops
 	if x.claims != nil {
-		_, hasManager = in.View.KeyManagerOf(in.Tenant.GetId(), x.claims.Issuer)
+		hasManager = in.View.KeyManagerOf(in.Tenant.GetId(), x.claims.Issuer) != nil
 	}
 	hasStop := !hasManager && isIssuerStopped(issuer)
 	hasStop = hasStop || tokens.WasOwnIssuer(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), issuedAt)

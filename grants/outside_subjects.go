@@ -46,12 +46,12 @@ func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
 }
 
 func checkNotLocal(v *state.View, tenant, subject string, code oauth.Code) error {
-	_, isClient := v.Client(tenant, subject)
-	_, err := v.UserBySubject(tenant, subject)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	isClient := v.Client(tenant, subject) != nil
+	user, err := v.UserBySubject(tenant, subject)
+	if err != nil {
 		return err
 	}
-	if isClient || err == nil {
+	if isClient || user != nil {
 		return code.With("its subject matches a user or client of this tenant, whom its issuer may not assert")
 	}
 	return nil

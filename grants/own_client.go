@@ -29,7 +29,7 @@ func (p *Pipeline) IssueForClient(
 		}
 	}
 
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	x := &tokenRequest{auth: clients.Authenticated{Client: client, View: v}}
 	if err := p.authorize(ctx, v, tenant, client, grant, &Request{Scope: scope, Form: form}, x); err != nil {
 		return err

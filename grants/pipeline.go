@@ -143,7 +143,7 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 		return err
 	}
 	client, v := x.auth.Client, x.auth.View
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	err = p.decide(ctx, v, tenant, client, grant, req, x, out)
 	changed := isStaleDecision(err)
 	mayBeOutdated := err != nil && dependsOnRecord(err) && !freshness.IsLinearizable()
@@ -154,8 +154,8 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 	if viewErr != nil {
 		return clients.WrapViewError(viewErr)
 	}
-	freshTenant, _ := fresh.Tenant(client.GetTenant())
-	freshClient, _ := fresh.Client(client.GetTenant(), client.GetId())
+	freshTenant := fresh.Tenant(client.GetTenant())
+	freshClient := fresh.Client(client.GetTenant(), client.GetId())
 	changed = changed || isRefusal(err) && fresh.Index() != v.Index() // an API may have been registered
 	changed = changed || v.IsSuspended(client) != fresh.IsSuspended(client)
 	if !changed && freshTenant == tenant && freshClient.GetGeneration() == client.GetGeneration() {

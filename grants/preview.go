@@ -23,7 +23,7 @@ type Preview struct {
 func (p *Pipeline) PreviewTokens(
 	ctx context.Context, v *state.View, client *state.Client, user *state.User, scope string,
 ) (*Preview, error) {
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())
 	if err := cmp.Or(err, CheckSuspension(v, client)); err != nil {
 		return nil, err

@@ -96,7 +96,7 @@ func portalRecheckInterval(x *tokenRequest) (seconds int64) {
 	if x.in.Client.GetId() != oauth.PortalClient {
 		return 0
 	}
-	provider, _ := x.in.View.IdentityProviderByID(x.in.Tenant.GetId(), x.out.Authorization.GetProvider())
+	provider := x.in.View.IdentityProviderByID(x.in.Tenant.GetId(), x.out.Authorization.GetProvider())
 	return provider.GetRecheckAfter()
 }
 

@@ -2,7 +2,6 @@ package grants
 
 import (
 	"context"
-	"errors"
 
 	"google.golang.org/protobuf/proto"
 
@@ -43,11 +42,11 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 		return errRefresh.Because("unknown refresh token: this cluster did not issue it")
 	}
 	family, err := in.View.RefreshFamily(in.Tenant.GetId(), id)
-	if errors.Is(err, state.ErrNotFound) {
-		return refuseUnknownFamily(in, id)
-	}
 	if err != nil {
 		return err
+	}
+	if family == nil {
+		return refuseUnknownFamily(in, id)
 	}
 	// A restored snapshot does not know about later rotations, so a replaced token would be valid again.
 	// The operator can choose to accept that risk.

@@ -230,7 +230,7 @@ func (x *tokenRequest) markUser(user *state.User, holder string, named claims.Na
 func (x *tokenRequest) listSubscribedScopes(isForService bool) (needs []state.Need) {
 	v, tenant := x.in.View, x.in.Tenant.GetId()
 	for name := range strings.FieldsSeq(x.out.Scope) {
-		if scope, _ := v.Scope(tenant, name); scope.GetAssignedOnly() || isForService && v.IsScopeOfAPI(tenant, name) {
+		if scope := v.Scope(tenant, name); scope.GetAssignedOnly() || isForService && v.IsScopeOfAPI(tenant, name) {
 			needs = append(needs, state.NeedOfScope(name))
 		}
 	}
@@ -251,7 +251,7 @@ func (x *tokenRequest) markSubscribedScopes(entries []string, caller *policy.Cal
 func (x *tokenRequest) markAPIsOf(scopes []string) (entries []string) {
 	var apis []string
 	for _, name := range scopes {
-		if scope, _ := x.in.View.Scope(x.in.Tenant.GetId(), name); scope.GetApi() != "" && !slices.Contains(apis, scope.GetApi()) {
+		if scope := x.in.View.Scope(x.in.Tenant.GetId(), name); scope.GetApi() != "" && !slices.Contains(apis, scope.GetApi()) {
 			apis = append(apis, scope.GetApi())
 		}
 	}
@@ -294,7 +294,7 @@ func (x *tokenRequest) findAdmittingRoles(user *state.User) (roles []string) {
 	}
 	addFirst(client.GetOnlyRoles())
 	for _, id := range client.GetAgent().GetAncestors() {
-		ancestor, _ := v.Client(tenant, id)
+		ancestor := v.Client(tenant, id)
 		addFirst(ancestor.GetOnlyRoles())
 	}
 	for _, rule := range x.out.crossAppRules {

@@ -42,7 +42,7 @@ func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x
 	if client.HasDocument() { // it was authenticated on a linearizable view, and may have no record
 		return nil
 	}
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	var written command.Result
 	switch err := p.authorize(ctx, v, tenant, client, grant, req, x); {
 	case errors.Is(err, oauth.TemporarilyUnavailable):
@@ -209,10 +209,10 @@ func (p *Pipeline) followWinner(ctx context.Context, x *tokenRequest, out *Respo
 	switch {
 	case v.Epoch() != x.in.View.Epoch():
 		return command.EpochChanged
-	case errors.Is(err, state.ErrNotFound):
-		return errRefresh.Because("the grant was ended during the refresh")
 	case err != nil:
 		return err
+	case r.family == nil:
+		return errRefresh.Because("the grant was ended during the refresh")
 	}
 	if err := p.checkRefreshToken(ctx, v, x); err != nil {
 		return err

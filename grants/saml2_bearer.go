@@ -216,8 +216,8 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 	if err != nil {
 		return nil, nil, oauth.InvalidGrant.Withf("%s", err)
 	}
-	issuer, ok := v.TrustedIssuer(tenant, m.Issuer)
-	if !ok || issuer.GetDisabled() || issuer.GetKind() != issuers.KindSAML {
+	issuer := v.TrustedIssuer(tenant, m.Issuer)
+	if issuer == nil || issuer.GetDisabled() || issuer.GetKind() != issuers.KindSAML {
 		return nil, nil, oauth.InvalidGrant.Withf("its issuer is not trusted here; ask the tenant's administrator to trust %.200q with the kind saml", m.Issuer)
 	}
 	if issuers.IsOwnProvider(v, issuer) && g.cfg.OpenOwnAssertion != nil {

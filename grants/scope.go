@@ -170,7 +170,7 @@ func needsRequest(client *state.Client, name string) bool {
 
 // explain returns the error for a denied scope. It does not tell a client which scopes others have.
 func (r *scopeRequest) explain(name string, denial policy.Denial) error {
-	_, isRegistered := r.v.Scope(r.tenant.GetId(), name)
+	isRegistered := r.v.Scope(r.tenant.GetId(), name) != nil
 	isListed := slices.Contains(r.client.GetScopes(), name)
 	seemsStandard := name == "groups" || name == "roles" // to many applications
 	switch {
@@ -214,10 +214,10 @@ func remainingScope(
 // IsOperator reports whether a user may currently get the cluster administration scope through the given
 // client. subject is the user's sub claim. The user and the client must belong to the default tenant.
 func IsOperator(v *state.View, client, subject string) bool {
-	t, _ := v.Tenant(tokens.DefaultTenant)
-	c, _ := v.Client(tokens.DefaultTenant, client)
-	user, err := v.UserBySubject(tokens.DefaultTenant, subject)
-	if err != nil || user.GetDisabled() || c.GetDisabled() { // err also covers a deleted user
+	t := v.Tenant(tokens.DefaultTenant)
+	c := v.Client(tokens.DefaultTenant, client)
+	user, _ := v.UserBySubject(tokens.DefaultTenant, subject)
+	if user == nil || user.GetDisabled() || c.GetDisabled() {
 		return false
 	}
 	holder := policy.ForUser(v, t, c, user)

@@ -283,8 +283,8 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 // readScope returns the scopes of a third party's token, as a gateway would read them. isUnlimited means that it has no
 // claim for them, like an ID token or a workload's JWT.
 func (a *assertions) readScope(in *Input, x *assertion) (scope string, isUnlimited bool) {
-	m, isManager := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
-	if isManager && a.readClaims != nil {
+	m := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
+	if m != nil && a.readClaims != nil {
 		scope = x.readBy(a.readClaims, m).Scope
 	} else {
 		read, mapping := *x.claims, verify.ClaimMapping{}
@@ -310,9 +310,9 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 	if records := v.TrustedIssuersOf(tenant, issuer); records != nil {
 		return records
 	}
-	_, isRecordName := v.TrustedIssuer(tenant, issuer) // the key manager would get that record's subjects
-	m, ok := v.KeyManagerOf(tenant, issuer)
-	if !ok || !m.AllowsExchange() || isRecordName {
+	isRecordName := v.TrustedIssuer(tenant, issuer) != nil // the key manager would get that record's subjects
+	m := v.KeyManagerOf(tenant, issuer)
+	if m == nil || !m.AllowsExchange() || isRecordName {
 		return nil
 	}
 	out := &state.TrustedIssuer{
@@ -367,8 +367,8 @@ func (g tokenExchange) checkActor(ctx context.Context, in *Input, actor *present
 // token on. role is "subject" or "actor" and names the token in errors.
 func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role string) (user *state.User, client string, err error) {
 	if !s.isIDToken && s.local.Principal() == verify.PrincipalClient {
-		subjectClient, ok := in.View.Client(in.Tenant.GetId(), s.subject)
-		if !ok || subjectClient.GetDisabled() {
+		subjectClient := in.View.Client(in.Tenant.GetId(), s.subject)
+		if subjectClient == nil || subjectClient.GetDisabled() {
 			return nil, "", errNotExchangeable(role, "belongs to a disabled or deleted client")
 		}
 		return nil, subjectClient.GetId(), nil
@@ -381,10 +381,10 @@ func (g tokenExchange) resolvePrincipal(in *Input, s *presentedToken, role strin
 	}
 	user, err = in.View.UserBySubject(in.Tenant.GetId(), s.subject)
 	switch {
-	case errors.Is(err, state.ErrNotFound):
-		return nil, "", errNotExchangeable(role, "belongs to a deleted user")
 	case err != nil:
 		return nil, "", err
+	case user == nil:
+		return nil, "", errNotExchangeable(role, "belongs to a deleted user")
 	case user.GetDisabled():
 		return nil, "", errNotExchangeable(role, "belongs to a disabled user")
 	case s.isIDToken && in.View.SessionsAfter(user)/1000 > s.local.IssuedAt: // within a second, the event numbers decide

@@ -42,11 +42,11 @@ func (p *Pipeline) checkAuthorization(
 		return nil
 	}
 	user, err := v.User(tenant.GetId(), a.GetUser())
-	if errors.Is(err, state.ErrNotFound) {
-		return errUserDenied.Because("the user was deleted")
-	}
 	if err != nil {
 		return err
+	}
+	if user == nil {
+		return errUserDenied.Because("the user was deleted")
 	}
 	if user.GetStore() != "" { // even if she is disabled, since her directory may accept her again
 		if user, err = p.cfg.refreshUser(ctx, v, user, d.AssertedBy != nil); err != nil {
@@ -108,7 +108,7 @@ func wasInBrowser(a *state.Authorization) bool { return a.GetSession() != "" || 
 // those of its ancestors. user is nil if the subject's roles are unknown.
 func AdmitsUser(v *state.View, client *state.Client, user *state.User) bool {
 	return v.ClientAdmits(client, user) && !slices.ContainsFunc(client.GetAgent().GetAncestors(), func(id string) bool {
-		ancestor, _ := v.Client(client.GetTenant(), id)
+		ancestor := v.Client(client.GetTenant(), id)
 		return !v.ClientAdmits(ancestor, user)
 	})
 }
@@ -149,8 +149,8 @@ func downgradeOffline(v *state.View, tenant *state.Tenant, client *state.Client,
 // checkSubjectClient checks a token exchange whose subject token represents a client, d.SubjectClient. It
 // returns invalid_grant if that client is now disabled or deleted.
 func checkSubjectClient(v *state.View, tenant *state.Tenant, d *Decision) error {
-	subjectClient, ok := v.Client(tenant.GetId(), d.SubjectClient)
-	if !ok || subjectClient.GetDisabled() {
+	subjectClient := v.Client(tenant.GetId(), d.SubjectClient)
+	if subjectClient == nil || subjectClient.GetDisabled() {
 		return oauth.InvalidGrant.With("the client that is the token's subject is disabled or deleted; ask its owner")
 	}
 	return nil
@@ -182,9 +182,12 @@ func (p *Pipeline) checkSession(v *state.View, client *state.Client, user *state
 		return nil
 	}
 	session, err := v.Session(a.GetTenant(), a.GetSession())
-	hasEnded := err == nil && (v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) ||
-		session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000))
-	if hasEnded || errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return err
+	}
+	hasEnded := session == nil || v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) ||
+		session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000)
+	if hasEnded {
 		return errUserDenied.Because("the login session has ended")
 	}
 	if d.Rotated != nil {
@@ -217,11 +220,11 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 		return nil
 	}
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())
-	if errors.Is(err, state.ErrNotFound) {
-		return oauth.InvalidGrant.Withf("the user has not consented to this client, or no longer; %s", adviseOnConsent(client))
-	}
 	if err != nil {
 		return err
+	}
+	if consent == nil {
+		return oauth.InvalidGrant.Withf("the user has not consented to this client, or no longer; %s", adviseOnConsent(client))
 	}
 	consented := consent.ScopesFor(len(d.Details) > 0 && !d.isHandedOver)
 	for item := range strings.FieldsSeq(scope) {

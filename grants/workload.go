@@ -39,7 +39,7 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 	if !ok || r.HasCredential() || !errors.Is(authErr, oauth.InvalidClient) {
 		return authErr
 	}
-	if t, ok := v.Tenant(r.Tenant); !ok || t.GetDisabled() {
+	if t := v.Tenant(r.Tenant); t == nil || t.GetDisabled() {
 		return authErr
 	}
 	verified, err := g.verifyWithoutClient(ctx, v, r.Tenant, req.Form)
@@ -110,8 +110,8 @@ func findOnlyPublicClient(v *state.View, i *state.TrustedIssuer) *state.Client {
 	if len(i.GetClients()) != 1 {
 		return nil
 	}
-	client, ok := v.Client(i.GetTenant(), i.GetClients()[0])
-	if !ok || client.GetAuthMethod() != string(oauth.AuthNone) {
+	client := v.Client(i.GetTenant(), i.GetClients()[0])
+	if client == nil || client.GetAuthMethod() != string(oauth.AuthNone) {
 		return nil
 	}
 	return client
@@ -161,7 +161,7 @@ func (x *assertion) isIDJAG() bool { return x.claims != nil && x.claims.IsIDJAG(
 // checkNotClientAssertion refuses a JWT whose iss and sub are a client's ID, unless it belongs to that client.
 func (x *assertion) checkNotClientAssertion(v *state.View, code oauth.Code) error {
 	id := x.claims.Subject
-	if _, isClient := v.Client(x.issuer.GetTenant(), id); !isClient || id != issuerOf(x.claims) || x.mayNameClient(v, id) {
+	if v.Client(x.issuer.GetTenant(), id) == nil || id != issuerOf(x.claims) || x.mayNameClient(v, id) {
 		return nil
 	}
 	return code.With("it is a client authentication assertion (RFC 7523 §3); send it as client_assertion, or ask the tenant's administrator to set that client as the issuer's client_id")
@@ -178,8 +178,8 @@ func (x *assertion) findOwner(v *state.View, wanted string) (*state.Client, erro
 		if wanted != "" && wanted != id {
 			continue
 		}
-		client, ok := v.Client(x.issuer.GetTenant(), id)
-		if !ok || !client.IsApproved() {
+		client := v.Client(x.issuer.GetTenant(), id)
+		if client == nil || !client.IsApproved() {
 			return nil, oauth.InvalidClient.Withf("the token belongs to the client %s, which is deleted or not approved; ask the tenant's administrator", id)
 		}
 		return client, nil
@@ -236,7 +236,7 @@ func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clien
 		Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer,
 		Claims: x.claims, Fields: x.fields, Introspected: x.introspected,
 	}
-	tenant, _ := v.Tenant(r.Tenant)
+	tenant := v.Tenant(r.Tenant)
 	if err := assertionOf(w).checkNotEnded(a.readClaims, &Input{View: v, Tenant: tenant}, code); err != nil {
 		return nil, err
 	}

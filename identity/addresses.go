@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"errors"
 	"strings"
 	"unicode"
 
@@ -75,7 +74,7 @@ func UsersByAddress(v *state.View, tenant, address string, limit int) ([]*state.
 	var users []*state.User
 	for _, id := range ids {
 		user, err := v.User(tenant, id)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return nil, err
 		}
 		if user.GetEmailKey() == key { // the user may have changed since the index was read
@@ -85,23 +84,20 @@ func UsersByAddress(v *state.View, tenant, address string, limit int) ([]*state.
 	return users, nil
 }
 
-// findByAddress returns the only user with this verified address, or state.ErrNotFound. An address that
+// findByAddress returns the only user with this verified address, or nil. An address that
 // several users share identifies nobody.
 func findByAddress(v *state.View, tenant, address string) (*state.User, error) {
 	users, err := UsersByAddress(v, tenant, address, 2)
-	if err != nil {
+	if err != nil || len(users) != 1 {
 		return nil, err
-	}
-	if len(users) != 1 {
-		return nil, state.ErrNotFound
 	}
 	return users[0], nil
 }
 
 // IsUserName reports whether the tenant has a record of a user with this name.
 func IsUserName(v *state.View, tenant, name string) bool {
-	_, err := findBuiltinByName(v, tenant, name)
-	return err == nil
+	user, _ := findBuiltinByName(v, tenant, name)
+	return user != nil
 }
 
 // findBuiltinByName returns the user with this name, without looking for it in the domains of directories.
@@ -119,10 +115,10 @@ func findBuiltinByName(v *state.View, tenant, name string) (*state.User, error) 
 func findByLogin(v *state.View, tenant, login string) (*state.User, error) {
 	login = strings.TrimSpace(login)
 	user, err := findByName(v, tenant, login)
-	if errors.Is(err, state.ErrNotFound) {
-		return findByAddress(v, tenant, login)
+	if user != nil || err != nil {
+		return user, err
 	}
-	return user, err
+	return findByAddress(v, tenant, login)
 }
 
 // isAddressOfOther reports whether signedIn has used a directory name that is also the address of another user,

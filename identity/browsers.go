@@ -66,8 +66,8 @@ func (b *Browsers) BrowserID(v *state.View, tenant, cookie, username string) (st
 		return "", err
 	}
 	user, err := findByLogin(v, tenant, username)
-	if err != nil {
-		return "", nil // an unknown user has no known browser
+	if user == nil {
+		return "", err // an unknown user has no known browser
 	}
 	if i := k.indexOf(v, user); i >= 0 {
 		return k.Users[i].Browser, nil

@@ -45,7 +45,7 @@ func ScopeClaims(v *state.View, tenant, scope string) []string {
 	var names []string
 	for item := range strings.FieldsSeq(scope) {
 		names = append(names, scopeClaims(item)...)
-		if s, ok := v.Scope(tenant, item); ok {
+		if s := v.Scope(tenant, item); s != nil {
 			names = append(names, s.GetClaims()...)
 		}
 	}
@@ -176,12 +176,12 @@ func AttributeJSON(u *state.User, name string) []byte {
 func rolesOf(v *state.View, u *state.User) []string {
 	all := v.RolesOf(u)
 	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(name string) bool { _, ok := v.Role(u.GetTenant(), name); return !ok })
+	return slices.DeleteFunc(slices.Compact(all), func(name string) bool { ; return v.Role(u.GetTenant(), name) == nil })
 }
 
 // groupsOf returns the registered groups that a user belongs to.
 func groupsOf(v *state.View, u *state.User) []string {
-	return slices.DeleteFunc(slices.Clone(u.GetGroups()), func(name string) bool { _, ok := v.Group(u.GetTenant(), name); return !ok })
+	return slices.DeleteFunc(slices.Clone(u.GetGroups()), func(name string) bool { ; return v.Group(u.GetTenant(), name) == nil })
 }
 
 func jsonList(names []string) []byte {

@@ -28,12 +28,12 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			return err
 		}
 		old, err := v.Consent(allowed.GetTenant(), allowed.GetUser(), allowed.GetClientId())
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
 		expect := old.GetGeneration()
 		old, err = v.ValidConsent(allowed.GetTenant(), allowed.GetUser(), allowed.GetClientId())
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
 		next := &state.Consent{
@@ -99,12 +99,12 @@ func (c *Consents) RevokeConsent(ctx context.Context, tenant, user, client strin
 	if err != nil {
 		return err
 	}
-	_, err = v.Consent(tenant, user, client)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	consent, err := v.Consent(tenant, user, client)
+	if err != nil {
 		return err
 	}
-	_, isKnown := v.Client(tenant, client) // its access tokens leave no record
-	missing := err != nil && !isKnown
+	isKnown := v.Client(tenant, client) != nil // its access tokens leave no record
+	missing := consent == nil && !isKnown
 	for round := range forgetRound {
 		families, err := c.listFamilies(v, tenant, user, client)
 		if err != nil {
@@ -139,12 +139,9 @@ func (c *Consents) listFamilies(v *state.View, tenant, user, client string) ([]s
 		for _, id := range ids {
 			f, err := v.RefreshFamily(tenant, id)
 			if err != nil {
-				if errors.Is(err, state.ErrNotFound) {
-					continue
-				}
 				return nil, err
 			}
-			if f.GetAuthorization().GetClientId() == client {
+			if f != nil && f.GetAuthorization().GetClientId() == client {
 				if out = append(out, id); len(out) == familyPage {
 					return out, nil
 				}

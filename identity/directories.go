@@ -67,7 +67,7 @@ func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirect
 	}
 	for id, other := range d.known {
 		// A store that is newer than v is not deleted, although v lacks it.
-		if _, exists := v.UserStoreByID(other.tenant, id); !exists && !v.VersionOf(v.Index()).Before(other.version) {
+		if v.UserStoreByID(other.tenant, id) == nil && !v.VersionOf(v.Index()).Before(other.version) {
 			other.Close()
 			delete(d.known, id)
 		}
@@ -141,8 +141,8 @@ type directoryStore struct {
 func (*directoryStore) isBuiltin() bool { return false }
 
 func (r *directoryStore) ownsName(v *state.View, name string) bool {
-	_, err := findInDomain(v, r.row, name)
-	return err == nil
+	user, _ := findInDomain(v, r.row, name)
+	return user != nil
 }
 
 func (r *directoryStore) verifyPassword(ctx context.Context, v *state.View, name, password string) (passwordMatch, error) {
@@ -168,7 +168,7 @@ func (r *directoryStore) queryProvenUser(
 		person := userFromEntry(v, r.row, entry)
 		person.ProvedAt = max(provedAt.Unix(), 1)
 		old, err := v.User(person.Tenant, externalUserID(person))
-		if refusal = err; err == nil || errors.Is(err, state.ErrNotFound) {
+		if refusal = err; err == nil {
 			refusal = person.checkNotEnded(v, old)
 		}
 		if refusal != nil {
@@ -243,8 +243,8 @@ func cannotSignIn(err error) bool {
 // RecheckAtDirectory updates a user from her directory, if she has one. If she can no longer sign in with her entry, she is
 // disabled until she can again. An error means that the directory has not told, or that the write has failed.
 func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *state.User) error {
-	s, ok := v.UserStoreByID(user.GetTenant(), user.GetStore())
-	if !ok || s.GetDisabled() || u.cfg.Directories == nil {
+	s := v.UserStoreByID(user.GetTenant(), user.GetStore())
+	if s == nil || s.GetDisabled() || u.cfg.Directories == nil {
 		return nil
 	}
 	store := &directoryStore{u, s}
@@ -307,11 +307,11 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 	if slices.ContainsFunc(v.KerberosRealms(user.GetTenant()), isEnabledHome) {
 		return user, nil // a realm provides user data only in tickets
 	}
-	if p, ok := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); ok && !p.GetDisabled() {
+	if p := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); p != nil && !p.GetDisabled() {
 		return user, nil // keep the data from the last login
 	}
-	s, ok := v.UserStoreByID(user.GetTenant(), user.GetStore())
-	if !ok || u.cfg.Directories == nil {
+	s := v.UserStoreByID(user.GetTenant(), user.GetStore())
+	if s == nil || u.cfg.Directories == nil {
 		return nil, errUserDenied.Because("the user's store was removed")
 	}
 	byID := func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) }
@@ -336,6 +336,6 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 // account belongs to. Only such a login shows that the user still exists there, and with which roles. A directory
 // is different, because RefreshUser can ask it at any time.
 func NeedsExternalLogin(v *state.View, user *state.User) bool {
-	_, inDirectory := v.UserStoreByID(user.GetTenant(), user.GetStore())
+	inDirectory := v.UserStoreByID(user.GetTenant(), user.GetStore()) != nil
 	return user.HasIdentitySource() && !inDirectory
 }

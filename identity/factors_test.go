@@ -353,8 +353,8 @@ func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 	family := func(user *state.User, client, id string) {
 		t.Helper()
 		v := w.view()
-		c, _ := v.Client(tenant, client)
-		at, _ := v.Tenant(tenant)
+		c := v.Client(tenant, client)
+		at := v.Tenant(tenant)
 		hash := sha256.Sum256([]byte(id))
 		result, err := w.Propose(t.Context(), &command.Redeem{
 			Authorization: &state.Authorization{

@@ -51,11 +51,9 @@ func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, ol
 		}
 		owner, err := v.UserByName(p.Tenant, key)
 		switch {
-		case errors.Is(err, state.ErrNotFound):
-			return name, nil
 		case err != nil:
 			return "", err
-		case owner.GetId() == id:
+		case owner == nil, owner.GetId() == id:
 			return name, nil
 		}
 		if n > 0 || p.renamed == nil {
@@ -81,8 +79,8 @@ func ofDeletedStore(v *state.View, user *state.User) bool {
 	if store == "" {
 		return false
 	}
-	_, directory := v.UserStoreByID(user.GetTenant(), store)
-	_, provider := v.IdentityProviderByID(user.GetTenant(), store)
+	directory := v.UserStoreByID(user.GetTenant(), store) != nil
+	provider := v.IdentityProviderByID(user.GetTenant(), store) != nil
 	realm := slices.ContainsFunc(v.KerberosRealms(user.GetTenant()), func(r *state.KerberosRealm) bool { return r.GetId() == store })
 	return !directory && !provider && !realm
 }

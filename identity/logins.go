@@ -45,11 +45,11 @@ func (u *Users) notifyEndedBetween(v *state.View, tenant, user string, since, un
 		}
 		for _, id := range ids {
 			session, err := v.Session(tenant, id)
-			if errors.Is(err, state.ErrNotFound) {
-				continue // ended separately meanwhile, which notified the clients
-			}
 			if err != nil {
 				return err
+			}
+			if session == nil {
+				continue // ended separately meanwhile, which notified the clients
 			}
 			if at := session.GetCreatedAt(); at <= since || at > until || session.GetExpiresAt() <= now {
 				continue

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -57,7 +56,7 @@ type mailLink struct {
 // tells a deleted user from a new import with the same ID.
 func linkState(v *state.View, user *state.User, kind LinkKind) []byte {
 	var ofTenant uint64
-	if tenant, _ := v.Tenant(user.GetTenant()); kind == LinkPasswordReset {
+	if tenant := v.Tenant(user.GetTenant()); kind == LinkPasswordReset {
 		ofTenant = tenant.GetLinkVersion()
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %q %q %t %d %s %d", ofTenant,
@@ -114,11 +113,11 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 		return nil, nil, errReset.Because("this tenant did not issue the link")
 	}
 	user, err := v.User(tenant, link.User)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil, errReset.Because("the user was deleted")
-	}
 	if err != nil {
 		return nil, nil, err
+	}
+	if user == nil {
+		return nil, nil, errReset.Because("the user was deleted")
 	}
 	expired := link.Issued/1000+link.Kind.lifetime() <= s.nowSeconds(v)
 	// A restore brings back the state from before a link was used.

@@ -23,6 +23,7 @@ func (w *testEnv) changeProfile(user *state.User, change func(*identity.Profile)
 	w.t.Helper()
 	now, err := w.view().User(tenant, user.GetId())
 	require.NoError(w.t, err)
+	require.NotNil(w.t, now)
 	p := identity.ProfileOf(now)
 	change(p)
 	_, err = w.users.Update(w.t.Context(), w.view(), tenant, user.GetId(), p, 0)
@@ -61,6 +62,7 @@ func TestMailLinksEnd(t *testing.T) {
 		admins := w.mustCreateResetToken(r, user.GetId())
 		user, err = w.view().User(tenant, user.GetId())
 		require.NoError(t, err)
+		require.NotNil(t, user)
 		link, err := r.NewMailLink(w.view(), user, identity.LinkPasswordReset, user.GetEmail())
 		require.NoError(t, err)
 		w.changeProfile(user, func(p *identity.Profile) { p.Name = "Another Name" })
@@ -98,7 +100,7 @@ func TestTurningResetsOffEndsTheirLinks(t *testing.T) {
 	require.NoError(t, open(reset))
 
 	for _, isOff := range []bool{true, false} {
-		old, _ := w.view().Tenant(tenant)
+		old := w.view().Tenant(tenant)
 		next := &state.Tenant{Id: tenant, Settings: &state.TenantSettings{DisableForgotPassword: isOff}}
 		w.MustPropose(t, &command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
 		assert.ErrorIs(t, open(reset), oauth.InvalidGrant)

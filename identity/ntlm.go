@@ -157,8 +157,8 @@ func (n *NTLM) verifyResponse(
 	case !a.IsFor(service):
 		return refuse("the client meant the service %.200q, not HTTP/%s: correct its host name, or suspect a relay attack", a.Target, service.Hostname())
 	}
-	s, ok := v.UserStore(client.GetTenant(), a.Domain)
-	if !ok {
+	s := v.UserStore(client.GetTenant(), a.Domain)
+	if s == nil {
 		return refuse("no user store has the domain's name")
 	}
 	if err := n.Domain.Verify(ctx, client.GetTenant(), n.buildChallenge(&c, a.State), a); err != nil {

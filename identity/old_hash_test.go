@@ -30,6 +30,7 @@ func (w *testEnv) mustGetUser(id string) *state.User {
 	w.t.Helper()
 	u, err := w.view().User(tenant, id)
 	require.NoError(w.t, err)
+	require.NotNil(w.t, u)
 	return u
 }
 
@@ -46,6 +47,7 @@ func TestOldHashIsRenewed(t *testing.T) {
 		}
 		a, err := w.view().FailedAttempts(tenant, made.GetId(), "")
 		require.NoError(t, err, "a wrong password against an old hash is not counted")
+		require.NotNil(t, a)
 		assert.EqualValues(t, 1, a.GetFailed(), "a wrong password against an old hash is not counted")
 		got, err := w.check("bob", "wso2carbon", "")
 		require.NoError(t, err)

@@ -272,17 +272,11 @@ func (f *Factors) FinishLogin(
 // passkeyOwner returns the owner of a passkey, or nil if the passkey is unknown.
 func (f *Factors) passkeyOwner(v *state.View, tenant string, rawID []byte) (*webAuthnUser, error) {
 	id, err := v.UserByPasskey(tenant, passkeyID(rawID))
-	if err != nil {
-		if errors.Is(err, state.ErrNotFound) {
-			return nil, nil
-		}
+	if id == "" {
 		return nil, err
 	}
 	user, err := v.User(tenant, id)
-	if err != nil {
-		if errors.Is(err, state.ErrNotFound) {
-			return nil, nil
-		}
+	if user == nil {
 		return nil, err
 	}
 	return f.loadWebAuthnUser(v, user)

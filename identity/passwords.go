@@ -153,9 +153,7 @@ func (u *Users) upgradeHash(ctx context.Context, user *state.User, fresh string)
 func (u *Users) recheckUser(v *state.View, checked *state.User) (*state.User, error) {
 	user, err := v.User(checked.GetTenant(), checked.GetId())
 	switch {
-	case errors.Is(err, state.ErrNotFound):
-		return nil, nil
-	case err != nil:
+	case user == nil:
 		return nil, err
 	case user.GetDisabled():
 		return nil, nil
@@ -171,11 +169,11 @@ func (u *Users) recheckUser(v *state.View, checked *state.User) (*state.User, er
 // unknown name a digest that keeps the name out of the state. It also returns the user, or nil.
 func (u *Users) lockoutKey(v *state.View, tenant, username string) (string, *state.User, error) {
 	user, err := u.FindByName(v, tenant, username)
-	if err == nil {
-		return user.GetId(), user, nil
-	}
-	if !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return "", nil, err
+	}
+	if user != nil {
+		return user.GetId(), user, nil
 	}
 	_, name := domainOf(v, tenant, username) // the same counter with or without the domain prefix
 	return nameLockoutKey(name), nil, nil
@@ -199,21 +197,21 @@ func (u *Users) IsLocked(v *state.View, tenant, user string) (bool, error) {
 // LockedUntil returns when the account's lockout ends, in Unix milliseconds, or 0 if it is not locked.
 func (u *Users) LockedUntil(v *state.View, tenant, user string) (int64, error) {
 	a, err := v.FailedAttempts(tenant, user, classUnknownBrowser)
-	if errors.Is(err, state.ErrNotFound) || err == nil && a.GetLockedUntil() <= u.clusterNow(v).UnixMilli() {
-		return 0, nil
+	if a == nil || a.GetLockedUntil() <= u.clusterNow(v).UnixMilli() {
+		return 0, err
 	}
-	return a.GetLockedUntil(), err
+	return a.GetLockedUntil(), nil
 }
 
 // AllLocked returns up to limit users of a tenant whose accounts are locked after failed logins.
 func (u *Users) AllLocked(v *state.View, tenant string, limit int) (out []*state.User, err error) {
 	err = v.LockedAccounts(tenant, classUnknownBrowser, u.clusterNow(v).UnixMilli(), func(id string) (bool, error) {
 		user, err := v.User(tenant, id)
-		if errors.Is(err, state.ErrNotFound) {
-			return true, nil // skip unknown names; anyone can lock any number of them
+		if user == nil {
+			return err == nil, err // skip unknown names; anyone can lock any number of them
 		}
 		out = append(out, user)
-		return len(out) < limit, err
+		return len(out) < limit, nil
 	})
 	return out, err
 }
@@ -226,11 +224,11 @@ type lockState struct {
 
 func (u *Users) lockStatus(v *state.View, tenant, user, class string) (lockState, error) {
 	a, err := v.FailedAttempts(tenant, user, class)
-	if errors.Is(err, state.ErrNotFound) {
-		return lockState{}, nil
-	}
 	if err != nil {
 		return lockState{}, err
+	}
+	if a == nil {
+		return lockState{}, nil
 	}
 	return lockState{locked: a.GetLockedUntil() > u.clusterNow(v).UnixMilli(), counted: true}, nil
 }

@@ -88,6 +88,7 @@ func mustID(w *testEnv, key string) string {
 	w.t.Helper()
 	u, err := w.view().UserByName(tenant, key)
 	require.NoError(w.t, err)
+	require.NotNil(w.t, u)
 	return u.GetId()
 }
 

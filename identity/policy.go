@@ -39,7 +39,7 @@ func (p *Policy) setDefaults() {
 // PolicyFor returns the password policy with the tenant's overrides applied.
 func (u *Users) PolicyFor(v *state.View, tenant string) Policy {
 	p := u.cfg.Policy
-	t, _ := v.Tenant(tenant) // an unknown tenant gets the defaults
+	t := v.Tenant(tenant) // an unknown tenant gets the defaults
 	settings := t.GetSettings().GetPasswords()
 	if settings.GetMinLength() != 0 {
 		p.MinLength = int(settings.GetMinLength())

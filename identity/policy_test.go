@@ -20,7 +20,7 @@ import (
 func (w *testEnv) setPasswordPolicy(p *state.PasswordPolicy) {
 	w.t.Helper()
 	require.NoError(w.t, identity.FoldPolicy(p))
-	old, _ := w.view().Tenant(tenant)
+	old := w.view().Tenant(tenant)
 	next := proto.CloneOf(old)
 	if next.Settings == nil {
 		next.Settings = &state.TenantSettings{}
@@ -150,6 +150,7 @@ func TestChangePasswordIsOneWrite(t *testing.T) {
 	require.NoError(t, err)
 	user, err := w.view().User(tenant, made.GetId())
 	require.NoError(t, err)
+	require.NotNil(t, user)
 	var field *validation.FieldError
 	_, err = w.users.ChangePassword(t.Context(), w.view(), user, testPassword)
 	require.ErrorAs(t, err, &field, "the password of before")

@@ -70,7 +70,7 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 	id := externalUserID(p)
 	for range maxProvisions {
 		old, err := v.User(p.Tenant, id)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return nil, err
 		}
 		if err := p.checkNotEnded(v, old); err != nil {
@@ -165,11 +165,7 @@ func (u *Users) LimitStoreRoles(
 // FindProvisioned returns the local record of the user with the given ID in an external store, or nil if they
 // have never signed in.
 func (u *Users) FindProvisioned(v *state.View, tenant, store, id string) (*state.User, error) {
-	user, err := v.User(tenant, externalUserID(&ExternalUser{Tenant: tenant, Store: store, ID: id}))
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil //nolint:nilnil // as it says
-	}
-	return user, err
+	return v.User(tenant, externalUserID(&ExternalUser{Tenant: tenant, Store: store, ID: id}))
 }
 
 // externalUserID derives a local user ID from the tenant, store and external ID, so users of different stores
@@ -378,7 +374,7 @@ func userFromEntry(v *state.View, s *state.UserStore, e *directory.Entry) *Exter
 	}
 	for _, g := range e.Groups {
 		name := s.GetName() + "/" + g.Name
-		if _, ok := v.Group(s.GetTenant(), name); ok {
+		if v.Group(s.GetTenant(), name) != nil {
 			p.Groups = append(p.Groups, name)
 		}
 		for _, m := range s.GetRoleMapping() {

@@ -40,8 +40,8 @@ func (r *Realms) CheckRealm(
 	if row.GetUserStore() == "" {
 		return out, nil
 	}
-	s, ok := v.UserStore(row.GetTenant(), row.GetUserStore())
-	if !ok {
+	s := v.UserStore(row.GetTenant(), row.GetUserStore())
+	if s == nil {
 		return append(out, directory.Step{
 			Step: "user store", Detail: fmt.Sprintf("%s is gone", row.GetUserStore()), Fix: "set user_store",
 		}), nil

@@ -86,7 +86,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 			refusal = errors.New("its authenticator may have been used before the last restore of this cluster")
 			break
 		}
-		home, _ := v.KerberosRealm(tenant, ticket.Realm) // buildService found it in this view
+		home := v.KerberosRealm(tenant, ticket.Realm) // buildService found it in this view
 		user, err := r.userForTicket(ctx, v, home, ticket)
 		if err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		}
 		ids := []string{row.GetId()}
 		for _, name := range ticket.Path {
-			other, _ := v.KerberosRealm(tenant, name)
+			other := v.KerberosRealm(tenant, name)
 			ids = append(ids, other.GetId())
 		}
 		return &TicketLogin{
@@ -125,7 +125,7 @@ func (u *Users) clusterNow(v *state.View) time.Time {
 // predatesRestore reports whether a single-use value was created before the last restore from backup,
 // allowing for clock skew. The restore may have lost the record that the value was used.
 func predatesRestore(v *state.View, createdAt time.Time, skew time.Duration) bool {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	restored := cluster.GetRestoredAt()
 	return restored != 0 && createdAt.UnixMilli() <= restored+skew.Milliseconds()
 }
@@ -143,7 +143,7 @@ func (r *Realms) buildService(v *state.View, row *state.KerberosRealm) (*kerbero
 	s.Skew = cmp.Or(s.Skew, kerberos.DefaultSkew)
 	s.Trusted = map[string]string{}
 	for _, name := range row.GetTrustedRealms() {
-		if other, ok := v.KerberosRealm(row.GetTenant(), name); ok && !other.GetDisabled() {
+		if other := v.KerberosRealm(row.GetTenant(), name); other != nil && !other.GetDisabled() {
 			s.Trusted[name] = other.GetDomainSid()
 		}
 	}
@@ -190,8 +190,8 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 		}
 		return user, err
 	}
-	s, ok := v.UserStore(row.GetTenant(), row.GetUserStore())
-	if !ok {
+	s := v.UserStore(row.GetTenant(), row.GetUserStore())
+	if s == nil {
 		return nil, errTicket.Because("the realm's user store was removed")
 	}
 	store := &directoryStore{r.Users, s}
@@ -279,7 +279,7 @@ func checkKeepsPrincipals(v *state.View, old, next *state.KerberosRealm) error {
 
 // homeOf returns the ID of the user store or realm that has the accounts of a realm's principals.
 func homeOf(v *state.View, row *state.KerberosRealm) string {
-	store, _ := v.UserStore(row.GetTenant(), row.GetUserStore())
+	store := v.UserStore(row.GetTenant(), row.GetUserStore())
 	return cmp.Or(store.GetId(), row.GetId())
 }
 
@@ -304,12 +304,12 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 		}
 	}
 	for _, name := range row.GetTrustedRealms() {
-		if _, ok := v.KerberosRealm(row.GetTenant(), name); !ok || name == row.GetName() {
+		if v.KerberosRealm(row.GetTenant(), name) == nil || name == row.GetName() {
 			return validation.Errorf("trusted_realms", "there is no other realm %.100q; create it first: it defines its users and needs no keytab", name)
 		}
 	}
 	if row.GetUserStore() != "" {
-		if _, ok := v.UserStore(row.GetTenant(), row.GetUserStore()); !ok {
+		if v.UserStore(row.GetTenant(), row.GetUserStore()) == nil {
 			return validation.Errorf("user_store", "there is no such user store")
 		}
 		if len(row.GetRoleMapping()) > 0 {

@@ -82,8 +82,8 @@ func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (Res
 // user or of the tenant end, and after a restore or a reset of the cluster time. The two cutoffs count
 // separately, because their maximum can hide a change of the smaller one.
 func computeStamp(v *state.View, user *state.User) string {
-	tenant, _ := v.Tenant(user.GetTenant())
-	cluster, _ := v.Cluster()
+	tenant := v.Tenant(user.GetTenant())
+	cluster := v.Cluster()
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %d", user.GetSessionsAfter(), tenant.GetSessionsAfter(), cluster.GetRestoredAt()))
 	return base64.RawURLEncoding.EncodeToString(sum[:9])
 }
@@ -116,10 +116,10 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	}
 	user, err := v.User(tenant, id)
 	if err != nil {
-		if errors.Is(err, state.ErrNotFound) {
-			return nil, errReset
-		}
 		return nil, err
+	}
+	if user == nil {
+		return nil, errReset
 	}
 	hashes, err := s.hashToken(v, tenant, id, secret)
 	if err != nil {

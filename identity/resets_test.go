@@ -51,6 +51,7 @@ func TestResetLinkWorksOnceForItsUser(t *testing.T) {
 	token := w.mustCreateResetToken(r, alice.GetId())
 	row, err := w.view().User(tenant, alice.GetId())
 	require.NoError(t, err, "the state holds the token itself, or no hash of it")
+	require.NotNil(t, row)
 	assert.NotContains(t, row.String(), strings.TrimPrefix(token, alice.GetId()+"."), "the state holds the token itself, or no hash of it")
 	assert.Len(t, row.GetResetHash(), 32, "the state holds the token itself, or no hash of it")
 	_, secret, _ := strings.Cut(token, ".")

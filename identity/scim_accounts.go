@@ -3,7 +3,6 @@ package identity
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -40,11 +39,12 @@ func (p *ExternalUser) SCIMKeyTerm(source *state.ScimSource) string {
 func FindSCIMUsers(v *state.View, source *state.ScimSource, term string) (users []*state.User, err error) {
 	ids, err := v.ScimUserIDs(source.GetTenant(), source.GetName(), term)
 	for _, id := range ids {
-		switch user, err := v.User(source.GetTenant(), id); {
-		case err == nil:
-			users = append(users, user)
-		case !errors.Is(err, state.ErrNotFound):
+		user, err := v.User(source.GetTenant(), id)
+		if err != nil {
 			return nil, err
+		}
+		if user != nil {
+			users = append(users, user)
 		}
 	}
 	return users, err

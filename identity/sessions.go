@@ -137,7 +137,7 @@ type BrowserSession struct {
 // returns invalid_grant if the user was changed concurrently.
 func (s *Sessions) Start(ctx context.Context, v *state.View, tenant string, user *state.User, a Authentication) (BrowserSession, error) {
 	now := s.nowSeconds(v)
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	row := &state.Session{Tenant: tenant, Id: randomID(), User: user.GetId(), ExpiresAt: now + t.SessionLifetime()}
 	row.LoginIssuer = a.Issuer
 	if a.Ends != 0 {
@@ -169,8 +169,8 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 		return BrowserSession{}, nil
 	}
 	row, err := v.Session(tenant, c.ID)
-	if err != nil {
-		return BrowserSession{}, s.ignoreNotFound(err)
+	if row == nil {
+		return BrowserSession{}, err
 	}
 	if v.PredatesRestore(row.GetCreatedAt()) && now < row.GetExpiresAt() { // its clients may not know yet, and its secret may be an older one
 		return BrowserSession{Restored: row}, nil
@@ -183,7 +183,7 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	if err != nil || owner == nil {
 		return BrowserSession{}, err
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	if used := c.lastUse(row, t.SessionIdle()); now-used > t.SessionIdle() || used < t.GetIdleBefore() {
 		return BrowserSession{Idle: row}, nil
 	}
@@ -204,8 +204,8 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 // idle timeout, because only the browser's cookie holds the time of the last visit. v should be linearizable.
 func (s *Sessions) IsActiveByID(v *state.View, tenant, id string) (bool, error) {
 	row, err := v.Session(tenant, id)
-	if err != nil {
-		return false, s.ignoreNotFound(err)
+	if row == nil {
+		return false, err
 	}
 	owner, err := s.findActiveOwner(v, row)
 	return owner != nil, err
@@ -214,22 +214,14 @@ func (s *Sessions) IsActiveByID(v *state.View, tenant, id string) (bool, error) 
 // findActiveOwner returns the user of a stored session, or nil if the session is no longer valid.
 func (s *Sessions) findActiveOwner(v *state.View, row *state.Session) (*state.User, error) {
 	owner, err := v.User(row.GetTenant(), row.GetUser())
-	if err != nil {
-		return nil, s.ignoreNotFound(err)
+	if owner == nil {
+		return nil, err
 	}
 	// A restore brings back a session that was ended since its backup.
 	if owner.GetDisabled() || !s.IsActive(v, row, owner) || v.PredatesRestore(row.GetCreatedAt()) {
 		return nil, nil
 	}
 	return owner, nil
-}
-
-// ignoreNotFound returns nil for a not-found error, and err otherwise.
-func (s *Sessions) ignoreNotFound(err error) error {
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
-	}
-	return err
 }
 
 func (s *Sessions) matchesSecret(v *state.View, row *state.Session, secret []byte) (bool, error) {
@@ -253,7 +245,7 @@ func (s *Sessions) EndSession(ctx context.Context, tenant, sid string) error {
 		return err
 	}
 	session, err := v.Session(tenant, sid)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return err
 	}
 	clients, err := v.ClientsOfSession(tenant, sid, "", math.MaxInt)

@@ -127,6 +127,7 @@ func TestConsentsAddUp(t *testing.T) {
 	}
 	got, err := w.FSM.View().Consent("default", user.GetId(), "web")
 	require.NoError(t, err)
+	require.NotNil(t, got)
 	require.Len(t, got.GetScopes(), 2)
 	assert.Len(t, got.GetResources(), 1)
 	index := w.FSM.View().Index()
@@ -141,7 +142,7 @@ func TestSessionsFollowTheirTenantsLifetimes(t *testing.T) {
 	s, user := newTestSessions(t, w.Node), w.mustCreateUser("alice")
 	const day = 24 * time.Hour
 	set := func(lifetime, idle time.Duration) {
-		old, _ := w.FSM.View().Tenant("default")
+		old := w.FSM.View().Tenant("default")
 		settings := &state.TenantSettings{SessionLifetime: int64(lifetime.Seconds()), SessionIdleLifetime: int64(idle.Seconds())}
 		w.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default", Settings: settings}, Expect: old.GetGeneration()})
 	}
@@ -213,8 +214,8 @@ func TestRefreshesKeepASessionFromGoingIdle(t *testing.T) {
 func (w *testEnv) grantIn(t *testing.T, session *state.Session) (refresh func()) {
 	t.Helper()
 	v, id, token := w.view(), session.GetId(), make([]byte, 32)
-	client, _ := v.Client(tenant, "web")
-	owner, _ := v.Tenant(tenant)
+	client := v.Client(tenant, "web")
+	owner := v.Tenant(tenant)
 	user := w.mustGetUser(session.GetUser())
 	decided := &command.Decided{
 		Client: client.GetGeneration(), Tenant: owner.GetGeneration(), User: user.GetGeneration(), Head: session.GetHead(),

@@ -38,7 +38,7 @@ type SignUp struct {
 
 // CheckSignUp returns nil if the tenant lets the owner of an address sign up, and otherwise one of the ErrSignUp values.
 func CheckSignUp(v *state.View, tenant, address string) error {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	domains := t.GetSettings().GetSignUpDomains()
 	_, domain, isAddress := strings.Cut(FoldAddress(address), "@")
 	_, notName := FoldName(address)
@@ -104,7 +104,7 @@ func (s *Resets) OpenSignUpLink(v *state.View, tenant, token string) (*SignUp, e
 func (s *Resets) SignUp(ctx context.Context, v *state.View, tenant string, link *SignUp, name, password string) (*state.User, error) {
 	p := &Profile{Username: link.Address, Email: link.Address, EmailVerified: true, Name: name, Password: password, SignedUp: new(true)}
 	p.Locale = link.Language
-	if t, _ := v.Tenant(tenant); t.GetSettings().GetSignUp() == signup.Open {
+	if t := v.Tenant(tenant); t.GetSettings().GetSignUp() == signup.Open {
 		p.Roles = []string{oauth.RolePartner}
 	}
 	row, err := p.toRecord(nil)

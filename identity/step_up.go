@@ -3,7 +3,6 @@ package identity
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -69,11 +68,11 @@ func (s *Sessions) issueCookie(ctx context.Context, user *state.User, c *cookie)
 		return BrowserSession{}, err
 	}
 	session, err := v.Session(c.Tenant, c.ID)
-	if errors.Is(err, state.ErrNotFound) { // it has ended already
-		return BrowserSession{}, ErrUserChanged
-	}
 	if err != nil {
 		return BrowserSession{}, fmt.Errorf("read the session back: %w", err)
+	}
+	if session == nil { // it has ended already
+		return BrowserSession{}, ErrUserChanged
 	}
 	value, err := s.seal(v, c)
 	return BrowserSession{Session: session, User: user, Cookie: value, Remember: c.Remember}, err

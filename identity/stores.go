@@ -36,8 +36,8 @@ func domainOf(v *state.View, tenant, username string) (*state.UserStore, string)
 	if i <= 0 {
 		return nil, username
 	}
-	s, ok := v.UserStore(tenant, username[:i])
-	if !ok {
+	s := v.UserStore(tenant, username[:i])
+	if s == nil {
 		return nil, username
 	}
 	return s, username[i+1:]
@@ -68,7 +68,7 @@ func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, stri
 	return out, username
 }
 
-// FindByName returns the stored user with the given name, or a not-found error. A domain prefix selects that
+// FindByName returns the stored user with the given name, or nil. A domain prefix selects that
 // directory. Otherwise it tries built-in users, then directory users who have signed in before, and then
 // the verified addresses of built-in users.
 func (u *Users) FindByName(v *state.View, tenant, username string) (*state.User, error) {
@@ -84,15 +84,15 @@ func findByName(v *state.View, tenant, username string) (*state.User, error) {
 		key = "" // matches no user
 	}
 	user, err := v.UserByName(tenant, key)
-	if err == nil || !errors.Is(err, state.ErrNotFound) {
+	if user != nil || err != nil {
 		return user, err
 	}
 	for _, s := range v.UserStores(tenant) {
-		if user, err := findInDomain(v, s, username); err == nil || !errors.Is(err, state.ErrNotFound) {
+		if user, err := findInDomain(v, s, username); user != nil || err != nil {
 			return user, err
 		}
 	}
-	return nil, err
+	return nil, nil
 }
 
 // TrimWSO2Name removes the prefix and tenant domain that WSO2 clients add to a user name, so
@@ -102,7 +102,7 @@ func TrimWSO2Name(v *state.View, tenant, name string) (string, error) {
 	name = strings.TrimSpace(name)
 	bare := strings.TrimPrefix(name, "PRIMARY/")
 	for _, candidate := range []string{name, bare} {
-		if _, err := findByName(v, tenant, candidate); err == nil || !errors.Is(err, state.ErrNotFound) {
+		if user, err := findByName(v, tenant, candidate); user != nil || err != nil {
 			return candidate, err
 		}
 	}
@@ -110,14 +110,14 @@ func TrimWSO2Name(v *state.View, tenant, name string) (string, error) {
 }
 
 // findInDomain returns the local record of the user with the given name in the LDAP user store s. It returns
-// state.ErrNotFound if there is none, or if the record belongs to another store.
+// nil if there is none, or if the record belongs to another store.
 func findInDomain(v *state.View, s *state.UserStore, name string) (*state.User, error) {
 	key, err := FoldName(s.GetName() + "/" + name)
 	if err != nil {
 		key = "" // matches no user
 	}
 	user, err := v.UserByName(s.GetTenant(), key)
-	if err == nil && user.GetStore() != s.GetId() {
+	if user != nil && user.GetStore() != s.GetId() {
 		return v.UserByName(s.GetTenant(), "")
 	}
 	return user, err
@@ -192,10 +192,10 @@ func (builtin) ownsName(*state.View, string) bool { return false }
 // hash was imported. It computes a hash even for an unknown user, to avoid a timing leak.
 func (b builtin) verifyPassword(ctx context.Context, v *state.View, name, password string) (passwordMatch, error) {
 	user, err := b.find(v, b.tenant, name)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return passwordMatch{}, err
 	}
-	known := err == nil && user.GetStore() == ""
+	known := user != nil && user.GetStore() == ""
 	stored := b.dummy
 	if known && user.GetPassword() != "" {
 		stored = user.GetPassword()

@@ -14,8 +14,8 @@ import (
 // while the directory is unavailable.
 func (u *Users) LockoutKeysOf(ctx context.Context, v *state.View, user *state.User) []string {
 	keys := []string{user.GetId()}
-	s, ok := v.UserStoreByID(user.GetTenant(), user.GetStore())
-	if !ok {
+	s := v.UserStoreByID(user.GetTenant(), user.GetStore())
+	if s == nil {
 		return keys
 	}
 	names, err := u.queryNames(v, s, func(d *directory.Directory) (directory.Names, error) { return d.NamesByID(ctx, user.GetStoreUser()) })
@@ -30,11 +30,11 @@ func (u *Users) LockoutKeysOf(ctx context.Context, v *state.View, user *state.Us
 // returns temporarily_unavailable if only an unavailable directory could know the name.
 func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, username string) ([]string, error) {
 	user, err := u.FindByName(v, tenant, username)
-	if err == nil {
-		return u.LockoutKeysOf(ctx, v, user), nil
-	}
-	if !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return nil, err
+	}
+	if user != nil {
+		return u.LockoutKeysOf(ctx, v, user), nil
 	}
 	typed, _, err := u.lockoutKey(v, tenant, username)
 	if err != nil {

@@ -2,7 +2,6 @@ package identity
 
 import (
 	"context"
-	"errors"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -30,12 +29,9 @@ func (s *Sessions) ListActive(v *state.View, user *state.User, after string, lim
 	for _, id := range ids {
 		row, err := v.Session(user.GetTenant(), id)
 		if err != nil {
-			if errors.Is(err, state.ErrNotFound) {
-				continue // it has ended since the list was read
-			}
 			return SessionPage{}, err
 		}
-		if s.IsActive(v, row, user) {
+		if row != nil && s.IsActive(v, row, user) { // it may have ended since the list was read
 			page.Sessions = append(page.Sessions, row)
 		}
 	}
@@ -48,8 +44,8 @@ func (s *Sessions) HasActive(v *state.View, user *state.User, id string) (bool, 
 		return false, nil
 	}
 	row, err := v.Session(user.GetTenant(), id)
-	if err != nil {
-		return false, s.ignoreNotFound(err)
+	if row == nil {
+		return false, err
 	}
 	return s.IsActive(v, row, user), nil
 }

@@ -347,10 +347,13 @@ func (u *Users) remove(ctx context.Context, v *state.View, c *command.DeleteUser
 
 func (u *Users) getUser(v *state.View, tenant, id string) (*state.User, error) {
 	old, err := v.User(tenant, id)
-	if errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return nil, err
+	}
+	if old == nil {
 		return nil, fmt.Errorf("user %q: there is no such user: %w", id, command.NotFound)
 	}
-	return old, err
+	return old, nil
 }
 
 // errClientHasID means that a new user's ID equals a client ID, which would make the sub claim ambiguous. New
@@ -373,7 +376,7 @@ func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogi
 	putErr := err
 	// This node has applied the command, so the local view includes it.
 	if v, err = u.cfg.View(ctx, state.Stale); err == nil && expect == 0 && errors.Is(putErr, command.Conflict) {
-		if _, taken := v.Client(row.GetTenant(), row.GetId()); taken {
+		if v.Client(row.GetTenant(), row.GetId()) != nil {
 			return nil, errClientHasID
 		}
 	}

@@ -52,6 +52,7 @@ func TestExternalUserCannotTakeAnotherName(t *testing.T) {
 	}
 	now, err := w.view().User(tenant, builtin.GetId())
 	require.NoError(t, err, "the built-in user has changed")
+	require.NotNil(t, now)
 	assert.Equal(t, builtin.GetGeneration(), now.GetGeneration(), "the built-in user has changed")
 }
 

@@ -24,15 +24,13 @@ func UserWarnings(v *state.View, u *state.User) (warnings []string) {
 		warnings = append(warnings, "email: the address is not verified, and applications such as oauth2-proxy refuse such users; turn email_verified on if the address belongs to the user")
 	}
 	groups := joinUnregistered(u.GetGroups(), func(name string) bool {
-		_, ok := v.Group(u.GetTenant(), name)
-		return ok
+		return v.Group(u.GetTenant(), name) != nil
 	})
 	if groups != "" {
 		warnings = append(warnings, fmt.Sprintf("groups: tokens omit groups that are not registered (%s); create these groups", groups))
 	}
 	roles := joinUnregistered(u.GetRoles(), func(name string) bool {
-		_, ok := v.Role(u.GetTenant(), name)
-		return ok
+		return v.Role(u.GetTenant(), name) != nil
 	})
 	if roles != "" {
 		warnings = append(warnings, fmt.Sprintf("roles: tokens omit roles that are not registered (%s); create these roles", roles))

@@ -393,7 +393,7 @@ func (l *life) mayNameAlg(m *state.KeyManager, refusal Verdict) bool {
 		return false
 	}
 
-	keys, _ := l.v.KeyManagerKeys(m.GetTenant(), m.GetName())
+	keys := l.v.KeyManagerKeys(m.GetTenant(), m.GetName())
 	set, _ := verify.ParseJWKS(keys.GetJwks()) // they may not have been fetched yet
 	isNamed := func(k verify.Key) bool { return k.WithAlg(verify.RS256).Alg == k.WithAlg(verify.RS512).Alg }
 	return len(set) == 0 || slices.ContainsFunc(set, func(k verify.Key) bool { return !isNamed(k) })

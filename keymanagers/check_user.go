@@ -237,7 +237,7 @@ func (l *life) callAsUser(ctx context.Context) {
 
 // hasNewParameters reports whether her tokens may have been asked for without the draft's token_parameters.
 func (l *life) hasNewParameters() bool {
-	saved, _ := l.v.KeyManager(l.in.Tenant, l.draft.GetName())
+	saved := l.v.KeyManager(l.in.Tenant, l.draft.GetName())
 	return !l.user.isFresh || TokenParameters(saved).Encode() != TokenParameters(l.draft).Encode()
 }
 

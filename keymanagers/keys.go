@@ -113,7 +113,7 @@ func (k *Keys) Run(ctx context.Context) error {
 	v.EachKeyManager(func(m *state.KeyManager) bool {
 		source := sourceOf(m)
 		used[source] = true
-		stored, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())
+		stored := v.KeyManagerKeys(m.GetTenant(), m.GetName())
 		if m.GetName() != match.Resident && (stored.GetId() != m.GetId() || k.isDue(source, now)) {
 			due[source] = append(due[source], m)
 		}
@@ -192,8 +192,8 @@ func (k *Keys) syncKeySet(ctx context.Context, v *state.View, managers []*state.
 				return err
 			}
 		}
-		stored, ok := v.KeyManagerKeys(m.GetTenant(), m.GetName())
-		if ok && stored.GetId() == m.GetId() && bytes.Equal(stored.GetJwks(), keys) {
+		stored := v.KeyManagerKeys(m.GetTenant(), m.GetName())
+		if stored != nil && stored.GetId() == m.GetId() && bytes.Equal(stored.GetJwks(), keys) {
 			continue
 		}
 		record := &state.KeyManagerKeys{Tenant: m.GetTenant(), Name: m.GetName(), Id: m.GetId(), Jwks: keys}
@@ -312,8 +312,8 @@ func (k *Keys) HandleRefresh(ctx context.Context, _ string, body []byte) ([]byte
 	if err != nil {
 		return nil, err
 	}
-	m, ok := v.KeyManager(asked[0], asked[1])
-	if !ok || m.GetName() == match.Resident {
+	m := v.KeyManager(asked[0], asked[1])
+	if m == nil || m.GetName() == match.Resident {
 		return nil, nil
 	}
 	leave, err := k.queue.AcquireSlot(ctx, m.GetTenant(), 1)

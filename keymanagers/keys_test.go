@@ -60,7 +60,7 @@ func TestLastKeysStayWhileTheServerFails(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 		defer cancel()
 		_, err := keys.HandleRefresh(ctx, "", question)
-		actual, _ := n.FSM.View().KeyManagerKeys("default", "corp")
+		actual := n.FSM.View().KeyManagerKeys("default", "corp")
 		assert.Contains(t, string(actual.GetJwks()), want)
 		return err
 	}

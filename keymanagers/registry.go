@@ -84,11 +84,11 @@ func (r *Registry) Vendor(kind string) (Vendor, bool) {
 // Get looks up a key manager by name among the tenant's own and those shared with all tenants. The built-in
 // key manager (Keyraft itself) is always found. The caller must not modify the result.
 func (r *Registry) Get(v *state.View, tenant, name string) (*state.KeyManager, bool) {
-	m, ok := v.KeyManager(tenant, name)
+	m := v.KeyManager(tenant, name)
 	if name == match.Resident {
 		return r.residentManager(v, tenant, m), true
 	}
-	return m, ok
+	return m, m != nil
 }
 
 // StoredRecord returns a copy of a key manager's record to modify and write back, or false if it is unknown.

@@ -16,8 +16,8 @@ var errRevoked = errors.New("it was revoked; get a new token from its issuer")
 // or if that key manager is disabled. It reads the claims as a gateway does, and lets the tokens of other issuers pass. now is in
 // Unix seconds.
 func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claims, now int64) error {
-	m, ok := v.KeyManagerOf(tenant, claims.Issuer)
-	if !ok {
+	m := v.KeyManagerOf(tenant, claims.Issuer)
+	if m == nil {
 		return nil
 	}
 	if m.GetDisabled() { // although a trusted issuer with its iss may be enabled

@@ -41,7 +41,7 @@ func (s *Server) openBackupFolder() (backup.Location, error) {
 }
 
 func (s *Server) backupAge() time.Duration {
-	cluster, _ := s.node.LocalView().Cluster()
+	cluster := s.node.LocalView().Cluster()
 	since := cmp.Or(cluster.GetLastBackup().GetTakenAt(), cluster.GetCreatedAt())
 	return s.cfg.Now().Sub(time.UnixMilli(since)).Abs() // a time in the future must not silence the alert
 }
@@ -72,7 +72,7 @@ func (s *Server) checkBackups() error {
 // statusWithBackup returns the node's status with the cluster's newest backup.
 func (s *Server) statusWithBackup() member.Status {
 	status := s.node.Status()
-	cluster, _ := s.node.LocalView().Cluster()
+	cluster := s.node.LocalView().Cluster()
 	if b := cluster.GetLastBackup(); b != nil {
 		status.LastBackup = &member.StoredBackup{
 			TakenAt: b.GetTakenAt() / 1000, Location: b.GetLocation(), Bytes: b.GetBytes(), Node: b.GetNode(),

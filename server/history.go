@@ -12,7 +12,7 @@ const lostHistoryAlarm = 72 * time.Hour
 
 // checkHistory returns an error if a gateway has recently shown that the cluster has lost events.
 func (s *Server) checkHistory() error {
-	cluster, _ := s.node.LocalView().Cluster()
+	cluster := s.node.LocalView().Cluster()
 	loss := cluster.GetLostHistory()
 	noticedAt := time.UnixMilli(loss.GetNoticedAt())
 	if loss == nil || time.Since(noticedAt) > lostHistoryAlarm {

@@ -20,13 +20,13 @@ func isKnownValue(v *state.View, r *refusals.Record, value string) bool {
 	}
 	tenant := cmp.Or(r.Tenant, tokens.DefaultTenant)
 	_, isOurIssuer := tokens.TenantOf(v, value)
-	client, _ := v.Client(tenant, r.Client)
+	client := v.Client(tenant, r.Client)
 	registered := slices.Concat(client.GetScopes(), client.GetResources(), client.GetRedirectUris(), client.GetDetailsTypes())
 	return slices.Contains([]bool{
 		isOurIssuer, slices.Contains(registered, value), v.HasTrustedIssuer(tenant, value), len(v.APINames(tenant, value)) > 0,
-		isFound(v.Tenant(value)), isFound(v.Client(tenant, value)), isFound(v.Scope(tenant, value)), isFound(v.Role(tenant, value)),
-		isFound(v.Group(tenant, value)), isFound(v.KeyManager(tenant, value)), isFound(v.IdentityProvider(tenant, value)),
-		isFound(v.ServiceProvider(tenant, value)), isRead(v.API(tenant, value)), isRead(v.User(tenant, value)),
+		v.Tenant(value) != nil, v.Client(tenant, value) != nil, v.Scope(tenant, value) != nil, v.Role(tenant, value) != nil,
+		v.Group(tenant, value) != nil, v.KeyManager(tenant, value) != nil, v.IdentityProvider(tenant, value) != nil,
+		v.ServiceProvider(tenant, value) != nil, isRead(v.API(tenant, value)), isRead(v.User(tenant, value)),
 	}, true) || identity.IsUserName(v, tenant, value)
 }
 
@@ -47,7 +47,5 @@ func isProtocolWord(value string) bool {
 	isListed := slices.Contains(protocolWords, value) || slices.Contains(verify.SupportedAlgs(), value)
 	return isScope || isListed
 }
-
-func isFound[T any](_ T, ok bool) bool { return ok }
 
 func isRead[T any](record *T, err error) bool { return err == nil && record != nil }

@@ -117,7 +117,7 @@ func (s *Server) nodeOrigins(v *state.View) []string {
 	if s.tls != nil {
 		scheme, port = "https://", ":443"
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	issuer, err := url.Parse(cluster.GetIssuer())
 	if err != nil || issuer.Scheme+"://" != scheme {
 		return nil

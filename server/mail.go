@@ -32,7 +32,7 @@ func (s *Services) buildMail() (err error) {
 		Mailer: sender, Tenants: smtp.Tenants, TenantLimit: smtp.TenantLimit,
 		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Resets: s.resets, Issuer: s.SigningKeys.Issuer, Count: s.Events.Count, Log: s.log,
 		Tenant: func(id string) *state.Tenant {
-			t, _ := s.LocalView().Tenant(id)
+			t := s.LocalView().Tenant(id)
 			return t
 		},
 		ResetPath: pages.ResetPath, VerifyPath: pages.VerifyPath, AccountPath: pages.AccountPath,

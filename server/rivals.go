@@ -194,7 +194,7 @@ func (r *rivals) hasYielded() bool {
 
 // describeCluster returns what this node tells its peers about its cluster.
 func (s *Server) describeCluster() peerproof.Cluster {
-	c, _ := s.node.LocalView().Cluster()
+	c := s.node.LocalView().Cluster()
 	return peerproof.Cluster{
 		ID: s.node.ClusterID(), CreatedAt: c.GetCreatedAt(), SourceID: c.GetSourceId(),
 		HasLeader: s.node.HasLeader(), Yielded: s.rivals.hasYielded(),

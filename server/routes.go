@@ -104,13 +104,13 @@ func (s *Server) buildHTTP() error {
 
 // hasTenant reports whether this node knows the tenant.
 func (s *Server) hasTenant(id string) bool {
-	_, found := s.node.LocalView().Tenant(id)
+	found := s.node.LocalView().Tenant(id) != nil
 	return found
 }
 
 // clusterIssuer returns the cluster's issuer as this node knows it, or "" before the node has joined.
 func (s *Server) clusterIssuer() string {
-	cluster, _ := s.node.LocalView().Cluster()
+	cluster := s.node.LocalView().Cluster()
 	return cluster.GetIssuer()
 }
 
@@ -272,9 +272,9 @@ func (s *Services) authenticateBearer(v *state.View, token string) (tokens.Calle
 	found := false
 	err := s.ClusterKeys.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(token))
-		if g, ok := v.GatewayByCredential(hash); ok {
+		if g := v.GatewayByCredential(hash); g != nil {
 			caller.Tenants, found = g.GetTenants(), !g.GetRevocationsOnly()
-		} else if a, ok := v.AdminToken(hash); ok {
+		} else if a := v.AdminToken(hash); a != nil {
 			found = a.GetExpiresAt() == 0 || a.GetExpiresAt() > max(v.Clock(), s.cfg.Now().UnixMilli())
 			if a.GetTenant() != "" {
 				caller.Tenants = []string{a.GetTenant()}

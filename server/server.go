@@ -573,7 +573,7 @@ func (s *Server) updateIssuer(ctx context.Context) error {
 		want = s.url
 	}
 	v := s.node.LocalView()
-	c, _ := v.Cluster()
+	c := v.Cluster()
 	if want == "" || c.GetIssuer() == want && c.GetIssuerFixed() == fixed {
 		return nil
 	}

@@ -35,8 +35,8 @@ func (s *Services) findLeaver(c command.Command) []*state.Principal {
 		return nil
 	}
 	v := s.LocalView()
-	u, err := v.User(tenant, id)
-	if _, isEdit := c.(*command.PutUser); err != nil || isEdit && u.GetDisabled() {
+	u, _ := v.User(tenant, id)
+	if _, isEdit := c.(*command.PutUser); u == nil || isEdit && u.GetDisabled() {
 		return nil
 	}
 	var source *state.ScimSource

@@ -45,7 +45,7 @@ func (e *Eraser) Run(ctx context.Context) error {
 // eraseTenant deletes one tenant's rows, starting with its users' data. If the tenant still has OAuth clients
 // on external authorization servers, it keeps the rows needed to delete them, for a later call.
 func (e *Eraser) eraseTenant(ctx context.Context, v *state.View, id string) error {
-	if t, _ := v.Tenant(id); !t.GetDeletion().GetSettling() || len(v.PendingChanges(id)) == 0 {
+	if t := v.Tenant(id); !t.GetDeletion().GetSettling() || len(v.PendingChanges(id)) == 0 {
 		if exists, err := e.eraseUntilEmpty(ctx, &command.EraseTenant{Id: id, Limit: eraseBatchSize, Settle: true}); err != nil || !exists {
 			return err
 		}
@@ -107,7 +107,7 @@ func (e *Eraser) externalClientsDone(ctx context.Context, id string) (bool, erro
 		applications, err := v.ListApplications(id, "", 1)
 		return len(applications) == 0, err
 	}
-	t, _ := v.Tenant(id)
+	t := v.Tenant(id)
 	isAbandoned := t.GetDeletion().GetAbandoned() || v.Clock()-t.GetDeletion().GetBeganAt() > keyManagerTimeout.Milliseconds()
 	if !isAbandoned && slices.ContainsFunc(pending, func(client *state.PendingChange) bool { return !client.GetGivenUp() }) {
 		return false, nil

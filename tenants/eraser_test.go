@@ -58,8 +58,7 @@ func newTestEnv(t *testing.T, applications, managers int) *testEnv {
 func (e *testEnv) runEraser() bool {
 	e.t.Helper()
 	require.NoError(e.t, (&tenants.Eraser{View: e.View, Propose: e.Propose}).Run(context.Background()))
-	_, there := e.FSM.View().Tenant("acme")
-	return there
+	return e.FSM.View().Tenant("acme") != nil
 }
 
 // TestTheEraserWaitsForAWeek checks that the eraser waits at most a week for unreachable key managers, and

@@ -78,8 +78,8 @@ func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*Toke
 	c.Scope, c.Resources, c.SkippedConsent = login.Scope, login.Resources, login.SkippedConsent
 	c.JKT, c.X5T, c.Bound = login.JKT, login.X5T, login.JKT != "" || login.X5T != ""
 	c.SessionID = cmp.Or(c.SessionID, login.Session)
-	client, ok := v.Client(tenant, c.Audience[0])
-	if !ok || client.GetDisabled() {
+	client := v.Client(tenant, c.Audience[0])
+	if client == nil || client.GetDisabled() {
 		return nil, nil
 	}
 	// The grant pipeline checks the user and the session.

@@ -2,7 +2,6 @@ package tokens
 
 import (
 	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 
@@ -40,7 +39,7 @@ func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ow
 		return nil, false, nil
 	}
 	id, ok := TenantOf(v, t.Claims.Issuer)
-	tenant, _ := v.Tenant(id)
+	tenant := v.Tenant(id)
 	if !ok || tenant.GetSwitchOver() == nil {
 		return nil, false, nil
 	}
@@ -95,7 +94,7 @@ func withoutOwnScopes(scope string) string {
 // original holds the claims as the former server wrote them.
 func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	c := &h.claims
-	client, _ := v.Client(h.tenant, c.ClientID)
+	client := v.Client(h.tenant, c.ClientID)
 	c.Application = client.GetApplication()
 	c.AddName(verify.KindToken, outside.Hashed(c.JTI)) // for the notices of its server
 	addMarker := func(marker string) { c.AddTarget(state.MarkerKind, marker) }
@@ -157,22 +156,21 @@ func (h *ownToken) findFormerUser(v *state.View, subject, username string) (*sta
 	for _, name := range []string{subject, username} {
 		bare := strings.TrimSuffix(strings.TrimPrefix(name, "PRIMARY/"), "@"+oauth.WSO2Domain(h.tenant))
 		for _, form := range slices.Compact([]string{name, bare}) {
-			key, foldErr := precis.UsernameCaseMapped.String(form)
-			if foldErr == nil && key != "" && errors.Is(err, state.ErrNotFound) {
+			if user != nil || err != nil {
+				return user, err
+			}
+			if key, foldErr := precis.UsernameCaseMapped.String(form); foldErr == nil && key != "" {
 				h.claims.AddTarget(state.MarkerKind, state.FormerNameMarker(key))
 				user, err = v.UserByName(h.tenant, key)
 			}
 		}
-	}
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
 	}
 	return user, err
 }
 
 // dropRefusedAudiences removes the audiences that the token endpoint would refuse the client, which may be nil.
 func (h *ownToken) dropRefusedAudiences(v *state.View, client *state.Client) {
-	tenant, _ := v.Tenant(h.tenant)
+	tenant := v.Tenant(h.tenant)
 	holder := policy.ForClient(v, tenant, client)
 	for i, audience := range h.claims.Audience {
 		if _, err := holder.CheckAudience(audience); err != nil {

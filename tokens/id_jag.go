@@ -73,7 +73,7 @@ type IDJAGOrigin struct {
 
 // Claims returns the values by which tenant can revoke the ID-JAG c, which has this origin.
 func (o *IDJAGOrigin) Claims(v *state.View, tenant string, c *verify.Claims) *verify.Claims {
-	client, _ := v.Client(tenant, o.Client)
+	client := v.Client(tenant, o.Client)
 	return &verify.Claims{
 		Subject: o.User, ClientID: o.Client, Application: client.GetApplication(), Grant: o.Grant, DerivedFrom: o.DerivedFrom,
 		JTI: c.JTI, KeyID: c.KeyID, Head: o.Head, IssuedAt: c.IssuedAt,
@@ -100,10 +100,10 @@ func OpenIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, c *verify.Cla
 	if err != nil || json.Unmarshal(plain, &origin) != nil {
 		return nil, err
 	}
-	t, hasTenant := v.Tenant(tenant)
-	client, hasClient := v.Client(tenant, origin.Client)
-	isTenantGone := !hasTenant || t.GetDisabled()
-	if isTenantGone || !hasClient || client.GetDisabled() {
+	t := v.Tenant(tenant)
+	client := v.Client(tenant, origin.Client)
+	isTenantGone := t == nil || t.GetDisabled()
+	if isTenantGone || client == nil || client.GetDisabled() {
 		return nil, nil
 	}
 	if IsRevoked(v, tenant, origin.Claims(v, tenant, c)) {

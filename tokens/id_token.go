@@ -182,7 +182,7 @@ func (m *Minter) ChooseAlg(v *state.View, c *state.Client, use state.KeyUse) (st
 	if err != nil {
 		return "", err
 	}
-	t, _ := v.Tenant(c.GetTenant())
+	t := v.Tenant(c.GetTenant())
 	return c.ChooseAlg(use).InForce(t, set.statesOf(t)), nil
 }
 

@@ -198,7 +198,7 @@ func (i *Introspector) ClaimedTenant(v *state.View, token, fallback string) stri
 // describe returns what every caller learns of an active token, except the username.
 func (h *ownToken) describe(v *state.View) Introspection {
 	c := &h.claims
-	tenant, _ := v.Tenant(h.tenant)
+	tenant := v.Tenant(h.tenant)
 	return Introspection{
 		Active: true, Scope: c.Scope, ClientID: c.ClientID, Subject: c.Subject, Issuer: c.Issuer, ID: c.JTI,
 		Audience: c.Audience, Expires: c.Expires, IssuedAt: c.IssuedAt, JKT: c.JKT, X5T: c.X5T, Login: h.login,
@@ -213,9 +213,6 @@ func (i *Introspector) lookupUsername(v *state.View, h *ownToken) (string, error
 		return "", nil
 	}
 	u, err := v.User(h.tenant, h.claims.Subject)
-	if errors.Is(err, state.ErrNotFound) {
-		return "", nil
-	}
 	return u.GetUsername(), err
 }
 
@@ -237,11 +234,7 @@ func (i *Introspector) UserOf(v *state.View, s *Subject) (*state.User, error) {
 	if s.Principal != verify.PrincipalUser {
 		return nil, nil //nolint:nilnil // as it says
 	}
-	user, err := v.UserBySubject(s.Tenant, s.Subject)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil //nolint:nilnil // as it says
-	}
-	return user, err
+	return v.UserBySubject(s.Tenant, s.Subject)
 }
 
 // SubjectOf returns the subject of an active local access token, or nil. If the token is bound to a key,
@@ -288,7 +281,7 @@ func (i *Introspector) findToken(v *state.View, token string) (*ownToken, error)
 // recognizeToken verifies that this cluster issued token. h holds the token's data, and is nil unless the
 // token is authentic and unexpired. isOwn is true if this cluster issued the token, even if it has expired.
 func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken, isOwn bool, err error) {
-	if _, ok := v.Cluster(); !ok {
+	if v.Cluster() == nil {
 		return nil, false, nil
 	}
 	now := nowUnix(i.cfg.Now, v)
@@ -356,8 +349,8 @@ func (i *Introspector) findToRevoke(v *state.View, tenant, token string) (*ownTo
 // may have come since.
 func (i *Introspector) isEntryCurrent(v *state.View, g *cacheEntry) (bool, error) {
 	if g.set == nil {
-		t, ok := v.Tenant(g.token.tenant)
-		return g.epoch == v.Epoch() && ok && t.GetCreatedAt() == g.since, nil
+		t := v.Tenant(g.token.tenant)
+		return g.epoch == v.Epoch() && t != nil && t.GetCreatedAt() == g.since, nil
 	}
 	set, err := i.cfg.Signing.keySetOf(v, g.token.tenant)
 	return set == g.set, err
@@ -402,17 +395,17 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 	var failed error
 	err = i.cfg.Shared.ForEachVersion(v, KeyHash, func(_ uint32, key *seal.Key) bool {
 		row, failed = v.OpaqueToken(minute, seal.Hash(key, []byte(token)))
-		return errors.Is(failed, state.ErrNotFound)
+		return row == nil && failed == nil
 	})
 	switch {
 	case err != nil:
 		return false, false, err
-	case failed != nil && !errors.Is(failed, state.ErrNotFound):
+	case failed != nil:
 		return false, false, fmt.Errorf("read an opaque token: %w", failed)
-	case failed != nil || row == nil || now >= row.GetExpiresAt():
+	case row == nil || now >= row.GetExpiresAt():
 		return true, false, nil
 	}
-	t, _ := v.Tenant(row.GetTenant())
+	t := v.Tenant(row.GetTenant())
 	g.size, g.since = proto.Size(row), t.GetCreatedAt()
 	g.token = ownToken{tenant: row.GetTenant(), claims: verify.Claims{
 		Issuer: row.GetIssuer(), Subject: row.GetSubject(), ClientID: row.GetClientId(), JTI: row.GetId(),
@@ -441,10 +434,10 @@ func explainInactive(v *state.View, h *ownToken, isOwn bool) string {
 	case h == nil:
 		return "unknown token"
 	}
-	if t, ok := v.Tenant(h.tenant); !ok || t.GetDisabled() {
+	if t := v.Tenant(h.tenant); t == nil || t.GetDisabled() {
 		return "the token's tenant is suspended or deleted"
 	}
-	if client, ok := v.Client(h.tenant, h.claims.ClientID); !ok || client.GetDisabled() {
+	if client := v.Client(h.tenant, h.claims.ClientID); client == nil || client.GetDisabled() {
 		return "the token's client is disabled or deleted"
 	}
 	if IsRevoked(v, h.tenant, &h.claims) {

@@ -38,11 +38,11 @@ func forEachTokenFormat(t *testing.T, run func(t *testing.T, k *tokenEnv, token 
 					c.Application = "shop"
 					return remembered(k.mustMintJWT(t, c))
 				}
-				c, _ := k.view().Client("default", "orders")
+				c := k.view().Client("default", "orders")
 				if c == nil {
 					c = client
 				}
-				tenant, _ := k.view().Tenant("default")
+				tenant := k.view().Tenant("default")
 				claims := k.claims("orders")
 				claims.Application = "shop"
 				out, err := k.opaque.AppendToken(context.Background(), nil, k.view(), tenant, c, claims)
@@ -157,17 +157,17 @@ func TestDisabledOrGoneIsInactive(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, k *tokenEnv, token func() string) {
 		text := token()
-		c, _ := k.view().Client("default", "orders")
+		c := k.view().Client("default", "orders")
 		k.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "orders", Disabled: true}, Expect: c.GetGeneration()})
 		assert.False(t, k.isActive(t, text), "active though its client is disabled")
-		c, _ = k.view().Client("default", "orders")
+		c = k.view().Client("default", "orders")
 		k.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "orders"}, Expect: c.GetGeneration()})
 		assert.False(t, k.isActive(t, text), "active again after its client was enabled again")
 		text = token()
-		tenant, _ := k.view().Tenant("default")
+		tenant := k.view().Tenant("default")
 		k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default", Disabled: true}, Expect: tenant.GetGeneration()})
 		assert.False(t, k.isActive(t, text), "active though its tenant is suspended")
-		tenant, _ = k.view().Tenant("default")
+		tenant = k.view().Tenant("default")
 		k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default"}, Expect: tenant.GetGeneration()})
 		k.must(t, &command.DeleteClient{Tenant: "default", Id: "orders"})
 		assert.False(t, k.isActive(t, text), "active though its client is gone")
@@ -255,7 +255,7 @@ func TestAnExpiredTokenIsRevocableWhileAGatewayMayAcceptIt(t *testing.T) {
 	t.Parallel()
 	forEachTokenFormat(t, func(t *testing.T, k *tokenEnv, token func() string) {
 		byClient, byOperator := token(), token()
-		client, _ := k.view().Client("default", "orders")
+		client := k.view().Client("default", "orders")
 		info, err := k.intro.AccessToken(k.view(), byClient)
 		require.NoError(t, err)
 		k.advanceClock(time.Unix(info.Claims.Expires, 0).Sub(k.now()) + 10*time.Minute - time.Second)

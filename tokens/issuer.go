@@ -52,21 +52,21 @@ func TenantHostOf(v *state.View, host []byte) *state.TenantHost {
 		}
 		name = append(name, b)
 	}
-	tenant, ok := v.TenantByHost(name)
-	if !ok {
+	tenant := v.TenantByHost(name)
+	if tenant == "" {
 		return nil
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	return &state.TenantHost{Tenant: tenant, Issuer: state.IssuerAt(cluster.GetIssuer(), string(name))}
 }
 
 // LoginIssuer returns the issuer of the current request, to be stored with a login. It returns "" if the tenant
 // has only one.
 func LoginIssuer(v *state.View, tenant string) string {
-	if t, _ := v.Tenant(tenant); len(t.GetHosts()) == 0 {
+	if t := v.Tenant(tenant); len(t.GetHosts()) == 0 {
 		return ""
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	return cmp.Or(v.HostIssuer(tenant), IssuerOf(cluster, tenant))
 }
 
@@ -82,8 +82,8 @@ func AtLoginIssuer(v *state.View, tenant, issuer string) *state.View {
 
 // TenantOf returns the tenant whose current or former issuer identifier exactly equals issuer.
 func TenantOf(v *state.View, issuer string) (string, bool) {
-	cluster, ok := v.Cluster()
-	if !ok {
+	cluster := v.Cluster()
+	if cluster == nil {
 		return "", false
 	}
 	if tenant, ok := tenantBelow(cluster.GetIssuer(), issuer); ok {
@@ -95,8 +95,8 @@ func TenantOf(v *state.View, issuer string) (string, bool) {
 		}
 	}
 	host := hostOfIssuer(issuer)
-	tenant, ok := v.TenantByHost([]byte(host))
-	if !ok {
+	tenant := v.TenantByHost([]byte(host))
+	if tenant == "" {
 		return "", false
 	}
 	return tenant, slices.Contains(IssuersAt(cluster, host), issuer)
@@ -118,7 +118,7 @@ func WasOwnIssuer(v *state.View, issuer string, issuedAt int64) bool {
 	if tenant, ok := TenantOf(v, issuer); ok {
 		return !v.HasTenant(tenant) && isStopped(state.StopTenantMarker(tenant))
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	host := hostOfIssuer(issuer)
 	return isStopped(state.StopHostMarker(host)) && slices.Contains(IssuersAt(cluster, host), issuer)
 }

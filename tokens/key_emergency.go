@@ -63,7 +63,7 @@ func (j *KeyJob) generateReplacements(ctx context.Context, v *state.View, e Emer
 	}
 	first.KeptUntil = j.keepUntil(findNewestKey(stored, e.Alg))
 	keys := []*state.SigningKey{first}
-	t, _ := v.Tenant(e.Tenant)
+	t := v.Tenant(e.Tenant)
 	plan := j.readPlan(v, t)
 	plan.inForce = 0 // every fresh key signs at once, so no former algorithm has to go on
 	for _, alg := range state.SigningAlgs() {

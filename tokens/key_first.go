@@ -22,7 +22,7 @@ func (j *KeyJob) EnsureKey(ctx context.Context, tenant, alg string) (*state.View
 	if err != nil {
 		return nil, fmt.Errorf("read the signing keys: %w", err)
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	return j.ensureKey(ctx, v, t, cmp.Or(alg, t.WantedAlg()), true)
 }
 
@@ -83,8 +83,8 @@ const fetchTimeout, fetchPause = 2 * time.Second, 5 * time.Second
 // NoteFetch records that the tenant's JWK set is about to be served, which takes one write in the tenant's life. It
 // returns the view to serve, and false if nothing was recorded, in which case caches must not keep the set for long.
 func (j *KeyJob) NoteFetch(v *state.View, tenant string) (*state.View, bool) {
-	cluster, _ := v.Cluster()
-	if t, _ := v.Tenant(tenant); state.KeysMayBeCached(cluster, t) {
+	cluster := v.Cluster()
+	if t := v.Tenant(tenant); state.KeysMayBeCached(cluster, t) {
 		return v, true
 	} else if t.GetDeletion() != nil || j.cfg.Now().UnixMilli() < j.noFetchUntil.Load() {
 		return v, false

@@ -403,7 +403,7 @@ func (j *KeyJob) checkRotation(ctx context.Context, tenant, alg, signer string) 
 	if err != nil {
 		return fmt.Errorf("read the signing keys: %w", err)
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	if state.AlgIndex(alg) < 0 {
 		return oauth.InvalidRequest.Withf("alg must be one of %v", t.AllowedAlgs()).WithField("alg")
 	}
@@ -430,7 +430,7 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		if err != nil {
 			return nil, nil, fmt.Errorf("read the signing keys: %w", err)
 		}
-		if _, ok := v.Tenant(tenant); !ok {
+		if v.Tenant(tenant) == nil {
 			return nil, nil, oauth.InvalidRequest.With("the tenant does not exist")
 		}
 		keys := v.SigningKeys(tenant)

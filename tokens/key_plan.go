@@ -46,7 +46,7 @@ func (c *clientChoices) update(v *state.View, tenant string, now time.Time) {
 
 func (c *clientChoices) hasLostExample(v *state.View, tenant string) bool {
 	for choice, id := range c.examples {
-		if client, _ := v.Client(tenant, id); !slices.Contains(client.AlgChoices(), choice) {
+		if client := v.Client(tenant, id); !slices.Contains(client.AlgChoices(), choice) {
 			return true
 		}
 	}
@@ -104,8 +104,8 @@ func (j *KeyJob) PublishKeys(ctx context.Context, tenant, clientID string) error
 	if err != nil {
 		return err
 	}
-	t, _ := v.Tenant(tenant)
-	client, _ := v.Client(tenant, clientID)
+	t := v.Tenant(tenant)
+	client := v.Client(tenant, clientID)
 	if choices := client.AlgChoices(); len(choices) > 0 {
 		return j.publishPlan(ctx, newKeyPlan(v, t, choices, j.cfg.Now()))
 	}
@@ -118,14 +118,14 @@ func (j *KeyJob) SettleKeys(ctx context.Context, tenant string) error {
 	if err != nil {
 		return err
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	if err := j.publishPlan(ctx, newKeyPlan(v, t, nil, j.cfg.Now())); err != nil {
 		return err
 	}
 	if v, err = j.cfg.View(ctx, state.Stale); err != nil {
 		return err
 	}
-	if t, _ = v.Tenant(tenant); t.GetKeySet().GetFormerAlg() == "" {
+	if t = v.Tenant(tenant); t.GetKeySet().GetFormerAlg() == "" {
 		return nil // it has never changed its algorithm, so its clients need not be read
 	}
 	p := j.readPlan(v, t)

@@ -40,7 +40,7 @@ func (k *tokenEnv) pass(t *testing.T, d time.Duration) {
 
 func (k *tokenEnv) chooseForTenant(t *testing.T, alg string) {
 	t.Helper()
-	old, _ := k.view().Tenant("default")
+	old := k.view().Tenant("default")
 	next := proto.CloneOf(old)
 	next.Settings = &state.TenantSettings{SigningAlg: alg}
 	k.must(t, &command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
@@ -49,7 +49,7 @@ func (k *tokenEnv) chooseForTenant(t *testing.T, alg string) {
 
 func (k *tokenEnv) putClient(t *testing.T, c *state.Client) {
 	t.Helper()
-	old, _ := k.view().Client("default", c.GetId())
+	old := k.view().Client("default", c.GetId())
 	c.Tenant = "default"
 	k.must(t, &command.PutClient{Client: c, Expect: old.GetGeneration()})
 	require.NoError(t, k.job.PublishKeys(t.Context(), "default", c.GetId()))
@@ -58,7 +58,7 @@ func (k *tokenEnv) putClient(t *testing.T, c *state.Client) {
 // algFor returns the algorithm that signs for the client, and requires that its key is active.
 func (k *tokenEnv) algFor(t *testing.T, id string, use state.KeyUse) string {
 	t.Helper()
-	client, _ := k.view().Client("default", id)
+	client := k.view().Client("default", id)
 	alg, err := k.minter.ChooseAlg(k.view(), client, use)
 	require.NoError(t, err)
 	require.NoError(t, k.minter.EnsureSigner(t.Context(), k.view(), "default", alg))

@@ -99,7 +99,7 @@ func (j *KeyJob) generateAt(ctx context.Context, v *state.View, tenant, alg, at 
 
 // deviceLabelPrefix returns the start of the CKA_LABEL of this cluster's keys. The tenant follows it.
 func deviceLabelPrefix(v *state.View) string {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	return "keyraft/" + cluster.GetId() + "/"
 }
 

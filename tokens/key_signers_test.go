@@ -61,7 +61,7 @@ func TestScheduleWaitsForDevice(t *testing.T) {
 
 	set["hsm"] = startSigner(t, d.Program, "hsm="+d.URI)
 	k.runKeyJob(t)
-	row, _ := k.view().SigningKey("default", next[0])
+	row := k.view().SigningKey("default", next[0])
 	require.Equal(t, "active", row.GetStatus())
 	require.Equal(t, "hsm", row.GetSigner())
 	require.True(t, k.isActive(t, k.mustMintJWT(t, k.claims("orders"))))
@@ -113,7 +113,7 @@ func TestAnAlgorithmThatComesBackKeepsItsSigner(t *testing.T) {
 	}
 	require.Equal(t, "ES256", k.publishedAlgs(t))
 	k.chooseForTenant(t, "EdDSA")
-	next, _ := k.view().SigningKey("default", k.keyIDs("EdDSA", "next")[0])
+	next := k.view().SigningKey("default", k.keyIDs("EdDSA", "next")[0])
 	assert.Equal(t, "hsm", next.GetSigner())
 	k.pass(t, time.Minute)
 	assert.Empty(t, k.keyIDs("EdDSA", "expired"))

@@ -20,7 +20,7 @@ func TestIntrospectionReturnsLoginClaims(t *testing.T) {
 	k.addKeys(t, "ES256")
 	client := k.addClient(t, &state.Client{Id: "web"})
 	k.must(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "Alice", Key: "alice"}})
-	tenant, _ := k.view().Tenant("default")
+	tenant := k.view().Tenant("default")
 	const clientNamedAsUser = "a client's own token under the name of a user"
 	const login = `,"auth_time":1700000000,"acr":"2","amr":["pwd","otp"],"act":{"sub":"svc"},"authorization_details":[{"type":"pay"}]`
 	for _, tt := range []struct {

@@ -68,7 +68,7 @@ func (k *tokenEnv) addClient(t testing.TB, c *state.Client) *state.Client {
 		c.Tenant = "default"
 	}
 	k.must(t, &command.PutClient{Client: c})
-	stored, _ := k.view().Client(c.Tenant, c.Id)
+	stored := k.view().Client(c.Tenant, c.Id)
 	return stored
 }
 

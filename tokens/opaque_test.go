@@ -16,7 +16,7 @@ import (
 
 func (k *tokenEnv) mustIssueOpaque(t testing.TB, client *state.Client) string {
 	t.Helper()
-	tenant, _ := k.view().Tenant("default")
+	tenant := k.view().Tenant("default")
 	out, err := k.opaque.AppendToken(context.Background(), nil, k.view(), tenant, client, k.claims(client.GetId()))
 	require.NoError(t, err)
 	return string(out)
@@ -115,7 +115,7 @@ func TestIssueOpaqueOnAChangedClient(t *testing.T) {
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	old := k.addClient(t, &state.Client{Id: "orders"})
 	k.must(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "orders", Name: "x"}, Expect: old.GetGeneration()})
-	tenant, _ := k.view().Tenant("default")
+	tenant := k.view().Tenant("default")
 	out, err := k.opaque.AppendToken(context.Background(), nil, k.view(), tenant, old, k.claims("orders"))
 	assert.ErrorIs(t, err, command.Stale)
 	assert.Empty(t, out)

@@ -40,7 +40,7 @@ func PlanReseal(ring *seal.Keyring, v *state.View) (commands []*command.ResealKe
 		}
 		add(&command.ResealedKey{Tenant: k.GetTenant(), Id: k.GetId()}, label, k.GetSealed())
 	}
-	if cluster, _ := v.Cluster(); len(last.Keys) == 0 && seal.KeyIDOf(cluster.GetSealCheck()) == ring.KeyID() {
+	if cluster := v.Cluster(); len(last.Keys) == 0 && seal.KeyIDOf(cluster.GetSealCheck()) == ring.KeyID() {
 		return nil
 	}
 	last.SealCheck = ring.CheckValue()

@@ -124,11 +124,7 @@ func (r *Revoker) FindFamily(v *state.View, tenant, token string) (*state.Refres
 	if err != nil || id == "" {
 		return nil, err
 	}
-	f, err := v.RefreshFamily(tenant, id)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
-	return f, err
+	return v.RefreshFamily(tenant, id)
 }
 
 // endFamily deletes a grant's refresh token record and revokes all tokens of the grant (RFC 7009 §2.1).
@@ -262,7 +258,7 @@ func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, ta
 		if err != nil {
 			return Revoked{}, err
 		}
-		t, _ := now.Tenant(tenant)
+		t := now.Tenant(tenant)
 		longest = max(longest, state.LongestLifetime(t, nil))
 		now.ClientsSince(v, tenant, func(c *state.Client) {
 			if kind != verify.KindClient || c.GetId() == target {
@@ -270,8 +266,8 @@ func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, ta
 			}
 		})
 		v = now
-		row, ok := v.Revocation(tenant, "", kind, stored, before)
-		if !ok || row.ExpiresAt >= v.Clock()/1000+longest+state.RevocationGrace/2 {
+		row := v.Revocation(tenant, "", kind, stored, before)
+		if row.Seq == 0 || row.ExpiresAt >= v.Clock()/1000+longest+state.RevocationGrace/2 {
 			return done, nil
 		}
 	}
@@ -314,8 +310,8 @@ func (r *Revoker) TokensEnd(v *state.View, tenant string) int64 {
 // verify.KindClient and target is a known client ID, it uses that client's maximum. Otherwise it uses the
 // tenant's maximum.
 func (r *Revoker) longestOf(v *state.View, tenant, kind, target string) int64 {
-	if client, ok := v.Client(tenant, target); ok && kind == verify.KindClient {
-		t, _ := v.Tenant(tenant)
+	if client := v.Client(tenant, target); client != nil && kind == verify.KindClient {
+		t := v.Tenant(tenant)
 		return state.LongestLifetime(t, client)
 	}
 	return v.LongestTenantLifetime(tenant)

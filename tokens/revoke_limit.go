@@ -2,7 +2,6 @@ package tokens
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -17,10 +16,7 @@ func (r *Revoker) countForPartner(v *state.View, client *state.Client, user stri
 		return nil
 	}
 	owner, err := findOwner(v, client)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
-	}
-	if err != nil || !v.IsPartner(owner) {
+	if owner == nil || !v.IsPartner(owner) {
 		return err
 	}
 
@@ -33,10 +29,10 @@ func (r *Revoker) countForPartner(v *state.View, client *state.Client, user stri
 	return oauth.SlowDown.Withf(text, r.PartnerLimit).WithStatus(http.StatusTooManyRequests).WithRetryAfter(r.byPartners.SecondsLeft(now))
 }
 
-// findOwner returns the user who owns a client's application, or state.ErrNotFound.
+// findOwner returns the user who owns a client's application, or nil.
 func findOwner(v *state.View, client *state.Client) (*state.User, error) {
 	app, err := v.Application(cmp.Or(client.GetSharedBy(), client.GetTenant()), client.GetApplication())
-	if err != nil {
+	if app == nil {
 		return nil, err
 	}
 	return v.User(app.GetTenant(), app.GetOwner())

@@ -71,8 +71,8 @@ type keySet struct {
 // keySetOf returns the tenant's signing keys as they are in v, even if newer keys are cached. A request thus
 // signs with a key from the same state that authorized it.
 func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
-	cluster, ok := v.Cluster()
-	if !ok {
+	cluster := v.Cluster()
+	if cluster == nil {
 		return nil, oauth.TemporarilyUnavailable.With("the cluster is not bootstrapped yet; try again shortly").WithRetryAfter(1)
 	}
 	have, _ := s.sets.Load(tenant)
@@ -91,7 +91,7 @@ func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, ok := v.Tenant(tenant); !ok {
+	if v.Tenant(tenant) == nil {
 		return newSet, nil // do not cache unknown tenants, which could exhaust memory
 	}
 	return s.cacheKeySet(tenant, newSet), nil
@@ -99,7 +99,7 @@ func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
 
 func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation uint64) (*keySet, error) {
 	set := &keySet{epoch: v.Epoch(), generation: generation, cluster: cluster, issuer: IssuerOf(cluster, tenant)}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	// An empty tenant name returns the keys of all tenants.
 	rows := slices.DeleteFunc(v.SigningKeys(tenant), func(row *state.SigningKey) bool { return row.GetTenant() != tenant })
 	set.states = state.NewAlgStates(rows, true)
@@ -265,7 +265,7 @@ func (s *SigningKeys) CheckReady(v *state.View, tenant string) error {
 	if err != nil {
 		return err
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	_, err = s.activeSigner(set, state.AlgChoice{}.InForce(t, set.statesOf(t)))
 	return err
 }

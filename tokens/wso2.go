@@ -3,7 +3,6 @@ package tokens
 import (
 	"crypto/md5"
 	"encoding/hex"
-	"errors"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -48,7 +47,7 @@ func (r *Revoker) TokenOwner(v *state.View, client *state.Client, token string) 
 		return "", false, err
 	}
 	u, err := v.User(client.GetTenant(), f.GetAuthorization().GetSubject()) // a pairwise subject matches no user
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return "", false, err
 	}
 	return u.GetUsername(), true, nil

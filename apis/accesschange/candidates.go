@@ -88,7 +88,7 @@ func (x *comparison) ask(s subject) error {
 
 func (x *comparison) askAboutScope(name string) {
 	rulesOf := func(v *state.View) *state.Scope {
-		s, _ := v.Scope(x.tenant, name)
+		s := v.Scope(x.tenant, name)
 		return &state.Scope{
 			Name: s.GetName(), Roles: s.GetRoles(), Includes: s.GetIncludes(), AssignedOnly: s.GetAssignedOnly(), Api: s.GetApi(),
 		}
@@ -107,8 +107,8 @@ func (x *comparison) askAboutScope(name string) {
 }
 
 func (x *comparison) askAboutManager(name string) error {
-	old, _ := x.before.v.KeyManager(x.tenant, name)
-	next, _ := x.after.v.KeyManager(x.tenant, name)
+	old := x.before.v.KeyManager(x.tenant, name)
+	next := x.after.v.KeyManager(x.tenant, name)
 	ids := []uint64{idOf(old), idOf(next)}
 
 	if findManagerRisk(old, next) == "" {
@@ -134,7 +134,7 @@ func (x *comparison) askAboutPlan(name string) error {
 
 // askAboutClient asks nothing about a new client, which has nothing to lose.
 func (x *comparison) askAboutClient(id string) error {
-	if _, existed := x.before.v.Client(x.tenant, id); !existed {
+	if x.before.v.Client(x.tenant, id) == nil {
 		return nil
 	}
 
@@ -168,8 +168,8 @@ func (x *comparison) askAboutTenant(s subject) error {
 	switch {
 	case s.role != "":
 	case s.group != "":
-		old, _ := x.before.v.Group(x.tenant, s.group)
-		next, _ := x.after.v.Group(x.tenant, s.group)
+		old := x.before.v.Group(x.tenant, s.group)
+		next := x.after.v.Group(x.tenant, s.group)
 		if old == nil || next != nil && keepsAll(old.GetRoles(), next.GetRoles()) {
 			return nil
 		}
@@ -340,7 +340,7 @@ func (x *comparison) readApplication(holder string) (*state.Application, error) 
 	}
 
 	for _, v := range []*state.View{x.after.v, x.before.v} {
-		if app, err := v.Application(cmp.Or(sharedBy, x.tenant), id); !errors.Is(err, state.ErrNotFound) {
+		if app, err := v.Application(cmp.Or(sharedBy, x.tenant), id); app != nil || err != nil {
 			return app, err
 		}
 	}

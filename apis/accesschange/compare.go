@@ -33,7 +33,7 @@ const (
 
 func newSide(v *state.View, tenant string, now int64) *side {
 	s := &side{v: v, id: tenant, now: now, managers: map[uint64]managerState{0: accepted}}
-	s.tenant, _ = v.Tenant(tenant)
+	s.tenant = v.Tenant(tenant)
 	for _, m := range v.KeyManagers(tenant) {
 		switch {
 		case m.GetDisabled():
@@ -55,11 +55,7 @@ func idOf(m *state.KeyManager) uint64 {
 
 // readAPI returns nil if there is no such API.
 func (s *side) readAPI(name string) (*state.API, error) {
-	api, err := s.v.API(s.id, name)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
-	return api, err
+	return s.v.API(s.id, name)
 }
 
 // version is an API on one side.
@@ -172,7 +168,7 @@ func (s *side) findTokenKinds(c caller) rights {
 		return rights{forItself: true, forUser: c.apiKey == nil, isAPIKey: c.apiKey != nil}
 	}
 
-	client, _ := s.v.Client(s.id, c.client.ID)
+	client := s.v.Client(s.id, c.client.ID)
 	const own = string(oauth.GrantClientCredentials)
 	forUser := slices.ContainsFunc(client.GetGrantTypes(), func(grant string) bool { return grant != own })
 	return rights{forItself: !forUser || slices.Contains(client.GetGrantTypes(), own), forUser: forUser}
@@ -195,7 +191,7 @@ func (s *version) listScopes(c caller, known []string) (own, user []string, err 
 		return s.listForeignScopes(c.client, known)
 	}
 
-	client, _ := s.v.Client(s.id, c.client.ID)
+	client := s.v.Client(s.id, c.client.ID)
 	if own, err = s.listScopesOfClient(client, policy.ForClient(s.v, s.tenant, client)); err != nil {
 		return nil, nil, err
 	}
@@ -256,14 +252,14 @@ func (s *side) findAbsence(c caller) string {
 	switch {
 	case c.app != nil:
 		app, err := s.v.Application(c.app.GetTenant(), c.app.GetId())
-		exists = !errors.Is(err, state.ErrNotFound)
+		exists = app != nil || err != nil
 		disabled = app.GetSuspended()
 	case c.client.KeyManager != 0:
 		exists = true // only its key manager would know otherwise
 		disabled = s.v.IsSuspendedAt(s.id, c.client.KeyManager, c.client.ID)
 	default:
-		var client *state.Client
-		client, exists = s.v.Client(s.id, c.client.ID)
+		client := s.v.Client(s.id, c.client.ID)
+		exists = client != nil
 		disabled = exists && (client.GetDisabled() || s.v.IsSuspended(client))
 	}
 
@@ -296,7 +292,7 @@ type apiPair struct {
 func findManagerRisks(before, after *side) map[uint64]string {
 	risks := map[uint64]string{}
 	for _, old := range before.v.KeyManagers(before.id) {
-		next, _ := after.v.KeyManager(old.GetTenant(), old.GetName())
+		next := after.v.KeyManager(old.GetTenant(), old.GetName())
 		risks[idOf(old)] = findManagerRisk(old, next)
 	}
 	return risks
@@ -452,8 +448,8 @@ func (p *apiPair) findRisk(c caller) *change {
 		return mayBeHit(managerChanged, p.managerRisks[manager])
 	}
 
-	old, _ := p.before.v.Client(c.client.Tenant, c.client.ID)
-	next, _ := p.after.v.Client(c.client.Tenant, c.client.ID)
+	old := p.before.v.Client(c.client.Tenant, c.client.ID)
+	next := p.after.v.Client(c.client.Tenant, c.client.ID)
 	if audience := p.before.defaultAudience(old); p.losesDefaultAudience(audience, p.after.defaultAudience(next)) {
 		return &change{Reason: callerChanged, Setting: "default_audience"}
 	}
@@ -538,7 +534,7 @@ func (p *apiPair) needsNewAudience(ref state.ClientRef) bool {
 	if len(next.GetAudience()) == 0 || !isNarrower {
 		return false
 	}
-	client, _ := p.after.v.Client(ref.Tenant, ref.ID)
+	client := p.after.v.Client(ref.Tenant, ref.ID)
 	return ref.KeyManager != 0 || !oauth.HasAudience(next.GetAudience(), p.after.defaultAudience(client))
 }
 
@@ -575,11 +571,11 @@ func (p *apiPair) compareAudiences(ref state.ClientRef) (loss, gain *change, err
 
 // assigns reports whether one of our clients has an audience without an API: by its resources, a default, or one of its scopes.
 func (s *side) assigns(id, audience string) bool {
-	client, _ := s.v.Client(s.id, id)
+	client := s.v.Client(s.id, id)
 	needsAPI := client.GetDefaultAudience() == "" && s.v.AudienceNeedsAPI(client)
 	isDefault := oauth.SameAudience(s.defaultAudience(client), audience) && !needsAPI
 	return isDefault || client.IsAssignedResource(audience) || slices.ContainsFunc(client.GetScopes(), func(name string) bool {
-		scope, _ := s.v.Scope(s.id, name)
+		scope := s.v.Scope(s.id, name)
 		return oauth.HasAudience(scope.GetAudiences(), audience)
 	})
 }

@@ -101,8 +101,8 @@ func (w *Writes) byTenant(before, after *state.View) map[string][]subject {
 	defer w.mu.Unlock()
 	all := map[string][]subject{}
 	for s := range w.subjects {
-		old, _ := before.KeyManager(s.tenant, s.manager)
-		next, _ := after.KeyManager(s.tenant, s.manager)
+		old := before.KeyManager(s.tenant, s.manager)
+		next := after.KeyManager(s.tenant, s.manager)
 		if !cmp.Or(old, next).GetGlobal() {
 			all[s.tenant] = append(all[s.tenant], s)
 			continue

@@ -128,7 +128,7 @@ func (s *Service) NoticesOf(v *state.View, key *Key) (n Notices) {
 	n.Warnings = slices.Clone(key.Warnings)
 	if k.GetKeyManagerId() == 0 {
 		if client := builtInClient(v, k); client.TakesSubscribedScopes() {
-			tenant, _ := v.Tenant(k.GetTenant())
+			tenant := v.Tenant(k.GetTenant())
 			holder := policy.ForClient(v, tenant, client)
 			if isOnlyForUsers(client.GetGrantTypes()) {
 				holder = policy.ForUser(v, tenant, client, nil)

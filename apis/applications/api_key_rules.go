@@ -44,7 +44,7 @@ func (s *APIKeys) FindApplicant(v *state.View, dev *Developer, application strin
 	if err != nil {
 		return nil, err
 	}
-	tenant, _ := v.Tenant(dev.Tenant)
+	tenant := v.Tenant(dev.Tenant)
 	grants := m.GetGrantTypes()
 	allowsGrant := len(grants) == 0 || slices.Contains(grants, string(oauth.GrantClientCredentials))
 	switch {
@@ -98,13 +98,13 @@ func (p *KeyApplicant) checkAPIs(k *state.APIKey) (named []string, err error) {
 	}
 	for _, name := range k.GetApis() {
 		api, err := NewViewer(p.v, p.dev).FindAPI(name[:min(len(name), maxAPIName+1)])
-		if errors.Is(err, state.ErrNotFound) {
+		if err != nil {
+			return nil, err
+		}
+		if api == nil {
 			return nil, validation.Errorf("apis", "there is no such API; the catalogue lists those that you may use")
 		}
-		if err == nil {
-			err = p.CheckAPI(api, k.GetSandbox())
-		}
-		if err != nil {
+		if err := p.CheckAPI(api, k.GetSandbox()); err != nil {
 			return nil, err
 		}
 		named = append(named, api.SubscribableScopes()...)

@@ -72,10 +72,13 @@ func (s *APIKeys) Import(ctx context.Context, v *state.View, dev *Developer, app
 		return nil, err
 	}
 	stored, err := v.APIKey(k.GetTenant(), k.GetId())
-	if errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return nil, err
+	}
+	if stored == nil {
 		return nil, &Refused{CodeConflict, "the API key has been revoked in the meantime"}
 	}
-	return &NewAPIKey{APIKey: stored, Result: result}, err
+	return &NewAPIKey{APIKey: stored, Result: result}, nil
 }
 
 // Regenerate revokes an API key and creates another with the same settings, in one change. The lifetime of the
@@ -135,7 +138,7 @@ func (s *APIKeys) store(ctx context.Context, v *state.View, k *state.APIKey) (*N
 		return nil, err
 	}
 	stored, err := v.APIKey(k.GetTenant(), k.GetId())
-	if !errors.Is(err, state.ErrNotFound) {
+	if stored != nil || err != nil {
 		return &NewAPIKey{APIKey: stored, Text: seal.Secret(text), Result: result}, err
 	}
 	// The result is that of an earlier try, or the key has already ended.
@@ -217,7 +220,7 @@ func (s *APIKeys) Revoke(ctx context.Context, v *state.View, dev *Developer, app
 		return command.Result{}, err
 	}
 	if _, err := s.Get(v, dev, application, id); err != nil {
-		if earlier, ok := v.Revocation(dev.Tenant, "", verify.KindAPIKey, id, 0); ok && command.HasKey(ctx) {
+		if earlier := v.Revocation(dev.Tenant, "", verify.KindAPIKey, id, 0); earlier.Seq != 0 && command.HasKey(ctx) {
 			return command.Result{Epoch: v.Epoch(), Seq: earlier.Seq, Head: v.Head()}, nil
 		}
 		return command.Result{}, err
@@ -251,7 +254,7 @@ func (s *APIKeys) RunReviews(ctx context.Context) error {
 		}
 		proposed = false
 		for _, tenant := range tenants {
-			if t, ok := v.Tenant(tenant); !ok || t.GetDeletion() != nil {
+			if t := v.Tenant(tenant); t == nil || t.GetDeletion() != nil {
 				continue // the review is erased with the tenant
 			}
 			result, err := s.Applications.cfg.Propose(ctx, &command.ReviewAPIKeys{Tenant: tenant, Limit: reviewedKeys})
@@ -331,7 +334,7 @@ func findSuspension(v *state.View, k *state.APIKey) string {
 	}
 	admitsKey := func(name string) bool {
 		api, err := v.API(k.GetTenant(), name)
-		return err == nil && v.AdmitsAPIKey(api, k)
+		return api != nil && err == nil && v.AdmitsAPIKey(api, k)
 	}
 	if len(k.GetApis()) > 0 && !slices.ContainsFunc(k.GetApis(), admitsKey) {
 		return "apis"

@@ -283,34 +283,14 @@ func shortBase32(raw [32]byte, size int) string {
 // tenants share with theirs.
 func (s *Service) Get(v *state.View, dev *Developer, id string) (*state.Application, error) {
 	app, err := v.Application(dev.Tenant, id)
-	if err == nil && dev.canAccess(app) {
-		return app, nil
-	}
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		return nil, err
-	}
-	if err != nil && dev.Admin {
-		return s.findShared(v, dev.Tenant, id)
-	}
-	return nil, command.NotFound
-}
-
-// maxSharedWith limits how many applications shared by other tenants are scanned in a lookup by ID.
-const maxSharedWith = 10_000
-
-func (s *Service) findShared(v *state.View, tenant, id string) (*state.Application, error) {
-	all, err := v.SharedWith(tenant, "", maxSharedWith)
 	if err != nil {
 		return nil, err
 	}
-	for _, share := range all {
-		if share.ID == id {
-			app, err := v.Application(share.Owner, share.ID)
-			if errors.Is(err, state.ErrNotFound) {
-				return nil, command.NotFound
-			}
-			return app, err
-		}
+	if app != nil && dev.canAccess(app) {
+		return app, nil
+	}
+	if app == nil && dev.Admin {
+		return s.findShared(v, dev.Tenant, id)
 	}
 	return nil, command.NotFound
 }
@@ -336,13 +316,16 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 		return "", err
 	}
 	if owner, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
-		if client, _ := v.Client(dev.Tenant, owner); client.GetAgent() != nil {
+		if client := v.Client(dev.Tenant, owner); client.GetAgent() != nil {
 			return "", &Refused{CodeForbidden, "an agent cannot own an application, whose keys would outlive it; create it for a user"}
 		}
 	}
 	limit := uint32(0) // no limit for programs, which may need one per user
 	owner, err := v.User(dev.Tenant, app.GetOwner())
-	if err == nil {
+	if err != nil {
+		return "", err
+	}
+	if owner != nil {
 		limit = MaxPerOwner(v, owner)
 	}
 	err = s.put(ctx, &command.PutApplication{Application: app, Limit: limit})
@@ -368,7 +351,7 @@ const (
 
 // MaxPerOwner returns how many applications a user may own.
 func MaxPerOwner(v *state.View, owner *state.User) uint32 {
-	t, _ := v.Tenant(owner.GetTenant())
+	t := v.Tenant(owner.GetTenant())
 	limit := cmp.Or(t.GetSettings().GetMaxApplications(), defaultMaxApplications)
 	if v.IsPartner(owner) {
 		return min(limit, maxOfPartner)
@@ -378,7 +361,7 @@ func MaxPerOwner(v *state.View, owner *state.User) uint32 {
 
 // MaxKeys returns how many OAuth clients ("application keys") one application of the tenant may have.
 func MaxKeys(v *state.View, tenant string) uint32 {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	return cmp.Or(t.GetSettings().GetMaxApplicationKeys(), defaultMaxKeys)
 }
 
@@ -449,11 +432,12 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 		if !dev.Admin {
 			return &Refused{CodeForbidden, "only an administrator can change an application's owner"}
 		}
-		if _, err := v.User(dev.Tenant, in.Owner); err != nil {
-			if errors.Is(err, state.ErrNotFound) {
-				err = validation.Errorf("owner", "this tenant has no such user")
-			}
+		owner, err := v.User(dev.Tenant, in.Owner)
+		if err != nil {
 			return err
+		}
+		if owner == nil {
+			return validation.Errorf("owner", "this tenant has no such user")
 		}
 		app.Owner = in.Owner
 	}
@@ -509,7 +493,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 		if !dev.Admin {
 			return &Refused{CodeForbidden, "only an administrator of the tenant can share an application with other tenants"}
 		}
-		if _, ok := v.Tenant(tenant); !ok || tenant == dev.Tenant {
+		if v.Tenant(tenant) == nil || tenant == dev.Tenant {
 			return validation.Errorf("tenants", "each must be another tenant of this cluster")
 		}
 		share := &state.ApplicationShare{Tenant: tenant, State: state.ShareOffered}
@@ -519,7 +503,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 		app.Shares = append(app.Shares, share)
 	}
 	for _, s := range old.GetShares() { // keep ended shares visible to the owner
-		_, exists := v.Tenant(s.GetTenant())
+		exists := v.Tenant(s.GetTenant()) != nil
 		staysEnded := s.GetState() == state.ShareEnded && !slices.Contains(tenants, s.GetTenant())
 		if exists && staysEnded && len(app.Shares) < keymanagers.MaxList {
 			app.Shares = append(app.Shares, s)
@@ -593,8 +577,8 @@ func (s *Service) remove(ctx context.Context, v *state.View, dev *Developer, c *
 // isRetriedDelete reports whether a request may be the retry of a successful deletion. That is so if it has
 // an Idempotency-Key and the application does not exist.
 func (s *Service) isRetriedDelete(ctx context.Context, v *state.View, dev *Developer, id string) bool {
-	_, err := v.Application(dev.Tenant, id)
-	return command.HasKey(ctx) && errors.Is(err, state.ErrNotFound)
+	app, err := v.Application(dev.Tenant, id)
+	return command.HasKey(ctx) && app == nil && err == nil
 }
 
 var errFull = &Refused{CodeConflict, "too many changes are pending for key managers that can't be reached; an administrator can retry or drop the pending changes"}

@@ -24,6 +24,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -340,7 +341,7 @@ func (d *simulation) recoverAndCompare() {
 				d.t.Errorf("%s %s can't be repeated: %v", k.GetState(), k.GetStep(), err)
 				continue
 			}
-			k, err = d.view().ApplicationKey("default", app, k.GetId())
+			k, err = teststate.Required(d.view().ApplicationKey("default", app, k.GetId()))
 			require.NoError(d.t, err)
 			c := d.clients[k.GetConsumerKey()]
 			if !slices.Equal(c.GrantTypes, ask.GrantTypes) {

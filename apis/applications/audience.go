@@ -28,7 +28,7 @@ func checkResources(
 	if dev.Admin || m.GetName() != match.Resident || len(resources) == 0 {
 		return nil
 	}
-	client, _ := v.Client(app.GetTenant(), present.GetConsumerKey())
+	client := v.Client(app.GetTenant(), present.GetConsumerKey())
 	for _, audience := range resources {
 		if oauth.HasAudience(client.GetResources(), audience) {
 			continue

@@ -127,7 +127,7 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 		if err != nil && !restricted {
 			return CatalogueEntry{}, err
 		}
-		scope, _ := c.v.Scope(c.dev.Tenant, name)
+		scope := c.v.Scope(c.dev.Tenant, name)
 		restricted = restricted || opensKeyraft(c.v, c.dev.Tenant, name) && !c.dev.Admin
 		e.Scopes = append(e.Scopes, CatalogueScope{
 			Name: name, DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(),

@@ -51,13 +51,13 @@ func CanTry(api *state.API) bool {
 	return isProxied && takesCalls && plainOrigin.MatchString(oauth.Origin(api.GetAddress()))
 }
 
-// Find returns an API that the catalogue shows. For any other name, the error is state.ErrNotFound.
+// Find returns an API that the catalogue shows. For any other name, it returns nil.
 func (c *Catalogue) Find(name string) (*state.API, error) {
 	api, err := c.FindAPI(name)
-	if err == nil && !c.Shows(api) {
-		return nil, state.ErrNotFound
+	if api == nil || !c.Shows(api) {
+		return nil, err
 	}
-	return api, err
+	return api, nil
 }
 
 // DescribeInFull returns the page of an API that Find has returned. It fails only if the store cannot be read.
@@ -90,7 +90,7 @@ func (c *Catalogue) DescribeInFull(api *state.API) (CataloguePage, error) {
 	}
 
 	docs, err := apiimport.ParseOperationDocs(stored.GetOperations())
-	tenant, _ := c.v.Tenant(api.GetTenant())
+	tenant := c.v.Tenant(api.GetTenant())
 	return CataloguePage{
 		CatalogueEntry: entry, Description: api.GetDescription(), DocumentationURL: api.GetDocumentationUrl(),
 		ContactName: api.GetContactName(), ContactEmail: api.GetContactEmail(), ContactURL: api.GetContactUrl(),

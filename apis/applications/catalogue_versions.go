@@ -1,7 +1,6 @@
 package applications
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -58,11 +57,7 @@ func (c *Catalogue) findEarlier(api *state.API) (*state.API, error) {
 	if api.GetSucceeds() == "" {
 		return nil, nil
 	}
-	earlier, err := c.v.API(api.GetTenant(), api.GetSucceeds())
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
-	return earlier, err
+	return c.v.API(api.GetTenant(), api.GetSucceeds())
 }
 
 // extendLine appends what next finds for the last API of line, until that is nil or leads in a circle.

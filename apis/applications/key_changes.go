@@ -441,7 +441,7 @@ func (s *Service) CleanUp(
 ) (pending *state.PendingChange, err error) {
 	k, err := s.Key(v, dev, application, id)
 	if err != nil {
-		if e, ok := v.PendingChange(dev.Tenant, application, id); ok && errors.Is(err, command.NotFound) {
+		if e := v.PendingChange(dev.Tenant, application, id); e != nil && errors.Is(err, command.NotFound) {
 			if _, err := s.getForUpdate(v, dev, application); err == nil { // already cleaned up locally, but the remote deletion is pending
 				return s.tryPendingNow(ctx, e.GetTenant(), e.GetApplication(), e.GetKeyId())
 			}
@@ -461,7 +461,7 @@ func (s *Service) tryPendingNow(ctx context.Context, tenant, application, key st
 	if err != nil {
 		return nil, err
 	}
-	e, _ := v.PendingChange(tenant, application, key)
+	e := v.PendingChange(tenant, application, key)
 	if e == nil {
 		return nil, nil
 	}
@@ -475,6 +475,6 @@ func (s *Service) tryPendingNow(ctx context.Context, tenant, application, key st
 	if err != nil {
 		return nil, err
 	}
-	remaining, _ := after.PendingChange(tenant, application, key)
+	remaining := after.PendingChange(tenant, application, key)
 	return remaining, nil
 }

@@ -49,7 +49,7 @@ func (s *Service) watchWrites(ctx context.Context) (_ context.Context, remaining
 
 // unlockKey shortens the lock that lockKey has returned to remainingLock, if the key still has it.
 func (s *Service) unlockKey(ctx context.Context, locked *state.ApplicationKey, remainingLock func() int64) {
-	if k, err := s.reloadKey(ctx, locked); err == nil && k.GetUntil() == locked.GetUntil() {
+	if k, _ := s.reloadKey(ctx, locked); k != nil && k.GetUntil() == locked.GetUntil() {
 		k.Until = remainingLock()
 		_, _ = s.storeKey(ctx, k, k.GetGeneration()) // on failure the lock expires
 	}

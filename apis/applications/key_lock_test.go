@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // renewingConnector is a rotatingConnector that also gives out new secrets.
@@ -127,7 +128,7 @@ func TestRegistrationTokenOutlivesAConflictOverANewSecret(t *testing.T) {
 	t.Parallel()
 	f := newKeyFixture(t)
 	f.server.onUpdate = func() {
-		if k, err := f.view().ApplicationKey("default", f.app, f.key); err == nil {
+		if k, err := teststate.Required(f.view().ApplicationKey("default", f.app, f.key)); err == nil {
 			f.node.MustPropose(t, &command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
 		}
 	}

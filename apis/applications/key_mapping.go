@@ -121,7 +121,7 @@ func refuseSecondKey(k *state.ApplicationKey) error {
 func (s *Service) finishMapping(
 	ctx context.Context, v *state.View, connector keymanagers.Connector, app *state.Application, k *state.ApplicationKey,
 ) (*Key, error) {
-	c, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
+	c := v.Client(k.GetTenant(), k.GetConsumerKey())
 	if k.GetKeyManagerId() == 0 && c.GetCreatedAt() > k.GetCreatedAt() { // its secret is unproven
 		return nil, &Refused{CodeConflict, "the client of this key was deleted; delete the key, and map the new client"}
 	}

@@ -14,11 +14,8 @@ import (
 
 // holderOf returns the holder for a key of app, about which package policy decides. key needs no Application and no Owner.
 func holderOf(v *state.View, app *state.Application, key policy.Key) (*policy.Holder, error) {
-	tenant, _ := v.Tenant(app.GetTenant())
+	tenant := v.Tenant(app.GetTenant())
 	owner, err := v.User(app.GetTenant(), app.GetOwner())
-	if errors.Is(err, state.ErrNotFound) {
-		err = nil
-	}
 	key.Application, key.Owner = app, owner
 	return new(policy.ForKey(v, tenant, key)), err
 }
@@ -80,7 +77,7 @@ func checkAddedScopes(
 ) error {
 	added, grants, scopes := in.Scopes, present.GetGrantTypes(), listNamedScopes(present)
 	if managerID(m) == 0 { // an administrator may have changed the client since
-		client, _ := v.Client(app.GetTenant(), present.GetConsumerKey())
+		client := v.Client(app.GetTenant(), present.GetConsumerKey())
 		grants, scopes = client.GetGrantTypes(), client.GetScopes()
 	}
 	if !addsGrantType(in, grants) {
@@ -107,7 +104,7 @@ func listNamedScopes(k *state.ApplicationKey) []string {
 // them, so a request that repeats them does not ask for them.
 func listUnaskedScopes(v *state.View, dev *Developer, app *state.Application, k *state.ApplicationKey) []string {
 	return slices.DeleteFunc(subtract(k.GetScopes(), listNamedScopes(k)), func(name string) bool {
-		_, isRegistered := v.Scope(dev.Tenant, name)
+		isRegistered := v.Scope(dev.Tenant, name) != nil
 		return isRegistered || checkChoice(v, dev, app, k.GetKeyManagerId(), k.GetKeyType() == Sandbox, []string{name}) == nil
 	})
 }

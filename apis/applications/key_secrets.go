@@ -136,9 +136,8 @@ func (s *Service) storeCredentials(
 	}
 	for refusal := new(Refused); errors.As(err, &refusal) && refusal.Code == CodeInProgress && ctx.Err() == nil; {
 		var latest *state.ApplicationKey
-		if latest, err = s.reloadKey(ctx, k); errors.Is(err, state.ErrNotFound) {
-			latest, err = k, nil
-		}
+		latest, err = s.reloadKey(ctx, k)
+		latest = cmp.Or(latest, k)
 		if err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
 			_, err = s.replaceCredentials(ctx, v, latest, sent, returned)
 		}
@@ -184,7 +183,7 @@ func (s *Service) replaceCredentials(
 	return stored, err
 }
 
-// reloadKey returns the latest committed version of k, the record of an application's OAuth client.
+// reloadKey returns the latest committed version of k, the record of an application's OAuth client, or nil.
 func (s *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*state.ApplicationKey, error) {
 	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {

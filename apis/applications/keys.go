@@ -162,7 +162,7 @@ func (s *Service) ListKeys(v *state.View, dev *Developer, application string) ([
 
 // builtInClient returns the client of a key at the built-in key manager, or nil.
 func builtInClient(v *state.View, k *state.ApplicationKey) *state.Client {
-	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
+	client := v.Client(k.GetTenant(), k.GetConsumerKey())
 	if !k.IsKeyOf(client) {
 		return nil
 	}
@@ -202,11 +202,11 @@ func (s *Service) Key(v *state.View, dev *Developer, application, id string) (*s
 
 func (s *Service) findKey(v *state.View, app *state.Application, id string) (*state.ApplicationKey, error) {
 	k, err := v.ApplicationKey(app.GetTenant(), app.GetId(), id)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, command.NotFound
-	}
 	if err != nil {
 		return nil, err
+	}
+	if k == nil {
+		return nil, command.NotFound
 	}
 	return s.markInterrupted(followClient(v, k)), nil
 }
@@ -562,7 +562,7 @@ func (s *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect 
 	}
 	if v, err := s.cfg.View(ctx, state.Local); err == nil { // it was applied here
 		stored, err := v.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
-		if err == nil && stored.GetGeneration() == result.Generation {
+		if err == nil && stored != nil && stored.GetGeneration() == result.Generation {
 			return stored, nil
 		}
 	}

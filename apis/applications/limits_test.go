@@ -25,7 +25,7 @@ func TestApplicationsAndKeysAreLimited(t *testing.T) {
 	t.Parallel()
 	s := newTestEnv(t)
 	s.node.MustPropose(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice"}})
-	tenant, _ := s.view().Tenant("default")
+	tenant := s.view().Tenant("default")
 	s.node.MustPropose(t, &command.PutTenant{
 		Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
 			Id: "default", Settings: &state.TenantSettings{MaxApplications: 3, MaxApplicationKeys: 1},

@@ -1,10 +1,10 @@
 package applications
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -35,10 +35,11 @@ func (s *Service) List(v *state.View, dev *Developer, q state.Query) (page []*st
 		for _, name := range names {
 			shared = name.String()
 			app, err := v.Application(name.Owner, name.ID)
-			if err == nil {
-				page = append(page, app)
-			} else if !errors.Is(err, state.ErrNotFound) {
+			if err != nil {
 				return nil, "", err
+			}
+			if app != nil {
+				page = append(page, app)
 			}
 		}
 	}
@@ -80,14 +81,35 @@ func (s *Service) listAccessible(
 	ids = slices.Compact(ids)
 	for _, id := range ids[:min(limit, len(ids))] {
 		app, err := v.Application(dev.Tenant, id)
-		if err == nil {
-			page = append(page, app)
-		} else if !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return nil, "", err
+		}
+		if app != nil {
+			page = append(page, app)
 		}
 	}
 	if len(ids) >= limit {
 		next = ids[limit-1]
 	}
 	return page, next, nil
+}
+
+// maxSharedWith limits how many applications shared by other tenants are scanned in a lookup by ID.
+const maxSharedWith = 10_000
+
+func (s *Service) findShared(v *state.View, tenant, id string) (*state.Application, error) {
+	all, err := v.SharedWith(tenant, "", maxSharedWith)
+	if err != nil {
+		return nil, err
+	}
+	for _, share := range all {
+		if share.ID == id {
+			app, err := v.Application(share.Owner, share.ID)
+			if app == nil && err == nil {
+				return nil, command.NotFound
+			}
+			return app, err
+		}
+	}
+	return nil, command.NotFound
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // rotatingConnector replaces the registration access token on every read and update (RFC 7592 §2).
@@ -64,7 +65,7 @@ func TestRotatedRegistrationTokenIsStored(t *testing.T) {
 			key, err := s.apps.MapKey(ctx, s.view(), admin, app, in, "orders", "")
 			require.NoError(t, err)
 			server.onUpdate = func() {
-				if k, err := s.view().ApplicationKey("default", app, key.GetId()); err == nil && tt.concurrent {
+				if k, err := teststate.Required(s.view().ApplicationKey("default", app, key.GetId())); err == nil && tt.concurrent {
 					s.node.MustPropose(t, &command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -36,6 +37,9 @@ func (s *Service) findGiven(v *state.View, m *state.KeyManager, k *state.Applica
 	app, err := v.Application(k.GetTenant(), k.GetApplication())
 	if err != nil {
 		return n, err
+	}
+	if app == nil {
+		return n, command.NotFound
 	}
 	n.isGlobal = m.GetGlobal()
 	caller := policy.CallerOf(v, app.GetTenant(), app, k.GetKeyType() == Sandbox)
@@ -79,13 +83,18 @@ func findSubscribedAPIs(v *state.View, app *state.Application, m *state.KeyManag
 	}
 	for _, one := range subscriptions {
 		api, err := v.API(tenant, one.GetApi())
-		if err == nil {
-			err = caller.CheckAPI(api.GetName(), api.Rule())
+		if err != nil {
+			return nil, err
 		}
+		if api == nil {
+			continue
+		}
+
+		err = caller.CheckAPI(api.GetName(), api.Rule())
 		switch {
 		case err == nil && !api.GetDisabled() && api.Accepts(m.GetId()):
 			apis = append(apis, api)
-		case err != nil && !isAPIRefusal(err) && !errors.Is(err, state.ErrNotFound):
+		case err != nil && !isAPIRefusal(err):
 			return nil, err
 		}
 	}

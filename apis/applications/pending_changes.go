@@ -103,7 +103,7 @@ func (s *Service) keepForDeletion(ctx context.Context, k *state.ApplicationKey) 
 		if err != nil {
 			return err
 		}
-		e, _ := v.PendingChange(k.GetTenant(), k.GetApplication(), k.GetId())
+		e := v.PendingChange(k.GetTenant(), k.GetApplication(), k.GetId())
 		if e.GetKey() == nil {
 			return command.NotFound
 		}
@@ -194,7 +194,7 @@ func (s *Service) PendingChanges(v *state.View, tenant string) []*state.PendingC
 // RetryPending immediately sends an application key's queued change to its key manager, even if automatic
 // retries have stopped. It returns the change if it is still queued.
 func (s *Service) RetryPending(ctx context.Context, v *state.View, tenant, application, key string) (*state.PendingChange, error) {
-	if _, ok := v.PendingChange(tenant, application, key); !ok {
+	if v.PendingChange(tenant, application, key) == nil {
 		return nil, command.NotFound
 	}
 	if err := authz.CheckEffectsIn(ctx, tenant, authz.OwnApplications); err != nil {
@@ -222,6 +222,6 @@ func clientName(v *state.View, app *state.Application, k *state.ApplicationKey) 
 }
 
 func clusterMarker(v *state.View, manager uint64) string {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	return shortBase32(sha256.Sum256([]byte(cluster.GetId()+"/"+strconv.FormatUint(manager, 10))), 5)
 }

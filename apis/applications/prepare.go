@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -158,6 +159,9 @@ func (s *Service) prepare(ctx context.Context, key *state.ApplicationKey) (*stat
 	r := readyKey{}
 	if r.key, err = v.ApplicationKey(key.GetTenant(), key.GetApplication(), key.GetId()); err != nil {
 		return key, err
+	}
+	if r.key == nil {
+		return key, command.NotFound
 	}
 	if r.manager, r.connector, err = s.connectorFor(v, r.key); err != nil {
 		return r.key, err

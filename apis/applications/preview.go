@@ -118,7 +118,7 @@ func checkShareConflict(v *state.View, app *state.Application, k *state.Applicat
 		return nil
 	}
 	for _, tenant := range app.ActiveShares() {
-		if c, ok := v.Client(tenant, k.GetConsumerKey()); ok && c.GetSharedBy() != app.GetTenant() {
+		if c := v.Client(tenant, k.GetConsumerKey()); c != nil && c.GetSharedBy() != app.GetTenant() {
 			return &Refused{CodeConflict, fmt.Sprintf("the tenant %s, which shares the application, has a client of its own under this client ID; end that share, or delete the key and get a new one", tenant)}
 		}
 	}

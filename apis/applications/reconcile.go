@@ -2,7 +2,6 @@ package applications
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -116,10 +115,11 @@ func (s *Service) keysAt(v *state.View, tenant string, manager uint64) (map[stri
 	out := make(map[string]*state.ApplicationKey, len(owners))
 	for _, o := range owners {
 		k, err := v.ApplicationKey(tenant, o.Application, o.Key)
-		if err == nil {
-			out[k.GetId()] = k
-		} else if !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return nil, err
+		}
+		if k != nil {
+			out[k.GetId()] = k
 		}
 	}
 	return out, nil

@@ -79,7 +79,7 @@ func (s *Service) mayObtainCredentials(ctx context.Context, v *state.View, dev *
 		}
 	}
 	privileged := func(scope string) bool { return opensKeyraft(v, k.GetTenant(), scope) }
-	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
+	client := v.Client(k.GetTenant(), k.GetConsumerKey())
 	if k.GetKeyManagerId() != 0 || !slices.ContainsFunc(client.GetScopes(), privileged) {
 		return nil
 	}

@@ -96,7 +96,7 @@ func createScopes(
 	}
 	for _, name := range names {
 		var failure error
-		switch scope, _ := v.Scope(tenant, name); {
+		switch scope := v.Scope(tenant, name); {
 		case slices.Contains(remote, name), oauth.IsStandardScope(name):
 		case containsName(remote, name):
 			failure = errors.New("the key manager has it in another spelling; rename one of the two")
@@ -130,8 +130,8 @@ func (s *Service) createNamedScopes(
 		return err
 	}
 	names := slices.DeleteFunc(slices.Clone(k.GetCheckedScopes()), func(name string) bool {
-		scope, isRegistered := v.Scope(k.GetTenant(), name)
-		isAdministrators := isRegistered && !isDevelopers(v, scope) && !m.GetGlobal()
+		scope := v.Scope(k.GetTenant(), name)
+		isAdministrators := scope != nil && !isDevelopers(v, scope) && !m.GetGlobal()
 		return oauth.IsStandardScope(name) || !isAdministrators && !slices.Contains(n.offered, name)
 	})
 	_, err = createScopes(ctx, v, k.GetTenant(), connector, names, false)
@@ -144,11 +144,11 @@ func CreateConfirmedScopes(
 	ctx context.Context, v *state.View, tenant string, m *state.KeyManager, connector keymanagers.Connector, names []string,
 ) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		scope, isRegistered := v.Scope(tenant, name)
-		isConfirmed := isRegistered && !isDevelopers(v, scope) && !m.GetGlobal()
+		scope := v.Scope(tenant, name)
+		isConfirmed := scope != nil && !isDevelopers(v, scope) && !m.GetGlobal()
 		v.EachAPIWithScope(tenant, name, func(rule *state.AudienceRule) bool { // an API for other servers needs no record of it
-			api, err := v.API(tenant, rule.GetApi())
-			if err == nil && api.Accepts(m.GetId()) && api.IsConfirmedFor(m) {
+			api, _ := v.API(tenant, rule.GetApi()) // one that cannot be read confirms nothing
+			if api != nil && api.Accepts(m.GetId()) && api.IsConfirmedFor(m) {
 				isConfirmed = true
 			}
 			return !isConfirmed

@@ -76,7 +76,7 @@ func TestClientSecretsStayWithTheirServer(t *testing.T) {
 	require.NoError(t, err, "a token")
 	require.Len(t, s.usedSecrets, 1, "a token")
 	require.Equal(t, key.Secret.Reveal(), s.usedSecrets[0], "a token")
-	m, _ := s.view().KeyManager("default", "corp")
+	m := s.view().KeyManager("default", "corp")
 	moved := proto.CloneOf(m)
 	moved.Issuer = "https://thief.example"
 	s.node.MustPropose(t, &command.PutKeyManager{KeyManager: moved, Expect: m.GetGeneration()})

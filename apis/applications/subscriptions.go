@@ -77,8 +77,8 @@ func describeRequester(v *state.View, tenant, who string) *Requester {
 	if id, isClient := strings.CutPrefix(who, state.ClientOwner); isClient {
 		return &Requester{ClientID: id}
 	}
-	user, err := v.User(tenant, who)
-	if err != nil {
+	user, _ := v.User(tenant, who)
+	if user == nil {
 		return nil
 	}
 	return &Requester{Username: user.GetUsername(), Name: user.GetName(), Email: user.GetEmail(), EmailVerified: user.GetEmailVerified()}
@@ -256,11 +256,11 @@ func (s *Service) Subscribe(
 		return out, result, err
 	}
 	api, err := s.OpenCatalogue(v, dev).Find(name)
-	if errors.Is(err, state.ErrNotFound) {
-		return out, result, validation.Errorf("api", "there is no such API; the catalogue lists those that you may use")
-	}
 	if err != nil {
 		return out, result, err
+	}
+	if api == nil {
+		return out, result, validation.Errorf("api", "there is no such API; the catalogue lists those that you may use")
 	}
 	c := &command.RequestSubscription{
 		Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin, Requester: dev.Owner, Message: in.Message,

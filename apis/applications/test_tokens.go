@@ -3,7 +3,6 @@ package applications
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -91,8 +90,11 @@ func findTestedAPI(v *state.View, dev *Developer, k *state.ApplicationKey, name 
 	}
 
 	api, err := NewViewer(v, dev).FindAPI(name)
-	if errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return nil, err
+	}
+	if api == nil {
 		return nil, validation.Errorf("api", "there is no such API; the catalogue lists those that you may use")
 	}
-	return api, err
+	return api, nil
 }

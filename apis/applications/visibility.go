@@ -45,8 +45,7 @@ func (w *Viewer) Sees(api *state.API) bool {
 func (w *Viewer) Err() error { return w.err }
 
 func (w *Viewer) hasRole(role string) bool {
-	_, exists := w.v.Role(w.dev.Tenant, role)
-	return exists && slices.Contains(w.dev.Roles, role)
+	return w.v.Role(w.dev.Tenant, role) != nil && slices.Contains(w.dev.Roles, role)
 }
 
 func (w *Viewer) readSubscriptions() {
@@ -66,16 +65,14 @@ func (w *Viewer) readSubscriptions() {
 	}
 }
 
-// FindAPI returns an API that the developer sees. For any other name, the error is state.ErrNotFound.
+// FindAPI returns an API that the developer sees. For any other name, it returns nil.
 func (w *Viewer) FindAPI(name string) (*state.API, error) {
 	api, err := w.v.API(w.dev.Tenant, name[:min(len(name), maxAPIName+1)])
 	switch {
-	case err != nil:
+	case api == nil:
 		return nil, err
 	case w.Sees(api):
 		return api, nil
-	case w.err != nil:
-		return nil, w.err
 	}
-	return nil, state.ErrNotFound
+	return nil, w.err
 }

@@ -39,6 +39,7 @@ func newFixture(t *testing.T) *fixture {
 	}})
 	api, err := f.node.LocalView().API("default", "orders")
 	require.NoError(t, err)
+	require.NotNil(t, api)
 	f.round, f.now = api.GetCreatedAt(), f.node.Now()
 	f.Service = f.newLeader()
 	return f
@@ -161,6 +162,7 @@ func TestDrainedRateOfAnHourIsToldToOtherGatewaysAfterAPause(t *testing.T) {
 	}})
 	api, err := f.node.LocalView().API("default", "stock")
 	require.NoError(t, err)
+	require.NotNil(t, api)
 	calls := f.calls("0/shop", 2)
 	calls.API, calls.Plan, calls.Round = "stock", "hourly", api.GetCreatedAt()
 	f.report(f.Service, "a", 1, calls)

@@ -1,7 +1,6 @@
 package counts
 
 import (
-	"errors"
 	"maps"
 	"sync"
 
@@ -38,8 +37,8 @@ func (s *Service) ListLogged(v *state.View) map[API]plans.Figures {
 	s.logged.mu.Lock()
 	defer s.logged.mu.Unlock()
 	maps.DeleteFunc(s.logged.byAPI, func(api API, _ plans.Figures) bool {
-		_, err := v.API(api.Tenant, api.Name)
-		return errors.Is(err, state.ErrNotFound)
+		found, err := v.API(api.Tenant, api.Name)
+		return found == nil && err == nil
 	})
 	return maps.Clone(s.logged.byAPI)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/csv"
-	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -186,7 +185,7 @@ func nameOwner(v *state.View, tenant, id string) (string, error) {
 	}
 
 	user, err := v.User(tenant, id)
-	if !errors.Is(err, state.ErrNotFound) {
+	if user != nil || err != nil {
 		return user.GetUsername(), err
 	}
 

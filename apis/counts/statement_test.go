@@ -16,6 +16,7 @@ import (
 func (f *fixture) statement(monthsAgo int) (lines []string) {
 	api, err := f.node.LocalView().API("default", "orders")
 	require.NoError(f.t, err)
+	require.NotNil(f.t, api)
 	found, err := f.ReadStatement(f.t.Context(), api, formatMonth(plans.Month.Shift(f.now.Unix(), -monthsAgo)))
 	require.NoError(f.t, err)
 

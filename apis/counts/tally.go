@@ -3,7 +3,6 @@ package counts
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
 	"maps"
 	"regexp"
 	"slices"
@@ -129,11 +128,11 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 		return o, nil
 	}
 	api, err := v.API(key.Tenant, key.API)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
 	if err != nil {
 		return nil, err
+	}
+	if api == nil {
+		return nil, nil
 	}
 	o := &offer{plans: map[string]*plans.Plan{}}
 	o.api = &state.API{

@@ -3,7 +3,6 @@ package counts
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 
@@ -281,14 +280,19 @@ func (r *reading) listRefusals() {
 // describeLimits adds the subscription's plan, and what is left of it for each key type that the API admits.
 func (r *reading) describeLimits(v *state.View, t *tally) error {
 	api, err := v.API(r.Tenant, r.API)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
+	if api == nil {
+		return err
 	}
-	found, errSubscription := v.Subscription(r.Tenant, r.API, r.Holder)
-	plan, errPlan := v.PlanOf(api, found)
-	if r.out.Plan = plan.Rule(); plan == nil || errors.Join(err, errSubscription) != nil {
-		return errors.Join(err, errSubscription, errPlan)
+	found, err := v.Subscription(r.Tenant, r.API, r.Holder)
+	if err != nil {
+		return err
 	}
+	plan, err := v.PlanOf(api, found)
+	if plan == nil {
+		return err
+	}
+
+	r.out.Plan = plan.Rule()
 	for _, isSandbox := range [...]bool{false, true} {
 		key := plans.Key{Tenant: r.Tenant, API: r.API, Caller: r.Holder, Sandbox: isSandbox}
 		isAdmitted := api.GetSandbox()

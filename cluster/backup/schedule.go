@@ -77,7 +77,7 @@ func (s *Schedule) Err() error {
 
 // last returns the last scheduled backup. Before the first, it has the time of the cluster's creation.
 func (s *Schedule) last() Backup {
-	cluster, _ := s.View().Cluster()
+	cluster := s.View().Cluster()
 	at := cluster.GetCreatedAt()
 	record := cluster.GetLastScheduledBackup()
 	if record != nil {

@@ -60,12 +60,12 @@ func worstLevelFor(c command.Command) Level {
 func isReplay(v *state.View, c command.Command) bool {
 	switch c := c.(type) {
 	case *command.RotateRefresh:
-		family, err := v.RefreshFamily(c.GetTenant(), c.GetFamily())
-		return err == nil && !bytes.Equal(family.GetHash(), c.GetPresented())
+		family, _ := v.RefreshFamily(c.GetTenant(), c.GetFamily())
+		return family != nil && !bytes.Equal(family.GetHash(), c.GetPresented())
 	case *command.Redeem:
 		if c.GetRevokeOnReuse() {
-			_, err := v.ConsumedValue(c.GetAuthorization().GetTenant(), c.GetValueKind(), c.GetValueId())
-			return err == nil
+			used, _ := v.ConsumedValue(c.GetAuthorization().GetTenant(), c.GetValueKind(), c.GetValueId())
+			return used != nil
 		}
 	}
 	return false

@@ -60,7 +60,7 @@ func CallerOfHolder(v *state.View, tenant, holder string, isSandbox bool) *Calle
 // CallerOfClient returns the caller for a client at any key manager. It fails only if the store cannot be read.
 func CallerOfClient(v *state.View, ref state.ClientRef) (*Caller, error) {
 	c := &Caller{v: v, tenant: ref.Tenant}
-	own, _ := v.Client(ref.Tenant, ref.ID)
+	own := v.Client(ref.Tenant, ref.ID)
 	return c, c.addClient(ref, own)
 }
 
@@ -76,7 +76,7 @@ func (h *Holder) Caller() (*Caller, error) {
 		return c, nil
 	}
 	root := state.RootClientRef(c.tenant, h.RootClient)
-	own, _ := c.v.Client(c.tenant, root.ID)
+	own := c.v.Client(c.tenant, root.ID)
 	return c, c.addClient(root, own)
 }
 
@@ -203,7 +203,7 @@ func (h *Holder) ExceedsAgent(audience string) bool {
 		return c.GetAgent() != nil && len(c.GetResources()) > 0 && !oauth.HasAudience(c.GetResources(), audience)
 	}
 	return lacksIt(h.client) || slices.ContainsFunc(h.client.GetAgent().GetAncestors(), func(id string) bool {
-		ancestor, _ := h.v.Client(h.tenant.GetId(), id)
+		ancestor := h.v.Client(h.tenant.GetId(), id)
 		return lacksIt(ancestor)
 	})
 }

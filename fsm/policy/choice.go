@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -18,14 +17,14 @@ func (h *Holder) CheckChoice(name string) (err error) {
 	best := noAPI
 	h.v.EachAPIWithScope(tenant, name, func(rule *state.AudienceRule) bool {
 		var api *state.API
-		if api, err = h.v.API(tenant, rule.GetApi()); h.isServedBy(api) {
+		if api, err = h.v.API(tenant, rule.GetApi()); api != nil && h.isServedBy(api) {
 			best = max(best, h.findSourceAt(rule, name))
 		}
 		return err == nil && best < open
 	})
-	scope, isRegistered := h.v.Scope(tenant, name)
+	scope := h.v.Scope(tenant, name)
 	isLeftToRoles := scope.GetApi() == "" && h.v.RolesProtect(tenant, name)
-	needsNoRecord := !isRegistered && h.manager == 0 && h.v.AllowsUnregistered(h.tenant, name) // elsewhere it could mean anything
+	needsNoRecord := scope == nil && h.manager == 0 && h.v.AllowsUnregistered(h.tenant, name) // elsewhere it could mean anything
 	switch {
 	case err != nil, best >= open:
 		return err
@@ -44,8 +43,11 @@ func (h *Holder) IsAudienceOffered(audience string) (isOffered bool, err error) 
 	h.v.EachAudienceRule(h.tenant.GetId(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
 		var api *state.API
 		api, err = h.v.API(h.tenant.GetId(), rule.GetApi())
+		if api == nil {
+			return err == nil
+		}
 		isOffered = h.isServedBy(api) && slices.Contains(api.GetAudience(), audience) && caller.CheckAPI(api.GetName(), api.Rule()) == nil
-		return err == nil && !isOffered
+		return !isOffered
 	})
 	return isOffered, err
 }
@@ -92,7 +94,7 @@ func CheckAPIScopes(v *state.View, old, next *state.API, created []*state.Scope,
 	tenant, kept := next.GetTenant(), old.AllScopes()
 	if next.GetSucceeds() != "" && next.GetSucceeds() != old.GetSucceeds() {
 		earlier, err := v.API(tenant, next.GetSucceeds())
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
 		if earlier.GetOwner() == next.GetOwner() {
@@ -104,7 +106,7 @@ func CheckAPIScopes(v *state.View, old, next *state.API, created []*state.Scope,
 	for _, name := range next.AllScopes() {
 		_, isKept := slices.BinarySearch(kept, name)
 		isCreated := slices.ContainsFunc(created, func(s *state.Scope) bool { return s.GetName() == name })
-		switch scope, isRegistered := v.Scope(tenant, name); {
+		switch scope := v.Scope(tenant, name); {
 		case isKept, isCreated, oauth.IsStandardScope(name), scope.GetApi() == next.GetName():
 		case scope.GetApi() != "":
 			owner, _, err := v.OwnerOfAPI(tenant, scope.GetApi())
@@ -115,7 +117,7 @@ func CheckAPIScopes(v *state.View, old, next *state.API, created []*state.Scope,
 				return &OthersScopeError{Scope: name, API: scope.GetApi()}
 			}
 		case byAdmin:
-		case isRegistered || isOwn(name):
+		case scope != nil || isOwn(name):
 			return &OthersScopeError{Scope: name}
 		default:
 			missing.Missing = append(missing.Missing, state.Ref{Kind: state.RefScope, Name: name})

@@ -83,7 +83,7 @@ func (h *Holder) lacksOwnerFor(name string) bool {
 	if h.forUser || h.client.NeedsRolesForItself() {
 		return false
 	}
-	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	scope := h.v.Scope(h.tenant.GetId(), name)
 	return len(scope.GetRoles()) > 0
 }
 
@@ -92,7 +92,7 @@ func (h *Holder) takesAsWSO2(name string) bool {
 	if !h.tenant.GetSettings().GetWso2Compatibility() || h.client.GetSelfRegistered() || h.isShared() {
 		return false
 	}
-	_, isRegistered := h.v.Scope(h.tenant.GetId(), name)
+	isRegistered := h.v.Scope(h.tenant.GetId(), name) != nil
 	isBuiltIn := oauth.IsStandardScope(name) || isOwn(name)
 	return !isRegistered && !isBuiltIn && h.v.MatchesScopePattern(h.tenant, name)
 }
@@ -106,7 +106,7 @@ func (h *Holder) lacksApproval(name string) bool {
 	if h.isApproved {
 		return false
 	}
-	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	scope := h.v.Scope(h.tenant.GetId(), name)
 	return scope.GetAssignedOnly() && h.findSource(name) != subscribed && !h.hasOwnSubscriptionTo(name)
 }
 
@@ -136,7 +136,7 @@ func (h *Holder) hasRoleFor(name string) (bool, error) {
 	if h.client != nil && !h.client.NeedsRolesForItself() {
 		return true, nil
 	}
-	if scope, _ := h.v.Scope(h.tenant.GetId(), name); len(scope.GetRoles()) == 0 {
+	if scope := h.v.Scope(h.tenant.GetId(), name); len(scope.GetRoles()) == 0 {
 		return true, nil
 	}
 	lacksOwner := h.client != nil && !h.client.HasRolesOfOwner()
@@ -155,7 +155,7 @@ func (h *Holder) hasRoleFor(name string) (bool, error) {
 }
 
 func (h *Holder) hasUserRoleFor(name string) bool {
-	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	scope := h.v.Scope(h.tenant.GetId(), name)
 	isGivenToClient := h.isApproved && !oauth.IsOwnClient(h.client.GetId())
 	switch {
 	case name == oauth.ScopeCluster && !h.tenant.OperatesCluster():

@@ -93,7 +93,7 @@ func (h *Holder) findSourceIn(s *state.Subscription, api *state.AudienceRule, na
 		return noAPI
 	}
 
-	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	scope := h.v.Scope(h.tenant.GetId(), name)
 	isForScope := s != nil && s.ScopeRule().Has(name, scope.GetAssignedOnly())
 	switch {
 	case isForScope && h.isCoveredBy(s.Access()):
@@ -126,7 +126,7 @@ func (h *Holder) lacksSubscription(name string) bool {
 // isForEverybody reports whether any client may have a scope: the registration policy lists it, or it only releases a user's
 // claims, about which that user decides.
 func (h *Holder) isForEverybody(name string) bool {
-	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	scope := h.v.Scope(h.tenant.GetId(), name)
 	givesMore := len(scope.GetIncludes())+len(scope.GetClaimRules())+len(scope.GetAudiences()) > 0
 	isAboutUser := len(scope.GetClaims()) > 0 && !givesMore && scope.GetApi() == ""
 	return oauth.IsStandardScope(name) || isAboutUser || slices.Contains(h.tenant.GetSettings().GetRegistration().GetScopes(), name)
@@ -238,7 +238,7 @@ func (c *Caller) CountsScope(api, name string) bool {
 }
 
 func (c *Caller) hasScopeAt(api, name string) bool {
-	scope, _ := c.v.Scope(c.tenant, name)
+	scope := c.v.Scope(c.tenant, name)
 	return slices.ContainsFunc(c.Holders, func(holder string) bool {
 		s := c.v.SubscriptionRule(c.tenant, api, holder)
 		return s.Access().Covers(c.IsSandbox) && s.ScopeRule().Has(name, scope.GetAssignedOnly())
@@ -262,7 +262,7 @@ func ListScopesOf(v *state.View, s *state.Subscription) []string {
 		scopes = rule.Names
 	}
 	return slices.DeleteFunc(append([]string{}, scopes...), func(name string) bool {
-		scope, _ := v.Scope(s.GetTenant(), name)
+		scope := v.Scope(s.GetTenant(), name)
 		return !api.HasScope(name) || !s.ScopeRule().Has(name, scope.GetAssignedOnly())
 	})
 }

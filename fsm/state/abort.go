@@ -18,6 +18,14 @@ func CatchAbort(err *error) {
 	}
 }
 
+// failRead returns err, but aborts in the view of a Batch: the rules that steps share with the services may take an error for a refusal.
+func (v *View) failRead(err error) error {
+	if v.inBatch {
+		Abort(err)
+	}
+	return err
+}
+
 func abortOn(err error) {
 	if err != nil {
 		Abort(err)

@@ -166,7 +166,7 @@ func (b *Batch) DescendantIDs(tenant, id string) []string {
 func (v *View) Agents(tenant string, ids []string) []*Client {
 	found := make([]*Client, 0, len(ids))
 	for _, id := range ids {
-		if c, _ := v.Client(tenant, id); c.GetAgent() != nil {
+		if c := v.Client(tenant, id); c.GetAgent() != nil {
 			found = append(found, c)
 		}
 	}

@@ -2,7 +2,6 @@ package state
 
 import (
 	"encoding/binary"
-	"errors"
 	"math"
 	"slices"
 
@@ -37,10 +36,10 @@ func findInNameOrder[T any, P recordPointer[T]](v *View, o nameOrder, tenant str
 		before := len(first.rows)
 		for _, after = range names {
 			record, err := o.read(v, tenant, after)
-			if err != nil && !errors.Is(err, ErrNotFound) {
+			if err != nil {
 				return nil, "", err
 			}
-			if err == nil && test.accepts(record) && first.admits(after) {
+			if record != nil && test.accepts(record) && first.admits(after) {
 				first.add(after, record)
 			}
 		}
@@ -64,15 +63,16 @@ func findInNameOrder[T any, P recordPointer[T]](v *View, o nameOrder, tenant str
 	return found, first.next(), nil
 }
 
-// read returns the encoded record with this name, or ErrNotFound if it was deleted or renamed meanwhile.
+// read returns the encoded record with this name, or nil if it was deleted or renamed meanwhile.
 func (o nameOrder) read(v *View, tenant, name string) ([]byte, error) {
-	value, err := v.db.Get(storage.Key(o.index, tenant, name))
-	if err != nil || o.index == o.table {
+	value, err := v.valueAt(storage.Key(o.index, tenant, name))
+	if value == nil || o.index == o.table {
 		return value, err
 	}
-	record, err := v.db.Get(storage.Key(o.table, tenant, string(value)))
-	if current, _ := cutField(record, o.field); err == nil && string(current) != name {
-		return nil, ErrNotFound
+
+	record, err := v.valueAt(storage.Key(o.table, tenant, string(value)))
+	if current, _ := cutField(record, o.field); string(current) != name {
+		return nil, err
 	}
 	return record, err
 }

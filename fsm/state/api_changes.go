@@ -12,7 +12,7 @@ func (c *APIChange) IsDone() bool { return c.GetStage() == APIChange_DONE }
 
 // APIChange returns the change of an API that is under way, or nil. It reads from disk.
 func (v *View) APIChange(tenant, api string) (*APIChange, error) {
-	return nilIfNotFound(rowAt(v, &APIChange{}, tableAPIChanges, tenant, api))
+	return rowAt(v, &APIChange{}, tableAPIChanges, tenant, api)
 }
 
 // APIChanges returns the changes that are under way in all tenants. It leaves out those of deleted tenants, which are erased with
@@ -20,8 +20,8 @@ func (v *View) APIChange(tenant, api string) (*APIChange, error) {
 func (v *View) APIChanges() ([]*APIChange, error) {
 	all, err := scanRecords[APIChange](v.db.Scan, tableAPIChanges)
 	return slices.DeleteFunc(all, func(c *APIChange) bool {
-		t, ok := v.Tenant(c.GetTenant())
-		return !ok || t.GetDeletion() != nil
+		t := v.Tenant(c.GetTenant())
+		return t == nil || t.GetDeletion() != nil
 	}), err
 }
 

@@ -20,5 +20,5 @@ func (v *View) SuccessorOf(api *API) (*API, error) {
 	if len(names) == 0 {
 		return nil, err
 	}
-	return nilIfNotFound(v.API(api.GetTenant(), slices.Max(names)))
+	return v.API(api.GetTenant(), slices.Max(names))
 }

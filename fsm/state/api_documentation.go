@@ -20,7 +20,7 @@ func (a *API) IsReadableByAll() bool {
 
 // HasPublicCatalogue reports whether a tenant shows any API to people without an account. It reads from disk.
 func (v *View) HasPublicCatalogue(tenant string) (bool, error) {
-	if t, ok := v.Tenant(tenant); !ok || t.GetDisabled() {
+	if t := v.Tenant(tenant); t == nil || t.GetDisabled() {
 		return false, nil
 	}
 	names, err := lookUp(v.db.Scan, tenant, apisReadableByAll, 1, "")
@@ -29,7 +29,7 @@ func (v *View) HasPublicCatalogue(tenant string) (bool, error) {
 
 // APIDocumentation returns what an API's last imported OpenAPI document says, or nil if it has had none. It reads from disk.
 func (v *View) APIDocumentation(tenant, api string) (*APIDocumentation, error) {
-	return nilIfNotFound(rowAt(v, &APIDocumentation{}, tableAPIDocumentation, tenant, api))
+	return rowAt(v, &APIDocumentation{}, tableAPIDocumentation, tenant, api)
 }
 
 // APIDocumentation is like View.APIDocumentation, but sees the batch's own writes.

@@ -92,7 +92,7 @@ func (v *View) EachAPINear(tenant string, like *API, fn func(*API) error) error 
 	names, err := v.idsNear(tenant, livePlaces, like)
 	for i := 0; i < len(names) && err == nil; i++ {
 		var api *API
-		if api, err = nilIfNotFound(v.API(tenant, names[i])); api != nil {
+		if api, err = v.API(tenant, names[i]); api != nil {
 			err = fn(api)
 		}
 	}

@@ -47,8 +47,7 @@ func (r *AudienceRule) HasScope(name string) bool {
 // manager is not among those of the API, or if nobody has confirmed the API yet.
 func (v *View) ScopesOfAPI(tenant, api string) *AudienceRule {
 	var buf [256]byte
-	rule, _ := getRecord[*AudienceRule](v, storage.AppendString(appendRuleKey(buf[:0], tenant, ruleOfScopes, ""), api))
-	return rule
+	return getRecord[*AudienceRule](v, storage.AppendString(appendRuleKey(buf[:0], tenant, ruleOfScopes, ""), api))
 }
 
 // EachAPIWithScope calls fn with ScopesOfAPI for each API that names the scope, until fn returns false.
@@ -88,7 +87,7 @@ func (v *View) hasRule(tenant, kind, first string) (found bool) {
 // SubscriptionRule returns the terms and the block of a holder's subscription to an API, or nil. The caller must not modify it.
 func (v *View) SubscriptionRule(tenant, api, holder string) *Subscription {
 	var buf [256]byte
-	rule, _ := getRecord[*AudienceRule](v, storage.AppendString(appendRuleKey(buf[:0], tenant, ruleOfSubscription, holder), api))
+	rule := getRecord[*AudienceRule](v, storage.AppendString(appendRuleKey(buf[:0], tenant, ruleOfSubscription, holder), api))
 	return rule.GetSubscription()
 }
 
@@ -104,7 +103,7 @@ func (v *View) EachSubscriptionRule(tenant, holder string, fn func(*Subscription
 // IsApplicationSuspended reports whether the tenant's application with this ID is suspended.
 func (v *View) IsApplicationSuspended(tenant, id string) bool {
 	var buf [192]byte
-	rule, _ := getRecord[*AudienceRule](v, appendApplicationRuleKey(buf[:0], tenant, id))
+	rule := getRecord[*AudienceRule](v, appendApplicationRuleKey(buf[:0], tenant, id))
 	return rule.GetSuspended()
 }
 

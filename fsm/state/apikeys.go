@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -25,7 +24,7 @@ const (
 	APIKeyTokenLife = 300
 )
 
-// APIKey returns one API key. The error is storage.ErrNotFound when there is none.
+// APIKey returns one API key, or nil.
 func (v *View) APIKey(tenant, id string) (*APIKey, error) {
 	return rowAt(v, &APIKey{}, tableAPIKeys, tenant, id)
 }
@@ -39,11 +38,11 @@ func (v *View) APIKeysOf(tenant, application string) ([]*APIKey, error) {
 	keys := make([]*APIKey, 0, len(ids))
 	for _, id := range ids {
 		k, err := v.APIKey(tenant, id)
-		if errors.Is(err, storage.ErrNotFound) { // revoked since the index was read
-			continue
-		}
 		if err != nil {
 			return nil, err
+		}
+		if k == nil { // revoked since the index was read
+			continue
 		}
 		keys = append(keys, k)
 	}

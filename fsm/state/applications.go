@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"strconv"
@@ -92,15 +91,15 @@ func (a *Application) ActiveShares() []string {
 	return out
 }
 
-// Application returns one application. The error is storage.ErrNotFound when there is none.
+// Application returns one application, or nil.
 func (v *View) Application(tenant, id string) (*Application, error) {
 	return rowAt(v, &Application{}, tableApplications, tenant, id)
 }
 
 // ApplicationAndOwner returns an application and the user who owns it. Each is nil if there is none.
 func (v *View) ApplicationAndOwner(tenant, id string) (app *Application, owner *User, err error) {
-	if app, err = nilIfNotFound(v.Application(tenant, id)); app.GetOwner() != "" {
-		owner, err = nilIfNotFound(v.User(tenant, app.GetOwner()))
+	if app, err = v.Application(tenant, id); app.GetOwner() != "" {
+		owner, err = v.User(tenant, app.GetOwner())
 	}
 	return app, owner, err
 }
@@ -129,10 +128,10 @@ func (c *Client) HasRolesOfOwner() bool {
 // is shared by a suspended tenant. It reads from disk only for such an application, and takes a failed read for a yes.
 func (v *View) IsSuspended(c *Client) bool {
 	if c.GetSharedBy() != "" {
-		if owner, _ := v.Tenant(c.GetSharedBy()); owner.GetDisabled() {
+		if owner := v.Tenant(c.GetSharedBy()); owner.GetDisabled() {
 			return true
 		}
-		c, _ = v.Client(c.GetSharedBy(), c.GetId())
+		c = v.Client(c.GetSharedBy(), c.GetId())
 	}
 	if !v.applicationRuleOf(c).GetSuspended() {
 		return false
@@ -174,8 +173,7 @@ func sharedApplications(names []string) []SharedApplication {
 	return out
 }
 
-// ApplicationKey returns one key of an application. The error is storage.ErrNotFound when
-// there is none.
+// ApplicationKey returns one key of an application, or nil.
 func (v *View) ApplicationKey(tenant, application, id string) (*ApplicationKey, error) {
 	return rowAt(v, &ApplicationKey{}, tableApplicationKeys, tenant, application, id)
 }
@@ -250,7 +248,7 @@ func (b *Batch) ClientsAssignedTo(tenant, application string) []string {
 
 func (v *View) keepAssigned(tenant, application string, ids []string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool {
-		c, _ := v.Client(tenant, id) // the lookup on disk may be newer than a view
+		c := v.Client(tenant, id) // the lookup on disk may be newer than a view
 		return c.GetApplication() != application || c.GetSharedBy() != "" || c.GetAgent().Parent() != ""
 	})
 }
@@ -264,7 +262,7 @@ func (v *View) PendingChanges(tenant string) []*PendingChange {
 }
 
 // PendingChange returns the change to an application's client not yet sent to its key manager, if any.
-func (v *View) PendingChange(tenant, application, key string) (*PendingChange, bool) {
+func (v *View) PendingChange(tenant, application, key string) *PendingChange {
 	return getRecord[*PendingChange](v, storage.Key(tablePendingChanges, tenant, application, key))
 }
 
@@ -350,11 +348,8 @@ func (b *Batch) ConsumerKeyOf(k *ApplicationKey) string {
 
 // IsKey reports whether a client of the key manager is some application's key. The tenant counts only at the built-in one, 0.
 func (v *View) IsKey(manager uint64, tenant, client string) (bool, error) {
-	_, err := v.db.Get(consumerKeyKey(manager, tenant, client))
-	if errors.Is(err, storage.ErrNotFound) {
-		return false, nil
-	}
-	return err == nil, err
+	row, err := v.valueAt(consumerKeyKey(manager, tenant, client))
+	return row != nil, err
 }
 
 func (k *ApplicationKey) useTarget() string { return k.GetApplication() + "/" + k.GetId() }
@@ -429,7 +424,7 @@ func (v *View) KeysAt(manager uint64, tenant string, limit int) ([]KeyRef, error
 
 // IsAtGlobalManager reports whether k is a client at a key manager that all tenants have.
 func (v *View) IsAtGlobalManager(k *ApplicationKey) bool {
-	m, _ := v.KeyManager(GlobalTenant, k.GetKeyManager())
+	m := v.KeyManager(GlobalTenant, k.GetKeyManager())
 	return m.GetGlobal() && m.GetId() == k.GetKeyManagerId() && k.GetConsumerKey() != ""
 }
 
@@ -461,7 +456,7 @@ func (b *Batch) OfferOf(a *Application) Offer {
 func (v *View) offerWith(a *Application, keys []*ApplicationKey) Offer {
 	offer := Offer{Generation: a.GetGeneration()}
 	for _, k := range keys {
-		if c, ok := v.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.IsKeyOf(c) {
+		if c := v.Client(a.GetTenant(), k.GetConsumerKey()); c != nil && k.IsKeyOf(c) {
 			offer.Clients = append(offer.Clients, c)
 			offer.Generation = max(offer.Generation, k.GetGeneration(), c.GetGeneration())
 		}

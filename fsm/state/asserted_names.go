@@ -40,7 +40,7 @@ func (v *View) SubjectClaims(tenant, issuer string) []string {
 	if issuer == "" {
 		return appendSubjectClaims(appendSubjectClaims(claims, v.TrustedIssuers(tenant)...), v.KeyManagers(tenant)...)
 	}
-	m, _ := v.KeyManagerOf(tenant, issuer)
+	m := v.KeyManagerOf(tenant, issuer)
 	return appendSubjectClaims(appendSubjectClaims(claims, v.TrustedIssuersOf(tenant, issuer)...), m)
 }
 

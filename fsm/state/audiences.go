@@ -62,8 +62,7 @@ func (v *View) applicationRuleOf(c *Client) *AudienceRule {
 		return nil
 	}
 	var buf [192]byte
-	rule, _ := getRecord[*AudienceRule](v, appendApplicationRuleKey(buf[:0], c.GetTenant(), c.GetApplication()))
-	return rule
+	return getRecord[*AudienceRule](v, appendApplicationRuleKey(buf[:0], c.GetTenant(), c.GetApplication()))
 }
 
 // AcceptsOwnTokens reports whether the API is online and accepts tokens of the built-in key manager.

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"errors"
+	"cmp"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -14,10 +14,10 @@ func auditKey(tenant string, seq uint64) []byte {
 // log.
 func (v *View) AuditHead(tenant string) (*AuditHead, error) {
 	h, err := rowAt(v, &AuditHead{}, tableAuditHeads, tenant)
-	if errors.Is(err, storage.ErrNotFound) {
-		return &AuditHead{}, nil
+	if err != nil {
+		return nil, err
 	}
-	return h, err
+	return cmp.Or(h, &AuditHead{}), nil
 }
 
 // AuditRows calls fn for each line of a tenant's audit log with from <= seq <= to, in order, until fn returns

@@ -116,8 +116,11 @@ func (l *AuditLogs) Close() { _ = l.rows.Close() } // only read
 // Head returns the ends of a tenant's log, or of the AuditFeed. It returns nil if there is none yet.
 func (l *AuditLogs) Head(tenant string) (*AuditHead, error) {
 	value, err := l.rows.Get(storage.Key(tableAuditHeads, tenant))
+	if errors.Is(err, storage.ErrNotFound) {
+		return nil, nil
+	}
 	if err != nil {
-		return nilIfNotFound[AuditHead](nil, err)
+		return nil, err
 	}
 	return decodeRow[AuditHead](tableAuditHeads, value)
 }

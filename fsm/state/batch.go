@@ -37,10 +37,12 @@ var chainKey = []byte("keyraft chain of applied changes") // 32 bytes
 
 // NewBatch starts a batch of changes on top of view v.
 func NewBatch(v *View) *Batch {
-	return &Batch{
+	b := &Batch{
 		View: *v, w: v.db.NewBatch(), txn: treeOf(v).Txn(), change: &owner{}, original: v.counters,
 		changes: append(make([]byte, 0, 1024), v.applied.Chain[:]...),
 	}
+	b.inBatch = true
+	return b
 }
 
 // ReserveBytes preallocates memory for about size bytes of changes.
@@ -151,7 +153,7 @@ func (b *Batch) PutTenant(t *Tenant) { b.put(storage.Key(tableTenants, t.GetId()
 // the client's expiry.
 func (b *Batch) PutClient(c *Client) {
 	key := storage.Key(tableClients, c.GetTenant(), c.GetId())
-	old, _ := b.Client(c.GetTenant(), c.GetId())
+	old := b.Client(c.GetTenant(), c.GetId())
 	b.indexDocument(c.GetTenant(), c.GetId(), old, c)
 	b.indexAgent(old, c)
 	b.retireSecrets(old, c)
@@ -166,7 +168,7 @@ func (b *Batch) PutClient(c *Client) {
 
 // DeleteClient removes a client and its index entries.
 func (b *Batch) DeleteClient(tenant, id string) {
-	old, _ := b.Client(tenant, id)
+	old := b.Client(tenant, id)
 	b.indexDocument(tenant, id, old, nil)
 	b.indexAgent(old, nil)
 	b.subscriberChanges.Clients = append(b.subscriberChanges.Clients, ClientRef{tenant, 0, id}) // its subscriptions go too
@@ -391,16 +393,6 @@ func readRecord[T any, P recordPointer[T]](b *Batch, key []byte) P {
 		return nil
 	}
 	return record
-}
-
-func nilIfNotFound[T any](m *T, err error) (*T, error) {
-	if errors.Is(err, storage.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return m, nil
 }
 
 // queueExpiry schedules the removal of a row at expiresAt (Unix seconds), rounded up to a whole minute.

@@ -48,7 +48,7 @@ func (e *BinEntry) Record() proto.Message {
 
 // BinEntry returns the last deleted record of a kind with this ID, or nil if the bin has none. It reads from disk.
 func (v *View) BinEntry(tenant, kind, id string) (*BinEntry, error) {
-	return nilIfNotFound(rowAt(v, &BinEntry{}, tableBin, tenant, kind, id))
+	return rowAt(v, &BinEntry{}, tableBin, tenant, kind, id)
 }
 
 // BinEntry is like View.BinEntry, but sees the batch's own writes.
@@ -111,8 +111,8 @@ func (v *View) WasDeletedBy(e *BinEntry, owner string) bool {
 // IsClientLostSince reports whether owner is a client that is deleted, or is newer than the deletion of e.
 func (v *View) IsClientLostSince(e *BinEntry, owner string) bool {
 	id, isClient := strings.CutPrefix(owner, ClientOwner)
-	client, exists := v.Client(e.GetTenant(), id)
-	return isClient && (!exists || client.GetCreatedAt() > e.GetDeletedAt())
+	client := v.Client(e.GetTenant(), id)
+	return isClient && (client == nil || client.GetCreatedAt() > e.GetDeletedAt())
 }
 
 // BinnedApplicationsOf returns the IDs of an owner's deleted applications, the oldest deletion first.

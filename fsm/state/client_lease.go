@@ -24,7 +24,7 @@ func (b *Batch) isFamilyLive(tenant, id string, now int64) bool {
 	}
 	a := f.GetAuthorization()
 	for _, target := range [...][2]string{{"client", a.GetClientId()}, {"subject", a.GetSubject()}} {
-		if r, ok := b.Revocation(tenant, "", target[0], target[1], 0); ok && r.coversToken(f.GetHead(), f.GetCreatedAt()/1000) {
+		if r := b.Revocation(tenant, "", target[0], target[1], 0); r.coversToken(f.GetHead(), f.GetCreatedAt()/1000) {
 			return false
 		}
 	}

@@ -14,7 +14,7 @@ func countKey(table byte, k plans.Key) []byte {
 
 // CountOf returns a count, or nil. It reads from disk.
 func (v *View) CountOf(k plans.Key) (*Count, error) {
-	return nilIfNotFound(rowAt(v, &Count{}, tableCounts, k.Tenant, k.API, k.Caller, subscription.KeyType(k.Sandbox)))
+	return rowAt(v, &Count{}, tableCounts, k.Tenant, k.API, k.Caller, subscription.KeyType(k.Sandbox))
 }
 
 // EachCount calls fn for each count whose key starts with the given tenant, API and caller, of which the last may be left out. It
@@ -33,7 +33,7 @@ func (v *View) EachCount(fn func(plans.Key, *Count) error, start ...string) erro
 
 // CountReporter returns what is logged of a gateway process, or nil. It reads from disk.
 func (v *View) CountReporter(id string) (*CountReporter, error) {
-	return nilIfNotFound(rowAt(v, &CountReporter{}, tableCountReporters, id))
+	return rowAt(v, &CountReporter{}, tableCountReporters, id)
 }
 
 // CountReporter returns what is logged of a gateway process, or nil.

@@ -16,7 +16,7 @@ const LeftByAPI = "left by api"
 
 // Deletion returns what the last deletion of a record has left, or nil. It reads from disk.
 func (v *View) Deletion(tenant, kind, id string) (*Deletion, error) {
-	return nilIfNotFound(rowAt(v, &Deletion{}, tableDeletions, tenant, kind, id))
+	return rowAt(v, &Deletion{}, tableDeletions, tenant, kind, id)
 }
 
 // DeletedAt returns when the record was deleted, in Unix seconds, or 0 if d is nil.

@@ -9,7 +9,7 @@ import (
 )
 
 // UserStore returns a tenant's user store by its domain name, ignoring case.
-func (v *View) UserStore(tenant, name string) (*UserStore, bool) {
+func (v *View) UserStore(tenant, name string) *UserStore {
 	return getRecord[*UserStore](v, userStoreKey(tenant, name))
 }
 
@@ -22,13 +22,13 @@ func (v *View) UserStores(tenant string) []*UserStore {
 }
 
 // UserStoreByID returns a tenant's user store by the ID that user records refer to.
-func (v *View) UserStoreByID(tenant, id string) (*UserStore, bool) {
+func (v *View) UserStoreByID(tenant, id string) *UserStore {
 	list := v.UserStores(tenant)
 	i := slices.IndexFunc(list, func(s *UserStore) bool { return s.GetId() == id })
 	if i < 0 {
-		return nil, false
+		return nil
 	}
-	return list[i], true
+	return list[i]
 }
 
 // PutUserStore writes a user store.
@@ -44,7 +44,7 @@ func userStoreKey(tenant, name string) []byte {
 }
 
 // KerberosRealm returns a tenant's Kerberos realm by its exact name.
-func (v *View) KerberosRealm(tenant, name string) (*KerberosRealm, bool) {
+func (v *View) KerberosRealm(tenant, name string) *KerberosRealm {
 	return getRecord[*KerberosRealm](v, storage.Key(tableKerberosRealms, tenant, name))
 }
 

@@ -52,7 +52,7 @@ func (t *Tenant) AllowsDocument(id string) bool {
 // ClientOf returns the client of an authorization request, or nil if there is none. A client by document has
 // no row until a user consents. Until then, the result is the copy in the request, whose generation is 0.
 func (v *View) ClientOf(r *AuthorizationRequest) *Client {
-	if c, ok := v.Client(r.GetTenant(), r.GetClientId()); ok {
+	if c := v.Client(r.GetTenant(), r.GetClientId()); c != nil {
 		return c
 	}
 	return r.GetUnstoredClient()

@@ -180,7 +180,7 @@ func (v *View) NoteOwnClient(p *Principal) (err error) {
 
 // FindKeyManager returns the key manager with this name and ID that a tenant uses, or nil.
 func (v *View) FindKeyManager(tenant, name string, id uint64) *KeyManager {
-	if m, ok := v.KeyManager(tenant, name); ok && m.GetId() == id {
+	if m := v.KeyManager(tenant, name); m != nil && m.GetId() == id {
 		return m
 	}
 	return nil

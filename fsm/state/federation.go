@@ -8,7 +8,7 @@ import (
 )
 
 // IdentityProvider returns a tenant's external identity provider by name.
-func (v *View) IdentityProvider(tenant, name string) (*IdentityProvider, bool) {
+func (v *View) IdentityProvider(tenant, name string) *IdentityProvider {
 	return getRecord[*IdentityProvider](v, storage.Key(tableIdentityProviders, tenant, name))
 }
 
@@ -20,13 +20,13 @@ func (v *View) IdentityProviders(tenant string) []*IdentityProvider {
 }
 
 // IdentityProviderByID returns a tenant's identity provider by the ID that user records refer to.
-func (v *View) IdentityProviderByID(tenant, id string) (*IdentityProvider, bool) {
+func (v *View) IdentityProviderByID(tenant, id string) *IdentityProvider {
 	list := v.IdentityProviders(tenant)
 	i := slices.IndexFunc(list, func(p *IdentityProvider) bool { return p.GetId() == id })
 	if i < 0 {
-		return nil, false
+		return nil
 	}
-	return list[i], true
+	return list[i]
 }
 
 // PutIdentityProvider writes one provider.
@@ -40,7 +40,7 @@ func (b *Batch) DeleteIdentityProvider(tenant, name string) {
 }
 
 // ServiceProvider returns a SAML service provider by its exact entity ID.
-func (v *View) ServiceProvider(tenant, entity string) (*ServiceProvider, bool) {
+func (v *View) ServiceProvider(tenant, entity string) *ServiceProvider {
 	return getRecord[*ServiceProvider](v, storage.Key(tableServiceProviders, tenant, entity))
 }
 

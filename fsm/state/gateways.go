@@ -74,7 +74,7 @@ func (v *View) UnknownInstances(known []*GatewayInstance) (unknown []*GatewayIns
 
 // GatewayInstance returns the record of a gateway process, or nil if there is none. It reads from disk.
 func (v *View) GatewayInstance(id string) (*GatewayInstance, error) {
-	return nilIfNotFound(rowAt(v, &GatewayInstance{}, tableGatewayInstances, id))
+	return rowAt(v, &GatewayInstance{}, tableGatewayInstances, id)
 }
 
 // GatewayInstances returns the records of all gateway processes. It reads from disk.

@@ -10,17 +10,30 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// rowAt reads and decodes a row from the store, or returns storage.ErrNotFound. The row may be newer than the
-// view's index, but never older.
+// valueAt reads a row from the store, and returns nil if there is none. The row may be newer than the view's index, but never older.
+func (v *View) valueAt(key []byte) ([]byte, error) {
+	value, err := v.db.Get(key)
+	switch {
+	case errors.Is(err, storage.ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, v.failRead(err)
+	case value == nil:
+		return []byte{}, nil
+	}
+	return value, nil
+}
 
+// rowAt is valueAt for a record, which it decodes.
 func rowAt[T proto.Message](v *View, into T, table byte, parts ...string) (T, error) {
 	var none T
-	raw, err := v.db.Get(storage.Key(table, parts...))
-	if err != nil {
+	raw, err := v.valueAt(storage.Key(table, parts...))
+	if raw == nil {
 		return none, err
 	}
+
 	if err := proto.Unmarshal(raw, into); err != nil {
-		return none, fmt.Errorf("row of table %#x: %w: the store is damaged", table, err)
+		return none, v.failRead(fmt.Errorf("row of table %#x: %w: the store is damaged", table, err))
 	}
 	return into, nil
 }
@@ -32,8 +45,8 @@ func (v *View) User(tenant, id string) (*User, error) {
 
 // UserByName returns the user whose case-folded name is key.
 func (v *View) UserByName(tenant, key string) (*User, error) {
-	id, err := v.db.Get(storage.Key(tableUsersByName, tenant, key))
-	if err != nil {
+	id, err := v.valueAt(storage.Key(tableUsersByName, tenant, key))
+	if id == nil {
 		return nil, err
 	}
 	return v.User(tenant, string(id))
@@ -84,13 +97,13 @@ func (x *Consent) FitsLimits() bool {
 // deleted client with the same ID.
 func (v *View) ValidConsent(tenant, user, client string) (*Consent, error) {
 	c, err := v.Consent(tenant, user, client)
-	if now, ok := v.Client(tenant, client); err == nil && ok && now.GetCreatedAt() > c.GetGrantedAt() {
-		return nil, storage.ErrNotFound
+	if now := v.Client(tenant, client); c != nil && now.GetCreatedAt() > c.GetGrantedAt() {
+		return nil, nil
 	}
 	return c, err
 }
 
-// ConsumedValue returns the record of a used one-time value, or storage.ErrNotFound.
+// ConsumedValue returns the record of a used one-time value, or nil.
 func (v *View) ConsumedValue(tenant, kind, id string) (*Consumed, error) {
 	return rowAt(v, &Consumed{}, tableConsumed, tenant, kind, id)
 }
@@ -167,12 +180,12 @@ func (v *View) PairwiseSubjects(tenant, user string) ([]string, error) {
 
 // UserBySubject returns the user for a sub value, which is a user ID or a pairwise subject.
 func (v *View) UserBySubject(tenant, subject string) (*User, error) {
-	id, err := v.db.Get(storage.Key(tablePairwise, tenant, subject))
-	switch {
-	case errors.Is(err, storage.ErrNotFound):
-		return v.User(tenant, subject)
-	case err != nil:
+	id, err := v.valueAt(storage.Key(tablePairwise, tenant, subject))
+	if err != nil {
 		return nil, err
+	}
+	if id == nil {
+		return v.User(tenant, subject)
 	}
 	return v.User(tenant, string(id))
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 
@@ -11,7 +10,7 @@ import (
 // MaxCrossAppRules limits the cross-app rules of a tenant.
 const MaxCrossAppRules = 1000
 
-// CrossAppRule returns one rule, or ErrNotFound. It reads from disk.
+// CrossAppRule returns one rule, or nil. It reads from disk.
 func (v *View) CrossAppRule(tenant, name string) (*CrossAppRule, error) {
 	return rowAt(v, &CrossAppRule{}, tableCrossAppRules, tenant, name)
 }
@@ -35,11 +34,11 @@ func (v *View) readCrossAppRules(tenant string, table byte, prefix ...string) ([
 	out := make([]*CrossAppRule, 0, len(names))
 	for _, name := range names {
 		r, err := v.CrossAppRule(tenant, name)
-		if errors.Is(err, ErrNotFound) { // deleted since the scan
-			continue
-		}
 		if err != nil {
 			return nil, err
+		}
+		if r == nil { // deleted since the scan
+			continue
 		}
 		out = append(out, r)
 	}

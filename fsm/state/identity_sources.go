@@ -19,7 +19,7 @@ func (v *View) IdentitySourceOf(u *User) string {
 	if u.GetScim().GetProvider() == "" {
 		return u.GetStore()
 	}
-	if p, ok := v.IdentityProvider(u.GetTenant(), u.GetScim().GetProvider()); ok {
+	if p := v.IdentityProvider(u.GetTenant(), u.GetScim().GetProvider()); p != nil {
 		return p.GetId()
 	}
 	return deletedProvider

@@ -23,7 +23,7 @@ func DeletedClientID(id string) string {
 }
 
 // TrustedIssuer returns a tenant's trusted issuer by its RecordName. The comparison is exact.
-func (v *View) TrustedIssuer(tenant, name string) (*TrustedIssuer, bool) {
+func (v *View) TrustedIssuer(tenant, name string) *TrustedIssuer {
 	return getRecord[*TrustedIssuer](v, storage.Key(tableTrustedIssuers, tenant, name))
 }
 

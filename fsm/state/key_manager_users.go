@@ -24,7 +24,7 @@ func (m *KeyManager) NamingClaims() (claims []string) {
 // KeyManagerBehind returns the key manager that is the same server as the provider p, and whose tokens name a user as p
 // does. It returns nil if there is none, or if p is nil.
 func (v *View) KeyManagerBehind(p *IdentityProvider) *KeyManager {
-	m, _ := v.KeyManagerOf(p.GetTenant(), p.GetIssuer())
+	m := v.KeyManagerOf(p.GetTenant(), p.GetIssuer())
 	claim := cmp.Or(p.GetSubjectClaim(), "sub")
 	isPairwise := claim == "sub" && m.GetType() == "entra" // it gives each application and API another one
 	isNamedAlike := !isPairwise && slices.Contains(m.NamingClaims(), claim)
@@ -55,7 +55,7 @@ func (v *View) AccountsElsewhere(u *User, credentials []*Credential, source *Sci
 		if link.Subject == "" {
 			continue
 		}
-		p, _ := v.IdentityProviderByID(u.GetTenant(), link.Provider)
+		p := v.IdentityProviderByID(u.GetTenant(), link.Provider)
 		if m := v.KeyManagerBehind(p); m != nil {
 			accounts = append(accounts, &Principal{
 				Tenant: u.GetTenant(), Manager: m, Kind: "subject", Target: link.Subject, ByAdmin: true, OnlyHere: true,

@@ -15,16 +15,15 @@ import (
 
 // KeyManager returns the tenant's key manager with this name, falling back to a global key manager. The
 // built-in key manager has a record only if its settings were changed.
-func (v *View) KeyManager(tenant, name string) (*KeyManager, bool) {
+func (v *View) KeyManager(tenant, name string) *KeyManager {
 	var buf [192]byte
-	if m, ok := getRecord[*KeyManager](v, appendKey(buf[:0], tableKeyManagers, tenant, name)); ok || tenant == GlobalTenant {
-		return m, ok
+	if m := getRecord[*KeyManager](v, appendKey(buf[:0], tableKeyManagers, tenant, name)); m != nil || tenant == GlobalTenant {
+		return m
 	}
-	m, ok := getRecord[*KeyManager](v, appendKey(buf[:0], tableKeyManagers, GlobalTenant, name))
-	if !m.GetGlobal() {
-		return nil, false
+	if m := getRecord[*KeyManager](v, appendKey(buf[:0], tableKeyManagers, GlobalTenant, name)); m.GetGlobal() {
+		return m
 	}
-	return m, ok
+	return nil
 }
 
 // GlobalTenant is the ID of the default tenant. Only its key managers can be made available to all tenants.
@@ -80,8 +79,7 @@ func (m *KeyManager) ClaimedIssuers() []string {
 
 // IssuerOwner returns the name of the tenant's own key manager with this issuer, or "".
 func (v *View) IssuerOwner(tenant, issuer string) string {
-	name, _ := getRecord[string](v, storage.Key(tableKeyManagersByIssuer, issuer, tenant))
-	return name
+	return getRecord[string](v, storage.Key(tableKeyManagersByIssuer, issuer, tenant))
 }
 
 // IssuerOwners calls fn for each key manager with this issuer in any tenant, until fn returns false.
@@ -98,23 +96,23 @@ func (v *View) IssuerOwners(issuer string, fn func(tenant, name string) bool) {
 
 // KeyManagerOf returns the key manager for an iss value, searching the tenant's own and then the global key
 // managers. It finds none for "".
-func (v *View) KeyManagerOf(tenant, issuer string) (*KeyManager, bool) {
+func (v *View) KeyManagerOf(tenant, issuer string) *KeyManager {
 	if issuer == "" {
-		return nil, false
+		return nil
 	}
 	for _, owner := range [...]string{tenant, GlobalTenant} {
-		m, ok := getRecord[*KeyManager](v, storage.Key(tableKeyManagers, owner, v.IssuerOwner(owner, issuer)))
-		if ok && (owner == tenant || m.GetGlobal()) {
-			return m, true
+		m := getRecord[*KeyManager](v, storage.Key(tableKeyManagers, owner, v.IssuerOwner(owner, issuer)))
+		if m != nil && (owner == tenant || m.GetGlobal()) {
+			return m
 		}
 	}
-	return nil, false
+	return nil
 }
 
 // RivalForIssuer returns the key manager that a tenant would use beside m, and that has this among its ClaimedIssuers, or nil.
 func (v *View) RivalForIssuer(m *KeyManager, issuer string) (rival *KeyManager) {
 	v.IssuerOwners(issuer, func(tenant, name string) bool {
-		if other, _ := v.KeyManager(tenant, name); m.standsBeside(other) {
+		if other := v.KeyManager(tenant, name); m.standsBeside(other) {
 			rival = other
 		}
 		return rival == nil
@@ -131,7 +129,7 @@ func (v *View) RivalForName(m *KeyManager) *KeyManager {
 		}
 	}
 	for _, tenant := range tenants {
-		if other, ok := v.KeyManager(tenant, m.GetName()); ok && m.standsBeside(other) {
+		if other := v.KeyManager(tenant, m.GetName()); other != nil && m.standsBeside(other) {
 			return other
 		}
 	}
@@ -159,7 +157,7 @@ func (m *KeyManager) AllowsExchange() bool {
 
 // KeyManagerKeys returns the last fetched signing keys of a key manager. tenant must be the key manager's
 // owner.
-func (v *View) KeyManagerKeys(tenant, name string) (*KeyManagerKeys, bool) {
+func (v *View) KeyManagerKeys(tenant, name string) *KeyManagerKeys {
 	return getRecord[*KeyManagerKeys](v, storage.Key(tableKeyManagerKeys, tenant, name))
 }
 
@@ -186,7 +184,7 @@ func (b *Batch) DeleteKeyManager(m *KeyManager) {
 
 // DeleteKeyManagerKeys deletes the stored signing keys of a key manager, if any.
 func (b *Batch) DeleteKeyManagerKeys(m *KeyManager) {
-	if _, ok := b.KeyManagerKeys(m.GetTenant(), m.GetName()); ok {
+	if b.KeyManagerKeys(m.GetTenant(), m.GetName()) != nil {
 		b.delete(storage.Key(tableKeyManagerKeys, m.GetTenant(), m.GetName()))
 	}
 }
@@ -267,7 +265,7 @@ func (v *View) KeyManagerUses(id uint64, kind, tenant string, limit int) ([]KeyM
 	return out, err
 }
 
-// API returns one API. The error is storage.ErrNotFound when there is none.
+// API returns one API, or nil.
 func (v *View) API(tenant, name string) (*API, error) {
 	return rowAt(v, &API{}, tableAPIs, tenant, name)
 }
@@ -367,12 +365,12 @@ func (m *KeyManager) RolesClaim() (claim string) {
 // KeysVersion returns a text that changes with the stored keys of the tenant's key manager for this issuer, or "" if there are none. A
 // node's own copy of those keys must not outlast it, or a key that gateways refuse would still count there.
 func (v *View) KeysVersion(tenant, issuer string) string {
-	m, ok := v.KeyManagerOf(tenant, issuer)
-	if !ok {
+	m := v.KeyManagerOf(tenant, issuer)
+	if m == nil {
 		return ""
 	}
-	keys, ok := v.KeyManagerKeys(m.GetTenant(), m.GetName())
-	if !ok {
+	keys := v.KeyManagerKeys(m.GetTenant(), m.GetName())
+	if keys == nil {
 		return ""
 	}
 	return " " + strconv.FormatInt(keys.GetFetchedAt(), 10)

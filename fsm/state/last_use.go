@@ -10,7 +10,7 @@ const (
 
 // LastUse returns the saved last use of a client or API key, or nil if there is none. It reads from disk.
 func (v *View) LastUse(tenant, kind, id string) (*LastUse, error) {
-	return nilIfNotFound(rowAt(v, &LastUse{}, tableLastUses, tenant, kind, id))
+	return rowAt(v, &LastUse{}, tableLastUses, tenant, kind, id)
 }
 
 // LastUse returns the saved last use of a client or API key, or nil if there is none.

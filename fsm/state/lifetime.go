@@ -96,13 +96,13 @@ func LongestAccessLifetime(t *Tenant, c *Client) int64 {
 // LongestTenantLifetime returns the longest lifetime that any token of the tenant can have, in seconds.
 // Deleted clients do not count, because their tokens are already revoked. It reads only memory.
 func (v *View) LongestTenantLifetime(tenant string) int64 {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	return max(LongestLifetime(t, nil), v.longestCounted(tenant, ofAllTokens))
 }
 
 // LongestTenantAccessLifetime is LongestTenantLifetime for access tokens and ID tokens alone.
 func (v *View) LongestTenantAccessLifetime(tenant string) int64 {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	return max(LongestAccessLifetime(t, nil), v.longestCounted(tenant, ofAccessTokens))
 }
 
@@ -143,7 +143,7 @@ func (b *Batch) countLifetimes(before, after []string) {
 	}
 	add := func(keys []string, change int) {
 		for _, key := range keys {
-			text, _ := getRecord[string](&b.View, []byte(key))
+			text := getRecord[string](&b.View, []byte(key))
 			count, _ := strconv.Atoi(text) // 0 without a row
 			if text = strconv.Itoa(count + change); count+change > 0 {
 				b.set([]byte(key), []byte(text), text)

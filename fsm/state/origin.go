@@ -91,10 +91,10 @@ func (v *View) HasEnded(tenant string, o *Origin, head uint64) bool {
 }
 
 func (v *View) isProviderEnabled(tenant, id string) bool {
-	if p, ok := v.IdentityProviderByID(tenant, id); ok {
+	if p := v.IdentityProviderByID(tenant, id); p != nil {
 		return !p.GetDisabled()
 	}
-	if s, ok := v.UserStoreByID(tenant, id); ok {
+	if s := v.UserStoreByID(tenant, id); s != nil {
 		return !s.GetDisabled()
 	}
 	return slices.ContainsFunc(v.KerberosRealms(tenant), func(r *KerberosRealm) bool { return r.GetId() == id && !r.GetDisabled() })
@@ -113,7 +113,7 @@ func (v *View) HasSessionEnded(s *Session, user *User) bool {
 // That includes the deletion of an earlier user with the same ID. Unlike a time, the number orders the writes of one
 // millisecond, and unlike an event, it never expires.
 func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
-	tenant, _ := v.Tenant(user.GetTenant())
+	tenant := v.Tenant(user.GetTenant())
 	return head < max(user.GetSessionsHead(), tenant.GetSessionsHead())
 }
 

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
@@ -14,10 +13,7 @@ import (
 
 // IssuerOfSubject returns the outside issuer that a sub belongs to, or "". It reads from disk.
 func (v *View) IssuerOfSubject(tenant, subject string) (string, error) {
-	issuer, err := v.db.Get(storage.Key(tableOutsideSubjects, tenant, subject))
-	if errors.Is(err, storage.ErrNotFound) {
-		return "", nil
-	}
+	issuer, err := v.valueAt(storage.Key(tableOutsideSubjects, tenant, subject))
 	return string(issuer), err
 }
 
@@ -34,10 +30,10 @@ func (b *Batch) PutIssuerOfSubject(tenant, subject, issuer string) {
 // SubjectNamespace returns the issuer whose names the given issuer uses. That is the issuer itself, unless an
 // administrator has said otherwise by shares_subjects_with, or has listed it among a key manager's issuers.
 func (v *View) SubjectNamespace(tenant, issuer string) string {
-	if i, _ := v.TrustedIssuer(tenant, issuer); i.GetSharesSubjectsWith() != "" {
+	if i := v.TrustedIssuer(tenant, issuer); i.GetSharesSubjectsWith() != "" {
 		issuer = i.GetSharesSubjectsWith()
 	}
-	if m, _ := v.KeyManagerOf(tenant, issuer); m.GetIssuer() != "" {
+	if m := v.KeyManagerOf(tenant, issuer); m.GetIssuer() != "" {
 		return m.GetIssuer()
 	}
 	return issuer

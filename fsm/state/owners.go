@@ -71,7 +71,7 @@ func (b *Batch) expireProviderLogin(l *ProviderLogin, now int64) {
 }
 
 func (b *Batch) isNeededForRechecks(l *ProviderLogin) bool {
-	if p, _ := b.IdentityProviderByID(l.GetTenant(), l.GetProvider()); p.GetRecheckAfter() == 0 {
+	if p := b.IdentityProviderByID(l.GetTenant(), l.GetProvider()); p.GetRecheckAfter() == 0 {
 		return false
 	}
 	if !b.isOwner(l.GetTenant(), l.GetUser()) {

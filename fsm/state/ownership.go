@@ -12,7 +12,7 @@ const MaxOwnerships = 10_000
 // IsOwnershipOfAPI reports whether the ownership record of this name belongs to an API.
 func IsOwnershipOfAPI(name string) bool { return strings.HasPrefix(name, "API/") }
 
-// Ownership returns one ownership record, or ErrNotFound. It reads from disk.
+// Ownership returns one ownership record, or nil. It reads from disk.
 func (v *View) Ownership(tenant, name string) (*Ownership, error) {
 	return rowAt(v, &Ownership{}, tableOwnerships, tenant, name)
 }

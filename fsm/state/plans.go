@@ -61,7 +61,7 @@ func CountRound(api *API, s *Subscription) int64 {
 
 // Plan returns a plan, or nil. It reads from disk.
 func (v *View) Plan(tenant, name string) (*Plan, error) {
-	return nilIfNotFound(rowAt(v, &Plan{}, tablePlans, tenant, name))
+	return rowAt(v, &Plan{}, tablePlans, tenant, name)
 }
 
 // PlanOf returns the plan that counts for a subscription, or nil if there is no limit. Both arguments may be nil.

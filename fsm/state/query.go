@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -255,7 +254,7 @@ func (v *View) FindOwnerships(tenant string, q Query) (found []*Ownership, next 
 // FindAPIKeys runs q on the IDs and names of a tenant's API keys. Unless they are "", application narrows it to its keys, and api
 // to those that name this API, or that name none and belong to an application with a subscription to it. At an open API they need none.
 func (v *View) FindAPIKeys(tenant, api, application string, q Query) (found []*APIKey, next string, err error) {
-	record, err := nilIfNotFound(v.API(tenant, api))
+	record, err := v.API(tenant, api)
 	if err != nil {
 		return nil, "", err
 	}
@@ -285,11 +284,8 @@ func (v *View) FindAPIKeys(tenant, api, application string, q Query) (found []*A
 		return found, next, err
 	}
 	next, err = v.scanQuery(storage.Key(tableAPIKeysByApplication, tenant, application), q, func(id, _ []byte) (bool, error) {
-		value, err := v.db.Get(storage.Key(tableAPIKeys, tenant, string(id)))
-		if errors.Is(err, ErrNotFound) { // revoked since the scan began
-			return false, nil
-		}
-		if err != nil {
+		value, err := v.valueAt(storage.Key(tableAPIKeys, tenant, string(id)))
+		if value == nil { // revoked since the scan began
 			return false, err
 		}
 		return add(id, value)

@@ -186,7 +186,7 @@ func (r Rules) isIn(name string, lookups ...Lookup) (bool, error) {
 
 // isNamedBy reports whether the stored version of a rule names target.
 func (r Rules) isNamedBy(rule, target Ref) (isNamed bool, err error) {
-	if tenant, _ := r.v.Tenant(r.tenant); rule.Kind == refRegistration {
+	if tenant := r.v.Tenant(r.tenant); rule.Kind == refRegistration {
 		_, references := describeRule(tenant)
 		return refersTo(references, target), nil
 	}
@@ -207,13 +207,13 @@ func (r Rules) has(ref Ref) (found bool) {
 	}
 	switch ref.Kind {
 	case RefScope:
-		_, found = r.v.Scope(r.tenant, ref.Name)
+		found = r.v.Scope(r.tenant, ref.Name) != nil
 	case RefRole:
-		_, found = r.v.Role(r.tenant, ref.Name)
+		found = r.v.Role(r.tenant, ref.Name) != nil
 	case RefIssuer:
-		_, found = r.v.TrustedIssuer(r.tenant, ref.Name)
+		found = r.v.TrustedIssuer(r.tenant, ref.Name) != nil
 	case RefGroup:
-		_, found = r.v.Group(r.tenant, ref.Name)
+		found = r.v.Group(r.tenant, ref.Name) != nil
 	}
 	return found
 }
@@ -227,8 +227,8 @@ func (r Rules) CheckWrite(record proto.Message, alongside ...Ref) error {
 		created = append(created, reference{kind: ref.Kind, names: []string{ref.Name}})
 	}
 	self, references := describeRule(record)
-	tenant, ok := r.v.Tenant(r.tenant)
-	if !ok {
+	tenant := r.v.Tenant(r.tenant)
+	if tenant == nil {
 		return nil
 	}
 	err := r.findMissing(tenant, self, references, created)
@@ -271,7 +271,7 @@ func (r Rules) findMissing(tenant *Tenant, self Ref, references, created []refer
 // IsLeftOver reports whether a role, a group or a scope was deleted, but users, clients or rules still name it. Creating it would give
 // it back to them, so nothing may do that as a side effect.
 func (r Rules) IsLeftOver(target Ref) (bool, error) {
-	if tenant, _ := r.v.Tenant(r.tenant); r.has(target) || target.Kind == RefScope && r.v.AllowsUnregistered(tenant, target.Name) {
+	if tenant := r.v.Tenant(r.tenant); r.has(target) || target.Kind == RefScope && r.v.AllowsUnregistered(tenant, target.Name) {
 		return false, nil
 	}
 	if target.Kind != RefScope { // rules may name a scope that has no record
@@ -305,7 +305,7 @@ func (r Rules) UsersOf(target Ref) ([]Ref, error) { return r.usersOf(target, mat
 
 // usersOf is UsersOf for up to limit rules of each kind.
 func (r Rules) usersOf(target Ref, limit int) (users []Ref, err error) {
-	tenant, _ := r.v.Tenant(r.tenant)
+	tenant := r.v.Tenant(r.tenant)
 	if self, references := describeRule(tenant); refersTo(references, target) {
 		users = append(users, self)
 	}
@@ -325,8 +325,8 @@ func (r Rules) CheckDeletion(target Ref) (err error) {
 		users, err = r.heldBackBy(target.Name, nil)
 	case target.Kind == RefIssuer && r.has(target):
 		// A key manager with the same issuer would exchange its tokens without its rules.
-		record, _ := r.v.TrustedIssuer(r.tenant, target.Name)
-		if m, _ := r.v.KeyManagerOf(r.tenant, record.GetIssuer()); m.AllowsExchange() {
+		record := r.v.TrustedIssuer(r.tenant, target.Name)
+		if m := r.v.KeyManagerOf(r.tenant, record.GetIssuer()); m.AllowsExchange() {
 			ref, _ := describeRule(m)
 			users = []Ref{ref}
 		}
@@ -360,15 +360,15 @@ func (r Rules) wouldOpen(target Ref) bool {
 	if target.Kind != RefScope {
 		return false
 	}
-	scope, _ := r.v.Scope(r.tenant, target.Name)
-	tenant, _ := r.v.Tenant(r.tenant)
+	scope := r.v.Scope(r.tenant, target.Name)
+	tenant := r.v.Tenant(r.tenant)
 	return scope.IsRestricted() && r.v.AllowsUnregistered(tenant, target.Name)
 }
 
 // guardedBy returns the APIs that name target, if that is a scope that is restricted or belongs to an API. Without its record, other
 // key managers alone would decide who gets it, and these APIs would give a later scope of its name.
 func (r Rules) guardedBy(target Ref) (users []Ref) {
-	if scope, _ := r.v.Scope(r.tenant, target.Name); target.Kind != RefScope || !scope.IsRestricted() && scope.GetApi() == "" {
+	if scope := r.v.Scope(r.tenant, target.Name); target.Kind != RefScope || !scope.IsRestricted() && scope.GetApi() == "" {
 		return nil
 	}
 	r.v.EachAPIWithScope(r.tenant, target.Name, func(api *AudienceRule) bool {
@@ -383,7 +383,7 @@ func (r Rules) denyingMembersOf(target Ref) (users []Ref) {
 	if target.Kind != RefGroup {
 		return nil
 	}
-	group, _ := r.v.Group(r.tenant, target.Name)
+	group := r.v.Group(r.tenant, target.Name)
 	for _, m := range r.v.KeyManagers(r.tenant) {
 		if m.deniesMembersOf(group) {
 			ref, _ := describeRule(m)
@@ -543,7 +543,7 @@ func (r Rules) NamesAudience(audience string) (bool, error) {
 // GivesClaims reports whether a claim rule applies only with this scope. It takes a failed read for a yes.
 func (r Rules) GivesClaims(scope string) bool {
 	namesIt := func(rule *ClaimRule) bool { return rule.GetScope() == scope }
-	tenant, _ := r.v.Tenant(r.tenant)
+	tenant := r.v.Tenant(r.tenant)
 	found := slices.ContainsFunc(tenant.GetSettings().GetClaimRules(), namesIt)
 	for _, other := range r.v.Scopes(r.tenant) {
 		found = found || slices.ContainsFunc(other.GetClaimRules(), namesIt)

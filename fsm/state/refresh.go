@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"strconv"
 )
 
@@ -27,8 +26,5 @@ func (v *View) RefreshSuccessor(f *RefreshFamily, number uint64) (sealed []byte,
 		return f.GetSuccessor(), f.GetGraceUntil(), nil
 	}
 	row, err := v.ConsumedValue(f.GetAuthorization().GetTenant(), earlierRefreshKind, earlierRefreshID(f, number))
-	if errors.Is(err, ErrNotFound) {
-		return nil, 0, nil
-	}
 	return row.GetSuccessor(), row.GetGraceUntil(), err
 }

@@ -3,7 +3,7 @@ package state
 import "github.com/keyraft/keyraft/storage"
 
 // InitialAccessToken returns one initial access token.
-func (v *View) InitialAccessToken(tenant, id string) (*InitialAccessToken, bool) {
+func (v *View) InitialAccessToken(tenant, id string) *InitialAccessToken {
 	return getRecord[*InitialAccessToken](v, storage.Key(tableInitialAccessTokens, tenant, id))
 }
 
@@ -14,7 +14,7 @@ func (v *View) InitialAccessTokens(tenant string) []*InitialAccessToken {
 
 // RegistrationCount returns the number of self-registered clients in a tenant.
 func (v *View) RegistrationCount(tenant string) uint64 {
-	r, _ := getRecord[*Registrations](v, storage.Key(tableRegistrations, tenant))
+	r := getRecord[*Registrations](v, storage.Key(tableRegistrations, tenant))
 	return r.GetClients()
 }
 

@@ -34,7 +34,7 @@ func (v *View) RetiredSecrets(tenant, client string) (all []*SecretHash, err err
 
 // IsRetiredCredential reports whether this is the keyed hash of a gateway's replaced credential. It reads from disk.
 func (v *View) IsRetiredCredential(hash [32]byte) (bool, error) {
-	row, err := nilIfNotFound(rowAt(v, &SecretHash{}, tableRetiredSecrets, GlobalTenant, gatewayHolder, hex.EncodeToString(hash[:])))
+	row, err := rowAt(v, &SecretHash{}, tableRetiredSecrets, GlobalTenant, gatewayHolder, hex.EncodeToString(hash[:]))
 	return row != nil, err
 }
 

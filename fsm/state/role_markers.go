@@ -79,7 +79,7 @@ func AllowsLess(old, next []string) bool {
 // RolesForScope returns the roles of which a user needs one to get a scope, unless another scope includes it. The caller
 // must not modify the result.
 func (v *View) RolesForScope(tenant, name string) []string {
-	scope, _ := v.Scope(tenant, name)
+	scope := v.Scope(tenant, name)
 	switch {
 	case name == oauth.ScopeCluster:
 		return v.RolesForScope(tenant, oauth.ScopeAdmin)
@@ -160,7 +160,7 @@ func (c *Client) HasMemberships() bool {
 // RolesProtect reports whether a scope gives nothing without a role: it has roles, and so has each scope that it includes.
 func (v *View) RolesProtect(tenant, name string) bool {
 	return !slices.ContainsFunc(v.WithIncluded(tenant, []string{name}), func(given string) bool {
-		scope, _ := v.Scope(tenant, given)
+		scope := v.Scope(tenant, given)
 		return len(scope.GetRoles()) == 0
 	})
 }

@@ -118,7 +118,7 @@ func (v *View) EachUserOfStore(tenant, store string, fn func(*User) error) error
 	})
 }
 
-// ScimSource returns one source, or ErrNotFound. It reads from disk.
+// ScimSource returns one source, or nil. It reads from disk.
 func (v *View) ScimSource(tenant, name string) (*ScimSource, error) {
 	return rowAt(v, &ScimSource{}, tableScimSources, tenant, name)
 }
@@ -150,7 +150,7 @@ func (b *Batch) DeleteScimSource(tenant, name string) {
 
 // ScimLeaver returns the mark on a term of ScimUser.KeyTerms, or nil. It reads from disk.
 func (v *View) ScimLeaver(tenant, source, term string) (*ScimLeaver, error) {
-	return nilIfNotFound(rowAt(v, &ScimLeaver{}, tableScimLeavers, tenant, source, term))
+	return rowAt(v, &ScimLeaver{}, tableScimLeavers, tenant, source, term)
 }
 
 // IsHeld reports whether somebody other than a SCIM source has disabled a user, who may be nil.

@@ -9,7 +9,7 @@ import (
 )
 
 // Scope returns one registered scope of a tenant.
-func (v *View) Scope(tenant, name string) (*Scope, bool) {
+func (v *View) Scope(tenant, name string) *Scope {
 	var buf [192]byte
 	return getRecord[*Scope](v, appendKey(buf[:0], tableScopes, tenant, name))
 }
@@ -23,15 +23,15 @@ func (v *View) Scopes(tenant string) []*Scope {
 var builtInRoles = []*Role{{Name: oauth.RoleAdmin}, {Name: oauth.RoleDeveloper}, {Name: oauth.RoleAPIDeveloper}, {Name: oauth.RolePartner}}
 
 // Role returns one role of a tenant.
-func (v *View) Role(tenant, name string) (*Role, bool) {
+func (v *View) Role(tenant, name string) *Role {
 	var buf [192]byte
-	if role, ok := getRecord[*Role](v, appendKey(buf[:0], tableRoles, tenant, name)); ok {
-		return role, true
+	if role := getRecord[*Role](v, appendKey(buf[:0], tableRoles, tenant, name)); role != nil {
+		return role
 	}
 	if i := slices.IndexFunc(builtInRoles, func(r *Role) bool { return r.GetName() == name }); i >= 0 {
-		return builtInRoles[i], true
+		return builtInRoles[i]
 	}
-	return nil, false
+	return nil
 }
 
 // Roles returns a tenant's stored roles, shortest name first.
@@ -43,7 +43,7 @@ func (v *View) Roles(tenant string) []*Role {
 func (v *View) AllRoles(tenant string) []*Role {
 	all := v.Roles(tenant)
 	for _, builtIn := range builtInRoles {
-		if role, _ := v.Role(tenant, builtIn.GetName()); role == builtIn {
+		if role := v.Role(tenant, builtIn.GetName()); role == builtIn {
 			all = append(all, role)
 		}
 	}
@@ -51,7 +51,7 @@ func (v *View) AllRoles(tenant string) []*Role {
 }
 
 // Group returns one group of a tenant.
-func (v *View) Group(tenant, name string) (*Group, bool) {
+func (v *View) Group(tenant, name string) *Group {
 	var buf [192]byte
 	return getRecord[*Group](v, appendKey(buf[:0], tableGroups, tenant, name))
 }
@@ -87,7 +87,7 @@ func (v *View) HoldsRole(user *User, role string) bool {
 		return false
 	}
 	if user.GetRoleSource() != "" && slices.Contains(user.GetStoreRoles(), role) {
-		if p, _ := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); p.RoleSource() != user.GetRoleSource() {
+		if p := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); p.RoleSource() != user.GetRoleSource() {
 			return false
 		}
 	}
@@ -117,10 +117,10 @@ func (p *IdentityProvider) RoleSource() string {
 // RoleMappingOf returns the role_mapping of the provider, directory or realm with the ID store. It returns
 // nil if that source is disabled or deleted.
 func (v *View) RoleMappingOf(tenant, store string) []*ClaimMapping {
-	if p, ok := v.IdentityProviderByID(tenant, store); ok && !p.GetDisabled() {
+	if p := v.IdentityProviderByID(tenant, store); p != nil && !p.GetDisabled() {
 		return p.GetRoleMapping()
 	}
-	if s, ok := v.UserStoreByID(tenant, store); ok && !s.GetDisabled() {
+	if s := v.UserStoreByID(tenant, store); s != nil && !s.GetDisabled() {
 		return s.GetRoleMapping()
 	}
 	for _, r := range v.KerberosRealms(tenant) {
@@ -133,12 +133,12 @@ func (v *View) RoleMappingOf(tenant, store string) []*ClaimMapping {
 
 func (v *View) hasRole(tenant string, user *User, roles []string, own func(role string) bool) bool {
 	return slices.ContainsFunc(roles, func(role string) bool {
-		if _, ok := v.Role(tenant, role); !ok {
+		if v.Role(tenant, role) == nil {
 			return false
 		}
 		return own(role) || slices.ContainsFunc(user.GetGroups(), func(name string) bool {
-			group, ok := v.Group(tenant, name)
-			return ok && slices.Contains(v.RolesGivenBy(group), role)
+			group := v.Group(tenant, name)
+			return group != nil && slices.Contains(v.RolesGivenBy(group), role)
 		})
 	})
 }
@@ -154,8 +154,8 @@ func (v *View) ScopeImplies(tenant, wide, narrow string) bool {
 	if wide == narrow {
 		return true
 	}
-	s, ok := v.Scope(tenant, wide)
-	if !ok || len(s.GetIncludes()) == 0 {
+	s := v.Scope(tenant, wide)
+	if s == nil || len(s.GetIncludes()) == 0 {
 		return false
 	}
 	seen := []string{wide}
@@ -169,7 +169,7 @@ func (v *View) ScopeImplies(tenant, wide, narrow string) bool {
 			continue
 		}
 		seen = append(seen, name)
-		if s, ok := v.Scope(tenant, name); ok {
+		if s := v.Scope(tenant, name); s != nil {
 			next = append(next, s.GetIncludes()...)
 		}
 	}
@@ -180,7 +180,7 @@ func (v *View) ScopeImplies(tenant, wide, narrow string) bool {
 func (v *View) WithIncluded(tenant string, scopes []string) []string {
 	all := slices.Clone(scopes)
 	for i := 0; i < len(all); i++ {
-		scope, _ := v.Scope(tenant, all[i])
+		scope := v.Scope(tenant, all[i])
 		for _, name := range scope.GetIncludes() {
 			if !slices.Contains(all, name) {
 				all = append(all, name)
@@ -193,7 +193,7 @@ func (v *View) WithIncluded(tenant string, scopes []string) []string {
 // KnowsScope reports whether a token or an API key of the tenant may have the scope at all. The state machine
 // calls it, so changing its results requires a new feature level.
 func (v *View) KnowsScope(t *Tenant, name string) bool {
-	_, registered := v.Scope(t.GetId(), name)
+	registered := v.Scope(t.GetId(), name) != nil
 	return registered || v.AllowsUnregistered(t, name)
 }
 
@@ -262,7 +262,7 @@ func (b *Batch) DeleteGroup(tenant, name string) { b.delete(storage.Key(tableGro
 func (v *View) RolesOf(u *User) []string {
 	all := slices.DeleteFunc(slices.Clone(u.GetRoles()), func(role string) bool { return !v.HoldsRole(u, role) })
 	for _, name := range u.GetGroups() {
-		if g, ok := v.Group(u.GetTenant(), name); ok {
+		if g := v.Group(u.GetTenant(), name); g != nil {
 			all = append(all, v.RolesGivenBy(g)...)
 		}
 	}
@@ -275,7 +275,7 @@ func (s *Scope) IsRestricted() bool { return len(s.GetRoles()) > 0 || s.GetAssig
 // OwnerOfAPI returns the owner of the API with this name, which is "" for the administrators. For some time, one that
 // is deleted, or that a scope awaits, has an owner too. exists is false if the name is free.
 func (v *View) OwnerOfAPI(tenant, name string) (owner string, exists bool, err error) {
-	api, err := nilIfNotFound(v.API(tenant, name))
+	api, err := v.API(tenant, name)
 	if api != nil || err != nil {
 		return api.GetOwner(), true, err
 	}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -31,9 +30,9 @@ func (v *View) CredentialsOf(tenant, user string) ([]*Credential, error) {
 	return credentialsOf(scan, tenant, user)
 }
 
-// UserByPasskey returns the id of the user whose passkey has this id.
+// UserByPasskey returns the id of the user whose passkey has this id, or "".
 func (v *View) UserByPasskey(tenant, passkey string) (string, error) {
-	id, err := v.db.Get(storage.Key(tableCredentialsByPasskey, tenant, passkey))
+	id, err := v.valueAt(storage.Key(tableCredentialsByPasskey, tenant, passkey))
 	return string(id), err
 }
 
@@ -47,13 +46,15 @@ func (v *View) ConsentsOf(tenant, user, after string, limit int) ([]string, erro
 			return current, err
 		}
 		for _, id := range ids {
-			if _, ok := v.Client(tenant, id); !ok {
+			if v.Client(tenant, id) == nil {
 				continue
 			}
-			if _, err := v.ValidConsent(tenant, user, id); err == nil {
-				current = append(current, id)
-			} else if !errors.Is(err, ErrNotFound) {
+			consent, err := v.ValidConsent(tenant, user, id)
+			if err != nil {
 				return nil, err
+			}
+			if consent != nil {
+				current = append(current, id)
 			}
 		}
 		after = ids[len(ids)-1]
@@ -66,7 +67,7 @@ const maxPrunedConsents = 4096
 // PruneConsents removes a user's consents for clients that no longer exist.
 func (b *Batch) PruneConsents(tenant, user string) {
 	for _, id := range must(lastParts(b.w.Scan, tableConsents, "", maxPrunedConsents, tenant, user)) {
-		if _, ok := b.Client(tenant, id); !ok {
+		if b.Client(tenant, id) == nil {
 			b.DeleteConsent(tenant, user, id)
 		}
 	}

@@ -102,7 +102,7 @@ type Defaults struct {
 
 // DefaultsOf returns who has one of the normalized audiences as the default, with up to limit clients and as many applications.
 func (r Rules) DefaultsOf(audiences []string, limit int) (d Defaults, err error) {
-	tenant, _ := r.v.Tenant(r.tenant)
+	tenant := r.v.Tenant(r.tenant)
 	d.Tenant = slices.Contains(audiences, oauth.NormalizeAudience(tenant.GetSettings().GetDefaultAudience()))
 
 	if d.Clients, err = lookUp(r.scan, r.tenant, clientsByDefaultAudience, limit, audiences...); err != nil {

@@ -46,5 +46,5 @@ func (v *View) ClientAdmits(c *Client, user *User) bool {
 	}
 
 	app, err := v.Application(c.GetTenant(), c.GetApplication())
-	return err == nil && app.GetOwner() == user.GetId()
+	return err == nil && app != nil && app.GetOwner() == user.GetId()
 }

@@ -44,7 +44,7 @@ func (v *View) UsersAtProvider(tenant, provider, kind, name string) ([]string, e
 
 // ProviderLogin returns a login, or nil if it has ended.
 func (v *View) ProviderLogin(tenant, user, id string) (*ProviderLogin, error) {
-	return nilIfNotFound(rowAt(v, &ProviderLogin{}, tableProviderLogins, tenant, user, id))
+	return rowAt(v, &ProviderLogin{}, tableProviderLogins, tenant, user, id)
 }
 
 // ProviderLogins returns a user's logins at all providers.
@@ -135,7 +135,7 @@ func (b *Batch) DeleteProviderRecords(tenant, user string) {
 
 // SignalStream returns the stream of a source, or nil.
 func (v *View) SignalStream(tenant, source string) (*SignalStream, error) {
-	return nilIfNotFound(rowAt(v, &SignalStream{}, tableSignalStreams, tenant, source))
+	return rowAt(v, &SignalStream{}, tableSignalStreams, tenant, source)
 }
 
 // SignalStreams returns the streams of all tenants.

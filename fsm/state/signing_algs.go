@@ -104,7 +104,7 @@ func NewAlgStates(keys []*SigningKey, mayBeCached bool) AlgStates {
 
 // AlgStates returns the states of the algorithms of t.
 func (v *View) AlgStates(t *Tenant) AlgStates {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	return NewAlgStates(v.SigningKeys(t.GetId()), KeysMayBeCached(cluster, t))
 }
 

@@ -29,6 +29,5 @@ func (v *View) MeasureTable(t *Table) (rows, bytes int, err error) {
 
 // HasTenant reports whether a tenant exists. Caches use it to forget deleted tenants.
 func (v *View) HasTenant(id string) bool {
-	_, ok := v.Tenant(id)
-	return ok
+	return v.Tenant(id) != nil
 }

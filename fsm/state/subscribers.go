@@ -36,12 +36,12 @@ func RootClientRef(tenant, claim string) ClientRef {
 
 // Subscriber returns a client's Subscriber, or nil.
 func (v *View) Subscriber(c ClientRef) (*Subscriber, error) {
-	return nilIfNotFound(rowAt(v, &Subscriber{}, tableSubscribers, c.Tenant, c.Holder()))
+	return rowAt(v, &Subscriber{}, tableSubscribers, c.Tenant, c.Holder())
 }
 
 // OwnerOf returns the owner of a holder that is one of the tenant's own applications, or "".
 func (v *View) OwnerOf(tenant, holder string) (string, error) {
-	s, err := nilIfNotFound(rowAt(v, &Subscriber{}, tableSubscribers, tenant, holder))
+	s, err := rowAt(v, &Subscriber{}, tableSubscribers, tenant, holder)
 	return s.GetOwner(), err
 }
 

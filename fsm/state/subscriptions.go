@@ -111,7 +111,7 @@ func SubscriberOf(holder string) string { return "subscriber " + holder }
 
 // Subscription returns a holder's subscription to an API, or nil.
 func (v *View) Subscription(tenant, api, holder string) (*Subscription, error) {
-	return nilIfNotFound(rowAt(v, &Subscription{}, tableSubscriptions, tenant, api, holder))
+	return rowAt(v, &Subscription{}, tableSubscriptions, tenant, api, holder)
 }
 
 // FindBlock returns one of the blocks at an API, or nil.
@@ -223,7 +223,7 @@ func (v *View) searchSubscriptions(tenant string, search *Search, isWide bool) (
 			_, found := slices.BinarySearch(named, id)
 			return found
 		}
-		row, _ := v.db.Get(storage.Key(tableApplications, cmp.Or(owner, tenant), id)) // after an error, the ID must do
+		row, _ := v.valueAt(storage.Key(tableApplications, cmp.Or(owner, tenant), id)) // after an error, the ID must do
 		return hasName(row)
 	}, err
 }

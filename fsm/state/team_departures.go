@@ -59,7 +59,7 @@ func (v *View) hasSecretFrom(k *ApplicationKey, then, now int64) bool {
 	if k.GetKeyManagerId() != 0 {
 		return k.GetSecretReplacedAt() <= then
 	}
-	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
+	client := v.Client(k.GetTenant(), k.GetConsumerKey())
 	return slices.ContainsFunc(client.GetSecrets(), func(s *SecretHash) bool {
 		return s.GetCreatedAt() <= then && (s.GetExpiresAt() == 0 || s.GetExpiresAt() > now)
 	})
@@ -77,7 +77,7 @@ func (v *View) listTeamDepartures(app *Application) ([]*TeamDeparture, error) {
 		if d.GetUser() == "" {
 			return slices.Contains(app.GetGroups(), d.GetGroup())
 		}
-		user, errUser := nilIfNotFound(v.User(app.GetTenant(), d.GetUser()))
+		user, errUser := v.User(app.GetTenant(), d.GetUser())
 		err = cmp.Or(err, errUser)
 		return d.GetLeftAt() < app.GetCreatedAt() || v.IsActive(user) && app.BelongsTo(user.GetId(), user.GetGroups())
 	})

@@ -138,11 +138,11 @@ func (v *View) CountResources(tenant string, limit int) ([]ResourceCount, error)
 	return out, nil
 }
 
-// TenantByHost returns the ID of the tenant that owns a host name. host must be in lower case and have no
+// TenantByHost returns the ID of the tenant that owns a host name, or "". host must be in lower case and have no
 // port. It does not allocate if no tenant has a host name.
-func (v *View) TenantByHost(host []byte) (string, bool) {
+func (v *View) TenantByHost(host []byte) string {
 	if len(host) > maxHost {
-		return "", false
+		return ""
 	}
 	var buf [maxHost + 3]byte
 	key := append(buf[:0], tableHosts, byte(len(host)>>8), byte(len(host)))
@@ -157,18 +157,13 @@ func (v *View) TenantTokens(tenant, after string, limit int) ([]string, error) {
 	return v.lastParts(tableTenantTokens, after, limit, tenant)
 }
 
-// TenantToken returns one admin token of a tenant by its id. The error is
-// storage.ErrNotFound when there is none.
+// TenantToken returns one admin token of a tenant by its id, or nil.
 func (v *View) TenantToken(tenant, id string) (*AdminToken, error) {
-	hash, err := v.db.Get(storage.Key(tableTenantTokens, tenant, id))
-	if err != nil {
+	hash, err := v.valueAt(storage.Key(tableTenantTokens, tenant, id))
+	if hash == nil {
 		return nil, err
 	}
-	t, ok := getRecord[*AdminToken](v, storage.Key(tableAdminTokens, string(hash)))
-	if !ok {
-		return nil, storage.ErrNotFound
-	}
-	return t, nil
+	return getRecord[*AdminToken](v, storage.Key(tableAdminTokens, string(hash))), nil
 }
 
 // PutHosts updates the host name index when a tenant changes from old to t.

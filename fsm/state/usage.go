@@ -30,7 +30,7 @@ func recentUsageKey(tenant, api string) []byte {
 // RecentUsage returns the figures of all an API's callers in the running hour and the 23 before. now is in seconds. It reads one row
 // from disk.
 func (v *View) RecentUsage(tenant, api string, now int64) (sum plans.Figures, err error) {
-	u, err := nilIfNotFound(rowAt(v, &Usage{}, tableUsage, tenant, api, "recent", "", ""))
+	u, err := rowAt(v, &Usage{}, tableUsage, tenant, api, "recent", "", "")
 	for _, hour := range u.GetIntervals() {
 		if hour.GetStart() >= plans.Hour.Shift(now, 1-recentHours) {
 			sum = sum.Plus(hour.Figures())
@@ -63,7 +63,7 @@ func (b *Batch) AddRecentUsage(tenant, api string, changes []*CountChange, now i
 
 // RunningUsage returns the latest usage of a caller, or nil. It reads from disk.
 func (v *View) RunningUsage(k plans.Key) (*RunningUsage, error) {
-	return nilIfNotFound(rowAt(v, &RunningUsage{}, tableRunningUsage, k.Tenant, k.API, k.Caller, subscription.KeyType(k.Sandbox)))
+	return rowAt(v, &RunningUsage{}, tableRunningUsage, k.Tenant, k.API, k.Caller, subscription.KeyType(k.Sandbox))
 }
 
 // RunningUsage returns the latest usage of a caller, which is empty if it has no row.
@@ -225,7 +225,7 @@ func (i *UsageInterval) Plus(more *UsageInterval) *UsageInterval {
 // LastKnownApplication returns an application, or only the name and the owner of one that was lately deleted, or nil.
 func (v *View) LastKnownApplication(tenant, id string) (*Application, error) {
 	app, err := v.Application(tenant, id)
-	if !errors.Is(err, ErrNotFound) {
+	if app != nil || err != nil {
 		return app, err
 	}
 

@@ -79,7 +79,7 @@ func (b *Batch) UserBySubject(tenant, subject string) *User {
 // SessionsAfter returns the time (Unix milliseconds) at or before which the user's sessions are invalid.
 // Events such as a password change or a tenant-wide revocation move this time forward.
 func (v *View) SessionsAfter(u *User) int64 {
-	t, _ := v.Tenant(u.GetTenant())
+	t := v.Tenant(u.GetTenant())
 	return max(u.GetSessionsAfter(), t.GetSessionsAfter())
 }
 
@@ -102,7 +102,7 @@ func (b *Batch) DeleteAttempts(tenant, user, class string) {
 	b.delete(storage.Key(tableAttempts, tenant, user, class))
 }
 
-// FailedAttempts returns a user's failed login counter, or storage.ErrNotFound. class selects the counter:
+// FailedAttempts returns a user's failed login counter, or nil. class selects the counter:
 // the user's known browsers are counted separately from other callers.
 func (v *View) FailedAttempts(tenant, user, class string) (*Attempts, error) {
 	return rowAt(v, &Attempts{}, tableAttempts, tenant, user, class)

@@ -8,7 +8,8 @@
 // A View is immutable and safe for concurrent use. Callers must not modify the records that it returns. A
 // Batch belongs to one goroutine.
 //
-// A missing row returns storage.ErrNotFound. Any other error means that the store is damaged or closed.
+// What is not there is nil, or "" for a name, in memory and on disk alike. An error always means that the store is damaged, broken or
+// closed, and comes with a nil record.
 package state
 
 import (
@@ -22,10 +23,6 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// ErrNotFound means that the requested row does not exist. It is the same error as
-// storage.ErrNotFound, so readers of a View do not need to import storage.
-var ErrNotFound = storage.ErrNotFound
-
 // View gives read access to the replicated state as of one Raft log index. Rows that are not in memory, such
 // as opaque tokens and events, come from disk and may be newer than that index, but never older.
 type View struct {
@@ -38,6 +35,7 @@ type View struct {
 	db          *storage.DB
 	host        *TenantHost
 	onRead      func(table byte) // see storage.Options.OnRead
+	inBatch     bool             // see failRead
 }
 
 // noteRead reports a read from memory.
@@ -134,7 +132,7 @@ func (v *View) load() error {
 
 	v.largeTables = large.finish()
 	v.tree = txn.CommitOnly()
-	v.cluster, _ = getRecord[*Cluster](v, keyCluster)
+	v.cluster = getRecord[*Cluster](v, keyCluster)
 	return nil
 }
 
@@ -150,7 +148,7 @@ func (v *View) Head() uint64 { return v.counters.Head }
 // PredatesRestore reports whether a record created at createdAt (Unix milliseconds) came from the last
 // restored backup. Such a record may lack changes that were made after the backup was taken.
 func (v *View) PredatesRestore(createdAt int64) bool {
-	c, _ := v.Cluster()
+	c := v.Cluster()
 	return c.GetRestoredAt() != 0 && createdAt <= c.GetRestoredAt()
 }
 
@@ -174,15 +172,15 @@ func (v *View) Counters() Counters { return v.counters }
 // Clock returns the cluster time in Unix milliseconds.
 func (v *View) Clock() int64 { return v.counters.Clock }
 
-// getRecord looks up a record in the in-memory tables.
-func getRecord[T any](v *View, key []byte) (T, bool) {
+// getRecord looks up a record in the in-memory tables, and returns the zero value if there is none.
+func getRecord[T any](v *View, key []byte) T {
 	v.noteRead(key[0])
 	got, ok := treeOf(v).Get(key)
 	if !ok {
 		var none T
-		return none, false
+		return none
 	}
-	return got.(T), true
+	return got.(T)
 }
 
 // eachRecord calls fn for each in-memory record with the key prefix, in key order, until fn returns false.
@@ -202,11 +200,11 @@ func allRecords[T any](v *View, prefix []byte) []T {
 	return out
 }
 
-// Cluster returns the cluster record, or false before the cluster is bootstrapped.
-func (v *View) Cluster() (*Cluster, bool) { return v.cluster, v.cluster != nil }
+// Cluster returns the cluster record, or nil before the cluster is bootstrapped.
+func (v *View) Cluster() *Cluster { return v.cluster }
 
 // Tenant returns one tenant.
-func (v *View) Tenant(id string) (*Tenant, bool) {
+func (v *View) Tenant(id string) *Tenant {
 	var buf [96]byte
 	return getRecord[*Tenant](v, storage.AppendString(append(buf[:0], tableTenants), id))
 }
@@ -229,15 +227,15 @@ func (v *View) TenantsAfter(after string, limit int) []*Tenant {
 }
 
 // Client returns one client. A miss costs as much as a hit, so that timing does not tell which IDs exist.
-func (v *View) Client(tenant, id string) (*Client, bool) {
+func (v *View) Client(tenant, id string) *Client {
 	v.noteRead(tableClients)
 	var buf [192]byte
 	row, ok := v.largeTables.get(appendKey(buf[:0], tableClients, tenant, id))
 	if !ok {
 		v.decoded.readDecoy()
-		return nil, false
+		return nil
 	}
-	return v.decoded.getOrDecode(row), true
+	return v.decoded.getOrDecode(row)
 }
 
 // ListClients returns up to limit clients of a tenant, starting after the given ID.
@@ -277,7 +275,7 @@ func (v *View) SigningKeys(tenant string) []*SigningKey {
 }
 
 // SigningKey returns one signing key.
-func (v *View) SigningKey(tenant, kid string) (*SigningKey, bool) {
+func (v *View) SigningKey(tenant, kid string) *SigningKey {
 	return getRecord[*SigningKey](v, storage.Key(tableSigningKeys, tenant, kid))
 }
 
@@ -295,18 +293,18 @@ func (v *View) AllClusterKeys() []*ClusterKey {
 }
 
 // Node returns one member of the cluster, removed ones included.
-func (v *View) Node(id string) (*Node, bool) { return getRecord[*Node](v, storage.Key(tableNodes, id)) }
+func (v *View) Node(id string) *Node { return getRecord[*Node](v, storage.Key(tableNodes, id)) }
 
 // Nodes returns all members by id, removed ones included.
 func (v *View) Nodes() []*Node { return allRecords[*Node](v, []byte{tableNodes}) }
 
 // JoinToken returns the join token with that hash.
-func (v *View) JoinToken(hash [32]byte) (*JoinToken, bool) {
+func (v *View) JoinToken(hash [32]byte) *JoinToken {
 	return getRecord[*JoinToken](v, storage.Key(tableJoinTokens, string(hash[:])))
 }
 
 // Gateway returns one registered gateway.
-func (v *View) Gateway(id string) (*Gateway, bool) {
+func (v *View) Gateway(id string) *Gateway {
 	return getRecord[*Gateway](v, storage.Key(tableGateways, id))
 }
 
@@ -314,25 +312,25 @@ func (v *View) Gateway(id string) (*Gateway, bool) {
 func (v *View) Gateways() []*Gateway { return allRecords[*Gateway](v, []byte{tableGateways}) }
 
 // GatewayByCredential returns the gateway whose credential has that hash.
-func (v *View) GatewayByCredential(hash [32]byte) (*Gateway, bool) {
-	id, ok := getRecord[string](v, storage.Key(tableGatewaysByCred, string(hash[:])))
-	if !ok {
-		return nil, false
+func (v *View) GatewayByCredential(hash [32]byte) *Gateway {
+	id := getRecord[string](v, storage.Key(tableGatewaysByCred, string(hash[:])))
+	if id == "" {
+		return nil
 	}
 	return v.Gateway(id)
 }
 
 // AdminToken returns the operator's token with that hash. It hides backup-only tokens, so that no caller can
 // mistake one for an operator's.
-func (v *View) AdminToken(hash [32]byte) (*AdminToken, bool) {
-	if t, ok := v.AdminOrBackupToken(hash); ok && !t.GetBackupOnly() {
-		return t, true
+func (v *View) AdminToken(hash [32]byte) *AdminToken {
+	if t := v.AdminOrBackupToken(hash); t != nil && !t.GetBackupOnly() {
+		return t
 	}
-	return nil, false
+	return nil
 }
 
 // AdminOrBackupToken is like AdminToken, but also finds a token that may only take backups.
-func (v *View) AdminOrBackupToken(hash [32]byte) (*AdminToken, bool) {
+func (v *View) AdminOrBackupToken(hash [32]byte) *AdminToken {
 	return getRecord[*AdminToken](v, storage.Key(tableAdminTokens, string(hash[:])))
 }
 
@@ -361,19 +359,15 @@ func (v *View) IsRevoked(tenant, issuer, kind, target string, head uint64, iat i
 	return 0, false
 }
 
-func (v *View) revocationAt(key []byte) (Revocation, bool) {
-	row, ok := v.largeTables.get(key)
-	if !ok {
-		return Revocation{}, false
-	}
-	return revocationOf(row), true
-}
-
 // Revocation looks up the stored revocation of a target, such as a client. A target can have two: one for all
 // its tokens, and one for tokens issued up to a given time. An issuedBefore of 0 selects the first; any other
-// value selects the second.
-func (v *View) Revocation(tenant, issuer, kind, target string, issuedBefore int64) (Revocation, bool) {
-	return v.revocationAt(revocationKey(tenant, issuer, kind, target, issuedBefore))
+// value selects the second. If there is none, the result is zero, and covers no token.
+func (v *View) Revocation(tenant, issuer, kind, target string, issuedBefore int64) Revocation {
+	row, ok := v.largeTables.get(revocationKey(tenant, issuer, kind, target, issuedBefore))
+	if !ok {
+		return Revocation{}
+	}
+	return revocationOf(row)
 }
 
 // coversToken reports whether r revokes a token. iat is the token's issue time, and head is the number of the
@@ -384,15 +378,15 @@ func (r Revocation) coversToken(head uint64, iat int64) bool {
 
 // HasRevocation reports whether the view holds the revocation e under the same sequence number.
 func (v *View) HasRevocation(e *Event) bool {
-	r, ok := v.Revocation(e.GetTenant(), e.GetIssuer(), e.GetKind(), e.GetTarget(), e.GetIssuedBefore())
-	return ok && r == indexRowOf(e.GetSeq(), e)
+	r := v.Revocation(e.GetTenant(), e.GetIssuer(), e.GetKind(), e.GetTarget(), e.GetIssuedBefore())
+	return r.Seq != 0 && r == indexRowOf(e.GetSeq(), e)
 }
 
 // OpaqueToken looks up an opaque token by its expiry time (in Unix minutes) and its hash. It returns
-// storage.ErrNotFound if there is no such token.
+// nil if there is no such token.
 func (v *View) OpaqueToken(minute uint64, hash [32]byte) (*OpaqueToken, error) {
-	raw, err := v.db.Get(opaqueKey(minute, hash))
-	if err != nil {
+	raw, err := v.valueAt(opaqueKey(minute, hash))
+	if raw == nil {
 		return nil, err
 	}
 	t := &OpaqueToken{}

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"errors"
-
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -22,9 +20,14 @@ func (v *View) DeviceRequest(tenant string, hash []byte) (*DeviceRequest, error)
 	return rowAt(v, &DeviceRequest{}, tableDevices, tenant, string(hash))
 }
 
-// DeviceByUserCode returns the device code hash of the pending request with this user code.
-func (v *View) DeviceByUserCode(tenant, code string) ([]byte, error) {
-	return v.db.Get(storage.Key(tableDevicesByUserCode, tenant, code))
+// DeviceByUserCode returns the pending request with this user code, and the hash of its device code.
+func (v *View) DeviceByUserCode(tenant, code string) (*DeviceRequest, []byte, error) {
+	hash, err := v.valueAt(storage.Key(tableDevicesByUserCode, tenant, code))
+	if hash == nil {
+		return nil, nil, err
+	}
+	r, err := v.DeviceRequest(tenant, hash)
+	return r, hash, err
 }
 
 // BackchannelRequest returns a CIBA request by the keyed hash of its auth_req_id.
@@ -34,8 +37,8 @@ func (v *View) BackchannelRequest(tenant string, hash []byte) (*BackchannelReque
 
 // BackchannelOf returns a user's pending CIBA request by its public ID, with the hash of its auth_req_id.
 func (v *View) BackchannelOf(tenant, user, id string) (*BackchannelRequest, []byte, error) {
-	hash, err := v.db.Get(storage.Key(tableBackchannelsByUser, tenant, user, id))
-	if err != nil {
+	hash, err := v.valueAt(storage.Key(tableBackchannelsByUser, tenant, user, id))
+	if hash == nil {
 		return nil, nil, err
 	}
 	r, err := v.BackchannelRequest(tenant, hash)
@@ -49,11 +52,8 @@ func (v *View) BackchannelsOf(tenant, user, after string, limit int) ([]string, 
 
 // IsConsumed reports whether a one-time value has been used.
 func (v *View) IsConsumed(tenant, kind, id string) (bool, error) {
-	_, err := v.db.Get(storage.Key(tableConsumed, tenant, kind, id))
-	if errors.Is(err, storage.ErrNotFound) {
-		return false, nil
-	}
-	return err == nil, err
+	row, err := v.valueAt(storage.Key(tableConsumed, tenant, kind, id))
+	return row != nil, err
 }
 
 // DeviceRequest returns a device request by the hash of its device code, or nil.

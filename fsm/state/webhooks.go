@@ -7,7 +7,7 @@ const MaxWebhooks = 100
 
 // Webhook returns one webhook, or nil. It reads from disk.
 func (v *View) Webhook(tenant, name string) (*Webhook, error) {
-	return nilIfNotFound(rowAt(v, &Webhook{}, tableWebhooks, tenant, name))
+	return rowAt(v, &Webhook{}, tableWebhooks, tenant, name)
 }
 
 // Webhooks returns the webhooks of a tenant. It reads from disk.

@@ -91,13 +91,13 @@ func (e *Engine) findClient(ctx context.Context, v *state.View, tenant, id strin
 	if e.cfg.Documents != nil && clients.IsURLID(id) {
 		return e.findURLClient(ctx, v, tenant, id)
 	}
-	if c, ok := v.Client(tenant, id); ok {
+	if c := v.Client(tenant, id); c != nil {
 		return v, c, nil
 	}
 	fresh, err := e.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, nil, clients.WrapViewError(err)
 	}
-	c, _ := fresh.Client(tenant, id)
+	c := fresh.Client(tenant, id)
 	return fresh, c, nil
 }

@@ -38,14 +38,14 @@ func isClientOf(v *state.View, r *state.AuthorizationRequest, client *state.Clie
 	if !client.HasDocument() {
 		return r.GetUnstoredClient() == nil && client.GetCreatedAt() == r.GetClientCreatedAt()
 	}
-	tenant, _ := v.Tenant(r.GetTenant())
+	tenant := v.Tenant(r.GetTenant())
 	return tenant.AllowsDocument(client.GetId()) && (r.GetUnstoredClient() != nil || client.GetCreatedAt() == r.GetClientCreatedAt())
 }
 
 // StoreClient creates the row of the request's client, if that is a client by document without a row. Call it
 // when the user has consented, before the consent is stored. It returns a view that includes the row.
 func (e *Engine) StoreClient(ctx context.Context, v *state.View, r *state.AuthorizationRequest, user *state.User) (*state.View, error) {
-	if _, stored := v.Client(r.GetTenant(), r.GetClientId()); stored || r.GetUnstoredClient() == nil {
+	if v.Client(r.GetTenant(), r.GetClientId()) != nil || r.GetUnstoredClient() == nil {
 		return v, nil
 	}
 	if err := e.cfg.Documents.StoreClient(ctx, v, r.GetUnstoredClient(), user.GetId()); err != nil {
@@ -66,10 +66,10 @@ func needsNewApproval(v *state.View, client *state.Client, r *state.Authorizatio
 		return false, nil
 	}
 	c, err := v.ValidConsent(r.GetTenant(), login.User.GetId(), r.GetClientId())
-	if errors.Is(err, state.ErrNotFound) {
-		return true, nil
+	if c == nil {
+		return true, err
 	}
-	return !containsAll(c.GetApprovals(), approvals), err
+	return !containsAll(c.GetApprovals(), approvals), nil
 }
 
 // ConsentApprovals returns what a consent to r must remember, besides its scopes and resources. Each item stands

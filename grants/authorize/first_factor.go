@@ -1,8 +1,6 @@
 package authorize
 
 import (
-	"errors"
-
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
@@ -37,10 +35,7 @@ func (e *Engine) FirstFactorUser(v *state.View, r *state.AuthorizationRequest) (
 		return nil, nil
 	}
 	user, err := v.User(r.GetTenant(), r.GetUser())
-	if err != nil {
-		if errors.Is(err, state.ErrNotFound) {
-			return nil, nil
-		}
+	if user == nil {
 		return nil, err
 	}
 	wereRevoked := v.SessionsAfter(user) != r.GetSessionsAfter() || v.HaveLoginsEnded(user, r.GetFirstFactorHead())

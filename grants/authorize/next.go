@@ -71,7 +71,7 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login Curren
 	if !isClientOf(v, r, client) || client.GetAgent().HasEnded(e.nowUnix(v)) || isExpired {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long, or its client is gone; start again at the application").ShownAs("refusal.login_expired")}
 	}
-	tenant, _ := v.Tenant(r.GetTenant())
+	tenant := v.Tenant(r.GetTenant())
 	if err := checkPresentRules(r, tenant, client); err != nil {
 		return 0, err
 	}
@@ -214,7 +214,7 @@ func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.Auth
 // before the request completes, the user is asked again.
 func (e *Engine) MarkConsented(v *state.View, r *state.AuthorizationRequest, user *state.User) error {
 	c, err := v.ValidConsent(r.GetTenant(), user.GetId(), r.GetClientId())
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return err
 	}
 	r.ConsentedAt = c.GetGrantedAt()
@@ -225,11 +225,11 @@ func (e *Engine) MarkConsented(v *state.View, r *state.AuthorizationRequest, use
 // consent does not cover.
 func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (bool, error) {
 	c, err := v.ValidConsent(r.GetTenant(), login.User.GetId(), r.GetClientId())
-	if errors.Is(err, state.ErrNotFound) {
-		return true, nil
-	}
 	if err != nil {
 		return false, err
+	}
+	if c == nil {
+		return true, nil
 	}
 	if at := r.GetConsentedAt(); at != 0 && at != c.GetGrantedAt() {
 		return true, nil
@@ -246,7 +246,7 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 func ConsentClaims(v *state.View, r *state.AuthorizationRequest, user *state.User) []string {
 	names := requestedClaims(v, r, user)
 	if client := v.ClientOf(r); client != nil && !client.IsApproved() {
-		tenant, _ := v.Tenant(r.GetTenant())
+		tenant := v.Tenant(r.GetTenant())
 		token := claims.Token{View: v, Tenant: tenant, Client: client, Scope: r.GetScope(), Principal: verify.PrincipalUser, User: user}
 		names = append(names, token.NeedingConsent()...)
 	}
@@ -299,8 +299,8 @@ func containsAll(have, want []string) bool {
 // FinishRequest builds the successful authorization response after the user has completed all steps. If r is
 // a pushed authorization request, it marks r as used (RFC 9126 §4).
 func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (*Response, error) {
-	client, ok := v.Client(r.GetTenant(), r.GetClientId())
-	if !ok || r.GetWaiting() != "" {
+	client := v.Client(r.GetTenant(), r.GetClientId())
+	if client == nil || r.GetWaiting() != "" {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application").ShownAs("refusal.client_gone")}
 	}
 	if r.GetPushed() != "" {
@@ -480,10 +480,12 @@ func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*s
 		return nil, refusal
 	}
 	// Report reuse before the user signs in. consumePushed makes the final check.
-	if _, err := v.ConsumedValue(r.GetTenant(), pushedKind, r.GetPushed()); err == nil {
-		return nil, &Failure{Err: errPushedUsed, Request: r}
-	} else if !errors.Is(err, state.ErrNotFound) {
+	used, err := v.ConsumedValue(r.GetTenant(), pushedKind, r.GetPushed())
+	if err != nil {
 		return nil, err
+	}
+	if used != nil {
+		return nil, &Failure{Err: errPushedUsed, Request: r}
 	}
 	return r, nil
 }

@@ -85,7 +85,7 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 	if err != nil {
 		return nil, err
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	isClientGone := client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v))
 	if isClientGone || t == nil || t.GetDisabled() {
 		cause := cmp.Or(clients.FindObstacle(t, client), "the agent has ended")
@@ -108,7 +108,7 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 
 // Push validates a pushed authorization request from an authenticated client (RFC 9126 §2.1).
 func (e *Engine) Push(ctx context.Context, v *state.View, client *state.Client, form Form) (*state.AuthorizationRequest, error) {
-	t, _ := v.Tenant(client.GetTenant())
+	t := v.Tenant(client.GetTenant())
 	if form.Get("request_uri") != "" {
 		return nil, oauth.InvalidRequest.With("request_uri is not allowed in a pushed request (RFC 9126 §2.1)")
 	}

@@ -51,8 +51,8 @@ func (e *Engine) sign(ctx context.Context, v *state.View, r *state.Authorization
 	if err != nil {
 		return nil, err
 	}
-	client, ok := v.Client(r.GetTenant(), r.GetClientId())
-	if !ok { // it was deleted meanwhile
+	client := v.Client(r.GetTenant(), r.GetClientId())
+	if client == nil { // it was deleted meanwhile
 		client = &state.Client{Tenant: r.GetTenant()}
 	}
 	signed, err := e.cfg.Minter.AppendSignedFor(ctx, nil, v, client, state.ForAuthorization, responseJWTType, payload)

@@ -24,7 +24,7 @@ func sessionStateLabel(tenant string) string { return "session state\x00" + tena
 func (e *Engine) appendSessionState(
 	params [][2]string, v *state.View, r *state.AuthorizationRequest, login CurrentLogin,
 ) ([][2]string, error) {
-	tenant, _ := v.Tenant(r.GetTenant())
+	tenant := v.Tenant(r.GetTenant())
 	origin := oauth.Origin(r.GetRedirectUri())
 	if !tenant.GetSettings().GetSessionManagement() || origin == "" || !slices.Contains(strings.Fields(r.GetScope()), "openid") {
 		return params, nil

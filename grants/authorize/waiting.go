@@ -85,8 +85,8 @@ func (e *Engine) attachClient(v *state.View, r *state.AuthorizationRequest, logi
 // ApproveRequest returns the authorization, with a new grant id, for a request whose user has completed all
 // steps.
 func (e *Engine) ApproveRequest(v *state.View, r *state.AuthorizationRequest, login CurrentLogin) (*state.Authorization, error) {
-	client, ok := v.Client(r.GetTenant(), r.GetClientId())
-	if !ok {
+	client := v.Client(r.GetTenant(), r.GetClientId())
+	if client == nil {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application").ShownAs("refusal.client_gone")}
 	}
 	a, err := e.newAuthorization(v, client, r, login)

@@ -4,7 +4,6 @@ package claims
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 
@@ -96,16 +95,16 @@ func CompleteIntrospection(v *state.View, response *tokens.Introspection) (err e
 		return nil
 	}
 	t := Token{View: v, Scope: response.Scope, Subject: response.Subject, Principal: response.Principal}
-	t.Tenant, _ = v.Tenant(response.Tenant)
-	t.Client, _ = v.Client(response.Tenant, response.ClientID)
+	t.Tenant = v.Tenant(response.Tenant)
+	t.Client = v.Client(response.Tenant, response.ClientID)
 	if len(t.rulesFor(clients.InIntrospection)) == 0 {
 		return nil
 	}
 	if t.Principal == verify.PrincipalUser {
-		if t.User, err = v.UserBySubject(response.Tenant, t.Subject); err == nil {
+		if t.User, err = v.UserBySubject(response.Tenant, t.Subject); t.User != nil {
 			err = t.LoadConsent()
 		}
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
 	}
@@ -119,11 +118,11 @@ func (t *Token) LoadConsent() error {
 		return nil
 	}
 	consent, err := t.View.ValidConsent(t.Tenant.GetId(), t.User.GetId(), t.Client.GetId())
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
+	if consent == nil {
+		return err
 	}
 	t.Consented = consent.GetClaims()
-	return err
+	return nil
 }
 
 // NeedingConsent returns the names of the claims that the client gets only if the user agrees. A name can repeat.
@@ -167,7 +166,7 @@ func (t *Token) rulesFor(target string) []*state.ClaimRule {
 	rules = dropCovered(rules, own)
 	var scopes []*state.Scope
 	for name := range strings.SplitSeq(t.Scope, " ") {
-		if scope, _ := t.View.Scope(t.Tenant.GetId(), name); len(scope.GetClaimRules()) > 0 {
+		if scope := t.View.Scope(t.Tenant.GetId(), name); len(scope.GetClaimRules()) > 0 {
 			scopes = append(scopes, scope)
 		}
 	}
@@ -190,7 +189,7 @@ func (t *Token) dropOverruled(rules []*state.ClaimRule, target string) []*state.
 		limits = t.appendMatching(limits, target, t.Client.GetClaimRules())
 	}
 	for _, id := range t.Client.GetAgent().GetAncestors() {
-		ancestor, _ := t.View.Client(t.Tenant.GetId(), id)
+		ancestor := t.View.Client(t.Tenant.GetId(), id)
 		limits = t.appendMatching(limits, target, ancestor.GetClaimRules())
 	}
 	for _, stronger := range limits {

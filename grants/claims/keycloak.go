@@ -44,7 +44,7 @@ func profileOf(c *state.Client) []*state.ClaimRule {
 
 // splitRole returns a role's client and name as Keycloak has them. client is "" for a role of the realm.
 func (t *Token) splitRole(stored string) (client, name string) {
-	role, _ := t.View.Role(t.Tenant.GetId(), stored)
+	role := t.View.Role(t.Tenant.GetId(), stored)
 	if name, isOfRealm := strings.CutPrefix(role.GetKeycloakName(), "/"); isOfRealm {
 		return "", name
 	}

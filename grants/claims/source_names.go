@@ -1,7 +1,6 @@
 package claims
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
@@ -32,7 +31,7 @@ func (t *Token) readsSourceNames(rule *state.ClaimRule) bool {
 	if rule.GetSource() != sourceUsername || t.User.GetStore() == "" {
 		return false
 	}
-	_, isOfProvider := t.View.IdentityProviderByID(t.Tenant.GetId(), t.User.GetStore())
+	isOfProvider := t.View.IdentityProviderByID(t.Tenant.GetId(), t.User.GetStore()) != nil
 	return isOfProvider
 }
 
@@ -43,7 +42,7 @@ func (t *Token) dropImpostors(rule *state.ClaimRule, items []string) []string {
 	}
 	var taken map[string]bool
 	return slices.DeleteFunc(items, func(item string) bool {
-		if group, _ := t.View.Group(t.Tenant.GetId(), unquote(item)); group.GetScim() == nil {
+		if group := t.View.Group(t.Tenant.GetId(), unquote(item)); group.GetScim() == nil {
 			return false
 		}
 		if taken == nil {
@@ -114,7 +113,7 @@ func (t *Token) namesAnotherSubject(rule *state.ClaimRule, value string) bool {
 	for _, peer := range t.findPeers(rule) {
 		namesClients := peer.GetSource() == clients.SourceSubject || peer.GetSource() == clients.SourceClientID
 		if id, ok := strings.CutPrefix(value, peer.GetPrefix()); ok && namesClients {
-			if _, isClient := t.View.Client(tenant, id); isClient {
+			if t.View.Client(tenant, id) != nil {
 				return true
 			}
 		}
@@ -136,6 +135,6 @@ func (t *Token) namesAnotherSubject(rule *state.ClaimRule, value string) bool {
 	}
 	return slices.ContainsFunc(names, func(name string) bool {
 		other, err := t.View.UserByName(tenant, identity.SCIMKey(name))
-		return !errors.Is(err, state.ErrNotFound) && other.GetId() != t.User.GetId()
+		return err != nil || other != nil && other.GetId() != t.User.GetId()
 	})
 }

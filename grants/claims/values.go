@@ -1,7 +1,7 @@
 package claims
 
 import (
-	"errors"
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -149,11 +149,9 @@ func (t *Token) readApplication(source string) string {
 	if t.application == nil && t.Client.GetApplication() != "" && t.Client.GetSharedBy() == "" {
 		app, err := t.View.Application(t.Tenant.GetId(), t.Client.GetApplication())
 		if err != nil {
-			if app = new(state.Application); !errors.Is(err, state.ErrNotFound) {
-				t.readErr = err
-			}
+			t.readErr = err
 		}
-		t.application = app
+		t.application = cmp.Or(app, new(state.Application))
 	}
 	name, isAttribute := strings.CutPrefix(source, clients.AttributeSource)
 	if !isAttribute && t.application.GetName() != "" {
@@ -173,7 +171,7 @@ func (t *Token) holderFor(rule *state.ClaimRule) *state.User {
 	case strings.HasPrefix(rule.GetSource(), clients.ClientSource):
 		return holderOf(t.Client)
 	case t.Principal == verify.PrincipalClient: // after an exchange, it is not the client that gets the token
-		subject, _ := t.View.Client(t.Tenant.GetId(), t.Subject)
+		subject := t.View.Client(t.Tenant.GetId(), t.Subject)
 		return holderOf(subject)
 	case t.Principal == verify.PrincipalWorkload && rule.GetSubjects() != clients.ForWorkloads: // its issuer chooses the roles
 		return nil

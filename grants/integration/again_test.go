@@ -94,7 +94,7 @@ func TestARevocationReachesIDTokens(t *testing.T) {
 			return err
 		},
 		"of the grant": func(w *testEnv, l *loginResult) error {
-			c, _ := w.FSM.View().Client("default", "app")
+			c := w.FSM.View().Client("default", "app")
 			return w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), c, l.refresh)
 		},
 		"by the code's second use": func(w *testEnv, l *loginResult) error {
@@ -270,7 +270,7 @@ func TestNoTokenIsTooLongToBeRevoked(t *testing.T) {
 	out, err := w.requestToken("app", "client_credentials", asked...)
 	if err != nil {
 		w.expectError("a token that nobody reads", nil, err, oauth.InvalidRequest)
-	} else if c, _ := w.FSM.View().Client("default", "app"); !w.isActive(out.Token) {
+	} else if c := w.FSM.View().Client("default", "app"); !w.isActive(out.Token) {
 		t.Errorf("a token of %d bytes is not active, and revoking it says %v", len(out.Token), w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), c, string(out.Token)))
 	}
 	out, err = w.requestToken("app", "client_credentials", asked[:8]...)

@@ -90,10 +90,10 @@ func TestAnAccessTokenVouchesOnlyForTheVerifiedAddress(t *testing.T) {
 // startChild makes the client "parent" an agent, and returns the ID of a new child.
 func (w *testEnv) startChild(request *clients.ChildRequest) string {
 	w.t.Helper()
-	parent, _ := w.FSM.View().Client("default", "parent")
+	parent := w.FSM.View().Client("default", "parent")
 	settings := clients.AgentSettings{Name: "parent", Owner: w.userID, Purpose: "Sorts orders", ExpiresAt: w.Now().Unix() + 3600}
 	must(w.svc.Clients.PutAgent(w.t.Context(), w.FSM.View(), "default", parent, nil, settings))(w.t)
-	parent, _ = w.FSM.View().Client("default", "parent")
+	parent = w.FSM.View().Client("default", "parent")
 	child, _, err := w.svc.Clients.StartChild(w.t.Context(), w.FSM.View(), parent, request)
 	require.NoError(w.t, err)
 	w.secrets[child.ClientID] = child.Secret()

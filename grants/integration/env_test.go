@@ -28,6 +28,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testserver"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
@@ -136,7 +137,7 @@ func must[T any](value T, err error) func(testing.TB) T {
 // putUser creates or updates the test user.
 func (w *testEnv) putUser(change func(*state.User)) {
 	w.t.Helper()
-	old, err := w.FSM.View().User("default", w.userID)
+	old, err := teststate.Required(w.FSM.View().User("default", w.userID))
 	u := &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Password: must(phraseHash())(w.t)}
 	if err == nil {
 		u = old
@@ -150,7 +151,7 @@ func (w *testEnv) putUser(change func(*state.User)) {
 func (w *testEnv) putTrustedIssuer(change func(*state.TrustedIssuer)) {
 	w.t.Helper()
 	i := &state.TrustedIssuer{Tenant: "default", Issuer: w.idp.issuer, Kind: "jwt", Jwks: w.idp.jwks(), MapToUser: true, TokenExchange: true}
-	if old, ok := w.FSM.View().TrustedIssuer("default", w.idp.issuer); ok {
+	if old := w.FSM.View().TrustedIssuer("default", w.idp.issuer); old != nil {
 		i = proto.CloneOf(old)
 	}
 	expect := i.GetGeneration()
@@ -161,7 +162,7 @@ func (w *testEnv) putTrustedIssuer(change func(*state.TrustedIssuer)) {
 // updateTenant changes the tenant's record.
 func (w *testEnv) updateTenant(change func(*state.Tenant)) {
 	w.t.Helper()
-	old, _ := w.FSM.View().Tenant("default")
+	old := w.FSM.View().Tenant("default")
 	next := &state.Tenant{Id: "default", DisplayName: old.GetDisplayName(), Settings: old.GetSettings()}
 	change(next)
 	w.MustPropose(w.t, &command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
@@ -187,7 +188,7 @@ func (w *testEnv) createClient(id string, change func(*clients.Registration)) {
 func (w *testEnv) createPublicClient(id string) {
 	w.t.Helper()
 	w.createClient(id, func(*clients.Registration) {})
-	public, _ := w.FSM.View().Client("default", id)
+	public := w.FSM.View().Client("default", id)
 	public = proto.CloneOf(public)
 	public.AuthMethod = string(oauth.AuthNone)
 	w.MustPropose(w.t, &command.PutClient{Client: public, Expect: public.GetGeneration()})
@@ -261,7 +262,7 @@ func decodePayload(t testing.TB, token string) map[string]any {
 func (w *testEnv) newCode(client, scope string) string {
 	w.t.Helper()
 	v := w.FSM.View()
-	c, _ := v.Client("default", client)
+	c := v.Client("default", client)
 	a := w.newAuthorization(client, scope)
 	return must(grants.SealCode(w.svc.Sealer, v, &state.AuthorizationCode{
 		Id: a.GetGrant(), ExpiresAt: w.Now().Unix() + 60, ClientCreatedAt: c.GetCreatedAt(), Epoch: v.Epoch(),
@@ -273,7 +274,7 @@ func (w *testEnv) newCode(client, scope string) string {
 // newAuthorization creates a session for alice and returns her authorization for the client.
 func (w *testEnv) newAuthorization(client, scope string) *state.Authorization {
 	w.t.Helper()
-	user := must(w.FSM.View().User("default", "u1"))(w.t)
+	user := must(teststate.Required(w.FSM.View().User("default", "u1")))(w.t)
 	sid := tokens.NewGrantID()
 	w.MustPropose(w.t, &command.PutSession{UserGeneration: user.GetGeneration(), Session: &state.Session{
 		Tenant: "default", Id: sid, User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
@@ -289,7 +290,7 @@ func (w *testEnv) newAuthorization(client, scope string) *state.Authorization {
 // approvedDeviceCode returns a device code that alice has approved.
 func (w *testEnv) approvedDeviceCode(client, scope string) string {
 	w.t.Helper()
-	c, _ := w.FSM.View().Client("default", client)
+	c := w.FSM.View().Client("default", client)
 	code := must(w.svc.Pending.StartDevice(w.t.Context(), w.FSM.View(), &state.DeviceRequest{
 		Tenant: "default", ClientId: client, ClientGeneration: c.GetGeneration(), Scope: scope, ScopeGiven: true,
 	}))(w.t)
@@ -304,7 +305,7 @@ func (w *testEnv) approvedDeviceCode(client, scope string) string {
 // approvedCIBARequest returns the ID of a CIBA request that alice has approved.
 func (w *testEnv) approvedCIBARequest(client, scope string) string {
 	w.t.Helper()
-	c, _ := w.FSM.View().Client("default", client)
+	c := w.FSM.View().Client("default", client)
 	id := must(w.svc.Pending.StartBackchannel(w.t.Context(), w.FSM.View(), &state.BackchannelRequest{
 		Tenant: "default", ClientId: client, ClientGeneration: c.GetGeneration(), Scope: scope, User: "u1",
 	}, 300))(w.t)

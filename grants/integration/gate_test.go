@@ -179,7 +179,7 @@ func gateConditions() []condition {
 // updateClient modifies a client's stored record directly.
 func (w *testEnv) updateClient(id string, change func(*state.Client)) {
 	w.t.Helper()
-	old, _ := w.FSM.View().Client("default", id)
+	old := w.FSM.View().Client("default", id)
 	next := proto.CloneOf(old) // the view may share the record
 	change(next)
 	w.MustPropose(w.t, &command.PutClient{Client: next, Expect: old.GetGeneration()})

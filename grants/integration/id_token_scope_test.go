@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -36,7 +37,7 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 	}
 	c := w.expectClaims(ask(w.login("app", "openid write").ID, "scope", "read"))
 	assert.Equal(t, "read", c["scope"], "what the granted scope includes")
-	u := must(w.FSM.View().User("default", "u1"))(t)
+	u := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	for name, extra := range map[string][]tokens.Claim{
 		"that does not tell":          nil,
 		"of a user who says it":       {{Name: "Login_Scope", JSON: []byte(`"read write"`)}},
@@ -60,7 +61,7 @@ func (w *testEnv) loginWith(change func(*state.Authorization)) *grants.Response 
 	a := w.newAuthorization("app", "openid read")
 	change(a)
 	v := w.FSM.View()
-	c, _ := v.Client("default", "app")
+	c := v.Client("default", "app")
 	code := must(grants.SealCode(w.svc.Sealer, v, &state.AuthorizationCode{
 		Id: a.GetGrant(), ExpiresAt: w.Now().Unix() + 60, ClientCreatedAt: c.GetCreatedAt(), Epoch: v.Epoch(), Authorization: a,
 	}))(w.t)
@@ -167,7 +168,7 @@ func TestAnIDTokenEndsWithAllThatWasExchangedFromIt(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	byClient := func(id string, token []byte) error {
-		client, _ := w.FSM.View().Client("default", id)
+		client := w.FSM.View().Client("default", id)
 		return w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), client, string(token))
 	}
 	byTarget := func(target tokens.Target) {

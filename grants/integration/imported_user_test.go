@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 const importedID = "c88e1944-a795-4045-9564-af4676e8519f"
@@ -62,8 +63,8 @@ func TestDeletedUserIsImportedAgain(t *testing.T) {
 		w.AdvanceClock(time.Second)
 		check = func() { // the import may stop before any write
 			v := w.FSM.View()
-			user, err := v.User("default", importedID)
-			if err == nil && !user.GetDisabled() && must(v.Session("default", "old"))(t).GetCreatedAt() > v.SessionsAfter(user) {
+			user, err := teststate.Required(v.User("default", importedID))
+			if err == nil && !user.GetDisabled() && must(teststate.Required(v.Session("default", "old")))(t).GetCreatedAt() > v.SessionsAfter(user) {
 				t.Error("the deleted user's session is valid again")
 			}
 		}
@@ -79,7 +80,7 @@ func TestAnImportedUserIsCompleteOrAbsent(t *testing.T) {
 	w := newTestEnvWithHook(t, func(command.Command) { check() })
 	check = func() {
 		v := w.FSM.View()
-		if user, err := v.User("default", importedID); err == nil {
+		if user, err := teststate.Required(v.User("default", importedID)); err == nil {
 			assert.True(t, user.GetDisabled(), "the user is disabled")
 			assert.Len(t, must(v.CredentialsOf("default", importedID))(t), 1, "her credentials")
 		}

@@ -105,7 +105,7 @@ func TestUnlimitedLifetimeNeedsTenantPermission(t *testing.T) {
 	assert.Equal(t, true, w.mustIntrospect(own.Token)["active"], "a token without an end has ended")
 	assert.Equal(t, true, w.mustIntrospect(login.Token)["active"], "a token without an end has ended")
 	next := must(w.requestToken("endless", "refresh_token", "refresh_token", string(login.Refresh)))(t)
-	client, _ := w.FSM.View().Client("default", "endless")
+	client := w.FSM.View().Client("default", "endless")
 	require.NoError(t, w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), client, string(own.Token)))
 	w.AdvanceClock(40 * 365 * 24 * time.Hour)
 	assert.Equal(t, false, w.mustIntrospect(own.Token)["active"], "a revocation has been forgotten before its token")

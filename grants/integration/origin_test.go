@@ -47,7 +47,7 @@ func TestAnApprovalCountsFromWhenItIsGiven(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	w.putDefaultConsent("app")
-	client, _ := w.FSM.View().Client("default", "app")
+	client := w.FSM.View().Client("default", "app")
 	code := must(w.svc.Pending.StartDevice(t.Context(), w.FSM.View(), &state.DeviceRequest{
 		Tenant: "default", ClientId: "app", ClientGeneration: client.GetGeneration(), Scope: "read", ScopeGiven: true,
 	}))(t)
@@ -92,7 +92,7 @@ func TestWithdrawingConsentEndsAPairwiseClientsFirstGrant(t *testing.T) {
 	w := newTestEnv(t)
 	w.createClient("pair", func(r *clients.Registration) { r.SubjectType = "pairwise" })
 	approve := func() string {
-		c, _ := w.FSM.View().Client("default", "pair")
+		c := w.FSM.View().Client("default", "pair")
 		code := must(w.svc.Pending.StartDevice(t.Context(), w.FSM.View(), &state.DeviceRequest{
 			Tenant: "default", ClientId: "pair", ClientGeneration: c.GetGeneration(), Scope: "read", ScopeGiven: true,
 		}))(t)

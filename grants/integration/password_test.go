@@ -72,14 +72,14 @@ func TestAPasswordsResourceIsNoConsent(t *testing.T) {
 	}})
 	w.MustPropose(t, &command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "app", Scopes: []string{"read"}}})
 	login := must(w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "read", "resource", orders))(t)
-	stored, _ := w.FSM.View().Client("default", "app")
+	stored := w.FSM.View().Client("default", "app")
 	client := proto.CloneOf(stored)
 	client.Resources, client.Approval = []string{api}, nil
 	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
 	_, err := w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh))
 	assert.ErrorContains(t, err, "has not consented to "+orders)
 
-	stored, _ = w.FSM.View().Client("default", "app")
+	stored = w.FSM.View().Client("default", "app")
 	client = proto.CloneOf(stored)
 	client.Resources = []string{api, orders}
 	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
@@ -92,13 +92,13 @@ func TestAGrantedScopesAudienceCountsAsConsent(t *testing.T) {
 	w := newTestEnv(t)
 	w.createClient("app", func(r *clients.Registration) { r.SkipConsent, r.Resources = false, []string{api, orders} })
 	w.allowPassword()
-	old, _ := w.FSM.View().Scope("default", "write")
+	old := w.FSM.View().Scope("default", "write")
 	scope := &state.Scope{Tenant: "default", Name: "write", Audiences: []string{orders}}
 	w.MustPropose(t, &command.PutScope{Scope: scope, Expect: old.GetGeneration()})
 	consent := &state.Consent{Tenant: "default", User: "u1", ClientId: "app", Scopes: []string{"read", "write"}}
 	w.MustPropose(t, &command.PutConsent{Consent: consent})
 	login := must(w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "read write", "resource", orders))(t)
-	stored, _ := w.FSM.View().Client("default", "app")
+	stored := w.FSM.View().Client("default", "app")
 	client := proto.CloneOf(stored)
 	client.Application, client.Approval = "shop", nil
 	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})

@@ -20,6 +20,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -148,7 +149,7 @@ func TestInvalidSubjectTokensAreRefused(t *testing.T) {
 	w := newExchangeEnv(t)
 	login := w.login("app", "openid read offline_access", "resource", api)
 	revoked := w.login("app", "read", "resource", api)
-	app, _ := w.FSM.View().Client("default", "app")
+	app := w.FSM.View().Client("default", "app")
 	require.NoError(t, w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), app, string(revoked.Token)))
 	w.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	evil := newIDP(t, "https://evil.example")
@@ -367,7 +368,7 @@ func TestRevokingRootTokenRevokesExchangedTokens(t *testing.T) {
 	t.Parallel()
 	for name, revoke := range map[string]func(w *testEnv, root *grants.Response, claims map[string]any) error{
 		"the client revokes it": func(w *testEnv, root *grants.Response, _ map[string]any) error {
-			app, _ := w.FSM.View().Client("default", "app")
+			app := w.FSM.View().Client("default", "app")
 			return w.svc.Revoker.RevokeToken(w.t.Context(), w.FSM.View(), app, string(root.Token))
 		},
 		"an operator revokes the token": func(w *testEnv, root *grants.Response, _ map[string]any) error {
@@ -472,7 +473,7 @@ func TestExchangeOfAnIDToken(t *testing.T) {
 	w.expectError("an audience that it may not exchange for", out, err, oauth.InvalidTarget)
 	// Ending all of the user's logins invalidates earlier ID tokens.
 	w.AdvanceClock(time.Second)
-	u := must(w.FSM.View().User("default", "u1"))(t)
+	u := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	w.MustPropose(t, &command.PutUser{User: u, Expect: u.GetGeneration(), EndLogins: true, RevokeUntil: w.Now().Unix() + 7200})
 	out, err = ask("scope", "read")
 	w.expectError("an ID token from before all logins ended", out, err, oauth.InvalidRequest)
@@ -493,13 +494,13 @@ func checkExchangeOfASession(t *testing.T, omitSID bool) {
 	t.Helper()
 	w := newExchangeEnv(t)
 	w.updateClient("app", func(c *state.Client) { c.IdTokenOmitSid = omitSID })
-	u := must(w.FSM.View().User("default", "u1"))(t)
+	u := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	w.MustPropose(t, &command.PutSession{UserGeneration: u.GetGeneration(), Session: &state.Session{
 		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
 		Amr: []string{"pwd"}, Acr: grants.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
 	v := w.FSM.View()
-	app, _ := v.Client("default", "app")
+	app := v.Client("default", "app")
 	code := must(grants.SealCode(w.svc.Sealer, v, &state.AuthorizationCode{
 		Id: "c1", ExpiresAt: w.Now().Unix() + 60, ClientCreatedAt: app.GetCreatedAt(), Epoch: v.Epoch(),
 		Authorization: &state.Authorization{
@@ -649,7 +650,7 @@ func TestExchangeAtAKeyManager(t *testing.T) {
 	}
 	put := func(change func(*state.KeyManager)) {
 		t.Helper()
-		old, _ := w.FSM.View().KeyManager("default", "partner")
+		old := w.FSM.View().KeyManager("default", "partner")
 		m := &state.KeyManager{
 			Tenant: "default", Name: "partner", Type: "oidc", Issuer: partner.issuer, TokenType: "exchanged", Alias: "https://partner.example/api",
 			CertificatesKind: "jwks", Certificates: keys, ClaimMappings: []*state.ClaimMapping{{Remote: "dept", Local: "department"}},

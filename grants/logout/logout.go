@@ -128,7 +128,7 @@ func New(cfg Config) (*Notifier, error) {
 func (n *Notifier) NotifyLogout(v *state.View, s *state.Session, clients []string) {
 	v = tokens.AtLoginIssuer(v, s.GetTenant(), s.GetLoginIssuer())
 	for _, id := range clients {
-		if c, ok := v.Client(s.GetTenant(), id); !ok || c.GetBackchannelLogoutUri() == "" {
+		if c := v.Client(s.GetTenant(), id); c == nil || c.GetBackchannelLogoutUri() == "" {
 			continue
 		}
 		if !n.add(delivery{address: address{s.GetTenant(), id}, user: s.GetUser(), sid: s.GetId(), host: v.TenantHost()}) {
@@ -279,8 +279,8 @@ func (n *Notifier) postLogoutToken(ctx context.Context, d delivery) error {
 		return err
 	}
 	v = v.ForHost(d.host)
-	client, ok := v.Client(d.tenant, d.client)
-	if !ok || client.GetBackchannelLogoutUri() == "" {
+	client := v.Client(d.tenant, d.client)
+	if client == nil || client.GetBackchannelLogoutUri() == "" {
 		return nil // the client was deleted or no longer has a logout URI
 	}
 	token, err := n.token(ctx, v, client, d)

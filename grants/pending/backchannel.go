@@ -2,7 +2,6 @@ package pending
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -75,10 +74,7 @@ func (r *Requests) ListPending(v *state.View, tenant, user string) ([]*state.Bac
 // request is stored. Both are nil if the request is missing or has expired.
 func (r *Requests) BackchannelOf(v *state.View, tenant, user, id string) (*state.BackchannelRequest, []byte, error) {
 	b, hash, err := v.BackchannelOf(tenant, user, id)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil, nil
-	}
-	if err != nil || r.IsExpired(v, b) {
+	if b == nil || r.IsExpired(v, b) {
 		return nil, nil, err
 	}
 	return b, hash, nil

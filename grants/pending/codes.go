@@ -3,7 +3,6 @@ package pending
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -113,11 +112,7 @@ func (r *Requests) reserveLookup(ctx context.Context, tenant, user string) error
 // findLookups returns the rate limit counter for entering device flow user codes, or nil if there is none.
 // subject is a user, or allUsers for the tenant-wide counter.
 func findLookups(v *state.View, tenant, subject string) (*state.Attempts, error) {
-	a, err := v.FailedAttempts(tenant, subject, attemptClass)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
-	return a, err
+	return v.FailedAttempts(tenant, subject, attemptClass)
 }
 
 func (r *Requests) recordAttempt(ctx context.Context, tenant, subject string, limit uint32) error {

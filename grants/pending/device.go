@@ -2,7 +2,6 @@ package pending
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -68,15 +67,11 @@ func (r *Requests) DeviceByUserCode(ctx context.Context, tenant, code, user, add
 	if err != nil {
 		return nil, nil, err
 	}
-	hash, err := v.DeviceByUserCode(tenant, code)
-	var d *state.DeviceRequest
-	if err == nil {
-		d, err = v.DeviceRequest(tenant, hash)
-	}
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	d, hash, err := v.DeviceByUserCode(tenant, code)
+	if err != nil {
 		return nil, nil, err
 	}
-	if err != nil || r.IsExpired(v, d) {
+	if d == nil || r.IsExpired(v, d) {
 		r.wrongCodes.Add(r.cfg.Now(), "", address)
 		if err := r.recordAttempt(ctx, tenant, allUsers, maxWrongOfTenant); err != nil {
 			return nil, nil, err
@@ -90,10 +85,7 @@ func (r *Requests) DeviceByUserCode(ctx context.Context, tenant, code, user, add
 // returns nil if the request is missing, expired or already decided.
 func (r *Requests) DeviceOf(v *state.View, tenant string, hash []byte) (*state.DeviceRequest, error) {
 	d, err := v.DeviceRequest(tenant, hash)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil || d.GetStatus() != state.StatusPending || r.IsExpired(v, d) {
+	if d == nil || d.GetStatus() != state.StatusPending || r.IsExpired(v, d) {
 		return nil, err
 	}
 	return d, nil

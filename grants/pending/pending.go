@@ -116,12 +116,12 @@ func findBySecret[R any](r *Requests, v *state.View, tenant, prefix, secret stri
 		sum := seal.Hash(key, []byte(secret))
 		hash = sum[:]
 		req, getErr = get(tenant, hash)
-		return errors.Is(getErr, state.ErrNotFound)
+		return req == nil && getErr == nil
 	})
-	if err != nil || errors.Is(getErr, state.ErrNotFound) {
+	if err != nil {
 		return nil, nil, err
 	}
-	if getErr != nil {
+	if req == nil {
 		return nil, nil, getErr
 	}
 	return req, hash, nil
@@ -145,8 +145,8 @@ func (r *Requests) IsExpired(v *state.View, w Request) bool {
 	if r.nowUnix(v) >= w.GetExpiresAt() || w.GetEpoch() != v.Epoch() {
 		return true
 	}
-	client, ok := v.Client(w.GetTenant(), w.GetClientId())
-	return ok && tokens.ClientRevokedSince(v, client, w.GetHead(), w.GetCreatedAt()/1000)
+	client := v.Client(w.GetTenant(), w.GetClientId())
+	return client != nil && tokens.ClientRevokedSince(v, client, w.GetHead(), w.GetCreatedAt()/1000)
 }
 
 // startError converts the result of storing a device or CIBA request to an error for the client, or nil on

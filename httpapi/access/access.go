@@ -8,7 +8,6 @@ package access
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -137,7 +136,7 @@ func (f *Authenticator) checkUnchanged(v *state.View, before *Caller) error {
 	if now == nil || before.toPrincipal(f.Now()).Power&^now.toPrincipal(f.Now()).Power != 0 {
 		return errEnded
 	}
-	if home, _ := v.Tenant(now.Tenant); home.GetDisabled() {
+	if home := v.Tenant(now.Tenant); home.GetDisabled() {
 		return ErrSuspended
 	}
 	return nil
@@ -162,15 +161,15 @@ func (f *Authenticator) LookupAdminToken(v *state.View, token string) (*state.Ad
 
 // lookupToken returns the record of an unexpired token, and whether the token is stored at all.
 func (f *Authenticator) lookupToken(
-	v *state.View, token string, byHash func([32]byte) (*state.AdminToken, bool),
+	v *state.View, token string, byHash func([32]byte) *state.AdminToken,
 ) (found *state.AdminToken, isStored bool, err error) {
 	err = f.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
-		t, ok := byHash(seal.Hash(key, []byte(token)))
-		if ok && (t.GetExpiresAt() == 0 || max(f.Now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
+		t := byHash(seal.Hash(key, []byte(token)))
+		if t != nil && (t.GetExpiresAt() == 0 || max(f.Now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
 			found = t
 		}
-		isStored = ok
-		return !ok
+		isStored = t != nil
+		return !isStored
 	})
 	return found, isStored, err
 }
@@ -218,7 +217,7 @@ func (f *Authenticator) resolveCaller(
 		}
 	}
 	var hash [32]byte
-	t, isStored, err := f.lookupToken(v, presented.Token, func(tried [32]byte) (*state.AdminToken, bool) {
+	t, isStored, err := f.lookupToken(v, presented.Token, func(tried [32]byte) *state.AdminToken {
 		hash = tried
 		return v.AdminOrBackupToken(hash)
 	})
@@ -255,8 +254,8 @@ func (f *Authenticator) resolveCaller(
 		return nil, oauth.InsufficientScope.Withf("the token needs the scope %s", strings.Join(scopes, " or "))
 	}
 	// Scopes removed from the client or user stop working here at once, before the token expires.
-	client, _ := v.Client(s.Tenant, s.ClientID)
-	tenant, _ := v.Tenant(s.Tenant)
+	client := v.Client(s.Tenant, s.ClientID)
+	tenant := v.Tenant(s.Tenant)
 	user, err := f.Introspector.UserOf(v, s)
 	if err != nil {
 		return nil, err
@@ -299,10 +298,10 @@ func (c *Caller) findRegistrant(v *state.View, client *state.Client) error {
 		return nil
 	}
 	user, err := v.User(c.Token.Tenant, id)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return err
 	}
-	if err != nil || !v.IsActive(user) || !v.HasRoleForScope(c.Token.Tenant, user, oauth.ScopeAdmin) {
+	if user == nil || !v.IsActive(user) || !v.HasRoleForScope(c.Token.Tenant, user, oauth.ScopeAdmin) {
 		return oauth.InsufficientScope.With("the user who has registered this client is no administrator any more; register another")
 	}
 	c.Registrant = user
@@ -315,7 +314,7 @@ func (f *Authenticator) verifyBinding(
 ) error {
 	cert, _ := httpapi.ClientCertificate(c)
 	presented.X5T = clients.CertThumbprint(cert)
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	base := tokens.IssuerOf(cluster, tokens.DefaultTenant)
 	if at := v.TenantHost(); at != nil {
 		base = at.Issuer

@@ -84,10 +84,10 @@ func (b Bin) lineOf(e *state.BinEntry) BinLine {
 		Kind: e.GetKind(), ID: e.GetId(), Name: cmp.Or(e.GetName(), e.GetId()), Owner: e.GetOwner(),
 		DeletedAt: e.GetDeletedAt() / 1000, DeletedBy: e.GetDeletedBy(), ExpiresAt: e.GetExpiresAt(),
 	}
-	if owner, err := b.View.User(b.Tenant, e.GetOwner()); err == nil {
+	if owner, _ := b.View.User(b.Tenant, e.GetOwner()); owner != nil {
 		line.OwnerName = owner.GetUsername()
 	}
-	if user, err := b.View.User(b.Tenant, e.GetDeletedBy()); err == nil {
+	if user, _ := b.View.User(b.Tenant, e.GetDeletedBy()); user != nil {
 		line.DeletedBy = "user " + user.GetUsername()
 	}
 	return line
@@ -138,7 +138,11 @@ func (b Bin) Undelete(ctx context.Context, kind, id string) error {
 		return err
 	}
 	c := &command.Undelete{Tenant: b.Tenant, RecordKind: kind, Id: id, Expect: e.GetGeneration()}
-	if owner, err := b.View.User(b.Tenant, e.GetApplication().GetOwner()); err == nil {
+	owner, err := b.View.User(b.Tenant, e.GetApplication().GetOwner())
+	if err != nil {
+		return err
+	}
+	if owner != nil {
 		c.Limit = applications.MaxPerOwner(b.View, owner)
 	}
 	err = b.Propose.Commit(ctx, c)
@@ -218,7 +222,11 @@ func (b Bin) findUserWithAddress(e *state.BinEntry) (string, error) {
 	const most = 100
 	ids, err := b.View.UsersByAddress(b.Tenant, e.GetUser().GetEmailKey(), most)
 	for _, id := range ids {
-		if u, _ := b.View.User(b.Tenant, id); id != e.GetId() && u.GetCreatedAt() >= e.GetDeletedAt() {
+		u, err := b.View.User(b.Tenant, id)
+		if err != nil {
+			return "", err
+		}
+		if id != e.GetId() && u.GetCreatedAt() >= e.GetDeletedAt() {
 			return fmt.Sprintf("the user %s has her email address", u.GetUsername()), nil
 		}
 	}
@@ -238,7 +246,7 @@ func (b Bin) findAPIAtRoute(e *state.BinEntry) (string, error) {
 }
 
 func (b Bin) findStoreWithName(e *state.BinEntry) (string, error) {
-	if _, isTaken := b.View.UserStore(b.Tenant, e.GetId()); isTaken {
+	if b.View.UserStore(b.Tenant, e.GetId()) != nil {
 		return "a user store has its name", nil
 	}
 	return "", nil

@@ -61,7 +61,7 @@ func GatewayByCertificate(
 		}
 	}
 	for _, name := range names {
-		if g, ok := v.GatewayByCredential(CertificateNameHash(name)); ok {
+		if g := v.GatewayByCredential(CertificateNameHash(name)); g != nil {
 			return g
 		}
 	}

@@ -33,7 +33,7 @@ func WithIdempotencyKey(
 		return ctx, InvalidField(name, "must have 1 to 255 visible ASCII characters; a random UUID is recommended")
 	}
 	path, _, _ := strings.Cut(string(c.Request.Header.RequestURI()), "?")
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	// A later tenant of this name starts afresh. So does a restore, which forgets answers but not that their secrets were revoked.
 	since := fmt.Sprint(t.GetCreatedAt(), " ", v.Epoch())
 	key := HashParts(tenant, since, caller.ID, string(c.Request.Header.Method()), path, value)

@@ -31,7 +31,7 @@ func NotifyKeyManager(v *state.View, credential string) *state.KeyManager {
 	if err != nil || !ok {
 		return nil
 	}
-	if m, ok := v.KeyManager(tenant, keyManager); ok && m.GetTenant() == tenant {
+	if m := v.KeyManager(tenant, keyManager); m != nil && m.GetTenant() == tenant {
 		return m
 	}
 	return nil

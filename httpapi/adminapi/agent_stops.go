@@ -2,7 +2,6 @@ package adminapi
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -188,12 +187,12 @@ func findExternalSubjects(r *request, linked, names []string) ([]string, error) 
 	var subjects []string
 	for _, subject := range candidates {
 		// A provider chooses these values. It must not be able to name another user, or a client.
-		_, isClient := r.view.Client(r.tenant, subject)
-		_, err := r.view.UserBySubject(r.tenant, subject)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		isClient := r.view.Client(r.tenant, subject) != nil
+		user, err := r.view.UserBySubject(r.tenant, subject)
+		if err != nil {
 			return nil, err
 		}
-		if err != nil && !isClient && !slices.Contains(subjects, subject) {
+		if user == nil && !isClient && !slices.Contains(subjects, subject) {
 			subjects = append(subjects, subject)
 		}
 	}
@@ -204,12 +203,12 @@ func findExternalSubjects(r *request, linked, names []string) ([]string, error) 
 // exchanges of it. If the JWT belongs to a key manager, the tenant's gateways refuse it too.
 func (a *api) stopExternalTree(ctx context.Context, r *request, token string, claims *verify.Claims) (tokens.Revoked, error) {
 	issuer := grants.IssuerOf(claims)
-	m, managed := r.view.KeyManagerOf(r.tenant, issuer)
-	if !managed && !r.view.HasTrustedIssuer(r.tenant, issuer) {
+	m := r.view.KeyManagerOf(r.tenant, issuer)
+	if m == nil && !r.view.HasTrustedIssuer(r.tenant, issuer) {
 		return tokens.Revoked{}, invalidField("token", "its issuer is neither a key manager nor a trusted issuer of this tenant, so there is nothing to stop")
 	}
 	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: tokenExpiry(token, a.Now())}
-	if managed { // the state machine also revokes the marker
+	if m != nil { // the state machine also revokes the marker
 		c.KeyManager, c.TargetKind, c.Target = m.GetName(), verify.KindToken, claims.TokenID()
 		c.ByAdmin, c.OnlyHere = true, true
 	} else {

@@ -107,7 +107,7 @@ func (a *api) writeChangedAgent(r *request, status int, id, secret string) (err 
 	if r.view, err = access.AwaitView(r.ctx, a.View, state.Stale); err != nil { // this node has applied the write
 		return err
 	}
-	c, _ := r.view.Client(r.tenant, id)
+	c := r.view.Client(r.tenant, id)
 	if c.GetAgent() == nil {
 		return errNoAgent
 	}

@@ -102,13 +102,15 @@ func (r *request) findUser(idOrName string) (*state.User, error) {
 		return nil, nil
 	}
 	user, err := r.view.User(r.tenant, idOrName)
-	if key, parseErr := identity.FoldName(idOrName); errors.Is(err, state.ErrNotFound) && parseErr == nil {
-		user, err = r.view.UserByName(r.tenant, key)
+	if user != nil || err != nil {
+		return user, err
 	}
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
+
+	key, err := identity.FoldName(idOrName)
+	if err != nil {
+		return nil, nil //nolint:nilerr // nobody has such a name
 	}
-	return user, err
+	return r.view.UserByName(r.tenant, key)
 }
 
 var errNoOwner = invalidField("owner", "the id or name of an enabled user of this tenant is needed")
@@ -185,7 +187,7 @@ func (a *api) createAgent(r *request) error {
 	}
 	var old *state.Client
 	if len(body.ClientID) <= maxID {
-		old, _ = r.view.Client(r.tenant, body.ClientID)
+		old = r.view.Client(r.tenant, body.ClientID)
 	}
 	if old.GetAgent() != nil {
 		return a.repeatCreation(r, old)
@@ -234,7 +236,7 @@ func (r *request) pathAgent() (*state.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c, _ := r.view.Client(r.tenant, id); c.GetAgent() != nil {
+	if c := r.view.Client(r.tenant, id); c.GetAgent() != nil {
 		return c, nil
 	}
 	return nil, errNoAgent

@@ -52,7 +52,7 @@ func (r *request) resolveOwner(named, stored string) (string, error) {
 		return named, nil
 	}
 	if id, isClient := strings.CutPrefix(named, state.ClientOwner); isClient && len(id) <= maxID {
-		if _, exists := r.view.Client(r.tenant, id); exists {
+		if r.view.Client(r.tenant, id) != nil {
 			return named, nil
 		}
 	}

@@ -80,10 +80,13 @@ func (r *request) pathAPI() (*state.API, error) {
 		return nil, err
 	}
 	s, err := r.viewer().FindAPI(name)
-	if errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return nil, err
+	}
+	if s == nil {
 		return nil, notFound("there is no such API")
 	}
-	return s, err
+	return s, nil
 }
 
 func (a *api) getConfirmation(r *request) error {

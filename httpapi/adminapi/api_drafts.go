@@ -52,11 +52,11 @@ func (a *api) followAPIWrite(r *request, name string, before *state.API) error {
 		return err
 	}
 	after, err := r.view.API(r.tenant, name)
-	if errors.Is(err, state.ErrNotFound) { // deleted meanwhile
-		return nil
-	}
 	if err != nil {
 		return err
+	}
+	if after == nil { // deleted meanwhile
+		return nil
 	}
 
 	if before.GetDraft() != nil && after.GetDraft() == nil && r.caller.IsAdmin() {
@@ -163,7 +163,7 @@ func appendChange(changes []apiimport.Change, kind, name, before, after string) 
 func settingsAsTexts(v *state.View, s *state.API) map[string]string {
 	body := apiBodyOf(v, s)
 	body.Context = strings.ReplaceAll(body.Context, "{version}", body.Version)
-	if user, err := v.User(s.GetTenant(), body.Owner); err == nil { // a group or a client has its name there already
+	if user, _ := v.User(s.GetTenant(), body.Owner); user != nil { // a group or a client has its name there already
 		body.Owner = cmp.Or(user.GetUsername(), body.Owner)
 	}
 	body.Operations = nil

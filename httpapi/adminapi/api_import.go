@@ -231,7 +231,7 @@ func (x *apiImport) readAPI(name string) error {
 	}
 
 	stored, err := x.view.API(x.tenant, name)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return err
 	}
 	x.stored = stored
@@ -319,6 +319,9 @@ func (x *apiImport) startFromPredecessor(body *apiBody) error {
 	earlier, err := x.view.API(x.tenant, x.in.Succeeds)
 	if err != nil {
 		return err
+	}
+	if earlier == nil {
+		return command.NotFound
 	}
 	if earlier.IsMCP() {
 		return invalidField("succeeds", "this is an MCP server, and a document describes none")
@@ -411,17 +414,17 @@ func (x *apiImport) planScopes() error {
 	if isAdmin && !x.put.GetApi().NamesBuiltIn() { // its scopes are those of other key managers
 		return nil
 	}
-	tenant, _ := x.view.Tenant(x.tenant)
+	tenant := x.view.Tenant(x.tenant)
 	usedBefore := x.old.AllScopes()
 	var shared []string
 	for _, name := range x.put.GetApi().AllScopes() {
 		wanted := x.document.Scopes[name]
-		stored, isRegistered := x.view.Scope(x.tenant, name)
+		stored := x.view.Scope(x.tenant, name)
 		isFree := len(wanted.Roles) == 0 && x.view.AllowsUnregistered(tenant, name)
 		// A record for a scope that needs none would take it from the clients of other APIs.
 		needsNoRecord := oauth.IsBuiltInScope(name) || isAdmin && isFree
 		switch _, wasUsed := slices.BinarySearch(usedBefore, name); {
-		case !isRegistered && !needsNoRecord:
+		case stored == nil && !needsNoRecord:
 			if err := x.planScope(name, wanted); err != nil {
 				return err
 			}
@@ -470,7 +473,7 @@ func (x *apiImport) planRole(name string) error {
 	if checkTexts(name, "", "") != nil || len(x.put.GetNewRoles()) > maxListed {
 		return invalidField("document", "the role %.100q cannot be created: its name is not valid, or the document has too many new roles", name)
 	}
-	if _, exists := x.view.Role(x.tenant, name); exists || slices.Contains(x.put.GetNewRoles(), name) {
+	if x.view.Role(x.tenant, name) != nil || slices.Contains(x.put.GetNewRoles(), name) {
 		return nil
 	}
 	if err := x.view.Rules(x.tenant).RefuseLeftOver("document", state.Ref{Kind: state.RefRole, Name: name}); err != nil {

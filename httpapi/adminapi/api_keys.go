@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"errors"
 	"net/netip"
 	"slices"
 	"strings"
@@ -86,8 +85,8 @@ func (r *request) isAPIKey(text string) bool {
 	if !ok || match.LooksLikeAPIKey(text) {
 		return text != ""
 	}
-	_, err := r.view.APIKey(r.tenant, hash.ID())
-	return err == nil || r.revokedBefore(verify.KindAPIKey, hash.ID())
+	key, _ := r.view.APIKey(r.tenant, hash.ID())
+	return key != nil || r.revokedBefore(verify.KindAPIKey, hash.ID())
 }
 
 // findAPIKey replaces the API key in t with the key's ID, so that the key's text reaches no log. It returns 404
@@ -109,7 +108,7 @@ func (r *request) findAPIKey(t *tokens.Target) error {
 		id = hash.ID()
 	}
 	*t = tokens.Target{APIKey: id}
-	if _, err := r.view.APIKey(r.tenant, id); !errors.Is(err, state.ErrNotFound) {
+	if key, err := r.view.APIKey(r.tenant, id); key != nil || err != nil {
 		return err
 	}
 	if r.revokedBefore(verify.KindAPIKey, id) {
@@ -129,8 +128,8 @@ func (r *request) findTenantOfAPIKey(id string) string {
 	}
 	all := r.view.Tenants()
 	i := slices.IndexFunc(all, func(t *state.Tenant) bool {
-		_, err := r.view.APIKey(t.GetId(), id)
-		return err == nil
+		key, _ := r.view.APIKey(t.GetId(), id)
+		return key != nil
 	})
 	if i < 0 {
 		return ""
@@ -152,10 +151,10 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 		return explain(gateway.Malformed), nil
 	}
 	row, err := r.view.APIKey(r.tenant, hash.ID())
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return explanation{}, err
 	}
-	if revocation, _ := r.view.Revocation(r.tenant, "", verify.KindAPIKey, hash.ID(), 0); revocation.Seq > row.GetHead() {
+	if revocation := r.view.Revocation(r.tenant, "", verify.KindAPIKey, hash.ID(), 0); revocation.Seq > row.GetHead() {
 		e := explain(gateway.Revoked)
 		e.Seq = revocation.Seq
 		return e, nil

@@ -43,7 +43,11 @@ func (r *request) checkKind(name string, in *apiBody) error {
 		return err
 	}
 	// A context that came from the old address follows the new one.
-	stored, _ := r.view.API(r.tenant, name)
+	stored, err := r.view.API(r.tenant, name)
+	if err != nil {
+		return err
+	}
+
 	old := r.ownVersion(stored)
 	if in.Context == "" || old.IsMCP() && in.Context == contextOf(old.GetAudience()[0]) {
 		in.Context = contextOf(in.Audience[0])

@@ -3,7 +3,6 @@ package adminapi
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -158,12 +157,12 @@ func (r *request) checkSuccession(name string, old *state.API, in *apiBody) erro
 
 	earlier, err := r.view.API(r.tenant, in.Succeeds[:min(len(in.Succeeds), maxNameLength+1)])
 	switch {
-	case errors.Is(err, state.ErrNotFound) && isKept:
-		return nil
-	case errors.Is(err, state.ErrNotFound), in.Succeeds == name:
-		return invalidField("succeeds", "there is no other API %q; name the earlier version, or none", access.SanitizeName(in.Succeeds))
 	case err != nil:
 		return err
+	case earlier == nil && isKept:
+		return nil
+	case earlier == nil, in.Succeeds == name:
+		return invalidField("succeeds", "there is no other API %q; name the earlier version, or none", access.SanitizeName(in.Succeeds))
 	case !isKept && !r.mayDecideFor(in.Succeeds):
 		return errNotYourVersion
 	case in.toRecord(r.tenant, name).SharesRouteWith(earlier):

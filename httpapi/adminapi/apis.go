@@ -89,13 +89,13 @@ func (a *api) apiCollection(r *request) *collection[apiBody] {
 			return nil
 		},
 		row: func(v *state.View, tenant, name string) (row[apiBody], bool) {
-			s, err := v.API(tenant, name)
+			s, _ := v.API(tenant, name)
 			before = s
 			line := r.apiRow(s)
 			if d, _ := r.readDocument(s); d != nil && r.mayDecideFor(name) { // a damaged one must not hide the API
 				line.Body.OpenAPI = &documentBody{Digest: d.Digest, Schemes: d.Schemes}
 			}
-			return line, err == nil
+			return line, s != nil
 		},
 		check: func(r *request, name string, in *apiBody) error {
 			if dropsDocument {
@@ -139,7 +139,7 @@ func (a *api) apiEndpoints() []endpoint {
 				return err
 			}
 			stored, err := r.view.API(r.tenant, name)
-			if err != nil && !errors.Is(err, state.ErrNotFound) {
+			if err != nil {
 				return err
 			}
 			if viewer := r.viewer(); !viewer.Sees(stored) {
@@ -305,7 +305,11 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := checkList("audience", in.Audience); err != nil {
 		return err
 	}
-	stored, _ := r.view.API(r.tenant, name)
+	stored, err := r.view.API(r.tenant, name)
+	if err != nil {
+		return err
+	}
+
 	old := r.ownVersion(stored)
 	if err := r.checkAccess(in, old); err != nil {
 		return err
@@ -380,8 +384,8 @@ func (r *request) checkKeyManagers(old *state.API, in *apiBody) error {
 	}
 	in.refs = nil
 	for _, name := range in.KeyManagers {
-		m, ok := r.view.KeyManager(r.tenant, name)
-		if !ok && name != match.Resident {
+		m := r.view.KeyManager(r.tenant, name)
+		if m == nil && name != match.Resident {
 			return invalidField("key_managers", "there is no key manager %q; there are: %s", access.SanitizeName(name), r.keyManagerNames())
 		}
 		ref := &state.KeyManagerRef{Name: name, Id: m.GetId()}

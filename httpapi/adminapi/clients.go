@@ -83,7 +83,7 @@ func (r *request) showWaiting(c *clients.Registered) {
 	if c.SharedBy == "" {
 		return
 	}
-	if row, ok := r.view.Client(r.tenant, c.ClientID); ok && row.GetGeneration() == c.Generation {
+	if row := r.view.Client(r.tenant, c.ClientID); row != nil && row.GetGeneration() == c.Generation {
 		c.Waiting = clients.WaitingFor(r.view, row)
 	}
 }
@@ -96,8 +96,8 @@ func (a *api) listClients(r *request) error {
 		},
 		Cursor: (*state.Client).GetId,
 		Lookup: func(id string) (*state.Client, bool, error) {
-			c, ok := r.view.Client(r.tenant, id)
-			return c, ok, nil
+			c := r.view.Client(r.tenant, id)
+			return c, c != nil, nil
 		},
 	}, func(c *state.Client) *clients.Registered { return clients.Describe(r.view, c, r.now()) })
 }
@@ -116,8 +116,8 @@ func (r *request) pathClientID(segment string) string {
 
 // pathClient returns the client named by the {id} path segment, or a 404 error.
 func (r *request) pathClient() (*clients.Registered, error) {
-	c, ok := r.view.Client(r.tenant, r.pathClientID("id"))
-	if !ok {
+	c := r.view.Client(r.tenant, r.pathClientID("id"))
+	if c == nil {
 		return nil, notFound("there is no such client")
 	}
 	return clients.Describe(r.view, c, r.now()), nil
@@ -232,7 +232,7 @@ func (a *api) previewChange(r *request) error {
 	if err := r.patchedClient(&c.Registration, patch, reg); err != nil {
 		return err
 	}
-	old, _ := r.view.Client(r.tenant, c.ClientID)
+	old := r.view.Client(r.tenant, c.ClientID)
 	return a.writeClientPreview(r, old, reg)
 }
 

@@ -167,7 +167,7 @@ func (a *api) admitMember(r *request) error {
 	if !isValidNodeID(in.NodeID) {
 		return invalidField("node_id", "1 to 64 characters from a-z, 0-9 and hyphen")
 	}
-	if n, ok := r.view.Node(in.NodeID); ok && !n.GetRemoved() {
+	if n := r.view.Node(in.NodeID); n != nil && !n.GetRemoved() {
 		return conflictError("exists", "node_id", "a node with this id is already a member; choose another id, or remove that node first")
 	}
 	return a.issueJoinToken(r, in.NodeID, in.Suffrage, in.TTL)
@@ -191,7 +191,7 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 		return invalidField("suffrage", "voter or nonvoter")
 	}
 	if hash := command.CallerFrom(r.ctx).GetAdminToken(); len(hash) == sha256.Size { // once that has expired, nobody can revoke it
-		if maker, _ := r.view.AdminOrBackupToken([sha256.Size]byte(hash)); maker.GetExpiresAt() != 0 {
+		if maker := r.view.AdminOrBackupToken([sha256.Size]byte(hash)); maker.GetExpiresAt() != 0 {
 			ttl = max(min(ttl, time.UnixMilli(maker.GetExpiresAt()).Sub(a.Now())), time.Second)
 		}
 	}
@@ -199,7 +199,7 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 	if err != nil {
 		return err
 	}
-	here, _ := r.view.Node(a.Cluster.Status().NodeID)
+	here := r.view.Node(a.Cluster.Status().NodeID)
 	line := a.Cluster.Setup.formatCommand(here.GetApiAddr(), token, nodeID, suffrage == "nonvoter")
 	warnings := a.Cluster.Setup.listWarnings()
 	if voters := countVoters(r.view); suffrage != "nonvoter" && voters > 1 && voters%2 == 1 {

@@ -2,7 +2,6 @@ package adminapi
 
 import (
 	"cmp"
-	"errors"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -48,10 +47,8 @@ func crossAppCollection(readErr *error) *collection[crossAppBody] {
 				return row[crossAppBody]{}, false
 			}
 			rule, err := v.CrossAppRule(tenant, name)
-			if !errors.Is(err, state.ErrNotFound) {
-				*readErr = cmp.Or(*readErr, err)
-			}
-			return crossAppRowOf(rule), err == nil
+			*readErr = cmp.Or(*readErr, err)
+			return crossAppRowOf(rule), rule != nil
 		},
 		check: checkCrossAppRule,
 		put: func(tenant string, in *row[crossAppBody], expect uint64) command.Command {

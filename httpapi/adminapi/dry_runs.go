@@ -289,7 +289,7 @@ func (d *DryRuns) findCaller(c *fasthttp.RequestCtx) (*access.Caller, *state.Vie
 	if caller == nil {
 		return nil, nil, errToken
 	}
-	if home, _ := v.Tenant(caller.Tenant); home.GetDisabled() {
+	if home := v.Tenant(caller.Tenant); home.GetDisabled() {
 		return nil, nil, access.ErrSuspended
 	}
 	return caller, v, nil

@@ -173,8 +173,7 @@ func (r *request) checkTenantAccess(e *endpoint) error {
 		}
 		return nil
 	}
-	_, ok := r.view.Tenant(r.tenant)
-	if !ok || r.caller.Tenant != "" && r.caller.Tenant != r.tenant {
+	if r.view.Tenant(r.tenant) == nil || r.caller.Tenant != "" && r.caller.Tenant != r.tenant {
 		return errNoTenant
 	}
 	return r.checkNotSuspended(r.tenant)

@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,7 +58,7 @@ func (q *explainQuery) record(v *state.View, name string) *state.KeyManager {
 	if q.draft.GetName() == name {
 		return q.draft
 	}
-	m, _ := v.KeyManager(q.tenant, name)
+	m := v.KeyManager(q.tenant, name)
 	return m
 }
 
@@ -151,9 +150,9 @@ func (q *explainQuery) addDeprecation(e explanation, now time.Time) explanation 
 func (a *api) rulesFor(r *request, q *explainQuery) error {
 	q.tenant = r.tenant
 	var c match.Change
-	cluster, _ := r.view.Cluster()
-	t, _ := r.view.Tenant(r.tenant)
-	own, _ := r.view.KeyManager(r.tenant, match.Resident)
+	cluster := r.view.Cluster()
+	t := r.view.Tenant(r.tenant)
+	own := r.view.KeyManager(r.tenant, match.Resident)
 	resident := &match.Manager{Tenant: r.tenant, Name: match.Resident, Own: true, Disabled: t.GetDisabled() || own.GetDisabled()}
 	resident.DefaultAudience = t.GetSettings().GetDefaultAudience()
 	for _, issuer := range append([]string{tokens.IssuerOf(cluster, r.tenant)}, tokens.OtherIssuers(cluster, t)...) {
@@ -172,10 +171,10 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 	}
 	if q.API != "" {
 		row, err := r.viewer().FindAPI(q.API)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
-		if err == nil {
+		if row != nil {
 			form := keymanagers.PublishedAPI(row)
 			q.api = form.BuildRules()
 		}
@@ -377,7 +376,7 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 		return explanation{}, err
 	}
 	lacksOwnKey := reason == gateway.UnknownKey && q.manager.Own
-	if k, ok := r.view.SigningKey(r.tenant, t.Header.KeyID); lacksOwnKey && ok && k.GetStatus() == "revoked" {
+	if k := r.view.SigningKey(r.tenant, t.Header.KeyID); lacksOwnKey && k != nil && k.GetStatus() == "revoked" {
 		e := q.explainRefusal(gateway.Revoked).withDetail("its signing key was revoked")
 		e.Rule = "signing_key"
 		return e, nil
@@ -443,7 +442,7 @@ func (a *api) publishedManager(r *request, q *explainQuery) (*wire.Manager, erro
 		return &wire.Manager{Tenant: m.Tenant, Name: m.Name, Issuers: m.Issuers, JWKS: set}, err
 	}
 	row := q.record(r.view, m.Name)
-	previous, _ := r.view.KeyManagerKeys(m.Tenant, m.Name)
+	previous := r.view.KeyManagerKeys(m.Tenant, m.Name)
 	return new(keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)), nil
 }
 
@@ -452,7 +451,7 @@ func (a *api) publishedManager(r *request, q *explainQuery) (*wire.Manager, erro
 // claim to be newer than the revocation, because anyone with the key can forge that claim.
 func findRevocation(v *state.View, tenant string, m *match.Manager, c *verify.Claims) (detail string, seq uint64) {
 	if !m.Own {
-		row, _ := v.KeyManager(tenant, m.Name)
+		row := v.KeyManager(tenant, m.Name)
 		found, ok := keymanagers.FindRevocation(v, tenant, row, c)
 		if !ok {
 			return "", 0

@@ -30,8 +30,8 @@ func namesOtherManager(t *tokens.Target) bool {
 
 // principalAt returns whom t names at another key manager. Nothing tells whether that client or subject exists.
 func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
-	m, ok := r.view.KeyManager(r.tenant, t.KeyManager)
-	if !ok {
+	m := r.view.KeyManager(r.tenant, t.KeyManager)
+	if m == nil {
 		return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_manager", "the tenant has no such key manager")
 	}
 	p := &state.Principal{Tenant: r.tenant, Manager: m, ByAdmin: true, OnlyHere: r.caller.Tenant != ""}

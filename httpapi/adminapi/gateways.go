@@ -108,8 +108,8 @@ func (a *api) createGateway(r *request) error {
 	if err := a.refreshView(r); err != nil { // return only a credential that is actually stored
 		return err
 	}
-	row, ok := r.view.Gateway(id)
-	if !ok || !bytes.Equal(row.GetCredential(), hash[:]) {
+	row := r.view.Gateway(id)
+	if row == nil || !bytes.Equal(row.GetCredential(), hash[:]) {
 		return conflictError("gone", "Idempotency-Key", "the gateway created with this key no longer exists; register it again with a new key")
 	}
 	if err := a.ensureUniqueName(r, row); err != nil {
@@ -130,7 +130,7 @@ func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown s
 		return "", hash, invalidField("credential", "a gateway with a certificate_name has no credential; leave it out")
 	case in.Certificate != "":
 		hash = access.CertificateNameHash(in.Certificate)
-		if g, ok := r.view.GatewayByCredential(hash); ok && g.GetId() != id {
+		if g := r.view.GatewayByCredential(hash); g != nil && g.GetId() != id {
 			err = conflictError("exists", "certificate_name", "this certificate name already belongs to the gateway %s", g.GetId())
 		}
 		return "", hash, err
@@ -144,7 +144,7 @@ func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown s
 	isCurrent := false // it may be retired under an older version of the key
 	err = a.Shared.ForEachVersion(r.view, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(in.Credential))
-		g, _ := r.view.GatewayByCredential(hash)
+		g := r.view.GatewayByCredential(hash)
 		isCurrent, refusal = g.GetId() == id, cmp.Or(refusal, checkUnused(r.view, hash))
 		return !isCurrent
 	})
@@ -160,8 +160,8 @@ func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown s
 
 // checkUnused refuses the hash of a credential that is in use or has been replaced.
 func checkUnused(v *state.View, hash [32]byte) error {
-	_, isGateway := v.GatewayByCredential(hash)
-	if _, isAdmin := v.AdminToken(hash); isAdmin || isGateway {
+	isGateway := v.GatewayByCredential(hash) != nil
+	if v.AdminToken(hash) != nil || isGateway {
 		return conflictError("conflict", "credential", "this credential is in use already; choose another")
 	}
 	isRetired, err := v.IsRetiredCredential(hash)
@@ -174,7 +174,7 @@ func checkUnused(v *state.View, hash [32]byte) error {
 // pathGateway returns the gateway whose ID or name is in the path.
 func (r *request) pathGateway() (*state.Gateway, error) {
 	id := httpapi.PathParam(r.RequestCtx, "id")
-	if g, ok := r.view.Gateway(id); ok {
+	if g := r.view.Gateway(id); g != nil {
 		return g, nil
 	}
 	for _, g := range r.view.Gateways() {
@@ -257,7 +257,7 @@ func (r *request) checkGateway(name string, tenants []string) error {
 		return invalidField("tenants", "at most 1000; leave it out for all")
 	}
 	for i, t := range tenants {
-		if _, ok := r.view.Tenant(t); !ok {
+		if r.view.Tenant(t) == nil {
 			return invalidField("tenants", "one of the tenants does not exist")
 		}
 		if slices.Contains(tenants[:i], t) {
@@ -318,7 +318,7 @@ func (a *api) listGateways(r *request) error {
 		}
 	}
 	for _, s := range seen {
-		if _, ok := r.view.Gateway(s.Gateway); !ok {
+		if r.view.Gateway(s.Gateway) == nil {
 			line := gatewayLine{ID: cmp.Or(s.Gateway, s.Instance), Tenants: []string{}, Deleted: s.Gateway != ""}
 			lines = append(lines, line.withInstance(r.view, &s))
 		}

@@ -74,8 +74,8 @@ func (a *api) providerEndpoints() []endpoint {
 			return rowsOf(v.IdentityProviders(tenant), line, (*state.IdentityProvider).GetName, (*state.IdentityProvider).GetDisplayName)
 		},
 		row: func(v *state.View, tenant, name string) (row[providerBody], bool) {
-			p, ok := v.IdentityProvider(tenant, name)
-			return line(p), ok
+			p := v.IdentityProvider(tenant, name)
+			return line(p), p != nil
 		},
 		check: a.checkProvider,
 		put: func(_ string, in *row[providerBody], expect uint64) command.Command {
@@ -92,8 +92,8 @@ func (a *api) providerEndpoints() []endpoint {
 			if err != nil {
 				return err
 			}
-			p, ok := r.view.IdentityProvider(r.tenant, name)
-			if !ok {
+			p := r.view.IdentityProvider(r.tenant, name)
+			if p == nil {
 				return notFound("there is no such identity provider")
 			}
 			found, err := a.Federation.Check(r.ctx, r.view, p)
@@ -130,8 +130,8 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	default:
 		p.MetadataUri = text
 	}
-	old, _ := r.view.IdentityProvider(r.tenant, name)
-	if _, taken := r.view.UserStore(r.tenant, name); taken && old == nil {
+	old := r.view.IdentityProvider(r.tenant, name)
+	if r.view.UserStore(r.tenant, name) != nil && old == nil {
 		return invalidField("name", "a user store already has this name; it must be unique because it prefixes usernames")
 	}
 	in.record = p

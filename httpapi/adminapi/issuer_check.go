@@ -17,8 +17,8 @@ func (a *api) tryIssuer(r *request) error {
 	if err != nil {
 		return err
 	}
-	i, ok := r.view.TrustedIssuer(r.tenant, name)
-	if !ok {
+	i := r.view.TrustedIssuer(r.tenant, name)
+	if i == nil {
 		return notFound("there is no such trusted issuer")
 	}
 	var findings []federation.Finding
@@ -98,8 +98,8 @@ func clientFindings(v *state.View, i *state.TrustedIssuer) (findings []federatio
 	}
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		client, ok := v.Client(i.GetTenant(), id)
-		if isUsable := ok && client.IsApproved() && !client.GetDisabled(); id != "" && !isUsable {
+		client := v.Client(i.GetTenant(), id)
+		if isUsable := client != nil && client.IsApproved() && !client.GetDisabled(); id != "" && !isUsable {
 			findings = append(findings, federation.Finding{
 				Step: fmt.Sprintf("client %s", id), Detail: "it is deleted, disabled or not approved, so its tokens are refused",
 				Fix: "look at the client, or change client_id and client_mapping",

@@ -104,8 +104,8 @@ func (a *api) issuerEndpoints() []endpoint {
 			return rowsOf(v.TrustedIssuers(tenant), line, (*state.TrustedIssuer).RecordName, (*state.TrustedIssuer).GetIssuer)
 		},
 		row: func(v *state.View, tenant, issuer string) (row[issuerBody], bool) {
-			i, ok := v.TrustedIssuer(tenant, issuer)
-			return line(i), ok
+			i := v.TrustedIssuer(tenant, issuer)
+			return line(i), i != nil
 		},
 		check: a.checkIssuer,
 		put: func(_ string, in *row[issuerBody], expect uint64) command.Command {
@@ -146,12 +146,12 @@ func (a *api) assignSubject(r *request) error {
 }
 
 func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
-	old, exists := r.view.TrustedIssuer(r.tenant, name)
+	old := r.view.TrustedIssuer(r.tenant, name)
 	issuer := cmp.Or(in.Issuer, old.GetIssuer(), name)
 	switch {
 	case r.IsPost(): // if the name is taken, the command says so
 		in.BearerToken = cmp.Or(in.BearerToken, new(""))
-	case exists && issuer != old.GetIssuer():
+	case old != nil && issuer != old.GetIssuer():
 		return invalidField("issuer", "the issuer of a record cannot change; create a new one")
 	}
 	own, err := a.Signing.Issuer(r.view, r.tenant)

@@ -51,7 +51,7 @@ func (a *api) createNotifyCredential(r *request) error {
 			break
 		}
 	}
-	m, _ := r.view.KeyManager(r.tenant, name)
+	m := r.view.KeyManager(r.tenant, name)
 	if !bytes.Equal(m.GetNotifyCredential(), hash[:]) {
 		return conflictError("gone", "", "this credential has already been replaced; create a new one")
 	}

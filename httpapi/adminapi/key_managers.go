@@ -129,7 +129,7 @@ func removeKeyManager(r *request, name string, expect uint64) (command.Command, 
 	if name == match.Resident {
 		return nil, conflictError("built_in", "name", "the built-in key manager can't be deleted; disable it to refuse its tokens")
 	}
-	if m, ok := r.view.KeyManager(r.tenant, name); ok {
+	if m := r.view.KeyManager(r.tenant, name); m != nil {
 		if err := r.mayChangeGlobal(m); err != nil {
 			return nil, err
 		}

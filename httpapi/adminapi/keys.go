@@ -126,7 +126,7 @@ func (a *api) rotateKey(r *request) error {
 		return err // even if the rotation would change nothing
 	}
 	if in.Alg == "" {
-		t, _ := r.view.Tenant(r.tenant)
+		t := r.view.Tenant(r.tenant)
 		in.Alg = t.WantedAlg()
 	}
 	timeout, err := r.receiptTimeout()

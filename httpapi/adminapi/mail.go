@@ -117,7 +117,7 @@ func (a *api) sendTestMail(r *request) error {
 	if err := audit.RecordAction(r.ctx, a.Propose, "send", "test mail", in.To); err != nil {
 		return err
 	}
-	cluster, _ := r.view.Cluster()
+	cluster := r.view.Cluster()
 	err := a.Mail.SendTest(r.mailContext(), cluster.GetIssuer(), in.To)
 	if errors.Is(err, accountmail.ErrOff) {
 		return errMailOff

@@ -3,7 +3,6 @@ package adminapi
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"unicode"
@@ -60,8 +59,8 @@ func (r *request) maySeeOwnership(record string) bool {
 		return r.caller.IsAdmin() || kind == "API" || kind == "Scope"
 	}
 	api := authz.SubscribedAPI(name)
-	_, err := r.view.API(r.tenant, api)
-	return errors.Is(err, state.ErrNotFound) || r.mayDecideFor(api) // a record outlives its API
+	found, err := r.view.API(r.tenant, api)
+	return found == nil && err == nil || r.mayDecideFor(api) // a record outlives its API
 }
 
 // ownershipCollection returns the collection of the ownership records that the caller of r sees. It stores the error
@@ -74,10 +73,8 @@ func ownershipCollection(r *request, readErr *error) *collection[ownershipBody] 
 				return row[ownershipBody]{}, false
 			}
 			o, err := v.Ownership(tenant, name)
-			if !errors.Is(err, state.ErrNotFound) {
-				*readErr = cmp.Or(*readErr, err)
-			}
-			return ownershipRowOf(r.ctx, v, o), err == nil
+			*readErr = cmp.Or(*readErr, err)
+			return ownershipRowOf(r.ctx, v, o), o != nil
 		},
 		check: checkOwnership,
 		put: func(tenant string, in *row[ownershipBody], expect uint64) command.Command {

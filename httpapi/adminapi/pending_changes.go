@@ -144,7 +144,7 @@ func (a *api) syncScopes(r *request, put bool) error {
 	if err != nil {
 		return err
 	}
-	if m, ok := r.view.KeyManager(r.tenant, name); ok && put {
+	if m := r.view.KeyManager(r.tenant, name); m != nil && put {
 		if err := r.mayChangeGlobal(m); err != nil {
 			return err
 		}

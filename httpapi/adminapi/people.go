@@ -29,7 +29,7 @@ func (r *request) findAccountsElsewhere(u *state.User) (people []person, err err
 	}
 	var source *state.ScimSource
 	if u.GetScim() != nil {
-		if source, err = r.view.ScimSource(r.tenant, u.GetScim().GetSource()); err != nil && !errors.Is(err, state.ErrNotFound) {
+		if source, err = r.view.ScimSource(r.tenant, u.GetScim().GetSource()); err != nil {
 			return nil, err
 		}
 	}
@@ -54,10 +54,10 @@ func (r *request) findPersonAt(p *state.Principal) (person, error) {
 				continue
 			}
 			u, err := r.view.UserByName(r.tenant, key)
-			if err != nil && !errors.Is(err, state.ErrNotFound) {
+			if err != nil {
 				return found, err
 			}
-			if err == nil && u.GetStore() == provider.GetId() {
+			if u != nil && u.GetStore() == provider.GetId() {
 				found.known = append(found.known, u.GetStoreUser())
 			}
 		}

@@ -2,7 +2,6 @@ package adminapi
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -240,10 +239,13 @@ func (r *request) pathOwnAPI() (*state.API, error) {
 	}
 
 	found, err := r.view.API(r.tenant, name)
-	if errors.Is(err, state.ErrNotFound) || err == nil && !r.mayDecideFor(name) {
+	if err != nil {
+		return nil, err
+	}
+	if found == nil || !r.mayDecideFor(name) {
 		return nil, notFound("there is no such API of yours")
 	}
-	return found, err
+	return found, nil
 }
 
 func (a *api) getAPIUsage(r *request) error {

@@ -112,7 +112,7 @@ func (p *nameCount) add(id string, name func() string) {
 
 func (x *revocationImpact) addClient(id string) {
 	x.Clients.add(id, func() string {
-		if c, ok := x.r.view.Client(x.r.tenant, id); ok && c.GetName() != "" {
+		if c := x.r.view.Client(x.r.tenant, id); c != nil && c.GetName() != "" {
 			return c.GetName()
 		}
 		return id
@@ -131,7 +131,7 @@ func (x *revocationImpact) addExternalRevocations(all []state.ExternalRevocation
 
 func (x *revocationImpact) addUser(id string) {
 	x.Users.add(id, func() string {
-		if u, err := x.r.view.User(x.r.tenant, id); err == nil {
+		if u, _ := x.r.view.User(x.r.tenant, id); u != nil {
 			return u.GetUsername()
 		}
 		return id
@@ -218,7 +218,7 @@ func (x *revocationImpact) addShared(u *state.User) error {
 		left -= len(ids)
 		for _, id := range ids {
 			app, err := x.r.view.Application(x.r.tenant, id)
-			if err != nil && !errors.Is(err, state.ErrNotFound) {
+			if err != nil {
 				return err
 			}
 			if len(app.GetGroups()) > 0 && !app.GetSuspended() {
@@ -239,10 +239,10 @@ func (x *revocationImpact) addSuspended(u *state.User) error {
 	ids, err := x.r.view.ApplicationsHeldBy(x.r.tenant, state.HeldByOwner(u.GetId()), "", x.limit)
 	for _, id := range ids {
 		app, err := x.r.view.Application(x.r.tenant, id)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
-		if err == nil && len(app.GetGroups()) == 0 && !app.GetSuspended() {
+		if app != nil && len(app.GetGroups()) == 0 && !app.GetSuspended() {
 			x.Suspends = cmp.Or(x.Suspends, &suspensions{nameCount: nameCount{seen: map[string]bool{}}})
 			x.Suspends.add(id, app.GetName)
 			external, err := x.r.view.RevocationsOfSuspension(app)
@@ -327,7 +327,11 @@ func (x *revocationImpact) countSession(s *state.Session) error {
 	x.addUser(s.GetUser())
 	ids, err := x.r.view.FamiliesOf(x.r.tenant, s.GetUser(), "", x.limit)
 	for _, id := range ids {
-		if f, err := x.r.view.RefreshFamily(x.r.tenant, id); err == nil && f.GetAuthorization().GetSession() == s.GetId() && !f.GetOffline() {
+		f, err := x.r.view.RefreshFamily(x.r.tenant, id)
+		if err != nil {
+			return err
+		}
+		if f != nil && f.GetAuthorization().GetSession() == s.GetId() && !f.GetOffline() {
 			x.addFamily(f)
 		}
 	}
@@ -345,10 +349,11 @@ func (a *api) countUser(x *revocationImpact, u *state.User) error {
 	}
 	for _, id := range sessions {
 		s, err := v.Session(tenant, id)
-		if err == nil && a.Sessions.IsActive(v, s, u) {
-			x.Sessions++
-		} else if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
+		}
+		if s != nil && a.Sessions.IsActive(v, s, u) {
+			x.Sessions++
 		}
 	}
 	families, err := v.FamiliesOf(tenant, u.GetId(), "", x.limit)
@@ -357,10 +362,11 @@ func (a *api) countUser(x *revocationImpact, u *state.User) error {
 	}
 	for _, id := range families {
 		f, err := v.RefreshFamily(tenant, id)
-		if err == nil && f.GetCreatedAt() > v.SessionsAfter(u) {
-			x.addFamily(f)
-		} else if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
+		}
+		if f != nil && f.GetCreatedAt() > v.SessionsAfter(u) {
+			x.addFamily(f)
 		}
 	}
 	x.Complete = x.Complete && len(sessions) < x.limit && len(families) < x.limit

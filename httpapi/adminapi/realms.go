@@ -46,8 +46,8 @@ func (a *api) realmEndpoints() []endpoint {
 			return rowsOf(v.KerberosRealms(tenant), line, (*state.KerberosRealm).GetName)
 		},
 		row: func(v *state.View, tenant, name string) (row[realmBody], bool) {
-			s, ok := v.KerberosRealm(tenant, name)
-			return line(s), ok
+			s := v.KerberosRealm(tenant, name)
+			return line(s), s != nil
 		},
 		check: a.checkRealm,
 		put: func(_ string, in *row[realmBody], expect uint64) command.Command {
@@ -72,7 +72,7 @@ func (a *api) checkRealm(r *request, name string, in *realmBody) error {
 		}
 	}
 	in.record = realmFields.ToRecord(in, &state.KerberosRealm{Tenant: r.tenant, Name: name})
-	old, _ := r.view.KerberosRealm(r.tenant, name)
+	old := r.view.KerberosRealm(r.tenant, name)
 	return a.Realms.PrepareRealm(r.view, old, in.record, keytab)
 }
 
@@ -89,8 +89,8 @@ func (a *api) tryRealm(r *request) error {
 	if err != nil {
 		return err
 	}
-	s, ok := r.view.KerberosRealm(r.tenant, name)
-	if !ok {
+	s := r.view.KerberosRealm(r.tenant, name)
+	if s == nil {
 		return notFound("there is no such Kerberos realm")
 	}
 	issuer, err := a.Signing.Issuer(r.view, r.tenant)

@@ -136,8 +136,8 @@ func policyOf(t *state.Tenant) registrationPolicy {
 
 // tenantRow returns the record of the request's tenant.
 func (r *request) tenantRow() (*state.Tenant, error) {
-	t, ok := r.view.Tenant(r.tenant)
-	if !ok {
+	t := r.view.Tenant(r.tenant)
+	if t == nil {
 		return nil, notFound("there is no such tenant")
 	}
 	return t, nil
@@ -154,7 +154,7 @@ func (a *api) getRegistrationPolicy(r *request) error {
 
 func (r *request) checkPolicyScopes(names []string) error {
 	for _, name := range names {
-		if scope, _ := r.view.Scope(r.tenant, name); scope.GetAssignedOnly() {
+		if scope := r.view.Scope(r.tenant, name); scope.GetAssignedOnly() {
 			return invalidField("scopes", "the scope %q is assigned_only; remove it from the policy, and give it to single clients", name)
 		}
 	}

@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -44,11 +43,11 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 		if err := authz.CheckEffectsIn(r.ctx, r.tenant, authz.SigningKeys); err != nil {
 			return nil, err
 		}
-		if _, ok := r.view.SigningKey(r.tenant, t.KeyID); !ok {
+		if r.view.SigningKey(r.tenant, t.KeyID) == nil {
 			return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_id", "the tenant has no such signing key")
 		}
 	case t.ClientID != "":
-		if _, ok := r.view.Client(r.tenant, t.ClientID); !ok && !r.revokedBefore(verify.KindClient, t.ClientID) {
+		if r.view.Client(r.tenant, t.ClientID) == nil && !r.revokedBefore(verify.KindClient, t.ClientID) {
 			return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "client_id", "the tenant has no such client, so nothing was revoked")
 		}
 		descendants, err := r.view.DescendantIDs(r.tenant, t.ClientID)
@@ -82,12 +81,10 @@ func (r *request) findSession(n *resolvedTarget, t *tokens.Target) (err error) {
 	}
 	n.session, err = r.view.Session(r.tenant, t.Session)
 	switch {
-	case err == nil:
+	case err != nil:
+	case n.session != nil:
 		n.clients, err = r.view.ClientsOfSession(r.tenant, t.Session, "", maxRevokeScan)
-	case !errors.Is(err, state.ErrNotFound):
-	case r.revokedBefore(verify.KindSession, t.Session):
-		n.session, err = nil, nil
-	default:
+	case !r.revokedBefore(verify.KindSession, t.Session):
 		err = httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "session", "the tenant has no such session, so nothing was revoked; if it has expired, revoke its subject")
 	}
 	return err
@@ -96,8 +93,7 @@ func (r *request) findSession(n *resolvedTarget, t *tokens.Target) (err error) {
 // revokedBefore reports whether a revocation is already stored for the target, such as a client or user.
 // Callers use it to recognize a deleted target whose tokens may not have expired yet.
 func (r *request) revokedBefore(kind, target string) bool {
-	_, ok := r.view.Revocation(r.tenant, "", kind, target, 0)
-	return ok
+	return r.view.Revocation(r.tenant, "", kind, target, 0).Seq != 0
 }
 
 // findSubject looks up whom a revocation of t.Subject affects, and adds the matches to n. A match is a user
@@ -105,16 +101,16 @@ func (r *request) revokedBefore(kind, target string) bool {
 // causes a 404 error, unless force is true or the subject was revoked before.
 func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force bool) error {
 	user, err := r.view.UserBySubject(r.tenant, t.Subject)
-	byName := errors.Is(err, state.ErrNotFound)
+	byName := user == nil && err == nil
 	if byName {
 		if key, parseErr := identity.FoldName(t.Subject); parseErr == nil {
 			user, err = r.view.UserByName(r.tenant, key)
 		}
 	}
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return err
 	}
-	if err == nil {
+	if user != nil {
 		pairwise, err := r.view.PairwiseSubjects(r.tenant, user.GetId())
 		if err != nil {
 			return err
@@ -127,7 +123,7 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 			return nil
 		}
 	}
-	_, client := r.view.Client(r.tenant, t.Subject)
+	client := r.view.Client(r.tenant, t.Subject) != nil
 	if client {
 		n.clients = []string{t.Subject}
 		n.subjects++
@@ -173,19 +169,19 @@ func (a *api) unknownSubject(r *request, subject string) error {
 // clients to n.targets, so that they are revoked individually.
 func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) error {
 	owner := r.tenant
-	_, err := r.view.Application(owner, t.Application)
-	if errors.Is(err, state.ErrNotFound) {
+	app, err := r.view.Application(owner, t.Application)
+	if err != nil {
+		return err
+	}
+	if app == nil {
 		if owner, err = a.sharingTenant(r, t.Application); err != nil {
 			return err
 		}
 	}
-	if err != nil {
-		return err
-	}
 	if owner != "" {
 		keys, err := r.view.ApplicationKeys(owner, t.Application)
 		for _, k := range keys {
-			if _, ok := r.view.Client(r.tenant, k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 {
+			if r.view.Client(r.tenant, k.GetConsumerKey()) != nil && k.GetKeyManagerId() == 0 {
 				n.clients = append(n.clients, k.GetConsumerKey())
 			}
 		}

@@ -239,8 +239,8 @@ func (a *api) revokeSession(ctx context.Context, r *request, sid string) (tokens
 // idempotency key returns the first result and does not replace the signing key again.
 func (a *api) revokeTargets(ctx context.Context, r *request, all []tokens.Target) (tokens.Revoked, error) {
 	t := &all[0]
-	k, ok := r.view.SigningKey(r.tenant, t.KeyID)
-	signs := t.KeyID != "" && ok && k.GetStatus() == "active"
+	k := r.view.SigningKey(r.tenant, t.KeyID)
+	signs := t.KeyID != "" && k != nil && k.GetStatus() == "active"
 	if signs && t.IssuedBefore != 0 {
 		return tokens.Revoked{}, invalidField("issued_before", "an active signing key can only be revoked completely; omit this field")
 	}

@@ -253,7 +253,7 @@ func (a *api) disableUnjoined(r *request) error {
 
 // warnOfSCIMGroup warns if a SCIM source's group is given a role that its members will not get.
 func (r *request) warnOfSCIMGroup(name string, roles []string) {
-	g, _ := r.view.Group(r.tenant, name)
+	g := r.view.Group(r.tenant, name)
 	if g.GetScim() != nil && slices.ContainsFunc(roles, func(role string) bool { return r.view.IsAdminRole(r.tenant, role) }) {
 		r.warnings = []string{"a SCIM source chooses the members of this group, so they do not get its roles that administer; give those to users, or to another group"}
 	}

@@ -67,8 +67,8 @@ func scopeCollection() *collection[scopeBody] {
 			return rowsOf(v.Scopes(tenant), line, (*state.Scope).GetName, (*state.Scope).GetDisplayName)
 		},
 		row: func(v *state.View, tenant, name string) (row[scopeBody], bool) {
-			s, ok := v.Scope(tenant, name)
-			return line(s), ok
+			s := v.Scope(tenant, name)
+			return line(s), s != nil
 		},
 		check: checkScope,
 		put: func(tenant string, in *row[scopeBody], expect uint64) command.Command {
@@ -91,8 +91,8 @@ func roleCollection() *collection[roleBody] {
 			return rowsOf(v.AllRoles(tenant), line, (*state.Role).GetName)
 		},
 		row: func(v *state.View, tenant, name string) (row[roleBody], bool) {
-			s, ok := v.Role(tenant, name)
-			return line(s), ok
+			s := v.Role(tenant, name)
+			return line(s), s != nil
 		},
 		check: func(_ *request, name string, in *roleBody) error {
 			if checkTexts(in.KeycloakName, "", "") != nil {
@@ -124,8 +124,8 @@ func (a *api) groupCollection() *collection[groupBody] {
 			return rowsOf(v.Groups(tenant), line, (*state.Group).GetName)
 		},
 		row: func(v *state.View, tenant, name string) (row[groupBody], bool) {
-			s, ok := v.Group(tenant, name)
-			return line(s), ok
+			s := v.Group(tenant, name)
+			return line(s), s != nil
 		},
 		check: func(r *request, name string, in *groupBody) error {
 			if err := checkTexts(name, "", in.Description); err != nil {
@@ -154,14 +154,14 @@ func checkScope(r *request, name string, in *scopeBody) error {
 	if err := checkTexts(name, in.DisplayName, in.Description); err != nil {
 		return err
 	}
-	old, exists := r.view.Scope(r.tenant, name)
+	old := r.view.Scope(r.tenant, name)
 	if !r.caller.IsAdmin() {
 		in.API, in.apiOwner = cmp.Or(in.API, old.GetApi()), r.caller.AsOwner()
 	}
 	switch isBuiltIn := oauth.IsStandardScope(name) || strings.HasPrefix(name, oauth.OwnScopes); {
 	case checkTexts(in.API, "", "") != nil:
 		return invalidField("api", "the name of an API, of 1 to 255 bytes without control characters")
-	case in.API == "" && !exists && !r.caller.IsAdmin():
+	case in.API == "" && old == nil && !r.caller.IsAdmin():
 		return invalidField("api", "name the API that the scope belongs to; only an administrator can create a shared scope")
 	case in.API != "" && isBuiltIn && r.caller.IsAdmin(): // package authz refuses a developer
 		return invalidField("api", "the scopes of OpenID Connect and of Keyraft belong to no API; leave it out")

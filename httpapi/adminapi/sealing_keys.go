@@ -58,7 +58,7 @@ func (a *api) listSealingKeys(r *request) error {
 		ids = slices.Concat(ids, node.Keys, node.Needs)
 	}
 	slices.Sort(ids)
-	cluster, _ := r.view.Cluster()
+	cluster := r.view.Cluster()
 	list := sealingKeyList{ResealedAt: toSeconds(cluster.GetResealedAt())}
 	for _, id := range slices.Compact(ids) {
 		key, err := describeSealingKey(r.view, nodes, id, values[id])

@@ -46,8 +46,8 @@ func (a *api) applicationEndpoints() []endpoint {
 			return rowsOf(v.ServiceProviders(tenant), line, (*state.ServiceProvider).GetEntityId, (*state.ServiceProvider).GetDisplayName)
 		},
 		row: func(v *state.View, tenant, entity string) (row[applicationBody], bool) {
-			p, ok := v.ServiceProvider(tenant, entity)
-			return line(p), ok
+			p := v.ServiceProvider(tenant, entity)
+			return line(p), p != nil
 		},
 		check: a.checkApplication,
 		put: func(_ string, in *row[applicationBody], expect uint64) command.Command {
@@ -62,8 +62,8 @@ func (a *api) applicationEndpoints() []endpoint {
 		if err != nil {
 			return err
 		}
-		p, ok := r.view.ServiceProvider(r.tenant, entity)
-		if !ok {
+		p := r.view.ServiceProvider(r.tenant, entity)
+		if p == nil {
 			return notFound("there is no such service provider")
 		}
 		found, err := a.Federation.CheckServiceProvider(r.view, p)

@@ -85,7 +85,7 @@ func (a *api) confirmBackup(r *request) error {
 	if err := authz.CheckEffects(r.ctx, authz.Backups); err != nil {
 		return err
 	}
-	switch cluster, _ := r.view.Cluster(); {
+	switch cluster := r.view.Cluster(); {
 	case in.TakenAt <= 0 || in.TakenAt > a.Now().Add(time.Minute).Unix():
 		return invalidField("taken_at", "must be the time of the snapshot in Unix seconds, and not in the future")
 	case len(in.Location) > 2048:
@@ -191,6 +191,8 @@ func (a *api) restoreSnapshot(r *request) error {
 	if dryRun {
 		return r.writeJSON(fasthttp.StatusOK, restored)
 	}
+	httpapi.KeepResponse(r.RequestCtx) // this request began on the store that it has replaced
+
 	// The restore's own row names no caller. Her access token has just ended, so it must not be checked again.
 	caller, _ := authz.PrincipalFrom(r.ctx)
 	caller.Recheck = nil

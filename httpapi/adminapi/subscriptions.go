@@ -117,8 +117,8 @@ func (a *api) findHolder(r *request, who subscriber) (string, error) {
 	case len(id) > maxSubscriberID || strings.ContainsFunc(id, unicode.IsControl):
 		return "", invalidField("client_id", "at most %d bytes without control characters", maxSubscriberID)
 	case who.Application != "":
-		_, err := r.view.Application(r.tenant, id)
-		if !errors.Is(err, state.ErrNotFound) {
+		app, err := r.view.Application(r.tenant, id)
+		if app != nil || err != nil {
 			return subscription.OfApplication("", id), err
 		}
 		owner, err := a.sharingTenant(r, id)
@@ -126,8 +126,8 @@ func (a *api) findHolder(r *request, who subscriber) (string, error) {
 	case cmp.Or(who.KeyManager, match.Resident) == match.Resident:
 		return subscription.OfClient(0, id), nil
 	}
-	m, ok := r.view.KeyManager(r.tenant, who.KeyManager[:min(len(who.KeyManager), maxNameLength)])
-	if !ok {
+	m := r.view.KeyManager(r.tenant, who.KeyManager[:min(len(who.KeyManager), maxNameLength)])
+	if m == nil {
 		return "", invalidField("key_manager", "there is no such key manager; there are: %s", r.keyManagerNames())
 	}
 	return subscription.OfClient(m.GetId(), id), nil
@@ -143,11 +143,11 @@ func (a *api) createSubscription(r *request) error {
 		return err
 	}
 	api, err := r.view.API(r.tenant, in.API[:min(len(in.API), maxNameLength+1)])
-	if errors.Is(err, state.ErrNotFound) {
-		return invalidField("api", "there is no such API")
-	}
 	if err != nil {
 		return err
+	}
+	if api == nil {
+		return invalidField("api", "there is no such API")
 	}
 	if !r.mayDecideFor(in.API) { // before an error tells her anything about the subscriber
 		return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "api", "the API %s is not yours", in.API)
@@ -252,7 +252,11 @@ func (a *api) changeSubscription(r *request, change func(api *state.API, s *stat
 			return err
 		}
 
-		api, _ := r.view.API(r.tenant, old.GetApi()) // without it, the command fails
+		api, err := r.view.API(r.tenant, old.GetApi())
+		if err != nil {
+			return err
+		}
+
 		next := proto.CloneOf(old)
 		if isRetry := cond.Expect != old.GetGeneration(); !isRetry { // a retry gets the result of its first attempt
 			if err := change(api, next, cond.Named); err != nil {

@@ -36,8 +36,8 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {
 		return nil, err
 	}
-	t, ok := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
-	if !ok {
+	t := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
+	if t == nil {
 		return nil, errNoTenant
 	}
 	shown := tenantOf(r.view, t)
@@ -141,7 +141,7 @@ func (r *request) tenantSetters() map[string]func(t *state.Tenant, raw json.RawM
 			if raw != nil && json.Unmarshal(raw, &hosts) != nil {
 				return invalidField("hosts", "a list of host names is needed")
 			}
-			cluster, _ := r.view.Cluster()
+			cluster := r.view.Cluster()
 			folded, err := tenants.FoldHosts(hosts, cluster.GetIssuer())
 			if err != nil {
 				return err

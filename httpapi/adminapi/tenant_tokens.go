@@ -35,9 +35,9 @@ func tenantTokenOf(t *state.AdminToken) tenantTokenLine {
 // pathTenant returns the tenant in the {id} path segment. It fails if the tenant does not exist or is being
 // deleted.
 func (r *request) pathTenant() (*state.Tenant, error) {
-	t, ok := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
+	t := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
 	switch {
-	case !ok:
+	case t == nil:
 		return nil, errNoTenant
 	case t.GetDeletion() != nil:
 		return nil, errDeleting
@@ -97,8 +97,8 @@ func (a *api) createTenantToken(r *request) error {
 	if err := a.refreshView(r); err != nil { // return only a token that is actually stored
 		return err
 	}
-	stored, ok := r.view.AdminOrBackupToken(token.hash)
-	if !ok {
+	stored := r.view.AdminOrBackupToken(token.hash)
+	if stored == nil {
 		return conflictError("gone", "Idempotency-Key", "the admin token created with this key no longer exists; create one with a new key")
 	}
 	line := tenantTokenOf(stored)
@@ -131,8 +131,8 @@ func (a *api) listOperatorTokens(r *request) error {
 }
 
 func (a *api) listTenantTokens(r *request) error {
-	t, ok := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
-	if !ok {
+	t := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
+	if t == nil {
 		return errNoTenant
 	}
 	limit, err := r.pageLimit()
@@ -157,10 +157,10 @@ func (a *api) listTenantTokens(r *request) error {
 	}
 	for _, id := range ids {
 		row, err := r.view.TenantToken(t.GetId(), id)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
-		if err == nil {
+		if row != nil {
 			p.Items = append(p.Items, tenantTokenOf(row))
 		}
 	}

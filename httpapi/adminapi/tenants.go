@@ -97,7 +97,7 @@ const firstPendingChanges = 10
 const countLimit = 10_000
 
 func tenantOf(v *state.View, t *state.Tenant) tenantLine {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	set := settingsOf(t.GetSettings())
 	line := tenantLine{
 		ID: t.GetId(), DisplayName: t.GetDisplayName(), Enabled: !t.GetDisabled(), State: tenantActive,
@@ -135,8 +135,8 @@ func (a *api) getTenant(r *request) error { return a.showTenant(r) }
 
 // showTenant answers with the tenant in the path, and with these warnings beside its own.
 func (a *api) showTenant(r *request, warnings ...string) error {
-	t, ok := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
-	if !ok {
+	t := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
+	if t == nil {
 		return errNoTenant
 	}
 	return a.writeTenant(r, fasthttp.StatusOK, t, warnings...)
@@ -195,7 +195,7 @@ func (a *api) createTenant(r *request) error {
 		return err
 	}
 	if err := a.proposeTenant(r, &command.PutTenant{Tenant: t}); err != nil {
-		if old, exists := r.view.Tenant(id); errors.Is(err, command.Exists) && exists && old.GetDeletion() != nil {
+		if old := r.view.Tenant(id); errors.Is(err, command.Exists) && old != nil && old.GetDeletion() != nil {
 			return conflictError("exists", "id", "a tenant of this id is being deleted; its id is free when that is done")
 		}
 		if errors.Is(err, command.Exists) {
@@ -208,8 +208,8 @@ func (a *api) createTenant(r *request) error {
 	if err := a.refreshView(r); err != nil {
 		return err
 	}
-	tenant, ok := r.view.Tenant(id)
-	if !ok {
+	tenant := r.view.Tenant(id)
+	if tenant == nil {
 		return conflictError("gone", "id", "the record has been deleted in the meantime")
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, httpapi.BasePath(r.RequestCtx)+tenantsPath+"/"+id)
@@ -266,8 +266,8 @@ func (a *api) enableTenant(enabled bool) func(*request) error {
 // If-Match names a version.
 func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error {
 	for attempt := 1; ; attempt++ {
-		t, ok := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
-		if !ok {
+		t := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
+		if t == nil {
 			return errNoTenant
 		}
 		if t.GetDeletion() != nil {
@@ -334,8 +334,8 @@ func (a *api) deleteTenant(r *request) error {
 	if id == tokens.DefaultTenant {
 		return conflictError("conflict", "", "the default tenant can't be deleted; suspend it if nobody is to use it")
 	}
-	t, ok := r.view.Tenant(id)
-	if !ok {
+	t := r.view.Tenant(id)
+	if t == nil {
 		return errNoTenant
 	}
 	cond, err := r.ifMatch(t.GetGeneration())
@@ -362,7 +362,7 @@ func (a *api) deleteTenant(r *request) error {
 	if timeout != 0 {
 		return a.writeDeletionReceipt(ctx, r, revokeResponse{tenant: id}, timeout)
 	}
-	if t, ok = r.view.Tenant(id); !ok { // gone already
+	if t = r.view.Tenant(id); t == nil { // gone already
 		r.SetStatusCode(fasthttp.StatusNoContent)
 		return nil
 	}
@@ -401,7 +401,7 @@ func (r *request) checkOwnTenant() error {
 
 // checkNotSuspended returns an error if the tenant is suspended and the caller is not a cluster operator.
 func (r *request) checkNotSuspended(tenant string) error {
-	if t, ok := r.view.Tenant(tenant); ok && t.GetDisabled() && r.caller.Tenant != "" {
+	if t := r.view.Tenant(tenant); t != nil && t.GetDisabled() && r.caller.Tenant != "" {
 		return access.ErrSuspended
 	}
 	return nil

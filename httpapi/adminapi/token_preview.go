@@ -13,8 +13,8 @@ import (
 
 // previewTokens shows the claims that a client would get for itself or for a user. It issues no token.
 func (a *api) previewTokens(r *request) error {
-	client, ok := r.view.Client(r.tenant, r.pathClientID("id"))
-	if !ok {
+	client := r.view.Client(r.tenant, r.pathClientID("id"))
+	if client == nil {
 		return notFound("there is no such client")
 	}
 	var in struct {
@@ -31,7 +31,7 @@ func (a *api) previewTokens(r *request) error {
 	} else if in.User != "" && len(in.User) <= maxNameLength {
 		user, err = r.view.User(r.tenant, in.User)
 	}
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if err != nil {
 		return err
 	}
 	if in.User != "" && user == nil {

@@ -34,7 +34,7 @@ func (a *api) listRefusals(r *request) (err error) {
 	case r.caller.Tenant != "" && all:
 		return oauth.InsufficientScope.With("this call is for the whole cluster; use the cluster's admin token")
 	case r.caller.Tenant != "":
-		tenant, _ := r.view.Tenant(r.tenant)
+		tenant := r.view.Tenant(r.tenant)
 		f.Owner = traffic.KeyOfTenant(tenant)
 	case all, f.RequestID != "" && r.tenant == state.GlobalTenant: // an ID does not show its tenant
 		f.Tenant = ""
@@ -44,13 +44,13 @@ func (a *api) listRefusals(r *request) (err error) {
 }
 
 func (a *api) getTraffic(r *request) error {
-	tenant, _ := r.view.Tenant(r.tenant)
+	tenant := r.view.Tenant(r.tenant)
 	return r.writeJSON(fasthttp.StatusOK, a.Traffic.DescribeTenant(r.ctx, tenant))
 }
 
 func (a *api) getClientUsage(r *request) error {
-	client, found := r.view.Client(r.tenant, r.pathClientID("id"))
-	if !found {
+	client := r.view.Client(r.tenant, r.pathClientID("id"))
+	if client == nil {
 		return notFound("there is no such client")
 	}
 	usage, err := a.Traffic.DescribeClient(r.ctx, r.view, client)

@@ -62,7 +62,7 @@ func usesOfKeyManager(r *request, name string) (*usage, error) {
 		u.Whole = len(keys) < maxUsageScan
 		return u, err
 	}
-	m, _ := r.view.KeyManager(r.tenant, name)
+	m := r.view.KeyManager(r.tenant, name)
 	owner := ""
 	if r.caller.Tenant != "" || m.GetTenant() != r.tenant {
 		owner = r.tenant

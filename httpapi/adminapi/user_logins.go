@@ -96,11 +96,10 @@ func listUserRows[T any](
 	}
 	for _, id := range list {
 		row, err := read(u, id)
-		switch {
-		case errors.Is(err, state.ErrNotFound): // gone since the list was read
-		case err != nil:
+		if err != nil {
 			return err
-		case row != nil:
+		}
+		if row != nil { // or it is gone since the list was read
 			p.Items = append(p.Items, row)
 		}
 	}
@@ -112,7 +111,7 @@ func (a *api) listSessions(r *request) error {
 		return r.view.SessionsOf(r.tenant, u.GetId(), after, limit)
 	}, func(u *state.User, id string) (*session, error) {
 		s, err := r.view.Session(r.tenant, id)
-		if err != nil || !a.Sessions.IsActive(r.view, s, u) {
+		if s == nil || !a.Sessions.IsActive(r.view, s, u) {
 			return nil, err
 		}
 		if err := identity.DropLostFactor(r.view, u, s); err != nil {
@@ -132,13 +131,13 @@ func (a *api) endSession(r *request) error {
 	}
 	sid := httpapi.PathParam(r.RequestCtx, "sid")
 	s, err := r.view.Session(r.tenant, sid)
-	if errors.Is(err, state.ErrNotFound) || err == nil && s.GetUser() != u.GetId() {
+	if err != nil {
+		return err
+	}
+	if s == nil || s.GetUser() != u.GetId() {
 		return notFound("the user has no such session")
 	}
-	if err == nil {
-		err = a.Sessions.EndSession(r.ctx, r.tenant, sid)
-	}
-	return r.writeNoContent(err)
+	return r.writeNoContent(a.Sessions.EndSession(r.ctx, r.tenant, sid))
 }
 
 // writeNoContent returns err if it is not nil, and otherwise sets status 204.
@@ -151,7 +150,7 @@ func (a *api) listConsents(r *request) error {
 		return r.view.ConsentsOf(r.tenant, u.GetId(), after, limit)
 	}, func(u *state.User, client string) (*consent, error) {
 		c, err := r.view.Consent(r.tenant, u.GetId(), client)
-		if err != nil {
+		if c == nil {
 			return nil, err
 		}
 		return &consent{

@@ -66,8 +66,8 @@ func (a *api) userStoreEndpoints() []endpoint {
 			return rowsOf(v.UserStores(tenant), line, (*state.UserStore).GetName)
 		},
 		row: func(v *state.View, tenant, name string) (row[storeBody], bool) {
-			s, ok := v.UserStore(tenant, name)
-			return line(s), ok
+			s := v.UserStore(tenant, name)
+			return line(s), s != nil
 		},
 		check: a.checkUserStore,
 		put: func(_ string, in *row[storeBody], expect uint64) command.Command {
@@ -96,7 +96,7 @@ func (a *api) checkUserStore(r *request, name string, in *storeBody) error {
 		}
 		s.Authorities, rest = append(s.Authorities, block.Bytes), bytes.TrimSpace(after)
 	}
-	old, _ := r.view.UserStore(r.tenant, name)
+	old := r.view.UserStore(r.tenant, name)
 	in.record = s
 	return a.Directories.PrepareStore(r.view, old, s, in.BindPassword)
 }
@@ -132,8 +132,8 @@ func (a *api) tryUserStore(r *request) error {
 	if err != nil {
 		return err
 	}
-	s, ok := r.view.UserStore(r.tenant, name)
-	if !ok {
+	s := r.view.UserStore(r.tenant, name)
+	if s == nil {
 		return notFound("there is no such user store")
 	}
 	report, err := a.Directories.CheckStore(r.ctx, r.view, s, in.Username)

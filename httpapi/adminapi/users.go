@@ -183,21 +183,20 @@ func (a *api) userByName(r *request, name string) (*state.User, error) {
 	if err != nil {
 		return nil, nil //nolint:nilerr // what can't be a name is nobody's
 	}
-	u, err := r.view.UserByName(r.tenant, key)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
-	return u, err
+	return r.view.UserByName(r.tenant, key)
 }
 
 // currentUser returns the user named by the {id} path segment, or a 404 error.
 func (a *api) currentUser(r *request) (*state.User, error) {
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	u, err := r.view.User(r.tenant, id)
-	if errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return nil, err
+	}
+	if u == nil {
 		return nil, notFound("there is no such user%s", a.suggestUsers(r, id))
 	}
-	return u, err
+	return u, nil
 }
 
 // suggestUsers returns a clause with the users of providers, stores and realms who have this name there, or an empty text.

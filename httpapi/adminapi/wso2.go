@@ -95,7 +95,7 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 	}
 	var missing []string
 	for _, name := range in.Bindings {
-		if _, exists := r.view.Role(r.tenant, name); exists || slices.Contains(old.GetRoles(), name) {
+		if r.view.Role(r.tenant, name) != nil || slices.Contains(old.GetRoles(), name) {
 			continue
 		}
 		if err := r.view.Rules(r.tenant).RefuseLeftOver("bindings", state.Ref{Kind: state.RefRole, Name: name}); err != nil {
@@ -130,7 +130,7 @@ func (a *api) wso2KeyManagerEndpoints() []endpoint {
 	g := a.keyManagers(wso2KeyManagersPath)
 	g.form = func(line row[keyManagerBody]) any { return wso2KeyManagerOf(&line) }
 	g.check = func(r *request, name string, in *keyManagerBody) error {
-		if old, _ := r.view.KeyManager(r.tenant, name); old.GetTenant() == r.tenant {
+		if old := r.view.KeyManager(r.tenant, name); old.GetTenant() == r.tenant {
 			in.keepWhatWSO2Lacks(new(a.keyManagerBodyOf(old)))
 		}
 		return a.checkKeyManager(r, name, in)

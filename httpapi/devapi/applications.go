@@ -130,7 +130,7 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 	l.Groups = a.GetGroups()
 	l.Format = a.GetAccessTokenFormat()
 	l.Audience = a.GetDefaultAudience()
-	if u, err := r.view.User(a.GetTenant(), a.GetOwner()); err == nil {
+	if u, _ := r.view.User(a.GetTenant(), a.GetOwner()); u != nil {
 		l.OwnerName = u.GetUsername()
 	}
 	for _, at := range a.GetAttributes() {
@@ -214,10 +214,13 @@ func (a *api) latestApplication(r *request) (*state.Application, error) {
 		return nil, err
 	}
 	app, err := v.Application(r.developer.Tenant, r.applicationID())
-	if errors.Is(err, state.ErrNotFound) {
-		err = command.NotFound
+	if err != nil {
+		return nil, err
 	}
-	return app, err
+	if app == nil {
+		return nil, command.NotFound
+	}
+	return app, nil
 }
 
 func (a *api) writeApplication(r *request, status int, app *state.Application, warnings ...string) error {

@@ -2,7 +2,6 @@ package devapi
 
 import (
 	"cmp"
-	"errors"
 	"regexp"
 
 	"github.com/valyala/fasthttp"
@@ -65,10 +64,7 @@ func (a *api) listCatalogue(r *request) error {
 				return nil, false, nil
 			}
 			row, err := r.view.API(tenant, name)
-			if errors.Is(err, state.ErrNotFound) {
-				return nil, false, nil
-			}
-			return row, err == nil, err
+			return row, row != nil, err
 		},
 	}
 	found, err := list.QueryPage(r.view, a.Cursors, "catalogue/"+tenant, r.query)
@@ -93,10 +89,13 @@ func findInCatalogue(r *request, catalogue *applications.Catalogue) (*state.API,
 		return nil, err
 	}
 	found, err := catalogue.Find(name)
-	if errors.Is(err, state.ErrNotFound) {
+	if err != nil {
+		return nil, err
+	}
+	if found == nil {
 		return nil, access.NotFound("there is no such API; the catalogue lists those that you may use")
 	}
-	return found, err
+	return found, nil
 }
 
 func (a *api) getCataloguePage(r *request) error {

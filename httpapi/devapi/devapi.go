@@ -202,8 +202,8 @@ func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err er
 	}
 	c := r.RequestCtx
 	tenant := httpapi.TenantID(c)
-	t, ok := r.view.Tenant(tenant)
-	if !ok || caller.Tenant != "" && caller.Tenant != tenant {
+	t := r.view.Tenant(tenant)
+	if t == nil || caller.Tenant != "" && caller.Tenant != tenant {
 		return access.NotFound("there is no such tenant") // do not reveal other tenants
 	}
 	if t.GetDisabled() && caller.Tenant != "" {

@@ -97,7 +97,7 @@ func (a *api) lineOf(r *request, key *applications.Key) keyLine {
 	k, notices := key.ApplicationKey, a.Applications.NoticesOf(r.view, key)
 	expiry := k.GetSecretExpiresAt()
 	// An administrator can change the secret at the client itself.
-	client, _ := r.view.Client(k.GetTenant(), k.GetConsumerKey())
+	client := r.view.Client(k.GetTenant(), k.GetConsumerKey())
 	if k.GetKeyManagerId() == 0 && client.GetApplication() == k.GetApplication() {
 		expiry = clients.SecretExpiry(client)
 	}

@@ -52,8 +52,14 @@ func (a *api) describeKnownSecrets(r *request, app *state.Application) (*knownSe
 		if l.User == "" {
 			l.Group = d.GetGroup()
 		} else { // a failed read only leaves her name out
-			user, _ := r.view.User(app.GetTenant(), l.User)
-			binned, _ := r.view.BinEntry(app.GetTenant(), state.BinUser, l.User)
+			user, err := r.view.User(app.GetTenant(), l.User)
+			if err != nil {
+				return nil, err
+			}
+			binned, err := r.view.BinEntry(app.GetTenant(), state.BinUser, l.User)
+			if err != nil {
+				return nil, err
+			}
 			l.Username = cmp.Or(user.GetUsername(), binned.GetName())
 		}
 		isSame := func(other leaver) bool { return other.User == l.User && other.Group == l.Group }

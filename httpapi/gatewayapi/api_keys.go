@@ -1,7 +1,6 @@
 package gatewayapi
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -63,10 +62,10 @@ func (a *api) handleUsage(c *fasthttp.RequestCtx, v *state.View, gw *caller) err
 	}
 	for _, use := range usage.APIKeys {
 		key, err := v.APIKey(use.Tenant, use.ID)
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
+		if err != nil {
 			return err
 		}
-		if err == nil && gw.servesTenant(use.Tenant) && a.KeyUsed != nil {
+		if key != nil && gw.servesTenant(use.Tenant) && a.KeyUsed != nil {
 			a.KeyUsed(key, time.Duration(use.AgeMS)*time.Millisecond)
 		}
 	}

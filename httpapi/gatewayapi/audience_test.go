@@ -22,7 +22,7 @@ func TestGatewaysLearnTheDefaultAudience(t *testing.T) {
 	key, err := tokens.NewSigningKey(n.ring, "default", "ES256")
 	require.NoError(t, err)
 	n.must(&command.PutSigningKey{Key: key}) // gateways get no issuer without a key
-	old, _ := n.fsm.View().Tenant("default")
+	old := n.fsm.View().Tenant("default")
 	head := n.fsm.View().Head()
 	next := proto.CloneOf(old)
 	next.Settings = &state.TenantSettings{DefaultAudience: "https://apis.example"}

@@ -70,13 +70,13 @@ func (w *caller) servesTenant(tenant string) bool {
 // an updated list of the tenants that it may access.
 func (w *caller) recheckIn(v *state.View) (*caller, error) {
 	if w.gateway == "" {
-		if _, ok := v.AdminToken([32]byte(w.credential)); !ok {
+		if v.AdminToken([32]byte(w.credential)) == nil {
 			return nil, errCredential
 		}
 		return w, nil
 	}
-	row, ok := v.Gateway(w.gateway)
-	if !ok || !bytes.Equal(row.GetCredential(), w.credential) {
+	row := v.Gateway(w.gateway)
+	if row == nil || !bytes.Equal(row.GetCredential(), w.credential) {
 		return nil, errCredential
 	}
 	if slices.Equal(row.GetTenants(), w.tenants) {
@@ -92,7 +92,7 @@ func (g *authenticator) findGateway(v *state.View, p credentials) (*state.Gatewa
 	}
 	var found *state.Gateway
 	err := g.shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
-		found, _ = v.GatewayByCredential(seal.Hash(key, []byte(p.token)))
+		found = v.GatewayByCredential(seal.Hash(key, []byte(p.token)))
 		return found == nil
 	})
 	return found, err
@@ -131,8 +131,8 @@ func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error
 	var gw *caller
 	err = g.shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(p.token))
-		t, ok := v.AdminToken(hash)
-		isClusterToken := ok && t.GetTenant() == ""
+		t := v.AdminToken(hash)
+		isClusterToken := t != nil && t.GetTenant() == ""
 		if isClusterToken && (t.GetExpiresAt() == 0 || max(g.now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
 			gw = &caller{credential: hash[:]}
 		}

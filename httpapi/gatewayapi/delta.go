@@ -108,7 +108,7 @@ func (a *api) encodeDelta(ctx context.Context, v *state.View, gw *caller, q *pol
 // collectEvents reads one page of the events after event number q.since that the caller may see. The page may
 // include events newer than v, but none from after a later restore from backup.
 func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.Delta, error) {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	d := &wire.Delta{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head()}
 	if v.Head() == q.since {
 		var err error

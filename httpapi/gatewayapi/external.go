@@ -81,8 +81,8 @@ func (a *api) withKeyManager(serve func(*fasthttp.RequestCtx, *state.View, *stat
 			}
 		}
 		tenant, name := form.Get("tenant"), form.Get("key_manager")
-		m, ok := v.KeyManager(tenant, name)
-		isVisible := ok && (gw.servesTenant(tenant) || m.GetGlobal())
+		m := v.KeyManager(tenant, name)
+		isVisible := m != nil && (gw.servesTenant(tenant) || m.GetGlobal())
 		if !isVisible || name == match.Resident || m.GetDisabled() {
 			return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_manager", "the tenant has no enabled external key manager with this name")
 		}
@@ -131,7 +131,7 @@ func (a *api) handleRefresh(c *fasthttp.RequestCtx, v *state.View, m *state.KeyM
 		return err
 	}
 	defer l.Close()
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	d := &wire.Delta{Cluster: cluster.GetId(), Epoch: l.Epoch, Head: l.Head}
 	e := &state.Event{Tenant: m.GetTenant(), Kind: wire.KindManager, Target: m.GetName(), Seq: l.Head}
 	if m.GetGlobal() {

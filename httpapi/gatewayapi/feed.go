@@ -185,7 +185,7 @@ func (a *api) awaitFeed(ctx context.Context, who *caller, q *pollRequest, cursor
 	if err != nil {
 		return nil, a.outdatedError(ctx)
 	}
-	if cluster, _ := v.Cluster(); cursor.Cluster != "" && cursor.Cluster != cluster.GetId() {
+	if cluster := v.Cluster(); cursor.Cluster != "" && cursor.Cluster != cluster.GetId() {
 		return nil, httpapi.NewProblem(fasthttp.StatusConflict, "conflict", "cursor", "it comes from another cluster; correct the list of nodes, or restart the service")
 	}
 	active, err := a.admitPoll(ctx, who, q, addr)
@@ -222,7 +222,7 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 	if errPage != nil || log.Epoch != v.Epoch() {
 		return nil, a.outdatedError(ctx)
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	cursor.Cluster, cursor.Epoch = cluster.GetId(), v.Epoch()
 	cursor.Head, cursor.Hash = v.Head(), hash
 	cursor.After = min(cursor.After, v.Head()) // the log may be newer than the issuers

@@ -197,7 +197,7 @@ func TestAHashCountsOnlyWhereItWasGiven(t *testing.T) {
 		resp := n.get(c.credential, fmt.Sprintf("%s?since=%d&hash=%s", pollPath, c.since, hash))
 		assert.Equal(t, c.want, resp.status, "%s: %s", name, resp.body)
 	}
-	cluster, _ := n.fsm.View().Cluster()
+	cluster := n.fsm.View().Cluster()
 	assert.Nil(t, cluster.GetLostHistory(), "a gateway has invented a lost history")
 }
 

@@ -1,7 +1,7 @@
 package gatewayapi
 
 import (
-	"errors"
+	"cmp"
 	"slices"
 
 	"github.com/valyala/fasthttp"
@@ -42,44 +42,43 @@ func (a *api) handleNames(c *fasthttp.RequestCtx, v *state.View, gw *caller) err
 
 // findNames reads the names of a user and of the application in holder. Either may be "". isComplete is false if one does not exist.
 func findNames(v *state.View, tenant, subject, holder string) (names wire.Names, isComplete bool, err error) {
-	var errUser, errApp error
+	isComplete = true
 	if subject != "" {
-		var user *state.User
-		if user, errUser = v.UserBySubject(tenant, subject); user.GetId() == subject { // a pairwise subject is to hide her
+		user, err := v.UserBySubject(tenant, subject)
+		if err != nil {
+			return names, false, err
+		}
+		isComplete = user != nil
+		if user.GetId() == subject { // a pairwise subject is to hide her
 			names.User = user.GetUsername()
 		}
 	}
-	if sharedBy, id := subscription.ApplicationIn(holder); id != "" {
-		errApp = describeApplication(v, tenant, sharedBy, id, &names)
+
+	sharedBy, id := subscription.ApplicationIn(holder)
+	if id == "" {
+		return names, isComplete, nil
 	}
-	for _, err := range []error{errUser, errApp} {
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
-			return names, false, err
-		}
+	app, err := v.Application(cmp.Or(sharedBy, tenant), id)
+	if app == nil {
+		return names, false, err
 	}
-	return names, errUser == nil && errApp == nil, nil
+	err = describeApplication(v, tenant, sharedBy, app, &names)
+	return names, isComplete, err
 }
 
 // describeApplication adds an application to names. Of one that another tenant shares, only the name is known here.
-func describeApplication(v *state.View, tenant, sharedBy, id string, names *wire.Names) error {
+func describeApplication(v *state.View, tenant, sharedBy string, app *state.Application, names *wire.Names) error {
 	if sharedBy != "" {
-		app, err := v.Application(sharedBy, id)
 		if slices.Contains(app.ActiveShares(), tenant) {
 			names.Application = app.GetName()
 		}
-		return err
-	}
-	app, err := v.Application(tenant, id)
-	if err != nil {
-		return err
+		return nil
 	}
 	names.Application, names.Attributes = app.GetName(), map[string]string{}
 	for _, attribute := range app.GetAttributes() {
 		names.Attributes[attribute.GetName()] = attribute.GetValue()
 	}
-	owner, err := v.User(tenant, app.GetOwner())
-	if names.Owner = owner.GetUsername(); errors.Is(err, state.ErrNotFound) { // a client or the administrators own it
-		return nil
-	}
+	owner, err := v.User(tenant, app.GetOwner()) // nil if a client or the administrators own it
+	names.Owner = owner.GetUsername()
 	return err
 }

@@ -101,7 +101,7 @@ var errReadOnly = httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "", 
 // its tenant is suspended, because the tokens would be valid again afterwards.
 func (a *api) findNotifier(v *state.View, credential string) (*state.KeyManager, error) {
 	m := access.NotifyKeyManager(v, credential)
-	if t, _ := v.Tenant(m.GetTenant()); m == nil || t.GetDeletion() != nil || len(m.GetNotifyCredential()) == 0 {
+	if t := v.Tenant(m.GetTenant()); m == nil || t.GetDeletion() != nil || len(m.GetNotifyCredential()) == 0 {
 		return nil, nil //nolint:nilnil // as it says
 	}
 	matches := 0

@@ -19,7 +19,7 @@ func outageTenants(v *state.View, include func(*state.Tenant) bool) (tenants []*
 	if !v.UsesOutageMode() {
 		return nil
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	for _, t := range slices.Concat(v.Tenants(), cluster.GetRemovedTenants()) {
 		if t.OutageReach(v.Clock()) > 0 && include(t) {
 			tenants = append(tenants, t)
@@ -84,12 +84,12 @@ func (b *receiptBuilder) cutOffNodes(v *state.View, now time.Time) (lines []Conf
 			lines = append(lines, Confirmation{Node: node, Reason: wire.CutOff, ClosesAt: end, MS: -1})
 		}
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	for _, d := range cluster.GetDepartures() {
 		add(d.GetNode(), earlier(b.lastConfirmed(d.GetNode()), time.UnixMilli(d.GetLeftBy())))
 	}
 	for i, node := range b.nodes {
-		row, _ := v.Node(node)
+		row := v.Node(node)
 		isListed := row.GetRemoved() && slices.ContainsFunc(lines, func(c Confirmation) bool { return c.Node == node })
 		if r := b.reports[i]; !isListed && (r == nil || !r.Persisted) {
 			add(node, b.lastConfirmed(node))

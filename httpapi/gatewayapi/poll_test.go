@@ -656,7 +656,7 @@ func TestAKeptSnapshotStaysWithItsCredentialTenantsAndEpoch(t *testing.T) {
 	expect("a gateway that will poll for the rest", all, older, true, "c1", "c2")
 	expect("a caller that wants all", all, nil, false, "c1", "c2", "c3")
 
-	row, _ := n.fsm.View().Gateway("g1")
+	row := n.fsm.View().Gateway("g1")
 	row = proto.CloneOf(row)
 	row.Tenants = []string{"acme"}
 	n.must(&command.PutGateway{Gateway: row, Expect: row.GetGeneration()})

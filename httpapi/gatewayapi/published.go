@@ -33,7 +33,7 @@ type issuer struct {
 // handleJWKS handles GET /gateway/v1/jwks. It returns the issuer and public keys of each tenant that the
 // gateway serves.
 func (a *api) handleJWKS(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	answer := struct {
 		Cluster string   `json:"cluster"`
 		Epoch   uint64   `json:"epoch"`
@@ -76,9 +76,9 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 	if err != nil {
 		return nil, err
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	audience, bound := t.GetSettings().GetDefaultAudience(), t.GetSettings().GetOutageBound()
-	own, _ := v.KeyManager(t.GetId(), state.ResidentKeyManager)
+	own := v.KeyManager(t.GetId(), state.ResidentKeyManager)
 	name, others := tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t)
 	former, until := t.GetSettings().GetFormerKeys(), t.GetSettings().GetFormerKeysUntil()
 	isWSO2 := t.GetSettings().GetWso2Compatibility()
@@ -92,9 +92,9 @@ func (a *api) fillKeys(e *state.Event, item *wire.Event) error {
 	if err != nil || e.GetTenant() == "" || v.Head() < e.GetSeq() {
 		return err
 	}
-	t, ok := v.Tenant(e.GetTenant())
+	t := v.Tenant(e.GetTenant())
 	var iss *issuer
-	if ok {
+	if t != nil {
 		if iss, err = a.tenantIssuer(v, t); err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (a *api) handleMembers(c *fasthttp.RequestCtx, v *state.View, _ *caller) er
 		Voter      bool   `json:"voter"`
 		Region     string `json:"region,omitempty"`
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	answer := struct {
 		Cluster string `json:"cluster"`
 		Region  string `json:"region,omitempty"` // of this node

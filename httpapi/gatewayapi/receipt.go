@@ -28,7 +28,7 @@ func (p *Pollers) AllInstances(ctx context.Context) (all []Instance, err error) 
 	}
 	records, err := listRecords(v)
 	for _, record := range records {
-		_, registered := v.Gateway(record.GetGateway())
+		registered := v.Gateway(record.GetGateway()) != nil
 		if record.MayAcceptInOutage() || registered && record.GetStatus() == state.InstanceClosed {
 			all = append(all, describeInstance(record, polls))
 		}
@@ -280,7 +280,7 @@ func listReach(v *state.View, tenant string) (events []*state.Event, err error) 
 
 // resumedAt returns the head from which the cluster went on after it last lost events, or 0.
 func resumedAt(v *state.View) uint64 {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	return cluster.GetLostHistory().GetResumedAt()
 }
 
@@ -439,7 +439,7 @@ func (b *receiptBuilder) writtenBy(seq uint64) time.Time {
 
 func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceStatus, owed duty) Confirmation {
 	line := Confirmation{Gateway: record.GetGateway(), Instance: record.GetName(), FailOpen: record.GetFailOpen(), Head: poll.Head, MS: -1}
-	gateway, _ := b.view.Gateway(record.GetGateway())
+	gateway := b.view.Gateway(record.GetGateway())
 	line.Name = gateway.GetName()
 	line.LingerMS = record.GetLinger()
 	switch {

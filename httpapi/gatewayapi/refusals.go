@@ -45,7 +45,7 @@ func (a *api) handleRefusals(c *fasthttp.RequestCtx, _ *state.View) error {
 	if err != nil {
 		return err
 	}
-	row, _ := v.Gateway(gw.gateway) // nil for an admin token
+	row := v.Gateway(gw.gateway) // nil for an admin token
 	for _, item := range report.Items {
 		record := gw.newRecord(v, &item)
 		record.Gateway, record.Instance = cmp.Or(row.GetName(), "operator"), report.Instance
@@ -80,10 +80,10 @@ func (w *caller) newRecord(v *state.View, item *wire.RefusedRequest) *refusals.R
 	} else if name = ""; len(w.tenants) == 1 { // before its first sync, a gateway does not know its tenant
 		name = w.tenants[0]
 	}
-	if tenant, found := v.Tenant(name); found && name != "" {
+	if tenant := v.Tenant(name); tenant != nil && name != "" {
 		r.Tenant, r.Owner = name, refusals.Tenant{ID: name, CreatedAt: tenant.GetCreatedAt()}
 	}
-	if _, err := v.APIKey(r.Tenant, r.APIKey); r.APIKey != "" && err == nil {
+	if key, _ := v.APIKey(r.Tenant, r.APIKey); r.APIKey != "" && key != nil {
 		r.Client = cmp.Or(r.Client, r.APIKey)
 	}
 	r.CleanAtGateway()

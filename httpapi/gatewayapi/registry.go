@@ -103,7 +103,7 @@ type keyManager struct {
 // handleKeyManagers handles GET /gateway/v1/key-managers. It lists each tenant's built-in key manager, then
 // the external key managers.
 func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, gw *caller) error {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	items, others := []keyManager{}, []keyManager{}
 	for _, t := range v.Tenants() {
 		if !gw.servesTenant(t.GetId()) && t.GetId() != state.GlobalTenant {
@@ -114,13 +114,13 @@ func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, gw *calle
 			if m.GetTenant() != t.GetId() || m.GetName() == match.Resident || !isVisible {
 				continue
 			}
-			keys, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())
+			keys := v.KeyManagerKeys(m.GetTenant(), m.GetName())
 			others = append(others, keyManager{keymanagers.PublishedManager(m, keys, a.Claims), m.GetIssuer(), []string{}})
 		}
 		if !gw.servesTenant(t.GetId()) {
 			continue
 		}
-		row, _ := v.KeyManager(t.GetId(), match.Resident)
+		row := v.KeyManager(t.GetId(), match.Resident)
 		issuer, former := tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t)
 		items = append(items, keyManager{wire.Manager{
 			Tenant: t.GetId(), Name: match.Resident, Type: match.Resident, Enabled: !t.GetDisabled() && !row.GetDisabled(),

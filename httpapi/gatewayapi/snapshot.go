@@ -69,7 +69,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 		c.SetBodyStream(&keptStream{bytes.NewReader(snapshot.body), func() { a.Pollers.endSnapshot(owner) }}, len(snapshot.body))
 		return nil
 	}
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {
 		defer log.Close()
 		events := a.snapshotEvents(log, gw, extraKinds)

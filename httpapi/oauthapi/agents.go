@@ -146,7 +146,7 @@ func (h *agentHandler) handleStop(c *fasthttp.RequestCtx, v *state.View) error {
 	caller := r.auth.Client
 	var target *state.Client
 	if id := r.form.Get("agent_id"); len(id) <= maxAgentID {
-		target, _ = r.auth.View.Client(caller.GetTenant(), id)
+		target = r.auth.View.Client(caller.GetTenant(), id)
 	}
 	if target.GetId() != caller.GetId() && !slices.Contains(target.GetAgent().GetAncestors(), caller.GetId()) {
 		return errNotDescendant

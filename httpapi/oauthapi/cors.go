@@ -46,12 +46,12 @@ func (p *corsPolicy) allowOrigin(c *fasthttp.RequestCtx, origin string) bool {
 	}
 	tenant := httpapi.TenantID(c)
 	if strings.HasPrefix(httpapi.RelativePath(c), RegisterPath) {
-		t, _ := v.Tenant(tenant)
+		t := v.Tenant(tenant)
 		if clients.MatchesOrigin(t.GetSettings().GetRegistration().GetAllowedOrigins(), origin) {
 			return true
 		}
 	}
-	if client, ok := v.Client(tenant, namedClient(c)); ok {
+	if client := v.Client(tenant, namedClient(c)); client != nil {
 		return clients.AllowsOrigin(client, origin)
 	}
 	return p.index.Allows(v, tenant, origin)

@@ -49,14 +49,14 @@ func newDiscovery(d *Deps) *discovery {
 // viewWithTenant returns a view of the replicated state that contains the tenant with this ID. If v lacks the
 // tenant, it reads the latest state, because the tenant may be new. It returns a 404 error if there is none.
 func (p *discovery) viewWithTenant(c *fasthttp.RequestCtx, v *state.View, id string) (*state.View, error) {
-	if _, ok := v.Tenant(id); ok {
+	if v.Tenant(id) != nil {
 		return v, nil
 	}
 	v, err := p.view(httpapi.Context(c), state.Linearizable)
 	if err != nil {
 		return nil, clients.WrapViewError(err)
 	}
-	if _, ok := v.Tenant(id); !ok {
+	if v.Tenant(id) == nil {
 		return nil, oauth.InvalidRequest.With("there is no such tenant").WithStatus(fasthttp.StatusNotFound)
 	}
 	return v, nil
@@ -136,7 +136,7 @@ func (p *discovery) handleMetadata(c *fasthttp.RequestCtx, v *state.View) error 
 	if err != nil {
 		return err
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cacheControl(c))
 	if kept, ok := p.documents.Load(issuer); ok && kept.of == t {
 		c.Success("application/json", kept.body)

@@ -106,8 +106,8 @@ func auditedAs(c *fasthttp.RequestCtx, actor string) context.Context {
 
 // ownChangeContext returns the context for a client's change to itself. That is audited unless anybody could register such a client.
 func ownChangeContext(c *fasthttp.RequestCtx, v *state.View) context.Context {
-	t, _ := v.Tenant(httpapi.TenantID(c))
-	client, _ := v.Client(t.GetId(), httpapi.PathParam(c, "client_id"))
+	t := v.Tenant(httpapi.TenantID(c))
+	client := v.Client(t.GetId(), httpapi.PathParam(c, "client_id"))
 	if t.GetSettings().GetRegistration().GetOpen() && !client.IsApproved() {
 		return httpapi.Context(c)
 	}

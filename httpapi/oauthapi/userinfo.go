@@ -54,15 +54,15 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		return oauth.InsufficientScope.With("userinfo needs a user's token with the scope openid").
 			WithChallenge(httpapi.BearerChallenge + `, error="insufficient_scope", scope="openid"`)
 	}
-	client, ok := v.Client(s.Tenant, s.ClientID)
-	if !ok {
+	client := v.Client(s.Tenant, s.ClientID)
+	if client == nil {
 		return errToken.Because("the token's client was deleted")
 	}
 	user, err := h.findUser(v, client, s)
 	if err != nil {
 		return err
 	}
-	tenant, _ := v.Tenant(s.Tenant)
+	tenant := v.Tenant(s.Tenant)
 	token := claims.Token{View: v, Tenant: tenant, Client: client, Scope: s.Scope, Subject: s.Subject, Principal: s.Principal, User: user}
 	if err := token.LoadConsent(); err != nil {
 		return err

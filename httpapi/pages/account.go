@@ -203,7 +203,7 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 		Name:        cmp.Or(login.User.GetName(), strings.TrimSpace(login.User.GetGivenName()+" "+login.User.GetFamilyName())),
 		Email:       x.describeEmail(login.User), Logout: x.tenantPath(LogoutPath),
 	}
-	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
+	if c := x.view.Client(x.tenant, oauth.PortalClient); c != nil && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")
 	}
 	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User),
@@ -253,8 +253,11 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 		if err != nil {
 			return err
 		}
+		if c == nil { // withdrawn since the list was read
+			continue
+		}
 		name := id
-		if client, ok := x.view.Client(x.tenant, id); ok {
+		if client := x.view.Client(x.tenant, id); client != nil {
 			name = clientLabel(client)
 		}
 		m.Consents.Rows = append(m.Consents.Rows, consentLine{

@@ -376,7 +376,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 // checkProofHolds returns command.Stale if all logins of the tenant, or those of the user's provider, were ended after the
 // request's proof was checked. A revocation of the user's own changes her record, which the later steps compare.
 func (x *pageRequest) checkProofHolds(user *state.User, provider string) error {
-	tenant, _ := x.view.Tenant(x.tenant)
+	tenant := x.view.Tenant(x.tenant)
 	origin := &state.Origin{Store: x.view.IdentitySourceOf(user), Provider: provider}
 	if tenant.GetSessionsHead() > x.provedAt || x.view.HasEnded(x.tenant, origin, x.provedAt) {
 		return command.Stale

@@ -32,7 +32,7 @@ func NewBrandFinder(local func() *state.View) func(*fasthttp.RequestCtx) *httpap
 
 // brandOf returns what pages show of the request's tenant. One without branding, or an unknown one, gets Keyraft's logo.
 func brandOf(c *fasthttp.RequestCtx, v *state.View) *httpapi.Brand {
-	t, _ := v.Tenant(httpapi.TenantID(c))
+	t := v.Tenant(httpapi.TenantID(c))
 	b := t.GetBranding()
 	if b == nil {
 		return &httpapi.Brand{Name: tenants.BrandName(t), Logo: httpapi.BasePath(c) + productIcon()}
@@ -81,14 +81,14 @@ func versionOf(content string) string {
 
 // handleBranding handles GET /branding.css.
 func (p *pages) handleBranding(c *fasthttp.RequestCtx, v *state.View) error {
-	t, _ := v.Tenant(httpapi.TenantID(c))
+	t := v.Tenant(httpapi.TenantID(c))
 	writeVersioned(c, "text/css; charset=utf-8", styleOf(t.GetBranding()))
 	return nil
 }
 
 // handleMonogram handles GET /branding.svg.
 func (p *pages) handleMonogram(c *fasthttp.RequestCtx, v *state.View) error {
-	t, _ := v.Tenant(httpapi.TenantID(c))
+	t := v.Tenant(httpapi.TenantID(c))
 	writeVersioned(c, "image/svg+xml", drawMonogram(t))
 	return nil
 }

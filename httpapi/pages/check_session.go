@@ -23,7 +23,7 @@ const (
 var errNoSessionManagement = oauth.InvalidRequest.With("session management is off in this tenant; an administrator can set session_management").WithStatus(fasthttp.StatusNotFound)
 
 func (x *pageRequest) hasSessionManagement() bool {
-	tenant, _ := x.view.Tenant(x.tenant)
+	tenant := x.view.Tenant(x.tenant)
 	return tenant.GetSettings().GetSessionManagement()
 }
 

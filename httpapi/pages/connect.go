@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/identity"
@@ -37,7 +38,7 @@ func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error
 	}
 	for _, c := range have {
 		name := c.GetName()
-		if p, ok := x.view.IdentityProvider(x.tenant, name); ok {
+		if p := x.view.IdentityProvider(x.tenant, name); p != nil {
 			name = providerName(p)
 		}
 		m.Elsewhere = append(m.Elsewhere, linkedAccount{c.GetId(), name, instant(c.GetCreatedAt())})
@@ -62,8 +63,8 @@ func (p *pages) handleConnect(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	row, ok := x.view.IdentityProvider(x.tenant, provider)
-	if !ok || identity.NeedsExternalLogin(x.view, login.User) || login.User.GetSignedUp() {
+	row := x.view.IdentityProvider(x.tenant, provider)
+	if row == nil || identity.NeedsExternalLogin(x.view, login.User) || login.User.GetSignedUp() {
 		return x.redirectToPage(AccountPath)
 	}
 	token := x.csrfToken(login.Session)
@@ -118,6 +119,9 @@ func (p *pages) handleDisconnect(x *pageRequest, login authorize.CurrentLogin) e
 	user, err := x.view.User(x.tenant, login.User.GetId())
 	if err != nil {
 		return err
+	}
+	if user == nil {
+		return command.NotFound
 	}
 	if s := login.Session; user.GetGeneration() == generation && s.GetIdentityProvider() == "" {
 		how := identity.Authentication{

@@ -69,7 +69,7 @@ func (x *pageRequest) setSessionCookie(s identity.BrowserSession) {
 }
 
 func (x *pageRequest) rememberMe() string {
-	tenant, _ := x.view.Tenant(x.tenant)
+	tenant := x.view.Tenant(x.tenant)
 	return tenant.GetSettings().GetRememberMe()
 }
 

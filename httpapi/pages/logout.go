@@ -69,8 +69,8 @@ func (x *pageRequest) isServerGet() bool {
 
 // hasSession reports whether the tenant has a session with this ID.
 func (x *pageRequest) hasSession(id string) bool {
-	_, err := x.view.Session(x.tenant, id)
-	return err == nil
+	session, _ := x.view.Session(x.tenant, id)
+	return session != nil
 }
 
 // redirectToLogout handles a logout POST that came from a server instead of a browser. It redirects to a URL
@@ -169,7 +169,7 @@ func (x *pageRequest) frontchannelURLs(s *state.Session) ([]string, error) {
 	}
 	var out []string
 	for _, id := range clients {
-		c, _ := x.view.Client(x.tenant, id)
+		c := x.view.Client(x.tenant, id)
 		u, err := url.Parse(c.GetFrontchannelLogoutUri())
 		if err != nil || u.Host == "" { // the client has no front-channel URI
 			continue
@@ -244,7 +244,7 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 	}
 	uri := x.form.Get("post_logout_redirect_uri")
 	if uri == "" {
-		client, _ := x.view.Client(x.tenant, clientID)
+		client := x.view.Client(x.tenant, clientID)
 		x.loggedOutFor = clientID
 		return logoutParams{hinted: hinted, session: session, hidesSession: hinted && session == "" && client.GetIdTokenOmitSid()}, nil
 	}
@@ -255,8 +255,8 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 			return logoutParams{}, err
 		}
 	}
-	client, ok := x.view.Client(x.tenant, clientID)
-	if !ok || !clients.AllowsLogoutRedirect(x.view, client, uri) {
+	client := x.view.Client(x.tenant, clientID)
+	if client == nil || !clients.AllowsLogoutRedirect(x.view, client, uri) {
 		return logoutParams{}, oauth.InvalidRequest.With("post_logout_redirect_uri is not registered for the client that client_id or id_token_hint names")
 	}
 	if state := x.form.Get("state"); state != "" {
@@ -283,7 +283,7 @@ func (x *pageRequest) findSessionClient(s *state.Session, uri string) (string, e
 		return "", err
 	}
 	for _, id := range ids {
-		if c, _ := x.view.Client(x.tenant, id); clients.AllowsLogoutRedirect(x.view, c, uri) {
+		if c := x.view.Client(x.tenant, id); clients.AllowsLogoutRedirect(x.view, c, uri) {
 			return id, nil
 		}
 	}

@@ -54,7 +54,7 @@ func (p *pages) mailRoutes(
 
 // tenantHelp returns the tenant's own help for forgotten passwords.
 func (x *pageRequest) tenantHelp() passwordHelp {
-	t, _ := x.view.Tenant(x.tenant)
+	t := x.view.Tenant(x.tenant)
 	return passwordHelp{URL: t.GetSettings().GetPasswordHelpUrl(), Text: t.GetSettings().GetPasswordHelpText()}
 }
 

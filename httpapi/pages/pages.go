@@ -189,7 +189,7 @@ var openWhileSuspended = []string{
 
 // checkTenant refuses a page of a suspended tenant.
 func (x *pageRequest) checkTenant() error {
-	if t, _ := x.view.Tenant(x.tenant); t.GetDisabled() {
+	if t := x.view.Tenant(x.tenant); t.GetDisabled() {
 		return access.ErrSuspended
 	}
 	return nil
@@ -319,8 +319,8 @@ func (x *pageRequest) allowsSilentError(client *state.Client) bool {
 	if err != nil || login.User == nil {
 		return false
 	}
-	_, err = x.view.ValidConsent(x.tenant, login.User.GetId(), client.GetId())
-	return err == nil
+	consent, _ := x.view.ValidConsent(x.tenant, login.User.GetId(), client.GetId())
+	return consent != nil
 }
 
 // renderErrorLink shows an error page with a link or form back to the client, instead of redirecting

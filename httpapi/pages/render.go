@@ -233,7 +233,7 @@ func (x *pageRequest) describeScopes(list string) []scope {
 	var out []scope
 	for _, name := range strings.Fields(list) {
 		text := x.p.render.catalogues[x.lang]["scope."+name]
-		if own, ok := x.view.Scope(x.tenant, name); ok && own.GetDisplayName()+own.GetDescription() != "" {
+		if own := x.view.Scope(x.tenant, name); own != nil && own.GetDisplayName()+own.GetDescription() != "" {
 			text = own.GetDisplayName()
 			text = cmp.Or(text, own.GetDescription())
 		}
@@ -245,7 +245,7 @@ func (x *pageRequest) describeScopes(list string) []scope {
 // describeRequestedScopes is describeScopes for a consent page. If the user has consented before, it marks what is new.
 func (x *pageRequest) describeRequestedScopes(r *state.AuthorizationRequest, user *state.User) []scope {
 	scopes := x.describeScopes(r.GetScope())
-	if earlier, err := x.view.ValidConsent(r.GetTenant(), user.GetId(), r.GetClientId()); err == nil {
+	if earlier, _ := x.view.ValidConsent(r.GetTenant(), user.GetId(), r.GetClientId()); earlier != nil {
 		for i := range scopes {
 			scopes[i].IsNew = !slices.Contains(earlier.GetScopes(), scopes[i].Name)
 		}
@@ -255,7 +255,7 @@ func (x *pageRequest) describeRequestedScopes(r *state.AuthorizationRequest, use
 
 // describeLackingScopes describes those of the asked scopes that r has lost because the user has no role for them.
 func (x *pageRequest) describeLackingScopes(r *state.AuthorizationRequest, user *state.User, asked string) []scope {
-	tenant, _ := x.view.Tenant(x.tenant)
+	tenant := x.view.Tenant(x.tenant)
 	holder, kept := policy.ForUser(x.view, tenant, x.view.ClientOf(r), user), strings.Fields(r.GetScope())
 	holder.Offer = strings.Fields(asked) // the client's right to them was checked before the login
 	return slices.DeleteFunc(x.describeScopes(asked), func(s scope) bool {

@@ -62,7 +62,7 @@ func (x *pageRequest) serviceProviderName(page string) string {
 	if err != nil {
 		return "" // the error is reported when the page is opened
 	}
-	p, _ := x.view.ServiceProvider(x.tenant, w.Provider)
+	p := x.view.ServiceProvider(x.tenant, w.Provider)
 	return cmp.Or(p.GetDisplayName(), w.Provider)
 }
 
@@ -261,7 +261,7 @@ func (x *pageRequest) beginProviderLogout(s *state.Session, e logoutPlan) (*fede
 	if hint != "" {
 		x.setCookie(hintCookie, "")
 	}
-	if p, ok := x.view.IdentityProviderByID(x.tenant, s.GetIdentityProvider()); !ok || p.GetIssuer() == e.by {
+	if p := x.view.IdentityProviderByID(x.tenant, s.GetIdentityProvider()); p == nil || p.GetIssuer() == e.by {
 		return nil, nil //nolint:nilnil // there is nobody to tell
 	}
 	redirect, err := x.p.Federation.BeginProviderLogout(x.ctx, x.view, s, e.returnURL, hint)

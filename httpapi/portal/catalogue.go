@@ -55,8 +55,8 @@ func (p *Portal) findCallable(c *fasthttp.RequestCtx) string {
 	if dev == nil {
 		return ""
 	}
-	api, err := applications.NewViewer(v, dev).FindAPI(name)
-	if err != nil || !applications.CanTry(api) {
+	api, _ := applications.NewViewer(v, dev).FindAPI(name)
+	if api == nil || !applications.CanTry(api) {
 		return ""
 	}
 	return api.GetAddress()
@@ -76,8 +76,8 @@ func (p *Portal) findDeveloper(c *fasthttp.RequestCtx, v *state.View) *applicati
 		return &applications.Developer{Tenant: who.Tenant, Admin: true}
 	}
 
-	user, err := v.User(who.Tenant, who.Subject)
-	if err != nil || !slices.Contains(who.Scopes, oauth.ScopeApplications) {
+	user, _ := v.User(who.Tenant, who.Subject)
+	if user == nil || !slices.Contains(who.Scopes, oauth.ScopeApplications) {
 		return nil
 	}
 	return &applications.Developer{

@@ -25,12 +25,12 @@ func (p *Portal) describeCLILogin(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	client, exists := v.Client(tenant, oauth.CLIClient)
+	client := v.Client(tenant, oauth.CLIClient)
 	if client.GetDisabled() {
 		return errCLIOff
 	}
 
-	if !exists {
+	if client == nil {
 		_, err := p.Clients.Create(httpapi.Context(c), v, tenant, &clients.Registration{
 			ClientID: oauth.CLIClient, ClientName: "Keyraft command line", AuthMethod: string(oauth.AuthNone),
 			AccessTokenFormat: "jwt", GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)},

@@ -211,10 +211,10 @@ var scopes = []string{oauth.ScopeAdmin, oauth.ScopeApplications, oauth.ScopeAPIs
 // bind the authorization code to the browser.
 func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer string) error {
 	callback := oauth.EndpointURL(issuer, Path) + "/callback"
-	old, ok := v.Client(tenant, oauth.PortalClient)
+	old := v.Client(tenant, oauth.PortalClient)
 	var err error
 	switch {
-	case !ok:
+	case old == nil:
 		_, err = p.Clients.Create(ctx, v, tenant, &clients.Registration{
 			ClientID: oauth.PortalClient, ClientName: "Keyraft portal", AuthMethod: string(oauth.AuthNone), SkipConsent: true,
 			AccessTokenFormat: "jwt", GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)},

@@ -34,8 +34,8 @@ func (s *session) userID() string {
 // signOutContext returns the request's context, with the session's user as the actor for the audit log. The
 // sign-out is a counted event, so one account cannot flood the log.
 func signOutContext(c *fasthttp.RequestCtx, v *state.View, s *session) context.Context {
-	user, err := v.User(httpapi.TenantID(c), s.userID())
-	if err != nil { // a deleted user can still sign out
+	user, _ := v.User(httpapi.TenantID(c), s.userID())
+	if user == nil { // a deleted user can still sign out
 		return httpapi.Context(c)
 	}
 	return audit.WithOrigin(httpapi.Context(c), audit.Origin{Tenant: user.GetTenant(), Actor: "user " + user.GetUsername(), Counted: true})

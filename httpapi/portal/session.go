@@ -114,7 +114,7 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 // sessionContext follows sessionLabel. It changes with each reset of the clock, which thus ends all sessions: the records of ended
 // ones may have expired too early. A restore keeps those records.
 func sessionContext(v *state.View, tenant string) string {
-	reset, _ := v.Revocation(state.GlobalTenant, "", state.MarkerKind, state.StopAllMarker, 1)
+	reset := v.Revocation(state.GlobalTenant, "", state.MarkerKind, state.StopAllMarker, 1)
 	return tenant + "\x00" + strconv.FormatInt(reset.IssuedBefore, 10)
 }
 
@@ -224,7 +224,11 @@ func (p *Portal) describeSession(c *fasthttp.RequestCtx, v *state.View, s *sessi
 		w.Subject = t.Claims.Subject
 		w.Cluster = w.Tenant == tokens.DefaultTenant && slices.Contains(w.Scopes, oauth.ScopeCluster) &&
 			grants.IsOperator(v, oauth.PortalClient, w.Subject)
-		if user, err := v.User(w.Tenant, w.Subject); err == nil {
+		user, err := v.User(w.Tenant, w.Subject)
+		if err != nil {
+			return sessionInfo{}, err
+		}
+		if user != nil {
 			w.Name, w.Groups = user.GetUsername(), user.GetGroups()
 			w.IsPartner = v.IsPartner(user)
 		}
@@ -343,8 +347,8 @@ func (p *Portal) revokeSession(c *fasthttp.RequestCtx, v *state.View, s *session
 		})
 		return err
 	}
-	client, ok := v.Client(httpapi.TenantID(c), oauth.PortalClient)
-	if !ok {
+	client := v.Client(httpapi.TenantID(c), oauth.PortalClient)
+	if client == nil {
 		return nil
 	}
 	return p.Revoker.RevokeToken(signOutContext(c, v, s), v, client, cmp.Or(s.Refresh, s.Access))

@@ -153,7 +153,7 @@ func findSource(v *state.View, shared *tokens.ClusterKeys, id, token string) (fo
 		}
 		return found == nil
 	})
-	switch tenant, _ := v.Tenant(id); {
+	switch tenant := v.Tenant(id); {
 	case err != nil:
 		return nil, err
 	case found == nil || tenant.GetDeletion() != nil:

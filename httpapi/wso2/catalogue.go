@@ -2,7 +2,6 @@ package wso2
 
 import (
 	"cmp"
-	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -162,11 +161,11 @@ func compareAll(terms []searchTerm, api apiInfo) (isMatch, isEqual bool) {
 // GetAPI responds with the API in the path, if the catalogue shows it to the developer.
 func GetAPI(r *DeveloperRequest) error {
 	api, err := r.Applications.OpenCatalogue(r.View, r.Developer).Find(httpapi.PathParam(r.RequestCtx, "id"))
-	if errors.Is(err, state.ErrNotFound) {
-		return command.NotFound
-	}
 	if err != nil {
 		return err
+	}
+	if api == nil {
+		return command.NotFound
 	}
 	return r.writeJSON(fasthttp.StatusOK, apiInfoOf(api))
 }

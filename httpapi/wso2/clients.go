@@ -166,15 +166,15 @@ func CreateClient(r *AdminRequest) error {
 // versions send it.
 func (r *AdminRequest) pathClient() (*clients.Registered, error) {
 	id := httpapi.PathParam(r.RequestCtx, "id")
-	c, ok := r.View.Client(r.Tenant, id)
+	c := r.View.Client(r.Tenant, id)
 	if raw, err := base64.URLEncoding.DecodeString(id); err == nil {
-		if decoded, exists := r.View.Client(r.Tenant, string(raw)); exists && ok {
+		if decoded := r.View.Client(r.Tenant, string(raw)); decoded != nil && c != nil {
 			return nil, access.ConflictError("conflict", "", "this is one client's ID and another's in base64; use Keyraft's admin API")
-		} else if exists {
-			c, ok = decoded, true
+		} else if decoded != nil {
+			c = decoded
 		}
 	}
-	if !ok {
+	if c == nil {
 		return nil, access.NotFound("there is no such client")
 	}
 	return clients.FromClient(c), nil

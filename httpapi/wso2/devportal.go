@@ -110,13 +110,17 @@ func (r *DeveloperRequest) applicationOf(a *state.Application) application {
 // describeApplication is applicationOf with the owner's name and the subscriptions, which it reads from v.
 func (r *DeveloperRequest) describeApplication(v *state.View, a *state.Application) (application, error) {
 	out := r.applicationOf(a)
-	if owner, err := v.User(r.Developer.Tenant, out.Owner); err == nil { // any other owner has no name
+	owner, err := v.User(r.Developer.Tenant, out.Owner)
+	if err != nil {
+		return out, err
+	}
+	if owner != nil { // any other owner has no name
 		out.Owner = owner.GetUsername()
 	}
 	subscriptions, err := r.Applications.ListSubscriptions(v, r.Developer, a.GetId())
 	out.SubscriptionCount = len(subscriptions)
 	for _, name := range listSubscribedScopes(v, a, subscriptions) {
-		scope, _ := v.Scope(r.Developer.Tenant, name)
+		scope := v.Scope(r.Developer.Tenant, name)
 		out.Scopes = append(out.Scopes, scopeInfo{name, cmp.Or(scope.GetDisplayName(), name), scope.GetDescription()})
 	}
 	return out, err
@@ -130,7 +134,7 @@ func listSubscribedScopes(v *state.View, a *state.Application, subscriptions []*
 			scopes = append(scopes, policy.ListScopesOf(v, s)...)
 		}
 	}
-	if owner, err := v.User(a.GetTenant(), a.GetOwner()); err == nil {
+	if owner, _ := v.User(a.GetTenant(), a.GetOwner()); owner != nil {
 		scopes = slices.DeleteFunc(scopes, func(name string) bool { return !v.HasRoleForScope(a.GetTenant(), owner, name) })
 	}
 	slices.Sort(scopes)
@@ -268,7 +272,11 @@ func (r *DeveloperRequest) decodeApplication() (*applications.Input, error) {
 		return nil, access.InvalidField("tokenType", "JWT, or OAUTH for opaque tokens")
 	}
 	if key, err := precis.UsernameCaseMapped.String(in.Owner); err == nil && key != "" {
-		if owner, err := r.View.UserByName(r.Developer.Tenant, key); err == nil { // otherwise it may be an ID
+		owner, err := r.View.UserByName(r.Developer.Tenant, key)
+		if err != nil {
+			return nil, err
+		}
+		if owner != nil { // otherwise it may be an ID
 			in.Owner = owner.GetId()
 		}
 	}

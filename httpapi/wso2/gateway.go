@@ -41,11 +41,11 @@ func uuidOf(parts ...string) string {
 
 // KeyManagers handles GET /internal/data/v1/keymanagers. The response contains no connector credentials.
 func (d GatewayData) KeyManagers(c *fasthttp.RequestCtx, v *state.View, tenants []string) error {
-	cluster, _ := v.Cluster()
+	cluster := v.Cluster()
 	out := []gatewayManager{}
 	for _, tenant := range tenants {
-		t, _ := v.Tenant(tenant)
-		own, _ := v.KeyManager(tenant, match.Resident)
+		t := v.Tenant(tenant)
+		own := v.KeyManager(tenant, match.Resident)
 		issuer := tokens.IssuerOf(cluster, tenant)
 		out = append(out, gatewayManager{
 			uuidOf(tenant, match.Resident), residentName, "default", !t.GetDisabled() && !own.GetDisabled(), oauth.WSO2Domain(tenant), "DIRECT",
@@ -139,7 +139,7 @@ func enforceableAPI(v *state.View, row *state.API) (wire.API, error) {
 	if api.KeyManagers != nil {
 		api.KeyManagers = wire.KeyManagers{}
 		for _, ref := range row.GetKeyManagers() {
-			if m, _ := v.KeyManager(row.GetTenant(), ref.GetName()); ref.GetName() == match.Resident || m.GetId() == ref.GetId() {
+			if m := v.KeyManager(row.GetTenant(), ref.GetName()); ref.GetName() == match.Resident || m.GetId() == ref.GetId() {
 				api.KeyManagers = append(api.KeyManagers, ref.GetName())
 			}
 		}

@@ -142,7 +142,7 @@ func parseProperties(raw json.RawMessage) (keymanagers.Settings, error) {
 // dropPlaceholders returns the scopes without those that mean none at WSO2. It returns nil if no other remains.
 func (r *DeveloperRequest) dropPlaceholders(scopes []string) (kept []string) {
 	for _, name := range scopes {
-		if _, isRegistered := r.View.Scope(r.Developer.Tenant, name); isRegistered || !isPlaceholder(name) {
+		if r.View.Scope(r.Developer.Tenant, name) != nil || !isPlaceholder(name) {
 			kept = append(kept, name)
 		}
 	}

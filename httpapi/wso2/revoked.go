@@ -100,7 +100,7 @@ func (n *revokedLists) addRevocation(e *state.Event) {
 		n.clients.raise(name, tenant, at)
 	case verify.KindSubject:
 		n.users.raise(name, tenant, at)
-		if _, isClient := n.view.Client(tenant, name); isClient || e.GetIssuer() != "" { // another server's subject may be either
+		if n.view.Client(tenant, name) != nil || e.GetIssuer() != "" { // another server's subject may be either
 			n.programs.raise(name, tenant, at)
 		}
 	default:

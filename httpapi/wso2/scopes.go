@@ -53,8 +53,8 @@ func (r *AdminRequest) pathScope() (*state.Scope, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, ok := r.View.Scope(r.Tenant, name)
-	if !ok {
+	s := r.View.Scope(r.Tenant, name)
+	if s == nil {
 		return nil, access.NotFound("there is no such scope")
 	}
 	return s, nil

@@ -21,7 +21,7 @@ func TranslateScope(v *state.View, tenant, asked string) (string, error) {
 	if asked == "" || !Enabled(v, tenant) {
 		return asked, nil
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	var kept []string
 	isChanged, isForOtherAPI := false, false
 	for scope := range strings.FieldsSeq(asked) {

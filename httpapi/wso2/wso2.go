@@ -42,7 +42,7 @@ func ListOf[T any](items []T) List[T] { return List[T]{len(items), items} }
 
 // Enabled reports whether the tenant has wso2_compatibility enabled.
 func Enabled(v *state.View, tenant string) bool {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	return t.GetSettings().GetWso2Compatibility()
 }
 

@@ -69,8 +69,8 @@ func (s *Service) newAlert(v *state.View, tenant, id string) *Alert {
 	if !s.IsOn(v, tenant) {
 		return nil
 	}
-	user, err := v.User(tenant, id)
-	if err != nil || identity.FoldAddress(identity.VerifiedEmail(user)) == "" {
+	user, _ := v.User(tenant, id)
+	if user == nil || identity.FoldAddress(identity.VerifiedEmail(user)) == "" {
 		return nil
 	}
 	return &Alert{view: v, user: user}

@@ -2,7 +2,6 @@ package accountmail
 
 import (
 	"context"
-	"errors"
 	"math"
 	"net/url"
 	"slices"
@@ -28,8 +27,8 @@ func (s *Service) newDeprecationAlert(v *state.View, next *state.API) *Alert {
 		return nil
 	}
 
-	old, err := v.API(next.GetTenant(), next.GetName())
-	if err != nil { // a new API has nobody to tell
+	old, _ := v.API(next.GetTenant(), next.GetName())
+	if old == nil { // a new API has nobody to tell
 		return nil
 	}
 	if old.IsDeprecated() && old.GetSunsetAt() == next.GetSunsetAt() {
@@ -131,11 +130,11 @@ func findSubscribedTeams(v *state.View, api, successor *state.API) (readers []re
 			continue
 		}
 		app, err := v.Application(tenant, id)
-		if errors.Is(err, state.ErrNotFound) {
-			continue
-		}
 		if err != nil {
 			return nil, err
+		}
+		if app == nil {
+			continue
 		}
 
 		hasSuccessor := v.SubscriptionRule(tenant, successor.GetName(), s.GetHolder()) != nil

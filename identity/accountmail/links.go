@@ -138,7 +138,7 @@ func (s *Service) RequestVerification(ctx context.Context, v *state.View, user *
 
 // OffersReset reports whether the tenant's users may ask for a password reset mail.
 func (s *Service) OffersReset(v *state.View, tenant string) bool {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	return s.IsOn(v, tenant) && !t.GetSettings().GetDisableForgotPassword()
 }
 
@@ -227,11 +227,11 @@ func findAccounts(v *state.View, tenant, login string) ([]*state.User, error) {
 	}
 	key, _ := identity.FoldName(login) // "" matches no user
 	byName, err := v.UserByName(tenant, key)
-	if errors.Is(err, state.ErrNotFound) {
-		return users, nil
-	}
 	if err != nil {
 		return nil, err
+	}
+	if byName == nil {
+		return users, nil
 	}
 	return append(slices.DeleteFunc(users, func(u *state.User) bool { return u.GetId() == byName.GetId() }), byName), nil
 }

@@ -14,7 +14,7 @@ import (
 
 // OffersSignUp reports whether strangers may create an account in the tenant.
 func (s *Service) OffersSignUp(v *state.View, tenant string) bool {
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	return s.IsOn(v, tenant) && t.GetSettings().GetSignUp() != ""
 }
 
@@ -36,7 +36,7 @@ func (s *Service) RequestSignUp(ctx context.Context, v *state.View, r SignUpRequ
 	if err := identity.CheckSignUp(v, tenant, address); err != nil {
 		return err
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	if err := s.countNetwork(ctx, t, r.Network); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (s *Service) draftSignUp(v *state.View, tenant, address, page string) (draf
 // TellOfSignUp queues a mail about a new account for the tenant's sign_up_notify, if it has one. Beyond the limit for one mailbox,
 // the portal's list is the only notice.
 func (s *Service) TellOfSignUp(v *state.View, user *state.User) {
-	tenant, _ := v.Tenant(user.GetTenant())
+	tenant := v.Tenant(user.GetTenant())
 	d := draft{kind: kindSignedUp, tenant: tenant.GetId(), to: tenant.GetSettings().GetSignUpNotify()}
 	if user.AwaitsApproval() {
 		d.kind = kindAwaitsApproval

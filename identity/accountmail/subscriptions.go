@@ -146,7 +146,11 @@ func (s *Service) tellApprovers(ctx context.Context) {
 // findApprovers returns the user who owns an API, or the members of the group that does. If no enabled user owns it, it returns the
 // tenant's administrators.
 func findApprovers(v *state.View, n requestNotice) (found []*state.User, err error) {
-	if owner, err := v.User(n.tenant, n.owner); err == nil && !owner.GetDisabled() {
+	owner, err := v.User(n.tenant, n.owner)
+	if err != nil {
+		return nil, err
+	}
+	if owner != nil && !owner.GetDisabled() {
 		return []*state.User{owner}, nil
 	}
 	group, isGroup := strings.CutPrefix(n.owner, state.GroupOwner)

@@ -66,13 +66,13 @@ func (s *Service) findExposed(v *state.View, departures []*state.TeamDeparture) 
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		app, err := v.Application(tenant, id)
-		if errors.Is(err, state.ErrNotFound) {
+		if err != nil {
+			return nil, err
+		}
+		if app == nil {
 			continue
 		}
-		var known *state.KnownSecrets
-		if err == nil {
-			known, err = v.FindKnownSecrets(app, s.cfg.Now().UnixMilli())
-		}
+		known, err := v.FindKnownSecrets(app, s.cfg.Now().UnixMilli())
 		if err != nil {
 			return nil, err
 		}

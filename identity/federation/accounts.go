@@ -90,16 +90,10 @@ func (l *Broker) limitRoles(ctx context.Context, v *state.View, created *state.U
 // linkedUser returns the user linked to the provider's subject, or nil.
 func (l *Broker) linkedUser(v *state.View, p *state.IdentityProvider, subject string) (*state.User, error) {
 	id, err := v.UserByPasskey(p.GetTenant(), state.LinkedAccountID(p.GetId(), subject))
-	if err == nil && id != "" {
-		var user *state.User
-		if user, err = v.User(p.GetTenant(), id); err == nil {
-			return user, nil
-		}
-	}
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
+	if id == "" {
 		return nil, err
 	}
-	return nil, nil
+	return v.User(p.GetTenant(), id)
 }
 
 // byEmail returns the local user whose username is the external login's verified email address, or nil. It
@@ -116,9 +110,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 	}
 	user, err := v.UserByName(p.GetTenant(), key)
 	switch {
-	case errors.Is(err, state.ErrNotFound):
-		return nil, nil
-	case err != nil:
+	case user == nil:
 		return nil, err
 	case user.GetStore() != "", user.GetSignedUp(), !maySignInAt(v, user, p):
 		return nil, nil

@@ -160,8 +160,8 @@ const loginStateLabel = "login at a provider"
 // which is returned unchanged when the login finishes. The error is an *oauth.Error if the provider is not
 // offered or is unavailable.
 func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider, flow string, opts LoginOptions) (*Redirect, error) {
-	p, ok := v.IdentityProvider(tenant, provider)
-	if !ok || !isOffered(p, opts.Client) {
+	p := v.IdentityProvider(tenant, provider)
+	if p == nil || !isOffered(p, opts.Client) {
 		return nil, oauth.InvalidRequest.With("this provider is not available for this login; choose another way to sign in").ShownAs("refusal.provider_not_offered")
 	}
 	k := &loginState{
@@ -217,8 +217,8 @@ func (l *Broker) openLoginState(v *state.View, tenant, value, id string) (*login
 	if err != nil {
 		return nil, err
 	}
-	p, ok := v.IdentityProviderByID(tenant, k.Provider)
-	if !ok || p.GetDisabled() || v.HasEnded(tenant, &state.Origin{Provider: k.Provider}, k.Head) { // during the login
+	p := v.IdentityProviderByID(tenant, k.Provider)
+	if p == nil || p.GetDisabled() || v.HasEnded(tenant, &state.Origin{Provider: k.Provider}, k.Head) { // during the login
 		return nil, errLoginState
 	}
 	k.provider = p

@@ -214,8 +214,8 @@ func (l *Broker) CheckSAMLIssuer(
 // CheckOwnProvider checks the trusted issuer that stands for the tenant's own identity provider.
 func CheckOwnProvider(v *state.View, i *state.TrustedIssuer) []Finding {
 	isApplication := func(entity string) bool {
-		p, ok := v.ServiceProvider(i.GetTenant(), entity)
-		return ok && !p.GetDisabled()
+		p := v.ServiceProvider(i.GetTenant(), entity)
+		return p != nil && !p.GetDisabled()
 	}
 	out := []Finding{{"keys", true, "it is this tenant's own identity provider, so its SAML keys and its users count", ""}}
 	if !slices.ContainsFunc(i.GetAudiences(), isApplication) {

@@ -111,8 +111,8 @@ type samlApplication struct {
 // findServiceProvider returns the SAML service provider with the given entity ID. It returns an error if the
 // provider is unknown or disabled, or if its metadata is invalid at the Unix time now.
 func findServiceProvider(v *state.View, tenant, entity string, now int64) (*samlApplication, error) {
-	p, ok := v.ServiceProvider(tenant, entity)
-	if !ok || p.GetDisabled() {
+	p := v.ServiceProvider(tenant, entity)
+	if p == nil || p.GetDisabled() {
 		return nil, errApplication
 	}
 	e, err := saml.ReadMetadata(p.GetMetadata(), entity, now)

@@ -15,8 +15,8 @@ type ImportedLink struct {
 // is linked to a user whose name differs from key, the normalized name of the imported user.
 func (l *Broker) ConvertLink(v *state.View, tenant, key string, link ImportedLink) (*state.Credential, error) {
 	const field = "imported.links"
-	p, ok := v.IdentityProvider(tenant, link.Provider)
-	if !ok || link.Subject == "" || len(link.Subject) > maxSubject {
+	p := v.IdentityProvider(tenant, link.Provider)
+	if p == nil || link.Subject == "" || len(link.Subject) > maxSubject {
 		return nil, validation.Errorf(field, "each link needs the name of an identity provider of this tenant, and a subject of 1 to %d bytes", maxSubject)
 	}
 	owner, err := l.linkedUser(v, p, link.Subject)

@@ -154,7 +154,10 @@ func (l *Logins) findPerson(v *state.View, p *state.IdentityProvider, s Signal) 
 		return found, err
 	}
 	for _, a := range accounts {
-		user, _ := v.User(a.GetTenant(), a.GetUser())
+		user, err := v.User(a.GetTenant(), a.GetUser())
+		if err != nil {
+			return person{}, err
+		}
 		isOwnLogout := s.Effect == EndSessions && a.GetSubject() == s.Subject // frequent, and about no other subject
 		if user.GetScim() == nil || isOwnLogout || isUnlinked(v, a) {
 			continue
@@ -181,10 +184,10 @@ func (l *Logins) switchPerson(ctx context.Context, v *state.View, who person, s 
 	}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(users))) {
 		user, err := after.User(who.accounts[0].GetTenant(), id)
-		if err == nil {
+		if user != nil {
 			err = l.UpdateOtherAccounts(ctx, user)
 		}
-		if err := ignoreMissing(err); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -208,7 +211,11 @@ func (l *Logins) addOtherAccounts(
 ) ([]*state.ProviderAccount, error) {
 	for _, a := range slices.Clone(all) {
 		subject, externalID := a.GetSubject(), a.GetExternalId()
-		if user, _ := v.User(a.GetTenant(), a.GetUser()); isStandIn(a) && user.GetScim().GetExternalId() != "" {
+		user, err := v.User(a.GetTenant(), a.GetUser())
+		if err != nil {
+			return nil, err
+		}
+		if isStandIn(a) && user.GetScim().GetExternalId() != "" {
 			subject, externalID = user.GetScim().GetExternalId(), user.GetScim().GetExternalId()
 		}
 		others, errSubject := l.findAccounts(v, p, Signal{Effect: effect, Subject: subject})
@@ -329,12 +336,13 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term stri
 // switchAccount completes c and proposes it, unless the user has unlinked the account.
 func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.ProviderAccount, c *command.SwitchProviderAccount) error {
 	user, err := v.User(a.GetTenant(), a.GetUser())
-	if err == nil {
-		err = checkLinked(v, user, a)
+	if user == nil {
+		return err
 	}
-	if err != nil {
-		return ignoreMissing(err)
+	if linked, err := isLinked(v, user, a); !linked {
+		return err
 	}
+
 	c.Tenant, c.User = a.GetTenant(), a.GetUser()
 	c.Provider, c.Subject = a.GetProvider(), a.GetSubject()
 	c.RevokeUntil = l.TokensEnd(v, a.GetTenant())
@@ -344,27 +352,24 @@ func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.Prov
 	return l.cfg.Users.NotifyEndedSessions(ctx, user)
 }
 
-// checkLinked returns state.ErrNotFound if a is no longer the user's account.
-func checkLinked(v *state.View, user *state.User, a *state.ProviderAccount) error {
+// isLinked reports whether a is still the user's account.
+func isLinked(v *state.View, user *state.User, a *state.ProviderAccount) (bool, error) {
 	isFromSource := v.IdentitySourceOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
 	if user.GetStore() == a.GetProvider() || isFromSource {
-		return nil
+		return true, nil
 	}
-	_, err := v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
-	return err
+	link, err := v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
+	return link != nil, err
 }
 
 // isUnlinked reports whether a is known to be no longer its user's account.
 func isUnlinked(v *state.View, a *state.ProviderAccount) bool {
-	user, err := v.User(a.GetTenant(), a.GetUser())
-	return err == nil && errors.Is(checkLinked(v, user, a), state.ErrNotFound)
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
+	user, _ := v.User(a.GetTenant(), a.GetUser())
+	if user == nil {
+		return false
 	}
-	return err
+	linked, err := isLinked(v, user, a)
+	return !linked && err == nil
 }
 
 // covers reports whether s is about a login of its user. session and at are the login's sid and time at the provider.

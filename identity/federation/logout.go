@@ -74,11 +74,11 @@ func (l *Broker) appendSessions(
 	ids, err := v.SessionsAtProvider(p.GetTenant(), p.GetId(), subject)
 	for _, id := range ids {
 		s, err := v.Session(p.GetTenant(), id)
-		if ignoreMissing(err) != nil {
+		if err != nil {
 			return nil, err
 		}
 		isListed := slices.ContainsFunc(found, func(other *state.Session) bool { return other.GetId() == id })
-		if err == nil && e.names(s) && !isListed {
+		if s != nil && e.names(s) && !isListed {
 			found = append(found, s)
 		}
 	}
@@ -191,12 +191,12 @@ func findJoinedSessions(v *state.View, tenant string, r *saml.Request) (found []
 	ids, err := v.SessionsAtApplication(tenant, r.Issuer, r.Subject.Value)
 	for _, id := range ids {
 		s, err := v.Session(tenant, id)
-		if ignoreMissing(err) != nil {
+		if err != nil {
 			return nil, err
 		}
 		// Without an index, only its time keeps a replay from ending a later session.
 		isLater := len(r.Sessions) == 0 && s.GetCreatedAt()/1000 > r.IssuedAt+providerClockSkew
-		if matchesSession(s, r) && !isLater {
+		if s != nil && matchesSession(s, r) && !isLater {
 			found = append(found, s)
 		}
 	}

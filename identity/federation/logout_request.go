@@ -150,8 +150,8 @@ func (l *Broker) logoutRedirect(
 // returnURL is the URL to open afterwards. hint is the provider's encrypted ID token, if any. The redirect is
 // nil if the session has no provider or the provider cannot be notified. Local logout then proceeds anyway.
 func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *state.Session, returnURL, hint string) (*Redirect, error) {
-	p, ok := v.IdentityProviderByID(s.GetTenant(), s.GetIdentityProvider())
-	if !ok || p.GetDisabled() {
+	p := v.IdentityProviderByID(s.GetTenant(), s.GetIdentityProvider())
+	if p == nil || p.GetDisabled() {
 		return nil, nil //nolint:nilnil // as it says
 	}
 	k := &loginState{

@@ -61,14 +61,14 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 	a.Head, a.Application = head, a.Audiences[0][0]
 	login := string(plain[size:])
 	id, _, _ := strings.Cut(login, " ")
-	if a.Session, err = v.Session(tenant, id); err == nil {
+	if a.Session, err = v.Session(tenant, id); a.Session != nil {
 		a.User, err = v.User(tenant, a.Session.GetUser())
-	}
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, errSessionGone
 	}
 	if err != nil {
 		return nil, err
+	}
+	if a.User == nil {
+		return nil, errSessionGone
 	}
 	if err := identity.DropLostFactor(v, a.User, a.Session); err != nil {
 		return nil, err
@@ -82,10 +82,10 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 // checkStillAdmitted checks that the assertion's application has been enabled ever since, and still admits the user.
 // It sets a.Roles.
 func checkStillAdmitted(v *state.View, tenant string, a *OwnAssertion) error {
-	p, ok := v.ServiceProvider(tenant, a.Application)
+	p := v.ServiceProvider(tenant, a.Application)
 	_, wasEnded := v.IsRevoked(tenant, "", state.MarkerKind, state.ServiceProviderMarker(a.Application), a.Head, 0)
 	switch {
-	case !ok || p.GetDisabled() || wasEnded:
+	case p == nil || p.GetDisabled() || wasEnded:
 		return oauth.InvalidGrant.With("the service provider that it was issued to was disabled, deleted or limited to fewer roles; ask the tenant's administrator")
 	case !v.AdmitsByRole(tenant, a.User, p.GetRoles()):
 		return oauth.InvalidGrant.With("the user may no longer use the application that it was issued to; ask the tenant's administrator")

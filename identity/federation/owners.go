@@ -47,8 +47,8 @@ func (l *Logins) RecheckOwners(ctx context.Context, v *state.View, tenant string
 			return errors.Join(err, ctx.Err())
 		}
 		user, err := v.User(tenant, id)
-		if err != nil {
-			lastErr = errors.Join(lastErr, ignoreMissing(err))
+		if user == nil {
+			lastErr = errors.Join(lastErr, err)
 			continue
 		}
 		ask(user.GetStore(), func() error { return l.cfg.Users.RecheckAtDirectory(ctx, v, user) })

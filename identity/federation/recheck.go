@@ -44,11 +44,14 @@ var goneMarks = []string{"user disabled", "unknown user", "aadsts50057:", "aadst
 // If it refuses, Recheck ends the login and returns invalid_grant. If it does not answer, the error is
 // temporarily_unavailable. It is command.Stale if the user has lost a role since v.
 func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorization) error {
-	p, _ := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
+	p := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
 	if p.GetRecheckAfter() == 0 {
 		return nil
 	}
-	before, _ := v.User(a.GetTenant(), a.GetUser())
+	before, err := v.User(a.GetTenant(), a.GetUser())
+	if err != nil {
+		return err
+	}
 	if err := l.confirmLogin(ctx, v, a); err != nil {
 		return err
 	}
@@ -56,7 +59,11 @@ func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorizat
 	if err != nil {
 		return err
 	}
-	if after, _ := v.User(a.GetTenant(), a.GetUser()); !slices.Equal(before.GetRoles(), after.GetRoles()) {
+	after, err := v.User(a.GetTenant(), a.GetUser())
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(before.GetRoles(), after.GetRoles()) {
 		return command.Stale
 	}
 	return nil
@@ -64,7 +71,7 @@ func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorizat
 
 // confirmLogin is Recheck for a caller who has decided nothing by the user's roles.
 func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Authorization) error {
-	p, _ := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
+	p := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
 	if p.GetRecheckAfter() == 0 {
 		return nil
 	}
@@ -195,7 +202,7 @@ func (l *Logins) dropLostRoles(
 			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, roles, p.GetRoleMapping())
 		}
 		if !errors.Is(err, command.Stale) {
-			return ignoreMissing(err)
+			return err
 		}
 	}
 }

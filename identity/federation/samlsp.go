@@ -162,7 +162,7 @@ func (l *Broker) open(
 	if isMisdirected || o.InResponseTo != "" && o.InResponseTo != k.ID {
 		return nil, errors.New("the response was sent to another address, or answers another request")
 	}
-	if c, _ := v.Cluster(); c.GetRestoredAt() != 0 && o.Assertion.IssuedAt*1000 <= c.GetRestoredAt() {
+	if c := v.Cluster(); c.GetRestoredAt() != 0 && o.Assertion.IssuedAt*1000 <= c.GetRestoredAt() {
 		return nil, errors.New("it may have been used before the last restore of this cluster; sign in again")
 	}
 	_, err = o.Assertion.Check(saml.Expect{

@@ -162,13 +162,13 @@ func (l *Broker) FindUnjoined(v *state.View, p *state.IdentityProvider, after st
 		for _, after = range ids {
 			account, err := v.User(p.GetTenant(), after)
 			isJoined := false
-			if err == nil {
+			if account != nil {
 				isJoined, err = l.isJoined(v, p, sources, account)
 			}
-			if ignoreMissing(err) != nil {
+			if err != nil {
 				return nil, err
 			}
-			if err == nil && !isJoined {
+			if account != nil && !isJoined {
 				found = append(found, account)
 			}
 			if len(found) == limit {

@@ -167,7 +167,7 @@ func (a *Access) LoadPublishedKeys(ctx context.Context, issuer string) ([]verify
 func (a *Access) Prepare(
 	ctx context.Context, v *state.View, i *state.TrustedIssuer, tls servertls.Settings, token *string, discover bool,
 ) (err error) {
-	old, _ := v.TrustedIssuer(i.GetTenant(), i.RecordName())
+	old := v.TrustedIssuer(i.GetTenant(), i.RecordName())
 	hasMoved := destination.OriginOf(keysURL(i)) != destination.OriginOf(keysURL(old))
 	if i.Tls, err = a.dialer().Prepare(v, tls, old.GetTls(), hasMoved); err != nil {
 		return err

@@ -110,14 +110,14 @@ func checkClientMapping(i *state.TrustedIssuer) error {
 // client must exist and be approved by an administrator, unless the stored issuer already names it. The error
 // is a *validation.FieldError.
 func CheckClients(v *state.View, i *state.TrustedIssuer) error {
-	old, _ := v.TrustedIssuer(i.GetTenant(), i.RecordName())
+	old := v.TrustedIssuer(i.GetTenant(), i.RecordName())
 	check := func(field, id string) error {
 		if id == "" || id == old.GetClientId() || old.HasRuleFor(id) {
 			return nil // an issuer stays editable after its client was deleted
 		}
-		client, ok := v.Client(i.GetTenant(), id)
+		client := v.Client(i.GetTenant(), id)
 		switch {
-		case !ok || oauth.IsOwnClient(id):
+		case client == nil || oauth.IsOwnClient(id):
 			return validation.Errorf(field, "there is no client %.120q; create the client first", id)
 		case !client.IsApproved():
 			return validation.Errorf(field, "no administrator has approved the client %.120q; approve it first", id)

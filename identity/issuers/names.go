@@ -18,8 +18,8 @@ var recordName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
 
 // CheckName validates the name of a trusted issuer's record. The error is a *validation.FieldError.
 func CheckName(v *state.View, i *state.TrustedIssuer) error {
-	_, exists := v.TrustedIssuer(i.GetTenant(), i.RecordName())
-	_, isManaged := v.KeyManagerOf(i.GetTenant(), i.RecordName())
+	exists := v.TrustedIssuer(i.GetTenant(), i.RecordName()) != nil
+	isManaged := v.KeyManagerOf(i.GetTenant(), i.RecordName()) != nil
 	switch {
 	case i.GetName() == "":
 	case !recordName.MatchString(i.GetName()):

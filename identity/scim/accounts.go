@@ -16,7 +16,7 @@ import (
 
 // provider returns the identity provider at which the source's users sign in, or nil.
 func (s userStore) provider() *state.IdentityProvider {
-	p, _ := s.View.IdentityProvider(s.Source.GetTenant(), s.Source.GetIdentityProvider())
+	p := s.View.IdentityProvider(s.Source.GetTenant(), s.Source.GetIdentityProvider())
 	return p
 }
 
@@ -107,10 +107,11 @@ func (s *Service) UpdateOtherAccounts(ctx context.Context, u *state.User) error 
 		return err
 	}
 	source, err := v.ScimSource(u.GetTenant(), u.GetScim().GetSource())
-	if errors.Is(err, state.ErrNotFound) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
+	}
+	if source == nil {
+		return nil
 	}
 	store := userStore{&Request{Service: s, View: v, Source: source}}
 	return store.retry(ctx, func() error { return store.updateOtherAccounts(command.WithoutKey(ctx), u) })

@@ -74,7 +74,7 @@ func (s groupStore) read(id string, withMembers bool) (Object, error) {
 
 func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
 	id, name := rand.Text(), textOf(doc["displayName"])
-	old, _ := s.View.Group(s.Source.GetTenant(), name)
+	old := s.View.Group(s.Source.GetTenant(), name)
 	administers := s.View.IsAdministrator(&state.User{Tenant: s.Source.GetTenant(), Groups: []string{name}})
 	if isAdoptable := old != nil && old.GetScim() == nil && !administers; !s.Source.GetAdoptExisting() || !isAdoptable {
 		if err := s.checkUnused(name); err != nil {
@@ -161,7 +161,7 @@ func (s groupStore) checkUnchanged(ctx context.Context, c *command.PutScimGroup)
 	if err != nil {
 		return err
 	}
-	if g, _ := v.Group(c.GetTenant(), c.GetName()); g.GetGeneration() != c.GetExpect() {
+	if g := v.Group(c.GetTenant(), c.GetName()); g.GetGeneration() != c.GetExpect() {
 		return command.Stale
 	}
 	return nil

@@ -262,7 +262,7 @@ func (r *Request) retry(ctx context.Context, write func() error) error {
 		if r.View, err = r.cfg.View(ctx, state.Stale); err != nil || !isOvertaken {
 			return err
 		}
-		if tenant, ok := r.View.Tenant(r.Source.GetTenant()); !ok || tenant.GetDeletion() != nil {
+		if tenant := r.View.Tenant(r.Source.GetTenant()); tenant == nil || tenant.GetDeletion() != nil {
 			return errNotFound
 		}
 	}

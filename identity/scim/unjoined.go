@@ -26,8 +26,8 @@ type Unjoined struct {
 // FindUnjoined returns up to limit unjoined accounts, in the order of their IDs and after the given one. A source without a
 // provider has none.
 func (s *Service) FindUnjoined(v *state.View, source *state.ScimSource, after string, limit int) (found []Unjoined, _ error) {
-	p, ok := v.IdentityProvider(source.GetTenant(), source.GetIdentityProvider())
-	if !ok {
+	p := v.IdentityProvider(source.GetTenant(), source.GetIdentityProvider())
+	if p == nil {
 		return nil, nil
 	}
 	accounts, err := s.cfg.Broker.FindUnjoined(v, p, after, limit)

@@ -41,10 +41,13 @@ func (r *Request) findUser(id string) (*state.User, error) {
 		return nil, errNotFound
 	}
 	u, err := r.View.User(r.Source.GetTenant(), id)
-	if errors.Is(err, state.ErrNotFound) || err == nil && u.GetScim().GetSource() != r.Source.GetName() {
+	if err != nil {
+		return nil, err
+	}
+	if u == nil || u.GetScim().GetSource() != r.Source.GetName() {
 		return nil, errNotFound
 	}
-	return u, err
+	return u, nil
 }
 
 // documentOf returns the attributes that the source last sent. They are empty for a user whom no source manages.
@@ -88,7 +91,7 @@ func (s userStore) read(id string, _ bool) (Object, error) {
 	}
 	var groups []any
 	for _, name := range u.GetGroups() {
-		if g, _ := s.View.Group(u.GetTenant(), name); g.GetScim().GetSource() == s.Source.GetName() {
+		if g := s.View.Group(u.GetTenant(), name); g.GetScim().GetSource() == s.Source.GetName() {
 			group := g.GetScim()
 			groups = append(groups, Object{"value": group.GetId(), "display": group.GetDisplayName(), "$ref": s.locationOf(Groups, group.GetId())})
 		}

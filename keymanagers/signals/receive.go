@@ -204,7 +204,7 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 	from := r.keySource(v, s, want.keysURL)
 	if s.manager != nil {
 		from.Variant += v.KeysVersion(s.tenant, s.manager.GetIssuer())
-		stored, _ := v.KeyManagerKeys(s.tenant, s.manager.GetName())
+		stored := v.KeyManagerKeys(s.tenant, s.manager.GetName())
 		published := keymanagers.PublishedManager(s.manager, stored, nil)
 		set, _ := verify.ReadJWKS(published.JWKS) // there may be none yet
 		if slices.ContainsFunc(set.Keys, func(k verify.Key) bool { return (published.Pinned || k.ID == t.Header.KeyID) && t.Verify(k) == nil }) {

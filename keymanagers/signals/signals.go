@@ -81,10 +81,10 @@ func OfProvider(p *state.IdentityProvider) *Source {
 // Find returns a tenant's source by ID, or nil. A global key manager is a source only in the tenant that owns it.
 func Find(v *state.View, tenant, id string) *Source {
 	if name, ok := strings.CutPrefix(id, KeyManagers); ok {
-		if m, _ := v.KeyManager(tenant, name); m.GetTenant() == tenant && m.GetIssuer() != "" {
+		if m := v.KeyManager(tenant, name); m.GetTenant() == tenant && m.GetIssuer() != "" {
 			return OfKeyManager(m)
 		}
-	} else if p, _ := v.IdentityProvider(tenant, strings.TrimPrefix(id, IdentityProviders)); p.GetKind() == federation.KindOIDC {
+	} else if p := v.IdentityProvider(tenant, strings.TrimPrefix(id, IdentityProviders)); p.GetKind() == federation.KindOIDC {
 		return OfProvider(p)
 	}
 	return nil

@@ -89,7 +89,7 @@ func (r *Receiver) listStreams(ctx context.Context) (map[streamKey]uint64, error
 		return true
 	})
 	maps.DeleteFunc(all, func(key streamKey, _ uint64) bool {
-		tenant, _ := v.Tenant(key.tenant)
+		tenant := v.Tenant(key.tenant)
 		return tenant.GetDeletion() != nil
 	})
 	return all, err

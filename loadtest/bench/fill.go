@@ -228,8 +228,8 @@ func (s *testbed) restartNode(ctx context.Context, v *runningServer, args ...str
 // `from`. It also returns the credentials of at most `keep` copies. ring decrypts the cluster key with which
 // the new client secrets are hashed.
 func clientsLike(v *state.View, ring *seal.Keyring, like string, from, n int, keep int) (iter.Seq[command.Command], []filledClient, error) {
-	template, ok := v.Client(fillTenant, like)
-	if !ok {
+	template := v.Client(fillTenant, like)
+	if template == nil {
 		return nil, nil, fmt.Errorf("there is no client %s to copy", like)
 	}
 	key, version, err := tokens.NewClusterKeys(ring).NewestKeyAndVersion(v, tokens.KeyHash)

@@ -73,16 +73,15 @@ func TestFilledClientsCanAuthenticate(t *testing.T) {
 	key, err := tokens.NewClusterKeys(n.Ring).NewestKey(v, tokens.KeyHash)
 	require.NoError(t, err)
 	for _, k := range kept {
-		c, ok := v.Client(fillTenant, k.id)
+		c := v.Client(fillTenant, k.id)
 		hash := seal.Hash(key, []byte(k.secret))
-		require.True(t, ok, "client %s", k)
+		require.NotNil(t, c, "client %s", k)
 		assert.Equal(t, string(hash[:]), string(c.GetSecrets()[0].GetHash()), "client %s", k)
 		assert.Equal(t, "read", c.GetScopes()[0], "client %s", k)
 		assert.NotContains(t, fmt.Sprint(k), k.secret, "client %s", k)
 	}
 	for _, id := range []string{"fill-000000005", "fill-000002504"} {
-		_, ok := v.Client(fillTenant, id)
-		assert.True(t, ok, "there is no client %s", id)
+		assert.NotNil(t, v.Client(fillTenant, id), "there is no client %s", id)
 	}
 	_, _, err = clientsLike(v, n.Ring, "nobody", 0, 1, 1)
 	assert.Error(t, err, "clients like nobody")

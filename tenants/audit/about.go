@@ -62,8 +62,8 @@ func aboutSubscription(v *state.View, tenant, api, holder string) (a about) {
 }
 
 func aboutApplication(v *state.View, tenant, id string) about {
-	app, err := v.Application(tenant, id)
-	if err != nil {
+	app, _ := v.Application(tenant, id)
+	if app == nil {
 		return about{Application: id}
 	}
 	return aboutRecord(v, app)

@@ -202,7 +202,7 @@ func WrapCommand(ctx context.Context, view func() *state.View, c command.Command
 	r.Address = origin.Address
 	r.Request = origin.Request
 	chain := chainOf(r.Tenant)
-	if t, _ := v.Tenant(chain); t.GetDeletion() != nil { // the tenant's own log is deleted with the tenant
+	if t := v.Tenant(chain); t.GetDeletion() != nil { // the tenant's own log is deleted with the tenant
 		chain = state.GlobalTenant
 	}
 	return command.WithAudit(chain, r.encodeLine(), c)

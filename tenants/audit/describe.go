@@ -189,8 +189,9 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 	case "scim source":
 		return messageIfNoError(v.ScimSource(tenant, id))
 	case "scim group":
-		group, ok := v.Group(tenant, id)
-		return messageIfFound(&command.PutScimGroup{Name: id, Scim: group.GetScim()}, ok)
+		if group := v.Group(tenant, id); group != nil {
+			return &command.PutScimGroup{Name: id, Scim: group.GetScim()}
+		}
 	case "group":
 		return messageIfFound(v.Group(tenant, id))
 	case "scope":
@@ -200,8 +201,7 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 	case "cross app rule":
 		return messageIfNoError(v.CrossAppRule(tenant, id))
 	case "plan":
-		plan, err := v.Plan(tenant, id)
-		return messageIfFound(plan, plan != nil && err == nil)
+		return messageIfNoError(v.Plan(tenant, id))
 	case "webhook":
 		if found, _ := v.Webhook(tenant, id); found != nil && c.Descriptor().Name() != "ReplayWebhook" { // a replay changes no setting
 			return found
@@ -215,8 +215,7 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 	case "api":
 		return messageIfNoError(v.API(tenant, id))
 	case "subscription":
-		found, _ := v.Subscription(tenant, stringField(c, "api"), stringField(c, "holder"))
-		return messageIfFound(found, found != nil)
+		return messageIfNoError(v.Subscription(tenant, stringField(c, "api"), stringField(c, "holder")))
 	case "application":
 		return messageIfNoError(v.Application(tenant, id))
 	case "application key":
@@ -237,15 +236,18 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 	return nil
 }
 
-func messageIfFound[M proto.Message](m M, ok bool) proto.Message {
-	if !ok {
+func messageIfFound(m proto.Message) proto.Message {
+	if !m.ProtoReflect().IsValid() { // a nil pointer
 		return nil
 	}
 	return m
 }
 
-func messageIfNoError[M proto.Message](m M, err error) proto.Message {
-	return messageIfFound(m, err == nil)
+func messageIfNoError(m proto.Message, err error) proto.Message {
+	if err != nil {
+		return nil
+	}
+	return messageIfFound(m)
 }
 
 // omittedFields lists the record fields that audit rows leave out, because they are redundant or internal.

@@ -120,7 +120,7 @@ func (r *Events) ObserveCommand(
 		e.Action = "refuse"
 		e.Kind = "login"
 		e.Target = accountOf(v, c.GetTenant(), c.GetUser())
-		if now, err := v.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetClass()); err == nil && now.GetFailed() == c.GetLimit() {
+		if now, _ := v.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetClass()); now != nil && now.GetFailed() == c.GetLimit() {
 			r.Count(Event{Tenant: e.Tenant, Action: "lock", Kind: "account", Target: e.Target, Address: address})
 		}
 	case *command.RotateRefresh:
@@ -187,8 +187,8 @@ func (r *Events) ObserveCommand(
 // clientOf returns "client <id>", the audit log's name for the client that owns a refresh token family. It
 // returns "" if the family cannot be read.
 func clientOf(v *state.View, tenant, family string) string {
-	f, err := v.RefreshFamily(tenant, family)
-	if err != nil {
+	f, _ := v.RefreshFamily(tenant, family)
+	if f == nil {
 		return ""
 	}
 	return "client " + f.GetAuthorization().GetClientId()
@@ -196,7 +196,7 @@ func clientOf(v *state.View, tenant, family string) string {
 
 // accountOf returns the username for the user ID of a failed login, or "(nobody)" if there is no such user.
 func accountOf(v *state.View, tenant, id string) string {
-	if u, err := v.User(tenant, id); err == nil {
+	if u, _ := v.User(tenant, id); u != nil {
 		return u.GetUsername()
 	}
 	return "(nobody)"

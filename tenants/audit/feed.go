@@ -83,8 +83,8 @@ func rowTag(line []byte) string {
 }
 
 func logTag(v *state.View, log string) string {
-	cluster, _ := v.Cluster()
-	tenant, _ := v.Tenant(chainOf(log))
+	cluster := v.Cluster()
+	tenant := v.Tenant(chainOf(log))
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", cluster.GetId(), log, tenant.GetCreatedAt()))
 	return hex.EncodeToString(sum[:4])
 }

@@ -120,8 +120,8 @@ func (r *Events) ProposeSession(
 	ctx context.Context, v *state.View, c *command.PutSession, propose command.Propose,
 ) (command.Result, error) {
 	session := c.GetSession()
-	user, err := v.User(session.GetTenant(), session.GetUser())
-	if err != nil { // the state machine decides whether the user exists
+	user, _ := v.User(session.GetTenant(), session.GetUser())
+	if user == nil { // the state machine decides whether the user exists
 		user = &state.User{Tenant: session.GetTenant(), Id: session.GetUser(), Username: session.GetUser()}
 	}
 	s := SignInOf(user, session.GetAddress(), "browser")
@@ -136,7 +136,7 @@ func (r *Events) ProposeSession(
 	if amr := session.GetAmr(); len(amr) > 0 {
 		record.After["amr"] = amr
 	}
-	if provider, ok := v.IdentityProviderByID(s.Tenant, session.GetIdentityProvider()); ok {
+	if provider := v.IdentityProviderByID(s.Tenant, session.GetIdentityProvider()); provider != nil {
 		record.After["identity_provider"] = provider.GetName()
 	}
 	audited, err := command.WithAudit(chainOf(s.Tenant), record.encodeLine(), c)

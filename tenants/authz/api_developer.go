@@ -71,11 +71,7 @@ func (d apiDeveloper) owns(record interface{ GetOwner() string }) bool {
 
 // findAPI returns nil if there is none.
 func (d apiDeveloper) findAPI(tenant, name string) (*state.API, error) {
-	api, err := d.v.API(tenant, name)
-	if errors.Is(err, state.ErrNotFound) {
-		return nil, nil
-	}
-	return api, err
+	return d.v.API(tenant, name)
 }
 
 // checkOwnsAPI leaves it to the command to refuse an API that does not exist.
@@ -116,7 +112,7 @@ func (d apiDeveloper) checkSubscription(next *state.Subscription) error {
 
 // checkOwnsScope leaves it to the command to refuse a scope that does not exist.
 func (d apiDeveloper) checkOwnsScope(tenant, name string) error {
-	if scope, exists := d.v.Scope(tenant, name); exists {
+	if scope := d.v.Scope(tenant, name); scope != nil {
 		return d.checkManages(scope)
 	}
 	return nil
@@ -128,7 +124,7 @@ func (d apiDeveloper) checkManages(scope *state.Scope) error {
 		return forbid("the scope %.100s is not yours: one that names no api is shared", scope.GetName())
 	}
 	owner, exists, err := d.v.OwnerOfAPI(scope.GetTenant(), scope.GetApi())
-	_, isStored := d.v.Scope(scope.GetTenant(), scope.GetName())
+	isStored := d.v.Scope(scope.GetTenant(), scope.GetName()) != nil
 	isHers, isFree := d.v.ActsAs(d.tenant, d.owner, owner), !exists && !isStored
 	if err == nil && !isHers && !isFree {
 		return forbid("the scope %.100s is not yours: it belongs to the API %.100s", scope.GetName(), scope.GetApi())
@@ -162,7 +158,7 @@ func (d apiDeveloper) checkObjectExists(tenant, record string) error {
 	api, err := d.findAPI(tenant, name)
 	exists := api != nil
 	if kind == "Scope" {
-		_, exists = d.v.Scope(tenant, name)
+		exists = d.v.Scope(tenant, name) != nil
 	}
 	if err != nil || exists {
 		return err
@@ -181,17 +177,17 @@ func SubscribedAPI(name string) string {
 // checkScope allows a scope that only guards operations: it brings no claim, audience or other scope.
 func (d apiDeveloper) checkScope(next *state.Scope) error {
 	tenant, name := next.GetTenant(), next.GetName()
-	old, exists := d.v.Scope(tenant, name)
+	old := d.v.Scope(tenant, name)
 	if err := d.checkManages(cmp.Or(old, next)); err != nil {
 		return err
 	}
-	if exists && old.GetApi() != next.GetApi() {
+	if old != nil && old.GetApi() != next.GetApi() {
 		if err := d.checkScopeMove(old, next.GetApi()); err != nil {
 			return err
 		}
 	}
 
-	decidesAccess := !exists
+	decidesAccess := old == nil
 	for _, field := range changedFields(old, next) {
 		isRestriction := field == "roles" || field == "assigned_only"
 		decidesAccess = decidesAccess || isRestriction || field == "api"
@@ -203,10 +199,10 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	if !decidesAccess {
 		return nil
 	}
-	t, _ := d.v.Tenant(tenant)
+	t := d.v.Tenant(tenant)
 	isEverybodys := oauth.IsBuiltInScope(name) || d.v.MatchesScopePattern(t, name)
 	isReserved := isEverybodys || strings.HasPrefix(name, oauth.OwnScopes)
-	if !exists && (isReserved || d.v.Rules(tenant).GivesClaims(name)) {
+	if old == nil && (isReserved || d.v.Rules(tenant).GivesClaims(name)) {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
 	if err := d.checkNotLeftOver(tenant, name); err != nil {
@@ -375,7 +371,7 @@ func (d apiDeveloper) checkUndeletion(c *command.Undelete) error {
 	}
 	d.since = e.GetGeneration()
 	unchanged := &state.API{Scopes: slices.DeleteFunc(e.GetApi().AllScopes(), func(name string) bool {
-		scope, _ := d.v.Scope(c.GetTenant(), name)
+		scope := d.v.Scope(c.GetTenant(), name)
 		return scope.GetGeneration() > d.since
 	})}
 	return cmp.Or(d.checkRoom(c.GetTenant(), e.GetOwner()), d.checkNamedScopes(unchanged, e.GetApi(), nil), d.checkNeighbours(nil, e.GetApi()))
@@ -388,7 +384,7 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 			continue
 		}
 		isNamed, err := d.v.Rules(next.GetTenant()).NamesAudience(audience)
-		if _, isClient := d.v.Client(next.GetTenant(), audience); isClient || isNamed {
+		if d.v.Client(next.GetTenant(), audience) != nil || isNamed {
 			return forbid("the audience %.200s is already in use", audience)
 		}
 		if err != nil {
@@ -479,7 +475,7 @@ const defaultMaxAPIs = 100
 
 // checkRoom refuses a further API if owner, which is she or her group, has as many as the tenant allows.
 func (d apiDeveloper) checkRoom(tenant, owner string) error {
-	t, _ := d.v.Tenant(tenant)
+	t := d.v.Tenant(tenant)
 	limit := int(cmp.Or(t.GetSettings().GetMaxApis(), defaultMaxAPIs))
 	owned, err := d.v.APIsOwnedBy(tenant, owner, limit)
 	if len(owned) >= limit {

@@ -52,10 +52,10 @@ func TestRuleDependsOnChangedFields(t *testing.T) {
 	n.MustPropose(t, &command.PutClient{Client: client})
 	v := n.FSM.View()
 	storedUser, _ := v.User("default", "u1")
-	storedClient, _ := v.Client("default", "web")
-	group, _ := v.Group("default", "staff")
-	scope, _ := v.Scope("default", "pay")
-	tenant, _ := v.Tenant("default")
+	storedClient := v.Client("default", "web")
+	group := v.Group("default", "staff")
+	scope := v.Scope("default", "pay")
+	tenant := v.Tenant("default")
 
 	changedUser := func(change func(*state.User)) command.Command {
 		next := proto.CloneOf(storedUser)

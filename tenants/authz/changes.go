@@ -92,13 +92,13 @@ func identityChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), Factors}
 	case *command.PutRole:
 		next := c.GetRole()
-		old, _ := view().Role(next.GetTenant(), next.GetName())
+		old := view().Role(next.GetTenant(), next.GetName())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Roles)}
 	case *command.DeleteRole:
 		return change{c.GetTenant(), Roles}
 	case *command.PutGroup:
 		next := c.GetGroup()
-		old, _ := view().Group(next.GetTenant(), next.GetName())
+		old := view().Group(next.GetTenant(), next.GetName())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Roles)}
 	case *command.DeleteGroup:
 		return change{c.GetTenant(), Roles}
@@ -110,12 +110,12 @@ func identityChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), Trust}
 	case *command.PutScope:
 		next := c.GetScope()
-		old, exists := view().Scope(next.GetTenant(), next.GetName())
+		old := view().Scope(next.GetTenant(), next.GetName())
 		// A new scope without roles is open to everyone. That adds no rights if the tenant already allows
 		// unregistered scopes.
-		tenant, _ := view().Tenant(next.GetTenant())
+		tenant := view().Tenant(next.GetTenant())
 		isBare := len(next.GetRoles())+len(next.GetIncludes())+len(next.GetClaims())+len(next.GetClaimRules())+len(next.GetAudiences()) == 0
-		if !exists && isBare && !tenant.GetSettings().GetRefuseUnknownScopes() {
+		if old == nil && isBare && !tenant.GetSettings().GetRefuseUnknownScopes() {
 			return change{next.GetTenant(), Describe}
 		}
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Roles)}
@@ -170,11 +170,11 @@ func clientChange(view func() *state.View, c command.Command) change {
 	switch c := c.(type) {
 	case *command.PutClient:
 		next := c.GetClient()
-		old, _ := view().Client(next.GetTenant(), next.GetId())
+		old := view().Client(next.GetTenant(), next.GetId())
 		return change{next.GetTenant(), clientEffects(old, next, c.GetExpect())}
 	case *command.PutAgent:
 		next := c.GetClient()
-		old, _ := view().Client(next.GetTenant(), next.GetId())
+		old := view().Client(next.GetTenant(), next.GetId())
 		if old == nil {
 			return change{next.GetTenant(), Register}
 		}
@@ -182,7 +182,7 @@ func clientChange(view func() *state.View, c command.Command) change {
 	case *command.ResumeAgent:
 		return change{c.GetTenant(), Register}
 	case *command.DeleteClient:
-		if old, _ := view().Client(c.GetTenant(), c.GetId()); old.GetApplication() != "" {
+		if old := view().Client(c.GetTenant(), c.GetId()); old.GetApplication() != "" {
 			return change{c.GetTenant(), OwnApplications}
 		}
 		return change{c.GetTenant(), Register}
@@ -203,7 +203,7 @@ func clientChange(view func() *state.View, c command.Command) change {
 		old, err := view().ApplicationKey(next.GetTenant(), next.GetApplication(), next.GetId())
 		effects := OwnApplications
 		isAsked := next.GetState() == state.KeyPending // no caller may veto the record of what a key manager has done
-		isChanged := err == nil && !slices.Equal(old.GetRedirectUris(), next.GetRedirectUris())
+		isChanged := err != nil || old != nil && !slices.Equal(old.GetRedirectUris(), next.GetRedirectUris())
 		if isAsked && isChanged && !isStale(old, c.GetExpect()) {
 			effects |= RedirectURIs
 		}
@@ -311,7 +311,7 @@ func trustChange(view func() *state.View, c command.Command) change {
 	switch c := c.(type) {
 	case *command.PutTrustedIssuer:
 		next := c.GetIssuer()
-		old, _ := view().TrustedIssuer(next.GetTenant(), next.RecordName())
+		old := view().TrustedIssuer(next.GetTenant(), next.RecordName())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
 	case *command.AssignSubject:
 		return change{c.GetTenant(), Trust}
@@ -331,19 +331,19 @@ func trustChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), Trust}
 	case *command.PutIdentityProvider:
 		next := c.GetProvider()
-		old, _ := view().IdentityProvider(next.GetTenant(), next.GetName())
+		old := view().IdentityProvider(next.GetTenant(), next.GetName())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
 	case *command.DeleteIdentityProvider:
 		return change{c.GetTenant(), Trust}
 	case *command.PutServiceProvider:
 		next := c.GetProvider()
-		old, _ := view().ServiceProvider(next.GetTenant(), next.GetEntityId())
+		old := view().ServiceProvider(next.GetTenant(), next.GetEntityId())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
 	case *command.DeleteServiceProvider:
 		return change{c.GetTenant(), Trust}
 	case *command.PutUserStore:
 		next := c.GetStore()
-		old, _ := view().UserStore(next.GetTenant(), next.GetName())
+		old := view().UserStore(next.GetTenant(), next.GetName())
 		effects := effectIfChanged(old, next, c.GetExpect(), Trust)
 		if !isStale(old, c.GetExpect()) && old.GetOrder() != next.GetOrder() { // a username may now resolve in a different directory
 			effects |= Trust
@@ -353,20 +353,20 @@ func trustChange(view func() *state.View, c command.Command) change {
 		return change{c.GetTenant(), Trust}
 	case *command.PutKerberosRealm:
 		next := c.GetRealm()
-		old, _ := view().KerberosRealm(next.GetTenant(), next.GetName())
+		old := view().KerberosRealm(next.GetTenant(), next.GetName())
 		return change{next.GetTenant(), effectIfChanged(old, next, c.GetExpect(), Trust)}
 	case *command.DeleteKerberosRealm:
 		return change{c.GetTenant(), Trust}
 	case *command.PutKeyManager:
 		next := c.GetKeyManager()
-		old, _ := view().KeyManager(next.GetTenant(), next.GetName())
+		old := view().KeyManager(next.GetTenant(), next.GetName())
 		effects := effectIfChanged(old, next, c.GetExpect(), Trust)
 		if old.GetGlobal() || next.GetGlobal() {
 			effects |= Tenants
 		}
 		return change{next.GetTenant(), effects}
 	case *command.DeleteKeyManager:
-		if old, _ := view().KeyManager(c.GetTenant(), c.GetName()); old.GetGlobal() {
+		if old := view().KeyManager(c.GetTenant(), c.GetName()); old.GetGlobal() {
 			return change{c.GetTenant(), Trust | Tenants}
 		}
 		return change{c.GetTenant(), Trust}
@@ -430,8 +430,8 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		return change{"", ClusterKeys}
 	case *command.PutTenant:
 		next := c.GetTenant()
-		old, exists := view().Tenant(next.GetId())
-		if !exists {
+		old := view().Tenant(next.GetId())
+		if old == nil {
 			return change{"", Tenants}
 		}
 		return change{next.GetId(), tenantEffects(old, next, c.GetExpect())}

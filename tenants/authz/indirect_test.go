@@ -36,10 +36,12 @@ func TestIndirectEscalationNeedsRecentLogin(t *testing.T) {
 	v := n.FSM.View()
 	app, err := v.Application(tenantID, "a1")
 	require.NoError(t, err)
-	store, _ := v.UserStore(tenantID, "corp")
-	tenant, _ := v.Tenant(tenantID)
+	require.NotNil(t, app)
+	store := v.UserStore(tenantID, "corp")
+	tenant := v.Tenant(tenantID)
 	user, err := v.User(tenantID, "u1")
 	require.NoError(t, err)
+	require.NotNil(t, user)
 
 	changedApp := func(change func(*state.Application)) command.Command {
 		next := proto.CloneOf(app)

@@ -17,7 +17,7 @@ func ownershipEffect(view func() *state.View, tenant, name string) Effect {
 		return Gateways
 	}
 	if manager, ok := strings.CutPrefix(name, "KeyManager/"); ok {
-		if m, _ := view().KeyManager(tenant, manager); m.GetGlobal() && m.GetTenant() == tenant {
+		if m := view().KeyManager(tenant, manager); m.GetGlobal() && m.GetTenant() == tenant {
 			return Trust | Tenants
 		}
 	}

@@ -30,8 +30,8 @@ func mayProvision(v *state.View, source string, c command.Command) bool {
 	case *command.PutScimGroup:
 		return c.GetScim().GetSource() == source
 	case *command.DeleteGroup:
-		old, exists := v.Group(c.GetTenant(), c.GetName())
-		return !exists || old.GetScim().GetSource() == source
+		old := v.Group(c.GetTenant(), c.GetName())
+		return old == nil || old.GetScim().GetSource() == source
 	}
 	return false
 }

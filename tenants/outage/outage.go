@@ -141,8 +141,8 @@ func (g *Gate) bound(v *state.View, tenant string, rule Rule) (bound time.Durati
 		}
 		return bound
 	}
-	t, ok := v.Tenant(tenant)
-	if ok && rule == Publish {
+	t := v.Tenant(tenant)
+	if t != nil && rule == Publish {
 		return max(boundOf(t), g.cfg.CacheFor)
 	}
 	return boundOf(t)

@@ -33,7 +33,7 @@ func (t *Tracker) NoteClient(client *state.Client, secretID string) {
 	now := t.cfg.Now().UnixMilli()
 	t.note(credentialOf(client, secretID), now)
 	if client.GetSharedBy() != "" && secretID != "" { // the owner rotates the secret, and must know that it is in use
-		if original, found := t.cfg.View().Client(client.GetSharedBy(), client.GetId()); found {
+		if original := t.cfg.View().Client(client.GetSharedBy(), client.GetId()); original != nil {
 			t.note(credentialOf(original, secretID), now)
 		}
 	}

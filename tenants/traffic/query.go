@@ -121,7 +121,7 @@ type SecretUsage struct {
 
 // DescribeClient returns the use of a client at all nodes. It fails only if the store cannot be read.
 func (t *Tracker) DescribeClient(ctx context.Context, v *state.View, client *state.Client) (*ClientUsage, error) {
-	tenant, _ := v.Tenant(client.GetTenant())
+	tenant := v.Tenant(client.GetTenant())
 	q := &Query{Client: credentialOf(client, ""), Refusals: &refusals.Filter{Owner: KeyOfTenant(tenant), Client: client.GetId(), Limit: 10}}
 	for _, s := range client.GetSecrets() {
 		q.Uses = append(q.Uses, credentialOf(client, s.GetId()))

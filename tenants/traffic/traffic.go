@@ -75,11 +75,12 @@ func (t *Tracker) CountToken(tenant *state.Tenant, client *state.Client, isNoted
 // byOutsider hides it from the tenant's administrators, because the cause may speak of other tenants.
 func (t *Tracker) AddRefusal(r *refusals.Record, byOutsider bool) {
 	v := t.cfg.View()
-	tenant, _ := v.Tenant(r.Tenant)
+	tenant := v.Tenant(r.Tenant)
 	var client *state.Client
 	if !byOutsider {
 		r.Owner = KeyOfTenant(tenant)
-		client, r.IsRegistered = v.Client(r.Tenant, r.Client)
+		client = v.Client(r.Tenant, r.Client)
+		r.IsRegistered = client != nil
 	}
 	r.At = t.cfg.Now().UnixMilli()
 	r.Clean()

@@ -29,8 +29,8 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{node: testnode.New(t, testnode.Options{})}
 	f.node.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "shop", AuthMethod: "none"}})
-	f.tenant, _ = f.node.LocalView().Tenant("default")
-	f.client, _ = f.node.LocalView().Client("default", "shop")
+	f.tenant = f.node.LocalView().Tenant("default")
+	f.client = f.node.LocalView().Client("default", "shop")
 	f.Tracker = New(Config{
 		View: f.node.LocalView, Now: f.node.Now, AskOthers: func(context.Context, *Query) ([]*Report, bool) { return nil, true },
 		Propose: func(ctx context.Context, c command.Command) (command.Result, error) {

@@ -151,7 +151,7 @@ func (w *worker) work(ctx context.Context) (pause time.Duration, err error) {
 		return idle, err
 	}
 	w.follow(hook)
-	tenant, _ := v.Tenant(w.key.tenant)
+	tenant := v.Tenant(w.key.tenant)
 	switch pause = time.UnixMilli(w.progress.GetRetryAt()).Sub(w.Now()); {
 	case tenant.GetDeletion() != nil:
 		w.waiting.Store(nil)

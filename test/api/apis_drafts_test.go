@@ -32,6 +32,7 @@ func (c *Client) waitingChanges(api string) (lines []string) {
 func (s *fixture) storedAPI(name string) *state.API {
 	api, err := s.node.LocalView().API("default", name)
 	require.NoError(s.t, err)
+	require.NotNil(s.t, api)
 	return api
 }
 

@@ -414,7 +414,7 @@ func TestAMembersKeyWithoutScopesHasNoRestrictedOnes(t *testing.T) {
 	app := b.createApp("Shop", object{"groups": []string{"team"}})
 	rowOf := func(key Response) *state.Subscriber {
 		v := b.node.LocalView()
-		m, _ := v.KeyManager("default", "corp")
+		m := v.KeyManager("default", "corp")
 		row, err := v.Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: key.Field("consumer_key")})
 		require.NoError(t, err)
 		return row

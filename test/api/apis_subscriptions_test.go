@@ -425,7 +425,7 @@ func TestAStreamEndsWhenItsClientBecomesASandboxKey(t *testing.T) {
 	stopped := make(chan *gateway.Refusal, 1)
 	_, err := f.g.Watch(t.Context(), gateway.Request{Token: f.jwt(object{"azp": "shop"})}, func(r *gateway.Refusal) { stopped <- r })
 	require.NoError(t, err)
-	m, _ := f.node.LocalView().KeyManager("default", "world")
+	m := f.node.LocalView().KeyManager("default", "world")
 	f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
 		Tenant: "default", Application: f.createApp("shop")[len(apps)+1:], Id: "k", KeyManager: "world", KeyManagerId: m.GetId(),
 		KeyType: "SANDBOX", State: state.KeyCreated, ConsumerKey: "shop", Mapped: true,

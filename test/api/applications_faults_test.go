@@ -258,6 +258,7 @@ func TestAKeyHasAPredictableClientIDBeforeItsClientExists(t *testing.T) {
 	refusal := d.expectJSON(502, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 	key, err := node.LocalView().ApplicationKey("default", path.Base(app), text(refusal, "id"))
 	require.NoError(t, err)
+	require.NotNil(t, key)
 	assert.Equal(t, oidc.StableID(key.GetClientName()), key.GetConsumerKey())
 }
 

@@ -26,15 +26,15 @@ func TestAClientThatIsRegisteredAfterItsKeysDeletionIsRevoked(t *testing.T) {
 	require.Len(t, f.server.created(), 1)
 	id := f.server.created()[0]
 	assert.NotContains(t, refusal.Body, id)
-	m, _ := node.LocalView().KeyManager("default", "corp")
+	m := node.LocalView().KeyManager("default", "corp")
 	issuer := outside.InTenant("default", m.GetId()).Issuer
-	revoked, ok := node.LocalView().Revocation("default", issuer, "client", id, 0)
-	require.True(t, ok)
+	revoked := node.LocalView().Revocation("default", issuer, "client", id, 0)
+	require.NotZero(t, revoked.Seq)
 	assert.Less(t, revoked.ExpiresAt, int64(state.KeptForGood))
 
 	change := node.LocalView().PendingChanges("default")[0]
 	f.Expect(204, "DELETE", "/admin/v1/pending-changes/"+change.GetApplication()+"/"+change.GetKeyId(), nil)
-	revoked, _ = node.LocalView().Revocation("default", issuer, "client", id, 0)
+	revoked = node.LocalView().Revocation("default", issuer, "client", id, 0)
 	assert.EqualValues(t, state.KeptForGood, revoked.ExpiresAt, "the client still exists")
 }
 

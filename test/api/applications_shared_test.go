@@ -277,6 +277,7 @@ func TestReconciliationFindsAndRepairsDifferences(t *testing.T) {
 	assert.Equal(t, "failed", text(k, "state"), "the key without its client: %v", k)
 	stored, err := node.LocalView().ApplicationKey("default", app[len(apps)+1:], text(lost, "id"))
 	require.NoError(t, err)
+	require.NotNil(t, stored)
 	assert.Equal(t, lost["consumer_key"], stored.GetConsumerKey(), "revocations and suspensions must still find it")
 	again := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	assert.Equal(t, text(lost, "id"), text(again, "id"), "made again: %v", again)

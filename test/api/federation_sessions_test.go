@@ -313,6 +313,7 @@ func TestASessionEndsWhenItsSAMLProviderSaysSo(t *testing.T) {
 		tokens := s.redeem(200, callbackParams(t, s.SubmitForm(t, signIn(lasts), "decision", "allow")).Get("code"))
 		session, err := s.node.LocalView().Session("default", text(idTokenClaims(t, tokens), "sid"))
 		require.NoError(t, err)
+		require.NotNil(t, session)
 		assert.InDelta(t, want, session.GetExpiresAt()-session.GetCreatedAt()/1000, 600)
 		assert.LessOrEqual(t, jwtClaims(t, tokens["access_token"])["exp"], float64(session.GetExpiresAt()), "no logout could reach it")
 	}

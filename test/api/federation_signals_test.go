@@ -598,6 +598,7 @@ func TestProviderLiftsOnlyItsOwnDisabling(t *testing.T) {
 	id := subjectOf(t, online)
 	user, err := f.node.LocalView().User("default", id)
 	require.NoError(t, err)
+	require.NotNil(t, user)
 	f.pushEvent(202, f.event("k1", accountDisabled, nil))
 	require.Equal(t, id, s.addUser("ada", `"externalId":"`+user.GetStoreUser()+`"`, `"active":false`))
 	f.pushEvent(202, f.event("k1", accountEnabled, nil))
@@ -710,8 +711,8 @@ func TestKeyManagersLogoutEndsItsTokensAndThoseExchanged(t *testing.T) {
 	assert.True(t, f.accepts(token("s3", now+31)))
 	logout(200, object{"sub": "bob", "aud": "shop", "iat": now + 290, "exp": now + 600})
 	// A gateway refuses such a token for its date at first, so only the record shows what it will do later.
-	m, _ := f.node.LocalView().KeyManager("default", "corp")
-	ended, _ := f.node.LocalView().Revocation("default", outside.InTenant("default", m.GetId()).Issuer, "subject", "bob", now+290)
+	m := f.node.LocalView().KeyManager("default", "corp")
+	ended := f.node.LocalView().Revocation("default", outside.InTenant("default", m.GetId()).Issuer, "subject", "bob", now+290)
 	assert.Equal(t, now+290, ended.IssuedBefore)
 }
 

@@ -19,7 +19,7 @@ func TestAnUpdateOfABuiltInKeyOverwritesNoLaterChange(t *testing.T) {
 	s := newFixture(t)
 	app := s.createApp("Shop")
 	id := s.Expect(201, "POST", app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`).Field("consumer_key")
-	checked, _ := s.node.LocalView().Client("default", id)
+	checked := s.node.LocalView().Client("default", id)
 	s.Expect(200, "PATCH", "/admin/v1/clients/"+id, object{"access_token_lifetime": 120})
 
 	view := func(context.Context, state.Freshness) (*state.View, error) { return s.node.LocalView(), nil }

@@ -343,6 +343,7 @@ func TestLeakedKeyThatStaysLockedCanBeDeleted(t *testing.T) {
 	id := f.Await(201, "POST", f.app+"/keys", keyRequest("resident", "PRODUCTION")).Field("id")
 	k, err := f.node.LocalView().ApplicationKey("default", strings.TrimPrefix(f.app, apps+"/"), id)
 	require.NoError(t, err)
+	require.NotNil(t, k)
 	k.Until = time.Now().Add(time.Hour).UnixMilli()
 	result, err := f.node.Propose(t.Context(), &command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
 	require.NoError(t, err)
@@ -373,6 +374,7 @@ func TestKeyStaysLockedAfterAProxyHasGivenUp(t *testing.T) {
 	f.Expect(502, "POST", path+"/regenerate-secret", nil)
 	k, err := node.LocalView().ApplicationKey("default", strings.TrimPrefix(f.app, apps+"/"), key.Field("id"))
 	require.NoError(t, err)
+	require.NotNil(t, k)
 	assert.GreaterOrEqual(t, k.GetUntil(), sent.Add(20*time.Second).UnixMilli())
 }
 

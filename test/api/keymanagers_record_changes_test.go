@@ -122,6 +122,7 @@ func TestAKeyThatGetsAnotherClientEndsTheFirst(t *testing.T) {
 	f.expect("", token, "before")
 	key, err := f.node.LocalView().ApplicationKey("default", application, "k")
 	require.NoError(t, err)
+	require.NotNil(t, key)
 	key.ConsumerKey = "next"
 	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
 	f.expect(gateway.Revoked, token, "the first client")
@@ -135,10 +136,11 @@ func TestADeletionWaitsForTheClientThatReplacesALostOne(t *testing.T) {
 	application := f.addKey(&f.Client, "default", "shop", false)
 	key, err := f.node.LocalView().ApplicationKey("default", application, "k")
 	require.NoError(t, err)
+	require.NotNil(t, key)
 	key.State, key.Step, key.Until = state.KeyPending, "register", time.Now().Add(time.Hour).UnixMilli()
 	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
 	f.commit(&command.DeleteApplication{Tenant: "default", Id: application})
-	deletion, _ := f.node.LocalView().PendingChange("default", application, "k")
+	deletion := f.node.LocalView().PendingChange("default", application, "k")
 	assert.Equal(t, key.GetUntil(), deletion.GetNextAt())
 }
 

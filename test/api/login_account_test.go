@@ -420,6 +420,7 @@ func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr .
 	view := s.node.LocalView()
 	user, err := view.UserByName("default", "alice")
 	require.NoError(s.t, err)
+	require.NotNil(s.t, user)
 	secret := []byte(rand.Text())
 	hashes, err := s.node.ClusterKeys.HashSecret(view, secret)
 	require.NoError(s.t, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -346,7 +347,7 @@ func TestADirectoryNameWinsOverAnAddress(t *testing.T) {
 	s.signInAs("carol", "a wrong password")
 	_, p := s.signInAs("alice@example.com", phrase)
 	expectTexts(t, expectAccountPage(t, p), "CORP/alice")
-	_, err := s.node.LocalView().FailedAttempts("default", s.userID("carol"), "")
+	_, err := teststate.Required(s.node.LocalView().FailedAttempts("default", s.userID("carol"), ""))
 	assert.NoError(t, err, "the directory user's login cleared carol's failed logins")
 	s.patch(carol, 200, `{"email":"carol@example.net","email_verified":true}`)
 	_, p = s.signInAs("carol@example.net", otherPhrase)

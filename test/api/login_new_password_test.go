@@ -321,6 +321,7 @@ func (s *fixture) addConsentsAndSessions(user string, n int) {
 	view := s.node.LocalView()
 	row, err := view.User("default", user)
 	require.NoError(s.t, err)
+	require.NotNil(s.t, row)
 	var all sync.WaitGroup
 	for i := range n {
 		id := fmt.Sprintf("app-%03d", i)

@@ -45,6 +45,7 @@ func TestARefreshIsRecordedAsAUseOfItsSession(t *testing.T) {
 			s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(answer, "refresh_token"))
 			session, err := s.node.LocalView().Session("default", text(idTokenClaims(t, answer), "sid"))
 			require.NoError(t, err)
+			require.NotNil(t, session)
 			assert.GreaterOrEqual(t, session.GetRefreshedAt(), before-1)
 		})
 	}

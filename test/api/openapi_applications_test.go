@@ -128,7 +128,7 @@ func (h *openAPISuite) checkApplications() {
 func (h *openAPISuite) checkPendingChanges(application string) {
 	v, err := h.node.View(h.t.Context(), state.Linearizable)
 	require.NoError(h.t, err)
-	down, _ := v.KeyManager("default", "down")
+	down := v.KeyManager("default", "down")
 	for _, id := range []string{"k1", "k2"} {
 		for _, c := range []command.Command{
 			&command.PutApplicationKey{Key: &state.ApplicationKey{

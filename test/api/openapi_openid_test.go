@@ -26,7 +26,7 @@ func (h *openAPISuite) checkOpenID() {
 	basic := apitest.BasicAuth("app", app.Field("client_secret"))
 	token := func(scope string) string {
 		v := h.node.LocalView()
-		client, _ := v.Client("default", "app")
+		client := v.Client("default", "app")
 		code, err := grants.SealCode(tokens.NewSealer(h.node.ClusterKeys, tokens.KeyCode), v, &state.AuthorizationCode{
 			Id: tokens.NewGrantID(), ExpiresAt: v.Clock()/1000 + 3600, ClientCreatedAt: client.GetCreatedAt(),
 			Epoch: v.Epoch(), RedirectUri: redirect,

@@ -269,6 +269,7 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 	require.NoError(w.t, err)
 	row, err := view.User(tenant, user)
 	require.NoError(w.t, err)
+	require.NotNil(w.t, row)
 	now := time.Now().Unix()
 	session := &state.Session{
 		Tenant: tenant, Id: tokens.NewGrantID(), User: user, Secret: hashes[0][:], AuthTime: now, Amr: []string{"pwd"}, ExpiresAt: now + 3600,

@@ -183,7 +183,7 @@ func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
 	}
 	trial := tokenOf("trial")
 	exchanged := gate.exchangeJWT(200, trial)
-	m, _ := f.node.LocalView().KeyManager("default", "world")
+	m := f.node.LocalView().KeyManager("default", "world")
 	for client, keyType := range map[string]string{"live": "PRODUCTION", "trial": "SANDBOX"} {
 		f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
 			Tenant: "default", Application: path.Base(app), Id: client, KeyManager: "world", KeyManagerId: m.GetId(), KeyType: keyType,

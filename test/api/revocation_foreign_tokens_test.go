@@ -95,7 +95,7 @@ func (f *foreignFixture) expect(want gateway.Reason, token, what string) {
 func (f *foreignFixture) addKey(admin *Client, tenant, client string, isLinked bool) string {
 	f.t.Helper()
 	id := admin.createApp(client)[len(apps)+1:]
-	m, _ := f.node.LocalView().KeyManager(tenant, "world")
+	m := f.node.LocalView().KeyManager(tenant, "world")
 	f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
 		Tenant: tenant, Application: id, Id: "k", KeyManager: "world", KeyManagerId: m.GetId(), KeyType: "PRODUCTION",
 		State: state.KeyCreated, ConsumerKey: client, Mapped: isLinked,
@@ -745,7 +745,7 @@ func TestWhatATenantHasSignedNeverCountsAsAnOutsideIssuers(t *testing.T) {
 	t.Parallel()
 	f := newForeignFixture(t, nil)
 	gate := f.addExchanger()
-	cluster, _ := f.node.LocalView().Cluster()
+	cluster := f.node.LocalView().Cluster()
 	exchange := func(status int, host string) {
 		issuer := tokens.IssuersAt(cluster, host)[0]
 		f.trustWorld(issuer)

@@ -219,7 +219,7 @@ func TestSuspendedTenantIssuesNoSAMLAssertion(t *testing.T) {
 	require.NotEmpty(t, responseIn(t, s.signIn(s.Open(t, wiki.LoginURL(t)))))
 	waiting := s.Open(t, wiki.LoginURL(t)).URL.RequestURI()
 	require.Contains(t, waiting, "/saml/continue")
-	tenant, _ := s.node.LocalView().Tenant("default")
+	tenant := s.node.LocalView().Tenant("default")
 	tenant = proto.CloneOf(tenant)
 	tenant.Disabled = true
 	result, err := s.node.Propose(t.Context(), &command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})

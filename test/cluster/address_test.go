@@ -31,7 +31,7 @@ func restartAt(t *testing.T, n *testcluster.Node, addr string) {
 func awaitAddresses(c *testcluster.Cluster) {
 	for _, n := range c.LiveNodes() {
 		c.WaitFor("the address of "+n.Name+" in the records", func() bool {
-			row, _ := n.LocalView().Node(n.Name)
+			row := n.LocalView().Node(n.Name)
 			return row.GetClusterAddr() == n.ClusterAddr() && n.CheckReady() == nil
 		})
 	}
@@ -53,7 +53,7 @@ func TestANodeMayTakeADeadNodesAddress(t *testing.T) {
 		mustRevoke(t, n2, "r7")
 		c.WaitFor("the removal of n3", func() bool {
 			_ = n1.Remove(timeoutContext(t, 10*time.Second), n3.Name, false) // refused during an election
-			row, _ := n1.LocalView().Node(n3.Name)
+			row := n1.LocalView().Node(n3.Name)
 			return row.GetRemoved()
 		})
 		c.EqualChecksums()

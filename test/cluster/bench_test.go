@@ -23,7 +23,7 @@ func newIssueCommands(b *testing.B, n *testcluster.Node) func() command.Command 
 	if err != nil || r.Err() != nil {
 		b.Fatal(err, r.Err())
 	}
-	t, _ := n.FSM().View().Tenant(tenant)
+	t := n.FSM().View().Tenant(tenant)
 	return func() command.Command {
 		hash := make([]byte, 32)
 		_, _ = rand.Read(hash)

@@ -172,8 +172,7 @@ func TestTheOddNodeRejoins(t *testing.T) {
 				assertRejoins(t, outlier, "differs from the data of 2 of the 3 voters")
 				c.AwaitVoters(3)
 				c.EqualChecksums()
-				_, ok := outlier.LocalView().Tenant("only-here")
-				assert.False(t, ok, "the wrong row has survived")
+				assert.Nil(t, outlier.LocalView().Tenant("only-here"), "the wrong row has survived")
 			})
 		})
 	}

@@ -136,8 +136,7 @@ func commandOf(in input) command.Command {
 }
 
 func (h *history) readOutcome(v *state.View, key string) int {
-	_, client := v.Client(tenant, key)
-	if client || isRevoked(v, key) {
+	if v.Client(tenant, key) != nil || isRevoked(v, key) {
 		return gotFound
 	}
 	return gotNothing

@@ -161,8 +161,8 @@ func TestHalfJoinedIDIsFreed(t *testing.T) {
 		ahead.add(5 * time.Second)
 		for want, token := range map[string]ca.JoinToken{"is unknown": unknown, "used already": spent, "has expired": late} {
 			assert.Contains(t, sendJoinRequest(t, c, token, newCSR(t, "half"), "half"), want, "a token that %s", want)
-			row, ok := c.AnyNode().FSM().View().Node("half")
-			require.True(t, ok, "a token that %s removes a member that is joining", want)
+			row := c.AnyNode().FSM().View().Node("half")
+			require.NotNil(t, row, "a token that %s removes a member that is joining", want)
 			assert.False(t, row.GetRemoved(), "a token that %s removes a member that is joining", want)
 		}
 		assert.Empty(t, join(), "another key pair half a minute later")

@@ -23,7 +23,7 @@ func TestOnlyANodeThatMissesItsRemovalStaysOnReceipts(t *testing.T) {
 		c.Net.IsolateNode(far.Name)
 		require.NoError(t, leader.Remove(t.Context(), near.Name, false))
 		require.NoError(t, leader.Remove(t.Context(), far.Name, false))
-		record, _ := leader.LocalView().Cluster()
+		record := leader.LocalView().Cluster()
 		require.Len(t, record.GetDepartures(), 1)
 		assert.Equal(t, far.Name, record.GetDepartures()[0].GetNode())
 		_, _, err = near.AgedView(t.Context())

@@ -22,7 +22,7 @@ import (
 func assertReadsOwnWrite(t *testing.T, n *cluster.Node, in input, r command.Result) {
 	t.Helper()
 	check := func(kind string, v *state.View) {
-		_, created := v.Client(tenant, in.key)
+		created := v.Client(tenant, in.key) != nil
 		read := fmt.Sprintf("a %s read at %s after the write of %s", kind, n.ID(), in.key)
 		assert.GreaterOrEqual(t, v.Index(), r.Index, "the index of %s", read)
 		assert.GreaterOrEqual(t, v.Head(), r.Head, "the head of %s", read)

@@ -39,8 +39,7 @@ func TestAWriteSucceedsOnlyOnceItsNodeAppliedIt(t *testing.T) {
 			defer cancel()
 			r, err := late.Propose(command.WithKey(ctx, command.Key{1}, [8]byte{}), create)
 			require.Error(t, err, "the write has the result %+v, but the node has not applied it", r)
-			_, committed := leader.LocalView().Client(tenant, "late")
-			return committed && errors.Is(err, command.ErrOutcomeUnknown)
+			return leader.LocalView().Client(tenant, "late") != nil && errors.Is(err, command.ErrOutcomeUnknown)
 		})
 		// A one-time value would be lost with an unknown outcome, and its caller needs only the result.
 		c.WaitFor("a result without the state", func() bool {
@@ -56,8 +55,7 @@ func TestAWriteSucceedsOnlyOnceItsNodeAppliedIt(t *testing.T) {
 			require.NoError(t, r.Err())
 			return err == nil
 		})
-		_, ok := late.LocalView().Client(tenant, "late")
-		assert.True(t, ok, "the node does not hold the write that it has acknowledged")
+		assert.NotNil(t, late.LocalView().Client(tenant, "late"), "the node does not hold the write that it has acknowledged")
 	})
 }
 

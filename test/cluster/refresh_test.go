@@ -63,7 +63,7 @@ func startRefreshCluster(t *testing.T, kind command.Kind, cut func(*refreshClust
 
 	const phrase = "a long phrase of mine"
 	types := []string{"password", "refresh_token"}
-	old, _ := leader.LocalView().Tenant(tenant)
+	old := leader.LocalView().Tenant(tenant)
 	require.NoError(t, command.Propose(c.follower.Propose).Commit(t.Context(), &command.PutTenant{
 		Tenant: &state.Tenant{Id: tenant, Settings: &state.TenantSettings{GrantTypes: types}}, Expect: old.GetGeneration(),
 	}))

@@ -288,8 +288,7 @@ func (h *history) installSnapshot() {
 		if running == nil {
 			return true
 		}
-		_, known := running.LocalView().Client(tokens.DefaultTenant, t.client.id)
-		return known
+		return running.LocalView().Client(tokens.DefaultTenant, t.client.id) != nil
 	})
 	if h.dice.chance(70) { // the old leader would only send its snapshot again; a new one goes on with the log
 		h.transferTo(pick(h.dice, h.without(n, h.leader())))
@@ -460,7 +459,7 @@ func (h *history) removeNode(n, other *node) {
 	n.current().leaving.Store(true)
 	h.await(n.name+" to be removed", func() bool {
 		_ = other.running().Remove(context.Background(), n.name, false) // the state tells the outcome
-		row, _ := other.running().LocalView().Node(n.name)
+		row := other.running().LocalView().Node(n.name)
 		return row.GetRemoved()
 	})
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // putConsent stores u1's consent to the client "asks".
 func (w *testEnv) putConsent(scopes ...string) {
 	w.t.Helper()
 	expect := uint64(0)
-	if old, err := w.FSM.View().Consent("default", "u1", "asks"); err == nil {
+	if old, err := teststate.Required(w.FSM.View().Consent("default", "u1", "asks")); err == nil {
 		expect = old.GetGeneration()
 	}
 	w.MustPropose(w.t, &command.PutConsent{
@@ -65,11 +66,13 @@ func TestAPasswordThatMustBeChangedAtTheGate(t *testing.T) {
 		t.Helper()
 		old, err := w.FSM.View().User("default", "u1")
 		require.NoError(t, err)
+		require.NotNil(t, old)
 		user := proto.CloneOf(old)
 		user.MustChangePassword = must
 		w.MustPropose(t, &command.PutUser{User: user, Expect: old.GetGeneration()})
 		w.who.User, err = w.FSM.View().User("default", "u1")
 		require.NoError(t, err)
+		require.NotNil(t, w.who.User)
 	}
 	must(true)
 	_, err := w.redeem("spa", begun)

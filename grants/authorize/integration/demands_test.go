@@ -18,7 +18,7 @@ import (
 // setTenantSettings replaces the tenant's settings.
 func (w *testEnv) setTenantSettings(s *state.TenantSettings) {
 	w.t.Helper()
-	old, _ := w.FSM.View().Tenant("default")
+	old := w.FSM.View().Tenant("default")
 	w.MustPropose(w.t, &command.PutTenant{
 		Tenant: &state.Tenant{Id: "default", DisplayName: old.GetDisplayName(), Settings: s}, Expect: old.GetGeneration(),
 	})
@@ -44,7 +44,7 @@ func TestTenantRequirementsApplyToEveryClient(t *testing.T) {
 		return err
 	}
 	push := func(f form) (*state.AuthorizationRequest, error) {
-		client, _ := w.FSM.View().Client("default", "web")
+		client := w.FSM.View().Client("default", "web")
 		return w.svc.Engine.Push(t.Context(), w.FSM.View(), client, f)
 	}
 	require.NoError(t, parse(request()), "without demands")
@@ -128,7 +128,7 @@ func TestALoginUnderWayMeetsTightenedRules(t *testing.T) {
 				RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true, PkcePlainAllowed: true,
 				Approval: &state.Approval{By: "ops"},
 			}})
-			client, _ := w.FSM.View().Client("default", "web")
+			client := w.FSM.View().Client("default", "web")
 			f := validRequest(append([]string{"client_id", "web", "scope", "openid"}, tt.params...)...)
 			if tt.isPushed {
 				pushed := must(w.svc.Engine.Push(t.Context(), w.FSM.View(), client, f))(t)
@@ -153,7 +153,7 @@ func TestACodeWithoutPKCEEndsWhenItsClientBecomesPublic(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	setMethod := func(method string) {
-		client, _ := w.FSM.View().Client("default", "spa")
+		client := w.FSM.View().Client("default", "spa")
 		client = proto.CloneOf(client)
 		client.AuthMethod = method
 		w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // enrollTOTP advances the clock and adds a TOTP authenticator to the user.
@@ -27,12 +28,12 @@ func (w *testEnv) enrollTOTP() {
 // signInWith updates the user's session to a new login with the methods amr.
 func (w *testEnv) signInWith(amr ...string) authorize.CurrentLogin {
 	w.t.Helper()
-	s := proto.CloneOf(must(w.FSM.View().Session("default", "s1"))(w.t))
+	s := proto.CloneOf(must(teststate.Required(w.FSM.View().Session("default", "s1")))(w.t))
 	s.Amr, s.AuthTime, s.Secret = amr, w.Now().Unix(), append([]byte{s.GetSecret()[0] + 1}, s.GetSecret()[1:]...)
-	user := must(w.FSM.View().User("default", "u1"))(w.t)
+	user := must(teststate.Required(w.FSM.View().User("default", "u1")))(w.t)
 	s.Factors = identity.MarkOf("t1")
 	w.MustPropose(w.t, &command.PutSession{Session: s, Expect: s.GetGeneration(), UserGeneration: user.GetGeneration()})
-	return authorize.CurrentLogin{Session: must(w.FSM.View().Session("default", "s1"))(w.t), User: user}
+	return authorize.CurrentLogin{Session: must(teststate.Required(w.FSM.View().Session("default", "s1")))(w.t), User: user}
 }
 
 func (w *testEnv) mustNextStep(r *state.AuthorizationRequest, who authorize.CurrentLogin) authorize.Step {
@@ -134,10 +135,10 @@ func TestFirstFactorIsValidForTenMinutes(t *testing.T) {
 	authorize.ForgetFirstFactor(r)
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"pwd"})
 	w.AdvanceClock(time.Second)
-	user := proto.CloneOf(must(w.FSM.View().User("default", "u1"))(t))
+	user := proto.CloneOf(must(teststate.Required(w.FSM.View().User("default", "u1")))(t))
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration(), EndLogins: true, RevokeUntil: w.Now().Unix() + 3600})
 	assert.False(t, first(), "it outlives what ended the user's logins")
-	user = proto.CloneOf(must(w.FSM.View().User("default", "u1"))(t))
+	user = proto.CloneOf(must(teststate.Required(w.FSM.View().User("default", "u1")))(t))
 	authorize.ForgetFirstFactor(r)
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, user, []string{"pwd"})
 	assert.True(t, first(), "a proof after that, within the same second, is none")

@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testserver"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 const (
@@ -77,11 +78,12 @@ func (w *testEnv) signIn() {
 	w.MustPropose(w.t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice"}})
 	user, err := w.FSM.View().User("default", "u1")
 	require.NoError(w.t, err)
+	require.NotNil(w.t, user)
 	w.MustPropose(w.t, &command.PutSession{UserGeneration: user.GetGeneration(), Session: &state.Session{
 		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
 		Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
-	w.who = authorize.CurrentLogin{Session: must(w.FSM.View().Session("default", "s1"))(w.t), User: user}
+	w.who = authorize.CurrentLogin{Session: must(teststate.Required(w.FSM.View().Session("default", "s1")))(w.t), User: user}
 }
 
 func must[T any](value T, err error) func(testing.TB) T {
@@ -295,7 +297,7 @@ func TestPushedRequestWorksOnceForItsClient(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	v := w.FSM.View()
-	client, _ := v.Client("default", "spa")
+	client := v.Client("default", "spa")
 	r := must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)
 	uri := must(w.svc.Engine.SealPushed(v, r))(t)
 	back := must(w.svc.Engine.Parse(t.Context(), v, "default", form{"client_id": {"spa"}, "request_uri": {uri}, "scope": {"admin"}}))(t)
@@ -364,7 +366,7 @@ func TestCodeIsInvalidForRecreatedClient(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
-	old, _ := w.FSM.View().Client("default", "spa")
+	old := w.FSM.View().Client("default", "spa")
 	w.MustPropose(t, &command.DeleteClient{Tenant: "default", Id: "spa"})
 	w.AdvanceClock(time.Second)
 	w.MustPropose(t, &command.PutClient{
@@ -431,7 +433,7 @@ func TestRefreshAfterTheUserHasChanged(t *testing.T) {
 	w.assertError("a session that has ended", err, oauth.InvalidGrant)
 	offline = string(must(w.refresh("spa", offline))(t).Refresh)
 	w.AdvanceClock(time.Second)
-	user := must(w.FSM.View().User("default", "u1"))(t)
+	user := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration(), EndLogins: true})
 	_, err = w.refresh("spa", offline)
 	w.assertError("all logins ended", err, oauth.InvalidGrant)
@@ -442,7 +444,7 @@ func TestCodeOfDisabledUserIsRefused(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
-	user := must(w.FSM.View().User("default", "u1"))(t)
+	user := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	user.Disabled = true
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration()})
 	_, err := w.redeem("spa", code)
@@ -453,7 +455,7 @@ func TestCodeOfDisabledUserIsRefused(t *testing.T) {
 func TestConsentIsHeldToItsScope(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	spa, _ := w.FSM.View().Client("default", "spa")
+	spa := w.FSM.View().Client("default", "spa")
 	asks := &state.Client{
 		Tenant: "default", Id: "spa", AuthMethod: "none", GrantTypes: spa.GetGrantTypes(),
 		RedirectUris: spa.GetRedirectUris(), Scopes: spa.GetScopes(),

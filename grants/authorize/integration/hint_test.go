@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // TestAHintSignsNobodyIn checks that an invalid ID token hint is ignored, and counts as not logged in
@@ -30,12 +31,12 @@ func TestAHintSignsNobodyIn(t *testing.T) {
 		base64.RawURLEncoding.EncodeToString([]byte(strings.Replace(payloadOf(t, parts[1]), `"sub":"`, `"sub":"x`, 1))) + "." + parts[2]
 
 	w.MustPropose(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob"}})
-	bob := must(w.FSM.View().User("default", "u2"))(t)
+	bob := must(teststate.Required(w.FSM.View().User("default", "u2")))(t)
 	w.MustPropose(t, &command.PutSession{UserGeneration: bob.GetGeneration(), Session: &state.Session{
 		Tenant: "default", Id: "s9", User: "u2", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
 		Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 9000,
 	}})
-	other := authorize.CurrentLogin{Session: must(w.FSM.View().Session("default", "s9"))(t), User: bob}
+	other := authorize.CurrentLogin{Session: must(teststate.Required(w.FSM.View().Session("default", "s9")))(t), User: bob}
 
 	step := func(who authorize.CurrentLogin, hint string, pairs ...string) (authorize.Step, error) {
 		v := w.FSM.View()

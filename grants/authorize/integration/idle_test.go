@@ -12,6 +12,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 func TestIdleClientGoesAfterItsLastGrant(t *testing.T) {
@@ -31,7 +33,7 @@ func TestIdleClientGoesAfterItsLastGrant(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
 			w.setTenantSettings(&state.TenantSettings{Registration: &state.RegistrationPolicy{UnusedLifetime: 60}})
-			model, _ := w.FSM.View().Client("default", "spa")
+			model := w.FSM.View().Client("default", "spa")
 			client := proto.CloneOf(model)
 			client.Id, client.UnusedUntil = "own", w.Now().Unix()+60
 			w.MustPropose(t, &command.PutClient{Client: client})
@@ -43,8 +45,7 @@ func TestIdleClientGoesAfterItsLastGrant(t *testing.T) {
 			existsAfter := func(pause time.Duration) bool {
 				w.AdvanceClock(pause)
 				w.MustPropose(t, &command.Expire{UpTo: w.Now().UnixMilli(), Limit: 1000})
-				_, ok := w.FSM.View().Client("default", "own")
-				return ok
+				return w.FSM.View().Client("default", "own") != nil
 			}
 			require.True(t, existsAfter(tt.stays))
 			if tt.revocation != nil {
@@ -55,8 +56,8 @@ func TestIdleClientGoesAfterItsLastGrant(t *testing.T) {
 
 			assert.Empty(t, must(w.FSM.View().ConsentsOf("default", "u1", "", 1))(t))
 			require.NoError(t, consents.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: "u1", ClientId: "spa"}))
-			_, err := w.FSM.View().Consent("default", "u1", "own")
-			assert.ErrorIs(t, err, state.ErrNotFound)
+			_, err := teststate.Required(w.FSM.View().Consent("default", "u1", "own"))
+			assert.ErrorIs(t, err, storage.ErrNotFound)
 		})
 	}
 }

@@ -165,7 +165,7 @@ func TestOnlySignedParametersOfRequestObjectCount(t *testing.T) {
 	r = must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
 		outside(key.signJWT(t, map[string]any{"typ": nil}, w.requestObject(nil)))))(t)
 	assert.Equal(t, "inside", r.GetState(), "without typ")
-	client, _ := w.FSM.View().Client("default", "signed")
+	client := w.FSM.View().Client("default", "signed")
 	r = must(w.svc.Engine.Push(t.Context(), w.FSM.View(), client, form{"request": {good(nil)}}))(t)
 	assert.Equal(t, "inside", r.GetState(), "a pushed object")
 }
@@ -178,7 +178,7 @@ func TestClientsThatMustSign(t *testing.T) {
 	plain := validRequest("client_id", "signed", "scope", "openid")
 	_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", plain)
 	w.assertError("a plain request", err, oauth.InvalidRequest)
-	client, _ := w.FSM.View().Client("default", "signed")
+	client := w.FSM.View().Client("default", "signed")
 	_, err = w.svc.Engine.Push(t.Context(), w.FSM.View(), client, plain)
 	w.assertError("a plain pushed one", err, oauth.InvalidRequest)
 }
@@ -256,7 +256,7 @@ func TestFrontChannelTokensNeedPermissionAndAreBound(t *testing.T) {
 	}
 	_, err := ask("response_type", "id_token")
 	w.assertError("a tenant that does not allow it", err, oauth.UnsupportedResponseType)
-	tenant, _ := w.FSM.View().Tenant("default")
+	tenant := w.FSM.View().Tenant("default")
 	w.MustPropose(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
 		Id: "default", Settings: &state.TenantSettings{GrantTypes: []string{"authorization_code", "implicit"}},
 	}})
@@ -310,7 +310,7 @@ func TestAuthorizationDetails(t *testing.T) {
 	}
 	_, err := parse(pay)
 	w.assertError("a type that the tenant does not know", err, oauth.InvalidAuthorizationDetails)
-	tenant, _ := w.FSM.View().Tenant("default")
+	tenant := w.FSM.View().Tenant("default")
 	w.MustPropose(t, &command.PutTenant{
 		Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
 			Id: "default", Settings: &state.TenantSettings{DetailsTypes: []string{"payment", "other"}},

@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // TestOldRefreshTokensStayOldWhateverTheClockSays checks that a rotated token stays invalid after the
@@ -62,13 +63,13 @@ func (w *testEnv) signInAgain() {
 		Tenant: "default", Id: "s2", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
 		Amr: []string{"pwd"}, Acr: authorize.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
-	w.who.Session = must(w.FSM.View().Session("default", "s2"))(w.t)
+	w.who.Session = must(teststate.Required(w.FSM.View().Session("default", "s2")))(w.t)
 }
 
 // disableRefreshGrace sets the refresh grace period of the client "spa" to zero.
 func (w *testEnv) disableRefreshGrace() {
 	w.t.Helper()
-	have, _ := w.FSM.View().Client("default", "spa")
+	have := w.FSM.View().Client("default", "spa")
 	strict := proto.CloneOf(have)
 	strict.RefreshGrace = new(int64)
 	w.MustPropose(w.t, &command.PutClient{Client: strict, Expect: have.GetGeneration()})

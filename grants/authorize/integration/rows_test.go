@@ -24,12 +24,13 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 // updateClient applies change to a client's stored record.
 func (w *testEnv) updateClient(id string, change func(*state.Client)) {
 	w.t.Helper()
-	have, _ := w.FSM.View().Client("default", id)
+	have := w.FSM.View().Client("default", id)
 	next := proto.CloneOf(have)
 	change(next)
 	w.MustPropose(w.t, &command.PutClient{Client: next, Expect: have.GetGeneration()})
@@ -119,7 +120,7 @@ func TestNothingCrossesTenants(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	spa, _ := w.FSM.View().Client("default", "spa")
+	spa := w.FSM.View().Client("default", "spa")
 	twin := proto.CloneOf(spa)
 	twin.Tenant = "acme"
 	w.MustPropose(t, &command.PutClient{Client: twin})
@@ -137,7 +138,7 @@ func TestNothingCrossesTenants(t *testing.T) {
 	w.assertError("a refresh token", there("refresh_token", "refresh_token", refresh), oauth.InvalidGrant)
 	must(w.refresh("spa", refresh))(t)
 	v := w.FSM.View()
-	client, _ := v.Client("default", "spa")
+	client := v.Client("default", "spa")
 	uri := must(w.svc.Engine.SealPushed(v, must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)))(t)
 	_, err := w.svc.Engine.Parse(t.Context(), v, "acme", form{"client_id": {"spa"}, "request_uri": {uri}})
 	w.assertError("a pushed request", err, oauth.InvalidRequestURI)
@@ -222,7 +223,7 @@ func TestPushedRequestEndsWithItsClient(t *testing.T) {
 	t.Parallel()
 	for name, happens := range map[string]func(w *testEnv, backup []byte){
 		"the client was made anew": func(w *testEnv, _ []byte) {
-			old, _ := w.FSM.View().Client("default", "spa")
+			old := w.FSM.View().Client("default", "spa")
 			w.MustPropose(t, &command.DeleteClient{Tenant: "default", Id: "spa"})
 			w.AdvanceClock(time.Second)
 			again := proto.CloneOf(old)
@@ -238,7 +239,7 @@ func TestPushedRequestEndsWithItsClient(t *testing.T) {
 		w := newTestEnv(t)
 		backup := w.Backup(t)
 		v := w.FSM.View()
-		client, _ := v.Client("default", "spa")
+		client := v.Client("default", "spa")
 		uri := must(w.svc.Engine.SealPushed(v, must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)))(t)
 		flow := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest()))(t)
 		must(w.svc.Engine.Parse(t.Context(), v, "default", form{"client_id": {"spa"}, "request_uri": {uri}}))(t)
@@ -302,11 +303,11 @@ func TestConsentCoversWhatIsAsked(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.updateClient("spa", func(c *state.Client) { c.SkipConsent, c.Resources = false, []string{"https://a.example"} })
-	user := must(w.FSM.View().User("default", "u1"))(t)
+	user := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	known := proto.CloneOf(user)
 	known.Email = "alice@example.com"
 	w.MustPropose(t, &command.PutUser{User: known, Expect: user.GetGeneration()})
-	w.who.User = must(w.FSM.View().User("default", "u1"))(t)
+	w.who.User = must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	w.MustPropose(t, &command.PutConsent{
 		Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"}},
 	})
@@ -360,7 +361,7 @@ func TestClientRequirementsAreEnforced(t *testing.T) {
 		assert.ErrorIs(t, err, oauth.InvalidRequest, tt.name)
 		assert.Equal(t, tt.told, failure.Request != nil, tt.name)
 	}
-	tenant, _ := w.FSM.View().Tenant("default")
+	tenant := w.FSM.View().Tenant("default")
 	suspended := proto.CloneOf(tenant)
 	suspended.Disabled = true
 	w.MustPropose(t, &command.PutTenant{Tenant: suspended, Expect: tenant.GetGeneration()})
@@ -391,7 +392,7 @@ func TestAGrantEndsWithItsLogin(t *testing.T) {
 	w := newTestEnv(t)
 	code := w.mustGetCode()
 	w.AdvanceClock(time.Second)
-	user := must(w.FSM.View().User("default", "u1"))(t)
+	user := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration(), EndLogins: true})
 	_, err := w.redeem("spa", code)
 	w.assertError("a code of before all logins ended", err, oauth.InvalidGrant)

@@ -18,7 +18,7 @@ func TestWithdrawnAccessIsNotIssuedAgain(t *testing.T) {
 	w := newTestEnv(t)
 	code := w.mustGetCode()
 	first := must(w.redeem("spa", w.mustGetCode()))(t)
-	have, _ := w.FSM.View().Client("default", "spa")
+	have := w.FSM.View().Client("default", "spa")
 	less := proto.CloneOf(have)
 	less.Scopes = []string{"openid", "offline_access"}
 	w.MustPropose(t, &command.PutClient{Client: less, Expect: have.GetGeneration()})
@@ -32,7 +32,7 @@ func TestOfflineAccessThatIsTakenAway(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	scopes := func(scopes ...string) {
-		have, _ := w.FSM.View().Client("default", "spa")
+		have := w.FSM.View().Client("default", "spa")
 		next := proto.CloneOf(have)
 		next.Scopes = scopes
 		w.MustPropose(t, &command.PutClient{Client: next, Expect: have.GetGeneration()})
@@ -59,7 +59,7 @@ func TestImplicitGrantDisabledDuringLoginIssuesNothing(t *testing.T) {
 	w := newTestEnv(t)
 	allow := func(types ...string) {
 		t.Helper()
-		tenant, _ := w.FSM.View().Tenant("default")
+		tenant := w.FSM.View().Tenant("default")
 		w.MustPropose(t, &command.PutTenant{
 			Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{GrantTypes: types}},
 		})

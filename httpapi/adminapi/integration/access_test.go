@@ -83,8 +83,7 @@ func TestATenantsTokenStaysInItsTenant(t *testing.T) {
 	w.expectJSON(200, "GET", "/t/acme/admin/v1/clients/ours", "", "Authorization", "Bearer "+adminToken)
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/clients/app", "", "Authorization", "Bearer "+acmeToken)
 	a := w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"app"}`, "Authorization", "Bearer "+acmeToken)
-	_, ok := w.fsm.View().Client("acme", "app")
-	require.True(t, ok, "the same id in another tenant")
+	require.NotNil(t, w.fsm.View().Client("acme", "app"), "the same id in another tenant")
 	assert.Equal(t, "app", a["client_id"], "the same id in another tenant")
 }
 

@@ -102,7 +102,7 @@ func TestRotateSecretKeepsTheOneBefore(t *testing.T) {
 	first := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)["client_secret"].(string)
 	second := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "")["client_secret"].(string)
 	third := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", `{"keep":"10m"}`)["client_secret"].(string)
-	c, _ := w.fsm.View().Client("default", "app")
+	c := w.fsm.View().Client("default", "app")
 	require.Len(t, c.GetSecrets(), 2)
 	assert.NotZero(t, c.GetSecrets()[1].GetExpiresAt())
 	assert.NotEqual(t, second, first)
@@ -110,7 +110,7 @@ func TestRotateSecretKeepsTheOneBefore(t *testing.T) {
 	w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", `{"keep":600}`)
 	for _, none := range []string{`0`, `"0"`, `"0s"`} { // a leaked secret can be invalidated immediately
 		w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", `{"keep":`+none+`}`)
-		c, _ := w.fsm.View().Client("default", "app")
+		c := w.fsm.View().Client("default", "app")
 		assert.Len(t, c.GetSecrets(), 1, "keep %s", none)
 		w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "")
 	}
@@ -133,7 +133,7 @@ func TestConcurrentClientUpdatesAreNotLost(t *testing.T) {
 		w.expectProblem(400, "invalid_request", "If-Match", call[0], "/admin/v1/clients/app"+call[1], call[2], "If-Match", "17")
 	}
 	other := func(command.Command) { // a concurrent update commits first
-		c, _ := w.fsm.View().Client("default", "app")
+		c := w.fsm.View().Client("default", "app")
 		w.mustApply(&command.PutClient{Client: cloneWithName(c, "theirs"), Expect: c.GetGeneration()})
 	}
 	w.mu.Lock()

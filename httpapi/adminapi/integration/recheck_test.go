@@ -16,7 +16,7 @@ import (
 
 // disableClient disables a client of the default tenant without a request.
 func (w *testEnv) disableClient(id string) {
-	c, _ := w.fsm.View().Client("default", id)
+	c := w.fsm.View().Client("default", id)
 	c = proto.CloneOf(c)
 	c.Disabled = true
 	w.mustApply(&command.PutClient{Client: c, Expect: c.GetGeneration()})

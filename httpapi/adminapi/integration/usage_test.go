@@ -22,7 +22,7 @@ func TestKeyManagerUsageIsListedPerTenant(t *testing.T) {
 	w.mustApply(&command.PutKeyManager{
 		KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Global: true},
 	})
-	m, _ := w.fsm.View().KeyManager("default", "okta")
+	m := w.fsm.View().KeyManager("default", "okta")
 	const path = "/admin/v1/key-managers/okta"
 	got := w.expectJSON(200, "GET", path+"/usage", "")
 	assert.Equal(t, `{"counts":{},"used_by":[],"whole":true}`, toJSON(got), "unused")

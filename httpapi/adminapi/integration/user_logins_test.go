@@ -18,6 +18,7 @@ func (w *testEnv) mustGetUser(id string) *state.User {
 	w.t.Helper()
 	u, err := w.fsm.View().User("default", id)
 	require.NoError(w.t, err)
+	require.NotNil(w.t, u)
 	return u
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 const (
@@ -58,7 +59,8 @@ func (h *deviceEnv) signIn(amr ...string) {
 	h.t.Helper()
 	user, err := h.view().User("default", "u1")
 	require.NoError(h.t, err)
-	if _, err := h.view().Session("default", "s1"); err == nil {
+	require.NotNil(h.t, user)
+	if _, err := teststate.Required(h.view().Session("default", "s1")); err == nil {
 		h.must(h.t, &command.EndSession{Tenant: "default", Id: "s1"})
 	}
 	h.must(h.t, &command.PutSession{UserGeneration: user.GetGeneration(), Session: &state.Session{
@@ -69,8 +71,8 @@ func (h *deviceEnv) signIn(amr ...string) {
 
 func (h *deviceEnv) currentLogin() authorize.CurrentLogin {
 	h.t.Helper()
-	s, err1 := h.view().Session("default", "s1")
-	u, err2 := h.view().User("default", "u1")
+	s, err1 := teststate.Required(h.view().Session("default", "s1"))
+	u, err2 := teststate.Required(h.view().User("default", "u1"))
 	require.NoError(h.t, err1)
 	require.NoError(h.t, err2)
 	return authorize.CurrentLogin{Session: s, User: u}
@@ -215,7 +217,7 @@ func TestADeviceGetsItsTokens(t *testing.T) {
 func TestDeviceTokenCarriesDetailsAndResources(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
-	tenant, _ := h.view().Tenant("default")
+	tenant := h.view().Tenant("default")
 	h.must(t, &command.PutTenant{
 		Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{DetailsTypes: []string{"payment"}}},
 	})
@@ -398,7 +400,7 @@ func TestDeviceCodeIsBoundToItsClient(t *testing.T) {
 	device, user = h.mustStartDevice("tv")
 	h.decideDevice(user, true)
 	h.advanceClock(time.Second)
-	old, _ := h.view().Client("default", "tv")
+	old := h.view().Client("default", "tv")
 	h.must(t, &command.DeleteClient{Tenant: "default", Id: "tv", Expect: old.GetGeneration()})
 	h.createClient(t, clients.Registration{ClientID: "tv", AuthMethod: "none", GrantTypes: []string{deviceGrant}, Scope: "openid read"})
 	h.poll(device).expectStatus(t, 400, "invalid_grant")
@@ -459,7 +461,7 @@ func TestRedemptionRechecksUserClientAndConsent(t *testing.T) {
 		"a user who was disabled": {func(h *deviceEnv) { user(h, func(u *state.User) { u.Disabled = true }) }, 400, "invalid_grant"},
 		"a user who was deleted":  {func(h *deviceEnv) { h.must(h.t, &command.DeleteUser{Tenant: "default", Id: "u1"}) }, 400, "invalid_grant"},
 		"a client that was disabled": {func(h *deviceEnv) {
-			c, _ := h.view().Client("default", "tv")
+			c := h.view().Client("default", "tv")
 			c = proto.CloneOf(c)
 			c.Disabled = true
 			h.must(h.t, &command.PutClient{Client: c, Expect: c.GetGeneration()})

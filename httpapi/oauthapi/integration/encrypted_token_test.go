@@ -42,7 +42,7 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	p := newUserEnv(t, func(r *clients.Registration) { r.Resources = []string{resource, "https://other.example"} })
 	secret := p.createClient(t, clients.Registration{ClientID: "api", JWKS: jwks, Resources: []string{resource}, Introspection: "audience"})
 	patch := func(change func(*clients.Registration)) error {
-		client, _ := p.view().Client("default", "web")
+		client := p.view().Client("default", "web")
 		r := clients.FromClient(client).Registration
 		change(&r)
 		_, err := p.svc.Clients.Update(t.Context(), p.view(), "default", "web", &r, 0)
@@ -106,7 +106,7 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	server.Enabled = &off
 	update()
 	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials", "Authorization", auth).expectStatus(t, 400, "invalid_target")
-	api, _ := p.view().Client("default", "api")
+	api := p.view().Client("default", "api")
 	p.must(t, &command.DeleteClient{Tenant: "default", Id: "api", Expect: api.GetGeneration()})
 	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials", "Authorization", auth).expectStatus(t, 400, "invalid_target")
 }

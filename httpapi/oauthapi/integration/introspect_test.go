@@ -243,7 +243,7 @@ func TestDiscoveryDescribesItsTenant(t *testing.T) {
 	}
 	// Tenant-wide requirements appear only in that tenant's metadata.
 	demands := []string{"require_pushed_authorization_requests", "require_signed_request_object"}
-	acme, _ := n.view().Tenant("acme")
+	acme := n.view().Tenant("acme")
 	n.must(t, &command.PutTenant{
 		Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{RequirePar: true, RequireRequestObject: true}},
 		Expect: acme.GetGeneration(),

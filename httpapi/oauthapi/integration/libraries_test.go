@@ -29,7 +29,7 @@ const anyForm = tokenForm + "&token=x"
 func startWithWSO2Paths(t *testing.T) *node {
 	t.Helper()
 	n := start(t)
-	old, _ := n.view().Tenant("default")
+	old := n.view().Tenant("default")
 	tenant := proto.CloneOf(old)
 	tenant.Settings = &state.TenantSettings{Wso2Compatibility: true}
 	n.must(t, &command.PutTenant{Tenant: tenant, Expect: old.GetGeneration()})

@@ -203,7 +203,7 @@ func TestInvalidMetadataIsRefused(t *testing.T) {
 }
 
 func tenantGeneration(n *node) uint64 {
-	t, _ := n.view().Tenant("default")
+	t := n.view().Tenant("default")
 	return t.GetGeneration()
 }
 
@@ -216,8 +216,8 @@ func TestRegistrationIgnoresPrivilegedFields(t *testing.T) {
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), `{"client_id":"chosen","redirect_uris":["https://app.example/cb"]`+grab+`}`)
 	check := func() {
 		t.Helper()
-		row, ok := n.view().Client("default", c.id)
-		require.True(t, ok)
+		row := n.view().Client("default", c.id)
+		require.NotNil(t, row)
 		assert.NotEqual(t, "chosen", c.id)
 		assert.False(t, row.GetSkipConsent())
 		assert.False(t, row.GetIntrospectAny())
@@ -231,14 +231,14 @@ func TestRegistrationIgnoresPrivilegedFields(t *testing.T) {
 	resp.expectStatus(t, 200, "")
 	check()
 	// The operator's settings survive the client's own update.
-	stored, _ := n.view().Client("default", c.id)
+	stored := n.view().Client("default", c.id)
 	settings := clients.FromClient(stored).Registration
 	settings.Resources, settings.SkipConsent = []string{"https://api.example"}, true
 	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &settings, 0)
 	require.NoError(t, err)
 	token, _ := resp.json["registration_access_token"].(string)
 	n.sendMetadata(t, "PUT", c.path, token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb2"]}`).expectStatus(t, 200, "")
-	row, _ := n.view().Client("default", c.id)
+	row := n.view().Client("default", c.id)
 	assert.True(t, row.GetSkipConsent())
 	require.Len(t, row.GetResources(), 1)
 	assert.Equal(t, "https://app.example/cb2", row.GetRedirectUris()[0])
@@ -249,14 +249,14 @@ func TestAClientCannotUndoAnAdministratorsScope(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), `{"redirect_uris":["https://app.example/cb"]}`)
-	stored, _ := n.view().Client("default", c.id)
+	stored := n.view().Client("default", c.id)
 	settings := clients.FromClient(stored).Registration
 	settings.Scope = "openid extra"
 	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &settings, 0)
 	require.NoError(t, err)
 	update := `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/cb"],"scope":"openid"}`
 	n.sendMetadata(t, "PUT", c.path, c.token, update).expectStatus(t, 401, "invalid_token")
-	row, _ := n.view().Client("default", c.id)
+	row := n.view().Client("default", c.id)
 	assert.ElementsMatch(t, []string{"openid", "extra"}, row.GetScopes())
 }
 
@@ -269,7 +269,7 @@ func TestAClientKeepsAScopeThatThePolicyNoLongerOffers(t *testing.T) {
 	n.setRegistrationPolicy(t, &state.RegistrationPolicy{})
 	update := `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/cb2"],"scope":"openid extra more"}`
 	n.sendMetadata(t, "PUT", c.path, c.token, update).expectStatus(t, 200, "")
-	row, _ := n.view().Client("default", c.id)
+	row := n.view().Client("default", c.id)
 	assert.ElementsMatch(t, []string{"openid", "extra"}, row.GetScopes())
 }
 
@@ -342,8 +342,8 @@ func TestDisabledClientCannotManageItself(t *testing.T) {
 	for method, body := range map[string]string{"GET": "", "DELETE": "", "PUT": `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/cb"],"enabled":true}`} {
 		n.sendMetadata(t, method, c.path, c.token, body).expectStatus(t, 401, "invalid_token")
 	}
-	row, ok := n.view().Client("default", c.id)
-	require.True(t, ok, "it is enabled again, or gone")
+	row := n.view().Client("default", c.id)
+	require.NotNil(t, row, "it is enabled again, or gone")
 	assert.True(t, row.GetDisabled(), "it is enabled again, or gone")
 }
 
@@ -505,7 +505,7 @@ func TestNoTokenOfRegistrationIsKept(t *testing.T) {
 	initial := n.mustCreateInitialToken(t, "default", 2)
 	c := n.mustRegister(t, initial, webApp)
 	n.sendMetadata(t, "GET", c.path, c.token+"x", "")
-	row, _ := n.view().Client("default", c.id)
+	row := n.view().Client("default", c.id)
 	text, err := json.Marshal(row)
 	require.NoError(t, err)
 	tokens, err := json.Marshal(n.view().InitialAccessTokens("default"))

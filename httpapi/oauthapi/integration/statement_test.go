@@ -167,7 +167,7 @@ func TestStatementOverridesTheRequest(t *testing.T) {
 	}
 	holds(resp, first, "As Stated")
 	id := resp.json["client_id"].(string)
-	row, _ := n.view().Client("default", id)
+	row := n.view().Client("default", id)
 	assert.Empty(t, row.GetJwksUri())
 	require.NotEmpty(t, row.GetJwks())
 	assert.False(t, row.GetSkipConsent())

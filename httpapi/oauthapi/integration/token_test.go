@@ -176,7 +176,7 @@ func TestDisabledClientOrTenantGetsNoToken(t *testing.T) {
 	_, err = n.svc.Clients.Update(context.Background(), n.view(), "default", "orders", &enabled, 0)
 	require.NoError(t, err)
 	ask().expectStatus(t, 200, "")
-	tenant, _ := n.view().Tenant("default")
+	tenant := n.view().Tenant("default")
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default", Disabled: true}, Expect: tenant.GetGeneration()})
 	ask().expectStatus(t, 401, "invalid_client")
 }
@@ -187,7 +187,7 @@ func TestTenantSettingsShapeTheToken(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	secret := n.createClient(t, orders)
-	tenant, _ := n.view().Tenant("default")
+	tenant := n.view().Tenant("default")
 	n.must(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{
 		NarrowScopes: true, DefaultAudience: "https://all.example", AccessTokenLifetime: 120, SigningAlg: "EdDSA",
 	}}})

@@ -62,7 +62,7 @@ func (p *userEnv) subject() (string, string) {
 	p.t.Helper()
 	subjects, err := tokens.NewSubjects(tokens.NewClusterKeys(p.ring))
 	require.NoError(p.t, err)
-	client, _ := p.view().Client("default", "web")
+	client := p.view().Client("default", "web")
 	sub, err := subjects.ForClient(p.view(), client, "u1")
 	require.NoError(p.t, err)
 	return sub.Subject, sub.Sector
@@ -83,7 +83,7 @@ const codeForm = "grant_type=authorization_code&redirect_uri=https%3A%2F%2Fweb.e
 func (p *userEnv) newCode(scope, claims, jkt string) string {
 	p.t.Helper()
 	p.serial++
-	client, _ := p.view().Client("default", "web")
+	client := p.view().Client("default", "web")
 	sub, sector := p.subject()
 	boxes := tokens.NewSealer(tokens.NewClusterKeys(p.ring), tokens.KeyCode)
 	code, err := grants.SealCode(boxes, p.view(), &state.AuthorizationCode{
@@ -215,6 +215,7 @@ func TestUserinfoRefusesDisabledAndDeletedUsers(t *testing.T) {
 		"disabled": func(p *userEnv) {
 			u, err := p.view().User("default", "u1")
 			require.NoError(t, err)
+			require.NotNil(t, u)
 			p.must(t, &command.PutUser{
 				User: &state.User{Tenant: "default", Id: "u1", Username: "alice", Key: "alice", Disabled: true}, Expect: u.GetGeneration(),
 			})
@@ -255,7 +256,7 @@ func TestPairwiseUserinfoMatchesTheIDToken(t *testing.T) {
 	introspection := p.introspect(t, "web", p.secret, token).json
 	assert.Equal(t, sub, introspection["sub"])
 	assert.Nil(t, introspection["username"])
-	stored, _ := p.view().Client("default", "web")
+	stored := p.view().Client("default", "web")
 	moved := webRegistration(func(r *clients.Registration) {
 		r.SubjectType, r.RedirectURIs = "pairwise", []string{"https://elsewhere.example/cb"}
 	})
@@ -546,7 +547,7 @@ func TestDiscoveryShowsAChangeAtOnce(t *testing.T) {
 	assert.Equal(t, first.json, again.json)
 	assert.Equal(t, first.header.Get("Content-Type"), again.header.Get("Content-Type"))
 	assert.Equal(t, first.header.Get("Cache-Control"), again.header.Get("Cache-Control"))
-	tenant, _ := p.view().Tenant("default")
+	tenant := p.view().Tenant("default")
 	changed := &state.Tenant{Id: "default", Settings: &state.TenantSettings{RequirePar: true}}
 	p.MustPropose(t, &command.PutTenant{Tenant: changed, Expect: tenant.GetGeneration()})
 	assert.Equal(t, true, p.do(t, "GET", oauthapi.OpenIDPath, "").json["require_pushed_authorization_requests"])

@@ -61,12 +61,12 @@ func TestWSO2RegistrationV017IsServed(t *testing.T) {
 	assert.Equal(t, "https://app.example/cb", inner["redirect_uris"])
 	assert.Equal(t, "rest_api_admin", inner["client_name"])
 	n.token(t, id, secret, "")
-	row, ok := n.view().Client("default", id)
-	require.True(t, ok)
+	row := n.view().Client("default", id)
+	require.NotNil(t, row)
 	assert.True(t, row.GetSelfRegistered())
 	several := n.sendMetadata(t, "POST", registrationPath, token, `{"callbackUrl":"regexp=(https://app.example/a|https://app.example/b)","clientName":"x","grantType":"authorization_code"}`)
 	several.expectStatus(t, 200, "")
-	row, _ = n.view().Client("default", several.json["clientId"].(string))
+	row = n.view().Client("default", several.json["clientId"].(string))
 	assert.Equal(t, []string{"https://app.example/a", "https://app.example/b"}, row.GetRedirectUris(), several.text)
 	assert.Equal(t, "regexp=(https://app.example/a|https://app.example/b)", several.json["callBackURL"])
 }
@@ -166,7 +166,7 @@ func TestWSO2PathAliasesWorkInEveryTenant(t *testing.T) {
 // enableWSO2Compatibility turns on WSO2 compatibility for the default tenant.
 func (n *node) enableWSO2Compatibility(t testing.TB) {
 	t.Helper()
-	row, _ := n.view().Tenant("default")
+	row := n.view().Tenant("default")
 	row = proto.CloneOf(row)
 	if row.Settings == nil {
 		row.Settings = &state.TenantSettings{}

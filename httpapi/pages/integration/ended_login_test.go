@@ -23,6 +23,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testserver"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 const phrase = "a long phrase that nobody guesses"
@@ -68,6 +69,7 @@ func (s *site) account() (ways []string) {
 	v := s.FSM.View()
 	user, err := v.User("default", s.user)
 	require.NoError(s.t, err)
+	require.NotNil(s.t, user)
 	all, err := v.CredentialsOf("default", s.user)
 	require.NoError(s.t, err)
 	for _, c := range all {
@@ -100,7 +102,7 @@ func (s *site) revoke(kind, target string) {
 }
 
 func (s *site) suspendTenant() {
-	tenant, _ := s.FSM.View().Tenant("default")
+	tenant := s.FSM.View().Tenant("default")
 	tenant = proto.CloneOf(tenant)
 	tenant.Disabled = true
 	s.commit(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
@@ -190,8 +192,8 @@ func TestAnEnrolmentStartsNoSessionBesideTheOneThatItBuildsOn(t *testing.T) {
 	}
 	before := sessions()
 	s.meanwhile.Store(new(func() { // another request of this browser steps up, and so replaces the cookie
-		session, errSession := s.FSM.View().Session("default", before[0])
-		user, errUser := s.FSM.View().User("default", s.user)
+		session, errSession := teststate.Required(s.FSM.View().Session("default", before[0]))
+		user, errUser := teststate.Required(s.FSM.View().User("default", s.user))
 		assert.NoError(t, errors.Join(errSession, errUser))
 		session.Secret = make([]byte, 32)
 		s.commit(&command.PutSession{Session: session, Expect: session.GetGeneration(), UserGeneration: user.GetGeneration()})
@@ -219,6 +221,7 @@ func TestAFirstFactorDoesNotReturnWithADeletedUsersID(t *testing.T) {
 	s := newSite(t, true)
 	user, err := s.FSM.View().User("default", s.user)
 	require.NoError(t, err)
+	require.NotNil(t, user)
 	s.commit(&command.DeleteUser{Tenant: "default", Id: s.user, RevokeUntil: s.Now().Unix() + 3600})
 	s.commit(&command.PutUser{User: user})
 	before := s.account()
@@ -273,6 +276,7 @@ func TestAnUnfinishedLoginLosesARemovedFactor(t *testing.T) {
 		s := newSite(t, true)
 		user, err := s.FSM.View().User("default", s.user)
 		require.NoError(t, err)
+		require.NotNil(t, user)
 		user.MustChangePassword = true
 		s.commit(&command.PutUser{User: user, Expect: user.GetGeneration()})
 		secret := regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(s.first.Text)[1]

@@ -128,8 +128,8 @@ func (c *Connector) findClient(ctx context.Context, client keymanagers.Client) (
 	if err != nil {
 		return nil, err
 	}
-	current, ok := v.Client(c.tenant, client.ID)
-	if !ok {
+	current := v.Client(c.tenant, client.ID)
+	if current == nil {
 		return nil, fmt.Errorf("%w: %q", keymanagers.ErrNoClient, client.ID)
 	}
 	if owner := current.GetApplication(); owner != "" && owner != client.Application {
@@ -162,8 +162,8 @@ func (c *Connector) PreviewClient(ctx context.Context, want keymanagers.Client) 
 		return err
 	}
 	reg := &clients.Registration{Application: want.Application}
-	old, ok := v.Client(c.tenant, want.ID)
-	if ok && old.GetApplication() == want.Application {
+	old := v.Client(c.tenant, want.ID)
+	if old != nil && old.GetApplication() == want.Application {
 		reg = &clients.FromClient(old).Registration
 		reg.ResponseTypes = nil
 	} else {

@@ -86,7 +86,7 @@ func (cfg Config) defaultSettings(v *state.View, tenant string, input keymanager
 		}
 		return n
 	}
-	t, _ := v.Tenant(tenant)
+	t := v.Tenant(tenant)
 	own, user, refresh, id := cfg.Lifetimes(t, &state.Client{
 		AccessTokenLifetime: life(clientTokenLife), UserAccessTokenLifetime: life(userTokenLife),
 		RefreshTokenLifetime: life(refreshLife), IdTokenLifetime: life(idTokenLife)})

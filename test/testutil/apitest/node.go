@@ -102,7 +102,7 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 func (n *Node) allowAnyScope(t *testing.T) {
 	v, err := n.View(t.Context(), state.Linearizable)
 	require.NoError(t, err)
-	stored, _ := v.Tenant(state.GlobalTenant)
+	stored := v.Tenant(state.GlobalTenant)
 	if !stored.GetSettings().GetRefuseUnknownScopes() {
 		return
 	}

@@ -25,3 +25,11 @@ func New(t testing.TB, fill func(*state.Batch)) *state.View {
 	require.NoError(t, err)
 	return v
 }
+
+// Required turns a read that has found no record into storage.ErrNotFound, so that a test checks both with one assertion.
+func Required[T any](record *T, err error) (*T, error) {
+	if record == nil && err == nil {
+		return nil, storage.ErrNotFound
+	}
+	return record, err
+}
