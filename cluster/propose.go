@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/tracing"
+	"github.com/keyraft/keyraft/storage"
 )
 
 // retryPause is the delay before a proposal is retried. A leader change ends the delay early.
@@ -46,6 +47,9 @@ func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, 
 
 func (w *writer) propose(ctx context.Context, c command.Command) (command.Result, error) {
 	view := w.fsm.View()
+	if err := view.ReadErr(); errors.Is(err, storage.ErrBroken) { // the command may rest on a read that has failed
+		return command.Result{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
+	}
 	if err := w.space.AdmitWrite(view, c); err != nil {
 		return command.Result{}, err
 	}

@@ -86,6 +86,22 @@ func TestFailedReadHaltsTheNodeAndAppliesNothingOfTheEntry(t *testing.T) {
 	})
 }
 
+func TestFailedReadThroughTheViewOfABatchAborts(t *testing.T) {
+	t.Parallel()
+	withUnreadableAPI(t, func(t *testing.T, n unreadableAPI) {
+		n.fail()
+		readAsARuleDoes := func() (err error) {
+			b := state.NewBatch(n.View())
+			defer b.Close()
+			defer state.CatchAbort(&err)
+			_, _ = b.View.API("default", "orders")
+			return nil
+		}
+
+		assert.ErrorContains(t, readAsARuleDoes(), n.cause)
+	})
+}
+
 func TestFailedReadFailsADryRun(t *testing.T) {
 	t.Parallel()
 	withUnreadableAPI(t, func(t *testing.T, n unreadableAPI) {

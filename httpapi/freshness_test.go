@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -30,4 +31,34 @@ func TestANodeThatTurnsStaleSendsOnlyKeptResponses(t *testing.T) {
 	defer client.CloseIdleConnections()
 	assert.Equal(t, "tokens", fetch(t, client, "http://"+s.addr+"/kept"))
 	assert.Contains(t, fetch(t, client, "http://"+s.addr+"/plain"), "503")
+}
+
+func TestAFailedReadEndsIn503WhateverTheHandlerMakesOfIt(t *testing.T) {
+	t.Parallel()
+	for name, serve := range map[string]func(*fasthttp.RequestCtx, *state.User, error) error{
+		"returns the error": func(_ *fasthttp.RequestCtx, _ *state.User, err error) error { return err },
+		"takes the user for missing": func(*fasthttp.RequestCtx, *state.User, error) error {
+			return httpapi.NewProblem(http.StatusNotFound, "not_found", "", "there is no such user")
+		},
+		"goes on without her": func(c *fasthttp.RequestCtx, user *state.User, _ error) error {
+			c.SetBodyString("hello " + user.GetUsername())
+			return nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			v := teststate.Closed(t)
+			s := start(t, httpapi.Config{
+				LocalView: func() *state.View { return v },
+				Routes: []httpapi.Route{{Method: "GET", Path: "/user", Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+					user, err := v.User("default", "alice")
+					return serve(c, user, err)
+				}}},
+			})
+			client := &http.Client{Timeout: testwait.Patience}
+			defer client.CloseIdleConnections()
+
+			assert.Contains(t, fetch(t, client, "http://"+s.addr+"/user"), `"status":503`)
+		})
+	}
 }

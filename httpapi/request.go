@@ -25,9 +25,9 @@ import (
 // request holds the server's own state for one HTTP request. Values are pooled. A value is not reused if Done
 // was called on its context, because a goroutine may still hold that context.
 type request struct {
-	slots           []chan struct{} // the semaphores of server.largeBodies in which it has an item
-	needsFreshState bool            // see callHandler
-	usesDPoP        bool            // it presents a token with the scheme DPoP, at a route that takes that scheme
+	slots         []chan struct{} // the semaphores of server.largeBodies in which it has an item
+	keepsResponse bool            // see KeepResponse
+	usesDPoP      bool            // it presents a token with the scheme DPoP, at a route that takes that scheme
 
 	server   *Server
 	span     tracing.Span

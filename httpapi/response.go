@@ -13,6 +13,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -140,7 +141,7 @@ func (s *Server) handleError(c *fasthttp.RequestCtx, r *request, err error) {
 		s.writeProtocolError(c, r, refusal)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		s.writeUnavailable(c, r, oauth.TemporarilyUnavailable.With("the request could not be completed in time; try again"))
-	case errors.As(err, &view):
+	case errors.As(err, &view), errors.Is(err, state.ErrClosed):
 		s.writeUnavailable(c, r, oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; try again or use another node"))
 	default:
 		s.log.Error("internal error", "request_id", string(r.id[:r.idLen]), "route", r.routePattern(), "error", err)

@@ -167,11 +167,10 @@ func (s *Server) callHandler(c *fasthttp.RequestCtx, r *request, route *Route) e
 		}
 		local = freshness == state.Local
 	}
-	r.needsFreshState = local
-	if err := route.Serve(c, view); err != nil {
+	if err := s.serveRoute(c, r, route, view); err != nil {
 		return err
 	}
-	if r.needsFreshState && s.cfg.Fresh != nil {
+	if local && !r.keepsResponse && s.cfg.Fresh != nil {
 		err := s.cfg.Fresh()
 		if err != nil && r.deadline.outage != nil {
 			_, err = s.cfg.View(&r.deadline, state.Local)
@@ -184,6 +183,22 @@ func (s *Server) callHandler(c *fasthttp.RequestCtx, r *request, route *Route) e
 	return nil
 }
 
+// serveRoute calls the route's handler, and discards its answer if a read of the store has failed. The handler may have gone on
+// without the record, and its "not found" would be false.
+func (s *Server) serveRoute(c *fasthttp.RequestCtx, r *request, route *Route, view *state.View) error {
+	r.keepsResponse = false
+	if s.cfg.LocalView == nil || route.Class == Ops {
+		return route.Serve(c, view)
+	}
+
+	before := s.cfg.LocalView()
+	err := route.Serve(c, view)
+	if errRead := before.ReadErr(); errRead != nil && !r.keepsResponse {
+		return &viewError{errRead}
+	}
+	return err
+}
+
 func (route *Route) outageTenant(c *fasthttp.RequestCtx, v *state.View) string {
 	switch {
 	case route.OutageTenant != nil:
@@ -194,11 +209,11 @@ func (route *Route) outageTenant(c *fasthttp.RequestCtx, v *state.View) string {
 	return ""
 }
 
-// KeepResponse sends the response even if the node's state is stale by the time the handler returns. It is for a
+// KeepResponse sends the response even if the node's state is stale or unreadable by the time the handler returns. It is for a
 // handler that has checked the state itself, and then made a write that the client cannot repeat.
 func KeepResponse(c *fasthttp.RequestCtx) {
 	if r := requestOf(c); r != nil {
-		r.needsFreshState = false
+		r.keepsResponse = true
 	}
 }
 

@@ -80,6 +80,8 @@ type Config struct {
 	// Fresh, if set, returns an error when a Local view is no longer fresh enough. It is called after Serve
 	// and before the response is sent.
 	Fresh func() error
+	// LocalView, if set, returns the node's latest state. If a read of its store fails during a request, the response is 503.
+	LocalView func() *state.View
 	// Outage, if set, is the gate behind View. Without it, no request is served in outage mode.
 	Outage *outage.Gate
 	// Host, if set, maps the whole Host header to a tenant's own host, or to nil if no tenant owns it. It

@@ -84,7 +84,8 @@ func (s *Server) buildHTTP() error {
 		return err
 	}
 	s.http, err = httpapi.New(httpapi.Config{
-		Routes: s.routes, Session: web.Session, View: svc.View, Fresh: s.node.CheckFresh, Outage: svc.Outage, Translate: translateError,
+		Routes: s.routes, Session: web.Session, View: svc.View, Fresh: s.node.CheckFresh, LocalView: s.node.LocalView,
+		Outage: svc.Outage, Translate: translateError,
 		Host:   func(host []byte) *state.TenantHost { return tokens.TenantHostOf(s.node.LocalView(), host) },
 		Issuer: s.clusterIssuer, Tracer: s.tracer,
 		PageStyle: pages.AssetPath("style.css"), PageBrand: pages.NewBrandFinder(s.node.LocalView), PageTexts: pageTexts,

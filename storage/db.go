@@ -170,6 +170,18 @@ func (d *DB) beginCall() error {
 	return nil
 }
 
+// ReadErr returns ErrBroken after a disk failure, and ErrClosed once a call has failed because the store is closed. So if it returns
+// nil, the store has answered every read so far. It is safe for concurrent use.
+func (d *DB) ReadErr() error {
+	if err := d.faults.latch.Err(); err != nil {
+		return err
+	}
+	if d.guard.hasRefused.Load() {
+		return ErrClosed
+	}
+	return nil
+}
+
 // checkResult marks the store as broken if a Pebble call returned err. It also returns an error if the store
 // broke during a successful call.
 func (d *DB) checkResult(what string, err error) error {
@@ -289,6 +301,8 @@ func (d *DB) scan(r rowReader, lower, upper []byte, fn func(key, value []byte) e
 		if fnErr = ErrClosed; !d.guard.isClosed() {
 			d.noteRead(key)
 			fnErr = fn(key, value)
+		} else {
+			d.guard.hasRefused.Store(true)
 		}
 		return fnErr == nil
 	})

@@ -12,6 +12,8 @@ type guard struct {
 	state atomic.Int64 // active calls, plus closedBias after beginClose
 	once  sync.Once
 	idle  chan struct{} // closed when no calls remain after beginClose
+
+	hasRefused atomic.Bool // a call came too late
 }
 
 const closedBias = math.MinInt64 / 2
@@ -22,6 +24,7 @@ func newGuard() *guard { return &guard{idle: make(chan struct{})} }
 // closing. After a true result, the caller must call endCall.
 func (g *guard) beginCall() bool {
 	if g.state.Add(1) < 0 {
+		g.hasRefused.Store(true)
 		g.endCall()
 		return false
 	}

@@ -136,6 +136,10 @@ func (v *View) load() error {
 	return nil
 }
 
+// ReadErr returns nil if the store behind v has answered every read so far, by any caller. A failure is final: the disk is broken, or a
+// restore has closed the store. Whoever acts on rules that return no error must check it afterwards.
+func (v *View) ReadErr() error { return v.db.ReadErr() }
+
 // Applied returns the Raft index and term of the last applied entry, and a running hash of all changes.
 func (v *View) Applied() Applied { return v.applied }
 

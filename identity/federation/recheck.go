@@ -55,7 +55,7 @@ func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorizat
 	if err := l.confirmLogin(ctx, v, a); err != nil {
 		return err
 	}
-	v, err := l.cfg.View(ctx, state.Stale) // this node has seen the outcome
+	v, err = l.cfg.View(ctx, state.Stale) // this node has seen the outcome
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@
 package authz
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -118,6 +119,20 @@ func Check(ctx context.Context, view func() *state.View, c command.Command) erro
 	if !ok {
 		return nil
 	}
+
+	var first *state.View // of the oldest store that the rules have read
+	refusal := p.checkCommand(ctx, c, func() *state.View {
+		v := view()
+		first = cmp.Or(first, v)
+		return v
+	})
+	if first != nil && first.ReadErr() != nil { // the rules may have taken a record for missing
+		return first.ReadErr()
+	}
+	return refusal
+}
+
+func (p Principal) checkCommand(ctx context.Context, c command.Command, view func() *state.View) error {
 	change := changeOf(view, c)
 	if p.Recheck.covers(change.effects) {
 		if err := p.Recheck.Authenticate(view()); err != nil {

@@ -25,13 +25,15 @@ type disk struct {
 	vfs.FS
 	proc *process
 
-	mu           sync.Mutex
-	trap         *trap
-	stalledUntil time.Time
-	keepsFolders bool // RemoveAll fails
-	instant      bool // a sync takes no time
-	broken       bool // a fault was injected at which the node must stop
-	files        map[string]*file
+	mu            sync.Mutex
+	trap          *trap
+	stalledUntil  time.Time
+	keepsFolders  bool // RemoveAll fails
+	instant       bool // a sync takes no time
+	failsReads    bool // of the tables of the store
+	hasFailedRead bool
+	broken        bool // a fault was injected at which the node must stop
+	files         map[string]*file
 }
 
 func (d *disk) change(do func()) {
@@ -45,10 +47,16 @@ func (d *disk) isBroken() (broken bool) {
 	return broken
 }
 
+func (d *disk) isUnreadable() (failed bool) {
+	d.change(func() { failed = d.hasFailedRead })
+	return failed
+}
+
 // heal removes the faults that have not struck yet.
 func (d *disk) heal() {
 	d.change(func() {
 		d.trap = nil
+		d.failsReads = false
 		d.keepsFolders = false
 		d.instant = false
 	})
@@ -110,6 +118,38 @@ func (d *disk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, er
 	f := &file{File: inner, disk: d}
 	d.change(func() { d.files[name] = f })
 	return f, nil
+}
+
+// Open lets the reads of a table fail while failsReads is set.
+func (d *disk) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	inner, err := d.FS.Open(name, options...)
+	if err != nil || filepath.Ext(name) != ".sst" {
+		return inner, err
+	}
+	return &table{File: inner, disk: d}, nil
+}
+
+// table is a file from which Pebble reads rows.
+type table struct {
+	vfs.File
+	disk *disk
+}
+
+func (t *table) ReadAt(p []byte, offset int64) (int, error) {
+	d := t.disk
+	var fails bool
+	d.change(func() {
+		if fails = d.failsReads; fails {
+			d.hasFailedRead = true
+			d.broken = true
+		}
+	})
+	if !fails {
+		return t.File.ReadAt(p, offset)
+	}
+
+	d.proc.node.world.countEffect("failed read")
+	return 0, &fs.PathError{Op: "read", Path: "simulated disk", Err: syscall.EIO}
 }
 
 func (d *disk) Rename(from, to string) error {

@@ -50,6 +50,7 @@ func listFaults() []fault {
 		{name: "stop", weight: 5, inject: (*history).stopOne},
 		{name: "crash-in-write", weight: 12, inject: (*history).crashInWrite, needsExact: true},
 		{name: "disk-error", weight: 6, inject: (*history).failWrite, needsExact: true, alone: true},
+		{name: "read-error", weight: 6, inject: (*history).failReads, needsExact: true, alone: true},
 		{name: "disk-hang", weight: 1, inject: (*history).hangDisk, needsExact: true, alone: true},
 		{name: "install-snapshot", weight: 12, inject: (*history).installSnapshot},
 		{name: "deposed-leader", weight: 12, inject: (*history).deposeLeader},
@@ -243,6 +244,30 @@ func (h *history) crashInWrite() { h.setTrap(true) }
 
 // failWrite lets a random disk operation fail.
 func (h *history) failWrite() { h.setTrap(false) }
+
+// failReads makes a node's tables unreadable, just after a snapshot has moved its newest rows there. A request or an entry then meets
+// the failure. The node must not take the row for missing, and must halt.
+func (h *history) failReads() {
+	n := h.victim()
+	p := n.current()
+	t := h.prepareToken(clientWithOpaque)
+	if t == nil {
+		return
+	}
+	h.useAssertion(n, h.newAssertion()) // so that n has applied the token
+	h.snapshotAt(n)
+	p.disk.change(func() { p.disk.failsReads = true })
+
+	if h.dice.chance(50) {
+		h.introspect(n, t)
+	} else {
+		h.useAssertion(h.leader(), h.newAssertion())
+	}
+	h.pause(5*ms, 20*ms)
+	if p.disk.isUnreadable() {
+		h.await(n.name+" to halt after a failed read", p.dead.Load)
+	}
+}
 
 func (h *history) setTrap(crash bool) {
 	n := h.victim()

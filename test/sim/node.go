@@ -217,6 +217,9 @@ func (p *process) halt(err error) {
 	default:
 		w.fail("I4", "%s halted although its disk works: %v", p.node.name, err)
 	}
+	if p.disk.isUnreadable() {
+		time.Sleep(10 * time.Millisecond) // an exit takes a moment, in which requests are still answered
+	}
 	p.crash(err.Error(), false)
 }
 

@@ -48,7 +48,7 @@ type response struct {
 
 func (r response) ok() bool { return r.status/100 == 2 }
 
-// send sends one request on a new connection. No request may get the status 500, unless the disk has failed.
+// send sends one request on a new connection. No request may get the status 500, unless a write to the disk has failed.
 func (w *world) send(n *node, q request) response {
 	r := response{span: span{asked: time.Now()}}
 	p := n.current()
@@ -61,8 +61,11 @@ func (w *world) send(n *node, q request) response {
 	}
 	w.change(func() { w.result.Operations++ })
 	w.logf("client: %s at %s, asked %s: %d %v %.200q", q.about, n.name, stamp(r.asked), r.status, err, r.body)
-	if r.status == http.StatusInternalServerError && !p.disk.isBroken() {
+	if r.status == http.StatusInternalServerError && (!p.disk.isBroken() || p.disk.isUnreadable()) {
 		w.fail("answer", "%s answered %q with 500: %s", n.name, q.about, r.body)
+	}
+	if r.status == http.StatusServiceUnavailable && p.disk.isUnreadable() {
+		w.countEffect("503 after a failed read")
 	}
 	return r
 }

@@ -35,6 +35,8 @@ func listMutants() []mutant {
 			"next.UpdateLongestLifetime(tenant, old)", "if DEFECT { old = nil }; next.UpdateLongestLifetime(tenant, old)"}},
 		{"S11", "a restore keeps the old clients and revocations in memory", edit{"fsm/snapshot_install.go",
 			"f.replayed = 0", `if DEFECT && f.View().Index() > 0 { copyField(v, f.View(), "largeTables") }; f.replayed = 0`}},
+		{"lost-read", "a failed read counts as a missing row", edit{"storage/db.go",
+			"value, found, err := r.get(key)", "value, found, err := r.get(key); if DEFECT { err = nil }"}},
 		{"no-quorum", "the leader confirms a read without asking the voters", edit{"cluster/readindex.go",
 			"if err := r.confirmTerm(ctx, voters, term); err != nil {", "if err := r.confirmTerm(ctx, voters, term); err != nil && !DEFECT {"}},
 		{"lone-witness", "a follower that has lost the leader stands without a majority", edit{"cluster/failover.go",

@@ -33,3 +33,14 @@ func Required[T any](record *T, err error) (*T, error) {
 	}
 	return record, err
 }
+
+// Closed returns an empty view whose store is closed, as after a restore. Each read from disk fails.
+func Closed(t testing.TB) *state.View {
+	t.Helper()
+	db, err := storage.Open(t.TempDir(), storage.Options{MemTableBytes: 256 << 10, CacheBytes: 1 << 20})
+	require.NoError(t, err)
+	v, err := state.Load(db)
+	require.NoError(t, err)
+	require.NoError(t, db.CloseDirty())
+	return v
+}
