@@ -58,7 +58,7 @@ func TestAFailedReadEndsIn503WhateverTheHandlerMakesOfIt(t *testing.T) {
 			client := &http.Client{Timeout: testwait.Patience}
 			defer client.CloseIdleConnections()
 
-			assert.Contains(t, fetch(t, client, "http://"+s.addr+"/user"), `"status":503`)
+			assert.Equal(t, "503 Service Unavailable", fetch(t, client, "http://"+s.addr+"/user"))
 		})
 	}
 }

@@ -36,7 +36,7 @@ var mutants = []mutant{
 		"for _, e := range b.reach {", "if FAULT { b.reach = nil }; for _, e := range b.reach {"},
 	{"follower-cannot-begin-after-an-expiry", "httpapi/gatewayapi/feed.go", "wantsAll: true", "wantsAll: !FAULT"},
 	{"restore-spares-tokens", "fsm/restore_tokens.go",
-		"endTokens(tenant string) error {", "endTokens(tenant string) error { if FAULT { return nil }"},
+		"endTokens(tenant string) {", "endTokens(tenant string) { if FAULT { return }"},
 	{"block-reaches-only-gateways", "fsm/subscribed_tokens.go",
 		"changed := cmp.Or(next, old)", "changed := cmp.Or(next, old); if FAULT { return }"},
 	{"every-version-must-admit", "fsm/policy/audience.go", "return isRefused", "return isRefused != FAULT"},
