@@ -8,7 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // jwk holds the public JWK fields that are stored (RFC 7517 §4, RFC 7518 §6, RFC 9964).

@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/window"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // RegistryConfig configures OAuth client management. Only OutboundURL, Fetch, Remote, VerifySlowHash and Stored are optional.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 const (
@@ -31,7 +31,7 @@ func (l *AccessLog) addCall(api *match.API, in *inputs) {
 		apiName = api.Name
 	}
 	if api != nil && api.MCP != nil {
-		tool = secrets.hideIn(strings.Join(in.mcp.Tools(), ","), maxLoggedName)
+		tool = secrets.hideIn(strings.Join(match.CalledTools(in.mcp), ","), maxLoggedName)
 	}
 
 	line := append(make([]byte, 0, 1024), `{"time":"`...)
@@ -58,14 +58,14 @@ func (l *AccessLog) addCall(api *match.API, in *inputs) {
 }
 
 // findCaller returns who has made a call, as far as its token or API key was authentic.
-func (in *inputs) findCaller() sdk.Identity {
+func (in *inputs) findCaller() core.Identity {
 	switch refusal := in.outcome.refusal; {
 	case in.call.Identity != nil:
 		return *in.call.Identity
 	case refusal != nil:
-		return sdk.Identity{Tenant: refusal.Tenant, ClientID: refusal.ClientID}
+		return core.Identity{Tenant: refusal.Tenant, ClientID: refusal.ClientID}
 	}
-	return sdk.Identity{}
+	return core.Identity{}
 }
 
 // cutToPath returns a request's target without query and fragment, and without the authority if it is a whole URL.

@@ -12,11 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // AddressBusy is the reason for which the reverse proxy refuses a network address whose running requests have used up its share.
-const AddressBusy sdk.Reason = "address_busy"
+const AddressBusy core.Reason = "address_busy"
 
 const (
 	defaultAddressRequests = 4000
@@ -78,7 +78,7 @@ func networkOf(address netip.Addr) netip.Addr {
 }
 
 // take adds to the claim, or refuses the request if its address has no room for that.
-func (c *claim) take(more addressShare) *sdk.Refusal {
+func (c *claim) take(more addressShare) *core.Refusal {
 	c.shard.mu.Lock()
 	defer c.shard.mu.Unlock()
 
@@ -119,14 +119,14 @@ func (s addressShare) plus(other addressShare, times int64) addressShare {
 	return addressShare{s.requests + times*other.requests, s.anonymous + times*other.anonymous, s.bytes + times*other.bytes}
 }
 
-func newBusyRefusal(limit, setting string) *sdk.Refusal {
-	return &sdk.Refusal{
-		Reason: AddressBusy, Status: http.StatusTooManyRequests, Limit: &sdk.Limit{Reason: sdk.RateLimited, RetryAfter: time.Second},
+func newBusyRefusal(limit, setting string) *core.Refusal {
+	return &core.Refusal{
+		Reason: AddressBusy, Status: http.StatusTooManyRequests, Limit: &core.Limit{Reason: core.RateLimited, RetryAfter: time.Second},
 		Message: "one network address may have " + limit + "; try again shortly, or have the gateway's trusted_hops and " + setting + " checked",
 	}
 }
 
-// claimingReader takes memory for a body of unknown length as it arrives. Its error may be a *sdk.Refusal.
+// claimingReader takes memory for a body of unknown length as it arrives. Its error may be a *core.Refusal.
 type claimingReader struct {
 	body  io.Reader
 	claim *claim
@@ -180,6 +180,6 @@ func hasStalled(r *http.Request) bool {
 	return upload.hasStalled.Load()
 }
 
-func newStalledRefusal() *sdk.Refusal {
-	return &sdk.Refusal{Reason: BadRequest, Status: http.StatusRequestTimeout, Message: "the body arrives too slowly; send the request again"}
+func newStalledRefusal() *core.Refusal {
+	return &core.Refusal{Reason: BadRequest, Status: http.StatusRequestTimeout, Message: "the body arrives too slowly; send the request again"}
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // keyHeaders collects the headers of a request that have an API key in Keyraft's form. Which of them counts depends on the
@@ -86,7 +86,7 @@ func (in *inputs) mayHaveAPIKey() bool {
 
 // addAPIKey copies the API key from the API's places for keys into r, with the client's address. It returns what is
 // wrong with the request, or "".
-func (s *Server) addAPIKey(in *inputs, r *sdk.Request) (problem string) {
+func (s *Server) addAPIKey(in *inputs, r *core.Request) (problem string) {
 	if s.cfg.APIKeyHeaders == nil || !in.mayHaveAPIKey() {
 		return ""
 	}
@@ -116,8 +116,8 @@ func (s *Server) addAPIKey(in *inputs, r *sdk.Request) (problem string) {
 
 // explainUnreadKey adds the cure to the refusal of a request whose API key is in a header that the API does not read. The clients of
 // Azure and Google cannot choose theirs.
-func (s *Server) explainUnreadKey(in *inputs, refused *sdk.Refusal) *sdk.Refusal {
-	if refused.Reason != sdk.NoToken || in.keys.count == 0 || s.cfg.APIKeyHeaders == nil {
+func (s *Server) explainUnreadKey(in *inputs, refused *core.Refusal) *core.Refusal {
+	if refused.Reason != core.NoToken || in.keys.count == 0 || s.cfg.APIKeyHeaders == nil {
 		return refused
 	}
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // apiMetrics is the collector of the metrics by API. An API has series from its first call until it is deleted.
@@ -46,7 +46,7 @@ func (m *apiMetrics) count(api *match.API, in *inputs) {
 	series.calls[class-1].Add(1)
 
 	// A sandbox that is switched off at night must wake nobody.
-	if api == nil || o.sentAt.IsZero() || in.who.KeyType == sdk.KeyTypeSandbox {
+	if api == nil || o.sentAt.IsZero() || in.who.KeyType == core.KeyTypeSandbox {
 		return
 	}
 	if !series.hasBackend.Load() {

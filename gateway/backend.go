@@ -7,17 +7,17 @@ import (
 	"net/url"
 	"strings"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/oauth"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
 )
 
 // backend sends the requests of one route, and keeps the backend's own address out of the responses.
 type backend struct {
 	transport http.RoundTripper
-	route     sdk.Route
+	route     core.Route
 	isMessage bool // the requests go to the endpoint of an HTTP+SSE stream, which the client must not learn
 
-	router     *sdk.Router
+	router     *core.Router
 	publicHost string // by which the backend may name itself
 }
 

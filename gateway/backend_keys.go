@@ -13,7 +13,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // loadBackendKeys reads the private keys and the certificates of a PEM file. Without a file, there are none.
@@ -90,7 +90,7 @@ func handleDiscovery(c *fasthttp.RequestCtx) {
 		scheme = "https"
 	}
 	document, _ := json.Marshal(map[string]any{ // strings always marshal
-		"issuer": sdk.WSO2Issuer, "jwks_uri": scheme + "://" + string(c.Request.Header.Host()) + wso2KeysPath,
+		"issuer": core.WSO2Issuer, "jwks_uri": scheme + "://" + string(c.Request.Header.Host()) + wso2KeysPath,
 		"id_token_signing_alg_values_supported": []string{"RS256", "ES256"},
 	})
 	c.Response.Header.Set("Cache-Control", keysCaching)

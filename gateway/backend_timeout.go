@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
-var errBackendTimeout = &sdk.Refusal{
+var errBackendTimeout = &core.Refusal{
 	Reason: BackendTimeout, Status: http.StatusGatewayTimeout,
 	Message: "the API's server has not answered in time; it may still carry out the request, so check before you send it again",
 }

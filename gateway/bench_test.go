@@ -10,16 +10,16 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // BenchmarkValidateHandler measures what /validate adds to an empty responder, apart from the validation of
 // the token. The benchmarks of package gateway measure that part.
 func BenchmarkValidateHandler(b *testing.B) {
-	who := &sdk.Identity{Subject: "shop", ClientID: "shop", Scope: "read", Issuer: "https://sts.example", Principal: "client"}
+	who := &core.Identity{Subject: "shop", ClientID: "shop", Scope: "read", Issuer: "https://sts.example", Principal: "client"}
 	s, err := New(Config{
-		Check:  func(context.Context, sdk.Request) (sdk.Call, error) { return sdk.Call{Identity: who}, nil },
-		Status: func() sdk.Status { return sdk.Status{} },
+		Check:  func(context.Context, core.Request) (core.Call, error) { return core.Call{Identity: who}, nil },
+		Status: func() core.Status { return core.Status{} },
 	})
 	require.NoError(b, err)
 	defer s.Shutdown(context.Background())

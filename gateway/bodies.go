@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // readMCPCall reads the body of a request to an MCP server into `in`. If it returns false, it has sent the response.
@@ -30,7 +30,7 @@ func (p *proxy) readMCPCall(w http.ResponseWriter, r *http.Request, in *inputs, 
 }
 
 // readBody returns a request's body of at most limit bytes, and keeps it for the backend.
-func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody, limit int64) ([]byte, *sdk.Refusal) {
+func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, large *largeBody, limit int64) ([]byte, *core.Refusal) {
 	if r.ContentLength != 0 {
 		// Until its credential is accepted, the request counts as one without. Strangers must not keep out a caller who has one.
 		if busy := in.claim.take(addressShare{anonymous: 1}); busy != nil && p.checkToken(r.Context(), in) != nil {
@@ -63,7 +63,7 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 		body = large.buffer
 	}
 
-	if refused, isBusy := errors.AsType[*sdk.Refusal](err); isBusy {
+	if refused, isBusy := errors.AsType[*core.Refusal](err); isBusy {
 		return nil, refused
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -87,12 +87,12 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 }
 
 // isAboutBody reports whether the proxy refuses what a request sends, whoever sends it.
-func isAboutBody(r *sdk.Refusal) bool {
+func isAboutBody(r *core.Refusal) bool {
 	return r.Status == http.StatusBadRequest || r.Status == http.StatusRequestTimeout || r.Status == http.StatusRequestEntityTooLarge
 }
 
 // admitLargeBody takes memory for a body of the announced size, unless the request would be refused whatever that holds.
-func (p *proxy) admitLargeBody(ctx context.Context, in *inputs, size int64) *sdk.Refusal {
+func (p *proxy) admitLargeBody(ctx context.Context, in *inputs, size int64) *core.Refusal {
 	if refused := p.checkToken(ctx, in); refused != nil {
 		return refused
 	}
@@ -108,7 +108,7 @@ func (p *proxy) admitLargeBody(ctx context.Context, in *inputs, size int64) *sdk
 }
 
 // checkToken refuses a request without a valid token, so that strangers cannot fill the memory with large bodies.
-func (p *proxy) checkToken(ctx context.Context, in *inputs) *sdk.Refusal {
+func (p *proxy) checkToken(ctx context.Context, in *inputs) *core.Refusal {
 	request, problem := p.server.buildRequest(in)
 	if problem != "" {
 		return newBadRequest(problem)
@@ -117,7 +117,7 @@ func (p *proxy) checkToken(ctx context.Context, in *inputs) *sdk.Refusal {
 	request.Preflight = false
 	request.URL = "" // no public operation applies
 	if err := p.Gateway.Recheck(ctx, request); err != nil {
-		if reason := sdk.ReasonOf(err); reason != sdk.InsufficientScope && reason != sdk.UsersOnly { // these depend on body and path
+		if reason := core.ReasonOf(err); reason != core.InsufficientScope && reason != core.UsersOnly { // these depend on body and path
 			return asRefusal(err)
 		}
 	}

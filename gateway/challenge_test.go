@@ -7,20 +7,20 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // TestAChallengeIsOneHeader checks that the text of a rejection cannot escape its quoted parameter or
 // add a line break.
 func TestAChallengeIsOneHeader(t *testing.T) {
 	t.Parallel()
-	for _, r := range []*sdk.Refusal{
-		{Reason: sdk.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: `a" , error="x`, Message: `say "please" \ now`},
+	for _, r := range []*core.Refusal{
+		{Reason: core.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: `a" , error="x`, Message: `say "please" \ now`},
 		{
-			Reason: sdk.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: "a\r\nSet-Cookie: x=y",
+			Reason: core.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: "a\r\nSet-Cookie: x=y",
 			Message: "b\nc\x00d\x7f\u00e9",
 		},
-		{Reason: sdk.Bound, Status: 401, Code: `in"valid`, Scheme: "DPoP", Message: "\\"},
+		{Reason: core.Bound, Status: 401, Code: `in"valid`, Scheme: "DPoP", Message: "\\"},
 	} {
 		c := r.Challenge()
 		inside, escaped := false, false

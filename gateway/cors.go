@@ -7,13 +7,13 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // WrongOrigin is the reason for which the reverse proxy refuses a web page that an API's allowed origins do not cover.
-const WrongOrigin sdk.Reason = "wrong_origin"
+const WrongOrigin core.Reason = "wrong_origin"
 
 const (
 	corsPrefix           = "Access-Control-"
@@ -38,7 +38,7 @@ type corsWriter struct {
 
 // newCORSWriter returns nil unless the request is for an API that lists origins, or comes from the portal. route is the zero value if
 // the request has none.
-func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route sdk.Route, path string) *corsWriter {
+func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route core.Route, path string) *corsWriter {
 	api := route.API
 	if api == nil {
 		api = p.router.FindAPI(r.Host, path)
@@ -87,7 +87,7 @@ func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
 	isForeignSocket := in.upgrades && !strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(r.Host))
 	mustBeListed := isPreflight || isForeignSocket || c.isMCP
 	if mustBeListed && c.allowed == "" {
-		p.writeRefusal(c, in, &sdk.Refusal{
+		p.writeRefusal(c, in, &core.Refusal{
 			Reason: WrongOrigin, Status: http.StatusForbidden,
 			Message: "pages at this origin may not call this API; ask its developer to add the origin to allowed_origins",
 		})

@@ -19,9 +19,9 @@ import (
 	"strings"
 	"sync/atomic"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/anyquery"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const maxCredential = 16 << 10 // bytes
@@ -139,7 +139,7 @@ func (c keyRing) find(backend *url.URL) *Credential {
 
 // mayCarryCredential reports whether an accepted request gets the backend's key. Strangers must not spend it,
 // and the answer to TRACE repeats the request's headers (RFC 9110 §9.3.8).
-func mayCarryCredential(r *sdk.Request, who *sdk.Identity) bool {
+func mayCarryCredential(r *core.Request, who *core.Identity) bool {
 	mayTrace := func(method string) bool {
 		return strings.EqualFold(method, "TRACE") || strings.EqualFold(method, "TRACK") || !match.IsMethod(method)
 	}
@@ -153,12 +153,12 @@ func removeAccount(r *http.Request) {
 		return slices.ContainsFunc(accountParameters, func(known string) bool { return strings.EqualFold(name, known) })
 	})
 
-	protocols := slices.DeleteFunc(strings.Split(strings.Join(r.Header.Values(sdk.HeaderProtocol), ","), ","), func(entry string) bool {
+	protocols := slices.DeleteFunc(strings.Split(strings.Join(r.Header.Values(core.HeaderProtocol), ","), ","), func(entry string) bool {
 		entry = strings.ToLower(strings.TrimSpace(entry))
 		return entry == "" || slices.ContainsFunc(accountProtocols, func(prefix string) bool { return strings.HasPrefix(entry, prefix) })
 	})
-	if r.Header.Del(sdk.HeaderProtocol); len(protocols) > 0 {
-		r.Header.Set(sdk.HeaderProtocol, strings.Join(protocols, ","))
+	if r.Header.Del(core.HeaderProtocol); len(protocols) > 0 {
+		r.Header.Set(core.HeaderProtocol, strings.Join(protocols, ","))
 	}
 }
 

@@ -24,7 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/http/httpguts"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 func TestAKeyInPlaceOfItsFileIsNotQuoted(t *testing.T) {
@@ -34,9 +34,9 @@ func TestAKeyInPlaceOfItsFileIsNotQuoted(t *testing.T) {
 }
 
 func TestOnlyAuthenticatedCallersSpendTheCredential(t *testing.T) {
-	request := &sdk.Request{Method: http.MethodPost}
-	assert.True(t, mayCarryCredential(request, &sdk.Identity{}))
-	assert.False(t, mayCarryCredential(request, &sdk.Identity{Anonymous: true}))
+	request := &core.Request{Method: http.MethodPost}
+	assert.True(t, mayCarryCredential(request, &core.Identity{}))
+	assert.False(t, mayCarryCredential(request, &core.Identity{Anonymous: true}))
 }
 
 func TestEarlyHintsAndTrailersHideTheCredential(t *testing.T) {

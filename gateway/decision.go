@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 const (
@@ -19,17 +19,17 @@ const (
 )
 
 // BadRequest is the rejection reason for a malformed or ambiguous request.
-const BadRequest sdk.Reason = "bad_request"
+const BadRequest core.Reason = "bad_request"
 
 // ShuttingDown is the reason for a request that the reverse proxy ends because the gateway stops.
-const ShuttingDown sdk.Reason = "shutting_down"
+const ShuttingDown core.Reason = "shutting_down"
 
 // The reasons for which the reverse proxy cannot serve a request that it has accepted.
 const (
-	BackendDown         sdk.Reason = "backend_down"
-	BackendTimeout      sdk.Reason = "backend_timeout"      // no headers have come within the API's timeout
-	BackendUnauthorized sdk.Reason = "backend_unauthorized" // the backend refuses the gateway's Credential
-	UnknownSession      sdk.Reason = "unknown_session"      // of MCP's HTTP+SSE transport
+	BackendDown         core.Reason = "backend_down"
+	BackendTimeout      core.Reason = "backend_timeout"      // no headers have come within the API's timeout
+	BackendUnauthorized core.Reason = "backend_unauthorized" // the backend refuses the gateway's Credential
+	UnknownSession      core.Reason = "unknown_session"      // of MCP's HTTP+SSE transport
 )
 
 // retryAfter is the Retry-After value of a 503, in seconds. A gateway polls more often than that.
@@ -38,33 +38,33 @@ const retryAfter = "1"
 // header is one header of a response to a proxy.
 type header struct{ name, value string }
 
-func newBadRequest(message string) *sdk.Refusal {
-	return &sdk.Refusal{Reason: BadRequest, Status: http.StatusUnauthorized, Code: "invalid_request", Message: message}
+func newBadRequest(message string) *core.Refusal {
+	return &core.Refusal{Reason: BadRequest, Status: http.StatusUnauthorized, Code: "invalid_request", Message: message}
 }
 
-func newUnnamedAPIRefusal() *sdk.Refusal {
-	return &sdk.Refusal{
-		Reason: sdk.UnknownAPI, Status: http.StatusForbidden, Code: "invalid_request",
+func newUnnamedAPIRefusal() *core.Refusal {
+	return &core.Refusal{
+		Reason: core.UnknownAPI, Status: http.StatusForbidden, Code: "invalid_request",
 		Message: "the proxy names no API; let it ask /validate?api=NAME or set " + headerAPI +
 			", or start the gateway with --audience or --allow-unnamed-api",
 	}
 }
 
-func newInternalRefusal() *sdk.Refusal {
-	return &sdk.Refusal{
-		Reason: sdk.Internal, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "internal gateway error; see the gateway's log",
+func newInternalRefusal() *core.Refusal {
+	return &core.Refusal{
+		Reason: core.Internal, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "internal gateway error; see the gateway's log",
 	}
 }
 
-func newShutdownRefusal() *sdk.Refusal {
-	return &sdk.Refusal{
+func newShutdownRefusal() *core.Refusal {
+	return &core.Refusal{
 		Reason: ShuttingDown, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "the gateway is shutting down; try again",
 	}
 }
 
 // decide checks and counts one request from a proxy, and records the duration. lastCheck, if set, may still refuse the caller before
 // the request counts. Exactly one of the results is nil.
-func (s *Server) decide(in *inputs, lastCheck func(*sdk.Identity) *sdk.Refusal) (*sdk.Identity, *sdk.Refusal) {
+func (s *Server) decide(in *inputs, lastCheck func(*core.Identity) *core.Refusal) (*core.Identity, *core.Refusal) {
 	start := time.Now()
 	who, refused := s.validateSafely(in, start)
 	if refused == nil && lastCheck != nil {
@@ -89,7 +89,7 @@ func (s *Server) decide(in *inputs, lastCheck func(*sdk.Identity) *sdk.Refusal) 
 }
 
 // validateSafely validates the request's token, and converts every error and panic into a refusal.
-func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity, refused *sdk.Refusal) {
+func (s *Server) validateSafely(in *inputs, start time.Time) (who *core.Identity, refused *core.Refusal) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.logPanic(p)
@@ -109,7 +109,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity,
 	var err error
 	in.call, err = s.cfg.Check(ctx, r)
 	if who = in.call.Identity; err != nil || who == nil {
-		if known, ok := errors.AsType[*sdk.Refusal](err); ok {
+		if known, ok := errors.AsType[*core.Refusal](err); ok {
 			return nil, s.explainUnreadKey(in, known)
 		}
 		return nil, newInternalRefusal()
@@ -117,8 +117,8 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity,
 	in.credential = pickCredential(&r, who)
 	for _, h := range who.Headers() {
 		if !isHeaderSafe(h.Value) {
-			return nil, &sdk.Refusal{
-				Reason: sdk.Malformed, Status: http.StatusUnauthorized, Code: "invalid_token", Message: "a claim in the token cannot be sent in a header",
+			return nil, &core.Refusal{
+				Reason: core.Malformed, Status: http.StatusUnauthorized, Code: "invalid_token", Message: "a claim in the token cannot be sent in a header",
 			}
 		}
 	}
@@ -129,7 +129,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity,
 }
 
 // addAPIHeaders fills in.ofAPI. It refuses a request with a header that could reach the backend in the place of one of these.
-func (s *Server) addAPIHeaders(ctx context.Context, in *inputs, r *sdk.Request, who *sdk.Identity) *sdk.Refusal {
+func (s *Server) addAPIHeaders(ctx context.Context, in *inputs, r *core.Request, who *core.Identity) *core.Refusal {
 	if s.cfg.APIHeaders != nil {
 		var err error
 		if in.ofAPI, err = s.cfg.APIHeaders(ctx, r.Tenant, r.API, who); err != nil {
@@ -140,12 +140,12 @@ func (s *Server) addAPIHeaders(ctx context.Context, in *inputs, r *sdk.Request, 
 	if !in.canRemove && len(in.listForgedClaims()) > 0 {
 		return newBadRequest("the request has an " + match.ClaimHeaderPrefix + " header, which only the gateway may set; leave it out")
 	}
-	if slices.ContainsFunc(in.oddNames, func(name string) bool { return sdk.IsAmong(name, in.ofAPI) }) {
+	if slices.ContainsFunc(in.oddNames, func(name string) bool { return core.IsAmong(name, in.ofAPI) }) {
 		return newBadRequest(aliasProblem)
 	}
 	for _, h := range in.ofAPI {
 		// Proxies copy our own headers by their prefix, but one that the API has named only if somebody has listed it.
-		if in.forwarded != nil && len(in.forwarded.Peek(h.Name)) > 0 && !sdk.IsBackendHeader(h.Name) {
+		if in.forwarded != nil && len(in.forwarded.Peek(h.Name)) > 0 && !core.IsBackendHeader(h.Name) {
 			return newBadRequest("the request has the header " + h.Name + ", which only the gateway may set; leave it out")
 		}
 	}
@@ -155,7 +155,7 @@ func (s *Server) addAPIHeaders(ctx context.Context, in *inputs, r *sdk.Request, 
 // listForgedClaims returns the client's headers for claims that no header of the gateway replaces.
 func (in *inputs) listForgedClaims() (names []string) {
 	for _, name := range in.claimHeaders {
-		if !slices.ContainsFunc(in.ofAPI, func(h sdk.Header) bool { return equalName(name, h.Name) }) {
+		if !slices.ContainsFunc(in.ofAPI, func(h core.Header) bool { return equalName(name, h.Name) }) {
 			names = append(names, name)
 		}
 	}
@@ -175,7 +175,7 @@ type refusalResponse struct {
 }
 
 // buildRefusal logs a refusal and returns its response.
-func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
+func (s *Server) buildRefusal(in *inputs, r *core.Refusal) refusalResponse {
 	out := refusalResponse{
 		status:  r.Status,
 		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}},
@@ -194,7 +194,7 @@ func (s *Server) buildRefusal(in *inputs, r *sdk.Refusal) refusalResponse {
 	default:
 		out.status = http.StatusForbidden // a proxy could take any other status for a permission
 	}
-	if r.Status == http.StatusUnauthorized && (r.Reason != sdk.Expired || in.mayHaveAPIKey()) {
+	if r.Status == http.StatusUnauthorized && (r.Reason != core.Expired || in.mayHaveAPIKey()) {
 		// Claude Code 2.1 would repeat the call for three minutes. Only an expired token is likely to be renewed meanwhile.
 		out.headers = append(out.headers, header{"X-Should-Retry", "false"})
 	}

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"strings"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/oauth"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 
 // findPublicOrigin returns the scheme and the host at which callers reach a route. The caller chooses Host, so a registered
 // address comes first. route is the zero value if the request has none.
-func (p *proxy) findPublicOrigin(r *http.Request, route sdk.Route) (scheme, host string) {
+func (p *proxy) findPublicOrigin(r *http.Request, route core.Route) (scheme, host string) {
 	origin := route.Origin
 	if origin == "" && route.API != nil {
 		origin, _ = oauth.SplitAddress(route.API.Address)
@@ -53,7 +53,7 @@ func pickScheme(lines []string, hops int) string {
 
 // setForwarded tells the backend who has called which address. Each header has one value, since frameworks disagree on which of
 // several counts.
-func setForwarded(out http.Header, in *inputs, route sdk.Route) {
+func setForwarded(out http.Header, in *inputs, route core.Route) {
 	scheme := in.values[inProto]
 	host, port := splitPublicPort(scheme, in.values[inHost])
 	var address string

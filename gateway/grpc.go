@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // Keys in the context_extensions of an Envoy route.
@@ -124,7 +124,7 @@ func headerValues(request *authv3.AttributeContext_HttpRequest, name string) (va
 
 // buildOK returns the response that lets a request pass. Envoy overwrites or removes each header for the backend, so
 // that no value from the client remains. It also removes a token from the API's own places.
-func buildOK(who *sdk.Identity, in *inputs, request *authv3.AttributeContext_HttpRequest) *authv3.CheckResponse {
+func buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_HttpRequest) *authv3.CheckResponse {
 	identity := who.Headers()
 	allowed := &authv3.OkHttpResponse{Headers: make([]*corev3.HeaderValueOption, 0, len(identity))}
 	replace := func(name, value string) {
@@ -134,7 +134,7 @@ func buildOK(who *sdk.Identity, in *inputs, request *authv3.AttributeContext_Htt
 		}
 		allowed.Headers = append(allowed.Headers, buildHeaderOption(header{name, value}))
 	}
-	for _, list := range [][]sdk.Header{identity[:], in.ofAPI} {
+	for _, list := range [][]core.Header{identity[:], in.ofAPI} {
 		for _, h := range list {
 			replace(h.Name, h.Value)
 		}
@@ -163,14 +163,14 @@ func buildOK(who *sdk.Identity, in *inputs, request *authv3.AttributeContext_Htt
 	if in.source.WebSocket {
 		_, query, _ := strings.Cut(request.GetPath(), "?")
 		for pair := range strings.SplitSeq(query, "&") {
-			if _, tokens := sdk.CutQueryTokens(pair); len(tokens) > 0 {
+			if _, tokens := core.CutQueryTokens(pair); len(tokens) > 0 {
 				name, _, _ := strings.Cut(pair, "=") // Envoy compares it without decoding
 				allowed.QueryParametersToRemove = append(allowed.QueryParametersToRemove, name)
 			}
 		}
-		if protocols := sdk.SplitProtocols(headerValues(request, sdk.HeaderProtocol)); protocols.Marker != "" {
-			replace(sdk.HeaderProtocol, protocols.Rest)
-			answer := buildHeaderOption(header{sdk.HeaderProtocol, protocols.Marker})
+		if protocols := core.SplitProtocols(headerValues(request, core.HeaderProtocol)); protocols.Marker != "" {
+			replace(core.HeaderProtocol, protocols.Rest)
+			answer := buildHeaderOption(header{core.HeaderProtocol, protocols.Marker})
 			answer.AppendAction = corev3.HeaderValueOption_ADD_IF_ABSENT
 			allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, answer)
 		}

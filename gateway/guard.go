@@ -14,7 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // The gateway confirms a revocation only after its requests have ended, so no peer may delay their end for long.
@@ -33,19 +34,19 @@ const (
 
 // guard ends a proxied request, in both directions, when its token no longer allows it.
 type guard struct {
-	ctx     context.Context // of the request to the backend; its cause may be a *sdk.Refusal
+	ctx     context.Context // of the request to the backend; its cause may be a *core.Refusal
 	cancel  context.CancelCauseFunc
 	proxy   *proxy
 	backend backend
 	client  *http.ResponseController
-	request sdk.Request
-	caller  *sdk.Identity // of call
+	request core.Request
+	caller  *core.Identity // of call
 	release func()
-	freeIDs func()            // ends the claim on the request's JSON-RPC IDs
-	cuts    []func() bool     // each undoes a call of cutAfter
-	call    *http.Request     // to an MCP server that does not notice a closed connection; else nil
-	done    chan struct{}     // closed when the request has ended at both peers
-	stopped chan *sdk.Refusal // gets the first reason from stop
+	freeIDs func()             // ends the claim on the request's JSON-RPC IDs
+	cuts    []func() bool      // each undoes a call of cutAfter
+	call    *http.Request      // to an MCP server that does not notice a closed connection; else nil
+	done    chan struct{}      // closed when the request has ended at both peers
+	stopped chan *core.Refusal // gets the first reason from stop
 
 	mu      sync.Mutex
 	ended   bool // client must not be used any more
@@ -59,15 +60,15 @@ type guard struct {
 }
 
 // startGuard starts to watch the token of an accepted request. Call finish before the handler returns. The request
-// to the backend ends with ctx. The error is a *sdk.Refusal.
+// to the backend ends with ctx. The error is a *core.Refusal.
 func (p *proxy) startGuard(
-	ctx context.Context, w http.ResponseWriter, r *http.Request, backend backend, request sdk.Request,
+	ctx context.Context, w http.ResponseWriter, r *http.Request, backend backend, request core.Request,
 ) (*guard, error) {
 	g := &guard{
-		proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *sdk.Refusal, 1),
+		proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *core.Refusal, 1),
 	}
 	var err error
-	if g.freeIDs, err = p.calls.claim(backend.route.Backend.Host, r.Header, request.MCP.RequestIDs()); err != nil {
+	if g.freeIDs, err = p.calls.claim(backend.route.Backend.Host, r.Header, match.RequestIDs(request.MCP)); err != nil {
 		return nil, err
 	}
 	g.ctx, g.cancel = context.WithCancelCause(ctx)
@@ -91,12 +92,12 @@ func (g *guard) isMCP() bool { return g.backend.route.API.MCP != nil }
 
 // isCut reports whether the gateway has ended the request.
 func (g *guard) isCut() bool {
-	_, isCut := errors.AsType[*sdk.Refusal](context.Cause(g.ctx))
+	_, isCut := errors.AsType[*core.Refusal](context.Cause(g.ctx))
 	return isCut
 }
 
 // stop ends the request and waits for that.
-func (g *guard) stop(refused *sdk.Refusal) {
+func (g *guard) stop(refused *core.Refusal) {
 	select {
 	case g.stopped <- refused:
 	default: // another token of the stream has ended first
@@ -165,7 +166,7 @@ func (g *guard) finish() {
 	}
 	go func() { // the client need not wait for this
 		defer finish()
-		if refused, ok := errors.AsType[*sdk.Refusal](cause); ok {
+		if refused, ok := errors.AsType[*core.Refusal](cause); ok {
 			g.cancelCalls(refused.Message)
 			return
 		}
@@ -195,7 +196,7 @@ func (g *guard) cancelCalls(reason string) {
 	ctx, cancel := context.WithTimeout(context.Background(), cancelTimeout)
 	defer cancel()
 	const method = "notifications/cancelled"
-	for _, id := range g.request.MCP.IDsToCancel() {
+	for _, id := range match.IDsToCancel(g.request.MCP) {
 		body, _ := json.Marshal(map[string]any{ // the ID is valid JSON
 			"jsonrpc": "2.0", "method": method, "params": map[string]any{"requestId": id, "reason": reason},
 		})
@@ -223,7 +224,7 @@ func (g *guard) cancelCalls(reason string) {
 func (g *guard) renewIdentity(ctx context.Context, header http.Header) {
 	if sign := g.proxy.server.cfg.APIHeaders; sign != nil {
 		if ofAPI, err := sign(ctx, g.request.Tenant, g.request.API, g.caller); err == nil { // the old one may still do
-			sdk.ReplaceBackendHeaders(header, g.caller, ofAPI)
+			core.ReplaceBackendHeaders(header, g.caller, ofAPI)
 		}
 	}
 }
@@ -240,10 +241,10 @@ func (g *guard) recheck() error {
 }
 
 // watchRequest guards the body of the request to the backend, and the wait for its answer.
-func (g *guard) watchRequest(out *http.Request, caller *sdk.Identity) {
+func (g *guard) watchRequest(out *http.Request, caller *core.Identity) {
 	g.limitWait()
 	switch {
-	case g.isMCP() && len(g.request.MCP.IDsToCancel()) > 0:
+	case g.isMCP() && len(match.IDsToCancel(g.request.MCP)) > 0:
 		g.call, g.caller = out, caller
 	case !g.isMCP() && out.Body != nil: // the proxy has already read the body for an MCP server
 		g.setReading(true)
@@ -270,10 +271,10 @@ func (g *guard) watchResponse(response *http.Response) error {
 		return g.recheck()
 	}
 	listens := g.request.Method == http.MethodGet && g.isMCP()
-	if listens || g.request.MCP.IsSubscription() {
+	if listens || match.IsMCPSubscription(g.request.MCP) {
 		g.cutAfter(g.proxy.server.running)
 	}
-	needsLastMessage := listens || len(g.request.MCP.RequestIDs()) > 0
+	needsLastMessage := listens || len(match.RequestIDs(g.request.MCP)) > 0
 	if g.isMCP() && isEditable(response) && needsLastMessage {
 		response.Body = &mcpStream{ReadCloser: response.Body, guard: g, tail: "\n\n"}
 	}
@@ -351,7 +352,7 @@ func (s *mcpStream) Read(into []byte) (int, error) {
 	}
 	n, err := s.ReadCloser.Read(into)
 	s.tail = s.tail[len(s.tail)-2:] + string(into[max(0, n-3):n])
-	refused, isCut := errors.AsType[*sdk.Refusal](context.Cause(s.guard.ctx))
+	refused, isCut := errors.AsType[*core.Refusal](context.Cause(s.guard.ctx))
 	if n > 0 {
 		s.inEvent = !strings.HasSuffix(s.tail, "\n\n") && !strings.HasSuffix(s.tail, "\n\r\n")
 	}
@@ -359,7 +360,7 @@ func (s *mcpStream) Read(into []byte) (int, error) {
 		return n, err
 	}
 	s.trailer = &bytes.Buffer{}
-	for _, id := range s.guard.request.MCP.RequestIDs() {
+	for _, id := range match.RequestIDs(s.guard.request.MCP) {
 		message, _ := json.Marshal(map[string]any{ // the ID is valid JSON
 			"jsonrpc": "2.0", "id": id, "error": map[string]any{"code": codeInternalError, "message": "the answer was cut: " + refused.Message},
 		})

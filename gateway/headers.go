@@ -12,9 +12,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/anyquery"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // input identifies a request header, such as Authorization, that is used to allow or deny a request. A
@@ -70,13 +70,13 @@ var cgiVariables = strings.Fields(`
 // inputs holds the header values of one request that a proxy asks the gateway to authorize. The forward-auth
 // listener and Envoy's HTTP and gRPC ext_authz listeners all use it.
 type inputs struct {
-	call     sdk.Call // set once the token has passed
-	proxy    net.Addr // for log messages
+	call     core.Call // set once the token has passed
+	proxy    net.Addr  // for log messages
 	values   [inputCount]string
 	seen     [inputCount]bool
 	override string // the method from a method override header, or from _method in the query
 	problem  string // why the request is ambiguous; empty if it is not
-	mcp      *sdk.MCPRequest
+	mcp      *core.MCPRequest
 	upgrades bool // the request asks for another protocol
 	isGRPC   bool
 	isForMCP bool // our own proxy has found that the API is an MCP server
@@ -84,22 +84,22 @@ type inputs struct {
 	// For plans.
 	counted     string        // what follows countedPath
 	isAtCounted bool          // the proxy asks there
-	figures     []sdk.Header  // of the caller's limit, once the request is accepted
-	deprecation []sdk.Header  // likewise, if the API is deprecated
+	figures     []core.Header // of the caller's limit, once the request is accepted
+	deprecation []core.Header // likewise, if the API is deprecated
 	model       *modelRequest // nil unless the reverse proxy charges the answer's tokens
 
-	source       sdk.TokenSource // of the API
-	claimHeaders []string        // the names of the client's headers that look like those for claims
-	oddNames     []string        // of the client's headers that have a sign other than a hyphen
-	canRemove    bool            // the answer can remove headers of the client, and not only replace them
-	ofAPI        []sdk.Header    // for the backend, once the request is accepted
+	source       core.TokenSource // of the API
+	claimHeaders []string         // the names of the client's headers that look like those for claims
+	oddNames     []string         // of the client's headers that have a sign other than a hyphen
+	canRemove    bool             // the answer can remove headers of the client, and not only replace them
+	ofAPI        []core.Header    // for the backend, once the request is accepted
 
 	forwarded *fasthttp.RequestHeader // the client's headers, if another proxy has sent them by HTTP
 
 	// For the log of refusals.
 	requestID string
-	peer      string        // the address of the reverse proxy's client
-	who       *sdk.Identity // once the request is accepted
+	peer      string         // the address of the reverse proxy's client
+	who       *core.Identity // once the request is accepted
 	isLogged  bool
 
 	credential  string // the token or API key of who
@@ -194,7 +194,7 @@ func (s *Server) findSource(in *inputs) bool {
 	if s.cfg.TokenSource != nil && in.values[inAPI] != "" {
 		in.source = s.cfg.TokenSource(in.values[inTenant], in.values[inAPI])
 	}
-	return in.source != sdk.TokenSource{}
+	return in.source != core.TokenSource{}
 }
 
 // takeToken puts a token from one of the API's own places where that of Authorization would be. target has the request's
@@ -234,12 +234,12 @@ func (s *Server) isAlias(name string) bool {
 	n := match.PlainHeaderName(name)
 	is := func(known string) bool { return equalName(n, known) }
 	isListed := slices.ContainsFunc(s.names[:], is) || slices.ContainsFunc(cgiVariables, is) || slices.ContainsFunc(routingHeaders, is)
-	return isListed || sdk.IsBackendHeader(n) || isOverrideHeader(n)
+	return isListed || core.IsBackendHeader(n) || isOverrideHeader(n)
 }
 
-// buildRequest converts the header values that a proxy sent into a sdk.Request. problem is "" for a valid
+// buildRequest converts the header values that a proxy sent into a core.Request. problem is "" for a valid
 // request. Otherwise it says what is wrong, such as two tokens in the Authorization header.
-func (s *Server) buildRequest(in *inputs) (r sdk.Request, problem string) {
+func (s *Server) buildRequest(in *inputs) (r core.Request, problem string) {
 	if _, query, hasQuery := strings.Cut(in.values[inURI], "?"); hasQuery {
 		in.readQuery(query)
 	}
@@ -253,7 +253,7 @@ func (s *Server) buildRequest(in *inputs) (r sdk.Request, problem string) {
 	if strings.EqualFold(v[inMethod], "CONNECT") { // a backend could take what follows for further requests
 		return r, "the method CONNECT opens a tunnel, in which nothing can be checked"
 	}
-	r = sdk.Request{DPoP: v[inDPoP], API: v[inAPI], Tenant: v[inTenant], Method: v[inMethod], URL: v[inURI], MethodOverride: in.override}
+	r = core.Request{DPoP: v[inDPoP], API: v[inAPI], Tenant: v[inTenant], Method: v[inMethod], URL: v[inURI], MethodOverride: in.override}
 	r.Scheme, r.Token, _ = strings.Cut(v[inAuthorization], " ")
 	r.Token = strings.TrimLeft(r.Token, " ")
 	if isTokenScheme(r.Scheme) && hasSeparator(r.Token) {

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 const (
@@ -31,7 +31,7 @@ func (in *inputs) countMark() string {
 }
 
 // count counts a request that has passed all other checks, or refuses it by its plan or the rate of its address.
-func (s *Server) count(in *inputs) *sdk.Refusal {
+func (s *Server) count(in *inputs) *core.Refusal {
 	calls := in.call.Calls
 	if in.counted != "" && in.counted == in.countMark() {
 		calls = 0
@@ -94,7 +94,7 @@ func isGRPCType[Text string | []byte](value Text) bool {
 }
 
 // addGRPCStatus makes a 429 a gRPC error without a body. Clients would take the HTTP status for UNAVAILABLE, and try again at once.
-func addGRPCStatus(out *refusalResponse, refused *sdk.Refusal) {
+func addGRPCStatus(out *refusalResponse, refused *core.Refusal) {
 	out.headers = append(out.headers, header{"Content-Type", grpcType},
 		header{"Grpc-Status", strconv.Itoa(int(codes.ResourceExhausted))},
 		header{"Grpc-Message", refused.Message}) // it has nothing that needs percent-encoding

@@ -6,7 +6,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // handleMetadata serves the metadata of an MCP server to a client, or to a proxy that passes a client's request on.
@@ -15,7 +16,7 @@ func (s *Server) handleMetadata(c *fasthttp.RequestCtx) {
 	var in inputs
 	s.readHeaders(c, &in)
 	readAPIParameter(c, &in)
-	r := sdk.MetadataRequest{
+	r := core.MetadataRequest{
 		Method: string(c.Method()), Host: cmp.Or(in.values[inHost], string(c.Request.Header.Host())), Path: path, Tenant: in.values[inTenant],
 	}
 	if in.values[inAPI] != "" {
@@ -26,10 +27,10 @@ func (s *Server) handleMetadata(c *fasthttp.RequestCtx) {
 }
 
 // writeMetadata sets the empty identity headers too, because a proxy may take the response for a decision.
-func writeMetadata(c *fasthttp.RequestCtx, response *sdk.MetadataResponse, status int) {
-	setIdentityHeaders(c, &sdk.Identity{})
-	c.Response.Header.Set(sdk.HeaderAssertion, "")
-	c.Response.Header.Set(sdk.HeaderWSO2Assertion, "")
+func writeMetadata(c *fasthttp.RequestCtx, response *core.MetadataResponse, status int) {
+	setIdentityHeaders(c, &core.Identity{})
+	c.Response.Header.Set(core.HeaderAssertion, "")
+	c.Response.Header.Set(core.HeaderWSO2Assertion, "")
 	for name, value := range response.Header {
 		c.Response.Header.Set(name, value)
 	}
@@ -42,16 +43,16 @@ func writeMetadata(c *fasthttp.RequestCtx, response *sdk.MetadataResponse, statu
 //
 // A proxy may send such a request on to the MCP server, and some servers ignore the path. The request must
 // therefore have the exact path and no query, and must ask nothing of that server.
-func (s *Server) findMetadata(in *inputs) *sdk.MetadataResponse {
+func (s *Server) findMetadata(in *inputs) *core.MetadataResponse {
 	v := &in.values
-	if s.cfg.Metadata == nil || !sdk.IsMetadataPath(v[inURI]) {
+	if s.cfg.Metadata == nil || !core.IsMetadataPath(v[inURI]) {
 		return nil
 	}
 	isUnclear := in.problem != "" || in.override != "" || len(in.claimHeaders) > 0
-	if isUnclear || in.mcp.IsForServer() {
+	if isUnclear || match.IsForMCPServer(in.mcp) {
 		return nil
 	}
-	r := sdk.MetadataRequest{Method: v[inMethod], Host: v[inHost], Path: v[inURI], Tenant: v[inTenant], ExactHost: v[inAPI] == ""}
+	r := core.MetadataRequest{Method: v[inMethod], Host: v[inHost], Path: v[inURI], Tenant: v[inTenant], ExactHost: v[inAPI] == ""}
 	if v[inAPI] != "" {
 		r.APIs = []string{v[inAPI]}
 	}
@@ -63,7 +64,7 @@ func (s *Server) findMetadata(in *inputs) *sdk.MetadataResponse {
 }
 
 // asDirectResponse converts metadata to the form in which Envoy's gRPC filter answers a client itself.
-func asDirectResponse(response *sdk.MetadataResponse) refusalResponse {
+func asDirectResponse(response *core.MetadataResponse) refusalResponse {
 	out := refusalResponse{status: response.Status, body: response.Body}
 	for name, value := range response.Header {
 		out.headers = append(out.headers, header{name, value})

@@ -10,7 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"github.com/valyala/fasthttp/fasthttpadaptor"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // metrics serves the gateway's Prometheus metrics from a private registry. It records durations itself and
@@ -21,7 +21,7 @@ type metrics struct {
 	accepted prometheus.Observer // the series of duration for accepted requests
 	refused  *prometheus.Desc
 	apis     *apiMetrics
-	status   func() sdk.Status
+	status   func() core.Status
 }
 
 func newMetrics(cfg *Config) (*metrics, error) {
@@ -55,13 +55,13 @@ func (m *metrics) serve(c *fasthttp.RequestCtx) { m.handler(c) }
 func (m *metrics) observeAcceptance(took time.Duration) { m.accepted.Observe(took.Seconds()) }
 
 // observeRefusal records the duration of a validation that refused the request.
-func (m *metrics) observeRefusal(reason sdk.Reason, took time.Duration) {
+func (m *metrics) observeRefusal(reason core.Reason, took time.Duration) {
 	m.duration.WithLabelValues(string(reason)).Observe(took.Seconds())
 }
 
 // Describe sends the descriptors of the gateway's metrics to Prometheus.
 func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	for _, metric := range statusMetrics(&sdk.Status{}) {
+	for _, metric := range statusMetrics(&core.Status{}) {
 		to <- metric.Desc()
 	}
 	to <- m.refused
@@ -78,7 +78,7 @@ func (m *metrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-func statusMetrics(s *sdk.Status) []prometheus.Metric {
+func statusMetrics(s *core.Status) []prometheus.Metric {
 	metric := func(name, help string, kind prometheus.ValueType, value float64) prometheus.Metric {
 		return prometheus.MustNewConstMetric(prometheus.NewDesc("keyraft_gateway_"+name, help, nil, nil), kind, value)
 	}
@@ -96,7 +96,7 @@ func statusMetrics(s *sdk.Status) []prometheus.Metric {
 		metric("nodes_failing", "Known nodes whose last request failed.", gauge, countFailing(s)),
 		metric("refusing", "1 while every token is refused (failing closed).", gauge, boolToFloat(s.Refusing)),
 		metric("outage_tenants", "Tenants that are served in outage mode while all others are refused.", gauge, float64(s.OutageTenants)),
-		metric("synced", "1 while the age of the head is within the staleness limit.", gauge, boolToFloat(s.State == sdk.Synced)),
+		metric("synced", "1 while the age of the head is within the staleness limit.", gauge, boolToFloat(s.State == core.Synced)),
 		metric("revocations", "Live revocations.", gauge, float64(s.Counts.Revocations)),
 		metric("keys", "Verification keys.", gauge, float64(s.Counts.Keys)),
 		metric("api_keys", "API keys that the gateway holds.", gauge, float64(s.Counts.APIKeys)),
@@ -117,7 +117,7 @@ func statusMetrics(s *sdk.Status) []prometheus.Metric {
 	}
 }
 
-func countFailing(s *sdk.Status) (count float64) {
+func countFailing(s *core.Status) (count float64) {
 	for i := range s.Nodes {
 		if s.Nodes[i].Failures > 0 {
 			count++

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/gateway/modelusage"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // hangUpWait is for how long the proxy waits for the usage of a call whose caller has left. The model goes on writing meanwhile.
@@ -23,7 +23,7 @@ var errNoUsageInTime = errors.New("the caller has left, and the answer has not e
 type modelMeter struct {
 	*modelusage.Meter
 	request *modelRequest
-	call    sdk.Call
+	call    core.Call
 	model   string // empty unless the caller's plan lists it
 
 	ctx        context.Context // for the request to the backend; it outlasts the caller's
@@ -51,7 +51,7 @@ func (m *modelMeter) close() {
 }
 
 // Charge is for modelusage.Payer.
-func (m *modelMeter) Charge(tokens sdk.Tokens, isEstimate bool) {
+func (m *modelMeter) Charge(tokens core.Tokens, isEstimate bool) {
 	m.call.ChargeModelTokens(m.model, tokens, isEstimate)
 }
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/gateway/modelusage"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // minModelBody is the least limit in bytes for the body of a model call, which may hold images. Anthropic has the same.
@@ -19,7 +19,7 @@ type modelRequest struct {
 	modelusage.Request
 	isRead      bool // its path is one of those whose format the proxy reads
 	isWebSocket bool
-	reservation *sdk.Reservation // nil unless it holds a part of the caller's budget
+	reservation *core.Reservation // nil unless it holds a part of the caller's budget
 
 	// The caller's own body, if the proxy has only added stream_options to it.
 	openOwnBody func() (io.ReadCloser, error)
@@ -38,7 +38,7 @@ func listsModels(api *match.API) bool {
 }
 
 // readModelCall sets in.model for a request with a body, or for a WebSocket.
-func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match.API, in *inputs, large *largeBody) *sdk.Refusal {
+func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match.API, in *inputs, large *largeBody) *core.Refusal {
 	if r.ContentLength == 0 { // such as a GET of a stored answer, which states its usage again
 		if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 			in.model = &modelRequest{isWebSocket: true}
@@ -79,7 +79,7 @@ func (p *proxy) readModelCall(w http.ResponseWriter, r *http.Request, api *match
 }
 
 // checkModelCall refuses a call that would get around the caller's budget or list of models.
-func (p *proxy) checkModelCall(api *match.API, in *inputs) *sdk.Refusal {
+func (p *proxy) checkModelCall(api *match.API, in *inputs) *core.Refusal {
 	if in.model == nil {
 		return nil
 	}
@@ -106,14 +106,14 @@ func (p *proxy) checkModelCall(api *match.API, in *inputs) *sdk.Refusal {
 	if problem == "" {
 		return nil
 	}
-	return &sdk.Refusal{
-		Reason: sdk.Uncountable, Status: http.StatusBadRequest,
+	return &core.Refusal{
+		Reason: core.Uncountable, Status: http.StatusBadRequest,
 		Message: "the gateway cannot count model tokens for your budget, because " + problem,
 	}
 }
 
 // checkModel refuses a call whose body may name another model than the allowed ones. Without any, all are allowed.
-func checkModel(call *modelRequest, allowed []string) *sdk.Refusal {
+func checkModel(call *modelRequest, allowed []string) *core.Refusal {
 	if len(allowed) == 0 {
 		return nil
 	}
@@ -125,23 +125,23 @@ func checkModel(call *modelRequest, allowed []string) *sdk.Refusal {
 	if problem == "" {
 		return nil
 	}
-	return &sdk.Refusal{
-		Reason: sdk.ModelNotAllowed, Status: http.StatusForbidden,
+	return &core.Refusal{
+		Reason: core.ModelNotAllowed, Status: http.StatusForbidden,
 		Message: "your plan allows only the models " + strings.Join(allowed, ", ") + ", and " + problem,
 	}
 }
 
 // newWebSocketRefusal has the only status after which Codex CLI 0.177 posts at once. It ends at a 400, and tries others for six seconds.
-func newWebSocketRefusal() *sdk.Refusal {
-	return &sdk.Refusal{
-		Reason: sdk.Uncountable, Status: http.StatusUpgradeRequired,
+func newWebSocketRefusal() *core.Refusal {
+	return &core.Refusal{
+		Reason: core.Uncountable, Status: http.StatusUpgradeRequired,
 		Message: "the gateway cannot see the models and tokens of calls in a WebSocket; send a POST instead",
 	}
 }
 
 // adviseOnWebSocket replaces the refusal of a model's WebSocket that the API does not list.
-func adviseOnWebSocket(in *inputs, refused *sdk.Refusal) *sdk.Refusal {
-	if in.model == nil || !in.model.isWebSocket || refused.Reason != sdk.UnknownOperation {
+func adviseOnWebSocket(in *inputs, refused *core.Refusal) *core.Refusal {
+	if in.model == nil || !in.model.isWebSocket || refused.Reason != core.UnknownOperation {
 		return refused
 	}
 

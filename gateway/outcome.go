@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // The listeners, as the access log names them.
@@ -23,7 +23,7 @@ const (
 	// statusCallerGone is nginx's status for a caller who has left before the answer began. Log readers know it.
 	statusCallerGone = 499
 	// callerGone is a reason of the access log only, since nobody is left to hear it.
-	callerGone sdk.Reason = "caller_gone"
+	callerGone core.Reason = "caller_gone"
 	// leastPatience is how long a caller must have waited before its leaving counts against the backend.
 	leastPatience = 5 * time.Second
 )
@@ -33,9 +33,9 @@ type outcome struct {
 	via     string
 	began   time.Time // may be zero while the access log is off
 	status  int
-	bytes   int64        // of the answer's body
-	refusal *sdk.Refusal // the first one, which may also have cut the answer
-	reason  sdk.Reason   // of that refusal, or why the answer is missing or incomplete
+	bytes   int64         // of the answer's body
+	refusal *core.Refusal // the first one, which may also have cut the answer
+	reason  core.Reason   // of that refusal, or why the answer is missing or incomplete
 
 	// Only for a call that was passed to a backend.
 	sentAt           time.Time

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/keyraft/keyraft/gateway"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // startListener starts one of the server's three listeners.
@@ -24,7 +24,7 @@ func startListener(t *testing.T, cfg gateway.Config, serve func(*gateway.Server,
 	t.Helper()
 	f := &testServer{ln: fasthttputil.NewInmemoryListener()}
 	cfg.Check = checkWith(f.validate)
-	cfg.Status = func() sdk.Status { return sdk.Status{} }
+	cfg.Status = func() core.Status { return core.Status{} }
 	s, err := gateway.New(cfg)
 	require.NoError(t, err)
 	done := make(chan error, 1)
@@ -37,7 +37,7 @@ func startListener(t *testing.T, cfg gateway.Config, serve func(*gateway.Server,
 }
 
 // lastRequest returns the last request that reached the validation, and forgets all requests.
-func (f *testServer) lastRequest() (r sdk.Request) {
+func (f *testServer) lastRequest() (r core.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.requests) > 0 {
@@ -88,7 +88,7 @@ func TestAHostCannotHideThePath(t *testing.T) {
 // TestAnOutageIs503 checks that a client is told to try again if the gateway cannot decide.
 func TestAnOutageIs503(t *testing.T) {
 	t.Parallel()
-	g, err := sdk.New(sdk.Config{
+	g, err := core.New(core.Config{
 		Nodes: []string{"http://127.0.0.1:1"}, Credential: func(context.Context) (string, error) { return "x", nil },
 	})
 	require.NoError(t, err)
@@ -155,7 +155,7 @@ func TestExtAuthzByHTTP(t *testing.T) {
 		method, _, _ := strings.Cut(line, " ")
 		status, subject := send(line, "good", "X-Keyraft-Api: orders", "X-Forwarded-Proto: http",
 			"X-Forwarded-Method: OPTIONS", "X-Forwarded-Uri: /open", "X-Forwarded-Host: other")
-		asked := sdk.Request{Scheme: "Bearer", Token: "good", API: "orders", Method: method, URL: "http://api.example:8443" + want}
+		asked := core.Request{Scheme: "Bearer", Token: "good", API: "orders", Method: method, URL: "http://api.example:8443" + want}
 		got := f.lastRequest()
 		assert.Equal(t, 200, status, line)
 		assert.Equal(t, "alice", subject, line)
@@ -199,7 +199,7 @@ func TestExtAuthzByGRPC(t *testing.T) {
 	}
 
 	resp := check(withToken("good"), map[string]string{"api": "orders", "tenant": "acme"})
-	want := sdk.Request{
+	want := core.Request{
 		Scheme: "Bearer", Token: "good", API: "orders", Tenant: "acme", Method: "DELETE", URL: "https://api.example/orders/5?x=1",
 	}
 	got := f.lastRequest()

@@ -23,10 +23,10 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/tracing"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (
@@ -45,7 +45,7 @@ const (
 // ProxyConfig configures the reverse proxy of ServeProxy.
 type ProxyConfig struct {
 	// Gateway finds the API of each request, and watches the tokens and API keys of open responses.
-	Gateway *sdk.Gateway
+	Gateway *core.Gateway
 	// AllowedBackends describes the backends that an API's record may name. Without it, only Backends are served.
 	AllowedBackends []match.BackendPattern
 	// Backends maps API names to backends that take the place of those in their records. A path in the URL replaces the API's context.
@@ -73,7 +73,7 @@ type ProxyConfig struct {
 type proxy struct {
 	ProxyConfig
 	server            *Server
-	router            *sdk.Router
+	router            *core.Router
 	keys, sandboxKeys keyRing
 	warnedAPIs        sync.Map // the names for which warnOfDeveloper has logged
 	warnings          backendWarnings
@@ -104,7 +104,7 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	p.accepting, p.stopAccepting = context.WithCancel(s.running)
 	memory := max(cmp.Or(cfg.AddressMemory, defaultAddressMemory), 2*cfg.MaxBody, 2*minModelBody)
 	p.shares = newAddressShares(int64(cmp.Or(cfg.AddressRequests, defaultAddressRequests)), memory)
-	p.router = cfg.Gateway.NewRouter(sdk.Backends{Allowed: cfg.AllowedBackends, Production: cfg.Backends, Sandbox: cfg.SandboxBackends})
+	p.router = cfg.Gateway.NewRouter(core.Backends{Allowed: cfg.AllowedBackends, Production: cfg.Backends, Sandbox: cfg.SandboxBackends})
 	p.keys, p.sandboxKeys = newKeyRing(cfg.Credentials, cfg.Backends), newKeyRing(cfg.SandboxCredentials, cfg.SandboxBackends)
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), routingHeaders, []string{
 		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
@@ -182,7 +182,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}()
 
 	path := match.SentPath(r.URL)
-	if sdk.IsMetadataPath(path) && len(p.router.APIs()) > 0 {
+	if core.IsMetadataPath(path) && len(p.router.APIs()) > 0 {
 		p.Gateway.MetadataHandler(p.router.APIs()...).ServeHTTP(w, r)
 		return
 	}
@@ -232,7 +232,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer func() { in.model.reservation.Release(0) }() // unless its meter has, for whatever reason the call ends
 	}
 
-	who, refused := p.server.decide(in, func(who *sdk.Identity) (refused *sdk.Refusal) {
+	who, refused := p.server.decide(in, func(who *core.Identity) (refused *core.Refusal) {
 		if who.Anonymous && isMCP && r.ContentLength != 0 { // a server that ignores the path or the method would run the call
 			return newBadRequest("a request with a body needs an access token")
 		}
@@ -265,24 +265,24 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // chooseBackend returns the route for the caller's key type, at the API whose rules the request has passed.
-func (p *proxy) chooseBackend(r *http.Request, checked sdk.Route, who *sdk.Identity) (sdk.Route, *sdk.Refusal) {
-	switch isSandbox := who.KeyType == sdk.KeyTypeSandbox; {
+func (p *proxy) chooseBackend(r *http.Request, checked core.Route, who *core.Identity) (core.Route, *core.Refusal) {
+	switch isSandbox := who.KeyType == core.KeyTypeSandbox; {
 	case isSandbox == checked.IsSandbox:
 		return checked, nil
 	case !isSandbox:
-		return checked, &sdk.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "this API has only a sandbox; use a sandbox key"}
+		return checked, &core.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "this API has only a sandbox; use a sandbox key"}
 	}
 	route, err := p.router.FindRoute(r.Host, match.SentPath(r.URL), true)
 	switch {
 	case err != nil:
 		return route, asRefusal(err)
 	case route.API.Name != checked.API.Name:
-		return route, &sdk.Refusal{
-			Reason: sdk.Stale, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "the APIs have just changed; try again",
+		return route, &core.Refusal{
+			Reason: core.Stale, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "the APIs have just changed; try again",
 		}
 	case !route.IsSandbox:
-		return route, &sdk.Refusal{
-			Reason: sdk.NoSandbox, Status: http.StatusForbidden, Code: "invalid_token", Tenant: who.Tenant, ClientID: who.ClientID,
+		return route, &core.Refusal{
+			Reason: core.NoSandbox, Status: http.StatusForbidden, Code: "invalid_token", Tenant: who.Tenant, ClientID: who.ClientID,
 			Message: "this API has no backend for sandbox keys; use a production key, or ask its developer to name one",
 		}
 	}
@@ -291,7 +291,7 @@ func (p *proxy) chooseBackend(r *http.Request, checked sdk.Route, who *sdk.Ident
 
 // readRequest collects what the decision depends on. The peer is a client, so no header may name the API, the
 // URL, the tenant or a certificate. route is the zero value if the request has none.
-func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
+func (p *proxy) readRequest(r *http.Request, route core.Route) *inputs {
 	in := &inputs{peer: r.RemoteAddr, canRemove: true, address: addressSource{server: p.server, header: r.Header}}
 	if p.server.cfg.Tracer != nil {
 		in.trace = context.WithoutCancel(r.Context())
@@ -326,7 +326,7 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 	if route.API != nil {
 		in.values[inAPI], in.source = route.API.Name, p.Gateway.TokenSource("", route.API.Name)
 	}
-	if in.source != (sdk.TokenSource{}) {
+	if in.source != (core.TokenSource{}) {
 		in.takeToken("?"+r.URL.RawQuery, r.Header.Values)
 	}
 	p.server.takeOtherKey(in, "?"+r.URL.RawQuery, r.Header.Values)
@@ -334,7 +334,7 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 }
 
 // forward sends an accepted request to its backend, and streams the response for as long as the token is valid.
-func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route, who *sdk.Identity, in *inputs) {
+func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route, who *core.Identity, in *inputs) {
 	request, _ := p.server.buildRequest(in) // decide has accepted it
 	if who.Anonymous {                      // the request has passed without its credentials, so their end must not stop it
 		request.Token = ""
@@ -376,7 +376,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	}
 	aborted := true // ReverseProxy panics to abort a response
 	defer func() {
-		if cut, ok := errors.AsType[*sdk.Refusal](context.Cause(guard.ctx)); ok {
+		if cut, ok := errors.AsType[*core.Refusal](context.Cause(guard.ctx)); ok {
 			p.server.logRefusal(in, cut)
 		}
 		if aborted {
@@ -418,7 +418,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			pr.Out.Close = mayStayUnread(r, who)
 			removeToken(pr.Out, in.source)
 			p.replaceHeaders(pr.Out, route)
-			sdk.ReplaceBackendHeaders(pr.Out.Header, who, in.ofAPI)
+			core.ReplaceBackendHeaders(pr.Out.Header, who, in.ofAPI)
 			if in.call.PassesToken() {
 				restoreToken(pr.Out.Header, pr.In.Header, route.API, &request)
 			} else if in.source.Off && route.API.Token.Off && route.API.Backend.PassToken { // both agree unless the API has just changed
@@ -438,7 +438,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			if r.ContentLength != 0 {
 				w.Header().Set("Connection", "close") // a part of the body may be unread
 			}
-			if refused, ok := errors.AsType[*sdk.Refusal](context.Cause(guard.ctx)); ok {
+			if refused, ok := errors.AsType[*core.Refusal](context.Cause(guard.ctx)); ok {
 				p.writeRefusal(w, in, refused)
 				return
 			}
@@ -454,21 +454,21 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 
 // mayStayUnread reports whether r has a body that its backend need not expect. Such a request is the last on its connection,
 // since some servers take an unread body for the next one (RFC 9110 §9.3.1).
-func mayStayUnread(r *http.Request, who *sdk.Identity) bool {
+func mayStayUnread(r *http.Request, who *core.Identity) bool {
 	takesBody := r.Method == http.MethodPost || r.Method == http.MethodPut || r.Method == http.MethodPatch
 	return r.ContentLength != 0 && (who.Anonymous || !takesBody)
 }
 
 // findCredential returns the key of a route's backend, or nil.
-func (p *proxy) findCredential(route sdk.Route) *Credential {
+func (p *proxy) findCredential(route core.Route) *Credential {
 	if route.IsSandbox {
 		return p.sandboxKeys.find(route.Backend)
 	}
 	return p.keys.find(route.Backend)
 }
 
-func (p *proxy) writeBackendError(w http.ResponseWriter, r *http.Request, in *inputs, route sdk.Route, err error) {
-	failure := &sdk.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
+func (p *proxy) writeBackendError(w http.ResponseWriter, r *http.Request, in *inputs, route core.Route, err error) {
+	failure := &core.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "the API's server does not answer; try again later"}
 	switch {
 	case hasStalled(r):
 		failure = newStalledRefusal()
@@ -501,7 +501,7 @@ func resetConnection(client *http.ResponseController) {
 }
 
 // replaceHeaders removes the client's credentials, and the headers of proxies that a backend might trust.
-func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route) {
+func (p *proxy) replaceHeaders(out *http.Request, route core.Route) {
 	keyHeaders := p.Gateway.APIKeyHeaders("", route.API.Name)
 	credential := p.findCredential(route)
 	// Some clients repeat their key in a vendor's header.
@@ -527,7 +527,7 @@ func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route) {
 
 // dropOtherUpgrade removes any upgrade but that of a WebSocket handshake. The proxy cannot check what a client sends on an upgraded
 // connection, such as MCP calls or HTTP/2 requests. It must come before ReverseProxy, which fails on a protocol that is not ASCII.
-func dropOtherUpgrade(r *http.Request, route sdk.Route) {
+func dropOtherUpgrade(r *http.Request, route core.Route) {
 	isHandshake := r.Method == http.MethodGet && equalName(r.Header.Get("Upgrade"), "websocket")
 	if hasBody := r.ContentLength != 0; route.API.MCP != nil || !isHandshake || hasBody { // a backend could take it for a request
 		delete(r.Header, "Upgrade")
@@ -536,25 +536,25 @@ func dropOtherUpgrade(r *http.Request, route sdk.Route) {
 
 // confirmProtocol names the subprotocol that has announced the token, unless the backend has chosen another.
 func confirmProtocol(response *http.Response, r *http.Request) {
-	marker := sdk.SplitProtocols(r.Header.Values(sdk.HeaderProtocol)).Marker
-	if response.StatusCode == http.StatusSwitchingProtocols && marker != "" && response.Header.Get(sdk.HeaderProtocol) == "" {
-		response.Header.Set(sdk.HeaderProtocol, marker)
+	marker := core.SplitProtocols(r.Header.Values(core.HeaderProtocol)).Marker
+	if response.StatusCode == http.StatusSwitchingProtocols && marker != "" && response.Header.Get(core.HeaderProtocol) == "" {
+		response.Header.Set(core.HeaderProtocol, marker)
 	}
 }
 
-func asRefusal(err error) *sdk.Refusal {
-	if refused, ok := errors.AsType[*sdk.Refusal](err); ok {
+func asRefusal(err error) *core.Refusal {
+	if refused, ok := errors.AsType[*core.Refusal](err); ok {
 		return refused
 	}
 	return newInternalRefusal()
 }
 
 // writeRefusal sends a refusal to the client. No other proxy reads the status, so it can be 400, 404 or 502 too.
-func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Refusal) {
+func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *core.Refusal) {
 	switch refused.Reason {
-	case sdk.UnknownAPI:
-		refused = &sdk.Refusal{Reason: refused.Reason, Status: http.StatusNotFound, Message: refused.Message}
-	case sdk.BadMCPRequest:
+	case core.UnknownAPI:
+		refused = &core.Refusal{Reason: refused.Reason, Status: http.StatusNotFound, Message: refused.Message}
+	case core.BadMCPRequest:
 		refused = new(*refused) // it may be shared
 		refused.Status = http.StatusBadRequest
 	}
@@ -565,7 +565,7 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Ref
 	if refused.Reason == AddressBusy { // or the address could hold as many connections as before
 		w.Header().Set("Connection", "close")
 	}
-	if refused.Reason == sdk.BadMCPRequest {
+	if refused.Reason == core.BadMCPRequest {
 		writeRPCError(w, refused.Status, codeHeaderMismatch, refused.Message)
 		return
 	}
@@ -581,12 +581,12 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Ref
 }
 
 // isAboutCredential reports whether a refusal may be due to who calls, and not to the request or the backend.
-func isAboutCredential(r *sdk.Refusal) bool {
+func isAboutCredential(r *core.Refusal) bool {
 	switch r.Status {
 	case http.StatusNotFound, http.StatusUpgradeRequired, http.StatusBadGateway, http.StatusGatewayTimeout:
 		return false
 	}
-	return !isAboutBody(r) && r.Reason != sdk.ModelNotAllowed
+	return !isAboutBody(r) && r.Reason != core.ModelNotAllowed
 }
 
 func writeRPCError(w http.ResponseWriter, status, code int, message string) {

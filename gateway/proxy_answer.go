@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // answer is the writer of each response of the reverse proxy. It records the call, and says whether the connection may be used again.
@@ -73,7 +73,7 @@ func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 func (a *answer) finish() {
 	in := a.in
 	if in == nil {
-		in = a.proxy.readRequest(a.request, sdk.Route{})
+		in = a.proxy.readRequest(a.request, core.Route{})
 	}
 
 	in.outcome.via = viaProxy

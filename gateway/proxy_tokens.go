@@ -4,13 +4,13 @@ import (
 	"net/http"
 	"strings"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/anyquery"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // restoreToken puts the checked token back into the header where it came. One from a WebSocket handshake goes into Authorization.
-func restoreToken(out, in http.Header, api *match.API, checked *sdk.Request) {
+func restoreToken(out, in http.Header, api *match.API, checked *core.Request) {
 	if value := in.Get(api.Token.Header); strings.HasSuffix(value, checked.Token) {
 		out.Set(api.Token.Header, value)
 	} else {
@@ -22,7 +22,7 @@ func restoreToken(out, in http.Header, api *match.API, checked *sdk.Request) {
 }
 
 // restoreAuthorization gives the backend of an API that accepts no tokens the caller's own credential for it.
-func restoreAuthorization(out, in http.Header, source sdk.TokenSource) {
+func restoreAuthorization(out, in http.Header, source core.TokenSource) {
 	for _, name := range [...]string{"Authorization", "DPoP"} {
 		if value := in.Get(name); value != "" && !source.HoldsAPIKey(value) {
 			out.Set(name, value)
@@ -40,14 +40,14 @@ func cutOwnKeys(query string) string {
 }
 
 // removeToken takes an API key out of the query, and the token of a WebSocket handshake also out of the subprotocols.
-func removeToken(out *http.Request, source sdk.TokenSource) {
+func removeToken(out *http.Request, source core.TokenSource) {
 	out.URL.RawQuery, _ = source.CutQueryKeys(cutOwnKeys(out.URL.RawQuery))
 	if !source.WebSocket {
 		return
 	}
-	out.URL.RawQuery, _ = sdk.CutQueryTokens(out.URL.RawQuery)
-	protocols := sdk.SplitProtocols(out.Header.Values(sdk.HeaderProtocol))
-	if out.Header.Del(sdk.HeaderProtocol); protocols.Rest != "" {
-		out.Header.Set(sdk.HeaderProtocol, protocols.Rest)
+	out.URL.RawQuery, _ = core.CutQueryTokens(out.URL.RawQuery)
+	protocols := core.SplitProtocols(out.Header.Values(core.HeaderProtocol))
+	if out.Header.Del(core.HeaderProtocol); protocols.Rest != "" {
+		out.Header.Set(core.HeaderProtocol, protocols.Rest)
 	}
 }

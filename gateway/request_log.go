@@ -9,16 +9,16 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/refusals"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // headerRequestID carries the ID under which a refusal is logged. The gateway adopts the ID of a proxy or client.
 const headerRequestID = "X-Request-Id"
 
 // logRefusal logs and reports a request's first refusal, and returns the request's ID.
-func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
+func (s *Server) logRefusal(in *inputs, refused *core.Refusal) string {
 	if in.isLogged {
 		return in.chooseRequestID()
 	}
@@ -41,10 +41,10 @@ func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 		r.Remote = address.String()
 	}
 	if s.cfg.ReportRefusal != nil {
-		request := sdk.Request{Tenant: in.values[inTenant], API: r.API, Method: r.Method, URL: r.Path, APIKey: key, ClientAddress: address}
+		request := core.Request{Tenant: in.values[inTenant], API: r.API, Method: r.Method, URL: r.Path, APIKey: key, ClientAddress: address}
 		r.Tenant = cmp.Or(s.cfg.ReportRefusal(r.RequestID, request, refused), r.Tenant)
 	}
-	if refused.Reason == sdk.UnknownAPI && r.API != "" {
+	if refused.Reason == core.UnknownAPI && r.API != "" {
 		r.API = refusals.Hidden
 	}
 	r.CleanAtGateway()
@@ -69,13 +69,13 @@ func (in *inputs) chooseRequestID() string {
 }
 
 // logAcceptance writes one line at debug level.
-func (s *Server) logAcceptance(in *inputs, who *sdk.Identity) {
+func (s *Server) logAcceptance(in *inputs, who *core.Identity) {
 	if !s.cfg.Logger.Enabled(context.Background(), slog.LevelDebug) {
 		return
 	}
 	fields := []any{"api", in.values[inAPI], "method", refusals.KnownMethod(in.values[inMethod]), "path", refusals.PlainPath(in.values[inURI])}
 	switch {
-	case who.Principal == sdk.PrincipalAPIKey:
+	case who.Principal == core.PrincipalAPIKey:
 		fields = append(fields, "api_key_id", who.ClientID, "application", who.Application)
 	case !who.Anonymous:
 		fields = append(fields, "client", who.ClientID, "subject", who.Subject)

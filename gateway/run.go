@@ -17,11 +17,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/gossip"
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/tracing"
 	"github.com/keyraft/keyraft/internal/tracing/export"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/gateway/gossip"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/process"
 )
@@ -103,7 +103,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	if proxy != nil {
 		go warnOfUnservedAPIs(run, g, srv.proxy.router, log)
 	}
-	synced := make(chan error, 1) // receives when the SDK has saved its cache and ended
+	synced := make(chan error, 1) // receives when the core has saved its cache and ended
 	go func() {
 		err := g.Run(run)
 		if run.Err() == nil { // it could not start
@@ -141,7 +141,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 }
 
 // warnOfUnservedAPIs logs each time that a backend turns out to have no API, or an API a backend that is not allowed, until ctx ends.
-func warnOfUnservedAPIs(ctx context.Context, g *sdk.Gateway, router *sdk.Router, log *slog.Logger) {
+func warnOfUnservedAPIs(ctx context.Context, g *core.Gateway, router *core.Router, log *slog.Logger) {
 	warnOfNew := func(names, reported []string, text string) {
 		for _, name := range slices.Compact(slices.Clone(names)) {
 			if _, isReported := slices.BinarySearch(reported, name); !isReported {
@@ -166,7 +166,7 @@ func warnOfUnservedAPIs(ctx context.Context, g *sdk.Gateway, router *sdk.Router,
 	}
 }
 
-func newProxyConfig(cfg config.Gateway, g *sdk.Gateway, log *slog.Logger) (*ProxyConfig, error) {
+func newProxyConfig(cfg config.Gateway, g *core.Gateway, log *slog.Logger) (*ProxyConfig, error) {
 	forwardProxy, err := cfg.ForwardProxy()
 	if err != nil {
 		return nil, err
@@ -250,11 +250,11 @@ func startListeners(listeners []listener, failed chan<- error, p process.Process
 }
 
 // NewValidator creates the part that decides on tokens from the settings of "keyraft gateway". log may be nil.
-func NewValidator(cfg config.Gateway, log *slog.Logger) (*sdk.Gateway, error) {
+func NewValidator(cfg config.Gateway, log *slog.Logger) (*core.Gateway, error) {
 	return newValidator(cfg, log, nil)
 }
 
-func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) (*sdk.Gateway, error) {
+func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) (*core.Gateway, error) {
 	var certs *process.CertFiles
 	if cfg.ClientCertFile != "" {
 		var err error
@@ -264,9 +264,9 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 	} else if _, err := os.ReadFile(cfg.CredentialFile); err != nil {
 		return nil, config.NewError("credential_file", err.Error(), "name the file that contains the credential from 'keyraft gateway register'")
 	}
-	c := sdk.Config{
+	c := core.Config{
 		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant,
-		ForeignTTL: cfg.ForeignTTL, FailMode: sdk.FailMode(cfg.FailMode),
+		ForeignTTL: cfg.ForeignTTL, FailMode: core.FailMode(cfg.FailMode),
 		MaxStaleness: cfg.MaxStaleness, CacheBytes: int64(cfg.DecisionCache), ContextRemoved: cfg.ContextRemoved,
 		Audience: cfg.Audience, Skew: cfg.ClockSkew, Logger: log, Region: cfg.Region, WrapTransport: tracer.WrapTransport,
 	}
@@ -316,7 +316,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 			return nil, err
 		}
 	}
-	return sdk.New(c)
+	return core.New(c)
 }
 
 func gossipKey(file string) ([]byte, error) {

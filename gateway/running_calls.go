@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"sync"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // runningCalls holds a callKey for each MCP request that may still run in a session. A cancellation names its call by
@@ -17,7 +17,7 @@ type runningCalls struct{ keys sync.Map }
 type callKey struct{ server, session, id string }
 
 // claim reserves the IDs of a request in its session until free is called, which may happen more than once. The error
-// is a *sdk.Refusal.
+// is a *core.Refusal.
 func (c *runningCalls) claim(server string, header http.Header, ids []json.RawMessage) (free func(), err error) {
 	sessions := header["Mcp-Session-Id"]
 	if len(ids) == 0 || len(sessions) == 0 {
@@ -53,6 +53,6 @@ func normalizeID(id json.RawMessage) string {
 	return fmt.Sprint(value)
 }
 
-func newBadMCPRequest(message string) *sdk.Refusal {
-	return &sdk.Refusal{Reason: sdk.BadMCPRequest, Status: http.StatusBadRequest, Code: "invalid_request", Message: message}
+func newBadMCPRequest(message string) *core.Refusal {
+	return &core.Refusal{Reason: core.BadMCPRequest, Status: http.StatusBadRequest, Code: "invalid_request", Message: message}
 }

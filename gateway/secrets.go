@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/refusals"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (
@@ -27,11 +27,11 @@ var secretPrefixes = [...]string{
 type secrets [2 + len(keyHeaders{}.all)]string
 
 // pickCredential returns the token or API key by which a request has shown who its caller is, or "".
-func pickCredential(r *sdk.Request, who *sdk.Identity) string {
+func pickCredential(r *core.Request, who *core.Identity) string {
 	switch {
 	case who.Anonymous:
 		return ""
-	case who.Principal == sdk.PrincipalAPIKey:
+	case who.Principal == core.PrincipalAPIKey:
 		return cmp.Or(r.APIKey, r.Token)
 	}
 	return r.Token

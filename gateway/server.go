@@ -1,4 +1,4 @@
-// Package gateway is the program "keyraft gateway", which authorizes requests with the decisions of sdk/gateway.
+// Package gateway is the program "keyraft gateway", which authorizes requests with the decisions of internal/gateway.
 // Run starts it from its settings. Its Server has four listeners, which decide alike.
 //
 // Serve answers nginx, Traefik, Caddy, HAProxy and APISIX:
@@ -57,11 +57,11 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/tracing"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // Limits per request and connection.
@@ -76,8 +76,8 @@ const (
 
 // Config configures the server for a proxy's forward-auth requests. Check and Status are required.
 type Config struct {
-	Check      func(context.Context, sdk.Request) (sdk.Call, error)
-	Status     func() sdk.Status
+	Check      func(context.Context, core.Request) (core.Call, error)
+	Status     func() core.Status
 	Logger     *slog.Logger
 	Collectors []prometheus.Collector // additional metrics for /metrics
 	// ClientCertHeader names the header in which the proxy sends the client certificate (RFC 9440, PEM,
@@ -91,8 +91,8 @@ type Config struct {
 	APIKeyHeaders func(tenant, api string) []string
 	// TokenSource and the next three are the methods of Gateway. Without them, tokens come only from Authorization,
 	// and backends get only the headers of the identity.
-	TokenSource                  func(tenant, api string) sdk.TokenSource
-	APIHeaders                   func(ctx context.Context, tenant, api string, who *sdk.Identity) ([]sdk.Header, error)
+	TokenSource                  func(tenant, api string) core.TokenSource
+	APIHeaders                   func(ctx context.Context, tenant, api string, who *core.Identity) ([]core.Header, error)
 	BackendKeys, WSO2BackendKeys func() ([]byte, error)
 	// ClientAddressHeader names the header to which the proxy adds the client's address. The default is
 	// X-Forwarded-For. TrustedHops is the number of proxies that add to it; the default is 1. The address
@@ -111,9 +111,9 @@ type Config struct {
 	// GRPCTLS, if set, makes ServeGRPC use TLS. For the other listeners, pass a TLS listener instead.
 	GRPCTLS *tls.Config
 	// Metadata is Gateway.BuildMetadata. If it is nil, the server publishes no metadata of MCP servers.
-	Metadata func(sdk.MetadataRequest) sdk.MetadataResponse
+	Metadata func(core.MetadataRequest) core.MetadataResponse
 	// ReportRefusal is the method of Gateway. If it is nil, refusals are only logged.
-	ReportRefusal func(requestID string, r sdk.Request, refusal *sdk.Refusal) (tenant string)
+	ReportRefusal func(requestID string, r core.Request, refusal *core.Refusal) (tenant string)
 	// FindAPI is the method of Gateway. If it is nil, the metrics and the access log name no API.
 	FindAPI func(tenant, name string) *match.API
 	// AccessLog, if set, gets a line for each call. The server does not close it.
@@ -251,12 +251,12 @@ func (q redactingLogger) Printf(string, ...any) { q.log.Debug("a connection fail
 
 func (s *Server) route(c *fasthttp.RequestCtx) {
 	if !bytes.HasPrefix(c.Request.Header.RequestURI(), []byte("/")) { // a proxy may have let its client choose such a target
-		setIdentityHeaders(c, &sdk.Identity{})
+		setIdentityHeaders(c, &core.Identity{})
 		writeText(c, fasthttp.StatusBadRequest, "the request's target must be a path\n")
 		return
 	}
 	path := string(c.URI().PathOriginal()) // as it was sent: nothing here is decoded
-	if s.cfg.Metadata != nil && sdk.IsMetadataPath(path) {
+	if s.cfg.Metadata != nil && core.IsMetadataPath(path) {
 		s.handleMetadata(c)
 		return
 	}
@@ -265,7 +265,7 @@ func (s *Server) route(c *fasthttp.RequestCtx) {
 		return
 	}
 	if !c.IsGet() && !c.IsHead() {
-		setIdentityHeaders(c, &sdk.Identity{})
+		setIdentityHeaders(c, &core.Identity{})
 		c.Response.Header.Set("Allow", "GET, HEAD")
 		c.SetStatusCode(fasthttp.StatusMethodNotAllowed)
 		return
@@ -291,7 +291,7 @@ func (s *Server) route(c *fasthttp.RequestCtx) {
 }
 
 func writeNotFound(c *fasthttp.RequestCtx) {
-	setIdentityHeaders(c, &sdk.Identity{})
+	setIdentityHeaders(c, &core.Identity{})
 	writeText(c, fasthttp.StatusNotFound, "not found; the paths are /validate, /status, /livez, /readyz, /metrics and "+keysPath+"\n")
 }
 
@@ -328,9 +328,9 @@ func (s *Server) handleReady(c *fasthttp.RequestCtx) {
 		writeText(c, fasthttp.StatusServiceUnavailable, "not ready: the gateway is stopping\n")
 	case st.OutageTenants > 0 && string(c.QueryArgs().Peek("allow")) == "outage":
 		writeText(c, fasthttp.StatusOK, "ready for the tenants in outage mode\n")
-	case st.State == sdk.Starting:
+	case st.State == core.Starting:
 		writeText(c, fasthttp.StatusServiceUnavailable, "not ready: no contact with the cluster yet\n")
-	case st.Refusing && st.HeadAgeMS <= st.MaxStalenessMS, st.Refusing && st.FailMode == sdk.FailOpen:
+	case st.Refusing && st.HeadAgeMS <= st.MaxStalenessMS, st.Refusing && st.FailMode == core.FailOpen:
 		writeText(c, fasthttp.StatusServiceUnavailable, "not ready: the gateway has signed off, or its credential is refused\n")
 	case st.Refusing:
 		writeText(c, fasthttp.StatusServiceUnavailable, fmt.Sprintf("not ready: the head is %d ms old, the limit is %d ms\n", st.HeadAgeMS, st.MaxStalenessMS))

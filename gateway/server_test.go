@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/keyraft/keyraft/gateway"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 type testServer struct {
 	ln       *fasthttputil.InmemoryListener
 	mu       sync.Mutex
-	requests []sdk.Request
-	status   sdk.Status
+	requests []core.Request
+	status   core.Status
 	header   string // name of the client certificate header
 	tenant   string // name of the tenant header
 }
@@ -42,9 +42,9 @@ type testServer struct {
 func start(t *testing.T) *testServer {
 	t.Helper()
 	f := &testServer{}
-	f.status = sdk.Status{Cluster: "c1", State: sdk.Synced, FailMode: sdk.FailClosed, Epoch: 2, Head: 77, HeadAgeMS: 12,
-		Counts: sdk.Counts{Revocations: 5, Refused: map[sdk.Reason]uint64{sdk.Revoked: 3}}}
-	return startWith(t, f, f.validate, func() sdk.Status {
+	f.status = core.Status{Cluster: "c1", State: core.Synced, FailMode: core.FailClosed, Epoch: 2, Head: 77, HeadAgeMS: 12,
+		Counts: core.Counts{Revocations: 5, Refused: map[core.Reason]uint64{core.Revoked: 3}}}
+	return startWith(t, f, f.validate, func() core.Status {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		return f.status
@@ -52,14 +52,14 @@ func start(t *testing.T) *testServer {
 }
 
 func startWith(
-	t *testing.T, f *testServer, validate func(context.Context, sdk.Request) (*sdk.Identity, error), status func() sdk.Status,
+	t *testing.T, f *testServer, validate func(context.Context, core.Request) (*core.Identity, error), status func() core.Status,
 ) *testServer {
 	t.Helper()
 	if validate == nil {
 		validate = f.validate
 	}
 	if status == nil {
-		status = func() sdk.Status { return sdk.Status{} }
+		status = func() core.Status { return core.Status{} }
 	}
 	f.ln = fasthttputil.NewInmemoryListener()
 	further := prometheus.NewGauge(prometheus.GaugeOpts{Name: "further_series", Help: "One that the program adds."})
@@ -81,7 +81,7 @@ func startWith(
 	return f
 }
 
-func (f *testServer) validate(ctx context.Context, r sdk.Request) (*sdk.Identity, error) {
+func (f *testServer) validate(ctx context.Context, r core.Request) (*core.Identity, error) {
 	f.mu.Lock()
 	f.requests = append(f.requests, r)
 	f.mu.Unlock()
@@ -90,17 +90,17 @@ func (f *testServer) validate(ctx context.Context, r sdk.Request) (*sdk.Identity
 	}
 	switch r.Token {
 	case "good":
-		return &sdk.Identity{Subject: "alice", ClientID: "orders", Scope: "read write"}, nil
+		return &core.Identity{Subject: "alice", ClientID: "orders", Scope: "read write"}, nil
 	case "machine":
-		return &sdk.Identity{ClientID: "orders"}, nil
+		return &core.Identity{ClientID: "orders"}, nil
 	case "split":
-		return &sdk.Identity{Subject: "alice\r\nX-Keyraft-Scope: admin"}, nil
+		return &core.Identity{Subject: "alice\r\nX-Keyraft-Scope: admin"}, nil
 	case "proof":
-		return nil, &sdk.Refusal{Reason: sdk.BadProof, Status: 401, Code: "invalid_dpop_proof", Scheme: "DPoP", Message: "another"}
+		return nil, &core.Refusal{Reason: core.BadProof, Status: 401, Code: "invalid_dpop_proof", Scheme: "DPoP", Message: "another"}
 	case "":
-		return nil, &sdk.Refusal{Reason: sdk.NoToken, Status: 401, Message: "send one"}
+		return nil, &core.Refusal{Reason: core.NoToken, Status: 401, Message: "send one"}
 	case "scope":
-		return nil, &sdk.Refusal{Reason: sdk.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: `a "b"`, Message: "lacks"}
+		return nil, &core.Refusal{Reason: core.InsufficientScope, Status: 403, Code: "insufficient_scope", Scope: `a "b"`, Message: "lacks"}
 	case "odd":
 		return nil, errors.New("something else")
 	case "nothing":
@@ -108,7 +108,7 @@ func (f *testServer) validate(ctx context.Context, r sdk.Request) (*sdk.Identity
 	case "panic":
 		panic("secret")
 	}
-	return nil, &sdk.Refusal{Reason: sdk.Revoked, Status: 401, Code: "invalid_token", Message: "it was revoked\r\nX: y"}
+	return nil, &core.Refusal{Reason: core.Revoked, Status: 401, Code: "invalid_token", Message: "it was revoked\r\nX: y"}
 }
 
 // sendRaw sends raw bytes and reads one response.
@@ -204,7 +204,7 @@ func TestRequestReachesGatewayUndecoded(t *testing.T) {
 	f := start(t)
 	f.sendRaw(t, get("/validate", "Authorization: dpop  good", "DPoP: proof", "X-Keyraft-Api: orders",
 		"X-Forwarded-Method: PUT", "X-Forwarded-Uri: /a/..%2fb?x=1#y"))
-	want := sdk.Request{Scheme: "dpop", Token: "good", API: "orders", Method: "PUT", URL: "/a/..%2fb?x=1#y", DPoP: "proof"}
+	want := core.Request{Scheme: "dpop", Token: "good", API: "orders", Method: "PUT", URL: "/a/..%2fb?x=1#y", DPoP: "proof"}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	require.Len(t, f.requests, 1, "%+v", want)
@@ -277,10 +277,10 @@ func TestEveryMethodIsAnsweredAlike(t *testing.T) {
 // TestUnrecordedGatewayRefusesRequests uses a real gateway. It checks the response and the status before the cluster has recorded it.
 func TestUnrecordedGatewayRefusesRequests(t *testing.T) {
 	t.Parallel()
-	g, err := sdk.New(sdk.Config{
+	g, err := core.New(core.Config{
 		Nodes:      []string{"http://127.0.0.1:1"},
 		Credential: func(context.Context) (string, error) { return "x", nil },
-		FailMode:   sdk.FailOpen,
+		FailMode:   core.FailOpen,
 	})
 	require.NoError(t, err)
 	f := startWith(t, &testServer{}, g.Validate, g.Status)
@@ -302,7 +302,7 @@ func TestUnrecordedGatewayRefusesRequests(t *testing.T) {
 func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 	t.Parallel()
 	f := start(t)
-	set := func(change func(*sdk.Status)) {
+	set := func(change func(*core.Status)) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		change(&f.status)
@@ -315,16 +315,16 @@ func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 	}
 	expect(get("/livez"), 200, "ok")
 	expect(get("/readyz"), 200, "ready")
-	set(func(s *sdk.Status) { s.State, s.Refusing, s.HeadAgeMS = sdk.StaleNow, true, 60000 })
+	set(func(s *core.Status) { s.State, s.Refusing, s.HeadAgeMS = core.StaleNow, true, 60000 })
 	expect(get("/readyz"), 503, "60000 ms")
-	set(func(s *sdk.Status) { s.Refusing = false }) // failing open
+	set(func(s *core.Status) { s.Refusing = false }) // failing open
 	expect(get("/readyz"), 200, "ready")
-	set(func(s *sdk.Status) { s.State = sdk.Starting })
+	set(func(s *core.Status) { s.State = core.Starting })
 	expect(get("/readyz"), 503, "no contact")
 	expect(get("/metrics"), 200, "keyraft_gateway_head 77\n")
 	expect(get("/metrics"), 200, `keyraft_gateway_refused_total{reason="revoked"} 3`)
-	set(func(s *sdk.Status) {
-		s.MaxStalenessMS, s.Nodes = 30000, []sdk.NodeStatus{{URL: "a"}, {URL: "b", Failures: 3}, {URL: "c", Failures: 1}}
+	set(func(s *core.Status) {
+		s.MaxStalenessMS, s.Nodes = 30000, []core.NodeStatus{{URL: "a"}, {URL: "b", Failures: 3}, {URL: "c", Failures: 1}}
 	})
 	expect(get("/metrics"), 200, "keyraft_gateway_max_staleness_seconds 30\n")
 	expect(get("/metrics"), 200, "keyraft_gateway_nodes 3\n")
@@ -338,7 +338,7 @@ func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 	expect("GET /validate HTTP/1.1\r\nHost: gw\r\nno colon\r\n\r\n", 401, "")
 	expect(get("/validate", "X-Long: "+strings.Repeat("a", 64<<10)), 401, "")
 	_, body := f.sendRaw(t, get("/status"))
-	var st sdk.Status
+	var st core.Status
 	err := json.Unmarshal([]byte(body), &st)
 	require.NoError(t, err, body)
 	assert.EqualValues(t, 77, st.Head)
@@ -356,7 +356,7 @@ func TestNewNeedsAGateway(t *testing.T) {
 func TestShutdownBeforeServe(t *testing.T) {
 	t.Parallel()
 	s, err := gateway.New(gateway.Config{
-		Check: checkWith((&testServer{}).validate), Status: func() sdk.Status { return sdk.Status{} },
+		Check: checkWith((&testServer{}).validate), Status: func() core.Status { return core.Status{} },
 	})
 	require.NoError(t, err)
 	require.NoError(t, s.Shutdown(t.Context()))
@@ -365,9 +365,11 @@ func TestShutdownBeforeServe(t *testing.T) {
 }
 
 // checkWith returns a Config.Check that decides like validate, and counts nothing.
-func checkWith(validate func(context.Context, sdk.Request) (*sdk.Identity, error)) func(context.Context, sdk.Request) (sdk.Call, error) {
-	return func(ctx context.Context, r sdk.Request) (sdk.Call, error) {
+func checkWith(
+	validate func(context.Context, core.Request) (*core.Identity, error),
+) func(context.Context, core.Request) (core.Call, error) {
+	return func(ctx context.Context, r core.Request) (core.Call, error) {
 		who, err := validate(ctx, r)
-		return sdk.Call{Identity: who}, err
+		return core.Call{Identity: who}, err
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // In the HTTP+SSE transport of MCP 2024-11-05, the first event of a stream says where the client posts its
@@ -28,7 +28,7 @@ const (
 // sseSession identifies a stream. Only the caller who has opened it can use its endpoint, and only at that backend.
 type sseSession struct{ id, api, backend, path, issuer, subject, client, keyType string }
 
-func newSSESession(id string, route sdk.Route, who *sdk.Identity) sseSession {
+func newSSESession(id string, route core.Route, who *core.Identity) sseSession {
 	s := sseSession{id: id, api: route.API.Name, backend: route.Backend.String(), path: route.Path}
 	if who.Anonymous {
 		return s
@@ -50,13 +50,13 @@ type sseStream struct {
 	tokens map[[2]string]bool // the tokens and API keys that have posted
 }
 
-var errNoSession = &sdk.Refusal{
+var errNoSession = &core.Refusal{
 	Reason: UnknownSession, Status: http.StatusNotFound,
 	Message: "you have no open event stream with this session at this gateway; connect again",
 }
 
 // endWith makes the stream end with the token or API key of a message.
-func (s *sseStream) endWith(request sdk.Request) *sdk.Refusal {
+func (s *sseStream) endWith(request core.Request) *core.Refusal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := [2]string{request.Token, request.APIKey}
@@ -80,7 +80,7 @@ func (s *sseStream) endWith(request sdk.Request) *sdk.Refusal {
 type sseEndpoints struct{ open sync.Map }
 
 // publish returns what the client is told in place of the backend's endpoint. It works until the stream of g ends.
-func (e *sseEndpoints) publish(g *guard, endpoint string, who *sdk.Identity) string {
+func (e *sseEndpoints) publish(g *guard, endpoint string, who *core.Identity) string {
 	route := g.backend.route
 	target, isInside := route.ResolveOwn(endpoint)
 	if target == nil || who.Anonymous && !isInside {
@@ -94,11 +94,11 @@ func (e *sseEndpoints) publish(g *guard, endpoint string, who *sdk.Identity) str
 
 // admit ties a message to the stream whose endpoint it is for, and returns the backend's URL. Both results are nil for
 // other requests.
-func (e *sseEndpoints) admit(r *http.Request, route sdk.Route, who *sdk.Identity, request sdk.Request) (*url.URL, *sdk.Refusal) {
+func (e *sseEndpoints) admit(r *http.Request, route core.Route, who *core.Identity, request core.Request) (*url.URL, *core.Refusal) {
 	if route.API.MCP == nil || r.Method != http.MethodPost || !r.URL.Query().Has(sessionParameter) {
 		return nil, nil
 	}
-	for _, opener := range []*sdk.Identity{who, {Anonymous: true}} { // a client may have connected before it got a token
+	for _, opener := range []*core.Identity{who, {Anonymous: true}} { // a client may have connected before it got a token
 		if stored, ok := e.open.Load(newSSESession(r.URL.Query().Get(sessionParameter), route, opener)); ok {
 			stream := stored.(*sseStream)
 			if who.Anonymous {
@@ -111,7 +111,7 @@ func (e *sseEndpoints) admit(r *http.Request, route sdk.Route, who *sdk.Identity
 }
 
 // watch replaces the endpoint in the response that g guards, if that is an MCP server's event stream.
-func (e *sseEndpoints) watch(response *http.Response, g *guard, who *sdk.Identity) {
+func (e *sseEndpoints) watch(response *http.Response, g *guard, who *core.Identity) {
 	isStream := response.Request.Method == http.MethodGet && isEventStream(response.Header.Get("Content-Type"))
 	if g.isMCP() && isStream && isEditable(response) {
 		response.Body = newEndpointStream(response.Body, func(endpoint string) string { return e.publish(g, endpoint, who) })

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 func replaceEndpoint(t *testing.T, stream string) string {
@@ -64,9 +64,9 @@ func FuzzEndpointStream(f *testing.F) {
 // The MCP SDK for Python 2.4.1 gets a new client ID for a step-up, as TestGuideMCPPython shows.
 func TestASessionBelongsToOneSubjectAndKeyType(t *testing.T) {
 	t.Parallel()
-	route := sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop"}, Backend: &url.URL{Host: "production"}}}
+	route := core.Route{Mount: match.Mount{API: &match.API{Name: "shop"}, Backend: &url.URL{Host: "production"}}}
 	of := func(subject, client, keyType string) sseSession {
-		return newSSESession("1", route, &sdk.Identity{Subject: subject, ClientID: client, KeyType: keyType})
+		return newSSESession("1", route, &core.Identity{Subject: subject, ClientID: client, KeyType: keyType})
 	}
 	assert.Equal(t, of("ann", "desk", ""), of("ann", "other", ""))
 	assert.NotEqual(t, of("ann", "desk", ""), of("bob", "desk", ""))
@@ -76,16 +76,16 @@ func TestASessionBelongsToOneSubjectAndKeyType(t *testing.T) {
 
 func TestASandboxKeyCannotPostToAnAnonymousStreamOfProduction(t *testing.T) {
 	t.Parallel()
-	at := func(host string) sdk.Route {
-		return sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop", MCP: &match.MCPServer{}}, Backend: &url.URL{Host: host}}}
+	at := func(host string) core.Route {
+		return core.Route{Mount: match.Mount{API: &match.API{Name: "shop", MCP: &match.MCPServer{}}, Backend: &url.URL{Host: host}}}
 	}
 	var endpoints sseEndpoints
 	stream := &sseStream{target: &url.URL{Host: "production"}, tokens: map[[2]string]bool{{}: true}}
-	endpoints.open.Store(newSSESession("1", at("production"), &sdk.Identity{Anonymous: true}), stream)
+	endpoints.open.Store(newSSESession("1", at("production"), &core.Identity{Anonymous: true}), stream)
 	post := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/sse?"+sessionParameter+"=1", nil)
 
-	_, refusal := endpoints.admit(post, at("production"), &sdk.Identity{ClientID: "desk"}, sdk.Request{})
+	_, refusal := endpoints.admit(post, at("production"), &core.Identity{ClientID: "desk"}, core.Request{})
 	assert.Nil(t, refusal)
-	_, refusal = endpoints.admit(post, at("sandbox"), &sdk.Identity{ClientID: "desk", KeyType: "SANDBOX"}, sdk.Request{})
+	_, refusal = endpoints.admit(post, at("sandbox"), &core.Identity{ClientID: "desk", KeyType: "SANDBOX"}, core.Request{})
 	assert.Equal(t, errNoSession, refusal)
 }

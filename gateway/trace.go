@@ -9,9 +9,9 @@ import (
 	"github.com/valyala/fasthttp"
 	"google.golang.org/grpc/metadata"
 
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/tracing"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
 )
 
 // startCheckSpan begins the span of a check that a proxy asks for by HTTP.
@@ -43,7 +43,7 @@ func (s *Server) startGRPCSpan(call context.Context, request *authv3.AttributeCo
 }
 
 // traceCaller adds an accepted caller to the request's span.
-func (in *inputs) traceCaller(who *sdk.Identity) {
+func (in *inputs) traceCaller(who *core.Identity) {
 	if in.trace != nil {
 		span := tracing.SpanOf(in.trace)
 		span.SetText("keyraft.api", in.values[inAPI])

@@ -5,7 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 // handleValidate handles /validate and the paths below countedPath. The proxy describes the client's request in X-Forwarded-* headers.
@@ -109,7 +109,7 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 }
 
 // setIdentityHeaders sets all identity headers of the response, even if empty.
-func setIdentityHeaders(c *fasthttp.RequestCtx, who *sdk.Identity) {
+func setIdentityHeaders(c *fasthttp.RequestCtx, who *core.Identity) {
 	for _, h := range who.Headers() {
 		c.Response.Header.Add(h.Name, h.Value)
 	}
@@ -124,9 +124,9 @@ func peekAll(header *fasthttp.RequestHeader, name string) (values []string) {
 }
 
 // writeRefusal writes the status, reason and WWW-Authenticate challenge of a rejection.
-func (s *Server) writeRefusal(c *fasthttp.RequestCtx, in *inputs, r *sdk.Refusal) {
+func (s *Server) writeRefusal(c *fasthttp.RequestCtx, in *inputs, r *core.Refusal) {
 	response := s.buildRefusal(in, r)
-	setIdentityHeaders(c, &sdk.Identity{})
+	setIdentityHeaders(c, &core.Identity{})
 	for _, h := range response.headers {
 		c.Response.Header.Set(h.name, h.value)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // assertionSkew is the allowed clock skew for assertions, in seconds.

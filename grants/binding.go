@@ -6,7 +6,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // tokenBinding returns the thumbprints of the DPoP key (RFC 9449 §5) and client certificate (RFC 8705 §3) to

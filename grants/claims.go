@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/grants/claims"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
 

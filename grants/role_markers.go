@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // maxListedMarkers limits the scopes, and separately the needs, that a token lists. One marker stands for more, and ends the

@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/anybase64"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // samlBearer implements the SAML 2.0 bearer grant (RFC 7522 §2.1). It accepts each assertion of a trusted

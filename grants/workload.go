@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/refusals"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // A trusted issuer's record can say which client its tokens belong to. Such a token needs no client credentials

@@ -15,8 +15,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/internal/wording"
-	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // realm is the realm of every WWW-Authenticate challenge that the server sends.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // userTokens are the tokens of one sign-in. Each may be missing.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // knownShare is the share of a key manager's calls that only tokens which have passed before can use. No tenant has this name.

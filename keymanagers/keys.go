@@ -19,10 +19,10 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
-	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // withMCPRules completes the published form of an MCP server. out has all of a's operations. The rules for MCP

@@ -4,17 +4,12 @@
 //   - [github.com/keyraft/keyraft/sdk/gateway] validates tokens against a local copy of the keys and revocations.
 //     Start here to protect an API.
 //   - [github.com/keyraft/keyraft/sdk/gateway/gossip] is an option of the gateway that brings news sooner.
-//   - [github.com/keyraft/keyraft/sdk/verify] parses and checks JWTs, key sets and DPoP proofs.
-//   - [github.com/keyraft/keyraft/sdk/match] decides which key managers and scopes an API accepts.
 //   - [github.com/keyraft/keyraft/sdk/plugin] serves a connector for another key manager.
 //   - [github.com/keyraft/keyraft/sdk/admin] calls the admin API.
 //
 // # Compatibility
 //
 // From version 1.0.0 on, a program that uses these packages keeps compiling within a major version. Structs may gain
-// fields, so name the fields in literals. New reasons and verdicts may appear: treat one that you do not know as a
+// fields, so name the fields in literals. New reasons may appear: treat one that you do not know as a
 // refusal. The wording of errors and logs may change, and a security fix may refuse input that was accepted before.
-//
-// Package gateway/wire is the exception. The protocol that it encodes stays compatible, but its Go names are there
-// for nodes and gateways to share, and may change. So may gateway.Check, which takes one of its types.
 package sdk

@@ -2,7 +2,7 @@ package tokens
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // AsCaller describes the token so that the state machine can tell whether it has been revoked; see IsRevoked.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // TokenInfo holds the claims of a token from this cluster that is presented for token exchange (RFC 8693).

@@ -2,7 +2,7 @@ package tokens
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // IsSignedHere reports whether the token of the default tenant needs no signature check.

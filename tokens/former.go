@@ -9,10 +9,10 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
-	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // This file reads the JWTs of the server that had a tenant's issuer before (ADR 33). They open APIs, and can

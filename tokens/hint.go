@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // idTokenType is the typ header of ID tokens.

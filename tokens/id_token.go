@@ -12,7 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // DefaultIDTokenLifetime is the lifetime of an ID token in seconds, unless the client or the tenant sets one.

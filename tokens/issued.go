@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // issuedSlots is the capacity of issuedTokens. Each slot takes 16 bytes.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // PreviewAccessToken returns the JSON payload that AppendJWT would sign, and its introspection without the username.

@@ -2,7 +2,7 @@ package tokens
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // ClientRevokedSince reports whether the client, its application or its tenant was revoked after a given

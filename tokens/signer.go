@@ -21,7 +21,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // signer is a decrypted private key with its precomputed JWT header. It is immutable. It has no exported

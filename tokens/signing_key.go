@@ -15,7 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // rsaBits is the size of RSA signing keys, the minimum of RFC 7518 §3.3. It signs three times as fast as 3072

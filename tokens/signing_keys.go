@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // SigningKeys caches each tenant's public keys, JWKS and decrypted private keys. A private key stays in

@@ -2,7 +2,7 @@ package tokens
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // PublishedSubscriber returns the form that gateways get, which says for which scopes a client's tokens count. s may be nil.

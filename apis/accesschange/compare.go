@@ -8,9 +8,9 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // side is a tenant's state before or after the writes.

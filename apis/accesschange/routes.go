@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // takeover says that a gateway's proxy no longer gives some requests to an API, because of another.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // No record says which URL a caller uses, where it puts its credential, or what another server writes into its tokens. So a changed

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // rule says who may call an operation. The zero value admits nobody.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // Catalogue is the set of APIs that one developer may see (ADR 25). It serves one request, and is not safe for

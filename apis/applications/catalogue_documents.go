@@ -9,8 +9,8 @@ import (
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const maxCachedDocuments = 32 << 20 // bytes

@@ -14,10 +14,10 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // SubscriptionInfo is the JSON form of a subscription. It has either an application or a client. Times are Unix seconds.

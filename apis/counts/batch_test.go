@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/plans"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 const crowd = 2000

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/plans"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // modelCalls is the part of a total that knows what a caller's calls to a model cost, and her rate of tokens.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
 // newModelFixture has a plan of 6,000 model tokens a minute.

@@ -7,10 +7,10 @@ import (
 	"strconv"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/validation"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
 )
 
 // The default and the largest number of subscribers in an API's usage.
@@ -271,7 +271,7 @@ func (r *reading) listRefusals() {
 	for _, isSandbox := range [...]bool{false, true} {
 		for _, refused := range r.refusals[isSandbox] {
 			reason, keyType := refused.GetReason(), subscription.KeyType(isSandbox)
-			r.out.Refusals = append(r.out.Refusals, Refusal{keyType, reason, sdk.Reason(reason).Describe(), refused.GetAt()})
+			r.out.Refusals = append(r.out.Refusals, Refusal{keyType, reason, core.Reason(reason).Describe(), refused.GetAt()})
 		}
 	}
 	slices.SortStableFunc(r.out.Refusals, func(a, b Refusal) int { return cmp.Compare(b.At, a.At) })

@@ -83,7 +83,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
-              schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
+              schema: {type: string, format: binary, description: The Delta message from internal/gateway/wire/delta.proto}
         $ref: 'common.yaml#/x-errors/problems'
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
@@ -119,7 +119,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
-              schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
+              schema: {type: string, format: binary, description: The Delta message from internal/gateway/wire/delta.proto}
         $ref: 'common.yaml#/x-errors/problems'
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
@@ -131,7 +131,7 @@ paths:
       summary: Download all active revocations as one stream
       description: |-
         The stream is one zstd frame, sorted by seq, and ends with a count and a SHA-256 checksum.
-        `sdk/gateway/wire/snapshot.go` describes the format. With `Accept: application/json`, it is one poll response.
+        `internal/gateway/wire/snapshot.go` describes the format. With `Accept: application/json`, it is one poll response.
         With `Cache-Control: max-stale`, the stream may be up to a minute old; polls from its position bring the rest.
       security: [{gatewayCredential: []}]
       parameters:

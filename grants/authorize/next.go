@@ -19,7 +19,7 @@ import (
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
 

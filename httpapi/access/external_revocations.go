@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // ExternalRevocations says what a revocation does at other key managers.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // maxClaimHeaders limits the claims of one API, because many servers take only 100 headers.

@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 const draftDiscarded = "this change discards the draft of the API's developer"

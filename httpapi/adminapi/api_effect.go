@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // Methods against which those of a rule are checked for typing errors. Extensions may define others.

@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const apiImportsPath = "/admin/v1/api-imports"

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tokens"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/clients"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // originSettings holds the members of an API that say which web pages may call it (CORS).

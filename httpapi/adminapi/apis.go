@@ -14,11 +14,11 @@ import (
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/plans"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (

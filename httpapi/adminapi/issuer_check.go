@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/issuers"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // tryIssuer handles POST /admin/v1/trusted-issuers/{id}/check.

@@ -14,9 +14,9 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/identity/servertls"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const keyManagersPath = "/admin/v1/key-managers"

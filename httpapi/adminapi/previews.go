@@ -10,8 +10,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/subscription"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const subscriptionsPath = "/admin/v1/subscriptions"

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
 // allRegistryKinds lists every event kind that a gateway can ask for.

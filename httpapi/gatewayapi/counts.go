@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/apis/counts"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
 // maxCountReport limits a report in bytes, whatever the limit for other bodies is.

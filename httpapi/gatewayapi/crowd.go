@@ -5,8 +5,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // If this node fails, its gateways should reach the other nodes at a rate of one for each spreadPerGateway. Fewer

@@ -15,7 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
 // The revocation feed is a gateway's poll in which the node makes the decisions that a gateway makes for itself.

@@ -10,8 +10,8 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/subscription"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // handleNames handles POST /gateway/v1/names. A POST keeps the IDs of users out of the logs of proxies.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
 // In outage mode, nodes and gateways accept tokens without the latest revocations. A receipt names each of them until

@@ -11,8 +11,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // handleRevocations handles GET /gateway/v1/revocations. It returns the revocations and signing key changes

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/tokens"
 )
 

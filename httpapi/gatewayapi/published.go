@@ -10,7 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/tokens"
 )
 

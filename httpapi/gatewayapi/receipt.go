@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
 // Types used in revocation receipts, which list the gateways that acknowledged a revocation.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/refusals"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 var (

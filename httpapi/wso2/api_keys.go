@@ -10,7 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/apis/applications"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // forEver is WSO2's lifetime of an API key that never expires.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // keyManagerNames maps alternative key manager field names to ours, so that documents from WSO2 API Manager's

@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/subscription"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // WSO2's gateways refuse a JWT by its jti, or if its iat is earlier than the time that is listed for its client or its subject.

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/privatekey"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 

@@ -6,13 +6,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/auth0"
 	"github.com/keyraft/keyraft/keymanagers/connectors/entra"
 	"github.com/keyraft/keyraft/keymanagers/connectors/keycloak"
 	"github.com/keyraft/keyraft/keymanagers/connectors/okta"
 	"github.com/keyraft/keyraft/keymanagers/connectors/openam"
-	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 func TestConnectorsTellUsersFromMachines(t *testing.T) {

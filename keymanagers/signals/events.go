@@ -9,7 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 

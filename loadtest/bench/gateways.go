@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/internal/loadgen"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 

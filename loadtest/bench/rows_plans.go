@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/apis/counts"
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/sdk/admin"
-	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 

@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/internal/net/listen"
-	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 

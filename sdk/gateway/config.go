@@ -1,40 +1,20 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"crypto"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/hex"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
-// FailMode selects how the gateway behaves while it cannot confirm that its revocations are up to date.
-type FailMode string
-
-// What a gateway does while its revocations may be out of date. FailClosed, the default, rejects every token.
-// FailOpen keeps validating with the last known revocations and keys, and counts those validations. In both modes,
-// a gateway rejects every token until the cluster has recorded it, and while nodes refuse its credential.
-const (
-	FailClosed FailMode = "closed"
-	FailOpen   FailMode = "open"
-)
-
-// Config configures local token validation and its synchronization with the cluster. Nodes and a credential
-// are required. All other fields have a usable zero value.
+// Config configures a [Gateway]. Nodes and a credential are required. All other fields have a usable zero value.
 type Config struct {
 	// Nodes are base URLs of nodes' APIs. The gateway begins at a random one, and learns of the others.
 	Nodes []string
@@ -68,9 +48,6 @@ type Config struct {
 	// API has its own list (RFC 9068 §4). If Audience is empty, the gateway accepts only tokens that are meant
 	// for no particular recipient, such as tokens whose aud is the issuer. "*" accepts every audience.
 	Audience []string
-	// APIs defines local APIs, which take precedence over the cluster's APIs. A request for an unknown API is
-	// rejected.
-	APIs []match.API
 	// ContextRemoved means that the proxy strips the API's context path from the URL. Otherwise, a URL
 	// outside the context path matches none of the API's operations.
 	ContextRemoved bool
@@ -112,90 +89,54 @@ type Config struct {
 	// causes has the values of its context, and polls have those of Run's.
 	WrapTransport func(http.RoundTripper) http.RoundTripper
 	// Gossip, if set, speeds up the delivery of changes and discovers more nodes. See the subpackage gossip.
-	Gossip Gossip
+	Gossip *Gossip
 
 	// Logger may be nil, which disables logging.
 	Logger *slog.Logger
-	// OnSync is called from the sync loop after each applied update. It must not block.
-	OnSync func(epoch, head uint64)
-	// Clock is for tests.
-	Clock Clock
-
-	pace probeTiming
 }
 
-// probeTiming holds the interval and timeout of the poll that checks whether a node is alive. Their sum
-// limits the time to detect an unresponsive node.
-type probeTiming struct{ probe, limit time.Duration }
-
-func (c *Config) applyDefaults() error {
-	if len(c.Nodes) == 0 {
-		return errors.New("gateway: no nodes; give the base URL of at least one node's API")
+func (c Config) toCore() core.Config {
+	return core.Config{
+		Nodes:               c.Nodes,
+		Region:              c.Region,
+		Credential:          c.Credential,
+		CredentialFile:      c.CredentialFile,
+		Cluster:             c.Cluster,
+		Instance:            c.Instance,
+		Tenant:              c.Tenant,
+		FailMode:            core.FailMode(c.FailMode),
+		MaxStaleness:        c.MaxStaleness,
+		CacheFile:           c.CacheFile,
+		Audience:            c.Audience,
+		ContextRemoved:      c.ContextRemoved,
+		TrustMCPHeaders:     c.TrustMCPHeaders,
+		APIKeyHeaders:       c.APIKeyHeaders,
+		BackendKeys:         c.BackendKeys,
+		BackendCertificates: c.BackendCertificates,
+		Skew:                c.Skew,
+		OpaqueTTL:           c.OpaqueTTL,
+		ForeignTTL:          c.ForeignTTL,
+		CacheBytes:          c.CacheBytes,
+		MaxRevocations:      c.MaxRevocations,
+		MaxProofs:           c.MaxProofs,
+		TLS:                 c.TLS,
+		Dial:                c.Dial,
+		Proxy:               c.Proxy,
+		WrapTransport:       c.WrapTransport,
+		Gossip:              c.Gossip,
+		Logger:              c.Logger,
 	}
-	for i, n := range c.Nodes {
-		u, err := url.Parse(n)
-		if err != nil || !oauth.IsHTTPURL(u) || !oauth.IsBaseURL(u) {
-			return fmt.Errorf("gateway: node %d is not a base URL; write https://host:port", i+1)
-		}
-	}
-	if c.Credential != nil && c.CredentialFile != "" {
-		return errors.New("gateway: both a credential function and a credential file; give one of them")
-	}
-	hasCertificate := c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil)
-	if c.Credential == nil && c.CredentialFile == "" && !hasCertificate {
-		return errors.New("gateway: no credential; register a gateway, and name the file with its credential")
-	}
-	c.FailMode = cmp.Or(c.FailMode, FailClosed)
-	if c.FailMode != FailClosed && c.FailMode != FailOpen {
-		return fmt.Errorf("gateway: fail mode %q; use %q or %q", c.FailMode, FailClosed, FailOpen)
-	}
-	if err := c.fillTimes(); err != nil {
-		return err
-	}
-	c.CacheBytes = cmp.Or(c.CacheBytes, 64<<20)
-	c.MaxRevocations = cmp.Or(c.MaxRevocations, 20_000_000)
-	if c.CacheBytes < 1<<20 || c.MaxRevocations < 0 || c.MaxProofs < 0 {
-		return errors.New("gateway: the decision cache needs at least 1 MiB, and the limits for revocations and proofs can't be negative")
-	}
-	if c.Instance == "" {
-		var b [8]byte
-		_, _ = rand.Read(b[:]) // never fails (crypto/rand)
-		c.Instance = "gw-" + hex.EncodeToString(b[:])
-	}
-	if strings.Trim(c.Instance, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") != "" || len(c.Instance) > 64 {
-		return errors.New("gateway: the instance may have 64 letters, digits, '-', '_' and '.'")
-	}
-	if len(c.APIKeyHeaders) == 0 {
-		c.APIKeyHeaders = []string{"Authorization", match.HeaderAPIKey, match.HeaderXAPIKey}
-	}
-	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	if c.Dial == nil {
-		c.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
-	}
-	c.Clock = c.Clock.withDefaults()
-	if c.pace == (probeTiming{}) {
-		c.pace = probeTiming{700 * time.Millisecond, time.Second} // detects a silent node within 2 s
-	}
-	return nil
 }
 
-func (c *Config) fillTimes() error {
-	for _, d := range []struct {
-		name             string
-		value            *time.Duration
-		preset, low, top time.Duration
-	}{
-		{"max staleness", &c.MaxStaleness, 10 * time.Second, 2 * time.Second, 24 * time.Hour},
-		{"skew", &c.Skew, 60 * time.Second, time.Second, wire.MaxClockSkew * time.Second},
-		{"opaque TTL", &c.OpaqueTTL, 5 * time.Second, time.Second, time.Minute},
-		{"foreign TTL", &c.ForeignTTL, 30 * time.Second, time.Second, 30 * time.Second},
-	} {
-		*d.value = cmp.Or(*d.value, d.preset)
-		if *d.value < d.low || *d.value > d.top {
-			return fmt.Errorf("gateway: %s is %v; it must be from %v to %v", d.name, *d.value, d.low, d.top)
-		}
-	}
-	return nil
-}
+// FailMode selects what a gateway does while it cannot confirm that its revocations are up to date. In both modes, it
+// refuses every token until the cluster has recorded it, and while nodes refuse its credential.
+type FailMode string
 
-const defaultTenant = "default"
+// The fail modes.
+const (
+	FailClosed = FailMode(core.FailClosed) // refuse every token; the default
+	FailOpen   = FailMode(core.FailOpen)   // go on with the last known revocations and keys, and count those decisions
+)
+
+// Gossip is a gateway's membership in the gossip pool. Get one from [github.com/keyraft/keyraft/sdk/gateway/gossip.New].
+type Gossip = core.Gossip

@@ -1,60 +1,21 @@
-// Package gateway is the Go SDK for API gateways. It keeps a copy of the cluster's revocations and
-// verification keys, and validates tokens locally.
+// Package gateway checks access tokens and API keys inside your program. It keeps a copy of the cluster's keys,
+// revocations and APIs, so that it decides in memory and still refuses a revoked token.
 //
-//	g, err := gateway.New(gateway.Config{
-//		Nodes:          []string{"https://sts-1:9443"}, // the other nodes are discovered
-//		CredentialFile: "gw.cred",                      // from POST /admin/v1/gateways
-//	})
-//	if err != nil {
-//		return err
-//	}
-//	go g.Run(ctx)
-//	http.HandleFunc("/orders", func(w http.ResponseWriter, r *http.Request) {
-//		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-//		who, err := g.Validate(r.Context(), gateway.Request{Scheme: scheme, Token: token})
-//		if err != nil {
-//			http.Error(w, err.Error(), http.StatusUnauthorized)
-//			return
-//		}
-//		fmt.Fprintln(w, "hello", who.Subject)
-//	})
+// Create a [Gateway] with [New], keep it in sync with [Gateway.Run], and call [Gateway.Validate] for each request. That
+// returns the caller's [Identity], or a [Refusal] that can send itself as the response. At shutdown, call
+// [Gateway.Deregister], so that the receipts of revocations need not wait for this process.
 //
-// Validate checks the issuer, its key manager and whether the API allows it, the signature, exp and nbf,
-// revocations, aud, scopes and the token binding. Verified claims are cached. After any update, a cached
-// token is checked against the revocations again, so a revocation needs no cache eviction.
+// Validate checks the token's issuer, signature, times, audience and revocations. If the [Request] names an API, it also
+// applies that API's key managers, scopes, subscriptions and plans. A token with a cnf claim needs its DPoP proof
+// (RFC 9449) or its client certificate (RFC 8705). An opaque token is introspected through a node, which is the only
+// kind of server that a gateway contacts.
 //
-// Third-party key managers and API definitions arrive as events, like revocations. A Request that names an
-// API is checked against its rules. Third-party JWTs are verified locally. Third-party opaque tokens are
-// introspected through a node, because a gateway contacts only nodes. Explain reports which rule decided.
+// [Config.FailMode] says what happens when no node has answered for [Config.MaxStaleness]. [Gateway.Status] serves
+// readiness checks and metrics.
 //
-// Run loads a snapshot and then long-polls for deltas. A short poll every 700 ms confirms that the node is
-// alive and the copy is fresh. If a node is behind, silent or inconsistent, the gateway uses another node.
-// The head never goes back. Gossip only triggers a poll. The gateway refreshes its node list every 30 seconds
-// and after each switch. Discovered nodes use the URL scheme of the configured nodes.
+// Integer timestamps are Unix seconds, and sizes are bytes. Errors and logs never contain tokens or credentials.
 //
-// After a cluster restore, the gateway keeps old revocations until they expire. The restore itself revokes all
-// earlier tokens of each tenant.
+// Some types are aliases, which spares each request a copy. Their fields and methods are as stable as the other names here.
 //
-// Key changes are applied before the head advances past them. All tokens of a removed or revoked signing key
-// are rejected, including cached tokens.
-//
-// A token with a cnf claim requires a DPoP proof for the Request's Method and URL (RFC 9449), or the client
-// certificate (RFC 8705). A proof needs no nonce. It is valid for one minute and one use per process.
-//
-// Validate refuses a token that is meant for somebody else; see Config.Audience. A request for a public
-// operation of an API, or a CORS preflight, needs no token and gets an anonymous Identity.
-//
-// At shutdown, Deregister tells the cluster that revocation receipts need not wait for this process.
-//
-// Staleness is measured from when the last successful poll was sent, and includes time spent suspended.
-// Config.FailMode applies before the first sync and after Config.MaxStaleness. An internal error rejects the
-// token.
-//
-// Integer timestamps are Unix seconds, and sizes are bytes. Validate returns errors of type *Refusal. Errors
-// and logs never contain tokens or credentials.
-//
-// A Gateway is safe for concurrent use. The package does not link Pebble, raft or fasthttp, and only
-// its subpackage gossip links memberlist.
-//
-// Sources: RFC 6750, 7519, 7662, 8725, 9068, 9449.
+// The package links neither Pebble, Raft nor gRPC, and only its subpackage gossip links memberlist.
 package gateway

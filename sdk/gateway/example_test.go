@@ -10,49 +10,9 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// A gateway accepts a token without asking the cluster, until the token's revocation arrives.
-func Example() {
-	cluster, nodeURL, stop := startExampleCluster() // stands in for Keyraft
-	defer stop()
-
-	g, err := gateway.New(gateway.Config{
-		Nodes:      []string{nodeURL},
-		Credential: func(context.Context) (string, error) { return cluster.credential, nil },
-		Audience:   []string{"https://orders.example"},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() { _ = g.Run(ctx) }()
-	for g.Status().Refusing {
-		time.Sleep(10 * time.Millisecond)
-	}
-
-	token := cluster.mint(map[string]any{"sub": "alice", "client_id": "shop", "aud": "https://orders.example"})
-	req := gateway.Request{Scheme: "Bearer", Token: token}
-	identity, err := g.Validate(ctx, req)
-	if err != nil {
-		log.Fatal(err)
-	}
-	fmt.Println("hello,", identity.Subject)
-
-	seq := cluster.revoke("client", "shop")
-	for g.Status().Head < seq {
-		time.Sleep(10 * time.Millisecond)
-	}
-	_, err = g.Validate(ctx, req)
-	fmt.Println(gateway.ReasonOf(err))
-	// Output:
-	// hello, alice
-	// revoked
-}
-
-// This gateway protects two APIs. It rejects all tokens after ten seconds without contact with the cluster,
+// This gateway protects one audience. It rejects all tokens after ten seconds without contact with the cluster,
 // and resumes from a cache file after a restart.
 func ExampleNew() {
 	g, err := gateway.New(gateway.Config{
@@ -60,10 +20,7 @@ func ExampleNew() {
 		CredentialFile: "/etc/keyraft/gateway.cred",
 		CacheFile:      "/var/lib/keyraft/gateway.cache",
 		MaxStaleness:   10 * time.Second,
-		APIs: []match.API{
-			{Name: "orders", Audience: []string{"https://orders.example"}, Scopes: []string{"orders:read"}},
-			{Name: "health"},
-		},
+		Audience:       []string{"https://orders.example"},
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -107,7 +64,7 @@ func ExampleGateway_Status() {
 	var g *gateway.Gateway // created by New
 	http.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if s := g.Status(); s.Refusing {
-			http.Error(w, fmt.Sprintf("head %d is %d ms old: %s", s.Head, s.HeadAgeMS, s.Problem), http.StatusServiceUnavailable)
+			http.Error(w, fmt.Sprintf("head %d is %v old: %s", s.Head, s.HeadAge, s.Problem), http.StatusServiceUnavailable)
 		}
 	})
 }

@@ -2,170 +2,114 @@ package gateway
 
 import (
 	"context"
-	"crypto"
-	"crypto/rand"
-	"maps"
-	"sync"
-	"sync/atomic"
+	"net/http"
 
-	"github.com/keyraft/keyraft/internal/refusals"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/sdk/verify"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
-// Gateway validates tokens against a local copy of the cluster's revocations and keys. Create it with New,
-// and call Run to keep the copy in sync.
+// Gateway checks tokens against a local copy of the cluster's keys and revocations. Create it with [New], and call
+// [Gateway.Run] to keep the copy in sync. It is safe for concurrent use.
 type Gateway struct {
-	cfg    Config
-	skew   int64 // seconds
-	cache  *cache
-	nodes  *nodes
-	client *client
-	counts counters
-	proofs *verify.ReplayCache // DPoP proofs that were used here
-
-	anonymous *entry // stands for every request that is accepted without a valid token
-
-	view    atomic.Pointer[view]
-	freshAt atomic.Pointer[instant] // send time of the last poll that confirmed the head, minus the age of the node's data
-
-	// mu serializes writes to the view and its revocation set. It is never held during network calls.
-	mu        sync.Mutex
-	cluster   atomic.Pointer[string] // pinned cluster ID; nil until known
-	confirmed atomic.Bool            // a node has confirmed the view
-	cached    atomic.Bool            // the copy came from the cache file
-	problem   atomic.Pointer[string] // the current sync error
-	running   atomic.Bool
-
-	unsaved     unsaved                // guarded by mu
-	saveProblem atomic.Pointer[string] // why the cache file cannot be written
-	streams     streams
-
-	process         process
-	admission       atomic.Int32              // see admitted
-	recordedAs      atomic.Pointer[processID] // set once a node has answered a poll of this start in full
-	firstContact    context.Context           // see awaitFirstContact
-	endFirstContact context.CancelFunc
-
-	lease      atomic.Pointer[outageLease] // nil unless the gateway is admitted or resuming
-	cutOffNode atomic.Pointer[string]      // the last node that answered, but could not serve a poll; nil while in sync
-
-	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes
-	refresh refresher
-	flights flights
-	early   earlyTokens
-
-	keyUsage keyUsage
-	ledger   ledger
-
-	addressRates addressRates
-	refused      refusals.Outbox
-	hasRefused   chan struct{} // has room for one
-	backend      *backendSigner
+	core *core.Gateway
 }
 
-// view is the gateway's copy of the revocations and signing keys at one position in the cluster's event log.
-// Each update atomically replaces the view with one that has a higher gen counter.
-type view struct {
-	gen         uint64
-	managersGen uint64 // the gen with which a key manager or its keys last changed
-	epoch, head uint64
-	hash        string // of the position; see wire.ParamHash
-	set         *revset
-	keys        *keyring
-	// Revocations that expired before these Unix times may be missing. swept is the local cutoff of the last
-	// sweep, and made is the cluster time of the snapshot.
-	swept, made int64
-}
-
-// mayLackRevocations reports whether the gateway may have already discarded the revocations of tokens that
-// expire at the given Unix time. Such a token must be rejected, even if a slow local clock considers it
-// unexpired.
-func (v *view) mayLackRevocations(expires int64) bool {
-	return max(v.swept, v.made) >= expires+wire.RevocationRetention
-}
-
-// New validates the configuration, loads the cache file and returns a Gateway. It starts no goroutines and
-// does not use the network.
+// New checks the configuration, loads the cache file and returns a Gateway. It starts no goroutines and does not use
+// the network.
 func New(cfg Config) (*Gateway, error) {
-	if err := cfg.applyDefaults(); err != nil {
-		return nil, err
-	}
-	keys, err := newKeyring(cfg.APIs)
+	g, err := core.New(cfg.toCore())
 	if err != nil {
 		return nil, err
 	}
-	var hash hasher
-	if _, err := rand.Read(hash.key[:]); err != nil {
-		return nil, err
-	}
-	g := &Gateway{
-		cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Region, cfg.Clock),
-		proofs: verify.NewReplayCache(cfg.MaxProofs),
-	}
-	g.firstContact, g.endFirstContact = context.WithCancel(context.Background())
-	g.anonymous = &entry{identity: Identity{Anonymous: true}}
-	if cfg.Cluster != "" {
-		g.cluster.Store(&cfg.Cluster)
-	}
-	first := &view{set: newRevset(), keys: keys}
-	if cfg.CacheFile != "" {
-		if g.cfg.CacheFile, err = resolveCacheFile(cfg.CacheFile); err == nil {
-			err = g.process.peek(g.cfg.CacheFile)
-		}
-		if err != nil {
-			cfg.Logger.Error("this gateway runs without its cache file", "error", err)
-			g.cfg.CacheFile = ""
-		} else {
-			first = g.loadCacheFile(first, &hash)
-		}
-	}
-	holdsAll := g.cached.Load() && first.head >= g.process.stored.Head
-	if cfg.FailMode == FailOpen && holdsAll && g.process.stored.Resumable {
-		g.admission.Store(resuming)
-	}
-	g.view.Store(first)
-	g.cache = newCache(hash, cfg.CacheBytes)
-	g.client, err = newClient(&g.cfg, &g.process)
-	if err != nil {
-		return nil, err
-	}
-	if g.backend, err = newBackendSigner(cfg.BackendKeys, cfg.BackendCertificates); err != nil {
-		return nil, err
-	}
-	g.counts.init()
-	g.flights.init()
-	g.streams.init()
-	g.ledger.init()
-	g.keyUsage.wake = make(chan struct{}, 1)
-	g.hasRefused = make(chan struct{}, 1)
-	return g, nil
+	return &Gateway{g}, nil
 }
 
-// publishView makes the gateway validate tokens against `next` from now on. The caller must hold g.mu and
-// must already have stored all revocations up to next's position in the event log. events are those that have led to next, unless
-// it comes from a snapshot.
-func (g *Gateway) publishView(next view, events ...wire.Event) {
-	old := g.view.Load()
-	next.gen, next.managersGen = old.gen+1, old.managersGen
-	if next.keys != old.keys && !maps.Equal(next.keys.verifiers, old.keys.verifiers) {
-		next.managersGen = next.gen
-	}
+// Run keeps the gateway in sync with the cluster until ctx ends. It returns an error if the cache file then cannot be
+// written, or at once if another process has taken that file since New. Call it only once.
+func (g *Gateway) Run(ctx context.Context) error { return g.core.Run(ctx) }
 
-	concernsAll := next.managersGen == next.gen || next.set != old.set || next.keys.only != old.keys.only
-	g.replaceView(&next, events, concernsAll)
+// Deregister tells the cluster that this process has stopped, so that nobody waits for it to confirm revocations. From
+// then on, Validate refuses every request as [Stale], even with [FailOpen]. Call it after the last request has been
+// served and Run has returned.
+//
+// It first stops the streams under Watch, and then takes at most three seconds. It returns an error if the cluster could
+// not be told, which then treats the process as crashed. A FailOpen gateway with a cache file keeps its record during an
+// outage, so that it can accept tokens again after a restart. So does one that serves a tenant in outage mode.
+func (g *Gateway) Deregister(ctx context.Context) error { return g.core.Deregister(ctx) }
+
+// Validate checks a token or API key and returns its identity, which is shared and must not be modified. Errors have
+// type *[Refusal]. It contacts a node only to introspect an uncached token, to refresh keys for an unknown kid (at most
+// every five seconds), or to ask for a quota that it does not know.
+//
+// A request for a public operation is accepted with any token or none. Its identity is anonymous unless the token is valid.
+//
+// A request that names an API counts as one call of its caller, and is refused with the status 429 if the caller's plan
+// has no room for it. [Gateway.Check] gives more control over that.
+func (g *Gateway) Validate(ctx context.Context, r Request) (*Identity, error) {
+	return g.core.Validate(ctx, r)
 }
 
-// clusterID returns the ID of the only cluster that the gateway trusts, or "" if it is not known yet.
-func (g *Gateway) clusterID() string {
-	if id := g.cluster.Load(); id != nil {
-		return *id
-	}
-	return ""
+// Explanation says which rule has accepted or refused a token. Its texts are for people, and may change.
+type Explanation struct {
+	Accepted   bool   `json:"accepted"`
+	Rule       string `json:"rule"`        // the check that decided
+	KeyManager string `json:"key_manager"` // the token's key manager, if known
+	Reason     Reason `json:"reason"`      // empty when accepted
+	Detail     string `json:"detail"`
+	Scope      string `json:"scope,omitempty"` // the required scopes, if the token lacks them
 }
 
-// equalKey reports whether two public keys are equal.
-func equalKey(a, b crypto.PublicKey) bool {
-	key, ok := a.(interface{ Equal(crypto.PublicKey) bool })
-	return ok && key.Equal(b)
+// Explain runs the checks of Validate, and returns why the token is accepted or refused. The metrics do not count it,
+// but a DPoP proof in the request is used up.
+func (g *Gateway) Explain(ctx context.Context, r Request) Explanation {
+	return Explanation(g.core.Explain(ctx, r))
+}
+
+// ReportRefusal tells the cluster of a refused request, so that "keyraft refusals" finds it by the ID that the caller was
+// given: 1 to 64 letters, digits and dashes. It ignores a request with another ID. Of r, it sends the method, the
+// address, a known API, the ID of an API key, and the path as far as it consists of plain words.
+//
+// It never waits for a node, and drops refusals of the loudest callers if it gets over a hundred a second. It returns
+// the tenant under which it reports, or "". That is the API's, and need not be the token's.
+func (g *Gateway) ReportRefusal(requestID string, r Request, refusal *Refusal) string {
+	return g.core.ReportRefusal(requestID, r, refusal)
+}
+
+// Watch ties a stream, such as a WebSocket or a long response, to the token or API key of a request that Validate has
+// accepted. When Recheck would refuse the request, or a scope of the token ceases to count, Watch calls stop once, in
+// another goroutine. That happens at once after an event from the cluster, and within about half a second for other
+// reasons, such as expiry. Call release when the stream has ended. It does not wait for a call of stop that has begun.
+//
+// The gateway confirms a revocation only after stop has returned. So stop should return when no more data can pass, and
+// must not wait for a peer without a limit.
+//
+// If the request is already refused, Watch returns a *[Refusal] and never calls stop. ctx applies only to this first check.
+func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (release func(), err error) {
+	return g.core.Watch(ctx, r, stop)
+}
+
+// Recheck returns nil if the token or API key of a request still allows it, and otherwise a *[Refusal]. The metrics do
+// not count it. It does not replace Validate, because it checks no DPoP proof or certificate: a proof works only once.
+//
+// It refuses an invalid token or key even for a public operation, because the response may be meant for that identity.
+// If Validate has returned an anonymous identity, leave both out.
+func (g *Gateway) Recheck(ctx context.Context, r Request) error { return g.core.Recheck(ctx, r) }
+
+// SetBackendHeaders prepares the headers of a request that Validate has accepted for a backend. It removes all that the
+// caller may have forged, and sets those of Identity.Headers and those that the API asks for, such as a signed JWT. It
+// leaves the caller's token in place. After an error, the request must not be passed on.
+func (g *Gateway) SetBackendHeaders(ctx context.Context, h http.Header, r Request, who *Identity) error {
+	return g.core.SetBackendHeaders(ctx, h, r, who)
+}
+
+// BackendKeys returns the JWK Set (RFC 7517 §5) with which backends verify the gateway's JWTs. It fails only if no key
+// can be generated.
+func (g *Gateway) BackendKeys() ([]byte, error) { return g.core.BackendKeys() }
+
+// MetadataPath is the well-known path of protected resource metadata (RFC 9728 §3). The path of a server's address follows it.
+const MetadataPath = core.MetadataPath
+
+// MetadataHandler serves the protected resource metadata of the tenant's MCP servers (RFC 9728). Register it for
+// [MetadataPath] and for the paths below it. apis limits it to the named servers.
+func (g *Gateway) MetadataHandler(apis ...string) http.Handler {
+	return g.core.MetadataHandler(apis...)
 }

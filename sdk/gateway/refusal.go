@@ -1,274 +1,88 @@
 package gateway
 
 import (
-	"errors"
-	"slices"
-	"strings"
-
-	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/sdk/verify"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
-// Reason identifies why a token was rejected. The set of values is fixed, so it is safe as a metric label.
-type Reason string
+// Refusal is the error for a refused request. It is shared and must not be modified.
+//
+// Reason says why, Status is the HTTP status for the caller, and Message is advice that never quotes the token. The method
+// Respond sends all that as the response. Without an [net/http.ResponseWriter], use Body, and Challenge for the header
+// WWW-Authenticate (RFC 6750 §3). Tenant, ClientID and KeyManager are for your log.
+//
+// [core.Refusal] has the details.
+type Refusal = core.Refusal
 
-// Rejection reasons, in the order of the checks.
+// Reason says why a request was refused. It comes from a fixed set, so it is safe as a metric label. A later release may
+// add to the set. The method Describe returns a reason's usual message.
+type Reason = core.Reason
+
+// ReasonOf returns the Reason of a *[Refusal], or [Internal] for any other error.
+func ReasonOf(err error) Reason { return core.ReasonOf(err) }
+
+// The reasons for which the gateway cannot decide now. Their status is 503.
 const (
-	NoToken            Reason = "no_token"
-	BadScheme          Reason = "bad_scheme"
-	NotSynced          Reason = "not_synced" // no contact with the cluster yet
-	Stale              Reason = "stale"      // the last sync is older than MaxStaleness
-	Malformed          Reason = "malformed"
-	UnknownAPI         Reason = "unknown_api"
-	APIDisabled        Reason = "api_disabled"
-	APISunset          Reason = "api_sunset"      // the API was deprecated, and has ended
-	APIUnsupported     Reason = "api_unsupported" // the API requires a feature that this gateway lacks
-	UnknownIssuer      Reason = "unknown_issuer"
-	KeyManagerDisabled Reason = "key_manager_disabled"
-	KeyManagerNotAtAPI Reason = "key_manager_not_at_api"
-	ExchangeNeeded     Reason = "exchange_needed"
-	UnknownKey         Reason = "unknown_key"
-	BadSignature       Reason = "bad_signature"
-	WrongType          Reason = "wrong_type"
-	Expired            Reason = "expired"
-	NotYetValid        Reason = "not_yet_valid"
-	LifetimeExceeded   Reason = "lifetime_exceeded" // another issuer's token could outlive its revocation
-	WrongAudience      Reason = "wrong_audience"
-	Inactive           Reason = "inactive" // introspection reports the token as not active
-	Revoked            Reason = "revoked"
-	Bound              Reason = "bound_token"       // the required DPoP proof or certificate is missing
-	Unbound            Reason = "unbound_token"     // sent with the scheme DPoP, but bound to no key
-	BadProof           Reason = "bad_proof"         // the DPoP proof is invalid for this request or token
-	ProofUsed          Reason = "proof_used"        // the DPoP proof was replayed
-	ProofsFull         Reason = "proofs_full"       // the DPoP replay cache is full
-	AmbiguousPath      Reason = "ambiguous_path"    // servers could read the path as different operations
-	UnknownOperation   Reason = "unknown_operation" // matches none of the API's operations
-	InsufficientScope  Reason = "insufficient_scope"
-	UsersOnly          Reason = "users_only"  // the token does not show that it stands for a user
-	Unreachable        Reason = "unreachable" // an opaque token, and no node or key manager answered
-	Internal           Reason = "internal"
+	NotSynced   = core.NotSynced   // it has not reached the cluster yet
+	Stale       = core.Stale       // the last sync is older than Config.MaxStaleness
+	Unreachable = core.Unreachable // no node or key manager has answered about an opaque token
+	ProofsFull  = core.ProofsFull  // it remembers Config.MaxProofs DPoP proofs already
+	Internal    = core.Internal    // see its log
 )
 
-// Refusal is the error that Validate returns for a rejected token. Values are shared and must not be
-// modified.
-type Refusal struct {
-	Reason  Reason
-	Status  int    // HTTP status for the caller: 401, 403, 410, 429, or 503 if the gateway cannot decide now
-	Code    string // OAuth error code (RFC 6750 §3.1), empty when no token came
-	Scope   string // the scopes to ask for: with insufficient_scope, and with every 401 of an MCP server
-	Scheme  string // challenge scheme: DPoP, or empty for Bearer
-	Message string // advice for the caller; never quotes the token
-
-	KeyManager string // the token's key manager, if known
-	// Tenant and ClientID are for the operator's log. ClientID names the client of an authentic token, or a known
-	// API key. Otherwise it is empty.
-	Tenant, ClientID string
-	// ResourceMetadata is the URL of an MCP server's metadata (RFC 9728 §5.1), or empty.
-	ResourceMetadata string
-	// IsInactive is set with NotSubscribed if there is a subscription that waits for its approval, or was declined.
-	IsInactive bool
-	// Limit is the limit that a refusal with the status 429 has met. Otherwise it is nil.
-	Limit *Limit
-	// Deprecation is set with APISunset. Otherwise it is nil.
-	Deprecation *Deprecation
-	// RPCID is set for a 429 of an MCP server. It is the JSON text of the request's ID, or null if that is unknown.
-	RPCID string
-}
-
-// withManager sets the name of the token's key manager, if m is not nil, and returns r.
-func (r *Refusal) withManager(m *match.Manager) *Refusal {
-	if m != nil {
-		r.KeyManager = m.Name
-	}
-	return r
-}
-
-// withUnsupportedAlg names the algorithm if that is why verify.Parse has returned err, and returns r.
-func (r *Refusal) withUnsupportedAlg(err error) *Refusal {
-	if alg := verify.UnsupportedAlg(err); alg != "" {
-		r.Message = "the access token is signed with " + alg + ", which is not supported"
-	}
-	return r
-}
-
-// withAudienceOf says how to get a token for the API, which may be nil, and returns r.
-func (r *Refusal) withAudienceOf(api *match.API, ofGateway []string) *Refusal {
-	switch {
-	case api != nil && len(api.Audience) > 0:
-		r.Message += "; get one for " + api.Audience[0] + ", by asking for a scope of this API or by naming that audience"
-	case len(ofGateway) > 0:
-		r.Message += "; get one for " + ofGateway[0] + ", by naming that audience"
-	default:
-		r.Message += "; this API has none, so get one without naming an audience or a resource"
-	}
-	return r
-}
-
-// withScopes names the scopes that the request needs, if any, and returns r.
-func (r *Refusal) withScopes(api *match.API, needs []string) *Refusal {
-	r.Scope = strings.Join(needs, " ")
-	if r.Reason != InsufficientScope || len(needs) == 0 {
-		return r
-	}
-	if len(needs) == 1 {
-		r.Message += "; get one with " + needs[0]
-		return r
-	}
-
-	conjunction := " or "
-	if api.MCP != nil || slices.Equal(needs, api.Scopes) || isScopeSet(api, r.Scope) {
-		conjunction = " and "
-	}
-	r.Message += "; get one with " + strings.Join(needs, conjunction)
-	return r
-}
-
-// withClient sets the client of an authentic token, and returns r.
-func (r *Refusal) withClient(tenant, id string) *Refusal {
-	r.Tenant, r.ClientID = tenant, id
-	return r
-}
-
-// Error returns the reason and the message.
-func (r *Refusal) Error() string { return string(r.Reason) + ": " + r.Message }
-
-// ReasonOf returns the Reason of a *Refusal, or Internal for any other error.
-func ReasonOf(err error) Reason {
-	if r, ok := errors.AsType[*Refusal](err); ok {
-		return r.Reason
-	}
-	return Internal
-}
-
+// The reasons that lie in the token.
 const (
-	codeInvalidToken      = "invalid_token"
-	codeInsufficientScope = "insufficient_scope"
-	codeInvalidRequest    = "invalid_request"
-	codeInvalidProof      = "invalid_dpop_proof"
-	codeUnavailable       = "temporarily_unavailable"
+	NoToken            = core.NoToken            // the request has none
+	BadScheme          = core.BadScheme          // the scheme is neither Bearer nor DPoP
+	Malformed          = core.Malformed          // it cannot be parsed
+	UnknownIssuer      = core.UnknownIssuer      // no key manager has its issuer
+	KeyManagerDisabled = core.KeyManagerDisabled // its key manager is disabled
+	ExchangeNeeded     = core.ExchangeNeeded     // its key manager's tokens must be exchanged first (RFC 8693)
+	UnknownKey         = core.UnknownKey         // its signing key is not published
+	BadSignature       = core.BadSignature       // its signature does not match
+	WrongType          = core.WrongType          // it is not an access token
+	Expired            = core.Expired            // its exp has passed
+	NotYetValid        = core.NotYetValid        // it is dated in the future
+	LifetimeExceeded   = core.LifetimeExceeded   // it is another issuer's, and could outlive its revocation
+	WrongAudience      = core.WrongAudience      // it is meant for somebody else
+	Inactive           = core.Inactive           // introspection reports it as not active
+	Revoked            = core.Revoked            // a revocation covers it
+	Bound              = core.Bound              // it lacks the DPoP proof or certificate that it is bound to
+	Unbound            = core.Unbound            // it came with the scheme DPoP, but is bound to no key
+	BadProof           = core.BadProof           // the DPoP proof is not valid for this request and token
+	ProofUsed          = core.ProofUsed          // the DPoP proof was used before
 )
 
-// allReasons returns every Reason value.
-func allReasons() []Reason {
-	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, APIKeySuspended, NotSubscribed, SubscriptionBlocked, NoSandbox, WrongNetwork,
-		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, APIUnsupported, UnknownIssuer, KeyManagerDisabled,
-		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownOperation, UnknownKey, BadSignature, WrongType,
-		Expired, NotYetValid, LifetimeExceeded, WrongAudience, Inactive, Revoked,
-		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, UsersOnly, Unreachable, Internal,
-		RateLimited, QuotaExceeded, BudgetExceeded, TokenRateLimited, TokensReserved, APISunset}
-}
+// The reasons that only API keys have.
+const (
+	UnknownAPIKey   = core.UnknownAPIKey   // the gateway knows no such key
+	WrongAPI        = core.WrongAPI        // the key was made for other APIs, or the request names no API
+	APIKeysOff      = core.APIKeysOff      // the API accepts no keys
+	APIKeySuspended = core.APIKeySuspended // its application is suspended, or its tenant allows no keys
+	WrongNetwork    = core.WrongNetwork    // the client's address is unknown or outside the key's networks
+)
 
-// newRefusal returns a Refusal with the HTTP status, error code and message for a reason. It allocates only
-// the Refusal.
-func newRefusal(reason Reason) *Refusal {
-	r := &Refusal{Reason: reason, Status: 401, Code: codeInvalidToken}
-	switch reason {
-	case NoToken:
-		r.Code, r.Message = "", "send an access token in the header Authorization: Bearer TOKEN"
-	case BadScheme:
-		r.Code, r.Message = codeInvalidRequest, "use the scheme Bearer, or DPoP for a token that is bound to a key"
-	case NotSynced:
-		r.Status = 503
-		r.Code = codeUnavailable
-		r.Message = "the gateway has not reached the cluster yet; try again soon"
-	case Stale:
-		r.Status = 503
-		r.Code = codeUnavailable
-		r.Message = "the gateway has had no contact with the cluster for too long; try again later"
-	case Malformed:
-		r.Message = "the access token is not well-formed; send the whole access_token that the token endpoint gives for a client's ID and secret"
-	case UnknownAPI:
-		r.Status = 403
-		r.Code = codeInvalidRequest
-		r.Message = "the gateway knows no API of this name; check the address and its version in the catalogue"
-	case APIDisabled:
-		r.Status = 403
-		r.Code = codeInvalidRequest
-		r.Message = "the API is disabled, or no administrator has confirmed it yet"
-	case APISunset:
-		r.Status = 410
-		r.Code = codeInvalidRequest
-		r.Message = "the API was retired"
-	case APIUnsupported:
-		r.Status = 403
-		r.Code = codeInvalidRequest
-		r.Message = "the API requires a feature that this gateway lacks; ask an administrator to upgrade the gateway"
-	case ExchangeNeeded:
-		r.Message = "tokens of this key manager are not accepted directly: exchange the token at the token endpoint (RFC 8693)"
-	case AmbiguousPath:
-		r.Status = 403
-		r.Code = codeInvalidRequest
-		r.Message = "the path is ambiguous; send it without encoded slashes, empty segments, dot segments or semicolons"
-	case UnknownOperation:
-		r.Status = 403
-		r.Code = codeInvalidRequest
-		r.Message = "the API has no operation with this method and path, or has closed it; check them and the version in the catalogue"
-	case BadMCPRequest:
-		r.Status = 403
-		r.Code = codeInvalidRequest
-		r.Message = "the request does not clearly name its MCP method and name"
-	case UnknownIssuer:
-		r.Message = "no key manager is configured for the token's issuer"
-	case KeyManagerDisabled:
-		r.Message = "the token's key manager is disabled"
-	case KeyManagerNotAtAPI:
-		r.Status, r.Message = 403, "the token's key manager may not be used at this API"
-	case NotSubscribed:
-		r.Status, r.Message = 403, "this API needs an active subscription that covers this caller; ask the API's owner for one, or wait for its approval"
-	case SubscriptionBlocked:
-		r.Status, r.Message = 403, "the subscription to this API is blocked; ask its developer"
-	case NoSandbox:
-		r.Status, r.Message = 403, "this API has no sandbox; use a production key"
-	case UnknownKey:
-		r.Message = "the token's signing key is not published"
-	case BadSignature:
-		r.Message = "the token's signature does not match"
-	case WrongType:
-		r.Message = "this is not an access token"
-	case Expired:
-		r.Message = "the access token has expired; get a new one"
-	case NotYetValid:
-		r.Message = "the access token is not valid yet; check the clocks"
-	case LifetimeExceeded:
-		r.Message = "the access token is older or lives longer than its key manager's max_token_lifetime allows"
-	case WrongAudience:
-		r.Message = "the access token is meant for another audience"
-	case Inactive:
-		r.Message = "the access token is not active; get a new one"
-	case Revoked:
-		r.Message = "the access token was revoked; get a new one"
-	case Bound:
-		r.Message = "the access token is bound to a key or certificate; send it with the DPoP scheme and a proof, or over a connection with the certificate"
-	case Unbound:
-		r.Message = "the access token is bound to no DPoP key; send it with the scheme Bearer"
-	case BadProof:
-		r.Code = codeInvalidProof
-		r.Scheme = schemeDPoP
-		r.Message = "the DPoP proof is not valid for this request and this token"
-	case ProofUsed:
-		r.Code = codeInvalidProof
-		r.Scheme = schemeDPoP
-		r.Message = "the DPoP proof was used before; create a new one for each request"
-	case ProofsFull:
-		r.Status = 503
-		r.Code = codeUnavailable
-		r.Message = "the DPoP replay cache is full; try again shortly"
-	case InsufficientScope:
-		r.Status = 403
-		r.Code = codeInsufficientScope
-		r.Message = "the access token lacks a scope that this API needs"
-	case UsersOnly:
-		r.Status = 403
-		r.Message = "this operation is for users only; send an access token for which a user has signed in"
-	case Unreachable:
-		r.Status = 503
-		r.Code = codeUnavailable
-		r.Message = "no node is reachable to check this token; try again soon"
-	default:
-		r.Reason = Internal
-		r.Status = 503
-		r.Code = codeUnavailable
-		r.Message = "internal gateway error; see the gateway's log"
-	}
-	return r
-}
+// The reasons that lie in the rules of an API.
+const (
+	UnknownAPI          = core.UnknownAPI          // there is no API of this name
+	APIDisabled         = core.APIDisabled         // it is disabled
+	APISunset           = core.APISunset           // it was deprecated, and has ended
+	APIUnsupported      = core.APIUnsupported      // it requires a feature that this release lacks
+	KeyManagerNotAtAPI  = core.KeyManagerNotAtAPI  // it does not accept the token's key manager
+	AmbiguousPath       = core.AmbiguousPath       // servers could read the path as different operations
+	UnknownOperation    = core.UnknownOperation    // the request matches none of its operations
+	BadMCPRequest       = core.BadMCPRequest       // the MCP headers are missing, malformed or differ from the body
+	InsufficientScope   = core.InsufficientScope   // the token lacks a scope
+	UsersOnly           = core.UsersOnly           // the token does not show that it stands for a user
+	NotSubscribed       = core.NotSubscribed       // no active subscription covers the caller
+	SubscriptionBlocked = core.SubscriptionBlocked // the caller's subscription is blocked
+	NoSandbox           = core.NoSandbox           // it has no sandbox, and the key is a sandbox key
+)
+
+// The reasons for which a caller's plan has no room. Their status is 429.
+const (
+	RateLimited      = core.RateLimited      // by its rate of calls
+	QuotaExceeded    = core.QuotaExceeded    // by its quota of calls
+	BudgetExceeded   = core.BudgetExceeded   // by its budget of model tokens
+	TokenRateLimited = core.TokenRateLimited // by its rate of model tokens
+	TokensReserved   = core.TokensReserved   // running calls may need all model tokens that are left
+)

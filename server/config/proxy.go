@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // Backends returns the URLs of the setting backend by API name. The error does not quote the items, because a URL

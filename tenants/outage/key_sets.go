@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/storage"
 )
 

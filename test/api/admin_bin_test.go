@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"

@@ -3,8 +3,8 @@ package api
 import (
 	"time"
 
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
 // checkIDJAGsOfAgents lets agents of the default tenant get ID-JAGs for an agent of another tenant, and ends

@@ -24,7 +24,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/keyraft/keyraft/gateway"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -292,7 +292,7 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 		assert.Contains(t, []int{400, 403}, r.Status, "ambiguous headers")
 		assert.Contains(t, r.Header.Get("WWW-Authenticate"), "bad_mcp_request")
 	}
-	for _, path := range []string{sdk.MetadataPath, sdk.MetadataPath + "/mcp"} {
+	for _, path := range []string{core.MetadataPath, core.MetadataPath + "/mcp"} {
 		resp := ask("GET", path)
 		assert.Equal(t, "*", resp.Header.Get("Access-Control-Allow-Origin"), path)
 		if resp.Status != 204 {
@@ -313,10 +313,10 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 			return f.at(t, "listen").Send("GET", "/validate?api=shop", nil, header...)
 		}
 		f.checkMode(t, 204, false, ask)
-		expectChallenge(t, "a POST to the metadata", ask("POST", sdk.MetadataPath), 401)
-		expectChallenge(t, "the metadata's path with a session", ask("GET", sdk.MetadataPath, "Mcp-Session-Id", "1"), 401)
-		expectChallenge(t, "the metadata's path as a WebSocket", ask("GET", sdk.MetadataPath, "Sec-WebSocket-Version", "13"), 401)
-		expectChallenge(t, "a path behind the metadata", ask("GET", sdk.MetadataPath+"/../../mcp"), 401)
+		expectChallenge(t, "a POST to the metadata", ask("POST", core.MetadataPath), 401)
+		expectChallenge(t, "the metadata's path with a session", ask("GET", core.MetadataPath, "Mcp-Session-Id", "1"), 401)
+		expectChallenge(t, "the metadata's path as a WebSocket", ask("GET", core.MetadataPath, "Sec-WebSocket-Version", "13"), 401)
+		expectChallenge(t, "a path behind the metadata", ask("GET", core.MetadataPath+"/../../mcp"), 401)
 	})
 	t.Run("ext_authz", func(t *testing.T) {
 		f.checkMode(t, 200, false, func(method, path string, header ...string) Response {
@@ -364,15 +364,15 @@ func (f *mcpFixture) checkMetadata(t *testing.T) {
 		{"other.example.com", "", ""}, {"evil.example", "/mcp", ""}, {mcpHost, "/second", ""}, {mcpHost, "/plain", ""},
 	} {
 		for _, header := range []string{"Host", "X-Forwarded-Host"} {
-			r := f.at(t, "listen").Send("GET", sdk.MetadataPath+tt.path, nil, header, tt.host)
+			r := f.at(t, "listen").Send("GET", core.MetadataPath+tt.path, nil, header, tt.host)
 			assert.Equal(t, tt.want, r.Field("resource"), "%s %s in %s: %d %s", tt.host, tt.path, header, r.Status, r.Body)
 			assert.Equal(t, tt.want == "", r.Status == 404, "%s %s in %s: %d", tt.host, tt.path, header, r.Status)
 		}
 	}
-	got := f.at(t, "listen").Expect(200, "GET", sdk.MetadataPath+"?api=shop", nil).JSON
+	got := f.at(t, "listen").Expect(200, "GET", core.MetadataPath+"?api=shop", nil).JSON
 	assert.Equal(t, `[["`+f.acme.BaseURL+`"],["orders:read"],["header"]]`,
 		apitest.ToJSON([]any{got["authorization_servers"], got["scopes_supported"], got["bearer_methods_supported"]}), "the document")
-	f.at(t, "listen").Expect(204, "OPTIONS", sdk.MetadataPath, nil, "Host", mcpHost)
+	f.at(t, "listen").Expect(204, "OPTIONS", core.MetadataPath, nil, "Host", mcpHost)
 }
 
 func (f *mcpFixture) checkBodies(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/gateway"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -50,10 +50,10 @@ func (f *mcpFixture) checkAPIKeys(t *testing.T) {
 // checkExpiry runs a second proxy, which has a load balancer in front and a clock that the test sets.
 func (f *mcpFixture) checkExpiry(t *testing.T) {
 	var ahead atomic.Int64
-	g, err := sdk.New(sdk.Config{
+	g, err := core.New(core.Config{
 		Nodes: []string{f.node}, CredentialFile: f.credential, Tenant: "acme",
-		FailMode: sdk.FailOpen, // otherwise the step of the clock would end the streams as out of date
-		Clock:    sdk.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }},
+		FailMode: core.FailOpen, // otherwise the step of the clock would end the streams as out of date
+		Clock:    core.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }},
 	})
 	require.NoError(t, err)
 	backend, err := url.Parse(f.backend)

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -190,7 +190,7 @@ func TestASunsetEndsRunningStreamsWithoutAnEvent(t *testing.T) {
 func TestTheSDKTellsOfADeprecation(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
-	request := sdk.Request{Token: b.createMachine("job", nil).getLedgerToken(), API: "ledger"}
+	request := core.Request{Token: b.createMachine("job", nil).getLedgerToken(), API: "ledger"}
 	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"deprecated": true})
 	b.awaitTenantReceipt()
 
@@ -202,7 +202,7 @@ func TestTheSDKTellsOfADeprecation(t *testing.T) {
 	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"sunset_at": 1_500_000_000})
 	b.awaitTenantReceipt()
 	_, err = b.g.Validate(t.Context(), request)
-	var refusal *sdk.Refusal
+	var refusal *core.Refusal
 	require.ErrorAs(t, err, &refusal)
 	sent := httptest.NewRecorder()
 	refusal.Respond(sent)

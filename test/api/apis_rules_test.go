@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 func TestOnlyUsersReachAOperationForUsers(t *testing.T) {

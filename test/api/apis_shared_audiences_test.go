@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 // newVersionsFixture has the APIs v1 and v2 with one audience. Both use the scope read, and only v1 uses legacy.

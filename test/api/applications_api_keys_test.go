@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/keyraft/keyraft/gateway"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/sdk/match"
+	core "github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
@@ -44,7 +44,7 @@ func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
 	b.file = filepath.Join(t.TempDir(), "gateway.cache")
 	b.startGateway()
 	t.Cleanup(func() { b.close() })
-	b.awaitReason(sdk.UnknownAPIKey, sdk.Request{APIKey: match.FormatAPIKey([32]byte{})})
+	b.awaitReason(core.UnknownAPIKey, core.Request{APIKey: match.FormatAPIKey([32]byte{})})
 	return b
 }
 
@@ -69,20 +69,20 @@ func (b *apiKeyFixture) listen() {
 }
 
 // newKey creates a key as c, and waits for the gateway's confirmation. The request is for the key's first API, or else for orders.
-func (b *apiKeyFixture) newKey(c *Client, app string, body object) (id string, r sdk.Request) {
+func (b *apiKeyFixture) newKey(c *Client, app string, body object) (id string, r core.Request) {
 	b.t.Helper()
 	apiKey := c.expectJSON(201, "POST", app+"/api-keys?wait=gateways&timeout=30", body)
 	apis, _ := body["apis"].([]string)
-	return text(apiKey, "id"), keyAt(sdk.Request{APIKey: text(apiKey, "key")}, append(apis, "orders")[0])
+	return text(apiKey, "id"), keyAt(core.Request{APIKey: text(apiKey, "key")}, append(apis, "orders")[0])
 }
 
 // keyAt returns a request to an API with the key of r.
-func keyAt(r sdk.Request, api string) sdk.Request {
-	return sdk.Request{APIKey: r.APIKey, API: api, Method: "GET", URL: "https://api.example/" + api + "/1"}
+func keyAt(r core.Request, api string) core.Request {
+	return core.Request{APIKey: r.APIKey, API: api, Method: "GET", URL: "https://api.example/" + api + "/1"}
 }
 
 // checkKey checks the gateway's decision, and that a node explains the same.
-func (b *apiKeyFixture) checkKey(name string, r sdk.Request, want sdk.Reason) {
+func (b *apiKeyFixture) checkKey(name string, r core.Request, want core.Reason) {
 	b.t.Helper()
 	ask := object{"token": r.APIKey, "api": r.API, "method": r.Method, "url": r.URL}
 	if r.ClientAddress.IsValid() {
@@ -109,13 +109,13 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	assert.Equal(t, true, apiKey["complete"])
 	again := b.Send("POST", b.app+"/api-keys?wait=gateways&timeout=30", body, "Idempotency-Key", "once")
 	assert.Equal(t, key, again.Field("key"), "a retry got %s", again.Body)
-	r := sdk.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
+	r := core.Request{APIKey: key, API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
 	b.checkKey("new", r, "")
-	b.checkKey("another API", sdk.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, sdk.WrongAPI)
-	b.checkKey("no API", sdk.Request{APIKey: key}, sdk.WrongAPI)
+	b.checkKey("another API", core.Request{APIKey: key, API: "other", Method: "GET", URL: "https://api.example/other"}, core.WrongAPI)
+	b.checkKey("no API", core.Request{APIKey: key}, core.WrongAPI)
 	got := b.AsClient("web", b.secret).Send("POST", "/oauth2/revoke", "token="+key)
 	assert.Equal(t, "unsupported_token_type", got.Field("error"), "RFC 7009 must not confirm a revocation that has no effect: %d %s", got.Status, got.Body)
-	b.checkKey("cut short", sdk.Request{APIKey: key[:50], API: "orders"}, sdk.Malformed)
+	b.checkKey("cut short", core.Request{APIKey: key[:50], API: "orders"}, core.Malformed)
 
 	b.close()
 	cached, _ := os.ReadFile(b.file)
@@ -131,19 +131,19 @@ func TestAPIKeyFromCreationToRevocation(t *testing.T) {
 	b.awaitReason("", r)
 
 	next := b.expectJSON(200, "POST", b.app+"/api-keys/"+id+"/regenerate", nil)
-	b.awaitReason(sdk.Revoked, r)
+	b.awaitReason(core.Revoked, r)
 	r.APIKey = text(next, "key")
 	b.awaitReason("", r)
 	receipt := b.expectJSON(200, "DELETE", b.app+"/api-keys/"+text(next, "id")+"?wait=gateways&timeout=30", nil)
 	assert.Equal(t, true, receipt["complete"], "receipt")
-	b.checkKey("revoked", r, sdk.Revoked)
+	b.checkKey("revoked", r, core.Revoked)
 
 	for _, member := range []string{"token", "api_key"} {
 		id, r = b.newKey(&b.Client, b.app, object{"apis": []string{"orders"}})
 		got := b.Send("POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{member: map[string]string{"token": r.APIKey, "api_key": id}[member]})
 		assert.Less(t, got.Status, 300, "revocation by %s: %s", member, got.Body)
 		assert.NotContains(t, got.Body+b.Send("GET", "/admin/v1/audit", nil).Body, r.APIKey, "revocation by %s", member)
-		b.checkKey("revoked by "+member, r, sdk.Revoked)
+		b.checkKey("revoked by "+member, r, core.Revoked)
 	}
 }
 
@@ -151,17 +151,17 @@ func TestTheSDKAndTheNodesRefuseTokensAtAnAPIThatAcceptsNone(t *testing.T) {
 	t.Parallel()
 	b := newAPIKeyFixture(t)
 	_, withKey := b.newKey(&b.Client, b.app, object{"apis": []string{"orders"}})
-	withToken := keyAt(sdk.Request{}, "orders")
+	withToken := keyAt(core.Request{}, "orders")
 	secret := text(b.create("clients", object{"client_id": "job", "grant_types": []string{"client_credentials"}}), "client_secret")
 	withToken.Token = b.AsClient("job", secret).Expect(200, "POST", "/oauth2/token", "grant_type=client_credentials").Field("access_token")
 	b.awaitReason("", withToken)
 	b.Expect(200, "PATCH", "/admin/v1/apis/orders", object{"access_tokens": false})
-	b.awaitReason(sdk.KeyManagerNotAtAPI, withToken)
+	b.awaitReason(core.KeyManagerNotAtAPI, withToken)
 	explanation := b.Expect(200, "POST", "/admin/v1/explain", object{"token": withToken.Token, "api": "orders"})
 	assert.Contains(t, explanation.Field("detail"), "accepts no tokens")
 	withKey.Token = "of-the-backend"
 	assert.Empty(t, b.reason(withKey))
-	_, err := b.g.Validate(t.Context(), keyAt(sdk.Request{}, "orders"))
+	_, err := b.g.Validate(t.Context(), keyAt(core.Request{}, "orders"))
 	assert.ErrorContains(t, err, "accepts only API keys")
 }
 
@@ -180,15 +180,15 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 	for _, c := range []struct {
 		name, api string
 		header    []string
-		want      sdk.Reason
+		want      core.Reason
 	}{
 		{"WSO2's header", "orders", []string{"ApiKey", free.APIKey}, ""},
 		{"the usual header", "orders", []string{"X-API-Key", free.APIKey}, ""},
 		{"the API's header", "other", []string{"X-Shop-Key", own.APIKey}, ""},
 		{"the API's second header", "other", []string{"Api-Key", own.APIKey}, ""},
 		{"as Bearer", "orders", []string{"Authorization", "bearer " + free.APIKey}, ""},
-		{"as DPoP", "orders", []string{"Authorization", "DPoP " + free.APIKey}, sdk.WrongType},
-		{"as Bearer, which the API does not list", "other", []string{"Authorization", "Bearer " + own.APIKey}, sdk.WrongType},
+		{"as DPoP", "orders", []string{"Authorization", "DPoP " + free.APIKey}, core.WrongType},
+		{"as Bearer, which the API does not list", "other", []string{"Authorization", "Bearer " + own.APIKey}, core.WrongType},
 		{"repeated as Bearer", "other", []string{"Authorization", "Bearer " + own.APIKey, "Api-Key", own.APIKey}, ""},
 		{"as Bearer beside a backend's key", "orders", []string{"Authorization", "Bearer " + free.APIKey, "X-API-Key", "x"}, ""},
 		{"as Bearer beside another key", "orders", []string{"Authorization", "Bearer " + free.APIKey, "ApiKey", bound.APIKey}, "bad_request"},
@@ -196,11 +196,11 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 		{"not the API's header", "other", []string{"ApiKey", own.APIKey}, "no_token"},
 		{"in the query", "orders", []string{"X-Forwarded-Uri", "/orders/1?apikey=" + free.APIKey}, "no_token"},
 		{"two keys", "orders", []string{"ApiKey", free.APIKey, "X-API-Key", bound.APIKey}, "bad_request"},
-		{"a token counts, not the key", "orders", []string{"ApiKey", free.APIKey, "Authorization", "Bearer a.b.c"}, sdk.Malformed},
+		{"a token counts, not the key", "orders", []string{"ApiKey", free.APIKey, "Authorization", "Bearer a.b.c"}, core.Malformed},
 		{"inside the network", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "10.0.0.1, 192.0.2.7"}, ""},
 		{"IPv4-mapped", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "::ffff:192.0.2.7"}, ""},
-		{"forged address", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "192.0.2.7, 10.0.0.1"}, sdk.WrongNetwork},
-		{"unknown address", "orders", []string{"ApiKey", bound.APIKey}, sdk.WrongNetwork},
+		{"forged address", "orders", []string{"ApiKey", bound.APIKey, "X-Forwarded-For", "192.0.2.7, 10.0.0.1"}, core.WrongNetwork},
+		{"unknown address", "orders", []string{"ApiKey", bound.APIKey}, core.WrongNetwork},
 	} {
 		got := proxy.Send("GET", "/validate", nil, append([]string{"X-Keyraft-Api", c.api}, c.header...)...)
 		reason := got.Header.Get("X-Keyraft-Reason")
@@ -231,14 +231,14 @@ func TestAPIKeyAtTheListeners(t *testing.T) {
 		assert.Equal(t, want, got.GetOkResponse() != nil, "gRPC from %q: %v", source, got)
 	}
 	bound.ClientAddress = netip.MustParseAddr("198.51.100.1")
-	b.checkKey("outside the network", bound, sdk.WrongNetwork)
+	b.checkKey("outside the network", bound, core.WrongNetwork)
 }
 
 // checkWSO2Codes checks the error codes of the profile wso2. The keys free and bound belong to the API orders.
 func (b *apiKeyFixture) checkWSO2Codes(proxy *Client, free, bound, ofOther string) {
 	b.t.Helper()
 	b.Await(200, "PATCH", "/admin/v1/apis/other", object{"api_keys": false})
-	b.awaitReason(sdk.APIKeysOff, sdk.Request{APIKey: ofOther, API: "other"})
+	b.awaitReason(core.APIKeysOff, core.Request{APIKey: ofOther, API: "other"})
 	for _, c := range []struct {
 		name, api, header, key, code string
 		status                       int
@@ -291,13 +291,13 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 
 	_, r = b.newKey(&b.Client, b.app, object{"apis": []string{"closed"}})
 	b.Await(200, "DELETE", subscription+awaitGateways, nil)
-	b.awaitReason(sdk.NotSubscribed, r)
+	b.awaitReason(core.NotSubscribed, r)
 	for _, c := range []struct {
 		change object
-		want   sdk.Reason
+		want   core.Reason
 	}{
 		{object{"subscription": "open"}, ""},
-		{object{"api_keys": false}, sdk.APIKeysOff},
+		{object{"api_keys": false}, core.APIKeysOff},
 		{object{"api_keys": true}, ""},
 		{object{"enabled": false}, "api_disabled"},
 	} {
@@ -310,7 +310,7 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 func TestWhatEndsAnAPIKey(t *testing.T) {
 	t.Parallel()
 	b := newAPIKeyFixture(t)
-	ends := func(name string, r sdk.Request, change func()) {
+	ends := func(name string, r core.Request, change func()) {
 		t.Helper()
 		b.awaitReason("", r)
 		change()
@@ -325,7 +325,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	acme := b.forTenant("acme")
 	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders", "subscription": "open"})
 	_, r = b.newKey(acme, acme.createApp("Shop"), object{"apis": []string{"orders"}})
-	b.checkKey("another tenant's key", r, sdk.UnknownAPIKey)
+	b.checkKey("another tenant's key", r, core.UnknownAPIKey)
 	r.Tenant = "acme"
 	ends("suspending the tenant", r, func() { b.Await(200, "PATCH", "/admin/v1/tenants/acme", object{"enabled": false}) })
 
@@ -337,7 +337,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	_, fresh = b.newKey(acme, acme.createApp("Shop"), object{"apis": []string{"orders"}})
 	fresh.Tenant = "acme"
 	b.awaitReason("", fresh)
-	assert.Equal(t, sdk.UnknownAPIKey, b.reason(r), "the key of a deleted tenant, in a new tenant with the same ID")
+	assert.Equal(t, core.UnknownAPIKey, b.reason(r), "the key of a deleted tenant, in a new tenant with the same ID")
 }
 
 // TestWhoGetsTheHashesOfAPIKeys checks that neither an older gateway nor the gateway of another tenant gets them.

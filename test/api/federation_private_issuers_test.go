@@ -17,7 +17,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 

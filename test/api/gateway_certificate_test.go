@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/gateway"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -73,7 +73,7 @@ func TestAGatewayWithACertificate(t *testing.T) {
 		token, _ := s.AsClient(format, secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").
 			JSON["access_token"].(string)
 		accepts := func() bool {
-			_, err = g.Validate(ctx, sdk.Request{Token: token})
+			_, err = g.Validate(ctx, core.Request{Token: token})
 			return err == nil
 		}
 		assert.True(t, testwait.Poll(accepts), "%s: %v", format, err)

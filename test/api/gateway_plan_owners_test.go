@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/plans"
-	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
 // ownedApp is a developer's application with a client at the key manager acme.

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/apis/counts"
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/plans"
-	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 // TestTokensForOthersAreRefused checks the audience rule of a gateway without settings, of a gateway

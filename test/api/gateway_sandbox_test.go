@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/gateway"
-	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	core "github.com/keyraft/keyraft/internal/gateway"
 )
 
 func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
@@ -50,7 +50,7 @@ func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
 	b.linkAtAcme(app, "SANDBOX", "sandbox")
 	for _, name := range []string{"orders", "stock"} {
 		b.create("apis", object{"name": name, "context": "/" + name, "subscription": "open", "sandbox": true})
-		b.awaitReason("", sdk.Request{Token: b.partners["acme"].Token("k1", nil), API: name})
+		b.awaitReason("", core.Request{Token: b.partners["acme"].Token("k1", nil), API: name})
 	}
 	with := func(keyType string) *Client {
 		return NewClient(t, "http://"+listener.Addr().String(), "").As("Bearer " + b.partners["acme"].Token("k1", object{"azp": keyType}))

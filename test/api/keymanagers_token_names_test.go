@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )

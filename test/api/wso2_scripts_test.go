@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 // pizzaProject follows the api.yaml of PizzaShackAPI-1.0.0 in the test data of wso2/product-apim-tooling.

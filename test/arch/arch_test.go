@@ -33,19 +33,21 @@ var allowedImports = map[string][]string{
 	"fsm/state":   {"storage", "internal/oauth", "internal/outside", "internal/subscription", "internal/plans"},
 
 	// Other programs link whatever the SDK imports.
-	"sdk/...": {},
-	"sdk/gateway": {"sdk/gateway/wire", "sdk/verify", "sdk/match", "internal/crypto/clientcert", "internal/oauth", "internal/outside",
-		"internal/net/anyquery", "internal/subscription", "internal/plans"},
-	"sdk/gateway/gossip": {"sdk/gateway", "internal/net/gossip", "internal/net/member"},
-	"sdk/gateway/wire":   {"internal/plans", "sdk/match", "sdk/verify", "internal/outside"},
-	"sdk/match":          {"internal/oauth", "internal/outside", "internal/subscription", "internal/plans"},
-	"sdk/verify":         {"internal/net/fetchcache", "internal/oauth", "internal/limit/fairshare", "internal/outside"},
+	"sdk/...":            {},
+	"sdk/gateway":        {"internal/gateway"},
+	"sdk/gateway/gossip": {"sdk/gateway", "internal/gateway/gossip"},
+	"internal/gateway": {"internal/gateway/wire", "internal/verify", "internal/match", "internal/crypto/clientcert",
+		"internal/oauth", "internal/outside", "internal/net/anyquery", "internal/subscription", "internal/plans"},
+	"internal/gateway/gossip": {"internal/gateway", "internal/net/gossip", "internal/net/member"},
+	"internal/gateway/wire":   {"internal/plans", "internal/match", "internal/verify", "internal/outside"},
+	"internal/match":          {"internal/oauth", "internal/outside", "internal/subscription", "internal/plans"},
+	"internal/verify":         {"internal/net/fetchcache", "internal/oauth", "internal/limit/fairshare", "internal/outside"},
 
 	// A connector knows neither the state nor another vendor. The built-in one calls package clients instead of a server.
 	"keymanagers/connectors": {"keymanagers/...", "internal/..."},
 	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "sdk/plugin", "internal/crypto/seal",
 		"internal/crypto/privatekey"},
-	"keymanagers/connectors/builtin": {"keymanagers", "sdk/match", "clients", "fsm/state", "fsm/command",
+	"keymanagers/connectors/builtin": {"keymanagers", "internal/match", "clients", "fsm/state", "fsm/command",
 		"internal/oauth", "internal/crypto/seal"},
 	"examples/hydra": {"sdk/plugin"},
 }
@@ -73,6 +75,9 @@ var forbiddenImports = []struct {
 var serviceFolders = []string{
 	"httpapi/...", "apis/...", "keymanagers/...", "grants/...", "identity/...", "clients/...", "tokens/...", "tenants/...",
 }
+
+// sdkFolders are the SDK and the packages behind it.
+var sdkFolders = []string{"sdk/...", "internal/gateway/...", "internal/match", "internal/verify"}
 
 // forEveryPackage lists the helpers for errors, caches, timers and traces, which need no rule.
 var forEveryPackage = []string{
@@ -234,7 +239,7 @@ func checkImport(f file, imported string) error {
 	if f.test {
 		// Tests may import more, but the SDK's tests must not pull cluster into its users' go mod tidy.
 		wholeNodes := []string{"apitest", "testcluster", "testnode", "testserver"}
-		if strings.HasPrefix(f.pkg, "sdk/") && slices.Contains(wholeNodes, filepath.Base(imported)) {
+		if covers(sdkFolders, f.pkg) && slices.Contains(wholeNodes, filepath.Base(imported)) {
 			return fmt.Errorf("%s: a test of the SDK must not import %s; put it into test/cluster", f.path, imported)
 		}
 		return nil
@@ -266,7 +271,7 @@ func TestWrongImportsAreFound(t *testing.T) {
 		{"grants/authorize", "cluster"},
 		{"httpapi", "storage"},
 		{"gateway", "fsm/state"},
-		{"fsm", "sdk/verify"},
+		{"fsm", "internal/verify"},
 		{"sdk/plugin", "internal/oauth"},
 		{"keymanagers/connectors/okta", "keymanagers/connectors/keycloak"},
 	} {
@@ -336,7 +341,7 @@ func usesOnlyDurations(f file) bool {
 // TestGatewayLinksLittle checks that the gateway SDK does not depend on the storage engine, raft, the
 // server or gossip.
 func TestGatewayLinksLittle(t *testing.T) {
-	for _, pkg := range []string{"sdk/gateway", "sdk/gateway/wire", "sdk/verify", "sdk/match"} {
+	for _, pkg := range []string{"sdk/gateway", "internal/gateway/wire", "internal/verify", "internal/match"} {
 		out, err := exec.Command("go", "list", "-deps", module+pkg).Output()
 		require.NoError(t, err, "go list -deps %s", pkg)
 		for _, dep := range strings.Fields(string(out)) {

@@ -22,8 +22,8 @@ import (
 	_ "github.com/keyraft/keyraft/sdk/plugin"
 )
 
-// updateSchema appends fields and methods that are new; it never removes a line.
-var updateSchema = flag.Bool("update", false, "append new protobuf fields to testdata/schema_v1.txt")
+// update adds fields and methods that are new to the schema's list, and never removes a line from it.
+var update = flag.Bool("update", false, "bring the lists in testdata up to date")
 
 // TestProtobufSchema checks that every released field of the records, commands and node protocol keeps its
 // number, type and label. Old logs must replay, and different versions run in one cluster (I8). Add lines to
@@ -31,7 +31,7 @@ var updateSchema = flag.Bool("update", false, "append new protobuf fields to tes
 func TestProtobufSchema(t *testing.T) {
 	path := filepath.Join("testdata", "schema_v1.txt")
 	raw, err := os.ReadFile(path)
-	if err != nil && !(*updateSchema && os.IsNotExist(err)) {
+	if err != nil && !(*update && os.IsNotExist(err)) {
 		t.Fatal(err)
 	}
 	var kept []string
@@ -56,7 +56,7 @@ func TestProtobufSchema(t *testing.T) {
 	if len(fresh) == 0 {
 		return
 	}
-	if !*updateSchema {
+	if !*update {
 		t.Errorf("%d lines of schema are new, the first is %q: see \"Change a .proto file\" in docs/internals/recipes.md", len(fresh), fresh[0])
 		return
 	}
@@ -104,7 +104,7 @@ func TestRecordsAndCommandsAreDeterministic(t *testing.T) {
 }
 
 // handwrittenProto is the only .proto file without generated code (ADR 16).
-const handwrittenProto = "sdk/gateway/wire/delta.proto"
+const handwrittenProto = "internal/gateway/wire/delta.proto"
 
 // protoFiles returns all .proto files except handwrittenProto, sorted by path. Each must be linked into this
 // test so that its fields are checked.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 )
 
 // TestNodeTellsGatewaysItsAge checks that a node without a leader tells gateways for how long it has had

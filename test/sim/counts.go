@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/apis/counts"
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 // countingEvery says which histories count calls. Such a history lasts some 20 seconds longer, to include the leader's log of counts.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 // maxStaleness is the gateways' setting, and the smallest that they allow.

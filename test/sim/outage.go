@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 // This file holds the faults and checks for outage mode (I10). Each history uses a new tenant. The usual requests

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 )
 
 // requestTimeout is how long a client waits for a response.

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/sim/seed"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/verify"
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 

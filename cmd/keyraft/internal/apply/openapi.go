@@ -18,7 +18,7 @@ import (
 
 	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // A file names an API's OpenAPI document by its path, and the server shows a digest. Plans compare digests, and only a request

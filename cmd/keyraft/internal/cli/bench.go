@@ -47,6 +47,8 @@ func newBenchCommand(c console) *cobra.Command {
 		Long: `Put load on a cluster and measure rates and latencies. The load issues and revokes real
 tokens, so use a cluster that can afford to be slow for a while.
 
+This command is not stable: its flags and output can change in any release.
+
 Workloads
   jwt         issue JWT access tokens (client credentials): one signature, no write
   opaque      issue opaque tokens: one committed write; the client must be

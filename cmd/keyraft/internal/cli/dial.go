@@ -26,8 +26,8 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/sdk/admin"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (

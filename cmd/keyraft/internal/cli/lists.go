@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/sdk/admin"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // Tables are for people, and leave out what only programs need. --output json has everything, as the admin API names it.

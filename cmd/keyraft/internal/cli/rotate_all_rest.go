@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/sdk/admin"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // print writes one line, unless the result is wanted as JSON.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/admin"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/server/config"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
-	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/match"
+	"github.com/keyraft/keyraft/internal/verify"
 )
 
 // inspection holds a locally decoded JWT and, if keys were given, the result of verifying its signature.

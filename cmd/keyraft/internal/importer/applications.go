@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/apis/applications"
+	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/sdk/admin"
-	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const applicationsPath = "/devportal/v1/applications"

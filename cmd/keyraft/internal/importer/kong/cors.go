@@ -6,7 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer/routes"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // literalOrigin matches an origin that Kong does not take for a regular expression.

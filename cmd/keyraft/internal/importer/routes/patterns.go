@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // Marks stand for what is no fixed text in a path or an expanded pattern. No real path has control characters.

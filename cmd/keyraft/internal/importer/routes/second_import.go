@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // otherMethod stands for the methods that no operation names.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/match"
 )
 
 // Migrate stores the gateway's plans, APIs and consumers. It returns only errors that stop the whole import.

@@ -1,0 +1,140 @@
+package gateway_test
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/gateway"
+	"github.com/keyraft/keyraft/internal/gateway/wire"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
+)
+
+// putAPI publishes an enabled API with the operations /orders and, for everybody, /health. members adds to its JSON.
+func (c *fakeCluster) putAPI(name, members string) {
+	const form = `{"tenant":"default","name":%q,"enabled":true,"key_managers":"all",%s,
+		"operations":[{"method":"*","path":"/orders"},{"method":"*","path":"/health","public":true}]}`
+	c.append(wire.Event{Tenant: "default", Kind: wire.KindAPI, Target: name, Data: fmt.Appendf(nil, form, name, members)})
+}
+
+func reasonAtAPI(t *testing.T, g *gateway.Gateway, api, path, token string) gateway.Reason {
+	_, err := g.Validate(t.Context(), gateway.Request{Token: token, API: api, Method: "GET", URL: path})
+	return reasonOrNone(err)
+}
+
+const unknownFeature = `"requires":["scope_sets","quota"],"quota":{"per_day":5}`
+
+func TestAnAPIThatRequiresAnUnknownFeatureIsClosed(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		c.putAPI("plain", `"requires":["scope_sets"],"colour":"blue"`)
+		c.putAPI("metered", `"requires":[]`)
+		var said lockedBuffer
+		cfg := c.config(c.start())
+		cfg.Logger = slog.New(slog.NewTextHandler(&said, nil))
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		token := c.mint(nil)
+		require.Empty(t, reasonAtAPI(t, g, "metered", "/orders", token), "before it requires the feature")
+
+		c.putAPI("metered", unknownFeature)
+		waitForSync(t, g, c)
+		assert.Equal(t, gateway.APIUnsupported, reasonAtAPI(t, g, "metered", "/orders", token), "a cached token")
+		assert.Equal(t, gateway.APIUnsupported, reasonAtAPI(t, g, "metered", "/orders", c.mint(nil)), "a new token")
+		assert.Equal(t, gateway.NoToken, reasonAtAPI(t, g, "metered", "/health", ""), "a public operation")
+		assert.Contains(t, said.String(), `upgrade the gateway" tenant=default name=metered features=[quota]`)
+		assert.Empty(t, reasonAtAPI(t, g, "plain", "/orders", token), "another API, with a member that is not required")
+		assert.Empty(t, reasonAtAPI(t, g, "plain", "/health", ""), "another API's public operation")
+
+		c.putAPI("metered", `"requires":[]`)
+		waitForSync(t, g, c)
+		assert.Empty(t, reasonAtAPI(t, g, "metered", "/orders", token), "after it has dropped the feature")
+	})
+}
+
+func TestTheCacheFileKeepsAnAPIWithAnUnknownFeatureWhole(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		c.putAPI("plain", `"requires":[]`)
+		c.putAPI("metered", unknownFeature)
+		c.putAPI("freed", `"requires":["tolls"]`)
+		cfg := c.config(c.start())
+		cfg.FailMode, cfg.CacheFile = gateway.FailOpen, filepath.Join(t.TempDir(), "cache")
+		g, stop := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		c.putAPI("late", unknownFeature)
+		c.putAPI("freed", `"requires":[]`)
+		waitForSync(t, g, c)
+		stop()
+
+		for _, source := range []string{"the tail", "the rewritten file"} {
+			g, err := gateway.New(cfg) // it asks no node before it runs
+			require.NoError(t, err)
+			for api, want := range map[string]gateway.Reason{
+				"plain": "", "freed": "", "metered": gateway.APIUnsupported, "late": gateway.APIUnsupported,
+			} {
+				assert.Equal(t, want, reasonAtAPI(t, g, api, "/orders", c.mint(nil)), "%s from %s", api, source)
+			}
+			stop := runGateway(t, g)
+			c.revoke("client", "other")
+			waitForSync(t, g, c)
+			stop()
+		}
+		file, err := os.ReadFile(cfg.CacheFile)
+		require.NoError(t, err)
+		assert.Equal(t, 2, bytes.Count(file, []byte(unknownFeature)), "a gateway that knows the feature needs its members")
+		assert.NotContains(t, string(file), "tolls", "the file was not written anew")
+	})
+}
+
+func TestAKeyManagerThatRequiresAnUnknownFeatureIsDisabled(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		for name, requires := range map[string][]string{"plain": nil, "strict": {"bound_claims"}} {
+			data, _ := wire.EncodeData(wire.Manager{
+				Tenant: "default", Name: name, ID: c.head + 1, Enabled: true, Requires: requires,
+				Issuers: []string{"https://" + name}, JWKS: c.jwks(), SelfValidateJWT: true,
+			})
+			c.append(wire.Event{Tenant: "default", Kind: wire.KindManager, Target: name, Data: data})
+		}
+		var said lockedBuffer
+		cfg := c.config(c.start())
+		cfg.Logger = slog.New(slog.NewTextHandler(&said, nil))
+		g, _ := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		assertReason(t, g, c.mint(map[string]any{"iss": "https://plain"}), "")
+		assertReason(t, g, c.mint(map[string]any{"iss": "https://strict"}), gateway.KeyManagerDisabled)
+		assert.Contains(t, said.String(), "key_manager=strict features=[bound_claims]")
+	})
+}
+
+func TestACacheFileOfAnotherFormatIsIgnored(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		cfg := c.config(c.start())
+		cfg.FailMode, cfg.CacheFile = gateway.FailOpen, filepath.Join(t.TempDir(), "cache")
+		g, stop := startGateway(t, cfg)
+		waitForSync(t, g, c)
+		stop()
+		file, err := os.ReadFile(cfg.CacheFile)
+		require.NoError(t, err)
+		content, ok := bytes.CutPrefix(file, []byte("KRGCF\x01"))
+		require.True(t, ok)
+		for magic, want := range map[string]gateway.Reason{"KRGCF\x01": "", "KRGCF\x02": gateway.NotSynced, "OTHER\x01": gateway.NotSynced} {
+			require.NoError(t, os.WriteFile(cfg.CacheFile, append([]byte(magic), content...), 0o600))
+			g, err := gateway.New(cfg)
+			require.NoError(t, err)
+			assert.Equal(t, want, rejectionReason(g, c.mint(nil)), "%q", magic)
+		}
+	})
+}
