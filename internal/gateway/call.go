@@ -72,9 +72,10 @@ func (a *account) shareWith(caller string, isUser bool) {
 // Check is the first half of Validate: it checks everything but the caller's plan, and counts only a refusal. Use it if you need the
 // figures of a limit or charge model tokens, or may still refuse the request. Then call either Count or Refuse, once. Errors have type
 // *Refusal.
-func (g *Gateway) Check(ctx context.Context, r Request) (Call, error) { return g.checkCall(ctx, &r) }
+func (g *Gateway) Check(ctx context.Context, r Request) (Call, error) { return g.CheckInPlace(ctx, &r) }
 
-func (g *Gateway) checkCall(ctx context.Context, r *Request) (Call, error) {
+// CheckInPlace is Check for a caller that has its own copy of the request. It changes r, which must not be checked again.
+func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
 	e, refusal := g.decideSafely(ctx, r)
 	if refusal != nil {
 		refusal = g.addCaller(refusal, e, r)

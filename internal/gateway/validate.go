@@ -27,7 +27,7 @@ const maxTargets = 8 // kinds that a JWT can be revoked by
 // A request that names an API counts as one call of its caller, and is refused with the status 429 if the caller's plan has no room
 // for it. Check gives more control over that.
 func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err error) {
-	call, err := g.checkCall(ctx, &r)
+	call, err := g.CheckInPlace(ctx, &r)
 	if err != nil {
 		return nil, err
 	}
