@@ -50,7 +50,7 @@ golden: ## record the golden files and the schema anew; only until the first tag
 	@test -z "$$(git tag --list 'v[0-9]*' --merged HEAD)" || { echo "there is a release, whose files must stay; see docs/internals/recipes.md"; exit 2; }
 	rm -rf fsm/testdata/*_v1.* fsm/testdata/v1 test/arch/testdata/schema_v1.txt
 	$(GO) test -vet=off -count=1 ./fsm -run '^(TestGolden|TestFirstVersionOpens)$$' -write-golden
-	$(GO) test -vet=off -count=1 ./test/arch -run '^TestProtobufSchema$$' -update
+	$(GO) test -vet=off -count=1 ./test/arch -run '^TestProtobuf(Schema|Classes)$$' -update
 
 .PHONY: upgrade-data
 upgrade-data: ## record a data folder and a backup of the release TAG as test data (Linux)

@@ -295,8 +295,7 @@ func validateBatch(b *peer.Batch) error {
 		if err != nil {
 			return err
 		}
-		switch e.Kind {
-		case command.KindBootstrap, command.KindTermStart, command.KindClockAdvance:
+		if e.Kind.Class().LeaderOnly {
 			return fmt.Errorf("a node can't forward command kind %d", e.Kind)
 		}
 		if _, err := e.Decode(); err != nil {

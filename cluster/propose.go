@@ -126,16 +126,10 @@ func tenantOf(c command.Command) string {
 // callerOf returns the name under which a command waits within its tenant's queue. Each client's opaque tokens
 // have a name, revocations share one name, and all other commands share the name "".
 func callerOf(c command.Command) string {
-	kind := c.Kind()
-	switch c := c.(type) {
-	case *command.IssueOpaque:
+	if c, ok := c.(*command.IssueOpaque); ok {
 		return c.GetToken().GetClientId()
-	case *command.Audited:
-		kind = command.Kind(c.GetOf())
 	}
-	switch kind {
-	case command.KindRevoke, command.KindEndGrant, command.KindEndSession, command.KindDeleteConsent,
-		command.KindEndProviderLogin, command.KindSwitchProviderAccount:
+	if command.ClassOf(c).Revocation {
 		return callerRevocations
 	}
 	return ""

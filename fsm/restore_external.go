@@ -2,7 +2,8 @@ package fsm
 
 import (
 	"cmp"
-	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -53,9 +54,6 @@ func (r *restore) cannotReturn(backup *state.ApplicationKey) bool {
 
 // followExternalClients corrects the keys that were taken from the backup by what has happened to their clients since.
 func (r *restore) followExternalClients() {
-	isAtServer := func(f RestoreField) bool {
-		return slices.Contains([]string{"grant_types", "redirect_uris", "scopes", "settings", "sealed", "state"}, f.Name)
-	}
 	r.eachChangedKey(func(backup, running, restored *state.ApplicationKey) {
 		switch {
 		case restored == nil:
@@ -66,7 +64,7 @@ func (r *restore) followExternalClients() {
 			r.warn("the application %q of the tenant %q gets a key back, but its client %q at the key manager %q "+
 				"may have been changed, revoked or deleted; check it, or replace the key",
 				restored.GetApplication(), restored.GetTenant(), restored.GetConsumerKey(), restored.GetKeyManager())
-		case running.GetConsumerKey() == restored.GetConsumerKey() && slices.ContainsFunc(diffRecords(running, restored), isAtServer):
+		case running.GetConsumerKey() == restored.GetConsumerKey() && !proto.Equal(partAtServer(running), partAtServer(restored)):
 			// The server may accept only the latest registration token.
 			restored.Sealed, restored.SecretExpiresAt, restored.Generation = running.GetSealed(), running.GetSecretExpiresAt(), r.index
 			restored.SecretReplacedAt = running.GetSecretReplacedAt()
@@ -76,6 +74,14 @@ func (r *restore) followExternalClients() {
 				restored.GetConsumerKey(), restored.GetKeyManager(), restored.GetApplication(), restored.GetTenant())
 		}
 	})
+}
+
+// partAtServer returns the fields of k that mirror its client at the key manager.
+func partAtServer(k *state.ApplicationKey) *state.ApplicationKey {
+	return &state.ApplicationKey{
+		GrantTypes: k.GetGrantTypes(), RedirectUris: k.GetRedirectUris(), Scopes: k.GetScopes(),
+		Settings: k.GetSettings(), Sealed: k.GetSealed(), State: k.GetState(),
+	}
 }
 
 // followQueue discards the changes that were sent or dropped since the backup. It keeps those that are queued now and

@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // RestoreField is one difference between two versions of a record. A list has Added and Removed, any other field From and To,
@@ -20,54 +22,18 @@ type RestoreField struct {
 	GivesAccess    bool // it may
 }
 
-// fieldSet lists fields by name, or as Message.name.
-type fieldSet []string
-
-func (set fieldSet) has(f protoreflect.FieldDescriptor) bool {
-	return slices.Contains(set, string(f.Name())) || slices.Contains(set, string(f.Parent().Name()+"."+f.Name()))
-}
-
-var (
-	// The state machine keeps these about the past, which no restore undoes. A number keeps the higher value.
-	highWaterMarks = fieldSet(strings.Fields(`longest_lifetime longest_access_lifetime longest_session sessions_after sessions_head
-		link_version idle_before unmarked_until tokens_after proved_at`))
-	presentState = fieldSet(strings.Fields(`unused_until lease former_outage switch_over key_set
-		Application.suspended`))
-	// These change by themselves, or with another field.
-	unlistedFields = slices.Concat(highWaterMarks, presentState, strings.Fields(`generation created_at updated_at used_at granted_at
-		fetched_at counter password_changed_at reset_hash reset_until key email_key disabled_by restored last_import alg_changes
-		normal_audience assigned_scopes store_roles store_groups mapped_roles mapped_by stopped_at stop_reason head seq until attempts
-		client_generation registration_token_key secret_replaced_at reset_at copied_from`))
-
-	// Bytes are secret too, unless they are in publicBytes.
-	secretTexts = fieldSet(strings.Fields(`password secrets sealed client_secret bearer_token bind_password keytab software_statement`))
-	publicBytes = fieldSet(strings.Fields(`json jwks metadata certificates ca_certificates client_certificate authorities former_keys`))
-
-	// Any change may give access, but for those that these sets rule out.
-	descriptions = fieldSet(strings.Fields(`display_name description given_name family_name locale branding logo_uri policy_uri tos_uri
-		contacts software_version password_help_text Client.name Client.uri User.name Application.name APIKey.name Credential.name
-		IdentityProvider.order API.address API.title Branding.name accent background`))
-	restrictions = fieldSet(strings.Fields(`disabled suspended keys_off require_par require_pkce require_request_object dpop_bound tls_bound
-		tokens_off disabled_by_admin assigned_only refuse_unknown_scopes second_factor must_change_password sandbox_only signed_up`))
-	permissions = fieldSet(strings.Fields(`skip_consent introspect_any introspect_audience exchange_impersonation operates_cluster open
-		token_exchange provision make_developers make_partners API.partners public_docs link_email trust_email email_verified
-		every_key_manager all_users allow_cookies`))
-	// A shorter list of these allows less, also an empty one.
-	rightLists = fieldSet(strings.Fields(`User.roles User.groups entitlements Group.roles includes Application.groups shares shared_with
-		Client.roles Client.groups redirect_uris post_logout_redirect_uris allowed_origins exchange_subjects extra_audiences hosts
-		Consent.scopes Consent.resources Consent.claims Terms.scopes`))
-	// A shorter list of these allows less, but an empty one may allow all.
-	limitLists = fieldSet(strings.Fields(`Client.scopes ApplicationKey.scopes grant_types response_types only_roles Scope.roles
-		ServiceProvider.roles clients TrustedIssuer.scopes CrossAppRule.scopes`))
-)
-
 // keepBookkeeping gives a record of the backup what the state machine has noted in its newest version.
 func keepBookkeeping(record, newest protoreflect.Message) {
 	fields := record.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if presentState.has(f) || highWaterMarks.has(f) && numberOf(newest.Get(f)) > numberOf(record.Get(f)) {
-			copyFields(record, newest, f.Name())
+		switch state.ClassOf(f).Bookkeeping {
+		case state.Bookkeeping_PRESENT:
+			copyField(record, newest, f)
+		case state.Bookkeeping_HIGH_WATER:
+			if numberOf(newest.Get(f)) > numberOf(record.Get(f)) {
+				copyField(record, newest, f)
+			}
 		}
 	}
 }
@@ -79,12 +45,10 @@ func numberOf(v protoreflect.Value) int64 {
 	return v.Int()
 }
 
-func copyFields(to, from protoreflect.Message, names ...protoreflect.Name) {
-	for _, name := range names {
-		f := to.Descriptor().Fields().ByName(name)
-		if to.Clear(f); from.Has(f) {
-			to.Set(f, from.Get(f))
-		}
+func copyField(to, from protoreflect.Message, f protoreflect.FieldDescriptor) {
+	to.Clear(f)
+	if from.Has(f) {
+		to.Set(f, from.Get(f))
 	}
 }
 
@@ -97,9 +61,13 @@ func diffMessages(prefix string, from, to protoreflect.Message) (all []RestoreFi
 	fields := from.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
-		if unlistedFields.has(f) || from.Has(f) == to.Has(f) && from.Get(f).Equal(to.Get(f)) {
+		if state.ClassOf(f).Bookkeeping != state.Bookkeeping_NO_BOOKKEEPING {
 			continue
 		}
+		if from.Has(f) == to.Has(f) && from.Get(f).Equal(to.Get(f)) {
+			continue
+		}
+
 		change := RestoreField{Name: prefix + string(f.Name())}
 		switch {
 		case isSecret(f):
@@ -125,25 +93,26 @@ func diffMessages(prefix string, from, to protoreflect.Message) (all []RestoreFi
 }
 
 func mayGiveAccess(f protoreflect.FieldDescriptor, from, to protoreflect.Value, change RestoreField) bool {
-	switch {
-	case descriptions.has(f):
+	switch state.ClassOf(f).Access {
+	case state.Access_DESCRIPTIVE:
 		return false
-	case restrictions.has(f):
+	case state.Access_RESTRICTION:
 		return !to.Bool()
-	case permissions.has(f):
+	case state.Access_PERMISSION:
 		return to.Bool()
-	case rightLists.has(f):
+	case state.Access_RIGHTS:
 		return len(change.Added) > 0
-	case limitLists.has(f):
+	case state.Access_LIMITS:
 		return len(change.Added) > 0 || to.List().Len() == 0
-	case strings.HasSuffix(string(f.Name()), "_lifetime"): // 0 is a default
+	case state.Access_LIFETIME:
 		return to.Int() == 0 || to.Int() > from.Int()
 	}
 	return true
 }
 
 func isSecret(f protoreflect.FieldDescriptor) bool {
-	return secretTexts.has(f) || f.Kind() == protoreflect.BytesKind && !publicBytes.has(f)
+	secrecy := state.ClassOf(f).Secrecy
+	return secrecy == state.Secrecy_SECRET || secrecy == state.Secrecy_CONCEALED
 }
 
 func formatField(f protoreflect.FieldDescriptor, m protoreflect.Message) string {
@@ -152,7 +121,7 @@ func formatField(f protoreflect.FieldDescriptor, m protoreflect.Message) string 
 		return strings.Join(formatItems(f, m), ",")
 	case f.HasPresence() && !m.Has(f):
 		return ""
-	case strings.HasSuffix(string(f.Name()), "_lifetime") && !m.Has(f):
+	case state.ClassOf(f).Access == state.Access_LIFETIME && !m.Has(f):
 		return "default"
 	}
 	return formatItem(f, m.Get(f))
@@ -179,7 +148,7 @@ func formatItem(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 		}
 		return "{" + strings.Join(parts, " ") + "}"
 	case []byte:
-		if len(value) == 0 || f.Name() == "json" {
+		if len(value) == 0 || state.ClassOf(f).Secrecy == state.Secrecy_PUBLIC_TEXT {
 			return string(value)
 		}
 		return fmt.Sprintf("sha256:%.4x", sha256.Sum256(value))

@@ -173,24 +173,32 @@ func (r *restore) keepSecrets(record, newest proto.Message) {
 	copySecrets(record.ProtoReflect(), newest.ProtoReflect())
 }
 
-// secretFields lists the secrets of users and those for other servers, with the fields that belong to them.
-var secretFields = fieldSet(strings.Fields(`password password_changed_at must_change_password second_factor reset_hash reset_until
-	client_secret private_key private_key_id bearer_token bind_password keytab KerberosRealm.keys client_certificate client_key`))
-
-// copySecrets copies the secretFields at any depth, unless they are for another server or another account there.
+// copySecrets copies the proofs at any depth, unless they are for another server or another account there.
 func copySecrets(to, from protoreflect.Message) {
-	differs := func(name protoreflect.Name) bool {
-		return firstText(to.Interface(), name) != firstText(from.Interface(), name)
-	}
-	if !from.IsValid() || slices.ContainsFunc([]protoreflect.Name{"issuer", "jwks_uri", "client_id", "bind_dn"}, differs) {
+	if !from.IsValid() {
 		return
 	}
+
 	fields := to.Descriptor().Fields()
 	for i := range fields.Len() {
-		if f := fields.Get(i); secretFields.has(f) {
-			copyFields(to, from, f.Name())
-		} else if f.Message() != nil && !f.IsList() && to.Has(f) {
+		if f := fields.Get(i); state.ClassOf(f).Credential == state.CredentialPart_ACCOUNT && !to.Get(f).Equal(from.Get(f)) {
+			return
+		}
+	}
+
+	copyCredentialPart(to, from, state.CredentialPart_PROOF)
+	for i := range fields.Len() {
+		if f := fields.Get(i); f.Message() != nil && !f.IsList() && to.Has(f) {
 			copySecrets(to.Mutable(f).Message(), from.Get(f).Message())
+		}
+	}
+}
+
+func copyCredentialPart(to, from protoreflect.Message, part state.CredentialPart) {
+	fields := to.Descriptor().Fields()
+	for i := range fields.Len() {
+		if f := fields.Get(i); state.ClassOf(f).Credential == part {
+			copyField(to, from, f)
 		}
 	}
 }
@@ -202,11 +210,11 @@ func (r *restore) keepClientSecrets(c, newest *state.Client) {
 		c.Secrets = slices.DeleteFunc(c.Secrets, func(s *state.SecretHash) bool { return slices.ContainsFunc(retired, s.IsSameAs) })
 		return
 	}
-	names := []protoreflect.Name{"secrets", "registration_token", "registration_token_key", "jwks", "jwks_uri"}
+
+	copyCredentialPart(c.ProtoReflect(), newest.ProtoReflect(), state.CredentialPart_PROOF)
 	if newest.GetAuthMethod() != "none" { // the backup's rights were not given to a public client
-		names = append(names, "auth_method", "assertion_alg", "tls_subject_dn", "tls_san_dns", "tls_san_uri", "tls_san_ip", "tls_san_email")
+		copyCredentialPart(c.ProtoReflect(), newest.ProtoReflect(), state.CredentialPart_METHOD)
 	}
-	copyFields(c.ProtoReflect(), newest.ProtoReflect(), names...)
 }
 
 // followOriginal applies the closed list to the copy of a shared client, if that copy was deleted.

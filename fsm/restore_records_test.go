@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -210,7 +209,7 @@ func TestTheReportShowsNoSecret(t *testing.T) {
 			case f.Message() != nil:
 				check(f.Message())
 			case f.Kind() == protoreflect.StringKind && slices.ContainsFunc(strings.Fields("secret password token sealed private hash"), isSuspect):
-				assert.Contains(t, public, string(f.Name()), "add %s to secretTexts, or here", f.FullName())
+				assert.Contains(t, public, string(f.Name()), "give %s the option (secrecy), or add it here", f.FullName())
 			}
 		}
 	}
@@ -219,22 +218,6 @@ func TestTheReportShowsNoSecret(t *testing.T) {
 			check(table.Record.ProtoReflect().Descriptor())
 		}
 	}
-}
-
-func TestEveryFieldThatTheRestoreNamesExists(t *testing.T) {
-	t.Parallel()
-	var known []string
-	protoregistry.GlobalTypes.RangeMessages(func(m protoreflect.MessageType) bool {
-		for i := range m.Descriptor().Fields().Len() {
-			if f := m.Descriptor().Fields().Get(i); f.ParentFile().Package() == "keyraft.state.v1" {
-				known = append(known, string(f.Name()), string(m.Descriptor().Name()+"."+f.Name()))
-			}
-		}
-		return true
-	})
-	named := slices.Concat(unlistedFields, secretFields, secretTexts, publicBytes,
-		descriptions, restrictions, permissions, rightLists, limitLists)
-	assert.Empty(t, without(named, known))
 }
 
 func TestNewerRestrictionsOutlastARestore(t *testing.T) {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -316,27 +314,12 @@ func (s step) isTenantClosed(c command.Command) bool {
 	return t == nil || t.GetDeletion() != nil
 }
 
-// tenantOf returns the tenant that a command writes to, from the tenant field of the command or its record.
-// It returns "" for cluster-wide commands.
+// tenantOf returns the tenant that a command writes to, or "" for a cluster-wide command.
 func tenantOf(c command.Command) string {
-	switch c := c.(type) {
-	case *command.IssueOpaque: // hot path; it checks its tenant itself
+	if _, ok := c.(*command.IssueOpaque); ok { // hot path; it checks its tenant itself
 		return ""
-	case interface{ GetTenant() string }:
-		return c.GetTenant()
 	}
-	m := c.ProtoReflect()
-	fields := m.Descriptor().Fields()
-	for i := range fields.Len() {
-		f := fields.Get(i)
-		if f.Kind() != protoreflect.MessageKind || f.IsList() || !m.Has(f) {
-			continue
-		}
-		if tenantField := f.Message().Fields().ByName("tenant"); tenantField != nil && tenantField.Kind() == protoreflect.StringKind {
-			return m.Get(f).Message().Get(tenantField).String()
-		}
-	}
-	return ""
+	return command.TenantOf(c)
 }
 
 // deleteOperatorToken revokes a cluster admin token. It returns Conflict unless another non-expiring token

@@ -59,7 +59,7 @@ func (x *comparison) ask(s subject) error {
 	next, errNext := x.after.readAPI(s.api)
 	holders, err := []string{s.holder}, errors.Join(errOld, errNext)
 	if s.holder == "" && err == nil {
-		if (old == nil) == (next == nil) && len(listChangedFields(old, next, harmlessInAPI)) == 0 {
+		if (old == nil) == (next == nil) && isHarmless(old, next) {
 			return nil
 		}
 		if err := x.askAboutRoute(old, next); err != nil {
@@ -174,8 +174,7 @@ func (x *comparison) askAboutTenant(s subject) error {
 			return nil
 		}
 	default:
-		changed := listChangedFields(x.before.tenant.GetSettings(), x.after.tenant.GetSettings())
-		if !slices.ContainsFunc(changed, func(field string) bool { return slices.Contains(accessSettings, field) }) {
+		if len(listChangedFields(x.before.tenant.GetSettings(), x.after.tenant.GetSettings(), state.Impact_COMPARED)) == 0 {
 			return nil
 		}
 	}

@@ -15,33 +15,7 @@ import (
 )
 
 // No record says which URL a caller uses, where it puts its credential, or what another server writes into its tokens. So a changed
-// field of an API or a key manager may hit every caller, unless this file knows better. That includes each future field.
-
-// The fields of an API that refuse no call, and those whose effect the comparison works out for each caller.
-var (
-	harmlessInAPI = []string{
-		"tenant", "name", "description", "restored", "owner", "visibility", "visible_roles", "contact_name", "contact_email",
-		"contact_url", "documentation_url", "draft", "disabled_by_admin", "confirmed_for", "last_import", "created_at", "updated_at",
-		"generation", "succeeds", "partners", "public_docs", "title", "deprecated_at",
-	}
-	comparedInAPI = []string{
-		"disabled", "unconfirmed", "every_key_manager", "key_managers", "audience", "normal_audience", "subscription",
-		"subscription_role", "sandbox", "plans", "default_plan", "operations", "scopes", "assigned_scopes", "keys_off", "tokens_off",
-		"copied_from", "sunset_at",
-	}
-)
-
-// The same for a key manager.
-var (
-	harmlessInManager = []string{
-		"tenant", "name", "display_name", "description", "registration", "token_generation", "out_of_band", "grant_types",
-		"constraints", "permission", "roles", "notify_credential", "signals", "created_at", "updated_at", "generation",
-	}
-	comparedInManager = []string{"id", "disabled", "token_type"}
-)
-
-// accessSettings lists the settings of a tenant that decide which tokens its clients get.
-var accessSettings = []string{"default_audience", "refuse_unknown_scopes", "scope_patterns", "grant_types", "dpop_bound", "registration"}
+// field of an API or a key manager may hit every caller, unless its option (impact) or this file knows better.
 
 // publicNames has the fields that the admin API calls otherwise.
 var publicNames = map[string]string{
@@ -66,7 +40,7 @@ func listAPIRisks(old, next *state.API) (risks []risk) {
 		return nil
 	}
 
-	for _, field := range listChangedFields(old, next, harmlessInAPI, comparedInAPI) {
+	for _, field := range listChangedFields(old, next, state.Impact_MAY_REFUSE) {
 		if !takesNothing(field, old, next) {
 			risks = append(risks, risk{publicName(field), whomItHits(field)})
 		}
@@ -156,7 +130,7 @@ func findManagerRisk(old, next *state.KeyManager) string {
 		return ""
 	}
 
-	for _, field := range listChangedFields(old, next, harmlessInManager, comparedInManager) {
+	for _, field := range listChangedFields(old, next, state.Impact_MAY_REFUSE) {
 		if !acceptsAsBefore(field, old, next) {
 			return publicName(field)
 		}
@@ -177,11 +151,6 @@ func acceptsAsBefore(field string, old, next *state.KeyManager) bool {
 		return len(old.GetDefaultAudience()) > 0 && keepsAll(old.GetDefaultAudience(), next.GetDefaultAudience())
 	case "token_handling":
 		return len(old.GetTokenHandling()) == 0
-	case "tls": // the key belongs to the certificate, and each write seals it anew
-		return len(listChangedFields(old.GetTls(), next.GetTls(), []string{"client_key"})) == 0
-	case "endpoints":
-		unused := []string{"authorize", "revoke", "register", "scopes", "display_token", "display_revoke"}
-		return len(listChangedFields(old.GetEndpoints(), next.GetEndpoints(), unused)) == 0
 	}
 	return false
 }
@@ -251,27 +220,30 @@ func isLower(old, next *state.Limit) bool {
 	return next.GetLimit()/oldPeriods < old.GetLimit()
 }
 
-// listChangedFields returns the names of the fields in which two records of one type differ, except the ignored ones.
-func listChangedFields(old, next proto.Message, ignored ...[]string) (names []string) {
+// listChangedFields returns the names of the fields in which two records of one type differ, if they have one of these impacts.
+func listChangedFields(old, next proto.Message, impacts ...state.Impact) (names []string) {
 	a, b := old.ProtoReflect(), next.ProtoReflect()
-	skip := slices.Concat(ignored...)
-
 	fields := a.Descriptor().Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
-		if name := string(field.Name()); !slices.Contains(skip, name) && !isSame(a, b, field) {
-			names = append(names, name)
+		if slices.Contains(impacts, state.ClassOf(field).Impact) && !isSame(a, b, field) {
+			names = append(names, string(field.Name()))
 		}
 	}
 	return names
 }
 
-// isSame takes a missing message for an empty one.
+// isSame takes a missing message for an empty one, and passes over its harmless fields.
 func isSame(a, b protoreflect.Message, field protoreflect.FieldDescriptor) bool {
 	if field.Message() != nil && !field.IsList() {
-		return len(listChangedFields(a.Get(field).Message().Interface(), b.Get(field).Message().Interface())) == 0
+		return isHarmless(a.Get(field).Message().Interface(), b.Get(field).Message().Interface())
 	}
 	return a.Get(field).Equal(b.Get(field))
+}
+
+// isHarmless reports whether two records of one type differ only in fields that refuse no call.
+func isHarmless(old, next proto.Message) bool {
+	return len(listChangedFields(old, next, state.Impact_MAY_REFUSE, state.Impact_COMPARED)) == 0
 }
 
 func publicName(field string) string {

@@ -1,27 +1,12 @@
 package accesschange
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
-
-func TestTheListsNameOnlyFieldsThatExist(t *testing.T) {
-	for record, names := range map[proto.Message][]string{
-		&state.API{}:            slices.Concat(harmlessInAPI, comparedInAPI),
-		&state.KeyManager{}:     slices.Concat(harmlessInManager, comparedInManager),
-		&state.TenantSettings{}: accessSettings,
-	} {
-		for _, name := range names {
-			assert.NotNil(t, record.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name)), "%T has no %s", record, name)
-		}
-	}
-}
 
 func TestALimitIsLowerIfItRefusesACallThatPassed(t *testing.T) {
 	limit := func(n int64, per string) *state.Limit { return &state.Limit{Limit: n, Per: per} }

@@ -48,7 +48,7 @@ func TestEssentialCommandsPassTheFirstWatermark(t *testing.T) {
 		c, err := command.New(kind, command.Version)
 		if err == nil && strings.HasPrefix(reflect.TypeOf(c).Elem().Name(), "Delete") {
 			deletions++
-			assert.Equal(t, Low, worstLevelFor(c), "add %T to isEssential", c)
+			assert.Equal(t, Low, worstLevelFor(c), "%T needs the option (urgency) = ESSENTIAL", c)
 		}
 	}
 	assert.GreaterOrEqual(t, deletions, 15)

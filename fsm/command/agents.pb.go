@@ -272,23 +272,23 @@ var File_fsm_command_agents_proto protoreflect.FileDescriptor
 
 const file_fsm_command_agents_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/command/agents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"\x87\x01\n" +
+	"\x18fsm/command/agents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"\x8c\x01\n" +
 	"\bPutAgent\x120\n" +
 	"\x06client\x18\x01 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12+\n" +
-	"\x11parent_generation\x18\x03 \x01(\x04R\x10parentGeneration:\x04\x88\xb5\x18%\"9\n" +
+	"\x11parent_generation\x18\x03 \x01(\x04R\x10parentGeneration:\t\x88\xb5\x18%\x92\xb5\x18\x01\a\"B\n" +
 	"\tStopAgent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18&\";\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\r\x88\xb5\x18&\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\"@\n" +
 	"\vResumeAgent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18'\"\x97\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\t\x88\xb5\x18'\x92\xb5\x18\x01\a\"\xa0\x01\n" +
 	"\x0eStopUserAgents\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
 	"\bsubjects\x18\x03 \x03(\tR\bsubjects\x12!\n" +
 	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil\x12\x14\n" +
-	"\x05names\x18\x05 \x03(\tR\x05names:\x04\x88\xb5\x18(B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05names\x18\x05 \x03(\tR\x05names:\r\x88\xb5\x18(\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_agents_proto_rawDescOnce sync.Once

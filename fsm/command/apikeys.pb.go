@@ -128,12 +128,13 @@ var File_fsm_command_apikeys_proto protoreflect.FileDescriptor
 
 const file_fsm_command_apikeys_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/apikeys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/apikeys.proto\"=\n" +
+	"\x19fsm/command/apikeys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/apikeys.proto\"C\n" +
 	"\tPutAPIKey\x12*\n" +
-	"\x03key\x18\x01 \x01(\v2\x18.keyraft.state.v1.APIKeyR\x03key:\x04\x88\xb5\x18h\"C\n" +
+	"\x03key\x18\x01 \x01(\v2\x18.keyraft.state.v1.APIKeyR\x03key:\n" +
+	"\x88\xb5\x18h\x92\xb5\x18\x02\x06\b\"L\n" +
 	"\rReviewAPIKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit:\x04\x88\xb5\x18iB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05limit\x18\x02 \x01(\rR\x05limit:\r\x88\xb5\x18i\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_apikeys_proto_rawDescOnce sync.Once

@@ -173,20 +173,20 @@ var File_fsm_command_bin_proto protoreflect.FileDescriptor
 
 const file_fsm_command_bin_proto_rawDesc = "" +
 	"\n" +
-	"\x15fsm/command/bin.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\"\x87\x01\n" +
+	"\x15fsm/command/bin.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\"\x8c\x01\n" +
 	"\bUndelete\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1f\n" +
 	"\vrecord_kind\x18\x02 \x01(\tR\n" +
 	"recordKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x16\n" +
 	"\x06expect\x18\x04 \x01(\x04R\x06expect\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit:\x04\x88\xb5\x18v\"n\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit:\t\x88\xb5\x18v\x92\xb5\x18\x01\x0e\"w\n" +
 	"\x05Purge\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1f\n" +
 	"\vrecord_kind\x18\x02 \x01(\tR\n" +
 	"recordKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x16\n" +
-	"\x06expect\x18\x04 \x01(\x04R\x06expect:\x04\x88\xb5\x18~B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x04 \x01(\x04R\x06expect:\r\x88\xb5\x18~\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_bin_proto_rawDescOnce sync.Once

@@ -72,10 +72,10 @@ var File_fsm_command_clock_proto protoreflect.FileDescriptor
 
 const file_fsm_command_clock_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/command/clock.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\"\"\n" +
+	"\x17fsm/command/clock.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\"+\n" +
 	"\n" +
 	"ResetClock\x12\x0e\n" +
-	"\x02to\x18\x01 \x01(\x03R\x02to:\x04\x88\xb5\x18\x1aB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x02to\x18\x01 \x01(\x03R\x02to:\r\x88\xb5\x18\x1a\x92\xb5\x18\x01\x16\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_clock_proto_rawDescOnce sync.Once

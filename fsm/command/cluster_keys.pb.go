@@ -218,16 +218,16 @@ var File_fsm_command_cluster_keys_proto protoreflect.FileDescriptor
 
 const file_fsm_command_cluster_keys_proto_rawDesc = "" +
 	"\n" +
-	"\x1efsm/command/cluster_keys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/cluster.proto\"g\n" +
+	"\x1efsm/command/cluster_keys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/cluster.proto\"p\n" +
 	"\x10RotateClusterKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\x03key\x12\x1d\n" +
 	"\n" +
-	"retire_old\x18\x02 \x01(\bR\tretireOld:\x04\x88\xb5\x18\x1b\"f\n" +
+	"retire_old\x18\x02 \x01(\bR\tretireOld:\r\x88\xb5\x18\x1b\x92\xb5\x18\x01\x15\xa0\xb5\x18\x01\"o\n" +
 	"\n" +
 	"ResealKeys\x123\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1f.keyraft.command.v1.ResealedKeyR\x04keys\x12\x1d\n" +
 	"\n" +
-	"seal_check\x18\x02 \x01(\fR\tsealCheck:\x04\x88\xb5\x18u\"\x97\x01\n" +
+	"seal_check\x18\x02 \x01(\fR\tsealCheck:\r\x88\xb5\x18u\x92\xb5\x18\x01\x15\xa0\xb5\x18\x01\"\x97\x01\n" +
 	"\vResealedKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +

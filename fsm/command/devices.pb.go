@@ -404,33 +404,33 @@ var File_fsm_command_devices_proto protoreflect.FileDescriptor
 
 const file_fsm_command_devices_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/devices.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/grants.proto\"b\n" +
+	"\x19fsm/command/devices.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/grants.proto\"k\n" +
 	"\vStartDevice\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x129\n" +
-	"\arequest\x18\x02 \x01(\v2\x1f.keyraft.state.v1.DeviceRequestR\arequest:\x04\x88\xb5\x18P\"\x87\x01\n" +
+	"\arequest\x18\x02 \x01(\v2\x1f.keyraft.state.v1.DeviceRequestR\arequest:\r\x88\xb5\x18P\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"\x90\x01\n" +
 	"\fDecideDevice\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12E\n" +
-	"\rauthorization\x18\x03 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\x04\x88\xb5\x18Q\"h\n" +
+	"\rauthorization\x18\x03 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\r\x88\xb5\x18Q\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"q\n" +
 	"\n" +
 	"PollDevice\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
-	"\x05quick\x18\x04 \x01(\bR\x05quick:\x04\x88\xb5\x18R\"l\n" +
+	"\x05quick\x18\x04 \x01(\bR\x05quick:\r\x88\xb5\x18R\x92\xb5\x18\x01\x02\xa8\xb5\x18\x01\"u\n" +
 	"\x10StartBackchannel\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12>\n" +
-	"\arequest\x18\x02 \x01(\v2$.keyraft.state.v1.BackchannelRequestR\arequest:\x04\x88\xb5\x18S\"\xa0\x01\n" +
+	"\arequest\x18\x02 \x01(\v2$.keyraft.state.v1.BackchannelRequestR\arequest:\r\x88\xb5\x18S\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"\xa9\x01\n" +
 	"\x11DecideBackchannel\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\fR\x04hash\x12E\n" +
-	"\rauthorization\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\x04\x88\xb5\x18T\"m\n" +
+	"\rauthorization\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\r\x88\xb5\x18T\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\"v\n" +
 	"\x0fPollBackchannel\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
-	"\x05quick\x18\x04 \x01(\bR\x05quick:\x04\x88\xb5\x18UB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05quick\x18\x04 \x01(\bR\x05quick:\r\x88\xb5\x18U\x92\xb5\x18\x01\x02\xa8\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_devices_proto_rawDescOnce sync.Once

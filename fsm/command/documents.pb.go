@@ -99,12 +99,12 @@ var File_fsm_command_documents_proto protoreflect.FileDescriptor
 
 const file_fsm_command_documents_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/command/documents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"\x91\x01\n" +
+	"\x1bfsm/command/documents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"\x96\x01\n" +
 	"\x11PutDocumentClient\x120\n" +
 	"\x06client\x18\x01 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x16\n" +
-	"\x06revoke\x18\x04 \x01(\bR\x06revoke:\x04\x88\xb5\x18$B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06revoke\x18\x04 \x01(\bR\x06revoke:\t\x88\xb5\x18$\x92\xb5\x18\x01\aB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_documents_proto_rawDescOnce sync.Once

@@ -13,25 +13,4 @@ var (
 
 // StoresResult reports whether the result of c is stored under its idempotency key. For an Audited command,
 // it checks the wrapped command.
-func StoresResult(c Command) bool {
-	if a, ok := c.(*Audited); ok {
-		return KindStoresResult(Kind(a.GetOf()))
-	}
-	return KindStoresResult(c.Kind())
-}
-
-// KindStoresResult reports whether results of this command kind are stored under their idempotency key. The
-// other kinds detect retries themselves, are safe to repeat, or are stored briefly (see EncodeProposal).
-func KindStoresResult(k Kind) bool {
-	switch k {
-	case KindIssueOpaque, KindConsume, KindRevoke, KindTermStart, KindClockAdvance, KindExpire, KindJoin, KindSetFeatureLevel,
-		KindPutGatewayInstance, KindReportLostHistory, KindConfirmRefresh,
-		KindPutSession, KindEndSession, KindDeleteConsent, KindRedeem, KindRotateRefresh, KindEndGrant, KindRecordAttempt,
-		KindStartDevice, KindDecideDevice, KindPollDevice, KindStartBackchannel, KindDecideBackchannel,
-		KindPollBackchannel, KindUseClient, KindRecordUses, KindRecordCounts, KindNoteKeySetUse, KindClaimSubject,
-		KindPutProviderLogin, KindEndProviderLogin, KindRecheckProviderLogin, KindPutSignalStream, KindRecordSignal,
-		KindRecordWebhookProgress, KindContinueAPIChange:
-		return false
-	}
-	return true
-}
+func StoresResult(c Command) bool { return ClassOf(c).Result == ResultStorage_STORED }

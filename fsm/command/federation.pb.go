@@ -283,25 +283,25 @@ var File_fsm_command_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_command_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfsm/command/federation.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x1afsm/state/federation.proto\"\x98\x01\n" +
+	"\x1cfsm/command/federation.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x1afsm/state/federation.proto\"\xa1\x01\n" +
 	"\x13PutIdentityProvider\x12>\n" +
 	"\bprovider\x18\x01 \x01(\v2\".keyraft.state.v1.IdentityProviderR\bprovider\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12#\n" +
-	"\rkeep_accounts\x18\x03 \x01(\bR\fkeepAccounts:\x04\x88\xb5\x18?\"\x97\x01\n" +
+	"\rkeep_accounts\x18\x03 \x01(\bR\fkeepAccounts:\r\x88\xb5\x18?\x92\xb5\x18\x01\x0e\x98\xb5\x18\x01\"\xa0\x01\n" +
 	"\x16DeleteIdentityProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x1d\n" +
 	"\n" +
 	"deleted_by\x18\x04 \x01(\tR\tdeletedBy\x12\x14\n" +
-	"\x05purge\x18\x05 \x01(\bR\x05purge:\x04\x88\xb5\x18@\"q\n" +
+	"\x05purge\x18\x05 \x01(\bR\x05purge:\r\x88\xb5\x18@\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01\"z\n" +
 	"\x12PutServiceProvider\x12=\n" +
 	"\bprovider\x18\x01 \x01(\v2!.keyraft.state.v1.ServiceProviderR\bprovider\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18A\"j\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18A\x92\xb5\x18\x01\x0e\x98\xb5\x18\x01\"s\n" +
 	"\x15DeleteServiceProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tentity_id\x18\x02 \x01(\tR\bentityId\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18BB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\r\x88\xb5\x18B\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_federation_proto_rawDescOnce sync.Once

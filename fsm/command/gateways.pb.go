@@ -214,20 +214,20 @@ var File_fsm_command_gateways_proto protoreflect.FileDescriptor
 
 const file_fsm_command_gateways_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/command/gateways.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/gateways.proto\"q\n" +
+	"\x1afsm/command/gateways.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/gateways.proto\"~\n" +
 	"\x12PutGatewayInstance\x12=\n" +
 	"\binstance\x18\x01 \x01(\v2!.keyraft.state.v1.GatewayInstanceR\binstance\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18j\"g\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x11\x88\xb5\x18j\x92\xb5\x18\x01\x01\xa0\xb5\x18\x03\xa8\xb5\x18\x02\"p\n" +
 	"\x17WriteOffGatewayInstance\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\arecords\x18\x03 \x03(\tR\arecords:\x04\x88\xb5\x18k\"x\n" +
+	"\arecords\x18\x03 \x03(\tR\arecords:\r\x88\xb5\x18k\x92\xb5\x18\x01\x14\xa0\xb5\x18\x01\"\x85\x01\n" +
 	"\x11ReportLostHistory\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\fR\x04hash\x12\x1d\n" +
 	"\n" +
-	"written_at\x18\x04 \x01(\x03R\twrittenAt:\x04\x88\xb5\x18lB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"written_at\x18\x04 \x01(\x03R\twrittenAt:\x11\x88\xb5\x18l\x92\xb5\x18\x01\x01\xa0\xb5\x18\x03\xa8\xb5\x18\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_gateways_proto_rawDescOnce sync.Once

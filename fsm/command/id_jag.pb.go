@@ -143,14 +143,14 @@ var File_fsm_command_id_jag_proto protoreflect.FileDescriptor
 
 const file_fsm_command_id_jag_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/command/id_jag.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/id_jag.proto\"c\n" +
+	"\x18fsm/command/id_jag.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/id_jag.proto\"l\n" +
 	"\x0fPutCrossAppRule\x122\n" +
 	"\x04rule\x18\x01 \x01(\v2\x1e.keyraft.state.v1.CrossAppRuleR\x04rule\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18Z\"^\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18Z\x92\xb5\x18\x01\x0e\x98\xb5\x18\x01\"g\n" +
 	"\x12DeleteCrossAppRule\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18[B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\r\x88\xb5\x18[\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_id_jag_proto_rawDescOnce sync.Once

@@ -469,11 +469,11 @@ var File_fsm_command_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfsm/command/keymanagers.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\"l\n" +
+	"\x1dfsm/command/keymanagers.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\"u\n" +
 	"\rPutKeyManager\x12=\n" +
 	"\vkey_manager\x18\x01 \x01(\v2\x1c.keyraft.state.v1.KeyManagerR\n" +
 	"keyManager\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18\\\"\xa7\x01\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18\\\x92\xb5\x18\x01\x0e\x98\xb5\x18\x01\"\xb0\x01\n" +
 	"\x10DeleteKeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -481,10 +481,10 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x05force\x18\x04 \x01(\bR\x05force\x12\x1d\n" +
 	"\n" +
 	"deleted_by\x18\x05 \x01(\tR\tdeletedBy\x12\x14\n" +
-	"\x05purge\x18\x06 \x01(\bR\x05purge:\x04\x88\xb5\x18]\"g\n" +
+	"\x05purge\x18\x06 \x01(\bR\x05purge:\r\x88\xb5\x18]\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01\"p\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
 	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18^\"\x8d\x03\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18^\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\"\x92\x03\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +
@@ -497,17 +497,17 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\aconfirm\x18\a \x01(\bR\aconfirm\x12#\n" +
 	"\rdiscard_draft\x183 \x01(\bR\fdiscardDraft\x12\x1a\n" +
 	"\bdisables\x184 \x01(\bR\bdisables\x12H\n" +
-	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation:\x04\x88\xb5\x18_\"\x8a\x01\n" +
+	"\rdocumentation\x182 \x01(\v2\".keyraft.state.v1.APIDocumentationR\rdocumentation:\t\x88\xb5\x18_\x92\xb5\x18\x01\x05\"\x93\x01\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x1d\n" +
 	"\n" +
 	"deleted_by\x18\x04 \x01(\tR\tdeletedBy\x12\x14\n" +
-	"\x05purge\x18\x05 \x01(\bR\x05purge:\x04\x88\xb5\x18`\"D\n" +
+	"\x05purge\x18\x05 \x01(\bR\x05purge:\r\x88\xb5\x18`\x92\xb5\x18\x01\x05\xa0\xb5\x18\x01\"Q\n" +
 	"\x11ContinueAPIChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
-	"\x03api\x18\x02 \x01(\tR\x03api:\x05\x88\xb5\x18\x89\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x03api\x18\x02 \x01(\tR\x03api:\x12\x88\xb5\x18\x89\x01\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\xa8\xb5\x18\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_keymanagers_proto_rawDescOnce sync.Once

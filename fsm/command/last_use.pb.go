@@ -149,10 +149,10 @@ var File_fsm_command_last_use_proto protoreflect.FileDescriptor
 
 const file_fsm_command_last_use_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/command/last_use.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\"I\n" +
+	"\x1afsm/command/last_use.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\"R\n" +
 	"\n" +
 	"RecordUses\x125\n" +
-	"\x04uses\x18\x01 \x03(\v2!.keyraft.command.v1.CredentialUseR\x04uses:\x04\x88\xb5\x18)\"\xa4\x01\n" +
+	"\x04uses\x18\x01 \x03(\v2!.keyraft.command.v1.CredentialUseR\x04uses:\r\x88\xb5\x18)\x92\xb5\x18\x01\x01\xa8\xb5\x18\x02\"\xa4\x01\n" +
 	"\rCredentialUse\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12*\n" +

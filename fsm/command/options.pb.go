@@ -4,13 +4,17 @@
 // 	protoc        v3.21.12
 // source: fsm/command/options.proto
 
+// The options that say what a command is. The other packages read them through Kind.Class.
+
 package command
 
 import (
+	state "github.com/keyraft/keyraft/fsm/state"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
 	reflect "reflect"
+	sync "sync"
 	unsafe "unsafe"
 )
 
@@ -21,6 +25,110 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Urgency says whether a node still proposes a command while its disk fills up. cluster/space adds the commands for which
+// that depends on their content.
+type Urgency int32
+
+const (
+	Urgency_ORDINARY            Urgency = 0 // the option is missing: it needs enough space
+	Urgency_ESSENTIAL           Urgency = 1 // it frees space, ends access or keeps the cluster working, so it passes while space is low
+	Urgency_ESSENTIAL_AS_UPDATE Urgency = 2 // it is essential if its field expect is set
+	Urgency_VITAL               Urgency = 3 // it passes even if the disk counts as full
+)
+
+// Enum value maps for Urgency.
+var (
+	Urgency_name = map[int32]string{
+		0: "ORDINARY",
+		1: "ESSENTIAL",
+		2: "ESSENTIAL_AS_UPDATE",
+		3: "VITAL",
+	}
+	Urgency_value = map[string]int32{
+		"ORDINARY":            0,
+		"ESSENTIAL":           1,
+		"ESSENTIAL_AS_UPDATE": 2,
+		"VITAL":               3,
+	}
+)
+
+func (x Urgency) Enum() *Urgency {
+	p := new(Urgency)
+	*p = x
+	return p
+}
+
+func (x Urgency) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Urgency) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_command_options_proto_enumTypes[0].Descriptor()
+}
+
+func (Urgency) Type() protoreflect.EnumType {
+	return &file_fsm_command_options_proto_enumTypes[0]
+}
+
+func (x Urgency) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Urgency.Descriptor instead.
+func (Urgency) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_command_options_proto_rawDescGZIP(), []int{0}
+}
+
+// ResultStorage says whether a command's result is stored under its idempotency key, so that a retry gets the same.
+type ResultStorage int32
+
+const (
+	ResultStorage_STORED         ResultStorage = 0 // the option is missing
+	ResultStorage_STORED_BRIEFLY ResultStorage = 1 // it is frequent, but would have another effect or result when it is applied twice
+	ResultStorage_NOT_STORED     ResultStorage = 2 // it detects retries itself, or is safe to repeat
+)
+
+// Enum value maps for ResultStorage.
+var (
+	ResultStorage_name = map[int32]string{
+		0: "STORED",
+		1: "STORED_BRIEFLY",
+		2: "NOT_STORED",
+	}
+	ResultStorage_value = map[string]int32{
+		"STORED":         0,
+		"STORED_BRIEFLY": 1,
+		"NOT_STORED":     2,
+	}
+)
+
+func (x ResultStorage) Enum() *ResultStorage {
+	p := new(ResultStorage)
+	*p = x
+	return p
+}
+
+func (x ResultStorage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ResultStorage) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_command_options_proto_enumTypes[1].Descriptor()
+}
+
+func (ResultStorage) Type() protoreflect.EnumType {
+	return &file_fsm_command_options_proto_enumTypes[1]
+}
+
+func (x ResultStorage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ResultStorage.Descriptor instead.
+func (ResultStorage) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_command_options_proto_rawDescGZIP(), []int{1}
+}
+
 var file_fsm_command_options_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
@@ -28,6 +136,62 @@ var file_fsm_command_options_proto_extTypes = []protoimpl.ExtensionInfo{
 		Field:         50001,
 		Name:          "keyraft.command.v1.kind",
 		Tag:           "varint,50001,opt,name=kind",
+		Filename:      "fsm/command/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
+		ExtensionType: ([]state.Effect)(nil),
+		Field:         50002,
+		Name:          "keyraft.command.v1.effects",
+		Tag:           "varint,50002,rep,packed,name=effects,enum=keyraft.state.v1.Effect",
+		Filename:      "fsm/command/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50003,
+		Name:          "keyraft.command.v1.by_field",
+		Tag:           "varint,50003,opt,name=by_field",
+		Filename:      "fsm/command/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
+		ExtensionType: (*Urgency)(nil),
+		Field:         50004,
+		Name:          "keyraft.command.v1.urgency",
+		Tag:           "varint,50004,opt,name=urgency,enum=keyraft.command.v1.Urgency",
+		Filename:      "fsm/command/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
+		ExtensionType: (*ResultStorage)(nil),
+		Field:         50005,
+		Name:          "keyraft.command.v1.result",
+		Tag:           "varint,50005,opt,name=result,enum=keyraft.command.v1.ResultStorage",
+		Filename:      "fsm/command/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50006,
+		Name:          "keyraft.command.v1.routine",
+		Tag:           "varint,50006,opt,name=routine",
+		Filename:      "fsm/command/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50007,
+		Name:          "keyraft.command.v1.revocation",
+		Tag:           "varint,50007,opt,name=revocation",
+		Filename:      "fsm/command/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MessageOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50008,
+		Name:          "keyraft.command.v1.leader_only",
+		Tag:           "varint,50008,opt,name=leader_only",
 		Filename:      "fsm/command/options.proto",
 	},
 }
@@ -39,25 +203,96 @@ var (
 	//
 	// optional uint32 kind = 50001;
 	E_Kind = &file_fsm_command_options_proto_extTypes[0]
+	// effects decide who may run the command. tenants/authz refines them for the commands whose content matters.
+	//
+	// repeated keyraft.state.v1.Effect effects = 50002;
+	E_Effects = &file_fsm_command_options_proto_extTypes[1]
+	// by_field gives an update only the effects of the fields that it changes. The record needs the option (key_part).
+	//
+	// optional bool by_field = 50003;
+	E_ByField = &file_fsm_command_options_proto_extTypes[2]
+	// optional keyraft.command.v1.Urgency urgency = 50004;
+	E_Urgency = &file_fsm_command_options_proto_extTypes[3]
+	// optional keyraft.command.v1.ResultStorage result = 50005;
+	E_Result = &file_fsm_command_options_proto_extTypes[4]
+	// routine commands get no audit row. They are steps of a login, or of a change that was audited when it began.
+	//
+	// optional bool routine = 50006;
+	E_Routine = &file_fsm_command_options_proto_extTypes[5]
+	// A revocation may use the reserve of the write queue.
+	//
+	// optional bool revocation = 50007;
+	E_Revocation = &file_fsm_command_options_proto_extTypes[6]
+	// leader_only commands are refused if another node forwards them.
+	//
+	// optional bool leader_only = 50008;
+	E_LeaderOnly = &file_fsm_command_options_proto_extTypes[7]
 )
 
 var File_fsm_command_options_proto protoreflect.FileDescriptor
 
 const file_fsm_command_options_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/options.proto\x12\x12keyraft.command.v1\x1a google/protobuf/descriptor.proto:5\n" +
-	"\x04kind\x12\x1f.google.protobuf.MessageOptions\x18ц\x03 \x01(\rR\x04kindB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x19fsm/command/options.proto\x12\x12keyraft.command.v1\x1a\x17fsm/state/options.proto\x1a google/protobuf/descriptor.proto*J\n" +
+	"\aUrgency\x12\f\n" +
+	"\bORDINARY\x10\x00\x12\r\n" +
+	"\tESSENTIAL\x10\x01\x12\x17\n" +
+	"\x13ESSENTIAL_AS_UPDATE\x10\x02\x12\t\n" +
+	"\x05VITAL\x10\x03*?\n" +
+	"\rResultStorage\x12\n" +
+	"\n" +
+	"\x06STORED\x10\x00\x12\x12\n" +
+	"\x0eSTORED_BRIEFLY\x10\x01\x12\x0e\n" +
+	"\n" +
+	"NOT_STORED\x10\x02:5\n" +
+	"\x04kind\x12\x1f.google.protobuf.MessageOptions\x18ц\x03 \x01(\rR\x04kind:U\n" +
+	"\aeffects\x12\x1f.google.protobuf.MessageOptions\x18҆\x03 \x03(\x0e2\x18.keyraft.state.v1.EffectR\aeffects:<\n" +
+	"\bby_field\x12\x1f.google.protobuf.MessageOptions\x18ӆ\x03 \x01(\bR\abyField:X\n" +
+	"\aurgency\x12\x1f.google.protobuf.MessageOptions\x18Ԇ\x03 \x01(\x0e2\x1b.keyraft.command.v1.UrgencyR\aurgency:\\\n" +
+	"\x06result\x12\x1f.google.protobuf.MessageOptions\x18Ն\x03 \x01(\x0e2!.keyraft.command.v1.ResultStorageR\x06result:;\n" +
+	"\aroutine\x12\x1f.google.protobuf.MessageOptions\x18ֆ\x03 \x01(\bR\aroutine:A\n" +
+	"\n" +
+	"revocation\x12\x1f.google.protobuf.MessageOptions\x18׆\x03 \x01(\bR\n" +
+	"revocation:B\n" +
+	"\vleader_only\x12\x1f.google.protobuf.MessageOptions\x18؆\x03 \x01(\bR\n" +
+	"leaderOnlyB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
+var (
+	file_fsm_command_options_proto_rawDescOnce sync.Once
+	file_fsm_command_options_proto_rawDescData []byte
+)
+
+func file_fsm_command_options_proto_rawDescGZIP() []byte {
+	file_fsm_command_options_proto_rawDescOnce.Do(func() {
+		file_fsm_command_options_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_fsm_command_options_proto_rawDesc), len(file_fsm_command_options_proto_rawDesc)))
+	})
+	return file_fsm_command_options_proto_rawDescData
+}
+
+var file_fsm_command_options_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_fsm_command_options_proto_goTypes = []any{
-	(*descriptorpb.MessageOptions)(nil), // 0: google.protobuf.MessageOptions
+	(Urgency)(0),                        // 0: keyraft.command.v1.Urgency
+	(ResultStorage)(0),                  // 1: keyraft.command.v1.ResultStorage
+	(*descriptorpb.MessageOptions)(nil), // 2: google.protobuf.MessageOptions
+	(state.Effect)(0),                   // 3: keyraft.state.v1.Effect
 }
 var file_fsm_command_options_proto_depIdxs = []int32{
-	0, // 0: keyraft.command.v1.kind:extendee -> google.protobuf.MessageOptions
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	0, // [0:1] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	2,  // 0: keyraft.command.v1.kind:extendee -> google.protobuf.MessageOptions
+	2,  // 1: keyraft.command.v1.effects:extendee -> google.protobuf.MessageOptions
+	2,  // 2: keyraft.command.v1.by_field:extendee -> google.protobuf.MessageOptions
+	2,  // 3: keyraft.command.v1.urgency:extendee -> google.protobuf.MessageOptions
+	2,  // 4: keyraft.command.v1.result:extendee -> google.protobuf.MessageOptions
+	2,  // 5: keyraft.command.v1.routine:extendee -> google.protobuf.MessageOptions
+	2,  // 6: keyraft.command.v1.revocation:extendee -> google.protobuf.MessageOptions
+	2,  // 7: keyraft.command.v1.leader_only:extendee -> google.protobuf.MessageOptions
+	3,  // 8: keyraft.command.v1.effects:type_name -> keyraft.state.v1.Effect
+	0,  // 9: keyraft.command.v1.urgency:type_name -> keyraft.command.v1.Urgency
+	1,  // 10: keyraft.command.v1.result:type_name -> keyraft.command.v1.ResultStorage
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	8,  // [8:11] is the sub-list for extension type_name
+	0,  // [0:8] is the sub-list for extension extendee
+	0,  // [0:0] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_options_proto_init() }
@@ -70,13 +305,14 @@ func file_fsm_command_options_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_options_proto_rawDesc), len(file_fsm_command_options_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      2,
 			NumMessages:   0,
-			NumExtensions: 1,
+			NumExtensions: 8,
 			NumServices:   0,
 		},
 		GoTypes:           file_fsm_command_options_proto_goTypes,
 		DependencyIndexes: file_fsm_command_options_proto_depIdxs,
+		EnumInfos:         file_fsm_command_options_proto_enumTypes,
 		ExtensionInfos:    file_fsm_command_options_proto_extTypes,
 	}.Build()
 	File_fsm_command_options_proto = out.File

@@ -144,14 +144,14 @@ var File_fsm_command_ownership_proto protoreflect.FileDescriptor
 
 const file_fsm_command_ownership_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/command/ownership.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x19fsm/state/ownership.proto\"g\n" +
+	"\x1bfsm/command/ownership.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x19fsm/state/ownership.proto\"l\n" +
 	"\fPutOwnership\x129\n" +
 	"\townership\x18\x01 \x01(\v2\x1b.keyraft.state.v1.OwnershipR\townership\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18q\"[\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\t\x88\xb5\x18q\x92\xb5\x18\x01\x0e\"d\n" +
 	"\x0fDeleteOwnership\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18rB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\r\x88\xb5\x18r\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_ownership_proto_rawDescOnce sync.Once

@@ -15,25 +15,10 @@ func EncodeProposal(c Command, idem Idempotency, fromCaller bool) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	if !remember && storesResultBriefly(c) {
+	if !remember && ClassOf(c).Result == ResultStorage_STORED_BRIEFLY {
 		envelope[3] = flagRemember | flagBrief
 	}
 	return envelope, nil
-}
-
-// storesResultBriefly reports whether c is frequent, but would have another effect or result when it is
-// applied twice. A failed login would count twice, and a poll would come too early after itself.
-func storesResultBriefly(c Command) bool {
-	kind := c.Kind()
-	if a, ok := c.(*Audited); ok {
-		kind = Kind(a.GetOf())
-	}
-	switch kind {
-	case KindRecordAttempt, KindPollDevice, KindPollBackchannel, KindEndSession, KindDeleteConsent,
-		KindPutProviderLogin, KindRecheckProviderLogin, KindRecordCounts:
-		return true
-	}
-	return false
 }
 
 // Use returns the part of c that uses up its one-time value.

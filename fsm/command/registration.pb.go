@@ -257,21 +257,21 @@ var File_fsm_command_registration_proto protoreflect.FileDescriptor
 
 const file_fsm_command_registration_proto_rawDesc = "" +
 	"\n" +
-	"\x1efsm/command/registration.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"Y\n" +
+	"\x1efsm/command/registration.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"^\n" +
 	"\x15PutInitialAccessToken\x12:\n" +
-	"\x05token\x18\x01 \x01(\v2$.keyraft.state.v1.InitialAccessTokenR\x05token:\x04\x88\xb5\x18 \"H\n" +
+	"\x05token\x18\x01 \x01(\v2$.keyraft.state.v1.InitialAccessTokenR\x05token:\t\x88\xb5\x18 \x92\xb5\x18\x01\a\"Q\n" +
 	"\x18DeleteInitialAccessToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18!\"\x88\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\r\x88\xb5\x18!\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\"\x8d\x01\n" +
 	"\x0eRegisterClient\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x120\n" +
 	"\x06client\x18\x03 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x04R\x05limit:\x04\x88\xb5\x18\"\"O\n" +
+	"\x05limit\x18\x04 \x01(\x04R\x05limit:\t\x88\xb5\x18\"\x92\xb5\x18\x01\a\"\\\n" +
 	"\tUseClient\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
-	"\x05until\x18\x03 \x01(\x03R\x05until:\x04\x88\xb5\x18#B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05until\x18\x03 \x01(\x03R\x05until:\x11\x88\xb5\x18#\x92\xb5\x18\x01\x01\xa0\xb5\x18\x01\xa8\xb5\x18\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_registration_proto_rawDescOnce sync.Once

@@ -245,14 +245,14 @@ var File_fsm_command_scim_proto protoreflect.FileDescriptor
 
 const file_fsm_command_scim_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/command/scim.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/scim.proto\"c\n" +
+	"\x16fsm/command/scim.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/scim.proto\"l\n" +
 	"\rPutScimSource\x124\n" +
 	"\x06source\x18\x01 \x01(\v2\x1c.keyraft.state.v1.ScimSourceR\x06source\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18C\"\\\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\r\x88\xb5\x18C\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x02\"e\n" +
 	"\x10DeleteScimSource\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18D\"\xe8\x01\n" +
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\r\x88\xb5\x18D\x92\xb5\x18\x01\x0e\xa0\xb5\x18\x01\"\xed\x01\n" +
 	"\fPutScimGroup\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -261,7 +261,7 @@ const file_fsm_command_scim_proto_rawDesc = "" +
 	"\bnew_name\x18\x05 \x01(\tR\anewName\x12\x10\n" +
 	"\x03add\x18\x06 \x03(\tR\x03add\x12\x16\n" +
 	"\x06remove\x18\a \x03(\tR\x06remove\x12\x18\n" +
-	"\arelease\x18\b \x01(\bR\arelease:\x04\x88\xb5\x18EB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\arelease\x18\b \x01(\bR\arelease:\t\x88\xb5\x18E\x92\xb5\x18\x01\rB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_scim_proto_rawDescOnce sync.Once

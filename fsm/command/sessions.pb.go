@@ -609,30 +609,30 @@ var File_fsm_command_sessions_proto protoreflect.FileDescriptor
 
 const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/command/sessions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/command/users.proto\x1a\x18fsm/state/identity.proto\"\xc2\x01\n" +
+	"\x1afsm/command/sessions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/command/users.proto\x1a\x18fsm/state/identity.proto\"\xcf\x01\n" +
 	"\n" +
 	"PutSession\x123\n" +
 	"\asession\x18\x01 \x01(\v2\x19.keyraft.state.v1.SessionR\asession\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12'\n" +
 	"\x0fuser_generation\x18\x03 \x01(\x04R\x0euserGeneration\x128\n" +
-	"\apending\x18\x04 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending:\x04\x88\xb5\x183\":\n" +
+	"\apending\x18\x04 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending:\x11\x88\xb5\x183\x92\xb5\x18\x01\x02\xa8\xb5\x18\x02\xb0\xb5\x18\x01\"K\n" +
 	"\n" +
 	"EndSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x184\"\x83\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\x15\x88\xb5\x184\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x01\xb8\xb5\x18\x01\"\x88\x01\n" +
 	"\vJoinSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12F\n" +
-	"\vapplication\x18\x03 \x01(\v2$.keyraft.state.v1.SessionApplicationR\vapplication:\x04\x88\xb5\x185\"_\n" +
+	"\vapplication\x18\x03 \x01(\v2$.keyraft.state.v1.SessionApplicationR\vapplication:\t\x88\xb5\x185\x92\xb5\x18\x01\x02\"d\n" +
 	"\n" +
 	"PutConsent\x123\n" +
 	"\aconsent\x18\x01 \x01(\v2\x19.keyraft.state.v1.ConsentR\aconsent\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x186\"z\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\t\x88\xb5\x186\x92\xb5\x18\x01\x02\"\x8b\x01\n" +
 	"\rDeleteConsent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
 	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x1a\n" +
-	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x04\x88\xb5\x187\"\xa9\x02\n" +
+	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x15\x88\xb5\x187\x92\xb5\x18\x01\x03\xa0\xb5\x18\x01\xa8\xb5\x18\x01\xb8\xb5\x18\x01\"\xae\x02\n" +
 	"\rPutCredential\x12<\n" +
 	"\n" +
 	"credential\x18\x01 \x01(\v2\x1c.keyraft.state.v1.CredentialR\n" +
@@ -642,13 +642,13 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\x11challenge_ends_at\x18\x04 \x01(\x03R\x0fchallengeEndsAt\x12\x14\n" +
 	"\x05first\x18\x05 \x01(\bR\x05first\x12'\n" +
 	"\x0fuser_generation\x18\x06 \x01(\x04R\x0euserGeneration\x12/\n" +
-	"\x05login\x18\a \x01(\v2\x19.keyraft.command.v1.LoginR\x05login:\x04\x88\xb5\x188\"\xae\x01\n" +
+	"\x05login\x18\a \x01(\v2\x19.keyraft.command.v1.LoginR\x05login:\t\x88\xb5\x188\x92\xb5\x18\x01\f\"\xb7\x01\n" +
 	"\x10DeleteCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12'\n" +
 	"\x0fuser_generation\x18\x04 \x01(\x04R\x0euserGeneration\x12/\n" +
-	"\x05login\x18\x05 \x01(\v2\x19.keyraft.command.v1.LoginR\x05login:\x04\x88\xb5\x189\"\xe9\x01\n" +
+	"\x05login\x18\x05 \x01(\v2\x19.keyraft.command.v1.LoginR\x05login:\r\x88\xb5\x189\x92\xb5\x18\x01\f\xa0\xb5\x18\x01\"\xf2\x01\n" +
 	"\rUseCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -657,7 +657,7 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\x06public\x18\x05 \x01(\fR\x06public\x12\x1c\n" +
 	"\tchallenge\x18\x06 \x01(\tR\tchallenge\x12*\n" +
 	"\x11challenge_ends_at\x18\a \x01(\x03R\x0fchallengeEndsAt\x12\x1a\n" +
-	"\battempts\x18\b \x01(\tR\battempts:\x04\x88\xb5\x18:B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\battempts\x18\b \x01(\tR\battempts:\r\x88\xb5\x18:\x92\xb5\x18\x01\x02\xb0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_sessions_proto_rawDescOnce sync.Once

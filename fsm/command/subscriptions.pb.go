@@ -278,7 +278,7 @@ var File_fsm_command_subscriptions_proto protoreflect.FileDescriptor
 
 const file_fsm_command_subscriptions_proto_rawDesc = "" +
 	"\n" +
-	"\x1ffsm/command/subscriptions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\"\xa0\x02\n" +
+	"\x1ffsm/command/subscriptions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\"\xa5\x02\n" +
 	"\x13RequestSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12 \n" +
@@ -288,17 +288,17 @@ const file_fsm_command_subscriptions_proto_rawDesc = "" +
 	"\fnames_scopes\x18\x06 \x01(\bR\vnamesScopes\x12\x16\n" +
 	"\x06scopes\x18\a \x03(\tR\x06scopes\x12\x1c\n" +
 	"\trequester\x18\b \x01(\tR\trequester\x12\x18\n" +
-	"\amessage\x18\t \x01(\tR\amessage:\x04\x88\xb5\x18x\"\xa2\x01\n" +
+	"\amessage\x18\t \x01(\tR\amessage:\t\x88\xb5\x18x\x92\xb5\x18\x01\x06\"\xa7\x01\n" +
 	"\x0fPutSubscription\x12B\n" +
 	"\fsubscription\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12-\n" +
-	"\x12ignore_deprecation\x18\x03 \x01(\bR\x11ignoreDeprecation:\x04\x88\xb5\x18y\"\x99\x01\n" +
+	"\x12ignore_deprecation\x18\x03 \x01(\bR\x11ignoreDeprecation:\t\x88\xb5\x18y\x92\xb5\x18\x01\x05\"\xa2\x01\n" +
 	"\x12DeleteSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
 	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x16\n" +
 	"\x06expect\x18\x04 \x01(\x04R\x06expect\x12#\n" +
-	"\rby_subscriber\x18\x05 \x01(\bR\fbySubscriber:\x04\x88\xb5\x18zB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\rby_subscriber\x18\x05 \x01(\bR\fbySubscriber:\r\x88\xb5\x18z\x92\xb5\x18\x01\x05\xa0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_subscriptions_proto_rawDescOnce sync.Once

@@ -386,7 +386,7 @@ var File_fsm_command_users_proto protoreflect.FileDescriptor
 
 const file_fsm_command_users_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/command/users.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\"\x86\x02\n" +
+	"\x17fsm/command/users.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\"\x8b\x02\n" +
 	"\aPutUser\x12*\n" +
 	"\x04user\x18\x01 \x01(\v2\x16.keyraft.state.v1.UserR\x04user\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x1d\n" +
@@ -394,7 +394,7 @@ const file_fsm_command_users_proto_rawDesc = "" +
 	"end_logins\x18\x03 \x01(\bR\tendLogins\x12!\n" +
 	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil\x12/\n" +
 	"\x05login\x18\x05 \x01(\v2\x19.keyraft.command.v1.LoginR\x05login\x12>\n" +
-	"\vcredentials\x18\x06 \x03(\v2\x1c.keyraft.state.v1.CredentialR\vcredentials:\x04\x88\xb5\x18*\"\xde\x01\n" +
+	"\vcredentials\x18\x06 \x03(\v2\x1c.keyraft.state.v1.CredentialR\vcredentials:\t\x88\xb5\x18*\x92\xb5\x18\x01\x04\"\xde\x01\n" +
 	"\x05Login\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x18\n" +
@@ -402,7 +402,7 @@ const file_fsm_command_users_proto_rawDesc = "" +
 	"\x04head\x18\x04 \x01(\x04R\x04head\x12\x1a\n" +
 	"\bprovider\x18\x05 \x01(\tR\bprovider\x12%\n" +
 	"\x0eprovider_login\x18\x06 \x01(\tR\rproviderLogin\x128\n" +
-	"\apending\x18\a \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending\"\xaa\x01\n" +
+	"\apending\x18\a \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending\"\xb3\x01\n" +
 	"\n" +
 	"DeleteUser\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -411,7 +411,8 @@ const file_fsm_command_users_proto_rawDesc = "" +
 	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil\x12\x1d\n" +
 	"\n" +
 	"deleted_by\x18\x05 \x01(\tR\tdeletedBy\x12\x14\n" +
-	"\x05purge\x18\x06 \x01(\bR\x05purge:\x04\x88\xb5\x18+\"\xa9\x01\n" +
+	"\x05purge\x18\x06 \x01(\bR\x05purge:\r\x88\xb5\x18+\x92\xb5\x18\x01\n" +
+	"\xa0\xb5\x18\x01\"\xba\x01\n" +
 	"\rRecordAttempt\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x14\n" +
@@ -419,7 +420,7 @@ const file_fsm_command_users_proto_rawDesc = "" +
 	"\x02ok\x18\x04 \x01(\bR\x02ok\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06window\x18\x06 \x01(\x03R\x06window\x12\x12\n" +
-	"\x04lock\x18\a \x01(\x03R\x04lock:\x04\x88\xb5\x18,B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x04lock\x18\a \x01(\x03R\x04lock:\x15\x88\xb5\x18,\x92\xb5\x18\x01\x02\xa0\xb5\x18\x03\xa8\xb5\x18\x01\xb0\xb5\x18\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_users_proto_rawDescOnce sync.Once

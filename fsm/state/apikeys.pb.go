@@ -331,13 +331,13 @@ var File_fsm_state_apikeys_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\"\x81\x04\n" +
+	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\x99\x04\n" +
 	"\x06APIKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\fR\x04hash\x12\x12\n" +
-	"\x04salt\x18\x04 \x01(\fR\x04salt\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\x12 \n" +
+	"\x04salt\x18\x04 \x01(\fR\x04salt\x12\x18\n" +
+	"\x04name\x18\x05 \x01(\tB\x04\xc0\xb5\x18\x01R\x04name\x12 \n" +
 	"\vapplication\x18\x06 \x01(\tR\vapplication\x12\x12\n" +
 	"\x04apis\x18\a \x03(\tR\x04apis\x12\x16\n" +
 	"\x06scopes\x18\b \x03(\tR\x06scopes\x12\x1d\n" +
@@ -349,14 +349,14 @@ const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\bapproved\x18\f \x01(\bR\bapproved\x12\x1a\n" +
 	"\blifetime\x18\r \x01(\x03R\blifetime\x12\x1a\n" +
 	"\breplaces\x18\x0e \x01(\tR\breplaces\x12\x1a\n" +
-	"\bwithheld\x18\x0f \x03(\tR\bwithheld\x12\x1c\n" +
-	"\tsuspended\x18\x10 \x01(\bR\tsuspended\x12\x1d\n" +
+	"\bwithheld\x18\x0f \x03(\tR\bwithheld\x12\"\n" +
+	"\tsuspended\x18\x10 \x01(\bB\x04\xc0\xb5\x18\x02R\tsuspended\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x11 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x12 \x01(\x03R\texpiresAt\x12\x12\n" +
-	"\x04head\x18\x13 \x01(\x04R\x04head\x12\x10\n" +
-	"\x03seq\x18\x14 \x01(\x04R\x03seq\"!\n" +
+	"expires_at\x18\x12 \x01(\x03R\texpiresAt\x12\x18\n" +
+	"\x04head\x18\x13 \x01(\x04B\x04\xb0\xb5\x18\x01R\x04head\x12\x16\n" +
+	"\x03seq\x18\x14 \x01(\x04B\x04\xb0\xb5\x18\x01R\x03seq\"!\n" +
 	"\vAPIKeyCount\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\"R\n" +
 	"\fAPIKeyReview\x12\x16\n" +
@@ -395,6 +395,7 @@ func file_fsm_state_apikeys_proto_init() {
 	if File_fsm_state_apikeys_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -96,13 +96,16 @@ type API struct {
 	Address         string                 `protobuf:"bytes,8,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
 	Disabled        bool                   `protobuf:"varint,9,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	DisabledByAdmin bool                   `protobuf:"varint,10,opt,name=disabled_by_admin,json=disabledByAdmin,proto3" json:"disabled_by_admin,omitempty"` // so its developer cannot enable it
-	Restored        bool                   `protobuf:"varint,11,opt,name=restored,proto3" json:"restored,omitempty"`                                        // it has come back from a backup, and no administrator has enabled it since
-	Owner           string                 `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`                                               // the API developer, in the form of Application.owner, or "group " and a name; "": the tenant's administrators
+	// it has come back from a backup, and no administrator has enabled it since
+	Restored bool `protobuf:"varint,11,opt,name=restored,proto3" json:"restored,omitempty"`
+	// the API developer, in the form of Application.owner, or "group " and a name; "": the tenant's administrators
+	Owner string `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`
 	// Who finds it in the catalogue, beside its owner, its subscribers and the administrators.
 	Visibility   string   `protobuf:"bytes,13,opt,name=visibility,proto3" json:"visibility,omitempty"` // "": every developer; or roles, or subscribers
 	VisibleRoles []string `protobuf:"bytes,14,rep,name=visible_roles,json=visibleRoles,proto3" json:"visible_roles,omitempty"`
-	Partners     bool     `protobuf:"varint,15,opt,name=partners,proto3" json:"partners,omitempty"`                       // the visibility includes partners, who otherwise find only open APIs
-	PublicDocs   bool     `protobuf:"varint,16,opt,name=public_docs,json=publicDocs,proto3" json:"public_docs,omitempty"` // what partners find of it, everybody can read without an account
+	Partners     bool     `protobuf:"varint,15,opt,name=partners,proto3" json:"partners,omitempty"` // the visibility includes partners, who otherwise find only open APIs
+	// what partners find of it, everybody can read without an account
+	PublicDocs bool `protobuf:"varint,16,opt,name=public_docs,json=publicDocs,proto3" json:"public_docs,omitempty"`
 	// Where developers get help.
 	ContactName      string `protobuf:"bytes,17,opt,name=contact_name,json=contactName,proto3" json:"contact_name,omitempty"`
 	ContactEmail     string `protobuf:"bytes,18,opt,name=contact_email,json=contactEmail,proto3" json:"contact_email,omitempty"`
@@ -110,36 +113,44 @@ type API struct {
 	DocumentationUrl string `protobuf:"bytes,20,opt,name=documentation_url,json=documentationUrl,proto3" json:"documentation_url,omitempty"`
 	// Which tokens it takes.
 	EveryKeyManager bool             `protobuf:"varint,21,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
-	KeyManagers     []*KeyManagerRef `protobuf:"bytes,22,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`            // accepted key managers unless every_key_manager is set; empty: none
-	Audience        []string         `protobuf:"bytes,23,rep,name=audience,proto3" json:"audience,omitempty"`                                     // a token must have one of these audiences; empty: the gateway decides
-	NormalAudience  []string         `protobuf:"bytes,24,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`   // the audience in the form of oauth.NormalizeAudience
-	AccessTokenTyp  string           `protobuf:"bytes,25,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
+	KeyManagers     []*KeyManagerRef `protobuf:"bytes,22,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"` // accepted key managers unless every_key_manager is set; empty: none
+	Audience        []string         `protobuf:"bytes,23,rep,name=audience,proto3" json:"audience,omitempty"`                          // a token must have one of these audiences; empty: the gateway decides
+	// the audience in the form of oauth.NormalizeAudience
+	NormalAudience []string `protobuf:"bytes,24,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`
+	AccessTokenTyp string   `protobuf:"bytes,25,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
 	// Where the gateways' reverse proxy sends its requests. A path in the URL replaces the context.
 	Backend        string `protobuf:"bytes,26,opt,name=backend,proto3" json:"backend,omitempty"`
 	SandboxBackend string `protobuf:"bytes,27,opt,name=sandbox_backend,json=sandboxBackend,proto3" json:"sandbox_backend,omitempty"`  // for sandbox keys
 	KeepHost       bool   `protobuf:"varint,28,opt,name=keep_host,json=keepHost,proto3" json:"keep_host,omitempty"`                   // the backend gets the caller's Host instead of its own
 	BackendTimeout int64  `protobuf:"varint,29,opt,name=backend_timeout,json=backendTimeout,proto3" json:"backend_timeout,omitempty"` // seconds that it has for the headers of an answer; 0: match.DefaultTimeout
 	// Its end.
-	DeprecatedAt int64 `protobuf:"varint,30,opt,name=deprecated_at,json=deprecatedAt,proto3" json:"deprecated_at,omitempty"` // seconds: since when it takes no new subscribers; 0: it is not deprecated
-	SunsetAt     int64 `protobuf:"varint,31,opt,name=sunset_at,json=sunsetAt,proto3" json:"sunset_at,omitempty"`             // seconds: from when gateways answer 410; 0: no date is set
+	// seconds: since when it takes no new subscribers; 0: it is not deprecated
+	DeprecatedAt int64 `protobuf:"varint,30,opt,name=deprecated_at,json=deprecatedAt,proto3" json:"deprecated_at,omitempty"`
+	SunsetAt     int64 `protobuf:"varint,31,opt,name=sunset_at,json=sunsetAt,proto3" json:"sunset_at,omitempty"` // seconds: from when gateways answer 410; 0: no date is set
 	// The earlier version.
-	Succeeds   string `protobuf:"bytes,32,opt,name=succeeds,proto3" json:"succeeds,omitempty"`
-	CopiedFrom string `protobuf:"bytes,33,opt,name=copied_from,json=copiedFrom,proto3" json:"copied_from,omitempty"` // succeeds, once its subscriptions have been copied
+	Succeeds string `protobuf:"bytes,32,opt,name=succeeds,proto3" json:"succeeds,omitempty"`
+	// succeeds, once its subscriptions have been copied
+	CopiedFrom string `protobuf:"bytes,33,opt,name=copied_from,json=copiedFrom,proto3" json:"copied_from,omitempty"`
 	// What waits for an administrator.
-	Unconfirmed  bool     `protobuf:"varint,34,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                              // an API developer has created it, and it admits nobody yet
-	Draft        *API     `protobuf:"bytes,35,opt,name=draft,proto3" json:"draft,omitempty"`                                           // of a confirmed API: all fields that can wait, as she has last written them
-	ConfirmedFor []uint64 `protobuf:"varint,36,rep,packed,name=confirmed_for,json=confirmedFor,proto3" json:"confirmed_for,omitempty"` // the global key managers for which an operator has confirmed its audiences and scopes
+	Unconfirmed bool `protobuf:"varint,34,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"` // an API developer has created it, and it admits nobody yet
+	// of a confirmed API: all fields that can wait, as she has last written them
+	Draft *API `protobuf:"bytes,35,opt,name=draft,proto3" json:"draft,omitempty"`
+	// the global key managers for which an operator has confirmed its audiences and scopes
+	ConfirmedFor []uint64 `protobuf:"varint,36,rep,packed,name=confirmed_for,json=confirmedFor,proto3" json:"confirmed_for,omitempty"`
 	// Who may call it.
-	Subscription     string `protobuf:"bytes,37,opt,name=subscription,proto3" json:"subscription,omitempty"`                                 // how one gets a subscription: self_service, open, or else by approval
-	SubscriptionRole string `protobuf:"bytes,38,opt,name=subscription_role,json=subscriptionRole,proto3" json:"subscription_role,omitempty"` // with self_service: the role without which one needs an approval
-	Sandbox          bool   `protobuf:"varint,39,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                                          // it takes sandbox keys
+	// how one gets a subscription: self_service, open, or else by approval
+	Subscription string `protobuf:"bytes,37,opt,name=subscription,proto3" json:"subscription,omitempty"`
+	// with self_service: the role without which one needs an approval
+	SubscriptionRole string `protobuf:"bytes,38,opt,name=subscription_role,json=subscriptionRole,proto3" json:"subscription_role,omitempty"`
+	Sandbox          bool   `protobuf:"varint,39,opt,name=sandbox,proto3" json:"sandbox,omitempty"` // it takes sandbox keys
 	// How much they may call it.
 	Plans       []string `protobuf:"bytes,40,rep,name=plans,proto3" json:"plans,omitempty"`                                // that it offers; empty: there is no limit
 	DefaultPlan string   `protobuf:"bytes,41,opt,name=default_plan,json=defaultPlan,proto3" json:"default_plan,omitempty"` // one of them
 	// What they need.
-	Operations     []*Operation `protobuf:"bytes,42,rep,name=operations,proto3" json:"operations,omitempty"`
-	Scopes         []string     `protobuf:"bytes,43,rep,name=scopes,proto3" json:"scopes,omitempty"`                                       // required if no operation matches; an MCP server always requires all of them
-	AssignedScopes []string     `protobuf:"bytes,44,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"` // those of its scopes that are assigned_only, sorted; set by the state machine
+	Operations []*Operation `protobuf:"bytes,42,rep,name=operations,proto3" json:"operations,omitempty"`
+	Scopes     []string     `protobuf:"bytes,43,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no operation matches; an MCP server always requires all of them
+	// those of its scopes that are assigned_only, sorted; set by the state machine
+	AssignedScopes []string `protobuf:"bytes,44,rep,name=assigned_scopes,json=assignedScopes,proto3" json:"assigned_scopes,omitempty"`
 	// Which web pages may call it through the gateways' reverse proxy (CORS).
 	AllowedOrigins []string `protobuf:"bytes,45,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"` // * stands for all; empty: CORS is left to the backend
 	AllowCookies   bool     `protobuf:"varint,46,opt,name=allow_cookies,json=allowCookies,proto3" json:"allow_cookies,omitempty"`      // pages at a named origin may send cookies
@@ -1618,68 +1629,68 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\xa4\x12\n" +
-	"\x03API\x12\x1c\n" +
-	"\x06tenant\x18\x01 \x01(\tB\x04\x98\xb5\x18\x03R\x06tenant\x12\x18\n" +
-	"\x04name\x18\x02 \x01(\tB\x04\x98\xb5\x18\x03R\x04name\x12\x1e\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x15fsm/state/plans.proto\"\x98\x14\n" +
+	"\x03API\x12 \n" +
+	"\x06tenant\x18\x01 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x06tenant\x12\x1c\n" +
+	"\x04name\x18\x02 \x01(\tB\b\x98\xb5\x18\x03\xa0\xb5\x18\x01R\x04name\x12\x1e\n" +
 	"\aversion\x18\x03 \x01(\tB\x04\x98\xb5\x18\x02R\aversion\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
-	"\acontext\x18\x05 \x01(\tR\acontext\x12\x1a\n" +
-	"\x05title\x18\x06 \x01(\tB\x04\x98\xb5\x18\x01R\x05title\x12&\n" +
-	"\vdescription\x18\a \x01(\tB\x04\x98\xb5\x18\x01R\vdescription\x12\x18\n" +
-	"\aaddress\x18\b \x01(\tR\aaddress\x12 \n" +
-	"\bdisabled\x18\t \x01(\bB\x04\x98\xb5\x18\x01R\bdisabled\x120\n" +
+	"\acontext\x18\x05 \x01(\tR\acontext\x12\"\n" +
+	"\x05title\x18\x06 \x01(\tB\f\x98\xb5\x18\x01\xc0\xb5\x18\x01\xe0\xb5\x18\x01R\x05title\x12.\n" +
+	"\vdescription\x18\a \x01(\tB\f\x98\xb5\x18\x01\xc0\xb5\x18\x01\xe0\xb5\x18\x01R\vdescription\x12\x1e\n" +
+	"\aaddress\x18\b \x01(\tB\x04\xc0\xb5\x18\x01R\aaddress\x12(\n" +
+	"\bdisabled\x18\t \x01(\bB\f\x98\xb5\x18\x01\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\bdisabled\x128\n" +
 	"\x11disabled_by_admin\x18\n" +
-	" \x01(\bB\x04\x98\xb5\x18\x03R\x0fdisabledByAdmin\x12 \n" +
-	"\brestored\x18\v \x01(\bB\x04\x98\xb5\x18\x03R\brestored\x12\x14\n" +
-	"\x05owner\x18\f \x01(\tR\x05owner\x12$\n" +
+	" \x01(\bB\f\x98\xb5\x18\x03\xc0\xb5\x18\x02\xe0\xb5\x18\x01R\x0fdisabledByAdmin\x12(\n" +
+	"\brestored\x18\v \x01(\bB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x01R\brestored\x12\x1a\n" +
+	"\x05owner\x18\f \x01(\tB\x04\xe0\xb5\x18\x01R\x05owner\x12(\n" +
 	"\n" +
-	"visibility\x18\r \x01(\tB\x04\x98\xb5\x18\x01R\n" +
-	"visibility\x12)\n" +
-	"\rvisible_roles\x18\x0e \x03(\tB\x04\x98\xb5\x18\x01R\fvisibleRoles\x12\x1a\n" +
-	"\bpartners\x18\x0f \x01(\bR\bpartners\x12%\n" +
-	"\vpublic_docs\x18\x10 \x01(\bB\x04\x98\xb5\x18\x02R\n" +
-	"publicDocs\x12'\n" +
-	"\fcontact_name\x18\x11 \x01(\tB\x04\x98\xb5\x18\x01R\vcontactName\x12)\n" +
-	"\rcontact_email\x18\x12 \x01(\tB\x04\x98\xb5\x18\x01R\fcontactEmail\x12%\n" +
-	"\vcontact_url\x18\x13 \x01(\tB\x04\x98\xb5\x18\x01R\n" +
-	"contactUrl\x121\n" +
-	"\x11documentation_url\x18\x14 \x01(\tB\x04\x98\xb5\x18\x01R\x10documentationUrl\x12*\n" +
-	"\x11every_key_manager\x18\x15 \x01(\bR\x0feveryKeyManager\x12B\n" +
-	"\fkey_managers\x18\x16 \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefR\vkeyManagers\x12\x1a\n" +
-	"\baudience\x18\x17 \x03(\tR\baudience\x12'\n" +
-	"\x0fnormal_audience\x18\x18 \x03(\tR\x0enormalAudience\x12(\n" +
+	"visibility\x18\r \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\n" +
+	"visibility\x12-\n" +
+	"\rvisible_roles\x18\x0e \x03(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\fvisibleRoles\x12$\n" +
+	"\bpartners\x18\x0f \x01(\bB\b\xc0\xb5\x18\x03\xe0\xb5\x18\x01R\bpartners\x12-\n" +
+	"\vpublic_docs\x18\x10 \x01(\bB\f\x98\xb5\x18\x02\xc0\xb5\x18\x03\xe0\xb5\x18\x01R\n" +
+	"publicDocs\x12+\n" +
+	"\fcontact_name\x18\x11 \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\vcontactName\x12-\n" +
+	"\rcontact_email\x18\x12 \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\fcontactEmail\x12)\n" +
+	"\vcontact_url\x18\x13 \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\n" +
+	"contactUrl\x125\n" +
+	"\x11documentation_url\x18\x14 \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\x10documentationUrl\x124\n" +
+	"\x11every_key_manager\x18\x15 \x01(\bB\b\xc0\xb5\x18\x03\xe0\xb5\x18\x02R\x0feveryKeyManager\x12H\n" +
+	"\fkey_managers\x18\x16 \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefB\x04\xe0\xb5\x18\x02R\vkeyManagers\x12 \n" +
+	"\baudience\x18\x17 \x03(\tB\x04\xe0\xb5\x18\x02R\baudience\x121\n" +
+	"\x0fnormal_audience\x18\x18 \x03(\tB\b\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\x0enormalAudience\x12(\n" +
 	"\x10access_token_typ\x18\x19 \x01(\tR\x0eaccessTokenTyp\x12\x18\n" +
 	"\abackend\x18\x1a \x01(\tR\abackend\x12'\n" +
 	"\x0fsandbox_backend\x18\x1b \x01(\tR\x0esandboxBackend\x12\x1b\n" +
 	"\tkeep_host\x18\x1c \x01(\bR\bkeepHost\x12-\n" +
-	"\x0fbackend_timeout\x18\x1d \x01(\x03B\x04\x98\xb5\x18\x01R\x0ebackendTimeout\x12)\n" +
-	"\rdeprecated_at\x18\x1e \x01(\x03B\x04\x98\xb5\x18\x01R\fdeprecatedAt\x12!\n" +
-	"\tsunset_at\x18\x1f \x01(\x03B\x04\x98\xb5\x18\x01R\bsunsetAt\x12\x1a\n" +
-	"\bsucceeds\x18  \x01(\tR\bsucceeds\x12%\n" +
-	"\vcopied_from\x18! \x01(\tB\x04\x98\xb5\x18\x03R\n" +
-	"copiedFrom\x12&\n" +
-	"\vunconfirmed\x18\" \x01(\bB\x04\x98\xb5\x18\x03R\vunconfirmed\x121\n" +
-	"\x05draft\x18# \x01(\v2\x15.keyraft.state.v1.APIB\x04\x98\xb5\x18\x03R\x05draft\x12)\n" +
-	"\rconfirmed_for\x18$ \x03(\x04B\x04\x98\xb5\x18\x03R\fconfirmedFor\x12(\n" +
-	"\fsubscription\x18% \x01(\tB\x04\x98\xb5\x18\x02R\fsubscription\x121\n" +
-	"\x11subscription_role\x18& \x01(\tB\x04\x98\xb5\x18\x02R\x10subscriptionRole\x12\x18\n" +
-	"\asandbox\x18' \x01(\bR\asandbox\x12\x1a\n" +
-	"\x05plans\x18( \x03(\tB\x04\x98\xb5\x18\x01R\x05plans\x12'\n" +
-	"\fdefault_plan\x18) \x01(\tB\x04\x98\xb5\x18\x01R\vdefaultPlan\x12A\n" +
+	"\x0fbackend_timeout\x18\x1d \x01(\x03B\x04\x98\xb5\x18\x01R\x0ebackendTimeout\x12-\n" +
+	"\rdeprecated_at\x18\x1e \x01(\x03B\b\x98\xb5\x18\x01\xe0\xb5\x18\x01R\fdeprecatedAt\x12%\n" +
+	"\tsunset_at\x18\x1f \x01(\x03B\b\x98\xb5\x18\x01\xe0\xb5\x18\x02R\bsunsetAt\x12 \n" +
+	"\bsucceeds\x18  \x01(\tB\x04\xe0\xb5\x18\x01R\bsucceeds\x12-\n" +
+	"\vcopied_from\x18! \x01(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\n" +
+	"copiedFrom\x12*\n" +
+	"\vunconfirmed\x18\" \x01(\bB\b\x98\xb5\x18\x03\xe0\xb5\x18\x02R\vunconfirmed\x125\n" +
+	"\x05draft\x18# \x01(\v2\x15.keyraft.state.v1.APIB\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\x05draft\x12-\n" +
+	"\rconfirmed_for\x18$ \x03(\x04B\b\x98\xb5\x18\x03\xe0\xb5\x18\x01R\fconfirmedFor\x12,\n" +
+	"\fsubscription\x18% \x01(\tB\b\x98\xb5\x18\x02\xe0\xb5\x18\x02R\fsubscription\x125\n" +
+	"\x11subscription_role\x18& \x01(\tB\b\x98\xb5\x18\x02\xe0\xb5\x18\x02R\x10subscriptionRole\x12\x1e\n" +
+	"\asandbox\x18' \x01(\bB\x04\xe0\xb5\x18\x02R\asandbox\x12\x1e\n" +
+	"\x05plans\x18( \x03(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x02R\x05plans\x12+\n" +
+	"\fdefault_plan\x18) \x01(\tB\b\x98\xb5\x18\x01\xe0\xb5\x18\x02R\vdefaultPlan\x12E\n" +
 	"\n" +
-	"operations\x18* \x03(\v2\x1b.keyraft.state.v1.OperationB\x04\x98\xb5\x18\x02R\n" +
-	"operations\x12\x16\n" +
-	"\x06scopes\x18+ \x03(\tR\x06scopes\x12-\n" +
-	"\x0fassigned_scopes\x18, \x03(\tB\x04\x98\xb5\x18\x03R\x0eassignedScopes\x12-\n" +
-	"\x0fallowed_origins\x18- \x03(\tB\x04\x98\xb5\x18\x01R\x0eallowedOrigins\x12)\n" +
-	"\rallow_cookies\x18. \x01(\bB\x04\x98\xb5\x18\x02R\fallowCookies\x12\x19\n" +
-	"\bkeys_off\x18/ \x01(\bR\akeysOff\x12\x1d\n" +
+	"operations\x18* \x03(\v2\x1b.keyraft.state.v1.OperationB\b\x98\xb5\x18\x02\xe0\xb5\x18\x02R\n" +
+	"operations\x12\x1c\n" +
+	"\x06scopes\x18+ \x03(\tB\x04\xe0\xb5\x18\x02R\x06scopes\x125\n" +
+	"\x0fassigned_scopes\x18, \x03(\tB\f\x98\xb5\x18\x03\xb0\xb5\x18\x01\xe0\xb5\x18\x02R\x0eassignedScopes\x121\n" +
+	"\x0fallowed_origins\x18- \x03(\tB\b\x98\xb5\x18\x01\xc0\xb5\x18\x04R\x0eallowedOrigins\x12-\n" +
+	"\rallow_cookies\x18. \x01(\bB\b\x98\xb5\x18\x02\xc0\xb5\x18\x03R\fallowCookies\x12#\n" +
+	"\bkeys_off\x18/ \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\akeysOff\x12\x1d\n" +
 	"\n" +
 	"key_header\x180 \x01(\tR\tkeyHeader\x12\x1b\n" +
-	"\tkey_query\x181 \x01(\tR\bkeyQuery\x12\x1d\n" +
+	"\tkey_query\x181 \x01(\tR\bkeyQuery\x12'\n" +
 	"\n" +
-	"tokens_off\x182 \x01(\bR\ttokensOff\x12!\n" +
+	"tokens_off\x182 \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\ttokensOff\x12!\n" +
 	"\ftoken_header\x183 \x01(\tR\vtokenHeader\x12'\n" +
 	"\x0fwebsocket_token\x184 \x01(\bR\x0ewebsocketToken\x12#\n" +
 	"\rclaim_headers\x185 \x03(\tR\fclaimHeaders\x12\x1f\n" +
@@ -1687,8 +1698,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"backendJwt\x12)\n" +
 	"\x10backend_audience\x187 \x01(\tR\x0fbackendAudience\x12\x1d\n" +
 	"\n" +
-	"pass_token\x188 \x01(\bR\tpassToken\x12B\n" +
-	"\vlast_import\x189 \x01(\v2\x1b.keyraft.state.v1.APIImportB\x04\x98\xb5\x18\x01R\n" +
+	"pass_token\x188 \x01(\bR\tpassToken\x12J\n" +
+	"\vlast_import\x189 \x01(\v2\x1b.keyraft.state.v1.APIImportB\f\x98\xb5\x18\x01\xb0\xb5\x18\x01\xe0\xb5\x18\x01R\n" +
 	"lastImport\x12#\n" +
 	"\n" +
 	"created_at\x18: \x01(\x03B\x04\x98\xb5\x18\x03R\tcreatedAt\x12#\n" +
@@ -1764,15 +1775,15 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\\\n" +
-	"\x05Terms\x12!\n" +
-	"\fsandbox_only\x18\x01 \x01(\bR\vsandboxOnly\x12\x18\n" +
-	"\alimited\x18\x02 \x01(\bR\alimited\x12\x16\n" +
-	"\x06scopes\x18\x03 \x03(\tR\x06scopes\"\x99\x04\n" +
-	"\fSubscription\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
-	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
-	"\x06holder\x18\x03 \x01(\tR\x06holder\x121\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"h\n" +
+	"\x05Terms\x12'\n" +
+	"\fsandbox_only\x18\x01 \x01(\bB\x04\xc0\xb5\x18\x02R\vsandboxOnly\x12\x18\n" +
+	"\alimited\x18\x02 \x01(\bR\alimited\x12\x1c\n" +
+	"\x06scopes\x18\x03 \x03(\tB\x04\xc0\xb5\x18\x04R\x06scopes\"\xb1\x04\n" +
+	"\fSubscription\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x16\n" +
+	"\x03api\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x03api\x12\x1c\n" +
+	"\x06holder\x18\x03 \x01(\tB\x04\xa0\xb5\x18\x01R\x06holder\x121\n" +
 	"\agranted\x18\x04 \x01(\v2\x17.keyraft.state.v1.TermsR\agranted\x12\x1f\n" +
 	"\vby_approver\x18\x05 \x01(\bR\n" +
 	"byApprover\x12\x12\n" +
@@ -1786,8 +1797,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06reason\x18\f \x01(\tR\x06reason\x12\x18\n" +
 	"\ablocked\x18\r \x01(\bR\ablocked\x12\x1f\n" +
 	"\vpassed_from\x18\x0e \x01(\tR\n" +
-	"passedFrom\x12\x19\n" +
-	"\breset_at\x18\x0f \x01(\x03R\aresetAt\x12\x1d\n" +
+	"passedFrom\x12\x1f\n" +
+	"\breset_at\x18\x0f \x01(\x03B\x04\xb0\xb5\x18\x01R\aresetAt\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x10 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +

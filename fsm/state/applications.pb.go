@@ -804,25 +804,25 @@ var File_fsm_state_applications_proto protoreflect.FileDescriptor
 
 const file_fsm_state_applications_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\"\xdc\x04\n" +
-	"\vApplication\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x04 \x01(\tR\vdescription\x12F\n" +
+	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\x1a\x17fsm/state/options.proto\"\x8c\x05\n" +
+	"\vApplication\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x14\n" +
+	"\x02id\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x02id\x12\x18\n" +
+	"\x04name\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\x04name\x12&\n" +
+	"\vdescription\x18\x04 \x01(\tB\x04\xc0\xb5\x18\x01R\vdescription\x12F\n" +
 	"\n" +
 	"attributes\x18\x05 \x03(\v2&.keyraft.state.v1.ApplicationAttributeR\n" +
 	"attributes\x12\x14\n" +
-	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x16\n" +
-	"\x06groups\x18\a \x03(\tR\x06groups\x12:\n" +
-	"\x06shares\x18\b \x03(\v2\".keyraft.state.v1.ApplicationShareR\x06shares\x12.\n" +
+	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1c\n" +
+	"\x06groups\x18\a \x03(\tB\x04\xc0\xb5\x18\x04R\x06groups\x12@\n" +
+	"\x06shares\x18\b \x03(\v2\".keyraft.state.v1.ApplicationShareB\x04\xc0\xb5\x18\x04R\x06shares\x12.\n" +
 	"\x13access_token_format\x18\t \x01(\tR\x11accessTokenFormat\x12)\n" +
 	"\x10default_audience\x18\n" +
 	" \x01(\tR\x0fdefaultAudience\x12,\n" +
-	"\x12audience_needs_api\x18\x10 \x01(\bR\x10audienceNeedsApi\x12\x1a\n" +
-	"\bdisabled\x18\x0f \x01(\bR\bdisabled\x12\x1c\n" +
-	"\tundeleted\x18\x11 \x01(\bR\tundeleted\x12\x1c\n" +
-	"\tsuspended\x18\v \x01(\bR\tsuspended\x12\x1d\n" +
+	"\x12audience_needs_api\x18\x10 \x01(\bR\x10audienceNeedsApi\x12 \n" +
+	"\bdisabled\x18\x0f \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x1c\n" +
+	"\tundeleted\x18\x11 \x01(\bR\tundeleted\x12\"\n" +
+	"\tsuspended\x18\v \x01(\bB\x04\xb0\xb5\x18\x03R\tsuspended\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
@@ -846,11 +846,11 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"\xf1\a\n" +
-	"\x0eApplicationKey\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
-	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1f\n" +
+	"generation\"\xad\b\n" +
+	"\x0eApplicationKey\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12&\n" +
+	"\vapplication\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\vapplication\x12\x14\n" +
+	"\x02id\x18\x03 \x01(\tB\x04\xa0\xb5\x18\x01R\x02id\x12\x1f\n" +
 	"\vkey_manager\x18\x04 \x01(\tR\n" +
 	"keyManager\x12$\n" +
 	"\x0ekey_manager_id\x18\x05 \x01(\x04R\fkeyManagerId\x12\x19\n" +
@@ -862,24 +862,24 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x05state\x18\n" +
 	" \x01(\tR\x05state\x12\x12\n" +
 	"\x04step\x18\v \x01(\tR\x04step\x12\x14\n" +
-	"\x05error\x18\f \x01(\tR\x05error\x12\x14\n" +
-	"\x05until\x18\r \x01(\x03R\x05until\x12\x1a\n" +
-	"\battempts\x18\x0e \x01(\rR\battempts\x12\x18\n" +
+	"\x05error\x18\f \x01(\tR\x05error\x12\x1a\n" +
+	"\x05until\x18\r \x01(\x03B\x04\xb0\xb5\x18\x01R\x05until\x12 \n" +
+	"\battempts\x18\x0e \x01(\rB\x04\xb0\xb5\x18\x01R\battempts\x12\x18\n" +
 	"\arequest\x18\x0f \x01(\fR\arequest\x12'\n" +
 	"\x0fprepared_scopes\x182 \x03(\tR\x0epreparedScopes\x12-\n" +
 	"\x12prepared_audiences\x183 \x03(\tR\x11preparedAudiences\x12#\n" +
 	"\rprepare_error\x184 \x01(\tR\fprepareError\x12\x1f\n" +
 	"\vclient_name\x18\x10 \x01(\tR\n" +
 	"clientName\x12!\n" +
-	"\fconsumer_key\x18\x11 \x01(\tR\vconsumerKey\x12\x1f\n" +
-	"\vgrant_types\x18\x12 \x03(\tR\n" +
-	"grantTypes\x12#\n" +
-	"\rredirect_uris\x18\x13 \x03(\tR\fredirectUris\x12\x16\n" +
-	"\x06scopes\x18\x14 \x03(\tR\x06scopes\x12>\n" +
-	"\bsettings\x18\x15 \x03(\v2\".keyraft.state.v1.ConnectorSettingR\bsettings\x12\x16\n" +
-	"\x06sealed\x18\x16 \x01(\tR\x06sealed\x12*\n" +
-	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x12,\n" +
-	"\x12secret_replaced_at\x18\x1b \x01(\x03R\x10secretReplacedAt\x12%\n" +
+	"\fconsumer_key\x18\x11 \x01(\tR\vconsumerKey\x12%\n" +
+	"\vgrant_types\x18\x12 \x03(\tB\x04\xc0\xb5\x18\x05R\n" +
+	"grantTypes\x12)\n" +
+	"\rredirect_uris\x18\x13 \x03(\tB\x04\xc0\xb5\x18\x04R\fredirectUris\x12\x1c\n" +
+	"\x06scopes\x18\x14 \x03(\tB\x04\xc0\xb5\x18\x05R\x06scopes\x12>\n" +
+	"\bsettings\x18\x15 \x03(\v2\".keyraft.state.v1.ConnectorSettingR\bsettings\x12\x1c\n" +
+	"\x06sealed\x18\x16 \x01(\tB\x04\xa8\xb5\x18\x03R\x06sealed\x12*\n" +
+	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x122\n" +
+	"\x12secret_replaced_at\x18\x1b \x01(\x03B\x04\xb0\xb5\x18\x01R\x10secretReplacedAt\x12%\n" +
 	"\x0echecked_scopes\x18( \x03(\tR\rcheckedScopes\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +
@@ -887,11 +887,11 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1a \x01(\x04R\n" +
-	"generation\"\xb9\x02\n" +
-	"\rPendingChange\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
-	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +
-	"\x06key_id\x18\x03 \x01(\tR\x05keyId\x122\n" +
+	"generation\"\xcb\x02\n" +
+	"\rPendingChange\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12&\n" +
+	"\vapplication\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\vapplication\x12\x1b\n" +
+	"\x06key_id\x18\x03 \x01(\tB\x04\xa0\xb5\x18\x01R\x05keyId\x122\n" +
 	"\x03key\x18\x05 \x01(\v2 .keyraft.state.v1.ApplicationKeyR\x03key\x12\x1a\n" +
 	"\battempts\x18\x06 \x01(\rR\battempts\x12\x17\n" +
 	"\anext_at\x18\a \x01(\x03R\x06nextAt\x12\x14\n" +
@@ -944,6 +944,7 @@ func file_fsm_state_applications_proto_init() {
 		return
 	}
 	file_fsm_state_keymanagers_proto_init()
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

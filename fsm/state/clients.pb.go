@@ -41,32 +41,36 @@ type Client struct {
 	DetailsTypes       []string `protobuf:"bytes,10,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`                    // authorization_details types (RFC 9396)
 	RedirectUris       []string `protobuf:"bytes,11,rep,name=redirect_uris,json=redirectUris,proto3" json:"redirect_uris,omitempty"`
 	// How it authenticates.
-	AuthMethod                     string        `protobuf:"bytes,12,opt,name=auth_method,json=authMethod,proto3" json:"auth_method,omitempty"`       // token_endpoint_auth_method
-	Secrets                        []*SecretHash `protobuf:"bytes,13,rep,name=secrets,proto3" json:"secrets,omitempty"`                               // at most two unexpired secrets
-	Jwks                           []byte        `protobuf:"bytes,14,opt,name=jwks,proto3" json:"jwks,omitempty"`                                     // for private_key_jwt
-	JwksUri                        string        `protobuf:"bytes,15,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`                // URL of its public keys
-	AssertionAlg                   string        `protobuf:"bytes,16,opt,name=assertion_alg,json=assertionAlg,proto3" json:"assertion_alg,omitempty"` // token_endpoint_auth_signing_alg; "": any that fits the key
-	AssertionAudienceTokenEndpoint bool          `protobuf:"varint,17,opt,name=assertion_audience_token_endpoint,json=assertionAudienceTokenEndpoint,proto3" json:"assertion_audience_token_endpoint,omitempty"`
-	SecretPostAllowed              bool          `protobuf:"varint,18,opt,name=secret_post_allowed,json=secretPostAllowed,proto3" json:"secret_post_allowed,omitempty"`    // with client_secret_basic: also accept the secret in the form
-	SecretTwiceAllowed             bool          `protobuf:"varint,19,opt,name=secret_twice_allowed,json=secretTwiceAllowed,proto3" json:"secret_twice_allowed,omitempty"` // one request may have the secret in both header and form
-	TlsSubjectDn                   string        `protobuf:"bytes,20,opt,name=tls_subject_dn,json=tlsSubjectDn,proto3" json:"tls_subject_dn,omitempty"`
-	TlsSanDns                      string        `protobuf:"bytes,21,opt,name=tls_san_dns,json=tlsSanDns,proto3" json:"tls_san_dns,omitempty"`
-	TlsSanUri                      string        `protobuf:"bytes,22,opt,name=tls_san_uri,json=tlsSanUri,proto3" json:"tls_san_uri,omitempty"`
-	TlsSanIp                       string        `protobuf:"bytes,23,opt,name=tls_san_ip,json=tlsSanIp,proto3" json:"tls_san_ip,omitempty"`
-	TlsSanEmail                    string        `protobuf:"bytes,24,opt,name=tls_san_email,json=tlsSanEmail,proto3" json:"tls_san_email,omitempty"`
+	AuthMethod string `protobuf:"bytes,12,opt,name=auth_method,json=authMethod,proto3" json:"auth_method,omitempty"` // token_endpoint_auth_method
+	// at most two unexpired secrets
+	Secrets []*SecretHash `protobuf:"bytes,13,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	Jwks    []byte        `protobuf:"bytes,14,opt,name=jwks,proto3" json:"jwks,omitempty"`                      // for private_key_jwt
+	JwksUri string        `protobuf:"bytes,15,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"` // URL of its public keys
+	// token_endpoint_auth_signing_alg; "": any that fits the key
+	AssertionAlg                   string `protobuf:"bytes,16,opt,name=assertion_alg,json=assertionAlg,proto3" json:"assertion_alg,omitempty"`
+	AssertionAudienceTokenEndpoint bool   `protobuf:"varint,17,opt,name=assertion_audience_token_endpoint,json=assertionAudienceTokenEndpoint,proto3" json:"assertion_audience_token_endpoint,omitempty"`
+	SecretPostAllowed              bool   `protobuf:"varint,18,opt,name=secret_post_allowed,json=secretPostAllowed,proto3" json:"secret_post_allowed,omitempty"`    // with client_secret_basic: also accept the secret in the form
+	SecretTwiceAllowed             bool   `protobuf:"varint,19,opt,name=secret_twice_allowed,json=secretTwiceAllowed,proto3" json:"secret_twice_allowed,omitempty"` // one request may have the secret in both header and form
+	TlsSubjectDn                   string `protobuf:"bytes,20,opt,name=tls_subject_dn,json=tlsSubjectDn,proto3" json:"tls_subject_dn,omitempty"`
+	TlsSanDns                      string `protobuf:"bytes,21,opt,name=tls_san_dns,json=tlsSanDns,proto3" json:"tls_san_dns,omitempty"`
+	TlsSanUri                      string `protobuf:"bytes,22,opt,name=tls_san_uri,json=tlsSanUri,proto3" json:"tls_san_uri,omitempty"`
+	TlsSanIp                       string `protobuf:"bytes,23,opt,name=tls_san_ip,json=tlsSanIp,proto3" json:"tls_san_ip,omitempty"`
+	TlsSanEmail                    string `protobuf:"bytes,24,opt,name=tls_san_email,json=tlsSanEmail,proto3" json:"tls_san_email,omitempty"`
 	// Where it comes from.
-	Application          string          `protobuf:"bytes,25,opt,name=application,proto3" json:"application,omitempty"`
-	Approval             *Approval       `protobuf:"bytes,26,opt,name=approval,proto3" json:"approval,omitempty"` // unset: not approved
-	Agent                *Agent          `protobuf:"bytes,27,opt,name=agent,proto3" json:"agent,omitempty"`       // set if the client is an agent
-	Document             *ClientDocument `protobuf:"bytes,28,opt,name=document,proto3" json:"document,omitempty"` // set if the record comes from a metadata document
-	SelfRegistered       bool            `protobuf:"varint,29,opt,name=self_registered,json=selfRegistered,proto3" json:"self_registered,omitempty"`
-	RegistrationToken    []byte          `protobuf:"bytes,30,opt,name=registration_token,json=registrationToken,proto3" json:"registration_token,omitempty"`             // keyed hash (RFC 7592)
-	RegistrationTokenKey uint32          `protobuf:"varint,31,opt,name=registration_token_key,json=registrationTokenKey,proto3" json:"registration_token_key,omitempty"` // version of the hash key
-	SoftwareStatement    string          `protobuf:"bytes,32,opt,name=software_statement,json=softwareStatement,proto3" json:"software_statement,omitempty"`             // presented at registration (RFC 7591 §2.3)
-	UnusedUntil          int64           `protobuf:"varint,33,opt,name=unused_until,json=unusedUntil,proto3" json:"unused_until,omitempty"`                              // seconds: deleted at this time unless it is used; 0: never
-	Lease                *ClientLease    `protobuf:"bytes,34,opt,name=lease,proto3" json:"lease,omitempty"`                                                              // set once a client that expires has had a token
-	SharedBy             string          `protobuf:"bytes,35,opt,name=shared_by,json=sharedBy,proto3" json:"shared_by,omitempty"`                                        // in a copy: the tenant that owns the original client
-	SharedWith           []string        `protobuf:"bytes,36,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"`                                  // tenants that have a copy
+	Application       string          `protobuf:"bytes,25,opt,name=application,proto3" json:"application,omitempty"`
+	Approval          *Approval       `protobuf:"bytes,26,opt,name=approval,proto3" json:"approval,omitempty"` // unset: not approved
+	Agent             *Agent          `protobuf:"bytes,27,opt,name=agent,proto3" json:"agent,omitempty"`       // set if the client is an agent
+	Document          *ClientDocument `protobuf:"bytes,28,opt,name=document,proto3" json:"document,omitempty"` // set if the record comes from a metadata document
+	SelfRegistered    bool            `protobuf:"varint,29,opt,name=self_registered,json=selfRegistered,proto3" json:"self_registered,omitempty"`
+	RegistrationToken []byte          `protobuf:"bytes,30,opt,name=registration_token,json=registrationToken,proto3" json:"registration_token,omitempty"` // keyed hash (RFC 7592)
+	// version of the hash key
+	RegistrationTokenKey uint32 `protobuf:"varint,31,opt,name=registration_token_key,json=registrationTokenKey,proto3" json:"registration_token_key,omitempty"`
+	SoftwareStatement    string `protobuf:"bytes,32,opt,name=software_statement,json=softwareStatement,proto3" json:"software_statement,omitempty"` // presented at registration (RFC 7591 §2.3)
+	// seconds: deleted at this time unless it is used; 0: never
+	UnusedUntil int64        `protobuf:"varint,33,opt,name=unused_until,json=unusedUntil,proto3" json:"unused_until,omitempty"`
+	Lease       *ClientLease `protobuf:"bytes,34,opt,name=lease,proto3" json:"lease,omitempty"`                             // set once a client that expires has had a token
+	SharedBy    string       `protobuf:"bytes,35,opt,name=shared_by,json=sharedBy,proto3" json:"shared_by,omitempty"`       // in a copy: the tenant that owns the original client
+	SharedWith  []string     `protobuf:"bytes,36,rep,name=shared_with,json=sharedWith,proto3" json:"shared_with,omitempty"` // tenants that have a copy
 	// What users see.
 	Uri             string   `protobuf:"bytes,37,opt,name=uri,proto3" json:"uri,omitempty"`
 	LogoUri         string   `protobuf:"bytes,38,opt,name=logo_uri,json=logoUri,proto3" json:"logo_uri,omitempty"`
@@ -97,12 +101,13 @@ type Client struct {
 	Groups     []string     `protobuf:"bytes,61,rep,name=groups,proto3" json:"groups,omitempty"`
 	Attributes []*Attribute `protobuf:"bytes,62,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	// Refresh tokens.
-	RefreshTokenLifetime int64  `protobuf:"varint,63,opt,name=refresh_token_lifetime,json=refreshTokenLifetime,proto3" json:"refresh_token_lifetime,omitempty"`
-	RefreshIdleLifetime  int64  `protobuf:"varint,64,opt,name=refresh_idle_lifetime,json=refreshIdleLifetime,proto3" json:"refresh_idle_lifetime,omitempty"`    // seconds
-	OfflineTokenLifetime int64  `protobuf:"varint,65,opt,name=offline_token_lifetime,json=offlineTokenLifetime,proto3" json:"offline_token_lifetime,omitempty"` // seconds, with offline_access; 0: as without
-	OfflineIdleLifetime  int64  `protobuf:"varint,66,opt,name=offline_idle_lifetime,json=offlineIdleLifetime,proto3" json:"offline_idle_lifetime,omitempty"`    // the same for refresh_idle_lifetime
-	RefreshRotation      *bool  `protobuf:"varint,67,opt,name=refresh_rotation,json=refreshRotation,proto3,oneof" json:"refresh_rotation,omitempty"`            // unset: rotate
-	RefreshGrace         *int64 `protobuf:"varint,68,opt,name=refresh_grace,json=refreshGrace,proto3,oneof" json:"refresh_grace,omitempty"`                     // seconds; unset: the default; 0: no grace period
+	RefreshTokenLifetime int64 `protobuf:"varint,63,opt,name=refresh_token_lifetime,json=refreshTokenLifetime,proto3" json:"refresh_token_lifetime,omitempty"`
+	RefreshIdleLifetime  int64 `protobuf:"varint,64,opt,name=refresh_idle_lifetime,json=refreshIdleLifetime,proto3" json:"refresh_idle_lifetime,omitempty"` // seconds
+	// seconds, with offline_access; 0: as without
+	OfflineTokenLifetime int64  `protobuf:"varint,65,opt,name=offline_token_lifetime,json=offlineTokenLifetime,proto3" json:"offline_token_lifetime,omitempty"`
+	OfflineIdleLifetime  int64  `protobuf:"varint,66,opt,name=offline_idle_lifetime,json=offlineIdleLifetime,proto3" json:"offline_idle_lifetime,omitempty"` // the same for refresh_idle_lifetime
+	RefreshRotation      *bool  `protobuf:"varint,67,opt,name=refresh_rotation,json=refreshRotation,proto3,oneof" json:"refresh_rotation,omitempty"`         // unset: rotate
+	RefreshGrace         *int64 `protobuf:"varint,68,opt,name=refresh_grace,json=refreshGrace,proto3,oneof" json:"refresh_grace,omitempty"`                  // seconds; unset: the default; 0: no grace period
 	// Authorization requests.
 	RequirePkce           bool     `protobuf:"varint,69,opt,name=require_pkce,json=requirePkce,proto3" json:"require_pkce,omitempty"`
 	PkcePlainAllowed      bool     `protobuf:"varint,70,opt,name=pkce_plain_allowed,json=pkcePlainAllowed,proto3" json:"pkce_plain_allowed,omitempty"` // it may send its code_verifier as the code_challenge
@@ -113,7 +118,8 @@ type Client struct {
 	AuthorizationAlg      string   `protobuf:"bytes,75,opt,name=authorization_alg,json=authorizationAlg,proto3" json:"authorization_alg,omitempty"`                  // for JARM
 	BackchannelDelivery   string   `protobuf:"bytes,76,opt,name=backchannel_delivery,json=backchannelDelivery,proto3" json:"backchannel_delivery,omitempty"`         // CIBA: "" or poll
 	BackchannelRequestAlg string   `protobuf:"bytes,77,opt,name=backchannel_request_alg,json=backchannelRequestAlg,proto3" json:"backchannel_request_alg,omitempty"` // if set, CIBA requests must be signed with it
-	AllowedOrigins        []string `protobuf:"bytes,78,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`                        // CORS origins besides those of redirect_uris
+	// CORS origins besides those of redirect_uris
+	AllowedOrigins []string `protobuf:"bytes,78,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`
 	// Login and logout.
 	OnlyRoles                         []string `protobuf:"bytes,79,rep,name=only_roles,json=onlyRoles,proto3" json:"only_roles,omitempty"`                // its users need one of these roles; empty: none
 	SkipConsent                       bool     `protobuf:"varint,80,opt,name=skip_consent,json=skipConsent,proto3" json:"skip_consent,omitempty"`         // for first-party clients
@@ -139,22 +145,25 @@ type Client struct {
 	UserinfoEncryptedAlg string   `protobuf:"bytes,99,opt,name=userinfo_encrypted_alg,json=userinfoEncryptedAlg,proto3" json:"userinfo_encrypted_alg,omitempty"`
 	UserinfoEncryptedEnc string   `protobuf:"bytes,100,opt,name=userinfo_encrypted_enc,json=userinfoEncryptedEnc,proto3" json:"userinfo_encrypted_enc,omitempty"`
 	// Other clients' tokens.
-	IntrospectAny         bool     `protobuf:"varint,101,opt,name=introspect_any,json=introspectAny,proto3" json:"introspect_any,omitempty"`
-	IntrospectAudience    bool     `protobuf:"varint,102,opt,name=introspect_audience,json=introspectAudience,proto3" json:"introspect_audience,omitempty"` // ignored if introspect_any is set
-	IntrospectionAlg      string   `protobuf:"bytes,103,opt,name=introspection_alg,json=introspectionAlg,proto3" json:"introspection_alg,omitempty"`
-	ExchangeSubjects      []string `protobuf:"bytes,104,rep,name=exchange_subjects,json=exchangeSubjects,proto3" json:"exchange_subjects,omitempty"`                 // other audiences whose tokens it may exchange (RFC 8693)
+	IntrospectAny      bool   `protobuf:"varint,101,opt,name=introspect_any,json=introspectAny,proto3" json:"introspect_any,omitempty"`
+	IntrospectAudience bool   `protobuf:"varint,102,opt,name=introspect_audience,json=introspectAudience,proto3" json:"introspect_audience,omitempty"` // ignored if introspect_any is set
+	IntrospectionAlg   string `protobuf:"bytes,103,opt,name=introspection_alg,json=introspectionAlg,proto3" json:"introspection_alg,omitempty"`
+	// other audiences whose tokens it may exchange (RFC 8693)
+	ExchangeSubjects      []string `protobuf:"bytes,104,rep,name=exchange_subjects,json=exchangeSubjects,proto3" json:"exchange_subjects,omitempty"`
 	ExchangeAudiences     []string `protobuf:"bytes,105,rep,name=exchange_audiences,json=exchangeAudiences,proto3" json:"exchange_audiences,omitempty"`              // subset of resources that it may request in a token exchange
 	ExchangeImpersonation bool     `protobuf:"varint,106,opt,name=exchange_impersonation,json=exchangeImpersonation,proto3" json:"exchange_impersonation,omitempty"` // add no act claim if there is no actor token
 	// The state machine sets the rest.
-	LongestLifetime       int64        `protobuf:"varint,107,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`                     // seconds: longest token lifetime that the client ever had
-	LongestAccessLifetime int64        `protobuf:"varint,108,opt,name=longest_access_lifetime,json=longestAccessLifetime,proto3" json:"longest_access_lifetime,omitempty"` // the same without refresh tokens
-	UnmarkedUntil         int64        `protobuf:"varint,113,opt,name=unmarked_until,json=unmarkedUntil,proto3" json:"unmarked_until,omitempty"`                           // seconds: its own tokens may be from before they named their scopes
-	CreatedAt             int64        `protobuf:"varint,109,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt             int64        `protobuf:"varint,110,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation            uint64       `protobuf:"varint,111,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
-	AlgChanges            []*AlgChange `protobuf:"bytes,112,rep,name=alg_changes,json=algChanges,proto3" json:"alg_changes,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// seconds: longest token lifetime that the client ever had
+	LongestLifetime       int64 `protobuf:"varint,107,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`
+	LongestAccessLifetime int64 `protobuf:"varint,108,opt,name=longest_access_lifetime,json=longestAccessLifetime,proto3" json:"longest_access_lifetime,omitempty"` // the same without refresh tokens
+	// seconds: its own tokens may be from before they named their scopes
+	UnmarkedUntil int64        `protobuf:"varint,113,opt,name=unmarked_until,json=unmarkedUntil,proto3" json:"unmarked_until,omitempty"`
+	CreatedAt     int64        `protobuf:"varint,109,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt     int64        `protobuf:"varint,110,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64       `protobuf:"varint,111,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
+	AlgChanges    []*AlgChange `protobuf:"bytes,112,rep,name=alg_changes,json=algChanges,proto3" json:"alg_changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Client) Reset() {
@@ -1550,115 +1559,115 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xe8+\n" +
-	"\x06Client\x12\x1c\n" +
-	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
-	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
-	"\x04name\x18\x03 \x01(\tB\x04\x90\xb5\x18\x02R\x04name\x12 \n" +
-	"\bdisabled\x18\x04 \x01(\bB\x04\x90\xb5\x18\x02R\bdisabled\x12%\n" +
-	"\vgrant_types\x18\x05 \x03(\tB\x04\x90\xb5\x18\x03R\n" +
-	"grantTypes\x12+\n" +
-	"\x0eresponse_types\x18\x06 \x03(\tB\x04\x90\xb5\x18\x03R\rresponseTypes\x12\x1c\n" +
-	"\x06scopes\x18\a \x03(\tB\x04\x90\xb5\x18\x03R\x06scopes\x12+\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xf0.\n" +
+	"\x06Client\x12 \n" +
+	"\x06tenant\x18\x01 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x02id\x18\x02 \x01(\tB\b\x90\xb5\x18\x01\xa0\xb5\x18\x01R\x02id\x12\x1c\n" +
+	"\x04name\x18\x03 \x01(\tB\b\x90\xb5\x18\x02\xc0\xb5\x18\x01R\x04name\x12$\n" +
+	"\bdisabled\x18\x04 \x01(\bB\b\x90\xb5\x18\x02\xc0\xb5\x18\x02R\bdisabled\x12)\n" +
+	"\vgrant_types\x18\x05 \x03(\tB\b\x90\xb5\x18\x03\xc0\xb5\x18\x05R\n" +
+	"grantTypes\x12/\n" +
+	"\x0eresponse_types\x18\x06 \x03(\tB\b\x90\xb5\x18\x03\xc0\xb5\x18\x05R\rresponseTypes\x12 \n" +
+	"\x06scopes\x18\a \x03(\tB\b\x90\xb5\x18\x03\xc0\xb5\x18\x05R\x06scopes\x12+\n" +
 	"\x0edefault_scopes\x18\b \x03(\tB\x04\x90\xb5\x18\x04R\rdefaultScopes\x12\"\n" +
 	"\tresources\x18\t \x03(\tB\x04\x90\xb5\x18\x04R\tresources\x125\n" +
 	"\x13developer_resources\x18r \x03(\tB\x04\x90\xb5\x18\x04R\x12developerResources\x12)\n" +
 	"\rdetails_types\x18\n" +
-	" \x03(\tB\x04\x90\xb5\x18\x03R\fdetailsTypes\x12)\n" +
-	"\rredirect_uris\x18\v \x03(\tB\x04\x90\xb5\x18\x03R\fredirectUris\x12%\n" +
-	"\vauth_method\x18\f \x01(\tB\x04\x90\xb5\x18\x02R\n" +
-	"authMethod\x12<\n" +
-	"\asecrets\x18\r \x03(\v2\x1c.keyraft.state.v1.SecretHashB\x04\x90\xb5\x18\x02R\asecrets\x12\x18\n" +
-	"\x04jwks\x18\x0e \x01(\fB\x04\x90\xb5\x18\x02R\x04jwks\x12\x1f\n" +
-	"\bjwks_uri\x18\x0f \x01(\tB\x04\x90\xb5\x18\x02R\ajwksUri\x12)\n" +
-	"\rassertion_alg\x18\x10 \x01(\tB\x04\x90\xb5\x18\x02R\fassertionAlg\x12O\n" +
-	"!assertion_audience_token_endpoint\x18\x11 \x01(\bB\x04\x90\xb5\x18\x02R\x1eassertionAudienceTokenEndpoint\x124\n" +
-	"\x13secret_post_allowed\x18\x12 \x01(\bB\x04\x90\xb5\x18\x02R\x11secretPostAllowed\x126\n" +
-	"\x14secret_twice_allowed\x18\x13 \x01(\bB\x04\x90\xb5\x18\x02R\x12secretTwiceAllowed\x12*\n" +
-	"\x0etls_subject_dn\x18\x14 \x01(\tB\x04\x90\xb5\x18\x02R\ftlsSubjectDn\x12$\n" +
-	"\vtls_san_dns\x18\x15 \x01(\tB\x04\x90\xb5\x18\x02R\ttlsSanDns\x12$\n" +
-	"\vtls_san_uri\x18\x16 \x01(\tB\x04\x90\xb5\x18\x02R\ttlsSanUri\x12\"\n" +
+	" \x03(\tB\x04\x90\xb5\x18\x03R\fdetailsTypes\x121\n" +
+	"\rredirect_uris\x18\v \x03(\tB\f\x90\xb5\x18\x03\xc0\xb5\x18\x04ȵ\x18\tR\fredirectUris\x12-\n" +
+	"\vauth_method\x18\f \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x02R\n" +
+	"authMethod\x12H\n" +
+	"\asecrets\x18\r \x03(\v2\x1c.keyraft.state.v1.SecretHashB\x10\x90\xb5\x18\x02\xa8\xb5\x18\x03ȵ\x18\bе\x18\x01R\asecrets\x12$\n" +
+	"\x04jwks\x18\x0e \x01(\fB\x10\x90\xb5\x18\x02\xa8\xb5\x18\x01ȵ\x18\bе\x18\x01R\x04jwks\x12'\n" +
+	"\bjwks_uri\x18\x0f \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x01R\ajwksUri\x121\n" +
+	"\rassertion_alg\x18\x10 \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x02R\fassertionAlg\x12O\n" +
+	"!assertion_audience_token_endpoint\x18\x11 \x01(\bB\x04\x90\xb5\x18\x02R\x1eassertionAudienceTokenEndpoint\x128\n" +
+	"\x13secret_post_allowed\x18\x12 \x01(\bB\b\x90\xb5\x18\x02ȵ\x18\bR\x11secretPostAllowed\x12:\n" +
+	"\x14secret_twice_allowed\x18\x13 \x01(\bB\b\x90\xb5\x18\x02ȵ\x18\bR\x12secretTwiceAllowed\x122\n" +
+	"\x0etls_subject_dn\x18\x14 \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x02R\ftlsSubjectDn\x12,\n" +
+	"\vtls_san_dns\x18\x15 \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x02R\ttlsSanDns\x12,\n" +
+	"\vtls_san_uri\x18\x16 \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x02R\ttlsSanUri\x12*\n" +
 	"\n" +
-	"tls_san_ip\x18\x17 \x01(\tB\x04\x90\xb5\x18\x02R\btlsSanIp\x12(\n" +
-	"\rtls_san_email\x18\x18 \x01(\tB\x04\x90\xb5\x18\x02R\vtlsSanEmail\x12&\n" +
+	"tls_san_ip\x18\x17 \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x02R\btlsSanIp\x120\n" +
+	"\rtls_san_email\x18\x18 \x01(\tB\f\x90\xb5\x18\x02ȵ\x18\bе\x18\x02R\vtlsSanEmail\x12&\n" +
 	"\vapplication\x18\x19 \x01(\tB\x04\x90\xb5\x18\x02R\vapplication\x12<\n" +
 	"\bapproval\x18\x1a \x01(\v2\x1a.keyraft.state.v1.ApprovalB\x04\x90\xb5\x18\x01R\bapproval\x123\n" +
 	"\x05agent\x18\x1b \x01(\v2\x17.keyraft.state.v1.AgentB\x04\x90\xb5\x18\x01R\x05agent\x12B\n" +
 	"\bdocument\x18\x1c \x01(\v2 .keyraft.state.v1.ClientDocumentB\x04\x90\xb5\x18\x01R\bdocument\x12-\n" +
-	"\x0fself_registered\x18\x1d \x01(\bB\x04\x90\xb5\x18\x01R\x0eselfRegistered\x123\n" +
-	"\x12registration_token\x18\x1e \x01(\fB\x04\x90\xb5\x18\x01R\x11registrationToken\x12:\n" +
-	"\x16registration_token_key\x18\x1f \x01(\rB\x04\x90\xb5\x18\x01R\x14registrationTokenKey\x123\n" +
-	"\x12software_statement\x18  \x01(\tB\x04\x90\xb5\x18\x02R\x11softwareStatement\x12'\n" +
-	"\funused_until\x18! \x01(\x03B\x04\x90\xb5\x18\x01R\vunusedUntil\x129\n" +
-	"\x05lease\x18\" \x01(\v2\x1d.keyraft.state.v1.ClientLeaseB\x04\x90\xb5\x18\x01R\x05lease\x12!\n" +
-	"\tshared_by\x18# \x01(\tB\x04\x90\xb5\x18\x01R\bsharedBy\x12%\n" +
-	"\vshared_with\x18$ \x03(\tB\x04\x90\xb5\x18\x01R\n" +
-	"sharedWith\x12\x16\n" +
-	"\x03uri\x18% \x01(\tB\x04\x90\xb5\x18\x02R\x03uri\x12\x1f\n" +
-	"\blogo_uri\x18& \x01(\tB\x04\x90\xb5\x18\x02R\alogoUri\x12#\n" +
+	"\x0fself_registered\x18\x1d \x01(\bB\x04\x90\xb5\x18\x01R\x0eselfRegistered\x12?\n" +
+	"\x12registration_token\x18\x1e \x01(\fB\x10\x90\xb5\x18\x01\xa8\xb5\x18\x04ȵ\x18\bе\x18\x01R\x11registrationToken\x12F\n" +
+	"\x16registration_token_key\x18\x1f \x01(\rB\x10\x90\xb5\x18\x01\xb0\xb5\x18\x01ȵ\x18\bе\x18\x01R\x14registrationTokenKey\x127\n" +
+	"\x12software_statement\x18  \x01(\tB\b\x90\xb5\x18\x02\xa8\xb5\x18\x03R\x11softwareStatement\x12/\n" +
+	"\funused_until\x18! \x01(\x03B\f\x90\xb5\x18\x01\xb0\xb5\x18\x03ȵ\x18\x04R\vunusedUntil\x12=\n" +
+	"\x05lease\x18\" \x01(\v2\x1d.keyraft.state.v1.ClientLeaseB\b\x90\xb5\x18\x01\xb0\xb5\x18\x03R\x05lease\x12!\n" +
+	"\tshared_by\x18# \x01(\tB\x04\x90\xb5\x18\x01R\bsharedBy\x12)\n" +
+	"\vshared_with\x18$ \x03(\tB\b\x90\xb5\x18\x01\xc0\xb5\x18\x04R\n" +
+	"sharedWith\x12\x1a\n" +
+	"\x03uri\x18% \x01(\tB\b\x90\xb5\x18\x02\xc0\xb5\x18\x01R\x03uri\x12#\n" +
+	"\blogo_uri\x18& \x01(\tB\b\x90\xb5\x18\x02\xc0\xb5\x18\x01R\alogoUri\x12'\n" +
 	"\n" +
-	"policy_uri\x18' \x01(\tB\x04\x90\xb5\x18\x02R\tpolicyUri\x12\x1d\n" +
-	"\atos_uri\x18( \x01(\tB\x04\x90\xb5\x18\x02R\x06tosUri\x12 \n" +
-	"\bcontacts\x18) \x03(\tB\x04\x90\xb5\x18\x02R\bcontacts\x12%\n" +
-	"\vsoftware_id\x18* \x01(\tB\x04\x90\xb5\x18\x02R\n" +
-	"softwareId\x12/\n" +
-	"\x10software_version\x18+ \x01(\tB\x04\x90\xb5\x18\x02R\x0fsoftwareVersion\x12/\n" +
-	"\x10application_type\x18, \x01(\tB\x04\x90\xb5\x18\x02R\x0fapplicationType\x124\n" +
-	"\x13access_token_format\x18- \x01(\tB\x04\x90\xb5\x18\x02R\x11accessTokenFormat\x126\n" +
+	"policy_uri\x18' \x01(\tB\b\x90\xb5\x18\x02\xc0\xb5\x18\x01R\tpolicyUri\x12!\n" +
+	"\atos_uri\x18( \x01(\tB\b\x90\xb5\x18\x02\xc0\xb5\x18\x01R\x06tosUri\x12$\n" +
+	"\bcontacts\x18) \x03(\tB\b\x90\xb5\x18\x02\xc0\xb5\x18\x01R\bcontacts\x12)\n" +
+	"\vsoftware_id\x18* \x01(\tB\b\x90\xb5\x18\x02ȵ\x18\x04R\n" +
+	"softwareId\x123\n" +
+	"\x10software_version\x18+ \x01(\tB\b\x90\xb5\x18\x02\xc0\xb5\x18\x01R\x0fsoftwareVersion\x12/\n" +
+	"\x10application_type\x18, \x01(\tB\x04\x90\xb5\x18\x02R\x0fapplicationType\x128\n" +
+	"\x13access_token_format\x18- \x01(\tB\b\x90\xb5\x18\x02ȵ\x18\x04R\x11accessTokenFormat\x126\n" +
 	"\x14access_token_profile\x18. \x01(\tB\x04\x90\xb5\x18\x02R\x12accessTokenProfile\x12.\n" +
-	"\x10access_token_typ\x18/ \x01(\tB\x04\x90\xb5\x18\x04R\x0eaccessTokenTyp\x12%\n" +
-	"\vsigning_alg\x180 \x01(\tB\x04\x90\xb5\x18\x02R\n" +
-	"signingAlg\x128\n" +
-	"\x15access_token_lifetime\x181 \x01(\x03B\x04\x90\xb5\x18\x04R\x13accessTokenLifetime\x12A\n" +
-	"\x1auser_access_token_lifetime\x182 \x01(\x03B\x04\x90\xb5\x18\x04R\x17userAccessTokenLifetime\x12/\n" +
-	"\x10default_audience\x183 \x01(\tB\x04\x90\xb5\x18\x04R\x0fdefaultAudience\x12-\n" +
-	"\x0fextra_audiences\x184 \x03(\tB\x04\x90\xb5\x18\x04R\x0eextraAudiences\x12#\n" +
+	"\x10access_token_typ\x18/ \x01(\tB\x04\x90\xb5\x18\x04R\x0eaccessTokenTyp\x12)\n" +
+	"\vsigning_alg\x180 \x01(\tB\b\x90\xb5\x18\x02ȵ\x18\x04R\n" +
+	"signingAlg\x12@\n" +
+	"\x15access_token_lifetime\x181 \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x13accessTokenLifetime\x12I\n" +
+	"\x1auser_access_token_lifetime\x182 \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x17userAccessTokenLifetime\x12/\n" +
+	"\x10default_audience\x183 \x01(\tB\x04\x90\xb5\x18\x04R\x0fdefaultAudience\x121\n" +
+	"\x0fextra_audiences\x184 \x03(\tB\b\x90\xb5\x18\x04\xc0\xb5\x18\x04R\x0eextraAudiences\x12'\n" +
 	"\n" +
-	"dpop_bound\x185 \x01(\bB\x04\x90\xb5\x18\x02R\tdpopBound\x12!\n" +
-	"\ttls_bound\x186 \x01(\bB\x04\x90\xb5\x18\x02R\btlsBound\x12%\n" +
+	"dpop_bound\x185 \x01(\bB\b\x90\xb5\x18\x02\xc0\xb5\x18\x02R\tdpopBound\x12%\n" +
+	"\ttls_bound\x186 \x01(\bB\b\x90\xb5\x18\x02\xc0\xb5\x18\x02R\btlsBound\x12%\n" +
 	"\vtoken_reuse\x187 \x01(\bB\x04\x90\xb5\x18\x02R\n" +
 	"tokenReuse\x12A\n" +
 	"\x1aaccess_token_encrypted_alg\x188 \x01(\tB\x04\x90\xb5\x18\x02R\x17accessTokenEncryptedAlg\x12A\n" +
 	"\x1aaccess_token_encrypted_enc\x189 \x01(\tB\x04\x90\xb5\x18\x02R\x17accessTokenEncryptedEnc\x12A\n" +
 	"\x1aaccess_token_encrypted_for\x18: \x01(\tB\x04\x90\xb5\x18\x02R\x17accessTokenEncryptedFor\x12B\n" +
 	"\vclaim_rules\x18; \x03(\v2\x1b.keyraft.state.v1.ClaimRuleB\x04\x90\xb5\x18\x04R\n" +
-	"claimRules\x12\x1a\n" +
-	"\x05roles\x18< \x03(\tB\x04\x90\xb5\x18\x04R\x05roles\x12\x1c\n" +
-	"\x06groups\x18= \x03(\tB\x04\x90\xb5\x18\x04R\x06groups\x12A\n" +
+	"claimRules\x12\x1e\n" +
+	"\x05roles\x18< \x03(\tB\b\x90\xb5\x18\x04\xc0\xb5\x18\x04R\x05roles\x12 \n" +
+	"\x06groups\x18= \x03(\tB\b\x90\xb5\x18\x04\xc0\xb5\x18\x04R\x06groups\x12A\n" +
 	"\n" +
 	"attributes\x18> \x03(\v2\x1b.keyraft.state.v1.AttributeB\x04\x90\xb5\x18\x04R\n" +
-	"attributes\x12:\n" +
-	"\x16refresh_token_lifetime\x18? \x01(\x03B\x04\x90\xb5\x18\x04R\x14refreshTokenLifetime\x128\n" +
-	"\x15refresh_idle_lifetime\x18@ \x01(\x03B\x04\x90\xb5\x18\x04R\x13refreshIdleLifetime\x12:\n" +
-	"\x16offline_token_lifetime\x18A \x01(\x03B\x04\x90\xb5\x18\x04R\x14offlineTokenLifetime\x128\n" +
-	"\x15offline_idle_lifetime\x18B \x01(\x03B\x04\x90\xb5\x18\x04R\x13offlineIdleLifetime\x124\n" +
-	"\x10refresh_rotation\x18C \x01(\bB\x04\x90\xb5\x18\x04H\x00R\x0frefreshRotation\x88\x01\x01\x12.\n" +
-	"\rrefresh_grace\x18D \x01(\x03B\x04\x90\xb5\x18\x04H\x01R\frefreshGrace\x88\x01\x01\x12'\n" +
-	"\frequire_pkce\x18E \x01(\bB\x04\x90\xb5\x18\x02R\vrequirePkce\x122\n" +
-	"\x12pkce_plain_allowed\x18F \x01(\bB\x04\x90\xb5\x18\x02R\x10pkcePlainAllowed\x12%\n" +
-	"\vrequire_par\x18G \x01(\bB\x04\x90\xb5\x18\x02R\n" +
-	"requirePar\x12:\n" +
-	"\x16require_request_object\x18H \x01(\bB\x04\x90\xb5\x18\x02R\x14requireRequestObject\x122\n" +
-	"\x12request_object_alg\x18I \x01(\tB\x04\x90\xb5\x18\x02R\x10requestObjectAlg\x12'\n" +
-	"\frequest_uris\x18J \x03(\tB\x04\x90\xb5\x18\x03R\vrequestUris\x121\n" +
+	"attributes\x12B\n" +
+	"\x16refresh_token_lifetime\x18? \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x14refreshTokenLifetime\x12@\n" +
+	"\x15refresh_idle_lifetime\x18@ \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x13refreshIdleLifetime\x12B\n" +
+	"\x16offline_token_lifetime\x18A \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x14offlineTokenLifetime\x12@\n" +
+	"\x15offline_idle_lifetime\x18B \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x13offlineIdleLifetime\x124\n" +
+	"\x10refresh_rotation\x18C \x01(\bB\x04\x90\xb5\x18\x04H\x00R\x0frefreshRotation\x88\x01\x01\x122\n" +
+	"\rrefresh_grace\x18D \x01(\x03B\b\x90\xb5\x18\x04ȵ\x18\x04H\x01R\frefreshGrace\x88\x01\x01\x12+\n" +
+	"\frequire_pkce\x18E \x01(\bB\b\x90\xb5\x18\x02\xc0\xb5\x18\x02R\vrequirePkce\x122\n" +
+	"\x12pkce_plain_allowed\x18F \x01(\bB\x04\x90\xb5\x18\x02R\x10pkcePlainAllowed\x12)\n" +
+	"\vrequire_par\x18G \x01(\bB\b\x90\xb5\x18\x02\xc0\xb5\x18\x02R\n" +
+	"requirePar\x12>\n" +
+	"\x16require_request_object\x18H \x01(\bB\b\x90\xb5\x18\x02\xc0\xb5\x18\x02R\x14requireRequestObject\x122\n" +
+	"\x12request_object_alg\x18I \x01(\tB\x04\x90\xb5\x18\x02R\x10requestObjectAlg\x12+\n" +
+	"\frequest_uris\x18J \x03(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\vrequestUris\x121\n" +
 	"\x11authorization_alg\x18K \x01(\tB\x04\x90\xb5\x18\x02R\x10authorizationAlg\x127\n" +
 	"\x14backchannel_delivery\x18L \x01(\tB\x04\x90\xb5\x18\x02R\x13backchannelDelivery\x12<\n" +
-	"\x17backchannel_request_alg\x18M \x01(\tB\x04\x90\xb5\x18\x02R\x15backchannelRequestAlg\x12-\n" +
-	"\x0fallowed_origins\x18N \x03(\tB\x04\x90\xb5\x18\x04R\x0eallowedOrigins\x12#\n" +
+	"\x17backchannel_request_alg\x18M \x01(\tB\x04\x90\xb5\x18\x02R\x15backchannelRequestAlg\x125\n" +
+	"\x0fallowed_origins\x18N \x03(\tB\f\x90\xb5\x18\x04\xc0\xb5\x18\x04ȵ\x18\tR\x0eallowedOrigins\x12'\n" +
 	"\n" +
-	"only_roles\x18O \x03(\tB\x04\x90\xb5\x18\x04R\tonlyRoles\x12'\n" +
-	"\fskip_consent\x18P \x01(\bB\x04\x90\xb5\x18\x04R\vskipConsent\x12,\n" +
+	"only_roles\x18O \x03(\tB\b\x90\xb5\x18\x04\xc0\xb5\x18\x05R\tonlyRoles\x12+\n" +
+	"\fskip_consent\x18P \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\vskipConsent\x12,\n" +
 	"\x0fdefault_max_age\x18Q \x01(\x03B\x04\x90\xb5\x18\x02R\rdefaultMaxAge\x122\n" +
-	"\x12default_acr_values\x18R \x03(\tB\x04\x90\xb5\x18\x02R\x10defaultAcrValues\x122\n" +
-	"\x12initiate_login_uri\x18S \x01(\tB\x04\x90\xb5\x18\x03R\x10initiateLoginUri\x12?\n" +
-	"\x19post_logout_redirect_uris\x18T \x03(\tB\x04\x90\xb5\x18\x03R\x16postLogoutRedirectUris\x12<\n" +
-	"\x17frontchannel_logout_uri\x18U \x01(\tB\x04\x90\xb5\x18\x03R\x15frontchannelLogoutUri\x12U\n" +
-	"$frontchannel_logout_session_required\x18V \x01(\bB\x04\x90\xb5\x18\x02R!frontchannelLogoutSessionRequired\x12:\n" +
-	"\x16backchannel_logout_uri\x18W \x01(\tB\x04\x90\xb5\x18\x03R\x14backchannelLogoutUri\x12S\n" +
+	"\x12default_acr_values\x18R \x03(\tB\x04\x90\xb5\x18\x02R\x10defaultAcrValues\x126\n" +
+	"\x12initiate_login_uri\x18S \x01(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\x10initiateLoginUri\x12G\n" +
+	"\x19post_logout_redirect_uris\x18T \x03(\tB\f\x90\xb5\x18\x03\xc0\xb5\x18\x04ȵ\x18\tR\x16postLogoutRedirectUris\x12@\n" +
+	"\x17frontchannel_logout_uri\x18U \x01(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\x15frontchannelLogoutUri\x12U\n" +
+	"$frontchannel_logout_session_required\x18V \x01(\bB\x04\x90\xb5\x18\x02R!frontchannelLogoutSessionRequired\x12>\n" +
+	"\x16backchannel_logout_uri\x18W \x01(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\x14backchannelLogoutUri\x12S\n" +
 	"#backchannel_logout_session_required\x18X \x01(\bB\x04\x90\xb5\x18\x02R backchannelLogoutSessionRequired\x12'\n" +
-	"\fsubject_type\x18Y \x01(\tB\x04\x90\xb5\x18\x03R\vsubjectType\x128\n" +
-	"\x15sector_identifier_uri\x18Z \x01(\tB\x04\x90\xb5\x18\x03R\x13sectorIdentifierUri\x120\n" +
-	"\x11id_token_lifetime\x18[ \x01(\x03B\x04\x90\xb5\x18\x04R\x0fidTokenLifetime\x12,\n" +
+	"\fsubject_type\x18Y \x01(\tB\x04\x90\xb5\x18\x03R\vsubjectType\x12<\n" +
+	"\x15sector_identifier_uri\x18Z \x01(\tB\b\x90\xb5\x18\x03ȵ\x18\tR\x13sectorIdentifierUri\x128\n" +
+	"\x11id_token_lifetime\x18[ \x01(\x03B\f\x90\xb5\x18\x04\xc0\xb5\x18\x06ȵ\x18\x04R\x0fidTokenLifetime\x12,\n" +
 	"\x0fid_token_claims\x18\\ \x03(\tB\x04\x90\xb5\x18\x04R\ridTokenClaims\x12/\n" +
 	"\x11id_token_omit_sid\x18] \x01(\bB\x04\x90\xb5\x18\x02R\x0eidTokenOmitSid\x120\n" +
 	"\x11require_auth_time\x18^ \x01(\bB\x04\x90\xb5\x18\x02R\x0frequireAuthTime\x12&\n" +
@@ -1668,38 +1677,38 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\x16id_token_encrypted_enc\x18a \x01(\tB\x04\x90\xb5\x18\x02R\x13idTokenEncryptedEnc\x12'\n" +
 	"\fuserinfo_alg\x18b \x01(\tB\x04\x90\xb5\x18\x02R\vuserinfoAlg\x12:\n" +
 	"\x16userinfo_encrypted_alg\x18c \x01(\tB\x04\x90\xb5\x18\x02R\x14userinfoEncryptedAlg\x12:\n" +
-	"\x16userinfo_encrypted_enc\x18d \x01(\tB\x04\x90\xb5\x18\x02R\x14userinfoEncryptedEnc\x12+\n" +
-	"\x0eintrospect_any\x18e \x01(\bB\x04\x90\xb5\x18\x04R\rintrospectAny\x125\n" +
-	"\x13introspect_audience\x18f \x01(\bB\x04\x90\xb5\x18\x04R\x12introspectAudience\x121\n" +
-	"\x11introspection_alg\x18g \x01(\tB\x04\x90\xb5\x18\x02R\x10introspectionAlg\x121\n" +
-	"\x11exchange_subjects\x18h \x03(\tB\x04\x90\xb5\x18\x04R\x10exchangeSubjects\x123\n" +
-	"\x12exchange_audiences\x18i \x03(\tB\x04\x90\xb5\x18\x04R\x11exchangeAudiences\x12;\n" +
-	"\x16exchange_impersonation\x18j \x01(\bB\x04\x90\xb5\x18\x04R\x15exchangeImpersonation\x12/\n" +
-	"\x10longest_lifetime\x18k \x01(\x03B\x04\x90\xb5\x18\x01R\x0flongestLifetime\x12<\n" +
-	"\x17longest_access_lifetime\x18l \x01(\x03B\x04\x90\xb5\x18\x01R\x15longestAccessLifetime\x12+\n" +
-	"\x0eunmarked_until\x18q \x01(\x03B\x04\x90\xb5\x18\x01R\runmarkedUntil\x12#\n" +
+	"\x16userinfo_encrypted_enc\x18d \x01(\tB\x04\x90\xb5\x18\x02R\x14userinfoEncryptedEnc\x12/\n" +
+	"\x0eintrospect_any\x18e \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\rintrospectAny\x129\n" +
+	"\x13introspect_audience\x18f \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\x12introspectAudience\x121\n" +
+	"\x11introspection_alg\x18g \x01(\tB\x04\x90\xb5\x18\x02R\x10introspectionAlg\x125\n" +
+	"\x11exchange_subjects\x18h \x03(\tB\b\x90\xb5\x18\x04\xc0\xb5\x18\x04R\x10exchangeSubjects\x123\n" +
+	"\x12exchange_audiences\x18i \x03(\tB\x04\x90\xb5\x18\x04R\x11exchangeAudiences\x12?\n" +
+	"\x16exchange_impersonation\x18j \x01(\bB\b\x90\xb5\x18\x04\xc0\xb5\x18\x03R\x15exchangeImpersonation\x127\n" +
+	"\x10longest_lifetime\x18k \x01(\x03B\f\x90\xb5\x18\x01\xb0\xb5\x18\x02ȵ\x18\x04R\x0flongestLifetime\x12@\n" +
+	"\x17longest_access_lifetime\x18l \x01(\x03B\b\x90\xb5\x18\x01\xb0\xb5\x18\x02R\x15longestAccessLifetime\x12/\n" +
+	"\x0eunmarked_until\x18q \x01(\x03B\b\x90\xb5\x18\x01\xb0\xb5\x18\x02R\runmarkedUntil\x12#\n" +
 	"\n" +
 	"created_at\x18m \x01(\x03B\x04\x90\xb5\x18\x01R\tcreatedAt\x12#\n" +
 	"\n" +
 	"updated_at\x18n \x01(\x03B\x04\x90\xb5\x18\x01R\tupdatedAt\x12$\n" +
 	"\n" +
 	"generation\x18o \x01(\x04B\x04\x90\xb5\x18\x01R\n" +
-	"generation\x12B\n" +
-	"\valg_changes\x18p \x03(\v2\x1b.keyraft.state.v1.AlgChangeB\x04\x90\xb5\x18\x01R\n" +
+	"generation\x12N\n" +
+	"\valg_changes\x18p \x03(\v2\x1b.keyraft.state.v1.AlgChangeB\x10\x90\xb5\x18\x01\xb0\xb5\x18\x01\xb8\xb5\x18\x01ȵ\x18\x04R\n" +
 	"algChangesB\x13\n" +
 	"\x11_refresh_rotationB\x10\n" +
 	"\x0e_refresh_grace\"A\n" +
 	"\tAlgChange\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\rR\x03use\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02to\"\xb9\x01\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\xbf\x01\n" +
 	"\n" +
 	"SecretHash\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x1f\n" +
 	"\vkey_version\x18\x03 \x01(\rR\n" +
-	"keyVersion\x12\x10\n" +
-	"\x03phc\x18\x04 \x01(\tR\x03phc\x12\x1d\n" +
+	"keyVersion\x12\x16\n" +
+	"\x03phc\x18\x04 \x01(\tB\x04\xa8\xb5\x18\x04R\x03phc\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
@@ -1710,7 +1719,7 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\x12\x1e\n" +
 	"\n" +
 	"registrant\x18\x03 \x01(\tR\n" +
-	"registrant\"\xf1\x01\n" +
+	"registrant\"\xfd\x01\n" +
 	"\x05Agent\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x18\n" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x1d\n" +
@@ -1719,15 +1728,15 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\tancestors\x18\x04 \x03(\tR\tancestors\x12\x1c\n" +
 	"\tchildless\x18\x05 \x01(\bR\tchildless\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12#\n" +
 	"\n" +
-	"stopped_at\x18\a \x01(\x03R\tstoppedAt\x12\x1f\n" +
-	"\vstop_reason\x18\b \x01(\tR\n" +
-	"stopReason\"G\n" +
+	"stopped_at\x18\a \x01(\x03B\x04\xb0\xb5\x18\x01R\tstoppedAt\x12%\n" +
+	"\vstop_reason\x18\b \x01(\tB\x04\xb0\xb5\x18\x01R\n" +
+	"stopReason\"M\n" +
 	"\x0eClientDocument\x12\x16\n" +
-	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x1d\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12#\n" +
 	"\n" +
-	"fetched_at\x18\x02 \x01(\x03R\tfetchedAt\")\n" +
+	"fetched_at\x18\x02 \x01(\x03B\x04\xb0\xb5\x18\x01R\tfetchedAt\")\n" +
 	"\vClientLease\x12\x1a\n" +
 	"\bfamilies\x18\x01 \x03(\tR\bfamilies\"\xe4\x01\n" +
 	"\x12InitialAccessToken\x12\x16\n" +

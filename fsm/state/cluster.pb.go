@@ -969,7 +969,7 @@ var File_fsm_state_cluster_proto protoreflect.FileDescriptor
 
 const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/tenants.proto\"\xfa\x05\n" +
+	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x17fsm/state/tenants.proto\"\xfa\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -1047,13 +1047,13 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x123\n" +
-	"\x05maker\x18\x06 \x01(\v2\x1d.keyraft.state.v1.CallerTokenR\x05maker\"\x91\x01\n" +
+	"\x05maker\x18\x06 \x01(\v2\x1d.keyraft.state.v1.CallerTokenR\x05maker\"\x9d\x01\n" +
 	"\vCallerToken\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04head\x18\x02 \x01(\x04R\x04head\x12\x1b\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\x04head\x18\x02 \x01(\x04B\x04\xb0\xb5\x18\x01R\x04head\x12\x1b\n" +
 	"\tissued_at\x18\x03 \x01(\x03R\bissuedAt\x12\x18\n" +
-	"\atargets\x18\x04 \x03(\tR\atargets\x12\x1f\n" +
-	"\vadmin_token\x18\x05 \x01(\fR\n" +
+	"\atargets\x18\x04 \x03(\tR\atargets\x12%\n" +
+	"\vadmin_token\x18\x05 \x01(\fB\x04\xa8\xb5\x18\x04R\n" +
 	"adminToken\"\xaa\x01\n" +
 	"\n" +
 	"ClusterKey\x12\x12\n" +
@@ -1127,6 +1127,7 @@ func file_fsm_state_cluster_proto_init() {
 	if File_fsm_state_cluster_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	file_fsm_state_tenants_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

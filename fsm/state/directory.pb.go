@@ -477,23 +477,23 @@ var File_fsm_state_directory_proto protoreflect.FileDescriptor
 
 const file_fsm_state_directory_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/directory.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\x9a\b\n" +
-	"\tUserStore\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\x12!\n" +
-	"\fdisplay_name\x18\x04 \x01(\tR\vdisplayName\x12\x12\n" +
-	"\x04type\x18\x05 \x01(\tR\x04type\x12\x1a\n" +
-	"\bdisabled\x18\x06 \x01(\bR\bdisabled\x12\x14\n" +
+	"\x19fsm/state/directory.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\"\xd4\b\n" +
+	"\tUserStore\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
+	"\x02id\x18\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x02id\x12'\n" +
+	"\fdisplay_name\x18\x04 \x01(\tB\x04\xc0\xb5\x18\x01R\vdisplayName\x12\x12\n" +
+	"\x04type\x18\x05 \x01(\tR\x04type\x12 \n" +
+	"\bdisabled\x18\x06 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x14\n" +
 	"\x05order\x18\a \x01(\x05R\x05order\x12\x12\n" +
 	"\x04urls\x18\b \x03(\tR\x04urls\x12\x1b\n" +
 	"\tstart_tls\x18\t \x01(\bR\bstartTls\x12\x1f\n" +
 	"\vserver_name\x18\n" +
 	" \x01(\tR\n" +
-	"serverName\x12 \n" +
-	"\vauthorities\x18\v \x03(\fR\vauthorities\x12\x17\n" +
-	"\abind_dn\x18\f \x01(\tR\x06bindDn\x12#\n" +
-	"\rbind_password\x18\r \x01(\tR\fbindPassword\x12\x1b\n" +
+	"serverName\x12&\n" +
+	"\vauthorities\x18\v \x03(\fB\x04\xa8\xb5\x18\x01R\vauthorities\x12\x1d\n" +
+	"\abind_dn\x18\f \x01(\tB\x04е\x18\x03R\x06bindDn\x12-\n" +
+	"\rbind_password\x18\r \x01(\tB\b\xa8\xb5\x18\x04е\x18\x01R\fbindPassword\x12\x1b\n" +
 	"\tuser_base\x18\x0e \x01(\tR\buserBase\x12\x1f\n" +
 	"\vuser_filter\x18\x0f \x01(\tR\n" +
 	"userFilter\x12)\n" +
@@ -508,8 +508,8 @@ const file_fsm_state_directory_proto_rawDesc = "" +
 	"\rclaim_mapping\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12A\n" +
 	"\frole_mapping\x18\x18 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12\x18\n" +
 	"\atimeout\x18\x19 \x01(\x03R\atimeout\x12 \n" +
-	"\vconnections\x18\x1a \x01(\x05R\vconnections\x12\x1f\n" +
-	"\vtrust_email\x18\x1b \x01(\bR\n" +
+	"\vconnections\x18\x1a \x01(\x05R\vconnections\x12%\n" +
+	"\vtrust_email\x18\x1b \x01(\bB\x04\xc0\xb5\x18\x03R\n" +
 	"trustEmail\x12.\n" +
 	"\x13password_change_url\x18\x1c \x01(\tR\x11passwordChangeUrl\x12\x1d\n" +
 	"\n" +
@@ -518,15 +518,15 @@ const file_fsm_state_directory_proto_rawDesc = "" +
 	"updated_at\x18\x1e \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1f \x01(\x04R\n" +
-	"generation\"\xec\x03\n" +
-	"\rKerberosRealm\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1a\n" +
-	"\bdisabled\x18\x04 \x01(\bR\bdisabled\x12\x1a\n" +
-	"\bservices\x18\x05 \x03(\tR\bservices\x12\x16\n" +
-	"\x06keytab\x18\x06 \x01(\tR\x06keytab\x12\x12\n" +
-	"\x04keys\x18\a \x03(\tR\x04keys\x12\x1d\n" +
+	"generation\"\x94\x04\n" +
+	"\rKerberosRealm\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
+	"\x02id\x18\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x02id\x12 \n" +
+	"\bdisabled\x18\x04 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x1a\n" +
+	"\bservices\x18\x05 \x03(\tR\bservices\x12 \n" +
+	"\x06keytab\x18\x06 \x01(\tB\b\xa8\xb5\x18\x04е\x18\x01R\x06keytab\x12\x18\n" +
+	"\x04keys\x18\a \x03(\tB\x04е\x18\x01R\x04keys\x12\x1d\n" +
 	"\n" +
 	"user_store\x18\b \x01(\tR\tuserStore\x12\x16\n" +
 	"\x06spnego\x18\t \x01(\bR\x06spnego\x12\x1d\n" +
@@ -580,6 +580,7 @@ func file_fsm_state_directory_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

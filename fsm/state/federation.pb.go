@@ -486,35 +486,36 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xc3\t\n" +
-	"\x10IdentityProvider\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\x12\x12\n" +
-	"\x04kind\x18\x04 \x01(\tR\x04kind\x12!\n" +
-	"\fdisplay_name\x18\x05 \x01(\tR\vdisplayName\x12\x1a\n" +
-	"\bdisabled\x18\x06 \x01(\bR\bdisabled\x12\x14\n" +
-	"\x05order\x18\a \x01(\x05R\x05order\x12\x16\n" +
-	"\x06issuer\x18\b \x01(\tR\x06issuer\x12\x1b\n" +
-	"\tclient_id\x18\t \x01(\tR\bclientId\x12#\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xb9\n" +
+	"\n" +
+	"\x10IdentityProvider\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
+	"\x02id\x18\x03 \x01(\tB\x04\xb8\xb5\x18\x01R\x02id\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12'\n" +
+	"\fdisplay_name\x18\x05 \x01(\tB\x04\xc0\xb5\x18\x01R\vdisplayName\x12 \n" +
+	"\bdisabled\x18\x06 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x1a\n" +
+	"\x05order\x18\a \x01(\x05B\x04\xc0\xb5\x18\x01R\x05order\x12\x1c\n" +
+	"\x06issuer\x18\b \x01(\tB\x04е\x18\x03R\x06issuer\x12!\n" +
+	"\tclient_id\x18\t \x01(\tB\x04е\x18\x03R\bclientId\x12-\n" +
 	"\rclient_secret\x18\n" +
-	" \x01(\tR\fclientSecret\x12\x1f\n" +
-	"\vprivate_key\x18\x1e \x01(\fR\n" +
-	"privateKey\x12$\n" +
-	"\x0eprivate_key_id\x18\x1f \x01(\tR\fprivateKeyId\x12-\n" +
-	"\x03tls\x18  \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x1f\n" +
-	"\vsigning_alg\x18# \x01(\tR\n" +
+	" \x01(\tB\b\xa8\xb5\x18\x04е\x18\x01R\fclientSecret\x12%\n" +
+	"\vprivate_key\x18\x1e \x01(\fB\x04е\x18\x01R\n" +
+	"privateKey\x12*\n" +
+	"\x0eprivate_key_id\x18\x1f \x01(\tB\x04е\x18\x01R\fprivateKeyId\x12-\n" +
+	"\x03tls\x18  \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12%\n" +
+	"\vsigning_alg\x18# \x01(\tB\x04ȵ\x18\x04R\n" +
 	"signingAlg\x12\x14\n" +
 	"\x05scope\x18\v \x01(\tR\x05scope\x12!\n" +
-	"\fmetadata_uri\x18\f \x01(\tR\vmetadataUri\x12\x1a\n" +
-	"\bmetadata\x18\r \x01(\fR\bmetadata\x12\x18\n" +
-	"\aclients\x18\x0e \x03(\tR\aclients\x12\x1c\n" +
-	"\tprovision\x18\x0f \x01(\bR\tprovision\x12'\n" +
-	"\x0fmake_developers\x18! \x01(\bR\x0emakeDevelopers\x12#\n" +
-	"\rmake_partners\x18\" \x01(\bR\fmakePartners\x12\x1d\n" +
+	"\fmetadata_uri\x18\f \x01(\tR\vmetadataUri\x12 \n" +
+	"\bmetadata\x18\r \x01(\fB\x04\xa8\xb5\x18\x01R\bmetadata\x12\x1e\n" +
+	"\aclients\x18\x0e \x03(\tB\x04\xc0\xb5\x18\x05R\aclients\x12\"\n" +
+	"\tprovision\x18\x0f \x01(\bB\x04\xc0\xb5\x18\x03R\tprovision\x12-\n" +
+	"\x0fmake_developers\x18! \x01(\bB\x04\xc0\xb5\x18\x03R\x0emakeDevelopers\x12)\n" +
+	"\rmake_partners\x18\" \x01(\bB\x04\xc0\xb5\x18\x03R\fmakePartners\x12#\n" +
 	"\n" +
-	"link_email\x18\x10 \x01(\bR\tlinkEmail\x12\x1f\n" +
-	"\vtrust_email\x18\x11 \x01(\bR\n" +
+	"link_email\x18\x10 \x01(\bB\x04\xc0\xb5\x18\x03R\tlinkEmail\x12%\n" +
+	"\vtrust_email\x18\x11 \x01(\bB\x04\xc0\xb5\x18\x03R\n" +
 	"trustEmail\x12#\n" +
 	"\rsubject_claim\x18\x12 \x01(\tR\fsubjectClaim\x12%\n" +
 	"\x0eusername_claim\x18\x13 \x01(\tR\rusernameClaim\x12\x1f\n" +
@@ -532,20 +533,20 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"updated_at\x18\x1c \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1d \x01(\x04R\n" +
-	"generation\"\xbe\x03\n" +
-	"\x0fServiceProvider\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
-	"\tentity_id\x18\x02 \x01(\tR\bentityId\x12!\n" +
-	"\fdisplay_name\x18\x03 \x01(\tR\vdisplayName\x12\x1a\n" +
-	"\bdisabled\x18\x04 \x01(\bR\bdisabled\x12\x1a\n" +
-	"\bmetadata\x18\x05 \x01(\fR\bmetadata\x12\x1f\n" +
+	"generation\"\xe2\x03\n" +
+	"\x0fServiceProvider\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12!\n" +
+	"\tentity_id\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\bentityId\x12'\n" +
+	"\fdisplay_name\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdisplayName\x12 \n" +
+	"\bdisabled\x18\x04 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12 \n" +
+	"\bmetadata\x18\x05 \x01(\fB\x04\xa8\xb5\x18\x01R\bmetadata\x12\x1f\n" +
 	"\vname_format\x18\x06 \x01(\tR\n" +
 	"nameFormat\x12C\n" +
 	"\rclaim_mapping\x18\a \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12\x18\n" +
 	"\aencrypt\x18\b \x01(\bR\aencrypt\x12'\n" +
-	"\x0fsigned_requests\x18\t \x01(\bR\x0esignedRequests\x12\x14\n" +
+	"\x0fsigned_requests\x18\t \x01(\bR\x0esignedRequests\x12\x1a\n" +
 	"\x05roles\x18\n" +
-	" \x03(\tR\x05roles\x12\x1d\n" +
+	" \x03(\tB\x04\xc0\xb5\x18\x05R\x05roles\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
@@ -593,6 +594,7 @@ func file_fsm_state_federation_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_options_proto_init()
 	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_signals_proto_init()
 	type x struct{}

@@ -440,9 +440,9 @@ var File_fsm_state_gateways_proto protoreflect.FileDescriptor
 
 const file_fsm_state_gateways_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/state/gateways.proto\x12\x10keyraft.state.v1\"\xfc\x01\n" +
-	"\aGateway\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x18fsm/state/gateways.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\x82\x02\n" +
+	"\aGateway\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
 	"\atenants\x18\x03 \x03(\tR\atenants\x12\x1e\n" +
 	"\n" +
@@ -523,6 +523,7 @@ func file_fsm_state_gateways_proto_init() {
 	if File_fsm_state_gateways_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

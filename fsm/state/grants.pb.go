@@ -1954,7 +1954,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\x93\x06\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\x93\x06\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -2080,38 +2080,38 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"parameters\x18\x03 \x01(\fR\n" +
 	"parameters\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xe6\b\n" +
-	"\rTrustedIssuer\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06issuer\x18\x03 \x01(\tR\x06issuer\x12\x12\n" +
-	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x1a\n" +
-	"\bdisabled\x18\x05 \x01(\bR\bdisabled\x12\x19\n" +
-	"\bjwks_uri\x18\x06 \x01(\tR\ajwksUri\x12\x12\n" +
-	"\x04jwks\x18\a \x01(\fR\x04jwks\x12\"\n" +
-	"\fcertificates\x18\b \x03(\fR\fcertificates\x12!\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xb8\t\n" +
+	"\rTrustedIssuer\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x1c\n" +
+	"\x06issuer\x18\x03 \x01(\tB\x04е\x18\x03R\x06issuer\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12 \n" +
+	"\bdisabled\x18\x05 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x1f\n" +
+	"\bjwks_uri\x18\x06 \x01(\tB\x04е\x18\x03R\ajwksUri\x12\x18\n" +
+	"\x04jwks\x18\a \x01(\fB\x04\xa8\xb5\x18\x01R\x04jwks\x12(\n" +
+	"\fcertificates\x18\b \x03(\fB\x04\xa8\xb5\x18\x01R\fcertificates\x12!\n" +
 	"\fmetadata_uri\x18\t \x01(\tR\vmetadataUri\x12-\n" +
 	"\x03tls\x18\n" +
-	" \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12!\n" +
-	"\fbearer_token\x18\v \x01(\tR\vbearerToken\x12*\n" +
+	" \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12+\n" +
+	"\fbearer_token\x18\v \x01(\tB\b\xa8\xb5\x18\x04е\x18\x01R\vbearerToken\x12*\n" +
 	"\x11bearer_token_file\x18\f \x01(\tR\x0fbearerTokenFile\x12\x1c\n" +
 	"\taudiences\x18\r \x03(\tR\taudiences\x12?\n" +
 	"\fbound_claims\x18\x0e \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\x12\x19\n" +
 	"\bmax_life\x18\x0f \x01(\x03R\amaxLife\x12\x19\n" +
-	"\bone_time\x18\x10 \x01(\bR\aoneTime\x12%\n" +
-	"\x0etoken_exchange\x18\x11 \x01(\bR\rtokenExchange\x12\x18\n" +
-	"\aclients\x18\x12 \x03(\tR\aclients\x12\x16\n" +
-	"\x06scopes\x18\x13 \x03(\tR\x06scopes\x12#\n" +
+	"\bone_time\x18\x10 \x01(\bR\aoneTime\x12+\n" +
+	"\x0etoken_exchange\x18\x11 \x01(\bB\x04\xc0\xb5\x18\x03R\rtokenExchange\x12\x1e\n" +
+	"\aclients\x18\x12 \x03(\tB\x04\xc0\xb5\x18\x05R\aclients\x12\x1c\n" +
+	"\x06scopes\x18\x13 \x03(\tB\x04\xc0\xb5\x18\x05R\x06scopes\x12#\n" +
 	"\rsubject_claim\x18\x14 \x01(\tR\fsubjectClaim\x12\x1e\n" +
 	"\vmap_to_user\x18\x15 \x01(\bR\tmapToUser\x120\n" +
 	"\x14shares_subjects_with\x18\x16 \x01(\tR\x12sharesSubjectsWith\x12C\n" +
 	"\rclaim_mapping\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12\x1f\n" +
 	"\vroles_claim\x18\x18 \x01(\tR\n" +
 	"rolesClaim\x12A\n" +
-	"\frole_mapping\x18\x19 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12\x1b\n" +
-	"\tclient_id\x18\x1a \x01(\tR\bclientId\x12C\n" +
-	"\x0eclient_mapping\x18\x1b \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x12\x1f\n" +
-	"\vsigning_alg\x18( \x01(\tR\n" +
+	"\frole_mapping\x18\x19 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12!\n" +
+	"\tclient_id\x18\x1a \x01(\tB\x04е\x18\x03R\bclientId\x12C\n" +
+	"\x0eclient_mapping\x18\x1b \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x12%\n" +
+	"\vsigning_alg\x18( \x01(\tB\x04ȵ\x18\x04R\n" +
 	"signingAlg\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x1c \x01(\x03R\tcreatedAt\x12\x1d\n" +
@@ -2261,6 +2261,7 @@ func file_fsm_state_grants_proto_init() {
 	}
 	file_fsm_state_clients_proto_init()
 	file_fsm_state_identity_proto_init()
+	file_fsm_state_options_proto_init()
 	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_tenants_proto_init()
 	type x struct{}

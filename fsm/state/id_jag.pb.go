@@ -209,20 +209,20 @@ var File_fsm_state_id_jag_proto protoreflect.FileDescriptor
 
 const file_fsm_state_id_jag_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/id_jag.proto\x12\x10keyraft.state.v1\"\xac\x04\n" +
-	"\fCrossAppRule\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x1a\n" +
-	"\bdisabled\x18\x04 \x01(\bR\bdisabled\x12\x1b\n" +
+	"\x16fsm/state/id_jag.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\xd0\x04\n" +
+	"\fCrossAppRule\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12&\n" +
+	"\vdescription\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdescription\x12 \n" +
+	"\bdisabled\x18\x04 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x1b\n" +
 	"\tclient_id\x18\x05 \x01(\tR\bclientId\x12\x1a\n" +
 	"\baudience\x18\x06 \x01(\tR\baudience\x12,\n" +
 	"\x12audience_client_id\x18\a \x01(\tR\x10audienceClientId\x12\x1c\n" +
-	"\tresources\x18\b \x03(\tR\tresources\x12\x16\n" +
-	"\x06scopes\x18\t \x03(\tR\x06scopes\x12#\n" +
+	"\tresources\x18\b \x03(\tR\tresources\x12\x1c\n" +
+	"\x06scopes\x18\t \x03(\tB\x04\xc0\xb5\x18\x05R\x06scopes\x12#\n" +
 	"\rdetails_types\x18\n" +
-	" \x03(\tR\fdetailsTypes\x12\x1b\n" +
-	"\tall_users\x18\v \x01(\bR\ballUsers\x12\x14\n" +
+	" \x03(\tR\fdetailsTypes\x12!\n" +
+	"\tall_users\x18\v \x01(\bB\x04\xc0\xb5\x18\x03R\ballUsers\x12\x14\n" +
 	"\x05roles\x18\f \x03(\tR\x05roles\x12\x16\n" +
 	"\x06groups\x18\r \x03(\tR\x06groups\x12\"\n" +
 	"\rsso_client_id\x18\x0e \x01(\tR\vssoClientId\x12#\n" +
@@ -264,6 +264,7 @@ func file_fsm_state_id_jag_proto_init() {
 	if File_fsm_state_id_jag_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -90,25 +90,28 @@ type User struct {
 	Groups   []string               `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`
 	SignedUp bool                   `protobuf:"varint,43,opt,name=signed_up,json=signedUp,proto3" json:"signed_up,omitempty"` // she has created the account herself, so only those admit her who name one of her roles
 	// Claims.
-	Name                string       `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
-	GivenName           string       `protobuf:"bytes,9,opt,name=given_name,json=givenName,proto3" json:"given_name,omitempty"`
-	FamilyName          string       `protobuf:"bytes,10,opt,name=family_name,json=familyName,proto3" json:"family_name,omitempty"`
-	Email               string       `protobuf:"bytes,11,opt,name=email,proto3" json:"email,omitempty"`
-	EmailVerified       bool         `protobuf:"varint,12,opt,name=email_verified,json=emailVerified,proto3" json:"email_verified,omitempty"`
-	EmailKey            string       `protobuf:"bytes,13,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"` // the verified address in lower case, if the user can sign in with it
+	Name          string `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
+	GivenName     string `protobuf:"bytes,9,opt,name=given_name,json=givenName,proto3" json:"given_name,omitempty"`
+	FamilyName    string `protobuf:"bytes,10,opt,name=family_name,json=familyName,proto3" json:"family_name,omitempty"`
+	Email         string `protobuf:"bytes,11,opt,name=email,proto3" json:"email,omitempty"`
+	EmailVerified bool   `protobuf:"varint,12,opt,name=email_verified,json=emailVerified,proto3" json:"email_verified,omitempty"`
+	// the verified address in lower case, if the user can sign in with it
+	EmailKey            string       `protobuf:"bytes,13,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"`
 	PhoneNumber         string       `protobuf:"bytes,14,opt,name=phone_number,json=phoneNumber,proto3" json:"phone_number,omitempty"`
 	PhoneNumberVerified bool         `protobuf:"varint,15,opt,name=phone_number_verified,json=phoneNumberVerified,proto3" json:"phone_number_verified,omitempty"`
 	Locale              string       `protobuf:"bytes,16,opt,name=locale,proto3" json:"locale,omitempty"`
 	Entitlements        []string     `protobuf:"bytes,17,rep,name=entitlements,proto3" json:"entitlements,omitempty"`
 	Attributes          []*Attribute `protobuf:"bytes,18,rep,name=attributes,proto3" json:"attributes,omitempty"`
 	// Signing in.
-	Password           string `protobuf:"bytes,19,opt,name=password,proto3" json:"password,omitempty"` // PHC string, argon2id unless imported; "": no usable password
+	// PHC string, argon2id unless imported; "": no usable password
+	Password           string `protobuf:"bytes,19,opt,name=password,proto3" json:"password,omitempty"`
 	PasswordChangedAt  int64  `protobuf:"varint,20,opt,name=password_changed_at,json=passwordChangedAt,proto3" json:"password_changed_at,omitempty"`
 	MustChangePassword bool   `protobuf:"varint,21,opt,name=must_change_password,json=mustChangePassword,proto3" json:"must_change_password,omitempty"`
 	SecondFactor       bool   `protobuf:"varint,22,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"` // a password alone is not enough for this user
 	ResetHash          []byte `protobuf:"bytes,23,opt,name=reset_hash,json=resetHash,proto3" json:"reset_hash,omitempty"`           // keyed hash of the password reset link
 	ResetUntil         int64  `protobuf:"varint,24,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`       // seconds: when the reset link expires
-	LinkVersion        uint64 `protobuf:"varint,25,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`    // grows when the links in earlier mails must stop working
+	// grows when the links in earlier mails must stop working
+	LinkVersion uint64 `protobuf:"varint,25,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`
 	// A user of a directory, a realm or a provider.
 	Store           string         `protobuf:"bytes,26,opt,name=store,proto3" json:"store,omitempty"`                                               // id of the user's store or realm; "": built-in
 	StoreUser       string         `protobuf:"bytes,27,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`                      // the user's immutable id in that store
@@ -121,7 +124,8 @@ type User struct {
 	ProvedAt        int64          `protobuf:"varint,42,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                        // seconds: when she signed in to her realm, by the newest ticket that she has shown
 	StoreClaims     []string       `protobuf:"bytes,40,rep,name=store_claims,json=storeClaims,proto3" json:"store_claims,omitempty"`                // the names of the attributes that come from that store
 	Scim            *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                                 // set if a SCIM source manages the user
-	DisabledBy      []string       `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`                   // the authors of her disabling; see state.ByAdministrator
+	// the authors of her disabling; see state.ByAdministrator
+	DisabledBy []string `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`
 	// The state machine sets the rest.
 	SessionsAfter int64  `protobuf:"varint,34,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: earlier sessions and refresh tokens are invalid
 	SessionsHead  uint64 `protobuf:"varint,35,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`    // sessions and approvals with a lower head are invalid
@@ -1440,20 +1444,21 @@ func (x *Group) GetGeneration() uint64 {
 
 // Scope is a registered scope of a tenant.
 type Scope struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	DisplayName   string                 `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	Description   string                 `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
-	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`                                    // the user needs one of these roles; empty: no role is required
-	Includes      []string               `protobuf:"bytes,6,rep,name=includes,proto3" json:"includes,omitempty"`                              // scopes that this scope implies
-	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`                                  // claims that this scope releases (OpenID Connect Core §5.4)
-	AssignedOnly  bool                   `protobuf:"varint,8,opt,name=assigned_only,json=assignedOnly,proto3" json:"assigned_only,omitempty"` // only for clients to which an administrator, or a subscription that names it, has given it
-	ClaimRules    []*ClaimRule           `protobuf:"bytes,9,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`
-	Audiences     []string               `protobuf:"bytes,10,rep,name=audiences,proto3" json:"audiences,omitempty"` // added to aud if a request names none
-	Api           string                 `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`             // that it belongs to, and which need not exist yet; "": it is shared
-	CreatedAt     int64                  `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name        string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	DisplayName string                 `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Description string                 `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
+	Roles       []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`       // the user needs one of these roles; empty: no role is required
+	Includes    []string               `protobuf:"bytes,6,rep,name=includes,proto3" json:"includes,omitempty"` // scopes that this scope implies
+	Claims      []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`     // claims that this scope releases (OpenID Connect Core §5.4)
+	// only for clients to which an administrator, or a subscription that names it, has given it
+	AssignedOnly  bool         `protobuf:"varint,8,opt,name=assigned_only,json=assignedOnly,proto3" json:"assigned_only,omitempty"`
+	ClaimRules    []*ClaimRule `protobuf:"bytes,9,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`
+	Audiences     []string     `protobuf:"bytes,10,rep,name=audiences,proto3" json:"audiences,omitempty"` // added to aud if a request names none
+	Api           string       `protobuf:"bytes,11,opt,name=api,proto3" json:"api,omitempty"`             // that it belongs to, and which need not exist yet; "": it is shared
+	CreatedAt     int64        `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation    uint64       `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1724,62 +1729,62 @@ var File_fsm_state_identity_proto protoreflect.FileDescriptor
 
 const file_fsm_state_identity_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
+	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x14fsm/state/scim.proto\"9\n" +
 	"\tAttribute\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\xa7\v\n" +
-	"\x04User\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
-	"\busername\x18\x03 \x01(\tR\busername\x12\x10\n" +
-	"\x03key\x18\x04 \x01(\tR\x03key\x12\x1a\n" +
-	"\bdisabled\x18\x05 \x01(\bR\bdisabled\x12\x14\n" +
-	"\x05roles\x18\x06 \x03(\tR\x05roles\x12\x16\n" +
-	"\x06groups\x18\a \x03(\tR\x06groups\x12\x1b\n" +
-	"\tsigned_up\x18+ \x01(\bR\bsignedUp\x12\x12\n" +
-	"\x04name\x18\b \x01(\tR\x04name\x12\x1d\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\x04json\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x02R\x04json\"\xcf\r\n" +
+	"\x04User\x12 \n" +
+	"\x06tenant\x18\x01 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x06tenant\x12\x18\n" +
+	"\x02id\x18\x02 \x01(\tB\b\xa0\xb5\x18\x01ص\x18\x03R\x02id\x12 \n" +
+	"\busername\x18\x03 \x01(\tB\x04ص\x18\x03R\busername\x12\x1a\n" +
+	"\x03key\x18\x04 \x01(\tB\b\xb0\xb5\x18\x01ص\x18\x03R\x03key\x12$\n" +
+	"\bdisabled\x18\x05 \x01(\bB\b\xc0\xb5\x18\x02ص\x18\x01R\bdisabled\x12\x1a\n" +
+	"\x05roles\x18\x06 \x03(\tB\x04\xc0\xb5\x18\x04R\x05roles\x12\x1c\n" +
+	"\x06groups\x18\a \x03(\tB\x04\xc0\xb5\x18\x04R\x06groups\x12!\n" +
+	"\tsigned_up\x18+ \x01(\bB\x04\xc0\xb5\x18\x02R\bsignedUp\x12\x1c\n" +
+	"\x04name\x18\b \x01(\tB\b\xc0\xb5\x18\x01ص\x18\x02R\x04name\x12'\n" +
 	"\n" +
-	"given_name\x18\t \x01(\tR\tgivenName\x12\x1f\n" +
+	"given_name\x18\t \x01(\tB\b\xc0\xb5\x18\x01ص\x18\x02R\tgivenName\x12)\n" +
 	"\vfamily_name\x18\n" +
-	" \x01(\tR\n" +
-	"familyName\x12\x14\n" +
-	"\x05email\x18\v \x01(\tR\x05email\x12%\n" +
-	"\x0eemail_verified\x18\f \x01(\bR\remailVerified\x12\x1b\n" +
-	"\temail_key\x18\r \x01(\tR\bemailKey\x12!\n" +
-	"\fphone_number\x18\x0e \x01(\tR\vphoneNumber\x122\n" +
-	"\x15phone_number_verified\x18\x0f \x01(\bR\x13phoneNumberVerified\x12\x16\n" +
-	"\x06locale\x18\x10 \x01(\tR\x06locale\x12\"\n" +
-	"\fentitlements\x18\x11 \x03(\tR\fentitlements\x12;\n" +
+	" \x01(\tB\b\xc0\xb5\x18\x01ص\x18\x02R\n" +
+	"familyName\x12\x1a\n" +
+	"\x05email\x18\v \x01(\tB\x04ص\x18\x03R\x05email\x12/\n" +
+	"\x0eemail_verified\x18\f \x01(\bB\b\xc0\xb5\x18\x03ص\x18\x03R\remailVerified\x12%\n" +
+	"\temail_key\x18\r \x01(\tB\b\xb0\xb5\x18\x01ص\x18\x01R\bemailKey\x12'\n" +
+	"\fphone_number\x18\x0e \x01(\tB\x04ص\x18\x03R\vphoneNumber\x128\n" +
+	"\x15phone_number_verified\x18\x0f \x01(\bB\x04ص\x18\x03R\x13phoneNumberVerified\x12 \n" +
+	"\x06locale\x18\x10 \x01(\tB\b\xc0\xb5\x18\x01ص\x18\x02R\x06locale\x12(\n" +
+	"\fentitlements\x18\x11 \x03(\tB\x04\xc0\xb5\x18\x04R\fentitlements\x12;\n" +
 	"\n" +
 	"attributes\x18\x12 \x03(\v2\x1b.keyraft.state.v1.AttributeR\n" +
-	"attributes\x12\x1a\n" +
-	"\bpassword\x18\x13 \x01(\tR\bpassword\x12.\n" +
-	"\x13password_changed_at\x18\x14 \x01(\x03R\x11passwordChangedAt\x120\n" +
-	"\x14must_change_password\x18\x15 \x01(\bR\x12mustChangePassword\x12#\n" +
-	"\rsecond_factor\x18\x16 \x01(\bR\fsecondFactor\x12\x1d\n" +
+	"attributes\x12(\n" +
+	"\bpassword\x18\x13 \x01(\tB\f\xa8\xb5\x18\x04е\x18\x01ص\x18\x03R\bpassword\x12<\n" +
+	"\x13password_changed_at\x18\x14 \x01(\x03B\f\xb0\xb5\x18\x01е\x18\x01ص\x18\x03R\x11passwordChangedAt\x12:\n" +
+	"\x14must_change_password\x18\x15 \x01(\bB\b\xc0\xb5\x18\x02е\x18\x01R\x12mustChangePassword\x12-\n" +
+	"\rsecond_factor\x18\x16 \x01(\bB\b\xc0\xb5\x18\x02е\x18\x01R\fsecondFactor\x12+\n" +
 	"\n" +
-	"reset_hash\x18\x17 \x01(\fR\tresetHash\x12\x1f\n" +
-	"\vreset_until\x18\x18 \x01(\x03R\n" +
-	"resetUntil\x12!\n" +
-	"\flink_version\x18\x19 \x01(\x04R\vlinkVersion\x12\x14\n" +
+	"reset_hash\x18\x17 \x01(\fB\f\xb0\xb5\x18\x01е\x18\x01ص\x18\x03R\tresetHash\x12-\n" +
+	"\vreset_until\x18\x18 \x01(\x03B\f\xb0\xb5\x18\x01е\x18\x01ص\x18\x03R\n" +
+	"resetUntil\x12+\n" +
+	"\flink_version\x18\x19 \x01(\x04B\b\xb0\xb5\x18\x02ص\x18\x03R\vlinkVersion\x12\x14\n" +
 	"\x05store\x18\x1a \x01(\tR\x05store\x12\x1d\n" +
 	"\n" +
-	"store_user\x18\x1b \x01(\tR\tstoreUser\x12\x1f\n" +
-	"\vstore_roles\x18\x1c \x03(\tR\n" +
-	"storeRoles\x12!\n" +
-	"\fstore_groups\x18\x1d \x03(\tR\vstoreGroups\x12!\n" +
-	"\fmapped_roles\x18\x1e \x03(\tR\vmappedRoles\x12:\n" +
-	"\tmapped_by\x18\x1f \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1f\n" +
+	"store_user\x18\x1b \x01(\tR\tstoreUser\x12%\n" +
+	"\vstore_roles\x18\x1c \x03(\tB\x04\xb0\xb5\x18\x01R\n" +
+	"storeRoles\x12'\n" +
+	"\fstore_groups\x18\x1d \x03(\tB\x04\xb0\xb5\x18\x01R\vstoreGroups\x12'\n" +
+	"\fmapped_roles\x18\x1e \x03(\tB\x04\xb0\xb5\x18\x01R\vmappedRoles\x12@\n" +
+	"\tmapped_by\x18\x1f \x03(\v2\x1d.keyraft.state.v1.MappingRuleB\x04\xb0\xb5\x18\x01R\bmappedBy\x12\x1f\n" +
 	"\vrole_source\x18' \x01(\tR\n" +
 	"roleSource\x12*\n" +
-	"\x11roles_in_userinfo\x18) \x01(\bR\x0frolesInUserinfo\x12\x1b\n" +
-	"\tproved_at\x18* \x01(\x03R\bprovedAt\x12!\n" +
-	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x12.\n" +
-	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12\x1f\n" +
-	"\vdisabled_by\x18! \x03(\tR\n" +
-	"disabledBy\x12%\n" +
-	"\x0esessions_after\x18\" \x01(\x03R\rsessionsAfter\x12#\n" +
-	"\rsessions_head\x18# \x01(\x04R\fsessionsHead\x12\x1d\n" +
+	"\x11roles_in_userinfo\x18) \x01(\bR\x0frolesInUserinfo\x12!\n" +
+	"\tproved_at\x18* \x01(\x03B\x04\xb0\xb5\x18\x02R\bprovedAt\x12!\n" +
+	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x124\n" +
+	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserB\x04ص\x18\x02R\x04scim\x12)\n" +
+	"\vdisabled_by\x18! \x03(\tB\b\xb0\xb5\x18\x01ص\x18\x01R\n" +
+	"disabledBy\x12+\n" +
+	"\x0esessions_after\x18\" \x01(\x03B\x04\xb0\xb5\x18\x02R\rsessionsAfter\x12-\n" +
+	"\rsessions_head\x18# \x01(\x04B\b\xb0\xb5\x18\x02\xb8\xb5\x18\x01R\fsessionsHead\x12\x1d\n" +
 	"\n" +
 	"created_at\x18$ \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
@@ -1795,30 +1800,30 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x0ewindow_ends_at\x18\x02 \x01(\x03R\fwindowEndsAt\x12!\n" +
 	"\flocked_until\x18\x03 \x01(\x03R\vlockedUntil\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xb0\x02\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xd4\x02\n" +
 	"\n" +
-	"Credential\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\x12\x12\n" +
-	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\x12\x16\n" +
+	"Credential\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04user\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04user\x12\x14\n" +
+	"\x02id\x18\x03 \x01(\tB\x04\xa0\xb5\x18\x01R\x02id\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x18\n" +
+	"\x04name\x18\x05 \x01(\tB\x04\xc0\xb5\x18\x01R\x04name\x12\x16\n" +
 	"\x06sealed\x18\x06 \x01(\fR\x06sealed\x12\x16\n" +
-	"\x06public\x18\a \x01(\fR\x06public\x12\x18\n" +
-	"\acounter\x18\b \x01(\x04R\acounter\x12\x17\n" +
-	"\aused_at\x18\t \x01(\x03R\x06usedAt\x12\x1c\n" +
+	"\x06public\x18\a \x01(\fR\x06public\x12\x1e\n" +
+	"\acounter\x18\b \x01(\x04B\x04\xb0\xb5\x18\x01R\acounter\x12\x1d\n" +
+	"\aused_at\x18\t \x01(\x03B\x04\xb0\xb5\x18\x01R\x06usedAt\x12\x1c\n" +
 	"\tconfirmed\x18\n" +
 	" \x01(\bR\tconfirmed\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\xa9\x06\n" +
+	"generation\"\xaf\x06\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
-	"\x04user\x18\x03 \x01(\tR\x04user\x12\x16\n" +
-	"\x06secret\x18\x04 \x01(\fR\x06secret\x12\x1d\n" +
+	"\x04user\x18\x03 \x01(\tR\x04user\x12\x1c\n" +
+	"\x06secret\x18\x04 \x01(\fB\x04\xa8\xb5\x18\x04R\x06secret\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x05 \x01(\x03R\texpiresAt\x12!\n" +
 	"\flogin_issuer\x18\x06 \x01(\tR\vloginIssuer\x12H\n" +
@@ -1858,52 +1863,52 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06format\x18\x03 \x01(\tR\x06format\"\xad\x02\n" +
+	"\x06format\x18\x03 \x01(\tR\x06format\"\xc5\x02\n" +
 	"\aConsent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x16\n" +
-	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x1c\n" +
-	"\tresources\x18\x05 \x03(\tR\tresources\x12\x1d\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x1c\n" +
+	"\x06scopes\x18\x04 \x03(\tB\x04\xc0\xb5\x18\x04R\x06scopes\x12\"\n" +
+	"\tresources\x18\x05 \x03(\tB\x04\xc0\xb5\x18\x04R\tresources\x12#\n" +
 	"\n" +
-	"granted_at\x18\x06 \x01(\x03R\tgrantedAt\x12\x16\n" +
-	"\x06claims\x18\a \x03(\tR\x06claims\x12\x1c\n" +
+	"granted_at\x18\x06 \x01(\x03B\x04\xb0\xb5\x18\x01R\tgrantedAt\x12\x1c\n" +
+	"\x06claims\x18\a \x03(\tB\x04\xc0\xb5\x18\x04R\x06claims\x12\x1c\n" +
 	"\tapprovals\x18\b \x03(\tR\tapprovals\x12\x1e\n" +
 	"\n" +
 	"generation\x18\t \x01(\x04R\n" +
 	"generation\x12.\n" +
 	"\x13scopes_with_details\x18\n" +
-	" \x03(\tR\x11scopesWithDetails\"\xb8\x01\n" +
-	"\x04Role\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\x12#\n" +
+	" \x03(\tR\x11scopesWithDetails\"\xca\x01\n" +
+	"\x04Role\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12&\n" +
+	"\vdescription\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdescription\x12#\n" +
 	"\rkeycloak_name\x18\x04 \x01(\tR\fkeycloakName\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\"\xdb\x01\n" +
-	"\x05Group\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x14\n" +
-	"\x05roles\x18\x04 \x03(\tR\x05roles\x12/\n" +
+	"generation\"\xf3\x01\n" +
+	"\x05Group\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12&\n" +
+	"\vdescription\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdescription\x12\x1a\n" +
+	"\x05roles\x18\x04 \x03(\tB\x04\xc0\xb5\x18\x04R\x05roles\x12/\n" +
 	"\x04scim\x18\x05 \x01(\v2\x1b.keyraft.state.v1.ScimGroupR\x04scim\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"\x94\x03\n" +
-	"\x05Scope\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
-	"\fdisplay_name\x18\x03 \x01(\tR\vdisplayName\x12 \n" +
-	"\vdescription\x18\x04 \x01(\tR\vdescription\x12\x14\n" +
-	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x1a\n" +
-	"\bincludes\x18\x06 \x03(\tR\bincludes\x12\x16\n" +
-	"\x06claims\x18\a \x03(\tR\x06claims\x12#\n" +
-	"\rassigned_only\x18\b \x01(\bR\fassignedOnly\x12<\n" +
+	"generation\"\xbe\x03\n" +
+	"\x05Scope\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12'\n" +
+	"\fdisplay_name\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdisplayName\x12&\n" +
+	"\vdescription\x18\x04 \x01(\tB\x04\xc0\xb5\x18\x01R\vdescription\x12\x1a\n" +
+	"\x05roles\x18\x05 \x03(\tB\x04\xc0\xb5\x18\x05R\x05roles\x12 \n" +
+	"\bincludes\x18\x06 \x03(\tB\x04\xc0\xb5\x18\x04R\bincludes\x12\x16\n" +
+	"\x06claims\x18\a \x03(\tR\x06claims\x12)\n" +
+	"\rassigned_only\x18\b \x01(\bB\x04\xc0\xb5\x18\x02R\fassignedOnly\x12<\n" +
 	"\vclaim_rules\x18\t \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
 	"claimRules\x12\x1c\n" +
 	"\taudiences\x18\n" +
@@ -1982,6 +1987,7 @@ func file_fsm_state_identity_proto_init() {
 	if File_fsm_state_identity_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	file_fsm_state_scim_proto_init()
 	file_fsm_state_identity_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}

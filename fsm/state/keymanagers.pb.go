@@ -807,40 +807,40 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xc8\r\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xd0\x0e\n" +
 	"\n" +
-	"KeyManager\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
-	"\x04type\x18\x04 \x01(\tR\x04type\x12!\n" +
-	"\fdisplay_name\x18\x05 \x01(\tR\vdisplayName\x12 \n" +
-	"\vdescription\x18\x06 \x01(\tR\vdescription\x12\x1a\n" +
-	"\bdisabled\x18\a \x01(\bR\bdisabled\x12\x16\n" +
-	"\x06global\x18\b \x01(\bR\x06global\x12\x16\n" +
-	"\x06issuer\x18\t \x01(\tR\x06issuer\x12'\n" +
+	"KeyManager\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
+	"\x02id\x18\x03 \x01(\x04B\x04\xe0\xb5\x18\x02R\x02id\x12\x12\n" +
+	"\x04type\x18\x04 \x01(\tR\x04type\x12+\n" +
+	"\fdisplay_name\x18\x05 \x01(\tB\b\xc0\xb5\x18\x01\xe0\xb5\x18\x01R\vdisplayName\x12*\n" +
+	"\vdescription\x18\x06 \x01(\tB\b\xc0\xb5\x18\x01\xe0\xb5\x18\x01R\vdescription\x12$\n" +
+	"\bdisabled\x18\a \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\bdisabled\x12\x16\n" +
+	"\x06global\x18\b \x01(\bR\x06global\x12\x1c\n" +
+	"\x06issuer\x18\t \x01(\tB\x04е\x18\x03R\x06issuer\x12'\n" +
 	"\x0ffurther_issuers\x18\n" +
 	" \x03(\tR\x0efurtherIssuers\x12(\n" +
 	"\x10jwts_without_iss\x180 \x01(\bR\x0ejwtsWithoutIss\x12$\n" +
 	"\x0ewell_known_url\x18\v \x01(\tR\fwellKnownUrl\x12C\n" +
 	"\tendpoints\x18\f \x01(\v2%.keyraft.state.v1.KeyManagerEndpointsR\tendpoints\x12+\n" +
 	"\x11certificates_kind\x18\r \x01(\tR\x10certificatesKind\x12\"\n" +
-	"\fcertificates\x18\x0e \x01(\tR\fcertificates\x12\x1f\n" +
-	"\vsigning_alg\x181 \x01(\tR\n" +
+	"\fcertificates\x18\x0e \x01(\tR\fcertificates\x12%\n" +
+	"\vsigning_alg\x181 \x01(\tB\x04ȵ\x18\x04R\n" +
 	"signingAlg\x12B\n" +
 	"\n" +
 	"connection\x18\x0f \x03(\v2\".keyraft.state.v1.ConnectorSettingR\n" +
 	"connection\x12-\n" +
-	"\x03tls\x18/ \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x1d\n" +
+	"\x03tls\x18/ \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12#\n" +
 	"\n" +
-	"token_type\x18\x10 \x01(\tR\ttokenType\x12\x14\n" +
+	"token_type\x18\x10 \x01(\tB\x04\xe0\xb5\x18\x02R\ttokenType\x12\x14\n" +
 	"\x05alias\x18\x11 \x01(\tR\x05alias\x12F\n" +
 	"\x0etoken_handling\x18\x12 \x03(\v2\x1f.keyraft.state.v1.TokenHandlingR\rtokenHandling\x12\x1e\n" +
 	"\n" +
 	"introspect\x18\x13 \x01(\bR\n" +
 	"introspect\x12E\n" +
-	"\x0eclaim_mappings\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x12,\n" +
-	"\x12max_token_lifetime\x18\x18 \x01(\x03R\x10maxTokenLifetime\x12#\n" +
+	"\x0eclaim_mappings\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x122\n" +
+	"\x12max_token_lifetime\x18\x18 \x01(\x03B\x04\xc0\xb5\x18\x06R\x10maxTokenLifetime\x12#\n" +
 	"\rclient_claims\x18\x14 \x03(\tR\fclientClaims\x12\x1f\n" +
 	"\vuser_claims\x18< \x03(\tR\n" +
 	"userClaims\x12#\n" +
@@ -850,41 +850,41 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"user_marks\x18= \x03(\tR\tuserMarks\x12!\n" +
 	"\fclient_marks\x18> \x03(\tR\vclientMarks\x12,\n" +
 	"\x12access_token_marks\x18? \x03(\tR\x10accessTokenMarks\x12)\n" +
-	"\x10default_audience\x18@ \x03(\tR\x0fdefaultAudience\x120\n" +
-	"\x14fixed_token_lifetime\x18A \x01(\x03R\x12fixedTokenLifetime\x12\"\n" +
-	"\fregistration\x18\x1a \x01(\bR\fregistration\x12)\n" +
-	"\x10token_generation\x18\x1b \x01(\bR\x0ftokenGeneration\x12\x1e\n" +
-	"\vout_of_band\x18\x1c \x01(\bR\toutOfBand\x12\x1f\n" +
-	"\vgrant_types\x18\x1d \x03(\tR\n" +
-	"grantTypes\x12C\n" +
-	"\vconstraints\x18\x1e \x03(\v2!.keyraft.state.v1.FieldConstraintR\vconstraints\x12\x1e\n" +
+	"\x10default_audience\x18@ \x03(\tR\x0fdefaultAudience\x126\n" +
+	"\x14fixed_token_lifetime\x18A \x01(\x03B\x04\xc0\xb5\x18\x06R\x12fixedTokenLifetime\x12(\n" +
+	"\fregistration\x18\x1a \x01(\bB\x04\xe0\xb5\x18\x01R\fregistration\x12/\n" +
+	"\x10token_generation\x18\x1b \x01(\bB\x04\xe0\xb5\x18\x01R\x0ftokenGeneration\x12$\n" +
+	"\vout_of_band\x18\x1c \x01(\bB\x04\xe0\xb5\x18\x01R\toutOfBand\x12)\n" +
+	"\vgrant_types\x18\x1d \x03(\tB\b\xc0\xb5\x18\x05\xe0\xb5\x18\x01R\n" +
+	"grantTypes\x12I\n" +
+	"\vconstraints\x18\x1e \x03(\v2!.keyraft.state.v1.FieldConstraintB\x04\xe0\xb5\x18\x01R\vconstraints\x12$\n" +
 	"\n" +
-	"permission\x18\x1f \x01(\tR\n" +
-	"permission\x12\x14\n" +
-	"\x05roles\x18  \x03(\tR\x05roles\x12+\n" +
-	"\x11notify_credential\x18! \x01(\fR\x10notifyCredential\x123\n" +
-	"\asignals\x18\" \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12\x1d\n" +
+	"permission\x18\x1f \x01(\tB\x04\xe0\xb5\x18\x01R\n" +
+	"permission\x12\x1a\n" +
+	"\x05roles\x18  \x03(\tB\x04\xe0\xb5\x18\x01R\x05roles\x121\n" +
+	"\x11notify_credential\x18! \x01(\fB\x04\xe0\xb5\x18\x01R\x10notifyCredential\x129\n" +
+	"\asignals\x18\" \x01(\v2\x19.keyraft.state.v1.SignalsB\x04\xe0\xb5\x18\x01R\asignals\x12\x1d\n" +
 	"\n" +
 	"created_at\x18# \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"updated_at\x18$ \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18% \x01(\x04R\n" +
-	"generation\"\xb1\x02\n" +
+	"generation\"\xd9\x02\n" +
 	"\x13KeyManagerEndpoints\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1c\n" +
-	"\tauthorize\x18\x02 \x01(\tR\tauthorize\x12\x1e\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\x12\"\n" +
+	"\tauthorize\x18\x02 \x01(\tB\x04\xe0\xb5\x18\x01R\tauthorize\x12\x1e\n" +
 	"\n" +
 	"introspect\x18\x03 \x01(\tR\n" +
-	"introspect\x12\x16\n" +
-	"\x06revoke\x18\x04 \x01(\tR\x06revoke\x12\x1a\n" +
-	"\buserinfo\x18\x05 \x01(\tR\buserinfo\x12\x1a\n" +
-	"\bregister\x18\x06 \x01(\tR\bregister\x12\x16\n" +
-	"\x06scopes\x18\a \x01(\tR\x06scopes\x12\x12\n" +
-	"\x04jwks\x18\b \x01(\tR\x04jwks\x12#\n" +
-	"\rdisplay_token\x18\t \x01(\tR\fdisplayToken\x12%\n" +
+	"introspect\x12\x1c\n" +
+	"\x06revoke\x18\x04 \x01(\tB\x04\xe0\xb5\x18\x01R\x06revoke\x12\x1a\n" +
+	"\buserinfo\x18\x05 \x01(\tR\buserinfo\x12 \n" +
+	"\bregister\x18\x06 \x01(\tB\x04\xe0\xb5\x18\x01R\bregister\x12\x1c\n" +
+	"\x06scopes\x18\a \x01(\tB\x04\xe0\xb5\x18\x01R\x06scopes\x12\x12\n" +
+	"\x04jwks\x18\b \x01(\tR\x04jwks\x12-\n" +
+	"\rdisplay_token\x18\t \x01(\tB\b\xa8\xb5\x18\x01\xe0\xb5\x18\x01R\fdisplayToken\x12+\n" +
 	"\x0edisplay_revoke\x18\n" +
-	" \x01(\tR\rdisplayRevoke\"O\n" +
+	" \x01(\tB\x04\xe0\xb5\x18\x01R\rdisplayRevoke\"O\n" +
 	"\rTokenHandling\x12\x14\n" +
 	"\x05order\x18\x01 \x01(\rR\x05order\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
@@ -950,6 +950,7 @@ func file_fsm_state_keymanagers_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_options_proto_init()
 	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_signals_proto_init()
 	type x struct{}

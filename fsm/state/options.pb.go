@@ -8,6 +8,14 @@
 //
 // Maps and floats are not allowed. Times are milliseconds since 1970 UTC on the cluster clock, unless the comment
 // says "seconds". A number that was released is never reused.
+//
+// The options below say what a field is. Restore, audit and authorization read them through ClassOf. A field without
+// options is shown, may give access, and needs the full permission of its command.
+//
+// Some names mean the same in every message, and need no options:
+//   - tenant, id and name identify a record. Their effect is DESCRIBE, and they are HARMLESS.
+//   - So are generation, created_at and updated_at, which are also DERIVED.
+//   - Those three, tenant, and a command's expect are unaudited.
 
 package state
 
@@ -137,6 +145,450 @@ func (Change) EnumDescriptor() ([]byte, []int) {
 	return file_fsm_state_options_proto_rawDescGZIP(), []int{1}
 }
 
+// Secrecy says what the audit log and the report of a restore show of a value.
+type Secrecy int32
+
+const (
+	Secrecy_BY_TYPE     Secrecy = 0 // the option is missing: bytes are CONCEALED, and all else is shown
+	Secrecy_PUBLIC      Secrecy = 1 // no secret; both show bytes, such as a certificate, by their hash
+	Secrecy_PUBLIC_TEXT Secrecy = 2 // public bytes that the report shows as text
+	Secrecy_CONCEALED   Secrecy = 3 // the report shows no value; the log shows a fingerprint, or the fields of a message
+	Secrecy_SECRET      Secrecy = 4 // the report shows no value; the log says only "set" or "replaced"
+)
+
+// Enum value maps for Secrecy.
+var (
+	Secrecy_name = map[int32]string{
+		0: "BY_TYPE",
+		1: "PUBLIC",
+		2: "PUBLIC_TEXT",
+		3: "CONCEALED",
+		4: "SECRET",
+	}
+	Secrecy_value = map[string]int32{
+		"BY_TYPE":     0,
+		"PUBLIC":      1,
+		"PUBLIC_TEXT": 2,
+		"CONCEALED":   3,
+		"SECRET":      4,
+	}
+)
+
+func (x Secrecy) Enum() *Secrecy {
+	p := new(Secrecy)
+	*p = x
+	return p
+}
+
+func (x Secrecy) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Secrecy) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[2].Descriptor()
+}
+
+func (Secrecy) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[2]
+}
+
+func (x Secrecy) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Secrecy.Descriptor instead.
+func (Secrecy) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{2}
+}
+
+// Bookkeeping marks a field that nobody sets by hand. The report of a restore leaves it out.
+type Bookkeeping int32
+
+const (
+	Bookkeeping_NO_BOOKKEEPING Bookkeeping = 0
+	Bookkeeping_DERIVED        Bookkeeping = 1 // it changes by itself, or with another field
+	Bookkeeping_HIGH_WATER     Bookkeeping = 2 // a number about the past, which no restore undoes: the higher value stays
+	Bookkeeping_PRESENT        Bookkeeping = 3 // a restore keeps the newest value
+)
+
+// Enum value maps for Bookkeeping.
+var (
+	Bookkeeping_name = map[int32]string{
+		0: "NO_BOOKKEEPING",
+		1: "DERIVED",
+		2: "HIGH_WATER",
+		3: "PRESENT",
+	}
+	Bookkeeping_value = map[string]int32{
+		"NO_BOOKKEEPING": 0,
+		"DERIVED":        1,
+		"HIGH_WATER":     2,
+		"PRESENT":        3,
+	}
+)
+
+func (x Bookkeeping) Enum() *Bookkeeping {
+	p := new(Bookkeeping)
+	*p = x
+	return p
+}
+
+func (x Bookkeeping) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Bookkeeping) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[3].Descriptor()
+}
+
+func (Bookkeeping) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[3]
+}
+
+func (x Bookkeeping) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Bookkeeping.Descriptor instead.
+func (Bookkeeping) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{3}
+}
+
+// Access says which changes of a field may give access. The report of a restore marks those.
+type Access int32
+
+const (
+	Access_ANY_CHANGE  Access = 0 // the option is missing
+	Access_DESCRIPTIVE Access = 1 // none; its effect is DESCRIBE, unless it names another
+	Access_RESTRICTION Access = 2 // a switch that is turned off
+	Access_PERMISSION  Access = 3 // a switch that is turned on
+	Access_RIGHTS      Access = 4 // a list that gains an item
+	Access_LIMITS      Access = 5 // a list that gains an item or becomes empty, since an empty one allows all
+	Access_LIFETIME    Access = 6 // a number that grows or becomes 0, which stands for a default
+)
+
+// Enum value maps for Access.
+var (
+	Access_name = map[int32]string{
+		0: "ANY_CHANGE",
+		1: "DESCRIPTIVE",
+		2: "RESTRICTION",
+		3: "PERMISSION",
+		4: "RIGHTS",
+		5: "LIMITS",
+		6: "LIFETIME",
+	}
+	Access_value = map[string]int32{
+		"ANY_CHANGE":  0,
+		"DESCRIPTIVE": 1,
+		"RESTRICTION": 2,
+		"PERMISSION":  3,
+		"RIGHTS":      4,
+		"LIMITS":      5,
+		"LIFETIME":    6,
+	}
+)
+
+func (x Access) Enum() *Access {
+	p := new(Access)
+	*p = x
+	return p
+}
+
+func (x Access) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Access) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[4].Descriptor()
+}
+
+func (Access) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[4]
+}
+
+func (x Access) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Access.Descriptor instead.
+func (Access) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{4}
+}
+
+// Effect is a kind of change. tenants/authz/rules.go says who may make each, and which need a recent login.
+type Effect int32
+
+const (
+	Effect_NO_EFFECT        Effect = 0  // the option is missing: a field has the effects of its command, and nobody may run such a command
+	Effect_UPKEEP           Effect = 1  // bookkeeping whose content no caller controls: the clock, fetched keys, the audit log
+	Effect_STEP             Effect = 2  // a step of a login or of a token request: a session, a code, a used one-time value
+	Effect_WITHDRAW         Effect = 3  // revokes tokens, sessions or consents
+	Effect_DESCRIBE         Effect = 4  // changes data that grants no rights: names, texts, lifetimes, or an account without password and roles
+	Effect_GUARDED_APIS     Effect = 5  // changes the APIs that gateways guard, or decides who may call them
+	Effect_OWN_APPLICATIONS Effect = 6  // changes an application of a developer, or gives it a new key
+	Effect_REGISTER         Effect = 7  // creates a client, or changes what it may request
+	Effect_SECRETS          Effect = 8  // changes how a client authenticates
+	Effect_REDIRECT_URIS    Effect = 9  // changes where codes, tokens and logout messages of a client are sent
+	Effect_ACCOUNTS         Effect = 10 // enables, disables, unlocks or deletes the account of a user
+	Effect_PASSWORDS        Effect = 11 // changes a password, or creates a password reset link
+	Effect_FACTORS          Effect = 12 // changes a second factor, a passkey, the email address or the verified phone number of a user
+	Effect_ROLES            Effect = 13 // changes role assignments, custom claims, the rights of a role, or who may be granted a scope
+	Effect_TRUST            Effect = 14 // changes a tenant's trusted issuers, identity providers, directories or key managers
+	Effect_SETTINGS         Effect = 15 // changes the security settings of a tenant
+	Effect_SIGNING_KEYS     Effect = 16 // changes a tenant's token signing keys, or revokes all tokens signed with a key
+	Effect_SAML_KEYS        Effect = 17 // changes the keys by which a tenant signs SAML messages
+	Effect_TENANTS          Effect = 18 // creates, suspends or deletes a tenant, or gives it a host or rights in the cluster
+	Effect_ADMIN_TOKENS     Effect = 19 // creates or deletes an admin token
+	Effect_GATEWAYS         Effect = 20 // registers or removes a gateway
+	Effect_CLUSTER_KEYS     Effect = 21 // changes the keys that all nodes share
+	Effect_MEMBERS          Effect = 22 // changes the members of the cluster, their leader, or who may join
+	Effect_SNAPSHOTS        Effect = 23 // restores the whole state from a backup
+	Effect_BACKUPS          Effect = 24 // saves the whole state with its sealed secrets, or records that it was stored
+)
+
+// Enum value maps for Effect.
+var (
+	Effect_name = map[int32]string{
+		0:  "NO_EFFECT",
+		1:  "UPKEEP",
+		2:  "STEP",
+		3:  "WITHDRAW",
+		4:  "DESCRIBE",
+		5:  "GUARDED_APIS",
+		6:  "OWN_APPLICATIONS",
+		7:  "REGISTER",
+		8:  "SECRETS",
+		9:  "REDIRECT_URIS",
+		10: "ACCOUNTS",
+		11: "PASSWORDS",
+		12: "FACTORS",
+		13: "ROLES",
+		14: "TRUST",
+		15: "SETTINGS",
+		16: "SIGNING_KEYS",
+		17: "SAML_KEYS",
+		18: "TENANTS",
+		19: "ADMIN_TOKENS",
+		20: "GATEWAYS",
+		21: "CLUSTER_KEYS",
+		22: "MEMBERS",
+		23: "SNAPSHOTS",
+		24: "BACKUPS",
+	}
+	Effect_value = map[string]int32{
+		"NO_EFFECT":        0,
+		"UPKEEP":           1,
+		"STEP":             2,
+		"WITHDRAW":         3,
+		"DESCRIBE":         4,
+		"GUARDED_APIS":     5,
+		"OWN_APPLICATIONS": 6,
+		"REGISTER":         7,
+		"SECRETS":          8,
+		"REDIRECT_URIS":    9,
+		"ACCOUNTS":         10,
+		"PASSWORDS":        11,
+		"FACTORS":          12,
+		"ROLES":            13,
+		"TRUST":            14,
+		"SETTINGS":         15,
+		"SIGNING_KEYS":     16,
+		"SAML_KEYS":        17,
+		"TENANTS":          18,
+		"ADMIN_TOKENS":     19,
+		"GATEWAYS":         20,
+		"CLUSTER_KEYS":     21,
+		"MEMBERS":          22,
+		"SNAPSHOTS":        23,
+		"BACKUPS":          24,
+	}
+)
+
+func (x Effect) Enum() *Effect {
+	p := new(Effect)
+	*p = x
+	return p
+}
+
+func (x Effect) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Effect) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[5].Descriptor()
+}
+
+func (Effect) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[5]
+}
+
+func (x Effect) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Effect.Descriptor instead.
+func (Effect) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{5}
+}
+
+// CredentialPart marks the fields of a credential. A restore keeps the newest, since an older one may have leaked.
+type CredentialPart int32
+
+const (
+	CredentialPart_NO_PART CredentialPart = 0
+	CredentialPart_PROOF   CredentialPart = 1 // the secret or the key, or something that belongs to it
+	CredentialPart_METHOD  CredentialPart = 2 // how a client presents its proof; it goes back if the client has become public
+	CredentialPart_ACCOUNT CredentialPart = 3 // the server or the account that the proof is for; if this goes back, so does the proof
+)
+
+// Enum value maps for CredentialPart.
+var (
+	CredentialPart_name = map[int32]string{
+		0: "NO_PART",
+		1: "PROOF",
+		2: "METHOD",
+		3: "ACCOUNT",
+	}
+	CredentialPart_value = map[string]int32{
+		"NO_PART": 0,
+		"PROOF":   1,
+		"METHOD":  2,
+		"ACCOUNT": 3,
+	}
+)
+
+func (x CredentialPart) Enum() *CredentialPart {
+	p := new(CredentialPart)
+	*p = x
+	return p
+}
+
+func (x CredentialPart) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CredentialPart) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[6].Descriptor()
+}
+
+func (CredentialPart) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[6]
+}
+
+func (x CredentialPart) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CredentialPart.Descriptor instead.
+func (CredentialPart) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{6}
+}
+
+// Provisioning says when a SCIM source may change a field of User (ADR 32).
+type Provisioning int32
+
+const (
+	Provisioning_NOT_PROVISIONED Provisioning = 0 // the option is missing: never
+	Provisioning_STATUS          Provisioning = 1 // for any user
+	Provisioning_PROFILE         Provisioning = 2 // for its own users
+	Provisioning_SIGN_IN         Provisioning = 3 // for its own users, unless it has adopted them or they are administrators
+)
+
+// Enum value maps for Provisioning.
+var (
+	Provisioning_name = map[int32]string{
+		0: "NOT_PROVISIONED",
+		1: "STATUS",
+		2: "PROFILE",
+		3: "SIGN_IN",
+	}
+	Provisioning_value = map[string]int32{
+		"NOT_PROVISIONED": 0,
+		"STATUS":          1,
+		"PROFILE":         2,
+		"SIGN_IN":         3,
+	}
+)
+
+func (x Provisioning) Enum() *Provisioning {
+	p := new(Provisioning)
+	*p = x
+	return p
+}
+
+func (x Provisioning) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Provisioning) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[7].Descriptor()
+}
+
+func (Provisioning) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[7]
+}
+
+func (x Provisioning) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Provisioning.Descriptor instead.
+func (Provisioning) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{7}
+}
+
+// Impact says whether the change of a field of an API or a key manager may cost callers an API; see apis/accesschange.
+// Of a tenant's settings, only the COMPARED ones are looked at.
+type Impact int32
+
+const (
+	Impact_MAY_REFUSE Impact = 0 // the option is missing: it may hit every caller
+	Impact_HARMLESS   Impact = 1 // it refuses no call
+	Impact_COMPARED   Impact = 2 // its outcome is worked out for each caller
+)
+
+// Enum value maps for Impact.
+var (
+	Impact_name = map[int32]string{
+		0: "MAY_REFUSE",
+		1: "HARMLESS",
+		2: "COMPARED",
+	}
+	Impact_value = map[string]int32{
+		"MAY_REFUSE": 0,
+		"HARMLESS":   1,
+		"COMPARED":   2,
+	}
+)
+
+func (x Impact) Enum() *Impact {
+	p := new(Impact)
+	*p = x
+	return p
+}
+
+func (x Impact) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Impact) Descriptor() protoreflect.EnumDescriptor {
+	return file_fsm_state_options_proto_enumTypes[8].Descriptor()
+}
+
+func (Impact) Type() protoreflect.EnumType {
+	return &file_fsm_state_options_proto_enumTypes[8]
+}
+
+func (x Impact) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Impact.Descriptor instead.
+func (Impact) EnumDescriptor() ([]byte, []int) {
+	return file_fsm_state_options_proto_rawDescGZIP(), []int{8}
+}
+
 var file_fsm_state_options_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
@@ -154,6 +606,78 @@ var file_fsm_state_options_proto_extTypes = []protoimpl.ExtensionInfo{
 		Tag:           "varint,50003,opt,name=change,enum=keyraft.state.v1.Change",
 		Filename:      "fsm/state/options.proto",
 	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50004,
+		Name:          "keyraft.state.v1.key_part",
+		Tag:           "varint,50004,opt,name=key_part",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Secrecy)(nil),
+		Field:         50005,
+		Name:          "keyraft.state.v1.secrecy",
+		Tag:           "varint,50005,opt,name=secrecy,enum=keyraft.state.v1.Secrecy",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Bookkeeping)(nil),
+		Field:         50006,
+		Name:          "keyraft.state.v1.bookkeeping",
+		Tag:           "varint,50006,opt,name=bookkeeping,enum=keyraft.state.v1.Bookkeeping",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50007,
+		Name:          "keyraft.state.v1.unaudited",
+		Tag:           "varint,50007,opt,name=unaudited",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Access)(nil),
+		Field:         50008,
+		Name:          "keyraft.state.v1.access",
+		Tag:           "varint,50008,opt,name=access,enum=keyraft.state.v1.Access",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Effect)(nil),
+		Field:         50009,
+		Name:          "keyraft.state.v1.effect",
+		Tag:           "varint,50009,opt,name=effect,enum=keyraft.state.v1.Effect",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*CredentialPart)(nil),
+		Field:         50010,
+		Name:          "keyraft.state.v1.credential",
+		Tag:           "varint,50010,opt,name=credential,enum=keyraft.state.v1.CredentialPart",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Provisioning)(nil),
+		Field:         50011,
+		Name:          "keyraft.state.v1.provisioning",
+		Tag:           "varint,50011,opt,name=provisioning,enum=keyraft.state.v1.Provisioning",
+		Filename:      "fsm/state/options.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.FieldOptions)(nil),
+		ExtensionType: (*Impact)(nil),
+		Field:         50012,
+		Name:          "keyraft.state.v1.impact",
+		Tag:           "varint,50012,opt,name=impact,enum=keyraft.state.v1.Impact",
+		Filename:      "fsm/state/options.proto",
+	},
 }
 
 // Extension fields to descriptorpb.FieldOptions.
@@ -162,6 +686,31 @@ var (
 	E_Sharing = &file_fsm_state_options_proto_extTypes[0]
 	// optional keyraft.state.v1.Change change = 50003;
 	E_Change = &file_fsm_state_options_proto_extTypes[1]
+	// key_part marks the parts of a record's key, in the order of its table. View.StoredVersion finds such a record, and the
+	// audit log then shows its old values.
+	//
+	// optional bool key_part = 50004;
+	E_KeyPart = &file_fsm_state_options_proto_extTypes[2]
+	// optional keyraft.state.v1.Secrecy secrecy = 50005;
+	E_Secrecy = &file_fsm_state_options_proto_extTypes[3]
+	// optional keyraft.state.v1.Bookkeeping bookkeeping = 50006;
+	E_Bookkeeping = &file_fsm_state_options_proto_extTypes[4]
+	// unaudited keeps a redundant or internal field out of audit rows.
+	//
+	// optional bool unaudited = 50007;
+	E_Unaudited = &file_fsm_state_options_proto_extTypes[5]
+	// optional keyraft.state.v1.Access access = 50008;
+	E_Access = &file_fsm_state_options_proto_extTypes[6]
+	// effect is that of an update which changes this field. The effect of a message counts for its fields that have none.
+	//
+	// optional keyraft.state.v1.Effect effect = 50009;
+	E_Effect = &file_fsm_state_options_proto_extTypes[7]
+	// optional keyraft.state.v1.CredentialPart credential = 50010;
+	E_Credential = &file_fsm_state_options_proto_extTypes[8]
+	// optional keyraft.state.v1.Provisioning provisioning = 50011;
+	E_Provisioning = &file_fsm_state_options_proto_extTypes[9]
+	// optional keyraft.state.v1.Impact impact = 50012;
+	E_Impact = &file_fsm_state_options_proto_extTypes[10]
 )
 
 var File_fsm_state_options_proto protoreflect.FileDescriptor
@@ -180,9 +729,91 @@ const file_fsm_state_options_proto_rawDesc = "" +
 	"\x05WAITS\x10\x00\x12\b\n" +
 	"\x04FREE\x10\x01\x12\x0f\n" +
 	"\vPARTLY_FREE\x10\x02\x12\x0f\n" +
-	"\vBOOKKEEPING\x10\x03:T\n" +
+	"\vBOOKKEEPING\x10\x03*N\n" +
+	"\aSecrecy\x12\v\n" +
+	"\aBY_TYPE\x10\x00\x12\n" +
+	"\n" +
+	"\x06PUBLIC\x10\x01\x12\x0f\n" +
+	"\vPUBLIC_TEXT\x10\x02\x12\r\n" +
+	"\tCONCEALED\x10\x03\x12\n" +
+	"\n" +
+	"\x06SECRET\x10\x04*K\n" +
+	"\vBookkeeping\x12\x12\n" +
+	"\x0eNO_BOOKKEEPING\x10\x00\x12\v\n" +
+	"\aDERIVED\x10\x01\x12\x0e\n" +
+	"\n" +
+	"HIGH_WATER\x10\x02\x12\v\n" +
+	"\aPRESENT\x10\x03*p\n" +
+	"\x06Access\x12\x0e\n" +
+	"\n" +
+	"ANY_CHANGE\x10\x00\x12\x0f\n" +
+	"\vDESCRIPTIVE\x10\x01\x12\x0f\n" +
+	"\vRESTRICTION\x10\x02\x12\x0e\n" +
+	"\n" +
+	"PERMISSION\x10\x03\x12\n" +
+	"\n" +
+	"\x06RIGHTS\x10\x04\x12\n" +
+	"\n" +
+	"\x06LIMITS\x10\x05\x12\f\n" +
+	"\bLIFETIME\x10\x06*\xf6\x02\n" +
+	"\x06Effect\x12\r\n" +
+	"\tNO_EFFECT\x10\x00\x12\n" +
+	"\n" +
+	"\x06UPKEEP\x10\x01\x12\b\n" +
+	"\x04STEP\x10\x02\x12\f\n" +
+	"\bWITHDRAW\x10\x03\x12\f\n" +
+	"\bDESCRIBE\x10\x04\x12\x10\n" +
+	"\fGUARDED_APIS\x10\x05\x12\x14\n" +
+	"\x10OWN_APPLICATIONS\x10\x06\x12\f\n" +
+	"\bREGISTER\x10\a\x12\v\n" +
+	"\aSECRETS\x10\b\x12\x11\n" +
+	"\rREDIRECT_URIS\x10\t\x12\f\n" +
+	"\bACCOUNTS\x10\n" +
+	"\x12\r\n" +
+	"\tPASSWORDS\x10\v\x12\v\n" +
+	"\aFACTORS\x10\f\x12\t\n" +
+	"\x05ROLES\x10\r\x12\t\n" +
+	"\x05TRUST\x10\x0e\x12\f\n" +
+	"\bSETTINGS\x10\x0f\x12\x10\n" +
+	"\fSIGNING_KEYS\x10\x10\x12\r\n" +
+	"\tSAML_KEYS\x10\x11\x12\v\n" +
+	"\aTENANTS\x10\x12\x12\x10\n" +
+	"\fADMIN_TOKENS\x10\x13\x12\f\n" +
+	"\bGATEWAYS\x10\x14\x12\x10\n" +
+	"\fCLUSTER_KEYS\x10\x15\x12\v\n" +
+	"\aMEMBERS\x10\x16\x12\r\n" +
+	"\tSNAPSHOTS\x10\x17\x12\v\n" +
+	"\aBACKUPS\x10\x18*A\n" +
+	"\x0eCredentialPart\x12\v\n" +
+	"\aNO_PART\x10\x00\x12\t\n" +
+	"\x05PROOF\x10\x01\x12\n" +
+	"\n" +
+	"\x06METHOD\x10\x02\x12\v\n" +
+	"\aACCOUNT\x10\x03*I\n" +
+	"\fProvisioning\x12\x13\n" +
+	"\x0fNOT_PROVISIONED\x10\x00\x12\n" +
+	"\n" +
+	"\x06STATUS\x10\x01\x12\v\n" +
+	"\aPROFILE\x10\x02\x12\v\n" +
+	"\aSIGN_IN\x10\x03*4\n" +
+	"\x06Impact\x12\x0e\n" +
+	"\n" +
+	"MAY_REFUSE\x10\x00\x12\f\n" +
+	"\bHARMLESS\x10\x01\x12\f\n" +
+	"\bCOMPARED\x10\x02:T\n" +
 	"\asharing\x12\x1d.google.protobuf.FieldOptions\x18҆\x03 \x01(\x0e2\x19.keyraft.state.v1.SharingR\asharing:Q\n" +
-	"\x06change\x12\x1d.google.protobuf.FieldOptions\x18ӆ\x03 \x01(\x0e2\x18.keyraft.state.v1.ChangeR\x06changeB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x06change\x12\x1d.google.protobuf.FieldOptions\x18ӆ\x03 \x01(\x0e2\x18.keyraft.state.v1.ChangeR\x06change::\n" +
+	"\bkey_part\x12\x1d.google.protobuf.FieldOptions\x18Ԇ\x03 \x01(\bR\akeyPart:T\n" +
+	"\asecrecy\x12\x1d.google.protobuf.FieldOptions\x18Ն\x03 \x01(\x0e2\x19.keyraft.state.v1.SecrecyR\asecrecy:`\n" +
+	"\vbookkeeping\x12\x1d.google.protobuf.FieldOptions\x18ֆ\x03 \x01(\x0e2\x1d.keyraft.state.v1.BookkeepingR\vbookkeeping:=\n" +
+	"\tunaudited\x12\x1d.google.protobuf.FieldOptions\x18׆\x03 \x01(\bR\tunaudited:Q\n" +
+	"\x06access\x12\x1d.google.protobuf.FieldOptions\x18؆\x03 \x01(\x0e2\x18.keyraft.state.v1.AccessR\x06access:Q\n" +
+	"\x06effect\x12\x1d.google.protobuf.FieldOptions\x18ن\x03 \x01(\x0e2\x18.keyraft.state.v1.EffectR\x06effect:a\n" +
+	"\n" +
+	"credential\x12\x1d.google.protobuf.FieldOptions\x18چ\x03 \x01(\x0e2 .keyraft.state.v1.CredentialPartR\n" +
+	"credential:c\n" +
+	"\fprovisioning\x12\x1d.google.protobuf.FieldOptions\x18ۆ\x03 \x01(\x0e2\x1e.keyraft.state.v1.ProvisioningR\fprovisioning:Q\n" +
+	"\x06impact\x12\x1d.google.protobuf.FieldOptions\x18܆\x03 \x01(\x0e2\x18.keyraft.state.v1.ImpactR\x06impactB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_options_proto_rawDescOnce sync.Once
@@ -196,22 +827,45 @@ func file_fsm_state_options_proto_rawDescGZIP() []byte {
 	return file_fsm_state_options_proto_rawDescData
 }
 
-var file_fsm_state_options_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_fsm_state_options_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
 var file_fsm_state_options_proto_goTypes = []any{
 	(Sharing)(0),                      // 0: keyraft.state.v1.Sharing
 	(Change)(0),                       // 1: keyraft.state.v1.Change
-	(*descriptorpb.FieldOptions)(nil), // 2: google.protobuf.FieldOptions
+	(Secrecy)(0),                      // 2: keyraft.state.v1.Secrecy
+	(Bookkeeping)(0),                  // 3: keyraft.state.v1.Bookkeeping
+	(Access)(0),                       // 4: keyraft.state.v1.Access
+	(Effect)(0),                       // 5: keyraft.state.v1.Effect
+	(CredentialPart)(0),               // 6: keyraft.state.v1.CredentialPart
+	(Provisioning)(0),                 // 7: keyraft.state.v1.Provisioning
+	(Impact)(0),                       // 8: keyraft.state.v1.Impact
+	(*descriptorpb.FieldOptions)(nil), // 9: google.protobuf.FieldOptions
 }
 var file_fsm_state_options_proto_depIdxs = []int32{
-	2, // 0: keyraft.state.v1.sharing:extendee -> google.protobuf.FieldOptions
-	2, // 1: keyraft.state.v1.change:extendee -> google.protobuf.FieldOptions
-	0, // 2: keyraft.state.v1.sharing:type_name -> keyraft.state.v1.Sharing
-	1, // 3: keyraft.state.v1.change:type_name -> keyraft.state.v1.Change
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	2, // [2:4] is the sub-list for extension type_name
-	0, // [0:2] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	9,  // 0: keyraft.state.v1.sharing:extendee -> google.protobuf.FieldOptions
+	9,  // 1: keyraft.state.v1.change:extendee -> google.protobuf.FieldOptions
+	9,  // 2: keyraft.state.v1.key_part:extendee -> google.protobuf.FieldOptions
+	9,  // 3: keyraft.state.v1.secrecy:extendee -> google.protobuf.FieldOptions
+	9,  // 4: keyraft.state.v1.bookkeeping:extendee -> google.protobuf.FieldOptions
+	9,  // 5: keyraft.state.v1.unaudited:extendee -> google.protobuf.FieldOptions
+	9,  // 6: keyraft.state.v1.access:extendee -> google.protobuf.FieldOptions
+	9,  // 7: keyraft.state.v1.effect:extendee -> google.protobuf.FieldOptions
+	9,  // 8: keyraft.state.v1.credential:extendee -> google.protobuf.FieldOptions
+	9,  // 9: keyraft.state.v1.provisioning:extendee -> google.protobuf.FieldOptions
+	9,  // 10: keyraft.state.v1.impact:extendee -> google.protobuf.FieldOptions
+	0,  // 11: keyraft.state.v1.sharing:type_name -> keyraft.state.v1.Sharing
+	1,  // 12: keyraft.state.v1.change:type_name -> keyraft.state.v1.Change
+	2,  // 13: keyraft.state.v1.secrecy:type_name -> keyraft.state.v1.Secrecy
+	3,  // 14: keyraft.state.v1.bookkeeping:type_name -> keyraft.state.v1.Bookkeeping
+	4,  // 15: keyraft.state.v1.access:type_name -> keyraft.state.v1.Access
+	5,  // 16: keyraft.state.v1.effect:type_name -> keyraft.state.v1.Effect
+	6,  // 17: keyraft.state.v1.credential:type_name -> keyraft.state.v1.CredentialPart
+	7,  // 18: keyraft.state.v1.provisioning:type_name -> keyraft.state.v1.Provisioning
+	8,  // 19: keyraft.state.v1.impact:type_name -> keyraft.state.v1.Impact
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	11, // [11:20] is the sub-list for extension type_name
+	0,  // [0:11] is the sub-list for extension extendee
+	0,  // [0:0] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_options_proto_init() }
@@ -224,9 +878,9 @@ func file_fsm_state_options_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_options_proto_rawDesc), len(file_fsm_state_options_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      9,
 			NumMessages:   0,
-			NumExtensions: 2,
+			NumExtensions: 11,
 			NumServices:   0,
 		},
 		GoTypes:           file_fsm_state_options_proto_goTypes,

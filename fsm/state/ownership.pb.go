@@ -152,10 +152,10 @@ var File_fsm_state_ownership_proto protoreflect.FileDescriptor
 
 const file_fsm_state_ownership_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/ownership.proto\x12\x10keyraft.state.v1\"\xaf\x02\n" +
-	"\tOwnership\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x19fsm/state/ownership.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\xbb\x02\n" +
+	"\tOwnership\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\tR\x05owner\x12*\n" +
 	"\x11object_created_at\x18\x04 \x01(\x03R\x0fobjectCreatedAt\x12\x14\n" +
 	"\x05marks\x18\x05 \x03(\tR\x05marks\x12\x1d\n" +
@@ -199,6 +199,7 @@ func file_fsm_state_ownership_proto_init() {
 	if File_fsm_state_ownership_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1001,11 +1001,11 @@ var File_fsm_state_plans_proto protoreflect.FileDescriptor
 
 const file_fsm_state_plans_proto_rawDesc = "" +
 	"\n" +
-	"\x15fsm/state/plans.proto\x12\x10keyraft.state.v1\"\xa1\x03\n" +
-	"\x04Plan\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\x12+\n" +
+	"\x15fsm/state/plans.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\xb3\x03\n" +
+	"\x04Plan\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12&\n" +
+	"\vdescription\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdescription\x12+\n" +
 	"\x04rate\x18\x04 \x01(\v2\x17.keyraft.state.v1.LimitR\x04rate\x12-\n" +
 	"\x05quota\x18\x05 \x01(\v2\x17.keyraft.state.v1.LimitR\x05quota\x12:\n" +
 	"\fmodel_tokens\x18\x06 \x01(\v2\x17.keyraft.state.v1.LimitR\vmodelTokens\x12\x1d\n" +
@@ -1150,6 +1150,7 @@ func file_fsm_state_plans_proto_init() {
 	if File_fsm_state_plans_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -392,42 +392,42 @@ var File_fsm_state_scim_proto protoreflect.FileDescriptor
 
 const file_fsm_state_scim_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/scim.proto\x12\x10keyraft.state.v1\"\x8d\x03\n" +
+	"\x14fsm/state/scim.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\xab\x03\n" +
 	"\n" +
-	"ScimSource\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x1a\n" +
-	"\bdisabled\x18\x04 \x01(\bR\bdisabled\x12\x1d\n" +
+	"ScimSource\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12&\n" +
+	"\vdescription\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdescription\x12 \n" +
+	"\bdisabled\x18\x04 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x1d\n" +
 	"\n" +
 	"token_hash\x18\x05 \x01(\fR\ttokenHash\x12+\n" +
 	"\x11identity_provider\x18\x06 \x01(\tR\x10identityProvider\x12\x17\n" +
 	"\ajoin_by\x18\a \x01(\tR\x06joinBy\x12)\n" +
 	"\x10provisioned_only\x18\b \x01(\bR\x0fprovisionedOnly\x12%\n" +
-	"\x0eadopt_existing\x18\t \x01(\bR\radoptExisting\x12\x1f\n" +
+	"\x0eadopt_existing\x18\t \x01(\bR\radoptExisting\x12%\n" +
 	"\vtrust_email\x18\n" +
-	" \x01(\bR\n" +
+	" \x01(\bB\x04\xc0\xb5\x18\x03R\n" +
 	"trustEmail\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\xe3\x01\n" +
+	"generation\"\xef\x01\n" +
 	"\bScimUser\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1b\n" +
-	"\tuser_name\x18\x02 \x01(\tR\buserName\x12\x10\n" +
-	"\x03key\x18\x03 \x01(\tR\x03key\x12\x1f\n" +
+	"\tuser_name\x18\x02 \x01(\tR\buserName\x12\x16\n" +
+	"\x03key\x18\x03 \x01(\tB\x04\xb0\xb5\x18\x01R\x03key\x12\x1f\n" +
 	"\vexternal_id\x18\x04 \x01(\tR\n" +
 	"externalId\x12\x1a\n" +
-	"\bdocument\x18\x05 \x01(\fR\bdocument\x12\x1d\n" +
+	"\bdocument\x18\x05 \x01(\fR\bdocument\x12#\n" +
 	"\n" +
-	"email_keys\x18\x06 \x03(\tR\temailKeys\x12\x18\n" +
+	"email_keys\x18\x06 \x03(\tB\x04\xb8\xb5\x18\x01R\temailKeys\x12\x18\n" +
 	"\aadopted\x18\a \x01(\bR\aadopted\x12\x1a\n" +
-	"\bprovider\x18\b \x01(\tR\bprovider\"\x96\x01\n" +
+	"\bprovider\x18\b \x01(\tR\bprovider\"\x9c\x01\n" +
 	"\tScimGroup\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +
-	"\fdisplay_name\x18\x03 \x01(\tR\vdisplayName\x12\x1f\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12'\n" +
+	"\fdisplay_name\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\vdisplayName\x12\x1f\n" +
 	"\vexternal_id\x18\x04 \x01(\tR\n" +
 	"externalId\x12\x1d\n" +
 	"\n" +
@@ -469,6 +469,7 @@ func file_fsm_state_scim_proto_init() {
 	if File_fsm_state_scim_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

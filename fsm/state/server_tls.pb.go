@@ -88,12 +88,12 @@ var File_fsm_state_server_tls_proto protoreflect.FileDescriptor
 
 const file_fsm_state_server_tls_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/server_tls.proto\x12\x10keyraft.state.v1\"\x82\x01\n" +
-	"\tServerTLS\x12'\n" +
-	"\x0fca_certificates\x18\x01 \x03(\fR\x0ecaCertificates\x12-\n" +
-	"\x12client_certificate\x18\x02 \x03(\fR\x11clientCertificate\x12\x1d\n" +
+	"\x1afsm/state/server_tls.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\"\x9c\x01\n" +
+	"\tServerTLS\x12-\n" +
+	"\x0fca_certificates\x18\x01 \x03(\fB\x04\xa8\xb5\x18\x01R\x0ecaCertificates\x127\n" +
+	"\x12client_certificate\x18\x02 \x03(\fB\b\xa8\xb5\x18\x01е\x18\x01R\x11clientCertificate\x12'\n" +
 	"\n" +
-	"client_key\x18\x03 \x01(\fR\tclientKeyB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"client_key\x18\x03 \x01(\fB\bе\x18\x01\xe0\xb5\x18\x01R\tclientKeyB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_server_tls_proto_rawDescOnce sync.Once
@@ -124,6 +124,7 @@ func file_fsm_state_server_tls_proto_init() {
 	if File_fsm_state_server_tls_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -618,17 +618,17 @@ var File_fsm_state_signals_proto protoreflect.FileDescriptor
 
 const file_fsm_state_signals_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/signals.proto\x12\x10keyraft.state.v1\x1a\x1afsm/state/server_tls.proto\"\x9a\x02\n" +
+	"\x17fsm/state/signals.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\"\xba\x02\n" +
 	"\aSignals\x12\x1a\n" +
-	"\bdelivery\x18\x01 \x01(\tR\bdelivery\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12#\n" +
-	"\rclient_secret\x18\x03 \x01(\tR\fclientSecret\x12\x14\n" +
-	"\x05scope\x18\x04 \x01(\tR\x05scope\x12!\n" +
-	"\fbearer_token\x18\x05 \x01(\tR\vbearerToken\x12\x1a\n" +
+	"\bdelivery\x18\x01 \x01(\tR\bdelivery\x12!\n" +
+	"\tclient_id\x18\x02 \x01(\tB\x04е\x18\x03R\bclientId\x12-\n" +
+	"\rclient_secret\x18\x03 \x01(\tB\b\xa8\xb5\x18\x04е\x18\x01R\fclientSecret\x12\x14\n" +
+	"\x05scope\x18\x04 \x01(\tR\x05scope\x12+\n" +
+	"\fbearer_token\x18\x05 \x01(\tB\b\xa8\xb5\x18\x04е\x18\x01R\vbearerToken\x12\x1a\n" +
 	"\baudience\x18\x06 \x01(\tR\baudience\x12\x19\n" +
 	"\bpoll_url\x18\a \x01(\tR\apollUrl\x12)\n" +
-	"\x10logout_audiences\x18\b \x03(\tR\x0flogoutAudiences\x12\x16\n" +
-	"\x06issuer\x18\t \x01(\tR\x06issuer\"\x90\x04\n" +
+	"\x10logout_audiences\x18\b \x03(\tR\x0flogoutAudiences\x12\x1c\n" +
+	"\x06issuer\x18\t \x01(\tB\x04е\x18\x03R\x06issuer\"\x90\x04\n" +
 	"\fSignalStream\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
@@ -648,7 +648,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\flast_refusal\x18\x0e \x01(\tR\vlastRefusal\x12\x1f\n" +
 	"\vverified_at\x18\x0f \x01(\x03R\n" +
 	"verifiedAt\x12\"\n" +
-	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\x9f\x04\n" +
+	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xa5\x04\n" +
 	"\rProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -656,8 +656,8 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\bprovider\x18\x04 \x01(\tR\bprovider\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12)\n" +
 	"\x10provider_session\x18\x06 \x01(\tR\x0fproviderSession\x12\x1b\n" +
-	"\tissued_at\x18\a \x01(\x03R\bissuedAt\x12#\n" +
-	"\rrefresh_token\x18\b \x01(\tR\frefreshToken\x12#\n" +
+	"\tissued_at\x18\a \x01(\x03R\bissuedAt\x12)\n" +
+	"\rrefresh_token\x18\b \x01(\tB\x04\xa8\xb5\x18\x04R\frefreshToken\x12#\n" +
 	"\rrefresh_until\x18\t \x01(\x03R\frefreshUntil\x12\"\n" +
 	"\rid_token_hash\x18\x12 \x01(\tR\vidTokenHash\x12\x1a\n" +
 	"\bsessions\x18\n" +
@@ -724,6 +724,7 @@ func file_fsm_state_signals_proto_init() {
 	if File_fsm_state_signals_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	file_fsm_state_server_tls_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -33,20 +33,23 @@ type Tenant struct {
 	Branding    *Branding              `protobuf:"bytes,5,opt,name=branding,proto3" json:"branding,omitempty"`
 	Settings    *TenantSettings        `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The state machine sets the rest.
-	LongestLifetime int64           `protobuf:"varint,7,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest default token lifetime that the tenant ever had
-	LongestSession  int64           `protobuf:"varint,15,opt,name=longest_session,json=longestSession,proto3" json:"longest_session,omitempty"`   // seconds: longest session_lifetime that the tenant ever had
-	SessionsAfter   int64           `protobuf:"varint,8,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`       // milliseconds: sessions created up to this time are invalid
-	SessionsHead    uint64          `protobuf:"varint,9,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`          // sessions and approvals with a lower head are invalid
-	IdleBefore      int64           `protobuf:"varint,17,opt,name=idle_before,json=idleBefore,proto3" json:"idle_before,omitempty"`               // seconds: browsers whose last visit was earlier had timed out when the idle limit was raised
-	LinkVersion     uint64          `protobuf:"varint,18,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`            // grows when the password reset links in earlier mails must stop working
-	FormerOutage    *FormerOutage   `protobuf:"bytes,10,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`
-	SwitchOver      *SwitchOver     `protobuf:"bytes,14,opt,name=switch_over,json=switchOver,proto3" json:"switch_over,omitempty"`
-	KeySet          *KeySetUse      `protobuf:"bytes,16,opt,name=key_set,json=keySet,proto3" json:"key_set,omitempty"`
-	Deletion        *TenantDeletion `protobuf:"bytes,11,opt,name=deletion,proto3" json:"deletion,omitempty"` // set while the tenant is being deleted; it is then disabled
-	CreatedAt       int64           `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Generation      uint64          `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// seconds: longest default token lifetime that the tenant ever had
+	LongestLifetime int64 `protobuf:"varint,7,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`
+	LongestSession  int64 `protobuf:"varint,15,opt,name=longest_session,json=longestSession,proto3" json:"longest_session,omitempty"` // seconds: longest session_lifetime that the tenant ever had
+	SessionsAfter   int64 `protobuf:"varint,8,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`     // milliseconds: sessions created up to this time are invalid
+	// sessions and approvals with a lower head are invalid
+	SessionsHead uint64 `protobuf:"varint,9,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`
+	// seconds: browsers whose last visit was earlier had timed out when the idle limit was raised
+	IdleBefore    int64           `protobuf:"varint,17,opt,name=idle_before,json=idleBefore,proto3" json:"idle_before,omitempty"`
+	LinkVersion   uint64          `protobuf:"varint,18,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"` // grows when the password reset links in earlier mails must stop working
+	FormerOutage  *FormerOutage   `protobuf:"bytes,10,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`
+	SwitchOver    *SwitchOver     `protobuf:"bytes,14,opt,name=switch_over,json=switchOver,proto3" json:"switch_over,omitempty"`
+	KeySet        *KeySetUse      `protobuf:"bytes,16,opt,name=key_set,json=keySet,proto3" json:"key_set,omitempty"`
+	Deletion      *TenantDeletion `protobuf:"bytes,11,opt,name=deletion,proto3" json:"deletion,omitempty"` // set while the tenant is being deleted; it is then disabled
+	CreatedAt     int64           `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation    uint64          `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Tenant) Reset() {
@@ -283,10 +286,11 @@ type TenantSettings struct {
 	RefreshRotation      *bool  `protobuf:"varint,10,opt,name=refresh_rotation,json=refreshRotation,proto3,oneof" json:"refresh_rotation,omitempty"` // default for clients; unset: rotate
 	RefreshGrace         *int64 `protobuf:"varint,11,opt,name=refresh_grace,json=refreshGrace,proto3,oneof" json:"refresh_grace,omitempty"`
 	// Scopes.
-	RefuseUnknownScopes bool     `protobuf:"varint,12,opt,name=refuse_unknown_scopes,json=refuseUnknownScopes,proto3" json:"refuse_unknown_scopes,omitempty"` // a scope must be registered, be built in or match a pattern
-	ScopePatterns       []string `protobuf:"bytes,13,rep,name=scope_patterns,json=scopePatterns,proto3" json:"scope_patterns,omitempty"`                      // anchored RE2 patterns of scopes that need no registration
-	NarrowScopes        bool     `protobuf:"varint,14,opt,name=narrow_scopes,json=narrowScopes,proto3" json:"narrow_scopes,omitempty"`                        // drop scopes that the client may not have, instead of rejecting the request
-	DetailsTypes        []string `protobuf:"bytes,15,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`                         // authorization_details types (RFC 9396) that the tenant's resources support
+	// a scope must be registered, be built in or match a pattern
+	RefuseUnknownScopes bool     `protobuf:"varint,12,opt,name=refuse_unknown_scopes,json=refuseUnknownScopes,proto3" json:"refuse_unknown_scopes,omitempty"`
+	ScopePatterns       []string `protobuf:"bytes,13,rep,name=scope_patterns,json=scopePatterns,proto3" json:"scope_patterns,omitempty"` // anchored RE2 patterns of scopes that need no registration
+	NarrowScopes        bool     `protobuf:"varint,14,opt,name=narrow_scopes,json=narrowScopes,proto3" json:"narrow_scopes,omitempty"`   // drop scopes that the client may not have, instead of rejecting the request
+	DetailsTypes        []string `protobuf:"bytes,15,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`    // authorization_details types (RFC 9396) that the tenant's resources support
 	// Rules for all clients.
 	GrantTypes           []string `protobuf:"bytes,16,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`  // allowed grant types; empty: the defaults
 	RequirePar           bool     `protobuf:"varint,17,opt,name=require_par,json=requirePar,proto3" json:"require_par,omitempty"` // for every client (RFC 9126)
@@ -682,10 +686,11 @@ type RegistrationPolicy struct {
 	MaxPerAddress                  uint32                 `protobuf:"varint,6,opt,name=max_per_address,json=maxPerAddress,proto3" json:"max_per_address,omitempty"`                                                      // registrations per address, hour and node; 0: the built-in default
 	StatementIssuers               []*StatementIssuer     `protobuf:"bytes,7,rep,name=statement_issuers,json=statementIssuers,proto3" json:"statement_issuers,omitempty"`
 	RequireStatement               bool                   `protobuf:"varint,8,opt,name=require_statement,json=requireStatement,proto3" json:"require_statement,omitempty"` // a software statement is required
-	UnusedLifetime                 int64                  `protobuf:"varint,9,opt,name=unused_lifetime,json=unusedLifetime,proto3" json:"unused_lifetime,omitempty"`       // seconds until an unused client of open registration is deleted; 0: the built-in default
-	AllowedOrigins                 []string               `protobuf:"bytes,10,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`       // origins whose pages may register clients (CORS)
-	unknownFields                  protoimpl.UnknownFields
-	sizeCache                      protoimpl.SizeCache
+	// seconds until an unused client of open registration is deleted; 0: the built-in default
+	UnusedLifetime int64    `protobuf:"varint,9,opt,name=unused_lifetime,json=unusedLifetime,proto3" json:"unused_lifetime,omitempty"`
+	AllowedOrigins []string `protobuf:"bytes,10,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"` // origins whose pages may register clients (CORS)
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RegistrationPolicy) Reset() {
@@ -1275,26 +1280,26 @@ var File_fsm_state_tenants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\xfe\x05\n" +
-	"\x06Tenant\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
-	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
-	"\bdisabled\x18\x03 \x01(\bR\bdisabled\x12\x14\n" +
-	"\x05hosts\x18\x04 \x03(\tR\x05hosts\x126\n" +
-	"\bbranding\x18\x05 \x01(\v2\x1a.keyraft.state.v1.BrandingR\bbranding\x12<\n" +
-	"\bsettings\x18\x06 \x01(\v2 .keyraft.state.v1.TenantSettingsR\bsettings\x12)\n" +
-	"\x10longest_lifetime\x18\a \x01(\x03R\x0flongestLifetime\x12'\n" +
-	"\x0flongest_session\x18\x0f \x01(\x03R\x0elongestSession\x12%\n" +
-	"\x0esessions_after\x18\b \x01(\x03R\rsessionsAfter\x12#\n" +
-	"\rsessions_head\x18\t \x01(\x04R\fsessionsHead\x12\x1f\n" +
-	"\vidle_before\x18\x11 \x01(\x03R\n" +
-	"idleBefore\x12!\n" +
-	"\flink_version\x18\x12 \x01(\x04R\vlinkVersion\x12C\n" +
+	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xec\x06\n" +
+	"\x06Tenant\x12\x14\n" +
+	"\x02id\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x02id\x12'\n" +
+	"\fdisplay_name\x18\x02 \x01(\tB\x04\xc0\xb5\x18\x01R\vdisplayName\x12 \n" +
+	"\bdisabled\x18\x03 \x01(\bB\x04\xc0\xb5\x18\x02R\bdisabled\x12\x1a\n" +
+	"\x05hosts\x18\x04 \x03(\tB\x04\xc0\xb5\x18\x04R\x05hosts\x12<\n" +
+	"\bbranding\x18\x05 \x01(\v2\x1a.keyraft.state.v1.BrandingB\x04\xc0\xb5\x18\x01R\bbranding\x12B\n" +
+	"\bsettings\x18\x06 \x01(\v2 .keyraft.state.v1.TenantSettingsB\x04ȵ\x18\x0fR\bsettings\x123\n" +
+	"\x10longest_lifetime\x18\a \x01(\x03B\b\xb0\xb5\x18\x02ȵ\x18\x04R\x0flongestLifetime\x12-\n" +
+	"\x0flongest_session\x18\x0f \x01(\x03B\x04\xb0\xb5\x18\x02R\x0elongestSession\x12+\n" +
+	"\x0esessions_after\x18\b \x01(\x03B\x04\xb0\xb5\x18\x02R\rsessionsAfter\x121\n" +
+	"\rsessions_head\x18\t \x01(\x04B\f\xb0\xb5\x18\x02\xb8\xb5\x18\x01ȵ\x18\x04R\fsessionsHead\x12%\n" +
+	"\vidle_before\x18\x11 \x01(\x03B\x04\xb0\xb5\x18\x02R\n" +
+	"idleBefore\x12'\n" +
+	"\flink_version\x18\x12 \x01(\x04B\x04\xb0\xb5\x18\x02R\vlinkVersion\x12I\n" +
 	"\rformer_outage\x18\n" +
-	" \x01(\v2\x1e.keyraft.state.v1.FormerOutageR\fformerOutage\x12=\n" +
-	"\vswitch_over\x18\x0e \x01(\v2\x1c.keyraft.state.v1.SwitchOverR\n" +
-	"switchOver\x124\n" +
-	"\akey_set\x18\x10 \x01(\v2\x1b.keyraft.state.v1.KeySetUseR\x06keySet\x12<\n" +
+	" \x01(\v2\x1e.keyraft.state.v1.FormerOutageB\x04\xb0\xb5\x18\x03R\fformerOutage\x12C\n" +
+	"\vswitch_over\x18\x0e \x01(\v2\x1c.keyraft.state.v1.SwitchOverB\x04\xb0\xb5\x18\x03R\n" +
+	"switchOver\x12B\n" +
+	"\akey_set\x18\x10 \x01(\v2\x1b.keyraft.state.v1.KeySetUseB\f\xb0\xb5\x18\x03\xb8\xb5\x18\x01ȵ\x18\x04R\x06keySet\x12<\n" +
 	"\bdeletion\x18\v \x01(\v2 .keyraft.state.v1.TenantDeletionR\bdeletion\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1e\n" +
@@ -1306,80 +1311,80 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
 	"former_alg\x18\x02 \x01(\tR\tformerAlg\x12\x1f\n" +
 	"\vclient_algs\x18\x03 \x03(\tR\n" +
-	"clientAlgs\"\xd7\x0f\n" +
-	"\x0eTenantSettings\x12\x1f\n" +
-	"\vsigning_alg\x18\x01 \x01(\tR\n" +
-	"signingAlg\x12)\n" +
-	"\x10default_audience\x18\x02 \x01(\tR\x0fdefaultAudience\x12<\n" +
+	"clientAlgs\"\x9f\x11\n" +
+	"\x0eTenantSettings\x12%\n" +
+	"\vsigning_alg\x18\x01 \x01(\tB\x04ȵ\x18\x04R\n" +
+	"signingAlg\x12/\n" +
+	"\x10default_audience\x18\x02 \x01(\tB\x04\xe0\xb5\x18\x02R\x0fdefaultAudience\x12<\n" +
 	"\vclaim_rules\x18\x03 \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
-	"claimRules\x122\n" +
-	"\x15access_token_lifetime\x18\x04 \x01(\x03R\x13accessTokenLifetime\x12;\n" +
-	"\x1auser_access_token_lifetime\x18\x05 \x01(\x03R\x17userAccessTokenLifetime\x12*\n" +
-	"\x11id_token_lifetime\x18\x06 \x01(\x03R\x0fidTokenLifetime\x12.\n" +
-	"\x13allow_never_expires\x18\a \x01(\bR\x11allowNeverExpires\x124\n" +
-	"\x16refresh_token_lifetime\x18\b \x01(\x03R\x14refreshTokenLifetime\x122\n" +
-	"\x15refresh_idle_lifetime\x18\t \x01(\x03R\x13refreshIdleLifetime\x12.\n" +
+	"claimRules\x12<\n" +
+	"\x15access_token_lifetime\x18\x04 \x01(\x03B\b\xc0\xb5\x18\x06ȵ\x18\x04R\x13accessTokenLifetime\x12E\n" +
+	"\x1auser_access_token_lifetime\x18\x05 \x01(\x03B\b\xc0\xb5\x18\x06ȵ\x18\x04R\x17userAccessTokenLifetime\x124\n" +
+	"\x11id_token_lifetime\x18\x06 \x01(\x03B\b\xc0\xb5\x18\x06ȵ\x18\x04R\x0fidTokenLifetime\x124\n" +
+	"\x13allow_never_expires\x18\a \x01(\bB\x04ȵ\x18\x12R\x11allowNeverExpires\x12>\n" +
+	"\x16refresh_token_lifetime\x18\b \x01(\x03B\b\xc0\xb5\x18\x06ȵ\x18\x04R\x14refreshTokenLifetime\x12<\n" +
+	"\x15refresh_idle_lifetime\x18\t \x01(\x03B\b\xc0\xb5\x18\x06ȵ\x18\x04R\x13refreshIdleLifetime\x12.\n" +
 	"\x10refresh_rotation\x18\n" +
-	" \x01(\bH\x00R\x0frefreshRotation\x88\x01\x01\x12(\n" +
-	"\rrefresh_grace\x18\v \x01(\x03H\x01R\frefreshGrace\x88\x01\x01\x122\n" +
-	"\x15refuse_unknown_scopes\x18\f \x01(\bR\x13refuseUnknownScopes\x12%\n" +
-	"\x0escope_patterns\x18\r \x03(\tR\rscopePatterns\x12#\n" +
+	" \x01(\bH\x00R\x0frefreshRotation\x88\x01\x01\x12.\n" +
+	"\rrefresh_grace\x18\v \x01(\x03B\x04ȵ\x18\x04H\x01R\frefreshGrace\x88\x01\x01\x12<\n" +
+	"\x15refuse_unknown_scopes\x18\f \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\x13refuseUnknownScopes\x12+\n" +
+	"\x0escope_patterns\x18\r \x03(\tB\x04\xe0\xb5\x18\x02R\rscopePatterns\x12#\n" +
 	"\rnarrow_scopes\x18\x0e \x01(\bR\fnarrowScopes\x12#\n" +
-	"\rdetails_types\x18\x0f \x03(\tR\fdetailsTypes\x12\x1f\n" +
-	"\vgrant_types\x18\x10 \x03(\tR\n" +
-	"grantTypes\x12\x1f\n" +
-	"\vrequire_par\x18\x11 \x01(\bR\n" +
-	"requirePar\x12!\n" +
-	"\frequire_pkce\x18\x12 \x01(\bR\vrequirePkce\x124\n" +
-	"\x16require_request_object\x18\x13 \x01(\bR\x14requireRequestObject\x12\x1d\n" +
+	"\rdetails_types\x18\x0f \x03(\tR\fdetailsTypes\x12)\n" +
+	"\vgrant_types\x18\x10 \x03(\tB\b\xc0\xb5\x18\x05\xe0\xb5\x18\x02R\n" +
+	"grantTypes\x12%\n" +
+	"\vrequire_par\x18\x11 \x01(\bB\x04\xc0\xb5\x18\x02R\n" +
+	"requirePar\x12'\n" +
+	"\frequire_pkce\x18\x12 \x01(\bB\x04\xc0\xb5\x18\x02R\vrequirePkce\x12:\n" +
+	"\x16require_request_object\x18\x13 \x01(\bB\x04\xc0\xb5\x18\x02R\x14requireRequestObject\x12'\n" +
 	"\n" +
-	"dpop_bound\x18\x14 \x01(\bR\tdpopBound\x12)\n" +
-	"\x10redirect_schemes\x18\x15 \x03(\tR\x0fredirectSchemes\x12H\n" +
-	"\fregistration\x18\x16 \x01(\v2$.keyraft.state.v1.RegistrationPolicyR\fregistration\x12%\n" +
-	"\x0edocument_hosts\x18\x17 \x03(\tR\rdocumentHosts\x12)\n" +
-	"\x10max_applications\x18\x18 \x01(\rR\x0fmaxApplications\x120\n" +
-	"\x14max_application_keys\x18\x19 \x01(\rR\x12maxApplicationKeys\x12\x19\n" +
-	"\bmax_apis\x18* \x01(\rR\amaxApis\x12\x17\n" +
+	"dpop_bound\x18\x14 \x01(\bB\b\xc0\xb5\x18\x02\xe0\xb5\x18\x02R\tdpopBound\x12)\n" +
+	"\x10redirect_schemes\x18\x15 \x03(\tR\x0fredirectSchemes\x12N\n" +
+	"\fregistration\x18\x16 \x01(\v2$.keyraft.state.v1.RegistrationPolicyB\x04\xe0\xb5\x18\x02R\fregistration\x12%\n" +
+	"\x0edocument_hosts\x18\x17 \x03(\tR\rdocumentHosts\x12/\n" +
+	"\x10max_applications\x18\x18 \x01(\rB\x04ȵ\x18\x04R\x0fmaxApplications\x126\n" +
+	"\x14max_application_keys\x18\x19 \x01(\rB\x04ȵ\x18\x04R\x12maxApplicationKeys\x12\x1f\n" +
+	"\bmax_apis\x18* \x01(\rB\x04ȵ\x18\x04R\amaxApis\x12\x17\n" +
 	"\asign_up\x18+ \x01(\tR\x06signUp\x12&\n" +
 	"\x0fsign_up_domains\x18, \x03(\tR\rsignUpDomains\x12$\n" +
 	"\x0esign_up_notify\x18- \x01(\tR\fsignUpNotify\x12\"\n" +
 	"\rsign_up_limit\x181 \x01(\rR\vsignUpLimit\x12>\n" +
 	"\tpasswords\x18\x1a \x01(\v2 .keyraft.state.v1.PasswordPolicyR\tpasswords\x12*\n" +
-	"\x11password_help_url\x18\x1b \x01(\tR\x0fpasswordHelpUrl\x12,\n" +
-	"\x12password_help_text\x18\x1c \x01(\tR\x10passwordHelpText\x126\n" +
+	"\x11password_help_url\x18\x1b \x01(\tR\x0fpasswordHelpUrl\x126\n" +
+	"\x12password_help_text\x18\x1c \x01(\tB\b\xc0\xb5\x18\x01ȵ\x18\x0fR\x10passwordHelpText\x126\n" +
 	"\x17disable_forgot_password\x18\x1d \x01(\bR\x15disableForgotPassword\x12-\n" +
-	"\x12session_management\x18\x1e \x01(\bR\x11sessionManagement\x12)\n" +
-	"\x10session_lifetime\x18( \x01(\x03R\x0fsessionLifetime\x122\n" +
-	"\x15session_idle_lifetime\x18) \x01(\x03R\x13sessionIdleLifetime\x12\x1f\n" +
+	"\x12session_management\x18\x1e \x01(\bR\x11sessionManagement\x12/\n" +
+	"\x10session_lifetime\x18( \x01(\x03B\x04\xc0\xb5\x18\x06R\x0fsessionLifetime\x128\n" +
+	"\x15session_idle_lifetime\x18) \x01(\x03B\x04\xc0\xb5\x18\x06R\x13sessionIdleLifetime\x12\x1f\n" +
 	"\vremember_me\x18. \x01(\tR\n" +
-	"rememberMe\x12\x1f\n" +
-	"\vformer_keys\x18\" \x01(\fR\n" +
-	"formerKeys\x12*\n" +
-	"\x11former_keys_until\x18# \x01(\x03R\x0fformerKeysUntil\x12-\n" +
+	"rememberMe\x12)\n" +
+	"\vformer_keys\x18\" \x01(\fB\b\xa8\xb5\x18\x01ȵ\x18\x0eR\n" +
+	"formerKeys\x120\n" +
+	"\x11former_keys_until\x18# \x01(\x03B\x04ȵ\x18\x0eR\x0fformerKeysUntil\x12-\n" +
 	"\x12wso2_compatibility\x18\x1f \x01(\bR\x11wso2Compatibility\x12#\n" +
 	"\rwso2_gateways\x18/ \x01(\bR\fwso2Gateways\x12\x15\n" +
-	"\x06id_jag\x180 \x01(\bR\x05idJag\x12)\n" +
-	"\x10operates_cluster\x18  \x01(\bR\x0foperatesCluster\x12!\n" +
+	"\x06id_jag\x180 \x01(\bR\x05idJag\x123\n" +
+	"\x10operates_cluster\x18  \x01(\bB\b\xc0\xb5\x18\x03ȵ\x18\x12R\x0foperatesCluster\x12!\n" +
 	"\foutage_bound\x18! \x01(\x03R\voutageBoundB\x13\n" +
 	"\x11_refresh_rotationB\x10\n" +
-	"\x0e_refresh_grace\"\xc4\x03\n" +
-	"\x12RegistrationPolicy\x12\x1f\n" +
-	"\vgrant_types\x18\x01 \x03(\tR\n" +
+	"\x0e_refresh_grace\"\xdc\x03\n" +
+	"\x12RegistrationPolicy\x12%\n" +
+	"\vgrant_types\x18\x01 \x03(\tB\x04\xc0\xb5\x18\x05R\n" +
 	"grantTypes\x12\x16\n" +
 	"\x06scopes\x18\x02 \x03(\tR\x06scopes\x12\x1f\n" +
 	"\vmax_clients\x18\x03 \x01(\x04R\n" +
-	"maxClients\x12\x12\n" +
-	"\x04open\x18\x04 \x01(\bR\x04open\x12I\n" +
+	"maxClients\x12\x18\n" +
+	"\x04open\x18\x04 \x01(\bB\x04\xc0\xb5\x18\x03R\x04open\x12I\n" +
 	"!assertion_audience_token_endpoint\x18\x05 \x01(\bR\x1eassertionAudienceTokenEndpoint\x12&\n" +
 	"\x0fmax_per_address\x18\x06 \x01(\rR\rmaxPerAddress\x12N\n" +
 	"\x11statement_issuers\x18\a \x03(\v2!.keyraft.state.v1.StatementIssuerR\x10statementIssuers\x12+\n" +
-	"\x11require_statement\x18\b \x01(\bR\x10requireStatement\x12'\n" +
-	"\x0funused_lifetime\x18\t \x01(\x03R\x0eunusedLifetime\x12'\n" +
+	"\x11require_statement\x18\b \x01(\bR\x10requireStatement\x12-\n" +
+	"\x0funused_lifetime\x18\t \x01(\x03B\x04\xc0\xb5\x18\x06R\x0eunusedLifetime\x12-\n" +
 	"\x0fallowed_origins\x18\n" +
-	" \x03(\tR\x0eallowedOrigins\"\xce\x01\n" +
+	" \x03(\tB\x04\xc0\xb5\x18\x04R\x0eallowedOrigins\"\xd4\x01\n" +
 	"\x0fStatementIssuer\x12\x16\n" +
-	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x12\n" +
-	"\x04jwks\x18\x02 \x01(\fR\x04jwks\x12\x19\n" +
+	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x18\n" +
+	"\x04jwks\x18\x02 \x01(\fB\x04\xa8\xb5\x18\x01R\x04jwks\x12\x19\n" +
 	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
 	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
 	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12?\n" +
@@ -1396,13 +1401,13 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\arefused\x18\x03 \x03(\tR\arefused\x12\x1a\n" +
 	"\bfailures\x18\x04 \x01(\rR\bfailures\x12\x16\n" +
 	"\x06window\x18\x05 \x01(\x03R\x06window\x12\x12\n" +
-	"\x04lock\x18\x06 \x01(\x03R\x04lock\"q\n" +
-	"\bBranding\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blogo_uri\x18\x02 \x01(\tR\alogoUri\x12\x16\n" +
-	"\x06accent\x18\x03 \x01(\tR\x06accent\x12\x1e\n" +
+	"\x04lock\x18\x06 \x01(\x03R\x04lock\"\x89\x01\n" +
+	"\bBranding\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\xc0\xb5\x18\x01R\x04name\x12\x1f\n" +
+	"\blogo_uri\x18\x02 \x01(\tB\x04\xc0\xb5\x18\x01R\alogoUri\x12\x1c\n" +
+	"\x06accent\x18\x03 \x01(\tB\x04\xc0\xb5\x18\x01R\x06accent\x12$\n" +
 	"\n" +
-	"background\x18\x04 \x01(\tR\n" +
+	"background\x18\x04 \x01(\tB\x04\xc0\xb5\x18\x01R\n" +
 	"background\":\n" +
 	"\fFormerOutage\x12\x14\n" +
 	"\x05bound\x18\x01 \x01(\x03R\x05bound\x12\x14\n" +
@@ -1472,6 +1477,7 @@ func file_fsm_state_tenants_proto_init() {
 		return
 	}
 	file_fsm_state_identity_proto_init()
+	file_fsm_state_options_proto_init()
 	file_fsm_state_tenants_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -278,20 +278,20 @@ var File_fsm_state_webhooks_proto protoreflect.FileDescriptor
 
 const file_fsm_state_webhooks_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/state/webhooks.proto\x12\x10keyraft.state.v1\x1a\x1afsm/state/server_tls.proto\"\xc9\x03\n" +
-	"\aWebhook\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
+	"\x18fsm/state/webhooks.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/options.proto\x1a\x1afsm/state/server_tls.proto\"\xe7\x03\n" +
+	"\aWebhook\x12\x1c\n" +
+	"\x06tenant\x18\x01 \x01(\tB\x04\xa0\xb5\x18\x01R\x06tenant\x12\x18\n" +
+	"\x04name\x18\x02 \x01(\tB\x04\xa0\xb5\x18\x01R\x04name\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x1a\n" +
 	"\bdisabled\x18\x04 \x01(\bR\bdisabled\x12\x10\n" +
 	"\x03url\x18\x05 \x01(\tR\x03url\x12\x16\n" +
 	"\x06events\x18\x06 \x03(\tR\x06events\x12-\n" +
-	"\x03tls\x18\a \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x16\n" +
-	"\x06secret\x18\b \x01(\tR\x06secret\x12#\n" +
-	"\rformer_secret\x18\t \x01(\tR\fformerSecret\x12!\n" +
+	"\x03tls\x18\a \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x1c\n" +
+	"\x06secret\x18\b \x01(\tB\x04\xa8\xb5\x18\x04R\x06secret\x12)\n" +
+	"\rformer_secret\x18\t \x01(\tB\x04\xa8\xb5\x18\x04R\fformerSecret\x12!\n" +
 	"\fformer_until\x18\n" +
-	" \x01(\x03R\vformerUntil\x12=\n" +
-	"\bprogress\x18\v \x01(\v2!.keyraft.state.v1.WebhookProgressR\bprogress\x12\x1d\n" +
+	" \x01(\x03R\vformerUntil\x12C\n" +
+	"\bprogress\x18\v \x01(\v2!.keyraft.state.v1.WebhookProgressB\x04\xb8\xb5\x18\x01R\bprogress\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
@@ -342,6 +342,7 @@ func file_fsm_state_webhooks_proto_init() {
 	if File_fsm_state_webhooks_proto != nil {
 		return
 	}
+	file_fsm_state_options_proto_init()
 	file_fsm_state_server_tls_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

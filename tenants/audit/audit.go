@@ -215,18 +215,12 @@ func WrapJoin(join *command.Join, from string) (command.Command, error) {
 	return command.WithAudit(state.GlobalTenant, r.encodeLine(), join)
 }
 
-// isRoutine reports whether c needs no audit row. That applies to steps of authentication, and to steps of a
-// tenant deletion that was audited when it began.
+// isRoutine reports whether c needs no audit row.
 func isRoutine(c command.Command) bool {
 	if r, ok := c.(*command.Revoke); ok && r.GetSignalled() && r.GetKeyManager() == "" { // it ends only logins that are under way
 		return true
 	}
-	switch c.(type) {
-	case *command.RecordAttempt, *command.Consume, *command.ClaimSubject, *command.UseCredential, *command.PutSession, *command.EraseTenant,
-		*command.NoteKeySetUse, *command.ReserveKey:
-		return true
-	}
-	return false
+	return c.Kind().Class().Routine
 }
 
 // chainOf returns the name of the audit log for a tenant. Cluster-wide actions (tenant "") go to the log of

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -31,16 +32,17 @@ func describeCommand(v *state.View, c command.Command) row {
 		action, kind = action+" off", rest
 	}
 	r := row{Action: action, Kind: kind}
-	record := recordOf(m)
-	if record == nil || c.Kind() == command.KindReplaceKeys || c.Kind() == command.KindPutScimGroup { // they change several records
-		record = m
+	record := m
+	changesSeveral := c.Kind() == command.KindReplaceKeys || c.Kind() == command.KindPutScimGroup
+	if carried := command.RecordOf(c); carried != nil && action != "delete" && !changesSeveral {
+		record = carried.ProtoReflect()
 	}
 	r.Tenant = stringField(record, "tenant")
-	r.Target = firstStringField(record, "id", "name", "issuer", "entity_id", "username", "target", "client_id", "key_id", "user", "api")
+	r.Target = targetOf(record)
 	if strings.HasPrefix(kind, "tenant") { // a tenant has no log before its creation or after its deletion
 		r.Tenant = ""
 	}
-	before := storedRecord(v, kind, r.Tenant, r.Target, record)
+	before := storedRecord(v, c)
 	switch {
 	case action == "put" && before == nil:
 		r.Action = "create"
@@ -111,11 +113,10 @@ func affectedUser(v *state.View, c command.Command, tenant string) string {
 		session, _ := v.Session(tenant, c.GetId()) // it may have ended
 		id = session.GetUser()
 	default:
-		m := c.ProtoReflect()
-		if record := recordOf(m); record != nil {
-			id = stringField(record, "user")
+		if record := command.RecordOf(c); record != nil {
+			id = stringField(record.ProtoReflect(), "user")
 		}
-		id = cmp.Or(id, stringField(m, "user"))
+		id = cmp.Or(id, stringField(c.ProtoReflect(), "user"))
 	}
 	if id == "" {
 		return ""
@@ -141,18 +142,6 @@ func splitCommandName(name string) (verb, rest string) {
 	return verb, rest
 }
 
-// recordOf returns the record, such as a client or user, that the Raft command m carries. It takes the first
-// non-repeated message field that is set, and returns nil if there is none.
-func recordOf(m protoreflect.Message) protoreflect.Message {
-	fields := m.Descriptor().Fields()
-	for i := range fields.Len() {
-		if f := fields.Get(i); f.Message() != nil && !f.IsList() && m.Has(f) {
-			return m.Get(f).Message()
-		}
-	}
-	return nil
-}
-
 func stringField(m protoreflect.Message, name protoreflect.Name) string {
 	f := m.Descriptor().Fields().ByName(name)
 	if f == nil || f.Kind() != protoreflect.StringKind || f.IsList() {
@@ -161,8 +150,13 @@ func stringField(m protoreflect.Message, name protoreflect.Name) string {
 	return m.Get(f).String()
 }
 
-func firstStringField(m protoreflect.Message, names ...protoreflect.Name) string {
-	for _, name := range names {
+// targetOf returns what people call a record, or the object of a command.
+func targetOf(m protoreflect.Message) string {
+	if f := m.Descriptor().Fields().ByName("name"); f != nil && state.ClassOf(f).KeyPart && m.Has(f) { // its ID is internal
+		return m.Get(f).String()
+	}
+
+	for _, name := range []protoreflect.Name{"id", "name", "issuer", "entity_id", "username", "target", "client_id", "key_id", "user", "api"} {
 		if s := stringField(m, name); s != "" {
 			return s
 		}
@@ -170,99 +164,58 @@ func firstStringField(m protoreflect.Message, names ...protoreflect.Name) string
 	return ""
 }
 
-// storedRecord returns the stored record of the given kind (such as "client") and ID, or nil if there is
-// none. If the lookup also needs a parent ID, such as a credential's user, it reads it from command c.
-func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message) proto.Message {
-	switch kind {
-	case "client", "document client":
-		return messageIfFound(v.Client(tenant, id))
-	case "agent":
-		if _, isClient := c.Interface().(*state.Client); isClient { // a stop names the agent, but carries no record
-			return messageIfFound(v.Client(tenant, id))
+// storedRecord returns the record that c replaces or deletes, or nil if there is none.
+func storedRecord(v *state.View, c command.Command) proto.Message {
+	var key proto.Message
+	switch c := c.(type) {
+	case *command.PutScimGroup:
+		group := v.Group(c.GetTenant(), c.GetName())
+		if group == nil {
+			return nil
 		}
-	case "tenant":
-		return messageIfFound(v.Tenant(id))
-	case "gateway":
-		return messageIfFound(v.Gateway(id))
-	case "role":
-		return messageIfFound(v.Role(tenant, id))
-	case "scim source":
-		return messageIfNoError(v.ScimSource(tenant, id))
-	case "scim group":
-		if group := v.Group(tenant, id); group != nil {
-			return &command.PutScimGroup{Name: id, Scim: group.GetScim()}
-		}
-	case "group":
-		return messageIfFound(v.Group(tenant, id))
-	case "scope":
-		return messageIfFound(v.Scope(tenant, id))
-	case "trusted issuer":
-		return messageIfFound(v.TrustedIssuer(tenant, id))
-	case "cross app rule":
-		return messageIfNoError(v.CrossAppRule(tenant, id))
-	case "plan":
-		return messageIfNoError(v.Plan(tenant, id))
-	case "webhook":
-		if found, _ := v.Webhook(tenant, id); found != nil && c.Descriptor().Name() != "ReplayWebhook" { // a replay changes no setting
-			return found
-		}
-	case "ownership":
-		return messageIfNoError(v.Ownership(tenant, id))
-	case "key manager":
-		return messageIfFound(v.KeyManager(tenant, id))
-	case "user":
-		return messageIfNoError(v.User(tenant, id))
-	case "api":
-		return messageIfNoError(v.API(tenant, id))
-	case "subscription":
-		return messageIfNoError(v.Subscription(tenant, stringField(c, "api"), stringField(c, "holder")))
-	case "application":
-		return messageIfNoError(v.Application(tenant, id))
-	case "application key":
-		return messageIfNoError(v.ApplicationKey(tenant, stringField(c, "application"), id))
-	case "pending change":
-		return messageIfFound(v.PendingChange(tenant, stringField(c, "application"), id))
-	case "credential":
-		return messageIfNoError(v.Credential(tenant, stringField(c, "user"), id))
-	case "user store":
-		return messageIfFound(v.UserStore(tenant, id))
-	case "kerberos realm":
-		return messageIfFound(v.KerberosRealm(tenant, id))
-	case "identity provider":
-		return messageIfFound(v.IdentityProvider(tenant, id))
-	case "service provider":
-		return messageIfFound(v.ServiceProvider(tenant, id))
+		return &command.PutScimGroup{Name: c.GetName(), Scim: group.GetScim()}
+	case *command.DeleteTrustedIssuer:
+		key = &state.TrustedIssuer{Tenant: c.GetTenant(), Name: c.GetIssuer()}
+	case *command.RevokeApplicationKey:
+		key = &state.ApplicationKey{Tenant: c.GetTenant(), Application: c.GetApplication(), Id: c.GetKeyId()}
+	default:
+		key = cmp.Or(deletedKey(c.ProtoReflect()), command.RecordOf(c))
 	}
-	return nil
-}
-
-func messageIfFound(m proto.Message) proto.Message {
-	if !m.ProtoReflect().IsValid() { // a nil pointer
+	if key == nil {
 		return nil
 	}
-	return m
+
+	stored, _ := v.StoredVersion(key)
+	return stored
 }
 
-func messageIfNoError(m proto.Message, err error) proto.Message {
-	if err != nil {
+// deletedKey returns a record with only the key of what a command deletes: for DeletePlan, a Plan with the command's tenant and
+// name. It returns nil for other commands.
+func deletedKey(c protoreflect.Message) proto.Message {
+	name, isDeletion := strings.CutPrefix(string(c.Descriptor().Name()), "Delete")
+	if !isDeletion {
 		return nil
 	}
-	return messageIfFound(m)
-}
+	fullName := state.File_fsm_state_options_proto.Package().Append(protoreflect.Name(name))
+	recordType, err := protoregistry.GlobalTypes.FindMessageByName(fullName)
+	if err != nil { // it is not named after a record
+		return nil
+	}
 
-// omittedFields lists the record fields that audit rows leave out, because they are redundant or internal.
-var omittedFields = map[protoreflect.Name]bool{
-	"tenant": true, "generation": true, "created_at": true, "updated_at": true, "expect": true, "sessions_head": true,
-	"email_keys": true, "key_set": true, "alg_changes": true, "progress": true,
+	key := recordType.New()
+	for _, f := range state.KeyFields(key.Descriptor()) {
+		key.Set(f, protoreflect.ValueOfString(stringField(c, f.Name())))
+	}
+	return key.Interface()
 }
 
 // redactedFields converts a record to a map for JSON encoding, with secrets redacted.
 func redactedFields(m protoreflect.Message) map[string]any {
 	out := map[string]any{}
 	m.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		switch {
-		case omittedFields[f.Name()]:
-		case isSecretField(f):
+		switch class := state.ClassOf(f); {
+		case class.Unaudited:
+		case class.Secrecy == state.Secrecy_SECRET:
 			out[string(f.Name())] = "set"
 		case f.IsList():
 			list := make([]any, value.List().Len())
@@ -285,22 +238,11 @@ func markReplacedSecrets(after map[string]any, old proto.Message, next protorefl
 		return
 	}
 	old.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		if isSecretField(f) && next.Has(f) && !value.Equal(next.Get(f)) {
+		if state.ClassOf(f).Secrecy == state.Secrecy_SECRET && next.Has(f) && !value.Equal(next.Get(f)) {
 			after[string(f.Name())] = "replaced"
 		}
 		return true
 	})
-}
-
-// isSecretField reports whether a field holds a secret, such as a password or a token. A switch with such a name holds none.
-func isSecretField(f protoreflect.FieldDescriptor) bool {
-	if f.Kind() == protoreflect.BoolKind {
-		return false
-	}
-
-	name := f.Name()
-	return name == "keytab" || name == "phc" ||
-		strings.HasSuffix(string(name), "password") || strings.HasSuffix(string(name), "secret") || strings.HasSuffix(string(name), "_token")
 }
 
 func redactedValue(f protoreflect.FieldDescriptor, value protoreflect.Value) any {
@@ -313,7 +255,7 @@ func redactedValue(f protoreflect.FieldDescriptor, value protoreflect.Value) any
 		return out
 	case f.Kind() == protoreflect.BytesKind: // hashes, sealed values, documents
 		return fingerprint(value.Bytes())
-	case f.Kind() == protoreflect.StringKind && f.Name() == "sealed":
+	case f.Kind() == protoreflect.StringKind && state.ClassOf(f).Secrecy == state.Secrecy_CONCEALED:
 		return fingerprint([]byte(value.String()))
 	}
 	return value.Interface()

@@ -188,10 +188,11 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	}
 
 	decidesAccess := old == nil
-	for _, field := range changedFields(old, next) {
+	for _, f := range changedFields(old, next) {
+		field := f.Name()
 		isRestriction := field == "roles" || field == "assigned_only"
 		decidesAccess = decidesAccess || isRestriction || field == "api"
-		isAllowed := descriptiveFields[field] || isRestriction || field == "api"
+		isAllowed := state.ClassOf(f).Effect == state.Effect_DESCRIBE || isRestriction || field == "api"
 		if !isAllowed {
 			return forbid("an API developer cannot set %s of a scope", field)
 		}

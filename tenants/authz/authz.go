@@ -1,9 +1,9 @@
 // Package authz decides who may change what. No other package makes this decision.
 //
-// Every command that a request proposes passes through Check. Check compares the record in the command with
-// the stored record to find the command's effects, such as a changed password, role or signing key. The rules
-// table lists the power that each effect requires, and whether it requires a recent login. The same rule
-// therefore applies to every path, method and API.
+// Every command that a request proposes passes through Check. The schema declares the effects of a command and
+// of its fields, such as a changed password, role or signing key, and Check compares the command's record with
+// the stored one. The rules table lists the power that each effect requires, and whether it requires a recent
+// login. The same rule therefore applies to every path, method and API.
 //
 // Actions that are not commands (removing a cluster member, taking a snapshot) call CheckEffects.
 //

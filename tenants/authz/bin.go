@@ -9,26 +9,27 @@ import (
 
 // binCommand undeletes or purges a record in the bin.
 type binCommand interface {
+	command.Command
 	GetTenant() string
 	GetRecordKind() string
 	GetId() string
 }
 
-// binEffects holds the effects of undeleting or purging each kind of record. They are those of its deletion, since it comes back disabled.
-var binEffects = map[string]Effect{
+// effectsInBin holds the effects of undeleting or purging each kind of record: those of its deletion, since it comes back disabled.
+var effectsInBin = map[string]Effect{
 	state.BinApplication: OwnApplications, state.BinClient: Register, state.BinUser: Accounts, state.BinAPI: GuardedAPIs,
 	state.BinKeyManager: Trust, state.BinIdentityProvider: Trust,
 }
 
-func binChange(v *state.View, c binCommand) change {
-	effects, isKnown := binEffects[c.GetRecordKind()]
+func binEffects(v *state.View, c binCommand) Effect {
+	effects, isKnown := effectsInBin[c.GetRecordKind()]
 	if !isKnown { // the command is invalid
 		effects = Trust
 	}
 	if e, _ := v.BinEntry(c.GetTenant(), c.GetRecordKind(), c.GetId()); e.GetKeyManager().GetGlobal() {
 		effects |= Tenants
 	}
-	return change{c.GetTenant(), effects}
+	return effects
 }
 
 // MayTakeFromBin reports whether the caller in ctx may see a deleted record, and undelete or purge it. An administrator may. So may

@@ -1,63 +1,48 @@
 package authz
 
+import "github.com/keyraft/keyraft/fsm/state"
+
 // Effect is a bit set of the kinds of change that a command makes. Each bit has its own authorization rule.
 type Effect uint32
 
-// The categories of change that a write to the cluster's state can make. A write can fall into several, and
-// they determine which permissions the caller needs.
+// The kinds of change that a write can make. fsm/state/options.proto explains each.
 const (
-	// Upkeep is server bookkeeping whose content no caller controls: the clock, fetched keys, the audit log.
-	Upkeep Effect = 1 << iota
-	// Step is a step of a login or of a token request: a session, a code, a used one-time value.
-	Step
-	// Withdraw revokes tokens, sessions or consents.
-	Withdraw
-	// Describe changes data that grants no rights: names, texts, lifetimes, or an account without password
-	// and roles.
-	Describe
-	// GuardedAPIs changes the APIs that gateways guard, or decides who may call them.
-	GuardedAPIs
-	// OwnApplications changes an application of a developer, or gives it a new key.
-	OwnApplications
-	// Register creates a client, or changes what it may request.
-	Register
-	// Secrets changes how a client authenticates.
-	Secrets
-	// RedirectURIs changes where codes, tokens and logout messages of a client are sent.
-	RedirectURIs
-	// Accounts enables, disables, unlocks or deletes the account of a user.
-	Accounts
-	// Passwords changes a password, or creates a password reset link.
-	Passwords
-	// Factors changes a second factor, a passkey, the email address or the verified phone number of a user.
-	Factors
-	// Roles changes role assignments, custom claims, the rights of a role, or who may be granted a scope.
-	Roles
-	// Trust changes a tenant's trusted issuers, identity providers, directories or key managers.
-	Trust
-	// Settings changes the security settings of a tenant.
-	Settings
-	// SigningKeys changes a tenant's token signing keys, or revokes all tokens signed with a key.
-	SigningKeys
-	// SAMLKeys changes the keys by which a tenant signs SAML messages.
-	SAMLKeys
-	// Tenants creates, suspends or deletes a tenant, or gives it a host or rights in the cluster.
-	Tenants
-	// AdminTokens creates or deletes an admin token.
-	AdminTokens
-	// Gateways registers or removes a gateway.
-	Gateways
-	// ClusterKeys changes the keys that all nodes share.
-	ClusterKeys
-	// Members changes the members of the cluster, their leader, or who may join.
-	Members
-	// Snapshots restores the whole state from a backup.
-	Snapshots
-	// Backups saves the whole state with its sealed secrets, or records that it was stored.
-	Backups
-
-	afterLast
+	Upkeep          Effect = 1 << state.Effect_UPKEEP
+	Step            Effect = 1 << state.Effect_STEP
+	Withdraw        Effect = 1 << state.Effect_WITHDRAW
+	Describe        Effect = 1 << state.Effect_DESCRIBE
+	GuardedAPIs     Effect = 1 << state.Effect_GUARDED_APIS
+	OwnApplications Effect = 1 << state.Effect_OWN_APPLICATIONS
+	Register        Effect = 1 << state.Effect_REGISTER
+	Secrets         Effect = 1 << state.Effect_SECRETS
+	RedirectURIs    Effect = 1 << state.Effect_REDIRECT_URIS
+	Accounts        Effect = 1 << state.Effect_ACCOUNTS
+	Passwords       Effect = 1 << state.Effect_PASSWORDS
+	Factors         Effect = 1 << state.Effect_FACTORS
+	Roles           Effect = 1 << state.Effect_ROLES
+	Trust           Effect = 1 << state.Effect_TRUST
+	Settings        Effect = 1 << state.Effect_SETTINGS
+	SigningKeys     Effect = 1 << state.Effect_SIGNING_KEYS
+	SAMLKeys        Effect = 1 << state.Effect_SAML_KEYS
+	Tenants         Effect = 1 << state.Effect_TENANTS
+	AdminTokens     Effect = 1 << state.Effect_ADMIN_TOKENS
+	Gateways        Effect = 1 << state.Effect_GATEWAYS
+	ClusterKeys     Effect = 1 << state.Effect_CLUSTER_KEYS
+	Members         Effect = 1 << state.Effect_MEMBERS
+	Snapshots       Effect = 1 << state.Effect_SNAPSHOTS
+	Backups         Effect = 1 << state.Effect_BACKUPS
 )
+
+// tenantless holds the effects of the commands that are not checked against the caller's tenant.
+const tenantless = Upkeep | Step | Tenants | AdminTokens | Gateways | ClusterKeys | Members | Snapshots | Backups
+
+// effectOf returns the bit of an effect in the schema, or 0 if there is none.
+func effectOf(e state.Effect) Effect {
+	if e == state.Effect_NO_EFFECT {
+		return 0
+	}
+	return 1 << e
+}
 
 // rule holds the requirements that a caller must meet to make one kind of change (an Effect).
 type rule struct {

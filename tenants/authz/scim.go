@@ -7,16 +7,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// The fields of a user that a SCIM source may change.
-var (
-	scimStatusFields  = newFieldSet("disabled", "disabled_by", "email_key")
-	scimProfileFields = newFieldSet("scim", "name", "given_name", "family_name", "locale")
-	scimSignInFields  = newFieldSet(
-		"tenant", "id", "username", "key", "email", "email_verified", "phone_number", "phone_number_verified",
-		"password", "password_changed_at", "reset_hash", "reset_until", "link_version",
-	)
-)
-
 // mayProvision reports whether c stays within what the SCIM source of this name may do (ADR 32).
 func mayProvision(v *state.View, source string, c command.Command) bool {
 	switch c := c.(type) {
@@ -46,10 +36,11 @@ func mayProvisionUser(v *state.View, source string, old, next *state.User) bool 
 	}
 	isOwn := next.GetScim().GetSource() == source && (old.GetScim() == nil || old.GetScim().GetSource() == source)
 	ownsSignIn := isOwn && !isAdmin && !next.GetScim().GetAdopted()
-	for _, name := range changedFields(old, next) {
-		switch {
-		case scimStatusFields[name], isOwn && scimProfileFields[name]:
-		case ownsSignIn && scimSignInFields[name]:
+	for _, f := range changedFields(old, next) {
+		switch part := state.ClassOf(f).Provisioning; {
+		case part == state.Provisioning_STATUS:
+		case part == state.Provisioning_PROFILE && isOwn:
+		case part == state.Provisioning_SIGN_IN && ownsSignIn:
 		default:
 			return false
 		}
