@@ -153,6 +153,10 @@ lint: ## run golangci-lint, which includes go vet
 	cd tools/thirdparty && $(GO) build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	bin/golangci-lint run ./...
 
+.PHONY: vulncheck
+vulncheck: ## list the known vulnerabilities of dependencies that our code reaches; asks vuln.go.dev
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/... ./sdk/...
+
 # This target always runs, because go build detects whether it is up to date.
 .PHONY: bin/k6
 bin/k6:

@@ -1,0 +1,28 @@
+# Only what users run or build with is updated. The tests pin other people's programs on purpose, and name their versions.
+version: 2
+
+updates:
+  - package-ecosystem: gomod
+    directories: [/, /packaging, /tools/thirdparty, /tools/oapi-codegen]
+    schedule: {interval: weekly}
+    groups:
+      go: {update-types: [minor, patch]}
+
+  # The built portal is committed, so run "make portal" on these pull requests.
+  - package-ecosystem: npm
+    directories: [/web/portal, /sdk/node]
+    schedule: {interval: monthly}
+    groups:
+      npm: {update-types: [minor, patch]}
+
+  - package-ecosystem: maven
+    directory: /sdk/java
+    schedule: {interval: monthly}
+
+  - package-ecosystem: pip
+    directories: [/sdk/python, /tools/docs]
+    schedule: {interval: monthly}
+
+  - package-ecosystem: github-actions
+    directory: /
+    schedule: {interval: monthly}
