@@ -87,7 +87,7 @@ func TestEveryIDHasAKindOrNoName(t *testing.T) {
 	t.Parallel()
 	// These are new, belong to another server, or identify something without a name.
 	nameless := regexp.MustCompile(`^(operator (remove|promote)|client registration-token|tenant create|refusals \[|export --owner|` +
-		`(identity-provider|key-manager) .* --client-id)|--(key|private-key|audience-client|signals-client)-id$`)
+		`(identity-provider|key-manager) .* --client-id)|--(key|private-key|audience-client|signals-client|user-client)-id$`)
 	refersToRecord := regexp.MustCompile(`(^|-)(client|user|owner|application|agent|gateway|tenants|api-key)$|-id$`)
 	walkCommands(newRootCommand(console{}, deps{}), func(cmd *cobra.Command) {
 		if cmd.Flag("token-file") == nil {
