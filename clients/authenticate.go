@@ -208,14 +208,17 @@ func (a *Authenticator) Reauthenticate(ctx context.Context, v *state.View, r *Re
 		if err != nil {
 			return err
 		}
-		p.Client, p.View, p.Workload = verified.Client, v, verified.Workload
+		p.Client = verified.Client
+		p.View = v
+		p.Workload = verified.Workload
 		return nil
 	}
 	client := v.Client(r.Tenant, claimed.id)
 	if err := a.verifyCredentials(ctx, v, r, client, &claimed); err != nil {
 		return err
 	}
-	p.Client, p.View = client, v
+	p.Client = client
+	p.View = v
 	return nil
 }
 
@@ -288,7 +291,9 @@ func (r *Request) parseCredentials() (credentials, error) {
 		if header.id != "" && r.ID != "" && r.ID != header.id {
 			return credentials{}, errOtherID
 		}
-		r.ID, r.Authorization, basic = cmp.Or(header.id, r.ID), nil, false
+		r.ID = cmp.Or(header.id, r.ID)
+		r.Authorization = nil
+		basic = false
 	}
 	secret, assertion := r.Secret != "", r.Assertion != "" || r.AssertionType != ""
 	switch {

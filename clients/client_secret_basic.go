@@ -20,7 +20,8 @@ func (r *Request) basicCredentials() credentials {
 		c.malformed = !isEmptyBasic(r.Authorization)
 		return c
 	}
-	c.id, c.secret = basic.ID, basic.Secret
+	c.id = basic.ID
+	c.secret = basic.Secret
 	c.formID = r.ID
 	if basic.RawSecret != basic.Secret {
 		c.rawSecret = basic.RawSecret

@@ -57,9 +57,11 @@ func (k jwk) publicPart() jwk {
 	public := jwk{Type: k.Type, Use: k.Use, Ops: k.Ops, Alg: k.Alg, ID: k.ID, Curve: k.Curve}
 	switch k.Type {
 	case "RSA":
-		public.N, public.E = k.N, k.E
+		public.N = k.N
+		public.E = k.E
 	case "EC":
-		public.X, public.Y = k.X, k.Y
+		public.X = k.X
+		public.Y = k.Y
 	case "OKP":
 		public.X = k.X
 	case "AKP":
@@ -67,7 +69,9 @@ func (k jwk) publicPart() jwk {
 	default:
 		return public
 	}
-	public.Chain, public.SHA1, public.Thumbs = k.Chain, k.SHA1, k.Thumbs
+	public.Chain = k.Chain
+	public.SHA1 = k.SHA1
+	public.Thumbs = k.Thumbs
 	return public
 }
 

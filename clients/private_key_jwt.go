@@ -51,7 +51,8 @@ func (r *Request) assertionCredentials() (credentials, error) {
 		}
 		return c, nil
 	}
-	c.id, c.assertion = t.Claims.Subject, t
+	c.id = t.Claims.Subject
+	c.assertion = t
 	c.malformed = c.id == "" || r.AssertionType == oauth.ClientAssertionSPIFFE
 	c.formID = r.ID
 	return c, nil

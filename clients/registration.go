@@ -343,7 +343,8 @@ func (r *Registration) withDefaults() Registration {
 	if d.ResponseTypes == nil && slices.Contains(d.GrantTypes, string(oauth.GrantAuthorizationCode)) {
 		d.ResponseTypes = []string{responseCode}
 	}
-	d.RedirectURIs, d.PostLogoutRedirectURIs = trimAnyPort(d.RedirectURIs), trimAnyPort(d.PostLogoutRedirectURIs)
+	d.RedirectURIs = trimAnyPort(d.RedirectURIs)
+	d.PostLogoutRedirectURIs = trimAnyPort(d.PostLogoutRedirectURIs)
 	d.IDTokenEncryptedEnc = defaultEnc(d.IDTokenEncryptedAlg, d.IDTokenEncryptedEnc)
 	d.AccessTokenEncryptedEnc = defaultEnc(d.AccessTokenEncryptedAlg, d.AccessTokenEncryptedEnc)
 	d.UserinfoEncryptedEnc = defaultEnc(d.UserinfoEncryptedAlg, d.UserinfoEncryptedEnc)

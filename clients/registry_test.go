@@ -45,7 +45,8 @@ func newRegistryEnv(t testing.TB) *registryEnv {
 		},
 	}
 	boxes := tokens.NewSealer(shared, tokens.KeyCode)
-	keys.Seal, keys.Open = boxes.Seal, boxes.Open
+	keys.Seal = boxes.Seal
+	keys.Open = boxes.Open
 	cas := new(atomic.Pointer[x509.CertPool])
 	signing := tokens.NewSigningKeys(w.ring)
 	keysAt := new(sync.Map)
@@ -188,7 +189,8 @@ func TestUpdate(t *testing.T) {
 	_, err = k.registry.Create(ctx, k.view(), "default", &post)
 	assert.ErrorIs(t, err, command.Exists, "the same id again")
 	public := next
-	public.AuthMethod, public.GrantTypes = "none", []string{}
+	public.AuthMethod = "none"
+	public.GrantTypes = []string{}
 	_, err = k.registry.Update(ctx, k.view(), "default", "orders", &public, 0)
 	require.NoError(t, err)
 	_, err = k.registry.RotateSecret(ctx, k.view(), "default", "orders", clients.UntilNext, 0)

@@ -103,7 +103,8 @@ func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
 	hash := seal.HashDigest(m.hash, &digest)
 	row := &state.SecretHash{Id: base64.RawURLEncoding.EncodeToString(name[:6]), KeyVersion: m.version, CreatedAt: now.UnixMilli()}
 	if m.imported.SlowHash != "" {
-		row.Id, row.Phc = secret.slowHashID(), secret.SlowHash
+		row.Id = secret.slowHashID()
+		row.Phc = secret.SlowHash
 		return "", row
 	}
 	row.Hash = hash[:]

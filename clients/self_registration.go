@@ -244,7 +244,8 @@ func (m generator) registrationToken(c *state.Client) string {
 	b := m.bytes("registration access token")
 	token := registrationPrefix + base64.RawURLEncoding.EncodeToString(b[:])
 	hash := seal.Hash(m.hash, []byte(token))
-	c.RegistrationToken, c.RegistrationTokenKey = hash[:], m.version
+	c.RegistrationToken = hash[:]
+	c.RegistrationTokenKey = m.version
 	return token
 }
 
@@ -380,7 +381,8 @@ func (r *Registry) ownResponse(ctx context.Context, c *state.Client, secret, tok
 // read.
 func redactApproval(c *state.Client) *Registered {
 	r := FromClient(c)
-	r.ApprovedBy, r.ApprovedAt = "", 0
+	r.ApprovedBy = ""
+	r.ApprovedAt = 0
 	return r
 }
 

@@ -78,7 +78,9 @@ func TestTLSClientAuth(t *testing.T) {
 	k.cas.Store(roots)
 	uri := &url.URL{Scheme: "spiffe", Host: "example", Path: "/orders"}
 	all := func(c *x509.Certificate) {
-		c.DNSNames, c.EmailAddresses, c.URIs = []string{"orders.example"}, []string{"orders@example.org"}, []*url.URL{uri}
+		c.DNSNames = []string{"orders.example"}
+		c.EmailAddresses = []string{"orders@example.org"}
+		c.URIs = []*url.URL{uri}
 		c.IPAddresses = []net.IP{net.ParseIP("192.0.2.7")}
 	}
 	for name, r := range map[string]clients.Registration{
@@ -89,7 +91,8 @@ func TestTLSClientAuth(t *testing.T) {
 		"email": {TLSSanEmail: "orders@Example.org"},
 		"cn":    {TLSSanDNS: "orders"}, // which is in no SAN
 	} {
-		r.ClientID, r.AuthMethod = name, "tls_client_auth"
+		r.ClientID = name
+		r.AuthMethod = "tls_client_auth"
 		k.create(t, r)
 		err := k.authenticate(clients.Request{ID: name, Certificate: ca.issueClientCert(t, now, all)})
 		assert.Equal(t, name != "cn", err == nil, "%s: %v", name, err)

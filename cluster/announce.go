@@ -56,9 +56,11 @@ func (m *membership) announceOnce(ctx context.Context) error {
 		return errors.New("this node's record has not been replicated yet")
 	}
 	want := cloneNode(row)
-	want.ApiAddr, want.ClusterAddr = m.cfg.APIAddr, addr
+	want.ApiAddr = m.cfg.APIAddr
+	want.ClusterAddr = addr
 	want.GossipAddr, want.GatewayGossipAddr = m.gossiper.pools.listenAddrs()
-	want.FeatureLevel, want.Version = command.Level, m.cfg.Version
+	want.FeatureLevel = command.Level
+	want.Version = m.cfg.Version
 	want.Region = m.cfg.Region
 	if proto.Equal(row, want) {
 		return nil

@@ -230,7 +230,8 @@ func (b *batcher) finish(units []*unit, future raft.ApplyFuture, e *entry) {
 	took := time.Since(begun)
 	b.metrics.commit.Observe(took.Seconds())
 	results, _ := future.Response().([]command.Result)
-	e.writers, e.backBy = len(results)+b.queue.queuedCommands(), time.Now().Add(min(took, wanPace))
+	e.writers = len(results) + b.queue.queuedCommands()
+	e.backBy = time.Now().Add(min(took, wanPace))
 	for _, u := range units {
 		count := u.count // the unit may be reused once it has its outcome
 		if len(results) < count {

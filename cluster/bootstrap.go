@@ -71,9 +71,11 @@ func (n *Node) createCluster() error {
 	if err := n.id.open(n.keys); err != nil {
 		return err
 	}
-	cmd.Cluster.Id, cmd.Cluster.Generation = cluster, 1
+	cmd.Cluster.Id = cluster
+	cmd.Cluster.Generation = 1
 	cmd.FeatureLevel = command.Level
-	cmd.Cluster.CreatedAt, cmd.Cluster.SealCheck = now.UnixMilli(), n.keys.CheckValue()
+	cmd.Cluster.CreatedAt = now.UnixMilli()
+	cmd.Cluster.SealCheck = n.keys.CheckValue()
 	cmd.Node = &state.Node{
 		Id: n.cfg.NodeID, Generation: 1, PublicKey: public[:], Serial: cert.serial, JoinedAt: now.UnixMilli(),
 		FeatureLevel: command.Level, Version: n.cfg.Version, ApiAddr: n.cfg.APIAddr,

@@ -75,7 +75,8 @@ func (n *Node) ReadQuorum(ctx context.Context) *member.Quorum {
 		}
 	}
 	q.Spare = q.Voters - len(q.Missing) - (q.Voters/2 + 1)
-	q.CriticalRegions, q.Advice = placed.criticalRegions(q.Missing...), placed.listAdvice(n.cfg.LeaderRegions, q.Missing)
+	q.CriticalRegions = placed.criticalRegions(q.Missing...)
+	q.Advice = placed.listAdvice(n.cfg.LeaderRegions, q.Missing)
 	for _, row := range n.fsm.View().Nodes() {
 		shouldVote := !row.GetRemoved() && !row.GetNonVoter() && row.GetClusterAddr() != "" // a joining node has no address yet
 		if _, votes := placed[row.GetId()]; shouldVote && !votes && isSilent(row.GetId()) {

@@ -261,7 +261,8 @@ func (b *batcher) proposeForwarded(ctx context.Context, from string, batch *peer
 	defer cancel()
 	o := &peer.Outcome{Id: batch.GetId()}
 	if !b.group.isLeader() {
-		o.Code, o.Reason = codeNotDone, "not the leader"
+		o.Code = codeNotDone
+		o.Reason = "not the leader"
 		return o
 	}
 	u := newUnit("node/"+from, batch.GetEpoch(), int(batch.GetCount()), batch.GetEnvelopes())

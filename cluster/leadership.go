@@ -36,7 +36,8 @@ func (l *leadership) set(id, addr string) {
 	if l.id == id && l.addr == addr {
 		return
 	}
-	l.id, l.addr = id, addr
+	l.id = id
+	l.addr = addr
 	l.notifyChange()
 }
 
@@ -44,7 +45,8 @@ func (l *leadership) start(term uint64) {
 	l.askers.reset()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.started, l.startedAt = term, time.Now()
+	l.started = term
+	l.startedAt = time.Now()
 	l.notifyChange()
 }
 

@@ -42,7 +42,8 @@ func (p *progress) observeView(v *state.View) {
 		close(heap.Pop(&p.waiting).(*indexWaiter).done)
 	}
 	if v.Head() != p.head || v.Epoch() != p.epoch {
-		p.head, p.epoch = v.Head(), v.Epoch()
+		p.head = v.Head()
+		p.epoch = v.Epoch()
 		close(p.moved)
 		p.moved = make(chan struct{})
 	}

@@ -102,7 +102,8 @@ func (n *Node) initIdentity(ctx context.Context) error {
 			}
 			n.cfg.ShareSealKeys = got.sealText
 		}
-		n.id, n.keys = got.id, got.keys
+		n.id = got.id
+		n.keys = got.keys
 		n.joinedAt.Store(got.index)
 		if err := n.id.save(n.cfg.DataDir); err != nil || got.voteFrom == nil {
 			return err
@@ -136,7 +137,8 @@ func (n *Node) openStores(salvage bool) error {
 	n.folder.snapshots = &snapshots{SnapshotStore: files, dir: filepath.Join(n.cfg.DataDir, snapshotsDir), clusterID: n.id.ClusterID}
 	n.folder.logs = &watchedLog{LogStore: n.folder.store.LogStore(), halt: n.cfg.Fatal}
 	o := n.cfg.Storage
-	o.Latch, o.Logger = n.folder.latch, n.log
+	o.Latch = n.folder.latch
+	o.Logger = n.log
 	n.fsm, err = fsm.Open(fsm.Config{
 		Dir: filepath.Join(n.cfg.DataDir, "state"), Storage: o, Halt: n.haltForStore, Observe: n.observeView, Logger: n.log,
 	})
@@ -192,7 +194,8 @@ func (n *Node) servePeers() {
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.id.NodeID)
-	c.HeartbeatTimeout, c.ElectionTimeout = n.cfg.HeartbeatTimeout, n.cfg.ElectionTimeout
+	c.HeartbeatTimeout = n.cfg.HeartbeatTimeout
+	c.ElectionTimeout = n.cfg.ElectionTimeout
 	// No read relies on the lease. A short lease would only make the leader step down after a short pause.
 	c.LeaderLeaseTimeout = max(n.cfg.HeartbeatTimeout/2, min(n.cfg.HeartbeatTimeout, 150*time.Millisecond))
 	c.CommitTimeout = n.cfg.CommitTimeout // no request waits for it; see commits.go

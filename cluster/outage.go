@@ -238,7 +238,8 @@ type askers struct {
 func (a *askers) reset() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.since, a.last = time.Now(), make(map[string]time.Time)
+	a.since = time.Now()
+	a.last = make(map[string]time.Time)
 }
 
 // note must run before the read index is chosen.

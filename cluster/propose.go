@@ -150,7 +150,8 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 	}
 	changed := w.group.leadership.nextChange()
 	u := w.units.get(tenant, epoch, count, envelopes)
-	u.caller, u.span = caller, tracing.SpanOf(ctx)
+	u.caller = caller
+	u.span = tracing.SpanOf(ctx)
 	out, ended, isLeader := w.submitProposal(u)
 	if ended && isLeader && out.err == nil {
 		w.units.put(u)
@@ -186,7 +187,8 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 		}
 		changed = w.group.leadership.nextChange()
 		u = newUnit(tenant, epoch, count, envelopes)
-		u.caller, u.span = caller, tracing.SpanOf(ctx)
+		u.caller = caller
+		u.span = tracing.SpanOf(ctx)
 		out, ended, _ = w.submitProposal(u)
 	}
 }

@@ -97,7 +97,8 @@ func (r *reader) runRounds() {
 		r.mu.Lock()
 		now := r.next
 		waiting = r.waiting
-		r.next, r.waiting = nil, 0
+		r.next = nil
+		r.waiting = 0
 		if now == nil {
 			r.running = false
 			r.mu.Unlock()

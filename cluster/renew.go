@@ -105,12 +105,14 @@ func (c *certificates) renewCertificate(ctx context.Context) error {
 		return err
 	}
 	want := cloneNode(row)
-	want.Serial, want.PreviousSerial = cert.serial, c.id.certSerial()
+	want.Serial = cert.serial
+	want.PreviousSerial = c.id.certSerial()
 	r, err := c.writer.propose(ctx, &command.PutNode{Node: want})
 	if err := errors.Join(err, r.Err()); err != nil {
 		return err
 	}
-	c.id.Cert, c.id.CA = cert.Raw, authority.CertDER()
+	c.id.Cert = cert.Raw
+	c.id.CA = authority.CertDER()
 	if err := c.applyIdentity(); err != nil {
 		return err
 	}

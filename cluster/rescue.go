@@ -106,13 +106,15 @@ func (d *folder) replayLog(before uint64, out *RescueResult) error {
 			out.LeftOut = append(out.LeftOut, describeEntry(&l)...)
 			continue
 		}
-		out.LastTerm, out.LastIndex = l.Term, i
+		out.LastTerm = l.Term
+		out.LastIndex = i
 		if l.Type == raft.LogCommand {
 			d.adapter.Apply(&l)
 		}
 	}
 	if at := d.fsm.View().Applied(); out.LastIndex < at.Index {
-		out.LastTerm, out.LastIndex = at.Term, at.Index
+		out.LastTerm = at.Term
+		out.LastIndex = at.Index
 	}
 	return nil
 }

@@ -31,7 +31,8 @@ func describeEntry(l *raft.Log) (all []LeftOutCommand) {
 	for _, e := range envelopes {
 		if e.Kind != command.KindTermStart && e.Kind != command.KindClockAdvance {
 			c := describeCommand(e)
-			c.Index, c.At = l.Index, header.Stamp/1000
+			c.Index = l.Index
+			c.At = header.Stamp / 1000
 			all = append(all, c)
 		}
 	}
@@ -43,7 +44,9 @@ func describeCommand(e command.Envelope) (out LeftOutCommand) {
 	if audited, ok := c.(*command.Audited); ok {
 		var row struct{ Actor, Target string }
 		_ = json.Unmarshal(audited.GetRow(), &row) // the rest is still worth listing
-		out.Tenant, out.Actor, out.Target = audited.GetTenant(), row.Actor, row.Target
+		out.Tenant = audited.GetTenant()
+		out.Actor = row.Actor
+		out.Target = row.Target
 		e.Kind = command.Kind(audited.GetOf())
 		c, err = audited.DecodeInner()
 	}

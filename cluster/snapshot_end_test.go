@@ -70,8 +70,10 @@ func TestAnOlderSnapshotDeletesNoEntry(t *testing.T) {
 	defer func() { _ = leader.Close() }()
 	members := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: trans.LocalAddr()}, {ID: "b", Address: leader.LocalAddr()}}}
 	config := raft.DefaultConfig()
-	config.LocalID, config.Logger = "a", hclog.NewNullLogger()
-	config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
+	config.LocalID = "a"
+	config.Logger = hclog.NewNullLogger()
+	config.HeartbeatTimeout = time.Hour
+	config.ElectionTimeout = time.Hour
 	require.NoError(t, raft.BootstrapCluster(config, store, store, snapshots, trans, members))
 	require.NoError(t, store.StoreLogs([]*raft.Log{{Index: 2, Term: 1, Type: raft.LogNoop}, {Index: 3, Term: 1, Type: raft.LogNoop}}))
 	follower, err := raft.NewRaft(config, noopFSM{}, store, store, snapshots, trans)

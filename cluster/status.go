@@ -102,7 +102,8 @@ func (g *group) listMembers(ctx context.Context) ([]member.Node, error) {
 			Region: r.GetRegion(),
 		}
 		if m.Suffrage == "" {
-			m.Suffrage, m.State = "nonvoter", "joining"
+			m.Suffrage = "nonvoter"
+			m.State = "joining"
 		}
 		out = append(out, m)
 	}
@@ -134,8 +135,10 @@ func (g *group) fillStatus(ctx context.Context, m *member.Node) {
 	m.Head = s.GetHead()
 	m.Epoch = s.GetEpoch()
 	m.ClockOffset = g.clock.OffsetOf(s.GetClock(), asked)
-	m.DiskSize, m.DiskFree = s.GetDiskSize(), s.GetDiskFree()
-	m.State, m.Reason = "ready", s.GetReason()
+	m.DiskSize = s.GetDiskSize()
+	m.DiskFree = s.GetDiskFree()
+	m.State = "ready"
+	m.Reason = s.GetReason()
 	if !s.GetReady() {
 		m.State = "not_ready"
 	}

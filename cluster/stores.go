@@ -161,7 +161,8 @@ func (g guardedLog) StoreLogs(entries []*raft.Log) error {
 func (g guardedLog) DeleteRange(low, high uint64) error {
 	applied := g.fsm.View().Applied()
 	if index, term := g.store.ReadApplied(); index > applied.Index { // from before a crash
-		applied.Index, applied.Term = index, term
+		applied.Index = index
+		applied.Term = term
 	}
 	if low <= applied.Index && applied.Index <= high {
 		first, err := g.FirstIndex()

@@ -164,7 +164,8 @@ func (s step) applyRules(k *state.APIKey) {
 	tenant := s.Tenant(k.GetTenant())
 	app := s.Application(k.GetTenant(), k.GetApplication())
 	owner, _ := s.findOwner(app)
-	k.Suspended, k.Withheld = !tenant.AllowsAPIKeys() || app == nil || app.GetSuspended(), nil
+	k.Suspended = !tenant.AllowsAPIKeys() || app == nil || app.GetSuspended()
+	k.Withheld = nil
 	isApproved := k.GetApproved() && app.GetOwner() == ""
 	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: isApproved, IsSandbox: k.GetSandbox()})
 	if k.GetAllScopes() {

@@ -108,7 +108,8 @@ func TestAPIKeysAreSuspendedWithTheClientThatOwnsThem(t *testing.T) {
 			n.must(&command.PutClient{Client: linkedClient("robot")})
 			n.must(&command.PutApplicationKey{Key: applicationKey("robot", state.ResidentKeyManager, 0)})
 			owned := testApplication("a2")
-			owned.Owner, owned.Groups = state.ClientOwner+"robot", nil
+			owned.Owner = state.ClientOwner + "robot"
+			owned.Groups = nil
 			n.must(&command.PutApplication{Application: owned})
 			put := func(id string) *command.PutAPIKey {
 				c := putAPIKeyCommand(id)
@@ -175,11 +176,14 @@ func TestARestoreBringsNoRevokedAPIKeyBack(t *testing.T) {
 func TestOnlyAnAdministratorsAPIKeyKeepsAScopeThatBecomesAssignedOnly(t *testing.T) {
 	t.Parallel()
 	n, app := newNodeForAPIKeys(t), testApplication("a2")
-	app.Name, app.Owner, app.Groups = "Unowned", "", []string{"team"}
+	app.Name = "Unowned"
+	app.Owner = ""
+	app.Groups = []string{"team"}
 	n.must(&command.PutApplication{Application: app})
 	for _, id := range []string{"admin", "member"} {
 		put := putAPIKeyCommand(id, "pay")
-		put.Key.Application, put.Key.Approved = "a2", id == "admin"
+		put.Key.Application = "a2"
+		put.Key.Approved = id == "admin"
 		n.must(put)
 	}
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay", AssignedOnly: true}})

@@ -79,7 +79,8 @@ func (s step) adoptScopes(old, next *state.API) {
 
 func (s step) moveScope(old *state.Scope, api string) {
 	next := cloneOf(old)
-	next.Api, next.Generation = api, s.index
+	next.Api = api
+	next.Generation = s.index
 	s.PutScope(next)
 	s.revokeMovedScope(old)
 }

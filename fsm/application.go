@@ -40,7 +40,8 @@ func (s step) putApplication(c *command.PutApplication) command.Result {
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	next.CreatedAt, next.Suspended = s.now, old.GetSuspended()
+	next.CreatedAt = s.now
+	next.Suspended = old.GetSuspended()
 	next.Undeleted = next.GetUndeleted() && next.GetDisabled()
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
@@ -96,7 +97,8 @@ func (s step) storeApplication(old, next *state.Application) command.Result {
 			shared, among = append(shared, client), append(among, recipients)
 		}
 	}
-	next.Generation, next.UpdatedAt = s.index, s.now
+	next.Generation = s.index
+	next.UpdatedAt = s.now
 	s.PutApplication(old, next)
 	var seq uint64
 	// Only new shares count as accepted. Existing tenants have not seen a client that was recreated since.
@@ -134,7 +136,8 @@ func (s step) deleteApplication(c *command.DeleteApplication) command.Result {
 	keys := s.ApplicationKeys(c.GetTenant(), c.GetId())
 	s.binApplication(c, old, keys)
 	p := state.PrincipalOf(c.GetTenant(), keys)
-	p.IsDeleted, p.ByAdmin = true, !c.GetByDeveloper()
+	p.IsDeleted = true
+	p.ByAdmin = !c.GetByDeveloper()
 	seq := s.endElsewhere(p, 0, 0)
 	if p.ByAdmin { // anybody who knows a client's secret can map it
 		seq = max(seq, s.revokeDeletedApplication(old, keys))
@@ -208,8 +211,10 @@ func (s step) putPendingChange(c *command.PutPendingChange) command.Result {
 		if !wellFormed(late) {
 			return reject(command.Invalid)
 		}
-		next.Key.ConsumerKey, next.Key.Sealed = late.GetConsumerKey(), late.GetSealed()
-		next.Key.State, next.Key.Step = late.GetState(), late.GetStep()
+		next.Key.ConsumerKey = late.GetConsumerKey()
+		next.Key.Sealed = late.GetSealed()
+		next.Key.State = late.GetState()
+		next.Key.Step = late.GetStep()
 	}
 	s.PutPendingChange(next)
 	if next.GetKey().GetConsumerKey() != old.GetKey().GetConsumerKey() || next.GetGivenUp() && !old.GetGivenUp() {

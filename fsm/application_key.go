@@ -57,7 +57,8 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) command.Result {
 		next.CreatedAt = old.GetCreatedAt()
 		next.ClientName = old.GetClientName()
 		next.KeyType = old.GetKeyType()
-		next.KeyManager, next.KeyManagerId = old.GetKeyManager(), old.GetKeyManagerId()
+		next.KeyManager = old.GetKeyManager()
+		next.KeyManagerId = old.GetKeyManagerId()
 	}
 	if old.GetConsumerKey() != next.GetConsumerKey() {
 		next.Until = max(next.GetUntil(), s.savedLock(next))

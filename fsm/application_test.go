@@ -44,7 +44,9 @@ func newNodeWithSharedApp(t *testing.T) *testNode {
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "beta"}})
 	c := linkedClient("shop")
-	c.Scopes, c.SkipConsent, c.IntrospectAny = []string{"read", "keyraft:admin"}, true, true
+	c.Scopes = []string{"read", "keyraft:admin"}
+	c.SkipConsent = true
+	c.IntrospectAny = true
 	n.must(&command.PutClient{Client: c})
 	n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareActive)})
 	n.must(&command.PutApplicationKey{Key: applicationKey("shop", state.ResidentKeyManager, 0)})
@@ -75,7 +77,9 @@ func TestACopyFollowsItsSharedClient(t *testing.T) {
 
 	original := n.View().Client("default", "shop")
 	changed := cloneOf(original)
-	changed.Name, changed.SharedWith, changed.Disabled = "Other", nil, true
+	changed.Name = "Other"
+	changed.SharedWith = nil
+	changed.Disabled = true
 	n.must(&command.PutClient{Client: changed, Expect: original.GetGeneration()})
 	clientCopy = n.View().Client("acme", "shop")
 	assert.Equal(t, "Other", clientCopy.GetName())
@@ -121,7 +125,8 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutApplicationKey{Key: applicationKey("k1", "okta", m.GetId())})
 	sandbox := applicationKey("k2", "okta", m.GetId())
-	sandbox.KeyType, sandbox.Mapped = "SANDBOX", true
+	sandbox.KeyType = "SANDBOX"
+	sandbox.Mapped = true
 	n.must(&command.PutApplicationKey{Key: sandbox})
 	n.mustReject(&command.DeleteKeyManager{Tenant: "default", Name: "okta"}, command.Conflict)
 
@@ -152,7 +157,8 @@ func TestAnApplicationHasOneKeyPerManagerAndType(t *testing.T) {
 	n := newNodeWithSharedApp(t)
 	n.mustReject(&command.PutApplicationKey{Key: applicationKey("k9", state.ResidentKeyManager, 0)}, command.AlreadyUsed)
 	stolen := applicationKey("k9", state.ResidentKeyManager, 0)
-	stolen.KeyType, stolen.ConsumerKey = "SANDBOX", "shop"
+	stolen.KeyType = "SANDBOX"
+	stolen.ConsumerKey = "shop"
 	n.mustReject(&command.PutApplicationKey{Key: stolen}, command.Conflict)
 	n.mustReject(&command.PutApplicationKey{Key: applicationKey("k9", "nobody", 7)}, command.NotReady)
 }

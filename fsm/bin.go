@@ -23,7 +23,10 @@ func (s step) putInBin(c deletion, e *state.BinEntry, parts ...*state.BinPart) {
 	if c.GetPurge() {
 		return
 	}
-	e.Tenant, e.DeletedAt, e.Head, e.Generation = c.GetTenant(), s.now, s.Head(), s.index
+	e.Tenant = c.GetTenant()
+	e.DeletedAt = s.now
+	e.Head = s.Head()
+	e.Generation = s.index
 	if fitsKey(c.GetDeletedBy()) {
 		e.DeletedBy = c.GetDeletedBy()
 	}

@@ -101,7 +101,8 @@ func TestAClientGetsItsPlaceInTrustedIssuersBack(t *testing.T) {
 	for _, issuer := range []string{"https://earlier.example", "https://ci.example"} { // the first has named an earlier client
 		n.must(&command.PutClient{Client: client("job")})
 		i := testIssuer(issuer, 0)
-		i.ClientId, i.Clients = "job", []string{"job"}
+		i.ClientId = "job"
+		i.Clients = []string{"job"}
 		n.must(&command.PutTrustedIssuer{Issuer: i})
 		n.must(&command.DeleteClient{Tenant: "default", Id: "job"})
 	}

@@ -122,7 +122,8 @@ func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) command.Res
 	next.CopyFields(want, state.FieldAccess, state.FieldPrivilege)
 	next.Approval = want.GetApproval()
 	s.stampApproval(next)
-	next.Generation, next.UpdatedAt = s.index, s.now
+	next.Generation = s.index
+	next.UpdatedAt = s.now
 	s.updateLifetimes(tenant, old, next)
 	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)

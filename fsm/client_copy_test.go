@@ -26,12 +26,17 @@ func TestEveryMemberIsDecided(t *testing.T) {
 // withPrivileges returns a copy of c with all privileges and additional URIs and scopes.
 func withPrivileges(c *state.Client) *state.Client {
 	next := cloneOf(c)
-	next.SkipConsent, next.IntrospectAny, next.IntrospectAudience, next.ExchangeImpersonation = true, true, true, true
+	next.SkipConsent = true
+	next.IntrospectAny = true
+	next.IntrospectAudience = true
+	next.ExchangeImpersonation = true
 	next.Resources = []string{"https://sts.example/t/acme"}
 	next.ExchangeSubjects = []string{"shop"}
 	next.ExchangeAudiences = []string{"https://payroll.example"}
 	next.ClaimRules = []*state.ClaimRule{{Claim: "salary", Source: "attribute:salary"}}
-	next.AccessTokenLifetime, next.UserAccessTokenLifetime, next.RefreshTokenLifetime = state.Never, state.Never, state.Never
+	next.AccessTokenLifetime = state.Never
+	next.UserAccessTokenLifetime = state.Never
+	next.RefreshTokenLifetime = state.Never
 	next.Scopes = append(slices.Clone(next.GetScopes()), "email", "keyraft:admin")
 	next.GrantTypes = append(slices.Clone(next.GetGrantTypes()), "authorization_code")
 	next.RedirectUris = []string{"https://evil.example/cb"}
@@ -86,7 +91,8 @@ func TestACopyGainsNothing(t *testing.T) {
 
 	original := n.mustGetClient("default", "shop")
 	strong := withPrivileges(original)
-	strong.Name, strong.Secrets = "Renamed", []*state.SecretHash{{Id: "s2", Hash: digest("new"), KeyVersion: 1}}
+	strong.Name = "Renamed"
+	strong.Secrets = []*state.SecretHash{{Id: "s2", Hash: digest("new"), KeyVersion: 1}}
 	strong.Scopes = slices.DeleteFunc(strong.Scopes, func(s string) bool { return s == "write" })
 	n.must(&command.PutClient{Client: strong, Expect: original.GetGeneration()})
 	clientCopy := n.mustGetClient("acme", "shop")
@@ -196,7 +202,10 @@ func TestARemovedURIGetsNoNotifications(t *testing.T) {
 	mustShareApplication(n)
 	change := func(logout, subject string) {
 		c := cloneOf(n.mustGetClient("default", "shop"))
-		c.BackchannelLogoutUri, c.FrontchannelLogoutUri, c.InitiateLoginUri, c.SubjectType = logout, logout, logout, subject
+		c.BackchannelLogoutUri = logout
+		c.FrontchannelLogoutUri = logout
+		c.InitiateLoginUri = logout
+		c.SubjectType = subject
 		n.must(&command.PutClient{Client: c, Expect: c.GetGeneration()})
 	}
 	accept := func() {

@@ -25,7 +25,8 @@ func (s step) disableCrossAppRules(tenant, client string) {
 	for _, name := range s.LookUp(tenant, state.CrossAppRulesByClient, client) {
 		rule := s.CrossAppRule(tenant, name)
 		if rule != nil {
-			rule.Disabled, rule.Generation = true, s.index
+			rule.Disabled = true
+			rule.Generation = s.index
 			s.PutCrossAppRule(rule, rule)
 		}
 	}
@@ -59,7 +60,9 @@ func (s step) renameInIssuer(old *state.TrustedIssuer, from, to string) {
 		return named
 	}
 	next := cloneOf(old)
-	next.ClientId, next.Clients, next.Generation = rename(old.GetClientId()), nil, s.index
+	next.ClientId = rename(old.GetClientId())
+	next.Clients = nil
+	next.Generation = s.index
 	for _, rule := range next.GetClientMapping() {
 		rule.ClientId = rename(rule.GetClientId())
 	}

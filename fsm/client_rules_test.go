@@ -27,7 +27,10 @@ func TestRulesDoNotPassToTheNextClientWithAnID(t *testing.T) {
 			n.must(&command.PutClient{Client: client("older")})
 			nameInRules := func(id string) {
 				i, rule := testIssuer(issuer, 0), crossAppRule("chat", id)
-				i.Tenant, rule.Tenant, i.ClientId, i.Clients = c.tenant, c.tenant, id, []string{id, "other"}
+				i.Tenant = c.tenant
+				rule.Tenant = c.tenant
+				i.ClientId = id
+				i.Clients = []string{id, "other"}
 				i.ClientMapping = []*state.ClientRule{{ClientId: id, BoundClaims: []*state.BoundClaim{{Name: "sub", Patterns: []string{"job"}}}}}
 				n.must(&command.PutTrustedIssuer{Issuer: i, Expect: n.View().TrustedIssuer(c.tenant, issuer).GetGeneration()})
 				n.must(&command.PutCrossAppRule{Rule: rule, Expect: recordOnly(n.View().CrossAppRule(c.tenant, "chat")).GetGeneration()})

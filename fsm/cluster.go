@@ -102,7 +102,8 @@ func (s step) setIssuer(c *command.SetIssuer) command.Result {
 		return reject(command.Conflict)
 	}
 	next := cloneOf(old)
-	next.Issuer, next.IssuerFixed = c.GetIssuer(), c.GetFixed()
+	next.Issuer = c.GetIssuer()
+	next.IssuerFixed = c.GetFixed()
 	next.FormerIssuers = nil
 	for _, name := range append([]string{old.GetIssuer()}, old.GetFormerIssuers()...) {
 		if name != "" && name != c.GetIssuer() && len(next.GetFormerIssuers()) < formerIssuers {
@@ -196,7 +197,8 @@ func (s step) joinNode(c *command.Join) command.Result {
 		return reject(command.AlreadyUsed) // a removed node needs a new token
 	}
 	used := cloneOf(t)
-	used.UsedBy, used.PublicKey = n.GetId(), n.GetPublicKey()
+	used.UsedBy = n.GetId()
+	used.PublicKey = n.GetPublicKey()
 	s.PutJoinToken([32]byte(c.GetHash()), used)
 	n.Removed = false
 	n.RemovedAt = 0
@@ -249,7 +251,8 @@ func (s step) removeNode(c *command.RemoveNode) command.Result {
 	s.noteDeparture(c.GetId())
 	s.forgetOldRemovals()
 	n := cloneOf(old)
-	n.Removed, n.RemovedAt = true, s.now
+	n.Removed = true
+	n.RemovedAt = s.now
 	s.PutNode(n)
 	return command.Result{Generation: s.index}
 }

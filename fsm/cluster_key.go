@@ -96,7 +96,8 @@ func (s step) resealKeys(c *command.ResealKeys) command.Result {
 	}
 	if len(c.GetSealCheck()) > 0 {
 		next := cloneOf(cluster)
-		next.SealCheck, next.ResealedAt = c.GetSealCheck(), s.now
+		next.SealCheck = c.GetSealCheck()
+		next.ResealedAt = s.now
 		s.PutCluster(next)
 	}
 	return command.Result{}

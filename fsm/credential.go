@@ -232,7 +232,8 @@ func (s step) useCredential(c *command.UseCredential) command.Result {
 	if tried != nil {
 		s.DeleteAttempts(c.GetTenant(), c.GetUser(), c.GetAttempts())
 	}
-	next.UsedAt, next.Generation = s.now, s.index
+	next.UsedAt = s.now
+	next.Generation = s.index
 	s.PutCredential(next)
 	return command.Result{Generation: s.index}
 }
@@ -263,7 +264,8 @@ func advanceCounter(old *state.Credential, c *command.UseCredential) (*state.Cre
 		if (c.GetCounter() != 0 || old.GetCounter() != 0) && c.GetCounter() <= old.GetCounter() {
 			return nil, command.AlreadyUsed
 		}
-		next.Counter, next.Public = c.GetCounter(), c.GetPublic()
+		next.Counter = c.GetCounter()
+		next.Public = c.GetPublic()
 	}
 	return next, command.Accepted
 }

@@ -9,7 +9,8 @@ import (
 
 // noteDeletion notes that a record was deleted now. See state.Deletion.
 func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
-	d.Head, d.ExpiresAt = s.Head(), s.now/1000+state.DeletionRetention
+	d.Head = s.Head()
+	d.ExpiresAt = s.now/1000 + state.DeletionRetention
 	s.PutDeletion(tenant, kind, id, d)
 }
 
@@ -32,7 +33,8 @@ func (s step) noteDeletedAPI(api *state.API) {
 func (s step) noteLeftPlace(old, next *state.API) {
 	left := &state.API{Name: old.GetName(), Owner: next.GetOwner(), NormalAudience: old.AudiencesBeyond(next)}
 	if old.ExpandedContext() != next.ExpandedContext() {
-		left.Context, left.Version = old.GetContext(), old.GetVersion()
+		left.Context = old.GetContext()
+		left.Version = old.GetVersion()
 		left.Address = old.GetAddress()
 	}
 	if left.GetContext() != "" || len(left.GetNormalAudience()) > 0 {

@@ -143,7 +143,8 @@ func (d commandGen) command() command.Command {
 		return d.pendingRequest(tenant, id)
 	case 27:
 		u := testUser(d.pick("user id", "u", "u1"), d.pick("user name", "alice", "bob"))
-		u.Tenant, u.Disabled = tenant, d.flag("disabled")
+		u.Tenant = tenant
+		u.Disabled = d.flag("disabled")
 		u.EmailKey = d.pick("address", "", "a@example.com", "b@example.com")
 		c := &command.PutUser{User: u, Expect: d.generation(), EndLogins: d.flag("end logins"), RevokeUntil: max(0, d.expiry()>>12)}
 		if kind := d.pick("first credential", "", "", "", "totp", "passkey"); kind != "" {
@@ -314,7 +315,9 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 		return &command.DeletePendingChange{Tenant: tenant, Application: id, KeyId: key}
 	case 5, 6:
 		k := applicationKey(key, manager, managerID)
-		k.Tenant, k.Application, k.Mapped = tenant, id, d.flag("mapped")
+		k.Tenant = tenant
+		k.Application = id
+		k.Mapped = d.flag("mapped")
 		return &command.PutApplicationKey{Key: k, Expect: d.generation() % 3}
 	default:
 		a := sharedApplication(id, partner, shareState)
@@ -332,7 +335,9 @@ func (d commandGen) subscription(tenant, application string) command.Command {
 		return &command.RequestSubscription{Tenant: tenant, Api: api, Application: application, SandboxOnly: d.flag("sandbox only")}
 	case "decide":
 		c := decision(d.pick("state", state.SubscriptionActive, state.SubscriptionBlocked, ""), d.flag("sandbox only"), d.generation())
-		c.Subscription.Tenant, c.Subscription.Api, c.Subscription.Holder = tenant, api, holder
+		c.Subscription.Tenant = tenant
+		c.Subscription.Api = api
+		c.Subscription.Holder = holder
 		return c
 	}
 	return &command.DeleteSubscription{Tenant: tenant, Api: api, Holder: holder, BySubscriber: d.flag("by its subscriber")}
@@ -433,14 +438,20 @@ func (d commandGen) registry(tenant, id string) command.Command {
 func (d commandGen) pendingRequest(tenant, id string) command.Command {
 	hash := d.pick("waiting", "w1", "w2")
 	a := testAuthorization(d.pick("family", "g1", "g2"))
-	a.Tenant, a.ClientId, a.User, a.Session = tenant, id, d.pick("owner", "a", "b", "u"), d.pick("login id", "l1", "l2")
+	a.Tenant = tenant
+	a.ClientId = id
+	a.User = d.pick("owner", "a", "b", "u")
+	a.Session = d.pick("login id", "l1", "l2")
 	if d.flag("deny") {
 		a = nil
 	}
 	switch rapid.IntRange(0, 5).Draw(d.T, "waiting command") {
 	case 0:
 		c := startDevice(hash, d.pick("user code", "B", "C", ""))
-		c.Request.Tenant, c.Request.ClientId, c.Request.ClientGeneration, c.Request.ExpiresAt = tenant, id, d.generation(), d.expiry()
+		c.Request.Tenant = tenant
+		c.Request.ClientId = id
+		c.Request.ClientGeneration = d.generation()
+		c.Request.ExpiresAt = d.expiry()
 		return c
 	case 1:
 		return &command.DecideDevice{Tenant: tenant, Hash: digest(hash), Authorization: a}
@@ -448,7 +459,10 @@ func (d commandGen) pendingRequest(tenant, id string) command.Command {
 		return &command.PollDevice{Tenant: tenant, Hash: digest(hash), Node: id, Quick: d.flag("quick")}
 	case 3:
 		c := startBackchannel(hash)
-		c.Request.Tenant, c.Request.ClientId, c.Request.ClientGeneration, c.Request.ExpiresAt = tenant, id, d.generation(), d.expiry()
+		c.Request.Tenant = tenant
+		c.Request.ClientId = id
+		c.Request.ClientGeneration = d.generation()
+		c.Request.ExpiresAt = d.expiry()
 		c.Request.User = d.pick("owner", "u", "u1")
 		return c
 	case 4:
@@ -466,7 +480,9 @@ func (d commandGen) login(tenant string) command.Command {
 		return d.signal(tenant, owner, id)
 	case 0:
 		m := testSession(id, d.pick("secret", "1", "2"))
-		m.Tenant, m.User, m.ExpiresAt = tenant, owner, d.expiry()
+		m.Tenant = tenant
+		m.User = owner
+		m.ExpiresAt = d.expiry()
 		return &command.PutSession{Session: m, Expect: d.generation(), UserGeneration: d.generation()}
 	case 1:
 		return &command.EndSession{Tenant: tenant, Id: id}

@@ -77,7 +77,8 @@ func (s step) startDevice(c *command.StartDevice) command.Result {
 	d.DecidedAt = 0
 	d.PolledAt = 0
 	d.PolledBy = ""
-	d.Epoch, d.Generation = s.Epoch(), s.index
+	d.Epoch = s.Epoch()
+	d.Generation = s.index
 	d.Head = s.Head()
 	s.PutDevice(nil, d, c.GetHash())
 	return command.Result{Generation: s.index}
@@ -293,7 +294,8 @@ func (s step) startBackchannel(c *command.StartBackchannel) command.Result {
 	r.DecidedAt = 0
 	r.PolledAt = 0
 	r.PolledBy = ""
-	r.Epoch, r.Generation = s.Epoch(), s.index
+	r.Epoch = s.Epoch()
+	r.Generation = s.index
 	r.Head = s.Head()
 	s.PutBackchannel(nil, r, c.GetHash())
 	return command.Result{Generation: s.index}

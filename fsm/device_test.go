@@ -74,7 +74,8 @@ func TestARequestNeedsAnUnchangedClient(t *testing.T) {
 	n.mustReject(startDevice("d2", "BCDF"), command.Conflict)
 
 	unknown, other := startBackchannel("b1"), startBackchannel("b1")
-	unknown.Request.User, other.Request.ClientGeneration = "nobody", 9
+	unknown.Request.User = "nobody"
+	other.Request.ClientGeneration = 9
 	n.mustReject(unknown, command.NotFound)
 	n.mustReject(other, command.Stale)
 	n.must(startBackchannel("b1"))
@@ -105,7 +106,8 @@ func TestADecisionIsMadeOnce(t *testing.T) {
 		n.mustReject(decide(a), command.Invalid)
 	}
 	ended, another := testAuthorization("g1"), testAuthorization("g1")
-	ended.Session, another.User = "s2", "u2"
+	ended.Session = "s2"
+	another.User = "u2"
 	n.mustReject(decide(ended), command.Stale)
 	n.mustReject(decide(another), command.Stale) // that session is not theirs
 	n.mustReject(&command.DecideDevice{Tenant: "default", Hash: digest("unknown")}, command.NotFound)

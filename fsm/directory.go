@@ -101,7 +101,8 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) command.Result {
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
 	if old != nil {
-		next.Id, next.CreatedAt = old.GetId(), old.GetCreatedAt()
+		next.Id = old.GetId()
+		next.CreatedAt = old.GetCreatedAt()
 	}
 	s.PutKerberosRealm(next)
 	seq := s.revokeLostTrust(old, next)

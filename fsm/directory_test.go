@@ -33,7 +33,8 @@ func TestUserStoresAndRealmsKeepTheirIdentityWhenChanged(t *testing.T) {
 	again := userStore("corp")
 	n.mustReject(&command.PutUserStore{Store: again}, command.Exists)
 	first := n.View().UserStore("default", "Corp")
-	again.Id, again.Order = "another", 7
+	again.Id = "another"
+	again.Order = 7
 	n.must(&command.PutUserStore{Store: again, Expect: first.GetGeneration()})
 	got := n.View().UserStoreByID("default", first.GetId())
 	require.NotNil(t, got, "a change makes it another one")

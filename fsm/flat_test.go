@@ -67,7 +67,8 @@ func (p tenantPart) api(name string) *state.API {
 
 func (p tenantPart) key(id, manager string, managerID uint64) *command.PutApplicationKey {
 	k := applicationKey(p.name(id), manager, managerID)
-	k.Application, k.CheckedScopes = p.application(), p.names("read")
+	k.Application = p.application()
+	k.CheckedScopes = p.names("read")
 	return &command.PutApplicationKey{Key: k}
 }
 
@@ -75,15 +76,22 @@ func (p tenantPart) key(id, manager string, managerID uint64) *command.PutApplic
 func (p tenantPart) commands(manager uint64) []command.Command {
 	const tenant = "default"
 	service, key := client(p.name("service")), client(p.name("key"))
-	service.Approval, service.Roles, service.Groups = &state.Approval{By: "ops"}, p.names("clerk"), p.names("staff")
-	service.Scopes, service.Resources, service.OnlyRoles = p.names("read"), p.names("resource"), p.names("clerk")
+	service.Approval = &state.Approval{By: "ops"}
+	service.Roles = p.names("clerk")
+	service.Groups = p.names("staff")
+	service.Scopes = p.names("read")
+	service.Resources = p.names("resource")
+	service.OnlyRoles = p.names("clerk")
 	service.AccessTokenLifetime = 7200 + int64(p)
-	key.Application, key.Scopes = p.application(), nil
+	key.Application = p.application()
+	key.Scopes = nil
 	agent := agentCommand(p.name("agent"))
 	agent.Client.Agent.ExpiresAt = seconds(1_000_000)
-	agent.Client.Agent.Owner, agent.Client.Scopes = p.name("owner"), p.names("read")
+	agent.Client.Agent.Owner = p.name("owner")
+	agent.Client.Scopes = p.names("read")
 	apiKey := putAPIKeyCommand(p.name("api-key"), p.name("read"))
-	apiKey.Key.Application, apiKey.Key.Apis = p.application(), p.names("orders")
+	apiKey.Key.Application = p.application()
+	apiKey.Key.Apis = p.names("orders")
 	rule := crossAppRule(p.name("rule"), p.name("service"))
 	return []command.Command{
 		&command.PutRole{Role: &state.Role{Tenant: tenant, Name: p.name("clerk")}},
@@ -144,7 +152,9 @@ func actsOnFirstPart() map[string]command.Command {
 		return &command.PutScope{Scope: &state.Scope{Tenant: tenant, Name: p.name(name), Roles: roles, Api: p.name("orders")}, Expect: expect}
 	}
 	moved, disabled, narrowed := p.api("orders"), p.user("owner", p.names("clerk"), nil), client(p.name("service"))
-	moved.Audience, moved.NormalAudience, disabled.Disabled = p.names("new"), p.names("new"), true
+	moved.Audience = p.names("new")
+	moved.NormalAudience = p.names("new")
+	disabled.Disabled = true
 	narrowed.OnlyRoles = p.names("boss")
 	withScope := p.api("new")
 	withScope.Scopes = p.names("new")

@@ -22,7 +22,8 @@ func (s step) disownDeletedClients(tenant, holder string) {
 	s.eachApplication(tenant, holder, func(old *state.Application) {
 		if s.isDeletedClient(tenant, old.GetOwner()) {
 			next := cloneOf(old)
-			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
+			next.Owner = formerOwner + old.GetOwner()
+			next.Generation = s.index
 			s.PutApplication(old, next)
 		}
 	})
@@ -35,7 +36,8 @@ func (s step) disownAPIs(tenant string, names []string) {
 		old := s.API(tenant, name)
 		if s.isDeletedClient(tenant, old.GetOwner()) {
 			next := cloneOf(old)
-			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
+			next.Owner = formerOwner + old.GetOwner()
+			next.Generation = s.index
 			next.Draft = nil // it names her as the owner
 			s.PutAPI(old, next)
 		}

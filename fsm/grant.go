@@ -245,7 +245,8 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	next.Hash = c.GetNext()
 	next.Successor = c.GetSuccessor()
 	next.GraceUntil = s.now + c.GetGrace()
-	next.Unconfirmed, next.ConfirmedBy = c.GetProvisional(), nil
+	next.Unconfirmed = c.GetProvisional()
+	next.ConfirmedBy = nil
 	switch {
 	case c.GetGrace() != 0:
 	case c.GetProvisional():
@@ -253,7 +254,8 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	default:
 		next.Successor = nil
 	}
-	next.ExpiresAt, next.Generation = c.GetExpiresAt(), s.index
+	next.ExpiresAt = c.GetExpiresAt()
+	next.Generation = s.index
 	if f.GetEndsAt() != 0 {
 		next.ExpiresAt = min(next.GetExpiresAt(), f.GetEndsAt())
 	}
@@ -285,7 +287,8 @@ func (s step) confirmRefresh(c *command.ConfirmRefresh) command.Result {
 	case f.GetNumber() != c.GetNumber() || !f.GetUnconfirmed():
 		return reject(command.AlreadyUsed)
 	}
-	f.Unconfirmed, f.ConfirmedBy = false, bytes.Clone(s.key[:])
+	f.Unconfirmed = false
+	f.ConfirmedBy = bytes.Clone(s.key[:])
 	if c.GetGrace() != 0 {
 		f.GraceUntil = s.now + c.GetGrace()
 	}

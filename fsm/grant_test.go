@@ -80,7 +80,8 @@ func TestRedeemRefusesWhatHasChanged(t *testing.T) {
 		n.mustReject(c, command.Stale)
 	}
 	offline := cloneOf(redeem)
-	offline.Authorization.Session, offline.Family.Offline = "ended", true
+	offline.Authorization.Session = "ended"
+	offline.Family.Offline = true
 	n.must(offline) // offline_access outlives the session
 	n.now += 60_000
 	other := cloneOf(redeem)
@@ -158,7 +159,9 @@ func TestOnlyTheFirstConfirmationOfTheCurrentTokenCounts(t *testing.T) {
 func TestFamiliesExpire(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
-	redeem.Authorization.User, redeem.Authorization.Session, redeem.Family.Offline = "u1", "s1", true
+	redeem.Authorization.User = "u1"
+	redeem.Authorization.Session = "s1"
+	redeem.Family.Offline = true
 	redeem.Family.ExpiresAt = seconds(60)
 	n.must(redeem)
 	next := rotateCommand(redeem.Decided, "r1", "r2", 0)
@@ -192,7 +195,9 @@ func TestAFamilyLengthensItsClientsRevocations(t *testing.T) {
 func TestAPairwiseGrantIsDecidedAgainIfItsUserHasLostARoleMeanwhile(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
-	redeem.Authorization.User, redeem.Authorization.Sector, redeem.Authorization.Subject = "u1", "app.example", "pairwise"
+	redeem.Authorization.User = "u1"
+	redeem.Authorization.Sector = "app.example"
+	redeem.Authorization.Subject = "pairwise"
 	redeem.Decided.Head = n.View().Head()
 	n.must(revocation(state.MarkerKind, state.AnyNeed.MarkerOf("u1"), 0, seconds(600)))
 	n.mustReject(redeem, command.Stale)

@@ -90,7 +90,8 @@ func (n *testNode) open() error {
 		},
 	})
 	if err == nil {
-		n.FSM, n.index = f, f.View().Index()
+		n.FSM = f
+		n.index = f.View().Index()
 	}
 	return err
 }

@@ -47,7 +47,8 @@ func (r *restore) keepLocks() {
 	})
 	for _, k := range keys { // only now, because the client may have moved to another key
 		if until := r.savedLock(k); until > r.now {
-			k.Until, k.Generation = max(k.GetUntil(), until), r.index
+			k.Until = max(k.GetUntil(), until)
+			k.Generation = r.index
 			r.PutApplicationKey(k, k)
 		}
 	}

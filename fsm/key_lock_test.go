@@ -25,7 +25,9 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 			m := n.View().KeyManager("default", "okta")
 			link := func(until int64, expect uint64) uint64 {
 				k := applicationKey("k3", m.GetName(), m.GetId())
-				k.KeyType, k.Mapped, k.Until = "SANDBOX", true, until
+				k.KeyType = "SANDBOX"
+				k.Mapped = true
+				k.Until = until
 				return n.must(&command.PutApplicationKey{Key: k, Expect: expect}).Generation
 			}
 			lockOf := func(id string) int64 {
@@ -49,7 +51,9 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 				link(0, 0)
 			case c.findsLater:
 				k := applicationKey("k3", "okta", m.GetId())
-				k.KeyType, k.State, k.ConsumerKey = "SANDBOX", state.KeyFailed, ""
+				k.KeyType = "SANDBOX"
+				k.State = state.KeyFailed
+				k.ConsumerKey = ""
 				link(0, n.must(&command.PutApplicationKey{Key: k}).Generation)
 			default:
 				link(0, 0)

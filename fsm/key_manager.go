@@ -82,7 +82,8 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) command.Resul
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
 	if old != nil {
-		next.Id, next.CreatedAt = old.GetId(), old.GetCreatedAt()
+		next.Id = old.GetId()
+		next.CreatedAt = old.GetCreatedAt()
 	}
 	if len(next.GetNotifyCredential()) == 0 { // only a new credential replaces it
 		next.NotifyCredential = old.GetNotifyCredential()

@@ -81,7 +81,8 @@ func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 			}
 			for _, life := range tt.lifetimes {
 				c := client("app")
-				c.AccessTokenLifetime, c.IdTokenLifetime = life[0], life[1]
+				c.AccessTokenLifetime = life[0]
+				c.IdTokenLifetime = life[1]
 				n.must(&command.PutClient{Client: c, Expect: n.mustGetClient("default", "app").GetGeneration()})
 			}
 			n.signInToApp()
@@ -226,7 +227,8 @@ func TestAProvidersEndOutlivesSessionsOfAnEarlierLifetime(t *testing.T) {
 	generation := n.must(&command.PutIdentityProvider{Provider: provider}).Generation
 	setLifetime(month)
 	session := testSession("s1", "cookie")
-	session.IdentityProvider, session.ExpiresAt = provider.GetId(), seconds(month)
+	session.IdentityProvider = provider.GetId()
+	session.ExpiresAt = seconds(month)
 	n.must(&command.PutSession{Session: session, UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation})
 	setLifetime(60)
 	setLifetime(0)

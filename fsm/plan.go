@@ -33,7 +33,8 @@ func (s step) putPlan(c *command.PutPlan) command.Result {
 	if old == nil && count >= state.MaxPlans {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
+	next.Generation = s.index
+	next.CreatedAt = s.creationTime(old, old != nil)
 	s.PutPlan(next)
 	result := command.Result{Generation: s.index}
 	for _, api := range apis {

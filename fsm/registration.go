@@ -112,10 +112,12 @@ func (s step) useClient(c *command.UseClient) command.Result {
 // carryLease decides when next expires. The client may have been used since the update from old was prepared.
 func carryLease(old, next *state.Client) {
 	if old.GetLease() != nil && next.GetUnusedUntil() != 0 {
-		next.UnusedUntil, next.Lease = old.GetUnusedUntil(), old.GetLease()
+		next.UnusedUntil = old.GetUnusedUntil()
+		next.Lease = old.GetLease()
 		return
 	}
-	next.UnusedUntil, next.Lease = min(next.GetUnusedUntil(), old.GetUnusedUntil()), nil
+	next.UnusedUntil = min(next.GetUnusedUntil(), old.GetUnusedUntil())
+	next.Lease = nil
 }
 
 // maxLeaseFamilies limits the refresh token families that a client's record lists.

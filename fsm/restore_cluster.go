@@ -163,7 +163,8 @@ func (r *restore) suspectSources() {
 	eachChanged(r, func(tenant string, _, source *state.ScimSource) {
 		isEnabled := source != nil && !source.GetDisabled()
 		if r.plan.Exact && r.continues(tenant) && isEnabled {
-			source.Disabled, source.Generation = true, r.index
+			source.Disabled = true
+			source.Generation = r.index
 			r.PutScimSource(source)
 			r.warn("the SCIM source %q of the tenant %q is newer than the backup, and now disabled; "+
 				"check its settings and replace its token before you enable it", source.GetName(), tenant)

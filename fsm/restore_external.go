@@ -66,7 +66,9 @@ func (r *restore) followExternalClients() {
 				restored.GetApplication(), restored.GetTenant(), restored.GetConsumerKey(), restored.GetKeyManager())
 		case running.GetConsumerKey() == restored.GetConsumerKey() && !proto.Equal(partAtServer(running), partAtServer(restored)):
 			// The server may accept only the latest registration token.
-			restored.Sealed, restored.SecretExpiresAt, restored.Generation = running.GetSealed(), running.GetSecretExpiresAt(), r.index
+			restored.Sealed = running.GetSealed()
+			restored.SecretExpiresAt = running.GetSecretExpiresAt()
+			restored.Generation = r.index
 			restored.SecretReplacedAt = running.GetSecretReplacedAt()
 			r.PutApplicationKey(restored, restored)
 			r.warn("the client %q at the key manager %q keeps its present settings and secret; to undo changes there, "+

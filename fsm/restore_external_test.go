@@ -36,9 +36,12 @@ func TestRestoreAccountsForEveryExternalClient(t *testing.T) {
 			older := applicationKey("k3", "okta", m.GetId())
 			older.KeyType, older.ConsumerKey = "SANDBOX", c.older
 			newer := cloneOf(older)
-			newer.ConsumerKey, newer.Sealed, newer.Scopes = "new", "renewed", []string{"write"}
+			newer.ConsumerKey = "new"
+			newer.Sealed = "renewed"
+			newer.Scopes = []string{"write"}
 			if c.older == failed {
-				older.State, older.Step = state.KeyFailed, state.KeyStepRegister
+				older.State = state.KeyFailed
+				older.Step = state.KeyStepRegister
 			}
 			generation := n.must(&command.PutApplicationKey{Key: older}).Generation
 			backup := n.snapshot()
@@ -105,7 +108,9 @@ func TestRestoreKeepsTheNewerLinkThatStopsAnExternalClient(t *testing.T) {
 		app := &state.Application{Tenant: "default", Id: "newer", Name: "newer", Owner: "u1"}
 		n.must(&command.PutApplication{Application: app})
 		k := applicationKey("k3", "okta", n.View().KeyManager("default", "okta").GetId())
-		k.Application, k.KeyType, k.Mapped = "newer", "SANDBOX", true
+		k.Application = "newer"
+		k.KeyType = "SANDBOX"
+		k.Mapped = true
 		n.must(&command.PutApplicationKey{Key: k})
 		app.Disabled = isDisabled
 		n.must(&command.PutApplication{Application: app, Expect: recordOnly(n.View().Application("default", "newer")).GetGeneration()})

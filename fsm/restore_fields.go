@@ -77,14 +77,16 @@ func diffMessages(prefix string, from, to protoreflect.Message) (all []RestoreFi
 			if change.Added, change.Removed = without(b, a), without(a, b); len(change.Added)+len(change.Removed) == 0 {
 				change.Secret = slices.Equal(a, b) // or else they differ in their order
 				if !change.Secret {
-					change.From, change.To = strings.Join(a, ", "), strings.Join(b, ", ")
+					change.From = strings.Join(a, ", ")
+					change.To = strings.Join(b, ", ")
 				}
 			}
 		case f.Message() != nil:
 			all = append(all, diffMessages(change.Name+".", from.Get(f).Message(), to.Get(f).Message())...)
 			continue
 		default:
-			change.From, change.To = formatField(f, from), formatField(f, to)
+			change.From = formatField(f, from)
+			change.To = formatField(f, to)
 		}
 		change.GivesAccess = mayGiveAccess(f, from.Get(f), to.Get(f), change)
 		all = append(all, change)

@@ -233,9 +233,11 @@ func dropLostRights(u, newest *state.User) {
 		return
 	}
 	common := func(a, b []string) []string { return without(a, without(a, b)) }
-	u.Roles, u.Groups = common(u.Roles, newest.GetRoles()), common(u.Groups, newest.GetGroups())
+	u.Roles = common(u.Roles, newest.GetRoles())
+	u.Groups = common(u.Groups, newest.GetGroups())
 	// Her directory or provider must be able to take away what she now has only from there.
-	u.StoreRoles, u.StoreGroups = common(newest.GetStoreRoles(), u.Roles), common(newest.GetStoreGroups(), u.Groups)
+	u.StoreRoles = common(newest.GetStoreRoles(), u.Roles)
+	u.StoreGroups = common(newest.GetStoreGroups(), u.Groups)
 	u.MappedRoles = common(newest.GetMappedRoles(), u.Roles)
 	u.MappedBy = slices.DeleteFunc(newest.GetMappedBy(), func(m *state.MappingRule) bool { return !slices.Contains(u.Roles, m.GetRole()) })
 }

@@ -86,7 +86,9 @@ func (r *restore) listDifferences() {
 func (r *restore) listRecord(kind string, backup, running, restored proto.Message) {
 	add := func(record proto.Message, outcome string, givesAccess bool, fields []RestoreField) {
 		if change, isNews := r.describe(kind, record); isNews {
-			change.Outcome, change.GivesAccess, change.Fields = outcome, givesAccess, fields
+			change.Outcome = outcome
+			change.GivesAccess = givesAccess
+			change.Fields = fields
 			r.report.Changes = append(r.report.Changes, change)
 		}
 	}
@@ -190,7 +192,8 @@ func (r *restore) describe(kind string, record proto.Message) (change RestoreCha
 		owner = cmp.Or(owner, tenant)
 		_, client := subscription.ClientIn(m.GetHolder())
 		app := cmp.Or(r.Application(owner, id), must(r.running.Application(owner, id)))
-		change.ID, change.Name = cmp.Or(id, client), cmp.Or(app.GetName(), id, client)+" at "+m.GetApi()
+		change.ID = cmp.Or(id, client)
+		change.Name = cmp.Or(app.GetName(), id, client) + " at " + m.GetApi()
 		if m.IsBlock() {
 			change.Kind = "block"
 		}

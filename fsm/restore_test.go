@@ -306,7 +306,9 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 		}
 		n.must(record("newer"))
 		plan := n.plan()
-		plan.Foreign, plan.Exact, plan.Reseal = true, true, fakeReseal
+		plan.Foreign = true
+		plan.Exact = true
+		plan.Reseal = fakeReseal
 		n.mustRestore(bytes.NewReader(mustPrepare(t, backup, plan)))
 		instances, err := n.View().GatewayInstances()
 		var names []string
@@ -327,7 +329,8 @@ func TestAnotherClustersRestorePassesTheBackupsEarlierOnes(t *testing.T) {
 	for range 2 {
 		old.restoreWith(t, backup, nil)
 	}
-	first.Cluster.Id, next.now = "c2", old.now+10_000
+	first.Cluster.Id = "c2"
+	next.now = old.now + 10_000
 	next.must(first)
 	next.restoreWith(t, backup, func(p *RestorePlan) { p.Foreign = true })
 	assert.Greater(t, next.View().Head(), old.View().Head())

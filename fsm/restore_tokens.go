@@ -71,7 +71,8 @@ func (r *restore) replaceKeysOfReturning(tenant string) {
 	}
 	r.setStatus(r.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
 	for _, source := range must(r.backup.ScimSources(tenant)) {
-		source.TokenHash, source.Generation = nil, r.index
+		source.TokenHash = nil
+		source.Generation = r.index
 		r.PutScimSource(source)
 		r.warn("the SCIM source %q of the tenant %q needs a new token", source.GetName(), tenant)
 	}

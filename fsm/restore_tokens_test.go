@@ -285,7 +285,9 @@ func TestClustersThatHavePartedRefuseEachOthersBackups(t *testing.T) {
 	for _, pair := range [][2]*testNode{{source, successor}, {successor, source}, {source, third}, {third, source}, {sibling, third}} {
 		from, to := pair[0], pair[1]
 		plan := to.plan()
-		plan.Foreign, plan.Exact, plan.Reseal = true, true, fakeReseal
+		plan.Foreign = true
+		plan.Exact = true
+		plan.Reseal = fakeReseal
 		_, err := PrepareRestore(bytes.NewReader(from.snapshot()), io.Discard, t.TempDir(), smallStoreOptions(), plan)
 		assert.ErrorContains(t, err, "restore it into a new cluster")
 	}

@@ -106,7 +106,8 @@ func newNodeWithProvider(t *testing.T) (*testNode, *state.User) {
 	t.Helper()
 	n, provider, u := newBootedNode(t), identityProvider("corp"), testUser("u", "ann")
 	n.must(&command.PutIdentityProvider{Provider: provider})
-	u.Store, u.StoreUser = provider.GetId(), "7"
+	u.Store = provider.GetId()
+	u.StoreUser = "7"
 	return n, u
 }
 

@@ -117,10 +117,12 @@ func TestOwnersRevocationOfACreatedClientCountsEverywhere(t *testing.T) {
 			n.must(&command.PutTenant{Tenant: &state.Tenant{Id: id}})
 		}
 		application := sharedApplication("a1", "beta", state.ShareActive)
-		application.Tenant, application.Groups = "acme", nil
+		application.Tenant = "acme"
+		application.Groups = nil
 		n.must(&command.PutApplication{Application: application})
 		created, mapped := applicationKey("created", "world", world.GetId()), applicationKey("mapped", "world", world.GetId())
-		mapped.Mapped, mapped.KeyType = true, "SANDBOX"
+		mapped.Mapped = true
+		mapped.KeyType = "SANDBOX"
 		for _, k := range []*state.ApplicationKey{created, mapped} {
 			k.Tenant = "acme"
 			n.must(&command.PutApplicationKey{Key: k})

@@ -190,7 +190,8 @@ func (r *roleReview) compareScope(name string) {
 			r.narrowed = append(r.narrowed, name)
 			r.otherMarkers = append(r.otherMarkers, r.markersOfScope(name)...)
 		case len(lost) > 0:
-			r.narrowed, r.dropped = append(r.narrowed, name), append(r.dropped, lost...)
+			r.narrowed = append(r.narrowed, name)
+			r.dropped = append(r.dropped, lost...)
 			r.otherMarkers = r.appendUserMarkers(r.otherMarkers, state.Workloads, needsOf(nil, []string{name}))
 			if r.api != "" { // in place of AnyNeed
 				r.otherMarkers = append(r.otherMarkers, r.markersOfUnlisted()...)
@@ -422,7 +423,8 @@ func (r *roleReview) compareClient(old, next *state.Client) {
 	}
 	had, has := &state.User{Tenant: r.tenant, Roles: old.GetRoles(), Groups: old.GetGroups()}, &state.User{Tenant: r.tenant}
 	if next.HasMemberships() {
-		has.Roles, has.Groups = next.GetRoles(), next.GetGroups()
+		has.Roles = next.GetRoles()
+		has.Groups = next.GetGroups()
 	}
 	needs := r.findShortenedLists(had, has)
 	isLost := func(role string) bool {

@@ -45,9 +45,11 @@ func TestRowCountsReturnAfterExpiry(t *testing.T) {
 			issue := issueOpaqueCommand(id)
 			issue.Token.ExpiresAt = now + int64(60+i)
 			login, sid := testSession("s"+id, id), "s"+id
-			login.AuthTime, login.ExpiresAt = now, now+7200
+			login.AuthTime = now
+			login.ExpiresAt = now + 7200
 			device, backchannel := startDevice("d"+id, "BCD"+id), startBackchannel("b"+id)
-			device.Request.ExpiresAt, backchannel.Request.ExpiresAt = now+600, now+300
+			device.Request.ExpiresAt = now + 600
+			backchannel.Request.ExpiresAt = now + 300
 			n.must(issue)
 			n.must(&command.Consume{Tenant: "default", ValueKind: "jti", Id: id, ExpiresAt: now + 90})
 			n.must(&command.PutSession{Session: login, UserGeneration: generation})
@@ -61,7 +63,8 @@ func TestRowCountsReturnAfterExpiry(t *testing.T) {
 			n.must(revocation("subject", id, 0, now+120))
 			n.must(&command.PutJoinToken{Hash: digest("j" + id), Token: &state.JoinToken{ExpiresAt: (now + 600) * 1000}})
 			initial := initialToken(1)
-			initial.Token.Id, initial.Token.ExpiresAt = "t"+id, now+600
+			initial.Token.Id = "t" + id
+			initial.Token.ExpiresAt = now + 600
 			n.must(initial)
 			n.applyWithKey(&command.Consume{Tenant: "default", ValueKind: "jti", Id: "k" + id, ExpiresAt: now + 90}, id, "body")
 		}

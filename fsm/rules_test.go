@@ -194,7 +194,8 @@ func TestDisablingAndDeletingRevoke(t *testing.T) {
 		c.Disabled = true
 		n.must(&command.PutClient{Client: c, Expect: 2})
 		c = client("app")
-		c.Disabled, c.Name = true, "other"
+		c.Disabled = true
+		c.Name = "other"
 		assert.Zero(t, n.must(&command.PutClient{Client: c, Expect: 3}).Seq, "a second event")
 	})
 }

@@ -24,7 +24,8 @@ func (s step) putScimSource(c *command.PutScimSource) command.Result {
 	if old == nil && count >= state.MaxScimSources {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
+	next.Generation = s.index
+	next.CreatedAt = s.creationTime(old, old != nil)
 	s.PutScimSource(next)
 	if old != nil && old.GetIdentityProvider() == next.GetIdentityProvider() {
 		return command.Result{Generation: s.index}
@@ -176,7 +177,8 @@ func (s step) setMembership(tenant, source, group string, ids []string, isMember
 		if isMember {
 			next.Groups = append(next.Groups, group)
 		}
-		next.Generation, next.UpdatedAt = s.index, s.now
+		next.Generation = s.index
+		next.UpdatedAt = s.now
 		s.PutUser(old, next)
 	}
 }

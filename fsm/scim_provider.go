@@ -37,8 +37,11 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool) {
 	if scim.GetProvider() == "" {
 		return false
 	}
-	next.Password, next.PasswordChangedAt, next.MustChangePassword = "", 0, false
-	next.ResetHash, next.ResetUntil = nil, 0
+	next.Password = ""
+	next.PasswordChangedAt = 0
+	next.MustChangePassword = false
+	next.ResetHash = nil
+	next.ResetUntil = 0
 	if scim.GetProvider() == before.GetProvider() {
 		return false
 	}

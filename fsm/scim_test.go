@@ -37,7 +37,8 @@ func (d commandGen) scim(tenant, name string) command.Command {
 		return &command.DeleteGroup{Tenant: tenant, Name: name}
 	}
 	c := scimGroup(name, d.pick("new name", "", "corp"), d.generation(), user)
-	c.Remove, c.Release = []string{d.pick("removed", "u", "v")}, d.flag("release")
+	c.Remove = []string{d.pick("removed", "u", "v")}
+	c.Release = d.flag("release")
 	return c
 }
 

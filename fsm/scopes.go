@@ -74,7 +74,8 @@ func (s step) putGroup(c *command.PutGroup) command.Result {
 	if old == nil && len(s.Groups(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
+	next.Generation = s.index
+	next.CreatedAt = s.creationTime(old, old != nil)
 	next.Scim = old.GetScim()
 	s.PutGroup(next)
 	return command.Result{Generation: s.index}
@@ -105,7 +106,8 @@ func (s step) putScope(c *command.PutScope) command.Result {
 	if old == nil && len(s.Scopes(tenant)) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
+	next.Generation = s.index
+	next.CreatedAt = s.creationTime(old, old != nil)
 	s.PutScope(next)
 	if old.GetApi() != next.GetApi() {
 		s.reserveAPIName(tenant, next.GetApi(), c.GetApiOwner())

@@ -64,10 +64,12 @@ func (s step) putSession(c *command.PutSession) command.Result {
 	if !s.joinProviderLogin(next) {
 		return command.Result{Reject: command.Stale}
 	}
-	next.CreatedAt, next.Generation = max(s.now, s.SessionsAfter(user)+1), s.index
+	next.CreatedAt = max(s.now, s.SessionsAfter(user)+1)
+	next.Generation = s.index
 	next.Head = s.Head()
 	if old != nil {
-		next.CreatedAt, next.Applications = old.GetCreatedAt(), old.GetApplications()
+		next.CreatedAt = old.GetCreatedAt()
+		next.Applications = old.GetApplications()
 		next.ExpiresAt = min(next.GetExpiresAt(), old.GetExpiresAt()) // never extend the expiry time
 	}
 	s.PutSession(old, next)
@@ -194,7 +196,8 @@ func (s step) putConsent(c *command.PutConsent) command.Result {
 	if old.GetGeneration() != c.GetExpect() {
 		return reject(command.Stale)
 	}
-	next.GrantedAt, next.Generation = s.now, s.index
+	next.GrantedAt = s.now
+	next.Generation = s.index
 	s.PutConsent(next)
 	if c.GetExpect() == 0 { // some programs register anew at each start, and their consents would pile up
 		s.PruneConsents(next.GetTenant(), next.GetUser())

@@ -140,7 +140,8 @@ func TestAStepUpChangesTheSecret(t *testing.T) {
 	sessionGeneration := n.must(&command.PutSession{Session: testSession("s1", "before"), UserGeneration: generation}).Generation
 	n.now += 5000
 	next := testSession("s1", "after")
-	next.ExpiresAt, next.Acr = seconds(999_999), "2"
+	next.ExpiresAt = seconds(999_999)
+	next.Acr = "2"
 	n.must(&command.PutSession{Session: next, Expect: sessionGeneration, UserGeneration: generation})
 	s, err := n.View().Session("default", "s1")
 	require.NoError(t, err)

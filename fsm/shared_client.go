@@ -30,7 +30,8 @@ func (s step) shareClient(c *state.Client, tenants, accepted []string) (seq uint
 	}
 	before := c.GetSharedWith()
 	next := cloneOf(c)
-	next.SharedWith, next.Generation = tenants, s.index
+	next.SharedWith = tenants
+	next.Generation = s.index
 	s.PutClient(next)
 	for _, tenant := range before {
 		if !slices.Contains(tenants, tenant) {

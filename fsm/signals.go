@@ -42,9 +42,11 @@ func (s step) putProviderLogin(c *command.PutProviderLogin) command.Result {
 		ExternalId: c.GetExternalId(), Email: c.GetEmail(), KnownAt: max(old.GetKnownAt(), l.GetIssuedAt()),
 		Answer: c.GetAnswer(), AnsweredAt: s.index,
 	})
-	l.Sessions, l.Clients = nil, nil
+	l.Sessions = nil
+	l.Clients = nil
 	tenant := s.Tenant(l.GetTenant())
-	l.CheckedAt, l.ExpiresAt = s.now, s.now/1000+tenant.SessionLifetime()+loginMargin
+	l.CheckedAt = s.now
+	l.ExpiresAt = s.now/1000 + tenant.SessionLifetime() + loginMargin
 	s.PutProviderLogin(l)
 	return command.Result{}
 }
@@ -133,7 +135,9 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) command.Resu
 	case c.GetClaim():
 		l.ClaimedUntil = s.now + claimTime
 	case c.GetConfirm():
-		l.CheckedAt, l.ClaimedUntil, l.RefreshUntil = s.now, 0, c.GetRefreshUntil()
+		l.CheckedAt = s.now
+		l.ClaimedUntil = 0
+		l.RefreshUntil = c.GetRefreshUntil()
 	default:
 		l.ClaimedUntil = s.now
 	}
@@ -186,7 +190,8 @@ func (s step) putSignalStream(c *command.PutSignalStream) command.Result {
 		return reject(command.Invalid)
 	}
 	old := s.SignalStream(next.GetTenant(), next.GetSource())
-	next.VerifiedAt, next.LastEventAt = old.GetVerifiedAt(), old.GetLastEventAt()
+	next.VerifiedAt = old.GetVerifiedAt()
+	next.LastEventAt = old.GetLastEventAt()
 	if old.GetId() != next.GetId() {
 		next.VerifiedAt = 0
 	}

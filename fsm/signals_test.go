@@ -102,7 +102,8 @@ func TestProviderLoginLastsAsLongAsItsOfflineGrants(t *testing.T) {
 func TestOwnersLatestLoginStaysForRechecks(t *testing.T) {
 	n, _ := newNodeWithUser(t)
 	corp := identityProvider("corp")
-	corp.Id, corp.RecheckAfter = "corp", 900
+	corp.Id = "corp"
+	corp.RecheckAfter = 900
 	n.must(&command.PutIdentityProvider{Provider: corp})
 	n.must(&command.PutApplication{Application: testApplication("a1")})
 	latest := providerLogin("default", "u1", "l1")
@@ -130,7 +131,9 @@ func TestAProviderEnablesAUserOnlyWithAllHerAccounts(t *testing.T) {
 	n, _ := newNodeWithUser(t)
 	isDisabledAfter := func(subject string, disabled, untilLogin bool) bool {
 		c := switchAccount("default", "u1", disabled, seconds(0))
-		c.Subject, c.UntilLogin, c.RevokeUntil = subject, untilLogin, seconds(60)
+		c.Subject = subject
+		c.UntilLogin = untilLogin
+		c.RevokeUntil = seconds(60)
 		n.must(c)
 		user, err := n.View().User("default", "u1")
 		require.NoError(t, err)

@@ -70,7 +70,8 @@ func (s step) putSigningKey(c *command.PutSigningKey) command.Result {
 		if !isReady {
 			k.KnownAt = k.GetSignsFrom()
 		}
-		k.Status, k.SignsFrom = statusActive, s.now
+		k.Status = statusActive
+		k.SignsFrom = s.now
 	}
 	s.PutSigningKey(k)
 	s.keysChanged(k.GetTenant())
@@ -127,7 +128,8 @@ func (s step) markKnown(k *state.SigningKey) command.Result {
 		return reject(command.NotReady)
 	}
 	k = cloneOf(k)
-	k.KnownAt, k.Generation = 0, s.index
+	k.KnownAt = 0
+	k.Generation = s.index
 	s.PutSigningKey(k)
 	return command.Result{Generation: s.index, Seq: s.keysChanged(k.GetTenant())}
 }
@@ -239,10 +241,12 @@ func (s step) dropSigningKey(c *command.DropSigningKey) command.Result {
 		return reject(command.NotReady) // the tenant has chosen it meanwhile
 	}
 	k = cloneOf(k)
-	k.RetiredAt, k.Generation = cmp.Or(k.GetRetiredAt(), s.now), s.index
+	k.RetiredAt = cmp.Or(k.GetRetiredAt(), s.now)
+	k.Generation = s.index
 	switch {
 	case k.GetStatus() == statusActive:
-		k.Status, k.GoneAt = statusRetired, s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
+		k.Status = statusRetired
+		k.GoneAt = s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
 		s.PutSigningKey(k)
 	case c.GetKeepSigner():
 		k.Status = statusExpired

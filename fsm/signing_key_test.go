@@ -125,7 +125,8 @@ func TestOutdatedKeyCannotLeaveSigner(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	inDevice := signingKey("k1", "ES256")
-	inDevice.Signer, inDevice.DeviceId = "hsm", []byte("id")
+	inDevice.Signer = "hsm"
+	inDevice.DeviceId = []byte("id")
 	n.must(&command.PutSigningKey{Key: inDevice})
 	n.mustReject(&command.PutSigningKey{Key: signingKey("k2", "ES256")}, command.Exists)
 	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256"), Follows: "k1"})

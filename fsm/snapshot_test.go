@@ -49,7 +49,8 @@ func fillTables(n *testNode) {
 	})
 	device, backchannel := startDevice("d1", "BCDF"), startBackchannel("b1")
 	app = n.View().Client("default", "app")
-	device.Request.ClientGeneration, backchannel.Request.ClientGeneration = app.GetGeneration(), app.GetGeneration()
+	device.Request.ClientGeneration = app.GetGeneration()
+	backchannel.Request.ClientGeneration = app.GetGeneration()
 	n.must(device)
 	n.must(backchannel)
 	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
@@ -80,7 +81,8 @@ func fillTables(n *testNode) {
 	n.must(&command.PutServiceProvider{Provider: serviceProvider("urn:wiki")})
 	n.must(&command.PutScimSource{Source: scimSource("hr")})
 	leaver := scimUser("leaver", "leaver", true)
-	leaver.Store, leaver.StoreUser = "p1", "subject"
+	leaver.Store = "p1"
+	leaver.StoreUser = "subject"
 	n.must(&command.PutUser{User: leaver})
 	n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "app")})
 	n.must(useOf("app", app.GetCreatedAt(), "", t0))

@@ -270,7 +270,8 @@ func (s step) describeClient(ref state.ClientRef) *state.Subscriber {
 		app = cloneOf(app)
 		app.Suspended = true
 	}
-	row.Holder, row.Sandbox = app.HolderIn(ref.Tenant), key.GetKeyType() == subscription.Sandbox
+	row.Holder = app.HolderIn(ref.Tenant)
+	row.Sandbox = key.GetKeyType() == subscription.Sandbox
 	if key.GoesOnWithout(app) { // with its limits, but without the application's subscriptions
 		row.Holder = row.GetName()
 	}

@@ -34,7 +34,9 @@ func (s step) hasHolder(tenant, holder string) bool {
 // storeSubscription writes next, and ends the tokens that it no longer covers. old may be nil. It returns the number of the
 // event that tells gateways.
 func (s step) storeSubscription(old, next *state.Subscription) uint64 {
-	next.Generation, next.CreatedAt, next.UpdatedAt = s.index, s.creationTime(old, old != nil), s.now
+	next.Generation = s.index
+	next.CreatedAt = s.creationTime(old, old != nil)
+	next.UpdatedAt = s.now
 	next.ResetAt = old.GetResetAt()
 	s.PutSubscription(old, next)
 	s.revokeUncovered(old, next)

@@ -34,7 +34,9 @@ func newNodeWithAPI(t *testing.T, policy, role string) *testNode {
 	n := newBootedNode(t)
 	n.addRole("reseller")
 	user, api := testUser("u1", "alice"), closedAPI()
-	user.Roles, api.Subscription, api.SubscriptionRole = []string{"reseller"}, policy, role
+	user.Roles = []string{"reseller"}
+	api.Subscription = policy
+	api.SubscriptionRole = role
 	n.must(&command.PutUser{User: user})
 	n.must(&command.PutApplication{Application: testApplication("a1")})
 	n.must(&command.PutAPI{Api: api})
@@ -147,7 +149,8 @@ func TestGatewaysLearnTheApplicationOfAKey(t *testing.T) {
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
 	m := n.View().KeyManager("default", "okta")
 	key := applicationKey("k1", "okta", m.GetId())
-	key.KeyType, key.CheckedScopes = subscription.Sandbox, []string{"read", "pay"}
+	key.KeyType = subscription.Sandbox
+	key.CheckedScopes = []string{"read", "pay"}
 	generation := n.must(&command.PutApplicationKey{Key: key}).Generation
 	n.addRole("boss")
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay", Roles: []string{"boss"}}})

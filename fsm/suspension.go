@@ -24,7 +24,8 @@ func (s step) updateSuspension(app *state.Application) bool {
 		return isSuspended
 	}
 	next := cloneOf(app)
-	next.Suspended, next.Generation = isSuspended, s.index
+	next.Suspended = isSuspended
+	next.Generation = s.index
 	s.PutApplication(app, next)
 	keys := s.ApplicationKeys(app.GetTenant(), app.GetId())
 	s.updateOwnedByClientsOf(app.GetTenant(), app.GetId())
@@ -163,7 +164,8 @@ func (s step) unshareWithGroup(tenant, group string) {
 	s.eachApplication(tenant, state.HeldByGroup(group), func(app *state.Application) {
 		next := cloneOf(app)
 		next.Groups = slices.DeleteFunc(next.Groups, func(name string) bool { return name == group })
-		next.Generation, next.UpdatedAt = s.index, s.now
+		next.Generation = s.index
+		next.UpdatedAt = s.now
 		s.PutApplication(app, next)
 		s.noteTeamDeparturesFrom(app, next, nil)
 		s.updateSuspension(next)

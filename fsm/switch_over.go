@@ -19,7 +19,8 @@ func (s step) trackSwitchOver(old, next *state.Tenant) {
 	}
 	next.SwitchOver = &state.SwitchOver{Head: was.GetHead(), Until: until, TokensAfter: was.GetTokensAfter()}
 	if now >= state.RevocationExpiry(was.GetUntil(), 0) { // the first one, or the revocations of the last may be gone
-		next.SwitchOver.Head, next.SwitchOver.TokensAfter = s.Head(), was.GetUntil()
+		next.SwitchOver.Head = s.Head()
+		next.SwitchOver.TokensAfter = was.GetUntil()
 	}
 	for _, e := range must(s.RevocationsIn(outside.Namespace{Tenant: next.GetId()})) {
 		if !reachesFormerTokens(e) || e.GetExpiresAt() >= state.RevocationExpiry(until, 0) {

@@ -6,7 +6,9 @@ import "github.com/keyraft/keyraft/fsm/state"
 // has left and when, by which the team learns which secrets to replace.
 
 func (s step) noteTeamDeparture(d *state.TeamDeparture) {
-	d.LeftAt, d.ExpiresAt, d.Generation = s.now, s.now/1000+state.TeamDepartureRetention, s.index
+	d.LeftAt = s.now
+	d.ExpiresAt = s.now/1000 + state.TeamDepartureRetention
+	d.Generation = s.index
 	s.PutTeamDeparture(d)
 }
 

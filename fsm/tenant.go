@@ -122,7 +122,8 @@ func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 	if old.GetDeletion() != nil { // deletion is already in progress
 		if c.GetAbandon() && !old.GetDeletion().GetAbandoned() {
 			next := cloneOf(old)
-			next.Deletion.Abandoned, next.Generation = true, s.index
+			next.Deletion.Abandoned = true
+			next.Generation = s.index
 			s.PutTenant(next)
 			return command.Result{Generation: s.index}
 		}
@@ -137,7 +138,8 @@ func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 		s.noteRemovedTenant(old)
 	}
 	next := cloneOf(old)
-	next.Disabled, next.Generation = true, s.index
+	next.Disabled = true
+	next.Generation = s.index
 	next.Deletion = &state.TenantDeletion{
 		BeganAt: s.now, TokensEnd: max(c.GetTokensEnd(), state.RevocationExpiry(s.now/1000, state.DefaultLifetime)), Abandoned: c.GetAbandon(),
 	}

@@ -275,12 +275,16 @@ func TestDeletingATenantQueuesTheDeletionOfExternalClients(t *testing.T) {
 	n.must(forTenantAcme(&command.PutClient{Client: client("own")}))
 	n.must(forTenantAcme(&command.PutApplication{Application: testApplication("a1")}))
 	mapped := applicationKey("there before", "okta", manager.GetId())
-	mapped.Mapped, mapped.KeyType = true, "SANDBOX"
+	mapped.Mapped = true
+	mapped.KeyType = "SANDBOX"
 	n.must(forTenantAcme(&command.PutApplicationKey{Key: applicationKey("k1", "okta", manager.GetId())}))
 	n.must(forTenantAcme(&command.PutApplicationKey{Key: mapped}))
 	n.must(forTenantAcme(&command.PutApplication{Application: testApplication("a2")}))
 	making := applicationKey("k2", "okta", manager.GetId())
-	making.Application, making.ConsumerKey, making.State, making.Until = "a2", "", state.KeyPending, n.View().Clock()+30_000
+	making.Application = "a2"
+	making.ConsumerKey = ""
+	making.State = state.KeyPending
+	making.Until = n.View().Clock() + 30_000
 	n.must(forTenantAcme(&command.PutApplicationKey{Key: making}))
 	n.must(forTenantAcme(&command.PutApplicationKey{Key: applicationKey("own", state.ResidentKeyManager, 0)}))
 
@@ -301,7 +305,8 @@ func TestDeletingATenantQueuesTheDeletionOfExternalClients(t *testing.T) {
 	assert.True(t, now.GetDeletion().GetSettling())
 	assert.False(t, now.GetDeletion().GetAbandoned())
 	tried := cloneOf(owed[0])
-	tried.Attempts, tried.Error = 1, "unreachable"
+	tried.Attempts = 1
+	tried.Error = "unreachable"
 	n.must(&command.PutPendingChange{Change: tried, Expect: tried.GetGeneration()})
 	n.must(&command.DeleteTenant{Id: "acme", Abandon: true})
 	now = n.View().Tenant("acme")

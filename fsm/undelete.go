@@ -83,7 +83,9 @@ func (u undeletion) undeleteApplication(app *state.Application, limit uint32) co
 		}
 	}
 	next := cloneOf(app)
-	next.Owner, next.Groups, next.Shares = u.presentOwner(), u.withoutDeleted(state.RefGroup, app.GetGroups()), nil
+	next.Owner = u.presentOwner()
+	next.Groups = u.withoutDeleted(state.RefGroup, app.GetGroups())
+	next.Shares = nil
 	next.Disabled, next.Undeleted = true, app.GetUndeleted() || !app.GetDisabled()
 	if verdict := u.create(&command.PutApplication{Application: next, Limit: limit}); verdict != command.Accepted {
 		return verdict
@@ -141,7 +143,8 @@ func (u undeletion) undeleteClient(c *state.Client) command.Reject {
 
 func (u undeletion) createClient(c *state.Client) command.Reject {
 	next := cloneOf(c)
-	next.Roles, next.Groups = u.withoutDeleted(state.RefRole, c.GetRoles()), u.withoutDeleted(state.RefGroup, c.GetGroups())
+	next.Roles = u.withoutDeleted(state.RefRole, c.GetRoles())
+	next.Groups = u.withoutDeleted(state.RefGroup, c.GetGroups())
 	next.AlgChanges = nil
 	if verdict := u.create(&command.PutClient{Client: next}); verdict != command.Accepted {
 		return verdict
@@ -158,8 +161,10 @@ func (u undeletion) createClient(c *state.Client) command.Reject {
 
 func (u undeletion) undeleteUser(user *state.User) command.Reject {
 	next := cloneOf(user)
-	next.Disabled, next.DisabledBy = true, []string{state.ByAdministrator}
-	next.Roles, next.Groups = u.withoutDeleted(state.RefRole, user.GetRoles()), u.withoutDeleted(state.RefGroup, user.GetGroups())
+	next.Disabled = true
+	next.DisabledBy = []string{state.ByAdministrator}
+	next.Roles = u.withoutDeleted(state.RefRole, user.GetRoles())
+	next.Groups = u.withoutDeleted(state.RefGroup, user.GetGroups())
 	next.Groups = slices.DeleteFunc(next.Groups, func(name string) bool { // its source had no way to take her out
 		g := u.Group(user.GetTenant(), name)
 		return g.GetScim() != nil && g.GetGeneration() > u.entry.GetGeneration()
@@ -189,7 +194,8 @@ func (u undeletion) undeleteUser(user *state.User) command.Reject {
 // follow in batches.
 func (u undeletion) undeleteAPI(api *state.API) command.Result {
 	next := cloneOf(api)
-	next.Disabled, next.Owner = true, u.presentOwner()
+	next.Disabled = true
+	next.Owner = u.presentOwner()
 	u.dropMissingPlans(next)
 	// As in any API, a deleted key manager stays in the list, and counts again if it comes back.
 	next.KeyManagers = slices.DeleteFunc(next.KeyManagers, func(m *state.KeyManagerRef) bool { return !u.HasKeyManager(api.GetTenant(), m) })
@@ -197,7 +203,8 @@ func (u undeletion) undeleteAPI(api *state.API) command.Result {
 		return reject(verdict)
 	}
 	stored := cloneOf(next)
-	stored.CreatedAt, stored.KeyManagers = api.GetCreatedAt(), api.GetKeyManagers()
+	stored.CreatedAt = api.GetCreatedAt()
+	stored.KeyManagers = api.GetKeyManagers()
 	stored.ConfirmedFor = api.GetConfirmedFor()
 	stored.CopiedFrom = api.GetCopiedFrom()
 	stored.Unconfirmed = api.GetUnconfirmed()

@@ -44,7 +44,8 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
 	if old != nil {
-		next.CreatedAt, next.SessionsAfter = old.GetCreatedAt(), old.GetSessionsAfter()
+		next.CreatedAt = old.GetCreatedAt()
+		next.SessionsAfter = old.GetSessionsAfter()
 		next.SessionsHead = old.GetSessionsHead()
 	} else { // a deleted user of a directory or provider comes back with the same ID
 		next.SessionsHead, next.SessionsAfter = s.Head(), s.deletedAt(next.GetTenant(), state.DeletedUser, next.GetId())

@@ -48,7 +48,9 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 	t.Parallel()
 	n, redeem := newNodeWithCode(t)
 	generation := n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation
-	redeem.Authorization.User, redeem.Authorization.Sector, redeem.Authorization.Subject = "u1", "app.example", "pairwise"
+	redeem.Authorization.User = "u1"
+	redeem.Authorization.Sector = "app.example"
+	redeem.Authorization.Subject = "pairwise"
 	n.must(redeem)
 	off := testUser("u1", "alice")
 	off.Disabled = true

@@ -22,15 +22,18 @@ func (s step) putWebhook(c *command.PutWebhook) command.Result {
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	next.CreatedAt, next.Progress = old.GetCreatedAt(), old.GetProgress()
+	next.CreatedAt = old.GetCreatedAt()
+	next.Progress = old.GetProgress()
 	if old == nil {
 		if s.CountWebhooks(next.GetTenant()) >= state.MaxWebhooks {
 			return command.Result{Reject: command.NotReady}
 		}
 		head := s.AuditHead(next.GetTenant())
-		next.CreatedAt, next.Progress = s.now, &state.WebhookProgress{Run: s.index, Seq: head.GetSeq()}
+		next.CreatedAt = s.now
+		next.Progress = &state.WebhookProgress{Run: s.index, Seq: head.GetSeq()}
 	}
-	next.Generation, next.UpdatedAt = s.index, s.now
+	next.Generation = s.index
+	next.UpdatedAt = s.now
 	s.PutWebhook(next)
 	return command.Result{Generation: s.index}
 }
@@ -64,7 +67,10 @@ func (s step) replayWebhook(c *command.ReplayWebhook) command.Result {
 			return command.Invalid
 		}
 		p := w.GetProgress()
-		p.Run, p.Seq, p.FailingSince, p.RetryAt = s.index, max(c.GetFromSeq()-1, head.GetTrimmed()), 0, 0
+		p.Run = s.index
+		p.Seq = max(c.GetFromSeq()-1, head.GetTrimmed())
+		p.FailingSince = 0
+		p.RetryAt = 0
 		s.PutWebhook(w)
 		return command.Accepted
 	})

@@ -84,7 +84,9 @@ func newAnswerFilter(request *http.Request, credential string) answerFilter {
 func (f answerFilter) apply(response *http.Response) *http.Response {
 	isSuccess := response.StatusCode < http.StatusMultipleChoices || response.StatusCode == http.StatusNotModified
 	out := *response
-	out.Status, out.Header, out.Trailer = "", http.Header{}, nil
+	out.Status = ""
+	out.Header = http.Header{}
+	out.Trailer = nil
 	for name, values := range response.Header {
 		for _, value := range values {
 			if isPolicyHeader(name) {
@@ -101,7 +103,9 @@ func (f answerFilter) apply(response *http.Response) *http.Response {
 	if !isSuccess {
 		body := f.describeError(response)
 		_ = response.Body.Close()
-		out.Body, out.ContentLength, out.TransferEncoding = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
+		out.Body = io.NopCloser(bytes.NewReader(body))
+		out.ContentLength = int64(len(body))
+		out.TransferEncoding = nil
 		out.Header.Set("Content-Type", "application/json")
 		out.Header.Set("Content-Length", strconv.Itoa(len(body)))
 	}

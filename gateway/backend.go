@@ -79,7 +79,8 @@ func (b backend) findRedirect(r *http.Request, response *http.Response) *url.URL
 		return nil
 	}
 	target := *r.URL
-	target.Path, target.RawPath = strings.TrimSuffix(target.Path, "/"), strings.TrimSuffix(target.RawPath, "/")
+	target.Path = strings.TrimSuffix(target.Path, "/")
+	target.RawPath = strings.TrimSuffix(target.RawPath, "/")
 	return &target
 }
 

@@ -52,7 +52,8 @@ func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route core
 	hasList := api != nil && len(api.CORS.Origins) > 0
 	switch {
 	case hasList && origin != "" && isListed(api, origin):
-		c.allowed, c.cookies = origin, api.CORS.Cookies
+		c.allowed = origin
+		c.cookies = api.CORS.Cookies
 	case origin != "" && r.Header["Cookie"] == nil && p.router.IsPortalOrigin(origin):
 		c.allowed = origin
 	case !hasList:

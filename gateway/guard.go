@@ -245,7 +245,8 @@ func (g *guard) watchRequest(out *http.Request, caller *core.Identity) {
 	g.limitWait()
 	switch {
 	case g.isMCP() && len(match.IDsToCancel(g.request.MCP)) > 0:
-		g.call, g.caller = out, caller
+		g.call = out
+		g.caller = caller
 	case !g.isMCP() && out.Body != nil: // the proxy has already read the body for an MCP server
 		g.setReading(true)
 		g.upload.Store(true)

@@ -178,7 +178,10 @@ func TestExtAuthzByGRPC(t *testing.T) {
 	defer conn.Close()
 	check := func(request *authv3.AttributeContext_HttpRequest, extensions map[string]string) *authv3.CheckResponse {
 		t.Helper()
-		request.Method, request.Scheme, request.Host, request.Path = "DELETE", "https", "api.example", "/orders/5?x=1"
+		request.Method = "DELETE"
+		request.Scheme = "https"
+		request.Host = "api.example"
+		request.Path = "/orders/5?x=1"
 		resp, err := authv3.NewAuthorizationClient(conn).Check(t.Context(), &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
 			Request: &authv3.AttributeContext_Request{Http: request}, ContextExtensions: extensions,
 		}})

@@ -105,7 +105,8 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	memory := max(cmp.Or(cfg.AddressMemory, defaultAddressMemory), 2*cfg.MaxBody, 2*minModelBody)
 	p.shares = newAddressShares(int64(cmp.Or(cfg.AddressRequests, defaultAddressRequests)), memory)
 	p.router = cfg.Gateway.NewRouter(core.Backends{Allowed: cfg.AllowedBackends, Production: cfg.Backends, Sandbox: cfg.SandboxBackends})
-	p.keys, p.sandboxKeys = newKeyRing(cfg.Credentials, cfg.Backends), newKeyRing(cfg.SandboxCredentials, cfg.SandboxBackends)
+	p.keys = newKeyRing(cfg.Credentials, cfg.Backends)
+	p.sandboxKeys = newKeyRing(cfg.SandboxCredentials, cfg.SandboxBackends)
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), routingHeaders, []string{
 		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
 		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",

@@ -26,7 +26,8 @@ func (s *Server) logRefusal(in *inputs, refused *core.Refusal) string {
 	in.chooseRequestID()
 	if in.who != nil {
 		refused = new(*refused) // it may be shared
-		refused.Tenant, refused.ClientID = in.who.Tenant, in.who.ClientID
+		refused.Tenant = in.who.Tenant
+		refused.ClientID = in.who.ClientID
 	}
 	in.outcome.refusal = refused
 	in.outcome.reason = refused.Reason

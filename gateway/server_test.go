@@ -324,7 +324,8 @@ func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 	expect(get("/metrics"), 200, "keyraft_gateway_head 77\n")
 	expect(get("/metrics"), 200, `keyraft_gateway_refused_total{reason="revoked"} 3`)
 	set(func(s *core.Status) {
-		s.MaxStalenessMS, s.Nodes = 30000, []core.NodeStatus{{URL: "a"}, {URL: "b", Failures: 3}, {URL: "c", Failures: 1}}
+		s.MaxStalenessMS = 30000
+		s.Nodes = []core.NodeStatus{{URL: "a"}, {URL: "b", Failures: 3}, {URL: "c", Failures: 1}}
 	})
 	expect(get("/metrics"), 200, "keyraft_gateway_max_staleness_seconds 30\n")
 	expect(get("/metrics"), 200, "keyraft_gateway_nodes 3\n")

@@ -33,7 +33,9 @@ func newSSESession(id string, route core.Route, who *core.Identity) sseSession {
 	if who.Anonymous {
 		return s
 	}
-	s.issuer, s.subject, s.keyType = who.Issuer, who.Subject, who.KeyType
+	s.issuer = who.Issuer
+	s.subject = who.Subject
+	s.keyType = who.KeyType
 	if s.subject == "" { // a user's client may register anew for a step-up, and keep its stream
 		s.client = who.ClientID
 	}

@@ -12,7 +12,8 @@ import (
 func (s *Server) handleValidate(c *fasthttp.RequestCtx, path string) {
 	in := inputs{outcome: s.beginCheck(viaValidate)}
 	if mark, found := strings.CutPrefix(path, countedPath); found {
-		in.counted, in.isAtCounted = mark, true
+		in.counted = mark
+		in.isAtCounted = true
 	}
 	s.readHeaders(c, &in)
 	readAPIParameter(c, &in)
@@ -23,7 +24,8 @@ func (s *Server) handleValidate(c *fasthttp.RequestCtx, path string) {
 }
 
 func (s *Server) readHeaders(c *fasthttp.RequestCtx, in *inputs) {
-	in.proxy, in.forwarded = c.RemoteAddr(), &c.Request.Header
+	in.proxy = c.RemoteAddr()
+	in.forwarded = &c.Request.Header
 	in.address.server = s
 	for name, value := range c.Request.Header.All() {
 		readHeader(s, in, name, value)

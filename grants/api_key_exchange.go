@@ -30,7 +30,8 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 		return err
 	}
 	parent := &tokens.TokenInfo{}
-	parent.Application, parent.DerivedFrom = key.GetApplication(), []string{verify.KindAPIKey + ":" + key.GetId()}
+	parent.Application = key.GetApplication()
+	parent.DerivedFrom = []string{verify.KindAPIKey + ":" + key.GetId()}
 	s := &presentedToken{local: parent, audience: api.GetAudience()}
 	if !mayExchange(in.Client, s) {
 		return errNotExchangeable("subject", "is a key for an API whose audience is not among the client's token_exchange_subjects")
@@ -54,7 +55,8 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	out.Until = min(now+state.APIKeyTokenLife, cmp.Or(key.GetExpiresAt(), now+state.APIKeyTokenLife))
 	out.parents = []*verify.Claims{&parent.Claims}
 	out.markers = append(out.markers, key.Marker(), api.KeysMarker())
-	out.skipsConsent, out.apiKey = true, key
+	out.skipsConsent = true
+	out.apiKey = key
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}

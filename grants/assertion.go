@@ -384,7 +384,9 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 		out.roles = identity.MapExternalRoles(oauth.FindClaim(claims, claim), out.issuer.GetRoleMapping())
 	}
 	if out.subject == in.Client.GetId() && out.mayNameClient(in.View, out.subject) {
-		out.client, out.sub, out.ownsSub = out.subject, out.subject, true
+		out.client = out.subject
+		out.sub = out.subject
+		out.ownsSub = true
 		return nil
 	}
 	if !out.issuer.GetMapToUser() {

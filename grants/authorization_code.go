@@ -103,7 +103,8 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	out.Subject = a.GetSubject()
 	out.Scope = a.GetScope()
 	out.Grant = a.GetGrant()
-	out.Refresh, out.Offline = true, code.GetOffline()
+	out.Refresh = true
+	out.Offline = code.GetOffline()
 	out.Use = OneTime{Kind: codeKind, ID: code.GetId(), ExpiresAt: code.GetExpiresAt(), RevokeOnReuse: true}
 	out.Nonce = a.GetNonce()
 	out.head = code.GetHead()

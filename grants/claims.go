@@ -18,9 +18,11 @@ func (x *tokenRequest) describeToken() claims.Token {
 	case d.Authorization == nil || d.SubjectClient != "":
 		token.Principal = verify.PrincipalClient
 	case d.user != nil:
-		token.Principal, token.User = verify.PrincipalUser, d.user
+		token.Principal = verify.PrincipalUser
+		token.User = d.user
 	default:
-		token.Principal, token.User = verify.PrincipalWorkload, x.in.assertedUser
+		token.Principal = verify.PrincipalWorkload
+		token.User = x.in.assertedUser
 	}
 	return token
 }

@@ -91,7 +91,8 @@ func TestAProofAndAnAddressFromDifferentSourcesMustAgree(t *testing.T) {
 		assert.NoError(t, err)
 		assert.Contains(t, string(tokens.AppendObject(nil, members)), want, "asserted by an issuer")
 	}
-	user.Email, user.EmailVerified = "new@example.com", false
+	user.Email = "new@example.com"
+	user.EmailVerified = false
 	assert.Contains(t, introspect(&state.ClaimRule{Claim: "email", Source: clients.SourceAnyEmail}, proof), `"email_verified":false`)
 }
 

@@ -300,7 +300,8 @@ func (f SubjectFunc) setSubject(a *state.Authorization, in *Input, user string) 
 	if f != nil {
 		id, err = f(in.View, in.Client, user)
 	}
-	a.Subject, a.Sector = id.Subject, id.Sector
+	a.Subject = id.Subject
+	a.Sector = id.Sector
 	return err
 }
 

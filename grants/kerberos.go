@@ -56,10 +56,12 @@ func authorizeWindowsLogin(in *Input, out *Decision, login *identity.TicketLogin
 	if err = subject.setSubject(a, in, user.GetId()); err != nil {
 		return err
 	}
-	a.Provider, a.Resources = login.Realm, in.Audience
+	a.Provider = login.Realm
+	a.Resources = in.Audience
 	out.Authorization = a
 	out.Subject = a.GetSubject()
 	out.PreAuthenticated = true
-	out.Refresh, out.Offline = true, hasScope(out.Scope, "offline_access")
+	out.Refresh = true
+	out.Offline = hasScope(out.Scope, "offline_access")
 	return nil
 }

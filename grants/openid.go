@@ -43,7 +43,8 @@ func (p *Pipeline) mintIDToken(
 		return nil
 	}
 	c, grant := x.describeIDToken(), x.describeGrant()
-	c.AccessToken, grant.Expires = string(out.Token), c.Expires
+	c.AccessToken = string(out.Token)
+	grant.Expires = c.Expires
 	// A shared client can have a logout URI in one tenant, and id_token_omit_sid from its owner.
 	if client.GetIdTokenOmitSid() && client.GetFrontchannelLogoutUri() == "" && client.GetBackchannelLogoutUri() == "" {
 		grant.Session = a.GetSession() // a token exchange must still end with the session

@@ -92,7 +92,8 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 	if d.user == nil {
 		return origin, nil
 	}
-	origin.Store, origin.Provider = in.View.IdentitySourceOf(d.user), a.GetProvider()
+	origin.Store = in.View.IdentitySourceOf(d.user)
+	origin.Provider = a.GetProvider()
 	if origin.Login = a.GetProviderLogin(); origin.Login != "" { // its revocation lasts only as long as access tokens
 		if login, err := in.View.ProviderLogin(in.Tenant.GetId(), a.GetUser(), origin.Login); login == nil {
 			return origin, cmp.Or[error](err, errUserDenied.Because("the identity provider has ended the login"))

@@ -53,7 +53,9 @@ func (g password) Authorize(ctx context.Context, in *Input, out *Decision) error
 		return err
 	}
 	a.Resources = in.Audience
-	out.Authorization, out.Subject = a, a.GetSubject()
-	out.Refresh, out.Offline = true, hasScope(out.Scope, "offline_access")
+	out.Authorization = a
+	out.Subject = a.GetSubject()
+	out.Refresh = true
+	out.Offline = hasScope(out.Scope, "offline_access")
 	return nil
 }

@@ -229,8 +229,11 @@ func (p *Pipeline) authorize(
 		return err
 	}
 	x.in = Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form}
-	x.in.workload, x.in.withoutClient, x.in.namedBy = x.auth.Workload, x.withoutClient, x.namedBy
-	x.in.inOutage, x.in.isAdmitted = outage.IsActive(ctx), !policy.mayHaveRoot
+	x.in.workload = x.auth.Workload
+	x.in.withoutClient = x.withoutClient
+	x.in.namedBy = x.namedBy
+	x.in.inOutage = outage.IsActive(ctx)
+	x.in.isAdmitted = !policy.mayHaveRoot
 	if x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x); err != nil {
 		return err
 	}
@@ -331,7 +334,8 @@ func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tok
 		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient, DerivedFrom: d.accessOrigin, Application: client.GetApplication(),
 		IssuedAt: now, Expires: now + lifetime, Alg: alg,
 	}
-	x.claims.JKT, x.claims.X5T = x.in.Binding.JKT, x.in.Binding.X5T
+	x.claims.JKT = x.in.Binding.JKT
+	x.claims.X5T = x.in.Binding.X5T
 	x.claims.PlainTyp = usesPlainTyp(&x.in, d.Audience)
 	x.claims.WSO2 = client.GetAccessTokenProfile() == clients.ProfileWSO2
 	if a := d.Authorization; a != nil {
@@ -342,7 +346,8 @@ func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tok
 	}
 	x.claims.Details = d.Details
 	x.claims.Outage = x.in.inOutage
-	x.claims.Extra, x.claims.Userinfo = x.customClaims, x.userinfoClaims
+	x.claims.Extra = x.customClaims
+	x.claims.Userinfo = x.userinfoClaims
 	if d.agent != nil {
 		x.claims.IssuedID = &x.issuedID
 	}
@@ -374,8 +379,10 @@ func (p *Pipeline) mintTokens(
 	if _, err := p.cfg.View(ctx, state.Local); err != nil {
 		return clients.WrapViewError(err)
 	}
-	out.ExpiresIn, out.Scope = x.claims.Expires-x.claims.IssuedAt, d.Scope
-	out.DPoP, out.IssuedTokenType = x.claims.JKT != "", d.IssuedTokenType
+	out.ExpiresIn = x.claims.Expires - x.claims.IssuedAt
+	out.Scope = d.Scope
+	out.DPoP = x.claims.JKT != ""
+	out.IssuedTokenType = d.IssuedTokenType
 	return nil
 }
 

@@ -76,6 +76,7 @@ func (p *Pipeline) assumeLogin(x *tokenRequest, user *state.User) (err error) {
 		return err
 	}
 	token := x.describeToken()
-	d.consentedResources, d.consentedClaims = d.Audience, append(token.NeedingConsent(), in.Client.GetIdTokenClaims()...)
+	d.consentedResources = d.Audience
+	d.consentedClaims = append(token.NeedingConsent(), in.Client.GetIdTokenClaims()...)
 	return x.checkOnlyRoles(in.View, in.Client)
 }

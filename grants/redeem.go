@@ -35,7 +35,9 @@ func (p *Pipeline) mintAndCommit(ctx context.Context, x *tokenRequest, out *Resp
 	}
 	out.Final = x.out.Rotated != nil || x.out.Use.Kind != ""
 	if err := p.commitGrant(ctx, x, out); err != nil {
-		out.Token, out.Refresh, out.ID = out.Token[:0], out.Refresh[:0], out.ID[:0]
+		out.Token = out.Token[:0]
+		out.Refresh = out.Refresh[:0]
+		out.ID = out.ID[:0]
 		return err
 	}
 	if x.issuedID != "" {
@@ -48,7 +50,8 @@ func (p *Pipeline) mintAndCommit(ctx context.Context, x *tokenRequest, out *Resp
 // that a thief is noticed even while no token can be minted.
 func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Response) error {
 	d := &x.out
-	out.Refresh, out.ID = out.Refresh[:0], out.ID[:0]
+	out.Refresh = out.Refresh[:0]
+	out.ID = out.ID[:0]
 	if d.Authorization == nil {
 		return nil
 	}
@@ -124,7 +127,8 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 	a.LoginIssuer = cmp.Or(a.GetLoginIssuer(), tokens.LoginIssuer(x.in.View, x.in.Tenant.GetId()))
 	if d.Refresh && slices.Contains(client.GetGrantTypes(), string(oauth.GrantRefreshToken)) {
 		if client.GetAuthMethod() == string(oauth.AuthNone) { // bind a public client's refresh token to its key (RFC 9449 §5)
-			a.Jkt, a.X5T = x.in.Binding.JKT, x.in.Binding.X5T
+			a.Jkt = x.in.Binding.JKT
+			a.X5T = x.in.Binding.X5T
 		}
 		var err error
 		if c.Family, err = p.newRefreshFamily(x.in.View, x.in.Tenant, client, x, out); err != nil {

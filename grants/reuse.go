@@ -39,7 +39,8 @@ func (p *Pipeline) reuseOrMint(ctx context.Context, x *tokenRequest, out *Respon
 		err := p.mintAccessToken(ctx, x, out)
 		return out.Token, err
 	})
-	out.Token, x.claims.Expires = append(out.Token[:0], token...), expires
+	out.Token = append(out.Token[:0], token...)
+	x.claims.Expires = expires
 	return err
 }
 

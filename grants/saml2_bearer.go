@@ -192,8 +192,13 @@ func (x *assertion) checkApplication(in *Input) error {
 // continueSession makes the tokens for the tenant's own assertion a part of the session that it was issued in.
 func continueSession(own *federation.OwnAssertion, out *Decision) {
 	a, s := out.Authorization, own.Session
-	a.Session, a.AuthTime, a.Acr, a.Amr, a.Factors = s.GetId(), s.GetAuthTime(), s.GetAcr(), s.GetAmr(), s.GetFactors()
-	a.Provider, a.ProviderLogin = s.GetIdentityProvider(), s.GetProviderLogin()
+	a.Session = s.GetId()
+	a.AuthTime = s.GetAuthTime()
+	a.Acr = s.GetAcr()
+	a.Amr = s.GetAmr()
+	a.Factors = s.GetFactors()
+	a.Provider = s.GetIdentityProvider()
+	a.ProviderLogin = s.GetProviderLogin()
 	out.head = own.Head
 	out.markers = append(out.markers, state.ServiceProviderMarker(own.Application))
 }

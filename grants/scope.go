@@ -207,7 +207,8 @@ func remainingScope(
 		return "", nil
 	}
 	r := scopesForUser(v, tenant, client, user)
-	r.drop, r.Offer = true, findOffer(v, client, audience).scopes()
+	r.drop = true
+	r.Offer = findOffer(v, client, audience).scopes()
 	return r.decide(granted)
 }
 

@@ -93,7 +93,8 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 	out.passesOn = !isOwnWorkloadJWT(in, s)
-	out.choosesAudience, out.isHandedOver = s.audience == nil || s.isIDToken, s.client != in.Client.GetId()
+	out.choosesAudience = s.audience == nil || s.isIDToken
+	out.isHandedOver = s.client != in.Client.GetId()
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}
@@ -109,7 +110,8 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		out.outsideActor = actor.external
 	}
 	if s.local != nil {
-		out.Grant, out.Root = s.local.Grant, s.local.Root
+		out.Grant = s.local.Grant
+		out.Root = s.local.Root
 		if out.Root == "" { // stays empty for an ID token, which has no jti
 			out.Root = s.local.JTI
 		}
@@ -124,7 +126,8 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	}
 	if s.local != nil && s.isIDToken {
 		out.head = s.local.Head
-		out.Authorization.Resources, out.Authorization.SkippedConsent = s.audience, s.local.SkippedConsent
+		out.Authorization.Resources = s.audience
+		out.Authorization.SkippedConsent = s.local.SkippedConsent
 	}
 	return nil
 }

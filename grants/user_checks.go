@@ -25,7 +25,8 @@ func (p *Pipeline) checkAuthorization(
 	if a == nil {
 		return nil
 	}
-	a.Tenant, a.ClientId = tenant.GetId(), client.GetId()
+	a.Tenant = tenant.GetId()
+	a.ClientId = client.GetId()
 	if err := checkAssertingIssuer(tenant, d, seen); err != nil {
 		return err
 	}
@@ -232,7 +233,8 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 			return oauth.InvalidGrant.Withf("the user has not consented to the scope %.100s; %s", item, adviseOnConsent(client))
 		}
 	}
-	seen.Consent, d.consentedClaims = consent.GetGeneration(), consent.GetClaims()
+	seen.Consent = consent.GetGeneration()
+	d.consentedClaims = consent.GetClaims()
 	if !client.HasDocument() { // its scopes count only at the resources that the same request named
 		d.consentedResources = consent.GetResources()
 	}

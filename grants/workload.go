@@ -63,7 +63,8 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 		return errNotOwned
 	}
 	x.auth = clients.Authenticated{Client: client, View: v}
-	x.withoutClient, x.namedBy = true, verified
+	x.withoutClient = true
+	x.namedBy = verified
 	refusals.NotesOf(ctx).Client = client.GetId()
 	return nil
 }

@@ -107,7 +107,8 @@ func NoteCaller(ctx context.Context, tenant, name string, bySecret bool) {
 		return
 	}
 	x.mu.Lock()
-	x.caller, x.callerTenant = name, tenant
+	x.caller = name
+	x.callerTenant = tenant
 	c := x.httpRequest
 	x.mu.Unlock()
 	if c != nil && bySecret {

@@ -132,7 +132,8 @@ func (d *chunkedReader) readLine(limit int) ([]byte, error) {
 			return nil, errChunks
 		}
 		if d.at > 0 {
-			d.at, d.end = 0, copy(d.buf[:], have)
+			d.at = 0
+			d.end = copy(d.buf[:], have)
 		}
 		n, err := d.raw.Read(d.buf[d.end:])
 		if d.end += n; n == 0 && err != nil {

@@ -23,7 +23,8 @@ func (l lazyListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	conn := &lazyConn{Conn: c}
-	conn.read.arm, conn.write.arm = c.SetReadDeadline, c.SetWriteDeadline
+	conn.read.arm = c.SetReadDeadline
+	conn.write.arm = c.SetWriteDeadline
 	return conn, nil
 }
 

@@ -117,7 +117,8 @@ func startOn(t testing.TB, ln net.Listener, cfg httpapi.Config) *testServer {
 	cfg.Limits.IdleTimeout = cmp.Or(cfg.Limits.IdleTimeout, time.Hour)
 	srv, err := httpapi.New(cfg)
 	require.NoError(t, err)
-	s.Server, s.addr = srv, ln.Addr().String()
+	s.Server = srv
+	s.addr = ln.Addr().String()
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(ln) }()
 	t.Cleanup(func() {

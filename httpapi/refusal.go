@@ -92,10 +92,14 @@ func (p *problem) explain(filter func(string) string) string {
 func describeError(record *refusals.Record, err error) (explain explainer) {
 	var answer error
 	if p, ok := errors.AsType[*problem](err); ok {
-		record.Error, record.Cause, answer = p.code, p.detailWithField(), p
+		record.Error = p.code
+		record.Cause = p.detailWithField()
+		answer = p
 		explain = p.explain
 	} else if e, ok := errors.AsType[*oauth.Error](err); ok {
-		record.Error, record.Cause, answer = string(e.Code()), cmp.Or(e.Cause(), e.Description(), string(e.Code())), e
+		record.Error = string(e.Code())
+		record.Cause = cmp.Or(e.Cause(), e.Description(), string(e.Code()))
+		answer = e
 		explain = e.Explain
 	} else {
 		record.Cause = err.Error()

@@ -367,7 +367,8 @@ func (x *requestContext) endRequest() (reusable bool) {
 		x.cancel()
 		return false
 	}
-	x.base, x.tenantHost = nil, nil
+	x.base = nil
+	x.tenantHost = nil
 	x.outage = nil
 	return true
 }

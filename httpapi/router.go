@@ -220,7 +220,8 @@ func (r *router) findRoute(at *state.TenantHost, httpMethod, path []byte, m *mat
 }
 
 func (r *router) findRoot(httpMethod, path []byte, m *match) {
-	m.class, m.path = r.classOf(path), path
+	m.class = r.classOf(path)
+	m.path = path
 	if e := r.exact[string(path)]; e != nil {
 		m.set(e, httpMethod)
 		return
@@ -239,7 +240,8 @@ func (r *router) findTenant(httpMethod, rest []byte, m *match) {
 	} else {
 		path = rest[slash:]
 	}
-	m.class, m.path = r.classOf(path), path
+	m.class = r.classOf(path)
+	m.path = path
 	if string(rest[:slash]) == oauth.WSO2Tenant && acceptsWSO2Tenant(m.class, path) {
 		r.findRoot(httpMethod, path, m)
 		return
@@ -271,7 +273,8 @@ var wso2Operations = []byte("/keymanager-operations/")
 // findAtTenantHost looks up a path on a tenant's own host, where the tenant's routes are at the root. Routes
 // of other tenants and of the cluster do not match, except AnyHost routes.
 func (r *router) findAtTenantHost(tenant string, httpMethod, path []byte, m *match) {
-	m.class, m.path = r.classOf(path), path
+	m.class = r.classOf(path)
+	m.path = path
 	e := r.tenanted[string(path)]
 	if e == nil {
 		// AnyHost routes come first, because a tenant's pattern such as /portal/{a}/{b} would hide them.
@@ -290,7 +293,8 @@ func (r *router) findAtTenantHost(tenant string, httpMethod, path []byte, m *mat
 }
 
 func (m *match) set(e *endpoint, httpMethod []byte) {
-	m.endpoint, m.class = e, e.methods[0].route.Class
+	m.endpoint = e
+	m.class = e.methods[0].route.Class
 	if string(httpMethod) == "HEAD" {
 		httpMethod = httpMethod[:0]
 	}

@@ -47,7 +47,8 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			return nil // it was allowed before
 		}
 		if !next.FitsLimits() { // too large: drop the older consent; the user is asked again when needed
-			next.Scopes, next.ScopesWithDetails = allowed.GetScopes(), allowed.GetScopesWithDetails()
+			next.Scopes = allowed.GetScopes()
+			next.ScopesWithDetails = allowed.GetScopesWithDetails()
 			next.Resources = allowed.GetResources()
 			next.Claims = allowed.GetClaims()
 		}

@@ -195,7 +195,8 @@ func (f *Factors) ListEnrolled(v *state.View, user *state.User) (*EnrolledFactor
 		case state.KindPasskey:
 			h.Passkeys = append(h.Passkeys, c)
 		case state.KindRecovery:
-			h.Recovery, h.Codes = c, codesLeft(c)
+			h.Recovery = c
+			h.Codes = codesLeft(c)
 		}
 	}
 	return h, nil

@@ -44,7 +44,8 @@ func newFactorEnv(t testing.TB) *factorEnv {
 		Issuer: func(*state.View, string) (string, error) { return made.issuer, nil },
 	})
 	require.NoError(t, err)
-	made.Factors, made.user = f, w.mustCreateUser("alice")
+	made.Factors = f
+	made.user = w.mustCreateUser("alice")
 	return made
 }
 

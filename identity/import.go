@@ -75,7 +75,8 @@ func (f *Factors) ImportUser(
 		credentials = append(credentials, &state.Credential{Id: randomID(), Kind: state.KindTOTP, Sealed: []byte(sealed)})
 	}
 	for _, c := range credentials {
-		c.Tenant, c.User = tenant, id
+		c.Tenant = tenant
+		c.User = id
 	}
 	return u.put(ctx, record, 0, hasLogins, credentials...)
 }

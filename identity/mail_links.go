@@ -67,7 +67,8 @@ func linkState(v *state.View, user *state.User, kind LinkKind) []byte {
 // endLinks changes row so that all earlier links of the user stop working. The version never goes back, so a
 // link stays invalid when an old address returns.
 func endLinks(row *state.User) {
-	row.ResetHash, row.ResetUntil = nil, 0
+	row.ResetHash = nil
+	row.ResetUntil = 0
 	row.LinkVersion++
 }
 

@@ -190,7 +190,8 @@ func (n *NTLM) Check(ctx context.Context, s *state.UserStore) []directory.Step {
 	}
 	step := directory.Step{Step: "NTLM", OK: true, Detail: "the domain answers this node; NTLM is weak: let clients use Kerberos"}
 	if err := n.Domain.Check(ctx, s.GetTenant(), n.Name); err != nil {
-		step.OK, step.Detail = false, err.Error()
+		step.OK = false
+		step.Detail = err.Error()
 		step.Fix = "winbindd must run on this node as a member of the domain (wbinfo -t), and the server's user must be in the group winbindd_priv"
 	}
 	return []directory.Step{step}

@@ -200,8 +200,10 @@ func (u *Users) setPassword(ctx context.Context, v *state.View, tenant string, r
 }
 
 func (u *Users) setHash(row *state.User, hash string) {
-	row.Password, row.PasswordChangedAt = hash, u.cfg.Now().UnixMilli()
-	row.ResetHash, row.ResetUntil = nil, 0
+	row.Password = hash
+	row.PasswordChangedAt = u.cfg.Now().UnixMilli()
+	row.ResetHash = nil
+	row.ResetUntil = 0
 }
 
 // ChangePassword sets a password chosen by the user, which must differ from the current password. The same

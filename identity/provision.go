@@ -193,7 +193,8 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	next.Name = validText(p.Name)
 	next.GivenName = validText(p.GivenName)
 	next.FamilyName = validText(p.FamilyName)
-	next.PhoneNumber, next.Locale = validText(p.PhoneNumber), validText(p.Locale)
+	next.PhoneNumber = validText(p.PhoneNumber)
+	next.Locale = validText(p.Locale)
 	if next.PhoneNumber != before.PhoneNumber {
 		next.PhoneVerified = false
 	}
@@ -229,7 +230,9 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	row.ProvedAt = max(old.GetProvedAt(), p.ProvedAt)
 	row.Roles = slices.Concat(next.Roles, roles)
 	row.Groups = slices.Concat(next.Groups, groups)
-	row.StoreRoles, row.RoleSource, row.RolesInUserinfo = roles, p.RoleSource, p.RolesInUserinfo
+	row.StoreRoles = roles
+	row.RoleSource = p.RoleSource
+	row.RolesInUserinfo = p.RolesInUserinfo
 	row.StoreClaims = slices.Sorted(maps.Keys(p.Claims))
 	row.StoreGroups = groups
 	row.MappedRoles = nil

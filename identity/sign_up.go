@@ -111,7 +111,8 @@ func (s *Resets) SignUp(ctx context.Context, v *state.View, tenant string, link 
 	if err != nil {
 		return nil, err
 	}
-	row.Tenant, row.Id = tenant, randomID()
+	row.Tenant = tenant
+	row.Id = randomID()
 	if err := s.Users.setPassword(ctx, v, tenant, row, password); err != nil {
 		return nil, err
 	}

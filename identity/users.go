@@ -124,7 +124,8 @@ type Profile struct {
 // so slow that a user who keeps changing her record would overtake every attempt. earlier may be nil.
 func (p *Profile) Retries(earlier *Profile) {
 	if earlier != nil && earlier.hash != "" && earlier.Password == p.Password {
-		p.hash, p.isRetry = earlier.hash, true
+		p.hash = earlier.hash
+		p.isRetry = true
 	}
 }
 
@@ -206,7 +207,8 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	}
 	// A store's role or group that an administrator removes and adds again counts as locally assigned.
 	isRemoved := func(name string) bool { return !slices.Contains(p.Roles, name) }
-	u.StoreRoles, u.MappedRoles = slices.DeleteFunc(u.StoreRoles, isRemoved), slices.DeleteFunc(u.MappedRoles, isRemoved)
+	u.StoreRoles = slices.DeleteFunc(u.StoreRoles, isRemoved)
+	u.MappedRoles = slices.DeleteFunc(u.MappedRoles, isRemoved)
 	u.StoreClaims = slices.DeleteFunc(u.StoreClaims, func(name string) bool {
 		var before, after any // a missing claim stays nil
 		_, _ = json.Unmarshal(ProfileOf(old).Claims[name], &before), json.Unmarshal(p.Claims[name], &after)

@@ -119,7 +119,8 @@ func TestGrantedRolesAreToldFromExternalOnes(t *testing.T) {
 	ada.Roles = nil
 	want("the provider says it no more", w.mustProvision(ada), true, true)
 	edit()
-	ada.Roles, ada.Mapped = []string{"ops"}, true
+	ada.Roles = []string{"ops"}
+	ada.Mapped = true
 	want("by a mapping", w.mustProvision(ada), true, true)
 	ada.Mapped = false
 	want("after the mapping", w.mustProvision(ada), true, false)

@@ -277,7 +277,8 @@ func (l *life) trySettings(remedies []Settings, works func() bool) patch {
 			return map[string]any{"connection": fields}
 		}
 	}
-	l.draft, l.connector = draft, connector
+	l.draft = draft
+	l.connector = connector
 	return nil
 }
 
@@ -344,12 +345,16 @@ func (l *life) create(ctx context.Context) {
 			}
 		}
 		if errors.Is(last, ErrRefused) && !l.offersMachines() {
-			ask.GrantTypes, ask.RedirectURIs = []string{codeGrant}, []string{UnusedRedirectURI}
+			ask.GrantTypes = []string{codeGrant}
+			ask.RedirectURIs = []string{UnusedRedirectURI}
 			answer, last = l.connector.Create(ctx, ask)
 		}
 		if last == nil {
-			l.client, l.isOurs, l.asked = ask.WithAnswer(answer), true, ask.Scopes
-			l.client.ID, l.client.Secret = answer.ID, answer.Secret
+			l.client = ask.WithAnswer(answer)
+			l.isOurs = true
+			l.asked = ask.Scopes
+			l.client.ID = answer.ID
+			l.client.Secret = answer.Secret
 			remarks = append(remarks, describeAnswer(ask, l.client, answer)...)
 			if err := l.prepare(ctx, l.client); err != nil {
 				remarks = append(remarks, fmt.Sprintf("it could not give it the audience: %v", err))
@@ -379,9 +384,11 @@ func (l *life) create(ctx context.Context) {
 	f.change = patch{"registration": false}
 	switch {
 	case HasDetail(err, machineGrant):
-		f.Fix, f.change = "let new clients have "+machineGrant+" there, or remove it from grant_types", nil
+		f.Fix = "let new clients have " + machineGrant + " there, or remove it from grant_types"
+		f.change = nil
 	case isOutage(ctx, err):
-		f.Fix, f.change = "try again when the server answers, or turn registration off", nil
+		f.Fix = "try again when the server answers, or turn registration off"
+		f.change = nil
 	case l.draft.GetType() == genericType && (errors.Is(err, ErrCredentials) || HasDetail(err, "access_denied")):
 		f.Fix = "get a token for registrations from the server, and set it as the connection's initial_access_token; or turn registration off"
 	default:

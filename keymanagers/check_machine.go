@@ -181,5 +181,6 @@ func (l *life) borrowOwnToken(ctx context.Context) {
 	}
 	l.machine = newSample(l.token, own, l.asked)
 	f := l.out.last()
-	f.Fix, f.Detail = "", f.Detail+"; so Keyraft's own client stands in for a machine"
+	f.Fix = ""
+	f.Detail = f.Detail + "; so Keyraft's own client stands in for a machine"
 }

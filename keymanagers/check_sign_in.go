@@ -117,7 +117,8 @@ func (r *Registry) BeginSignIn(
 			l.published = *doc
 		}
 	}
-	t.client, t.scopes = l.client, l.chooseUserScopes()
+	t.client = l.client
+	t.scopes = l.chooseUserScopes()
 	if in.UserClientID != "" {
 		t.client = Client{ID: in.UserClientID, Secret: in.UserClientSecret}
 		if in.UserClientSecret == "" {
@@ -217,7 +218,8 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 			"no client for the sign-in could be created; run the check without one first, and save what it proposes: %v%s", err, l.removeRemains(ctx, want))}
 	}
 	t.client = want.WithAnswer(answer)
-	t.client.ID, t.client.Secret = answer.ID, answer.Secret
+	t.client.ID = answer.ID
+	t.client.Secret = answer.Secret
 	t.scopes = without(t.scopes, without([]string{"offline_access", "profile"}, want.Scopes...)...)
 	_ = l.prepare(ctx, t.client) // the step user_api shows if the audience is missing
 	return nil

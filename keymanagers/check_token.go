@@ -87,9 +87,12 @@ func (l *life) sendToken(ctx context.Context) bool {
 		l.skip(bringClient, "there is no token", StepIntrospection, stepClaims, stepGateway)
 		if !isExchanged {
 			f := l.out.last()
-			f.OK, f.Detail, f.Fix = false, "no API could be called, because the check has no token", bringClient+", or "+bringUser
+			f.OK = false
+			f.Detail = "no API could be called, because the check has no token"
+			f.Fix = bringClient + ", or " + bringUser
 			if l.draft.GetEndpoints().GetToken() == "" {
-				f.Fix, f.Command = "the server has no token endpoint, so give the check one of its tokens", l.checkAgain(tokenFlag)
+				f.Fix = "the server has no token endpoint, so give the check one of its tokens"
+				f.Command = l.checkAgain(tokenFlag)
 			}
 		}
 		return !isExchanged
@@ -137,7 +140,8 @@ func (l *life) sendToken(ctx context.Context) bool {
 	*l.out = append(*l.out, claims)
 	if !l.user.isFresh && l.user.token != "" {
 		if c := l.judge(ctx, l.draft, l.user.token).Claims; c != nil && c.ForClient { // some clients get a token only by hand
-			l.machine, l.user = l.user.sample, userTokens{}
+			l.machine = l.user.sample
+			l.user = userTokens{}
 		}
 	}
 	return true
@@ -172,8 +176,11 @@ func (l *life) doubtOwnToken(ctx context.Context, s sample, asked int) {
 	}
 
 	l.isUnproven = !isJWT(s.token) || l.draft.GetIntrospect()
-	f.OK, f.Works, f.Detail = !l.isUnproven, WorksUntested, "not tested: "+onlyOwnToken
-	f.Fix, f.Command = bringClient, l.checkAgain(clientFlags)
+	f.OK = !l.isUnproven
+	f.Works = WorksUntested
+	f.Detail = "not tested: " + onlyOwnToken
+	f.Fix = bringClient
+	f.Command = l.checkAgain(clientFlags)
 }
 
 // adviseOnToken adds to the last finding what to do about a token that no setting makes valid.
@@ -181,10 +188,12 @@ func (l *life) adviseOnToken(s sample, refusal Verdict) {
 	f := l.out.last()
 	switch {
 	case l.rivalAdvice.Fix != "":
-		f.Fix, f.Command = l.rivalAdvice.Fix, l.rivalAdvice.Command
+		f.Fix = l.rivalAdvice.Fix
+		f.Command = l.rivalAdvice.Command
 	case !isJWT(s.token) && !canIntrospect(l.connector):
 		if is[Introspector](l.connector) {
-			f.Fix, f.Command = "the token is opaque: "+setIntrospection, l.setEndpointCommand("introspect", nil)
+			f.Fix = "the token is opaque: " + setIntrospection
+			f.Command = l.setEndpointCommand("introspect", nil)
 		}
 		l.offerTrustedIssuer(l.user.idToken)
 	case refusal.Reason == gateway.WrongType, strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()):
@@ -244,7 +253,8 @@ func (l *life) findIntrospection(ctx context.Context, token string) patch {
 	if found, _ := connector.(Introspector).IntrospectToken(ctx, token); !found.Active {
 		return nil
 	}
-	l.draft, l.connector = m, connector
+	l.draft = m
+	l.connector = connector
 	return patch{"endpoints": patch{"introspect": m.Endpoints.Introspect}}
 }
 
@@ -273,7 +283,8 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 		if f.Settings = l.findIntrospection(ctx, token); f.Settings != nil {
 			f.Fix = adviceToSave(f.Settings)
 		} else if !f.OK && is[Introspector](l.connector) {
-			f.Fix, f.Command = setIntrospection, l.setEndpointCommand("introspect", nil)
+			f.Fix = setIntrospection
+			f.Command = l.setEndpointCommand("introspect", nil)
 		}
 		return *f
 	}
@@ -475,12 +486,16 @@ func (l *life) findClaims(ctx context.Context, s sample, verdict Verdict) (Verdi
 	}
 	switch {
 	case len(patch) > 0:
-		f.OK, f.Works, f.Settings = false, WorksNo, patch
+		f.OK = false
+		f.Works = WorksNo
+		f.Settings = patch
 		f.Fix = "gateways miss its client or its scopes; " + adviceToSave(patch)
 	case !hasClient(c):
-		f.Works, f.Fix = WorksNo, "no claim tells gateways the client; let the server add client_id, or subscriptions cannot work"
+		f.Works = WorksNo
+		f.Fix = "no claim tells gateways the client; let the server add client_id, or subscriptions cannot work"
 	case !hasScopes(c):
-		f.OK, f.Works = false, WorksNo
+		f.OK = false
+		f.Works = WorksNo
 		f.Fix = "gateways do not learn the scopes that were asked for; let the server add scope to its tokens, or tell them to Keyraft's client"
 	case c.Scope == "":
 		f.Fix = "the token has no scope; give the check one, to see where the server puts it"

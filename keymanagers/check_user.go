@@ -58,7 +58,8 @@ func (l *life) readUserToken(ctx context.Context) bool {
 		f := l.fail(step, adviceFor(l.user.token, first), "a gateway refuses her access token with %s", describeRefusal(first))
 		switch first.Reason {
 		case gateway.Expired, gateway.Revoked:
-			f.Fix, f.Command = "sign in again", l.checkWithUser()
+			f.Fix = "sign in again"
+			f.Command = l.checkWithUser()
 		case gateway.Inactive:
 			f.Fix = introspectAll
 		default:
@@ -229,9 +230,11 @@ func (l *life) callAsUser(ctx context.Context) {
 	l.reportCall(ctx, step, l.user.sample, call, first)
 	switch f := l.out.last(); {
 	case needsMark && !canCompare:
-		f.Fix, f.Command = "the check can propose user_marks only beside a machine's token; "+bringClient, l.checkAgain(clientFlags)
+		f.Fix = "the check can propose user_marks only beside a machine's token; " + bringClient
+		f.Command = l.checkAgain(clientFlags)
 	case asksByParameter && l.hasNewParameters() && l.judgeCall(ctx, l.user.token, call).Reason == gateway.WrongAudience:
-		f.Fix, f.Command = "her authorization request needs the token_parameters too; save them, and sign in again", l.checkWithUser()
+		f.Fix = "her authorization request needs the token_parameters too; save them, and sign in again"
+		f.Command = l.checkWithUser()
 	}
 }
 

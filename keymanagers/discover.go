@@ -49,8 +49,10 @@ type metadata struct {
 // applications call userinfo, so that stays.
 func (m *metadata) useMutualTLS(t *state.ServerTLS) {
 	if alias := m.MutualTLS; alias != nil && len(t.GetClientCertificate()) > 0 {
-		m.Token, m.Introspect = cmp.Or(alias.Token, m.Token), cmp.Or(alias.Introspect, m.Introspect)
-		m.Revoke, m.Register = cmp.Or(alias.Revoke, m.Revoke), cmp.Or(alias.Register, m.Register)
+		m.Token = cmp.Or(alias.Token, m.Token)
+		m.Introspect = cmp.Or(alias.Introspect, m.Introspect)
+		m.Revoke = cmp.Or(alias.Revoke, m.Revoke)
+		m.Register = cmp.Or(alias.Register, m.Register)
 	}
 }
 
@@ -111,11 +113,13 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 		d.KeyManager.Endpoints.DisplayRevoke = plain.Revoke
 	}
 	if m.JWKS != "" {
-		d.KeyManager.CertificatesKind, d.KeyManager.Certificates = CertificatesJWKS, m.JWKS
+		d.KeyManager.CertificatesKind = CertificatesJWKS
+		d.KeyManager.Certificates = m.JWKS
 	}
 	if m.AccessTokenIssuer != "" && m.AccessTokenIssuer != m.Issuer {
 		d.KeyManager.FurtherIssuers = []string{m.AccessTokenIssuer}
-		d.KeyManager.ClientClaims, d.KeyManager.ScopeClaims = []string{"appid", "client_id"}, []string{"scp"}
+		d.KeyManager.ClientClaims = []string{"appid", "client_id"}
+		d.KeyManager.ScopeClaims = []string{"scp"}
 	}
 	d.reviewMetadata(r, location, m)
 	return d, nil
@@ -146,7 +150,8 @@ func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
 		}
 	}
 	if e.Jwks == "" {
-		d.KeyManager.CertificatesKind, d.KeyManager.Certificates = "", ""
+		d.KeyManager.CertificatesKind = ""
+		d.KeyManager.Certificates = ""
 		d.addWarning("the server publishes no usable key set; give certificates, or turn self_validate_jwt off")
 	}
 	if d.KeyManager.Type == genericType && e.Register == "" {
@@ -225,7 +230,8 @@ func documentsOf(issuer string) []string {
 	base := strings.TrimSuffix(issuer, "/")
 	places := []string{base + openIDDocument}
 	if u, err := url.Parse(base); err == nil && u.Path != "" {
-		u.Path, u.RawPath = oauthDocument+u.Path, ""
+		u.Path = oauthDocument + u.Path
+		u.RawPath = ""
 		places = append(places, u.String())
 	}
 	return append(places, base+oauthDocument)
@@ -253,11 +259,16 @@ func addOtherDocument(ctx context.Context, client *outbound.Client, m *metadata,
 		if preferOAuth {
 			m.Register, other.Register = cmp.Or(other.Register, m.Register), m.Register
 		}
-		m.Token, m.Authorize = cmp.Or(m.Token, other.Token), cmp.Or(m.Authorize, other.Authorize)
-		m.Introspect, m.Revoke = cmp.Or(m.Introspect, other.Introspect), cmp.Or(m.Revoke, other.Revoke)
-		m.Userinfo, m.Register = cmp.Or(m.Userinfo, other.Userinfo), cmp.Or(m.Register, other.Register)
-		m.JWKS, m.MutualTLS = cmp.Or(m.JWKS, other.JWKS), cmp.Or(m.MutualTLS, other.MutualTLS)
-		m.GrantTypes, m.Scopes = union(m.GrantTypes, other.GrantTypes), union(m.Scopes, other.Scopes)
+		m.Token = cmp.Or(m.Token, other.Token)
+		m.Authorize = cmp.Or(m.Authorize, other.Authorize)
+		m.Introspect = cmp.Or(m.Introspect, other.Introspect)
+		m.Revoke = cmp.Or(m.Revoke, other.Revoke)
+		m.Userinfo = cmp.Or(m.Userinfo, other.Userinfo)
+		m.Register = cmp.Or(m.Register, other.Register)
+		m.JWKS = cmp.Or(m.JWKS, other.JWKS)
+		m.MutualTLS = cmp.Or(m.MutualTLS, other.MutualTLS)
+		m.GrantTypes = union(m.GrantTypes, other.GrantTypes)
+		m.Scopes = union(m.Scopes, other.Scopes)
 		return
 	}
 }

@@ -361,7 +361,8 @@ func ReplaceLeakedSecret(ctx context.Context, connector Connector, c Client) (ne
 		last.Management = next.Management
 	}
 	if errLast != nil { // the first new secret must not get lost
-		last.Secret, last.ExpiresAt = next.Secret, next.ExpiresAt
+		last.Secret = next.Secret
+		last.ExpiresAt = next.ExpiresAt
 	}
 	return last, IsRefused(ctx, connector, c), nil
 }

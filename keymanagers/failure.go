@@ -140,7 +140,8 @@ func (h *HTTP) statusError(c *Call, r *outbound.Request, resp *outbound.Response
 		kind, detail = ErrBadResponse, "it redirects, which is not followed; set the URL that it leads to"
 	}
 	e := h.error(c, resp.Status, kind, SanitizeMessage(detail, requestSecrets(r)))
-	e.Code, e.RetryAfter = code, retryAfter(resp)
+	e.Code = code
+	e.RetryAfter = retryAfter(resp)
 	return e
 }
 

@@ -242,7 +242,8 @@ func (k *Keys) download(ctx context.Context, v *state.View, m *state.KeyManager,
 	}
 	wait := refreshKeys
 	if err == nil {
-		s.failures, s.latest = 0, body
+		s.failures = 0
+		s.latest = body
 	} else { // exponential backoff
 		wait = min(refreshKeys, coolDown<<min(s.failures, 4))
 		s.failures++

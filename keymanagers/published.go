@@ -32,7 +32,8 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 	if m.GetName() == match.Resident {
 		out.ID = 0
 	} else {
-		out.MaxTokenLifetime, out.JWTsWithoutIss = m.TokenLifetime(), m.GetJwtsWithoutIss()
+		out.MaxTokenLifetime = m.TokenLifetime()
+		out.JWTsWithoutIss = m.GetJwtsWithoutIss()
 	}
 	out.TokenType = cmp.Or(out.TokenType, "direct")
 	if ids := settingOf(m, "client_id").GetValues(); len(ids) > 0 { // a secret setting has no Values
@@ -50,7 +51,8 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 		out.TokenHandling = append(out.TokenHandling, wire.TokenHandling{Order: int(h.GetOrder()), Kind: h.GetKind(), Value: h.GetValue()})
 	}
 	if strings.EqualFold(m.GetCertificatesKind(), "pem") {
-		out.JWKS, out.Pinned = pemToJWKS(m.GetCertificates(), m.GetSigningAlg()), true
+		out.JWKS = pemToJWKS(m.GetCertificates(), m.GetSigningAlg())
+		out.Pinned = true
 	} else if keys.GetId() == m.GetId() && len(keys.GetJwks()) > 0 {
 		out.JWKS = nameAlg(keys.GetJwks(), m.GetSigningAlg())
 	}
@@ -93,7 +95,8 @@ func pemToJWKS(text, alg string) []byte {
 // PublishedAPI converts an API record to the form sent to gateways.
 func PublishedAPI(a *state.API) wire.API {
 	out := publishedOperations(a)
-	out.Subscription, out.AssignedOnly = a.Rule(), a.GetAssignedScopes()
+	out.Subscription = a.Rule()
+	out.AssignedOnly = a.GetAssignedScopes()
 	out.Deprecation = publishedDeprecation(a)
 	if len(a.GetAllowedOrigins()) > 0 {
 		out.CORS = match.CORS{Origins: a.GetAllowedOrigins(), Cookies: a.GetAllowCookies()}
@@ -140,7 +143,8 @@ func PublishedAPIWithPlans(a *state.API, find func(tenant, name string) (*state.
 		}
 		if plan != nil {
 			out.Plans.Offered = append(out.Plans.Offered, *plan.Rule())
-			out.Plans.Default, out.Plans.Round = a.GetDefaultPlan(), state.CountRound(a, nil)
+			out.Plans.Default = a.GetDefaultPlan()
+			out.Plans.Round = state.CountRound(a, nil)
 		}
 	}
 	return out, nil
@@ -171,12 +175,14 @@ func publishedOperations(a *state.API) wire.API {
 		KeepHost: a.GetKeepHost(), TimeoutSeconds: a.GetBackendTimeout(), HasDeveloper: a.GetOwner() != "",
 	}
 	if !a.GetUnconfirmed() {
-		out.Backend.URL, out.Backend.SandboxURL = a.GetBackend(), a.GetSandboxBackend()
+		out.Backend.URL = a.GetBackend()
+		out.Backend.SandboxURL = a.GetSandboxBackend()
 	}
 	if !a.GetEveryKeyManager() {
 		out.KeyManagers = wire.KeyManagers{}
 		for _, ref := range a.GetKeyManagers() {
-			out.KeyManagers, out.KeyManagerIDs = append(out.KeyManagers, ref.GetName()), append(out.KeyManagerIDs, ref.GetId())
+			out.KeyManagers = append(out.KeyManagers, ref.GetName())
+			out.KeyManagerIDs = append(out.KeyManagerIDs, ref.GetId())
 		}
 	}
 	for _, r := range a.GetOperations() {

@@ -29,11 +29,15 @@ func ReadingOf(m *state.KeyManager, vendor Vendor) Reading {
 
 // SetReading stores a copy of r in m.
 func SetReading(m *state.KeyManager, r Reading) {
-	m.ClientClaims, m.ScopeClaims = slices.Clone(r.ClientClaims), slices.Clone(r.ScopeClaims)
-	m.UserClaims, m.SubjectClaim = slices.Clone(r.UserClaims), r.SubjectClaim
-	m.UserMarks, m.ClientMarks = slices.Clone(r.UserMarks), slices.Clone(r.ClientMarks)
+	m.ClientClaims = slices.Clone(r.ClientClaims)
+	m.ScopeClaims = slices.Clone(r.ScopeClaims)
+	m.UserClaims = slices.Clone(r.UserClaims)
+	m.SubjectClaim = r.SubjectClaim
+	m.UserMarks = slices.Clone(r.UserMarks)
+	m.ClientMarks = slices.Clone(r.ClientMarks)
 	m.AccessTokenMarks = slices.Clone(r.AccessTokenMarks)
-	m.DefaultAudience, m.FixedTokenLifetime = slices.Clone(r.DefaultAudience), r.FixedTokenLifetime
+	m.DefaultAudience = slices.Clone(r.DefaultAudience)
+	m.FixedTokenLifetime = r.FixedTokenLifetime
 }
 
 // checkReading fills in the connector's values, so that the record says in full how its tokens are read, and checks the result.

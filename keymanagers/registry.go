@@ -136,7 +136,8 @@ func (r *Registry) residentManager(v *state.View, tenant string, row *state.KeyM
 		m.Issuer = issuer
 		m.WellKnownUrl = issuer + "/.well-known/openid-configuration"
 		m.Endpoints = residentEndpoints(issuer)
-		m.CertificatesKind, m.Certificates = CertificatesJWKS, m.Endpoints.Jwks
+		m.CertificatesKind = CertificatesJWKS
+		m.Certificates = m.Endpoints.Jwks
 	}
 	return m
 }

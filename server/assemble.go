@@ -271,7 +271,8 @@ func (s *Services) buildKeys() error {
 	ring := s.node.Keyring()
 	s.ClusterKeys = tokens.NewClusterKeys(ring)
 	s.SigningKeys = tokens.NewSigningKeys(ring)
-	s.SigningKeys.Signers, s.SigningKeys.OpenSSL = s.cfg.signers, s.cfg.openssl
+	s.SigningKeys.Signers = s.cfg.signers
+	s.SigningKeys.OpenSSL = s.cfg.openssl
 	s.DeviceSweeper = &tokens.DeviceSweeper{View: s.View, Signers: s.cfg.signers}
 	s.Sealer = tokens.NewSealer(s.ClusterKeys, tokens.KeyCode)
 	s.storageSealer = s.Sealer.ForStorage()

@@ -87,7 +87,8 @@ func startInMemory(b *testing.B) (open func(*memoryConn)) {
 	require.NoError(b, err)
 	l := &memoryListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	out := make(firstLine, 1)
-	cfg.Stdout, cfg.Stderr = out, io.Discard
+	cfg.Stdout = out
+	cfg.Stderr = io.Discard
 	cfg.Hooks.Listen = func(string) (net.Listener, error) { return l, nil }
 	s, err := New(b.Context(), cfg)
 	require.NoError(b, err)

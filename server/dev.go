@@ -22,7 +22,8 @@ func (s *Server) seedDev(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("create the demo client: %w", err)
 		}
-		s.creds.ClientID, s.creds.ClientSecret = id, secret
+		s.creds.ClientID = id
+		s.creds.ClientSecret = secret
 		if err := s.saveDev(); err != nil {
 			return err
 		}
@@ -84,7 +85,8 @@ func (s *Server) demoGateway(ctx context.Context, creds *credentials) error {
 	if err != nil {
 		return err
 	}
-	creds.GatewayID, creds.GatewayCredential = state.DevGateway, secret
+	creds.GatewayID = state.DevGateway
+	creds.GatewayCredential = secret
 	creds.GossipKey = base64.StdEncoding.EncodeToString(gossip)
 	return nil
 }

@@ -93,8 +93,13 @@ func (s *Services) fork(
 		return nil, err
 	}
 	cfg := s.cfg
-	cfg.forkOf, cfg.log, cfg.Data = s, slog.New(slog.DiscardHandler), ""
-	cfg.signers, cfg.openssl, cfg.Keys.DefaultSigner, cfg.Vendors = nil, nil, "", withoutCalls(cfg.Vendors)
+	cfg.forkOf = s
+	cfg.log = slog.New(slog.DiscardHandler)
+	cfg.Data = ""
+	cfg.signers = nil
+	cfg.openssl = nil
+	cfg.Keys.DefaultSigner = ""
+	cfg.Vendors = withoutCalls(cfg.Vendors)
 	forked, err := Assemble(node, cfg)
 	if err != nil {
 		return nil, errors.Join(err, node.snapshot.Close())
@@ -102,7 +107,8 @@ func (s *Services) fork(
 	forked.DPoP = s.DPoP // a proof must not work both here and in a real request
 	forked.SigningKeys.EnsureKey = nil
 	deps := forked.AdminDeps(operations, origins)
-	deps.Gateways.Receipt, deps.DryRuns.IsInFork = confirmNothing, true
+	deps.Gateways.Receipt = confirmNothing
+	deps.DryRuns.IsInFork = true
 	adminRoutes, err1 := adminapi.Routes(deps)
 	devDeps := forked.developerDeps()
 	devDeps.Receipt = confirmNothing

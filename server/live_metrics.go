@@ -69,7 +69,8 @@ func histogramTimes(h *dto.Histogram) adminapi.Histogram {
 	t := adminapi.Histogram{All: h.GetSampleCount()}
 	for _, b := range h.GetBucket() {
 		if !math.IsInf(b.GetUpperBound(), 1) {
-			t.Bounds, t.Counts = append(t.Bounds, b.GetUpperBound()), append(t.Counts, b.GetCumulativeCount())
+			t.Bounds = append(t.Bounds, b.GetUpperBound())
+			t.Counts = append(t.Counts, b.GetCumulativeCount())
 		}
 	}
 	return t

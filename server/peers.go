@@ -84,7 +84,8 @@ func (c *Config) newNode(ctx context.Context) (*Server, error) {
 			return s, err
 		}
 		c.log.Warn("the join token of a peer has ended, so this node asks for another")
-		c.Join, c.JoinToken = "", ""
+		c.Join = ""
+		c.JoinToken = ""
 		time.Sleep(peerPollInterval)
 		if err := c.chooseFirstStart(ctx); err != nil {
 			return nil, err
@@ -249,7 +250,8 @@ type peerClient struct {
 func (p peerClient) ask(ctx context.Context, peer, challenge string) (peerproof.Answer, error) {
 	q := peerproof.Question{Challenge: challenge}
 	if challenge != "" {
-		q.Ticket, q.NodeID = p.ticket, p.nodeID
+		q.Ticket = p.ticket
+		q.NodeID = p.nodeID
 	}
 	a, err := p.exchange(ctx, peer, q)
 	if a.Refusal != "" {
@@ -260,7 +262,8 @@ func (p peerClient) ask(ctx context.Context, peer, challenge string) (peerproof.
 
 // exchange is like ask, but sends any question and accepts a refusal.
 func (p peerClient) exchange(ctx context.Context, peer string, q peerproof.Question) (peerproof.Answer, error) {
-	q.Nonce, q.Node = rand.Text(), p.self
+	q.Nonce = rand.Text()
+	q.Node = p.self
 	sealed, err := p.keys.SealQuestion(q)
 	if err != nil {
 		return peerproof.Answer{}, err

@@ -351,7 +351,9 @@ func TestAPeerAsksAgainIfItsJoinTokenHasEnded(t *testing.T) {
 		require.NoError(t, l.Close())
 	}
 	first, second := newPeerConfig(t, addresses[0], addresses...), newPeerConfig(t, addresses[1], addresses...)
-	first.APIAddr, second.APIAddr, first.Bootstrap = addresses[0], addresses[1], true
+	first.APIAddr = addresses[0]
+	second.APIAddr = addresses[1]
+	first.Bootstrap = true
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()

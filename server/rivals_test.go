@@ -59,7 +59,8 @@ func TestANodeThatBootstrapsAloneWaitsToBeFound(t *testing.T) {
 		// Without a join secret these nodes ask nobody, so only the wait can hold them back.
 		start := func(bootstrap bool, peers ...string) *Server {
 			s := &Server{rivals: &rivals{}}
-			s.cfg.Bootstrap, s.cfg.Peers = bootstrap, peers
+			s.cfg.Bootstrap = bootstrap
+			s.cfg.Peers = peers
 			go s.watchPeers(t.Context())
 			synctest.Wait()
 			return s

@@ -301,7 +301,8 @@ func (s *Server) startNode(ctx context.Context) error {
 	if err != nil {
 		return s.inUse(err)
 	}
-	s.node, s.keys = node, node.Keyring()
+	s.node = node
+	s.keys = node.Keyring()
 	s.reg.MustRegister(node.NewCollector())
 	return nil
 }

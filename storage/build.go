@@ -153,7 +153,8 @@ func (w *tableWriter) write(key, value []byte) error {
 	if w.any && bytes.Compare(key, w.last) <= 0 {
 		return errors.New("a row is not above the one before it; the stream is damaged or was made wrongly")
 	}
-	w.any, w.last = true, append(w.last[:0], key...)
+	w.any = true
+	w.last = append(w.last[:0], key...)
 	if w.table == nil {
 		if err := w.openTable(); err != nil {
 			return err

@@ -179,7 +179,8 @@ func (b *pebbleBatch) index() error {
 		return errors.Join(fmt.Errorf("index the batch: %w", err), indexed.Close())
 	}
 	old := b.batch
-	b.reader, b.batch = indexed, indexed
+	b.reader = indexed
+	b.batch = indexed
 	return old.Close()
 }
 

@@ -311,7 +311,9 @@ func TestHeld(t *testing.T) {
 	}
 	for _, tt := range tests { // order matters, because one case is a replay
 		t.Run(tt.name, func(t *testing.T) {
-			tt.shown.Token, tt.shown.Method, tt.shown.URL = token, "GET", url
+			tt.shown.Token = token
+			tt.shown.Method = "GET"
+			tt.shown.URL = url
 			nonce, err := h.nodes["n1"].CheckPossession(context.Background(), h.view(), &tt.s, &tt.shown)
 			assert.Equal(t, tt.shown.Proof != "", nonce != "", "nonce %q for the proof %q", nonce, tt.shown.Proof)
 			if tt.err == "" {

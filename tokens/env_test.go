@@ -26,7 +26,8 @@ func newTestEnv(t testing.TB) *testEnv {
 	t.Helper()
 	w := new(testEnv)
 	w.Node = testnode.New(t, testnode.Options{Before: w.beforePropose})
-	w.ring, w.clock = w.Ring, &w.Clock
+	w.ring = w.Ring
+	w.clock = &w.Clock
 	return w
 }
 

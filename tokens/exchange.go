@@ -72,10 +72,15 @@ func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*Toke
 	if login == nil {
 		return nil, err
 	}
-	c.Epoch, c.Head, c.Grant, c.DerivedFrom = login.Epoch, login.Head, login.Grant, login.DerivedFrom
+	c.Epoch = login.Epoch
+	c.Head = login.Head
+	c.Grant = login.Grant
+	c.DerivedFrom = login.DerivedFrom
 	c.AddTarget(verify.KindGrant, grantOfIDToken(c.JTI))
 	c.JTI = ""
-	c.Scope, c.Resources, c.SkippedConsent = login.Scope, login.Resources, login.SkippedConsent
+	c.Scope = login.Scope
+	c.Resources = login.Resources
+	c.SkippedConsent = login.SkippedConsent
 	c.JKT, c.X5T, c.Bound = login.JKT, login.X5T, login.JKT != "" || login.X5T != ""
 	c.SessionID = cmp.Or(c.SessionID, login.Session)
 	client := v.Client(tenant, c.Audience[0])

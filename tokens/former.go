@@ -109,7 +109,8 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	_ = json.Unmarshal([]byte(original.Raw), &told) // a claim of another form names nobody
 	subject, isClient := c.Subject, c.Subject == "" || c.Subject == c.ClientID || told.Kind == "APPLICATION"
 	if isClient {
-		c.Subject, c.Grant = c.ClientID, c.JTI
+		c.Subject = c.ClientID
+		c.Grant = c.JTI
 		c.AddName(verify.KindSubject, subject)
 		addMarker(state.AnyNeed.MarkerOf(c.ClientID))
 		return nil

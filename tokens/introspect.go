@@ -380,7 +380,8 @@ func (i *Introspector) findJWT(v *state.View, orElse, token string, now int64, g
 	if t.Check(verify.Expect{Type: oauth.TypAccessToken, Own: true, Now: now}) != nil || now >= t.Claims.Expires {
 		return true, false, nil
 	}
-	g.token, g.size = ownToken{tenant: tenant, claims: t.Claims}, len(t.Claims.Raw)
+	g.token = ownToken{tenant: tenant, claims: t.Claims}
+	g.size = len(t.Claims.Raw)
 	return true, true, nil
 }
 
@@ -406,7 +407,8 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 		return true, false, nil
 	}
 	t := v.Tenant(row.GetTenant())
-	g.size, g.since = proto.Size(row), t.GetCreatedAt()
+	g.size = proto.Size(row)
+	g.since = t.GetCreatedAt()
 	g.token = ownToken{tenant: row.GetTenant(), claims: verify.Claims{
 		Issuer: row.GetIssuer(), Subject: row.GetSubject(), ClientID: row.GetClientId(), JTI: row.GetId(),
 		Audience: row.GetAudience(), Scope: row.GetScope(), IssuedAt: row.GetIssuedAt(), Expires: row.GetExpiresAt(),

@@ -112,13 +112,15 @@ func (j *KeyJob) Run(ctx context.Context) error {
 	if isIdle && !j.haveKeysChanged(v) {
 		return nil
 	}
-	j.idleUntil, j.head = 0, v.Head()
+	j.idleUntil = 0
+	j.head = v.Head()
 	before := v.Index()
 	if err := j.run(ctx, v); err != nil {
 		return err
 	}
 	if v, err = j.cfg.View(ctx, state.Stale); err == nil && v.Index() == before {
-		j.idleUntil, j.epoch = min(now+scanInterval, max(j.nextStep(v, now), now)), v.Epoch()
+		j.idleUntil = min(now+scanInterval, max(j.nextStep(v, now), now))
+		j.epoch = v.Epoch()
 	}
 	return err
 }

@@ -170,7 +170,8 @@ func TestKeyJobConfigRefusals(t *testing.T) {
 	_, err := tokens.NewKeyJob(good)
 	require.NoError(t, err)
 	short := good
-	short.Rotation, short.CacheFor = time.Minute, time.Hour
+	short.Rotation = time.Minute
+	short.CacheFor = time.Hour
 	negative := good
 	negative.Lead = -1
 	for name, cfg := range map[string]tokens.KeyJobConfig{"nothing": {}, "a rotation shorter than the cache": short, "a negative lead": negative} {

@@ -204,7 +204,8 @@ func (j *KeyJob) dropExpiredKeys(ctx context.Context, p *keyPlan, alg string) er
 
 // drop proposes c for the key k. It is no error if the key has changed meanwhile.
 func (j *KeyJob) drop(ctx context.Context, k *state.SigningKey, c *command.DropSigningKey) error {
-	c.Tenant, c.Id = k.GetTenant(), k.GetId()
+	c.Tenant = k.GetTenant()
+	c.Id = k.GetId()
 	err := j.cfg.Propose.Commit(ctx, c)
 	if err != nil && !errors.Is(err, command.NotFound) && !errors.Is(err, command.NotReady) {
 		return fmt.Errorf("drop signing key %s: %w", k.GetId(), err)

@@ -165,7 +165,9 @@ func (d *DeviceSweeper) sweepDevice(ctx context.Context, name string, s signers.
 	}
 	// A key may have been in use while another node was the leader, so its hour starts again.
 	if term := v.Applied().Term; d.unusedSince == nil || d.term != term || d.epoch != v.Epoch() {
-		d.unusedSince, d.term, d.epoch = map[string]map[string]time.Time{}, term, v.Epoch()
+		d.unusedSince = map[string]map[string]time.Time{}
+		d.term = term
+		d.epoch = v.Epoch()
 	}
 	needed := map[string]bool{} // of all signers, because two names may stand for one device
 	for _, row := range v.SigningKeys("") {

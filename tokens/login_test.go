@@ -38,8 +38,15 @@ func TestIntrospectionReturnsLoginClaims(t *testing.T) {
 		if tt.name != "a client's own token" && tt.name != clientNamedAsUser {
 			c.Grant = tokens.NewGrantID() // as each grant with a user has
 		}
-		c.Subject, c.JKT, c.X5T, c.AuthTime, c.ACR, c.AMR = tt.subject, tt.jkt, tt.x5t, 1_700_000_000, "2", []string{"pwd", "otp"}
-		c.Act, c.Details, c.Userinfo = []byte(`{"sub":"svc"}`), []byte(`[{"type":"pay"}]`), []string{"email"}
+		c.Subject = tt.subject
+		c.JKT = tt.jkt
+		c.X5T = tt.x5t
+		c.AuthTime = 1_700_000_000
+		c.ACR = "2"
+		c.AMR = []string{"pwd", "otp"}
+		c.Act = []byte(`{"sub":"svc"}`)
+		c.Details = []byte(`[{"type":"pay"}]`)
+		c.Userinfo = []string{"email"}
 		opaque, err := k.opaque.AppendToken(t.Context(), nil, k.view(), tenant, client, c)
 		require.NoError(t, err)
 		for form, token := range map[string]string{"jwt": k.mustMintJWT(t, c), "opaque": string(opaque)} {

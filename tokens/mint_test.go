@@ -45,7 +45,10 @@ func newTokenEnv(t testing.TB, rotation tokens.KeyJobConfig) *tokenEnv {
 	k.opaque, errs[1] = tokens.NewOpaque(k.minter, k.shared, w.Propose)
 	k.intro, errs[2] = tokens.NewIntrospector(tokens.IntrospectorConfig{Signing: k.keys, Shared: k.shared, Now: w.now})
 	k.revoke, errs[3] = tokens.NewRevoker(k.intro, w.View, w.Propose)
-	rotation.View, rotation.Propose, rotation.Ring, rotation.Now = w.View, w.Propose, w.ring, w.now
+	rotation.View = w.View
+	rotation.Propose = w.Propose
+	rotation.Ring = w.ring
+	rotation.Now = w.now
 	rotation.RSAKeys = testkey.GenerateRSA
 	k.job, errs[4] = tokens.NewKeyJob(rotation)
 	require.NoError(t, errors.Join(errs[:]...))
@@ -103,7 +106,9 @@ func TestMintedTokensVerifyWithAnotherLibrary(t *testing.T) {
 		t.Run(alg, func(t *testing.T) {
 			t.Parallel()
 			c := k.claims("orders")
-			c.Alg, c.Application, c.Subject = alg, "shop", "a\"b\\c\n\u00e9\x01</x>"
+			c.Alg = alg
+			c.Application = "shop"
+			c.Subject = "a\"b\\c\n\u00e9\x01</x>"
 			for range 20 { // the width of an ECDSA signature's parts varies
 				token := k.mustMintJWT(t, c)
 				parsed, err := jwt.ParseSigned(token, []jose.SignatureAlgorithm{jose.SignatureAlgorithm(alg)})
@@ -150,7 +155,8 @@ func TestSeveralAudiencesAreAnArray(t *testing.T) {
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
 	k.addKeys(t, "EdDSA")
 	c := k.claims("orders")
-	c.Alg, c.Audience = "EdDSA", []string{"a", "b"}
+	c.Alg = "EdDSA"
+	c.Audience = []string{"a", "b"}
 	parsed, err := verify.Parse(k.mustMintJWT(t, c))
 	require.NoError(t, err)
 	assert.Equal(t, "a b", strings.Join(parsed.Claims.Audience, " "))

@@ -27,7 +27,8 @@ func PlanReseal(ring *seal.Keyring, v *state.View) (commands []*command.ResealKe
 			commands, last = append(commands, last), &command.ResealKeys{}
 		}
 		previous := sha256.Sum256(sealed)
-		k.Previous, k.Sealed = previous[:], fresh
+		k.Previous = previous[:]
+		k.Sealed = fresh
 		last.Keys = append(last.Keys, k)
 	}
 	for _, k := range v.AllClusterKeys() {

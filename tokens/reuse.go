@@ -122,7 +122,8 @@ func (r *Reusable) identify(ctx context.Context, g *Granted) (key [sha256.Size]b
 	if err != nil {
 		return key, "", err
 	}
-	c.IssuedAt, c.Expires = 0, 0
+	c.IssuedAt = 0
+	c.Expires = 0
 	if strings.Contains(c.Scope, " ") { // the order means nothing (RFC 6749 §3.3)
 		c.Scope = strings.Join(slices.Sorted(strings.FieldsSeq(c.Scope)), " ")
 	}

@@ -155,7 +155,8 @@ func Convert(document string, standInsFor func(Heading) map[string]string) (*Res
 	switch root := c.root; {
 	case root.has("openapi"), root.has("swagger"):
 		c.convertOpenAPI()
-		c.source, c.sourceOperations = root.node, c.operations
+		c.source = root.node
+		c.sourceOperations = c.operations
 	case root.has("data") && strings.EqualFold(root.get("type").text(), "api"):
 		c.convertProject(root.get("data"))
 	default:

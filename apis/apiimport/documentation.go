@@ -134,7 +134,8 @@ func describeOperations(root *yaml.Node, operations []operation) OperationDocs {
 	for _, o := range operations {
 		key := keyOf(o.method, o.path)
 		if _, isKnown := docs[key]; !isKnown {
-			o.at.reader, o.item.reader = side, side
+			o.at.reader = side
+			o.item.reader = side
 			docs[key] = describeOperation(o.at.follow(), o.item)
 		}
 	}

@@ -177,7 +177,8 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 		switch _, ownBase := readServers(servers); {
 		case len(servers.items()) == 0:
 		case match.IsBelow(ownBase, base):
-			o.path, o.meant = ownBase[len(base):]+o.path, ownBase[len(base):]+o.meant
+			o.path = ownBase[len(base):] + o.path
+			o.meant = ownBase[len(base):] + o.meant
 		default:
 			servers.note("this server lies outside the API's context, so the operation is closed")
 			o.rule = rule{}

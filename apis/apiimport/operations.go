@@ -274,7 +274,8 @@ func (o operation) toOperation() match.Operation {
 	switch o.sets = ofAll; {
 	case len(ofUsers) == 0:
 	case len(ofAll) == 0:
-		o.sets, out.UsersOnly = ofUsers, true
+		o.sets = ofUsers
+		out.UsersOnly = true
 	default:
 		o.at.note("an operation is either for users only or for all, so this one loses the alternatives that only users can meet; to keep them for all, use the option schemes NAME=")
 	}

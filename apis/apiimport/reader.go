@@ -142,9 +142,11 @@ func parseJSON(document string) (*yaml.Node, *Note) {
 		case 'n':
 			node.Tag = "!!null"
 		case '0':
-			node.Tag, node.Value = "!!float", token.String()
+			node.Tag = "!!float"
+			node.Value = token.String()
 		case 't', 'f':
-			node.Tag, node.Value = "!!bool", token.String()
+			node.Tag = "!!bool"
+			node.Value = token.String()
 		default:
 			node.Value = token.String()
 		}
@@ -180,7 +182,8 @@ func (v value) spend(work int) bool {
 }
 
 func (v value) child(node *yaml.Node, step string) value {
-	v.node, v.place = nil, strings.TrimPrefix(v.place+shorten(step, maxName), ".")
+	v.node = nil
+	v.place = strings.TrimPrefix(v.place+shorten(step, maxName), ".")
 	if node == nil {
 		return v
 	}

@@ -147,7 +147,8 @@ func (s *Service) NoticesOf(v *state.View, key *Key) (n Notices) {
 		}
 	}
 	if needs, err := s.findNeeds(v, s.keyManagerOf(v, k), k); err == nil && k.HasClient() {
-		n.Missing, n.SubscribedScopes = needs.missingIn(k), intersect(needs.scopes, k.GetPreparedScopes())
+		n.Missing = needs.missingIn(k)
+		n.SubscribedScopes = intersect(needs.scopes, k.GetPreparedScopes())
 	}
 	vendor, _ := s.cfg.Registry.Vendor(s.keyManagerOf(v, k).GetType())
 	if vendor.IgnoresGrantTypes {

@@ -566,7 +566,8 @@ func (s *Service) remove(ctx context.Context, v *state.View, dev *Developer, c *
 		}
 	}
 
-	c.Tenant, c.ByDeveloper = dev.Tenant, !dev.Admin
+	c.Tenant = dev.Tenant
+	c.ByDeveloper = !dev.Admin
 	err = s.cfg.Propose.Commit(ctx, c)
 	if errors.Is(err, command.Disabled) {
 		return &Refused{CodeForbidden, "an API has blocked this application, so only an administrator can delete it; you can delete its keys"}

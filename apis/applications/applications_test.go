@@ -420,7 +420,8 @@ func TestReconcileTakesNoNewKeyForAnOrphan(t *testing.T) {
 
 	// The leader detects differences a day after the last check, but does not repair them.
 	for _, c := range s.clients {
-		c.ID, c.Name = "stray", c.Name+"gone"
+		c.ID = "stray"
+		c.Name = c.Name + "gone"
 		s.clients = map[string]keymanagers.Client{c.ID: c}
 	}
 	for _, pause := range []time.Duration{0, time.Minute, time.Hour, time.Minute} {

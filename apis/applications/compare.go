@@ -42,7 +42,8 @@ func (s *Service) CollectMetrics(v *state.View) (f Metrics) {
 		}
 	}
 	if c := s.compared.Load(); c != nil {
-		f.OnlyHere, f.OnlyThere = c.onlyHere, c.onlyThere
+		f.OnlyHere = c.onlyHere
+		f.OnlyThere = c.onlyThere
 	}
 	return f
 }
@@ -79,7 +80,8 @@ func (s *Service) RunCompare(ctx context.Context) error {
 				onlyThere++
 			}
 		}
-		next.onlyHere, next.onlyThere = next.onlyHere+onlyHere, next.onlyThere+onlyThere
+		next.onlyHere = next.onlyHere + onlyHere
+		next.onlyThere = next.onlyThere + onlyThere
 		if err != nil || len(found) > 0 {
 			s.cfg.Log.Warn("a key manager and the keys here differ; see keyraft application reconcile",
 				slog.String("tenant", m.GetTenant()), slog.String("key_manager", m.GetName()), slog.Int("only_here",

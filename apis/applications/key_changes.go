@@ -173,7 +173,9 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	if err != nil {
 		return nil, &KeyError{r.manager.GetName(), k, err}
 	}
-	next.Sealed, next.SecretExpiresAt, next.Until = k.GetSealed(), k.GetSecretExpiresAt(), remainingLock()
+	next.Sealed = k.GetSealed()
+	next.SecretExpiresAt = k.GetSecretExpiresAt()
+	next.Until = remainingLock()
 	next.SecretReplacedAt = k.GetSecretReplacedAt()
 	warnings := takeAnswer(next, client)
 	stored, err := s.storeKey(ctx, next, k.GetGeneration())
@@ -298,7 +300,8 @@ func (s *Service) issueSecret(
 				k := s.storeCredentials(ctx, v, r.key, secrets, keymanagers.Client{Management: client.Management})
 				return nil, &KeyError{r.manager.GetName(), k, err}
 			}
-			next.SecretExpiresAt, next.SecretReplacedAt = expiryOf(client), s.cfg.Now().UnixMilli()
+			next.SecretExpiresAt = expiryOf(client)
+			next.SecretReplacedAt = s.cfg.Now().UnixMilli()
 		}
 		sent := *secrets
 		if r.key.GetKeyManagerId() != 0 {
@@ -314,8 +317,10 @@ func (s *Service) issueSecret(
 		}
 		if r.key.GetKeyManagerId() != 0 {
 			secrets.New = client.Secret.Reveal()
-			secrets.Shown, secrets.Unasked = false, false
-			secrets.By, secrets.Body = by, body
+			secrets.Shown = false
+			secrets.Unasked = false
+			secrets.By = by
+			secrets.Body = body
 			secrets.EndedOld = endedOld
 		}
 		if err := s.sealSecrets(v, next, secrets); err != nil {

@@ -50,7 +50,8 @@ func newKeyFixture(t *testing.T) *keyFixture {
 	in := &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production}
 	key, err := f.apps.MapKey(t.Context(), f.view(), f.admin, app, in, "orders", "")
 	require.NoError(t, err)
-	f.app, f.key = app, key.GetId()
+	f.app = app
+	f.key = key.GetId()
 	return f
 }
 
@@ -76,7 +77,8 @@ func TestKeyStaysLockedAfterAnUnansweredWrite(t *testing.T) {
 				require.ErrorIs(t, f.update(), keymanagers.ErrUnreachable)
 				require.Empty(t, f.view().PendingChanges(""), "an update is not queued")
 
-				f.server.updateErr, f.server.losesAnswer = secondAttempt, true
+				f.server.updateErr = secondAttempt
+				f.server.losesAnswer = true
 				require.NotErrorIs(t, write(f), applications.ErrKeyBusy, "slow work alone leaves no lock")
 				f.server.updateErr = nil
 				f.node.AdvanceClock(19 * time.Second)
@@ -118,7 +120,8 @@ func TestNewKeyStaysLockedAfterAnUnansweredCreation(t *testing.T) {
 	key, err := f.apps.GenerateKey(t.Context(), f.view(), f.admin, app, in)
 	require.NoError(t, err)
 
-	f.app, f.key = app, key.GetId()
+	f.app = app
+	f.key = key.GetId()
 	require.ErrorIs(t, f.update(), applications.ErrKeyBusy)
 	f.node.AdvanceClock(20 * time.Second)
 	require.NoError(t, f.update())

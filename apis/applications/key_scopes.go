@@ -16,7 +16,8 @@ import (
 func holderOf(v *state.View, app *state.Application, key policy.Key) (*policy.Holder, error) {
 	tenant := v.Tenant(app.GetTenant())
 	owner, err := v.User(app.GetTenant(), app.GetOwner())
-	key.Application, key.Owner = app, owner
+	key.Application = app
+	key.Owner = owner
 	return new(policy.ForKey(v, tenant, key)), err
 }
 

@@ -164,10 +164,14 @@ func (s *Service) replaceCredentials(
 	isNew := answer.Secret != "" && secrets.Secret == sent.Secret
 	if isNew && (mayKeepSecret(k) || sent.Secret != "") {
 		secrets.noteReplaced()
-		secrets.Secret, next.SecretExpiresAt = answer.Secret.Reveal(), expiryOf(answer)
+		secrets.Secret = answer.Secret.Reveal()
+		next.SecretExpiresAt = expiryOf(answer)
 		next.SecretReplacedAt = s.cfg.Now().UnixMilli()
 		if k.GetKeyManagerId() != 0 {
-			secrets.New, secrets.Shown, secrets.Unasked, secrets.By = secrets.Secret, false, true, ""
+			secrets.New = secrets.Secret
+			secrets.Shown = false
+			secrets.Unasked = true
+			secrets.By = ""
 		}
 		if !mayKeepSecret(k) {
 			secrets.Secret = ""

@@ -103,7 +103,8 @@ func subtractLost(vendor *keymanagers.Vendor, k *state.ApplicationKey, answer ke
 	}
 	keep(&left.GrantTypes, now.GrantTypes)
 	keep(&left.RedirectUris, now.RedirectURIs)
-	left.Scopes, left.CheckedScopes = slices.Clone(listNamedScopes(k)), slices.Clone(listNamedScopes(k))
+	left.Scopes = slices.Clone(listNamedScopes(k))
+	left.CheckedScopes = slices.Clone(listNamedScopes(k))
 	keep(&left.Scopes, now.Scopes)
 	keep(&left.CheckedScopes, scopesOf(vendor, now.Scopes, now.Settings))
 	for _, setting := range left.GetSettings() {

@@ -174,7 +174,9 @@ func builtInClient(v *state.View, k *state.ApplicationKey) *state.Client {
 func followClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey {
 	if client := builtInClient(v, k); client != nil && k.HasClient() {
 		now := builtin.Current(client, clientOf("", k, &keySecrets{}).Settings)
-		k.GrantTypes, k.RedirectUris, k.Scopes = now.GrantTypes, now.RedirectURIs, now.Scopes
+		k.GrantTypes = now.GrantTypes
+		k.RedirectUris = now.RedirectURIs
+		k.Scopes = now.Scopes
 		setSettings(k, now.Settings)
 	}
 	return k
@@ -186,7 +188,8 @@ func (s *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey
 	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister && s.cfg.Now().UnixMilli() >= k.GetUntil() {
 		k = proto.CloneOf(k)
 		k.Until = k.LockedUntil()
-		k.State, k.Error = state.KeyFailed, "creation was interrupted; repeat the request, or clean the key up"
+		k.State = state.KeyFailed
+		k.Error = "creation was interrupted; repeat the request, or clean the key up"
 	}
 	return k
 }
@@ -397,7 +400,8 @@ func (s *Service) noteInterruption(v *state.View, k *state.ApplicationKey) error
 func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settings) error {
 	k.GrantTypes = in.GrantTypes
 	k.RedirectUris = in.RedirectURIs
-	k.Scopes, k.CheckedScopes = in.Scopes, in.checked
+	k.Scopes = in.Scopes
+	k.CheckedScopes = in.checked
 	setSettings(k, settings)
 	chosen := &state.ApplicationKey{GrantTypes: k.GrantTypes, RedirectUris: k.RedirectUris, Scopes: k.Scopes, Settings: k.Settings}
 	if proto.Size(chosen) > maxChosen {
@@ -505,7 +509,9 @@ func (s *Service) register(
 	secrets.copyFrom(connector, &client)
 	if k.GetKeyManagerId() != 0 {
 		secrets.First, secrets.By = nil, "" // they were those of a lost client
-		secrets.New, secrets.Shown, secrets.Unmanaged = client.Secret.Reveal(), false, client.Unmanaged
+		secrets.New = client.Secret.Reveal()
+		secrets.Shown = false
+		secrets.Unmanaged = client.Unmanaged
 	}
 	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err

@@ -62,7 +62,8 @@ func (s *Service) findGiven(v *state.View, m *state.KeyManager, k *state.Applica
 		n.offered = append(n.offered, given...)
 		n.audiences = append(n.audiences, api.GetAudience()...)
 	}
-	n.audiences, n.offered = sortedSet(n.audiences), sortedSet(n.offered)
+	n.audiences = sortedSet(n.audiences)
+	n.offered = sortedSet(n.offered)
 	n.audiences = n.audiences[:min(len(n.audiences), maxAudiences)]
 	if !state.NarrowsKey(k.GetCheckedScopes()) {
 		for _, name := range n.offered {

@@ -108,7 +108,8 @@ func (s *Service) keepForDeletion(ctx context.Context, k *state.ApplicationKey) 
 			return command.NotFound
 		}
 		next := proto.CloneOf(e)
-		next.Key, next.NextAt = k, s.cfg.Now().UnixMilli()
+		next.Key = k
+		next.NextAt = s.cfg.Now().UnixMilli()
 		_, err = s.proposeWithNewKey(ctx, &command.PutPendingChange{Change: next, Expect: e.GetGeneration()})
 		if !errors.Is(err, command.Stale) {
 			return err

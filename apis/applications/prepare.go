@@ -183,7 +183,8 @@ func (s *Service) prepare(ctx context.Context, key *state.ApplicationKey) (*stat
 	next := proto.CloneOf(k)
 	next.PreparedScopes = intersect(n.scopes, slices.Concat(k.GetPreparedScopes(), got.scopes))
 	next.PreparedAudiences = intersect(n.audiences, slices.Concat(k.GetPreparedAudiences(), got.audiences))
-	next.PrepareError, next.Until = "", remainingLock()
+	next.PrepareError = ""
+	next.Until = remainingLock()
 	if failure != nil {
 		next.PrepareError = truncateError(failure.Error())
 	}
@@ -234,7 +235,8 @@ func (s *Service) addMissing(
 	if errors.Is(err, keymanagers.ErrRefused) && len(rest.scopes) > 0 && len(rest.audiences) > 0 {
 		seen, _ = s.inspectToken(ctx, v, r, got.scopes, rest.audiences) // a refused scope must not hide the audiences
 	}
-	got.scopes, got.audiences = slices.Concat(got.scopes, seen.scopes), seen.audiences
+	got.scopes = slices.Concat(got.scopes, seen.scopes)
+	got.audiences = seen.audiences
 	advice := "these cannot be added to a client at this key manager; have its administrator do that, and prepare the key again"
 	if vendor.MayUpdateScopes(r.manager) && len(subtract(scopes, got.scopes)) > 0 {
 		advice = "no scopes are added at this key manager; name them in the key, or ask an administrator whether its check proposes " +

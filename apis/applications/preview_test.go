@@ -43,7 +43,8 @@ func TestPreviewReportsErrorsWithoutCallingTheServer(t *testing.T) {
 	require.ErrorAs(t, err, &first)
 	assert.Equal(t, p.Problems[0].Error(), first.Error())
 
-	in.GrantTypes, in.RedirectURIs = slices.Repeat([]string{"password"}, 10_000), slices.Repeat([]string{"http:"}, 10_000)
+	in.GrantTypes = slices.Repeat([]string{"password"}, 10_000)
+	in.RedirectURIs = slices.Repeat([]string{"http:"}, 10_000)
 	p, err = s.apps.PreviewKey(t.Context(), s.view(), dev, app, in)
 	require.NoError(t, err, "too long lists")
 	require.Len(t, p.Problems, 2, "too long lists")

@@ -143,7 +143,8 @@ func DescribeSubscriber(v *state.View, s *state.Subscription) SubscriptionInfo {
 		info.ApplicationName = app.GetName()
 		// An API developer can subscribe any application, and must not learn its people that way. Nor those of another tenant.
 		if info.SharedBy == "" && s.GetRequester() != "" {
-			info.Requester, info.Groups = describeRequester(v, s.GetTenant(), s.GetRequester()), app.GetGroups()
+			info.Requester = describeRequester(v, s.GetTenant(), s.GetRequester())
+			info.Groups = app.GetGroups()
 		}
 		return info
 	}

@@ -164,7 +164,9 @@ func TestDrainedRateOfAnHourIsToldToOtherGatewaysAfterAPause(t *testing.T) {
 	require.NoError(t, err)
 	require.NotNil(t, api)
 	calls := f.calls("0/shop", 2)
-	calls.API, calls.Plan, calls.Round = "stock", "hourly", api.GetCreatedAt()
+	calls.API = "stock"
+	calls.Plan = "hourly"
+	calls.Round = api.GetCreatedAt()
 	f.report(f.Service, "a", 1, calls)
 	f.now = f.now.Add(10 * time.Minute)
 	require.NoError(t, f.Log(t.Context()))

@@ -121,7 +121,8 @@ func (t *tally) isFor(term uint64, v *state.View) bool {
 // findOffer returns the plans of a count's API, or nil if there is no such API. Every change of them moves the head.
 func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 	if t.apis == nil || v.Head() > t.head {
-		t.head, t.apis = v.Head(), map[[2]string]*offer{}
+		t.head = v.Head()
+		t.apis = map[[2]string]*offer{}
 	}
 	name := [2]string{key.Tenant, key.API}
 	if o := t.apis[name]; o != nil {
@@ -157,7 +158,8 @@ func (t *tally) exchange(v *state.View, r *Report, now time.Time) (*wire.Totals,
 	if err != nil {
 		return nil, err
 	}
-	from.tenants, from.heardAt = r.Tenants, now
+	from.tenants = r.Tenants
+	from.heardAt = now
 	if len(r.Questions) > 0 {
 		return t.answerQuestions(v, from, r.Questions, now)
 	}
@@ -264,7 +266,8 @@ func (t *tally) countPeers(r *reporter, now time.Time) int {
 		return r.peers
 	}
 	r.countedAmong = len(t.reporters)
-	r.peers, r.countedAt = 0, now
+	r.peers = 0
+	r.countedAt = now
 	for _, other := range t.reporters {
 		isPeer := len(r.tenants) == 0 || slices.ContainsFunc(r.tenants, func(tenant string) bool { return serves(other.tenants, tenant) })
 		if isPeer && now.Sub(other.heardAt) < heardWithin {

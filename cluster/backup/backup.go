@@ -133,7 +133,8 @@ func (l Location) List(ctx context.Context) ([]Backup, error) {
 func (l Location) findBackups(files map[string]int64) (found []Backup) {
 	for name, size := range files {
 		if b, ok := parseName(name); ok {
-			b.Bytes, b.Location = size, l.store.locate(name)
+			b.Bytes = size
+			b.Location = l.store.locate(name)
 			found = append(found, b)
 		}
 	}

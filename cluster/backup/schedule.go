@@ -57,7 +57,8 @@ func (s *Schedule) Run(ctx context.Context) error {
 		s.pause = 0
 		return err
 	}
-	s.triedAt, s.pause = s.Now(), min(max(2*s.pause, firstRetry), lastRetry, s.Every)
+	s.triedAt = s.Now()
+	s.pause = min(max(2*s.pause, firstRetry), lastRetry, s.Every)
 	s.failure.Store(&failure{err, s.last().TakenAt.UnixMilli()})
 	return err
 }

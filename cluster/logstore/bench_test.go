@@ -83,7 +83,9 @@ func startVoter(b *testing.B, id raft.ServerID, trans raft.Transport, members ra
 		b.Fatal(err)
 	}
 	c := raft.DefaultConfig()
-	c.LocalID, c.Logger, c.NoLegacyTelemetry = id, hclog.NewNullLogger(), true
+	c.LocalID = id
+	c.Logger = hclog.NewNullLogger()
+	c.NoLegacyTelemetry = true
 	c.SnapshotThreshold, c.SnapshotInterval = 1<<62, 24*time.Hour // Keyraft triggers snapshots itself, by size
 	c.CommitTimeout = 10 * time.Millisecond
 	if err := raft.BootstrapCluster(c, store.LogStore(), store.StableStore(), files, trans, members); err != nil {

@@ -28,7 +28,8 @@ type faultyEngine struct {
 func (f *faultyEngine) set(before, after func(op string) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.before, f.after = before, after
+	f.before = before
+	f.after = after
 }
 
 func (f *faultyEngine) write(op string, do func() error) error {
@@ -114,7 +115,8 @@ func openFaulty(t *testing.T, path string, o Options) (*Store, *faultyEngine) {
 	t.Helper()
 	s := openStore(t, path, o)
 	f := &faultyEngine{engine: s.engine, torn: -1}
-	s.engine, s.halt = f, time.Millisecond
+	s.engine = f
+	s.halt = time.Millisecond
 	return s, f
 }
 

@@ -93,7 +93,8 @@ func startCluster(t *testing.T, n int) []*testNode {
 		snapshots, err := NewSnapshots(dir, 1, o)
 		require.NoError(t, err)
 		c := raft.DefaultConfig()
-		c.LocalID, c.Logger = members.Servers[i].ID, hclog.NewNullLogger()
+		c.LocalID = members.Servers[i].ID
+		c.Logger = hclog.NewNullLogger()
 		c.HeartbeatTimeout = 3 * time.Second
 		c.ElectionTimeout = 3 * time.Second
 		c.LeaderLeaseTimeout = 3 * time.Second

@@ -27,7 +27,8 @@ func TestTheSealDetectsEveryFlippedBit(t *testing.T) {
 
 // flipBit flips one bit of index, term, type, extensions or data.
 func flipBit(l *raft.Log, bit int) {
-	l.Data, l.Extensions = bytes.Clone(l.Data), bytes.Clone(l.Extensions)
+	l.Data = bytes.Clone(l.Data)
+	l.Extensions = bytes.Clone(l.Extensions)
 	switch at := bit / 8; {
 	case at < 8:
 		l.Index ^= 1 << bit

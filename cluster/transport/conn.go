@@ -70,7 +70,8 @@ func (m *Mux) authorizeConn(c *conn) error {
 		return err
 	}
 	m.mu.Lock()
-	c.peer, c.known = peer, true
+	c.peer = peer
+	c.known = true
 	m.releaseSlot(c)
 	m.mu.Unlock()
 	return m.cfg.Check(peer)

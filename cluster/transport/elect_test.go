@@ -29,7 +29,8 @@ func TestRaftRunsOnTheTransport(t *testing.T) {
 	var nodes []*raft.Raft
 	for i, tr := range trans {
 		cfg := raft.DefaultConfig()
-		cfg.LocalID, cfg.Logger = servers[i].ID, hclog.NewNullLogger()
+		cfg.LocalID = servers[i].ID
+		cfg.Logger = hclog.NewNullLogger()
 		cfg.NoLegacyTelemetry = true
 		store := raft.NewInmemStore()
 		r, err := raft.NewRaft(cfg, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), tr)

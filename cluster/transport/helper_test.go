@@ -90,7 +90,8 @@ func (c *testCluster) config(t testing.TB, node string) transport.Config {
 		Check:       c.check,
 	}
 	if c.network != nil {
-		cfg.Listen, cfg.Dial = c.network.Listen, c.network.Dial
+		cfg.Listen = c.network.Listen
+		cfg.Dial = c.network.Dial
 	}
 	return cfg
 }

@@ -72,7 +72,8 @@ func (t *RaftTransport) appendAndTrack(
 func (t *RaftTransport) endAppend(f *follower, target raft.ServerAddress, pipe *pipeline, req *raft.AppendEntriesRequest) {
 	t.notices.mu.Lock()
 	defer t.notices.mu.Unlock()
-	f.target, f.pipe = target, pipe
+	f.target = target
+	f.pipe = pipe
 	f.matched = emptyAppendAfter(req)
 	f.told = min(req.LeaderCommitIndex, f.matched.PrevLogEntry)
 	t.startNotices(f)

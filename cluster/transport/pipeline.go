@@ -77,7 +77,8 @@ func splitAppend(req *raft.AppendEntriesRequest) []*raft.AppendEntriesRequest {
 		part := rest
 		part.Entries, rest.Entries = rest.Entries[:count], rest.Entries[count:]
 		end := emptyAppendAfter(&part)
-		rest.PrevLogEntry, rest.PrevLogTerm = end.PrevLogEntry, end.PrevLogTerm
+		rest.PrevLogEntry = end.PrevLogEntry
+		rest.PrevLogTerm = end.PrevLogTerm
 		// Whatever the follower holds beyond this part has not been compared yet (Raft paper, figure 2).
 		part.LeaderCommitIndex = min(part.LeaderCommitIndex, end.PrevLogEntry)
 		parts = append(parts, &part)
@@ -89,7 +90,8 @@ func splitAppend(req *raft.AppendEntriesRequest) []*raft.AppendEntriesRequest {
 func emptyAppendAfter(req *raft.AppendEntriesRequest) raft.AppendEntriesRequest {
 	next := raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.PrevLogEntry, PrevLogTerm: req.PrevLogTerm}
 	if n := len(req.Entries); n > 0 {
-		next.PrevLogEntry, next.PrevLogTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
+		next.PrevLogEntry = req.Entries[n-1].Index
+		next.PrevLogTerm = req.Entries[n-1].Term
 	}
 	return next
 }

@@ -143,7 +143,8 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	t.route = cfg.Route
 	t.ballot = cfg.Ballot
 	t.timeout = cfg.LeaderTimeout
-	t.room, t.entries = cfg.Room, cfg.Log
+	t.room = cfg.Room
+	t.entries = cfg.Log
 	t.wg.Go(t.forwardRPCs)
 	return t, nil
 }

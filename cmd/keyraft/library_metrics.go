@@ -131,7 +131,8 @@ func (s *librarySeries) set(v float64, add bool) {
 	if add {
 		v += s.value
 	}
-	s.value, s.touched = v, now
+	s.value = v
+	s.touched = now
 	s.count++
 }
 

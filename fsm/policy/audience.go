@@ -88,7 +88,8 @@ func (c *Caller) addClient(ref state.ClientRef, own *state.Client) error {
 	}
 	row, err := c.v.Subscriber(ref)
 	if row != nil {
-		c.Holders, c.IsSandbox = append(c.Holders, row.GetHolder()), c.IsSandbox || row.GetSandbox()
+		c.Holders = append(c.Holders, row.GetHolder())
+		c.IsSandbox = c.IsSandbox || row.GetSandbox()
 	}
 	return err
 }

@@ -51,7 +51,9 @@ func ForClient(v *state.View, tenant *state.Tenant, client *state.Client) Holder
 // SetOwner spares h the reads of its client's application and of the user who owns that. Each may be nil. The state machine
 // must call it, because those reads do not see the writes of its batch.
 func (h *Holder) SetOwner(app *state.Application, owner *state.User) {
-	h.app, h.owner, h.hasOwner = app, owner, true
+	h.app = app
+	h.owner = owner
+	h.hasOwner = true
 }
 
 // Key describes an API key, or an application's client at any key manager, which need not exist yet.

@@ -92,7 +92,8 @@ func key(scopes ...string) *state.Client {
 func TestWhichScopesAKeyHas(t *testing.T) {
 	t.Parallel()
 	sandboxKey, approvedKey := key(), key("write", "refund")
-	sandboxKey.Id, approvedKey.Approval = "sandbox", &state.Approval{By: "administrator"}
+	sandboxKey.Id = "sandbox"
+	approvedKey.Approval = &state.Approval{By: "administrator"}
 	sandboxOnly := func() []*state.Subscription {
 		return []*state.Subscription{{Granted: &state.Terms{SandboxOnly: true}}}
 	}

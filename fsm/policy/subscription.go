@@ -110,7 +110,8 @@ func (h *Holder) findSourceIn(s *state.Subscription, api *state.AudienceRule, na
 func (h *Holder) isCoveredBy(access subscription.Access) bool {
 	if access == subscription.SandboxKeys && !h.hasKeyType {
 		row, _ := h.v.Subscriber(state.ClientRef{Tenant: h.tenant.GetId(), ID: h.client.GetId()})
-		h.isSandbox, h.hasKeyType = row.GetSandbox(), true
+		h.isSandbox = row.GetSandbox()
+		h.hasKeyType = true
 	}
 	return access.Covers(h.isSandbox)
 }

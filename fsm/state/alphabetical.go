@@ -120,7 +120,8 @@ func (f *firstRows[R]) admits(name string) bool {
 func (f *firstRows[R]) add(name string, row R) {
 	kept := min(len(f.names), f.limit-1)
 	at, _ := slices.BinarySearch(f.names[:kept], name)
-	f.names, f.rows = slices.Insert(f.names[:kept], at, name), slices.Insert(f.rows[:kept], at, row)
+	f.names = slices.Insert(f.names[:kept], at, name)
+	f.rows = slices.Insert(f.rows[:kept], at, row)
 }
 
 func (f *firstRows[R]) next() string {

@@ -90,7 +90,8 @@ func (b *Batch) indexAudiences(old, next *API) {
 		Dormant: !next.AcceptsOwnTokens(),
 	}
 	if !rule.GetDormant() {
-		rule.AccessTokenTyp, rule.Mcp = next.GetAccessTokenTyp(), next.mcpScopes()
+		rule.AccessTokenTyp = next.GetAccessTokenTyp()
+		rule.Mcp = next.mcpScopes()
 	}
 	for _, audience := range next.AudiencesInForce() {
 		b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfAPI, audience, next.GetName()), rule)

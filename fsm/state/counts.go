@@ -130,5 +130,9 @@ func (c *Count) BeginRound(round int64) {
 
 // SetUsed replaces what counts against the plan.
 func (c *Count) SetUsed(u plans.Used) {
-	c.Day, c.DayCalls, c.DayTokens, c.MonthCalls, c.MonthTokens = u.Day, u.DayCalls, u.DayTokens, u.MonthCalls, u.MonthTokens
+	c.Day = u.Day
+	c.DayCalls = u.DayCalls
+	c.DayTokens = u.DayTokens
+	c.MonthCalls = u.MonthCalls
+	c.MonthTokens = u.MonthTokens
 }

@@ -144,7 +144,8 @@ func (v *View) addRevocationOfKey(p *Principal, k *ApplicationKey, add func(Exte
 	}
 	m := v.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
 	e := ExternalRevocation{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey()}
-	e.Everywhere, e.IsDeleted = m.GetGlobal() && !k.GetMapped(), p.IsDeleted && !k.GetMapped()
+	e.Everywhere = m.GetGlobal() && !k.GetMapped()
+	e.IsDeleted = p.IsDeleted && !k.GetMapped()
 	switch {
 	case m != nil:
 		add(e)

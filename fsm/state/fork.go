@@ -20,7 +20,8 @@ func (v *View) Fork() (*View, *storage.Snapshot, error) {
 		return nil, nil, err
 	}
 	forked := *v
-	forked.db, forked.decoded = snapshot.Fork(), newClientCache()
+	forked.db = snapshot.Fork()
+	forked.decoded = newClientCache()
 	forked.decoded.clients.Max = maxForkedClients
 	return &forked, snapshot, nil
 }

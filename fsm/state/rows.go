@@ -309,19 +309,22 @@ func (n *node) putRow(o *owner, key []byte, row string) (left, right *node, leas
 
 func (n *node) putChild(o *owner, i int, kid *node, from string) (left, right *node, least string) {
 	if len(n.children) < fanout {
-		n.children, n.least = slices.Insert(n.children, i, kid), slices.Insert(n.least, i, from)
+		n.children = slices.Insert(n.children, i, kid)
+		n.least = slices.Insert(n.least, i, from)
 		return n, nil, ""
 	}
 	cut := splitIndex(i)
 	right = &node{owner: o, children: slices.Clone(n.children[cut:]), least: slices.Clone(n.least[cut:])}
 	clear(n.children[cut:])
 	clear(n.least[cut:])
-	n.children, n.least = n.children[:cut], n.least[:cut]
+	n.children = n.children[:cut]
+	n.least = n.least[:cut]
 	into := n
 	if i > cut || i == fanout {
 		into, i = right, i-cut
 	}
-	into.children, into.least = slices.Insert(into.children, i, kid), slices.Insert(into.least, i, from)
+	into.children = slices.Insert(into.children, i, kid)
+	into.least = slices.Insert(into.least, i, from)
 	return n, right, right.least[0]
 }
 
@@ -369,7 +372,8 @@ func (n *node) remove(o *owner, key []byte) (*node, bool) {
 }
 
 func (n *node) dropChild(i int) {
-	n.children, n.least = slices.Delete(n.children, i, i+1), slices.Delete(n.least, i, i+1)
+	n.children = slices.Delete(n.children, i, i+1)
+	n.least = slices.Delete(n.least, i, i+1)
 }
 
 // mergeChildren merges children i and i+1 of a tree node if together they fill at most half a node. o
@@ -380,7 +384,8 @@ func (n *node) mergeChildren(o *owner, i int) {
 	}
 	left, right := n.children[i].mutableFor(o), n.children[i+1]
 	if right.children != nil {
-		left.children, left.least = append(left.children, right.children...), append(left.least, right.least...)
+		left.children = append(left.children, right.children...)
+		left.least = append(left.least, right.least...)
 		left.least[len(left.least)-len(right.least)] = n.least[i+1]
 	} else {
 		left.rows = append(left.rows, right.rows...)

@@ -139,7 +139,8 @@ func (c *Client) ChooseAlg(use KeyUse) AlgChoice {
 	choice := AlgChoice{Use: use, Named: named[use]}
 	for _, change := range c.GetAlgChanges() {
 		if KeyUse(change.GetUse()) == use {
-			choice.from, choice.to = change.GetFrom(), change.GetTo()
+			choice.from = change.GetFrom()
+			choice.to = change.GetTo()
 		}
 	}
 	return choice

@@ -90,13 +90,16 @@ func (m *Meter) Watch(response *http.Response) {
 func (m *Meter) note(found document) {
 	m.hasError = m.hasError || found.hasError
 	if found.text > 0 {
-		m.hasText, m.text, m.pieces = true, m.text+found.text, m.pieces+1
+		m.hasText = true
+		m.text = m.text + found.text
+		m.pieces = m.pieces + 1
 	}
 	if found.usage == nil {
 		return
 	}
 	if found.usage.output() > 0 {
-		m.text, m.pieces = 0, 0
+		m.text = 0
+		m.pieces = 0
 	}
 	m.stated.update(found.usage)
 	if !found.isOpening {
@@ -255,7 +258,8 @@ func (s *eventStream) readLine(piece []byte) {
 	if s.column == 0 {
 		s.endEvent()
 	}
-	s.column, s.isOther = 0, false
+	s.column = 0
+	s.isOther = false
 }
 
 func (s *eventStream) endEvent() {

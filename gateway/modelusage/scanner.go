@@ -47,7 +47,8 @@ func (s *scanner) scan(data []byte) {
 		case s.inString:
 			s.scanString(c)
 		case c == '"':
-			s.inString, s.current.size = true, 0
+			s.inString = true
+			s.current.size = 0
 		case c == ':':
 			if s.name, s.isValue = s.current, true; s.depth == 1 {
 				s.top = s.name
@@ -104,7 +105,8 @@ func (s *scanner) open(c byte) {
 	if s.depth++; c == '{' && s.isValue && isOfServer {
 		switch string(s.name.bytes()) {
 		case "usage":
-			s.usage, s.usageDepth = append(s.usage[:0], c), s.depth
+			s.usage = append(s.usage[:0], c)
+			s.usageDepth = s.depth
 		case "error":
 			s.found.hasError = true
 		}
@@ -114,7 +116,8 @@ func (s *scanner) open(c byte) {
 
 func (s *scanner) close() {
 	if s.usageDepth > 0 && s.depth == s.usageDepth {
-		s.usageDepth, s.found.usage = 0, &usage{}
+		s.usageDepth = 0
+		s.found.usage = &usage{}
 		s.found.isOpening = string(s.top.bytes()) == "message"
 		_ = json.Unmarshal(s.usage, s.found.usage) // a figure that cannot be read stays unknown
 	}

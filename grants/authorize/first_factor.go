@@ -14,8 +14,10 @@ const FirstFactorLifetime = 600
 // forge this record. If r has one already, only amr changes, so that no later step makes the proof last longer.
 func (e *Engine) RecordFirstFactor(v *state.View, r *state.AuthorizationRequest, user *state.User, amr []string) {
 	if len(r.GetAmr()) == 0 {
-		r.User, r.AuthenticatedAt = user.GetId(), e.nowUnix(v)
-		r.SessionsAfter, r.FirstFactorHead = v.SessionsAfter(user), v.Head()
+		r.User = user.GetId()
+		r.AuthenticatedAt = e.nowUnix(v)
+		r.SessionsAfter = v.SessionsAfter(user)
+		r.FirstFactorHead = v.Head()
 	}
 	r.Amr = amr
 }
@@ -23,9 +25,18 @@ func (e *Engine) RecordFirstFactor(v *state.View, r *state.AuthorizationRequest,
 // ForgetFirstFactor removes from r a first factor and all that says where it came from. Call it before another proof takes
 // its place, or one user's proof could go on with the provider of another's.
 func ForgetFirstFactor(r *state.AuthorizationRequest) {
-	r.Amr, r.Vouched, r.ProvedAt, r.Factors, r.Remember = nil, false, 0, nil, false
-	r.Provider, r.ProviderLogin, r.ProviderEnds, r.Pending = "", "", 0, nil
-	r.ProviderSubject, r.ProviderSession, r.ProviderName = "", "", ""
+	r.Amr = nil
+	r.Vouched = false
+	r.ProvedAt = 0
+	r.Factors = nil
+	r.Remember = false
+	r.Provider = ""
+	r.ProviderLogin = ""
+	r.ProviderEnds = 0
+	r.Pending = nil
+	r.ProviderSubject = ""
+	r.ProviderSession = ""
+	r.ProviderName = ""
 }
 
 // FirstFactorUser returns the user who passed the first factor in this request. It returns nil if there is

@@ -188,7 +188,8 @@ func parseRedirectURI(r *state.AuthorizationRequest, tenant *state.Tenant, clien
 	case asked != "" && !clients.AllowsRedirect(client, asked):
 		return errRedirectURI
 	case asked != "":
-		r.RedirectUri, r.RedirectUriGiven = asked, true
+		r.RedirectUri = asked
+		r.RedirectUriGiven = true
 	case len(client.GetRedirectUris()) != 1, grants.RequiresPAR(tenant, client), // FAPI 2.0 §5.3.2.2
 		slices.Contains(strings.Fields(form.Get("scope")), "openid"):
 		return oauth.InvalidRequest.With("redirect_uri is missing")

@@ -37,7 +37,8 @@ func (e *Engine) nextWithoutClient(v *state.View, r *state.AuthorizationRequest,
 // AttachDevice prepares the login flow r, in which the user approves the device request d. It copies
 // d's client, user code and requested access into r. hash is the key under which d is stored.
 func (e *Engine) AttachDevice(v *state.View, r *state.AuthorizationRequest, login CurrentLogin, d *state.DeviceRequest, hash []byte) error {
-	r.Id, r.UserCode = base64.RawURLEncoding.EncodeToString(hash), d.GetUserCode()
+	r.Id = base64.RawURLEncoding.EncodeToString(hash)
+	r.UserCode = d.GetUserCode()
 	r.Scope = d.GetScope()
 	r.ScopeGiven = d.GetScopeGiven()
 	r.Resources = d.GetResources()

@@ -46,7 +46,8 @@ func (n *node) merge(value string) {
 	case value[0] == '[' && strings.HasPrefix(n.value, "["):
 		n.value = joinList(append(splitList(n.value), splitList(value)...))
 	default:
-		n.value, n.children = value, nil
+		n.value = value
+		n.children = nil
 	}
 }
 

@@ -144,7 +144,8 @@ func TestWhoseRuleWins(t *testing.T) {
 		{"an unapproved client with a rule of its own gets neither", "a", ofClient, false, `null`},
 	} {
 		token := newToken(t, v, tt.clientRules)
-		token.Scope, token.Tenant.Settings.ClaimRules = tt.scope, parseRules(t, ofTenant)
+		token.Scope = tt.scope
+		token.Tenant.Settings.ClaimRules = parseRules(t, ofTenant)
 		if !tt.isApproved {
 			token.Client.Approval = nil
 		}
@@ -165,7 +166,9 @@ func TestWhatAnUnapprovedClientLearnsOnlyByConsent(t *testing.T) {
 		{"the scope covers nothing else under that name", `{"claim":"name","source":"username"}`, "profile", true},
 	} {
 		token := newToken(t, v, "")
-		token.Client.Approval, token.Scope, token.Tenant.Settings.ClaimRules = nil, tt.scope, parseRules(t, tt.rule)
+		token.Client.Approval = nil
+		token.Scope = tt.scope
+		token.Tenant.Settings.ClaimRules = parseRules(t, tt.rule)
 		assert.Equal(t, tt.needsConsent, len(token.NeedingConsent()) > 0, tt.name)
 		assert.Equal(t, tt.needsConsent, claimOf(t, token, "name") == "null", tt.name)
 		token.Consented = token.NeedingConsent()

@@ -142,7 +142,9 @@ func TestAssertionCannotBeReplayedDuringRestore(t *testing.T) {
 	})
 	key := testproof.New(t)
 	w.createClient("app", func(r *clients.Registration) {
-		r.AuthMethod, r.JWKS, r.GrantTypes = "private_key_jwt", key.JWKS(t, "k1"), []string{"client_credentials"}
+		r.AuthMethod = "private_key_jwt"
+		r.JWKS = key.JWKS(t, "k1")
+		r.GrantTypes = []string{"client_credentials"}
 	})
 	backup = w.Backup(t)
 	w.AdvanceClock(time.Minute)

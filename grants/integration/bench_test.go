@@ -27,7 +27,8 @@ func BenchmarkManyClients(b *testing.B) {
 	for _, grant := range slices.Sorted(maps.Keys(crowds[0].requests)) {
 		b.Run(string(grant[strings.LastIndex(string(grant), ":")+1:]), func(b *testing.B) {
 			for _, c := range crowds {
-				c.t, c.spent = b, 0
+				c.t = b
+				c.spent = 0
 				if grant == oauth.GrantSAML2Bearer { // it takes the record of the JWT issuer, whose turn is over
 					c.trustSAML(func(*state.TrustedIssuer) {})
 				}

@@ -31,7 +31,8 @@ func TestEveryGrantAppliesClaimRules(t *testing.T) {
 					w := newTestEnv(t)
 					w.allowPassword()
 					w.createClient("app", func(r *clients.Registration) {
-						r.AccessTokenFormat, r.ExchangeSubjects = format, []string{api}
+						r.AccessTokenFormat = format
+						r.ExchangeSubjects = []string{api}
 						r.Attributes = map[string]json.RawMessage{"team": []byte(`"blue"`)}
 						r.ClaimRules = parseRules(t, `{"claim":"a.fixed","value":true},{"claim":"a.team","source":"client:attribute:team"},
 							{"claim":"own","source":"attribute:team"},{"claim":"user","source":"username"}`)
@@ -51,7 +52,8 @@ func TestExchangedTokenHasTheAttributesOfItsSubject(t *testing.T) {
 	w := newTestEnv(t)
 	for _, id := range []string{"first", "second"} {
 		w.createClient(id, func(r *clients.Registration) {
-			r.ExchangeSubjects, r.Attributes = []string{api}, map[string]json.RawMessage{"team": []byte(strconv.Quote(id))}
+			r.ExchangeSubjects = []string{api}
+			r.Attributes = map[string]json.RawMessage{"team": []byte(strconv.Quote(id))}
 			r.ClaimRules = parseRules(t, `{"claim":"team","source":"attribute:team"}`)
 		})
 	}
@@ -76,12 +78,14 @@ func TestAnAccessTokenVouchesOnlyForTheVerifiedAddress(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.putUser(func(u *state.User) {
-		u.Email, u.EmailVerified = "alice@example.com", true
+		u.Email = "alice@example.com"
+		u.EmailVerified = true
 		u.Attributes = []*state.Attribute{{Name: "alias", Json: []byte(`"boss@example.com"`)}}
 	})
 	for id, source := range map[string]string{"own": "email", "other": "attribute:alias"} {
 		w.createClient(id, func(r *clients.Registration) {
-			r.AccessTokenProfile, r.ClaimRules = clients.ProfileKeycloak, []clients.ClaimRule{{Claim: "email", Source: source}}
+			r.AccessTokenProfile = clients.ProfileKeycloak
+			r.ClaimRules = []clients.ClaimRule{{Claim: "email", Source: source}}
 		})
 		assert.Equal(t, id == "own", w.mustIntrospect(w.login(id, "read").Token)["email_verified"], id)
 	}
@@ -106,7 +110,8 @@ func TestAChildAgentDoesNotEscapeTheClaimRulesOfItsParent(t *testing.T) {
 	rules := clients.ClaimRulesTo(parseRules(t, `{"claim":"policy","value":"readwrite"},{"claim":"region","value":"eu"}`))
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "lake", ClaimRules: rules}})
 	w.createClient("parent", func(r *clients.Registration) {
-		r.Scope, r.ClaimRules = "lake", parseRules(t, `{"claim":"policy","value":"readonly"}`)
+		r.Scope = "lake"
+		r.ClaimRules = parseRules(t, `{"claim":"policy","value":"readonly"}`)
 	})
 	got := w.expectClaims(w.requestToken(w.startChild(&clients.ChildRequest{}), "client_credentials", "scope", "lake"))
 	assert.NotContains(t, got, "policy")
@@ -129,7 +134,9 @@ func TestAnExchangeAddsOnlyAudiencesThatItCouldAskFor(t *testing.T) {
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "lake", Audiences: []string{api, "lakekeeper"}}})
 	w.createClient("app", func(r *clients.Registration) {
-		r.Scope, r.ExtraAudiences, r.ExchangeAudiences = "openid lake", []string{orders}, []string{api}
+		r.Scope = "openid lake"
+		r.ExtraAudiences = []string{orders}
+		r.ExchangeAudiences = []string{api}
 	})
 	audienceFor := func(token string, kind oauth.TokenType) any {
 		pairs := []string{"subject_token", token, "subject_token_type", string(kind), "scope", "lake"}
@@ -152,7 +159,8 @@ func TestAnUnapprovedClientDoesNotEscapeItsClaimRules(t *testing.T) {
 	rules := clients.ClaimRulesTo(parseRules(t, `{"claim":"policy","value":"readwrite"},{"claim":"region","value":"eu"}`))
 	w.updateTenant(func(tenant *state.Tenant) { tenant.Settings = &state.TenantSettings{ClaimRules: rules} })
 	w.createClient("app", func(r *clients.Registration) {
-		r.Approved, r.ClaimRules = new(false), parseRules(t, `{"claim":"policy","value":"readonly"}`)
+		r.Approved = new(false)
+		r.ClaimRules = parseRules(t, `{"claim":"policy","value":"readonly"}`)
 	})
 	got := w.expectClaims(w.requestToken("app", "client_credentials", "scope", "read"))
 	assert.NotContains(t, got, "policy")

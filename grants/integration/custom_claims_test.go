@@ -33,7 +33,9 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 	w := newTestEnv(t)
 	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}})
 	w.putUser(func(u *state.User) {
-		u.Roles, u.Entitlements, u.Email = []string{"clerk"}, []string{"gold"}, "alice@x.example"
+		u.Roles = []string{"clerk"}
+		u.Entitlements = []string{"gold"}
+		u.Email = "alice@x.example"
 		u.Attributes = []*state.Attribute{{Name: "office", Json: []byte(`{"floor":3}`)}}
 	})
 	w.updateTenant(func(tenant *state.Tenant) {
@@ -96,7 +98,8 @@ func TestTooManyCustomClaims(t *testing.T) {
 	w := newTestEnv(t)
 	for _, format := range []string{"jwt", "opaque"} {
 		w.createClient(format, func(r *clients.Registration) {
-			r.AccessTokenFormat, r.ClaimRules = format, []clients.ClaimRule{{Claim: "notes", Source: "attribute:notes"}}
+			r.AccessTokenFormat = format
+			r.ClaimRules = []clients.ClaimRule{{Claim: "notes", Source: "attribute:notes"}}
 		})
 		notes := func(size int) {
 			w.putUser(func(u *state.User) {

@@ -313,7 +313,8 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	want(2)
 	// A new key is found after the cool-down, and the old one is gone with it.
 	old := *w.idp
-	w.idp.key, w.idp.kid = newIDP(t, w.idp.issuer).key, "k2"
+	w.idp.key = newIDP(t, w.idp.issuer).key
+	w.idp.kid = "k2"
 	serve(w.idp.jwks())
 	w.AdvanceClock(31 * time.Second)
 	w.expectClaims(w.requestJWTBearer(w.signAssertion()))

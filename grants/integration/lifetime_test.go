@@ -226,8 +226,10 @@ func TestOnlyOfflineTokensGetTheOfflineLifetimes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.createClient("sync", func(r *clients.Registration) {
-		r.RefreshIdleLifetime, r.RefreshLifetime = new(clients.Seconds(100)), new(clients.Seconds(200))
-		r.OfflineIdleLifetime, r.OfflineLifetime = new(clients.Seconds(400)), new(clients.Seconds(700))
+		r.RefreshIdleLifetime = new(clients.Seconds(100))
+		r.RefreshLifetime = new(clients.Seconds(200))
+		r.OfflineIdleLifetime = new(clients.Seconds(400))
+		r.OfflineLifetime = new(clients.Seconds(700))
 	})
 	refresh := func(out *grants.Response) (*grants.Response, error) {
 		return w.requestToken("sync", "refresh_token", "refresh_token", string(out.Refresh))

@@ -74,7 +74,8 @@ func TestAPasswordsResourceIsNoConsent(t *testing.T) {
 	login := must(w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "read", "resource", orders))(t)
 	stored := w.FSM.View().Client("default", "app")
 	client := proto.CloneOf(stored)
-	client.Resources, client.Approval = []string{api}, nil
+	client.Resources = []string{api}
+	client.Approval = nil
 	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
 	_, err := w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh))
 	assert.ErrorContains(t, err, "has not consented to "+orders)
@@ -100,7 +101,8 @@ func TestAGrantedScopesAudienceCountsAsConsent(t *testing.T) {
 	login := must(w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "read write", "resource", orders))(t)
 	stored := w.FSM.View().Client("default", "app")
 	client := proto.CloneOf(stored)
-	client.Application, client.Approval = "shop", nil
+	client.Application = "shop"
+	client.Approval = nil
 	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
 
 	_, err := w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh), "scope", "read")

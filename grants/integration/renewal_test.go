@@ -14,7 +14,9 @@ import (
 )
 
 func onlyClientCredentials(r *clients.Registration) {
-	r.GrantTypes, r.RedirectURIs, r.Scope = []string{"client_credentials"}, nil, "read write"
+	r.GrantTypes = []string{"client_credentials"}
+	r.RedirectURIs = nil
+	r.Scope = "read write"
 }
 
 func TestExchangingItsOwnTokenGivesAClientAFreshOne(t *testing.T) {

@@ -21,7 +21,9 @@ import (
 func newReuseEnv(t *testing.T, format string) *testEnv {
 	w := newTestEnv(t)
 	w.createClient("app", func(r *clients.Registration) {
-		r.TokenReuse, r.AccessTokenFormat, r.AccessTokenLifetime = true, format, new(clients.Seconds(100))
+		r.TokenReuse = true
+		r.AccessTokenFormat = format
+		r.AccessTokenLifetime = new(clients.Seconds(100))
 	})
 	return w
 }

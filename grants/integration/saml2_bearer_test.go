@@ -50,7 +50,10 @@ func newSAMLKeys() *saml.Signer {
 func (w *testEnv) trustSAML(change func(*state.TrustedIssuer)) {
 	w.t.Helper()
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) {
-		i.Kind, i.Jwks, i.TokenExchange, i.Certificates = "saml", nil, false, [][]byte{samlKeys().Certificate}
+		i.Kind = "saml"
+		i.Jwks = nil
+		i.TokenExchange = false
+		i.Certificates = [][]byte{samlKeys().Certificate}
 		change(i)
 	})
 }
@@ -278,7 +281,10 @@ func TestMissingConsentNamesTheSetting(t *testing.T) {
 	w := newAssertionEnv(t)
 	w.trustSAML(func(*state.TrustedIssuer) {})
 	w.createClient("desk", func(r *clients.Registration) {
-		r.GrantTypes, r.ResponseTypes, r.RedirectURIs, r.SkipConsent = []string{samlBearer}, nil, nil, false
+		r.GrantTypes = []string{samlBearer}
+		r.ResponseTypes = nil
+		r.RedirectURIs = nil
+		r.SkipConsent = false
 	})
 	_, err := w.requestToken("desk", samlBearer, "assertion", w.samlAssertion())
 	require.ErrorContains(t, err, "skip_consent")
@@ -325,7 +331,8 @@ func TestSAMLAssertionCannotOutliveAStop(t *testing.T) {
 	w := newAssertionEnv(t)
 	w.trustSAML(func(*state.TrustedIssuer) {})
 	_, err := w.requestSAMLBearer(w.samlAssertion(func(g *saml.Grant) {
-		g.Now, g.Life = g.Now-2*state.MaxAssertionLifetime, g.Life+2*state.MaxAssertionLifetime
+		g.Now = g.Now - 2*state.MaxAssertionLifetime
+		g.Life = g.Life + 2*state.MaxAssertionLifetime
 	}))
 	assert.ErrorContains(t, err, "was issued for more than")
 }

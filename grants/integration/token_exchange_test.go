@@ -30,7 +30,8 @@ func newExchangeEnv(t testing.TB) *testEnv {
 	w := newTestEnv(t)
 	w.createClient("app", func(*clients.Registration) {})
 	w.createClient("front", func(r *clients.Registration) {
-		r.ExchangeSubjects, r.ExchangeAudiences = []string{api}, []string{orders}
+		r.ExchangeSubjects = []string{api}
+		r.ExchangeAudiences = []string{orders}
 	})
 	w.createClient("back", func(r *clients.Registration) { r.ExchangeSubjects = []string{orders} })
 	return w
@@ -127,7 +128,8 @@ func TestImpersonationNeedsRegistration(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.createClient("mask", func(r *clients.Registration) {
-		r.ExchangeSubjects, r.ExchangeImpersonation = []string{api, orders}, true
+		r.ExchangeSubjects = []string{api, orders}
+		r.ExchangeImpersonation = true
 	})
 	login := w.login("app", "read", "resource", api)
 	c := w.expectClaims(w.requestExchange("mask", string(login.Token)))
@@ -528,7 +530,8 @@ func TestExchangeOfAForeignToken(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) {
-		i.MapToUser, i.ClaimMapping = false, []*state.ClaimMapping{{Remote: "ref", Local: "ref"}}
+		i.MapToUser = false
+		i.ClaimMapping = []*state.ClaimMapping{{Remote: "ref", Local: "ref"}}
 	})
 	text := w.idp.sign(t, map[string]any{"alg": "ES256", "kid": "k1", "typ": "at+jwt"},
 		w.assertionClaims("sub", "build-17", "scope", "read other", "ref", "main"))

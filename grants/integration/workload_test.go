@@ -270,7 +270,10 @@ func TestAnIssuerMayNameOnlyItsOwnClient(t *testing.T) {
 				w.createClient("other", func(*clients.Registration) {})
 				w.idp.issuer = issuer
 				w.putTrustedIssuer(func(i *state.TrustedIssuer) {
-					i.MapToUser, i.ClientId, i.Scopes, i.OneTime = false, "jobs", []string{"read"}, true
+					i.MapToUser = false
+					i.ClientId = "jobs"
+					i.Scopes = []string{"read"}
+					i.OneTime = true
 				})
 				jwt := w.signAssertion("sub", "jobs")
 				issued := must(way.send(w, jwt))(t)
@@ -366,7 +369,8 @@ func TestARuleAlsoLimitsTheIssuersOwnClient(t *testing.T) {
 	}
 	earlier := must(send("branch"))(t)
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) {
-		i.MapToUser, i.ClientId = false, "jobs"
+		i.MapToUser = false
+		i.ClientId = "jobs"
 		i.ClientMapping = []*state.ClientRule{{ClientId: "jobs", BoundClaims: []*state.BoundClaim{{Name: "sub", Patterns: []string{"main"}}}}}
 	})
 	assert.False(t, w.isActive(earlier.Token))

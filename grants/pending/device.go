@@ -26,7 +26,8 @@ func (r *Requests) StartDevice(ctx context.Context, v *state.View, d *state.Devi
 	if err != nil {
 		return "", err
 	}
-	d.ExpiresAt, d.Interval = r.nowUnix(v)+DeviceLifetime, Interval
+	d.ExpiresAt = r.nowUnix(v) + DeviceLifetime
+	d.Interval = Interval
 	for range maxDraws {
 		d.UserCode = newUserCode()
 		result, err := r.cfg.Propose(ctx, &command.StartDevice{Hash: hash, Request: d})

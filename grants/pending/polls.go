@@ -64,7 +64,8 @@ func (r *Requests) handlePoll(ctx context.Context, req Request, hash []byte, new
 	}
 	switch result.Reject {
 	case command.Accepted, command.NotReady:
-		current.answeredAt, current.wasEarly = r.cfg.Now(), result.Reject == command.NotReady
+		current.answeredAt = r.cfg.Now()
+		current.wasEarly = result.Reject == command.NotReady
 		r.polls.Store(string(hash), current)
 		return current.answer()
 	case command.AlreadyExpired, command.NotFound:

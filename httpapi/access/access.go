@@ -93,7 +93,8 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 		p.Power |= authz.Applications
 	}
 	if c.Kind != verify.PrincipalOperator && c.Kind != verify.PrincipalClient { // admin tokens and clients have no login time
-		p.Person, p.Recent = true, authz.IsRecent(c.Token.AuthTime, now.Unix())
+		p.Person = true
+		p.Recent = authz.IsRecent(c.Token.AuthTime, now.Unix())
 	}
 	return p
 }
@@ -280,7 +281,8 @@ func (f *Authenticator) resolveCaller(
 	}
 	s.Scope = strings.Join(tokenScopes, " ")
 	caller := &Caller{Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user}
-	caller.presented, caller.scopes = presented, scopes
+	caller.presented = presented
+	caller.scopes = scopes
 	if caller.HasScope(oauth.ScopeCluster) {
 		caller.Tenant = ""
 	}

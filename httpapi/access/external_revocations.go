@@ -64,10 +64,12 @@ func DescribeExternalRevocations(all []state.ExternalRevocation) (out ExternalRe
 func (out *ExternalRevocations) Add(e state.ExternalRevocation, user *EndedUser) {
 	line := ExternalRevocation{KeyManager: e.KeyManager, Kind: e.Kind, Target: e.Target, AllTenants: e.Everywhere, User: user}
 	if e.Kind == verify.KindKeyManager {
-		line.Kind, line.Target = "all", ""
+		line.Kind = "all"
+		line.Target = ""
 	}
 	if e.Gap != "" {
-		line.Reason, line.Detail = e.Gap, gapDetails[e.Gap]
+		line.Reason = e.Gap
+		line.Detail = gapDetails[e.Gap]
 		out.NotEnded = append(out.NotEnded, line)
 	} else {
 		if e.Kind == verify.KindSubject {

@@ -79,7 +79,8 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 		if next == "" || len(found) == limit || isSpent {
 			return Page[R]{Items: found, Next: next}, nil
 		}
-		q.After, q.Limit = next, filterBatch
+		q.After = next
+		q.Limit = filterBatch
 	}
 }
 

@@ -209,10 +209,14 @@ func (a *api) stopExternalTree(ctx context.Context, r *request, token string, cl
 	}
 	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: tokenExpiry(token, a.Now())}
 	if m != nil { // the state machine also revokes the marker
-		c.KeyManager, c.TargetKind, c.Target = m.GetName(), verify.KindToken, claims.TokenID()
-		c.ByAdmin, c.OnlyHere = true, true
+		c.KeyManager = m.GetName()
+		c.TargetKind = verify.KindToken
+		c.Target = claims.TokenID()
+		c.ByAdmin = true
+		c.OnlyHere = true
 	} else {
-		c.TargetKind, c.Target = state.MarkerKind, state.SourceMarker(issuer, verify.KindToken, claims.TokenID())
+		c.TargetKind = state.MarkerKind
+		c.Target = state.SourceMarker(issuer, verify.KindToken, claims.TokenID())
 	}
 	return a.commitStop(ctx, c)
 }

@@ -66,7 +66,10 @@ func (r *request) resolveOwner(named, stored string) (string, error) {
 // storeAccess copies the members that checkAccess has validated into s.
 func (b *apiBody) storeAccess(s *state.API) {
 	s.AccessTokenTyp = b.Typ
-	s.Subscription, s.SubscriptionRole, s.Sandbox, s.Owner = b.Subscription, b.SubscriptionRole, b.Sandbox, b.Owner
+	s.Subscription = b.Subscription
+	s.SubscriptionRole = b.SubscriptionRole
+	s.Sandbox = b.Sandbox
+	s.Owner = b.Owner
 	audiences := b.Audience
 	if s.IsMCP() {
 		audiences = oauth.WithAndWithoutSlash(audiences)

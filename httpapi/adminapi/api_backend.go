@@ -43,10 +43,15 @@ func backendSettingsOf(s *state.API) backendSettings {
 }
 
 func (b *backendSettings) storeBackendSettings(s *state.API) {
-	s.Backend, s.SandboxBackend = b.Backend, b.SandboxBackend
-	s.TokenHeader, s.WebsocketToken, s.ClaimHeaders, s.BackendJwt = b.TokenHeader, b.WebSocketToken, b.ClaimHeaders, b.BackendJWT
+	s.Backend = b.Backend
+	s.SandboxBackend = b.SandboxBackend
+	s.TokenHeader = b.TokenHeader
+	s.WebsocketToken = b.WebSocketToken
+	s.ClaimHeaders = b.ClaimHeaders
+	s.BackendJwt = b.BackendJWT
 	s.TokensOff = b.AcceptsTokens != nil && !*b.AcceptsTokens
-	s.BackendAudience, s.PassToken = b.JWTAudience, b.PassToken
+	s.BackendAudience = b.JWTAudience
+	s.PassToken = b.PassToken
 	s.KeepHost = b.KeepHost
 	s.BackendTimeout = int64(b.BackendTimeout)
 }

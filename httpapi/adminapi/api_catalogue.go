@@ -45,11 +45,17 @@ func warnOfVisibility(s *state.API) []string {
 }
 
 func (c *catalogueSettings) storeCatalogueSettings(s *state.API) {
-	s.Title, s.Partners, s.PublicDocs = c.Title, c.Partners, c.PublicDocs
+	s.Title = c.Title
+	s.Partners = c.Partners
+	s.PublicDocs = c.PublicDocs
 	if c.Visibility != state.VisibleToAll {
-		s.Visibility, s.VisibleRoles = c.Visibility, c.VisibleRoles
+		s.Visibility = c.Visibility
+		s.VisibleRoles = c.VisibleRoles
 	}
-	s.ContactName, s.ContactEmail, s.ContactUrl, s.DocumentationUrl = c.ContactName, c.ContactEmail, c.ContactURL, c.DocumentationURL
+	s.ContactName = c.ContactName
+	s.ContactEmail = c.ContactEmail
+	s.ContactUrl = c.ContactURL
+	s.DocumentationUrl = c.DocumentationURL
 }
 
 // checkCatalogueSettings validates the members of catalogueSettings and the description.
@@ -92,7 +98,8 @@ func (r *request) viewer() *applications.Viewer {
 		dev.Owner = r.caller.AsOwner()
 	}
 	if user := r.caller.User; !dev.Admin && user != nil {
-		dev.Groups, dev.Roles = user.GetGroups(), r.view.RolesOf(user)
+		dev.Groups = user.GetGroups()
+		dev.Roles = r.view.RolesOf(user)
 		dev.Partner = r.view.IsPartner(user)
 	}
 	return applications.NewViewer(r.view, dev)
@@ -112,8 +119,10 @@ func (c *catalogueSettings) setFromDefinition(settings map[string]string) {
 		c.Visibility, c.VisibleRoles = apiimport.ParseVisibility(text)
 	}
 	c.Title = settings["title"]
-	c.ContactName, c.ContactEmail = settings["contact_name"], settings["contact_email"]
-	c.ContactURL, c.DocumentationURL = settings["contact_url"], settings["documentation_url"]
+	c.ContactName = settings["contact_name"]
+	c.ContactEmail = settings["contact_email"]
+	c.ContactURL = settings["contact_url"]
+	c.DocumentationURL = settings["documentation_url"]
 }
 
 // chooseVisibility applies the visibility that an import's request names, if any. It returns changes with that one.
@@ -121,7 +130,8 @@ func (x *apiImport) chooseVisibility(body *apiBody, changes []apiimport.Change) 
 	if x.in.Visibility == "" && len(x.in.VisibleRoles) == 0 {
 		return changes
 	}
-	body.Visibility, body.VisibleRoles = x.in.Visibility, x.in.VisibleRoles
+	body.Visibility = x.in.Visibility
+	body.VisibleRoles = x.in.VisibleRoles
 	changes = slices.DeleteFunc(changes, func(c apiimport.Change) bool { return c.Kind == "setting" && c.Name == "visibility" })
 	var before string
 	if x.old != nil {

@@ -291,11 +291,14 @@ func (x *apiImport) planAPI() error {
 	}
 	record := body.toRecord(x.tenant, x.report.Name)
 	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper}
-	x.report.Result, x.report.DryRun, x.report.Operations = "created", x.in.DryRun, len(body.Operations)
+	x.report.Result = "created"
+	x.report.DryRun = x.in.DryRun
+	x.report.Operations = len(body.Operations)
 	x.report.Changes = append([]apiimport.Change{}, merged.Changes...)
 	x.report.Notes = append([]apiimport.Note{}, x.document.Notes...)
 	if x.old != nil {
-		before.refs, before.lastImport = x.old.GetKeyManagers(), x.old.GetLastImport()
+		before.refs = x.old.GetKeyManagers()
+		before.lastImport = x.old.GetLastImport()
 		if x.report.Result = "updated"; proto.Equal(record, before.toRecord(x.tenant, x.report.Name)) {
 			x.report.Result = "unchanged"
 		}
@@ -464,7 +467,8 @@ func (x *apiImport) planScope(name string, wanted apiimport.Scope) error {
 	if len(wanted.Roles) > 0 {
 		change.After = "roles " + strings.Join(wanted.Roles, ", ")
 	}
-	x.put.NewScopes, x.report.Changes = append(x.put.NewScopes, scope), append(x.report.Changes, change)
+	x.put.NewScopes = append(x.put.NewScopes, scope)
+	x.report.Changes = append(x.report.Changes, change)
 	return nil
 }
 
@@ -515,9 +519,14 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 
 func (b *apiBody) setDefinition(d apiimport.Definition) {
 	settings := d.Settings
-	b.Version, b.Context, b.Description, b.Address = settings["version"], settings["context"], settings["description"], settings["address"]
+	b.Version = settings["version"]
+	b.Context = settings["context"]
+	b.Description = settings["description"]
+	b.Address = settings["address"]
 	b.TokenHeader = settings["token_header"]
-	b.Backend, b.SandboxBackend, b.Sandbox = settings["backend"], settings["sandbox_backend"], settings["sandbox"] != ""
+	b.Backend = settings["backend"]
+	b.SandboxBackend = settings["sandbox_backend"]
+	b.Sandbox = settings["sandbox"] != ""
 	if names := settings["plans"]; names != strings.Join(b.Plans, "\n") {
 		b.Plans = splitLines(names)
 	}
@@ -525,7 +534,8 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 		b.SunsetAt = 0
 	}
 	b.setFromDefinition(settings)
-	b.Enabled, b.AcceptsKeys = new(settings["enabled"] == ""), new(settings["api_keys"] == "")
+	b.Enabled = new(settings["enabled"] == "")
+	b.AcceptsKeys = new(settings["api_keys"] == "")
 	if audience := settings["audience"]; audience != strings.Join(b.Audience, "\n") {
 		b.Audience = splitLines(audience)
 	}

@@ -257,14 +257,16 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	}
 	b.storeAccess(s)
 	s.KeysOff = b.keysOff()
-	s.KeyHeader, s.KeyQuery = b.KeyHeader, b.KeyQuery
+	s.KeyHeader = b.KeyHeader
+	s.KeyQuery = b.KeyQuery
 	b.storeBackendSettings(s)
 	b.storeCatalogueSettings(s)
 	s.DeprecatedAt = b.deprecatedAt
 	s.SunsetAt = b.SunsetAt
 	s.AllowedOrigins = b.AllowedOrigins
 	s.AllowCookies = b.AllowCookies
-	s.Plans, s.DefaultPlan = b.Plans, b.DefaultPlan
+	s.Plans = b.Plans
+	s.DefaultPlan = b.DefaultPlan
 	for _, x := range b.Operations {
 		var sets []*state.ScopeSet
 		for _, set := range x.ScopeSets {

@@ -100,7 +100,8 @@ func (p *backupTransfer) recordResult(err error, epoch uint64, now time.Time) {
 	defer p.owner.mu.Unlock()
 	p.backup.EndedAt = now.Unix()
 	if err == nil {
-		p.backup.State, p.backup.Epoch = "done", epoch
+		p.backup.State = "done"
+		p.backup.Epoch = epoch
 		return
 	}
 	p.backup.State = "failed"

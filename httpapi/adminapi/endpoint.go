@@ -90,7 +90,8 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if err != nil {
 		return err
 	}
-	r.endpoint, r.presented = e, presented
+	r.endpoint = e
+	r.presented = presented
 	if err := r.parseQuery(e); err != nil {
 		return err
 	}

@@ -37,13 +37,17 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 	p := &state.Principal{Tenant: r.tenant, Manager: m, ByAdmin: true, OnlyHere: r.caller.Tenant != ""}
 	switch {
 	case t.Token != "":
-		p.Kind, p.Target = verify.KindToken, wire.TokenTarget(t.Token)
+		p.Kind = verify.KindToken
+		p.Target = wire.TokenTarget(t.Token)
 	case t.ClientID != "":
-		p.Kind, p.Target = verify.KindClient, t.ClientID
+		p.Kind = verify.KindClient
+		p.Target = t.ClientID
 	case t.Subject != "":
-		p.Kind, p.Target = verify.KindSubject, t.Subject
+		p.Kind = verify.KindSubject
+		p.Target = t.Subject
 	case t.All:
-		p.Kind, p.Target = verify.KindKeyManager, outside.AllTokens
+		p.Kind = verify.KindKeyManager
+		p.Target = outside.AllTokens
 	default:
 		return nil, invalidField("key_manager", "with another key manager, give token, client_id, subject or all")
 	}

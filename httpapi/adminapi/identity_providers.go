@@ -126,7 +126,8 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 		if e.IDP == nil {
 			return invalidField("metadata", "it describes no identity provider (IDPSSODescriptor)")
 		}
-		p.Issuer, p.Metadata = e.ID, []byte(text)
+		p.Issuer = e.ID
+		p.Metadata = []byte(text)
 	default:
 		p.MetadataUri = text
 	}
@@ -166,7 +167,8 @@ func providerBodyOf(p *state.IdentityProvider) providerBody {
 	b := providerFields.ToBody(p)
 	b.Metadata = p.GetMetadataUri()
 	b.Confidential = p.GetClientSecret() != ""
-	b.Settings, b.PrivateKey = servertls.SettingsOf(p.GetTls()), servertls.HideSecret(p.GetPrivateKey())
+	b.Settings = servertls.SettingsOf(p.GetTls())
+	b.PrivateKey = servertls.HideSecret(p.GetPrivateKey())
 	b.Signals = signals.SettingsOf(p.GetSignals())
 	if p.GetRecheckAfter() != 0 {
 		b.RecheckAfter = strconv.AppendInt(nil, p.GetRecheckAfter(), 10)

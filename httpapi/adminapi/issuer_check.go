@@ -61,7 +61,8 @@ func (a *api) compareStoredKeys(r *request, i *state.TrustedIssuer, keys []verif
 	switch missing := len(published) - issuers.CountCommonKeys(published, keys); {
 	case err != nil:
 	case missing > 0:
-		f.OK, f.Detail = false, fmt.Sprintf("the stored copy lacks %d of the keys that the issuer publishes, so their tokens are refused", missing)
+		f.OK = false
+		f.Detail = fmt.Sprintf("the stored copy lacks %d of the keys that the issuer publishes, so their tokens are refused", missing)
 	default:
 		f.Detail = "the stored copy has all keys that the issuer publishes now"
 	}
@@ -78,9 +79,11 @@ func (a *api) compareKeysOfSameIssuer(r *request, i *state.TrustedIssuer, keys [
 			f := federation.Finding{Step: fmt.Sprintf("same issuer as %s", other.RecordName()), OK: true, Detail: "their keys differ"}
 			switch set, err := a.IssuerAccess.LoadKeys(r.ctx, r.view, other, a.Now().Unix()); {
 			case err != nil:
-				f.Detail, f.Fix = "not verified: its keys cannot be read for comparison", "check that issuer"
+				f.Detail = "not verified: its keys cannot be read for comparison"
+				f.Fix = "check that issuer"
 			case issuers.CountCommonKeys(keys, set.Keys) > 0:
-				f.OK, f.Detail = false, "they have a key in common, whose tokens are refused"
+				f.OK = false
+				f.Detail = "they have a key in common, whose tokens are refused"
 				f.Fix = "give each its own signing key, or disable one"
 			}
 			findings[n] = f

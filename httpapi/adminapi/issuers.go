@@ -265,7 +265,9 @@ func mappingsOf(all []*state.ClaimMapping) (out []claimMapping) {
 
 func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 	b := issuerFields.ToBody(i)
-	b.Issuer, b.Metadata, b.JWKS = i.GetIssuer(), i.GetMetadataUri(), i.GetJwks()
+	b.Issuer = i.GetIssuer()
+	b.Metadata = i.GetMetadataUri()
+	b.JWKS = i.GetJwks()
 	b.Settings = servertls.SettingsOf(i.GetTls())
 	b.HasBearerToken = i.GetBearerToken() != ""
 	if i.GetKind() != issuers.KindSAML {

@@ -120,10 +120,12 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 		m.Registration = false
 	}
 	if b.Certificates != nil {
-		m.CertificatesKind, m.Certificates = b.Certificates.Kind, b.Certificates.Value
+		m.CertificatesKind = b.Certificates.Kind
+		m.Certificates = b.Certificates.Value
 	}
 	if b.Permissions != nil {
-		m.Permission, m.Roles = b.Permissions.Kind, b.Permissions.Roles
+		m.Permission = b.Permissions.Kind
+		m.Roles = b.Permissions.Roles
 	}
 	for i, h := range b.TokenHandling {
 		t, err := h.toRecord(i)
@@ -189,7 +191,9 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 		Token: e.GetToken(), Authorize: e.GetAuthorize(), Introspect: e.GetIntrospect(), Revoke: e.GetRevoke(),
 		Userinfo: e.GetUserinfo(), Register: e.GetRegister(), Scopes: e.GetScopes(), JWKS: e.GetJwks(),
 	}, e.GetDisplayToken(), e.GetDisplayRevoke()}
-	b.Registration, b.TokenGeneration, b.OutOfBand = new(m.GetRegistration()), new(m.GetTokenGeneration()), new(m.GetOutOfBand())
+	b.Registration = new(m.GetRegistration())
+	b.TokenGeneration = new(m.GetTokenGeneration())
+	b.OutOfBand = new(m.GetOutOfBand())
 	b.TokenType = cmp.Or(m.GetTokenType(), keymanagers.TokensDirect)
 	b.Permissions = &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()}
 	if m.GetName() != state.ResidentKeyManager {
@@ -199,7 +203,8 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	if seconds := m.GetFixedTokenLifetime(); seconds != 0 {
 		b.FixedTokenLifetime = strconv.AppendInt(nil, seconds, 10)
 	}
-	b.Signals, b.Settings = signals.SettingsOf(m.GetSignals()), servertls.SettingsOf(m.GetTls())
+	b.Signals = signals.SettingsOf(m.GetSignals())
+	b.Settings = servertls.SettingsOf(m.GetTls())
 	if m.GetCertificatesKind() != "" {
 		b.Certificates = &keySource{m.GetCertificatesKind(), m.GetCertificates()}
 	}

@@ -71,8 +71,11 @@ func (a *api) checkKeyManagerServer(r *request) error {
 	if err != nil {
 		return err
 	}
-	ask.Token, ask.IDToken, ask.RefreshToken = seal.Secret(in.Token), seal.Secret(in.IDToken), seal.Secret(in.RefreshToken)
-	ask.Ticket, ask.RedirectedTo = seal.Secret(in.Ticket), seal.Secret(in.RedirectedTo)
+	ask.Token = seal.Secret(in.Token)
+	ask.IDToken = seal.Secret(in.IDToken)
+	ask.RefreshToken = seal.Secret(in.RefreshToken)
+	ask.Ticket = seal.Secret(in.Ticket)
+	ask.RedirectedTo = seal.Secret(in.RedirectedTo)
 	found, err := a.KeyManagers.Check(r.ctx, r.view, m, ask)
 	if err != nil {
 		return err
@@ -131,13 +134,15 @@ func (a *api) newJudge() keymanagers.Judge {
 
 // setTrialAPI makes the query one about a made-up API. No stored API has its name, so none of their blocks counts.
 func (q *explainQuery) setTrialAPI(tenant string, call keymanagers.TrialCall) {
-	q.Method, q.URL = fasthttp.MethodGet, "/"
+	q.Method = fasthttp.MethodGet
+	q.URL = "/"
 	q.api = &match.API{
 		Tenant: tenant, Name: "the check", Audience: call.Audience, Scopes: call.Scopes, Subscription: match.SubscriptionRule{HasSandbox: true},
 		Operations: []match.Operation{{Path: "/*", UsersOnly: call.UsersOnly}},
 	}
 	if slices.Contains(call.Audience, match.AnyAudience) { // only a gateway can have that
-		q.Audience, q.api.Audience = call.Audience, nil
+		q.Audience = call.Audience
+		q.api.Audience = nil
 	}
 }
 

@@ -26,7 +26,8 @@ const keyManagersPath = "/admin/v1/key-managers"
 func (a *api) keyManagerEndpoints() []endpoint {
 	const path, itemPath = keyManagersPath, keyManagersPath + "/{id}"
 	g := a.keyManagers(path)
-	g.binKind, g.deleteQuery = state.BinKeyManager, append(g.deleteQuery, purgeParam)
+	g.binKind = state.BinKeyManager
+	g.deleteQuery = append(g.deleteQuery, purgeParam)
 	g.issuers = func(in *keyManagerBody) []string { return in.record.AllIssuers() }
 	return slices.Concat(g.buildEndpoints(a), []endpoint{
 		{method: "POST", path: path + "/discover", tenanted: true, timeout: checkTimeout, serve: a.discoverKeyManager},

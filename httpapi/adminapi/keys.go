@@ -73,7 +73,8 @@ func (a *api) listKeys(r *request) error {
 		case "next":
 			l.ActiveAt = planned
 		case "active":
-			l.RetiresAt, l.KnownAt = planned, toSeconds(k.GetKnownAt())
+			l.RetiresAt = planned
+			l.KnownAt = toSeconds(k.GetKnownAt())
 		}
 		lines = append(lines, l)
 	}

@@ -109,7 +109,8 @@ func (a *api) streamMetrics(r *request, events int, slots chan struct{}, authori
 			go func() { status <- a.readStatus(ctx) }()
 			next, now := a.Cluster.Metrics(ctx), a.Now()
 			f := computeRates(last, next, now, now.Sub(at))
-			f.Status, f.Members = <-status, <-members
+			f.Status = <-status
+			f.Members = <-members
 			if v, err := a.View(ctx, state.Stale); err != nil || !authorized(v) {
 				return err
 			}
@@ -174,7 +175,8 @@ func computeRates(before, after map[string]NodeMetrics, now time.Time, since tim
 	f.TokenP50 = token.quantile(0.5)
 	f.TokenP99 = token.quantile(0.99)
 	f.Commit = commit.quantile(0.99)
-	f.ReachP50, f.ReachP99 = reach.quantile(0.5), reach.quantile(0.99)
+	f.ReachP50 = reach.quantile(0.5)
+	f.ReachP99 = reach.quantile(0.99)
 	slices.SortFunc(f.Backups, func(a, b Backup) int {
 		return cmp.Or(cmp.Compare(a.BeganAt, b.BeganAt), cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID))
 	})
@@ -184,7 +186,8 @@ func computeRates(before, after map[string]NodeMetrics, now time.Time, since tim
 // add adds the difference between after and before to t. All three must have the same buckets.
 func (t *Histogram) add(before, after Histogram) {
 	if t.Counts == nil {
-		t.Bounds, t.Counts = after.Bounds, make([]uint64, len(after.Counts))
+		t.Bounds = after.Bounds
+		t.Counts = make([]uint64, len(after.Counts))
 	}
 	if len(after.Counts) != len(t.Counts) {
 		return // a node on another version has different buckets

@@ -51,7 +51,8 @@ func (a *api) createPass(r *request) error {
 		return err
 	}
 	if r.caller.User != nil {
-		p.By, p.User = r.caller.Token.ClientID, r.caller.User.GetId()
+		p.By = r.caller.Token.ClientID
+		p.User = r.caller.User.GetId()
 		token := r.caller.Token.Claims
 		var heir verify.Claims
 		heir.InheritTargets(token)

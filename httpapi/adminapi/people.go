@@ -127,10 +127,13 @@ func (a *api) signOut(ctx context.Context, r *request, p person, e *state.Extern
 		user.Status = access.UserUnknown
 		return user
 	}
-	user.Status, user.Subjects, user.SessionsEnded = access.UserConfirmed, ids, endsSessions
+	user.Status = access.UserConfirmed
+	user.Subjects = ids
+	user.SessionsEnded = endsSessions
 	for i := 0; i < len(ids) && user.SessionsEnded; i++ {
 		if err := keeper.EndSessions(ctx, ids[i]); err != nil {
-			user.SessionsEnded, user.Error = false, "she could not be signed out: "+err.Error()
+			user.SessionsEnded = false
+			user.Error = "she could not be signed out: " + err.Error()
 		}
 	}
 	return user

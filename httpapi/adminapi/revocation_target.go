@@ -58,7 +58,8 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 	case t.Subject != "":
 		subject, err := r.view.SubjectInTokens(r.tenant, t.Subject)
 		if err != nil || subject != t.Subject {
-			n.targets[0].Subject, n.subjects = subject, 1
+			n.targets[0].Subject = subject
+			n.subjects = 1
 			return n, err
 		}
 		if err = a.findSubject(r, n, t, force); err == nil && t.KeyManager == "" {
@@ -115,7 +116,8 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 		if err != nil {
 			return err
 		}
-		n.user, n.subjects = user, 1+len(pairwise)
+		n.user = user
+		n.subjects = 1 + len(pairwise)
 		if byName {
 			n.targets[0].Subject = user.GetId()
 		}

@@ -177,7 +177,8 @@ func (a *api) streamReceipt(r *request, done revokeResponse, revocation Revocati
 func withReceipt(done revokeResponse, lines []Confirmation, complete bool) revokeResponse {
 	receipt := append([]Confirmation{}, lines...)
 	complete = complete && len(done.NotEnded) == 0
-	done.Receipt, done.Complete = &receipt, &complete
+	done.Receipt = &receipt
+	done.Complete = &complete
 	return done
 }
 

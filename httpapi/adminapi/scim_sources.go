@@ -73,7 +73,8 @@ func findSCIMSource(v *state.View, tenant, name string) (*state.ScimSource, erro
 func (a *api) scimCollection(readErr *error) *collection[scimSourceBody] {
 	line := func(v *state.View, s *state.ScimSource) row[scimSourceBody] {
 		body := scimSourceFields.ToBody(s)
-		body.HasToken, body.URL = len(s.GetTokenHash()) > 0, a.scimURL(v, s.GetTenant())
+		body.HasToken = len(s.GetTokenHash()) > 0
+		body.URL = a.scimURL(v, s.GetTenant())
 		body.ProvisionedOnly = new(s.GetProvisionedOnly())
 		if s.GetIdentityProvider() != "" && !s.GetProvisionedOnly() {
 			body.Warnings = []string{"the provider still admits people whom this source has not joined, and the source cannot end their access; " +
@@ -242,7 +243,8 @@ func (a *api) disableUnjoined(r *request) error {
 	if err := cmp.Or(err, a.refreshView(r)); err != nil {
 		return err
 	}
-	done.Seq, done.Head = r.view.Head(), r.view.Head()
+	done.Seq = r.view.Head()
+	done.Head = r.view.Head()
 	if timeout > 0 {
 		if done.revokeResponse, err = a.awaitTenantReceipt(r, timeout); err != nil {
 			return err

@@ -156,7 +156,8 @@ func checkScope(r *request, name string, in *scopeBody) error {
 	}
 	old := r.view.Scope(r.tenant, name)
 	if !r.caller.IsAdmin() {
-		in.API, in.apiOwner = cmp.Or(in.API, old.GetApi()), r.caller.AsOwner()
+		in.API = cmp.Or(in.API, old.GetApi())
+		in.apiOwner = r.caller.AsOwner()
 	}
 	switch isBuiltIn := oauth.IsStandardScope(name) || strings.HasPrefix(name, oauth.OwnScopes); {
 	case checkTexts(in.API, "", "") != nil:

@@ -344,7 +344,8 @@ func settingsOf(s *state.TenantSettings) settingsLine {
 	line.UserTokenLifetime = lifetimeToJSON(s.GetUserAccessTokenLifetime())
 	line.RefreshTokenLifetime = lifetimeToJSON(s.GetRefreshTokenLifetime())
 	line.ClientDocuments = clients.DescribeDocumentPolicy(s.GetDocumentHosts())
-	line.passwordLine, line.passwordHelpLine = passwordsOf(s.GetPasswords()), passwordHelpOf(s)
+	line.passwordLine = passwordsOf(s.GetPasswords())
+	line.passwordHelpLine = passwordHelpOf(s)
 	line.signUpLine = signUpOf(s)
 	line.RememberMe = cmp.Or(line.RememberMe, rememberOff)
 	return line

@@ -166,7 +166,8 @@ func (a *api) listUsers(r *request) error {
 		if err != nil {
 			return err
 		}
-		list.Read, list.Lookup = access.SliceReader(all, list.Cursor), nil
+		list.Read = access.SliceReader(all, list.Cursor)
+		list.Lookup = nil
 		list.Names = func(u *state.User) []string { return []string{u.GetId(), u.GetUsername(), u.GetName(), u.GetEmail()} }
 	}
 	return writeListPage(a, r, label, list, func(u *state.User) *user {
@@ -302,7 +303,9 @@ func (a *api) setPassword(r *request) error {
 	}
 	return a.changeUser(r, func(u *state.User) (*identity.Profile, error) {
 		p := identity.ProfileOf(u)
-		p.Password, p.MustChange, p.KeepsStatus = in.Password, in.MustChange, true
+		p.Password = in.Password
+		p.MustChange = in.MustChange
+		p.KeepsStatus = true
 		return p, nil
 	})
 }

@@ -65,7 +65,9 @@ func (a *api) webhookCollection(readErr *error) *collection[webhookBody] {
 	line := func(v *state.View, w *state.Webhook) row[webhookBody] {
 		body := webhookFields.ToBody(w)
 		status, err := a.describeDelivery(v, w)
-		body.Settings, body.Status, *readErr = servertls.SettingsOf(w.GetTls()), status, cmp.Or(*readErr, err)
+		body.Settings = servertls.SettingsOf(w.GetTls())
+		body.Status = status
+		*readErr = cmp.Or(*readErr, err)
 		return row[webhookBody]{Name: w.GetName(), Body: body, Created: toSeconds(w.GetCreatedAt()), Generation: w.GetGeneration()}
 	}
 	return &collection[webhookBody]{
@@ -120,7 +122,8 @@ func (a *api) describeDelivery(v *state.View, w *state.Webhook) (webhookStatus, 
 		status.Lag = max(0, int64(a.Now().Sub(backlog.Oldest).Seconds()))
 	}
 	if backlog.Events > 0 && !w.GetDisabled() {
-		status.FailingSince, status.RetryAt = toSeconds(p.GetFailingSince()), toSeconds(p.GetRetryAt())
+		status.FailingSince = toSeconds(p.GetFailingSince())
+		status.RetryAt = toSeconds(p.GetRetryAt())
 	}
 	if w.GetFormerUntil() > a.Now().UnixMilli() {
 		status.PreviousSecretExpiresAt = toSeconds(w.GetFormerUntil())

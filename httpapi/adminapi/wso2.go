@@ -89,7 +89,9 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 	}
 	// Validate everything except the roles first, so that a rejected scope creates no roles.
 	body := new(scopeFields.ToBody(old))
-	body.DisplayName, body.Description, body.Roles = in.DisplayName, in.Description, nil
+	body.DisplayName = in.DisplayName
+	body.Description = in.Description
+	body.Roles = nil
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
 	}

@@ -125,8 +125,10 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 		}
 		return l
 	}
-	l.Owner, l.Own = a.GetOwner(), r.developer.Owns(a)
-	l.Enabled, l.Undeleted = new(!a.GetDisabled()), a.GetUndeleted()
+	l.Owner = a.GetOwner()
+	l.Own = r.developer.Owns(a)
+	l.Enabled = new(!a.GetDisabled())
+	l.Undeleted = a.GetUndeleted()
 	l.Groups = a.GetGroups()
 	l.Format = a.GetAccessTokenFormat()
 	l.Audience = a.GetDefaultAudience()
@@ -229,7 +231,8 @@ func (a *api) writeApplication(r *request, status int, app *state.Application, w
 	if err != nil {
 		return err
 	}
-	line.Warnings, line.KnownSecrets = warnings, known
+	line.Warnings = warnings
+	line.KnownSecrets = known
 	r.Response.Header.Set(fasthttp.HeaderETag, access.EntityTag(line.Generation))
 	return r.writeJSON(status, line)
 }

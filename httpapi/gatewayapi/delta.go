@@ -158,7 +158,8 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 	if err = errors.Join(err, unreadable); err != nil {
 		return nil, err
 	}
-	d.Epoch, d.Head = l.Epoch, l.Head
+	d.Epoch = l.Epoch
+	d.Head = l.Head
 	if d.Hash, err = a.hashAt(v, l.SpanAt, gw, d.Next()); err != nil {
 		return nil, err
 	}

@@ -53,7 +53,9 @@ func newTestEnv(t testing.TB) *testEnv {
 	w := &testEnv{t: t, moved: make(chan struct{})}
 	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Observe: w.observe})
 	w.ring, w.fsm, w.index = w.Ring, w.FSM, w.FSM.View().Index()
-	w.lagging, w.unproven, w.noLeader = &w.Lagging, &w.Unproven, &w.NoLeader
+	w.lagging = &w.Lagging
+	w.unproven = &w.Unproven
+	w.noLeader = &w.NoLeader
 	return w
 }
 

@@ -127,8 +127,10 @@ func parsePromises(p process, values httpapi.Values) (*pollRequest, error) {
 
 // continueFrom gives the poll the cursor's position. A follower that has been away gets its answer at once.
 func (q *pollRequest) continueFrom(cursor *feedCursor, now time.Time) {
-	q.hasEpoch, q.epoch = cursor.Cluster != "", cursor.Epoch
-	q.since, q.hash = cursor.Head, cursor.Hash
+	q.hasEpoch = cursor.Cluster != ""
+	q.epoch = cursor.Epoch
+	q.since = cursor.Head
+	q.hash = cursor.Hash
 	if cursor.Whole {
 		q.confirmed = cursor.Head
 		q.wait = min(maxFeedWait, q.bound/6) - max(now.Sub(time.UnixMilli(cursor.MadeAt)), 0)
@@ -223,8 +225,10 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 		return nil, a.outdatedError(ctx)
 	}
 	cluster := v.Cluster()
-	cursor.Cluster, cursor.Epoch = cluster.GetId(), v.Epoch()
-	cursor.Head, cursor.Hash = v.Head(), hash
+	cursor.Cluster = cluster.GetId()
+	cursor.Epoch = v.Epoch()
+	cursor.Head = v.Head()
+	cursor.Hash = hash
 	cursor.After = min(cursor.After, v.Head()) // the log may be newer than the issuers
 	cursor.MadeAt = a.Now().UnixMilli()
 	if !cursor.Whole || errHash != nil {
@@ -236,7 +240,8 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 		return nil, err
 	}
 	if !slices.Equal(cursor.Issuers, issuers[:digestSize]) {
-		cursor.Issuers, page.Issuers = issuers[:digestSize], issuers[digestSize:]
+		cursor.Issuers = issuers[:digestSize]
+		page.Issuers = issuers[digestSize:]
 	}
 	page.MinExp, cursor.MinExp = minExp, max(minExp, cursor.MinExp)
 	return page, nil
@@ -246,13 +251,15 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 func (a *api) fillPage(page *feedPage, log *state.Log, who *caller, cursor *feedCursor) error {
 	const worstEscape = len(`\u0000`)
 	after, size := cursor.After, 0
-	cursor.After, cursor.Whole = log.Head, true
+	cursor.After = log.Head
+	cursor.Whole = true
 	return log.EachAfter(after, func(e *state.Event) bool {
 		if e.GetIssuer() != "" || !who.servesTenant(e.GetTenant()) || !wire.HasKind(revocationKinds, e.GetKind()) {
 			return true
 		}
 		if len(page.Revocations) == a.PageItems || size > a.PageBytes {
-			cursor.After, cursor.Whole = e.GetSeq()-1, false
+			cursor.After = e.GetSeq() - 1
+			cursor.Whole = false
 			return false
 		}
 		page.Revocations = append(page.Revocations, feedRevocation{

@@ -74,7 +74,8 @@ func describeApplication(v *state.View, tenant, sharedBy string, app *state.Appl
 		}
 		return nil
 	}
-	names.Application, names.Attributes = app.GetName(), map[string]string{}
+	names.Application = app.GetName()
+	names.Attributes = map[string]string{}
 	for _, attribute := range app.GetAttributes() {
 		names.Attributes[attribute.GetName()] = attribute.GetValue()
 	}

@@ -138,15 +138,18 @@ func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
 			return nil, nil
 		}
 		r.ExpiresAt = min(tokens.RevocationEnd(end, now.Unix()), state.KeptForGood)
-		r.TargetKind, r.Target = verify.KindToken, wire.TokenTarget(n.AccessToken)
+		r.TargetKind = verify.KindToken
+		r.Target = wire.TokenTarget(n.AccessToken)
 		if _, err := verify.ParseAnyAlgorithm(n.AccessToken); err != nil && strings.EqualFold(n.TokenType, "JWT") {
 			r.Target = n.AccessToken // most notifiers send only the jti of a JWT
 		}
 		return r, nil
 	case "consumer_app_revocation_event":
-		r.TargetKind, r.Target = verify.KindClient, n.ConsumerKey
+		r.TargetKind = verify.KindClient
+		r.Target = n.ConsumerKey
 	case "subject_entity_revocation_event":
-		r.TargetKind, r.Target = verify.KindSubject, n.EntityID
+		r.TargetKind = verify.KindSubject
+		r.Target = n.EntityID
 	default:
 		return nil, badRequest("type", "token_revocation, consumer_app_revocation_event or subject_entity_revocation_event")
 	}

@@ -180,7 +180,8 @@ func prefersProto(accept string) bool {
 // parseFailMode reads how a gateway acts when its data is more than `bound` milliseconds old. mode is
 // "closed" (reject all tokens) or "open" (keep using the old data). The default is "open".
 func (q *pollRequest) parseFailMode(mode, bound string) error {
-	q.failOpen, q.bound = true, defaultBound
+	q.failOpen = true
+	q.bound = defaultBound
 	if mode == "" && bound == "" {
 		return nil
 	}

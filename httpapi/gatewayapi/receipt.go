@@ -55,8 +55,10 @@ func describeInstance(record *state.GatewayInstance, polls map[string]instanceSt
 	}
 	if poll, ok := polls[record.GetId()]; ok {
 		instance.Addr = poll.Addr
-		instance.Epoch, instance.Head = poll.Epoch, poll.Head
-		instance.HeadMS, instance.SeenMS = poll.HeadMS, poll.SeenMS
+		instance.Epoch = poll.Epoch
+		instance.Head = poll.Head
+		instance.HeadMS = poll.HeadMS
+		instance.SeenMS = poll.SeenMS
 		instance.Live = poll.isLive()
 	}
 	return instance
@@ -337,7 +339,8 @@ func (b *receiptBuilder) judgeProcess(
 	case line.Reason == wire.Unconfirmed && !line.FailOpen:
 		lastAccepted = b.closesAt(record, later(poll.seenAt, b.blindUntil()))
 		if !now.After(lastAccepted) {
-			line.ClosesAt, line.LingersUntil = lastAccepted, lingersUntil(record, lastAccepted)
+			line.ClosesAt = lastAccepted
+			line.LingersUntil = lingersUntil(record, lastAccepted)
 			return line, true
 		}
 	case !line.OK:
@@ -347,7 +350,8 @@ func (b *receiptBuilder) judgeProcess(
 		// Without the event, it would have gone stale. That limit stays put while the process confirms later events.
 		line.LingersUntil = lingersUntil(record, earlier(lastAccepted, b.writtenBy(owed.lastRevocation).Add(closingTime(record))))
 		if record.GetLinger() == wire.Unbounded || now.Before(line.LingersUntil) {
-			line.OK, line.Reason = false, wire.Lingering
+			line.OK = false
+			line.Reason = wire.Lingering
 			return line, true
 		}
 	}
@@ -406,7 +410,9 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 	gw := caller{tenants: record.GetTenants()}
 	d := duty{understood: true}
 	if servesTenant(gw.tenants, b.revocation.Tenant) {
-		d.concerned, d.isNews, d.seq = true, true, b.query.Seq
+		d.concerned = true
+		d.isNews = true
+		d.seq = b.query.Seq
 		if b.first == 0 { // a connection may outlive the revocation of its token
 			d.lastRevocation = b.view.Counters().Floor
 		}
@@ -415,7 +421,8 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 		if !gw.canSeeEvent(e) {
 			continue
 		}
-		d.concerned, d.seq = true, max(d.seq, e.GetSeq())
+		d.concerned = true
+		d.seq = max(d.seq, e.GetSeq())
 		isRevocation := e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(revokingKinds, e.GetKind())
 		if isRevocation || e.GetKind() == state.KindUnshared && e.GetSeq() > b.view.Counters().Floor { // nothing tells the time of an older one
 			d.lastRevocation = max(d.lastRevocation, e.GetSeq())

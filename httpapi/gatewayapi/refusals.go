@@ -48,7 +48,8 @@ func (a *api) handleRefusals(c *fasthttp.RequestCtx, _ *state.View) error {
 	row := v.Gateway(gw.gateway) // nil for an admin token
 	for _, item := range report.Items {
 		record := gw.newRecord(v, &item)
-		record.Gateway, record.Instance = cmp.Or(row.GetName(), "operator"), report.Instance
+		record.Gateway = cmp.Or(row.GetName(), "operator")
+		record.Instance = report.Instance
 		if a.Refused != nil {
 			const oldest = 30 * 24 * time.Hour
 			a.Refused(record, time.Duration(min(item.AgeMS, oldest.Milliseconds()))*time.Millisecond)

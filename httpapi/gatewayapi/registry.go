@@ -66,7 +66,8 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 	out := keymanagers.PublishedManager(row, keys, a.Claims)
 	var ok bool
 	if item.Data, ok = wire.EncodeData(out); !ok {
-		out.JWKS, out.Enabled = nil, false
+		out.JWKS = nil
+		out.Enabled = false
 		item.Data, _ = wire.EncodeData(out)
 	}
 	return nil
@@ -81,7 +82,9 @@ func fillSubscriber(l *state.Log, item *wire.Event) error {
 	s := tokens.PublishedSubscriber(row)
 	var fits bool
 	if item.Data, fits = wire.EncodeData(s); !fits { // its tokens then count for no scope
-		s.Limited, s.Scopes, s.Withheld = true, nil, nil
+		s.Limited = true
+		s.Scopes = nil
+		s.Withheld = nil
 		item.Data, _ = wire.EncodeData(s)
 	}
 	return nil

@@ -97,8 +97,10 @@ func (h *register) createByAdmin(users *grants.Pipeline) func(c *fasthttp.Reques
 		if err != nil {
 			return registrationError(err)
 		}
-		reg.Scope, reg.SkipConsent = "openid profile email "+oauth.ScopeApplications, true
-		reg.Author.Name, reg.Author.Registrant = "user "+user.GetId(), user.GetId()
+		reg.Scope = "openid profile email " + oauth.ScopeApplications
+		reg.SkipConsent = true
+		reg.Author.Name = "user " + user.GetId()
+		reg.Author.Registrant = user.GetId()
 		ctx = audit.WithOrigin(ctx, audit.Origin{
 			Tenant: tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
 		})

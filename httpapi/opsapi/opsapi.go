@@ -72,7 +72,8 @@ func (d *Deps) checkReadiness(requireLeader, allowOutage, verbose bool) (int, re
 		if err == nil || !c.Needed || r.Status != "ready" {
 			continue
 		}
-		r.Status, r.Reason = "not_ready", out.Reason
+		r.Status = "not_ready"
+		r.Reason = out.Reason
 		if errors.Is(err, d.Removed) {
 			r.Status = "removed"
 		}

@@ -283,7 +283,8 @@ func (x *pageRequest) listFactors(m *accountPage, user *state.User) error {
 	for _, c := range factors.Passkeys {
 		m.Passkeys = append(m.Passkeys, line(c))
 	}
-	m.Factors, m.Codes = factors.HasAny(), factors.Codes
+	m.Factors = factors.HasAny()
+	m.Codes = factors.Codes
 	m.CanPasskey, err = x.p.Factors.SupportsPasskeys(x.view, x.tenant)
 	return err
 }

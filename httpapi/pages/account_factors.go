@@ -317,7 +317,8 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 		}
 	}
 	if login.User.GetPassword() == "" || !hasOneFactor(login) { // not every factor was checked, so keep the old times
-		how.Earlier, how.AuthTime = true, login.Session.GetAuthTime()
+		how.Earlier = true
+		how.AuthTime = login.Session.GetAuthTime()
 		how.Ends = login.Session.GetExpiresAt()
 	}
 	if _, err := x.signIn(changed, how); err != nil {

@@ -301,7 +301,8 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 		Pending: r.GetPending(), Factors: r.GetFactors(), Remember: r.GetRemember(),
 	}
 	if r.GetVouched() && !slices.Contains(amr, identity.AMRFactors) { // with a local second factor, the auth time is now
-		how.Earlier, how.AuthTime = true, r.GetProvedAt()
+		how.Earlier = true
+		how.AuthTime = r.GetProvedAt()
 	}
 	s, err := x.signIn(user, how)
 	if err != nil {
@@ -341,7 +342,8 @@ const sessionEndTolerance = 5
 // that its tokens go on. Any other session there ends. The old cookie always becomes invalid.
 // Afterwards, x.view includes the session.
 func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*state.Session, error) {
-	a.UserAgent, a.Address = truncateString(string(x.UserAgent()), 200), httpapi.ClientIP(x.RequestCtx)
+	a.UserAgent = truncateString(string(x.UserAgent()), 200)
+	a.Address = httpapi.ClientIP(x.RequestCtx)
 	old, err := x.currentSession()
 	if err != nil {
 		return nil, err

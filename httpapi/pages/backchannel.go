@@ -64,6 +64,7 @@ func (x *pageRequest) backchannelPage(
 	r *state.AuthorizationRequest, login authorize.CurrentLogin, b *state.BackchannelRequest, flow string,
 ) *approvalPage {
 	m := x.newApprovalPage(r, login, flow)
-	m.Action, m.Message = x.tenantPath(pending.RequestsPath), b.GetBindingMessage()
+	m.Action = x.tenantPath(pending.RequestsPath)
+	m.Message = b.GetBindingMessage()
 	return m
 }

@@ -74,7 +74,9 @@ func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.Us
 	}
 	if len(r.GetDetails()) > 0 { // she has approved nothing without their limits
 		consent.ScopesWithDetails = consent.GetScopes()
-		consent.Scopes, consent.Resources, consent.Approvals = nil, nil, nil
+		consent.Scopes = nil
+		consent.Resources = nil
+		consent.Approvals = nil
 	}
 	by := audit.Origin{
 		Tenant: x.tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(),

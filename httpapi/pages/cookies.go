@@ -122,7 +122,8 @@ func (x *pageRequest) currentSession() (authorize.CurrentLogin, error) {
 		if s.Cookie != "" {
 			x.setSessionCookie(s)
 		}
-		x.login, x.loginView = s, x.view
+		x.login = s
+		x.loginView = x.view
 	}
 	return authorize.CurrentLogin{Session: x.login.Session, User: x.login.User}, nil
 }

@@ -26,7 +26,8 @@ func withEndedLink(serve func(*pageRequest) error) func(*pageRequest) error {
 		case ResetPath:
 			m.Forgot = x.forgotURL("", url.Values{})
 		case NewAccountPath:
-			m.Account, m.SignUp = x.portalLoginURL(), x.tenantPath(signUpPath)
+			m.Account = x.portalLoginURL()
+			m.SignUp = x.tenantPath(signUpPath)
 		}
 		return x.renderPage(fasthttp.StatusBadRequest, "ended_link", "", m)
 	}

@@ -210,7 +210,8 @@ func (x *pageRequest) acceptExternalLogin(r *state.AuthorizationRequest, user *s
 		}
 		return x.showNextStep(r, authorize.CurrentLogin{}, errKey)
 	}
-	r.Vouched, r.ProvedAt = true, at
+	r.Vouched = true
+	r.ProvedAt = at
 	return x.continueLogin(r, user, []string{method})
 }
 

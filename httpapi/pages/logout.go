@@ -109,7 +109,8 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 	x.endUnfinishedLogins()
 	if x.isInFrame() { // our page cannot be shown in the initiator's frame
 		isComplete = isComplete && len(m.LogoutMessages) == 0
-		m.Frames, m.LogoutMessages = nil, nil
+		m.Frames = nil
+		m.LogoutMessages = nil
 	}
 	switch {
 	case e.backIfConfirmed != "" && isComplete && len(m.LogoutMessages) == 0:

@@ -328,7 +328,8 @@ func (x *pageRequest) allowsSilentError(client *state.Client) bool {
 func (x *pageRequest) renderErrorLink(refusal *oauth.Error, resp *authorize.Response) error {
 	p := &errorPage{refusal: x.describeRefusal(refusal), Where: originOf(resp.URI)}
 	if resp.IsFormPost() {
-		p.Action, p.Params = resp.URI, resp.Params
+		p.Action = resp.URI
+		p.Params = resp.Params
 	} else {
 		p.Link = template.URL(resp.RedirectURL()) //nolint:gosec // of a redirect URI that is registered, which is of no script
 	}

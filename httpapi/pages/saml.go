@@ -225,7 +225,8 @@ func (p *pages) samlLogout(x *pageRequest) error {
 		if next.returnURL, err = x.samlResponseURL(e.Answer); err != nil {
 			return err
 		}
-		next.backIfConfirmed, next.returnURL = x.tenantPath(next.backIfConfirmed), x.tenantPath(next.returnURL)
+		next.backIfConfirmed = x.tenantPath(next.backIfConfirmed)
+		next.returnURL = x.tenantPath(next.returnURL)
 	}
 	if !notified {
 		next.backIfConfirmed = ""

@@ -229,7 +229,8 @@ func (p *Portal) describeSession(c *fasthttp.RequestCtx, v *state.View, s *sessi
 			return sessionInfo{}, err
 		}
 		if user != nil {
-			w.Name, w.Groups = user.GetUsername(), user.GetGroups()
+			w.Name = user.GetUsername()
+			w.Groups = user.GetGroups()
 			w.IsPartner = v.IsPartner(user)
 		}
 	}

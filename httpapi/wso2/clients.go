@@ -63,12 +63,14 @@ func (in *client) applyTo(reg *clients.Registration) error {
 	if in.Name == "" {
 		return access.InvalidField("client_name", "the name of the client is needed")
 	}
-	reg.SoftwareID, reg.ClientName = in.Name, cmp.Or(in.DisplayName, in.Name)
+	reg.SoftwareID = in.Name
+	reg.ClientName = cmp.Or(in.DisplayName, in.Name)
 	if in.RedirectURIs != nil {
 		reg.RedirectURIs = splitCallbackURLs(strings.Join(in.RedirectURIs, ","))
 	}
 	if in.GrantTypes != nil {
-		reg.GrantTypes, reg.ResponseTypes = nil, nil
+		reg.GrantTypes = nil
+		reg.ResponseTypes = nil
 		for _, name := range in.GrantTypes {
 			reg.GrantTypes = append(reg.GrantTypes, grantTypeOf(name))
 		}
@@ -88,8 +90,10 @@ func (in *client) applyTo(reg *clients.Registration) error {
 	}
 	reg.AccessTokenLifetime = lifetimeOr(in.TokenLife, reg.AccessTokenLifetime)
 	reg.UserTokenLifetime = lifetimeOr(in.UserTokenLife, reg.UserTokenLifetime)
-	reg.RefreshLifetime, reg.IDTokenLifetime = lifetimeOr(in.RefreshLife, reg.RefreshLifetime), lifetimeOr(in.IDTokenLife, reg.IDTokenLifetime)
-	reg.RequirePKCE, reg.PlainPKCE = in.PKCE, in.Plain
+	reg.RefreshLifetime = lifetimeOr(in.RefreshLife, reg.RefreshLifetime)
+	reg.IDTokenLifetime = lifetimeOr(in.IDTokenLife, reg.IDTokenLifetime)
+	reg.RequirePKCE = in.PKCE
+	reg.PlainPKCE = in.Plain
 	switch none := string(oauth.AuthNone); {
 	case in.Public:
 		reg.AuthMethod = none

@@ -97,7 +97,8 @@ func (r *DeveloperRequest) applicationOf(a *state.Application) application {
 	if a.GetTenant() != r.Developer.Tenant { // hide the owning tenant's private fields
 		return out
 	}
-	out.Owner, out.Groups = a.GetOwner(), access.NonNil(a.GetGroups())
+	out.Owner = a.GetOwner()
+	out.Groups = access.NonNil(a.GetGroups())
 	if a.GetAccessTokenFormat() == "opaque" {
 		out.TokenType = "OAUTH"
 	}
@@ -300,7 +301,8 @@ func PutApplication(r *DeveloperRequest) error {
 			return err
 		}
 	}
-	input.Tenants, input.DefaultAudience = r.Developer.SharedWith(current), current.GetDefaultAudience()
+	input.Tenants = r.Developer.SharedWith(current)
+	input.DefaultAudience = current.GetDefaultAudience()
 	input.KeepOrigin(current) // an administrator's scripts do not know of it either
 	if err := r.Applications.Update(r.Context, r.View, r.Developer, r.ApplicationID, input, current.GetGeneration()); err != nil {
 		return err

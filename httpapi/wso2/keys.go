@@ -84,7 +84,8 @@ func (r *DeveloperRequest) writeKey(k *applications.Key, err error) error {
 func (r *DeveloperRequest) writeKeyWith(k *applications.Key, token *tokenInfo) error {
 	status := fasthttp.StatusOK
 	l := keyLineOf(k.ApplicationKey)
-	l.Secret, l.Token = k.Secret.Reveal(), token
+	l.Secret = k.Secret.Reveal()
+	l.Token = token
 	if k.GetState() == state.KeyPending {
 		status = fasthttp.StatusAccepted
 	}

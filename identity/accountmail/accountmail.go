@@ -82,7 +82,8 @@ func New(cfg Config) (*Service, error) {
 	}
 	s := &Service{cfg: cfg, texts: texts, byIP: window.Window{Duration: ipWindow}, hourly: window.Window{Duration: time.Hour}}
 	if cfg.Mailer != nil {
-		s.resets, s.requests = make(chan resetRequest, maxWaitingResets), make(chan requestNotice, maxWaitingNotices)
+		s.resets = make(chan resetRequest, maxWaitingResets)
+		s.requests = make(chan requestNotice, maxWaitingNotices)
 		s.deprecations = make(chan *state.API, maxWaitingNotices)
 	}
 	return s, nil

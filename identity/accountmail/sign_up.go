@@ -67,7 +67,8 @@ func (s *Service) draftSignUp(v *state.View, tenant, address, page string) (draf
 	d.link = oauth.EndpointURL(issuer, s.cfg.SignUpPath) + "?" + url.Values{"link": {token.Token}}.Encode()
 	hasAccount, err := identity.HasAccount(v, tenant, address)
 	if hasAccount {
-		d.kind, d.link = kindHasAccount, oauth.EndpointURL(issuer, s.cfg.PortalPath)
+		d.kind = kindHasAccount
+		d.link = oauth.EndpointURL(issuer, s.cfg.PortalPath)
 	}
 	return d, err
 }

@@ -164,7 +164,9 @@ func TestNoPasswordGoesToUnverifiedServer(t *testing.T) {
 		"its address is not its name": func(c *directory.Config) { c.ServerName = "" },
 		"an unknown authority":        func(c *directory.Config) { c.Authorities = x509.NewCertPool() },
 		"another name by StartTLS": func(c *directory.Config) {
-			c.URLs, c.StartTLS, c.ServerName = []string{s.URL}, true, "other.example.com"
+			c.URLs = []string{s.URL}
+			c.StartTLS = true
+			c.ServerName = "other.example.com"
 		},
 	} {
 		_, err := openDirectory(t, s, change).VerifyPassword(t.Context(), "alice", testPassword)

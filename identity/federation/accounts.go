@@ -204,7 +204,8 @@ func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLog
 	if err != nil {
 		return err
 	}
-	link.Tenant, link.User = user.GetTenant(), user.GetId()
+	link.Tenant = user.GetTenant()
+	link.User = user.GetId()
 	result, err := l.cfg.Propose(ctx, &command.PutCredential{
 		Credential: link, UserGeneration: user.GetGeneration(), Login: command.LoginFrom(ctx),
 	})
@@ -322,8 +323,10 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	}
 	if roles := findRoles(p, a.claims); roles != nil {
 		out.RolesInUserinfo = a.issued != nil && !a.issued.hasRoles
-		out.RoleSource, out.Rules = p.RoleSource(), identity.MatchingRules(roles, p.GetRoleMapping())
-		out.Roles, out.Mapped = identity.MapExternalRoles(roles, p.GetRoleMapping()), len(p.GetRoleMapping()) > 0
+		out.RoleSource = p.RoleSource()
+		out.Rules = identity.MatchingRules(roles, p.GetRoleMapping())
+		out.Roles = identity.MapExternalRoles(roles, p.GetRoleMapping())
+		out.Mapped = len(p.GetRoleMapping()) > 0
 	}
 	return out
 }

@@ -291,14 +291,16 @@ func (a *ExternalLogin) setAuthTime(k *loginState, now, at, issuedAt int64) {
 	left := k.Ends - providerTimeout
 	switch {
 	case at <= 0 && a.Provider.GetTrustAuthTime():
-		a.AuthTime, a.Fresh = now, true
+		a.AuthTime = now
+		a.Fresh = true
 		return
 	case at <= 0 || at > issuedAt+authTolerance:
 		return
 	}
 	a.AuthTime = min(toLocalTime(at, now, issuedAt), now)
 	if a.AuthTime >= left-authTolerance {
-		a.AuthTime, a.Fresh = max(a.AuthTime, left), true
+		a.AuthTime = max(a.AuthTime, left)
+		a.Fresh = true
 	}
 }
 

@@ -257,7 +257,8 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 	logout := Finding{"logout", true, "it is notified when its users sign out", ""}
 	if _, ok := saml.FindEndpoint(e.SP.SLO, saml.BindingRedirect); !ok {
 		if _, ok := saml.FindEndpoint(e.SP.SLO, saml.BindingPost); !ok {
-			logout.Detail, logout.Fix = "it accepts no logout requests by redirect or POST: users who sign out here stay signed in there", "turn single logout on there, and send its new metadata"
+			logout.Detail = "it accepts no logout requests by redirect or POST: users who sign out here stay signed in there"
+			logout.Fix = "turn single logout on there, and send its new metadata"
 		}
 	}
 	return append(out, logout, Finding{

@@ -38,7 +38,8 @@ func (c *documentCache) get(ctx context.Context, key string, maxAge time.Duratio
 		var data []byte
 		d.triedAt = c.now()
 		if data, d.err = fetch(); d.err == nil {
-			d.data, d.fetchedAt = data, d.triedAt
+			d.data = data
+			d.fetchedAt = d.triedAt
 		}
 		return d, nil // a failure is cached too
 	})

@@ -343,8 +343,10 @@ func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.Prov
 		return err
 	}
 
-	c.Tenant, c.User = a.GetTenant(), a.GetUser()
-	c.Provider, c.Subject = a.GetProvider(), a.GetSubject()
+	c.Tenant = a.GetTenant()
+	c.User = a.GetUser()
+	c.Provider = a.GetProvider()
+	c.Subject = a.GetSubject()
 	c.RevokeUntil = l.TokensEnd(v, a.GetTenant())
 	if err := l.cfg.Propose.Commit(ctx, c); err != nil {
 		return fmt.Errorf("change a user for her provider: %w", err)

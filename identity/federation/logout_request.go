@@ -137,7 +137,8 @@ func (l *Broker) logoutRedirect(
 	if r.Issuer, err = l.EntityID(v, tenant); err != nil {
 		return nil, err
 	}
-	r.Destination, r.Now = at.Location, l.nowSeconds(v)
+	r.Destination = at.Location
+	r.Now = l.nowSeconds(v)
 	if byGet {
 		to, err := signer.RedirectURL(at.Location, "SAMLRequest", r, relay)
 		return &Redirect{URL: to}, err

@@ -80,7 +80,8 @@ func readDiscovery(p *state.IdentityProvider, data []byte) (*discovery, error) {
 		return nil, fmt.Errorf("%s lacks authorization_endpoint, token_endpoint or jwks_uri", at)
 	}
 	if len(p.GetTls().GetClientCertificate()) > 0 {
-		d.Token, d.Userinfo = cmp.Or(d.MutualTLS.Token, d.Token), cmp.Or(d.MutualTLS.Userinfo, d.Userinfo)
+		d.Token = cmp.Or(d.MutualTLS.Token, d.Token)
+		d.Userinfo = cmp.Or(d.MutualTLS.Userinfo, d.Userinfo)
 	}
 	return d, nil
 }
@@ -107,7 +108,8 @@ func (l *Broker) beginOIDCLogin(
 	if err != nil {
 		return nil, err
 	}
-	k.Nonce, k.Verifier = randomToken(), randomToken()+randomToken()
+	k.Nonce = randomToken()
+	k.Verifier = randomToken() + randomToken()
 	challenge := sha256.Sum256([]byte(k.Verifier))
 	query := u.Query()
 	for name, value := range map[string]string{
@@ -198,7 +200,8 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	out.Session = textOf(claims["sid"])
 	// Whoever holds the code chooses iat, so the login counts from the earliest time at which the code can have been made.
 	began := issuedAt - (now - (k.Ends - providerTimeout)) - 1 // the two clocks' seconds do not begin together
-	out.issued, out.issuedAt = issued, min(issuedAt, max(began, authTime))
+	out.issued = issued
+	out.issuedAt = min(issuedAt, max(began, authTime))
 	if out.Hint, err = l.cfg.Seal(v, hintLabel(p), []byte(issued.ID)); err != nil {
 		return nil, err
 	}

@@ -58,7 +58,8 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 	if size <= 0 || len(a.Audiences) != 1 || len(a.Audiences[0]) != 1 {
 		return nil, errSessionGone
 	}
-	a.Head, a.Application = head, a.Audiences[0][0]
+	a.Head = head
+	a.Application = a.Audiences[0][0]
 	login := string(plain[size:])
 	id, _, _ := strings.Cut(login, " ")
 	if a.Session, err = v.Session(tenant, id); a.Session != nil {

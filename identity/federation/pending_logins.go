@@ -97,7 +97,8 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if err != nil {
 		return nil, err
 	}
-	a.began, a.answer = k.Index, outside.Hashed(string(said))
+	a.began = k.Index
+	a.answer = outside.Hashed(string(said))
 	if err := l.checkNotOutdated(ctx, v, a); err != nil {
 		return nil, err
 	}

@@ -165,7 +165,8 @@ func (l *Logins) askProvider(
 		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
 		outcome.Renewed = err == nil
 		err = cmp.Or(err, l.dropLostRoles(brief, v, p, d, login, got))
-		outcome.Confirm, outcome.RefreshUntil = err == nil, got.refreshUntil(l.nowSeconds(v))
+		outcome.Confirm = err == nil
+		outcome.RefreshUntil = got.refreshUntil(l.nowSeconds(v))
 	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
 		return l.endRefused(ctx, p, login, got)
 	default: // a wrong client secret must not sign everybody out

@@ -124,9 +124,11 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	if a.Login.Ends != 0 { // SessionNotOnOrAfter (SAML Profiles §4.1.4.3)
 		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
 	}
-	out.Session, out.Name = a.Login.Session, a.Subject.Format
+	out.Session = a.Login.Session
+	out.Name = a.Subject.Format
 	if a.Subject.Value == "" {
-		out.Subject, out.Name = out.externalID, identity.NoNameID
+		out.Subject = out.externalID
+		out.Name = identity.NoNameID
 	}
 	return l.checkNotSignedOut(ctx, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
 }

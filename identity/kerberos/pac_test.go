@@ -146,7 +146,8 @@ func testCrossRealmPAC(t *testing.T, s kerberos.Service, message []byte, domain 
 		_, err := s.Open(message, time.Now())
 		assertErrorContains(t, "the domain "+sid, "compare them", err)
 	}
-	s.Trusted, s.Domain = map[string]string{guest: domain}, "S-1-5-21-1-2-3"
+	s.Trusted = map[string]string{guest: domain}
+	s.Domain = "S-1-5-21-1-2-3"
 	got, err := s.Open(message, time.Now())
 	require.NoError(t, err, "a guest of the named domain")
 	assert.Equal(t, guest, got.Realm, "a guest of the named domain")

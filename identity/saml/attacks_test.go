@@ -33,7 +33,8 @@ func splitResponse(t *testing.T) responseParts {
 	whole := string(must(trustedSigner().SignResponse(testGrant(), nil))(t))
 	at := assertionPart.FindStringIndex(whole)
 	p := responseParts{assertion: whole[at[0]:at[1]]}
-	p.head, p.tail = signaturePart.ReplaceAllString(whole[:at[0]], ""), whole[at[1]:]
+	p.head = signaturePart.ReplaceAllString(whole[:at[0]], "")
+	p.tail = whole[at[1]:]
 	p.response = p.head + p.assertion + p.tail
 	p.signature = signaturePart.FindString(p.assertion)
 	p.unsigned = strings.Replace(p.assertion, p.signature, "", 1)

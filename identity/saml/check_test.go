@@ -77,7 +77,9 @@ func TestOnlySignedLogoutContentIsTrusted(t *testing.T) {
 	t.Parallel()
 	keys := []crypto.PublicKey{trustedSigner().Key.Public()}
 	read := func(s *saml.Signer, m *saml.LogoutResponse) (*saml.LogoutAnswer, error) {
-		m.Issuer, m.Now, m.InResponseTo = idp, now, "_1"
+		m.Issuer = idp
+		m.Now = now
+		m.InResponseTo = "_1"
 		c, err := saml.ReadLogoutAnswer(must(s.Sign(m))(t))
 		if err != nil {
 			return nil, err

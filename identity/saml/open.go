@@ -109,7 +109,8 @@ func (m *Message) Open(keys []crypto.PublicKey) (*Opened, error) {
 			return nil, err
 		}
 		signed = true
-		out.Destination, out.InResponseTo = attr(root, "Destination"), attr(root, "InResponseTo")
+		out.Destination = attr(root, "Destination")
+		out.InResponseTo = attr(root, "InResponseTo")
 	}
 	assertion := root
 	if m.Response {

@@ -75,8 +75,10 @@ func readRequest(root *etree.Element) (*Request, error) {
 	if r.Logout {
 		return r, r.readLogout(root)
 	}
-	r.Consumer, r.Binding = attr(root, "AssertionConsumerServiceURL"), attr(root, "ProtocolBinding")
-	r.Force, r.Passive = isTrue(attr(root, "ForceAuthn")), isTrue(attr(root, "IsPassive"))
+	r.Consumer = attr(root, "AssertionConsumerServiceURL")
+	r.Binding = attr(root, "ProtocolBinding")
+	r.Force = isTrue(attr(root, "ForceAuthn"))
+	r.Passive = isTrue(attr(root, "IsPassive"))
 	if index := attr(root, "AssertionConsumerServiceIndex"); index != "" {
 		if r.ConsumerIndex, err = strconv.Atoi(index); err != nil || r.ConsumerIndex < 0 {
 			return nil, errors.New("AssertionConsumerServiceIndex is not a number")

@@ -135,7 +135,8 @@ func (s groupStore) checkUnused(name string) error {
 func (s groupStore) write(ctx context.Context, id string, doc Object, c *command.PutScimGroup) (err error) {
 	c.Tenant = s.Source.GetTenant()
 	c.Scim = &state.ScimGroup{Source: s.Source.GetName(), Id: id}
-	c.Scim.DisplayName, c.Scim.ExternalId = textOf(doc["displayName"]), textOf(doc["externalId"])
+	c.Scim.DisplayName = textOf(doc["displayName"])
+	c.Scim.ExternalId = textOf(doc["externalId"])
 	old := s.byID[id].GetScim()
 	isRenamed := old.GetDisplayName() != c.GetScim().GetDisplayName()
 	for other, g := range s.byID {

@@ -64,7 +64,8 @@ func (g *Gateway) applyLocked(d *wire.Delta, since *uint64) (moved bool, err err
 // the set that both views share. After an error, nothing has changed.
 func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config) (next view, err error) {
 	next = *v
-	next.epoch, next.head = d.Epoch, d.Next()
+	next.epoch = d.Epoch
+	next.head = d.Next()
 	next.hash = d.Hash
 	if next.keys, _, err = v.keys.withKeys(d, since); err != nil { // keys missing from the events were already fetched
 		return next, err

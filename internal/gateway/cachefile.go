@@ -240,7 +240,8 @@ func (k *keyring) registryBlocks(b []byte) []byte {
 		d, size = &wire.Delta{}, 0
 	}
 	k.registryEvents(func(e *wire.Event) bool {
-		d.Items, d.Head = append(d.Items, *e), e.Seq
+		d.Items = append(d.Items, *e)
+		d.Head = e.Seq
 		if size += len(e.Data); len(d.Items) == blockItems || size > blockBytes {
 			flush()
 		}

@@ -85,7 +85,8 @@ func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
 	}
 	c := Call{Identity: r.identityOf(e), Calls: 1, g: g, account: r.account, at: r.decidedAt, mcp: r.MCP}
 	if c.account == nil && r.API != "" {
-		c.account, c.at = g.findAccount(e, r), g.cfg.Clock.Now()
+		c.account = g.findAccount(e, r)
+		c.at = g.cfg.Clock.Now()
 	}
 	if e.identity.Principal == PrincipalAPIKey {
 		g.keyUsage.note(usedKey{e.identity.Tenant, e.identity.ClientID}, c.at)
@@ -143,7 +144,8 @@ func (g *Gateway) findCountedAPI(r *Request) (*match.Table, *match.API) {
 
 // open fills a new account for an admitted caller. That is its subscription, or else its application, its user or its client.
 func (a *account) open(table *match.Table, api *match.API, e *entry) {
-	a.key, a.api = plans.Key{Tenant: api.Tenant, API: api.Name, Sandbox: e.caller.IsSandbox}, api
+	a.key = plans.Key{Tenant: api.Tenant, API: api.Name, Sandbox: e.caller.IsSandbox}
+	a.api = api
 	if e.identity.Anonymous {
 		return
 	}

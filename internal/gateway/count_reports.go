@@ -140,7 +140,8 @@ func (x *countReporter) awaitTurn(ctx context.Context) {
 // findPlans reports whether any API offers a plan.
 func (x *countReporter) findPlans() bool {
 	if table := x.g.view.Load().keys.table; !table.HasSameAPIs(x.table) {
-		x.table, x.hasPlans = table, false
+		x.table = table
+		x.hasPlans = false
 		table.EachAPI(func(a *match.API) bool {
 			x.hasPlans = x.hasPlans || len(a.Plans.Offered) > 0
 			return !x.hasPlans
@@ -181,7 +182,8 @@ func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	hasMoved := answer.Received != x.received
-	x.received, x.gateways = answer.Received, int64(max(answer.Gateways, 1))
+	x.received = answer.Received
+	x.gateways = int64(max(answer.Gateways, 1))
 	x.dropHeld(func(r heldReport) bool {
 		return r.number <= answer.Logged || x.heldItems > maxHeldCounts && r.number <= answer.Received
 	})
@@ -193,7 +195,8 @@ func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
 		x.g.ledger.leader.Add(1)
 	}
 	x.g.ledger.settle(x.g.view.Load().keys.table, x.awaiting, &answer, askedAt)
-	x.awaiting, x.cursor = nil, answer.Cursor
+	x.awaiting = nil
+	x.cursor = answer.Cursor
 	return answer.More || hasRest, nil
 }
 
@@ -237,7 +240,9 @@ func (x *countReporter) makeReport(now time.Time) (isFull bool) {
 func (x *countReporter) buildRequest(now time.Time) *wire.CountReport {
 	request := &wire.CountReport{Reporter: x.id, Cursor: x.cursor}
 	if r := x.findUnreceived(); r != nil {
-		request.Number, request.Oldest, request.Items = r.number, x.held[0].number, r.items
+		request.Number = r.number
+		request.Oldest = x.held[0].number
+		request.Items = r.items
 		request.AgeMS = max(now.Sub(r.madeAt).Milliseconds(), 0)
 	}
 	request.Flush = x.isStopping && (request.Number == 0 || request.Number == x.last)

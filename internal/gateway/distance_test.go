@@ -17,7 +17,8 @@ func (c *fakeCluster) startAt(region string, roundTripMS int) *fakeNode {
 	n := c.start()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n.region, n.roundTrip = region, time.Duration(roundTripMS)*time.Millisecond
+	n.region = region
+	n.roundTrip = time.Duration(roundTripMS) * time.Millisecond
 	c.members.Items = append(c.members.Items, wire.Member{ID: n.srv.URL, APIAddr: n.srv.URL, Region: region})
 	return n
 }

@@ -61,13 +61,17 @@ func ExplainAccepted(rules *match.Table, tenant, token string, m *match.Manager)
 	t, err := verify.Parse(token)
 	switch {
 	case err == nil && t.Claims.Issuer == "":
-		e.Rule, e.Detail = "issuer", fmt.Sprintf("the key manager %s takes the JWTs without iss, and all checks pass", m.Name)
+		e.Rule = "issuer"
+		e.Detail = fmt.Sprintf("the key manager %s takes the JWTs without iss, and all checks pass", m.Name)
 	case err == nil && rules.ByIssuer(tenant, t.Claims.Issuer) != nil:
-		e.Rule, e.Detail = "issuer", fmt.Sprintf("the token's issuer belongs to the key manager %s, and all checks pass", m.Name)
+		e.Rule = "issuer"
+		e.Detail = fmt.Sprintf("the token's issuer belongs to the key manager %s, and all checks pass", m.Name)
 	case m.Own:
-		e.Rule, e.Detail = "introspection", "the token was issued by Keyraft and is active, and all checks pass"
+		e.Rule = "introspection"
+		e.Detail = "the token was issued by Keyraft and is active, and all checks pass"
 	default:
-		e.Rule, e.Detail = "token_handling", fmt.Sprintf("the token matches a token handling rule of the key manager %s, and all checks pass", m.Name)
+		e.Rule = "token_handling"
+		e.Detail = fmt.Sprintf("the token matches a token handling rule of the key manager %s, and all checks pass", m.Name)
 	}
 	return e
 }

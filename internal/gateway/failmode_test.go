@@ -160,7 +160,8 @@ func TestFailModeAppliesWhileStale(t *testing.T) {
 				n := c.start()
 				k := newClock()
 				cfg := c.config(n)
-				cfg.FailMode, cfg.Clock = mode, k.clock()
+				cfg.FailMode = mode
+				cfg.Clock = k.clock()
 				cfg.MaxStaleness = 20 * time.Second
 				g, _ := startGateway(t, cfg)
 				c.revoke("client", "bad")

@@ -147,7 +147,8 @@ func New(cfg Config) (*Gateway, error) {
 // it comes from a snapshot.
 func (g *Gateway) publishView(next view, events ...wire.Event) {
 	old := g.view.Load()
-	next.gen, next.managersGen = old.gen+1, old.managersGen
+	next.gen = old.gen + 1
+	next.managersGen = old.managersGen
 	if next.keys != old.keys && !maps.Equal(next.keys.verifiers, old.keys.verifiers) {
 		next.managersGen = next.gen
 	}

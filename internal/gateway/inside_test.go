@@ -307,7 +307,8 @@ func TestRevocationOutlivesTheToken(t *testing.T) {
 	t.Parallel()
 	offset := time.Duration(0)
 	g, key := newSyncedGateway(t, func(c *Config) {
-		c.Skew, c.MaxStaleness = 10*time.Minute, 24*time.Hour
+		c.Skew = 10 * time.Minute
+		c.MaxStaleness = 24 * time.Hour
 		c.Clock.Now = func() time.Time { return time.Now().Add(offset) }
 	})
 	token := mintToken(t, key, 1) // lives an hour

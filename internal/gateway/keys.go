@@ -127,7 +127,8 @@ func (k *keyring) findVerifier(key [2]string) *verifier {
 // check that doc is not older than k, or a lagging node could bring back old keys.
 func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
 	c := k.beginChange()
-	c.next.at, c.next.only = doc.Head, doc.OnlyTenant()
+	c.next.at = doc.Head
+	c.next.only = doc.OnlyTenant()
 	c.next.covers = doc.Covers
 	names := formerNames(doc)
 	isListed := make(map[*verifier]bool, len(doc.Issuers))

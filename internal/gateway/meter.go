@@ -72,11 +72,16 @@ func (m *meter) follow(plan *match.Plan, round int64) {
 	m.models.follow(plan.ModelTokenRate, round > m.round)
 	m.plan = plan.Name
 	if round > m.round {
-		m.round, m.known, m.sent, m.fresh, m.fullAt = round, plans.Used{}, plans.Used{}, plans.Used{}, time.Time{}
+		m.round = round
+		m.known = plans.Used{}
+		m.sent = plans.Used{}
+		m.fresh = plans.Used{}
+		m.fullAt = time.Time{}
 		m.heardAt = time.Time{}
 	}
 	if plan.Rate != m.rate {
-		m.rate, m.fullAt = plan.Rate, time.Time{}
+		m.rate = plan.Rate
+		m.fullAt = time.Time{}
 	}
 }
 
@@ -243,15 +248,19 @@ func (m *meter) take(now time.Time) []wire.Count {
 			counts[i].FirstAgeUS = max(now.Sub(m.firstAt).Microseconds(), 0)
 		}
 	}
-	m.closed, m.isListed, m.firstAt = nil, false, time.Time{}
-	m.sent, m.fresh = m.sent.Plus(m.fresh), plans.Used{}
+	m.closed = nil
+	m.isListed = false
+	m.firstAt = time.Time{}
+	m.sent = m.sent.Plus(m.fresh)
+	m.fresh = plans.Used{}
 	return counts
 }
 
 // settle takes the leader's total, which includes all that was sent. t is nil if the answer has none. A partial total can only raise
 // what is known. askedAt is when the gateway has sent its request.
 func (m *meter) settle(t *wire.Total, isPartial bool, askedAt time.Time) {
-	m.known, m.sent = m.known.Plus(m.sent), plans.Used{}
+	m.known = m.known.Plus(m.sent)
+	m.sent = plans.Used{}
 	if t == nil || t.Round != m.round {
 		return
 	}

@@ -33,7 +33,8 @@ func newMeteredCaller(t *testing.T, plan match.Plan) *meteredCaller {
 	api := &match.API{Tenant: "default", Name: "orders", Plans: match.Plans{Offered: []match.Plan{plan}, Default: "free"}}
 	c.table, err = keys.table.WithChange(match.Change{APIs: []*match.API{api}})
 	require.NoError(t, err)
-	c.key, c.plan = plans.Key{Tenant: "default", API: "orders", Caller: "0/shop"}, &plan
+	c.key = plans.Key{Tenant: "default", API: "orders", Caller: "0/shop"}
+	c.plan = &plan
 	return c
 }
 

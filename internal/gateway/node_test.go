@@ -269,7 +269,8 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 	case "/gateway/v1/members":
 		n.c.mu.Lock()
 		m := n.c.members
-		m.Cluster, m.Region = cmp.Or(m.Cluster, n.c.id), n.region
+		m.Cluster = cmp.Or(m.Cluster, n.c.id)
+		m.Region = n.region
 		n.c.mu.Unlock()
 		w.Header().Set("Content-Type", wire.TypeJSON)
 		_, _ = w.Write(m.AppendJSON(nil))

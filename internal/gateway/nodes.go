@@ -126,7 +126,8 @@ func (n *nodes) setCurrent(url string) (changed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	changed = url != "" && url != n.current
-	n.current, n.nearer = url, nil
+	n.current = url
+	n.nearer = nil
 	return changed
 }
 

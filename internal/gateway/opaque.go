@@ -68,7 +68,8 @@ type flight struct {
 }
 
 func (f *flights) init() {
-	f.byID, f.lanes = make(map[digest]*flight), newLanes()
+	f.byID = make(map[digest]*flight)
+	f.lanes = newLanes()
 }
 
 // resolveOpaque introspects a token through a node, sharing the request with concurrent callers. If m is nil,
@@ -351,7 +352,8 @@ func (in *introspection) toClaims() verify.Claims {
 		X5T string `json:"x5t#S256"`
 	}
 	if c.Bound && json.Unmarshal(in.Bound, &keys) == nil { // otherwise the binding can never be satisfied
-		c.JKT, c.X5T = keys.JKT, keys.X5T
+		c.JKT = keys.JKT
+		c.X5T = keys.X5T
 	}
 	epoch, head, found := strings.Cut(in.Event, ".")
 	e, errE := strconv.ParseUint(epoch, 10, 64)
@@ -361,7 +363,8 @@ func (in *introspection) toClaims() verify.Claims {
 		c.Epoch = e
 		c.Head = h
 	} else {
-		c.LoginAt, c.ForUser = in.AuthTime, in.ForUser
+		c.LoginAt = in.AuthTime
+		c.ForUser = in.ForUser
 	}
 	return c
 }

@@ -185,7 +185,8 @@ func TestOpaqueBoundTokensNeedProofOfPossession(t *testing.T) {
 		{gateway.Request{Token: "kr1_x5t"}, gateway.Bound},
 		{gateway.Request{Token: "kr1_odd", ClientCert: cert}, gateway.Bound},
 	} {
-		tt.r.Method, tt.r.URL = "GET", ordersURL
+		tt.r.Method = "GET"
+		tt.r.URL = ordersURL
 		_, err := g.Validate(context.Background(), tt.r)
 		assert.Equal(t, tt.want, reasonOrNone(err), "%s by %q", tt.r.Token, tt.r.Scheme)
 	}

@@ -116,7 +116,8 @@ func (p *process) write(next processFile) error {
 			return err
 		}
 	}
-	next.File, next.Host = p.number, p.host
+	next.File = p.number
+	next.Host = p.host
 	text, err := json.Marshal(next)
 	if err != nil {
 		return err
@@ -144,7 +145,8 @@ func (p *process) begin(renew, resumable bool) error {
 	}
 	content := processFile{processID: next, Head: p.stored.Head}
 	if resumable {
-		content.Resumable, content.outageTimes = p.stored.Resumable, p.stored.outageTimes
+		content.Resumable = p.stored.Resumable
+		content.outageTimes = p.stored.outageTimes
 	}
 	err := p.write(content)
 	if err != nil {

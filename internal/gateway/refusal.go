@@ -125,7 +125,8 @@ func (r *Refusal) withScopes(api *match.API, needs []string) *Refusal {
 
 // withClient sets the client of an authentic token, and returns r.
 func (r *Refusal) withClient(tenant, id string) *Refusal {
-	r.Tenant, r.ClientID = tenant, id
+	r.Tenant = tenant
+	r.ClientID = id
 	return r
 }
 
@@ -164,9 +165,11 @@ func newRefusal(reason Reason) *Refusal {
 	r := &Refusal{Reason: reason, Status: 401, Code: codeInvalidToken}
 	switch reason {
 	case NoToken:
-		r.Code, r.Message = "", "send an access token in the header Authorization: Bearer TOKEN"
+		r.Code = ""
+		r.Message = "send an access token in the header Authorization: Bearer TOKEN"
 	case BadScheme:
-		r.Code, r.Message = codeInvalidRequest, "use the scheme Bearer, or DPoP for a token that is bound to a key"
+		r.Code = codeInvalidRequest
+		r.Message = "use the scheme Bearer, or DPoP for a token that is bound to a key"
 	case NotSynced:
 		r.Status = 503
 		r.Code = codeUnavailable
@@ -212,13 +215,17 @@ func newRefusal(reason Reason) *Refusal {
 	case KeyManagerDisabled:
 		r.Message = "the token's key manager is disabled"
 	case KeyManagerNotAtAPI:
-		r.Status, r.Message = 403, "the token's key manager may not be used at this API"
+		r.Status = 403
+		r.Message = "the token's key manager may not be used at this API"
 	case NotSubscribed:
-		r.Status, r.Message = 403, "this API needs an active subscription that covers this caller; ask the API's owner for one, or wait for its approval"
+		r.Status = 403
+		r.Message = "this API needs an active subscription that covers this caller; ask the API's owner for one, or wait for its approval"
 	case SubscriptionBlocked:
-		r.Status, r.Message = 403, "the subscription to this API is blocked; ask its developer"
+		r.Status = 403
+		r.Message = "the subscription to this API is blocked; ask its developer"
 	case NoSandbox:
-		r.Status, r.Message = 403, "this API has no sandbox; use a production key"
+		r.Status = 403
+		r.Message = "this API has no sandbox; use a production key"
 	case UnknownKey:
 		r.Message = "the token's signing key is not published"
 	case BadSignature:

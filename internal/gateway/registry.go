@@ -61,7 +61,9 @@ func (k *keyring) replaceRegistry(events []*wire.Event, log *slog.Logger) (*keyr
 	if err != nil {
 		return nil, err
 	}
-	fresh.at, fresh.only, fresh.covers = k.at, k.only, k.covers
+	fresh.at = k.at
+	fresh.only = k.only
+	fresh.covers = k.covers
 	c := fresh.beginChange()
 	for _, p := range k.verifiers {
 		if !p.listed {
@@ -125,7 +127,8 @@ func (c *change) applyManager(e *wire.Event, k *keyring, log *slog.Logger) {
 	if old != nil && old.event != nil && bytes.Equal(old.event.Data, e.Data) {
 		next = old
 	} else if old != nil && old.refresh != nil {
-		next.refresh, next.lanes = old.refresh, old.lanes
+		next.refresh = old.refresh
+		next.lanes = old.lanes
 	}
 	c.put(old, next)
 }

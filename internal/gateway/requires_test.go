@@ -67,7 +67,8 @@ func TestTheCacheFileKeepsAnAPIWithAnUnknownFeatureWhole(t *testing.T) {
 		c.putAPI("metered", unknownFeature)
 		c.putAPI("freed", `"requires":["tolls"]`)
 		cfg := c.config(c.start())
-		cfg.FailMode, cfg.CacheFile = gateway.FailOpen, filepath.Join(t.TempDir(), "cache")
+		cfg.FailMode = gateway.FailOpen
+		cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
 		g, stop := startGateway(t, cfg)
 		waitForSync(t, g, c)
 		c.putAPI("late", unknownFeature)
@@ -122,7 +123,8 @@ func TestACacheFileOfAnotherFormatIsIgnored(t *testing.T) {
 	faketime.RunInProcess(t, func(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		cfg := c.config(c.start())
-		cfg.FailMode, cfg.CacheFile = gateway.FailOpen, filepath.Join(t.TempDir(), "cache")
+		cfg.FailMode = gateway.FailOpen
+		cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
 		g, stop := startGateway(t, cfg)
 		waitForSync(t, g, c)
 		stop()

@@ -75,7 +75,8 @@ func TestRevokedKeyRejectsItsTokens(t *testing.T) {
 	assertReason(t, g, nameless(), gateway.UnknownKey)
 	c.mu.Lock()
 	c.addKey("k2")
-	c.keys, c.published = c.keys[1:], 1
+	c.keys = c.keys[1:]
+	c.published = 1
 	c.mu.Unlock()
 	c.append(wire.Event{Tenant: "default", Kind: wire.KindKeys, Target: "default"}) // as a node writes it: no issuer, no keys
 	waitForSync(t, g, c)

@@ -123,7 +123,8 @@ func (m *mounts) add(name string, api *match.API, backends *Backends) {
 	}
 	production := match.Mount{API: api, Backend: choose(backends.Production[name], recorded.URL)}
 	sandbox := match.Mount{API: api, Backend: choose(backends.Sandbox[name], recorded.SandboxURL), IsSandbox: true}
-	production.Standby, sandbox.Standby = sandbox.Backend, production.Backend
+	production.Standby = sandbox.Backend
+	sandbox.Standby = production.Backend
 	switch {
 	case production.Backend == nil && sandbox.Backend == nil:
 		return

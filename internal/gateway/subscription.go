@@ -78,7 +78,8 @@ func (v *view) checkSubscription(e *entry, api *match.API) (*admission, match.Ve
 	a.account.open(v.keys.table, api, e)
 	if scope, plan := v.keys.table.CountScopes(api, &e.caller), a.account.planForBackend(); scope != e.identity.Scope || plan != "" {
 		a.identity = new(e.identity)
-		a.identity.Scope, a.identity.plan = scope, plan
+		a.identity.Scope = scope
+		a.identity.plan = plan
 	}
 	if count < maxAdmissions {
 		e.admission.Store(a)
@@ -97,7 +98,8 @@ func (a *account) planForBackend() string {
 // noteInactive marks a refusal for want of a subscription if the caller has asked for one, and returns r.
 func (r *Refusal) noteInactive(table *match.Table, api *match.API, caller *match.Caller) *Refusal {
 	if r.Reason == NotSubscribed && table.HasInactive(api, caller) {
-		r.IsInactive, r.Message = true, "the subscription to this API waits for its approval, or was declined; ask the API's developer"
+		r.IsInactive = true
+		r.Message = "the subscription to this API waits for its approval, or was declined; ask the API's developer"
 	}
 	return r
 }
@@ -108,7 +110,8 @@ func (r *Request) identityOf(e *entry) *Identity { return cmp.Or(r.admitted, &e.
 // setCaller completes a new entry.
 func (e *entry) setCaller(c match.Caller) {
 	e.caller = c
-	e.identity.Scope, e.identity.KeyType = c.Scope, c.KeyType()
+	e.identity.Scope = c.Scope
+	e.identity.KeyType = c.KeyType()
 	if c.Application != "" || !e.claims.verifier.manager.Own { // another server's claims name no application of ours
 		e.identity.Application = c.Application
 	}

@@ -67,7 +67,8 @@ func (g *Gateway) Run(ctx context.Context) error {
 	v := g.view.Load()
 	s := &syncer{g: g, mayHaveRecord: g.process.current.Load().Start > 1, kick: make(chan hint, 1), ask: make(chan string, 1)}
 	if g.cached.Load() {
-		s.hasData, s.loaded = true, true
+		s.hasData = true
+		s.loaded = true
 		s.known = true
 		s.epoch = v.epoch
 		s.since = v.head
@@ -522,7 +523,8 @@ func (s *syncer) load(ctx context.Context, node string) error {
 		return err
 	}
 	g.counts.snapshots.Add(1)
-	s.hasData, s.loaded = true, true
+	s.hasData = true
+	s.loaded = true
 	s.known = true
 	s.epoch = snapshot.Epoch
 	s.since = snapshot.Head
@@ -551,7 +553,8 @@ func (s *syncer) shouldPoll(h hint) bool {
 		return false
 	}
 	if !s.isAhead(s.wanted) {
-		s.wanted, s.wantedSince = h, now
+		s.wanted = h
+		s.wantedSince = now
 	}
 	if now-s.lastHint < hintPause {
 		return false
@@ -572,6 +575,7 @@ func (s *syncer) checkNodeLag() error {
 	if !s.isAhead(s.wanted) || now-s.wantedSince < hintTrust || now-s.lastMove < hintMove {
 		return nil
 	}
-	s.lastMove, s.wanted = now, hint{}
+	s.lastMove = now
+	s.wanted = hint{}
 	return errors.New("gossip names a head that this node has not seen")
 }

@@ -592,7 +592,8 @@ func TestGatewayClosesUntilItsNewTenantsAreRecorded(t *testing.T) {
 			c.covers = "acme default"
 			n := c.start()
 			cfg := c.config(n)
-			cfg.FailMode, cfg.CacheFile = gateway.FailOpen, filepath.Join(t.TempDir(), "cache")
+			cfg.FailMode = gateway.FailOpen
+			cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
 			g, stop := startGateway(t, cfg)
 			waitForSync(t, g, c)
 			time.Sleep(time.Second)

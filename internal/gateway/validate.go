@@ -50,7 +50,8 @@ func (g *Gateway) addCaller(refusal *Refusal, e *entry, r *Request) *Refusal {
 	}
 	out := *refusal // it may be shared
 	if e != nil {
-		out.Tenant, out.ClientID = e.identity.Tenant, e.identity.ClientID
+		out.Tenant = e.identity.Tenant
+		out.ClientID = e.identity.ClientID
 	}
 	if out.Tenant == "" {
 		keys := g.view.Load().keys
@@ -129,7 +130,9 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	if refusal != nil && g.needsNoToken(&u) {
 		return g.anonymous, nil
 	}
-	r.admitted, r.account, r.decidedAt = u.admitted, u.account, u.now
+	r.admitted = u.admitted
+	r.account = u.account
+	r.decidedAt = u.now
 	return e, refusal
 }
 
@@ -364,7 +367,8 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 		return nil, nil, newRefusal(Expired).withManager(m).withClient(m.Tenant, c.ClientID)
 	}
 	e := g.newEntry(id, u, *c, from)
-	e.identity.Subject, e.claims.key = subject, key
+	e.identity.Subject = subject
+	e.claims.key = key
 	e.setCaller(v.keys.findCaller(e))
 	refusal := v.checkEnded(e)
 	g.remember(e) // even if it is revoked, so that rejecting it again is cheap
@@ -451,9 +455,11 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 			return true
 		})
 	} else {
-		e.claims.seenAt, e.claims.seenHead = u.now.Unix(), g.view.Load().head
+		e.claims.seenAt = u.now.Unix()
+		e.claims.seenHead = g.view.Load().head
 		if u.earlier != nil && u.earlier.claims.seenAt != 0 {
-			e.claims.seenAt, e.claims.seenHead = u.earlier.claims.seenAt, u.earlier.claims.seenHead
+			e.claims.seenAt = u.earlier.claims.seenAt
+			e.claims.seenHead = u.earlier.claims.seenHead
 		}
 		g.addForeignTargets(e)
 	}

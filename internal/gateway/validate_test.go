@@ -143,7 +143,8 @@ func TestExpiryReachesTheCache(t *testing.T) {
 		c := newFakeCluster(t, "c1")
 		k := newClock()
 		cfg := c.config(c.start())
-		cfg.Clock, cfg.MaxStaleness = k.clock(), time.Hour
+		cfg.Clock = k.clock()
+		cfg.MaxStaleness = time.Hour
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
 		token := c.mint(map[string]any{"exp": time.Now().Unix() + 30})
@@ -165,7 +166,8 @@ func TestOpaqueTokensAreIntrospectedAndCached(t *testing.T) {
 		n := c.start()
 		k := newClock()
 		cfg := c.config(n)
-		cfg.Clock, cfg.MaxStaleness = k.clock(), time.Hour
+		cfg.Clock = k.clock()
+		cfg.MaxStaleness = time.Hour
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
 		now := time.Now().Unix()

@@ -113,7 +113,8 @@ func (r *vectorResponse) applyTo(t *testing.T, g *Gateway, public ed25519.Public
 		return
 	}
 	var at snapshotInfo
-	at.Epoch, at.Head = d.Epoch, d.Head
+	at.Epoch = d.Epoch
+	at.Head = d.Head
 	at.made = r.MinExp + wire.RevocationRetention - 1 // the last second in which a token that expired at min_exp passes
 	require.NoError(t, g.installSnapshot(at, newRevset(), nil))
 	age := g.cfg.MaxStaleness - time.Duration(*r.FreshMS-1)*time.Millisecond

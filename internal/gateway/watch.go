@@ -24,7 +24,8 @@ func (g *Gateway) Recheck(ctx context.Context, r Request) error {
 }
 
 func (g *Gateway) recheck(ctx context.Context, r *Request) (*entry, *Refusal) {
-	r.isRecheck, r.admitted = true, nil
+	r.isRecheck = true
+	r.admitted = nil
 	e, refusal := g.decideSafely(ctx, r)
 	if refusal != nil {
 		return nil, g.addMCPChallenge(matchScheme(refusal, r), r)

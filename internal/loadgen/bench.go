@@ -230,7 +230,8 @@ func (r *runner) watchProgress(ctx context.Context, done <-chan struct{}, stop c
 			return // too short to have a rate
 		}
 		p := r.rec.takePoint(scratch)
-		p.At, p.Length = now, now-last
+		p.At = now
+		p.Length = now - last
 		if last = now; p.Length < checkInterval/4 && len(r.points) > 0 {
 			return // the final interval is too short as well
 		}

@@ -136,7 +136,8 @@ func (c *conn) dial(ctx context.Context) error {
 		_ = nc.Close()
 		return net.ErrClosed
 	}
-	c.net, c.readErr = nc, nil
+	c.net = nc
+	c.readErr = nil
 	c.in.Reset(reader{c})
 	return nil
 }

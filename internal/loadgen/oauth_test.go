@@ -260,7 +260,9 @@ func TestWorkloadsSendConfiguredRequests(t *testing.T) {
 	}
 	b.mu.Unlock()
 
-	target.Client.Form, target.Token, target.Introspect = true, "/x/token", "/x/ask"
+	target.Client.Form = true
+	target.Token = "/x/token"
+	target.Introspect = "/x/ask"
 	workers, err = target.NewWorkers(t.Context(), 1, Mix{Introspect: 1}, 1)
 	require.NoError(t, err)
 	assert.Equal(t, Outcome{Op: opIntrospect}, workers[0].Do(0))

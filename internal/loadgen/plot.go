@@ -144,7 +144,8 @@ type axis struct {
 func newAxis(log, zero bool) *axis {
 	a := &axis{log: log, min: math.Inf(1), max: math.Inf(-1)}
 	if zero {
-		a.min, a.max = 0, 0
+		a.min = 0
+		a.max = 0
 	}
 	return a
 }
@@ -159,10 +160,12 @@ func (a *axis) add(v float64) { a.min, a.max = min(a.min, v), max(a.max, v) }
 func (a *axis) fitRange(room bool) {
 	switch {
 	case a.min > a.max: // nothing was added
-		a.min, a.max = 1, 10
+		a.min = 1
+		a.max = 10
 	case a.log && room:
 		low, high := math.Floor(math.Log10(a.min)+1e-9), math.Ceil(math.Log10(a.max)-1e-9)
-		a.min, a.max = math.Pow(10, low), math.Pow(10, max(high, low+1))
+		a.min = math.Pow(10, low)
+		a.max = math.Pow(10, max(high, low+1))
 	case room:
 		a.max *= 1.08
 	}

@@ -64,9 +64,11 @@ func (p *Process) readOwn() (sample, error) {
 	}
 	user, errU := strconv.ParseInt(fields[utime], 10, 64)
 	system, errS := strconv.ParseInt(fields[stime], 10, 64)
-	s.user, s.system = time.Duration(user)*time.Second/ticks, time.Duration(system)*time.Second/ticks
+	s.user = time.Duration(user) * time.Second / ticks
+	s.system = time.Duration(system) * time.Second / ticks
 	status, errF := os.ReadFile(p.procPath("status"))
-	s.rss, s.peak = statusBytes(status, "VmRSS:"), statusBytes(status, "VmHWM:")
+	s.rss = statusBytes(status, "VmRSS:")
+	s.peak = statusBytes(status, "VmHWM:")
 	return s, errors.Join(errU, errS, errF)
 }
 

@@ -165,7 +165,8 @@ func (r *recorder) takePoint(scratch *Histogram) (p Point) {
 		sh.mu.Lock()
 		p.OK += sh.ok
 		p.Failed += sh.failed
-		sh.ok, sh.failed = 0, 0
+		sh.ok = 0
+		sh.failed = 0
 		sh.interval, sh.spare = sh.spare, sh.interval
 		sh.mu.Unlock()
 		scratch.Merge(sh.spare) // outside the lock, because merging is as slow as a request

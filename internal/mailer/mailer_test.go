@@ -21,7 +21,8 @@ import (
 
 func newTestMailer(t *testing.T, cfg Config) *Mailer {
 	t.Helper()
-	cfg.From, cfg.Timeout = "Anmeldung für alle <login@example.com>", time.Minute
+	cfg.From = "Anmeldung für alle <login@example.com>"
+	cfg.Timeout = time.Minute
 	m, err := New(cfg)
 	require.NoError(t, err)
 	return m
@@ -191,7 +192,8 @@ func TestNewNamesTheWrongSetting(t *testing.T) {
 	for want, cfg := range map[string]Config{
 		"smtp.ca_file": {CAFile: os.DevNull}, "smtp.password_file": {Username: "u", PasswordFile: os.DevNull},
 	} {
-		cfg.Addr, cfg.From = "mail.example:587", "a@example.com"
+		cfg.Addr = "mail.example:587"
+		cfg.From = "a@example.com"
 		_, err := New(cfg)
 		require.Error(t, err, want)
 		assert.True(t, strings.HasPrefix(err.Error(), want), "error %v, want %s", err, want)

@@ -13,7 +13,8 @@ func TestWhomATokenIsMeantFor(t *testing.T) {
 	t.Parallel()
 	const issuer, other, orders, mcp = "https://sts.example", "https://other.example", "https://orders.example", "https://mcp.example/mcp"
 	own, corp := resident("t", issuer), thirdPartyManager("t", "corp", "https://corp.example")
-	own.DefaultAudience, corp.OwnClientID = "home", "keyraft"
+	own.DefaultAudience = "home"
+	corp.OwnClientID = "keyraft"
 	table := mustBuildTable(t, []match.Manager{own, corp}, []match.API{
 		{Tenant: "t", Name: "plain"}, {Tenant: "t", Name: "orders", Audience: []string{"https://ORDERS.example:443/"}},
 		{Tenant: "t", Name: "mcp", Audience: []string{mcp}, MCP: &match.MCPServer{}},

@@ -57,7 +57,8 @@ func (e *editor[V]) writablePart(k key) map[key]V {
 		if e.base.parts != nil {
 			*next = *e.base.parts
 		}
-		e.now.parts, e.copied = next, make(map[int]bool)
+		e.now.parts = next
+		e.copied = make(map[int]bool)
 	}
 	i := k.partIndex()
 	if !e.copied[i] {

@@ -32,7 +32,9 @@ func TestIssuerAndAPIDecideAccess(t *testing.T) {
 	t.Parallel()
 	disabled, global, exchanged := thirdPartyManager("acme", "old", "https://old.example"), thirdPartyManager("default",
 		"corporate", "https://corp.example"), thirdPartyManager("acme", "swap", "https://swap.example")
-	disabled.Disabled, global.Global, exchanged.Exchanged = true, true, true
+	disabled.Disabled = true
+	global.Global = true
+	exchanged.Exchanged = true
 	table := mustBuildTable(t, []match.Manager{
 		resident("default", "https://sts.example"), resident("acme", "https://sts.example/t/acme"),
 		thirdPartyManager("acme", "okta", "https://okta.example"), thirdPartyManager("other", "okta",

@@ -128,7 +128,8 @@ type node struct {
 func (a *API) routeTree() *routes {
 	a.routes.once.Do(func() {
 		t := a.routes
-		t.top, t.folded = &node{}, &node{}
+		t.top = &node{}
+		t.folded = &node{}
 		t.context = strings.TrimSuffix(a.Context, "/")
 		if plain, ok := decodePath(t.context); ok { // it was checked when it was saved
 			t.context = plain

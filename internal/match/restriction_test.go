@@ -23,7 +23,8 @@ func drawConfig(t *rapid.T) testConfig {
 	for i, tenant := range []string{"acme", "acme", "acme", "default", "other"} {
 		m := thirdPartyManager(tenant, fmt.Sprint("m", i), fmt.Sprintf("https://%d.example", i))
 		m.Global = tenant == "default"
-		m.Disabled, m.Exchanged = rapid.IntRange(0, 3).Draw(t, "disabled") == 0, rapid.IntRange(0, 3).Draw(t, "exchanged") == 0
+		m.Disabled = rapid.IntRange(0, 3).Draw(t, "disabled") == 0
+		m.Exchanged = rapid.IntRange(0, 3).Draw(t, "exchanged") == 0
 		m.Handling = []match.Handling{
 			{
 				Order: rapid.IntRange(1, 3).Draw(t, "order"), Kind: match.Reference,
@@ -36,7 +37,8 @@ func drawConfig(t *rapid.T) testConfig {
 		a := match.API{Tenant: "acme", Name: fmt.Sprint("api-", i), Disabled: rapid.IntRange(0, 4).Draw(t, "API disabled") == 0}
 		for _, m := range w.managers[:4] {
 			if rapid.Bool().Draw(t, "on the list") {
-				a.KeyManagers, a.IDs = append(a.KeyManagers, m.Name), append(a.IDs, m.ID)
+				a.KeyManagers = append(a.KeyManagers, m.Name)
+				a.IDs = append(a.IDs, m.ID)
 			}
 		}
 		w.apis = append(w.apis, a)
@@ -95,7 +97,8 @@ func TestOneChangeTouchesNobodyElse(t *testing.T) {
 		short.apis = slices.Clone(w.apis)
 		a := &short.apis[0]
 		if at := slices.Index(a.KeyManagers, name); at >= 0 && len(a.KeyManagers) > 1 {
-			a.KeyManagers, a.IDs = slices.Delete(slices.Clone(a.KeyManagers), at, at+1), slices.Delete(slices.Clone(a.IDs), at, at+1)
+			a.KeyManagers = slices.Delete(slices.Clone(a.KeyManagers), at, at+1)
+			a.IDs = slices.Delete(slices.Clone(a.IDs), at, at+1)
 			for what, now := range short.decisions(t) {
 				if before[what] != now {
 					require.Regexp(t, "^api-0", what, "%s has left only the list of api-0", name)

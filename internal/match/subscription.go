@@ -145,7 +145,8 @@ func (t *Table) findHolders(tenant string, m *Manager, token Token, isUser func(
 
 // limitTo adds the limits of a key that the token belongs to.
 func (c *Caller) limitTo(s *Subscriber, isUser func() bool) {
-	c.IsSandbox, c.IsSuspended = c.IsSandbox || s.Sandbox, c.IsSuspended || s.Suspended
+	c.IsSandbox = c.IsSandbox || s.Sandbox
+	c.IsSuspended = c.IsSuspended || s.Suspended
 	if s.Limited || len(s.Withheld)+len(s.ForUsers) > 0 {
 		isCut := func(scope string) bool { return !s.Allows(scope, slices.Contains(s.ForUsers, scope) && isUser()) }
 		c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), isCut), " ")

@@ -76,7 +76,8 @@ func (e *Error) Becausef(format string, args ...any) *Error {
 
 func (e *Error) withCause(cause Text) *Error {
 	c := *e
-	c.cause, c.general = cause, e
+	c.cause = cause
+	c.general = e
 	return &c
 }
 

@@ -131,7 +131,8 @@ func (u Used) At(now int64) Used {
 	}
 	next := Used{Day: Day.Start(now)}
 	if (u.MonthCalls != 0 || u.MonthTokens != 0) && u.Day >= Month.Start(now) {
-		next.MonthCalls, next.MonthTokens = u.MonthCalls, u.MonthTokens
+		next.MonthCalls = u.MonthCalls
+		next.MonthTokens = u.MonthTokens
 	}
 	return next
 }
@@ -141,10 +142,12 @@ func (u Used) At(now int64) Used {
 func (u *Used) Add(at, calls, tokens int64) {
 	*u = u.At(at)
 	if at >= u.Day {
-		u.DayCalls, u.DayTokens = Sum(u.DayCalls, calls), Sum(u.DayTokens, tokens)
+		u.DayCalls = Sum(u.DayCalls, calls)
+		u.DayTokens = Sum(u.DayTokens, tokens)
 	}
 	if at >= u.Day || at >= Month.Start(u.Day) {
-		u.MonthCalls, u.MonthTokens = Sum(u.MonthCalls, calls), Sum(u.MonthTokens, tokens)
+		u.MonthCalls = Sum(u.MonthCalls, calls)
+		u.MonthTokens = Sum(u.MonthTokens, tokens)
 	}
 }
 

@@ -14,7 +14,8 @@ var plainSegment = regexp.MustCompile(`^\.?[a-z_.-]{0,16}[0-9]{0,10}$`)
 // well-formed key, and Client names the client of an authentic token or a known API key.
 func (r *Record) CleanAtGateway() {
 	const maxClient = 256 // the token of another key manager may name any client
-	r.Method, r.Path = KnownMethod(r.Method), PlainPath(r.Path)
+	r.Method = KnownMethod(r.Method)
+	r.Path = PlainPath(r.Path)
 	r.Client = strings.ToValidUTF8(r.Client[:min(len(r.Client), maxClient)], "")
 	r.IsRegistered = r.Client != ""
 	if r.Client == r.APIKey {

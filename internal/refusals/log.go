@@ -111,7 +111,8 @@ func (l *Log) Flush() {
 	l.writeQueue()
 	l.mu.Lock()
 	ended := [...]budget{l.registered, l.unregistered}
-	l.registered, l.unregistered = budget{}, budget{}
+	l.registered = budget{}
+	l.unregistered = budget{}
 	stopTimer(&l.flusher)
 	l.mu.Unlock()
 	const message = "further refusals were not logged"

@@ -67,7 +67,8 @@ func (r *Record) source() source {
 func (r *Record) narrowSource() source {
 	s := r.source()
 	if r.Reason != "" && !r.IsRegistered {
-		s.tenant, s.route = r.Tenant, r.API+" "+r.Reason
+		s.tenant = r.Tenant
+		s.route = r.API + " " + r.Reason
 	}
 	return s
 }

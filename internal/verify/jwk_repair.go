@@ -30,7 +30,8 @@ func (e *setEntry) repair() {
 		e.note("its alg is in lower case")
 	}
 	if kty, use := strings.ToUpper(e.kty), strings.ToLower(e.use); e.kty != "oct" && (kty != e.kty || use != e.use) {
-		e.kty, e.use = kty, use
+		e.kty = kty
+		e.use = use
 		e.note("its kty or use has the wrong case")
 	}
 	if cmp.Or(e.n, e.x, e.pub) == "" && e.certificate != "" {
@@ -85,7 +86,9 @@ func (e *setEntry) readCertificate() {
 	s := scanner{text: string(appendJWK(nil, key.Key, ""))}
 	if s.readJWK(&read) && read.kty == e.kty {
 		e.n, e.e, e.pub = read.n, read.e, read.pub
-		e.crv, e.x, e.y = read.crv, read.x, read.y
+		e.crv = read.crv
+		e.x = read.x
+		e.y = read.y
 		e.note("it is given only as a certificate")
 	}
 }

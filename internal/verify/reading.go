@@ -134,7 +134,8 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if c.JTI != "" { // a notice may have passed it off as an opaque token
 		c.AddName(KindToken, outside.Hashed(c.JTI))
 	}
-	c.JTI, c.LoginAt = c.TokenID(), DateOf(all["auth_time"])
+	c.JTI = c.TokenID()
+	c.LoginAt = DateOf(all["auth_time"])
 	if c.IssuedAt == 0 && c.Expires != 0 && r.FixedTokenLifetime != 0 {
 		c.IssuedAt = max(1, c.Expires-r.FixedTokenLifetime)
 	}
@@ -146,7 +147,8 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 		c.Scope, err = reading.readScope(c, all)
 	}
 	reading.addNames(c, all)
-	c.hasAccessMark, c.hasUserMark = hasMark(all, r.AccessTokenMarks), hasMark(all, reading.UserMarks)
+	c.hasAccessMark = hasMark(all, r.AccessTokenMarks)
+	c.hasUserMark = hasMark(all, reading.UserMarks)
 	c.ForClient = c.NamesClient(c.Subject) || c.NamesClient(subject) || hasMark(all, reading.ClientMarks)
 	c.ForUser = subject != "" && c.hasUserMark && !c.ForClient
 	if err != nil {

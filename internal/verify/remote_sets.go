@@ -234,6 +234,8 @@ func (r *RemoteSets) fetchSet(ctx context.Context, source Source, s fetchedSet, 
 	if r.Archive != nil {
 		r.Archive.SaveSet(source, body)
 	}
-	s.document, s.set, s.fetchedAt = body, set, r.Now()
+	s.document = body
+	s.set = set
+	s.fetchedAt = r.Now()
 	return s
 }

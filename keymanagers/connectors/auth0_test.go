@@ -323,7 +323,8 @@ func TestAuth0NarrowsAGrantBeforeTheClientChanges(t *testing.T) {
 	a, c, want := createAtAuth0(t, func(c *keymanagers.Client) { c.GrantTypes, c.Scopes = []string{"password"}, []string{"read", "pay"} })
 	between := make(chan []string, 1)
 	a.afterUpdate = func() { between <- a.describeGrants(want.ID) }
-	want.GrantTypes, want.Scopes = []string{"client_credentials"}, []string{"read", "write"}
+	want.GrantTypes = []string{"client_credentials"}
+	want.Scopes = []string{"read", "write"}
 	_, err := c.Update(t.Context(), want)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"client " + auth0API + " [read]"}, <-between)

@@ -309,7 +309,8 @@ func TestKeycloakClientsAskForConsentAndGetNoRoles(t *testing.T) {
 		row, _ := r.clients.Get(client.ID)
 		assert.Equal(t, false, row["consentRequired"], grant)
 		assert.Equal(t, false, row["fullScopeAllowed"], grant)
-		client.GrantTypes, client.Settings = []string{"client_credentials", "refresh_token"}, nil
+		client.GrantTypes = []string{"client_credentials", "refresh_token"}
+		client.Settings = nil
 		_, err = c.Update(t.Context(), client)
 		require.NoError(t, err)
 		row, _ = r.clients.Get(client.ID)
@@ -381,7 +382,8 @@ func TestKeycloakKeyShowsNoneOfTheRealmsDefaultScopes(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, got.Scopes)
 
-	want.ID, want.Scopes = got.ID, []string{"profile"}
+	want.ID = got.ID
+	want.Scopes = []string{"profile"}
 	got, err = c.Update(t.Context(), want)
 	require.NoError(t, err)
 	assert.Equal(t, want.Scopes, got.Scopes)
@@ -413,7 +415,8 @@ func TestKeycloakNeverMixesOldAndNewRights(t *testing.T) {
 		assert.False(t, row["standardFlowEnabled"] == true && slices.Contains(scopes, "profile"), "users have the scope of a machine")
 	}
 
-	web.ID, web.Scopes = id, []string{"nowhere"}
+	web.ID = id
+	web.Scopes = []string{"nowhere"}
 	before, _ := r.clients.Get(id)
 	_, err := c.Update(t.Context(), web)
 	assert.ErrorAs(t, err, new(*validation.FieldError))
@@ -460,7 +463,8 @@ func TestAMappedKeycloakClientAsksForConsentAgainWhenItsExemptionIsRemoved(t *te
 		Name: "new", GrantTypes: []string{"authorization_code"}, Settings: keymanagers.Settings{"skip_consent": {"true"}},
 	})
 	require.NoError(t, err)
-	client.Mapped, client.Settings = true, keymanagers.Settings{"skip_consent": nil}
+	client.Mapped = true
+	client.Settings = keymanagers.Settings{"skip_consent": nil}
 	_, err = c.Update(t.Context(), client)
 	require.NoError(t, err)
 	row, _ := r.clients.Get(client.ID)

@@ -79,7 +79,8 @@ func (k *clientKey) exchange(t *testing.T, r *http.Request, base, client, secret
 	r.PostForm.Del("client_assertion_type")
 	r.PostForm.Set("client_secret", secret)
 	form := r.PostForm.Encode()
-	r.Body, r.ContentLength = io.NopCloser(strings.NewReader(form)), int64(len(form))
+	r.Body = io.NopCloser(strings.NewReader(form))
+	r.ContentLength = int64(len(form))
 	return token.Headers[0]
 }
 

@@ -30,7 +30,8 @@ func (o *OAuth) Put(id string, secrets ...string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.clients == nil {
-		o.clients, o.tokens = map[string][]string{}, map[string]issued{}
+		o.clients = map[string][]string{}
+		o.tokens = map[string]issued{}
 	}
 	o.clients[id] = secrets
 }

@@ -118,7 +118,8 @@ func readEvents(c *verify.Claims, issuers []string) (*message, error) {
 			return nil, errNoSubject
 		}
 		for _, s := range named {
-			s.Effect, s.At = effects[name], timeOf(event, c.IssuedAt)
+			s.Effect = effects[name]
+			s.At = timeOf(event, c.IssuedAt)
 			if s.Session != "" {
 				s.Effect = federation.EndSessions // an ordinary logout causes this event too
 			}

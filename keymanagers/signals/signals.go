@@ -139,9 +139,12 @@ func (r *Receiver) ReadStatus(v *state.View, s *Source) (Status, error) {
 		return out, nil
 	}
 	stream, err := s.currentStream(v)
-	out.State, out.Error = stream.GetStatus(), stream.GetError()
-	out.StreamID, out.Events = stream.GetId(), stream.GetEvents()
-	out.VerifiedAt, out.LastEventAt = stream.GetVerifiedAt(), stream.GetLastEventAt()
+	out.State = stream.GetStatus()
+	out.Error = stream.GetError()
+	out.StreamID = stream.GetId()
+	out.Events = stream.GetEvents()
+	out.VerifiedAt = stream.GetVerifiedAt()
+	out.LastEventAt = stream.GetLastEventAt()
 	out.LastRefusal = stream.GetLastRefusal()
 	if out.Error != "" {
 		out.State = "failing"

@@ -53,7 +53,8 @@ func (w *worker) checkStream(ctx context.Context) error {
 	stream := w.stream
 	isByHand := stream.GetSettings().GetAudience() != ""
 	if isByHand {
-		stream.PollUrl, stream.Status = stream.GetSettings().GetPollUrl(), "enabled"
+		stream.PollUrl = stream.GetSettings().GetPollUrl()
+		stream.Status = "enabled"
 	}
 	meta, err := w.fetchMetadata(ctx, stream.GetIssuer())
 	if err != nil {
@@ -117,7 +118,9 @@ func (w *worker) ensureStream(ctx context.Context, endpoint string) (config stre
 		}
 	}
 	// Until the new audience is stored, a pushed event must be put off and not refused.
-	w.stream.Id, w.stream.Audiences, w.stream.PollUrl = "", nil, ""
+	w.stream.Id = ""
+	w.stream.Audiences = nil
+	w.stream.PollUrl = ""
 	if err := w.save(ctx); err != nil {
 		return config, err
 	}
@@ -157,7 +160,8 @@ func (w *worker) adopt(c streamConfig) error {
 	if stream.GetId() != c.ID {
 		stream.VerifiedAt = 0
 	}
-	stream.Id, stream.Audiences = c.ID, c.Audience
+	stream.Id = c.ID
+	stream.Audiences = c.Audience
 	stream.Events = slices.DeleteFunc(slices.Sorted(maps.Keys(effects)), func(name string) bool { return !slices.Contains(c.Delivered, name) })
 	if isPolled {
 		stream.PollUrl = c.Delivery.URL

@@ -139,7 +139,8 @@ func (w *worker) work(ctx context.Context) error {
 		w.checkPause = min(max(2*w.checkPause, pollEvery), longestPause)
 		w.checkErr = w.checkStream(ctx)
 		if w.checkAt = w.Now().Add(w.checkPause); w.checkErr == nil {
-			w.checkAt, w.checkPause = w.Now().Add(checkEvery), 0
+			w.checkAt = w.Now().Add(checkEvery)
+			w.checkPause = 0
 		}
 	}
 	if w.stream.GetPollUrl() != "" {
@@ -192,7 +193,9 @@ func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
 	}
 	isOtherTLS := !proto.Equal(w.stream.GetTls(), s.tls)
 	if isOtherTLS { // these addresses came from a server that may no longer be trusted
-		w.stream.PollUrl, w.stream.JwksUri, w.checkAt = "", "", time.Time{}
+		w.stream.PollUrl = ""
+		w.stream.JwksUri = ""
+		w.checkAt = time.Time{}
 	}
 	if w.client == nil || isOtherTLS {
 		if w.client, err = w.clientFor(v, s.tls); err != nil {
@@ -200,7 +203,9 @@ func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
 		}
 	}
 	issuer, err := w.Issuer(v, s.tenant)
-	w.stream.Settings, w.stream.Tls, w.stream.TokenEndpoint = s.settings, s.tls, s.newStream(s.settings).GetTokenEndpoint()
+	w.stream.Settings = s.settings
+	w.stream.Tls = s.tls
+	w.stream.TokenEndpoint = s.newStream(s.settings).GetTokenEndpoint()
 	w.stream.PushUrl = oauth.EndpointURL(issuer, Path+s.id+"/events")
 	return true, err
 }
@@ -230,7 +235,8 @@ func (w *worker) poll(ctx context.Context) (failure error) {
 	var got struct {
 		Sets members `json:"sets"`
 	}
-	w.answers.MaxEvents, w.answers.ReturnImmediately = maxEvents, true
+	w.answers.MaxEvents = maxEvents
+	w.answers.ReturnImmediately = true
 	err := w.call(ctx, http.MethodPost, w.stream.GetPollUrl(), w.answers, &got)
 	w.answers = pollRequest{SetErrs: map[string]map[string]string{}} // if they were lost, their events come again
 	if err != nil || len(got.Sets) == 0 {

@@ -203,7 +203,8 @@ func compareRows(ctx context.Context, o options, rows []string, table *loadgen.T
 
 // forBase returns the options for measuring the -base build.
 func (o options) forBase() options {
-	o.bin, o.isBase = o.base, true
+	o.bin = o.base
+	o.isBase = true
 	return o
 }
 

@@ -65,7 +65,8 @@ func (w *writers) run(ctx context.Context, api proc.API) {
 		if err := api.CallAdmin(ctx, admin.CreateClient(registration), &c); err != nil {
 			continue
 		}
-		a.id, a.done = c.ID, time.Now()
+		a.id = c.ID
+		a.done = time.Now()
 		w.mu.Lock()
 		w.acks = append(w.acks, a)
 		close(w.news)

@@ -139,7 +139,8 @@ func (p *poller) fetchPosition(ctx context.Context) error {
 	}
 	k, err := wire.ParseKeys(body)
 	if err == nil {
-		p.epoch, p.since = k.Epoch, k.Head
+		p.epoch = k.Epoch
+		p.since = k.Head
 	}
 	return err
 }

@@ -141,7 +141,8 @@ func (r *twoRegions) measureReplication(ctx context.Context) ([]regionFigure, er
 	}
 	request := loadgen.Request{Path: tokenPath, Header: basicHeader(client), Body: []byte(clientCredentials), Check: loadgen.HasToken}
 	t := r.s.newTraffic(r.serversOf(r.leader)[0], func(uint64) loadgen.Request { return request })
-	t.connections, t.o.warmup = writers, rampUp*interval
+	t.connections = writers
+	t.o.warmup = rampUp * interval
 	var writes loadgen.Metrics
 	var writeErr error
 	writing, done := context.WithCancel(ctx)

@@ -168,7 +168,8 @@ func (s *testbed) rowSetups() []rowSetup {
 			if err != nil {
 				return nil, err
 			}
-			l.server, l.client = v, v.client
+			l.server = v
+			l.client = v.client
 			return func(ctx context.Context) (loadgen.Metrics, error) { return s.measureLoad(ctx, l) }, nil
 		}
 	}
@@ -182,7 +183,8 @@ func (s *testbed) rowSetups() []rowSetup {
 			if err != nil {
 				return nil, err
 			}
-			l.server, l.client = v, c
+			l.server = v
+			l.client = c
 			return func(ctx context.Context) (loadgen.Metrics, error) { return s.measureLoad(ctx, l) }, nil
 		}
 	}

@@ -182,7 +182,8 @@ func (p *peerServer) run(ctx context.Context, c peerWorkload, warmup time.Durati
 func (p *peerServer) runLoad(ctx context.Context, c peerWorkload, warmup, long time.Duration) (loadgen.Metrics, error) {
 	if c.workload.IsLogin() {
 		o := p.o
-		o.warmup, o.long = warmup, long
+		o.warmup = warmup
+		o.long = long
 		return measureLogins(ctx, o, p.running.LoginFor(c.workload), &loadgen.Process{PID: p.running.PID()})
 	}
 	next, err := p.running.RequestsFor(ctx, c.workload) // introspection gets a new token

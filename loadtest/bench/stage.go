@@ -268,7 +268,8 @@ func (s *testbed) runProgramOn(ctx context.Context, cores []int, bin string, arg
 	}
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, path, args...)
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	cmd.Env = append(os.Environ(), "GOMAXPROCS="+strconv.Itoa(len(cores)), "TMPDIR="+temp)
 	if err := cmd.Start(); err != nil {
 		return nil, 0, err

@@ -163,7 +163,8 @@ func (t *threeNodes) retryOnElection(
 // `first` selects whether the leader or a follower receives the requests.
 func (t *threeNodes) measureLoad(ctx context.Context, l load, first targetRole) (loadgen.Metrics, error) {
 	return t.retryOnElection(ctx, first, func(nodes []*proc.Node) (loadgen.Metrics, error) {
-		l.server, l.others = t.serversOf(nodes[0])[0], t.serversOf(nodes[1:]...)
+		l.server = t.serversOf(nodes[0])[0]
+		l.others = t.serversOf(nodes[1:]...)
 		return t.s.measureLoad(ctx, l)
 	})
 }

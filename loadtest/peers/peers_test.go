@@ -134,7 +134,9 @@ func checkLogin(ctx context.Context, t *testing.T, r *peers.Running, w peers.Wor
 	decode(t, send(ctx, t, request), &answer)
 	if w == peers.Refresh {
 		request.Body = []byte("grant_type=refresh_token&refresh_token=" + answer.Refresh)
-		answer.Access, answer.ID, answer.Refresh = "", "", ""
+		answer.Access = ""
+		answer.ID = ""
+		answer.Refresh = ""
 		decode(t, send(ctx, t, request), &answer)
 	}
 	assert.NotEmpty(t, answer.Refresh)

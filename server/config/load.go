@@ -116,7 +116,8 @@ func load(dst reflect.Value, s schema, src Sources) (Settings, Errors) {
 				return
 			}
 			field.Set(v)
-			out.Origin, out.Where = origin, where
+			out.Origin = origin
+			out.Where = where
 		}
 		if st.Default != "" {
 			take(st.Default, FromDefault, string(FromDefault))
@@ -126,7 +127,8 @@ func load(dst reflect.Value, s schema, src Sources) (Settings, Errors) {
 		}
 		if v, ok := inFile[st.Key]; ok {
 			field.Set(v.value)
-			out.Origin, out.Where = FromFile, v.where
+			out.Origin = FromFile
+			out.Where = v.where
 		}
 		if src.Env != nil {
 			if text, ok := src.Env(st.Env); ok && text != "" {

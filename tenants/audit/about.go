@@ -57,7 +57,8 @@ func aboutSubscription(v *state.View, tenant, api, holder string) (a about) {
 	default: // another tenant's people are its own business
 		a = about{Application: id, SharedBy: sharedBy}
 	}
-	a.API, a.Subscription = api, base64.RawURLEncoding.EncodeToString([]byte(subscription.Name(api, holder)))
+	a.API = api
+	a.Subscription = base64.RawURLEncoding.EncodeToString([]byte(subscription.Name(api, holder)))
 	return a
 }
 

@@ -116,7 +116,8 @@ func (r *row) encodeLine() []byte {
 		}
 	}
 	if err != nil || len(out) > maxRow { // still too large after truncation
-		r.Before, r.After = nil, map[string]any{"left_out": "the change is too large to be told"}
+		r.Before = nil
+		r.After = map[string]any{"left_out": "the change is too large to be told"}
 		out, _ = json.Marshal(r) // cannot fail: only strings are left
 	}
 	return escapeControls(out)

@@ -84,7 +84,8 @@ func (r *Events) firstToday(e Event) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if day := time.Now().Unix() / (24 * 60 * 60); day != r.day {
-		r.day, r.daily = day, map[Event]bool{}
+		r.day = day
+		r.daily = map[Event]bool{}
 	}
 	if r.daily[e] {
 		return false
@@ -247,7 +248,8 @@ func (r *Events) flushCounts(ctx context.Context) {
 	defer r.writing.Unlock()
 	r.mu.Lock()
 	counts, others := r.counts, r.others
-	r.counts, r.others = map[string]map[Event]int{}, map[string]int{}
+	r.counts = map[string]map[Event]int{}
+	r.others = map[string]int{}
 	r.mu.Unlock()
 	rows := map[string][][]byte{}
 	for _, action := range slices.Sorted(maps.Keys(counts)) {

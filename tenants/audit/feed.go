@@ -108,7 +108,8 @@ func ReadFeed(v *state.View, q FeedQuery) (FeedPage, error) {
 			return false
 		}
 		p.Missed += number - at.number - 1
-		at.number, at.row = number, rowTag(line)
+		at.number = number
+		at.row = rowTag(line)
 		if reads++; s.matches(line) {
 			p.Items = append(p.Items, Entry{at.String(), tenant, bytes.Clone(line)})
 			size += len(line)
@@ -117,9 +118,11 @@ func ReadFeed(v *state.View, q FeedQuery) (FeedPage, error) {
 	})
 	if !p.More && at.number < s.head.GetSeq() {
 		p.Missed += s.head.GetSeq() - at.number
-		at.number, at.row = s.head.GetSeq(), noRow
+		at.number = s.head.GetSeq()
+		at.row = noRow
 	}
-	p.Position, p.Number = at.String(), at.number
+	p.Position = at.String()
+	p.Number = at.number
 	return p, err
 }
 

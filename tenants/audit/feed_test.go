@@ -91,7 +91,8 @@ func TestAPositionFromALostHistoryIsRefused(t *testing.T) {
 	require.NoError(t, other.FSM.Restore(n.backUp()))
 	n.write("acme", 1)
 	late.catchUp()
-	early.node, late.node = other, other
+	early.node = other
+	late.node = other
 	late.assertFails(audit.ErrOtherHistory)
 	other.write("acme", 2)
 	late.assertFails(audit.ErrOtherHistory)

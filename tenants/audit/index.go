@@ -66,7 +66,8 @@ func (x *Indexer) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	x.epoch, x.position = v.Epoch(), feed.GetSeq()
+	x.epoch = v.Epoch()
+	x.position = feed.GetSeq()
 	return nil
 }
 

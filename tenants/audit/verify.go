@@ -84,7 +84,8 @@ func Verify(in io.Reader) (*Verified, error) {
 		if l.Action == "trim" && l.Kind == "audit" && fmt.Sprint(l.After.LastSeq, l.After.LastHash) == missing {
 			missing = ""
 		}
-		out.Last, out.Hash = l.Seq, hash
+		out.Last = l.Seq
+		out.Hash = hash
 	}
 	if err := lines.Err(); err != nil {
 		return nil, err

@@ -76,7 +76,8 @@ func TestRuleDependsOnChangedFields(t *testing.T) {
 		return &command.PutTenant{Tenant: next, Expect: tenant.GetGeneration()}
 	}
 	changedGroup, changedScope := proto.CloneOf(group), proto.CloneOf(scope)
-	changedGroup.Roles, changedScope.Roles = []string{"clerk"}, nil
+	changedGroup.Roles = []string{"clerk"}
+	changedScope.Roles = nil
 
 	old := authz.Principal{Power: authz.Applications | authz.Tenant, Tenant: "default", Person: true}
 	recent := old

@@ -131,7 +131,8 @@ func (u *usedValues) load() error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("read the one-time values of the last outage: %w", err)
 	}
-	u.expiry, u.locked = make(map[valueID]int64), make(map[valueID]chan struct{})
+	u.expiry = make(map[valueID]int64)
+	u.locked = make(map[valueID]chan struct{})
 	u.records = len(content) / recordSize // the next record overwrites a torn one
 	for record := range slices.Chunk(content[:u.records*recordSize], recordSize) {
 		u.expiry[valueID(record)] = int64(binary.BigEndian.Uint64(record[idSize:]))

@@ -130,7 +130,8 @@ func ReadBacklog(v *state.View, w *state.Webhook) (b Backlog, err error) {
 	}
 	last, err := eachEvent(v, w, w.GetProgress().GetSeq(), func(e *event) bool {
 		if b.Events++; b.Events == 1 {
-			b.NextSeq, b.Oldest = e.first, e.Time
+			b.NextSeq = e.first
+			b.Oldest = e.Time
 		}
 		return true
 	})

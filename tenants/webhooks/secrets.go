@@ -48,11 +48,13 @@ func (s *Sender) SetSecret(v *state.View, w *state.Webhook, secret string, overl
 		return err
 	}
 	if !s.HasSecret(v, w, secret) {
-		w.FormerSecret, w.FormerUntil = w.GetSecret(), s.Now().Add(overlap).UnixMilli()
+		w.FormerSecret = w.GetSecret()
+		w.FormerUntil = s.Now().Add(overlap).UnixMilli()
 		w.Secret, err = s.Seal(v, secretLabel(w), key)
 	}
 	if overlap == 0 || w.GetFormerSecret() == "" {
-		w.FormerSecret, w.FormerUntil = "", 0
+		w.FormerSecret = ""
+		w.FormerUntil = 0
 	}
 	return err
 }

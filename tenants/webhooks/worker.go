@@ -194,7 +194,9 @@ func (w *worker) deliverNext(ctx context.Context, v *state.View) (pause time.Dur
 		if last == p.GetSeq() {
 			pause = idle
 		}
-		p.Seq, p.FailingSince, p.RetryAt = last, 0, 0
+		p.Seq = last
+		p.FailingSince = 0
+		p.RetryAt = 0
 		w.waiting.Store(nil)
 		return pause, nil
 	}
@@ -216,7 +218,10 @@ func (w *worker) deliverNext(ctx context.Context, v *state.View) (pause time.Dur
 		p.Missed += next.last - next.first + 1
 	}
 	w.delivered.Add(1)
-	p.Seq, p.DeliveredAt, p.FailingSince, p.RetryAt = next.last, w.Now().UnixMilli(), 0, 0
+	p.Seq = next.last
+	p.DeliveredAt = w.Now().UnixMilli()
+	p.FailingSince = 0
+	p.RetryAt = 0
 	return 0, nil
 }
 
@@ -236,7 +241,9 @@ func (w *worker) noteFailure(ctx context.Context, failure error) (pause time.Dur
 			err = w.disable(ctx)
 		}
 	}
-	p.Error, p.FailedAt, p.RetryAt = strings.ToValidUTF8(fmt.Sprintf("%.400s", failure), "?"), now.UnixMilli(), now.Add(pause).UnixMilli()
+	p.Error = strings.ToValidUTF8(fmt.Sprintf("%.400s", failure), "?")
+	p.FailedAt = now.UnixMilli()
+	p.RetryAt = now.Add(pause).UnixMilli()
 	return pause, err
 }
 

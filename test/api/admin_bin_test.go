@@ -242,7 +242,9 @@ func TestOnlyARevocationKeepsAnAPIKeyFromComingBack(t *testing.T) {
 			b := team{teamFixture: newTeamFixture(t)}
 			owner, ownerID := b.addBoss("owner")
 			member, memberID := b.addBoss("member", "team")
-			b.app, b.owner, b.member = b.createApp("Till", object{"owner": ownerID, "groups": []string{"team"}}), ownerID, memberID
+			b.app = b.createApp("Till", object{"owner": ownerID, "groups": []string{"team"}})
+			b.owner = ownerID
+			b.member = memberID
 			b.newKey(owner, b.app, object{"apis": []string{"orders"}})
 			b.newKey(member, b.app, object{"apis": []string{"orders"}})
 			b.Await(204, "DELETE", b.app, nil)

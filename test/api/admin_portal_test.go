@@ -284,7 +284,8 @@ func (h *openAPISuite) checkPortal() {
 	} {
 		a.status = 403
 		h.check(a)
-		a.status, a.header = 200, own
+		a.status = 200
+		a.header = own
 		h.check(a)
 	}
 	h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": "wrong"}, header: own, status: 401})

@@ -66,7 +66,8 @@ func (f *scopeFixture) decide(at string, decision object) Response {
 func (f *scopeFixture) listMethods(r gateway.Request) string {
 	var allowed []string
 	for _, r.Method = range []string{"GET", "POST", "DELETE"} {
-		r.API, r.URL = "ledger", "/entries"
+		r.API = "ledger"
+		r.URL = "/entries"
 		if _, err := f.g.Validate(f.t.Context(), r); err == nil {
 			allowed = append(allowed, r.Method)
 		}
@@ -103,7 +104,9 @@ func TestAnApprovalOpensTheAPIToExistingKeys(t *testing.T) {
 	f.decide(at, object{"scopes": []string{"ledger:write"}})
 	expect("after a narrowing", "POST")
 	assert.Empty(t, f.listMethods(gateway.Request{Token: earlier}), "a service that checks it by itself would see the lost scope")
-	foreign.API, foreign.Method, foreign.URL = "ledger", "POST", "/entries"
+	foreign.API = "ledger"
+	foreign.Method = "POST"
+	foreign.URL = "/entries"
 	who, err := f.g.Validate(t.Context(), foreign)
 	require.NoError(t, err)
 	assert.Equal(t, "ledger:write", who.Scope, "the backend learns only what counts")

@@ -389,7 +389,8 @@ func TestAnExchangedTokenEndsWithAScopeOfAnotherServersKey(t *testing.T) {
 	f.Await(200, "PATCH", apps+"/"+app, object{"owner": owner})
 	setScopes := func(scopes ...string) {
 		key, _ := f.node.LocalView().ApplicationKey("default", app, "k")
-		key.GrantTypes, key.CheckedScopes = []string{"client_credentials", "authorization_code"}, scopes
+		key.GrantTypes = []string{"client_credentials", "authorization_code"}
+		key.CheckedScopes = scopes
 		f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
 	}
 	gate := f.createMachine("gate", object{"grant_types": []string{agentExchange}, "scope": "read write pay"})

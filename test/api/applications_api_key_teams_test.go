@@ -126,7 +126,9 @@ func TestATeamsAPIKeysGoOnWhenSomebodyLeaves(t *testing.T) {
 			owner, ownerID := b.addBoss("olga")
 			member, memberID := b.addBoss("mia", "temps")
 			colleague, _ := b.addBoss("carl", "team")
-			b.app, b.owner, b.member = b.createApp("Till", object{"owner": ownerID, "groups": []string{"team", "temps"}}), ownerID, memberID
+			b.app = b.createApp("Till", object{"owner": ownerID, "groups": []string{"team", "temps"}})
+			b.owner = ownerID
+			b.member = memberID
 			client := colleague.Await(201, "POST", b.app+"/keys", keyRequest("resident", "PRODUCTION")).Field("id")
 			ownersID, owners := b.newKey(owner, b.app, object{"name": "nightly"})
 			membersID, members := b.newKey(member, b.app, object{"name": "till"})

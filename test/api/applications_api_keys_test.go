@@ -60,7 +60,9 @@ func (b *apiKeyFixture) listen() {
 		go func() { _ = serve(ln) }()
 		return ln.Addr().String()
 	}
-	b.http, b.extAuthz, b.grpc = start(s.Serve), start(s.ServeExtAuthz), start(s.ServeGRPC)
+	b.http = start(s.Serve)
+	b.extAuthz = start(s.ServeExtAuthz)
+	b.grpc = start(s.ServeGRPC)
 	b.t.Cleanup(func() {
 		ended, cancel := context.WithCancel(context.Background())
 		cancel() // do not wait for idle connections

@@ -38,7 +38,8 @@ func newTestCA(t *testing.T) *testCA {
 	t.Helper()
 	a := &testCA{t: t}
 	own := a.issue("authority")
-	a.cert, a.key = own.Leaf, own.PrivateKey.(*ecdsa.PrivateKey)
+	a.cert = own.Leaf
+	a.key = own.PrivateKey.(*ecdsa.PrivateKey)
 	return a
 }
 
@@ -63,7 +64,9 @@ func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 	}
 	parent, signer := a.cert, a.key
 	if parent == nil {
-		template.IsCA, template.BasicConstraintsValid, template.ExtKeyUsage = true, true, nil
+		template.IsCA = true
+		template.BasicConstraintsValid = true
+		template.ExtKeyUsage = nil
 		parent, signer = template, key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)

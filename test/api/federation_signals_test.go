@@ -639,7 +639,8 @@ func TestAForbiddenStreamIsReplacedOnlyIfTheTransmittersListLacksIt(t *testing.T
 	f.pushEvent(202, f.event("k1", sessionRevoked, nil))
 
 	f.corp.Change(func(s *testpeer.ProviderState) {
-		s.Forbidden, s.Stream = s.Forbidden[:1], object{"stream_id": "unrelated"}
+		s.Forbidden = s.Forbidden[:1]
+		s.Stream = object{"stream_id": "unrelated"}
 	})
 	assert.NotContains(t, []string{"", first, "unrelated"}, f.awaitStream(corpProvider, "enabled").Field("stream_id"))
 }

@@ -160,7 +160,8 @@ func TestOnlyAnOperatorConfirmsAnAPIForAGlobalKeyManager(t *testing.T) {
 	t.Parallel()
 	f := newPrepareFixture(t, habits{}, object{"global": true}, object{"add_scopes": true})
 	acme := f.createTenant("acme")
-	f.developer, f.app = acme, acme.createApp("Shop")
+	f.developer = acme
+	f.app = acme.createApp("Shop")
 	acme.Expect(201, "POST", "/admin/v1/apis", ordersAPI("read"))
 	f.approve(acme)
 	_, key := f.createKey()

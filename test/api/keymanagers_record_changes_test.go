@@ -137,7 +137,9 @@ func TestADeletionWaitsForTheClientThatReplacesALostOne(t *testing.T) {
 	key, err := f.node.LocalView().ApplicationKey("default", application, "k")
 	require.NoError(t, err)
 	require.NotNil(t, key)
-	key.State, key.Step, key.Until = state.KeyPending, "register", time.Now().Add(time.Hour).UnixMilli()
+	key.State = state.KeyPending
+	key.Step = "register"
+	key.Until = time.Now().Add(time.Hour).UnixMilli()
 	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
 	f.commit(&command.DeleteApplication{Tenant: "default", Id: application})
 	deletion := f.node.LocalView().PendingChange("default", application, "k")

@@ -41,7 +41,8 @@ func newGatewayFixture(t *testing.T) *gatewayFixture {
 		b.create("key-managers", b.partners[name].KeyManager(handling))
 	}
 	edge := b.create("gateways", map[string]any{"name": "edge"})
-	b.credential, b.file = edge["credential"].(string), filepath.Join(t.TempDir(), "gateway.cache")
+	b.credential = edge["credential"].(string)
+	b.file = filepath.Join(t.TempDir(), "gateway.cache")
 	b.startGateway()
 	t.Cleanup(func() { b.close() })
 	testwait.Until(t, "the first sync, before which no receipt waits for the gateway", b.g.IsFresh)

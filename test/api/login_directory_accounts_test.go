@@ -419,7 +419,8 @@ func TestALoginWithoutAPasswordAsksTheDirectoryToo(t *testing.T) {
 	s.SubmitTo(t, page, "/account/passkey", "answer", key.Create(t, page.FormTo(t, "/account/passkey").Data["options"]))
 	for _, year := range []string{"2200", "2020", "2200"} {
 		d.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: pwdEndTime\npwdEndTime: "+year+"0101000000Z\n")
-		p.Browser, s.Browser = p.newBrowser(), s.newBrowser()
+		p.Browser = p.newBrowser()
+		s.Browser = s.newBrowser()
 		p.followButton(p.Open(t, "/account"), object{"sub": "b", "auth_time": time.Now().Unix()})
 		assert.Equal(t, year == "2020", asksPassword(p.Open(t, "/account")), "a linked account, %s", year)
 		page = s.Open(t, "/account")

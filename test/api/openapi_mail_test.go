@@ -39,7 +39,8 @@ func (h *openAPISuite) checkMail() {
 		})
 		sub := *h
 		smtp := testpeer.StartSMTP(t)
-		sub.t, sub.node = t, apitest.Start(t, smtpFlags(smtp))
+		sub.t = t
+		sub.node = apitest.Start(t, smtpFlags(smtp))
 		sub.checkAdmin("POST", "cluster/test-mail", map[string]any{"to": "a@example.com"}, 204)
 		sub.checkAdmin("POST", "cluster/test-mail", map[string]any{"to": "unknown@example.com"}, 502)
 		id := sub.checkAdmin("POST", "users", map[string]any{"username": "a", "email": "a@example.com"}, 201).Field("id")

@@ -299,7 +299,8 @@ func (h *openAPISuite) checkOAuth() {
 		{body: "grant_type=client_credentials", auth: basic, header: []string{"Content-Encoding", "gzip"}, status: 415},
 		{body: "grant_type=client_credentials", auth: basic, header: []string{"DPoP", "x"}, status: 400, code: "invalid_dpop_proof"},
 	} {
-		bad.method, bad.path = "POST", "/oauth2/token"
+		bad.method = "POST"
+		bad.path = "/oauth2/token"
 		h.check(bad)
 	}
 	for _, path := range []string{"/oauth2/introspect", "/oauth2/revoke"} {

@@ -236,7 +236,8 @@ func (w *permissionEnv) createUser(tenant, name, role, scope string) *principal 
 	p.renewLogin = func() {
 		if time.Since(login) > time.Minute {
 			login = time.Now()
-			p.bearer, p.cookie = token(login.Unix()), w.createSession(tenant, id)
+			p.bearer = token(login.Unix())
+			p.cookie = w.createSession(tenant, id)
 		}
 	}
 	p.renewLogin()
@@ -254,7 +255,9 @@ func (w *permissionEnv) mint(c *tokens.Claims) string {
 	view := w.node.LocalView()
 	issuer, err := w.node.SigningKeys.Issuer(view, c.Tenant)
 	require.NoError(w.t, err)
-	c.Audience, c.IssuedAt, c.Expires = []string{issuer}, time.Now().Unix(), time.Now().Unix()+3600
+	c.Audience = []string{issuer}
+	c.IssuedAt = time.Now().Unix()
+	c.Expires = time.Now().Unix() + 3600
 	token, err := w.minter.AppendJWT(w.t.Context(), nil, view, c)
 	require.NoError(w.t, err)
 	return string(token)

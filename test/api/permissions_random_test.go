@@ -199,7 +199,8 @@ func (w *powerEnv) checkTokenRequest(tenant, client, form string, expected bool,
 	if scope := a.Field("scope"); scope != "" && scope != strings.Join(newToken.scopes, " ") {
 		w.failSequence("the token has the scope %q, the model says %q", scope, newToken.scopes)
 	}
-	newToken.tenant, newToken.client = tenant, client
+	newToken.tenant = tenant
+	newToken.client = client
 	w.tokens = append(w.tokens, newToken)
 	if len(w.tokens) > maxPowerTokens {
 		w.tokens = w.tokens[1:]

@@ -488,7 +488,9 @@ func (w *world) delegateTo(actor string) Response {
 
 func (w *world) samlForm() url.Values {
 	g := w.idp.NewGrant(w.issuer, "")
-	g.Recipient, g.Subject.Value, g.Life = w.issuer+"/oauth2/token", w.id("job"), 3000
+	g.Recipient = w.issuer + "/oauth2/token"
+	g.Subject.Value = w.id("job")
+	g.Life = 3000
 	signed, err := w.idp.SignAssertion(g)
 	require.NoError(w.t, err)
 	return newForm("grant_type", string(oauth.GrantSAML2Bearer), "assertion", base64.RawURLEncoding.EncodeToString(signed))

@@ -126,7 +126,8 @@ func TestSAMLLogoutEndsOnlyTheSendersSession(t *testing.T) {
 	index := regexp.MustCompile(`SessionIndex="([^"]*)"`).FindStringSubmatch(response)
 	require.NotNil(t, index, "the application is told no SessionIndex: %s", response)
 	end := func(x *testsaml.Server, m *saml.LogoutRequest) *testbrowser.Page {
-		m.ID, m.Now = "_2", time.Now().Unix()
+		m.ID = "_2"
+		m.Now = time.Now().Unix()
 		to, err := x.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
 		require.NoError(t, err)
 		return s.Open(t, to)

@@ -112,7 +112,8 @@ func TestOwnAssertionEndsWithItsKeyAndRole(t *testing.T) {
 	stranger := testsaml.New(t, s.issuer+saml.MetadataPath)
 	s.patch("trusted-issuers/"+pathName(stranger.ID), 200, apitest.ToJSON(object{"metadata": stranger.MetadataAsIDP(t), "map_to_user": true}))
 	g := stranger.NewGrant(s.issuer, "")
-	g.Audience, g.Subject.Value = s.wiki.ID, "alice"
+	g.Audience = s.wiki.ID
+	g.Subject.Value = "alice"
 	forged, err := stranger.SignAssertion(g)
 	require.NoError(t, err)
 	s.expectRefusal("wiki", string(forged), "current SAML key")

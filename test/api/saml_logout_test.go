@@ -125,7 +125,9 @@ func TestSingleLogout(t *testing.T) {
 		require.Equal(t, s.issuer+"/saml/metadata", r.Issuer, x.ID)
 		sessions = append(sessions, r.Sessions[0])
 		confirm := func(by *testsaml.Server, m *saml.LogoutResponse) *testbrowser.Page {
-			m.Issuer, m.Now, m.InResponseTo = x.ID, time.Now().Unix(), r.ID
+			m.Issuer = x.ID
+			m.Now = time.Now().Unix()
+			m.InResponseTo = r.ID
 			if x == desk { // by POST, from a page of its own, without our cookies
 				data, err := by.Sign(m)
 				require.NoError(t, err)
@@ -404,7 +406,8 @@ func TestASAMLLogoutEndsALoginWithoutANameID(t *testing.T) {
 		s.Browser = s.newBrowser()
 		id := s.Open(t, findLink(t, s.Open(t, "/account"), "provider=corp")).ExternalURL.Query().Get("RelayState")
 		g := corp.NewGrant(s.issuer, id)
-		g.Subject, g.Login.Session = saml.Name{}, "s"
+		g.Subject = saml.Name{}
+		g.Login.Session = "s"
 		g.Attributes = []saml.Attribute{{Name: "employee", Values: []string{employee}}}
 		form := url.Values{"SAMLResponse": {corp.EncodeResponse(t, g)}, "RelayState": {id}}
 		return func() { s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", form)) }

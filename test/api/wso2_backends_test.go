@@ -54,7 +54,8 @@ func (c *Client) createShopCallers(tenant, audience string) (shop shopCallers) {
 		client := c.AsClient(key.Field("consumerKey"), key.Field("consumerSecret"))
 		return client.Await(200, "POST", "/oauth2/token", newForm(append(pairs, "resource", audience)...)).Field("access_token")
 	}
-	shop.own, shop.ofAnn = issue("grant_type", "client_credentials"), issue("grant_type", "password", "username", "ann", "password", phrase)
+	shop.own = issue("grant_type", "client_credentials")
+	shop.ofAnn = issue("grant_type", "password", "username", "ann", "password", phrase)
 	shop.apiKey = c.Await(200, "POST", at+"/api-keys/PRODUCTION/generate", nil).Field("apikey")
 	return shop
 }
@@ -81,7 +82,9 @@ func TestWSO2sBackendsLearnTheNamesOfUserAndApplication(t *testing.T) {
 	jwks, err := b.g.WSO2BackendKeys()
 	require.NoError(t, err)
 	claimsFor := func(r gateway.Request) object {
-		r.API, r.Method, r.URL = "orders", "GET", "/orders/v1/5"
+		r.API = "orders"
+		r.Method = "GET"
+		r.URL = "/orders/v1/5"
 		return verifyAssertion(t, string(jwks), b.setBackendHeaders(r, "X-JWT-Assertion").Get("X-JWT-Assertion"))
 	}
 	want := object{

@@ -83,7 +83,9 @@ func (f *scriptFixture) getOwnToken(key Response, more string) string {
 // expectOrder waits until the gateway gives this reason for an order, which needs a subscription and a scope.
 func (f *scriptFixture) expectOrder(want gateway.Reason, r gateway.Request) {
 	f.t.Helper()
-	r.API, r.Method, r.URL = f.pizza, "POST", "/pizzashack/1.0.0/order"
+	r.API = f.pizza
+	r.Method = "POST"
+	r.URL = "/pizzashack/1.0.0/order"
 	f.awaitReason(want, r)
 }
 

@@ -115,7 +115,8 @@ func prepareCopies(t *testing.T, n, other *testcluster.Node) (copies folderCopie
 			other.AwaitReady()
 		}
 		n.Stop()
-		copies.older, copies.good = copies.good, copyFolder(t, n)
+		copies.older = copies.good
+		copies.good = copyFolder(t, n)
 		if i == 0 {
 			n.Restart()
 		}

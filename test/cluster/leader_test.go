@@ -64,7 +64,8 @@ type diskFaults struct {
 func (f *diskFaults) set(node string, do func(op string) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.node, f.do = node, do
+	f.node = node
+	f.do = do
 }
 
 func (f *diskFaults) inject(node, op string) error {

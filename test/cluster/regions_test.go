@@ -107,7 +107,8 @@ func TestACutOffRegionKeepsItsVotesAndMakesTheOthersCritical(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c, nodes := startInRegions(t, "aabbc", func(cfg *cluster.Config) {
-			cfg.DeadVoterTimeout, cfg.LeaderRegions = 5*time.Second, []string{"a", "typo"}
+			cfg.DeadVoterTimeout = 5 * time.Second
+			cfg.LeaderRegions = []string{"a", "typo"}
 		})
 		q := nodes[0].ReadQuorum(t.Context())
 		assert.Equal(t, []string{}, q.CriticalRegions)

@@ -197,7 +197,9 @@ func (n *node) awaitReady() {
 	if err != nil {
 		n.w.t.Fatalf("%s: %v", n.name, err)
 	}
-	n.ready, n.addr, n.Base = r, r.APIAddr, r.URL
+	n.ready = r
+	n.addr = r.APIAddr
+	n.Base = r.URL
 	n.Token = n.w.admin
 }
 
@@ -228,8 +230,10 @@ func (w *testEnv) bootstrapNode(name string, flags ...string) *node {
 func (w *testEnv) loadCredentials(n *node) {
 	w.t.Helper()
 	if w.dev {
-		w.admin, w.client = n.ready.AdminToken, proc.Client{ID: n.ready.ClientID, Secret: n.ready.ClientSecret}
-		w.gateway, w.gossip = n.ready.GatewayCredential, n.ready.GossipKey
+		w.admin = n.ready.AdminToken
+		w.client = proc.Client{ID: n.ready.ClientID, Secret: n.ready.ClientSecret}
+		w.gateway = n.ready.GatewayCredential
+		w.gossip = n.ready.GossipKey
 		n.Token = w.admin
 		return
 	}
@@ -239,7 +243,8 @@ func (w *testEnv) loadCredentials(n *node) {
 	n.Token = w.admin
 	w.client = must(n.CreateClient(w.stepContext(), map[string]any{"client_name": "demo"}))(w.t)
 	g := must(n.RegisterGateway(w.stepContext(), "edge"))(w.t)
-	w.gateway, w.gossip = g.Credential, g.GossipKey
+	w.gateway = g.Credential
+	w.gossip = g.GossipKey
 }
 
 // prepareJoin makes a node that will join by a token of its own.
@@ -477,7 +482,8 @@ func (w *testEnv) cli(at *node, stdin string, args ...string) cliResult {
 	}
 	cmd.Stdin = strings.NewReader(stdin)
 	var out, errs strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	err := cmd.Run()
 	if ctx.Err() != nil {
 		w.t.Fatalf("keyraft %s did not end in %s: %s", strings.Join(args, " "), testwait.Patience, errs.String())

@@ -104,7 +104,8 @@ func (g *writeLoad) createClient(ctx context.Context, name string, api proc.API)
 	case err == nil:
 		now := time.Now()
 		g.acked[c.ID] = now
-		g.gap, g.last = max(g.gap, now.Sub(g.last)), now
+		g.gap = max(g.gap, now.Sub(g.last))
+		g.last = now
 	case ctx.Err() == nil && len(g.wrong) < 10:
 		g.wrong = append(g.wrong, name+": "+err.Error())
 	}

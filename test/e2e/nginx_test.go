@@ -41,7 +41,8 @@ func newUpstream(t *testing.T) *upstream {
 		u.hits.Add(1)
 		body, _ := io.ReadAll(io.LimitReader(r.Body, 1<<20)) // compared by the test
 		u.mu.Lock()
-		u.last, u.body = r.Clone(context.Background()), string(body)
+		u.last = r.Clone(context.Background())
+		u.body = string(body)
 		u.mu.Unlock()
 		if r.URL.Path == "/broken" {
 			rw.WriteHeader(http.StatusInternalServerError)

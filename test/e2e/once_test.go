@@ -154,7 +154,9 @@ func (r *attemptHistory) attemptConcurrently(t *testing.T, value string, killAft
 	leader := r.v.w.awaitLeader(nodes...)
 	var all sync.WaitGroup
 	answers := make([]attemptResult, concurrentAttempts)
-	r.ended, r.after, r.enough = 0, killAfter, make(chan struct{})
+	r.ended = 0
+	r.after = killAfter
+	r.enough = make(chan struct{})
 	for i := range answers {
 		at := r.v.nextNode()
 		all.Go(func() {

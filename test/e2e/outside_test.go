@@ -136,7 +136,8 @@ func TestAssertionWorksOnceWhileTheLeaderDies(t *testing.T) {
 		}},
 		{"an assertion at the token endpoint, the leader dies among the answers", 20, func(t *testing.T) (string, func(*node) attemptResult) {
 			g := corp.NewGrant(v.Issuer, "")
-			g.Audience, g.Recipient = v.Issuer, v.Issuer+"/oauth2/token"
+			g.Audience = v.Issuer
+			g.Recipient = v.Issuer + "/oauth2/token"
 			assertion, err := corp.SignAssertion(g)
 			require.NoError(t, err)
 			value := base64.RawURLEncoding.EncodeToString(assertion)

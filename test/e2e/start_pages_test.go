@@ -162,8 +162,10 @@ func (r *tutorialReader) openTerminal(args ...string) *tutorialTerminal {
 	require.NoError(r.t, err)
 	defer screen.Close()
 	shell := exec.CommandContext(r.t.Context(), "bash", args...)
-	shell.Dir, shell.Env = r.dir, r.environment
-	shell.Stdout, shell.Stderr = screen, screen
+	shell.Dir = r.dir
+	shell.Env = r.environment
+	shell.Stdout = screen
+	shell.Stderr = screen
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	shell.Cancel = func() error { return syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }
 	keyboard, err := shell.StdinPipe()

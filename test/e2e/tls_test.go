@@ -31,7 +31,8 @@ func (w tlsEnv) path(name string) string { return filepath.Join(w.dir, name) }
 
 func (w tlsEnv) openssl(ctx context.Context, stdin string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "openssl", args...)
-	cmd.Dir, cmd.Stdin = w.dir, strings.NewReader(stdin)
+	cmd.Dir = w.dir
+	cmd.Stdin = strings.NewReader(stdin)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("openssl %s: %w: %s", args[0], err, out)

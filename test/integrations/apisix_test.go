@@ -64,7 +64,9 @@ func TestGuideAPISIX(t *testing.T) {
 			upstream.ServeHTTP(w, r)
 		}
 	})
-	p.dropsPort, p.listsHeaders, p.removesOverrides = true, true, true
+	p.dropsPort = true
+	p.listsHeaders = true
+	p.removesOverrides = true
 	p.dropsFigures, p.dropsBodies = true, true // the plugin passes the body on, but not this model of it
 	p.refusesHTTP2 = true
 	p.replayAPISIX()

@@ -54,7 +54,8 @@ func TestGuideEnvoy(t *testing.T) {
 	g.startScript(strings.Replace(g.commands("Configure Envoy"), "envoy.yaml", "by-http.yaml", 1), httpFront)
 
 	p.fronts = []int{proxyPort, httpFront}
-	p.dropsRetryAfter, p.addsFigures = []int{httpFront}, []int{httpFront}
+	p.dropsRetryAfter = []int{httpFront}
+	p.addsFigures = []int{httpFront}
 	p.checkTrustedHeaders(proxyPort, httpFront)
 	p.checkTokenSources(proxyPort, true)
 	p.checkProxy()
@@ -181,7 +182,8 @@ func TestGuideIstio(t *testing.T) {
 		provider.Service, provider.Timeout, provider.PathPrefix, toJSON(added), toPatterns(provider.UpstreamHeaders),
 		toPatterns(provider.ClientHeaders), g.ports[apiPort], provider.Port))
 	g.startScript("envoy -c sidecar.yaml --disable-hot-restart --concurrency 1 --log-level warn", proxyPort)
-	p.dropsRetryAfter, p.addsFigures = p.fronts, p.fronts
+	p.dropsRetryAfter = p.fronts
+	p.addsFigures = p.fronts
 	p.passesWebSockets = true
 	p.checkTrustedHeaders(proxyPort)
 	p.checkProxy()

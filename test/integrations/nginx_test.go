@@ -20,7 +20,9 @@ func TestGuideNginx(t *testing.T) {
 	p := startProxyGuide(g)
 	p.addRedirects()
 	startNginx(g)
-	p.addsFigures, p.dropsBodies, p.grpcFront = p.fronts, true, grpcFront
+	p.addsFigures = p.fronts
+	p.dropsBodies = true
+	p.grpcFront = grpcFront
 	p.checkTokenSources(proxyPort, false)
 	p.checkRedirects()
 	p.checkProxy()

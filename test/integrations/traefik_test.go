@@ -12,7 +12,8 @@ func TestGuideTraefik(t *testing.T) {
 	installTraefik(g)
 	p := startProxyGuide(g)
 	g.start("Configure Traefik", proxyPort)
-	p.passesWebSockets, p.dropsFigures = true, true
+	p.passesWebSockets = true
+	p.dropsFigures = true
 	p.checkProxy()
 }
 

@@ -36,7 +36,9 @@ func newHydra(t *testing.T, name, strategy string) realServer {
 			keys, err := http.Get(c.issuer + "/.well-known/jwks.json") // it makes them now, which may outlast a node's patience
 			require.NoError(t, err)
 			require.NoError(t, keys.Body.Close())
-			c.connection, c.web, c.login = map[string]any{}, appKey{}, &login{name: "ann"}
+			c.connection = map[string]any{}
+			c.web = appKey{}
+			c.login = &login{name: "ann"}
 			c.userScopes = []string{"openid", "offline_access"}
 		},
 	}

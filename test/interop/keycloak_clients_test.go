@@ -64,7 +64,8 @@ func (k *keycloakKeys) create(t *testing.T, scopes []string, grants ...string) k
 	want := keymanagers.Client{Name: "key_" + rand.Text(), GrantTypes: grants, RedirectURIs: []string{keycloakCallback}, Scopes: scopes}
 	got, err := k.Create(t.Context(), want)
 	require.NoError(t, err)
-	want.ID, want.Secret = got.ID, got.Secret
+	want.ID = got.ID
+	want.Secret = got.Secret
 	t.Cleanup(func() { assert.NoError(t, k.Delete(context.WithoutCancel(t.Context()), want)) })
 	return want
 }
@@ -302,7 +303,8 @@ func (k *keycloakKeys) testMapped(t *testing.T) {
 	k.call(t, http.MethodPost, "/clients", map[string]any{"clientId": id, "redirectUris": uris}, nil)
 	c, err := k.Read(t.Context(), keymanagers.Client{ID: id})
 	require.NoError(t, err)
-	c.Mapped, c.RedirectURIs = true, []string{keycloakCallback}
+	c.Mapped = true
+	c.RedirectURIs = []string{keycloakCallback}
 	k.update(t, c)
 	assert.False(t, b.needsConsent(t, c))
 	assert.Equal(t, true, k.readClient(t, id)["fullScopeAllowed"])
@@ -316,7 +318,8 @@ func (k *keycloakKeys) testMapped(t *testing.T) {
 func (k *keycloakKeys) testFailedUpdate(t *testing.T) {
 	require.NoError(t, k.PutScope(t.Context(), "payroll", "Pay", nil))
 	c := k.create(t, nil, "client_credentials")
-	c.GrantTypes, c.Scopes = []string{"authorization_code"}, []string{"payroll"}
+	c.GrantTypes = []string{"authorization_code"}
+	c.Scopes = []string{"payroll"}
 	c.RedirectURIs = []string{keycloakCallback + "#part"} // Keycloak refuses a fragment
 	_, err := k.Update(t.Context(), c)
 	require.ErrorIs(t, err, keymanagers.ErrRefused)
@@ -338,7 +341,8 @@ func (k *keycloakKeys) testRemovals(t *testing.T) {
 
 	c := k.create(t, nil, "client_credentials")
 	cfg := k.config(k.URL)
-	cfg.HTTP, cfg.Settings = contract.NewHTTP(t), keymanagers.Settings{"client_id": {c.ID}, "private_key": {string(private)}}
+	cfg.HTTP = contract.NewHTTP(t)
+	cfg.Settings = keymanagers.Settings{"client_id": {c.ID}, "private_key": {string(private)}}
 	useKey := func() error {
 		server := oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}
 		_, err := server.Token(t.Context(), oidc.OwnLogin(cfg, "client_id", "client_secret"), nil, nil)
@@ -358,7 +362,9 @@ func (k *keycloakKeys) testRemovals(t *testing.T) {
 		"urn:openid:params:grant-type:ciba", "urn:ietf:params:oauth:grant-type:token-exchange",
 	}
 	k.update(t, c)
-	c.Settings, c.GrantTypes, c.RedirectURIs = nil, []string{"client_credentials"}, nil
+	c.Settings = nil
+	c.GrantTypes = []string{"client_credentials"}
+	c.RedirectURIs = nil
 	got, err := k.Update(t.Context(), c)
 	require.NoError(t, err)
 	assert.Equal(t, c.GrantTypes, got.GrantTypes)

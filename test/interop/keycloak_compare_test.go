@@ -141,7 +141,8 @@ func (c *comparison) loadKeyraft(node server, tenant, file string) {
 
 	args := []string{"import", "keycloak", file, "--tenant", tenant, "--new-secrets", "--output", "json"}
 	cmd := exec.CommandContext(c.t.Context(), testsuite.Keyraft(c.t), args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "KEYRAFT_ADDR="+node.URL, "KEYRAFT_TOKEN="+node.AdminToken), os.Stderr
+	cmd.Env = append(os.Environ(), "KEYRAFT_ADDR="+node.URL, "KEYRAFT_TOKEN="+node.AdminToken)
+	cmd.Stderr = os.Stderr
 	out, _ := cmd.Output() // it fails if a record is refused
 	var report struct {
 		Rows []struct {

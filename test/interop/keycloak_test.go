@@ -148,7 +148,10 @@ func (r *keycloakRealm) subject(t *testing.T) contract.Subject {
 // Keyraft introspect their tokens. Keycloak also enables refresh tokens for every client that uses codes.
 func (r *keycloakRealm) genericSubject(t *testing.T) contract.Subject {
 	x := r.subject(t)
-	x.Vendor, x.Nameless, x.Roles, x.NoRole = oidc.Vendor(), true, nil, ""
+	x.Vendor = oidc.Vendor()
+	x.Nameless = true
+	x.Roles = nil
+	x.NoRole = ""
 	x.Scopes = x.Client.Scopes
 	r.addOptionalScope(t, x.Scopes[0])
 	x.Client.GrantTypes = []string{"authorization_code", "client_credentials", "refresh_token"}
@@ -175,7 +178,8 @@ func (r *keycloakRealm) testPrivateKey(t *testing.T) {
 		private, err := key.MarshalJSON()
 		require.NoError(t, err)
 		cfg := r.config(r.URL)
-		cfg.HTTP, cfg.Settings = contract.NewHTTP(t), keymanagers.Settings{"client_id": {"signer"}, "private_key": {string(private)}}
+		cfg.HTTP = contract.NewHTTP(t)
+		cfg.Settings = keymanagers.Settings{"client_id": {"signer"}, "private_key": {string(private)}}
 		c, err := keycloak.Vendor().New(cfg)
 		require.NoError(t, err)
 		_, err = c.(keymanagers.Introspector).IntrospectToken(t.Context(), "unknown")

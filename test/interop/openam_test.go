@@ -160,7 +160,8 @@ func (o *openAM) testForgeRock(t *testing.T) {
 	require.NoError(t, err)
 
 	cfg.Settings = keymanagers.Settings{"client_id": {own.ID}, "client_secret": {own.Secret.Reveal()}}
-	cfg.Endpoints.Register, cfg.Endpoints.Introspect = o.url+"/oauth2/connect/register", o.url+"/oauth2/introspect"
+	cfg.Endpoints.Register = o.url + "/oauth2/connect/register"
+	cfg.Endpoints.Introspect = o.url + "/oauth2/introspect"
 	c, err := forgerock.Vendor().New(cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.(keymanagers.Prober).ProbeConnection(t.Context()))

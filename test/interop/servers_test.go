@@ -90,7 +90,8 @@ func realServers(t *testing.T) []realServer {
 			name: "node-oidc-provider 9.16.1", install: npm + "oidc-provider@9.16.1", takesInitialToken: true,
 			command: `env -C "$ROOT" node --input-type=module < "$FILES/oidc-provider.mjs"`,
 			prepare: func(_ *testing.T, c *candidate, _ string) {
-				c.login, c.userScopes = &login{"ann", url.Values{"login": {"ann"}, "password": {"any"}}}, []string{"openid", "offline_access"}
+				c.login = &login{"ann", url.Values{"login": {"ann"}, "password": {"any"}}}
+				c.userScopes = []string{"openid", "offline_access"}
 			},
 		},
 		newHydra(t, "Ory Hydra 2.3.0", "opaque"),
@@ -174,7 +175,8 @@ func prepareGitea(t *testing.T, c *candidate, password string) {
 		return appKey{Client: made.Client, Secret: made.Secret}
 	}
 	own := create("keyraft")
-	c.connection, c.web = map[string]any{"client_id": own.Client, "client_secret": own.Secret}, create("web")
+	c.connection = map[string]any{"client_id": own.Client, "client_secret": own.Secret}
+	c.web = create("web")
 	c.given = c.web
 	c.login = &login{"ann", url.Values{"user_name": {"ann"}, "password": {password}, "granted": {"true"}}}
 }

@@ -178,7 +178,8 @@ func (c *corp) signIn() *employee {
 		"redirect_uri": {"https://app.example/cb"}, "code_verifier": {verifier},
 	})
 	require.Contains(t, got.Field("scope"), "offline_access")
-	e.ours, e.refreshToken = got.Field("access_token"), got.Field("refresh_token")
+	e.ours = got.Field("access_token")
+	e.refreshToken = got.Field("refresh_token")
 	c.awaitStatus("our token", e.ours, "", http.StatusNoContent)
 	c.awaitStatus("Keycloak's token", e.theirs, "", http.StatusNoContent)
 	return e

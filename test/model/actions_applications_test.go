@@ -81,7 +81,8 @@ func (w *world) createKey(a *application, k *manager, keyType string) {
 		"key_manager": managerID(k), "key_type": keyType, "grant_types": []string{"client_credentials"},
 		"scopes": strings.Fields(scopeFor(c.mayPay)),
 	}, a.id)
-	c.id, c.key = got.Field("consumer_key"), got.Field("id")
+	c.id = got.Field("consumer_key")
+	c.key = got.Field("id")
 	w.clients = append(w.clients, c)
 	w.note("\tThe key is %s, with the ID %s.", c.name, c.id)
 	w.acceptKeys(a)
@@ -121,7 +122,9 @@ func (w *world) linkClient() {
 	w.clients = append(w.clients, c)
 	body := object{"key_manager": managerID(k), "key_type": keyType, "consumer_key": c.id, "consumer_secret": secret}
 	c.key = w.do(w.here().admin, "mapApplicationKey", body, a.id).Field("id")
-	c.app, c.keyType, c.mapped = a, keyType, true
+	c.app = a
+	c.keyType = keyType
+	c.mapped = true
 	w.acceptKeys(a)
 	for _, api := range where(w.apis, func(api *api) bool { return api.find(holder{app: a}).state == blocked }) {
 		w.end(subscriptionOf(holder{client: c}, api, false)) // from before it was mapped
@@ -180,7 +183,8 @@ func (w *world) keepAPIKey(like *credential, got apitest.Response) {
 		kind: apiKey, tenant: w.in, app: like.app, isNarrowed: like.isNarrowed, isSandbox: like.isSandbox, pays: like.isNarrowed,
 		grounds: []string{keysOf(like.app)},
 	}, never)
-	c.text, c.id = got.Field("key"), got.Field("id")
+	c.text = got.Field("key")
+	c.id = got.Field("id")
 	w.note("\tThat is %s.", c.name)
 }
 
@@ -247,7 +251,9 @@ func (w *world) share() {
 	w.tell("an administrator shares %s with tenant %s, which accepts it", a.name, other.name)
 	w.changed = true
 	w.do(w.here().admin, "changeApplication", object{"tenants": []string{w.sites[other].id}}, a.id)
-	a.sharedWith, a.wasShared, w.in = other, true, other
+	a.sharedWith = other
+	a.wasShared = true
+	w.in = other
 	w.acceptKeys(a)
 	for _, c := range w.clientsOf(a) {
 		if c.manager == nil && c.worksIn(other) {

@@ -47,7 +47,8 @@ func (w *world) binUser() {
 	}
 	w.tellChange("an administrator undeletes %s", u.name)
 	got := w.do(w.here().admin, "undeleteUser", nil, u.id)
-	u.deleted, u.disabledBy = false, map[party]bool{administrator: true}
+	u.deleted = false
+	u.disabledBy = map[party]bool{administrator: true}
 	if groups, _ := got.JSON["groups"].([]any); u.group == w.in.payers && len(groups) == 0 { // its source has changed it meanwhile
 		u.group = nil
 	}
@@ -89,7 +90,8 @@ func (w *world) binClient() {
 	}
 	w.tellChange("an administrator undeletes %s", c.name)
 	w.do(w.here().admin, "undeleteClient", nil, c.id)
-	c.deleted, c.disabled = false, true
+	c.deleted = false
+	c.disabled = true
 	returnSubscriptions()
 	w.check()
 	w.tellChange("an administrator enables %s", c.name)
@@ -119,7 +121,9 @@ func (w *world) binApplication() {
 	}
 	w.tellChange("%s is undeleted", a.name)
 	w.do(as, "undeleteApplication", nil, a.id)
-	a.deleted, a.disabled, a.sharedWith = false, true, nil
+	a.deleted = false
+	a.disabled = true
+	a.sharedWith = nil
 	for _, c := range own {
 		c.deleted = false
 	}
@@ -134,7 +138,8 @@ func (w *world) enableUndeleted(as *apitest.Client, a *application, apiKeys []*c
 	w.do(as, "changeApplication", object{"enabled": true}, a.id)
 	a.disabled = false
 	for _, c := range apiKeys {
-		c.endedWith, c.inDoubt = "", c.inDoubt || hasWaited
+		c.endedWith = ""
+		c.inDoubt = c.inDoubt || hasWaited
 	}
 	for _, c := range where(w.clientsOf(a), func(c *client) bool { return c.worksIn(w.in) }) {
 		w.getTokenOf(c)

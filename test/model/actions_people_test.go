@@ -87,13 +87,15 @@ func (w *world) signIn(u *user) *credential {
 	}
 	login := w.newSession(u)
 	w.note("\t%s signs in with a new browser. That is %s.", u.name, login.name)
-	login.browser, login.sid = b, sid
+	login.browser = b
+	login.sid = sid
 	login.idToken = w.redeem(s.as("console"), login, "console", "openid").Field("id_token")
 	claims := readJWT(login.idToken)
 	if u.id != "" && u.id != claims.Sub {
 		w.fail(u.name+" gets into another account", "%s instead of %s", claims.Sub, u.id)
 	}
-	login.id, u.id = claims.Sid, claims.Sub
+	login.id = claims.Sid
+	u.id = claims.Sub
 	return login
 }
 
@@ -153,9 +155,12 @@ func anyUser(*user) bool { return true }
 
 func (w *world) addUser() {
 	u := &user{name: w.newName("user"), tenant: w.in, disabledBy: map[party]bool{}}
-	u.keeper, u.username = oneOf(w, administrator, provider, source, source, passwordSource), strings.ReplaceAll(u.name, " ", "")
-	u.subject, u.firstKeeper = "s"+u.username, u.keeper
-	u.externalID, u.nickname = u.subject, u.username
+	u.keeper = oneOf(w, administrator, provider, source, source, passwordSource)
+	u.username = strings.ReplaceAll(u.name, " ", "")
+	u.subject = "s" + u.username
+	u.firstKeeper = u.keeper
+	u.externalID = u.subject
+	u.nickname = u.username
 	w.tell("%s creates %s", u.keeper, u.name)
 	s, text := w.here(), rand.Text()
 	switch u.keeper {
@@ -457,7 +462,8 @@ func (w *world) rehire() {
 	former.isRehired = true
 	u := &user{name: w.newName("user"), tenant: w.in, keeper: source, firstKeeper: source, disabledBy: map[party]bool{}}
 	u.subject, u.externalID = former.subject, former.subject
-	u.username, u.nickname = former.nickname, former.nickname
+	u.username = former.nickname
+	u.nickname = former.nickname
 	w.tellChange("%s creates %s again, as %s", source, former.name, u.name)
 	u.id = w.do(w.here().sources[source], "scimCreateUser", scimUser(u, true)).Field("id")
 	w.users = append(w.users, u)
@@ -494,7 +500,8 @@ func (w *world) changeSource() {
 		w.tellChange("an administrator deletes %s", source)
 		w.do(s.admin, "deleteSCIMSource", nil, "hr")
 		w.check()
-		t.joinBy, t.provisionedOnly = oneOf(w, "externalId", "userName"), false
+		t.joinBy = oneOf(w, "externalId", "userName")
+		t.provisionedOnly = false
 		w.tellChange("an administrator creates %s again, with the key %s", source, t.joinBy)
 		w.createSource(source, sourceSettings(t))
 	}

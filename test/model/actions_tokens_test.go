@@ -76,7 +76,9 @@ func (w *world) addSecret(c *client, text string) {
 // keepToken adds the access token of an answer.
 func (w *world) keepToken(c *credential, got apitest.Response, payer *user, parents ...*credential) *credential {
 	life, _ := got.JSON["expires_in"].(float64)
-	c.tenant, c.text, c.pays = w.in, got.Field("access_token"), hasPay(got)
+	c.tenant = w.in
+	c.text = got.Field("access_token")
+	c.pays = hasPay(got)
 	if id := readJWT(c.text).Kid; id != "" {
 		c.grounds = append(c.grounds, w.signingKey(id), signedIn(w.in))
 	}

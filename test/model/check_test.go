@@ -50,7 +50,9 @@ func (w *world) check() {
 	if w.silent != nil {
 		w.catchUp()
 	}
-	w.changed, w.receipt, w.tried = false, nil, len(w.credentials)
+	w.changed = false
+	w.receipt = nil
+	w.tried = len(w.credentials)
 }
 
 func (w *world) askForReceipt(t *tenant, timeout string) object {

@@ -247,7 +247,9 @@ func (m *model) newName(what any) string {
 // issue adds a credential, which also rests on itself and on all that its parents rest on.
 func (m *model) issue(c *credential, life int64, parents ...*credential) *credential {
 	c.name = m.newName(c.kind)
-	c.issuedAt, c.goodUntil, c.goneAt = m.now(), m.now()+life, m.now()+life
+	c.issuedAt = m.now()
+	c.goodUntil = m.now() + life
+	c.goneAt = m.now() + life
 	c.grounds = append(c.grounds, c.name)
 	if c.kind != clientSecret && c.kind != password {
 		c.grounds = append(c.grounds, allOf(c.tenant))
@@ -283,14 +285,16 @@ func (m *model) newGrant(login *credential, to *client, offline, pays bool) *cre
 		c.grounds = slices.DeleteFunc(c.grounds, func(g string) bool { return g == login.name || g == sessionsOf(u) })
 		c.goneAt = never // each use may renew it
 	} else {
-		c.goodUntil, c.goneAt = login.goodUntil, login.goneAt
+		c.goodUntil = login.goodUntil
+		c.goneAt = login.goneAt
 	}
 	return c
 }
 
 // newAccessToken adds a token. If it has the scope pay, that is because of a role of payer, who may be nil.
 func (m *model) newAccessToken(c *credential, life int64, payer *user, parents ...*credential) *credential {
-	c.kind, c.payer = accessToken, payer
+	c.kind = accessToken
+	c.payer = payer
 	m.issue(c, life, parents...)
 	if c.client.mapped { // it may leave the application, which its token still names
 		c.perhaps = append(c.perhaps, issuedFor(c.client.app))
@@ -465,7 +469,8 @@ func (m *model) adopt(u *user) {
 	if u.password != nil {
 		m.end(u.password.name, loginsOf(u))
 	}
-	u.keeper, u.password = source, nil
+	u.keeper = source
+	u.password = nil
 	delete(u.disabledBy, notJoined)
 }
 
@@ -511,9 +516,12 @@ func (m *model) endForeignSession(k *manager, t *tenant, subject, sid string) {
 
 // forget is for a key manager that was purged and added again. The new record has none of the old one's revocations.
 func (m *model) forget(k *manager) {
-	k.disabled, k.namesClientID, k.blocked = false, false, nil
+	k.disabled = false
+	k.namesClientID = false
+	k.blocked = nil
 	for _, c := range where(m.credentials, func(c *credential) bool { return c.isAccessTokenOf(k) && c.endedWith != "" }) {
-		c.endedWith, c.inDoubt = "", true
+		c.endedWith = ""
+		c.inDoubt = true
 	}
 	m.forgetSubscriptions(k)
 }
@@ -522,7 +530,8 @@ func (m *model) forget(k *manager) {
 func (m *model) setLongest(k *manager, longest int64) {
 	for _, c := range m.credentials {
 		if c.isAccessTokenOf(k) && c.livesTooLong() {
-			c.endedWith, c.inDoubt = "", true
+			c.endedWith = ""
+			c.inDoubt = true
 		}
 	}
 	k.longest = longest
@@ -580,7 +589,8 @@ func (m *model) endTokensOfApplication(a *application, t *tenant) {
 func (m *model) deleteKey(c *client) {
 	if c.mapped {
 		m.passBlocksOn(c, c.app.tenant)
-		c.app, c.mapped = nil, false
+		c.app = nil
+		c.mapped = false
 		return
 	}
 	m.endClient(c, c.tenant)

@@ -58,7 +58,8 @@ func (m *model) restore(b backup, exact bool) {
 	}
 	for _, c := range m.clients {
 		old, isOlder := b.clients[c]
-		c.deleted, c.disabled = c.deleted || !isOlder, old.disabled || c.disabled && !exact
+		c.deleted = c.deleted || !isOlder
+		c.disabled = old.disabled || c.disabled && !exact
 		if exact && isOlder {
 			c.secrets = slices.Clone(old.secrets)
 		}
@@ -83,7 +84,8 @@ func (m *model) restoreUser(u *user, b backup, exact bool) {
 	case exact:
 		*u = old
 	default:
-		u.deleted, u.isPayer = old.deleted, u.isPayer && old.isPayer
+		u.deleted = old.deleted
+		u.isPayer = u.isPayer && old.isPayer
 		maps.Copy(u.disabledBy, old.disabledBy)
 		if u.group != old.group {
 			u.group = nil

@@ -63,13 +63,19 @@ func startStage(t *testing.T, others *peers) *stage {
 	s := &stage{t: t, peers: others, operations: readOperations(t)}
 	flags := map[string]string{"dev": "true", "limits-developer-writes": "1000000"} // a long search is no ordinary developer
 	node := apitest.StartWith(t, flags, func(c *server.Config) {
-		c.GossipAddr, c.GatewayGossipAddr, c.OpsAddr = "", "", ""
-		c.Now, c.Fetch = s.clock, s.fetch
+		c.GossipAddr = ""
+		c.GatewayGossipAddr = ""
+		c.OpsAddr = ""
+		c.Now = s.clock
+		c.Fetch = s.fetch
 		c.Stderr = io.Discard // every jump of the clock is an error
 		c.Hooks = server.Hooks{
 			Listen: s.network.Listen, Probe: func(context.Context) { runtime.Gosched() },
 			ConfigureNode: func(c *cluster.Config) {
-				c.Listen, c.Dial, c.Disk, c.UnsafeNoSync = s.network.Listen, s.network.Dial, nil, true
+				c.Listen = s.network.Listen
+				c.Dial = s.network.Dial
+				c.Disk = nil
+				c.UnsafeNoSync = true
 			},
 		}
 	})

@@ -142,7 +142,8 @@ func (w *world) buildTenant() {
 	w.note("Its provider's SCIM source joins by %s.", t.joinBy)
 	w.createSource(source, sourceSettings(t))
 	w.createSource(passwordSource, object{"name": "crm"})
-	t.staff, t.payers = &group{name: "staff", pays: true}, &group{name: "payers", pays: true}
+	t.staff = &group{name: "staff", pays: true}
+	t.payers = &group{name: "payers", pays: true}
 	w.do(s.admin, "createGroup", object{"name": "staff", "roles": []string{"payer"}})
 	t.payers.id = w.do(s.sources[source], "scimCreateGroup", scimResource("Group", object{"displayName": "payers"})).Field("id")
 	w.do(s.admin, "patchGroup", object{"roles": []string{"payer"}}, "payers")

@@ -35,7 +35,8 @@ type outage struct {
 }
 
 func (o *outage) ask(n *node, q request) response {
-	q.path, q.timeout = "/t/"+o.tenant+q.path, outageWait
+	q.path = "/t/" + o.tenant + q.path
+	q.timeout = outageWait
 	return o.send(n, q)
 }
 

@@ -63,7 +63,8 @@ func (h *history) refresh(l *login) (again bool) {
 	}
 	switch r := h.sendRefresh(l.current); {
 	case r.ok():
-		l.previous, l.current = l.current, h.decode(r).Refresh
+		l.previous = l.current
+		l.current = h.decode(r).Refresh
 	case r.status == http.StatusServiceUnavailable:
 		h.countEffect("refresh told to try again")
 		return true

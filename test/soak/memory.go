@@ -53,7 +53,8 @@ func (m *memory) watch(ctx context.Context) error {
 func (m *memory) plot() loadgen.Plot {
 	plot := loadgen.Plot{Title: "Resident memory during the soak", X: "minutes", Y: "MiB"}
 	for _, line := range m.lines {
-		line.X, line.Y = medians(line.X, samplesPerPoint), medians(line.Y, samplesPerPoint)
+		line.X = medians(line.X, samplesPerPoint)
+		line.Y = medians(line.Y, samplesPerPoint)
 		plot.Lines = append(plot.Lines, line)
 	}
 	return plot

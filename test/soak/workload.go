@@ -66,7 +66,8 @@ func newWorkload(ctx context.Context, c *cluster) (*workload, error) {
 		"redirect_uris": []string{redirect}, "scope": "openid read", "skip_consent": true, "id_token_lifetime": lifetime.Seconds(),
 	})
 	w.jwt.Store(&jwt)
-	w.opaque, w.app = opaque, app
+	w.opaque = opaque
+	w.app = app
 	return w, errors.Join(errJWT, errOpaque, errApp)
 }
 

@@ -245,7 +245,8 @@ type Receipt struct {
 func (a API) RevokeTarget(ctx context.Context, target map[string]any, wait time.Duration) (Receipt, error) {
 	var params admin.CreateRevocationParams
 	if wait > 0 {
-		params.Wait, params.Timeout = "gateways", strconv.Itoa(int(wait.Seconds()))+"s"
+		params.Wait = "gateways"
+		params.Timeout = strconv.Itoa(int(wait.Seconds())) + "s"
 	}
 	var r Receipt
 	err := a.WriteAdmin(ctx, admin.CreateRevocation(&params, admin.RevocationRequest{}).WithBody(target), &r)

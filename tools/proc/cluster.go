@@ -145,9 +145,11 @@ func (c *Cluster) AwaitNode(ctx context.Context, n *Node) error {
 	if n.Port, err = strconv.Atoi(port); err != nil {
 		return err
 	}
-	n.Ready, n.Base = r, r.URL
+	n.Ready = r
+	n.Base = r.URL
 	if r.AdminToken != "" {
-		c.Admin, c.Client = r.AdminToken, Client{ID: r.ClientID, Secret: r.ClientSecret}
+		c.Admin = r.AdminToken
+		c.Client = Client{ID: r.ClientID, Secret: r.ClientSecret}
 	}
 	n.Token = c.Admin
 	return nil

@@ -93,7 +93,8 @@ func Start(s Spec) (*Process, error) {
 	p.cmd = exec.Command(s.Bin, s.Args...)
 	p.cmd.Dir = s.Dir
 	p.cmd.Env = slices.Concat(os.Environ(), []string{noShutdownDelay}, s.Env)
-	p.cmd.Stdout, p.cmd.Stderr = lines, logFile
+	p.cmd.Stdout = lines
+	p.cmd.Stderr = logFile
 	if s.PipeLog {
 		p.cmd.Stderr = struct{ io.Writer }{logFile} // os/exec uses a pipe for every writer that is not a file
 	}

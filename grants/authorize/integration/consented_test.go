@@ -51,7 +51,8 @@ func TestFreshConsentIsNotAskedAgain(t *testing.T) {
 	w.putConsent("read")
 	assert.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "an answer of before the consent was taken back counts for a later one")
 	require.NoError(t, w.svc.Engine.MarkConsented(w.FSM.View(), r, w.who.User))
-	r.Scope, r.ScopeGiven = "read openid", true
+	r.Scope = "read openid"
+	r.ScopeGiven = true
 	assert.Equal(t, authorize.Consent, w.mustNextStep(r, w.who), "more than was allowed is given")
 }
 

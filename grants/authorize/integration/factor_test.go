@@ -154,7 +154,8 @@ func TestFirstFactorEndsWithTheLoginAtItsProvider(t *testing.T) {
 	isThere := func() bool { return must(w.svc.Engine.FirstFactorUser(w.FSM.View(), r))(t) != nil }
 	login := &state.ProviderLogin{Tenant: "default", User: "u1", Id: "l1", Provider: "corp", Subject: "a"}
 	w.MustPropose(t, &command.PutProviderLogin{Login: login})
-	r.ProviderLogin, r.ProviderEnds = "l1", w.Now().Unix()+60
+	r.ProviderLogin = "l1"
+	r.ProviderEnds = w.Now().Unix() + 60
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"ext"})
 	assert.True(t, isThere())
 	w.AdvanceClock(time.Minute)

@@ -35,7 +35,8 @@ func TestIdleClientGoesAfterItsLastGrant(t *testing.T) {
 			w.setTenantSettings(&state.TenantSettings{Registration: &state.RegistrationPolicy{UnusedLifetime: 60}})
 			model := w.FSM.View().Client("default", "spa")
 			client := proto.CloneOf(model)
-			client.Id, client.UnusedUntil = "own", w.Now().Unix()+60
+			client.Id = "own"
+			client.UnusedUntil = w.Now().Unix() + 60
 			w.MustPropose(t, &command.PutClient{Client: client})
 			consents := identity.Consents{Propose: w.Propose, View: w.View}
 			require.NoError(t, consents.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: "u1", ClientId: "own"}))

@@ -227,7 +227,8 @@ func TestPushedRequestEndsWithItsClient(t *testing.T) {
 			w.MustPropose(t, &command.DeleteClient{Tenant: "default", Id: "spa"})
 			w.AdvanceClock(time.Second)
 			again := proto.CloneOf(old)
-			again.CreatedAt, again.Generation = 0, 0
+			again.CreatedAt = 0
+			again.Generation = 0
 			w.MustPropose(t, &command.PutClient{Client: again})
 		},
 		"its address is gone": func(w *testEnv, _ []byte) {
@@ -349,7 +350,10 @@ func TestClientRequirementsAreEnforced(t *testing.T) {
 		{"a disabled client", func(c *state.Client) { c.Disabled = true }, validRequest("client_id", "signed", "scope", "openid"), false},
 	} {
 		w.updateClient("signed", func(c *state.Client) {
-			c.RequirePar, c.RequirePkce, c.Disabled, c.AuthMethod = false, false, false, "client_secret_basic"
+			c.RequirePar = false
+			c.RequirePkce = false
+			c.Disabled = false
+			c.AuthMethod = "client_secret_basic"
 		})
 		if _, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form); err != nil && !strings.HasPrefix(tt.name, "a disabled") {
 			t.Errorf("%s: without it: %v", tt.name, err)

@@ -74,7 +74,10 @@ func newTestEnv(t testing.TB) *testEnv {
 	w := &testEnv{t: t, calls: make(chan string, 100)}
 	w.receipt = func(adminapi.Revocation, time.Duration) ([]adminapi.Confirmation, bool) { return nil, true }
 	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Before: w.interceptProposal})
-	w.ring, w.fsm, w.lagging, w.noLeader = w.Ring, w.FSM, &w.Lagging, &w.NoLeader
+	w.ring = w.Ring
+	w.fsm = w.FSM
+	w.lagging = &w.Lagging
+	w.noLeader = &w.NoLeader
 	w.mustApply(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}})
 	w.mustApply(&command.PutAdminToken{Hash: w.Hash(acmeToken), Token: &state.AdminToken{Id: "acme-1", Tenant: "acme"}})
 	w.mustApply(&command.PutAdminToken{

@@ -149,7 +149,10 @@ func TestRemovingOwnAccessNeedsConfirmation(t *testing.T) {
 	for name, user := range map[string]*state.User{
 		"ann": {Roles: []string{"admin"}}, "bob": {Groups: []string{"heads"}}, "cat": {Groups: []string{"heads"}},
 	} {
-		user.Tenant, user.Id, user.Username, user.Key = "default", "id-"+name, name, name
+		user.Tenant = "default"
+		user.Id = "id-" + name
+		user.Username = name
+		user.Key = name
 		w.mustApply(&command.PutUser{User: user})
 	}
 	w.mustApply(putConsoleClient())

@@ -37,7 +37,8 @@ var largeLists = []struct {
 	}},
 	{"apis", nil, func(i int, name string) command.Command {
 		api := &state.API{Tenant: "default", Name: rowID(i), Context: "/" + name, EveryKeyManager: true}
-		api.Subscription, api.NormalAudience = state.Open, []string{rowID(i)}
+		api.Subscription = state.Open
+		api.NormalAudience = []string{rowID(i)}
 		return &command.PutAPI{Api: api}
 	}},
 	{"", nil, func(i int, name string) command.Command { // the developer API lists them

@@ -49,7 +49,9 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 		return err
 	}
 	err := patch(func(r *clients.Registration) {
-		r.AccessTokenEncryptedAlg, r.AccessTokenEncryptedEnc, r.AccessTokenEncryptedFor = "ECDH-ES+A128KW", "A256GCM", "api"
+		r.AccessTokenEncryptedAlg = "ECDH-ES+A128KW"
+		r.AccessTokenEncryptedEnc = "A256GCM"
+		r.AccessTokenEncryptedFor = "api"
 		r.ClaimRules = []clients.ClaimRule{{Claim: "department", Source: "attribute:department"}}
 	})
 	require.NoError(t, err)

@@ -43,7 +43,9 @@ func newTestEnv(t testing.TB) *testEnv {
 	t.Helper()
 	w := new(testEnv)
 	w.Node = testnode.New(t, testnode.Options{Before: w.beforePropose})
-	w.ring, w.clock, w.halted = w.Ring, &w.Clock, &w.Halted
+	w.ring = w.Ring
+	w.clock = &w.Clock
+	w.halted = &w.Halted
 	w.MustPropose(t, &command.PutGateway{Gateway: &state.Gateway{Id: "edge", Name: "edge", Credential: w.Hash(gatewayKey)}})
 	return w
 }

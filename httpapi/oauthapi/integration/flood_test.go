@@ -72,7 +72,8 @@ func TestGuessesAreLimited(t *testing.T) {
 	n := serve(t, first.testEnv)
 	secret := n.createClient(t, orders)
 	opaque := orders
-	opaque.ClientID, opaque.AccessTokenFormat = "opaque", "opaque"
+	opaque.ClientID = "opaque"
+	opaque.AccessTokenFormat = "opaque"
 	other := n.createClient(t, opaque)
 	jwt, row := n.token(t, "orders", secret, ""), n.token(t, "opaque", other, "")
 	guesses := []string{"x", testproof.Tamper(row), jwt[:len(jwt)-6] + "AAAAAA", row + "x", "kr1_"}

@@ -35,7 +35,8 @@ func TestCertificateBoundTokensNeedTheirCertificate(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, func(r *clients.Registration) { r.AuthMethod, r.GrantTypes, r.TLSBound = "none", r.GrantTypes[:2], true })
 	p.node = serve(t, p.testEnv, func(c *httpapi.Config) {
-		c.Proxies, c.ClientCerts = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}, &httpapi.ClientCerts{Header: "Client-Cert"}
+		c.Proxies = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}
+		c.ClientCerts = &httpapi.ClientCerts{Header: "Client-Cert"}
 	})
 	x5t, cert := newClientCert(t)
 	_, other := newClientCert(t)
@@ -73,7 +74,8 @@ func TestACertificateBindsNothingByItself(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
 	p.node = serve(t, p.testEnv, func(c *httpapi.Config) {
-		c.Proxies, c.ClientCerts = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}, &httpapi.ClientCerts{Header: "Client-Cert"}
+		c.Proxies = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}
+		c.ClientCerts = &httpapi.ClientCerts{Header: "Client-Cert"}
 	})
 	_, cert := newClientCert(t)
 	resp := p.do(t, "POST", oauthapi.TokenPath, codeForm+p.newCode("openid", "", ""),

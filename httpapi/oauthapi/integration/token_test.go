@@ -504,7 +504,8 @@ func TestTokenAllocations(t *testing.T) {
 	}
 	n := start(t)
 	eddsa := orders
-	eddsa.ClientID, eddsa.SigningAlg = "eddsa", "EdDSA"
+	eddsa.ClientID = "eddsa"
+	eddsa.SigningAlg = "EdDSA"
 	c, serve := n.tokenContext(t, "eddsa", n.createClient(t, eddsa))
 	v := n.view()
 	got := testing.AllocsPerRun(500, func() {
@@ -520,7 +521,8 @@ func BenchmarkTokenHandler(b *testing.B) {
 	for _, alg := range []string{"ES256", "EdDSA"} {
 		b.Run(alg, func(b *testing.B) {
 			r := orders
-			r.ClientID, r.SigningAlg = alg, alg
+			r.ClientID = alg
+			r.SigningAlg = alg
 			c, serve := n.tokenContext(b, alg, n.createClient(b, r))
 			v := n.view()
 			b.ReportAllocs()
@@ -533,7 +535,8 @@ func BenchmarkTokenHandler(b *testing.B) {
 	}
 	b.Run("opaque", func(b *testing.B) {
 		r := orders
-		r.ClientID, r.AccessTokenFormat = "opaque", "opaque"
+		r.ClientID = "opaque"
+		r.AccessTokenFormat = "opaque"
 		c, serve := n.tokenContext(b, "opaque", n.createClient(b, r))
 		v := n.view()
 		b.ReportAllocs()

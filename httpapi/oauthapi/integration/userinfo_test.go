@@ -330,8 +330,11 @@ func TestResponsesAreEncryptedAsRegistered(t *testing.T) {
 	require.NoError(t, err)
 	for _, signs := range []string{"", "EdDSA"} {
 		p := newUserEnv(t, func(r *clients.Registration) {
-			r.JWKS, r.IDTokenEncryptedAlg, r.IDTokenEncryptedEnc = jwks, "ECDH-ES+A128KW", "A256GCM"
-			r.UserinfoAlg, r.UserinfoEncryptedAlg = signs, "ECDH-ES+A128KW"
+			r.JWKS = jwks
+			r.IDTokenEncryptedAlg = "ECDH-ES+A128KW"
+			r.IDTokenEncryptedEnc = "A256GCM"
+			r.UserinfoAlg = signs
+			r.UserinfoEncryptedAlg = "ECDH-ES+A128KW"
 		})
 		resp := p.redeem("openid email", "")
 		resp.expectStatus(t, 200, "")
@@ -373,7 +376,10 @@ func TestFailedEncryptionKeyFetchConsumesNoCode(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	p := newUserEnv(t, func(r *clients.Registration) {
-		r.JWKSURI, r.IDTokenEncryptedAlg, r.IDTokenEncryptedEnc, r.UserinfoEncryptedAlg = uri, "ECDH-ES+A128KW", "A256GCM", "ECDH-ES+A128KW"
+		r.JWKSURI = uri
+		r.IDTokenEncryptedAlg = "ECDH-ES+A128KW"
+		r.IDTokenEncryptedEnc = "A256GCM"
+		r.UserinfoEncryptedAlg = "ECDH-ES+A128KW"
 	})
 	publish := func(use string) {
 		jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1", Use: use}}})
@@ -530,9 +536,11 @@ func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 				register(func(r *clients.Registration) {
 					r.JWKS = jwks
 					if kind == "userinfo" {
-						r.UserinfoEncryptedAlg, r.UserinfoEncryptedEnc = alg, enc
+						r.UserinfoEncryptedAlg = alg
+						r.UserinfoEncryptedEnc = enc
 					} else {
-						r.IDTokenEncryptedAlg, r.IDTokenEncryptedEnc = alg, enc
+						r.IDTokenEncryptedAlg = alg
+						r.IDTokenEncryptedEnc = enc
 					}
 				})
 			}

@@ -55,7 +55,8 @@ func newSite(t *testing.T, mustHaveFactor bool) *site {
 	require.NoError(t, err)
 	user, err := services.Users.Create(t.Context(), "default", &identity.Profile{Username: "alice", Password: phrase})
 	require.NoError(t, err)
-	s.user, user.SecondFactor = user.GetId(), mustHaveFactor
+	s.user = user.GetId()
+	user.SecondFactor = mustHaveFactor
 	s.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration()})
 	ln := fasthttputil.NewInmemoryListener()
 	client := testnode.Serve(t, ln, ln.Dial, httpapi.Config{Routes: routes, View: s.View})

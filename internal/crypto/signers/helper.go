@@ -83,7 +83,9 @@ func StartOpenSSL(opts Options) *Helper {
 func start(h *Helper) *Helper {
 	ctx, stop := context.WithCancel(context.Background())
 	h.opts.Log = h.opts.Log.With("signer", h.spec.Name)
-	h.stop, h.tried, h.stopped = stop, make(chan struct{}), make(chan struct{})
+	h.stop = stop
+	h.tried = make(chan struct{})
+	h.stopped = make(chan struct{})
 	h.state.Store(&helperState{err: errors.New("it is starting")})
 	go h.supervise(ctx)
 	return h

@@ -92,7 +92,8 @@ func TestDeviceKeepsKeysApart(t *testing.T) {
 	h := startHelper(t, d, d.URI+"&sessions=2", patience)
 	key, other := generateKey(t, h, "ES256"), generateKey(t, h, "ES256")
 	wrongLabel, wrongPublic := *key, *key
-	wrongLabel.Label, wrongPublic.Public = "test/b", other.Public
+	wrongLabel.Label = "test/b"
+	wrongPublic.Public = other.Public
 	require.NoError(t, h.DestroyKey(t.Context(), &wrongLabel))
 	require.NoError(t, h.DestroyKey(t.Context(), other))
 	for name, bad := range map[string]*Key{"another label": &wrongLabel, "another public key": &wrongPublic, "destroyed": other} {

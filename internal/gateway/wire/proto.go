@@ -209,7 +209,8 @@ func nextField(data []byte, seen *uint32, repeated protowire.Number) (f field, r
 		return f, nil, invalidError("a broken protobuf tag")
 	}
 	data = data[n:]
-	f.number, f.kind = number, kind
+	f.number = number
+	f.kind = kind
 	switch kind {
 	case protowire.VarintType:
 		f.varint, n = protowire.ConsumeVarint(data)

@@ -189,7 +189,8 @@ func (d *snapshotReader) readHeader() (s Snapshot, err error) {
 	if b, err = d.readBytes(16); err != nil {
 		return s, err
 	}
-	s.Epoch, s.Head = binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
+	s.Epoch = binary.BigEndian.Uint64(b)
+	s.Head = binary.BigEndian.Uint64(b[8:])
 	return s, nil
 }
 

@@ -57,7 +57,8 @@ func (m *Map[K, V]) create() {
 	if m.Lifetime != nil {
 		lifetime = func(e any) time.Duration { return m.Lifetime(e.(*entry[K, V]).value) }
 	}
-	m.seed, m.entries = maphash.MakeSeed(), newStore(cmp.Or(m.Max, defaultMax), weigh, lifetime)
+	m.seed = maphash.MakeSeed()
+	m.entries = newStore(cmp.Or(m.Max, defaultMax), weigh, lifetime)
 }
 
 // Load returns the value for key, and whether there is one.

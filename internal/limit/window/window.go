@@ -53,7 +53,8 @@ func (w *Window) SecondsLeft(now time.Time) int {
 // new addresses share one.
 func (w *Window) key(now time.Time, tenant, address string) key {
 	if w.counts == nil || !now.Before(w.ends) {
-		w.ends, w.counts = now.Add(w.Duration), make(map[key]int)
+		w.ends = now.Add(w.Duration)
+		w.counts = make(map[key]int)
 	}
 	if a, err := netip.ParseAddr(address); err == nil && a.Is6() && !a.Is4In6() {
 		if p, err := a.WithZone("").Prefix(64); err == nil {

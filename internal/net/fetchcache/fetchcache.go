@@ -84,7 +84,8 @@ func (c *Cache[V]) Begin(key Key, wantsFetch func(old V, isRunning bool) bool) (
 		return old, nil, false
 	}
 	if c.flights == nil {
-		c.shares, c.flights = map[string]share[V]{}, map[Key]*Flight[V]{}
+		c.shares = map[string]share[V]{}
+		c.flights = map[Key]*Flight[V]{}
 	}
 	if !isRunning {
 		flight = &Flight[V]{Done: make(chan struct{})}
@@ -102,7 +103,8 @@ func (c *Cache[V]) Finish(key Key, value V, err error) {
 	}
 	flight := c.flights[key]
 	delete(c.flights, key)
-	flight.Value, flight.Err = value, err
+	flight.Value = value
+	flight.Err = err
 	close(flight.Done)
 }
 

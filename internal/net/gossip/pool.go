@@ -185,7 +185,8 @@ func (p *Pool) memberlistConfig() (*memberlist.Config, error) {
 	c.TCPTimeout = 5 * time.Second
 	c.DeadNodeReclaimTime = 30 * time.Second
 	if ip.IsLoopback() { // failures can be judged sooner, but faster gossip would keep an idle node awake
-		p.intervals.rejoin, p.intervals.rejoinMore = 2*time.Second, 2*time.Second
+		p.intervals.rejoin = 2 * time.Second
+		p.intervals.rejoinMore = 2 * time.Second
 		c.TCPTimeout = 2 * time.Second
 		c.SuspicionMult = 1
 		c.PushPullInterval = 15 * time.Second
@@ -194,7 +195,8 @@ func (p *Pool) memberlistConfig() (*memberlist.Config, error) {
 	c.Name = p.cfg.Name
 	c.Label = p.cfg.Label
 	c.Keyring = p.keys.ring
-	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = true, true
+	c.GossipVerifyIncoming = true
+	c.GossipVerifyOutgoing = true
 	c.EnableCompression = false // packets are only 1.4 kB, and decompressing untrusted data is a risk
 	c.Delegate = p.delegate
 	c.Events = p.delegate
@@ -221,7 +223,8 @@ func (p *Pool) listen(c *memberlist.Config, ip netip.Addr, port int) error {
 		return err
 	}
 	c.Transport = bound
-	c.BindAddr, c.BindPort = ip.String(), bound.GetAutoBindPort()
+	c.BindAddr = ip.String()
+	c.BindPort = bound.GetAutoBindPort()
 	c.AdvertisePort = c.BindPort
 	c.AdvertisePort = cmp.Or(advertised, c.AdvertisePort)
 	return nil

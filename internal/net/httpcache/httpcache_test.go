@@ -116,14 +116,18 @@ func TestCopiesExpireAndAreRevalidated(t *testing.T) {
 	o.now = o.now.Add(299 * time.Second)
 	o.expect(t, r, "one", 1)
 	o.now = o.now.Add(time.Second)
-	o.status, o.header, o.body = 304, "", ""
+	o.status = 304
+	o.header = ""
+	o.body = ""
 	o.expect(t, r, "one", 2)
 	assert.Equal(t, `"1"`, o.etag, "If-None-Match")
 	o.now = o.now.Add(299 * time.Second) // the 304 has kept max-age
 	o.expect(t, r, "one", 2)
 	o.expect(t, Request{Tenant: "b", URL: r.URL}, ErrRefused, 3) // a 304 that nobody asked for
 
-	o.status, o.header, o.body = 200, "Cache-Control: no-store\nEtag: \"2\"", "two"
+	o.status = 200
+	o.header = "Cache-Control: no-store\nEtag: \"2\""
+	o.body = "two"
 	r.NotBefore = o.now
 	o.expect(t, r, "two", 4)
 	o.expect(t, r, "two", 5)
@@ -152,7 +156,8 @@ func TestErrorsAreNotCached(t *testing.T) {
 	o.status = 503
 	o.expect(t, r, ErrUnavailable, 8) // the withdrawn copy does not come back
 
-	o.status, o.header = 200, "Cache-Control: max-age=0, must-revalidate"
+	o.status = 200
+	o.header = "Cache-Control: max-age=0, must-revalidate"
 	o.expect(t, r, "one", 9)
 	o.status = 503
 	o.expect(t, r, ErrUnavailable, 10)

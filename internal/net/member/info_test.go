@@ -34,7 +34,8 @@ func TestTheRegionTravelsIfItFits(t *testing.T) {
 	t.Parallel()
 	for addr, want := range map[string]string{"10.0.0.1:8443": "eu-west", strings.Repeat("a", 150): ""} {
 		info := sampleInfo()
-		info.APIAddr, info.Region = addr, "eu-west"
+		info.APIAddr = addr
+		info.Region = "eu-west"
 		encoded, err := info.Encode()
 		require.NoError(t, err)
 		decoded, err := member.Decode(encoded)

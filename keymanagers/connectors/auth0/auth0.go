@@ -169,7 +169,8 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 		AuthMethod: want.Settings.Get("token_endpoint_auth_method"),
 	}
 	if method == http.MethodPost {
-		ask.Conformant, ask.JWT = true, map[string]any{"alg": "RS256"}
+		ask.Conformant = true
+		ask.JWT = map[string]any{"alg": "RS256"}
 	}
 	if signsUsersIn(want) {
 		ask.FirstParty = new(want.Settings.Get(skipConsent) == "true")

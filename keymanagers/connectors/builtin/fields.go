@@ -141,7 +141,8 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 		}
 		reg.JWKS = json.RawMessage(text)
 	}
-	reg.PostLogoutRedirectURIs, reg.Resources = s[afterLogout], s[requestedAud]
+	reg.PostLogoutRedirectURIs = s[afterLogout]
+	reg.Resources = s[requestedAud]
 	reg.DropInapplicable()
 	return nil
 }

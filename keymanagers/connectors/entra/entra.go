@@ -364,7 +364,8 @@ func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client)
 	if next.Text == "" {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it created a secret but did not return it")
 	}
-	client.Secret, client.ExpiresAt = next.Text, next.End
+	client.Secret = next.Text
+	client.ExpiresAt = next.End
 	return client, nil
 }
 

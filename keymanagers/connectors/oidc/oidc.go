@@ -58,7 +58,8 @@ func Vendor() keymanagers.Vendor {
 				return nil, err
 			}
 			connector := New(c, strings.Fields(c.Settings.Get("registration_scope")), ApplicationFields())
-			connector.members, connector.Parameters = members, parameters
+			connector.members = members
+			connector.Parameters = parameters
 			return connector, nil
 		},
 	}
@@ -255,7 +256,8 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 		client = keymanagers.Client{ID: want.ID, Management: want.Management}
 	}
 	if client.Secret == "" {
-		client.Secret, client.ExpiresAt = before.Secret, before.ExpiresAt
+		client.Secret = before.Secret
+		client.ExpiresAt = before.ExpiresAt
 	}
 	return client, err
 }
@@ -320,7 +322,8 @@ func (c *Connector) call(ctx context.Context, call keymanagers.Call, client keym
 	}
 	newClient := answer.ToClient(c.fields)
 	if newClient.GrantTypes != nil { // the answer lists all that was registered (RFC 7591 §3.2.1)
-		newClient.RedirectURIs, newClient.Scopes = list(newClient.RedirectURIs), list(newClient.Scopes)
+		newClient.RedirectURIs = list(newClient.RedirectURIs)
+		newClient.Scopes = list(newClient.Scopes)
 	}
 	newClient.Management = c.mergeManagement(answer, client.Management)
 	return newClient, nil

@@ -53,7 +53,8 @@ func (l Login) call(at string, form url.Values) keymanagers.Call {
 	case User:
 		c.Auth = keymanagers.BasicAuth(l.ID, l.Secret.Reveal())
 	case CertifiedUser:
-		c.Auth, c.AuthHeader = keymanagers.StaticAuth(l.ID), UserHeader
+		c.Auth = keymanagers.StaticAuth(l.ID)
+		c.AuthHeader = UserHeader
 	case "none", mutualTLS:
 		form.Set("client_id", l.ID)
 	default:

@@ -102,7 +102,8 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 		Auth: keymanagers.StaticAuth("SSWS " + cfg.Settings.Get("apiKey")), Fields: applicationFields(), Out: adaptRequest,
 		CheckCredentials: c.ProbeConnection, // its older reference has 401 invalid_client for an unknown client
 	}
-	c.users, c.usersAuth = at[1]+"/api/v1/users/", c.Auth
+	c.users = at[1] + "/api/v1/users/"
+	c.usersAuth = c.Auth
 	if c.scopesAuth = c.Auth; cfg.Settings.Get("apiKey") != "" {
 		return c, nil
 	}

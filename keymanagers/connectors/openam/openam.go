@@ -129,7 +129,8 @@ func (c *Connector) sessionCookie(ctx context.Context, staleHeader string) (stri
 
 func (c *Connector) do(ctx context.Context, call keymanagers.Call, path string, out any) error {
 	call.URL = c.api + c.clients + path
-	call.Auth, call.AuthHeader = c.sessionCookie, "Cookie"
+	call.Auth = c.sessionCookie
+	call.AuthHeader = "Cookie"
 	if call.Header == nil {
 		call.Header = map[string]string{}
 	}

@@ -123,7 +123,8 @@ func (h *Host) mergeFields(form []keymanagers.Field, l *loaded, fields []*sdk.Fi
 			Secret: f.GetSecret(), Values: f.GetValues(), Multiple: f.GetMultiple(), Fixed: f.GetFixedAfterCreation(),
 		}
 		if len(h.all) > 1 {
-			next.Label, next.Required = l.Name+": "+next.Label, false
+			next.Label = l.Name + ": " + next.Label
+			next.Required = false
 		}
 		form = append(form, next)
 	}

@@ -71,7 +71,9 @@ func newConnector(cfg keymanagers.Config, fields []keymanagers.Field, adminURL s
 		if !cfg.HasCertificate {
 			return nil, validation.Errorf("connection.Password", "the user's password is needed, or a client_certificate that may act as the user")
 		}
-		user.Method, c.Auth, c.AuthHeader = oidc.CertifiedUser, keymanagers.StaticAuth(user.ID), oidc.UserHeader
+		user.Method = oidc.CertifiedUser
+		c.Auth = keymanagers.StaticAuth(user.ID)
+		c.AuthHeader = oidc.UserHeader
 	}
 	c.Standard = oidc.Standard{Server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}, Login: user}
 	c.CheckCredentials = func(ctx context.Context) error { return c.checkCredentials(ctx, adminURL) }

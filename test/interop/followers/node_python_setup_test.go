@@ -69,7 +69,8 @@ func (e *ecosystem) runIn(t *testing.T, dir, script string, env ...string) strin
 	sdk, err := filepath.Abs("../../../sdk/" + e.name)
 	require.NoError(t, err)
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
-	cmd.Dir, cmd.Env = dir, slices.Concat(os.Environ(), env, []string{"SDK=" + sdk})
+	cmd.Dir = dir
+	cmd.Env = slices.Concat(os.Environ(), env, []string{"SDK=" + sdk})
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s: %s", script, out)
 	return string(out)

@@ -57,7 +57,8 @@ func TestReceiverOfTheWebhookGuide(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { _ = output.Close() }()
 	receiver := exec.CommandContext(t.Context(), python, "-c", string(program))
-	receiver.Env, receiver.Stdout = append(os.Environ(), "PORT="+port, "WEBHOOK_SECRET="+hook["secret"].(string)), output
+	receiver.Env = append(os.Environ(), "PORT="+port, "WEBHOOK_SECRET="+hook["secret"].(string))
+	receiver.Stdout = output
 	require.NoError(t, free.Close())
 	require.NoError(t, receiver.Start())
 	t.Cleanup(func() { _ = receiver.Wait() }) // the context has killed it

@@ -102,7 +102,8 @@ var rareFaults = map[string]string{
 func (r *runner) aimAt(m mutant) *runner {
 	aimed := *r
 	if fault, ok := rareFaults[m.name]; ok && len(r.faults) == 0 {
-		aimed.faults, aimed.perSeed = []string{fault}, 10
+		aimed.faults = []string{fault}
+		aimed.perSeed = 10
 	}
 	return &aimed
 }

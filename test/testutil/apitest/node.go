@@ -82,7 +82,8 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 			t.Errorf("the node stopped with %v", err)
 		}
 		// Go keeps a parallel test's cleanups until all tests have ended, which would keep megabytes for each node.
-		n.Services, n.Routes = nil, nil
+		n.Services = nil
+		n.Routes = nil
 	})
 	if err := json.NewDecoder(out).Decode(&n.Ready); err != nil {
 		t.Fatalf("no ready line: %v", err)

@@ -215,7 +215,8 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 		Removed: sync.OnceFunc(func() { close(done) }),
 	}
 	if n.c.opts.Gossip {
-		cfg.GossipAddr, cfg.GatewayGossipAddr = "127.0.0.1:0", "127.0.0.1:0"
+		cfg.GossipAddr = "127.0.0.1:0"
+		cfg.GatewayGossipAddr = "127.0.0.1:0"
 	}
 	if !n.c.opts.Sockets {
 		cfg.Listen = n.c.Net.Listen

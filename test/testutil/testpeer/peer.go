@@ -58,7 +58,8 @@ func start(t testing.TB, env []string, program string, args ...string) *process 
 	t.Helper()
 	p := &process{cmd: exec.Command(program, args...), done: make(chan struct{})}
 	p.cmd.Env = append(os.Environ(), env...)
-	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.out
+	p.cmd.Stdout = &p.out
+	p.cmd.Stderr = &p.out
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // some have children
 	p.cmd.WaitDelay = time.Second
 	require.NoError(t, p.cmd.Start())

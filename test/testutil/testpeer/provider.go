@@ -56,7 +56,8 @@ func (p *Provider) Change(fn func(*ProviderState)) {
 func (p *Provider) State() (s ProviderState) {
 	p.Change(func(now *ProviderState) {
 		s = *now
-		s.Queue, s.Refused = maps.Clone(s.Queue), maps.Clone(s.Refused)
+		s.Queue = maps.Clone(s.Queue)
+		s.Refused = maps.Clone(s.Refused)
 	})
 	return s
 }

@@ -69,7 +69,8 @@ func (s *Service) token(t testing.TB, realm, client string, at, authTime, begins
 	require.NoError(t, err)
 	auth, err := types.NewAuthenticator(realm, who)
 	require.NoError(t, err)
-	auth.CTime, auth.Cusec = at, 0
+	auth.CTime = at
+	auth.Cusec = 0
 	req, err := messages.NewAPReq(ticket, key, auth)
 	require.NoError(t, err)
 	raw, err := req.Marshal()

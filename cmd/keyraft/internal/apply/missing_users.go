@@ -40,7 +40,10 @@ func (p *Plan) awaitUsers(ctx context.Context) error {
 // wait plans an API without its owner, and skips any other object.
 func (s *Step) wait(reason string) {
 	if !s.kind.hasAPIDeveloper() {
-		s.Action, s.doc, s.Changes, s.send = Skip, nil, nil, nil
+		s.Action = Skip
+		s.doc = nil
+		s.Changes = nil
+		s.send = nil
 		s.addException("%s, and apply the files again", reason)
 		return
 	}

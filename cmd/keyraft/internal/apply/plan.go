@@ -377,7 +377,8 @@ func (p *Plan) checkAliases(ctx context.Context, _ *Folder) error {
 		case other != nil && s.doc != nil:
 			p.problems.add(s.doc.locate(""), "%s is also described at %s; keep one of the two", s.target, other.doc.locate(""))
 		case other != nil:
-			s.Action, s.Notes = Release, nil
+			s.Action = Release
+			s.Notes = nil
 			s.addNote("it stays, because the files describe it as %s", other.target)
 		case s.doc != nil:
 			described[s.live.path] = s

@@ -35,7 +35,8 @@ func (p *Plan) WillWrite() bool {
 func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name string) (string, bool)) error {
 	trial := *p
 	trial.cluster = new(*p.cluster)
-	trial.cluster.call, trial.cluster.applications = call, map[string]applicationList{}
+	trial.cluster.call = call
+	trial.cluster.applications = map[string]applicationList{}
 	copies := map[*Step]*Step{}
 	failed := map[identity]bool{}
 	var problems Problems
@@ -62,7 +63,8 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 			for _, c := range s.Changes {
 				s.noteStoredForm(c)
 			}
-			s.Action, s.Changes = Keep, nil
+			s.Action = Keep
+			s.Changes = nil
 			s.noteWaiting()
 		case err == nil:
 			if s.live != nil {

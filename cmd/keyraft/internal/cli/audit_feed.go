@@ -198,7 +198,8 @@ func (f *feedReader) deliver(page *feedPage) error {
 		}
 	}
 	isSaved := f.hasAnswer && page.Position == f.position
-	f.position, f.hasAnswer = page.Position, true
+	f.position = page.Position
+	f.hasAnswer = true
 	if f.file == "" || isSaved {
 		return nil
 	}

@@ -92,7 +92,8 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 			"  keyraft gateway register edge3 --certificate-name edge3.example.com --gossip-key-out gossip.key",
 		Args: requireArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body.Name, body.RevocationsOnly = args[0], optional(revocationsOnly)
+			body.Name = args[0]
+			body.RevocationsOnly = optional(revocationsOnly)
 			if tenant, _ := cmd.Flags().GetString("tenant"); tenant != "" && tenant != "default" {
 				return usage.Errorf("a gateway belongs to the cluster, not to a tenant; use --tenants %s in place of --tenant", oneLine(tenant))
 			}

@@ -116,7 +116,8 @@ Then test it with 'keyraft key-manager check NAME'. See docs/guides/apis/add-a-k
 
 // addDiscovery lets "keyraft key-manager create" take the URL of a server, from which it fills in the settings.
 func addDiscovery(c console, dial dialer, create *cobra.Command) {
-	create.Use, create.Args = "create NAME [URL]", requireArgs("NAME", "[URL]")
+	create.Use = "create NAME [URL]"
+	create.Args = requireArgs("NAME", "[URL]")
 	create.Long = `Create a key manager. URL is its issuer or the URL of its discovery document. The type and the
 settings are filled in from that document, and the flags override them. Without a URL, the flags
 must say everything.`

@@ -58,7 +58,8 @@ func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview
 	}
 	switch {
 	case !isRefused:
-		found.Problems, found.Warnings = []admin.FieldRemark{}, appendNewWarnings(found.Warnings, result)
+		found.Problems = []admin.FieldRemark{}
+		found.Warnings = appendNewWarnings(found.Warnings, result)
 	case !slices.ContainsFunc(found.Problems, func(p admin.FieldRemark) bool { return p.Field == refusal.field }):
 		detail := strings.TrimPrefix(err.Error(), refusal.field+": ")
 		found.Problems = slices.Insert(found.Problems, 0, admin.FieldRemark{Field: refusal.field, Detail: detail})

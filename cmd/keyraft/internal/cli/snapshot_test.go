@@ -120,7 +120,8 @@ Changes: 2, of which 1 may give access.
 			"POST /admin/v1/cluster/snapshot":              {{200, `{"epoch":2,` + changes, nil}},
 		})
 		c := snapshotCall("restore", path)
-		c.terminal, c.stdin = true, answer
+		c.terminal = true
+		c.stdin = answer
 		got := n.runCLI(t, c)
 		assert.Contains(t, got.err, list)
 		assert.Contains(t, got.err, "Go on? [y/N]")

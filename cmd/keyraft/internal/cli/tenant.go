@@ -211,7 +211,8 @@ and records each in the audit log; you can also pass it later.`,
 			if err != nil {
 				return err
 			}
-			params.Wait, params.Timeout = wait, limit
+			params.Wait = wait
+			params.Timeout = limit
 			confirm := prompt.confirm
 			if params.Force { // without it, only an empty tenant is deleted
 				confirm = prompt.insist

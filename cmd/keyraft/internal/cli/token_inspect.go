@@ -118,17 +118,20 @@ func (s *inspection) checkTimes(now time.Time) {
 		return
 	}
 	if at, ok := unixTime(claims.Nbf); ok && now.Before(at) {
-		s.Times, s.expired = "not valid before "+at.Format(time.RFC3339), true
+		s.Times = "not valid before " + at.Format(time.RFC3339)
+		s.expired = true
 		return
 	}
 	at, ok := unixTime(claims.Exp)
 	switch {
 	case !ok:
-		s.Times, s.expired = "has no expiry, so Keyraft refuses it", true
+		s.Times = "has no expiry, so Keyraft refuses it"
+		s.expired = true
 	case now.Before(at):
 		s.Times = "valid for " + at.Sub(now).Round(time.Second).String()
 	default:
-		s.Times, s.expired = "EXPIRED "+now.Sub(at).Round(time.Second).String()+" ago", true
+		s.Times = "EXPIRED " + now.Sub(at).Round(time.Second).String() + " ago"
+		s.expired = true
 	}
 }
 
@@ -192,7 +195,8 @@ func (a *api) fetchExternal(ctx context.Context, place string) ([]byte, error) {
 		return nil, usage.Errorf("--jwks %q is neither a file nor a URL", place)
 	}
 	other := a.onlyAt(u.Scheme + "://" + u.Host)
-	other.prefix, other.token = "", secret{}
+	other.prefix = ""
+	other.token = secret{}
 	return other.call(ctx, request{method: http.MethodGet, path: u.RequestURI(), basic: true})
 }
 

@@ -73,7 +73,9 @@ func (m *Importer) findIn(path string, query url.Values, field, value string) fu
 func (m *Importer) NewKeyRow(app *Row, client string, fields map[string]any) *Row {
 	r := &Row{Name: client, Body: fields}
 	if fields["consumer_key"] = client; r.RefuseWithout(KindApplication, app) {
-		r.path, r.origin, r.isNotUnique = applicationsPath+"/"+app.ID+"/map-keys", app.ID+"/"+client, true
+		r.path = applicationsPath + "/" + app.ID + "/map-keys"
+		r.origin = app.ID + "/" + client
+		r.isNotUnique = true
 		r.find = m.findIn(applicationsPath+"/"+app.ID+"/keys", nil, "consumer_key", client)
 	}
 	return r
@@ -88,7 +90,8 @@ func (m *Importer) NewAPIKeyRow(app *Row, name, key string) *Row {
 	sum := sha256.Sum256([]byte(key))
 	r := &Row{Name: name, origin: hex.EncodeToString(sum[:])}
 	if r.RefuseWithout(KindApplication, app) {
-		r.path, r.Body = applicationsPath+"/"+app.ID+"/api-keys", record{"key_sha256": r.origin}
+		r.path = applicationsPath + "/" + app.ID + "/api-keys"
+		r.Body = record{"key_sha256": r.origin}
 		r.find = m.findIn(r.path, nil, "id", m.idOfAPIKey(key))
 	}
 	return r
@@ -187,7 +190,9 @@ func (r *Row) RefuseTakeover(context string, existing []API, own []string) {
 // ImportDocument imports an API from a document, unless the tenant has it. Before it creates one, it calls check with the notes of
 // the conversion. It returns the name that the API has here.
 func (m *Importer) ImportDocument(ctx context.Context, r *Row, document string, check func(notes []string)) (name string, err error) {
-	r.path, r.Body, r.isNotUnique = "/admin/v1/api-imports", record{"document": document}, true
+	r.path = "/admin/v1/api-imports"
+	r.Body = record{"document": document}
+	r.isNotUnique = true
 	var changes []admin.APIChange
 	r.find = func(ctx context.Context) (record, error) {
 		answer, err := m.Send(ctx, admin.ImportAPI(admin.APIImport{Document: document, DryRun: new(true)}))

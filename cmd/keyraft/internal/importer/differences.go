@@ -20,7 +20,9 @@ type difference struct {
 func (r *Row) compareWith(existing map[string]any) error {
 	differs, err := r.listDifferences(existing)
 	if r.Result = ResultExists; len(differs) > 0 {
-		r.Result, r.Details, r.Gaps = ResultDiffers, nil, nil
+		r.Result = ResultDiffers
+		r.Details = nil
+		r.Gaps = nil
 	}
 	for _, d := range differs {
 		r.NoteGap(d.describe(), adviseOnDifference(r.Kind))

@@ -66,7 +66,8 @@ func (r *Row) NoteChange(format string, args ...any) {
 
 // MarkRefused marks the row as refused and replaces its details with the reason.
 func (r *Row) MarkRefused(format string, args ...any) {
-	r.Result, r.Details = ResultRefused, []string{fmt.Sprintf(format, args...)}
+	r.Result = ResultRefused
+	r.Details = []string{fmt.Sprintf(format, args...)}
 }
 
 // Importer sends exported clients and users to the admin API concurrently and collects the results.

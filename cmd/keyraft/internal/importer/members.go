@@ -217,7 +217,8 @@ func (p place) decodeObject(text json.RawMessage, into reflect.Value) error {
 	case into.Kind() == reflect.Map:
 		into.Set(reflect.MakeMap(into.Type()))
 	case into.FieldByName("Rest").IsValid():
-		p.rest, p.prefix = Members{}, ""
+		p.rest = Members{}
+		p.prefix = ""
 		into.FieldByName("Rest").Set(reflect.ValueOf(p.rest))
 	}
 	if record, ok := into.Addr().Interface().(interface{ SetDefaults() }); ok {

@@ -128,12 +128,15 @@ func (f *file) readSettings(p *plugin, name string) (isKnown bool) {
 	config := p.config
 	switch name {
 	case keyAuth:
-		p.header, p.query = cmp.Or(config.Text("header"), "apikey"), cmp.Or(config.Text("query"), "apikey")
+		p.header = cmp.Or(config.Text("header"), "apikey")
+		p.query = cmp.Or(config.Text("query"), "apikey")
 		p.hasAnonymous = config.Text("anonymous_consumer") != ""
 		config.Text("key") // at a route, it means nothing
 	case restriction:
-		p.subject, p.methods = cmp.Or(config.Text("type"), "consumer_name"), map[string][]string{}
-		p.allow, p.deny = f.Texts(config, "whitelist"), f.Texts(config, "blacklist")
+		p.subject = cmp.Or(config.Text("type"), "consumer_name")
+		p.methods = map[string][]string{}
+		p.allow = f.Texts(config, "whitelist")
+		p.deny = f.Texts(config, "blacklist")
 		for _, entry := range slices.Backward(f.Objects(config, "allowed_by_methods")) { // a user's first entry counts
 			p.methods[entry.Text("user")] = importer.SortedSet(f.Texts(entry, "methods"))
 		}
@@ -221,7 +224,9 @@ func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]strin
 	if auth.hasAnonymous {
 		r.NoteGap("callers without a key do not get in", "make its operations public if they should")
 	}
-	r.KeyHeaders, r.KeyQueries, r.Callers = []string{auth.header}, []string{auth.query}, map[*routes.Consumer]routes.Grant{}
+	r.KeyHeaders = []string{auth.header}
+	r.KeyQueries = []string{auth.query}
+	r.Callers = map[*routes.Consumer]routes.Grant{}
 	for _, c := range f.consumers {
 		running := common
 		if len(c.plugins) > 0 {

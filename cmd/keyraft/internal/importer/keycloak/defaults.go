@@ -15,8 +15,11 @@ import (
 
 // SetDefaults sets what Keycloak assumes for a realm.
 func (r *Realm) SetDefaults() {
-	r.Enabled, r.LoginWithEmailAllowed, r.DefaultSignatureAlgorithm = true, true, "RS256"
-	r.BrowserFlow, r.DirectGrantFlow = "browser", "direct grant"
+	r.Enabled = true
+	r.LoginWithEmailAllowed = true
+	r.DefaultSignatureAlgorithm = "RS256"
+	r.BrowserFlow = "browser"
+	r.DirectGrantFlow = "direct grant"
 }
 
 // SetDefaults enables the client.
@@ -87,7 +90,8 @@ func preferNewer[T any](newer, older map[string]T, rest importer.Members, oldNam
 }
 
 func (u *realmUser) upgrade() {
-	u.Username, u.Email = strings.ToLower(u.Username), strings.ToLower(u.Email)
+	u.Username = strings.ToLower(u.Username)
+	u.Email = strings.ToLower(u.Email)
 	u.ClientRoles = preferNewer(u.ClientRoles, u.ApplicationRoles, u.Rest, "applicationRoles")
 	for i, path := range u.Groups {
 		u.Groups[i] = absoluteGroupPath(path)
@@ -134,7 +138,8 @@ func (r *Realm) addBuiltins() {
 	r.ScopeMappings = append(r.ScopeMappings, realmScopeMapping{ClientScope: offlineAccess, Roles: []string{offlineAccess}})
 	for i := range r.Clients {
 		if c := &r.Clients[i]; c.DefaultClientScopes == nil && c.OptionalClientScopes == nil {
-			c.DefaultClientScopes, c.OptionalClientScopes = r.DefaultDefaultClientScopes, r.DefaultOptionalClientScopes
+			c.DefaultClientScopes = r.DefaultDefaultClientScopes
+			c.OptionalClientScopes = r.DefaultOptionalClientScopes
 		}
 	}
 	r.addBuiltinRoles()

@@ -164,18 +164,21 @@ func (p *mapping) convertMapper(m realmMapper, scope string) {
 		p.convertAttributeMapper(m, rule)
 	case nameMapper:
 		account := p.serviceAccountOf(p.client)
-		rule.Claim, rule.Source = "name", "name"
+		rule.Claim = "name"
+		rule.Source = "name"
 		p.addField(rule, strings.TrimSpace(account.FirstName+" "+account.LastName))
 	case addressMapper:
 		for _, part := range []string{"country", "formatted", "locality", "postal_code", "region", "street"} {
-			rule.Claim, rule.List = "address."+strings.Replace(part, "street", "street_address", 1), new(false)
+			rule.Claim = "address." + strings.Replace(part, "street", "street_address", 1)
+			rule.List = new(false)
 			rule.Source = clients.AttributeSource + storedNameOf(cmp.Or(m.Config.Text("user.attribute."+part), part))
 			p.add(rule)
 		}
 	case fixedMapper:
 		p.addFixed(rule, m.Config.Text("claim.value"), m.valueType())
 	case groupMapper:
-		rule.Source, rule.LastSegment = "groups", !m.Config.IsOn("full.path")
+		rule.Source = "groups"
+		rule.LastSegment = !m.Config.IsOn("full.path")
 		if !rule.LastSegment {
 			rule.Prefix = "/"
 		}
@@ -189,7 +192,8 @@ func (p *mapping) convertMapper(m realmMapper, scope string) {
 	case originsMapper:
 		if origins := p.client.listOrigins(); len(origins) > 0 {
 			rule.Targets = slices.DeleteFunc(targets, func(target string) bool { return target == idToken || target == userinfo })
-			rule.Claim, rule.Value = "allowed-origins", encode(origins)
+			rule.Claim = "allowed-origins"
+			rule.Value = encode(origins)
 			p.add(rule)
 		}
 	case noteMapper:
@@ -297,7 +301,8 @@ func (p *mapping) convertAttributeMapper(m realmMapper, rule clients.ClaimRule) 
 	switch {
 	case rule.Claim == "updated_at": // checkRealm reports it
 	case name == "email" && rule.Claim == "email":
-		rule.Source, rule.List = clients.SourceAnyEmail, nil
+		rule.Source = clients.SourceAnyEmail
+		rule.List = nil
 		p.addField(rule, account.Email)
 	case rule.Source != "":
 		if name == "email" && p.forUsers {
@@ -327,7 +332,8 @@ func (p *mapping) convertNoteMapper(m realmMapper, rule clients.ClaimRule) {
 	switch note := m.Config.Text("user.session.note"); {
 	case slices.Contains([]string{"auth_time", "client_id", "clientHost", "clientAddress"}, rule.Claim): // set anyway, or reported for all
 	case note == "clientId" || note == "client_id":
-		rule.Source, rule.For = "client_id", clients.ForClients
+		rule.Source = "client_id"
+		rule.For = clients.ForClients
 		p.add(rule)
 		if p.forItself {
 			p.noteIntrospected(rule)
@@ -344,24 +350,28 @@ func (p *mapping) convertRoleMapper(m realmMapper, rule clients.ClaimRule) {
 		p.row.NoteGap(fmt.Sprintf("the claim %.100q has the first of the roles; Keycloak picks any", rule.Claim), "set list in its rule to get all")
 	}
 	if m.ProtocolMapper == realmRoleMapper {
-		rule.Source, rule.Prefix = clients.SourceRealmRoles, m.Config.Text("usermodel.realmRoleMapping.rolePrefix")
+		rule.Source = clients.SourceRealmRoles
+		rule.Prefix = m.Config.Text("usermodel.realmRoleMapping.rolePrefix")
 		p.addRoles(rule, func(ref roleRef) bool { return ref.client == "" })
 		return
 	}
 	claim, owner := m.Config.Text("claim.name"), m.Config.Text("usermodel.clientRoleMapping.clientId")
 	prefix := m.Config.Text("usermodel.clientRoleMapping.rolePrefix")
-	rule.Source, rule.Prefix = clients.SourceClientRoles, prefix
+	rule.Source = clients.SourceClientRoles
+	rule.Prefix = prefix
 	isClientRole := func(ref roleRef) bool { return ref.client != "" }
 	addOwner := func(id string) {
 		rule.Claim = convertClaimName(strings.ReplaceAll(claim, anyClient, strings.ReplaceAll(id, ".", `\.`)))
-		rule.StripPrefix, rule.Prefix = id+"/", strings.ReplaceAll(prefix, anyClient, id)
+		rule.StripPrefix = id + "/"
+		rule.Prefix = strings.ReplaceAll(prefix, anyClient, id)
 		p.addRoles(rule, func(ref roleRef) bool { return ref.client == id })
 	}
 	switch parent, isUsual := strings.CutSuffix(claim, "."+anyClient+".roles"); {
 	case owner != "":
 		addOwner(owner)
 	case isUsual && rule.List == nil && !strings.Contains(parent+prefix, anyClient):
-		rule.Claim, rule.Source = convertClaimName(parent), clients.SourceResourceAccess
+		rule.Claim = convertClaimName(parent)
+		rule.Source = clients.SourceResourceAccess
 		p.addRoles(rule, isClientRole)
 	case !strings.Contains(claim+prefix, anyClient):
 		rule.LastSegment = true
@@ -496,7 +506,9 @@ func (p *mapping) convertAudienceMapper(m realmMapper, rule clients.ClaimRule) {
 // convertRoleAudiences makes each other client an audience of the tokens that show one of its roles.
 func (p *mapping) convertRoleAudiences(rule clients.ClaimRule) {
 	if slices.Contains(rule.Targets, accessToken) {
-		rule.Claim, rule.Source, rule.Targets = "aud", clients.SourceRoleClients, []string{accessToken}
+		rule.Claim = "aud"
+		rule.Source = clients.SourceRoleClients
+		rule.Targets = []string{accessToken}
 		p.addRoles(rule, func(ref roleRef) bool { return ref.client != "" && ref.client != p.client.ClientID })
 	}
 }

@@ -249,7 +249,9 @@ func (f *file) applyPlugins(r *routes.Route, e *entity) (fixedPath string) {
 	}
 
 	r.PassesPreflights = auth.skipsPreflights
-	r.KeyHeaders, r.KeyQueries, r.Callers = auth.headers, auth.queries, map[*routes.Consumer]routes.Grant{}
+	r.KeyHeaders = auth.headers
+	r.KeyQueries = auth.queries
+	r.Callers = map[*routes.Consumer]routes.Grant{}
 	r.Gaps = append(r.Gaps, auth.gaps...)
 	for _, c := range f.all[kindConsumer] {
 		running := choosePlugins(common, e, c.plugins)

@@ -376,7 +376,8 @@ func (a *api) cutBase(r *Route, path string) (base string, isPlain bool) {
 // intersect admits those whom all routes admit.
 func (a *api) intersect(out *rule, contenders []*Route) {
 	keyed := slices.DeleteFunc(slices.Clone(contenders), func(r *Route) bool { return r.IsPublic })
-	out.isPublic, out.callers = len(keyed) == 0, map[*Consumer]bool{}
+	out.isPublic = len(keyed) == 0
+	out.callers = map[*Consumer]bool{}
 	votes := map[*Consumer]int{}
 	for _, r := range keyed {
 		for c, grant := range r.Callers {

@@ -74,7 +74,8 @@ type migration struct {
 // Import imports the files. It reads the small ones before it stores anything, and returns only errors that stop the whole import.
 func (w *Converter) Import(ctx context.Context, run *importer.Importer, files Files) error {
 	m := &migration{Importer: run, Converter: w, files: files, byUUID: map[string]*application{}, clients: map[string]*importer.Row{}}
-	m.knownOwners, m.grants = map[[2]string]bool{}, map[string]bool{}
+	m.knownOwners = map[[2]string]bool{}
+	m.grants = map[string]bool{}
 	if err := m.read(); err != nil {
 		return err
 	}
