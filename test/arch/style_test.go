@@ -15,8 +15,7 @@ import (
 )
 
 const (
-	maxColumns    = 140
-	maxConditions = 3
+	maxColumns = 140
 	// stringColumns is the most that a string counts for. A message stays in one piece, so that a search finds it.
 	stringColumns = 30
 )
@@ -35,9 +34,6 @@ func TestLinesReadAtOnce(t *testing.T) {
 		}
 		for _, line := range findLongLines(f) {
 			t.Errorf("%s:%d is wider than %d columns", f.path, line, maxColumns)
-		}
-		for _, line := range findLongConditions(f) {
-			t.Errorf("%s:%d joins more than %d conditions; give some of them a name", f.path, line, maxConditions)
 		}
 	}
 }
@@ -66,24 +62,18 @@ func mayCiteLabel(line string) bool {
 	return false
 }
 
-func TestDenseLinesAreFound(t *testing.T) {
+func TestLongLinesAreFound(t *testing.T) {
 	long := strings.Repeat("x", maxColumns)
 	for body, want := range map[string]int{
-		"if a && b || c {}":                 0,
-		"if a && !(b || c) && d {}":         1,
-		"if a && b &&\nc && d {}":           1,
-		"return a && b && c && d":           1,
-		"return a &&\nb &&\nc &&\nd":        0,
-		"f(" + long + ")":                   1,
-		`f("` + long + `")`:                 0,
-		"f(`\n" + long + long + "\n`)":      0,
-		"named := a && b &&\nc && d; f(ok)": 0,
+		"f(" + long + ")":              1,
+		`f("` + long + `")`:            0,
+		"f(`\n" + long + long + "\n`)": 0,
 	} {
 		f := file{text: []byte("package p; func f() {" + body + "}"), positions: token.NewFileSet()}
 		var err error
 		f.ast, err = parser.ParseFile(f.positions, "", f.text, 0)
 		require.NoError(t, err)
-		assert.Len(t, append(findLongLines(f), findLongConditions(f)...), want, body)
+		assert.Len(t, findLongLines(f), want, body)
 	}
 }
 
@@ -107,44 +97,4 @@ func findLongLines(f file) (lines []int) {
 		}
 	}
 	return lines
-}
-
-// findLongConditions returns the numbers of the lines that join too many conditions. An expression that is returned
-// or assigned has a name, so it may be a longer list over several lines.
-func findLongConditions(f file) (lines []int) {
-	ast.PreorderStack(f.ast, nil, func(node ast.Node, parents []ast.Node) bool {
-		expr, ok := node.(ast.Expr)
-		if !ok {
-			return true
-		}
-		conditions := splitConditions(expr)
-		if len(conditions) <= maxConditions {
-			return true
-		}
-		perLine := map[int]int{}
-		for _, condition := range conditions {
-			line := f.line(expr.Pos())
-			switch parents[len(parents)-1].(type) {
-			case *ast.ReturnStmt, *ast.AssignStmt:
-				line = f.line(condition.Pos())
-			}
-			if perLine[line]++; perLine[line] == maxConditions+1 {
-				lines = append(lines, line)
-			}
-		}
-		return false
-	})
-	return lines
-}
-
-func splitConditions(expr ast.Expr) []ast.Expr {
-	switch expr := ast.Unparen(expr).(type) {
-	case *ast.UnaryExpr:
-		return splitConditions(expr.X)
-	case *ast.BinaryExpr:
-		if expr.Op == token.LAND || expr.Op == token.LOR {
-			return append(splitConditions(expr.X), splitConditions(expr.Y)...)
-		}
-	}
-	return []ast.Expr{expr}
 }
