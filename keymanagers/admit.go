@@ -154,12 +154,14 @@ func (r *Registry) checkNames(v *state.View, old, m *state.KeyManager) error {
 	if m.GetName() == "all" {
 		return validation.Errorf("name", "in an API, \"all\" stands for every key manager; choose another name")
 	}
+
 	if len(m.GetDisplayName()) > maxDisplayName || !isPlainText(m.GetDisplayName()) {
 		return validation.Errorf("display_name", "at most %d bytes without control characters", maxDisplayName)
 	}
 	if len(m.GetDescription()) > maxDescription || !utf8.ValidString(m.GetDescription()) {
 		return validation.Errorf("description", "at most %d bytes", maxDescription)
 	}
+
 	if m.GetName() == "built-in" {
 		return validation.Errorf("name", "this is the name of Keyraft's own key manager; choose another")
 	}
@@ -168,15 +170,18 @@ func (r *Registry) checkNames(v *state.View, old, m *state.KeyManager) error {
 			return validation.Errorf("type", "%s", r.typeHint(m.GetType()))
 		}
 	}
+
 	if old != nil && old.GetType() != m.GetType() {
 		return validation.Errorf("type", "the type %s can't be changed, because clients were created there; create another key manager", old.GetType())
 	}
 	if old != nil && old.GetGlobal() != m.GetGlobal() {
 		return validation.Errorf("global", "this is fixed at creation, because keys and revocations belong to the record; create another key manager")
 	}
+
 	if rival := v.RivalForName(m); rival != nil {
 		return &TakenError{"name", describeRival(m, rival) + " has this name; choose another"}
 	}
+
 	return CheckNameList("grant_types", m.GetGrantTypes(), maxURL)
 }
 
@@ -207,8 +212,7 @@ func CheckNameList(field string, names []string, longest int) error {
 		return validation.Errorf(field, "at most %d", MaxList)
 	}
 	for i, name := range names {
-		isValid := name != "" && len(name) <= longest && isPlainText(name)
-		if !isValid || slices.Contains(names[:i], name) {
+		if name == "" || len(name) > longest || !isPlainText(name) || slices.Contains(names[:i], name) {
 			return validation.Errorf(field, "each value must be unique and have 1 to %d bytes without control characters", longest)
 		}
 	}
@@ -221,6 +225,7 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		name := describeRival(m, rival)
 		return &TakenError{"jwts_without_iss", name + " takes those JWTs, and only one can; let this server add an iss"}
 	}
+
 	if m.GetIssuer() == "" {
 		takesOpaque := m.GetIntrospect() && len(m.GetTokenHandling()) > 0
 		if (takesOpaque || m.GetJwtsWithoutIss()) && m.GetTokenType() == TokensDirect {
@@ -231,10 +236,12 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 	if len(m.GetFurtherIssuers()) > maxIssuers {
 		return validation.Errorf("further_issuers", "at most %d", maxIssuers)
 	}
+
 	own, err := r.cfg.Issuer(v, m.GetTenant())
 	if err != nil {
 		return err
 	}
+
 	for i, issuer := range m.AllIssuers() {
 		field := "issuer"
 		if i > 0 {
@@ -253,15 +260,18 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		case issuer == own || strings.HasPrefix(issuer, oauth.EndpointURL(own, "/t/")) || isTenant:
 			return &TakenError{field, fmt.Sprintf("it is this server's own; its tokens belong to the key manager %s", match.Resident)}
 		}
+
 		trustsSignature := !m.GetIntrospect() || m.GetTokenType() != TokensDirect
 		if shared, ok := oauth.SharedIssuerOf(issuer); ok && trustsSignature && !m.GetDisabled() {
 			return validation.Errorf(field, "%s signs tokens for all of its customers, so a key manager would accept other customers' tokens; add it as a trusted issuer with bound_claims", shared.Name)
 		}
+
 		if rival := v.RivalForIssuer(m, issuer); rival != nil {
 			name := describeRival(m, rival)
 			return &TakenError{field, fmt.Sprintf("%s has it; a token must belong to one key manager", name)}
 		}
 	}
+
 	return nil
 }
 
@@ -302,12 +312,13 @@ func (r *Registry) checkURL(field, text string, called bool) error {
 	if text == "" {
 		return nil
 	}
+
 	u, err := url.Parse(text)
-	isHTTP := err == nil && (u.Scheme == "https" || u.Scheme == "http")
-	isPlain := len(text) <= maxURL && isPlainText(text) && !strings.Contains(text, " ")
-	if !isHTTP || u.Host == "" || !isPlain {
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" ||
+		len(text) > maxURL || !isPlainText(text) || strings.Contains(text, " ") {
 		return validation.Errorf(field, "an absolute URL is needed, such as https://idp.example/token")
 	}
+
 	if called {
 		if err := r.cfg.Outbound.Check(text); err != nil {
 			return newTargetError(field, err)
@@ -352,19 +363,20 @@ func checkPEM(text string) error {
 	if len(keys) > 1 {
 		return validation.Errorf("certificates.value", "give the signing certificate alone, without its chain; several keys need a key set (kind %s)", CertificatesJWKS)
 	}
+
 	key, err := verify.KeyOf(keys[0])
-	if err == nil {
-		err = key.Check()
-	}
 	if err != nil {
+		return validation.Errorf("certificates.value", "%v", err)
+	}
+	if err := key.Check(); err != nil {
 		return validation.Errorf("certificates.value", "%v", err)
 	}
 	return nil
 }
 
 func claimName(name string) bool {
-	isForbidden := func(c rune) bool { return c <= ' ' || c >= 0x7f || strings.ContainsRune(`"\`, c) }
-	return name != "" && len(name) <= maxClaim && !strings.ContainsFunc(name, isForbidden)
+	forbidden := func(c rune) bool { return c <= ' ' || c >= 0x7f || strings.ContainsRune(`"\`, c) }
+	return name != "" && len(name) <= maxClaim && !strings.ContainsFunc(name, forbidden)
 }
 
 func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {

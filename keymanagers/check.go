@@ -137,6 +137,7 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 	if err := in.validate(); err != nil {
 		return nil, err
 	}
+
 	out := &report{}
 	if m.GetName() == match.Resident {
 		if m.GetIssuer() == "" {
@@ -146,9 +147,11 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		}
 		return *out, nil
 	}
+
 	ctx, cancel := context.WithTimeout(withAnswers(withPurpose(ctx, forDiagnosis)), lifeTime)
 	defer cancel()
 	l, err := r.newLife(v, m, in, out)
+
 	if err != nil {
 		return nil, err
 	}
@@ -156,16 +159,19 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		out.addProblem("enabled", "enable it", "none of its tokens is accepted")
 		out.last().change = patch{"enabled": true}
 	}
+
 	client, err := r.ClientFor(v, m)
 	if err != nil {
 		out.addProblem("certificate", "send client_key again", "%v", err)
 		return l.conclude(), nil
 	}
+
 	seen, doc := checkDiscovery(ctx, out, client, m)
 	seen = checkKeySet(ctx, out, client, m, seen, in.Now)
 	checkServer(out, seen, in.Now)
 	r.checkProduct(out, m)
 	checkPatterns(out, m)
+
 	if doc != nil {
 		l.published = *doc
 	}
@@ -197,6 +203,7 @@ func checkDiscovery(ctx context.Context, out *report, client *outbound.Client, m
 		out.addNote(step, "set well_known_url to have the issuer and the endpoints verified", "no well_known_url is set, so nothing is compared")
 		return nil, nil
 	}
+
 	resp, err := getDocument(ctx, client, m.GetWellKnownUrl(), maxMetadata)
 	if err != nil {
 		out.addProblem(step, "look at well_known_url, and whether this server may reach it", "%v", err)
@@ -209,6 +216,7 @@ func checkDiscovery(ctx context.Context, out *report, client *outbound.Client, m
 	}
 	addOtherDocument(ctx, client, doc, m.GetWellKnownUrl(), false)
 	out.addOK(step, "%s answers", m.GetWellKnownUrl())
+
 	known := false
 	for _, issuer := range m.AllIssuers() {
 		known = known || issuer == doc.Issuer
@@ -223,6 +231,7 @@ func checkDiscovery(ctx context.Context, out *report, client *outbound.Client, m
 		out.addProblem("issuer", "add it to further_issuers", "its access tokens have the issuer %q, so they would be refused", toPrintable(other))
 		out.last().change = patch{"further_issuers": union(m.GetFurtherIssuers(), []string{toPrintable(other)})}
 	}
+
 	checkEndpointsAgainst(out, m, doc)
 	return resp, doc
 }
@@ -234,6 +243,7 @@ func checkEndpointsAgainst(out *report, m *state.KeyManager, doc *metadata) {
 	other.MutualTLS = doc.MutualTLS
 	doc.useMutualTLS(m.GetTls())
 	other.useMutualTLS(m.GetTls())
+
 	e := m.GetEndpoints()
 	var aliases []string
 	moved := patch{}
@@ -255,6 +265,7 @@ func checkEndpointsAgainst(out *report, m *state.KeyManager, doc *metadata) {
 			}
 		}
 	}
+
 	if len(moved) > 0 {
 		out.addProblem("endpoints", "save the published ones, unless the difference is intended",
 			"the server names other URLs for %s", listNames(moved))
@@ -292,6 +303,7 @@ func checkKeySet(
 		}
 		return seen
 	}
+
 	resp, err := getDocument(ctx, client, url, maxKeySet)
 	if err != nil {
 		out.addProblem(step, "look at certificates or endpoints.jwks, and whether this server may reach it", "%v", err)
@@ -302,9 +314,11 @@ func checkKeySet(
 		out.addProblem(step, "ask the server's administrator for keys of ES256, ES384, ES512, EdDSA, RS256, PS256 or ML-DSA", "%v", err)
 		return resp
 	}
+
 	if m.AllowsExchange() && len(resp.Body) > verify.MaxRemoteSet {
 		out.addProblem(step, "ask the server's administrator to remove old keys", "a token exchange reads at most %d bytes of keys, and these are more", verify.MaxRemoteSet)
 	}
+
 	var algs []string
 	for _, k := range set.Keys {
 		algs = append(algs, k.WithAlg(m.GetSigningAlg()).Alg)
@@ -351,6 +365,7 @@ func checkServer(out *report, resp *outbound.Response, now time.Time) {
 			out.addOK("clock", "within %s of ours", maxSkew)
 		}
 	}
+
 	if ends := resp.CertificateExpiry; !ends.IsZero() {
 		if left := ends.Sub(now); left < expiryWarning {
 			out.addProblem("certificate", "have it renewed", "the server's TLS certificate expires on %s", ends.Format(time.DateOnly))

@@ -136,15 +136,17 @@ func (l *life) updateCommand(change patch, flags string) string {
 			}
 			continue
 		}
+
 		value := toJSON(change[field])
-		isPlain := func(item string) bool {
-			return plainWord.MatchString(item) && !strings.Contains(item, ",") && item != "null"
+		needsJSON := func(item string) bool {
+			return !plainWord.MatchString(item) || strings.Contains(item, ",") || item == "null"
 		}
-		if list, ok := change[field].([]string); ok && len(list) > 0 && !slices.ContainsFunc(list, func(s string) bool { return !isPlain(s) }) {
+		if list, ok := change[field].([]string); ok && len(list) > 0 && !slices.ContainsFunc(list, needsJSON) {
 			value = strings.Join(list, ",")
 		}
 		words = append(words, "--set", field+"="+value)
 	}
+
 	if change["issuer"] != nil || change["endpoints"] != nil || strings.Contains(flags, "endpoints=") {
 		for _, s := range l.draft.GetConnection() { // a stored secret does not follow to another address
 			if len(s.GetSealed()) > 0 {
@@ -193,12 +195,14 @@ func (l *life) tryChange(ctx context.Context, change patch, works func() bool) b
 			*lists[field] = value.([]string)
 		}
 	}
+
 	l.draft = m
 	admitsMachine := func() bool { return l.passed == nil || l.judgeCall(ctx, l.machine.token, *l.passed).Accepted }
 	if l.r.checkReading(m) != nil || !works() || !admitsMachine() {
 		l.draft = before
 		return false
 	}
+
 	l.keep(change)
 	return true
 }

@@ -67,9 +67,10 @@ func (l *life) findAPIs() error {
 	for after, n := "", 0; n < most; n++ {
 		page, err := l.v.ListAPIs(l.in.Tenant, after, batch)
 		for _, api := range page {
-			isOpen := !api.GetDisabled() && api.Accepts(l.draft.GetId()) && !api.IsMCP()
-			isMeant := len(l.in.Audience) == 0 || oauth.ShareAudience(api.GetAudience(), l.in.Audience)
-			if after = api.GetName(); isOpen && isMeant && !api.AwaitsConfirmationFor(l.draft) {
+			after = api.GetName()
+			open := !api.GetDisabled() && api.Accepts(l.draft.GetId()) && !api.IsMCP()
+			meant := len(l.in.Audience) == 0 || oauth.ShareAudience(api.GetAudience(), l.in.Audience)
+			if open && meant && !api.AwaitsConfirmationFor(l.draft) {
 				l.apis = append(l.apis, api)
 			}
 		}
@@ -80,6 +81,7 @@ func (l *life) findAPIs() error {
 			break
 		}
 	}
+
 	rank := func(api *state.API) (n int) { // first those with an audience, and of these the ones that name this key manager
 		if len(api.GetAudience()) == 0 {
 			n = 2
@@ -90,6 +92,7 @@ func (l *life) findAPIs() error {
 		return n
 	}
 	slices.SortStableFunc(l.apis, func(a, b *state.API) int { return rank(a) - rank(b) })
+
 	if len(l.apis) > 0 && len(l.in.Audience) == 0 {
 		l.audience = l.apis[0].GetAudience()
 	}
@@ -107,8 +110,8 @@ func (l *life) resource() string {
 // prepare gives a client that the check has created the audience, as a subscription would.
 func (l *life) prepare(ctx context.Context, c Client) error {
 	preparer, ok := l.connector.(Preparer)
-	isUnconfirmed := l.in.IsGuest && len(l.in.Audience) > 0
-	if !ok || isUnconfirmed || len(l.audience) == 0 {
+	unconfirmed := l.in.IsGuest && len(l.in.Audience) > 0
+	if !ok || unconfirmed || len(l.audience) == 0 {
 		return nil
 	}
 	return preparer.PrepareClient(ctx, c, nil, l.audience[:1])
@@ -130,14 +133,15 @@ func (l *life) planCall(ctx context.Context, s sample, claims *verify.Claims) Tr
 			call.Scopes = without(scopes, userScopes...)
 		}
 	}
+
 	for _, api := range l.apis {
 		if oauth.ShareAudience(api.GetAudience(), claims.Audience) {
 			call.Audience = api.GetAudience()
 			return call
 		}
 	}
-	isFree := len(l.apis)+len(l.audience) == 0
-	if isFree && l.judgeCall(ctx, s.token, TrialCall{}).Reason == gateway.WrongAudience {
+
+	if len(l.apis) == 0 && len(l.audience) == 0 && l.judgeCall(ctx, s.token, TrialCall{}).Reason == gateway.WrongAudience {
 		call.Audience = recipientsOf(claims)
 	}
 	return call
@@ -160,11 +164,13 @@ func (l *life) callAsMachine(ctx context.Context) {
 		l.skip(bringClient, onlyOwnToken, stepAPI)
 		return
 	}
+
 	valid := l.judge(ctx, l.draft, l.machine.token)
 	if !valid.Accepted {
 		l.skip(mendGateway, "no gateway takes the token", stepAPI)
 		return
 	}
+
 	call := l.planCall(ctx, l.machine, valid.Claims)
 	first := l.judgeCall(ctx, l.machine.token, call)
 	if first.Reason == gateway.WrongAudience && !l.askForAudience(ctx, call) {
@@ -174,17 +180,20 @@ func (l *life) callAsMachine(ctx context.Context) {
 		l.reportCall(ctx, stepAPI, l.machine, call, first)
 		return
 	}
+
 	l.passed = &call
-	isRefused := func() bool { return !l.passesAsUser(ctx, l.machine) }
-	if isRefused() {
+	refused := func() bool { return !l.passesAsUser(ctx, l.machine) }
+	if refused() {
 		l.reportCall(ctx, stepAPI, l.machine, call, first)
 		return
 	}
+
 	const detail = "an operation with users_only takes the machine's token"
-	if l.tryChange(ctx, patch{"user_marks": l.vendor.DefaultReading().UserMarks}, isRefused) {
+	if l.tryChange(ctx, patch{"user_marks": l.vendor.DefaultReading().UserMarks}, refused) {
 		l.propose(stepAPI, l.takeProposal(), detail)
 		return
 	}
+
 	l.proposePart(stepAPI, l.takeProposal())
 	l.fail(stepAPI, "name a claim that only the tokens of machines have in client_marks", detail).Command =
 		l.updateCommand(nil, `--set client_marks="$MARK"`)
@@ -201,6 +210,7 @@ func (l *life) askForAudience(ctx context.Context, call TrialCall) bool {
 	if l.vendor.AudienceRemedies == nil || len(l.in.Audience) == 0 || !mayAskAgain {
 		return false
 	}
+
 	change := l.trySettings(l.vendor.AudienceRemedies(connectionOf(l.draft), l.in.Audience[0]), func() bool {
 		if l.isOurs && settingOf(l.draft, RegistrationMembersField) != nil {
 			answer, _ := l.connector.Update(ctx, l.client) // the next token shows whether it has helped
@@ -210,13 +220,16 @@ func (l *life) askForAudience(ctx context.Context, call TrialCall) bool {
 		if err != nil {
 			return false
 		}
+
 		works := l.judgeCall(ctx, token.AccessToken.Reveal(), TrialCall{Audience: call.Audience}).Accepted
 		if works {
-			token, l.token, l.machine = l.token, token, newSample(token, l.machine.clientID, l.asked)
+			l.machine = newSample(token, l.machine.clientID, l.asked)
+			token, l.token = l.token, token
 		}
 		l.discard(ctx, token)
 		return works
 	})
+
 	l.keep(change)
 	return change != nil
 }
@@ -284,6 +297,7 @@ func (l *life) adviseOnCall(call TrialCall, refusal Verdict) (fix, command strin
 		if len(own) == 0 {
 			return "let the server put the API's audience into its tokens; until then, only an API without one takes them", ""
 		}
+
 		words := []string{"api", "update", l.apis[0].GetName()}
 		if others := without(own, l.askerID()); len(others) > 0 { // some servers let only an audience introspect
 			own = others
@@ -303,6 +317,7 @@ func (l *life) judgeLifetime(ctx context.Context) {
 	var seen, endless, ageless bool
 	var longest int64
 	var last sample
+
 	undated := proto.CloneOf(l.draft)
 	undated.FixedTokenLifetime = 0
 	for _, s := range []sample{l.machine, l.user.sample} {
@@ -318,7 +333,8 @@ func (l *life) judgeLifetime(ctx context.Context) {
 			longest, last = max(longest, l.lifetimeOf(s, c)), s
 		}
 	}
-	isAccepted := func() bool { return l.judge(ctx, l.draft, last.token).Accepted }
+
+	accepted := func() bool { return l.judge(ctx, l.draft, last.token).Accepted }
 	const noAge = "its tokens have no iat, so after you have revoked a client or a user, their new tokens are refused too"
 	switch fixed := l.draft.GetFixedTokenLifetime(); {
 	case !seen:
@@ -332,7 +348,7 @@ func (l *life) judgeLifetime(ctx context.Context) {
 		l.add(step, WorksYes, "", "its tokens have iat and exp")
 	case fixed != 0:
 		l.add(step, WorksYes, "", "its tokens have no iat, but their age follows from exp and the fixed_token_lifetime of %d seconds", fixed)
-	case longest != 0 && l.tryChange(ctx, patch{"fixed_token_lifetime": longest}, isAccepted):
+	case longest != 0 && l.tryChange(ctx, patch{"fixed_token_lifetime": longest}, accepted):
 		l.propose(step, l.takeProposal(), noAge)
 	default:
 		l.fail(step, "say how many seconds its tokens live", noAge).Command = l.updateCommand(nil, `--set fixed_token_lifetime="$LIFETIME"`)

@@ -22,6 +22,7 @@ func (l *life) take(ctx context.Context, answer Client) bool {
 func (l *life) update(ctx context.Context) {
 	const step, fix = stepUpdate, "developers need a new key for other settings"
 	const uri = UnusedRedirectURI + "-too"
+
 	failure, newSecret := errors.New("the server took the update, but the client has not changed"), false
 	for _, change := range []func(*Client){
 		func(c *Client) { c.RedirectURIs = []string{uri} },
@@ -35,6 +36,7 @@ func (l *life) update(ctx context.Context) {
 			answer, err = l.connector.Read(ctx, l.client)
 			newSecret = l.take(ctx, answer) || newSecret
 		}
+
 		switch {
 		case isOutage(ctx, err):
 			l.fail(step, "try again when the server answers", "%v", err)
@@ -50,6 +52,7 @@ func (l *life) update(ctx context.Context) {
 			return
 		}
 	}
+
 	l.add(step, WorksNo, fix, "%v", failure)
 }
 
@@ -61,6 +64,7 @@ func (l *life) tryAddingScopes(ctx context.Context) {
 	if !ok || len(l.asked) == 0 || !l.vendor.MayUpdateScopes(l.draft) {
 		return
 	}
+
 	want := Client{Name: newCheckName(), Title: checkTitle, GrantTypes: []string{machineGrant}, Settings: l.client.Settings}
 	answer, err := l.connector.Create(ctx, want)
 	if err != nil {
@@ -69,8 +73,12 @@ func (l *life) tryAddingScopes(ctx context.Context) {
 		}
 		return
 	}
+
 	client := want.WithAnswer(answer)
-	client.ID, client.Secret, client.Resource = answer.ID, answer.Secret, l.client.Resource
+	client.ID = answer.ID
+	client.Secret = answer.Secret
+	client.Resource = l.client.Resource
+
 	getsScope := func() bool {
 		token, err := issuer.Token(ctx, client, l.asked)
 		if err != nil {
@@ -89,6 +97,7 @@ func (l *life) tryAddingScopes(ctx context.Context) {
 			l.out.last().Settings = change
 		}
 	}
+
 	if l.delete(ctx, step+"_deletion", client); l.out.last().OK {
 		*l.out = (*l.out)[:len(*l.out)-1] // the step deletion has said so
 	}
@@ -98,6 +107,7 @@ func (l *life) tryAddingScopes(ctx context.Context) {
 func (l *life) rotate(ctx context.Context) {
 	const step = stepRotation
 	old := l.client
+
 	answer, err := RenewSecret(ctx, l.connector, l.client)
 	if answer.Management != nil {
 		l.client.Management = answer.Management
@@ -109,12 +119,14 @@ func (l *life) rotate(ctx context.Context) {
 		l.fail(step, "give the connection the right to change secrets", "%v", err)
 		return
 	}
+
 	l.client.Secret = answer.Secret
 	var next Evidence
 	l.settle(ctx, func() bool {
 		next, _ = TrySecret(ctx, l.connector, l.client)
 		return !next.IsDenied()
 	})
+
 	switch before, _ := TrySecret(ctx, l.connector, old); {
 	case next.IsDenied():
 		l.client.Secret = old.Secret

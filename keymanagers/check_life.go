@@ -95,6 +95,7 @@ func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, 
 	l.start = time.Now()
 	given := sample{token: in.Token.Reveal(), clientID: cmp.Or(in.UserClientID, in.ClientID), scopes: in.Scopes}
 	l.user = userTokens{given, in.IDToken.Reveal(), in.RefreshToken.Reveal()}
+
 	if err := l.findAPIs(); err != nil {
 		return nil, err
 	}
@@ -108,6 +109,7 @@ func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, 
 			return nil, err
 		}
 	}
+
 	if !in.IsGuest {
 		return l, nil
 	}
@@ -157,10 +159,12 @@ func (l *life) live(ctx context.Context) {
 	case <-ctx.Done():
 	case <-time.After(min(nextSecond.Sub(l.in.Now), time.Second)):
 	}
+
 	mayCall := l.connect(ctx)
 	if l.ticket != nil {
 		l.signInError = l.finishSignIn(ctx)
 	}
+
 	switch {
 	case l.in.ClientID != "" && l.draft.GetRegistration():
 		l.skip("", "the check uses the client that it was given", StepRegistration)
@@ -175,6 +179,7 @@ func (l *life) live(ctx context.Context) {
 	default:
 		l.create(ctx)
 	}
+
 	l.getToken(ctx)
 	l.borrowOwnToken(ctx)
 	if l.sendToken(ctx) {
@@ -183,15 +188,18 @@ func (l *life) live(ctx context.Context) {
 		l.judgeLifetime(ctx)
 		l.refresh(ctx)
 	}
+
 	l.trySignOut(ctx, mayCall)
 	l.askTooMuch(ctx)
 	l.revoke(ctx)
+
 	var keepsSecret bool
 	if l.isOurs {
 		l.update(ctx)
 		keepsSecret = l.out.last().Works == WorksYes && l.out.last().Fix == ""
 		l.rotate(ctx)
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime) // even if the caller has gone
 	defer cancel()
 	if l.isOurs {
@@ -214,6 +222,7 @@ func (l *life) connect(ctx context.Context) bool {
 	if err == nil {
 		l.connector = connector
 	}
+
 	if !needsConnector(l.draft) {
 		l.out.addOK(step, "nothing is done there on behalf of developers, so no credentials are needed")
 		return err == nil
@@ -222,6 +231,7 @@ func (l *life) connect(ctx context.Context) bool {
 		l.out.addProblem(step, "correct the connection", "%v", err)
 		return false
 	}
+
 	probe := func() error {
 		if prober, ok := l.connector.(Prober); ok {
 			return prober.ProbeConnection(ctx)
@@ -272,11 +282,13 @@ func (l *life) trySettings(remedies []Settings, works func() bool) patch {
 			l.draft.Connection = append(l.draft.Connection, &state.ConnectorSetting{Name: name, Values: values})
 			fields[name] = l.vendor.settingValue(name, values[0])
 		}
+
 		var err error
 		if l.connector, err = l.r.ConnectorFor(l.v, l.draft); err == nil && len(fields) > 0 && works() {
 			return map[string]any{"connection": fields}
 		}
 	}
+
 	l.draft = draft
 	l.connector = connector
 	return nil
@@ -299,11 +311,11 @@ func (l *life) likelyScopes() []string {
 	for _, scope := range l.v.Scopes(l.in.Tenant) {
 		own = append(own, scope.GetName())
 	}
+
 	shared := without(own, without(own, l.published.Scopes...)...)
 	all := slices.DeleteFunc(union(shared, l.published.Scopes, own), func(scope string) bool {
-		isPrivileged := l.vendor.CheckUnprivileged(l.draft, []string{scope}, nil) != nil
-		isOdd := strings.HasPrefix(scope, oauth.OwnScopes) || !oauth.ValidScope(scope) || len(scope) > maxName
-		return isPrivileged || isOdd || slices.Contains(userScopes, scope)
+		return l.vendor.CheckUnprivileged(l.draft, []string{scope}, nil) != nil || strings.HasPrefix(scope, oauth.OwnScopes) ||
+			!oauth.ValidScope(scope) || len(scope) > maxName || slices.Contains(userScopes, scope)
 	})
 	return all[:min(len(all), 3)]
 }
@@ -328,7 +340,9 @@ func (l *life) create(ctx context.Context) {
 	if likely := l.likelyScopes(); len(want.Scopes) == 0 && len(likely) > 0 {
 		want.Scopes = likely[:1]
 	}
+
 	errScopes := l.createScopes(ctx)
+
 	var remarks []string
 	var last error
 	try := func() bool {
@@ -349,19 +363,22 @@ func (l *life) create(ctx context.Context) {
 			ask.RedirectURIs = []string{UnusedRedirectURI}
 			answer, last = l.connector.Create(ctx, ask)
 		}
-		if last == nil {
-			l.client = ask.WithAnswer(answer)
-			l.isOurs = true
-			l.asked = ask.Scopes
-			l.client.ID = answer.ID
-			l.client.Secret = answer.Secret
-			remarks = append(remarks, describeAnswer(ask, l.client, answer)...)
-			if err := l.prepare(ctx, l.client); err != nil {
-				remarks = append(remarks, fmt.Sprintf("it could not give it the audience: %v", err))
-			}
+		if last != nil {
+			return false
 		}
-		return last == nil
+
+		l.client = ask.WithAnswer(answer)
+		l.isOurs = true
+		l.asked = ask.Scopes
+		l.client.ID = answer.ID
+		l.client.Secret = answer.Secret
+		remarks = append(remarks, describeAnswer(ask, l.client, answer)...)
+		if err := l.prepare(ctx, l.client); err != nil {
+			remarks = append(remarks, fmt.Sprintf("it could not give it the audience: %v", err))
+		}
+		return true
 	}
+
 	detail := func() string {
 		return strings.Join(append([]string{fmt.Sprintf("it created the client %q", toPrintable(l.client.ID))}, remarks...), "; ")
 	}
@@ -369,12 +386,14 @@ func (l *life) create(ctx context.Context) {
 		l.add(step, WorksYes, "", "%s", detail())
 		return
 	}
+
 	err = last
 	if field, ok := errors.AsType[*validation.FieldError](err); ok && field.Field == "scopes" {
 		const fix = "name a scope that the server has, or one of an API that is confirmed for this key manager"
 		l.fail(step, fix, "a key cannot have these scopes: %v", cmp.Or(errScopes, err))
 		return
 	}
+
 	if patch := l.tryRemedies(step, try); patch != nil {
 		l.propose(step, patch, "developers would get no keys: %v. With other settings %s", err, detail())
 		return
@@ -412,6 +431,7 @@ func mayHaveCreated(ctx context.Context, err error) bool {
 func (l *life) removeRemains(ctx context.Context, want Client) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
 	defer cancel()
+
 	var err error
 	if want.ID, err = FindClientID(ctx, l.connector, want.Name); want.ID != "" {
 		err = DeleteClient(ctx, l.connector, &want)
@@ -458,6 +478,7 @@ func (l *life) askTooMuch(ctx context.Context) {
 		l.skip(bringClient, "no developer's client has a token", step)
 		return
 	}
+
 	var extras []string
 	if l.isOurs { // the scopes of another client are not known
 		// The server may have added some. A connector leaves those that every client has out of its other answers.
@@ -467,6 +488,7 @@ func (l *life) askTooMuch(ctx context.Context) {
 		})
 	}
 	extras = append(extras, "keyraft_check_unknown")
+
 	for _, extra := range extras {
 		token, err := issuer.Token(ctx, l.client, append(slices.Clone(l.asked), extra))
 		if isOutage(ctx, err) {
@@ -476,6 +498,7 @@ func (l *life) askTooMuch(ctx context.Context) {
 		if err != nil {
 			continue
 		}
+
 		granted, isKnown := l.scopesOf(ctx, token)
 		l.discard(ctx, token)
 		switch {
@@ -488,6 +511,7 @@ func (l *life) askTooMuch(ctx context.Context) {
 			return
 		}
 	}
+
 	if len(extras) == 1 {
 		fix := "create a second scope here and there"
 		if !l.isOurs {
@@ -521,6 +545,7 @@ func (l *life) revoke(ctx context.Context) {
 		l.skip(bringClient, "no developer's client has a token", step)
 		return
 	}
+
 	before, _ := l.introspect(ctx, token)
 	refusal := revoker.RevokeToken(ctx, l.client, token)
 	_, lacksEndpoint := errors.AsType[*validation.FieldError](refusal)

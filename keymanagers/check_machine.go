@@ -53,6 +53,7 @@ func (l *life) getToken(ctx context.Context) {
 		l.skip(bringClient, fmt.Sprintf("there is no client, and Keyraft's own gets no token: %v", err), step)
 		return
 	}
+
 	if err == nil {
 		l.machine = newSample(l.token, cmp.Or(own, l.client.ID), l.asked)
 		f := l.add(step, WorksYes, "", "the client got a token for the scopes %v", l.asked)
@@ -69,6 +70,7 @@ func (l *life) getToken(ctx context.Context) {
 		}
 		return
 	}
+
 	const fix = "let the client use the client credentials grant, and name scopes that it may have"
 	mayLackScope := codeOf(err) == "invalid_scope" && !l.hasUser()
 	switch secret, _ := TrySecret(ctx, l.connector, l.client); {

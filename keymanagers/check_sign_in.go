@@ -93,13 +93,17 @@ func (r *Registry) BeginSignIn(
 	ctx context.Context, v *state.View, m *state.KeyManager, in CheckRequest, redirectURI string,
 ) (SignIn, error) {
 	t := ticket{redirectURI: cmp.Or(redirectURI, UnusedRedirectURI), state: rand.Text(), verifier: rand.Text() + rand.Text()}
-	if err := cmp.Or(in.validate(), r.checkURL("redirect_uri", t.redirectURI, false)); err != nil {
+	if err := in.validate(); err != nil {
+		return SignIn{}, err
+	}
+	if err := r.checkURL("redirect_uri", t.redirectURI, false); err != nil {
 		return SignIn{}, err
 	}
 	at, err := url.Parse(m.GetEndpoints().GetAuthorize())
 	if m.GetName() == match.Resident || err != nil || at.Host == "" {
 		return SignIn{}, validation.Errorf("endpoints.authorize", "a sign-in needs another server's authorization endpoint; set it, or %s", bringTokens)
 	}
+
 	ctx, cancel := context.WithTimeout(withPurpose(ctx, forDiagnosis), lifeTime)
 	defer cancel()
 	l, err := r.newLife(v, m, in, &report{})
@@ -112,11 +116,13 @@ func (r *Registry) BeginSignIn(
 	if !is[CodeRedeemer](l.connector) {
 		return SignIn{}, validation.Errorf("type", "this connector signs no users in; %s", bringTokens)
 	}
+
 	if client, err := r.ClientFor(v, m); err == nil {
 		if _, doc := checkDiscovery(ctx, l.out, client, m); doc != nil {
 			l.published = *doc
 		}
 	}
+
 	t.client = l.client
 	t.scopes = l.chooseUserScopes()
 	if in.UserClientID != "" {
@@ -130,11 +136,12 @@ func (r *Registry) BeginSignIn(
 			return SignIn{}, err
 		}
 	}
-	hasOtherWay := len(TokenParameters(m))+len(m.GetDefaultAudience()) > 0 || is[Preparer](l.connector)
-	if !hasOtherWay {
+
+	if len(TokenParameters(m)) == 0 && len(m.GetDefaultAudience()) == 0 && !is[Preparer](l.connector) { // no other way to an audience
 		t.client.Resource = l.resource()
 	}
 	at.RawQuery = t.addRequest(at.Query(), TokenParameters(m)).Encode()
+
 	sealed, err := l.sealTicket(t)
 	if err != nil && t.isOurs {
 		_ = l.connector.Delete(ctx, t.client) // the first error is the one to tell
@@ -174,8 +181,8 @@ func (l *life) chooseUserScopes() []string {
 	if likely := l.likelyScopes(); len(scopes) == 0 && len(likely) > 0 {
 		scopes = likely[:1]
 	}
-	isOpenID := len(l.published.Scopes) == 0 && strings.HasSuffix(l.draft.GetWellKnownUrl(), openIDDocument)
-	if isOpenID || slices.Contains(l.published.Scopes, "openid") {
+	impliesOpenID := len(l.published.Scopes) == 0 && strings.HasSuffix(l.draft.GetWellKnownUrl(), openIDDocument)
+	if impliesOpenID || slices.Contains(l.published.Scopes, "openid") {
 		scopes = union(scopes, []string{"openid"})
 	}
 	if l.draft.GetType() == genericType && containsAll(l.published.Scopes, []string{"openid", "profile"}) {
@@ -194,6 +201,7 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 			"Keyraft creates no clients with the grant %s there; name one that has it, with its secret and redirect URI, or %s",
 			codeGrant, bringTokens)
 	}
+
 	settings, err := l.r.ResolveSettings(l.v, l.draft, l.in.Settings)
 	if err != nil {
 		return err
@@ -204,6 +212,7 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 	if l.offers("refresh_token") {
 		want.GrantTypes = append(want.GrantTypes, "refresh_token")
 	}
+
 	_ = l.createScopes(ctx) // the check reports a scope that her token lacks
 	var answer Client
 	tries := slices.CompactFunc([][]string{t.scopes, without(t.scopes, userScopes...), nil}, slices.Equal)
@@ -217,6 +226,7 @@ func (l *life) createForUser(ctx context.Context, t *ticket) error {
 		return &TargetError{Field: "client_id", Detail: fmt.Sprintf(
 			"no client for the sign-in could be created; run the check without one first, and save what it proposes: %v%s", err, l.removeRemains(ctx, want))}
 	}
+
 	t.client = want.WithAnswer(answer)
 	t.client.ID = answer.ID
 	t.client.Secret = answer.Secret

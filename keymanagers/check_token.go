@@ -97,6 +97,7 @@ func (l *life) sendToken(ctx context.Context) bool {
 		}
 		return !isExchanged
 	}
+
 	const refused = "a gateway refuses the token with %s: %s"
 	saved := l.draft
 	connection := l.askAbout(ctx, token).Settings
@@ -110,6 +111,7 @@ func (l *life) sendToken(ctx context.Context) bool {
 		l.skip("exchange one of its tokens", "its tokens are only exchanged, so no gateway takes them", stepGateway, stepClaims)
 		return false
 	}
+
 	first := l.judge(ctx, l.draft, token)
 	verdict, patch := l.findWay(ctx, s, first)
 	claims := Finding{
@@ -118,6 +120,7 @@ func (l *life) sendToken(ctx context.Context) bool {
 	if verdict.Claims != nil {
 		verdict, claims = l.findClaims(ctx, s, verdict)
 	}
+
 	maps.Copy(patch, claims.Settings)
 	if saved != l.draft {
 		first = l.judge(ctx, saved, token)
@@ -125,6 +128,7 @@ func (l *life) sendToken(ctx context.Context) bool {
 	if verdict.Claims != nil && !first.Accepted {
 		maps.Copy(patch, connection)
 	}
+
 	l.doubtOwnToken(ctx, s, asked)
 	switch {
 	case l.isUnproven && verdict.Accepted && len(patch) == 0:
@@ -138,6 +142,7 @@ func (l *life) sendToken(ctx context.Context) bool {
 		l.adviseOnToken(s, first)
 	}
 	*l.out = append(*l.out, claims)
+
 	if !l.user.isFresh && l.user.token != "" {
 		if c := l.judge(ctx, l.draft, l.user.token).Claims; c != nil && c.ForClient { // some clients get a token only by hand
 			l.machine = l.user.sample
@@ -278,6 +283,7 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 			return l.add(step, WorksNo, fix, format, args...)
 		}
 	}
+
 	if !canIntrospect(l.connector) {
 		f := report(step, fix, "no way to ask this server about a token is known")
 		if f.Settings = l.findIntrospection(ctx, token); f.Settings != nil {
@@ -288,6 +294,7 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 		}
 		return *f
 	}
+
 	found, err := l.introspect(ctx, token)
 	if found.Active {
 		// The step gateway looks for the claim that names the client.
@@ -297,6 +304,7 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 		}
 		return *l.add(step, WorksYes, "", "the server calls the token active, and tells %s", listNames(found.Claims))
 	}
+
 	detail := "the server calls a valid token inactive; it may show a client only its own tokens"
 	if err != nil {
 		detail = err.Error()
@@ -310,6 +318,7 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 		f.Settings = patch
 		return *f
 	}
+
 	if isJWT(token) && !l.draft.GetIntrospect() {
 		return *report(step, fix, "%s", detail)
 	}
@@ -318,10 +327,10 @@ func (l *life) askAbout(ctx context.Context, token string) Finding {
 
 // listNames names the claims that are not empty.
 func listNames(claims map[string]any) string {
-	isEmpty := func(name string) bool {
+	empty := func(name string) bool {
 		return slices.Contains([]string{`""`, "[]", "{}", "null"}, toJSON(claims[name]))
 	}
-	return toPrintable(strings.Join(slices.DeleteFunc(slices.Sorted(maps.Keys(claims)), isEmpty), ", "))
+	return toPrintable(strings.Join(slices.DeleteFunc(slices.Sorted(maps.Keys(claims)), empty), ", "))
 }
 
 // findWay changes the draft, one refusal after the other, until a gateway finds the token valid. If it finds no way,
@@ -333,11 +342,12 @@ func (l *life) findWay(ctx context.Context, s sample, first Verdict) (Verdict, m
 		if verdict.Claims != nil || !l.answerRefusal(ctx, m, s, verdict, patch) {
 			break
 		}
-		if cmp.Or(l.r.checkIssuers(l.v, nil, m), l.r.checkKeys(l.v, nil, m), l.r.checkHandling(l.v, nil, m)) != nil {
+		if l.r.checkIssuers(l.v, nil, m) != nil || l.r.checkKeys(l.v, nil, m) != nil || l.r.checkHandling(l.v, nil, m) != nil {
 			break
 		}
 		verdict = l.judge(ctx, m, s.token)
 	}
+
 	if verdict.Claims == nil || len(patch) == 0 {
 		return first, map[string]any{}
 	}
@@ -349,12 +359,14 @@ func (l *life) findWay(ctx context.Context, s sample, first Verdict) (Verdict, m
 func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample, refusal Verdict, patch map[string]any) bool {
 	token, reason := s.token, refusal.Reason
 	jwt, err := verify.Parse(token)
-	_, hasSwitched := patch["self_validate_jwt"]
+	_, switched := patch["self_validate_jwt"]
+
 	switch {
 	case strings.Contains(refusal.Detail, verify.ErrNoClientClaim.Error()) && l.proposeClientClaim(ctx, m, s, patch):
 	case reason == gateway.WrongType && err == nil && proposeScopeClaim(m, jwt, s, patch):
 	case reason == gateway.BadSignature && patch["signing_alg"] == nil && l.mayNameAlg(m, refusal):
-		m.SigningAlg, patch["signing_alg"] = jwt.Header.Alg, jwt.Header.Alg
+		m.SigningAlg = jwt.Header.Alg
+		patch["signing_alg"] = jwt.Header.Alg
 	case reason == gateway.LifetimeExceeded:
 		claims, _, _ := l.r.IntrospectToken(ctx, l.v, m, token)
 		if err == nil {
@@ -363,18 +375,20 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 		if claims == nil {
 			return false
 		}
+
 		if fixed := m.GetFixedTokenLifetime(); fixed != 0 && s.isFresh && l.lifetimeOf(s, claims) > fixed {
 			m.FixedTokenLifetime = l.lifetimeOf(s, claims)
 			patch["fixed_token_lifetime"] = m.FixedTokenLifetime
 			return l.r.checkReading(m) == nil
 		}
+
 		const day, century = 86400, 36500 * 86400
 		days := (claims.Expires-cmp.Or(claims.IssuedAt, l.in.Now.Unix()))/day + 1
 		m.MaxTokenLifetime = max(day, min(days*day, century))
 		patch["max_token_lifetime"] = m.MaxTokenLifetime
 	case err != nil:
-		isUnclaimed := reason == gateway.Malformed || reason == gateway.UnknownIssuer
-		if !isUnclaimed || !canIntrospect(l.connector) || patch["token_handling"] != nil {
+		unclaimed := reason == gateway.Malformed || reason == gateway.UnknownIssuer
+		if !unclaimed || !canIntrospect(l.connector) || patch["token_handling"] != nil {
 			return false
 		}
 		return l.proposeRule(m, patch, token, l.secondToken(ctx, s))
@@ -382,16 +396,19 @@ func (l *life) answerRefusal(ctx context.Context, m *state.KeyManager, s sample,
 		m.FurtherIssuers = append(m.FurtherIssuers, jwt.Claims.Issuer)
 		patch["further_issuers"] = m.FurtherIssuers
 	case reason == gateway.UnknownIssuer:
-		m.JwtsWithoutIss, patch["jwts_without_iss"] = true, true
+		m.JwtsWithoutIss = true
+		patch["jwts_without_iss"] = true
 		if found, _ := l.introspect(ctx, token); found.Active { // a JWT that does not even name its issuer is no more than a handle
-			m.Introspect, patch["self_validate_jwt"] = true, false
+			m.Introspect = true
+			patch["self_validate_jwt"] = false
 		}
-	case !hasSwitched && (m.GetIntrospect() || canIntrospect(l.connector)):
+	case !switched && (m.GetIntrospect() || canIntrospect(l.connector)):
 		mayTellMore := slices.Contains([]gateway.Reason{gateway.UnknownKey, gateway.BadSignature, gateway.Malformed, gateway.WrongType}, reason)
 		if !m.GetIntrospect() && !mayTellMore {
 			return false
 		}
-		patch["self_validate_jwt"], m.Introspect = m.GetIntrospect(), !m.GetIntrospect()
+		patch["self_validate_jwt"] = m.GetIntrospect()
+		m.Introspect = !m.GetIntrospect()
 	default:
 		return false
 	}
@@ -406,8 +423,8 @@ func (l *life) mayNameAlg(m *state.KeyManager, refusal Verdict) bool {
 
 	keys := l.v.KeyManagerKeys(m.GetTenant(), m.GetName())
 	set, _ := verify.ParseJWKS(keys.GetJwks()) // they may not have been fetched yet
-	isNamed := func(k verify.Key) bool { return k.WithAlg(verify.RS256).Alg == k.WithAlg(verify.RS512).Alg }
-	return len(set) == 0 || slices.ContainsFunc(set, func(k verify.Key) bool { return !isNamed(k) })
+	unnamed := func(k verify.Key) bool { return k.WithAlg(verify.RS256).Alg != k.WithAlg(verify.RS512).Alg }
+	return len(set) == 0 || slices.ContainsFunc(set, unnamed)
 }
 
 // proposeScopeClaim looks for the claim with a JWT's scopes, without which it looks like an ID token.
@@ -429,11 +446,13 @@ func (l *life) proposeClientClaim(ctx context.Context, m *state.KeyManager, s sa
 	} else if found, err := l.introspect(ctx, token); err == nil {
 		all = found.Claims
 	}
+
 	names := without(claimsWith(all, "", []string{s.clientID}), "sub", "username")
 	if len(names) == 0 || !claimName(names[0]) || patch["client_claims"] != nil {
 		return false
 	}
-	m.ClientClaims, patch["client_claims"] = names[:1], names[:1]
+	m.ClientClaims = names[:1]
+	patch["client_claims"] = names[:1]
 	return true
 }
 
@@ -444,6 +463,7 @@ func (l *life) findClaims(ctx context.Context, s sample, verdict Verdict) (Verdi
 	clientClaims, scopeClaims := claimsWith(all, "", []string{clientID}), claimsWith(all, "", scopes)
 	hasClient := func(c *verify.Claims) bool { return clientID == "" || c.ClientID == clientID }
 	hasScopes := func(c *verify.Claims) bool { return containsAll(strings.Fields(c.Scope), scopes) }
+
 	patch := map[string]any{}
 	adopt := func(field string, names []string, isRead func(*verify.Claims) bool, set func(*state.KeyManager, string)) {
 		for _, name := range names {
@@ -453,15 +473,19 @@ func (l *life) findClaims(ctx context.Context, s sample, verdict Verdict) (Verdi
 			m := proto.CloneOf(l.draft)
 			set(m, name)
 			if next := l.judge(ctx, m, token); next.Claims != nil && isRead(next.Claims) {
-				l.draft, verdict, patch[field] = m, next, []string{name}
+				l.draft = m
+				verdict = next
+				patch[field] = []string{name}
 			}
 		}
 	}
+
 	// In a user's token, sub names the user, who must not pass for a client. An audience grants nothing.
 	adopt("client_claims", without(clientClaims, "sub", "username"), hasClient, func(m *state.KeyManager, name string) {
 		m.ClientClaims = []string{name}
 	})
 	adopt("scope_claims", without(scopeClaims, "aud"), hasScopes, func(m *state.KeyManager, name string) { m.ScopeClaims = []string{name} })
+
 	if !hasScopes(verdict.Claims) && !l.draft.GetIntrospect() && canIntrospect(l.connector) { // MITREid Connect tells them only there
 		l.tryChange(ctx, map[string]any{"self_validate_jwt": false}, func() bool {
 			next := l.judge(ctx, l.draft, token)
@@ -484,6 +508,7 @@ func (l *life) findClaims(ctx context.Context, s sample, verdict Verdict) (Verdi
 			f.Detail += fmt.Sprintf("; its %s in %s", part.what, toPrintable(strings.Join(part.names, ", ")))
 		}
 	}
+
 	switch {
 	case len(patch) > 0:
 		f.OK = false

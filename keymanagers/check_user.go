@@ -110,6 +110,7 @@ func (l *life) findUserNames(ctx context.Context) {
 		l.skip("try again when the server answers", "no gateway reads her token now", step)
 		return
 	}
+
 	var subject string
 	if id, err := verify.ParseAnyAlgorithm(l.user.idToken); err == nil {
 		subject = id.Claims.Subject
@@ -121,23 +122,28 @@ func (l *life) findUserNames(ctx context.Context) {
 		found, _ := l.introspect(ctx, l.user.token) // the step introspection reports on this
 		toldClaims, toldValues = namesIn(found.Claims, subject, token)
 	}
+
 	before, wanted := l.readNames(ctx), union(values, toldValues)
 	missing := without(wanted, before...)
 	if len(missing) > 0 {
 		change := patch{}
 		if len(without(toldValues, slices.Concat(before, values)...)) > 0 {
-			change["self_validate_jwt"], claims, values = false, append(claims, toldClaims...), append(values, toldValues...)
+			change["self_validate_jwt"] = false
+			claims = append(claims, toldClaims...)
+			values = append(values, toldValues...)
 		}
 		l.addUserClaims(change, claims, values, before)
 		l.tryChange(ctx, change, func() bool { return containsAll(l.readNames(ctx), wanted) })
 	}
+
 	list := func(names []string) string { return toPrintable(strings.Join(names, ", ")) }
 	const noName = "her token names no user, so nobody can be revoked by name"
 	const lostName = "her name %s does not reach her token, but only %s does"
 	const useSubject = "revoke users by that value, or let the server write her name into access tokens or its introspection response"
 	name := nameInIDToken(l.user.idToken)
-	isLost := name != "" && !slices.ContainsFunc(before, func(known string) bool { return strings.EqualFold(known, name) })
-	hasOnlySubject := slices.Equal(before, []string{token.Subject})
+	lost := name != "" && !slices.ContainsFunc(before, func(known string) bool { return strings.EqualFold(known, name) })
+	onlySubject := slices.Equal(before, []string{token.Subject})
+
 	switch change := l.takeProposal(); {
 	case change != nil:
 		l.propose(step, change, "the server calls her %s, but a revocation of %s would miss her token", list(wanted), list(missing))
@@ -148,14 +154,14 @@ func (l *life) findUserNames(ctx context.Context) {
 		l.propose(step, l.takeProposal(), "%s, and receipts do not say so", noName)
 	case len(before) == 0:
 		l.add(step, WorksNo, "let the server write her sub into access tokens, or into its introspection response", noName)
-	case isLost && hasOnlySubject && l.keepOnlySubject(ctx):
+	case lost && onlySubject && l.keepOnlySubject(ctx):
 		l.propose(step, l.takeProposal(), lostName+", and receipts do not say so", toPrintable(name), list(before))
-	case isLost:
+	case lost:
 		l.add(step, WorksNo, useSubject, lostName, toPrintable(name), list(before))
 	case subject != "" && !slices.Contains(before, subject):
 		l.add(step, WorksYes, "do not revoke users by the sub of their ID tokens",
 			"a revocation of %s reaches her token, but her ID token calls her %s", list(before), toPrintable(subject))
-	case hasOnlySubject && name == "":
+	case onlySubject && name == "":
 		l.add(step, WorksYes, "", "only a revocation of %s reaches her token, and no other name of hers", list(before))
 	default:
 		l.add(step, WorksYes, "", "a revocation of %s reaches her token", list(before))
@@ -211,6 +217,7 @@ func (l *life) callAsUser(ctx context.Context) {
 		l.skip("try again when the server answers", "no gateway reads her token now", step)
 		return
 	}
+
 	call := l.planCall(ctx, l.user.sample, token)
 	call.UsersOnly = true
 	first := l.judgeCall(ctx, l.user.token, call)
@@ -218,12 +225,14 @@ func (l *life) callAsUser(ctx context.Context) {
 	if first.Reason == gateway.WrongAudience && !asksByParameter {
 		l.tryDefaultAudience(ctx, l.user.sample, call)
 	}
-	hasMachine := l.machine.token != "" && l.judge(ctx, l.draft, l.machine.token).Accepted
-	canCompare := hasMachine || !l.offersMachines() && l.machine.token == "" // else a mark could let machines pass as users
+
+	machineWorks := l.machine.token != "" && l.judge(ctx, l.draft, l.machine.token).Accepted
+	canCompare := machineWorks || !l.offersMachines() && l.machine.token == "" // else a mark could let machines pass as users
 	needsMark := !l.passesAsUser(ctx, l.user.sample)
 	if needsMark && canCompare {
 		l.findUserMark(ctx, token)
 	}
+
 	if l.judgeCall(ctx, l.user.token, call).Accepted {
 		l.userPassed = &call
 	}
@@ -265,7 +274,7 @@ func (l *life) findUserMark(ctx context.Context, token *verify.Claims) {
 
 // sendOtherTokens sends her ID token and her refresh token as bearer tokens, to an API that asks for nothing.
 func (l *life) sendOtherTokens(ctx context.Context) {
-	isRefused := func(token string) bool { return token == "" || !l.judge(ctx, l.draft, token).Accepted }
+	refused := func(token string) bool { return token == "" || !l.judge(ctx, l.draft, token).Accepted }
 	for _, other := range []struct{ step, name, token, flag, scope string }{
 		{stepIDToken, "ID token", l.user.idToken, "--id-token-file", "openid"},
 		{stepRefreshToken, "refresh token", l.user.refreshToken, "--refresh-token-file", "offline_access"},
@@ -278,6 +287,7 @@ func (l *life) sendOtherTokens(ctx context.Context) {
 			l.skip("if the server issues one, give it to the check with "+other.flag, "she has no "+other.name, other.step)
 			continue
 		}
+
 		verdict := l.judge(ctx, l.draft, other.token)
 		switch verdict.Reason {
 		case gateway.Unreachable, gateway.Internal:
@@ -291,10 +301,11 @@ func (l *life) sendOtherTokens(ctx context.Context) {
 			l.add(other.step, WorksYes, "", "a gateway refuses her %s with %s", other.name, describeRefusal(verdict))
 			continue
 		}
+
 		detail := fmt.Sprintf("a gateway takes her %s for an access token", other.name)
 		if slices.ContainsFunc(l.listAccessMarks(ctx), func(mark string) bool {
 			return l.tryChange(ctx, patch{"access_token_marks": []string{mark}}, func() bool {
-				return !isRefused(l.user.token) && isRefused(l.user.idToken) && isRefused(l.user.refreshToken)
+				return !refused(l.user.token) && refused(l.user.idToken) && refused(l.user.refreshToken)
 			})
 		}) {
 			l.propose(other.step, l.takeProposal(), "%s", detail)
@@ -310,16 +321,18 @@ func (l *life) listAccessMarks(ctx context.Context) (marks []string) {
 	if token == nil {
 		return nil
 	}
+
 	all := membersOf(token)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		mark := fmt.Sprintf("%s=%v", name, all[name])
-		isAboutScope := slices.Contains(ReadingOf(l.draft, l.vendor).ScopeClaims, name)
-		if text := strings.ToLower(mark); isAboutScope {
+		text := strings.ToLower(mark)
+		if slices.Contains(ReadingOf(l.draft, l.vendor).ScopeClaims, name) {
 			marks = append(marks, name)
 		} else if strings.Contains(text, "access") || strings.Contains(text, "typ") || strings.HasSuffix(name, "use") {
 			marks = slices.Insert(marks, 0, name, mark) // the name alone also fits a token_type of DPoP
 		}
 	}
+
 	return slices.DeleteFunc(marks, func(mark string) bool {
 		return strings.HasPrefix(mark, "grant_type") || strings.ContainsAny(mark, " [") // these differ between access tokens
 	})

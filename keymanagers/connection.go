@@ -40,6 +40,7 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 			return validation.Errorf("connection."+s.GetName(), "%s has no such field; the list of key manager types names its fields", vendor.DisplayName)
 		}
 	}
+
 	settings, admitted := Settings{}, []*state.ConnectorSetting(nil)
 	for _, f := range vendor.Connection {
 		values, err := r.admitSetting(v, old, m, f)
@@ -49,6 +50,7 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 		if len(values) == 0 {
 			continue
 		}
+
 		settings[f.Name] = values
 		s := &state.ConnectorSetting{Name: f.Name, Values: values}
 		if f.Secret {
@@ -60,12 +62,14 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 		admitted = append(admitted, s)
 	}
 	m.Connection = admitted
+
 	if _, err := settings.PrivateKey(); err != nil && !vendor.Foreign {
 		return err
 	}
 	if vendor.Foreign && len(m.GetTls().GetClientCertificate()) > 0 {
 		return validation.Errorf("client_certificate", "a plug-in makes its own calls; give it the certificate in one of its connection fields")
 	}
+
 	if needsConnector(m) {
 		connector, err := r.buildConnector(v, vendor, m, settings)
 		if err != nil {
@@ -99,6 +103,7 @@ func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field
 	case input == nil:
 		values = f.Default
 	}
+
 	values = slices.DeleteFunc(slices.Clone(values), func(s string) bool { return s == "" })
 	if len(values) == 0 {
 		if f.Required && needsConnector(m) {
@@ -106,8 +111,8 @@ func (r *Registry) admitSetting(v *state.View, old, m *state.KeyManager, f Field
 		}
 		return nil, nil
 	}
-	isChanged := before != nil && !f.Secret && !slices.Equal(before.GetValues(), values)
-	if f.Fixed && isChanged {
+
+	if f.Fixed && before != nil && !f.Secret && !slices.Equal(before.GetValues(), values) {
 		return nil, validation.Errorf(at, "it can't be changed after creation; create another key manager")
 	}
 	return values, r.checkField(at, f, values)
@@ -205,6 +210,7 @@ func checkConstraint(at string, c *state.FieldConstraint) error {
 		}
 		return nil
 	}
+
 	for _, value := range values {
 		if !isInteger(value) {
 			return validation.Errorf(at, "a whole number is expected")
@@ -237,6 +243,7 @@ func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, input Set
 	if !ok {
 		return nil, validation.Errorf("key_manager", "this node has no connector %s", m.GetType())
 	}
+
 	input = maps.Clone(input)
 	for _, f := range vendor.Application {
 		if values := input[f.Also]; f.Also != "" && values != nil && input[f.Name] == nil {
@@ -249,6 +256,7 @@ func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, input Set
 			return nil, validation.Errorf(at+name, "%s has no such field", vendor.DisplayName)
 		}
 	}
+
 	out := Settings{}
 	for _, f := range vendor.Application {
 		values := input[f.Name]
@@ -269,6 +277,7 @@ func (r *Registry) ResolveSettings(v *state.View, m *state.KeyManager, input Set
 				continue
 			}
 		}
+
 		if err := r.checkField(at+f.Name, f, values); err != nil {
 			return nil, err
 		}

@@ -40,6 +40,7 @@ func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 	if m == nil || m.GetName() == match.Resident {
 		return to
 	}
+
 	e := m.GetEndpoints()
 	urls := []string{
 		m.GetIssuer(), m.GetWellKnownUrl(), e.GetToken(), e.GetIntrospect(), e.GetRevoke(), e.GetUserinfo(), e.GetRegister(), e.GetScopes(),
@@ -50,6 +51,7 @@ func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 			to = append(to, destination.NormalizeURL(at))
 		}
 	}
+
 	vendor, _ := r.Vendor(m.GetType())
 	for _, f := range vendor.Connection {
 		mayHoldURL := f.Kind == KindURL ||
@@ -57,6 +59,7 @@ func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 		if f.Secret || !mayHoldURL {
 			continue
 		}
+
 		values := slices.DeleteFunc(slices.Clone(settingOf(m, f.Name).GetValues()), func(value string) bool { return value == "" })
 		if len(values) == 0 {
 			values = f.Default
@@ -97,13 +100,10 @@ func (r *Registry) carryOverSecret(v *state.View, old, m *state.KeyManager, s *s
 }
 
 func settingValues(name string, plain []byte, err error) (values []string, _ error) {
-	if err == nil && json.Unmarshal(plain, &values) != nil {
-		err = destination.ErrKeys
-	}
-	switch {
-	case errors.Is(err, destination.ErrMoved):
+	if errors.Is(err, destination.ErrMoved) {
 		return nil, validation.Errorf("connection."+name, "the key manager has another address or CA now: send this secret again, because the stored one is only for the old address")
-	case err != nil:
+	}
+	if err != nil || json.Unmarshal(plain, &values) != nil {
 		return nil, validation.Errorf("connection."+name, "it can't be opened with the keys of this cluster; give it again")
 	}
 	return values, nil

@@ -73,11 +73,13 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 	if err := r.checkURL("url", location, true); err != nil {
 		return nil, err
 	}
+
 	d := &Discovered{Recognised: r.detectVendor(location)}
 	vendor, ok := r.Vendor(cmp.Or(kind, d.Recognised, genericType))
 	if !ok {
 		return nil, validation.Errorf("type", "%s", r.typeHint(kind))
 	}
+
 	draft := &state.KeyManager{}
 	if err := r.SetTLS(v, nil, draft, tls, false); err != nil {
 		return nil, err
@@ -90,6 +92,7 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 	if err != nil {
 		return nil, err
 	}
+
 	plain := *m
 	m.useMutualTLS(draft.GetTls())
 	if oauth.IsIssuerTemplate(m.Issuer) {
@@ -98,6 +101,7 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 	if d.Recognised != "" && d.Recognised != vendor.Type {
 		d.addWarning("%s", r.vendorHint(d.Recognised))
 	}
+
 	d.KeyManager = &state.KeyManager{
 		Type: vendor.Type, DisplayName: vendor.DisplayName, WellKnownUrl: at, Issuer: m.Issuer, TokenType: TokensDirect,
 		Endpoints: &state.KeyManagerEndpoints{
@@ -121,6 +125,7 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 		d.KeyManager.ClientClaims = []string{"appid", "client_id"}
 		d.KeyManager.ScopeClaims = []string{"scp"}
 	}
+
 	d.reviewMetadata(r, location, m)
 	return d, nil
 }
@@ -132,10 +137,11 @@ func (d *Discovered) addWarning(format string, args ...any) {
 // reviewMetadata adds warnings to d if the discovery document m has a wrong issuer or lacks features. place
 // is the URL used for discovery. It also removes from d the endpoints that this node may not call.
 func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
-	isBelowIssuer := strings.HasPrefix(place, strings.TrimSuffix(m.Issuer, "/")+wellKnown)
-	if place != m.Issuer && !isBelowIssuer && !strings.Contains(place, oauthDocument) {
+	belowIssuer := strings.HasPrefix(place, strings.TrimSuffix(m.Issuer, "/")+wellKnown)
+	if place != m.Issuer && !belowIssuer && !strings.Contains(place, oauthDocument) {
 		d.addWarning("the server's issuer is %q, which does not match the document's location (RFC 8414 §3.3); make sure that its tokens have this iss", m.Issuer)
 	}
+
 	e := d.KeyManager.Endpoints
 	for _, at := range [...]struct {
 		name string
@@ -149,6 +155,7 @@ func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
 			*at.url = ""
 		}
 	}
+
 	if e.Jwks == "" {
 		d.KeyManager.CertificatesKind = ""
 		d.KeyManager.Certificates = ""
@@ -182,12 +189,14 @@ func fetchMetadata(ctx context.Context, client *outbound.Client, place string) (
 	if !strings.Contains(place, wellKnown) {
 		tries = documentsOf(place)
 	}
+
 	var all error
 	for i, at := range tries {
 		if m, err = readMetadata(ctx, client, at); err == nil {
 			addOtherDocument(ctx, client, m, at, len(tries) > 1)
 			return at, m, nil
 		}
+
 		if all == nil {
 			all = outbound.Explain(at, err)
 		} else if i == 1 {
@@ -245,19 +254,22 @@ func addOtherDocument(ctx context.Context, client *outbound.Client, m *metadata,
 	if !slices.Contains(places, at) {
 		return
 	}
+
 	if at == places[0] {
 		places = places[1:]
 	} else {
 		places, preferOAuth = places[:1], false
 	}
+
 	for _, place := range places {
 		other, err := readMetadata(ctx, client, place)
 		if err != nil || strings.TrimSuffix(other.Issuer, "/") != strings.TrimSuffix(m.Issuer, "/") {
 			continue
 		}
+
 		m.other = other
 		if preferOAuth {
-			m.Register, other.Register = cmp.Or(other.Register, m.Register), m.Register
+			m.Register, other.Register = other.Register, m.Register
 		}
 		m.Token = cmp.Or(m.Token, other.Token)
 		m.Authorize = cmp.Or(m.Authorize, other.Authorize)

@@ -91,11 +91,13 @@ func trySecret(ctx context.Context, connector Connector, c Client, doubtsToken b
 	if !c.usesSecret() {
 		return SecretUnknown, nil
 	}
+
 	challenges := tokenChallenges(connector, c)
 	tokenCalls := len(challenges)
 	if challenger, ok := connector.(Challenger); ok {
 		challenges = append(challenges, challenger.Challenges(c)...)
 	}
+
 	found := SecretUnknown
 	for i, try := range challenges {
 		answer := try(ctx, c.Secret)
@@ -121,6 +123,7 @@ func trySecret(ctx context.Context, connector Connector, c Client, doubtsToken b
 				return SecretWorks, nil
 			}
 		}
+
 		lacksGrant := i < tokenCalls && len(c.GrantTypes) > 0 && !slices.Contains(c.GrantTypes, machineGrant)
 		switch {
 		case lacksGrant || !errors.Is(answer, ErrCredentials):
@@ -148,8 +151,7 @@ func refusesClient(err error) bool {
 
 // isOutage reports whether a call has failed without a decision of the server.
 func isOutage(ctx context.Context, err error) bool {
-	isCutOff := err != nil && ctx.Err() != nil
-	return isCutOff || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy)
+	return err != nil && ctx.Err() != nil || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy)
 }
 
 // Errors of DeleteClient.
@@ -166,6 +168,7 @@ func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
 	if is[StandIn](connector) {
 		return connector.Delete(ctx, *c)
 	}
+
 	if !c.SecretWorked && !is[Lister](connector) { // an admin API can tell by itself that a client is gone
 		before, err := trySecretAnywhere(ctx, connector, *c)
 		if HasStatus(err, 0) { // the deletion would only wait as long again
@@ -173,10 +176,12 @@ func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
 		}
 		c.SecretWorked = before == SecretWorks
 	}
+
 	answer := connector.Delete(ctx, *c)
 	if isOutage(ctx, answer) {
 		return answer
 	}
+
 	secret, err := trySecretAnywhere(ctx, connector, *c)
 	switch {
 	case err != nil:
@@ -189,6 +194,7 @@ func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
 	case answer == nil && c.SecretWorked && secret.IsDenied():
 		return nil
 	}
+
 	switch _, err := connector.Read(ctx, *c); {
 	case err == nil:
 		return withAnswer(fmt.Errorf("%w; delete it there", ErrStillThere), answer)
@@ -199,6 +205,7 @@ func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
 	case errors.Is(answer, ErrUnmanaged), errors.Is(err, ErrBadResponse):
 		return withAnswer(fmt.Errorf("%w, and %s; look for it there", ErrUnconfirmed, explainDoubt(*c, secret)), answer)
 	}
+
 	if prober, ok := connector.(Prober); ok && is[Lister](connector) { // its "not found" counts if the admin API is really there
 		if err := prober.ProbeConnection(ctx); !errors.Is(err, ErrNotTested) {
 			return err

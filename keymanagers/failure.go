@@ -250,6 +250,7 @@ func requestSecrets(r *outbound.Request) (out []string) {
 			out = append(out, values...)
 		}
 	}
+
 	if _, value, ok := strings.Cut(r.Header.Get("Authorization"), " "); ok {
 		add(value)
 		if plain, err := base64.StdEncoding.DecodeString(value); err == nil {
@@ -260,6 +261,7 @@ func requestSecrets(r *outbound.Request) (out []string) {
 			}
 		}
 	}
+
 	if form, err := url.ParseQuery(string(r.Body)); err == nil && r.Header.Get("Content-Type") != "application/json" {
 		for name, values := range form {
 			if secretNames.MatchString(name) && len(values) > 0 {
@@ -267,6 +269,7 @@ func requestSecrets(r *outbound.Request) (out []string) {
 			}
 		}
 	}
+
 	var v any
 	if json.Unmarshal(r.Body, &v) == nil {
 		collectSecrets(v, false, add)

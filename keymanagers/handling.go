@@ -77,12 +77,14 @@ func (r *Registry) checkOverlap(v *state.View, m *state.KeyManager, options []*p
 	if len(options) == 0 {
 		return nil
 	}
+
 	const at = "token_handling"
 	budget := maxSteps
 	own, err := compilePattern(ownTokens)
 	if err != nil {
 		return err
 	}
+
 	against := func(name string, other *program) error {
 		for _, o := range options {
 			example, err := o.findOverlap(other, &budget)
@@ -95,6 +97,7 @@ func (r *Registry) checkOverlap(v *state.View, m *state.KeyManager, options []*p
 		}
 		return nil
 	}
+
 	if err := against(fmt.Sprintf("the key manager %s", match.Resident), own); err != nil {
 		return err
 	}

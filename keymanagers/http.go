@@ -282,6 +282,7 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for staleHeader := ""; ; {
 		header := ""
 		if c.Auth != nil {
@@ -290,6 +291,7 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 			}
 			r.Header.Set(cmp.Or(c.AuthHeader, "Authorization"), header)
 		}
+
 		answer, err := h.send(ctx, c, r)
 		switch {
 		case err != nil:
@@ -300,6 +302,7 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 				continue
 			}
 		}
+
 		if answer.Status/100 == 2 {
 			return answer, nil
 		}
@@ -362,14 +365,15 @@ func (h *HTTP) send(ctx context.Context, c *Call, r *outbound.Request) (*outboun
 func (h *HTTP) acquireSlot(ctx context.Context) (leave func(), err error) {
 	wait, cancel := context.WithTimeout(ctx, queueTimeout)
 	defer cancel()
+
 	principal, _ := authz.PrincipalFrom(ctx)
 	share, _ := ctx.Value(shareKey{}).(string)
 	leave, err = h.laneOf(ctx).queue.AcquireSlot(wait, cmp.Or(share, principal.Tenant), 1)
-	if err == nil {
-		return leave, nil
+	if err != nil {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		return nil, fairshare.ErrFull
 	}
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	return nil, fairshare.ErrFull
+	return leave, nil
 }

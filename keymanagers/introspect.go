@@ -104,6 +104,7 @@ func readResponse(reading *verify.ClaimMapping, response map[string]any, token s
 		response["exp"] = int64(verify.MaxDate)
 	}
 	keepRestrictions(response, token)
+
 	text, err := json.Marshal(response)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: its server's introspection response is not JSON", verify.ErrMalformed)
@@ -112,6 +113,7 @@ func readResponse(reading *verify.ClaimMapping, response map[string]any, token s
 	if err != nil {
 		return nil, "", fmt.Errorf("%w, in its server's introspection response", err)
 	}
+
 	tokenType, _ := response["token_type"].(string)
 	if tokenType != "" && !slices.Contains(accessTokenTypes, strings.ToLower(tokenType)) {
 		return nil, "", fmt.Errorf("%w: its server's introspection response has the token_type of another kind of token", verify.ErrType)
@@ -119,8 +121,10 @@ func readResponse(reading *verify.ClaimMapping, response map[string]any, token s
 	showsAccess := tokenType != "" || len(claims.Audience) > 0 || claims.StatedKind() == verify.AccessToken
 	var own *verify.Claims
 	if jwt, err := verify.ParseAnyAlgorithm(token); err == nil {
-		own, showsAccess = &jwt.Claims, showsAccess || jwt.Claims.Kind() == verify.AccessToken
+		own = &jwt.Claims
+		showsAccess = showsAccess || own.Kind() == verify.AccessToken
 	}
+
 	id = claims.JTI
 	if err := reading.ReadIntrospection(claims, own); err != nil {
 		return nil, "", err
@@ -132,6 +136,7 @@ func readResponse(reading *verify.ClaimMapping, response map[string]any, token s
 	if !showsAccess && len(reading.AccessTokenMarks) == 0 && strings.TrimSpace(claims.Scope+claims.Subject) == "" {
 		return nil, "", fmt.Errorf("%w: its server's introspection response has no token_type, scope, sub or aud", verify.ErrType)
 	}
+
 	claims.JTI = wire.TokenTarget(token)
 	claims.AddName(verify.KindToken, id)
 	claims.AddName(verify.KindToken, wire.OpaqueTarget(token))
@@ -192,6 +197,7 @@ func IsBrokenJWT(token string) bool {
 	if _, err := verify.ParseAnyAlgorithm(token); err == nil || len(parts) < 2 {
 		return false
 	}
+
 	decode := func(part string) (object map[string]json.RawMessage) {
 		if plain, err := anybase64.Decode(notBase64.ReplaceAllString(part, "")); err == nil {
 			_ = json.Unmarshal(plain, &object) // what is no object stays nil
@@ -243,6 +249,7 @@ func keepRestrictions(response map[string]any, token string) {
 			response["email_verified"] = false
 		}
 	}
+
 	if kind, _ := response["token_type"].(string); strings.EqualFold(kind, "dpop") && response["cnf"] == nil {
 		response["cnf"] = map[string]any{"jkt": "unknown"} // no proof fits it
 	}

@@ -107,6 +107,7 @@ func (k *Keys) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	due, now := map[string][]*state.KeyManager{}, k.cfg.Now()
 	used := map[string]bool{}
 	k.mu.Lock()
@@ -121,12 +122,14 @@ func (k *Keys) Run(ctx context.Context) error {
 	})
 	maps.DeleteFunc(k.dueAt, func(source string, _ time.Time) bool { return !used[source] })
 	k.mu.Unlock()
+
 	k.sets.Sweep(func(key fetchcache.Key, s *keySet) bool {
 		if now.Sub(s.triedAt) >= coolDown {
 			s.latest = nil
 		}
 		return used[key.URL]
 	})
+
 	run, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	var all sync.WaitGroup
@@ -185,6 +188,7 @@ func (k *Keys) syncKeySet(ctx context.Context, v *state.View, managers []*state.
 			return err
 		}
 	}
+
 	for _, m := range managers {
 		keys := document
 		if url == "" {
@@ -192,15 +196,14 @@ func (k *Keys) syncKeySet(ctx context.Context, v *state.View, managers []*state.
 				return err
 			}
 		}
+
 		stored := v.KeyManagerKeys(m.GetTenant(), m.GetName())
 		if stored != nil && stored.GetId() == m.GetId() && bytes.Equal(stored.GetJwks(), keys) {
 			continue
 		}
+
 		record := &state.KeyManagerKeys{Tenant: m.GetTenant(), Name: m.GetName(), Id: m.GetId(), Jwks: keys}
-		result, err := k.cfg.Propose(ctx, &command.PutKeyManagerKeys{Keys: record, Expect: m.GetGeneration()})
-		if err == nil {
-			err = result.Err()
-		}
+		err := k.cfg.Propose.Commit(ctx, &command.PutKeyManagerKeys{Keys: record, Expect: m.GetGeneration()})
 		if err != nil && !errors.Is(err, command.Stale) && !errors.Is(err, command.NotFound) { // it was changed or deleted meanwhile
 			return err
 		}
@@ -223,6 +226,7 @@ func (k *Keys) fetchKeySet(ctx context.Context, v *state.View, m *state.KeyManag
 		if !last.IsZero() && now.Sub(last) < coolDown {
 			return s, nil
 		}
+
 		if asked && !s.triedAt.IsZero() { // the very first fetch does not start the unknown-kid timer
 			s.askedAt = now
 		}
@@ -230,7 +234,10 @@ func (k *Keys) fetchKeySet(ctx context.Context, v *state.View, m *state.KeyManag
 		fetchErr = k.download(ctx, v, m, &s)
 		return s, nil // a failure starts the cool-down too
 	})
-	return s.latest, cmp.Or(err, fetchErr)
+	if err != nil {
+		return s.latest, err
+	}
+	return s.latest, fetchErr
 }
 
 // download fetches m's JWKS into s, and schedules the next fetch.
@@ -240,14 +247,16 @@ func (k *Keys) download(ctx context.Context, v *state.View, m *state.KeyManager,
 	if err == nil {
 		body, err = k.reduceKeySet(url, s, body)
 	}
+
 	wait := refreshKeys
-	if err == nil {
-		s.failures = 0
-		s.latest = body
-	} else { // exponential backoff
+	if err != nil { // exponential backoff
 		wait = min(refreshKeys, coolDown<<min(s.failures, 4))
 		s.failures++
+	} else {
+		s.failures = 0
+		s.latest = body
 	}
+
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.dueAt[sourceOf(m)] = s.triedAt.Add(wait - wait/10 + rand.N(wait/5))
@@ -263,6 +272,7 @@ func (k *Keys) reduceKeySet(url string, s *keySet, document []byte) ([]byte, err
 	} else if err != nil {
 		return nil, err
 	}
+
 	s.skips = cmp.Or(s.skips, new(verify.SkipReporter))
 	for _, key := range s.skips.FindNew(set.Skipped) {
 		k.cfg.Log.Warn("a key of a key manager is skipped; tokens signed with that key are refused", "url", url, "kid", key.ID, "position", key.Position, "reason", key.Reason)
@@ -271,6 +281,7 @@ func (k *Keys) reduceKeySet(url string, s *keySet, document []byte) ([]byte, err
 		k.cfg.Log.Warn("the key set of a key manager breaks RFC 7517 or 7518, but can be read", "url", url, "warnings", set.Warnings)
 	}
 	s.warnings = set.Warnings
+
 	slices.SortFunc(set.Keys, func(a, b verify.Key) int { return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.Alg, b.Alg)) })
 	return verify.AppendJWKS(nil, set.Keys), nil
 }

@@ -22,8 +22,7 @@ func (*Registry) AllowsRoles(m *state.KeyManager, roles []string) bool {
 
 // AllowsPartner is AllowsRoles for a partner. Any key manager but the built-in one must name one of her roles.
 func (r *Registry) AllowsPartner(m *state.KeyManager, roles []string) bool {
-	isOpened := m.GetName() == state.ResidentKeyManager || m.GetPermission() == PermissionAllow
-	return isOpened && r.AllowsRoles(m, roles)
+	return (m.GetName() == state.ResidentKeyManager || m.GetPermission() == PermissionAllow) && r.AllowsRoles(m, roles)
 }
 
 // CheckPermission validates the rule for which user roles may use m. The error is a *validation.FieldError.

@@ -39,6 +39,7 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 	if ids := settingOf(m, "client_id").GetValues(); len(ids) > 0 { // a secret setting has no Values
 		out.OwnClientID = ids[0]
 	}
+
 	var vendor Vendor
 	if claims != nil {
 		vendor = claims(m.GetType())
@@ -50,6 +51,7 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 	for _, h := range m.GetTokenHandling() {
 		out.TokenHandling = append(out.TokenHandling, wire.TokenHandling{Order: int(h.GetOrder()), Kind: h.GetKind(), Value: h.GetValue()})
 	}
+
 	if strings.EqualFold(m.GetCertificatesKind(), "pem") {
 		out.JWKS = pemToJWKS(m.GetCertificates(), m.GetSigningAlg())
 		out.Pinned = true
@@ -82,6 +84,7 @@ func pemToJWKS(text, alg string) []byte {
 	if err != nil { // it was checked when it was saved
 		return nil
 	}
+
 	var keys []verify.Key
 	for i, der := range all {
 		if k, err := verify.KeyOf(der); err == nil {
@@ -164,11 +167,13 @@ func publishedOperations(a *state.API) wire.API {
 		Tenant: a.GetTenant(), Name: a.GetName(), Version: a.GetVersion(), Enabled: !a.IsOffline(), Audience: a.GetAudience(),
 		Context: strings.ReplaceAll(a.GetContext(), "{version}", a.GetVersion()),
 	}
+
 	out.Keys = match.APIKeyRule{Off: a.GetKeysOff(), Header: a.GetKeyHeader(), Query: a.GetKeyQuery()}
 	out.Token = match.TokenSource{Header: a.GetTokenHeader(), WebSocket: a.GetWebsocketToken()}
 	if a.GetTokensOff() {
 		out.Token = match.TokenSource{Off: true}
 	}
+
 	out.Address = a.GetAddress()
 	out.Backend = match.Backend{
 		Claims: a.GetClaimHeaders(), JWT: a.GetBackendJwt(), Audience: a.GetBackendAudience(), PassToken: a.GetPassToken(),
@@ -178,6 +183,7 @@ func publishedOperations(a *state.API) wire.API {
 		out.Backend.URL = a.GetBackend()
 		out.Backend.SandboxURL = a.GetSandboxBackend()
 	}
+
 	if !a.GetEveryKeyManager() {
 		out.KeyManagers = wire.KeyManagers{}
 		for _, ref := range a.GetKeyManagers() {
@@ -185,6 +191,7 @@ func publishedOperations(a *state.API) wire.API {
 			out.KeyManagerIDs = append(out.KeyManagerIDs, ref.GetId())
 		}
 	}
+
 	for _, r := range a.GetOperations() {
 		out.Operations = append(out.Operations, wire.Operation{
 			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
@@ -194,6 +201,7 @@ func publishedOperations(a *state.API) wire.API {
 	if a.IsMCP() {
 		return withMCPRules(out, a)
 	}
+
 	coversAll := func(o wire.Operation) bool { return o.Path == "/*" && o.Method == "*" }
 	if len(a.GetScopes()) > 0 && !slices.ContainsFunc(out.Operations, coversAll) {
 		out.Operations = append(out.Operations, wire.Operation{Method: "*", Path: "/*", Scopes: a.GetScopes()})

@@ -43,6 +43,7 @@ func SetReading(m *state.KeyManager, r Reading) {
 // checkReading fills in the connector's values, so that the record says in full how its tokens are read, and checks the result.
 func (r *Registry) checkReading(m *state.KeyManager) error {
 	SetReading(m, ReadingOf(m, r.ClaimsOf(m.GetType())))
+
 	const names, marks = "names of claims", "marks, each a claim's name or claim=value"
 	isAudience := func(text string) bool { return text != "" && len(text) <= maxIssuer && isPlainText(text) }
 	for _, list := range []struct {
@@ -65,6 +66,7 @@ func (r *Registry) checkReading(m *state.KeyManager) error {
 			return validation.Errorf(list.field, "a list of %s; %.64q is none", list.what, list.values[i])
 		}
 	}
+
 	switch subject := m.GetSubjectClaim(); {
 	case subject == state.NoUserClaims:
 		return validation.Errorf("subject_claim", "if its tokens name no user, set user_claims to %s instead", state.NoUserClaims)
@@ -80,6 +82,5 @@ func (r *Registry) checkReading(m *state.KeyManager) error {
 
 func isMark(mark string) bool {
 	name, value, hasValue := strings.Cut(mark, "=")
-	isValue := value != "" && len(value) <= maxClaim && isPlainText(value)
-	return claimName(name) && (!hasValue || isValue)
+	return claimName(name) && (!hasValue || value != "" && len(value) <= maxClaim && isPlainText(value))
 }

@@ -156,6 +156,7 @@ func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, 
 	if m.GetGeneration() == draftGeneration {
 		return r.newConnector(v, m)
 	}
+
 	key, version := connectorKey{m.GetTenant(), m.GetName()}, v.VersionOf(m.GetGeneration())
 	r.mu.Lock()
 	old := r.connectors[key]
@@ -168,6 +169,7 @@ func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, 
 		}
 		return old.connector()
 	}
+
 	next := &cachedConnector{m.GetId(), version, sync.OnceValues(func() (Connector, error) { return r.newConnector(v, m) })}
 	if old == nil && len(r.connectors) >= maxConnectors {
 		for other, entry := range r.connectors {
@@ -178,9 +180,11 @@ func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, 
 	}
 	r.connectors[key] = next
 	r.mu.Unlock()
+
 	if old != nil {
 		old.close()
 	}
+
 	c, err := next.connector()
 	if err != nil { // do not cache errors; this node may just lack a cluster key yet
 		r.mu.Lock()
@@ -194,10 +198,12 @@ func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, 
 
 // close releases the connector's resources, such as a plug-in process. Running calls may finish.
 func (m *cachedConnector) close() {
-	if c, err := m.connector(); err == nil {
-		if open, ok := c.(io.Closer); ok {
-			_ = open.Close() // no caller needs the result
-		}
+	c, err := m.connector()
+	if err != nil {
+		return
+	}
+	if open, ok := c.(io.Closer); ok {
+		_ = open.Close() // no caller needs the result
 	}
 }
 

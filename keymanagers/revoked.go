@@ -23,18 +23,19 @@ func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claim
 	if m.GetDisabled() { // although a trusted issuer with its iss may be enabled
 		return fmt.Errorf("its issuer is the key manager %s, which is disabled", m.GetName())
 	}
+
 	read := r.ReadTargets(m, claims)
 	// The introspection response may name the client, and an ID token or a workload's JWT needs none.
-	isAccessToken := read.Scope != "" || read.Kind() == verify.AccessToken
-	if isAccessToken && read.ClientID == "" && !m.GetIntrospect() {
+	if (read.Scope != "" || read.Kind() == verify.AccessToken) && read.ClientID == "" && !m.GetIntrospect() {
 		return verify.ErrNoClientClaim
 	}
-	isSuspended := false
+
+	suspended := false
 	verify.ForEachTarget(&read, func(kind, target string) bool {
-		isSuspended = isSuspended || kind == verify.KindClient && v.IsSuspendedAt(tenant, m.GetId(), target)
-		return !isSuspended
+		suspended = suspended || kind == verify.KindClient && v.IsSuspendedAt(tenant, m.GetId(), target)
+		return !suspended
 	})
-	if _, found := FindRevocation(v, tenant, m, &read); found || isSuspended {
+	if _, found := FindRevocation(v, tenant, m, &read); found || suspended {
 		return errRevoked
 	}
 	return LifetimeOf(m).Check(&read, now)

@@ -87,8 +87,9 @@ func CheckNotOwnClient(m *state.KeyManager, field, id string) error {
 			own = append(own, s.GetValues()...)
 		}
 	}
-	isSame := func(other string) bool { return strings.EqualFold(other, strings.TrimSpace(id)) } // as some databases compare
-	if id != "" && slices.ContainsFunc(own, isSame) {
+
+	same := func(other string) bool { return strings.EqualFold(other, strings.TrimSpace(id)) } // as some databases compare
+	if id != "" && slices.ContainsFunc(own, same) {
 		return validation.Errorf(field, "this is Keyraft's own client at the key manager; use another one")
 	}
 	return nil

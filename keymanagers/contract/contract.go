@@ -139,6 +139,7 @@ func (x *suite) testLifecycle(t *testing.T) {
 		t.Fatalf("a client without id or secret: %+v", client)
 	}
 	x.checkClient(t, "created", client, want)
+
 	read, err := c.Read(t.Context(), client)
 	if err != nil {
 		t.Fatalf("read: %v", err)
@@ -149,9 +150,9 @@ func (x *suite) testLifecycle(t *testing.T) {
 	x.checkClient(t, "read", read, want)
 	client = withManagement(client, read)
 
-	isUnchanged := func() bool { return true }
+	unchanged := func() bool { return true }
 	if x.Foreign != nil {
-		isUnchanged = x.Foreign(t, client.ID)
+		unchanged = x.Foreign(t, client.ID)
 	}
 	change := want
 	change.ID = client.ID
@@ -169,6 +170,7 @@ func (x *suite) testLifecycle(t *testing.T) {
 	}
 	x.checkClient(t, "read after an update", read, change)
 	client = withManagement(client, read)
+
 	change.Name = ""
 	change.Secret = client.Secret
 	change.Management = client.Management // like a mapped client, which has no stored name
@@ -180,9 +182,10 @@ func (x *suite) testLifecycle(t *testing.T) {
 		t.Errorf("after an update without a name it is called %q, %v; want %q", read.Name, err, want.Name)
 	}
 	client = withManagement(client, read)
-	if !isUnchanged() {
+	if !unchanged() {
 		t.Error("an update changed what connectors don't manage")
 	}
+
 	for _, time := range []string{"once", "twice"} {
 		if err := keymanagers.DeleteClient(t.Context(), c, &client); err != nil {
 			t.Fatalf("deleted %s: %v", time, err)
@@ -244,16 +247,19 @@ func (x *suite) testLostResponse(t *testing.T) {
 	if x.Nameless {
 		t.Skip("the server cannot find a client by name: documented in docs/guides/apis/connectors.md")
 	}
+
 	for at := 1; ; at++ {
 		c := x.newConnector(t, nil, 0)
 		want := x.clientSpec(t)
 		reached := x.proxy.DropResponse(at)
 		_, err := c.Create(t.Context(), want)
 		x.proxy.ForwardAll()
+
 		client, retryErr := x.newConnector(t, nil, 0).Create(t.Context(), want)
 		if retryErr != nil {
 			t.Fatalf("response %d lost (%v), create again: %v", at, err, retryErr)
 		}
+
 		if l, ok := c.(keymanagers.Lister); ok {
 			if n := count(t, l, want.Name); n != 1 {
 				t.Errorf("response %d lost: %d clients with that name", at, n)
@@ -265,6 +271,7 @@ func (x *suite) testLostResponse(t *testing.T) {
 				t.Errorf("response %d lost: no token for the recreated client: %v", at, err)
 			}
 		}
+
 		if err := c.Delete(t.Context(), client); err != nil {
 			t.Errorf("delete: %v", err)
 		}
@@ -293,6 +300,7 @@ func (x *suite) testRotateSecret(t *testing.T) {
 	if !ok {
 		t.Skip("the connector does not support this operation")
 	}
+
 	client := x.createClient(t, c)
 	old := client
 	for range 3 { // some servers hold only two secrets
@@ -306,6 +314,7 @@ func (x *suite) testRotateSecret(t *testing.T) {
 		client = withManagement(client, next)
 		client.Secret = next.Secret
 	}
+
 	issuer, ok := c.(keymanagers.TokenIssuer)
 	if !ok {
 		return
@@ -324,6 +333,7 @@ func (x *suite) testTokens(t *testing.T) {
 	if !ok {
 		t.Skip("the connector does not support this operation")
 	}
+
 	client := x.createClient(t, c)
 	token, err := issuer.Token(t.Context(), client, x.Scopes)
 	if err != nil {
@@ -332,6 +342,7 @@ func (x *suite) testTokens(t *testing.T) {
 	if token.AccessToken == "" || !strings.EqualFold(token.Type, "bearer") || token.ExpiresIn <= 0 {
 		t.Errorf("token %+v", token)
 	}
+
 	badClient := client
 	badClient.Secret = "not-the-secret-of-anybody"
 	if _, err := issuer.Token(t.Context(), badClient, x.Scopes); !errors.Is(err, keymanagers.ErrCredentials) {
@@ -339,6 +350,7 @@ func (x *suite) testTokens(t *testing.T) {
 	} else if strings.Contains(err.Error(), badClient.Secret.Reveal()) {
 		t.Errorf("the error holds the secret: %v", err)
 	}
+
 	introspector, ok := c.(keymanagers.Introspector)
 	if !ok {
 		return
@@ -350,6 +362,7 @@ func (x *suite) testTokens(t *testing.T) {
 	if result, err := introspector.IntrospectToken(t.Context(), "no-token-at-all"); err != nil || result.Active {
 		t.Errorf("introspection of an invalid token: %+v %v", result, err)
 	}
+
 	revoker, ok := c.(keymanagers.TokenRevoker)
 	if !ok {
 		return
@@ -370,6 +383,7 @@ func (x *suite) testScopes(t *testing.T) {
 	if !ok {
 		t.Skip("the connector does not support this operation")
 	}
+
 	const name = "keyraft_orders_read"
 	has := func() bool {
 		t.Helper()
@@ -379,6 +393,7 @@ func (x *suite) testScopes(t *testing.T) {
 		}
 		return slices.Contains(all, name)
 	}
+
 	for _, put := range []struct {
 		description string
 		roles       []string
@@ -390,6 +405,7 @@ func (x *suite) testScopes(t *testing.T) {
 			t.Fatal("a scope that was put isn't there")
 		}
 	}
+
 	if x.NoRole != "" { // without its role binding, a scope is open to all users
 		if err := r.PutScope(t.Context(), name, "See all orders", append([]string{x.NoRole}, x.Roles...)); err == nil {
 			t.Error("a scope for a role that the server lacks was put")
@@ -402,6 +418,7 @@ func (x *suite) testScopes(t *testing.T) {
 			t.Errorf("a scope without its role is there: %q, %v", all, err)
 		}
 	}
+
 	for range 2 {
 		if err := r.DeleteScope(t.Context(), name); err != nil {
 			t.Fatalf("delete a scope: %v", err)
@@ -507,9 +524,11 @@ func (x *suite) testServerFaults(t *testing.T) {
 					total = time.Second
 				}
 			}
+
 			c := x.newConnector(t, nil, attempt)
 			x.proxy.InterceptAll(tt.fault)
 			defer x.proxy.ForwardAll()
+
 			calls := map[string]func(context.Context, keymanagers.Client) (keymanagers.Client, error){"read": c.Read, "create": c.Create}
 			for what, call := range calls {
 				ctx, cancel := context.WithTimeout(t.Context(), total)
@@ -523,6 +542,7 @@ func (x *suite) testServerFaults(t *testing.T) {
 			}
 		})
 	}
+
 	if n := inside.calls.Load(); n != 0 {
 		t.Errorf("%d redirects were followed", n)
 	}

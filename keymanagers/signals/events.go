@@ -100,12 +100,14 @@ func readEvents(c *verify.Claims, issuers []string) (*message, error) {
 	if strings.TrimPrefix(strings.ToLower(c.Type), "application/") != "secevent+jwt" || len(events) == 0 || c.JTI == "" {
 		return nil, oauth.InvalidRequest.With("a security event token needs the typ secevent+jwt, a jti and events")
 	}
+
 	m := &message{id: c.JTI, keepUntil: c.IssuedAt + maxAge, verifies: events[verificationEvent] != nil}
 	for _, name := range slices.Sorted(maps.Keys(events)) {
 		event := get[members](events, name)
 		if effects[name] == 0 || name == credentialChange && get[string](event, "change_type") == "create" {
 			continue
 		}
+
 		subject := get[members](claims, "sub_id")
 		if subject == nil {
 			subject = get[members](event, "subject") // as in the drafts
@@ -117,6 +119,7 @@ func readEvents(c *verify.Claims, issuers []string) (*message, error) {
 		if len(named) == 0 {
 			return nil, errNoSubject
 		}
+
 		for _, s := range named {
 			s.Effect = effects[name]
 			s.At = timeOf(event, c.IssuedAt)

@@ -103,6 +103,7 @@ func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, t
 	if err != nil {
 		return nil, err
 	}
+
 	want := expectation{source: s, audiences: stream.GetAudiences(), keysURL: stream.GetJwksUri(), arrivedAt: arrivedAt, lead: maxLead}
 	if s.settings.GetDelivery() != Push {
 		want.lead = maxAge
@@ -114,6 +115,7 @@ func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, t
 	if len(want.audiences) == 0 {
 		return nil, errNoStream
 	}
+
 	claims, err := r.verifyToken(ctx, v, want, token)
 	if errors.Is(err, errSignature) { // the transmitter may have keys elsewhere than the leader last saw
 		at, fetchErr := r.refetchKeysURL(ctx, v, s, arrivedAt)
@@ -128,6 +130,7 @@ func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, t
 	if err != nil {
 		return nil, err
 	}
+
 	m, err := readEvents(claims, want.issuers)
 	if err != nil {
 		return nil, refuse(err)
@@ -145,10 +148,10 @@ type keysLocation struct {
 
 // refetchKeysURL returns the jwks_uri in a transmitter's metadata, or "". It fetches at most once a second.
 func (r *Receiver) refetchKeysURL(ctx context.Context, v *state.View, s *Source, since time.Time) (string, error) {
-	isCurrent := func(l keysLocation) bool { return since.Sub(l.triedAt) < time.Second }
+	current := func(l keysLocation) bool { return since.Sub(l.triedAt) < time.Second }
 	issuer := s.transmitter(s.settings)
 	key := fetchcache.Key{Tenant: s.tenant, URL: issuer + " " + servertls.Variant(s.tls)}
-	l, err := r.locations.Get(ctx, key, isCurrent, func(old keysLocation) (keysLocation, error) {
+	l, err := r.locations.Get(ctx, key, current, func(old keysLocation) (keysLocation, error) {
 		client, err := r.clientFor(v, s.tls)
 		if err != nil {
 			return old, err
@@ -156,7 +159,10 @@ func (r *Receiver) refetchKeysURL(ctx context.Context, v *state.View, s *Source,
 		found, err := caller{client}.fetchMetadata(ctx, issuer)
 		return keysLocation{found.JWKS, err, r.Now()}, nil
 	})
-	return l.url, cmp.Or(err, l.err)
+	if err != nil {
+		return l.url, err
+	}
+	return l.url, l.err
 }
 
 // expectation says from whom and for whom a token must be.
@@ -210,8 +216,9 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 		if slices.ContainsFunc(set.Keys, func(k verify.Key) bool { return (published.Pinned || k.ID == t.Header.KeyID) && t.Verify(k) == nil }) {
 			return nil
 		}
-		isPinned := published.Pinned && s.settings.GetIssuer() == "" // a separate transmitter has its own keys
-		if from.URL = cmp.Or(from.URL, keymanagers.KeysURL(s.manager)); from.URL == "" || isPinned {
+
+		pinned := published.Pinned && s.settings.GetIssuer() == "" // a separate transmitter has its own keys
+		if from.URL = cmp.Or(from.URL, keymanagers.KeysURL(s.manager)); from.URL == "" || pinned {
 			return errSignature
 		}
 	} else if from.URL == "" {
@@ -219,11 +226,13 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 			return errNoKeys.Because("the provider's discovery document is unavailable")
 		}
 	}
+
 	if set, err := r.Keys.GetKeySetFrom(ctx, from, t.Header.KeyID); err == nil {
 		if _, err := set.Verify(t, s.signingAlg()); err == nil {
 			return nil
 		}
 	}
+
 	set, err := r.Keys.GetKeySetSince(ctx, from, want.arrivedAt)
 	if err != nil {
 		return errNoKeys
@@ -265,6 +274,7 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 	if isReplay, err := v.IsConsumed(s.tenant, state.SignalKind, id); isReplay || err != nil {
 		return err
 	}
+
 	// A time beyond maxLead would outrank all events until then. So a revocation counts as of that limit, and nobody is enabled.
 	latest := max(r.Now().Unix(), v.Clock()/1000) + maxLead
 	var refusal error
@@ -283,13 +293,17 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 			return err
 		}
 	}
+
 	if err := checkEffect(s, m); err != nil { // only now, since some tokens may name a user after all
 		return err
 	}
 	err = r.Propose.Commit(ctx, &command.RecordSignal{
 		Tenant: s.tenant, Id: id, ExpiresAt: m.keepUntil + state.RevocationGrace, Source: m.stream, Verifies: m.verifies,
 	})
-	return cmp.Or(err, refusal) // recorded all the same, or a replay could outrank a later revocation
+	if err != nil {
+		return err
+	}
+	return refusal // recorded all the same, or a replay could outrank a later revocation
 }
 
 // revokeTokens revokes a key manager's tokens from up to the time of its signal, and those exchanged from them.

@@ -54,8 +54,8 @@ func SettingsOf(s *state.Signals) *Settings {
 
 // AddsAddress reports whether the settings name a server that old does not. Both may be nil.
 func (in *Settings) AddsAddress(old *state.Signals) bool {
-	isNew := func(address, before string) bool { return address != "" && address != before }
-	return in != nil && (isNew(in.Issuer, old.GetIssuer()) || isNew(in.PollURL, old.GetPollUrl()))
+	added := func(address, before string) bool { return address != "" && address != before }
+	return in != nil && (added(in.Issuer, old.GetIssuer()) || added(in.PollURL, old.GetPollUrl()))
 }
 
 // Prepare validates new settings of s, and returns them for storage. It keeps those secrets of old that they need and
@@ -67,11 +67,13 @@ func (r *Receiver) Prepare(v *state.View, s *Source, in *Settings, old *state.Si
 	if err := r.checkSettings(s, in); err != nil {
 		return nil, err
 	}
+
 	out = &state.Signals{
 		Delivery: in.Delivery, ClientId: in.ClientID, Scope: in.Scope, Audience: in.Audience, PollUrl: in.PollURL,
 		LogoutAudiences: in.LogoutAudiences, Issuer: in.Issuer,
 	}
 	stream := s.newStream(out)
+
 	needsCredential := in.Delivery == Poll || in.Delivery == Push && in.Audience == ""
 	hasToken := isText(in.BearerToken) || needsCredential && old.GetBearerToken() != ""
 	switch {
@@ -118,13 +120,14 @@ func (r *Receiver) checkSettings(s *Source, in *Settings) error {
 func (r *Receiver) sealSecret(v *state.View, stream *state.SignalStream, name string, given json.RawMessage, kept string) (string, error) {
 	var secret string
 	var placeholder struct{ Set bool }
-	isMalformed := len(given) > 0 && json.Unmarshal(given, &secret) != nil && json.Unmarshal(given, &placeholder) != nil
+	malformed := len(given) > 0 && json.Unmarshal(given, &secret) != nil && json.Unmarshal(given, &placeholder) != nil
 	switch {
-	case isMalformed, len(secret) > maxSecret, strings.ContainsFunc(secret, unicode.IsControl), secret+kept == "":
+	case malformed, len(secret) > maxSecret, strings.ContainsFunc(secret, unicode.IsControl), secret+kept == "":
 		return "", validation.Errorf("signals."+name, "give a text of at most %d bytes without control characters", maxSecret)
 	case secret != "":
 		return r.Secrets.Seal(v, secretLabel(stream, name), destinationOf(stream), []byte(secret))
 	}
+
 	if _, err := r.Secrets.Open(v, secretLabel(stream, name), destinationOf(stream), kept); err != nil {
 		return "", validation.Errorf("signals."+name, "send this secret again, because the stored one is only for the addresses and CAs that it was given with")
 	}

@@ -130,6 +130,7 @@ func (r *Receiver) ReadStatus(v *state.View, s *Source) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
+
 	base := oauth.EndpointURL(issuer, Path+s.id)
 	out := Status{LogoutURL: base + "/logout", PushURL: base + "/events", State: "off"}
 	if s.provider != nil {
@@ -138,6 +139,7 @@ func (r *Receiver) ReadStatus(v *state.View, s *Source) (Status, error) {
 	if s.settings.GetDelivery() == "" || !s.isHeard() {
 		return out, nil
 	}
+
 	stream, err := s.currentStream(v)
 	out.State = stream.GetStatus()
 	out.Error = stream.GetError()

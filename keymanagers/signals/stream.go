@@ -51,35 +51,40 @@ func withStreamID(endpoint, id string) string {
 // checkStream creates the stream if its transmitter lacks it, and brings w.stream up to date.
 func (w *worker) checkStream(ctx context.Context) error {
 	stream := w.stream
-	isByHand := stream.GetSettings().GetAudience() != ""
-	if isByHand {
+	byHand := stream.GetSettings().GetAudience() != ""
+	if byHand {
 		stream.PollUrl = stream.GetSettings().GetPollUrl()
 		stream.Status = "enabled"
 	}
+
 	meta, err := w.fetchMetadata(ctx, stream.GetIssuer())
 	if err != nil {
 		return err
 	}
-	if !isByHand && meta.Configuration == "" {
+	if !byHand && meta.Configuration == "" {
 		return errors.New("the issuer has no configuration_endpoint at /.well-known/ssf-configuration; turn Shared Signals on there, name the transmitter in signals.issuer, or create the stream by hand and set signals.audience")
 	}
-	if stream.JwksUri = meta.JWKS; isByHand {
+	stream.JwksUri = meta.JWKS
+	if byHand {
 		return nil
 	}
+
 	config, err := w.ensureStream(ctx, meta.Configuration)
-	if err == nil {
-		err = w.adopt(config)
-	}
-	if err == nil {
-		err = w.save(ctx) // the nodes must know the audience before the first event
-	}
 	if err != nil {
 		return err
 	}
+	if err := w.adopt(config); err != nil {
+		return err
+	}
+	if err := w.save(ctx); err != nil { // the nodes must know the audience before the first event
+		return err
+	}
+
 	if meta.Verification != "" && stream.GetVerifiedAt() == 0 {
 		// A transmitter may limit these requests. The status shows that the stream is unverified, and the next check asks again.
 		_ = w.call(ctx, http.MethodPost, meta.Verification, map[string]string{"stream_id": config.ID, "state": rand.Text()}, nil)
 	}
+
 	var got members
 	if meta.Status != "" {
 		if err := w.call(ctx, http.MethodGet, withStreamID(meta.Status, config.ID), nil, &got); err != nil {
@@ -101,6 +106,7 @@ func (w *worker) ensureStream(ctx context.Context, endpoint string) (config stre
 	if want.Method == methods[Push] {
 		want.URL = w.stream.GetPushUrl()
 	}
+
 	existing, err := w.fetchStreams(ctx, endpoint)
 	if err != nil {
 		return config, err
@@ -117,6 +123,7 @@ func (w *worker) ensureStream(ctx context.Context, endpoint string) (config stre
 			return config, err
 		}
 	}
+
 	// Until the new audience is stored, a pushed event must be put off and not refused.
 	w.stream.Id = ""
 	w.stream.Audiences = nil
@@ -124,6 +131,7 @@ func (w *worker) ensureStream(ctx context.Context, endpoint string) (config stre
 	if err := w.save(ctx); err != nil {
 		return config, err
 	}
+
 	request := map[string]any{"delivery": want, "description": description, "events_requested": slices.Sorted(maps.Keys(effects))}
 	if err = w.call(ctx, http.MethodPost, endpoint, request, &config); errors.Is(err, statusError(http.StatusConflict)) {
 		err = errors.New("the client has another stream there and may have only one; use a client of its own, or delete that stream")

@@ -102,19 +102,22 @@ func (w *worker) call(ctx context.Context, method, at string, body, out any) (er
 			return err
 		}
 	}
+
 	for {
-		isNew := !w.Now().Before(w.tokenUntil)
-		if isNew {
+		renew := !w.Now().Before(w.tokenUntil)
+		if renew {
 			if err := w.renewToken(ctx); err != nil {
 				return fmt.Errorf("get a token: %s", err.Error()) // its status must not pass for the endpoint's
 			}
 		}
+
 		req.Header.Set("Authorization", "Bearer "+w.token)
 		err = w.send(ctx, req, out)
 		if !errors.Is(err, statusError(http.StatusUnauthorized)) && !errors.Is(err, statusError(http.StatusForbidden)) {
 			return err
 		}
-		if w.tokenUntil = (time.Time{}); isNew {
+		w.tokenUntil = time.Time{}
+		if renew {
 			return err
 		}
 	}
@@ -126,12 +129,14 @@ func (w *worker) renewToken(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	settings := w.stream.GetSettings()
 	if settings.GetClientId() == "" {
 		token, err := w.Secrets.Open(v, secretLabel(w.stream, "bearer_token"), destinationOf(w.stream), settings.GetBearerToken())
 		w.token = string(token)
 		return err
 	}
+
 	secret, err := w.Secrets.Open(v, secretLabel(w.stream, "client_secret"), destinationOf(w.stream), settings.GetClientSecret())
 	if err != nil {
 		return err
@@ -140,6 +145,7 @@ func (w *worker) renewToken(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	form := url.Values{"grant_type": {"client_credentials"}, "scope": {cmp.Or(settings.GetScope(), keymanagers.DefaultSignalsScope)}}
 	pair := url.QueryEscape(settings.GetClientId()) + ":" + url.QueryEscape(string(secret)) // RFC 6749 §2.3.1
 	header := http.Header{
@@ -149,6 +155,7 @@ func (w *worker) renewToken(ctx context.Context) error {
 	if err := w.send(ctx, outbound.Request{Method: http.MethodPost, URL: at, Header: header, Body: []byte(form.Encode())}, &got); err != nil {
 		return err
 	}
+
 	if w.token = get[string](got, "access_token"); w.token == "" {
 		return outbound.MissingMember("access_token")
 	}

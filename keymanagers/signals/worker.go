@@ -43,11 +43,13 @@ func (r *Receiver) Run(ctx context.Context) error {
 			w.stop()
 		}
 	}()
+
 	for {
 		wanted, err := r.listStreams(ctx)
 		if err != nil || len(wanted) == 0 {
 			return err
 		}
+
 		for key, w := range workers {
 			if version, ok := wanted[key]; !ok || version != w.version {
 				w.stop()
@@ -59,6 +61,7 @@ func (r *Receiver) Run(ctx context.Context) error {
 				workers[key] = running{version, (&worker{Receiver: r, key: key}).start(ctx)}
 			}
 		}
+
 		if !rest(ctx, time.Second) {
 			return ctx.Err()
 		}
@@ -71,6 +74,7 @@ func (r *Receiver) listStreams(ctx context.Context) (map[streamKey]uint64, error
 	if err != nil {
 		return nil, err
 	}
+
 	stored, err := v.SignalStreams()
 	all := map[streamKey]uint64{}
 	for _, stream := range stored {
@@ -88,6 +92,7 @@ func (r *Receiver) listStreams(ctx context.Context) (map[streamKey]uint64, error
 		}
 		return true
 	})
+
 	maps.DeleteFunc(all, func(key streamKey, _ uint64) bool {
 		tenant := v.Tenant(key.tenant)
 		return tenant.GetDeletion() != nil
@@ -131,10 +136,11 @@ func (w *worker) start(ctx context.Context) (stop func()) {
 
 // work does what is due, and stores the stream's status if that has changed.
 func (w *worker) work(ctx context.Context) error {
-	isWanted, err := w.load(ctx)
-	if err != nil || !isWanted {
+	wanted, err := w.load(ctx)
+	if err != nil || !wanted {
 		return err
 	}
+
 	if !w.Now().Before(w.checkAt) {
 		w.checkPause = min(max(2*w.checkPause, pollEvery), longestPause)
 		w.checkErr = w.checkStream(ctx)
@@ -143,6 +149,7 @@ func (w *worker) work(ctx context.Context) error {
 			w.checkPause = 0
 		}
 	}
+
 	if w.stream.GetPollUrl() != "" {
 		if err = w.poll(ctx); errors.Is(err, errMissing) {
 			w.checkAt = time.Time{}
@@ -151,19 +158,24 @@ func (w *worker) work(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	w.stream.Error = ""
 	if failure := cmp.Or(w.checkErr, err); failure != nil {
 		if w.stream.Error = shorten(failure); w.stream.GetError() != w.stored.GetError() {
 			w.Log.Warn("a Shared Signals stream fails; access that ends there may go on here", "tenant", w.key.tenant, "source", w.key.source, "err", failure)
 		}
 	}
-	return cmp.Or(w.save(ctx), err)
+
+	if err := w.save(ctx); err != nil {
+		return err
+	}
+	return err
 }
 
 func shorten(err error) string { return strings.ToValidUTF8(fmt.Sprintf("%.600s", err), "?") }
 
 // load sets w.stream from the state and the present settings. It deletes a stream that no longer fits them.
-func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
+func (w *worker) load(ctx context.Context) (wanted bool, err error) {
 	v, err := w.View(ctx, state.Local)
 	if err != nil {
 		return false, err
@@ -172,6 +184,7 @@ func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
 		return false, err
 	}
 	w.stream = proto.CloneOf(w.stored)
+
 	s := Find(v, w.key.tenant, w.key.source)
 	if w.stored != nil && !s.wants(w.stored) {
 		if w.client, err = w.clientFor(v, w.stored.GetTls()); err == nil {
@@ -185,23 +198,26 @@ func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
 		*w = worker{Receiver: w.Receiver, key: w.key} // the next transmitter must not get this one's token
 		return false, err
 	}
+
 	if !s.isHeard() || s.settings.GetDelivery() == "" {
 		return false, nil
 	}
 	if w.stored == nil {
 		*w = worker{Receiver: w.Receiver, key: w.key, stream: s.newStream(s.settings)}
 	}
-	isOtherTLS := !proto.Equal(w.stream.GetTls(), s.tls)
-	if isOtherTLS { // these addresses came from a server that may no longer be trusted
+
+	otherTLS := !proto.Equal(w.stream.GetTls(), s.tls)
+	if otherTLS { // these addresses came from a server that may no longer be trusted
 		w.stream.PollUrl = ""
 		w.stream.JwksUri = ""
 		w.checkAt = time.Time{}
 	}
-	if w.client == nil || isOtherTLS {
+	if w.client == nil || otherTLS {
 		if w.client, err = w.clientFor(v, s.tls); err != nil {
 			return false, err
 		}
 	}
+
 	issuer, err := w.Issuer(v, s.tenant)
 	w.stream.Settings = s.settings
 	w.stream.Tls = s.tls
@@ -214,11 +230,12 @@ func (w *worker) save(ctx context.Context) error {
 	if ctx.Err() != nil || proto.Equal(w.stream, w.stored) {
 		return ctx.Err()
 	}
-	err := w.Propose.Commit(ctx, &command.PutSignalStream{Stream: w.stream})
-	if err == nil {
-		w.stored = proto.CloneOf(w.stream)
+
+	if err := w.Propose.Commit(ctx, &command.PutSignalStream{Stream: w.stream}); err != nil {
+		return err
 	}
-	return err
+	w.stored = proto.CloneOf(w.stream)
+	return nil
 }
 
 // pollRequest is the request of RFC 8936 §2.2.
@@ -242,6 +259,7 @@ func (w *worker) poll(ctx context.Context) (failure error) {
 	if err != nil || len(got.Sets) == 0 {
 		return err
 	}
+
 	arrivedAt := w.Now()
 	v, err := w.View(ctx, state.Linearizable)
 	if err != nil {
@@ -251,21 +269,25 @@ func (w *worker) poll(ctx context.Context) (failure error) {
 	if !s.isHeard() || !s.wants(w.stream) {
 		return nil
 	}
+
 	// A refused event must leave the transmitter's queue, or enough of them would hide all later ones.
 	succeeded := func(id string, err error) bool {
 		if refusal, ok := errors.AsType[*RefusedError](err); ok {
-			w.answers.SetErrs[id], w.stream.LastRefusal = refusal.Body(), shorten(refusal)
+			w.answers.SetErrs[id] = refusal.Body()
+			w.stream.LastRefusal = shorten(refusal)
 		} else {
 			failure = cmp.Or(failure, err)
 		}
 		return err == nil
 	}
+
 	verified := map[string]*message{}
 	for id := range got.Sets {
 		if m, err := w.verifyEvents(ctx, v, s, get[string](got.Sets, id), arrivedAt); succeeded(id, err) {
 			verified[id] = m
 		}
 	}
+
 	// The events of a poll have no order. Times decide between those about one account, and in a tie it stays disabled.
 	for _, enables := range []bool{true, false} {
 		for id, m := range verified {

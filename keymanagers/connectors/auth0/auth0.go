@@ -144,11 +144,15 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	if want.ID == "" {
 		return c.put(ctx, http.MethodPost, "/clients", want)
 	}
+
 	client, err := c.Update(ctx, want)
-	if err == nil && client.Secret == "" && want.Secret == "" { // Auth0 omits the secret without read:client_keys
+	if err != nil {
+		return client, err
+	}
+	if client.Secret == "" && want.Secret == "" { // Auth0 omits the secret without read:client_keys
 		return c.RotateSecret(ctx, client)
 	}
-	return client, err
+	return client, nil
 }
 
 var errFound = errors.New("found")
@@ -164,6 +168,7 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 			kind = "non_interactive"
 		}
 	}
+
 	ask := client{
 		Name: want.Name, Type: kind, Callbacks: append([]string{}, want.RedirectURIs...), GrantTypes: append([]string{}, want.GrantTypes...),
 		AuthMethod: want.Settings.Get("token_endpoint_auth_method"),
@@ -184,6 +189,7 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 		}
 		ask.Name = current.Name
 	}
+
 	var kept []grant
 	if want.ID != "" {
 		var err error
@@ -191,6 +197,7 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 			return keymanagers.Client{}, err
 		}
 	}
+
 	var newClient client
 	if err := c.do(ctx, method, path, ask, &newClient); err != nil {
 		return keymanagers.Client{}, err
@@ -198,6 +205,7 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 	if newClient.ID == "" || want.ID != "" && newClient.ID != want.ID {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it answered with another client than the one that was sent")
 	}
+
 	out := newClient.toClient()
 	audience := want.Settings.Get("audience_of_api")
 	if audience != "" {
@@ -206,6 +214,7 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 	if want.Name == "" {
 		out.Management = map[string]string{grantedAudience: audience}
 	}
+
 	want.ID = newClient.ID
 	return out, c.widenGrants(ctx, want, kept)
 }
@@ -290,6 +299,7 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 		if err := c.do(ctx, http.MethodGet, path, nil, &found); err != nil {
 			return err
 		}
+
 		for _, text := range found {
 			var item struct {
 				client
@@ -305,6 +315,7 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 				return err
 			}
 		}
+
 		if len(found) < size {
 			return nil
 		}

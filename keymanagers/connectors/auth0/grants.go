@@ -85,16 +85,17 @@ func (c *Connector) narrowGrants(ctx context.Context, want keymanagers.Client) (
 	if err != nil {
 		return nil, err
 	}
+
 	for _, g := range all {
-		isWanted := g.Audience == want.Settings.Get("audience_of_api") && slices.Contains(subjectsOf(want), g.Subject)
-		isOurs := want.Name != "" || g.Audience == want.Management[grantedAudience] && g.Subject == forItself
+		wanted := g.Audience == want.Settings.Get("audience_of_api") && slices.Contains(subjectsOf(want), g.Subject)
+		ours := want.Name != "" || g.Audience == want.Management[grantedAudience] && g.Subject == forItself
 		switch {
-		case isWanted:
+		case wanted:
 			scopes := slices.DeleteFunc(slices.Clone(g.Scope), func(scope string) bool { return !slices.Contains(want.Scopes, scope) })
 			err = c.setScopes(ctx, g, scopes)
 			g.Scope = scopes
 			kept = append(kept, g)
-		case isOurs:
+		case ours:
 			err = c.do(ctx, http.MethodDelete, "/client-grants/"+url.PathEscape(g.ID), nil, nil)
 		}
 		if err != nil && !errors.Is(err, keymanagers.ErrNoClient) { // a grant that is gone gives nothing

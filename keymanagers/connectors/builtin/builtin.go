@@ -5,7 +5,6 @@
 package builtin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,6 +67,7 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
+
 	reg := &clients.Registration{ClientID: want.ID, Application: want.Application, SoftwareID: want.Name, Author: authorOf(want)}
 	if err := describe(reg, want); err != nil {
 		return keymanagers.Client{}, err
@@ -79,6 +79,7 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	if !errors.Is(err, command.Exists) {
 		return keymanagers.Client{}, renameErrorField(err)
 	}
+
 	changed, err := c.Update(withDerivedKey(ctx, "update"), want)
 	needsNoSecret := reg.AuthMethod == string(oauth.AuthNone) || strings.HasPrefix(reg.AuthMethod, "private_key")
 	if err != nil || changed.Secret != "" || needsNoSecret {
@@ -146,9 +147,14 @@ func (c *Connector) findOwnedClient(ctx context.Context, client keymanagers.Clie
 	if err != nil {
 		return nil, err
 	}
+
 	if current.GetApplication() == "" {
-		if ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal()); err != nil || !ok {
-			return nil, cmp.Or(err, fmt.Errorf("%w: the id %q now belongs to another client", keymanagers.ErrNoClient, client.ID))
+		ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal())
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			return nil, fmt.Errorf("%w: the id %q now belongs to another client", keymanagers.ErrNoClient, client.ID)
 		}
 	}
 	return current, nil
@@ -326,11 +332,17 @@ func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
+
 	if client.Mapped { // a mapped key works only while its secret is valid
-		if ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal()); err != nil || !ok {
-			return keymanagers.Token{}, cmp.Or(err, fmt.Errorf("%w: the client has another secret by now; delete the key and map the client again with it", keymanagers.ErrRefused))
+		ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal())
+		if err != nil {
+			return keymanagers.Token{}, err
+		}
+		if !ok {
+			return keymanagers.Token{}, fmt.Errorf("%w: the client has another secret by now; delete the key and map the client again with it", keymanagers.ErrRefused)
 		}
 	}
+
 	return c.cfg.Token(ctx, current.view, current.Client, client.OnlyAPI, strings.Join(scopes, " "))
 }
 
@@ -353,11 +365,15 @@ func (c *Connector) Verify(ctx context.Context, client keymanagers.Client) error
 	if err != nil {
 		return err
 	}
+
 	ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal())
-	if err == nil && !ok {
-		err = fmt.Errorf("%w: client ID and secret don't belong together", keymanagers.ErrCredentials)
+	if err != nil {
+		return err
 	}
-	return err
+	if !ok {
+		return fmt.Errorf("%w: client ID and secret don't belong together", keymanagers.ErrCredentials)
+	}
+	return nil
 }
 
 // page is the number of clients read at a time.

@@ -52,6 +52,7 @@ func applicationFields() []keymanagers.Field {
 	flag := func(name, label, help string) keymanagers.Field {
 		return keymanagers.Field{Name: name, Label: label, Kind: keymanagers.KindFlag, Help: help}
 	}
+
 	return []keymanagers.Field{
 		life(clientTokenLife, "access_token_lifetime", "Lifetime of the application's own tokens"),
 		life(userTokenLife, "user_access_token_lifetime", "Lifetime of users' access tokens"),
@@ -111,6 +112,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 	reg.RedirectURIs = c.RedirectURIs
 	reg.Scope = strings.Join(c.Scopes, " ")
 	reg.ClientName = cmp.Or(c.Title, reg.ClientName)
+
 	for name, at := range map[string]**clients.Seconds{
 		clientTokenLife: &reg.AccessTokenLifetime, userTokenLife: &reg.UserTokenLifetime,
 		refreshLife: &reg.RefreshLifetime, idTokenLife: &reg.IDTokenLifetime,
@@ -120,6 +122,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 			*at = new(clients.Seconds(n))
 		}
 	}
+
 	reg.RequirePKCE = s.Get(requirePKCE) == "true"
 	reg.PlainPKCE = s.Get(plainPKCE) == "true"
 	if s.Get(method) != "" || slices.Contains(offeredMethods(), reg.AuthMethod) {
@@ -131,6 +134,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 		}
 		reg.AuthMethod = string(oauth.AuthNone)
 	}
+
 	reg.JWKSURI = s.Get(jwksURI)
 	reg.JWKS = nil
 	reg.AccessTokenFormat = s.Get(format)
@@ -141,6 +145,7 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 		}
 		reg.JWKS = json.RawMessage(text)
 	}
+
 	reg.PostLogoutRedirectURIs = s[afterLogout]
 	reg.Resources = s[requestedAud]
 	reg.DropInapplicable()
@@ -209,6 +214,7 @@ func settingsOf(reg *clients.Registration) keymanagers.Settings {
 			out[name] = values
 		}
 	}
+
 	for name, life := range map[string]*clients.Seconds{
 		clientTokenLife: reg.AccessTokenLifetime, userTokenLife: reg.UserTokenLifetime,
 		refreshLife: reg.RefreshLifetime, idTokenLife: reg.IDTokenLifetime,
@@ -217,6 +223,7 @@ func settingsOf(reg *clients.Registration) keymanagers.Settings {
 			put(name, strconv.FormatInt(int64(*life), 10))
 		}
 	}
+
 	if reg.RequirePKCE {
 		put(requirePKCE, "true")
 	}
@@ -226,6 +233,7 @@ func settingsOf(reg *clients.Registration) keymanagers.Settings {
 	if reg.TokenReuse {
 		put(reuse, "true")
 	}
+
 	put(method, reg.AuthMethod)
 	put(jwksURI, reg.JWKSURI)
 	put(jwks, string(reg.JWKS))

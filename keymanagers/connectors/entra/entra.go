@@ -240,9 +240,11 @@ func (c *Connector) create(ctx context.Context, want keymanagers.Client) (keyman
 			return keymanagers.Client{}, err
 		}
 	}
+
 	if err := c.retry(ctx, func() error { return c.upsert(ctx, place, ask) }); err != nil {
 		return keymanagers.Client{}, err
 	}
+
 	var app application
 	if err := c.pollUntilDone(ctx, func() (bool, error) {
 		err := c.do(ctx, http.MethodGet, place, nil, &app)
@@ -254,6 +256,7 @@ func (c *Connector) create(ctx context.Context, want keymanagers.Client) (keyman
 	if err != nil {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it has an application without an appId")
 	}
+
 	for _, step := range []func() error{
 		func() error {
 			return c.do(ctx, http.MethodPatch, at, application{URIs: []string{"api://" + app.AppID}}, nil)
@@ -266,6 +269,7 @@ func (c *Connector) create(ctx context.Context, want keymanagers.Client) (keyman
 			return keymanagers.Client{}, err
 		}
 	}
+
 	return c.RotateSecret(ctx, app.toClient())
 }
 
@@ -346,16 +350,18 @@ func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
+
 	ownPasswords := slices.DeleteFunc(app.Passwords, func(p password) bool { return !strings.HasPrefix(p.Name, mark) })
 	slices.SortFunc(ownPasswords, func(a, b password) int { return b.Start.Compare(a.Start) })
 	for _, old := range ownPasswords[min(1, len(ownPasswords)):] {
 		body := map[string]string{"keyId": old.KeyID}
 		err := c.write(ctx, http.MethodPost, at+"/removePassword", body, nil)
-		isGone := errors.Is(err, keymanagers.ErrNoClient) || keymanagers.HasDetail(err, "No password credential found") // the read was stale
-		if err != nil && !isGone {
+		gone := errors.Is(err, keymanagers.ErrNoClient) || keymanagers.HasDetail(err, "No password credential found") // the read was stale
+		if err != nil && !gone {
 			return keymanagers.Client{}, err
 		}
 	}
+
 	var next password
 	name := mark + " " + time.Now().UTC().Format(time.DateTime)
 	if err := c.write(ctx, http.MethodPost, at+"/addPassword", map[string]password{"passwordCredential": {Name: name}}, &next); err != nil {
@@ -364,6 +370,7 @@ func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client)
 	if next.Text == "" {
 		return keymanagers.Client{}, c.server.HTTP.BadResponse("it created a secret but did not return it")
 	}
+
 	client.Secret = next.Text
 	client.ExpiresAt = next.End
 	return client, nil

@@ -180,6 +180,7 @@ func (c *Connector) updateClient(ctx context.Context, want keymanagers.Client) (
 	if err != nil {
 		return keymanagers.Client{}, "", err
 	}
+
 	at := "/clients/" + url.PathEscape(current.ID)
 	if err := c.changeOptionalScopes(ctx, http.MethodDelete, at, surplus); err != nil {
 		return keymanagers.Client{}, "", err
@@ -190,6 +191,7 @@ func (c *Connector) updateClient(ctx context.Context, want keymanagers.Client) (
 	if err := c.changeOptionalScopes(ctx, http.MethodPut, at, missing); err != nil {
 		return keymanagers.Client{}, "", err
 	}
+
 	client, err = c.Read(ctx, want)
 	// What is left beside the wanted scopes are the realm's defaults. Every client has them, so they say nothing about this one.
 	client.Scopes = slices.DeleteFunc(client.Scopes, func(name string) bool { return !slices.Contains(want.Scopes, name) })
@@ -199,9 +201,14 @@ func (c *Connector) updateClient(ctx context.Context, want keymanagers.Client) (
 // Delete removes the client.
 func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
 	current, err := c.findClient(ctx, client.ID)
-	if err == nil {
-		err = c.do(ctx, http.MethodDelete, "/clients/"+url.PathEscape(current.ID), nil, nil)
+	if errors.Is(err, keymanagers.ErrNoClient) {
+		return nil
 	}
+	if err != nil {
+		return err
+	}
+
+	err = c.do(ctx, http.MethodDelete, "/clients/"+url.PathEscape(current.ID), nil, nil)
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return nil
 	}

@@ -104,6 +104,7 @@ func (r *representation) toClient() keymanagers.Client {
 		ID: r.ClientID, Secret: r.Secret, Name: r.Name, RedirectURIs: r.RedirectURIs, Scopes: r.Optional, Settings: keymanagers.Settings{},
 		GrantTypes: []string{},
 	}
+
 	for _, g := range []struct {
 		name string
 		has  bool
@@ -118,6 +119,7 @@ func (r *representation) toClient() keymanagers.Client {
 		}
 	}
 	slices.Sort(c.GrantTypes)
+
 	if r.Public {
 		c.Settings["token_endpoint_auth_method"] = []string{"none"}
 	}

@@ -58,6 +58,7 @@ func (c *Connector) planOptionalScopes(ctx context.Context, current, want []stri
 	if len(remove)+len(add) == 0 {
 		return nil, nil, nil
 	}
+
 	all, err := c.fetchScopes(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -34,6 +34,7 @@ func (c *Connector) FindUsers(ctx context.Context, name string) (ids []string, e
 			return nil, keymanagers.NeedsRight(err, rightForUsers)
 		}
 	}
+
 	fields := []string{"username"}
 	if strings.Contains(name, "@") {
 		fields = append(fields, "email")

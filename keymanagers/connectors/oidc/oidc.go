@@ -52,11 +52,18 @@ func Vendor() keymanagers.Vendor {
 		AudienceRemedies: audienceRemedies,
 		Prototype:        (*Connector)(nil),
 		New: func(c keymanagers.Config) (keymanagers.Connector, error) {
-			members, errMembers := parseRegistrationMembers(c.Settings)
-			parameters, errParameters := parseTokenParameters(c.Settings)
-			if err := cmp.Or(checkSettings(c.Settings), errMembers, errParameters); err != nil {
+			if err := checkSettings(c.Settings); err != nil {
 				return nil, err
 			}
+			members, err := parseRegistrationMembers(c.Settings)
+			if err != nil {
+				return nil, err
+			}
+			parameters, err := parseTokenParameters(c.Settings)
+			if err != nil {
+				return nil, err
+			}
+
 			connector := New(c, strings.Fields(c.Settings.Get("registration_scope")), ApplicationFields())
 			connector.members = members
 			connector.Parameters = parameters
@@ -193,6 +200,7 @@ func (c *Connector) write(ctx context.Context, call keymanagers.Call, ask Metada
 		withURI["redirect_uris"] = []string{keymanagers.UnusedRedirectURI}
 		forms = append(forms, withURI)
 	}
+
 	var refusal *keymanagers.Error
 	for _, call.JSON = range forms {
 		answer, err := c.call(ctx, call, client)
@@ -219,9 +227,10 @@ func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keyman
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
+
 	found, err := c.call(ctx, call, client)
-	isGuess := client.Management[clientURIField] == ""
-	if isGuess && (errors.Is(err, keymanagers.ErrRefused) || errors.Is(err, keymanagers.ErrBadResponse)) {
+	guessed := client.Management[clientURIField] == ""
+	if guessed && (errors.Is(err, keymanagers.ErrRefused) || errors.Is(err, keymanagers.ErrBadResponse)) {
 		err = fmt.Errorf("%w: %w", keymanagers.ErrUnmanaged, err) // the address may belong to something else
 	}
 	return found, err
@@ -238,6 +247,7 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
+
 	want.Management = c.mergeManagement(current, want.Management)
 	before := current.ToClient(nil) // the read may have brought a new secret
 	for _, server := range []string{accessTokenField, clientURIField, "client_secret_expires_at", "client_id_issued_at"} {
@@ -247,6 +257,7 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	if !want.Mapped {
 		maps.Copy(current, c.members)
 	}
+
 	if call, err = c.managementCall(http.MethodPut, want); err != nil {
 		return keymanagers.Client{}, err
 	}

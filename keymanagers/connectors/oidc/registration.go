@@ -78,9 +78,14 @@ func (r *Registration) Update(ctx context.Context, want keymanagers.Client) (key
 // Delete removes a client. It succeeds if the client does not exist.
 func (r *Registration) Delete(ctx context.Context, client keymanagers.Client) error {
 	at, _, err := r.Find(ctx, client.ID)
-	if err == nil {
-		err = r.explainRefusal(ctx, r.HTTP.Do(ctx, r.NewCall(http.MethodDelete, at, nil), nil))
+	if errors.Is(err, keymanagers.ErrNoClient) {
+		return nil
 	}
+	if err != nil {
+		return err
+	}
+
+	err = r.explainRefusal(ctx, r.HTTP.Do(ctx, r.NewCall(http.MethodDelete, at, nil), nil))
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return nil
 	}

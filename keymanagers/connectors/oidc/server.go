@@ -87,8 +87,10 @@ func (s *Server) RedeemCode(ctx context.Context, client keymanagers.Client, code
 	if client.Resource != "" {
 		form.Set("resource", client.Resource)
 	}
+
 	call := LoginOf(client).call(s.Endpoints.Token, form)
-	call.Repeatable, call.Once = false, true // a second use of a code ends its tokens (RFC 6749 §4.1.2)
+	call.Repeatable = false
+	call.Once = true // a second use of a code ends its tokens (RFC 6749 §4.1.2)
 	return s.requestToken(ctx, call)
 }
 

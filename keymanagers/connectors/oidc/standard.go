@@ -60,7 +60,8 @@ func (s *Standard) Refresh(ctx context.Context, client keymanagers.Client, token
 	form.Set("refresh_token", token)
 
 	call := LoginOf(client).call(s.Server.Endpoints.Token, form)
-	call.Repeatable, call.Once = false, true // a second use may end the grant (RFC 9700 §4.14.2)
+	call.Repeatable = false
+	call.Once = true // a second use may end the grant (RFC 9700 §4.14.2)
 	return s.Server.requestToken(ctx, call)
 }
 
@@ -85,6 +86,7 @@ func (s *Standard) Challenges(client keymanagers.Client) (all []keymanagers.Chal
 	if methods[0] == "" {
 		methods = append(methods, "client_secret_post")
 	}
+
 	for _, method := range methods {
 		add := func(endpoint string, form url.Values) {
 			if endpoint == "" {
@@ -96,6 +98,7 @@ func (s *Standard) Challenges(client keymanagers.Client) (all []keymanagers.Chal
 				return s.Server.HTTP.Do(ctx, call, nil)
 			})
 		}
+
 		if method != methods[0] {
 			add(at.Token, url.Values{"grant_type": {"client_credentials"}})
 			if len(client.Scopes) > 0 {

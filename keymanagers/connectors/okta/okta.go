@@ -89,6 +89,7 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	if at == nil {
 		return nil, validation.Errorf("issuer", "it must be https://ORGANISATION.okta.com/oauth2/SERVER; import the authorization server's metadata URL")
 	}
+
 	c := &Connector{Standard: oidc.Standard{
 		Server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints},
 		Login:  oidc.OwnLogin(cfg, "client_id", "client_secret"),
@@ -96,17 +97,20 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	if at[2] != "" && at[2] != "v1" {
 		c.scopes = at[1] + "/api/v1/authorizationServers/" + at[2] + "/scopes"
 	}
+
 	api := cmp.Or(cfg.Endpoints.Register, at[1]+"/oauth2/v1/clients")
 	c.Registration = oidc.Registration{
 		HTTP: cfg.HTTP, URL: api, ClientURLs: func(id string) []string { return []string{api + "/" + url.PathEscape(id)} },
 		Auth: keymanagers.StaticAuth("SSWS " + cfg.Settings.Get("apiKey")), Fields: applicationFields(), Out: adaptRequest,
 		CheckCredentials: c.ProbeConnection, // its older reference has 401 invalid_client for an unknown client
 	}
+
 	c.users = at[1] + "/api/v1/users/"
 	c.usersAuth = c.Auth
 	if c.scopesAuth = c.Auth; cfg.Settings.Get("apiKey") != "" {
 		return c, nil
 	}
+
 	if c.Login.ID == "" || c.Login.Key == nil { // Okta gives its own scopes only for private_key_jwt
 		return nil, validation.Errorf("connection.apiKey", "an API token is needed, or the client_id and private_key of an application of the type API Services")
 	}

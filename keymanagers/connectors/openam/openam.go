@@ -102,12 +102,14 @@ func (c *Connector) sessionCookie(ctx context.Context, staleHeader string) (stri
 	if c.session != "" && c.session != staleHeader {
 		return c.session, nil
 	}
+
 	var server struct {
 		Cookie string `json:"cookieName"`
 	}
 	if err := c.Server.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: c.api + "/serverinfo/*"}, &server); err != nil {
 		return "", err
 	}
+
 	var resp struct {
 		Token string `json:"tokenId"`
 	}
@@ -123,6 +125,7 @@ func (c *Connector) sessionCookie(ctx context.Context, staleHeader string) (stri
 	if server.Cookie == "" || resp.Token == "" {
 		return "", c.Server.HTTP.BadResponse("the administrator's login returned no session; a second factor is not supported here")
 	}
+
 	c.session = server.Cookie + "=" + resp.Token
 	return c.session, nil
 }
@@ -158,8 +161,10 @@ func describe(want keymanagers.Client) agent {
 		prefix + "redirectionURIs": numberedList(want.RedirectURIs), prefix + "scopes": numberedList(want.Scopes),
 	}
 	if want.Name != "" {
-		a[prefix+"clientName"], a[prefix+"description"] = numberedList([]string{want.Name}), numberedList([]string{"Made by Keyraft"})
+		a[prefix+"clientName"] = numberedList([]string{want.Name})
+		a[prefix+"description"] = numberedList([]string{"Made by Keyraft"})
 	}
+
 	for name, member := range members {
 		value := want.Settings.Get(name)
 		if n, err := strconv.ParseInt(value, 10, 64); err == nil {

@@ -97,6 +97,7 @@ func (h *Host) Vendor() keymanagers.Vendor {
 			{Name: pluginField, Label: "Plug-in", Kind: "select", Required: true, Fixed: true, Help: "Named by the operator of the nodes in connector_plugins"},
 		},
 	}
+
 	var abilities []string
 	for _, l := range h.all {
 		v.Connection[0].Values = append(v.Connection[0].Values, l.Name)
@@ -104,8 +105,10 @@ func (h *Host) Vendor() keymanagers.Vendor {
 		v.Application = h.mergeFields(v.Application, l, l.declaration.GetApplication())
 		abilities = append(abilities, l.declaration.GetAbilities()...)
 	}
+
 	if len(h.all) == 1 {
-		v.DisplayName, v.Connection[0].Default = h.all[0].declaration.GetDisplayName(), v.Connection[0].Values
+		v.DisplayName = h.all[0].declaration.GetDisplayName()
+		v.Connection[0].Default = v.Connection[0].Values
 	}
 	v.Prototype = withAbilities(connector{}, abilities)
 	return v

@@ -81,6 +81,7 @@ type process struct {
 func (p *process) acquireService() (sdk.ConnectorClient, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.calls++
 	if p.idle != nil {
 		p.idle.Stop()
@@ -88,6 +89,7 @@ func (p *process) acquireService() (sdk.ConnectorClient, error) {
 	if p.client != nil && !p.client.Exited() {
 		return p.service, nil
 	}
+
 	if wait := time.Until(p.since.Add(p.pause)); p.client != nil && wait > 0 {
 		return nil, fmt.Errorf("it has exited; it is started again in %s", wait.Round(time.Second))
 	}
@@ -95,6 +97,7 @@ func (p *process) acquireService() (sdk.ConnectorClient, error) {
 		p.pause = firstPause
 	}
 	p.since = time.Now()
+
 	cmd := exec.Command(p.Path) // the checksum is checked first
 	cmd.Env = slices.Clone(p.Env)
 	cmd.Dir = filepath.Dir(p.Path)
@@ -105,6 +108,7 @@ func (p *process) acquireService() (sdk.ConnectorClient, error) {
 		SecureConfig: &plugin.SecureConfig{Checksum: p.SHA256, Hash: sha256.New()}, AutoMTLS: true,
 		StartTimeout: startLimit, Logger: hclog.NewNullLogger(),
 	})
+
 	rpc, err := p.client.Client()
 	if err != nil {
 		p.client.Kill()
@@ -169,6 +173,7 @@ func callPlugin[In, Out any](
 		failure.Detail = err.Error()
 		return nil, failure
 	}
+
 	// Use a timer, not a deadline: gRPC would pass a deadline to the plug-in, where it could expire first.
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -177,11 +182,13 @@ func callPlugin[In, Out any](
 	if err == nil {
 		return out, nil
 	}
+
 	if limited.Err() != nil && ctx.Err() == nil {
 		p.stop()
 		failure.Detail = fmt.Sprintf("no answer within %s; it was ended", p.limit)
 		return nil, failure
 	}
+
 	s := status.Convert(err)
 	failure.Detail = keymanagers.SanitizeMessage(s.Message(), secrets)
 	switch s.Code() {

@@ -74,6 +74,7 @@ const undoTime = 10 * time.Second
 func (c *connector7) PutScope(ctx context.Context, name, description string, roles []string) error {
 	c.binding.Lock()
 	defer c.binding.Unlock()
+
 	plan, err := c.planRoles(ctx, name, roles)
 	if err != nil {
 		return err
@@ -86,6 +87,7 @@ func (c *connector7) PutScope(ctx context.Context, name, description string, rol
 	if err != nil {
 		return err
 	}
+
 	ok := slices.Contains(all, name)
 	if ok {
 		err = c.do(ctx, http.MethodPatch, at+"/scopes/"+url.PathEscape(name), scope{DisplayName: name, Description: description}, nil)
@@ -96,6 +98,7 @@ func (c *connector7) PutScope(ctx context.Context, name, description string, rol
 	if err != nil {
 		return err
 	}
+
 	err = c.applyRoles(ctx, plan)
 	if err != nil && !ok {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
@@ -149,6 +152,7 @@ func (c *connector7) planRoles(ctx context.Context, scope string, want []string)
 		missing = append(missing, strings.TrimPrefix(name, "Internal/"))
 	}
 	want = slices.Clone(missing)
+
 	all, err := c.allRoles(ctx)
 	if err != nil {
 		return nil, err
@@ -161,6 +165,7 @@ func (c *connector7) planRoles(ctx context.Context, scope string, want []string)
 		if err := c.do(ctx, http.MethodGet, c.roles+"/"+url.PathEscape(r.ID), nil, &r); err != nil { // the list has no permissions
 			return nil, err
 		}
+
 		missing = slices.DeleteFunc(missing, func(name string) bool { return name == r.DisplayName })
 		has, wanted := slices.Contains(r.Permissions, permission{scope}), slices.Contains(want, r.DisplayName)
 		switch {
@@ -173,6 +178,7 @@ func (c *connector7) planRoles(ctx context.Context, scope string, want []string)
 			lose = append(lose, r)
 		}
 	}
+
 	for _, name := range missing {
 		if !c.makeRoles {
 			return nil, validation.Errorf("roles", "the server has no role %s; create it there, or set connection.enable_roles_creation", name)

@@ -156,8 +156,11 @@ func (c *connector) ProbeConnection(ctx context.Context) error {
 // create registers the client with an ID derived from its name.
 func (c *connector) create(ctx context.Context, want keymanagers.Client, secrets keymanagers.SecretRotator) (keymanagers.Client, error) {
 	client, err := c.EnsureClient(ctx, want, "ext_param_client_id")
-	if err == nil && client.Secret == "" && want.Secret == "" { // an existing client at a server that stores only hashed secrets
+	if err != nil {
+		return client, err
+	}
+	if client.Secret == "" && want.Secret == "" { // an existing client at a server that stores only hashed secrets
 		return secrets.RotateSecret(ctx, client)
 	}
-	return client, err
+	return client, nil
 }
