@@ -39,6 +39,7 @@ hand stays. An administrator's import stops at an API that belongs to a develope
 			if body.Document, err = readAPIDocument(args[0]); err != nil {
 				return err
 			}
+
 			body.Schemes = map[string]*string{}
 			for _, text := range schemes {
 				scheme, scope, hasScope := strings.Cut(text, "=")
@@ -46,14 +47,20 @@ hand stays. An administrator's import stops at an API that belongs to a develope
 					body.Schemes[scheme] = &scope
 				}
 			}
+
 			members := map[string]any{}
-			if err := cmp.Or(convertJSON(body, &members), setAccessFields(cmd, members)); err != nil {
+			if err := convertJSON(body, &members); err != nil {
 				return err
 			}
+			if err := setAccessFields(cmd, members); err != nil {
+				return err
+			}
+
 			answer, err := api.importAPI(cmd.Context(), members)
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
+
 			err = printAPIImport(cmd, out, answer)
 			if !out.json && !*body.DryRun {
 				api.io.warn(suggestConfirmation(answer))
@@ -61,6 +68,7 @@ hand stays. An administrator's import stops at an API that belongs to a develope
 			return err
 		}),
 	}
+
 	addAccessFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&body.Name, "name", "", "name of the API; by default, it is made from the document's title")
@@ -72,6 +80,7 @@ hand stays. An administrator's import stops at an API that belongs to a develope
 	f.StringArrayVar(&schemes, "scheme", nil, `"NAME=SCOPE": accept a token with this scope in place of a security scheme, also in later imports; "NAME=" accepts any token, and "NAME" undoes it; may be repeated (schemes)`)
 	body.Overwrite = f.Bool("overwrite", false, "also replace the operations and settings that were changed by hand")
 	body.DryRun = f.Bool("dry-run", false, "show the differences and change nothing")
+
 	return cmd
 }
 
@@ -84,10 +93,14 @@ func (a *api) importAPI(ctx context.Context, members map[string]any) (json.RawMe
 		answer, err := a.send(ctx, call.WithBody(trial))
 		changes := accessChangesIn(answer)
 		a.io.warn(describeAccess(changes))
-		if err := cmp.Or(err, a.confirmAccess(changes, "")); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if err := a.confirmAccess(changes, ""); err != nil {
 			return nil, err
 		}
 	}
+
 	answer, err := a.send(ctx, call.WithBody(members))
 	if !triesFirst {
 		a.io.warn(describeAccess(accessChangesIn(answer)))
@@ -124,10 +137,12 @@ func printAPIImport(cmd *cobra.Command, out printer, answer json.RawMessage) err
 	if out.json {
 		return out.printJSON(answer)
 	}
+
 	var report admin.APIImportReport
 	if err := json.Unmarshal(answer, &report); err != nil {
 		return fmt.Errorf("read the report: %w", err)
 	}
+
 	var lines []string
 	for _, change := range report.Changes {
 		lines = append(lines, oneLine(formatAPIChange(change)))
@@ -142,6 +157,7 @@ func printAPIImport(cmd *cobra.Command, out printer, answer json.RawMessage) err
 		}
 		lines = append(lines, "note: "+oneLine(text))
 	}
+
 	if report.DryRun {
 		report.Result = "would be " + report.Result
 	}

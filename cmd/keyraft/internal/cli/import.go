@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -58,6 +57,7 @@ is 1 if a row differs or was refused.`,
 			if err := converter.Check(); err != nil {
 				return err
 			}
+
 			api, err := dial(cmd)
 			if err != nil {
 				return err
@@ -67,14 +67,19 @@ is 1 if a row differs or was refused.`,
 				return err
 			}
 			defer end()
+
 			err = converter.Import(cmd.Context(), run, files)
 			report := run.Report()
-			if err != nil && report.Count == nil {
+			if err != nil {
+				if report.Count != nil {
+					_ = printReport(api.out, report, printDetails) // the error that stopped the import matters more
+				}
 				return err
 			}
-			return cmp.Or(err, printReport(api.out, report, printDetails))
+			return printReport(api.out, report, printDetails)
 		},
 	}
+
 	f := cmd.Flags()
 	f.StringVar(&files.Clients, "clients", "", "CSV file with the rows of IDN_OAUTH_CONSUMER_APPS")
 	f.StringVar(&files.Users, "users", "", "CSV file with the rows of UM_USER")
@@ -224,13 +229,17 @@ func (f *migrationFlags) run(cmd *cobra.Command, dial dialer, work func(context.
 		return err
 	}
 	defer end()
+
 	m := importer.NewMigration(base, f.newSecrets)
 	err = work(cmd.Context(), m)
 	report := m.Report()
-	if err != nil && report.Count == nil {
+	if err != nil {
+		if report.Count != nil {
+			_ = printReport(api.out, report, printGaps) // the error that stopped the import matters more
+		}
 		return err
 	}
-	return cmp.Or(err, printReport(api.out, report, printGaps))
+	return printReport(api.out, report, printGaps)
 }
 
 func newImporter(ctx context.Context, a *api, dryRun bool, recreate []string) (_ *importer.Importer, end func(), err error) {

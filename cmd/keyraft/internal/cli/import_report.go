@@ -101,6 +101,7 @@ func printGaps(out printer, rows []*importer.Row) error {
 			names[l] = append(names[l], r.Name)
 		}
 	}
+
 	var items []json.RawMessage
 	for _, l := range order {
 		nameList := strings.Join(names[l][:min(len(names[l]), gapNames)], ", ")
@@ -113,6 +114,7 @@ func printGaps(out printer, rows []*importer.Row) error {
 		}
 		items = append(items, item)
 	}
+
 	columns := []column{
 		{"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil}, {"WHAT CANNOT COME ALONG", "what", nil},
 		{"WHAT TO DO", "fix", nil},

@@ -179,8 +179,7 @@ func (m *Importer) ListAPIs(ctx context.Context) ([]API, error) {
 func (r *Row) RefuseTakeover(context string, existing []API, own []string) {
 	for _, api := range existing {
 		base := api.ExpandedContext()
-		isWider := match.IsBelow(context, base) && !slices.Contains(own, base)
-		if api.Context != "" && (base == context || isWider) {
+		if api.Context != "" && (base == context || match.IsBelow(context, base) && !slices.Contains(own, base)) {
 			r.Refuse(fmt.Sprintf("it would take requests from the API %s at %s", api.Name, cmp.Or(base, "/")),
 				"give one of them another context, or import into another tenant")
 		}
@@ -193,16 +192,19 @@ func (m *Importer) ImportDocument(ctx context.Context, r *Row, document string, 
 	r.path = "/admin/v1/api-imports"
 	r.Body = record{"document": document}
 	r.isNotUnique = true
+
 	var changes []admin.APIChange
 	r.find = func(ctx context.Context) (record, error) {
 		answer, err := m.Send(ctx, admin.ImportAPI(admin.APIImport{Document: document, DryRun: new(true)}))
 		if err != nil {
 			return nil, err
 		}
+
 		var report admin.APIImportReport
 		if err := json.Unmarshal(answer, &report); err != nil {
 			return nil, fmt.Errorf("read the report of %s: %w", r.Name, err)
 		}
+
 		var notes []string
 		for _, note := range report.Notes {
 			notes = append(notes, note.Detail)
@@ -216,6 +218,7 @@ func (m *Importer) ImportDocument(ctx context.Context, r *Row, document string, 
 		}
 		return record{}, nil
 	}
+
 	if err = m.ImportRows(ctx, KindAPI, []*Row{r}); r.Result == ResultDiffers {
 		const fix = "if the export is right, unzip the project and run 'keyraft api import FOLDER'"
 		r.Gaps = nil

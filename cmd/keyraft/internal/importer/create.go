@@ -48,6 +48,7 @@ func (m *Importer) AnnounceFile(path, kind string, read func(*Table, func(*Row))
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return usage.Errorf("%s cannot be read twice, so --recreate needs KIND/NAME, such as user/ann", path)
 	}
+
 	f, err := os.Open(path)
 	if err != nil {
 		return usage.Errorf("%v; name a readable file", err)
@@ -57,6 +58,7 @@ func (m *Importer) AnnounceFile(path, kind string, read func(*Table, func(*Row))
 	if err != nil {
 		return usage.Errorf("%s: %v", path, err)
 	}
+
 	read(t, func(r *Row) {
 		m.AnnounceName(kind, r.Name)
 		for _, role := range r.Roles {
@@ -70,8 +72,8 @@ func (m *Importer) AnnounceFile(path, kind string, read func(*Table, func(*Row))
 }
 
 func (m *Importer) mayRecreate(r *Row) bool {
-	isOnlyReading := slices.Equal(m.kindsOfName[r.Name], []string{r.Kind})
-	return isOnlyReading || slices.Contains(m.Recreate, qualifyName(r.Kind, r.Name)) || slices.Contains(m.Recreate, "*")
+	onlyReading := slices.Equal(m.kindsOfName[r.Name], []string{r.Kind})
+	return onlyReading || slices.Contains(m.Recreate, qualifyName(r.Kind, r.Name)) || slices.Contains(m.Recreate, "*")
 }
 
 // adviseOnDeleted returns the advice for errDeleted.
@@ -94,6 +96,7 @@ func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, err
 	if id == "" && r.Kind == KindUser {
 		id, _ = identity.FoldName(r.Name) // the server refuses an invalid name
 	}
+
 	creation := NewCreation(r.Kind, r.Body)
 	creation.Path = cmp.Or(r.path, creation.Path)
 	// A hash fits into a URL, and keeps people's names out of logs.
@@ -101,13 +104,20 @@ func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, err
 	if r.Kind == KindSubscription { // it is no new subscriber
 		creation.Query.Set("ignore_deprecation", "true")
 	}
+
 	answer, err := m.Send(ctx, creation)
 	if refusal, ok := errors.AsType[*admin.Error](err); !ok || refusal.Problem.Code != "exists" || refusal.Problem.Field != "once" {
 		return answer, err
 	}
-	if existing, errFind := m.findRecord(ctx, r); existing != nil || errFind != nil {
-		return nil, cmp.Or(errFind, err)
+
+	existing, errFind := m.findRecord(ctx, r)
+	if errFind != nil {
+		return nil, errFind
 	}
+	if existing != nil {
+		return nil, err
+	}
+
 	if m.mayRecreate(r) {
 		creation.Query.Del("once")
 		if r.Kind == KindProvider {

@@ -95,6 +95,7 @@ func formatValue(value any) string {
 		text, _ := json.Marshal(value) // a number or a boolean
 		parts = []string{string(text)}
 	}
+
 	// Passwords go first, because a URL that is cut off may no longer be recognized.
 	text := []rune(newGap(strings.Join(parts, " "), "").What)
 	if len(text) > maxLength {

@@ -103,12 +103,14 @@ func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
+
 	pr := m.StartProgress("importing "+kind+"s", info.Size())
 	defer pr.Stop()
 	t, err := ReadTable(pr.WrapReader(f, func() {}))
 	if err != nil {
 		return usage.Errorf("%s: %v", path, err)
 	}
+
 	err = m.sendRows(ctx, pr, func(emit func(*Row) bool) {
 		read(t, func(r *Row) {
 			r.Kind = kind
@@ -120,6 +122,7 @@ func (m *Importer) ImportFile(ctx context.Context, path, kind string, read func(
 	if err == nil && t.Err != nil {
 		return fmt.Errorf("%s: %w", path, t.Err)
 	}
+
 	m.noteColumns(path, t, harmless)
 	return err
 }
@@ -226,6 +229,7 @@ func (m *Importer) send(ctx context.Context, r *Row) error {
 	if err != nil {
 		return err
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r.Result = cmp.Or(r.Result, ResultCreated)
@@ -236,6 +240,7 @@ func (m *Importer) send(ctx context.Context, r *Row) error {
 		m.count[r.Kind] = map[string]int{}
 	}
 	m.count[r.Kind][r.Result]++
+
 	if len(r.Details)+len(r.Gaps) > 0 && r.Result != ResultExists {
 		r.Body = nil // it may hold a secret, and is no longer needed
 		m.rows = append(m.rows, r)
@@ -255,6 +260,7 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 				r.NoteChange("the role %s was left out: here it gives the scope %s; assign it manually where intended", role, scope)
 				continue
 			}
+
 			switch err := m.ensureRole(ctx, role); {
 			case err == nil:
 				kept = append(kept, role)
@@ -266,6 +272,7 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 		}
 		r.Body["roles"] = kept
 	}
+
 	if redirects, _ := r.Body["redirect_uris"].([]string); slices.ContainsFunc(redirects, NeedsAllowedScheme) {
 		err := m.fitClient(ctx, r, true)
 		for _, gap := range r.Gaps {
@@ -278,12 +285,14 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 			return nil
 		}
 	}
+
 	answer, err := m.createOnce(ctx, r)
 	var client admin.ClientWithSecret
 	_ = json.Unmarshal(answer, &client) // other responses report no scopes
 	for _, name := range client.UnknownScopes {
 		r.NoteChange("no token gets the scope %s until you register it with 'keyraft scope create'", name)
 	}
+
 	switch {
 	case admin.StatusOf(err) == http.StatusConflict:
 		return m.compare(ctx, r, err)
@@ -316,14 +325,15 @@ func (m *Importer) AdminScopeOfRole(ctx context.Context, role string) (string, e
 		if err := json.Unmarshal(answer, &found); err != nil {
 			return "", fmt.Errorf("read the scopes: %w", err)
 		}
+
 		m.privilegedRoles = map[string]string{
 			oauth.RoleAdmin: oauth.ScopeAdmin, oauth.RoleAPIDeveloper: oauth.ScopeAPIs, oauth.RoleDeveloper: oauth.ScopeApplications,
 			oauth.RolePartner: oauth.ScopeApplications,
 		}
 		for _, scope := range found.Items {
 			for _, name := range scope.Roles {
-				hasWiderScope := scope.Name == oauth.ScopeApplications && m.privilegedRoles[name] != ""
-				if strings.HasPrefix(scope.Name, oauth.OwnScopes) && !hasWiderScope {
+				widerScope := scope.Name == oauth.ScopeApplications && m.privilegedRoles[name] != ""
+				if strings.HasPrefix(scope.Name, oauth.OwnScopes) && !widerScope {
 					m.privilegedRoles[name] = scope.Name
 				}
 			}
@@ -337,15 +347,15 @@ func (m *Importer) ensureRole(ctx context.Context, name string) error {
 	if _, ok := m.knownRoles.Load(name); ok {
 		return nil
 	}
+
 	body := map[string]any{"name": name, "description": "came with users of another server"}
 	_, err := m.createOnce(ctx, &Row{Kind: KindRole, Name: name, Body: body})
-	if admin.StatusOf(err) == http.StatusConflict {
-		err = nil // the role already exists
+	if err != nil && admin.StatusOf(err) != http.StatusConflict { // a conflict means that the role already exists
+		return err
 	}
-	if err == nil {
-		m.knownRoles.Store(name, true)
-	}
-	return err
+
+	m.knownRoles.Store(name, true)
+	return nil
 }
 
 // compare handles a row whose import failed with a conflict. If no record has the row's name, the row is
@@ -367,6 +377,7 @@ func (m *Importer) findRecord(ctx context.Context, r *Row) (map[string]any, erro
 	if r.find != nil {
 		return r.find(ctx)
 	}
+
 	var lookup admin.Operation
 	switch r.Kind {
 	case KindClient:
@@ -376,8 +387,16 @@ func (m *Importer) findRecord(ctx context.Context, r *Row) (map[string]any, erro
 	default:
 		lookup = admin.Request{Method: http.MethodGet, Path: collectionOf(r.Kind) + "/" + admin.EscapeName(r.Name)}
 	}
+
 	answer, err := m.Send(ctx, lookup)
-	if r.Kind == KindUser && err == nil {
+	if admin.StatusOf(err) == http.StatusNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if r.Kind == KindUser {
 		var page struct{ Items []json.RawMessage }
 		if err := json.Unmarshal(answer, &page); err != nil {
 			return nil, fmt.Errorf("the response is not a list: %w", err)
@@ -387,12 +406,7 @@ func (m *Importer) findRecord(ctx context.Context, r *Row) (map[string]any, erro
 		}
 		answer = page.Items[0]
 	}
-	if admin.StatusOf(err) == http.StatusNotFound {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
+
 	existing := map[string]any{}
 	if err := json.Unmarshal(answer, &existing); err != nil {
 		return nil, fmt.Errorf("decode the response for %s: %w", r.Name, err)

@@ -159,6 +159,7 @@ func (p place) decode(text json.RawMessage, into reflect.Value) error {
 	if string(text) == "null" {
 		return nil
 	}
+
 	switch into.Kind() {
 	case reflect.Pointer:
 		into.Set(reflect.New(into.Type().Elem()))
@@ -221,9 +222,11 @@ func (p place) decodeObject(text json.RawMessage, into reflect.Value) error {
 		p.prefix = ""
 		into.FieldByName("Rest").Set(reflect.ValueOf(p.rest))
 	}
+
 	if record, ok := into.Addr().Interface().(interface{ SetDefaults() }); ok {
 		record.SetDefaults()
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		found, err := p.decodeMember(name, members[name].value, into)
 		switch {

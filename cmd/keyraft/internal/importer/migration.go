@@ -146,6 +146,7 @@ func (m *Importer) storeRow(ctx context.Context, r *Row) error {
 	if r.Kind == KindClient && (err == nil || isRowError(err)) { // the preview explains an ID that no path can hold
 		err = m.fitClient(ctx, r, existing != nil)
 	}
+
 	if wouldRepeat := existing != nil && r.isNotUnique; err == nil && r.Result == "" && !wouldRepeat {
 		var answer json.RawMessage
 		answer, err = m.createOnce(ctx, r) // even if it exists, so that the server remembers it
@@ -153,11 +154,13 @@ func (m *Importer) storeRow(ctx context.Context, r *Row) error {
 		_ = json.Unmarshal(answer, &created) // most kinds have no ID
 		r.ID = created.ID
 	}
+
 	if isRowError(err) { // it may exist by now, since the answer to a first attempt may have been lost
 		if existing, _ = m.findRecord(ctx, r); existing != nil {
 			err = nil
 		}
 	}
+
 	switch {
 	case errors.Is(err, errDeleted):
 		r.Refuse(err.Error(), m.adviseOnDeleted(r))
@@ -181,11 +184,13 @@ func (m *Migration) AdoptLifetimes(ctx context.Context, name string, wanted map[
 		m.NoteServerGap(name, fmt.Sprintf("the %s of %d seconds, because %s", setting, wanted[setting], why),
 			fmt.Sprintf("run 'keyraft tenant set TENANT %s=%d' if you want it", setting, wanted[setting]))
 	}
+
 	actual, err := m.fillInLifetimes(ctx, wanted)
-	isDenied := slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, admin.StatusOf(err))
-	if err != nil && !isDenied && !isRowError(err) {
+	denied := slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, admin.StatusOf(err))
+	if err != nil && !denied && !isRowError(err) {
 		return nil, err
 	}
+
 	for _, setting := range slices.Sorted(maps.Keys(wanted)) {
 		if err != nil {
 			noteGap(setting, "the tenant's settings cannot be changed: "+err.Error())

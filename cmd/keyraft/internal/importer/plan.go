@@ -35,11 +35,11 @@ func (w Window) scale(seconds int64) Window {
 func (w Window) fit(burst int64) Window {
 	perMinute, perHour := w.scale(Minute), w.scale(Hour)
 	fitsHour := w.Seconds > Minute && perHour.Calls > 0 && perHour.Calls <= maxRate
-	isNearer := float64(perMinute.Calls)*float64(perHour.Calls) < float64(burst)*float64(burst)
+	hourIsNearer := float64(perMinute.Calls)*float64(perHour.Calls) < float64(burst)*float64(burst)
 	switch {
 	case w.Seconds < Minute && w.Calls%w.Seconds == 0, w.Seconds < Day && perMinute.Calls > maxRate:
 		return Window{min(w.scale(Second).Calls, maxRate), Second}
-	case w.Seconds < Day && fitsHour && isNearer:
+	case w.Seconds < Day && fitsHour && hourIsNearer:
 		return perHour
 	case w.Seconds < Day && perMinute.Calls > 0:
 		return perMinute

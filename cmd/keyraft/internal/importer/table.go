@@ -45,6 +45,7 @@ func ReadTable(r io.Reader) (*Table, error) {
 	if bom, _ := head.Peek(3); bytes.Equal(bom, []byte("\ufeff")) {
 		_, _ = head.Discard(3) // it was peeked
 	}
+
 	first, _ := head.Peek(head.Size())
 	first, _, _ = bytes.Cut(first, []byte("\n"))
 	t := &Table{source: source, columns: map[string]int{}, members: Members{}}
@@ -54,12 +55,14 @@ func ReadTable(r io.Reader) (*Table, error) {
 		t.csv = csv.NewReader(head)
 		t.csv.ReuseRecord = true
 	}
+
 	if !t.Next() || t.RowErr != nil {
 		return nil, errors.Join(errors.New("the first row must contain the names of the columns"), t.Err, t.RowErr)
 	}
 	if len(t.row) > MaxColumns {
 		return nil, fmt.Errorf("it has more than %d columns", MaxColumns)
 	}
+
 	for i, name := range t.row {
 		name = strings.ToUpper(strings.TrimSpace(name))
 		t.columns[name] = i
@@ -84,13 +87,16 @@ func (t *Table) Next() bool {
 	if t.stopped {
 		return false
 	}
+
 	t.source.left = MaxRowBytes
-	var parseErr *csv.ParseError
-	if t.RowErr = nil; t.tabs != nil {
+	t.RowErr = nil
+	if t.tabs != nil {
 		t.row, t.Err = t.readTabRow()
 	} else {
 		t.row, t.Err = t.csv.Read()
 	}
+
+	var parseErr *csv.ParseError
 	switch {
 	case errors.Is(t.Err, io.EOF):
 		t.Err = nil
@@ -103,6 +109,7 @@ func (t *Table) Next() bool {
 	case t.Err != nil:
 		return false
 	}
+
 	if t.csv != nil {
 		t.Line, _ = t.csv.FieldPos(0)
 	}

@@ -67,7 +67,9 @@ func Parse(text []byte, options routes.Options) (*routes.Gateway, error) {
 
 	f.unwrapLists(root)
 	f.checkForADC(root)
-	f.upstreams, f.services, f.configs = f.index(root, "upstreams"), f.index(root, "services"), f.index(root, "plugin_configs")
+	f.upstreams = f.index(root, "upstreams")
+	f.services = f.index(root, "services")
+	f.configs = f.index(root, "plugin_configs")
 	f.readGlobalRules(root)
 	f.readCertificates(root)
 	f.readConsumers(root)
@@ -138,26 +140,34 @@ func (f *file) readConsumers(root importer.Members) {
 		if c.Name == "" || byName[c.Name] != nil {
 			f.Fail("each consumer needs a username of its own")
 		}
+
 		f.readCredentials(c, m)
 		for _, credential := range f.Objects(m, "credentials") {
 			f.addCredential(c, credential.Text("type"), f.Object(credential, "config"))
 		}
+
 		m.Text("group_id")
 		group.Text("consumers") // ADC nests them
 		c.problem = cmp.Or(routes.ListUnread(m, "its member", bookkeeping), routes.ListUnread(group, "its group's member", bookkeeping))
-		byName[c.Name], f.consumers, f.Consumers = c, append(f.consumers, c), append(f.Consumers, c.Consumer)
+
+		byName[c.Name] = c
+		f.consumers = append(f.consumers, c)
+		f.Consumers = append(f.Consumers, c.Consumer)
 	}
+
 	all := f.Objects(root, "consumers")
 	for _, m := range all {
 		if !strings.Contains(m.Text("id"), "/credentials/") {
 			add(m, f.find(groups, m, "group_id"))
 		}
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(groups)) {
 		for _, m := range f.Objects(groups[id], "consumers") {
 			add(m, groups[id])
 		}
 	}
+
 	for _, m := range all {
 		if name, _, isCredential := strings.Cut(m.Text("id"), "/credentials/"); isCredential && byName[name] != nil {
 			f.readCredentials(byName[name], m)
@@ -274,8 +284,8 @@ var (
 func (f *file) addRoute(r routes.Route, uri string) {
 	path := catchAll.ReplaceAllString(uri, "$1")
 	template := parameter.ReplaceAllLiteralString(path, "/"+routes.AnySegment)
-	hasPartialParameter := strings.Count(template+"/", routes.AnySegment+"/") != strings.Count(template, routes.AnySegment)
-	if strings.ContainsAny(template, ":*") || hasPartialParameter {
+	partialParameter := strings.Count(template+"/", routes.AnySegment+"/") != strings.Count(template, routes.AnySegment)
+	if strings.ContainsAny(template, ":*") || partialParameter {
 		r.SetPattern(uri[:max(strings.IndexAny(uri, ":*"+routes.AnySegment), 0)])
 	} else {
 		r.SetTemplate(template, path == uri)

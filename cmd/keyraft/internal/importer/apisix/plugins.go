@@ -264,12 +264,13 @@ func admit(r *routes.Route, c *consumer, running []*plugin, facts map[string]str
 		if p.subject == "" {
 			continue
 		}
+
 		value := facts[p.subject]
-		isAllowed := slices.Contains(p.allow, value)
-		if isDenied := value == "" || slices.Contains(p.deny, value); isDenied || len(p.allow) > 0 && !isAllowed {
+		allowed := slices.Contains(p.allow, value)
+		if value == "" || slices.Contains(p.deny, value) || len(p.allow) > 0 && !allowed {
 			return
 		}
-		if methods, isListed := p.methods[value]; isListed && !isAllowed {
+		if methods, listed := p.methods[value]; listed && !allowed {
 			grant.Methods = slices.DeleteFunc(slices.Clone(methods), func(method string) bool {
 				return grant.Methods != nil && !slices.Contains(grant.Methods, method)
 			})

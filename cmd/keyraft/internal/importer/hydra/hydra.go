@@ -109,6 +109,7 @@ func parseClients(text []byte) (*Export, error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("it is not JSON: %w", err)
 		}
+
 		items := []json.RawMessage{value}
 		var page importer.Members
 		if json.Unmarshal(value, &page) != nil {
@@ -119,6 +120,7 @@ func parseClients(text []byte) (*Export, error) {
 			items = importer.Read[[]json.RawMessage](page, "items")
 			h.gaps = append(h.gaps, page.ListGaps("a page's member", importer.Harmless{"next_page_token"})...)
 		}
+
 		for _, item := range items {
 			var client hydraClient
 			if json.Unmarshal(item, &client) != nil || client.getText("client_id") == "" {
@@ -127,6 +129,7 @@ func parseClients(text []byte) (*Export, error) {
 			h.clients = append(h.clients, client)
 		}
 	}
+
 	if len(h.clients) == 0 {
 		return nil, errors.New("it contains no clients")
 	}
@@ -166,6 +169,7 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 	if err != nil {
 		return err
 	}
+
 	m.NoteServerGaps("Hydra", h.gaps)
 	if h.partial {
 		m.NoteServerGap("Hydra", "the file ends with a page that is not the last", "export the other pages with --page-token, and import them too")
@@ -178,6 +182,7 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 	m.NoteServerGap("Hydra", "tokens, consents, signing keys and older, rotated secrets", "clients get new tokens with their newest secret; let gateways accept both servers meanwhile")
 	m.NoteServerGap("Hydra", "the global lifespans and token strategy, which are not in the export", "compare them with the tenant's settings")
 	m.NoteServerGap("Hydra", "an empty scope: a request that names none gets all scopes of its client", "let applications name their scopes, or set their default_scopes")
+
 	var rows []*importer.Row
 	forUsers := false
 	for _, c := range h.clients {
@@ -192,6 +197,7 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 		m.NoteServerGap("Hydra", "users are not in Hydra, but behind your login application", "create the users, or connect their directory or identity provider")
 		m.NoteServerGap("Hydra", "the rules of your consent application: here every user may get a scope that requires no role", "restrict scopes with 'keyraft scope update NAME --role ROLE' before users sign in")
 	}
+
 	newScopes := listNewScopes(rows, scopes)
 	for _, r := range newScopes {
 		m.AnnounceName(importer.KindScope, r.Name)
@@ -235,6 +241,7 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	r.Body = map[string]any{
 		"client_id": r.Name, "enabled": true, "token_endpoint_auth_method": method, "skip_consent": c.IsOn("skip_consent"),
 	}
+
 	textFields := []string{
 		"client_name", "client_uri", "logo_uri", "policy_uri", "tos_uri", "jwks_uri", "sector_identifier_uri",
 		"frontchannel_logout_uri", "backchannel_logout_uri",
@@ -248,6 +255,7 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	for _, channel := range []string{"frontchannel_logout_", "backchannel_logout_"} {
 		r.Body[channel+"session_required"] = c.IsOn(channel+"session_required") && c.getText(channel+"uri") != ""
 	}
+
 	for _, field := range []string{"userinfo_signed_response_alg", "request_object_signing_alg"} {
 		if alg := c.getText(field); alg != "" && alg != "none" {
 			r.Body[field] = alg
@@ -259,12 +267,14 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 		// Hydra takes no request objects from a client without keys. Its command line still sets the algorithm.
 		r.DropRequestObjects()
 	}
+
 	if c.getText("subject_type") == "pairwise" {
 		r.NotePairwise()
 	}
 	if metadata := importer.Read[any](c.Members, "metadata"); c.getText("owner") != "" || !importer.SameValue(metadata, nil) {
 		r.NoteGap("its owner and metadata are left out", "keep them elsewhere if you need them")
 	}
+
 	r.SetTexts(map[string]string{"access_token_format": c.getText("access_token_strategy")})
 	if c.getText("access_token_strategy") == "jwt" { // as at Hydra, so that the APIs' libraries need no change
 		r.Body["access_token_signed_response_alg"] = "RS256"
@@ -272,12 +282,14 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	r.Body["resources"] = c.getList("audience")
 	c.noteLostSettings(r)
 	r.Body["allowed_origins"] = r.KeepOrigins(c.getList("allowed_cors_origins"))
+
 	grants := convertGrants(r, c.getList("grant_types"), method)
 	r.Body["grant_types"] = grants
 	r.Body["scope"] = convertScope(r, c.getText("scope"), scopes)
 	if slices.Contains(grants, string(oauth.GrantRefreshToken)) && slices.Contains(strings.Fields(c.getText("scope")), "offline") {
 		r.NoteGap("the scope offline is called offline_access here", "let the application ask for offline_access")
 	}
+
 	r.SetLifetime("access_token_lifetime", c.getLifespan("access", "client_credentials"), importer.MaxAccessLifetime)
 	r.SetLifetime("user_access_token_lifetime", c.getLifespan("access", userGrants...), importer.MaxAccessLifetime)
 	r.SetLifetime("id_token_lifetime", c.getLifespan("id", userGrants...), importer.MaxAccessLifetime)
@@ -285,6 +297,7 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	if slices.ContainsFunc(userGrants, func(g string) bool { return c.getDuration("refresh", g) < 0 }) {
 		r.NoteGap("refresh tokens that never expire", "set the client's refresh_token_lifetime, and let the application handle their end")
 	}
+
 	switch oauth.AuthMethod(method) {
 	case oauth.AuthSecretBasic, oauth.AuthSecretPost:
 		h.convertSecret(m, r, c.getText("client_secret"))
@@ -298,6 +311,7 @@ func (h *Export) convertClient(m *importer.Migration, c hydraClient, scopes map[
 	default:
 		r.Refuse(fmt.Sprintf("it authenticates with %.64q", method), "register it by hand")
 	}
+
 	r.AccountFor(c.Members, "the member", harmlessMembers)
 	return r
 }
@@ -331,11 +345,11 @@ var keyLength = regexp.MustCompile(`^(\$pbkdf2-\w+\$i=\d+),l=\d+\$`)
 // creation has. The database's hash wins, because the secret may have changed since.
 func (h *Export) convertSecret(m *importer.Migration, r *importer.Row, secret string) {
 	hash := h.hashes[r.Name]
-	isHash := strings.HasPrefix(secret, "$2") || strings.HasPrefix(secret, "$pbkdf2-") || strings.HasPrefix(secret, "$argon2")
-	if hash == "" && isHash {
+	if hash == "" && (strings.HasPrefix(secret, "$2") || strings.HasPrefix(secret, "$pbkdf2-") || strings.HasPrefix(secret, "$argon2")) {
 		hash = secret // whoever has seen a hash must not get a secret from it
 	}
 	hash = keyLength.ReplaceAllString(hash, "${1}$$")
+
 	switch err := seal.CheckSecretHash(hash); {
 	case hash == "" && secret == "":
 		m.DropSecret(r, "the export does not contain its secret", "pass the hashes from Hydra's database with --secrets")

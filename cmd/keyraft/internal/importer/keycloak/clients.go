@@ -69,10 +69,12 @@ func (k *converter) convertClient(c *realmClient) *importer.Row {
 	default:
 		r.Refuse(fmt.Sprintf("it uses the protocol %.32s", c.Protocol), "keep it at Keycloak, or change it to OpenID Connect")
 	}
+
 	r.SetTexts(map[string]string{
 		"client_name": cleanDescription(c.Name), "client_uri": c.resolveURL(c.BaseURL),
 		"logo_uri": c.Attributes.Text("logoUri"), "policy_uri": c.Attributes.Text("policyUri"), "tos_uri": c.Attributes.Text("tosUri"),
 	})
+
 	if c.hasOwnFlow() || c.Attributes.Text("minimum.acr.value") != "" || c.Attributes.Text("default.acr.values") != "" {
 		r.Body["enabled"] = false
 		r.NoteGap("its own login flow or ACR values, so it is disabled", "restrict it with scopes, or let it check acr, then enable it")
@@ -83,24 +85,29 @@ func (k *converter) convertClient(c *realmClient) *importer.Row {
 	if c.AuthorizationServicesEnabled {
 		r.NoteGap("its authorization services (UMA)", "protect the API with scopes and roles: 'keyraft api create'")
 	}
+
 	c.noteLostSettings(r)
 	k.convertAuthentication(r, c)
 	k.convertAlgorithms(r, c)
+
 	grants := k.convertGrants(r, c)
 	forUsers := slices.ContainsFunc(grants, func(g string) bool { return g != string(oauth.GrantClientCredentials) })
 	if slices.Contains(grants, string(oauth.GrantAuthorizationCode)) {
 		convertAddresses(r, c)
 	}
+
 	forItself := slices.Contains(grants, string(oauth.GrantClientCredentials))
 	scopes := k.convertClientScopes(r, c, forItself, forUsers)
 	if len(grants) > 0 {
 		(&mapping{converter: k, row: r, client: c, allowed: scopes, forItself: forItself, forUsers: forUsers}).convert()
 	}
 	k.convertLifetimes(r, c, forUsers)
+
 	origins := slices.DeleteFunc(slices.Clone(c.WebOrigins), func(o string) bool { return o == "+" || o == "" })
 	r.Body["allowed_origins"] = r.KeepOrigins(origins)
 	r.Body["grant_types"] = grants
 	r.Body["scope"] = strings.Join(scopes, " ")
+
 	r.AccountFor(k.serviceAccountOf(c).Rest, "its service account's member", harmlessInUser)
 	r.AccountFor(c.Rest, "the member", harmlessInClient)
 	r.AccountFor(c.Attributes, "the attribute", harmlessClientAttributes)
@@ -131,6 +138,7 @@ func (k *converter) convertAuthentication(r *importer.Row, c *realmClient) {
 	case c.isOn("use.jwks.string") && json.Valid([]byte(c.Attributes.Text("jwks.string"))):
 		r.Body["jwks"] = json.RawMessage(c.Attributes.Text("jwks.string"))
 	}
+
 	switch kind := cmp.Or(c.ClientAuthenticatorType, "client-secret"); {
 	case c.PublicClient:
 		r.Body[method] = string(oauth.AuthNone)
@@ -213,6 +221,7 @@ func (k *converter) convertGrants(r *importer.Row, c *realmClient) []string {
 	if c.BearerOnly { // an API; Keycloak ignores its flows
 		return grants
 	}
+
 	if *c.StandardFlowEnabled {
 		grants = append(grants, string(oauth.GrantAuthorizationCode))
 	}
@@ -226,6 +235,7 @@ func (k *converter) convertGrants(r *importer.Row, c *realmClient) []string {
 	if len(grants) > 0 && c.Attributes.Text("use.refresh.tokens") != "false" {
 		grants = append(grants, string(oauth.GrantRefreshToken))
 	}
+
 	switch account := k.serviceAccountOf(c); {
 	case !c.ServiceAccountsEnabled || c.PublicClient:
 	case !account.Enabled:
@@ -241,6 +251,7 @@ func (k *converter) convertGrants(r *importer.Row, c *realmClient) []string {
 		}
 		k.convertServiceAccount(r, account)
 	}
+
 	if c.ImplicitFlowEnabled {
 		r.NoteImplicit()
 	}
@@ -360,6 +371,7 @@ func (k *converter) convertClientScopes(r *importer.Row, c *realmClient, forItse
 			}
 		}
 	}
+
 	r.Body["default_scopes"] = importer.SortedSet(defaults)
 	return importer.SortedSet(scopes)
 }
@@ -388,6 +400,7 @@ func (k *converter) convertLifetimes(r *importer.Row, c *realmClient, forUsers b
 	limit := func(attribute string, forClients, forUser int64) int64 {
 		return shortest(cmp.Or(c.getSeconds(attribute), forClients), forUser)
 	}
+
 	idle := limit("client.session.idle.timeout", realm.ClientSessionIdleTimeout, realm.SSOSessionIdleTimeout)
 	total := limit("client.session.max.lifespan", realm.ClientSessionMaxLifespan, realm.SSOSessionMaxLifespan)
 	offlineIdle := limit("client.offline.session.idle.timeout", realm.ClientOfflineSessionIdleTimeout, realm.OfflineSessionIdleTimeout)
@@ -395,6 +408,7 @@ func (k *converter) convertLifetimes(r *importer.Row, c *realmClient, forUsers b
 	if realm.OfflineSessionMaxLifespanEnabled {
 		offlineTotal = limit("client.offline.session.max.lifespan", realm.ClientOfflineSessionMaxLifespan, realm.OfflineSessionMaxLifespan)
 	}
+
 	access := limit("access.token.lifespan", realm.AccessTokenLifespan, total)
 	if c.Attributes.Text("access.token.lifespan") == "-1" {
 		access = total
@@ -403,6 +417,7 @@ func (k *converter) convertLifetimes(r *importer.Row, c *realmClient, forUsers b
 	if !forUsers {
 		return
 	}
+
 	access = shortest(access, offlineTotal)
 	r.SetLifetime("user_access_token_lifetime", access, importer.MaxAccessLifetime)
 	r.SetLifetime("id_token_lifetime", access, importer.MaxAccessLifetime)
@@ -410,10 +425,12 @@ func (k *converter) convertLifetimes(r *importer.Row, c *realmClient, forUsers b
 	r.SetLifetime("refresh_token_lifetime", total, importer.MaxRefreshLifetime)
 	r.SetLifetime("offline_token_idle_lifetime", offlineIdle, importer.MaxRefreshLifetime)
 	r.SetLifetime("offline_token_lifetime", offlineTotal, importer.MaxRefreshLifetime)
+
 	if k.sessionLifetime == 0 || k.sessionLifetime > realm.SSOSessionMaxLifespan { // a login must count no longer than it did
 		r.SetLifetime("default_max_age", realm.SSOSessionMaxLifespan, state.MaxSessionLifetime)
 	}
 	if realm.RevokeRefreshToken {
-		r.Body["refresh_token_rotation"], r.Body["refresh_grace"] = true, 0
+		r.Body["refresh_token_rotation"] = true
+		r.Body["refresh_grace"] = 0
 	}
 }

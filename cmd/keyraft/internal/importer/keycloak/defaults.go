@@ -51,13 +51,16 @@ func (r *Realm) upgrade() {
 		*lifetime.field = cmp.Or(shortest(*lifetime.field, seconds), lifetime.standard)
 	}
 	r.OfflineSessionMaxLifespanEnabled = r.Attributes.IsOn("offlineSessionMaxLifespanEnabled") || r.OfflineSessionMaxLifespanEnabled
+
 	for i := range r.OAuthClients {
-		r.OAuthClients[i].ConsentRequired, r.OAuthClients[i].FullScopeAllowed = true, new(false)
+		r.OAuthClients[i].ConsentRequired = true
+		r.OAuthClients[i].FullScopeAllowed = new(false)
 	}
 	for _, c := range slices.Concat(r.Applications, r.OAuthClients) {
 		c.ClientID = cmp.Or(c.Name, c.ClientID)
 		r.Clients = append(r.Clients, c)
 	}
+
 	for i := range r.Clients {
 		c := &r.Clients[i]
 		// Authorization services turn the service account on, but then it gets no role for them.
@@ -68,6 +71,7 @@ func (r *Realm) upgrade() {
 		c.DirectAccessGrantsEnabled = cmp.Or(c.DirectAccessGrantsEnabled, &directOnly)
 		c.FullScopeAllowed = cmp.Or(c.FullScopeAllowed, new(!c.ConsentRequired))
 	}
+
 	r.Roles.Client = preferNewer(r.Roles.Client, r.Roles.Application, r.Rest, "roles.application")
 	r.ClientScopeMappings = preferNewer(r.ClientScopeMappings, r.ApplicationScopeMappings, r.Rest, "applicationScopeMappings")
 	for i, path := range r.DefaultGroups {
@@ -130,12 +134,14 @@ func (r *Realm) addBuiltins() {
 	if r.DefaultDefaultClientScopes == nil && r.DefaultOptionalClientScopes == nil {
 		r.DefaultOptionalClientScopes = slices.DeleteFunc([]string{"profile", "email", "address", "phone"}, isDefined)
 	}
+
 	if r.findScope(offlineAccess) == nil {
 		r.ClientScopes = append(r.ClientScopes, realmScope{Name: offlineAccess, Protocol: openIDConnect})
 		r.DefaultOptionalClientScopes = append(r.DefaultOptionalClientScopes, offlineAccess)
 	}
 	// Keycloak asks for the role before it issues an offline token, with or without this mapping.
 	r.ScopeMappings = append(r.ScopeMappings, realmScopeMapping{ClientScope: offlineAccess, Roles: []string{offlineAccess}})
+
 	for i := range r.Clients {
 		if c := &r.Clients[i]; c.DefaultClientScopes == nil && c.OptionalClientScopes == nil {
 			c.DefaultClientScopes = r.DefaultDefaultClientScopes
@@ -154,6 +160,7 @@ func (r *Realm) addBuiltinRoles() {
 		r.Roles.Realm = append(r.Roles.Realm, realmRole{Name: name})
 		return len(r.Roles.Realm) - 1, true
 	}
+
 	if _, isNew := define(offlineAccess); isNew {
 		r.DefaultRoles = append(r.DefaultRoles, offlineAccess)
 	}
@@ -162,6 +169,7 @@ func (r *Realm) addBuiltinRoles() {
 	if _, isNew := define(uma); isNew && !slices.ContainsFunc(r.Users, func(u realmUser) bool { return slices.Contains(u.RealmRoles, uma) }) {
 		r.DefaultRoles = append(r.DefaultRoles, uma)
 	}
+
 	r.DefaultRole.Name = cmp.Or(r.DefaultRole.Name, r.chooseDefaultRole())
 	i, _ := define(r.DefaultRole.Name)
 	defaults := &r.Roles.Realm[i].Composites
@@ -169,6 +177,7 @@ func (r *Realm) addBuiltinRoles() {
 	for _, c := range r.Clients {
 		defaults.Client = appendAt(defaults.Client, c.ClientID, c.DefaultRoles...)
 	}
+
 	if !slices.ContainsFunc(r.Clients, func(c realmClient) bool { return c.ClientID == "account" }) {
 		defaults.Client = appendAt(defaults.Client, "account", "view-profile", "manage-account")
 		manager := realmRole{Name: "manage-account"}
@@ -209,6 +218,7 @@ func builtinScopes() []realmScope {
 		}
 		return m
 	}
+
 	const inID, list, boolean = "id.token.claim=true", "multivalued=true", "jsonType.label=boolean"
 	attribute := func(claim, name string, settings ...string) realmMapper {
 		return mapper(attributeMapper, claim, append(settings, inID, "user.attribute="+name)...)
@@ -218,6 +228,7 @@ func builtinScopes() []realmScope {
 		s.Attributes.Set("include.in.token.scope", strconv.FormatBool(isShown))
 		return s
 	}
+
 	profile := []realmMapper{
 		mapper(nameMapper, "name", inID), attribute("preferred_username", "username"), attribute("given_name", "firstName"),
 		attribute("family_name", "lastName"), attribute("middle_name", "middleName"),
@@ -225,6 +236,7 @@ func builtinScopes() []realmScope {
 	for _, name := range []string{"nickname", "profile", "picture", "website", "gender", "birthdate", "zoneinfo", "locale"} {
 		profile = append(profile, attribute(name, name))
 	}
+
 	return []realmScope{
 		scope("profile", true, profile...),
 		scope("email", true, attribute("email", "email"),

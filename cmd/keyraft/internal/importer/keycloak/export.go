@@ -175,6 +175,7 @@ func readRealmWithUsers(path, name string) (*Realm, error) {
 				others = append(others, entry.Name())
 			}
 		}
+
 		if len(names) == 0 && len(others) == 1 { // such as realm-export.json
 			return readRealmFile(filepath.Join(path, others[0]), name)
 		}
@@ -185,10 +186,12 @@ func readRealmWithUsers(path, name string) (*Realm, error) {
 		folder = path
 		path = filepath.Join(folder, names[i]+"-realm.json")
 	}
+
 	realm, err := readRealmFile(path, name)
 	if err != nil || filepath.Base(path) != realm.Realm+"-realm.json" {
 		return realm, err
 	}
+
 	entries, err := os.ReadDir(folder)
 	if err != nil {
 		return nil, usage.Errorf("%v; the users files are expected there", err)

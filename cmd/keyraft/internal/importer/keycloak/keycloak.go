@@ -90,6 +90,7 @@ func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
 		return err
 	}
 	k.announceNames(roles)
+
 	if k.tenantGroups, err = m.ListRecords(ctx, importer.KindGroup); err != nil {
 		return err
 	}
@@ -97,6 +98,7 @@ func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
 		importer.KindRole: func() []*importer.Row { return roles }, importer.KindGroup: k.convertGroups, importer.KindScope: k.convertScopes,
 		importer.KindProvider: k.convertProviders, importer.KindClient: k.convertClients, importer.KindUser: k.convertUsers,
 	}
+
 	lifetimes, err := m.AdoptLifetimes(ctx, r.Realm, map[string]int64{
 		"session_lifetime":      min(r.SSOSessionMaxLifespan, state.MaxSessionLifetime),
 		"session_idle_lifetime": min(r.SSOSessionIdleTimeout, state.MaxSessionLifetime),
@@ -105,6 +107,7 @@ func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
 		return err
 	}
 	k.sessionLifetime = lifetimes["session_lifetime"]
+
 	for _, kind := range importer.Kinds() {
 		if steps[kind] == nil {
 			continue
@@ -141,7 +144,7 @@ func (k *converter) announceNames(roles []*importer.Row) {
 // checkRealm reports the realm's settings that stay behind.
 func (k *converter) checkRealm() {
 	realm := k.realm
-	hasDefaultAction := slices.Contains(realm.RequiredActions, struct{ Enabled, DefaultAction bool }{true, true})
+	defaultAction := slices.Contains(realm.RequiredActions, struct{ Enabled, DefaultAction bool }{true, true})
 	for _, gap := range []struct {
 		applies   bool
 		what, fix string
@@ -156,7 +159,7 @@ func (k *converter) checkRealm() {
 		{!realm.RevokeRefreshToken, "reusable refresh tokens: here each use replaces the token", "let applications store the new token, or turn refresh_token_rotation off"},
 		{!realm.OfflineSessionMaxLifespanEnabled, "offline tokens without a maximum lifetime: here they end after a year", "raise a client's offline_token_lifetime if that is too short"},
 		{realm.BruteForceProtected, "the settings of brute force detection", "set lockout_failures, lockout_window and lockout_time with 'keyraft tenant set'"},
-		{hasDefaultAction, "the required actions for new users", "set must_change_password or second_factor when you create a user"},
+		{defaultAction, "the required actions for new users", "set must_change_password or second_factor when you create a user"},
 		{true, "the mappers of client scopes become claim rules of the clients that have the scope now", "give a new client claim_rules, or the token profile keycloak"},
 		{true, "empty claims: a token leaves out an empty text, list or object", "let applications accept a missing claim"},
 		{true, "themes", "set the tenant's branding"},
@@ -173,6 +176,7 @@ func (k *converter) checkRealm() {
 			k.NoteServerGap(realm.Realm, gap.what, gap.fix)
 		}
 	}
+
 	for _, kind := range slices.Sorted(maps.Keys(realm.Components)) {
 		for _, component := range realm.Components[kind] {
 			switch kind[strings.LastIndex(kind, ".")+1:] {
@@ -185,6 +189,7 @@ func (k *converter) checkRealm() {
 			}
 		}
 	}
+
 	k.checkFlow(realm.BrowserFlow, true, map[string]bool{})
 	k.checkFlow(realm.DirectGrantFlow, true, map[string]bool{})
 	k.NoteServerGaps(realm.Realm, realm.Rest.ListGaps("the member", harmlessInRealm))
@@ -313,12 +318,14 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 		scope, err := k.AdminScopeOfRole(ctx, name)
 		return scope != "" || exists && !strings.HasSuffix(role.Description, mark), err
 	}
+
 	for _, ref := range slices.SortedFunc(maps.Keys(k.definitions), func(x, y roleRef) int {
 		return cmp.Or(strings.Compare(x.client, y.client), strings.Compare(x.name, y.name))
 	}) {
 		if k.isAdminClient(ref.client) || k.isBuiltinRole(ref) && !k.held[ref] {
 			continue
 		}
+
 		r := &importer.Row{Name: ref.name}
 		if ref.client != "" {
 			r.Name = ref.client + "/" + ref.name
@@ -327,19 +334,23 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 		if ref.client == "" && strings.Contains(ref.name, "/") {
 			inTokens = "/" + ref.name
 		}
+
 		taken, err := isTaken(r.Name)
-		if err == nil && taken {
-			r.NoteGap(fmt.Sprintf("the name %.100s, because a role of this name has its own rights here", r.Name), "use the new name when you assign it; tokens keep the old one")
-			k.hasSameRoleNames = k.hasSameRoleNames || r.Name != "admin" // administrators can give themselves any role anyway
-			r.Name = k.realm.Realm + "/" + r.Name
-			taken, err = isTaken(r.Name)
-		}
 		if err != nil {
 			return nil, err
 		}
 		if taken {
+			r.NoteGap(fmt.Sprintf("the name %.100s, because a role of this name has its own rights here", r.Name), "use the new name when you assign it; tokens keep the old one")
+			k.hasSameRoleNames = k.hasSameRoleNames || r.Name != "admin" // administrators can give themselves any role anyway
+			r.Name = k.realm.Realm + "/" + r.Name
+			if taken, err = isTaken(r.Name); err != nil {
+				return nil, err
+			}
+		}
+		if taken {
 			r.Refuse("a role of this name has its own rights here", "assign it by hand where you intend that")
 		}
+
 		r.Body = map[string]any{"name": r.Name, "description": strings.TrimSpace(cleanDescription(k.definitions[ref].Description) + " " + mark)}
 		if inTokens != r.Name {
 			r.Body["keycloak_name"] = inTokens
@@ -453,6 +464,7 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 			k.NoteServerGap(k.realm.Realm, "the scope offline_access, because no user has its role", "add it to the clients that need offline tokens")
 			continue
 		}
+
 		r := &importer.Row{Name: s.Name}
 		var audiences []string
 		if !isStandardScope(s.Name) { // every client of the tenant can have those
@@ -461,6 +473,7 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 		if s.isHidden() {
 			r.NoteGap("Keycloak leaves its name out of tokens; here they have it if it is requested or requires a role", "make sure that no API takes the name for a right")
 		}
+
 		r.AccountFor(s.Rest, "the member", harmlessInScope)
 		r.AccountFor(s.Attributes, "the attribute", harmlessInScope)
 		if isStandardScope(s.Name) && len(required) == 0 { // it needs no record
@@ -469,6 +482,7 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 			}
 			continue
 		}
+
 		roles := k.nameRoles(required)
 		r.Body = map[string]any{
 			"name": s.Name, "description": cleanDescription(s.Description), "roles": roles, "audiences": audiences,
@@ -487,6 +501,7 @@ func (k *converter) convertScopes() (rows []*importer.Row) {
 		case s.Name == offlineAccess:
 			r.NoteGap("some users lack the role offline_access, so the scope requires this role in the whole tenant", "give the role to the tenant's other users, or delete the scope's definition")
 		}
+
 		k.scopes[s.Name] = r
 		rows = append(rows, r)
 	}
@@ -509,6 +524,7 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 	r.Body = map[string]any{
 		"name": p.Alias, "display_name": p.DisplayName, "enabled": p.Enabled && k.realm.Enabled, "trust_email": p.TrustEmail, "subject_claim": "",
 	}
+
 	switch p.ProviderID {
 	case "oidc", "keycloak-oidc", "google":
 		issuer := p.Config.Text("issuer")
@@ -540,6 +556,7 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 		r.Refuse(fmt.Sprintf("the type %.32s is not OpenID Connect or SAML", p.ProviderID), "use the provider's OpenID Connect endpoint, if it has one")
 	}
 	checkProviderNames(r)
+
 	filtersUsers := p.Config.Text("hostedDomain") != "" || p.Config.Text("filteredByClaim") == "true"
 	if p.LinkOnly || p.PostBrokerLoginFlowAlias != "" || filtersUsers {
 		r.Body["enabled"] = false
@@ -552,6 +569,7 @@ func (k *converter) convertProvider(p realmProvider) *importer.Row {
 	if slices.ContainsFunc(k.realm.IdentityProviderMappers, isOwnMapper) {
 		r.NoteGap("its mappers; imported users keep the roles that they have now", "set roles_claim, role_mapping and claim_mapping for new users")
 	}
+
 	r.AccountFor(p.Rest, "the member", harmlessInProvider)
 	r.AccountFor(p.Config, "the setting", harmlessInProvider)
 	return r

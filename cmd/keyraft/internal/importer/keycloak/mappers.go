@@ -69,6 +69,7 @@ func (p *mapping) convert() {
 			p.mappers[scope.Name] = scope.ProtocolMappers
 		}
 	}
+
 	p.add(clients.ClaimRule{Claim: "azp", Source: clients.SourceClientID, Targets: []string{accessToken, idToken}})
 	p.add(clients.ClaimRule{Claim: "typ", Value: encode("Bearer"), Targets: []string{accessToken}})
 	p.add(clients.ClaimRule{Claim: "typ", Value: encode("ID"), Targets: []string{idToken}})
@@ -79,12 +80,15 @@ func (p *mapping) convert() {
 			p.convertMapper(m, scope)
 		}
 	}
+
 	p.row.Body["claim_rules"] = p.rules
 	audiences := importer.SortedSet(p.audiences)
 	p.row.Body["resources"] = audiences
 	if len(audiences) > 0 {
-		p.row.Body["default_audience"], p.row.Body["extra_audiences"] = audiences[0], audiences[1:]
+		p.row.Body["default_audience"] = audiences[0]
+		p.row.Body["extra_audiences"] = audiences[1:]
 	}
+
 	if p.forItself {
 		p.row.NoteGap(`the claims "clientHost" and "clientAddress" of its own tokens, and their "username" in introspection`, "let APIs take the address from the request")
 	}
@@ -98,15 +102,16 @@ func (p *mapping) add(rule clients.ClaimRule) {
 	if !p.forUsers {
 		rule.Targets = slices.DeleteFunc(slices.Clone(rule.Targets), func(target string) bool { return target == idToken || target == userinfo })
 	}
-	isUnused := len(rule.Targets) == 0
+	unused := len(rule.Targets) == 0
 	if slices.Contains(rule.Targets, accessToken) { // introspection shows the token's claims anyway
 		rule.Targets = slices.DeleteFunc(slices.Clone(rule.Targets), func(target string) bool { return target == introspection })
 	}
 	if slices.Equal(rule.Targets, []string{accessToken}) {
 		rule.Targets = nil
 	}
+
 	isSame := func(other clients.ClaimRule) bool { return reflect.DeepEqual(other, rule) }
-	if isUnused || slices.ContainsFunc(p.rules, isSame) {
+	if unused || slices.ContainsFunc(p.rules, isSame) {
 		return
 	}
 	if err := clients.CheckClaims(append(p.rules, rule)); err != nil {
@@ -157,6 +162,7 @@ func (p *mapping) convertMapper(m realmMapper, scope string) {
 	if cmp.Or(m.Protocol, openIDConnect) != openIDConnect { // Keycloak skips it too
 		return
 	}
+
 	targets := m.listTargets(p.client.isLightweight())
 	rule := clients.ClaimRule{Claim: convertClaimName(m.Config.Text("claim.name")), Scope: scope, Targets: targets}
 	switch m.ProtocolMapper {
@@ -208,10 +214,11 @@ func (p *mapping) convertMapper(m realmMapper, scope string) {
 		p.noteLost(m)
 		return
 	}
+
 	// Keycloak's introspection runs the mappers anew, for the default scopes and those that the token names.
-	isForgotten := scope != "" && p.realm.findScope(scope).isHidden() && !slices.Contains(p.client.DefaultClientScopes, scope)
-	isIntrospected := slices.Contains(rule.Targets, introspection) && !isForgotten
-	if rule.Claim != "" && slices.Contains(rule.Targets, accessToken) && !isIntrospected {
+	forgotten := scope != "" && p.realm.findScope(scope).isHidden() && !slices.Contains(p.client.DefaultClientScopes, scope)
+	introspected := slices.Contains(rule.Targets, introspection) && !forgotten
+	if rule.Claim != "" && slices.Contains(rule.Targets, accessToken) && !introspected {
 		p.noteIntrospected(rule)
 	}
 	p.row.AccountFor(m.Config, fmt.Sprintf("in the mapper %.64q, the setting", m.Name), harmlessInMapper)
@@ -281,6 +288,7 @@ func (p *mapping) convertAttributeMapper(m realmMapper, rule clients.ClaimRule) 
 		"username": {"username", account.Username}, "email": {"email", account.Email},
 		"firstName": {"given_name", account.FirstName}, "lastName": {"family_name", account.LastName},
 	}
+
 	if m.ProtocolMapper == propertyMapper && name != "" {
 		name = strings.ToLower(name[:1]) + name[1:]
 		fields["id"] = [2]string{"sub", account.ID}
@@ -294,9 +302,11 @@ func (p *mapping) convertAttributeMapper(m realmMapper, rule clients.ClaimRule) 
 		fields["locale"] = [2]string{"locale", cmp.Or(account.Attributes["locale"]...)}
 		fields["phoneNumber"] = [2]string{"phone_number", cmp.Or(account.Attributes["phoneNumber"]...)}
 	}
+
 	if m.aggregates() && !p.isAggregated(name) {
 		p.row.NoteGap(fmt.Sprintf("the values of groups in the claim %.100q, because another mapper must not show them", rule.Claim), fixClaim)
 	}
+
 	rule.Source = fields[name][0]
 	switch {
 	case rule.Claim == "updated_at": // checkRealm reports it
@@ -349,12 +359,14 @@ func (p *mapping) convertRoleMapper(m realmMapper, rule clients.ClaimRule) {
 		rule.List = new(false)
 		p.row.NoteGap(fmt.Sprintf("the claim %.100q has the first of the roles; Keycloak picks any", rule.Claim), "set list in its rule to get all")
 	}
+
 	if m.ProtocolMapper == realmRoleMapper {
 		rule.Source = clients.SourceRealmRoles
 		rule.Prefix = m.Config.Text("usermodel.realmRoleMapping.rolePrefix")
 		p.addRoles(rule, func(ref roleRef) bool { return ref.client == "" })
 		return
 	}
+
 	claim, owner := m.Config.Text("claim.name"), m.Config.Text("usermodel.clientRoleMapping.clientId")
 	prefix := m.Config.Text("usermodel.clientRoleMapping.rolePrefix")
 	rule.Source = clients.SourceClientRoles
@@ -366,6 +378,7 @@ func (p *mapping) convertRoleMapper(m realmMapper, rule clients.ClaimRule) {
 		rule.Prefix = strings.ReplaceAll(prefix, anyClient, id)
 		p.addRoles(rule, func(ref roleRef) bool { return ref.client == id })
 	}
+
 	switch parent, isUsual := strings.CutSuffix(claim, "."+anyClient+".roles"); {
 	case owner != "":
 		addOwner(owner)
@@ -396,20 +409,25 @@ func (p *mapping) addRoles(rule clients.ClaimRule, isRead func(roleRef) bool) {
 		p.add(rule)
 		return
 	}
+
 	shown := map[roleRef]bool{}
 	addOnly := func(refs []roleRef, scope string) {
 		limited := rule
 		for _, ref := range p.expandRoles(refs) {
-			isWanted := isRead(ref) && !shown[ref] && !slices.Contains(renamed, strings.TrimPrefix(ref.client+"."+ref.name, "."))
-			if isWanted && p.roles[ref].IsUsable() {
+			wanted := isRead(ref) && !shown[ref] && !slices.Contains(renamed, strings.TrimPrefix(ref.client+"."+ref.name, "."))
+			if wanted && p.roles[ref].IsUsable() {
 				limited.Only = append(limited.Only, p.roles[ref].Name)
 				shown[ref] = scope == rule.Scope
 			}
 		}
-		if limited.Only, limited.Scope = importer.SortedSet(limited.Only), scope; len(limited.Only) > 0 {
+
+		limited.Only = importer.SortedSet(limited.Only)
+		limited.Scope = scope
+		if len(limited.Only) > 0 {
 			p.add(limited)
 		}
 	}
+
 	if *p.client.FullScopeAllowed {
 		p.row.NoteGap("its tokens show only the imported roles, so that no other role passes for one of them", "add each new role to only in its claim_rules")
 	}
@@ -535,8 +553,8 @@ func (c *realmClient) listOrigins() []string {
 	})
 	for _, address := range c.RedirectURIs {
 		parts := strings.SplitN(c.resolveURL(address), "/", 4) // a wildcard as the port is no valid URL
-		isOrigin := slices.Contains(c.WebOrigins, "+") || c.WebOrigins == nil && !strings.HasPrefix(address, "/")
-		if isOrigin && len(parts) > 2 && slices.Contains([]string{"http:", "https:"}, parts[0]) {
+		fromRedirects := slices.Contains(c.WebOrigins, "+") || c.WebOrigins == nil && !strings.HasPrefix(address, "/")
+		if fromRedirects && len(parts) > 2 && slices.Contains([]string{"http:", "https:"}, parts[0]) {
 			origins = append(origins, strings.Join(parts[:3], "/"))
 		}
 	}

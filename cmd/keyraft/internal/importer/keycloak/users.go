@@ -29,12 +29,13 @@ func (k *converter) convertUsers() (rows []*importer.Row) {
 	for i := range k.realm.Users {
 		u := &k.realm.Users[i]
 		if id := u.ServiceAccountClientID; id != "" {
-			hasClient := slices.ContainsFunc(k.realm.Clients, func(c realmClient) bool { return c.ClientID == id })
-			if !hasClient || k.accounts[id] != u {
+			known := slices.ContainsFunc(k.realm.Clients, func(c realmClient) bool { return c.ClientID == id })
+			if !known || k.accounts[id] != u {
 				k.NoteServerGap(k.realm.Realm, fmt.Sprintf("the service account %.100q, whose client is missing or has another", u.Username), importer.FixSource)
 			}
 			continue
 		}
+
 		r := k.convertUser(u)
 		if key, err := identity.FoldName(u.Username); err == nil && r.Result == "" {
 			if keys[key] {
@@ -52,6 +53,7 @@ func (k *converter) convertUser(u *realmUser) *importer.Row {
 	if u.FederationLink != "" { // a copy would stay usable after the directory has removed the user
 		r.Refuse("the user comes from a directory", "connect the directory with 'keyraft user-store create'")
 	}
+
 	enabled := u.Enabled && k.realm.Enabled
 	p := &identity.Profile{
 		Username: u.Username, Enabled: &enabled, Email: u.Email, EmailVerified: u.EmailVerified && u.Email != "",
@@ -61,6 +63,7 @@ func (k *converter) convertUser(u *realmUser) *importer.Row {
 	k.convertMemberships(r, u, p)
 	k.convertAttributes(r, u, p)
 	r.AccountFor(u.Rest, "the member", harmlessInUser)
+
 	imported := map[string]any{}
 	if identity.IsImportableID(u.ID) {
 		imported["id"] = u.ID
@@ -73,11 +76,13 @@ func (k *converter) convertUser(u *realmUser) *importer.Row {
 	if links := k.convertLinks(r, u); len(links) > 0 {
 		imported["links"] = links
 	}
+
 	k.fitProfile(r, p)
-	hasUnverifiedAlias := p.Email != "" && !p.EmailVerified && !strings.EqualFold(p.Email, p.Username)
-	if k.realm.LoginWithEmailAllowed && p.PasswordHash != "" && hasUnverifiedAlias {
+	if k.realm.LoginWithEmailAllowed && p.PasswordHash != "" &&
+		p.Email != "" && !p.EmailVerified && !strings.EqualFold(p.Email, p.Username) {
 		r.NoteGap("signing in with the email address, because it is not verified", "the user signs in with the user name; or set email_verified if you trust the address")
 	}
+
 	// Empty fields are listed too, so that a repeated run reports rights that were taken away in Keycloak.
 	r.Body = map[string]any{"roles": []string{}, "groups": []string{}, "second_factor": false, "imported": imported}
 	text, err := json.Marshal(p)
@@ -93,6 +98,7 @@ func (k *converter) fitProfile(r *importer.Row, p *identity.Profile) {
 		"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName,
 		"phone_number": &p.PhoneNumber, "locale": &p.Locale,
 	}
+
 	for err := p.Check(); err != nil; err = p.Check() {
 		fieldErr := new(validation.FieldError)
 		isField := errors.As(err, &fieldErr)
@@ -100,6 +106,7 @@ func (k *converter) fitProfile(r *importer.Row, p *identity.Profile) {
 		if isField && fieldErr.Field == "claims" {
 			spare = slices.DeleteFunc(slices.Sorted(maps.Keys(p.Claims)), k.mayRestrict)
 		}
+
 		switch {
 		case isField && texts[fieldErr.Field] != nil && *texts[fieldErr.Field] != "":
 			*texts[fieldErr.Field] = ""
@@ -112,6 +119,7 @@ func (k *converter) fitProfile(r *importer.Row, p *identity.Profile) {
 			r.Refuse(err.Error(), importer.FixSource)
 			return
 		}
+
 		p.EmailVerified = p.EmailVerified && p.Email != ""
 		p.PhoneVerified = p.PhoneVerified && p.PhoneNumber != ""
 	}
@@ -286,6 +294,7 @@ func convertCredentials(r *importer.Row, u *realmUser, p *identity.Profile) (tot
 			r.NoteGap(fmt.Sprintf("a credential of the type %.64s", c.Type), "the user sets up an authenticator app or a passkey")
 		}
 	}
+
 	if lostFactor && totp == "" {
 		p.SecondFactor = true
 		if p.PasswordHash != "" {
@@ -302,6 +311,7 @@ func convertPassword(c realmCredential) (string, error) {
 	if c.Value != "" && !importer.IsMasked(c.Value) {
 		return importer.HashSlowly(c.Value)
 	}
+
 	var secret struct{ Value, Salt []byte }
 	var data struct {
 		Algorithm            string
@@ -311,6 +321,7 @@ func convertPassword(c realmCredential) (string, error) {
 	if json.Unmarshal([]byte(c.SecretData), &secret) != nil || json.Unmarshal([]byte(c.CredentialData), &data) != nil {
 		return "", errors.New("the export has no readable hash of it")
 	}
+
 	parameter := func(name string) string { return strings.Join(data.AdditionalParameters[name], ",") }
 	var kind string
 	switch size := map[string]int{"pbkdf2": sha1.Size, "pbkdf2-sha256": sha256.Size, "pbkdf2-sha512": sha512.Size}[data.Algorithm]; {
@@ -323,6 +334,7 @@ func convertPassword(c realmCredential) (string, error) {
 	default:
 		return "", fmt.Errorf("its hash (%.32s) is neither argon2id 1.3 nor PBKDF2", data.Algorithm)
 	}
+
 	hash := importer.FormatPHC(kind, secret.Salt, secret.Value)
 	switch err := seal.CheckPasswordHash(hash); {
 	case errors.Is(err, seal.ErrPasswordCost):
@@ -344,10 +356,10 @@ func convertOTP(c realmCredential) string {
 	if json.Unmarshal([]byte(c.SecretData), &secret) != nil || json.Unmarshal([]byte(c.CredentialData), &data) != nil {
 		return ""
 	}
-	hasUsualParameters := data.Algorithm == "HmacSHA1" && data.Digits == 6 && data.Period == 30
-	if data.SubType != "totp" || !hasUsualParameters || importer.IsMasked(secret.Value) {
+	if data.SubType != "totp" || data.Algorithm != "HmacSHA1" || data.Digits != 6 || data.Period != 30 || importer.IsMasked(secret.Value) {
 		return ""
 	}
+
 	text := secret.Value
 	if data.SecretEncoding != "BASE32" {
 		text = base32.StdEncoding.EncodeToString([]byte(text))

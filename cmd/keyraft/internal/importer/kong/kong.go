@@ -232,6 +232,7 @@ func (f *file) readConsumers(root importer.Members) {
 			"add it with 'keyraft api-key create --key-sha256 HASH --ttl DURATION'")
 	})
 	f.eachOfConsumers(root, "acls", func(e *entity, m importer.Members) { e.acls = append(e.acls, m.Text("group")) })
+
 	join := func(e, group *entity) {
 		if e != nil && group != nil {
 			e.groups = append(e.groups, group)
@@ -244,6 +245,7 @@ func (f *file) readConsumers(root importer.Members) {
 	f.eachOfConsumers(root, "consumer_group_consumers", func(e *entity, m importer.Members) {
 		join(e, f.find(kindGroup, nameIn(m, kindGroup)))
 	})
+
 	for _, group := range f.all[kindGroup] {
 		for _, m := range f.Objects(group.Members, "consumers") {
 			join(f.find(kindConsumer, cmp.Or(m.Text("username"), m.Text("id"))), group)

@@ -95,14 +95,14 @@ func (f *file) readPlugin(m importer.Members, limitedTo map[string]*entity) {
 
 	harmless, isKnown := harmlessSettings[name]
 	protocols := f.Texts(m, "protocols")
-	isForHTTP := len(protocols) == 0 || slices.Contains(protocols, "http") || slices.Contains(protocols, "https")
+	forHTTP := len(protocols) == 0 || slices.Contains(protocols, "http") || slices.Contains(protocols, "https")
 	unread := routes.ListUnread(m, name+"'s member", append(importer.Harmless{"instance_name", "config"}, bookkeeping...))
 	switch {
 	case name == cors && unread != "": // its settings may be elsewhere, but none of them closes a route
 		p.cors = routes.CORS{}
 		f.NoteLeftOut(cors)
 	case name == cors, p.isIgnored && !isTransformer(name):
-	case isKnown && !isForHTTP:
+	case isKnown && !forHTTP:
 		return
 	case p.isIgnored:
 		p.problem = cmp.Or(p.problem, unread)
@@ -132,6 +132,7 @@ func (f *file) readSettings(p *plugin, config importer.Members) {
 		if f.Bool(config, "key_in_query", true) {
 			p.queries = names
 		}
+
 		p.skipsPreflights = !f.Bool(config, "run_on_preflight", true)
 		if f.Bool(config, "key_in_body", false) {
 			p.gaps = append(p.gaps, importer.Gap{What: "a key in the body is not read", Fix: "let its callers send it in a header"})

@@ -112,10 +112,11 @@ func nameAPIs(apis []*api) {
 			}
 			claims[a.Name]++
 		}
+
 		apis = slices.DeleteFunc(slices.Clone(apis), func(a *api) bool {
-			isFree := claims[a.Name] == 1 && !taken[a.Name]
-			taken[a.Name] = taken[a.Name] || isFree
-			return isFree
+			free := claims[a.Name] == 1 && !taken[a.Name]
+			taken[a.Name] = taken[a.Name] || free
+			return free
 		})
 	}
 }
@@ -168,12 +169,11 @@ func (a *api) findRules() {
 func (a *api) addRules(group []rule) {
 	// A gateway lets preflights through to the backend, unless it answers them itself or an operation names their method.
 	guardsPreflights := len(a.chooseCORS().Origins) == 0 && !slices.ContainsFunc(a.open, func(r *Route) bool { return r.PassesPreflights })
-	hasOpenRule := slices.ContainsFunc(group, func(r rule) bool { return !r.isClosed() })
+	anyOpen := slices.ContainsFunc(group, func(r rule) bool { return !r.isClosed() })
 
 	for i, r := range group {
-		isForPreflights := r.method == http.MethodOptions && !r.isPublic && guardsPreflights
-		isNeeded := !r.admitsSame(group[0]) || isForPreflights && hasOpenRule
-		if i == 0 || isNeeded {
+		forPreflights := r.method == http.MethodOptions && !r.isPublic && guardsPreflights
+		if i == 0 || !r.admitsSame(group[0]) || forPreflights && anyOpen {
 			a.rules = append(a.rules, r)
 		}
 	}
@@ -203,8 +203,8 @@ func (a *api) listContests(operation string, methods, paths []string) (contests 
 		for i, path := range paths {
 			matching := keep(near, func(r *Route) bool { return r.matchesMethod(method) && r.matchesPath(path) })
 			found := keepUnbeaten(matching, (*Route).displaces)
-			isLastResort := i == len(paths)-1 && c.contenders == nil
-			if isLastResort || slices.ContainsFunc(found, func(r *Route) bool { return a.owns(r) || r.template != "" }) {
+			lastResort := i == len(paths)-1 && c.contenders == nil
+			if lastResort || slices.ContainsFunc(found, func(r *Route) bool { return a.owns(r) || r.template != "" }) {
 				c.contenders = union(c.contenders, found)
 				c.winners = union(c.winners, keepUnbeaten(found, (*Route).precedes))
 			}
@@ -378,6 +378,7 @@ func (a *api) intersect(out *rule, contenders []*Route) {
 	keyed := slices.DeleteFunc(slices.Clone(contenders), func(r *Route) bool { return r.IsPublic })
 	out.isPublic = len(keyed) == 0
 	out.callers = map[*Consumer]bool{}
+
 	votes := map[*Consumer]int{}
 	for _, r := range keyed {
 		for c, grant := range r.Callers {
@@ -394,6 +395,7 @@ func (a *api) intersect(out *rule, contenders []*Route) {
 			}
 		}
 	}
+
 	var names []string
 	for _, r := range contenders {
 		names = append(names, r.Name)

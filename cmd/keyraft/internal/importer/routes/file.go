@@ -49,7 +49,11 @@ type Reader struct {
 }
 
 // Fail records an error, unless there is one.
-func (r *Reader) Fail(format string, args ...any) { r.Err = cmp.Or(r.Err, fmt.Errorf(format, args...)) }
+func (r *Reader) Fail(format string, args ...any) {
+	if r.Err == nil {
+		r.Err = fmt.Errorf(format, args...)
+	}
+}
 
 // Parse returns the object in a text of YAML or JSON. Its numbers and booleans become texts, so that a key such as 0123 keeps its spelling.
 func (r *Reader) Parse(text []byte) (root importer.Members) {
@@ -113,6 +117,7 @@ func (r *Reader) convertObject(n *yaml.Node, depth int) map[string]any {
 			merged = append(merged, value)
 		}
 	}
+
 	for _, other := range merged {
 		members, _ := other.(map[string]any)
 		for name, value := range members {

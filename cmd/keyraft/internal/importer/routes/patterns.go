@@ -186,10 +186,10 @@ func (r *Route) listShapes() []string {
 // most specific operation, finds one that knows of all routes that match a request. isWhole is false if there are too many.
 func (a *api) listShapes() (shapes []string, isWhole bool) {
 	everything := a.context + "/" + AnyRest
-	isKnown := map[string]bool{everything: true, a.context + "/": true}
+	known := map[string]bool{everything: true, a.context + "/": true}
 	add := func(x, y string) {
-		if shape, overlap := intersectShapes(x, y); overlap && !isKnown[shape] {
-			isKnown[shape] = true
+		if shape, overlap := intersectShapes(x, y); overlap && !known[shape] {
+			known[shape] = true
 			shapes = append(shapes, shape)
 		}
 	}

@@ -195,7 +195,9 @@ func isPlain(path string) bool {
 
 // SetPath sets the path. Of one with unusual characters, only the plain segments before them count.
 func (r *Route) SetPath(text string, isExact bool) {
-	for r.Path, r.IsExact = cmp.Or(text, "/"), isExact; !isPlain(r.Path); {
+	r.Path = cmp.Or(text, "/")
+	r.IsExact = isExact
+	for !isPlain(r.Path) {
 		r.Doubt = cmp.Or(r.Doubt, "its path is no plain prefix")
 		r.IsExact = false
 		r.Path = cmp.Or(r.Path[:strings.LastIndex(strings.TrimSuffix(r.Path, "/"), "/")+1], "/")

@@ -84,13 +84,14 @@ func (a *api) findExcess(c *Consumer, scopes ...string) string {
 		_, verdict := api.CheckScopes(strings.Join(scopes, " "), r)
 		return verdict == match.Allowed
 	}
+
 	other := a.counterpart
 	for _, path := range slices.Backward(other.paths) { // the bare context is the least telling
 		var methods []string
 		for _, method := range other.methods {
 			r := match.Request{Method: method, URL: match.SamplePath(path)}
-			isGiven := other.inFile.IsPublic(r) || a.admits(c) && allows(other.inFile, a.scopesOf(c), r)
-			if !isGiven && !other.here.IsPublic(r) && allows(other.here, scopes, r) {
+			given := other.inFile.IsPublic(r) || a.admits(c) && allows(other.inFile, a.scopesOf(c), r)
+			if !given && !other.here.IsPublic(r) && allows(other.here, scopes, r) {
 				methods = append(methods, strings.Replace(method, otherMethod, "unlisted methods", 1))
 			}
 		}
@@ -148,6 +149,7 @@ func (g *Gateway) reviewAccess(ctx context.Context, m *importer.Migration, c imp
 	for _, key := range otherKeys {
 		m.NoteKeptAccess(g.Product, caller, "the API key "+key, "keyraft api-key revoke "+c.id+" "+key)
 	}
+
 	subscriptions, err := m.ListSubscriptions(ctx, c.id)
 	for _, s := range subscriptions {
 		i := slices.IndexFunc(apis, func(a *api) bool { return a.Name == s.API && a.counterpart != nil })
@@ -161,6 +163,7 @@ func (g *Gateway) reviewAccess(ctx context.Context, m *importer.Migration, c imp
 			m.NoteKeptSubscription(g.Product, caller, s)
 		}
 	}
+
 	if isOther {
 		c.row.Refuse("it has API keys or subscriptions that the file does not give it, and they still work, so it gets nothing new",
 			"end them and import again, or add what it lacks by hand; if it is another gateway's consumer, rename it in the file")

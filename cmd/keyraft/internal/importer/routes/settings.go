@@ -39,18 +39,18 @@ func (c *CORS) Allow(text string) {
 // AllowPattern adds the origins that a regular expression spells out, and reports it if it matches others too.
 func (c *CORS) AllowPattern(pattern string) {
 	texts := Expand(pattern)
-	isWhole := texts != nil
+	exact := texts != nil
 	for _, text := range texts {
 		text = strings.NewReplacer(Start, "", End, "", AnyChar, ".").Replace(text)
 		if text == AnyRest || text == SomeRest {
 			text = match.AnyOrigin
 		}
 		if !c.add(text) {
-			isWhole = false
+			exact = false
 		}
 	}
 
-	if !isWhole {
+	if !exact {
 		c.noteInexact(pattern)
 	}
 }

@@ -19,12 +19,14 @@ func (g *Gateway) Migrate(ctx context.Context, m *importer.Migration) error {
 	m.NoteServerGaps(g.Product, g.Gaps)
 	m.NoteServerGap(g.Product, "backends get neither the API key nor headers such as X-Consumer-Username",
 		"let them read X-Keyraft-Application, which has the ID that 'keyraft application list' shows; see docs/guides/apis/backend.md")
+
 	if err := g.storeAPIs(ctx, m, apis); err != nil {
 		return err
 	}
 	if err := g.findCounterparts(ctx, m, apis); err != nil {
 		return err
 	}
+
 	apps, err := g.storeApplications(ctx, m, apis)
 	if err != nil {
 		return err
@@ -32,6 +34,7 @@ func (g *Gateway) Migrate(ctx context.Context, m *importer.Migration) error {
 	if err := m.ImportRows(ctx, importer.KindAPIKey, g.listKeys(m, apps)); err != nil {
 		return err
 	}
+
 	var subscriptions []*importer.Row
 	for _, a := range apis {
 		for _, c := range g.Consumers {
@@ -58,6 +61,7 @@ func (g *Gateway) storeAPIs(ctx context.Context, m *importer.Migration, apis []*
 	for _, a := range apis {
 		contexts = append(contexts, a.context)
 	}
+
 	plans, needs := map[string]*importer.Row{}, map[*api][]*importer.Row{}
 	var scopes []*importer.Row
 	for _, a := range apis {
@@ -71,6 +75,7 @@ func (g *Gateway) storeAPIs(ctx context.Context, m *importer.Migration, apis []*
 		if a.Result != "" {
 			continue
 		}
+
 		needs[a] = a.listScopes()
 		scopes = append(scopes, needs[a]...)
 		a.describe(g.Routes)
@@ -82,12 +87,14 @@ func (g *Gateway) storeAPIs(ctx context.Context, m *importer.Migration, apis []*
 			needs[a] = append(needs[a], plans[p.Name()])
 		}
 	}
+
 	if err := m.ImportRows(ctx, importer.KindPlan, slices.Collect(maps.Values(plans))); err != nil {
 		return err
 	}
 	if err := m.ImportRows(ctx, importer.KindScope, scopes); err != nil {
 		return err
 	}
+
 	for a, needed := range needs {
 		for _, r := range needed {
 			a.RefuseWithout(r.Kind+" "+r.Name, r)
@@ -210,9 +217,9 @@ func (a *api) describe(all []*Route) {
 // backendAddress returns the backend as the API's record has it. A request for the bare context goes where it went before, or else where
 // the one with a final slash did.
 func (a *api) backendAddress() string {
-	isForSlash := slices.ContainsFunc(a.open, func(r *Route) bool { return r.Path == a.context+"/" && r.template == "" })
+	forSlash := slices.ContainsFunc(a.open, func(r *Route) bool { return r.Path == a.context+"/" && r.template == "" })
 	for _, r := range a.open {
-		if r.Doubt != "" || isForSlash && !a.owns(r) {
+		if r.Doubt != "" || forSlash && !a.owns(r) {
 			continue
 		}
 		if r.matchesPath(a.context) && r.Rewrite(a.context) == a.backend {

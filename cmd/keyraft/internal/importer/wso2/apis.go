@@ -2,7 +2,6 @@ package wso2
 
 import (
 	"archive/zip"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -33,27 +32,30 @@ var timeUnits = map[string]int64{
 // convertTier converts a row of AM_POLICY_SUBSCRIPTION.
 func convertTier(t *importer.Table) *importer.Row {
 	var windows []importer.Window
-	isKnown := t.Get("QUOTA_TYPE") == "requestCount"
+	known := t.Get("QUOTA_TYPE") == "requestCount"
 	add := func(count, length, unit string) {
 		calls, errCalls := strconv.ParseInt(count, 10, 32)
 		units, errUnits := strconv.ParseInt(length, 10, 32)
 		seconds := units * timeUnits[strings.TrimSuffix(strings.ToLower(unit), "s")]
-		isValid := cmp.Or(errCalls, errUnits) == nil && calls > 0 && seconds > 0
-		if isKnown = isKnown && isValid; isKnown {
+		known = known && errCalls == nil && errUnits == nil && calls > 0 && seconds > 0
+		if known {
 			windows = append(windows, importer.Window{Calls: calls, Seconds: seconds})
 		}
 	}
+
 	quota, length, unit := t.Get("QUOTA"), t.Get("UNIT_TIME"), t.Get("TIME_UNIT")
-	isEnforced := t.Get("STOP_ON_QUOTA_REACH") == "" || t.GetBool("STOP_ON_QUOTA_REACH")
-	if isEnforced && quota != "-1" && quota != "2147483647" { // both stand for no limit
+	enforced := t.Get("STOP_ON_QUOTA_REACH") == "" || t.GetBool("STOP_ON_QUOTA_REACH")
+	if enforced && quota != "-1" && quota != "2147483647" { // both stand for no limit
 		add(quota, length, unit)
 	}
 	if burst, unit := t.Get("RATE_LIMIT_COUNT"), t.Get("RATE_LIMIT_TIME_UNIT"); !slices.Contains([]string{"", "0", "-1"}, burst) {
 		add(burst, "1", unit)
 	}
+
 	plan, isExact := importer.FitPlan(windows)
 	r := plan.NewRow(t.Get("NAME"))
-	if r.Line = t.Line; !isKnown {
+	r.Line = t.Line
+	if !known {
 		r.Refuse("it does not limit a number of requests in a known time", "create a plan of this name, and import again")
 	} else if !isExact {
 		r.NoteInexactPlan(plan)
@@ -74,6 +76,7 @@ func readProjects(folder string) (all []*project, err error) {
 	if folder == "" {
 		return nil, nil
 	}
+
 	err = filepath.WalkDir(folder, func(name string, entry fs.DirEntry, err error) error {
 		var text string
 		switch {
@@ -92,6 +95,7 @@ func readProjects(folder string) (all []*project, err error) {
 		all = append(all, newProject(name, text))
 		return nil
 	})
+
 	if err != nil {
 		return nil, usage.Errorf("%v; name the folder that 'apictl export apis' has written", err)
 	}
@@ -162,6 +166,7 @@ func importAPIs(ctx context.Context, m *importer.Importer, projects []*project) 
 	for _, p := range projects {
 		own = append(own, p.inWSO2.ExpandedContext())
 	}
+
 	byName := map[string][]*project{}
 	for _, p := range projects {
 		name, err := m.ImportDocument(ctx, p.Row, p.document, func(notes []string) {
@@ -178,6 +183,7 @@ func importAPIs(ctx context.Context, m *importer.Importer, projects []*project) 
 		}
 		byName[name] = append(byName[name], p)
 	}
+
 	existing, err = m.ListAPIs(ctx)
 	for _, api := range existing {
 		for _, p := range byName[api.Name] {

@@ -89,19 +89,34 @@ func (w *Converter) Import(ctx context.Context, run *importer.Importer, files Fi
 }
 
 func (m *migration) read() (err error) {
-	m.projects, err = readProjects(m.files.APIs)
-	return cmp.Or(err,
-		m.AnnounceFile(m.files.Clients, importer.KindClient, m.ReadClients),
-		m.AnnounceFile(m.files.Users, importer.KindUser, m.ReadUsers),
-		m.ReadFile(m.files.Tiers, []string{"NAME", "QUOTA_TYPE", "QUOTA", "UNIT_TIME", "TIME_UNIT"}, func(t *importer.Table) {
-			m.tiers = append(m.tiers, convertTier(t))
-		}),
-		m.ReadFile(m.files.Applications, strings.Fields("UUID NAME USER_ID APPLICATION_STATUS CONSUMER_KEY KEY_TYPE STATE"), m.readApplication),
-		m.ReadFile(m.files.Subscriptions, strings.Fields("APPLICATION_UUID API_NAME API_VERSION SUB_STATUS TIER_ID"), func(t *importer.Table) {
-			m.subscriptions = append(m.subscriptions, subscription{
-				t.Line, t.Get("APPLICATION_UUID"), t.Get("API_NAME") + ":" + t.Get("API_VERSION"), t.Get("SUB_STATUS"), t.Get("TIER_ID"),
-			})
-		}))
+	if m.projects, err = readProjects(m.files.APIs); err != nil {
+		return err
+	}
+	if err := m.AnnounceFile(m.files.Clients, importer.KindClient, m.ReadClients); err != nil {
+		return err
+	}
+	if err := m.AnnounceFile(m.files.Users, importer.KindUser, m.ReadUsers); err != nil {
+		return err
+	}
+
+	err = m.ReadFile(m.files.Tiers, []string{"NAME", "QUOTA_TYPE", "QUOTA", "UNIT_TIME", "TIME_UNIT"}, func(t *importer.Table) {
+		m.tiers = append(m.tiers, convertTier(t))
+	})
+	if err != nil {
+		return err
+	}
+
+	columns := strings.Fields("UUID NAME USER_ID APPLICATION_STATUS CONSUMER_KEY KEY_TYPE STATE")
+	if err := m.ReadFile(m.files.Applications, columns, m.readApplication); err != nil {
+		return err
+	}
+
+	columns = strings.Fields("APPLICATION_UUID API_NAME API_VERSION SUB_STATUS TIER_ID")
+	return m.ReadFile(m.files.Subscriptions, columns, func(t *importer.Table) {
+		m.subscriptions = append(m.subscriptions, subscription{
+			t.Line, t.Get("APPLICATION_UUID"), t.Get("API_NAME") + ":" + t.Get("API_VERSION"), t.Get("SUB_STATUS"), t.Get("TIER_ID"),
+		})
+	})
 }
 
 func (m *migration) readApplication(t *importer.Table) {
@@ -139,12 +154,17 @@ func (m *migration) importUsers(ctx context.Context) error {
 
 func (m *migration) importAPIs(ctx context.Context) (err error) {
 	if len(m.tiers) > 0 {
-		err = m.ImportRows(ctx, importer.KindPlan, m.tiers)
+		if err := m.ImportRows(ctx, importer.KindPlan, m.tiers); err != nil {
+			return err
+		}
 	}
-	if err == nil && len(m.projects) > 0 {
-		err = importAPIs(ctx, m.Importer, m.projects)
+	if len(m.projects) > 0 {
+		if err := importAPIs(ctx, m.Importer, m.projects); err != nil {
+			return err
+		}
 	}
-	if err == nil && (m.Scope != "" || len(m.subscriptions) > 0) {
+
+	if m.Scope != "" || len(m.subscriptions) > 0 {
 		m.TenantScopes, err = m.ListRecords(ctx, importer.KindScope)
 	}
 	return err
@@ -189,10 +209,13 @@ func (m *migration) convertApplication(ctx context.Context, app *application, ex
 	name := m.ownerNameOf(app)
 	user, err := m.FindUser(ctx, name)
 	owner, _ := user["id"].(string)
-	isEnabled := slices.Contains([]string{"APPROVED", "UPDATE_PENDING", "DELETE_PENDING"}, app.status)
-	r := existing.NewRow(name+"/"+app.name, app.origin(), map[string]any{"name": app.name, "enabled": isEnabled})
+
+	enabled := slices.Contains([]string{"APPROVED", "UPDATE_PENDING", "DELETE_PENDING"}, app.status)
+	r := existing.NewRow(name+"/"+app.name, app.origin(), map[string]any{"name": app.name, "enabled": enabled})
 	r.SetTexts(map[string]string{"description": app.about})
-	r.Line, app.row = app.line, r
+	r.Line = app.line
+	app.row = r
+
 	// The owner's roles decide about the keys' scopes, so she must be the same person.
 	mayBeAnother := user["signed_up"] == true || m.unfitUsers[strings.ToLower(name)]
 	switch app.lacksOwner = owner == "" || mayBeAnother && !m.knownOwners[[2]string{name, owner}]; {
@@ -207,7 +230,8 @@ func (m *migration) convertApplication(ctx context.Context, app *application, ex
 	default:
 		r.Body["owner"] = owner
 	}
-	if !isEnabled {
+
+	if !enabled {
 		r.NoteGap(fmt.Sprintf("it is disabled, because its status is %.32s", app.status), "enable it if it should work")
 	}
 	if app.tier != "" && app.tier != unlimited {
@@ -220,6 +244,7 @@ func (m *migration) importClients(ctx context.Context) error {
 	if m.files.Clients == "" {
 		return nil
 	}
+
 	holders, states := map[string]*application{}, map[string]string{}
 	for _, app := range m.applications {
 		for _, k := range app.keys {
@@ -227,6 +252,7 @@ func (m *migration) importClients(ctx context.Context) error {
 		}
 	}
 	m.isKey = func(client string) bool { return holders[client] != nil }
+
 	return m.ImportFile(ctx, m.files.Clients, importer.KindClient, func(t *importer.Table, emit func(*importer.Row)) {
 		m.ReadClients(t, func(r *importer.Row) {
 			// Without its application, a client would count as a production key, and have every role.
@@ -240,6 +266,7 @@ func (m *migration) importClients(ctx context.Context) error {
 			case app != nil && !isFinished(states[r.Name]):
 				r.MarkRefused("it is a key in the state %.32s: finish that at WSO2, and export again", states[r.Name])
 			}
+
 			if holders[r.Name] != nil && m.clients[r.Name] == nil {
 				m.clients[r.Name] = r
 			}
@@ -302,7 +329,8 @@ func (m *migration) importSubscriptions(ctx context.Context) error {
 }
 
 func (m *migration) convertSubscription(r *importer.Row, s subscription, api importer.API, lacksOwner bool) {
-	r.Body["state"], r.Body["key_type"] = "active", "PRODUCTION"
+	r.Body["state"] = "active"
+	r.Body["key_type"] = "PRODUCTION"
 	switch {
 	case s.status == "PROD_ONLY_BLOCKED" && api.Sandbox:
 		r.Body["key_type"] = "SANDBOX"
@@ -313,12 +341,14 @@ func (m *migration) convertSubscription(r *importer.Row, s subscription, api imp
 	case !slices.Contains([]string{"UNBLOCKED", "TIER_UPDATE_PENDING", "DELETE_PENDING"}, s.status):
 		r.Refuse(fmt.Sprintf("its status %.32s is not known", s.status), importer.FixSource)
 	}
+
 	if slices.Contains(api.Plans, s.tier) {
 		r.Body["plan"] = s.tier
-	} else if isExact := s.tier == unlimited && len(api.Plans) == 0; !isExact && r.Body["state"] != "blocked" {
+	} else if exact := s.tier == unlimited && len(api.Plans) == 0; !exact && r.Body["state"] != "blocked" {
 		r.Refuse(fmt.Sprintf("its API does not offer the tier %.100s as a plan, so it would get another limit", s.tier),
 			"import with --tiers, or offer that plan with 'keyraft api update --plan', and import again")
 	}
+
 	var all []string
 	for _, operation := range api.Operations {
 		all = slices.Concat(all, operation.Scopes, slices.Concat(operation.ScopeSets...))

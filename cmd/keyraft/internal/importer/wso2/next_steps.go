@@ -22,12 +22,13 @@ func (m *migration) noteKeptAccess(ctx context.Context) error {
 	for _, p := range m.projects {
 		apis[p.here.Name] = p.Name
 	}
-	isGiven := map[[2]string]bool{}
+	given := map[[2]string]bool{}
 	for _, s := range m.subscriptions {
 		if s.status != "REJECTED" {
-			isGiven[[2]string{s.application, s.api}] = true
+			given[[2]string{s.application, s.api}] = true
 		}
 	}
+
 	for _, origin := range slices.Sorted(maps.Keys(m.earlier)) {
 		uuid, isOurs := strings.CutPrefix(origin, product+"/")
 		id, caller := fmt.Sprint(m.earlier[origin]["id"]), fmt.Sprint("the application ", m.earlier[origin]["name"])
@@ -37,12 +38,13 @@ func (m *migration) noteKeptAccess(ctx context.Context) error {
 		if !isOurs || m.byUUID[uuid] == nil || m.files.Subscriptions == "" {
 			continue
 		}
+
 		held, err := m.ListSubscriptions(ctx, id)
 		if err != nil {
 			return err
 		}
 		for _, s := range held {
-			if apis[s.API] != "" && !isGiven[[2]string{uuid, apis[s.API]}] {
+			if apis[s.API] != "" && !given[[2]string{uuid, apis[s.API]}] {
 				m.NoteKeptSubscription(product, caller, s)
 			}
 		}
@@ -68,14 +70,19 @@ func (m *migration) noteGrants(ctx context.Context) error {
 		m.NoteServerGap(product, "no client gets apim:subscribe or another scope of the developer API",
 			"for the client of each script that needs one, run 'keyraft client update ID --scope keyraft:applications --set skip_consent=true'")
 	}
+
 	answer, err := m.Send(ctx, admin.GetTenant(m.Tenant))
 	if slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, admin.StatusOf(err)) {
 		return nil // the caller may import without reading the settings
 	}
+	if err != nil {
+		return fmt.Errorf("read the tenant: %w", err)
+	}
+
 	var tenant struct {
 		Allowed []string `json:"grant_types"`
 	}
-	if err = cmp.Or(err, json.Unmarshal(answer, &tenant)); err != nil {
+	if err := json.Unmarshal(answer, &tenant); err != nil {
 		return fmt.Errorf("read the tenant: %w", err)
 	}
 	if len(tenant.Allowed) == 0 {
@@ -85,6 +92,7 @@ func (m *migration) noteGrants(ctx context.Context) error {
 			}
 		}
 	}
+
 	off := slices.DeleteFunc(slices.Sorted(maps.Keys(m.grants)), func(name string) bool { return slices.Contains(tenant.Allowed, name) })
 	if len(off) > 0 {
 		m.NoteServerGap(product, "clients have grants that the tenant does not allow: "+strings.Join(off, ", "),

@@ -97,6 +97,7 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 		r.Body["pkce_plain_allowed"] = true
 		r.NoteChange("a plain code_challenge is accepted only while the tenant's wso2_compatibility is on")
 	}
+
 	switch strings.ToUpper(t.Get("TOKEN_TYPE")) {
 	case "":
 	case "JWT":
@@ -104,14 +105,17 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 	default:
 		r.Body["access_token_format"] = "opaque"
 	}
+
 	w.convertLifetime(r, t.Get("APP_ACCESS_TOKEN_EXPIRE_TIME"), "access_token_lifetime", importer.MaxAccessLifetime)
 	w.convertLifetime(r, t.Get("USER_ACCESS_TOKEN_EXPIRE_TIME"), "user_access_token_lifetime", importer.MaxAccessLifetime)
 	w.convertLifetime(r, t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "refresh_token_lifetime", importer.MaxRefreshLifetime)
 	w.convertLifetime(r, t.Get("ID_TOKEN_EXPIRE_TIME"), "id_token_lifetime", importer.MaxAccessLifetime)
+
 	w.convertAuthMethod(r, t)
 	if r.Result == "" {
 		w.convertGrants(r, strings.Fields(t.Get("GRANT_TYPES")), w.convertCallbacks(r, t.Get("CALLBACK_URL")))
 	}
+
 	kept, _ := r.Body["grant_types"].([]string)
 	if w.Scope != "" && r.Result == "" {
 		r.Body["scope"] = w.convertScope(r, slices.Contains(kept, string(oauth.GrantClientCredentials)))
@@ -119,11 +123,12 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 	if r.Body["access_token_format"] == "opaque" && slices.Contains(kept, string(oauth.GrantClientCredentials)) {
 		r.Body["token_reuse"] = true // WSO2 returns the active token, so such clients may ask at every call
 	}
-	isOpen := r.Body["refresh_token_lifetime"] == nil && !strings.HasPrefix(t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "-")
-	if isOpen && slices.Contains(kept, string(oauth.GrantRefreshToken)) {
+	if r.Body["refresh_token_lifetime"] == nil && !strings.HasPrefix(t.Get("REFRESH_TOKEN_EXPIRE_TIME"), "-") &&
+		slices.Contains(kept, string(oauth.GrantRefreshToken)) {
 		r.Body["refresh_token_lifetime"] = defaultRefreshLifetime
 		r.NoteChange("refresh_token_lifetime: the file has none, so it is WSO2's default of one day")
 	}
+
 	if strings.Contains(t.Get("OAUTH_VERSION"), "1.0") {
 		r.MarkRefused("it is an application of OAuth 1.0a")
 	}
@@ -192,6 +197,7 @@ func (w *Converter) convertAuthMethod(r *importer.Row, t *importer.Table) {
 		r.Body["token_endpoint_auth_method"] = string(oauth.AuthNone)
 		return
 	}
+
 	switch oauth.AuthMethod(method) {
 	case "":
 		r.AllowSecretAnywhere()
@@ -201,6 +207,7 @@ func (w *Converter) convertAuthMethod(r *importer.Row, t *importer.Table) {
 		r.MarkRefused("it authenticates with %.64s, which requires its keys or certificates: register it by hand", method)
 		return
 	}
+
 	var hashed struct{ Algorithm, Hash string }
 	switch {
 	case secret == "":
@@ -224,10 +231,12 @@ func (w *Converter) convertCallbacks(r *importer.Row, text string) []string {
 	if text == "" {
 		return nil
 	}
+
 	list := []string{text}
 	if pattern {
 		list = strings.Split(strings.TrimSuffix(strings.TrimPrefix(strings.TrimSuffix(strings.TrimPrefix(inner, "^"), "$"), "("), ")"), "|")
 	}
+
 	kept := []string{}
 	for _, address := range list {
 		if pattern {
@@ -245,6 +254,7 @@ func (w *Converter) convertCallbacks(r *importer.Row, text string) []string {
 			}
 		}
 	}
+
 	if pattern && len(kept) > 0 {
 		r.NoteChange("the callback pattern was replaced by %d exact URLs", len(kept))
 	}
@@ -274,10 +284,12 @@ func (w *Converter) convertGrants(r *importer.Row, names, callbacks []string) {
 			}
 		}
 	}
+
 	if len(kept) == 0 {
 		r.MarkRefused("no grant type is left: %s", cmp.Or(strings.Join(r.Details, "; "), "it has none"))
 	}
-	r.Body["grant_types"], r.Body["redirect_uris"] = kept, callbacks
+	r.Body["grant_types"] = kept
+	r.Body["redirect_uris"] = callbacks
 }
 
 // ReadUsers converts the users in t and passes them to emit. It merges consecutive rows of a user, which hold
@@ -286,11 +298,12 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 	if t.Err = t.RequireColumns("UM_USER_NAME", "UM_USER_PASSWORD", "UM_SALT_VALUE"); t.Err != nil {
 		return
 	}
+
 	var last *importer.Row
 	convertRows(t, "UM_TENANT_ID", func() *importer.Row { return w.convertUser(t) }, func(r *importer.Row) {
 		// Cells are trimmed, so two users can seem to have one name.
-		isSameUser := last != nil && r.Name == last.Name && r.Body["password_hash"] == last.Body["password_hash"]
-		if isSameUser && r.Result == "" && last.Result == "" {
+		sameUser := last != nil && r.Name == last.Name && r.Body["password_hash"] == last.Body["password_hash"]
+		if sameUser && r.Result == "" && last.Result == "" {
 			for _, role := range r.Roles {
 				if !slices.Contains(last.Roles, role) {
 					last.Roles = append(last.Roles, role)
@@ -304,11 +317,13 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 			}
 			return
 		}
+
 		if last != nil {
 			emit(last)
 		}
 		last = r
 	})
+
 	if last != nil {
 		emit(last)
 	}
@@ -321,6 +336,7 @@ func (w *Converter) convertUser(t *importer.Table) *importer.Row {
 		r.Body["enabled"] = false
 		r.NoteChange("the account is disabled, as it was locked or disabled")
 	}
+
 	for column, member := range map[string]string{
 		"EMAIL": "email", "GIVEN_NAME": "given_name", "FAMILY_NAME": "family_name", "NAME": "name",
 		"PHONE_NUMBER": "phone_number", "LOCALE": "locale",
@@ -329,11 +345,13 @@ func (w *Converter) convertUser(t *importer.Table) *importer.Row {
 			r.Body[member] = value
 		}
 	}
+
 	if hash, err := w.convertPassword(t.Get("UM_USER_PASSWORD"), t.Get("UM_SALT_VALUE")); err == nil {
 		r.Body["password_hash"] = hash
 	} else {
 		r.NoteChange("the user has no password because %v: let them set one with 'keyraft user reset-password'", err)
 	}
+
 	switch role := t.Get("UM_ROLE_NAME"); role {
 	case "", "Internal/everyone":
 	case "admin":
