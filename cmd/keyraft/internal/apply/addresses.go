@@ -50,8 +50,8 @@ func (c *cluster) listConnectionAddresses(members object) (paths []string) {
 		}
 		for _, field := range known.Connection {
 			path := "connection." + field.Name
-			isAddress := field.Kind == "url" || known.Type == "plugin" && field.isText()
-			if isAddress && !field.Secret && !slices.Equal(collectTexts(valueAt(members, path), nil), field.Default) {
+			address := field.Kind == "url" || known.Type == "plugin" && field.isText()
+			if address && !field.Secret && !slices.Equal(collectTexts(valueAt(members, path), nil), field.Default) {
 				paths = append(paths, path)
 			}
 		}

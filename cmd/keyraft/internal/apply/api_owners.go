@@ -78,10 +78,10 @@ func (p *Plan) checkShared(s *Step) {
 // checkHandover keeps an administrator's files from moving an API or an agent from one user to another by a name,
 // which may have passed to somebody else since they were written.
 func (p *Plan) checkHandover(ctx context.Context, s *Step) error {
-	hasOwner := s.kind.hasAPIDeveloper() || s.kind.name == kindAgent
-	if !hasOwner || s.live == nil || p.options.TakeOver {
+	if !s.kind.hasAPIDeveloper() && s.kind.name != kindAgent || s.live == nil || p.options.TakeOver {
 		return nil
 	}
+
 	present, named := textOf(s.live.members, "owner"), textOf(s.doc.spec, "owner")
 	if !isUser(present) || !isUser(named) || strings.EqualFold(present, named) {
 		return nil
@@ -90,6 +90,7 @@ func (p *Plan) checkHandover(ctx context.Context, s *Step) error {
 	if !isAdmin || err != nil {
 		return err
 	}
+
 	var byID struct{ ID string }
 	if err = p.cluster.get(ctx, tenantPrefix(s.tenant)+"/admin/v1/users/"+encodeName(named), &byID); byID.ID != named {
 		p.problems.add(s.doc.locate(""), "owner: %s belongs to %s, and %s is somebody else; "+
@@ -154,6 +155,7 @@ func (s *selection) dropUnknownOwners(ctx context.Context, all []*candidate) err
 		if owner == "" || !c.kind.hasAPIDeveloper() {
 			continue
 		}
+
 		name, err := s.export.cluster.nameOwner(ctx, s.tenant, owner)
 		id, isClient := strings.CutPrefix(owner, clientOwner)
 		if isClient {
@@ -162,9 +164,10 @@ func (s *selection) dropUnknownOwners(ctx context.Context, all []*candidate) err
 		if err != nil {
 			return err
 		}
-		if isExported := isClient && s.clients[id]; name != "" || isExported || s.hasGroup(ctx, owner) {
+		if name != "" || isClient && s.clients[id] || s.hasGroup(ctx, owner) {
 			continue
 		}
+
 		delete(c.raw, "owner")
 		line := fmt.Sprintf("the owner %s of %s, who is deleted, left out, or hidden from you", formatValue(owner), c.target)
 		s.export.Restrictions = append(s.export.Restrictions, line)

@@ -93,12 +93,13 @@ func (f connectorField) isText() bool { return f.Kind != "flag" && f.Kind != "nu
 func connect(ctx context.Context, call Caller) (*cluster, error) {
 	c := &cluster{call: call, applications: map[string]applicationList{}, admins: map[string]bool{}}
 	answer, err := call(ctx, Request{Method: http.MethodGet, Path: "/openapi.json"})
-	if err == nil {
-		c.schemas, err = parseSchemas(answer.Body)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("read the description of the API: %w", err)
 	}
+	if c.schemas, err = parseSchemas(answer.Body); err != nil {
+		return nil, fmt.Errorf("read the description of the API: %w", err)
+	}
+
 	for _, k := range kinds {
 		if c.schemas[k.schema] == nil {
 			return nil, fmt.Errorf("the server's API does not describe the kind %s; use the program of the server's version", k.name)
@@ -207,14 +208,16 @@ func (c *cluster) readAt(ctx context.Context, t target, path string) (*stored, e
 	if err != nil {
 		return nil, err
 	}
+
 	found, err := c.decodeStored(ctx, t, answer)
-	if found != nil {
-		found.path = path
+	if err != nil || found == nil {
+		return nil, err
 	}
-	if err == nil && strings.HasPrefix(path, tenantPrefix(t.tenant)+requestsPath) {
+	found.path = path
+	if strings.HasPrefix(path, tenantPrefix(t.tenant)+requestsPath) {
 		found.showAsRequest()
 	}
-	return found, err
+	return found, nil
 }
 
 // decodeStored converts a response to the form that files have. It returns nil for a global key manager that
@@ -227,6 +230,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	if isInherited(t, raw) || isForeign(t, raw) {
 		return nil, nil
 	}
+
 	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
 	found.hasEndlessOverlap = raw["previous_secret_valid"] == true && raw["previous_secret_expires_at"] == nil
 	found.isStopped = t.kind.name == kindAgent && raw["status"] == "stopped"
@@ -236,6 +240,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	found.sharedBy = textOf(raw, "shared_by")
 	found.wantsProduction = raw["production_requested"] == true
 	found.wantedScopes, _ = raw["requested_scopes"].([]any)
+
 	if t.kind.hasID() {
 		found.id = textOf(raw, "id")
 	}
@@ -250,6 +255,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 			found.createdAt, _ = at.Int64()
 		}
 	}
+
 	var err error
 	found.members, err = c.toFileForm(ctx, t, raw)
 	return found, err
@@ -303,6 +309,7 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 	if d.kind.name != kindKeyManager || d.name == residentManager {
 		return s, nil
 	}
+
 	if c.connectors == nil {
 		err := c.get(ctx, tenantPrefix(d.tenant)+"/admin/v1/connectors", &c.connectors)
 		if hasStatus(err, http.StatusNotFound) { // the tenant does not exist yet, and all tenants have the same types
@@ -312,6 +319,7 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 			return nil, fmt.Errorf("read the types of key managers: %w", err)
 		}
 	}
+
 	if d.spec["connection"] == nil && d.spec["type"] == nil {
 		return s, nil
 	}
@@ -320,6 +328,7 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 		if types = append(types, known.Type); known.Type != d.spec["type"] {
 			continue
 		}
+
 		connection := &schema{Type: "object", Properties: map[string]*schema{}}
 		for _, field := range known.Connection {
 			connection.Properties[field.Name] = &schema{storesText: field.isText() && !field.Secret}
@@ -332,6 +341,7 @@ func (c *cluster) schemaOf(ctx context.Context, d *document, problems *Problems)
 		typed.Properties["connection"] = connection
 		return &typed, nil
 	}
+
 	given, _ := d.spec["type"].(string)
 	problems.add(d.locate("type"), "type: %s", suggest(given, types, "the type of the key manager is needed"))
 	return s, nil
@@ -350,8 +360,7 @@ type ownership struct {
 
 // canStandFor reports whether writing next would change nothing but the owner.
 func (o *ownership) canStandFor(next *ownership) bool {
-	isSameObject := o.CreatedAt == next.CreatedAt && o.ObjectID == next.ObjectID
-	return isSameObject && !o.Lapsed && slices.Equal(o.Marks, next.Marks)
+	return o.CreatedAt == next.CreatedAt && o.ObjectID == next.ObjectID && !o.Lapsed && slices.Equal(o.Marks, next.Marks)
 }
 
 func (o *ownership) etag() string { return `"` + strconv.FormatUint(o.Generation, 10) + `"` }

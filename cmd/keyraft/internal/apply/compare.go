@@ -62,6 +62,7 @@ func appendChanges(changes []Change, path []string, want, have any) []Change {
 	if _, isSecret := want.(*secretRef); isSecret {
 		return changes
 	}
+
 	wanted, isObject := want.(object)
 	if members, isMerged := have.(object); isObject && (isMerged || have == nil) {
 		for _, name := range slices.Sorted(maps.Keys(wanted)) {
@@ -69,9 +70,9 @@ func appendChanges(changes []Change, path []string, want, have any) []Change {
 		}
 		return changes
 	}
+
 	// null selects the default, which may be true. So it never equals a value that the server shows.
-	isReset := want == nil && have != nil
-	if isReset || !isSame(want, have) || changesClaimType(top, want, have) {
+	if want == nil && have != nil || !isSame(want, have) || changesClaimType(top, want, have) {
 		changes = append(changes, Change{Member: strings.Join(path, "."), From: have, To: buildBody(want, nil, false), top: top, path: path})
 	}
 	return changes
@@ -90,8 +91,8 @@ func changesClaimType(top string, want, have any) bool {
 		return !slices.EqualFunc(wanted, stored, func(a, b any) bool {
 			x, _ := a.(object)
 			y, _ := b.(object)
-			hasSameFilter := (x["only"] == nil) == (y["only"] == nil) // so that the server gets to refuse an empty one
-			return hasSameFilter && x["list"] == y["list"] && reflect.DeepEqual(x["value"], y["value"])
+			sameFilter := (x["only"] == nil) == (y["only"] == nil) // so that the server gets to refuse an empty one
+			return sameFilter && x["list"] == y["list"] && reflect.DeepEqual(x["value"], y["value"])
 		})
 	}
 	return false
@@ -109,6 +110,7 @@ func isSame(want, have any) bool {
 	if entry, ok := want.(mapEntry); ok {
 		want = entry.value
 	}
+
 	switch have := have.(type) {
 	case object:
 		wanted, ok := want.(object)

@@ -63,6 +63,7 @@ func NewExport(ctx context.Context, call Caller, o ExportOptions) (*Export, erro
 			return nil, Problems{"--kind: " + suggest(name, Kinds(), "there is no such kind")}
 		}
 	}
+
 	e := &Export{Documents: []Exported{}, Skipped: map[string][]string{}}
 	if o.Owner != "" {
 		if !isOwnerName(o.Owner) {
@@ -70,6 +71,7 @@ func NewExport(ctx context.Context, call Caller, o ExportOptions) (*Export, erro
 		}
 		e.Documents = append(e.Documents, Exported{Kind: kindOwner, Name: o.Owner, file: "owner.yaml"})
 	}
+
 	var err error
 	if e.cluster, err = connect(ctx, call); err != nil {
 		return nil, err
@@ -78,6 +80,7 @@ func NewExport(ctx context.Context, call Caller, o ExportOptions) (*Export, erro
 	if err != nil {
 		return nil, fmt.Errorf("list the tenants: %w", err)
 	}
+
 	for _, tenant := range tenants {
 		if err := e.addTenant(ctx, tenant, o.Kinds); err != nil {
 			return nil, err
@@ -151,24 +154,34 @@ func (e *Export) addTenant(ctx context.Context, tenant string, only []string) er
 		if len(only) > 0 && !slices.Contains(only, k.name) {
 			continue
 		}
-		found, err := from.selectKind(ctx, k)
-		if err == nil {
-			err = from.dropUnknownOwners(ctx, found)
-		}
-		if err == nil {
-			err = e.addCandidates(ctx, found)
-		}
+		found, err := e.addKind(ctx, from, k)
 		if err != nil {
 			return fmt.Errorf("export the kind %s of tenant %s: %w", k.name, formatValue(tenant), err)
 		}
 		all = append(all, found...)
 	}
+
 	e.Restrictions = append(e.Restrictions, listLostRestrictions(all)...)
 	from.nameLostSubjects()
 	if err := from.nameLostBlocks(ctx, only); err != nil {
 		return fmt.Errorf("read the subscriptions of tenant %s: %w", formatValue(tenant), err)
 	}
 	return e.addKeepDocuments(ctx, tenant, all)
+}
+
+// addKind adds the documents of one kind, and returns all its objects, including those that are left out.
+func (e *Export) addKind(ctx context.Context, from *selection, k *kind) ([]*candidate, error) {
+	found, err := from.selectKind(ctx, k)
+	if err != nil {
+		return nil, err
+	}
+	if err := from.dropUnknownOwners(ctx, found); err != nil {
+		return nil, err
+	}
+	if err := e.addCandidates(ctx, found); err != nil {
+		return nil, err
+	}
+	return found, nil
 }
 
 func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
@@ -183,6 +196,7 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 			if err != nil {
 				return err
 			}
+
 			if secret := c.kind.findSecret(c.raw); secret != "" {
 				members[secret] = object{"set": true}
 			}
@@ -198,6 +212,7 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 			if c.hasNoKeyManager() {         // a cluster creates such an API only if it is disabled
 				members["enabled"] = false
 			}
+
 			e.addDocument(c.target, members)
 			if c.kind.name != kindAPI {
 				continue
@@ -216,30 +231,33 @@ func (e *Export) addKeepDocuments(ctx context.Context, tenant string, all []*can
 	if !slices.ContainsFunc(all, (*candidate).isLeftOut) {
 		return nil
 	}
+
 	records, err := listAll[ownership](ctx, e.cluster, tenantPrefix(tenant)+ownershipsPath)
 	if err := ignoreStatus(err, http.StatusForbidden); err != nil { // such a caller cannot apply files either
 		return fmt.Errorf("read the ownership records of tenant %s: %w", formatValue(tenant), err)
 	}
-	isAtRisk := map[string]bool{}
+
+	atRisk := map[string]bool{}
 	recordOf := map[string]string{} // by the object's ID
 	for _, record := range records {
-		isAtRisk[record.Name] = true
+		atRisk[record.Name] = true
 		if record.ObjectID != "" {
 			recordOf[record.ObjectID] = record.Name
 		}
 	}
 	for _, c := range all {
 		if !c.isLeftOut() { // a developer's application may have the name of an exported one
-			delete(isAtRisk, c.identify().record)
+			delete(atRisk, c.identify().record)
 		}
 	}
+
 	for _, c := range all {
 		record, name := c.identify().record, c.kind.name+"/"+c.name
 		if recorded := recordOf[textOf(c.raw, "id")]; c.kind.hasID() && recorded != "" { // it may have had another name
 			record, name = recorded, recorded
 		}
-		if isAtRisk[record] && c.isLeftOut() {
-			delete(isAtRisk, record) // several applications may have this name
+		if atRisk[record] && c.isLeftOut() {
+			delete(atRisk, record) // several applications may have this name
 			name = escapeVariables(HideURLPasswords(name))
 			e.Documents = append(e.Documents, Exported{Kind: kindKeep, Name: name, Tenant: tenant, file: path.Join(tenant, "keep.yaml")})
 		}

@@ -163,6 +163,7 @@ func (f *Folder) readStream(name string, r io.Reader) {
 		f.problems.add(name, "is larger than 64 MiB; split it")
 		return
 	}
+
 	if json.Valid(text) {
 		text = onlyInJSON.ReplaceAllFunc(text, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, bytes.Runes(c)[0]) })
 	}
@@ -177,6 +178,7 @@ func (f *Folder) readStream(name string, r io.Reader) {
 			f.addSyntaxProblem(name, err)
 			return
 		}
+
 		for _, n := range root.Content {
 			for _, item := range splitExport(n) {
 				f.readDocument(name, item)
@@ -192,12 +194,12 @@ func splitExport(n *yaml.Node) []*yaml.Node {
 	if n.Kind != yaml.MappingNode {
 		return documents
 	}
-	hasItems := false
+	found := false
 	for pair := range slices.Chunk(n.Content, 2) {
 		switch key := pair[0].Value; {
-		case key == "items" && pair[1].Kind == yaml.SequenceNode && !hasItems:
+		case key == "items" && pair[1].Kind == yaml.SequenceNode && !found:
 			documents = pair[1].Content
-			hasItems = true
+			found = true
 		case !slices.Contains([]string{"variables", "skipped", "dependents", "restrictions"}, key):
 			return []*yaml.Node{n}
 		}
@@ -268,6 +270,7 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 	if tenant == "" {
 		d.tenant = f.tenant
 	}
+
 	switch {
 	case kindName == kindOwner:
 		f.setOwner(at, name, tenant != "" || len(d.spec) > 0)
@@ -295,6 +298,7 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 	case d.kind.name == kindGateway && d.tenant != defaultTenant:
 		f.problems.add(at, "tenant: a gateway belongs to the cluster; write 'tenant: default', and list its tenants in spec")
 	}
+
 	if !tenantID.MatchString(d.tenant) {
 		f.problems.add(at, "%v", errTenantID)
 	}
@@ -390,6 +394,7 @@ func (r *valueReader) readValue(n *yaml.Node, path string, depth int) any {
 		r.addProblem(n, "", "the document is too large or too deeply nested")
 		return nil
 	}
+
 	switch n.Kind {
 	case yaml.AliasNode:
 		return r.readValue(n.Alias, path, depth+1)

@@ -241,8 +241,7 @@ func (t target) isBuiltIn() bool {
 // isPermanent reports whether --prune must leave the object. Deleting a tenant would delete its users too, and
 // the server refuses to delete a built-in role.
 func (t target) isPermanent() bool {
-	isBuiltInRole := t.kind.name == kindRole && oauth.IsBuiltInRole(t.name)
-	return t.isBuiltIn() || t.kind.name == kindTenant || isBuiltInRole
+	return t.isBuiltIn() || t.kind.name == kindTenant || t.kind.name == kindRole && oauth.IsBuiltInRole(t.name)
 }
 
 // String names the object in a message.

@@ -12,10 +12,10 @@ import (
 func (p *Plan) awaitUsers(ctx context.Context) error {
 	for _, s := range p.Steps {
 		owner := textOf(s.doc.spec, "owner")
-		hasOwner := s.live != nil && s.live.members["owner"] != nil
-		if !isUser(owner) || hasOwner {
+		if !isUser(owner) || s.live != nil && s.live.members["owner"] != nil {
 			continue
 		}
+
 		isThere, err := p.exists(ctx, s.tenant, kindUser, owner)
 		if isThere || hasStatus(err, http.StatusForbidden) {
 			continue
@@ -25,12 +25,13 @@ func (p *Plan) awaitUsers(ctx context.Context) error {
 		}
 		s.wait("there is no user " + formatValue(owner) + "; create or import her")
 	}
-	for hasChanged := true; hasChanged; {
-		hasChanged = false
+
+	for changed := true; changed; {
+		changed = false
 		for _, s := range p.Steps {
 			if client := p.findSkippedClient(s); client != nil {
 				s.wait("it needs " + client.target.String() + "; create that agent's owner")
-				hasChanged = true
+				changed = true
 			}
 		}
 	}

@@ -18,12 +18,12 @@ func readNumber(n *yaml.Node) (number json.Number, ok bool) {
 	var signed int64
 	var unsigned uint64
 	var fraction float64
-	switch isWhole := n.ShortTag() == "!!int"; {
-	case isWhole && n.Decode(&signed) == nil:
+	switch integer := n.ShortTag() == "!!int"; {
+	case integer && n.Decode(&signed) == nil:
 		return json.Number(strconv.FormatInt(signed, 10)), true
-	case isWhole && n.Decode(&unsigned) == nil:
+	case integer && n.Decode(&unsigned) == nil:
 		return json.Number(strconv.FormatUint(unsigned, 10)), true
-	case isWhole || n.Decode(&fraction) != nil:
+	case integer || n.Decode(&fraction) != nil:
 		return "", false
 	case math.IsInf(fraction, 0) || math.IsNaN(fraction):
 		return "", false
@@ -55,6 +55,7 @@ func (c checker) convertScalars(s *schema, v any, path string, asText bool) any 
 		if asText {
 			return v.String()
 		}
+
 		n, _ := v.Float64() // readNumber has checked it
 		if math.Abs(n) > maxExactNumber {
 			c.addProblem(path, "the number is too large to be exact; if it is an ID, put it in quotes")

@@ -3,7 +3,6 @@ package apply
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -158,6 +157,7 @@ func (p *Plan) readTenants(ctx context.Context, f *Folder) error {
 	if len(first) == 0 {
 		first[f.tenant] = nil
 	}
+
 	for _, tenant := range slices.Sorted(maps.Keys(first)) {
 		records, err := listAll[*ownership](ctx, p.cluster, tenantPrefix(tenant)+ownershipsPath)
 		if d := first[tenant]; d != nil && hasStatus(err, http.StatusNotFound) {
@@ -172,6 +172,7 @@ func (p *Plan) readTenants(ctx context.Context, f *Folder) error {
 		if err != nil {
 			return fmt.Errorf("read tenant %s: %w", formatValue(tenant), err)
 		}
+
 		for _, record := range records {
 			p.records[identity{tenant, record.Name}] = record
 		}
@@ -205,10 +206,18 @@ func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
 				return fmt.Errorf("%s: read %s: %w", d.locate(""), d.target, err)
 			}
 		}
+
 		p.skipDeletedOwner(ctx, s)
-		if err := errors.Join(p.checkDeveloper(ctx, s), p.checkHandover(ctx, s), p.resetUnnamed(ctx, s)); err != nil {
+		if err := p.checkDeveloper(ctx, s); err != nil {
 			return err
 		}
+		if err := p.checkHandover(ctx, s); err != nil {
+			return err
+		}
+		if err := p.resetUnnamed(ctx, s); err != nil {
+			return err
+		}
+
 		p.planChanges(s)
 		p.checkOwner(s)
 		p.checkGateway(s)
@@ -216,6 +225,7 @@ func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
 		p.described[d.identify()] = s
 		p.Steps = append(p.Steps, s)
 	}
+
 	if err := p.awaitUsers(ctx); err != nil {
 		return err
 	}
@@ -263,18 +273,19 @@ func (p *Plan) hasAdopted(s *Step) bool {
 // changed reference says that somebody wants a new one.
 func (p *Plan) chooseSecrets(s *Step) {
 	for _, secret := range s.doc.secrets {
-		isWanted := p.options.UpdateSecrets || p.owns(s) && !s.hasMark(secret.mark())
-		isMissing := s.kind.storedSecret != nil && s.live.secret == ""
+		wanted := p.options.UpdateSecrets || p.owns(s) && !s.hasMark(secret.mark())
+		missing := s.kind.storedSecret != nil && s.live.secret == ""
 		if slices.Contains([]string{"connection", "signals", "client_key", "private_key"}, secret.path[0]) { // these show a placeholder
-			isMissing = valueAt(s.live.members, secret.member()) == nil
+			missing = valueAt(s.live.members, secret.member()) == nil
 		}
 		switch {
-		case isWanted || isMissing:
+		case wanted || missing:
 			s.send = append(s.send, secret)
 		case !p.owns(s):
 			s.addNote("%s stays as it is stored; --update-secrets would replace it", secret.member())
 		}
 	}
+
 	const expiry = "client_secret_expires_at"
 	if len(s.send) > 0 && s.live.members[expiry] != nil && s.doc.spec[expiry] == nil {
 		s.addNote("the present secret expires, but a new one will not; %s gives it an end", expiry)
@@ -304,8 +315,7 @@ const belongsElsewhere = "%s belongs to the folder %s; change it there, or give 
 func (p *Plan) CheckOwners() error {
 	var problems Problems
 	for _, s := range p.Steps {
-		isRequest := s.live != nil && s.live.isRequest
-		if isForeign := p.Owner == "" && s.record != nil; isForeign && s.IsChange() && !isRequest {
+		if p.Owner == "" && s.record != nil && s.IsChange() && (s.live == nil || !s.live.isRequest) {
 			problems.add(s.doc.locate(""), belongsElsewhere, s.target, formatValue(s.record.Owner))
 		}
 	}
@@ -319,10 +329,10 @@ func (p *Plan) planLeftovers(ctx context.Context, f *Folder) error {
 	for id, record := range p.records {
 		kindName, name, _ := strings.Cut(record.Name, "/")
 		t := target{findKind(kindName), id.tenant, name}
-		isLeftover := record.Owner == p.Owner && p.described[id] == nil
-		if !isLeftover || t.kind == nil || t.identify() != id {
+		if record.Owner != p.Owner || p.described[id] != nil || t.kind == nil || t.identify() != id {
 			continue
 		}
+
 		s := newStep(Keep, t)
 		s.record = record
 		steps = append(steps, s)
@@ -334,10 +344,12 @@ func (p *Plan) planLeftovers(ctx context.Context, f *Folder) error {
 			s.addNote("the files no longer describe it; --prune would remove it from this folder")
 			continue
 		}
+
 		var err error
 		if s.live, err = p.cluster.readRecorded(ctx, t, record); err != nil {
 			return fmt.Errorf("read %s: %w", t, err)
 		}
+
 		s.Action = Release
 		switch {
 		case s.live == nil:
@@ -359,6 +371,7 @@ func (p *Plan) planLeftovers(ctx context.Context, f *Folder) error {
 			}
 		}
 	}
+
 	steps = p.sortSteps(steps)
 	slices.Reverse(steps)
 	p.Steps = append(p.Steps, steps...)
@@ -384,11 +397,13 @@ func (p *Plan) checkAliases(ctx context.Context, _ *Folder) error {
 			described[s.live.path] = s
 		}
 	}
+
 	for _, s := range p.Steps {
-		isRecorded := s.doc != nil && p.owns(s) && s.record.ObjectID != ""
-		if !isRecorded || s.live != nil && s.live.id == s.record.ObjectID {
+		recorded := s.doc != nil && p.owns(s) && s.record.ObjectID != ""
+		if !recorded || s.live != nil && s.live.id == s.record.ObjectID {
 			continue
 		}
+
 		former, err := p.cluster.readRecorded(ctx, s.target, s.record)
 		if err != nil {
 			return fmt.Errorf("read %s: %w", s.target, err)

@@ -18,8 +18,8 @@ func (r reference) namesIn(members object) []string {
 	if managers, isList := members["key_managers"].([]any); isList && r.kind == kindScope && !slices.Contains(managers, any(residentManager)) {
 		return nil // the scopes of such an API are those of other key managers
 	}
-	isSubscription := members["api"] != nil
-	if isSubscription && r.kind == kindClient && !needsOwnClient(members) {
+	subscription := members["api"] != nil
+	if subscription && r.kind == kindClient && !needsOwnClient(members) {
 		return nil
 	}
 	if r.kind == kindUser && !isUser(textOf(members, r.path)) {
@@ -66,22 +66,25 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 	for _, s := range steps {
 		byIdentity[s.identify()] = s
 	}
+
 	sorted := make([]*Step, 0, len(steps))
-	isSorted := map[*Step]bool{} // false while the step's references are being visited
+	done := map[*Step]bool{} // false while the step's references are being visited
 	freed := listFreedContexts(steps)
 	var later []*Step
 	var visit func(s *Step)
 	visit = func(s *Step) {
-		if _, seen := isSorted[s]; seen {
+		if _, seen := done[s]; seen {
 			return
 		}
-		isSorted[s] = false
+		done[s] = false
+
 		if s.awaitsOwner(byIdentity) {
 			later = append(later, s.postpone("owner"))
 		}
 		for _, api := range slices.Concat(s.listEarlierAPIs(byIdentity), freed.neededBy(s)) {
 			visit(api)
 		}
+
 		for _, r := range s.kind.references {
 			for _, name := range r.namesIn(s.finalMembers()) {
 				other := byIdentity[r.identify(s.tenant, name)]
@@ -90,19 +93,21 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 				}
 				visit(other)
 				mayBeMutual := r.kind == kindClient || r.kind == kindRealm && other != s
-				isCreatedLater := other != s && other.live == nil
+				createdLater := other != s && other.live == nil
 				switch {
-				case isSorted[other] || s.doc == nil:
-				case mayBeMutual && isCreatedLater && s.canPostpone(r.path):
+				case done[other] || s.doc == nil:
+				case mayBeMutual && createdLater && s.canPostpone(r.path):
 					later = append(later, s.postpone(r.path))
 				case !mayBeMutual:
 					p.problems.add(s.doc.locate(r.path), "%s: %s and %s depend on each other in a circle; remove one of the references", r.path, s.target, other.target)
 				}
 			}
 		}
-		isSorted[s] = true
+
+		done[s] = true
 		sorted = append(sorted, s)
 	}
+
 	for _, s := range steps {
 		visit(s)
 	}
@@ -144,23 +149,30 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 			deleted[target{s.kind, s.tenant, s.live.id}.identify()] = true
 		}
 	}
+
 	for _, s := range p.Steps {
 		if s.doc == nil || s.first != nil {
 			continue
 		}
-		p.checkUnnamedMembers(s)
-		if err := p.checkAPIOfScope(ctx, s, deleted); err != nil {
-			return fmt.Errorf("%s: check %s: %w", s.doc.locate(""), s.target, err)
-		}
-		err := p.checkReferences(ctx, s, deleted)
-		if err == nil && s.IsChange() {
-			err = p.checkChange(ctx, s)
-		}
-		if err != nil {
+		if err := p.checkStep(ctx, s, deleted); err != nil {
 			return fmt.Errorf("%s: check %s: %w", s.doc.locate(""), s.target, err)
 		}
 	}
 	return nil
+}
+
+func (p *Plan) checkStep(ctx context.Context, s *Step, deleted map[identity]bool) error {
+	p.checkUnnamedMembers(s)
+	if err := p.checkAPIOfScope(ctx, s, deleted); err != nil {
+		return err
+	}
+	if err := p.checkReferences(ctx, s, deleted); err != nil {
+		return err
+	}
+	if !s.IsChange() {
+		return nil
+	}
+	return p.checkChange(ctx, s)
 }
 
 // mayNameMissingObjects reports whether the server skips the check of an object's references. It does so for a
@@ -174,6 +186,7 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 	if mayNameMissingObjects(s.kind, members) {
 		return nil
 	}
+
 	for _, r := range s.kind.references {
 		for _, name := range r.namesIn(members) {
 			id := r.identify(s.tenant, name)
@@ -184,6 +197,7 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 				}
 				id = at.identify()
 			}
+
 			if deleted[id] {
 				p.problems.add(s.doc.locate(r.path), "%s: --prune would delete %s, which this %s still uses; remove it here too", r.path, formatValue(name), s.kind.noun)
 				continue
@@ -191,6 +205,7 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 			if p.described[id] != nil || s.live != nil && slices.Contains(r.namesIn(s.live.members), name) {
 				continue
 			}
+
 			isThere, err := p.exists(ctx, s.tenant, r.kind, name)
 			if err == nil && !isThere {
 				isThere, err = p.needsNoRecord(ctx, s.tenant, r, name)
@@ -221,15 +236,18 @@ func (p *Plan) exists(ctx context.Context, tenant, kindName, name string) (bool,
 		}
 		return p.isFound(ctx, users+"/"+encodeName(name), new(object))
 	}
+
 	if kindName == kindApplication {
 		_, isKnown, err := p.cluster.resolveApplication(ctx, tenant, name)
 		return isKnown, err
 	}
+
 	if kindName == kindTenant { // only operators can tell a missing tenant from one that they may not see
 		if err := p.cluster.get(ctx, findKind(kindTenant).path+"?limit=1", new(object)); err != nil {
 			return true, ignoreStatus(err, http.StatusNotFound)
 		}
 	}
+
 	if kindName == kindKeyManager {
 		shared := p.described[identity{defaultTenant, kindName + "/" + name}]
 		if name == residentManager || shared != nil && shared.finalMembers()["global"] == true {
@@ -241,6 +259,7 @@ func (p *Plan) exists(ctx context.Context, tenant, kindName, name string) (bool,
 			return isThere && found["global"] == true, err
 		}
 	}
+
 	return p.isFound(ctx, findKind(kindName).collectionPath(tenant)+"/"+encodeName(name), new(object))
 }
 

@@ -37,17 +37,21 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 	trial.cluster = new(*p.cluster)
 	trial.cluster.call = call
 	trial.cluster.applications = map[string]applicationList{}
+
 	copies := map[*Step]*Step{}
 	failed := map[identity]bool{}
 	var problems Problems
 	for _, s := range p.Steps {
 		step := *s
-		step.Notes, step.first, copies[s] = nil, copies[s.first], &step
+		step.Notes = nil
+		step.first = copies[s.first]
+		copies[s] = &step
 		if s.needsAny(failed) {
 			failed[s.identify()] = true
 			s.addNote("the server has not checked it, because it needs an object that could not be checked")
 			continue
 		}
+
 		doubtful, restore := s.provideSecrets(lookupEnv)
 		err := trial.runStep(ctx, &step)
 		if refusal, _ := errors.AsType[*Refusal](err); refusal != nil && refusal.Code == "in_bin" {
@@ -56,6 +60,7 @@ func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name st
 			err = trial.runStep(ctx, &step)
 		}
 		failed[s.identify()] = err != nil
+
 		refusal, _ := errors.AsType[*Refusal](err)
 		switch {
 		case err == nil && step.result == nil:

@@ -30,6 +30,7 @@ func (p *Plan) Describe() string {
 			b.WriteString("    note: " + note + "\n")
 		}
 	}
+
 	if exceptions > 0 {
 		_, _ = fmt.Fprintf(&b, "Objects that go on differing from their files, as their notes say: %d.\n", exceptions) // writes to memory
 	}
@@ -40,6 +41,7 @@ func (p *Plan) Describe() string {
 	default:
 		return b.String() + "No changes: the cluster matches the files.\n"
 	}
+
 	for _, line := range DescribeAccess(p.AccessChanges) {
 		b.WriteString(line + "\n")
 	}

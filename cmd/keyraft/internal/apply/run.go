@@ -19,7 +19,10 @@ var errChanged = errors.New("somebody else has changed it since the plan was mad
 func (p *Plan) Run(ctx context.Context, done func(*Step)) error {
 	for _, s := range p.Steps {
 		err := p.runStep(ctx, s)
-		if s.Done = s.Done || err == nil; s.Done { // an object may be changed although its record is not
+		if err == nil {
+			s.Done = true
+		}
+		if s.Done { // an object may be changed although its record is not
 			done(s)
 		}
 		if err != nil {
@@ -36,6 +39,7 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if s.kind.name == kindApplication && s.IsChange() {
 		defer clear(p.cluster.applications)
 	}
+
 	switch s.Action {
 	case Delete:
 		return p.deleteObject(ctx, s)
@@ -45,12 +49,14 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if s.doc == nil {
 		return nil
 	}
+
 	if err := p.adoptCopiedSubscription(ctx, s); err != nil {
 		return err
 	}
 	if s.first != nil {
 		s.record = s.first.record
 	}
+
 	// Claiming an object first lets only one of two folders change it. A new object needs no claim, because the
 	// server lets only one caller create it.
 	if s.live != nil && (!p.owns(s) || s.Action == Keep) {
@@ -61,11 +67,13 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if s.Action == Keep {
 		return nil
 	}
+
 	result, sent, err := p.writeObject(ctx, s)
 	if err != nil {
 		return err
 	}
 	s.result = result
+
 	for _, c := range s.doc.compare(result.members) {
 		if _, isSent := sent[c.top]; isSent {
 			s.noteStoredForm(c)
@@ -77,6 +85,7 @@ func (p *Plan) runStep(ctx context.Context, s *Step) error {
 	if result.hasEndlessOverlap && len(s.send) > 0 {
 		s.addNote("the previous secret stays valid until the next rotation; previous_secret_keep limits that")
 	}
+
 	s.Done = true
 	return p.saveRecord(ctx, s, result, sent)
 }
@@ -93,10 +102,10 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 		if err != nil {
 			return nil, nil, err
 		}
-		hasChanged := current == nil || s.live != nil && !s.isUnchanged(current)
-		if hasChanged || len(p.listUnnamedMembers(s, current)) > 0 {
+		if current == nil || s.live != nil && !s.isUnchanged(current) || len(p.listUnnamedMembers(s, current)) > 0 {
 			return nil, nil, errChanged
 		}
+
 		changes := s.Changes
 		if s.planned != nil {
 			changes = s.planned
@@ -107,6 +116,7 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 		if len(changes) == 0 {
 			return current, nil, nil
 		}
+
 		sent = s.buildPatch(changes, s.send)
 		r = Request{Method: http.MethodPatch, Path: current.path, IfMatch: current.etag}
 		if s.kind.name == kindPolicy { // it has no PATCH
@@ -117,6 +127,7 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 	if r.Body == nil {
 		r.Body = sent
 	}
+
 	if s.kind.name == kindSubscription {
 		if r.Method == http.MethodPost && p.arrivesDeprecated(s) {
 			r.Path += "?ignore_deprecation=true"
@@ -124,15 +135,19 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 		result, err := p.cluster.writeSubscription(ctx, s, r)
 		return result, sent, err
 	}
+
 	answer, err := p.cluster.call(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}
 	result, err := p.cluster.decodeStored(ctx, s.target, answer)
-	if err == nil && result == nil {
-		err = errChanged
+	if err != nil {
+		return nil, nil, err
 	}
-	return result, sent, err
+	if result == nil {
+		return nil, nil, errChanged
+	}
+	return result, sent, nil
 }
 
 // isUnchanged reports whether the object is still the planned one, and differs from the file only in ways that the plan has seen.

@@ -94,12 +94,12 @@ func (all schemas) resolve(s *schema) *schema {
 func (all schemas) choose(s *schema, v any) (*schema, []string) {
 	s = all.resolve(s)
 	if len(s.OneOf) == 0 {
-		hasType := s.Type == typeOf(v) || s.Type == "number" && typeOf(v) == "integer"
-		if s.Type == "" || hasType {
+		if s.Type == "" || s.Type == typeOf(v) || s.Type == "number" && typeOf(v) == "integer" {
 			return s, nil
 		}
 		return nil, []string{s.Type}
 	}
+
 	var types []string
 	for _, alternative := range s.OneOf {
 		found, others := all.choose(alternative, v)
@@ -209,6 +209,7 @@ func (c checker) checkMembers(s *schema, members object, parents []string, path 
 		if !isKnown {
 			member = s.Additional.values
 		}
+
 		names := append(slices.Clone(parents), name)
 		switch {
 		case !isKnown && s.Properties != nil:
@@ -226,6 +227,7 @@ func (c checker) checkMembers(s *schema, members object, parents []string, path 
 			}
 		}
 	}
+
 	for _, name := range s.Required {
 		if isWhole && members[name] == nil {
 			c.addProblem(path, "the member %s is needed", name)
@@ -249,6 +251,7 @@ func (c checker) checkValue(declared *schema, v any, parents []string, path stri
 		c.addProblem(path, "this is a private key; use only the public key here, and replace the pair if others can read this file")
 		return
 	}
+
 	s, types := c.choose(declared, v)
 	if s == nil {
 		for i, name := range types {
@@ -257,6 +260,7 @@ func (c checker) checkValue(declared *schema, v any, parents []string, path stri
 		c.addProblem(path, "the value must be %s", strings.Join(slices.Compact(types), " or "))
 		return
 	}
+
 	switch v := v.(type) {
 	case object:
 		c.checkMembers(s, v, parents, path, isWhole)

@@ -57,8 +57,7 @@ var privatePEM = regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----`)
 func isPrivateKey(v any) bool {
 	text, _ := v.(string)
 	key, _ := v.(object)
-	isSecretJWK := key["kty"] != nil && (key["d"] != nil || key["k"] != nil)
-	return privatePEM.MatchString(text) || isSecretJWK
+	return privatePEM.MatchString(text) || key["kty"] != nil && (key["d"] != nil || key["k"] != nil)
 }
 
 // urlPassword matches the user name and password of a URL (RFC 3986 §3.2.1).
@@ -78,6 +77,7 @@ func (c checker) readSecretRef(v any, names []string, path string) any {
 		c.addProblem(path, "a stored secret cannot be cleared; leave the member out to keep it")
 		return nil
 	}
+
 	r := &secretRef{path: names}
 	for name, value := range members {
 		var isValid bool
@@ -94,10 +94,10 @@ func (c checker) readSecretRef(v any, names []string, path string) any {
 		}
 		ok = ok && isValid
 	}
-	hasOneSource := (r.env == "") != (r.file == "")
-	isBase64WithoutFile := r.isBase64 && r.file == ""
+
+	oneSource := (r.env == "") != (r.file == "")
 	switch {
-	case !ok || !hasOneSource || isBase64WithoutFile:
+	case !ok || !oneSource || r.isBase64 && r.file == "":
 		c.addProblem(path, "a secret must not be in a file of the folder; write {env: NAME} or {file: PATH}, optionally with version, and with base64: true for a binary file")
 	case strings.HasPrefix(strings.ToUpper(r.env), "KEYRAFT_"): // a changed file could send the admin token to any server
 		c.addProblem(path, "variables that start with KEYRAFT_ hold this program's own settings; use another name")
@@ -139,11 +139,15 @@ func readSecretFile(dir, path string) ([]byte, error) {
 		return nil, errors.Unwrap(err)
 	}
 	defer func() { _ = f.Close() }() // only read
+
 	data, err := io.ReadAll(io.LimitReader(f, maxSecretBytes+1))
-	if err == nil && len(data) > maxSecretBytes {
-		err = errors.New("it is larger than 1 MiB")
+	if err != nil {
+		return nil, err
 	}
-	return data, err
+	if len(data) > maxSecretBytes {
+		return nil, errors.New("it is larger than 1 MiB")
+	}
+	return data, nil
 }
 
 // hideSecrets removes the secrets from a text of the server, which may quote a value that it refuses.

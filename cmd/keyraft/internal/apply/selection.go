@@ -56,6 +56,7 @@ func (s *selection) selectClients(ctx context.Context) error {
 	if s.clients != nil {
 		return nil
 	}
+
 	clients, err := s.readKind(ctx, findKind(kindClient))
 	if err != nil {
 		return err
@@ -64,17 +65,19 @@ func (s *selection) selectClients(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	all := slices.Concat(clients, agents)
 	s.clients = map[string]bool{}
 	for _, c := range all {
 		s.clients[c.name] = !c.isLeftOut()
 	}
-	for isChanged := true; isChanged; { // another client may encrypt its tokens for one that has just been left out
-		isChanged = false
+
+	for changed := true; changed; { // another client may encrypt its tokens for one that has just been left out
+		changed = false
 		for _, c := range all {
 			if c.markMissing(s.clients) {
 				s.clients[c.name] = false
-				isChanged = true
+				changed = true
 			}
 		}
 	}
@@ -113,10 +116,12 @@ func (s *selection) readKind(ctx context.Context, k *kind) ([]*candidate, error)
 	if found, ok := s.byKind[k]; ok {
 		return found, nil
 	}
+
 	all, err := s.export.readAll(ctx, k, s.tenant)
 	if err != nil {
 		return nil, err
 	}
+
 	var found []*candidate
 	for _, raw := range all {
 		name, _ := raw[k.key].(string)
@@ -130,6 +135,7 @@ func (s *selection) readKind(ctx context.Context, k *kind) ([]*candidate, error)
 			found = append(found, &candidate{target: t, raw: raw, reason: s.reasonToSkip(t, raw)})
 		}
 	}
+
 	if k.name == kindClient {
 		if found, err = s.sortOutDerivedClients(ctx, found); err != nil {
 			return nil, err
@@ -149,17 +155,19 @@ func (s *selection) sortOutDerivedClients(ctx context.Context, clients []*candid
 	if err != nil {
 		return nil, err
 	}
-	isAgent := map[string]bool{}
+
+	agentNames := map[string]bool{}
 	for _, agent := range agents {
-		isAgent[agent.name] = true
+		agentNames[agent.name] = true
 	}
+
 	for _, c := range clients {
 		if applications.hasID[textOf(c.raw, "application")] {
 			c.reason = "keys of applications"
 		}
 	}
 	return slices.DeleteFunc(clients, func(c *candidate) bool {
-		return isAgent[c.name] || oauth.IsOwnClient(c.name)
+		return agentNames[c.name] || oauth.IsOwnClient(c.name)
 	}), nil
 }
 

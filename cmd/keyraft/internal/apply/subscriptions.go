@@ -78,8 +78,8 @@ func (f *Folder) addSubscriptionName(d *document) {
 // needsOwnClient reports whether the client of a subscription must be registered. Nothing tells whether another key manager
 // has a client, and one whose ID is the URL of its document may come later.
 func needsOwnClient(subscription object) bool {
-	isOwn := cmp.Or(textOf(subscription, "key_manager"), residentManager) == residentManager
-	return isOwn && !strings.HasPrefix(textOf(subscription, "client_id"), "https://")
+	return cmp.Or(textOf(subscription, "key_manager"), residentManager) == residentManager &&
+		!strings.HasPrefix(textOf(subscription, "client_id"), "https://")
 }
 
 // resolveSubscriber returns the members that identify a subscription to the server.
@@ -97,6 +97,7 @@ func (c *cluster) findSubscription(ctx context.Context, t target) (string, error
 	if err != nil {
 		return "", err
 	}
+
 	search := func(path string, names ...string) (string, error) {
 		query := url.Values{}
 		for _, name := range names {
@@ -112,6 +113,7 @@ func (c *cluster) findSubscription(ctx context.Context, t target) (string, error
 		// The key manager or the application may not exist yet.
 		return "", ignoreStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound)
 	}
+
 	path, err := search(t.kind.collectionPath(t.tenant), slices.Collect(maps.Keys(members))...)
 	if path != "" || err != nil || members["application"] == nil {
 		return path, err
@@ -177,6 +179,7 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*s
 	if r.Method == http.MethodPost {
 		r.Body = body
 	}
+
 	if s.live == nil || !s.live.isRequest {
 		answer, err := c.call(ctx, r)
 		if err == nil {
@@ -186,6 +189,7 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*s
 			return nil, err
 		}
 	}
+
 	for _, member := range []string{"state", "plan"} {
 		if body[member] != nil {
 			text := "only the API's developer or an administrator sets the " + member + "; leave it out to ask for the subscription"
@@ -193,15 +197,17 @@ func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*s
 		}
 	}
 	delete(body, "all_scopes") // a new request is for all, and a later one must name what it lacks
+
 	answer, err := c.call(ctx, Request{Method: http.MethodPost, Path: tenantPrefix(s.tenant) + requestsPath, Body: body})
 	if err != nil {
 		return nil, err
 	}
 	result, err := c.decodeStored(ctx, s.target, answer)
-	if err == nil {
-		result.showAsRequest()
+	if err != nil {
+		return nil, err
 	}
-	return result, err
+	result.showAsRequest()
+	return result, nil
 }
 
 // arrivesDeprecated reports whether the plan creates a subscription together with its API, or before that API is deprecated. Its
@@ -264,6 +270,7 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 	if err != nil {
 		return nil, err
 	}
+
 	for _, raw := range all {
 		if raw["application"] != nil {
 			name, err := e.cluster.nameApplication(ctx, tenant, raw)
@@ -275,6 +282,7 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 			raw[lacksApplication] = name == "" && (isAdmin || raw["role"] != nil)
 			raw["application"] = cmp.Or(name, textOf(raw, "application"))
 		}
+
 		if raw["state"] == "active" { // or else the file would lift a later block
 			delete(raw, "state")
 		}
@@ -290,6 +298,7 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 		}
 		raw[k.key] = nameSubscription(raw)
 	}
+
 	slices.SortFunc(all, k.compareNames)
 	return all, nil
 }
@@ -347,6 +356,7 @@ func (s *selection) nameLostBlocks(ctx context.Context, only []string) error {
 	if !has(kindAPI) && !has(kindSubscription) {
 		return nil
 	}
+
 	all, err := s.readKind(ctx, findKind(kindSubscription))
 	if err != nil {
 		return err
@@ -366,6 +376,7 @@ func (s *selection) nameLostBlocks(ctx context.Context, only []string) error {
 			s.export.Restrictions = append(s.export.Restrictions, line)
 		}
 	}
+
 	isAdmin, err := s.export.cluster.isAdmin(ctx, s.tenant)
 	if !isAdmin {
 		s.export.Restrictions = append(s.export.Restrictions, "the subscriptions and blocks at APIs that are not yours")

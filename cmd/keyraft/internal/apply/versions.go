@@ -29,11 +29,14 @@ func (p *Plan) checkAPIOfScope(ctx context.Context, s *Step, deleted map[identit
 		return nil
 	}
 	isThere, err := p.exists(ctx, s.tenant, kindAPI, named)
-	if err == nil && !isThere {
+	if err != nil {
+		return ignoreStatus(err, http.StatusForbidden)
+	}
+	if !isThere {
 		p.problems.add(s.doc.locate("api"), "api: there is no API %s, and the scope now belongs to %s; write 'api: %s'",
 			formatValue(named), formatValue(present), present)
 	}
-	return ignoreStatus(err, http.StatusForbidden)
+	return nil
 }
 
 // findAPIWithScope returns the step of an API in the files that names the scope, or nil.
@@ -69,8 +72,8 @@ func (p *Plan) noteUncopiedSubscriptions(ctx context.Context, _ *Folder) error {
 		}
 
 		for _, s := range p.Steps {
-			isNew := s.kind.name == kindSubscription && s.Action == Create && s.tenant == api.tenant
-			if !isNew || textOf(s.doc.spec, "api") != textOf(api.doc.spec, "succeeds") {
+			if s.kind.name != kindSubscription || s.Action != Create || s.tenant != api.tenant ||
+				textOf(s.doc.spec, "api") != textOf(api.doc.spec, "succeeds") {
 				continue
 			}
 			copied := target{s.kind, s.tenant, nameSubscription(mergePatch(s.doc.spec, object{"api": api.name}))}
