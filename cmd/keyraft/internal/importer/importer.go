@@ -144,24 +144,30 @@ func (m *Importer) ReadFile(path string, columns []string, visit func(*Table)) e
 		return usage.Errorf("%v; name a readable file", err)
 	}
 	defer func() { _ = f.Close() }() // only read
+
 	t, err := ReadTable(f)
-	if err == nil {
-		err = t.RequireColumns(columns...)
+	if err != nil {
+		return usage.Errorf("%s: %v", path, err)
 	}
-	for tenants := map[string]bool{}; err == nil && t.Next(); {
-		tenants[t.Get("TENANT_ID")] = true
-		switch {
-		case t.RowErr != nil:
-			err = fmt.Errorf("line %d: %w", t.Line, t.RowErr)
-		case len(tenants) > 1:
-			err = fmt.Errorf("line %d belongs to another tenant than the first row; use one file for each tenant", t.Line)
-		default:
-			visit(t)
+	if err := t.RequireColumns(columns...); err != nil {
+		return usage.Errorf("%s: %v", path, err)
+	}
+
+	tenants := map[string]bool{}
+	for t.Next() {
+		if t.RowErr != nil {
+			return usage.Errorf("%s: line %d: %v", path, t.Line, t.RowErr)
 		}
+		tenants[t.Get("TENANT_ID")] = true
+		if len(tenants) > 1 {
+			return usage.Errorf("%s: line %d belongs to another tenant than the first row; use one file for each tenant", path, t.Line)
+		}
+		visit(t)
 	}
-	if err != nil || t.Err != nil {
-		return usage.Errorf("%s: %v", path, cmp.Or(err, t.Err))
+	if t.Err != nil {
+		return usage.Errorf("%s: %v", path, t.Err)
 	}
+
 	m.noteColumns(path, t, nil)
 	return nil
 }
