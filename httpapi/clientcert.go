@@ -36,6 +36,7 @@ func ClientCertificate(c *fasthttp.RequestCtx) (cert *x509.Certificate, chain []
 	if r == nil || r.server.cfg.ClientCerts == nil {
 		return nil, nil
 	}
+
 	s := r.server
 	header := s.cfg.ClientCerts.Header
 	if r.isFromProxy(c) { // the connection's certificate belongs to the proxy
@@ -55,6 +56,7 @@ func ClientCertificate(c *fasthttp.RequestCtx) (cert *x509.Certificate, chain []
 	} else if header != "" && len(c.Request.Header.Peek(header)) > 0 {
 		s.certWarnings.Log(s.log, header, c.RemoteIP().String(), errUntrustedProxy)
 	}
+
 	state := c.TLSConnectionState()
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return nil, nil

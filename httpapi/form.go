@@ -115,10 +115,12 @@ func ParseQueryOrForm(c *fasthttp.RequestCtx) (v Values, twice []string, err err
 		}
 		raw = c.PostBody()
 	}
-	if v, err = decodeValues(raw, &twice); len(twice) > 0 && err == nil {
-		v = v.withoutParams(twice)
+
+	v, err = decodeValues(raw, &twice)
+	if err != nil || len(twice) == 0 {
+		return v, twice, err
 	}
-	return v, twice, err
+	return v.withoutParams(twice), twice, nil
 }
 
 // withoutParams returns a copy of v without the named parameters.
@@ -166,6 +168,7 @@ func decodeValues(raw []byte, twice *[]string) (Values, error) {
 	if len(raw) == 0 {
 		return Values{}, nil
 	}
+
 	out := make([]byte, 0, len(raw)+2) // decoding only shrinks; one "=" may be missing
 	count := 0
 	for len(raw) > 0 {
@@ -181,10 +184,12 @@ func decodeValues(raw []byte, twice *[]string) (Values, error) {
 		if count++; count > maxParameters {
 			return Values{}, oauth.InvalidRequest.Withf("more than %d parameters", maxParameters)
 		}
+
 		name, value, _ := bytes.Cut(item, []byte("="))
 		if len(name) == 0 {
 			return Values{}, oauth.InvalidRequest.With("a parameter without a name")
 		}
+
 		at := len(out)
 		var ok bool
 		if out, ok = appendDecoded(out, name); !ok {
@@ -201,6 +206,7 @@ func decodeValues(raw []byte, twice *[]string) (Values, error) {
 			return Values{}, oauth.InvalidRequest.Withf("the parameter %s holds a line break or another control character, a malformed percent escape, or bytes that are not UTF-8", truncateName(name))
 		}
 	}
+
 	// out is never modified after this point, so it need not be copied.
 	return Values{unsafe.String(unsafe.SliceData(out), len(out))}, nil
 }
@@ -230,6 +236,7 @@ func appendDecoded(dst, src []byte) ([]byte, bool) {
 				break
 			}
 		}
+
 		b := src[i]
 		switch {
 		case b == '+':
@@ -249,6 +256,7 @@ func appendDecoded(dst, src []byte) ([]byte, bool) {
 		}
 		dst = append(dst, b)
 	}
+
 	if !ascii && !utf8.Valid(dst[at:]) {
 		return dst, false
 	}

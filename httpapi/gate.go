@@ -58,6 +58,7 @@ func checkHeaders(h *fasthttp.RequestHeader, f *headerInfo) rejection {
 	if v := checkRequestLine(h); v.status != 0 {
 		return v
 	}
+
 	lines := 0
 	for rest := h.RawHeaders(); len(rest) > 0; lines++ {
 		end := bytes.IndexByte(rest, '\n')
@@ -72,6 +73,7 @@ func checkHeaders(h *fasthttp.RequestHeader, f *headerInfo) rejection {
 			}
 			continue
 		}
+
 		if lines >= maxHeaders {
 			return rejection{status: 431, detail: "too many headers"}
 		}
@@ -79,6 +81,7 @@ func checkHeaders(h *fasthttp.RequestHeader, f *headerInfo) rejection {
 			return v
 		}
 	}
+
 	if f.seen&onceHost == 0 {
 		return rejection{status: 400, detail: "the Host header is missing"}
 	}
@@ -205,7 +208,8 @@ func checkKnownHeader(name, value []byte, f *headerInfo) rejection {
 		}
 	case 17:
 		if equalFoldASCII(name, "transfer-encoding") {
-			once, f.chunked = onceTransfer, true
+			once = onceTransfer
+			f.chunked = true
 			if string(trimOneSpace(value)) != "chunked" {
 				v = rejection{status: 400, detail: "the only Transfer-Encoding is chunked"}
 			}
@@ -213,6 +217,7 @@ func checkKnownHeader(name, value []byte, f *headerInfo) rejection {
 			v = rejectFramingAlias()
 		}
 	}
+
 	if once&f.seen != 0 {
 		twice := rejection{status: 400, detail: "a header that is allowed only once appears twice (Host, Content-Length, Transfer-Encoding, Content-Type, Content-Encoding, Authorization, DPoP, Expect, Idempotency-Key)"}
 		if once == onceDPoP {
@@ -286,6 +291,7 @@ func checkHost(host []byte) rejection {
 	if len(host) == 0 || len(host) > 255+6 {
 		return badHost
 	}
+
 	name := host
 	if host[0] == '[' { // an IPv6 address
 		end := bytes.IndexByte(host, ']')
@@ -306,6 +312,7 @@ func checkHost(host []byte) rejection {
 		}
 		return rejection{}
 	}
+
 	if colon := bytes.IndexByte(host, ':'); colon >= 0 {
 		name = host[:colon]
 		if !isPort(host[colon+1:]) {

@@ -134,6 +134,7 @@ func (c *jsonChecker) next(path []byte) (jsontext.Token, error) {
 		}
 		return token, nil
 	}
+
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		switch reason := syntax.Err.Error(); { // jsontext exports no values for these
 		case strings.Contains(reason, "surrogate pair"):
@@ -175,6 +176,7 @@ func (c *jsonChecker) checkMembers(path []byte, t reflect.Type) error {
 		if err != nil || token.Kind() == '}' {
 			return err
 		}
+
 		name := token.String()
 		field, folded := path, strings.ToLower(name)
 		if len(path) > 0 {
@@ -185,6 +187,7 @@ func (c *jsonChecker) checkMembers(path []byte, t reflect.Type) error {
 		if fields == nil {
 			fieldType, ok = elementOf(t, reflect.Map), true
 		}
+
 		c.members--
 		switch {
 		case c.members < 0:
@@ -196,6 +199,7 @@ func (c *jsonChecker) checkMembers(path []byte, t reflect.Type) error {
 		case !ok:
 			return badJSON(string(field), "unknown field; field names are case-sensitive")
 		}
+
 		seen[folded] = true
 		if err := c.checkValue(field, fieldType); err != nil {
 			return err
@@ -236,8 +240,8 @@ func jsonFieldPath(t reflect.Type, path string) string {
 		fields = reflect.VisibleFields(t)
 	}
 	names := slices.DeleteFunc(strings.Split(path, "."), func(name string) bool {
-		isExported := name != "" && name[0] >= 'A' && name[0] <= 'Z'
-		return isExported || slices.ContainsFunc(fields, func(f reflect.StructField) bool { return f.Anonymous && f.Name == name })
+		exported := name != "" && name[0] >= 'A' && name[0] <= 'Z'
+		return exported || slices.ContainsFunc(fields, func(f reflect.StructField) bool { return f.Anonymous && f.Name == name })
 	})
 	return strings.Join(names, ".")
 }
@@ -275,8 +279,8 @@ func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	fields := make(map[string]reflect.Type, t.NumField())
 	for _, f := range reflect.VisibleFields(t) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		isInlined := f.Anonymous && name == ""
-		if name == "-" || isInlined || !f.IsExported() {
+		inlined := f.Anonymous && name == ""
+		if name == "-" || inlined || !f.IsExported() {
 			continue
 		}
 		name = cmp.Or(name, f.Name)

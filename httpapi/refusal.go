@@ -14,11 +14,12 @@ import (
 // reportRefusal passes a refused request to Config.Refused. All refusals come through here.
 func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 	x, route := &r.deadline, r.match.route
-	isProbe := route != nil && route.Class == Ops && status == fasthttp.StatusServiceUnavailable
+	probe := route != nil && route.Class == Ops && status == fasthttp.StatusServiceUnavailable
 	// These two errors are ordinary steps of their protocols.
-	if isProbe || errors.Is(x.notes.Err, oauth.AuthorizationPending) || errors.Is(x.notes.Err, oauth.UseDPoPNonce) {
+	if probe || errors.Is(x.notes.Err, oauth.AuthorizationPending) || errors.Is(x.notes.Err, oauth.UseDPoPNonce) {
 		return
 	}
+
 	record := &refusals.Record{
 		RequestID: string(r.id[:r.idLen]), Client: x.notes.Client, User: x.notes.User,
 		Method: methodName(c.Request.Header.Method()), Route: r.routePattern(), Status: status, Remote: ClientIP(c),
@@ -26,12 +27,14 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 	if r.match.tenant != nil || route != nil && route.Tenanted {
 		record.Tenant = cmp.Or(string(r.match.tenant), defaultTenant)
 	}
+
 	explain := describeError(record, x.notes.Err)
 	r.span.SetText("keyraft.reason", record.Error)
 	if record.Error == string(oauth.InvalidToken) && x.notes.Token != "" {
 		record.Cause = x.notes.Token
 		explain = oauth.Textf("%s", x.notes.Token).Filter
 	}
+
 	mayNameClient := route != nil && (route.Class == OAuth || route.Class == Page)
 	if mayNameClient && s.cfg.NameClient != nil && requestOf(c) != nil {
 		s.cfg.NameClient(c, record)
@@ -39,9 +42,9 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 	if x.caller != record.Client {
 		record.Caller = x.caller
 	}
-	isAdminCall := route != nil && route.Class == Admin && x.caller != ""
-	record.IsMistake = isAdminCall && isMistake(status)
+	record.IsMistake = route != nil && route.Class == Admin && x.caller != "" && isMistake(status)
 	byOutsider := x.caller != "" && x.callerTenant != record.Tenant
+
 	s.keepKnown(c, r, record, explain)
 	s.cfg.Refused(record, byOutsider)
 }
@@ -58,8 +61,9 @@ func (s *Server) keepKnown(c *fasthttp.RequestCtx, r *request, record *refusals.
 	if record.Grant != "" && !isKnown(record.Grant) {
 		record.Grant = hidden
 	}
+
 	// Shedding load must stay cheap, and its answers quote nothing.
-	if isShed := record.Status == fasthttp.StatusTooManyRequests || record.Status == fasthttp.StatusServiceUnavailable; !isShed {
+	if record.Status != fasthttp.StatusTooManyRequests && record.Status != fasthttp.StatusServiceUnavailable {
 		sent := collectSent(c, r, isKnown)
 		record.Cause = cmp.Or(explain(sent.hideInserted), record.Error)
 		record.Detail = sent.hideInMessage(record.Detail)

@@ -35,6 +35,7 @@ func ClientIP(c *fasthttp.RequestCtx) string {
 	if r == nil || len(r.proxies) == 0 || !r.proxies.containsAddr(at) {
 		return at.String()
 	}
+
 	lines := c.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor)
 	for hops := 0; len(lines) > 0; lines = lines[:len(lines)-1] {
 		for rest := lines[len(lines)-1]; rest != nil; hops++ {
@@ -44,6 +45,7 @@ func ClientIP(c *fasthttp.RequestCtx) string {
 			} else {
 				rest, item = nil, rest
 			}
+
 			before, ok := parseHop(item)
 			if !ok || hops == maxHops {
 				return at.String() // the last address that a trusted proxy reported
@@ -59,12 +61,12 @@ func ClientIP(c *fasthttp.RequestCtx) string {
 // parseHop parses one X-Forwarded-For entry: an IP address with an optional port.
 func parseHop(item []byte) (netip.Addr, bool) {
 	text := string(trimSpace(item))
-	a, err := netip.ParseAddr(text)
-	if err != nil {
-		var both netip.AddrPort
-		if both, err = netip.ParseAddrPort(text); err == nil {
-			a = both.Addr()
-		}
+	if a, err := netip.ParseAddr(text); err == nil {
+		return a.Unmap().WithZone(""), true
 	}
-	return a.Unmap().WithZone(""), err == nil
+	both, err := netip.ParseAddrPort(text)
+	if err != nil {
+		return netip.Addr{}, false
+	}
+	return both.Addr().Unmap().WithZone(""), true
 }

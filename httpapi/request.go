@@ -157,10 +157,13 @@ func Stopping(ctx context.Context) <-chan struct{} {
 // invalid_token. If the request has no credentials, the challenge has no error code (§3.1).
 func BearerToken(c *fasthttp.RequestCtx) (string, error) {
 	auth, err := readAccessToken(c)
-	if err == nil && strings.EqualFold(auth.Scheme, "DPoP") {
+	if err != nil {
+		return auth.Token, err
+	}
+	if strings.EqualFold(auth.Scheme, "DPoP") {
 		return "", oauth.InvalidToken.With("the Authorization scheme must be Bearer")
 	}
-	return auth.Token, err
+	return auth.Token, nil
 }
 
 // Authorization is an access token and the scheme that it was presented with.
@@ -326,6 +329,7 @@ func (x *requestContext) Value(key any) any {
 	if _, ok := key.(requestKey); ok {
 		return x
 	}
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := key.(refusals.NotesKey); ok && x.httpRequest != nil {
@@ -340,6 +344,7 @@ func (x *requestContext) Value(key any) any {
 	if _, ok := key.(clientIPKey); ok && x.httpRequest != nil {
 		return ClientIP(x.httpRequest)
 	}
+
 	if x.inner != nil {
 		return x.inner.Value(key)
 	}

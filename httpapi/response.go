@@ -88,10 +88,11 @@ func WriteJSON(c *fasthttp.RequestCtx, status int, v any) error {
 
 // NoContentOr returns err if it is not nil. Otherwise it sends 204 No Content.
 func NoContentOr(c *fasthttp.RequestCtx, err error) error {
-	if err == nil {
-		c.SetStatusCode(fasthttp.StatusNoContent)
+	if err != nil {
+		return err
 	}
-	return err
+	c.SetStatusCode(fasthttp.StatusNoContent)
+	return nil
 }
 
 // forbidCaching sets Cache-Control: no-store, unless the response already has that header or comes from a
@@ -126,11 +127,13 @@ func (s *Server) handleError(c *fasthttp.RequestCtx, r *request, err error) {
 		}
 	}
 	r.deadline.notes.Err = err
+
 	c.Response.ResetBody()
 	if c.Request.IsBodyStream() { // a Stream route that did not read to the end
 		c.SetConnectionClose()
 		drainBody(c, r.bodyReader(c))
 	}
+
 	var refusal *oauth.Error
 	var p *problem
 	var view *viewError
@@ -197,15 +200,15 @@ func (s *Server) writeProtocolError(c *fasthttp.RequestCtx, r *request, e *oauth
 // Bearer for a rejected token (RFC 6750 §3), and Basic for a client that has used the Authorization header (RFC 6749
 // §5.2). Any other client gets none, because libraries report a challenge in place of the error in the body.
 func challengeOf(c *fasthttp.RequestCtx, r *request, e *oauth.Error) string {
-	isClientRefused := e.Code() == oauth.InvalidClient && e.Status() == fasthttp.StatusUnauthorized
+	clientRefused := e.Code() == oauth.InvalidClient && e.Status() == fasthttp.StatusUnauthorized
 	switch {
 	case e.Challenge() != "":
 		return e.Challenge()
 	case e.Code() == oauth.InvalidToken, e.Code() == oauth.InsufficientScope:
 		return BearerChallenge + errorParameters(e)
-	case isClientRefused && r.match.class != OAuth:
+	case clientRefused && r.match.class != OAuth:
 		return BearerChallenge
-	case isClientRefused && oauth.AuthenticatesClient(c.Request.Header.Peek(fasthttp.HeaderAuthorization)):
+	case clientRefused && oauth.AuthenticatesClient(c.Request.Header.Peek(fasthttp.HeaderAuthorization)):
 		return BasicChallenge + errorParameters(e)
 	}
 	return ""

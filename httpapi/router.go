@@ -68,6 +68,7 @@ func newRouter(routes []Route) (*router, error) {
 		tenant:   new(segment),
 		classes:  make(map[string]Class),
 	}
+
 	for i := range routes {
 		route := &routes[i]
 		if err := checkRoute(route); err != nil {
@@ -77,6 +78,7 @@ func newRouter(routes []Route) (*router, error) {
 		if have, ok := r.classes[first]; first != "" && (!ok || have == Page) { // prefer an API class: most wrong paths come from programs
 			r.classes[first] = route.Class
 		}
+
 		for _, path := range slices.Concat([]string{route.Path}, route.Aliases, route.FormerPaths) {
 			if err := r.add(r.exact, r.root, path, path, route); err != nil {
 				return nil, fmt.Errorf("route %s %q: %w", route.Method, path, err)
@@ -113,6 +115,7 @@ func (r *router) add(exact map[string]*endpoint, tree *segment, path, pattern st
 	if err != nil {
 		return err
 	}
+
 	var e *endpoint
 	if len(params) == 0 {
 		if exact[path] == nil {
@@ -181,15 +184,16 @@ func patternParams(path string) ([]string, error) {
 	if !strings.HasPrefix(path, "/") {
 		return nil, errors.New("the path must start with a slash")
 	}
+
 	var params []string
 	for _, s := range strings.Split(path[1:], "/") {
 		if !strings.ContainsAny(s, "{}") {
-			isEmpty := s == "" && path != "/"
-			if v := checkPath([]byte("/" + s)); v.status != 0 || strings.Contains(s, "%") || isEmpty {
+			if v := checkPath([]byte("/" + s)); v.status != 0 || strings.Contains(s, "%") || s == "" && path != "/" {
 				return nil, fmt.Errorf("segment %q can never match a request", s)
 			}
 			continue
 		}
+
 		name := strings.TrimSuffix(strings.TrimPrefix(s, "{"), "}")
 		if len(name) != len(s)-2 || name == "" || strings.ContainsAny(name, "{}") {
 			return nil, fmt.Errorf("segment %q must be literal or one {name}", s)
@@ -199,6 +203,7 @@ func patternParams(path string) ([]string, error) {
 		}
 		params = append(params, name)
 	}
+
 	if len(params) > maxParams {
 		return nil, fmt.Errorf("more than %d {name} segments", maxParams)
 	}

@@ -46,6 +46,7 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 	if s.cfg.Tracer != nil {
 		s.startSpan(c, r)
 	}
+
 	if v.status != 0 {
 		s.rejectRequest(c, r, v)
 		return
@@ -53,6 +54,7 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 	if r.headers.chunked {
 		c.SetConnectionClose() // see bypassChunkDecoder
 	}
+
 	route := r.match.route
 	r.deadline.httpRequest = c
 	timeout := route.Timeout
@@ -60,6 +62,7 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 		timeout = s.limits.RequestTimeout
 	}
 	r.deadline.deadline = c.Time().Add(timeout)
+
 	if route.Stream {
 		_ = c.SetReadDeadline(r.deadline.deadline)
 		_ = c.SetWriteDeadline(r.deadline.deadline)
@@ -69,11 +72,13 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 		s.rejectRequest(c, r, v)
 		return
 	}
+
 	r.credential = s.credentialOf(c) // before a handler rewrites the Authorization header
 	if !s.awaitTurn(c, route) {
 		s.refuseOverload(c, r)
 		return
 	}
+
 	if err := s.callHandler(c, r, route); err != nil {
 		s.handleError(c, r, err)
 		s.noteFailure(c, route)
@@ -120,6 +125,7 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 	} else {
 		r.match.class = s.router.classOf(h.RequestURI())
 	}
+
 	switch {
 	case framing.status != 0:
 		return framing
@@ -136,6 +142,7 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 	case r.headers.encoded:
 		return rejection{status: 415, detail: "encoded request bodies are not accepted; send the body as it is"}
 	}
+
 	for i := range r.match.endpoint.params {
 		if !segmentIsUTF8(r.match.values[i]) {
 			return rejection{status: 400, detail: "a segment of the path is not UTF-8"}
@@ -167,9 +174,11 @@ func (s *Server) callHandler(c *fasthttp.RequestCtx, r *request, route *Route) e
 		}
 		local = freshness == state.Local
 	}
+
 	if err := s.serveRoute(c, r, route, view); err != nil {
 		return err
 	}
+
 	if local && !r.keepsResponse && s.cfg.Fresh != nil {
 		err := s.cfg.Fresh()
 		if err != nil && r.deadline.outage != nil {
@@ -230,6 +239,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 	if stream == nil {
 		return rejection{}
 	}
+
 	body := r.body[:0]
 	defer func() { r.body = body }()
 	for {
@@ -239,6 +249,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 		if len(body) == cap(body) {
 			body = append(body, make([]byte, max(1024, cap(body)))...)[:len(body)]
 		}
+
 		n, err := stream.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
 		if errors.Is(err, io.EOF) {
@@ -255,6 +266,7 @@ func (s *Server) readBody(c *fasthttp.RequestCtx, r *request) rejection {
 			return rejection{status: 400, detail: "the request body is cut short"}
 		}
 	}
+
 	if len(body) > s.bodyLimit(r) {
 		return rejection{status: 413, detail: "the request body is too large"}
 	}
@@ -271,6 +283,7 @@ func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) 
 	if unread || hidden || !v.keepAlive {
 		c.SetConnectionClose()
 	}
+
 	switch {
 	case v.status == fasthttp.StatusBadRequest, v.status == fasthttp.StatusRequestTimeout:
 	case hidden && unread:
@@ -278,6 +291,7 @@ func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) 
 	case unread:
 		drainBody(c, r.bodyReader(c))
 	}
+
 	if v.status == fasthttp.StatusMethodNotAllowed {
 		allow := ""
 		if r.match.endpoint != nil {
@@ -285,6 +299,7 @@ func (s *Server) rejectRequest(c *fasthttp.RequestCtx, r *request, v rejection) 
 		}
 		c.Response.Header.Set(fasthttp.HeaderAllow, allow)
 	}
+
 	if r.match.class == OAuth {
 		s.writeOAuth(c, r, cmp.Or(v.code, oauth.InvalidRequest).Withf("%s", v.detail).WithStatus(v.status), false)
 		return
@@ -353,11 +368,13 @@ func (s *Server) handleParseError(c *fasthttp.RequestCtx, err error) {
 	case errors.As(err, &network) && network.Timeout():
 		v = rejection{status: 408, detail: "the request did not arrive in time"}
 	}
+
 	var r request
 	r.match.class = s.router.classOf(c.Request.Header.RequestURI()) // if the target was parsed
 	r.setID(s.ids)
 	c.Response.Reset()
 	c.Response.Header.SetBytesV("X-Request-Id", r.id[:r.idLen])
+
 	if path := c.Request.Header.RequestURI(); len(path) > 1 {
 		s.rejectRequest(c, &r, v)
 	} else {

@@ -264,9 +264,10 @@ const cancelGrace = 2 * time.Second
 // ctx's error. Further calls only wait for the first.
 func (s *Server) Shutdown(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
-		if err = s.drain(ctx); err == nil {
-			s.dropHandlers()
+		if err = s.drain(ctx); err != nil {
+			return
 		}
+		s.dropHandlers()
 	})
 	return err
 }

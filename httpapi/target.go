@@ -72,9 +72,9 @@ func checkEscape(at []byte) rejection {
 		return rejection{status: 400, detail: "a percent sign in the path without two hex digits"}
 	}
 	b := unhex(at[1])<<4 | unhex(at[2])
-	isControl := b < ' ' || b == 0x7f
-	isDelimiter := b == '/' || b == '\\' || b == '%'
-	if isControl || isDelimiter || isUnreserved(b) {
+	control := b < ' ' || b == 0x7f
+	delimiter := b == '/' || b == '\\' || b == '%'
+	if control || delimiter || isUnreserved(b) {
 		return rejection{status: 400, detail: "the path has a percent-encoded character that is not allowed; write such a name (a URL, for example) as ~ followed by its unpadded base64url"}
 	}
 	return rejection{}

@@ -10,8 +10,8 @@ import (
 // gateways never stop, so they get a span only within their caller's trace.
 func (s *Server) startSpan(c *fasthttp.RequestCtx, r *request) {
 	ctx := s.cfg.Tracer.Extract(r.deadline.base, func(name string) string { return string(c.Request.Header.Peek(name)) })
-	isRoutine := r.match.class == Ops || r.match.class == Gateway
-	if !isRoutine || tracing.HasTrace(ctx) {
+	routine := r.match.class == Ops || r.match.class == Gateway
+	if !routine || tracing.HasTrace(ctx) {
 		r.deadline.base, r.span = s.cfg.Tracer.StartServer(ctx, "HTTP")
 	}
 }

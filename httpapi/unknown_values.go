@@ -163,8 +163,7 @@ func (s *sentValues) overlaps(word string) bool {
 // skeleton returns the letters and digits of a text, which survive the ways in which errors escape it.
 func skeleton(text string) string {
 	return strings.Map(func(r rune) rune {
-		isLetter := 'a' <= r|0x20 && r|0x20 <= 'z'
-		if isLetter || '0' <= r && r <= '9' {
+		if 'a' <= r|0x20 && r|0x20 <= 'z' || '0' <= r && r <= '9' {
 			return r | 0x20
 		}
 		return -1

@@ -217,6 +217,7 @@ func (f *Authenticator) resolveCaller(
 			return nil, err
 		}
 	}
+
 	var hash [32]byte
 	t, isStored, err := f.lookupToken(v, presented.Token, func(tried [32]byte) *state.AdminToken {
 		hash = tried
@@ -225,6 +226,7 @@ func (f *Authenticator) resolveCaller(
 	if err != nil {
 		return nil, err
 	}
+
 	if t != nil && !strings.EqualFold(presented.Scheme, "DPoP") { // admin tokens are never DPoP-bound
 		limited := t.GetBackupOnly()
 		if limited && !f.AdmitBackupTokens {
@@ -235,6 +237,7 @@ func (f *Authenticator) resolveCaller(
 			hash: hash[:], backupOnly: limited, presented: presented,
 		}, nil
 	}
+
 	s, err := f.Introspector.SubjectOfBearer(v, presented.Token, notes)
 	if isStored && t == nil {
 		notes.Token = "the admin token has expired"
@@ -245,15 +248,18 @@ func (f *Authenticator) resolveCaller(
 	if err := prove(s); err != nil {
 		return nil, err
 	}
+
 	// An API that receives a token must not be able to use it here (RFC 9068 §4).
 	isIssuer := func(a string) bool { issuerTenant, ok := tokens.TenantOf(v, a); return ok && issuerTenant == s.Tenant }
 	if !slices.ContainsFunc(s.Audience, func(a string) bool { return isIssuer(a) || isIssuer(oauth.NormalizeAudience(a)) }) {
 		return nil, oauth.InvalidToken.With("the token is not meant for this server; ask for one without resource and audience, or with the issuer as resource if the client has a default_audience")
 	}
+
 	tokenScopes := slices.DeleteFunc(strings.Fields(s.Scope), func(scope string) bool { return !slices.Contains(scopes, scope) })
 	if len(tokenScopes) == 0 {
 		return nil, oauth.InsufficientScope.Withf("the token needs the scope %s", strings.Join(scopes, " or "))
 	}
+
 	// Scopes removed from the client or user stop working here at once, before the token expires.
 	client := v.Client(s.Tenant, s.ClientID)
 	tenant := v.Tenant(s.Tenant)
@@ -261,11 +267,13 @@ func (f *Authenticator) resolveCaller(
 	if err != nil {
 		return nil, err
 	}
+
 	ofUser := s.Principal == verify.PrincipalUser
 	if ofUser && (user == nil || user.GetDisabled()) {
 		notes.Token = "the token's user is disabled or deleted"
 		return nil, nil
 	}
+
 	tokenScopes = slices.DeleteFunc(tokenScopes, func(scope string) bool {
 		if ofUser {
 			holder := policy.ForUser(v, tenant, client, user)
@@ -279,10 +287,12 @@ func (f *Authenticator) resolveCaller(
 	if len(tokenScopes) == 0 {
 		return nil, oauth.InsufficientScope.Withf("the client or user is no longer allowed the scope %s", strings.Join(scopes, " or "))
 	}
+
 	s.Scope = strings.Join(tokenScopes, " ")
-	caller := &Caller{Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user}
-	caller.presented = presented
-	caller.scopes = scopes
+	caller := &Caller{
+		Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user,
+		presented: presented, scopes: scopes,
+	}
 	if caller.HasScope(oauth.ScopeCluster) {
 		caller.Tenant = ""
 	}
@@ -295,10 +305,11 @@ func (f *Authenticator) resolveCaller(
 // findRegistrant sets Registrant for a client's own token. It fails if she could no longer register the client.
 func (c *Caller) findRegistrant(v *state.View, client *state.Client) error {
 	id := client.GetApproval().GetRegistrant()
-	isOwnToken := c.Kind == verify.PrincipalClient && c.Token.Subject == c.Token.ClientID
-	if id == "" || !isOwnToken || c.Token.Scope != oauth.ScopeApplications {
+	ownToken := c.Kind == verify.PrincipalClient && c.Token.Subject == c.Token.ClientID
+	if id == "" || !ownToken || c.Token.Scope != oauth.ScopeApplications {
 		return nil
 	}
+
 	user, err := v.User(c.Token.Tenant, id)
 	if err != nil {
 		return err
@@ -306,6 +317,7 @@ func (c *Caller) findRegistrant(v *state.View, client *state.Client) error {
 	if user == nil || !v.IsActive(user) || !v.HasRoleForScope(c.Token.Tenant, user, oauth.ScopeAdmin) {
 		return oauth.InsufficientScope.With("the user who has registered this client is no administrator any more; register another")
 	}
+
 	c.Registrant = user
 	return nil
 }

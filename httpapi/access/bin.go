@@ -118,25 +118,33 @@ func notInBin(ctx context.Context, kind string) error {
 
 // Purge erases a deleted record. If the bin lacks it too, the error says that there is no such record.
 func (b Bin) Purge(ctx context.Context, kind, id string) error {
-	e, err := b.find(ctx, kind, id)
-	if err == nil {
-		err = b.Propose.Commit(ctx, &command.Purge{Tenant: b.Tenant, RecordKind: kind, Id: id, Expect: e.GetGeneration()})
-	}
+	err := b.purge(ctx, kind, id)
 	if problem, _ := httpapi.AsProblem(err); problem.Code == "not_found" || errors.Is(err, command.NotFound) {
 		return NotFound("there is no such %s, and none in the bin", nounOf(kind))
 	}
 	return err
 }
 
-// Undelete brings a deleted record back, disabled. It fails with status 409 if another record is in the way.
-func (b Bin) Undelete(ctx context.Context, kind, id string) error {
+func (b Bin) purge(ctx context.Context, kind, id string) error {
 	e, err := b.find(ctx, kind, id)
-	if err == nil && e != nil {
-		err = b.checkPlaceFree(e)
-	}
 	if err != nil {
 		return err
 	}
+	return b.Propose.Commit(ctx, &command.Purge{Tenant: b.Tenant, RecordKind: kind, Id: id, Expect: e.GetGeneration()})
+}
+
+// Undelete brings a deleted record back, disabled. It fails with status 409 if another record is in the way.
+func (b Bin) Undelete(ctx context.Context, kind, id string) error {
+	e, err := b.find(ctx, kind, id)
+	if err != nil {
+		return err
+	}
+	if e != nil {
+		if err := b.checkPlaceFree(e); err != nil {
+			return err
+		}
+	}
+
 	c := &command.Undelete{Tenant: b.Tenant, RecordKind: kind, Id: id, Expect: e.GetGeneration()}
 	owner, err := b.View.User(b.Tenant, e.GetApplication().GetOwner())
 	if err != nil {
@@ -145,6 +153,7 @@ func (b Bin) Undelete(ctx context.Context, kind, id string) error {
 	if owner != nil {
 		c.Limit = applications.MaxPerOwner(b.View, owner)
 	}
+
 	err = b.Propose.Commit(ctx, c)
 	switch noun := nounOf(kind); {
 	case errors.Is(err, command.NotFound):
@@ -161,7 +170,9 @@ func (b Bin) Undelete(ctx context.Context, kind, id string) error {
 	case errors.Is(err, command.NotReady):
 		return ConflictError("limit_reached", "", "there is no room for another %s; delete one first", noun)
 	case errors.Is(err, command.Invalid) && e != nil:
-		return cmp.Or(b.explainMissing(e), err)
+		if err := b.explainMissing(e); err != nil {
+			return err
+		}
 	}
 	return err
 }
@@ -176,18 +187,33 @@ var takenInBin = map[string]string{
 
 // explainMissing names the roles and scopes that a deleted record needs, and that are gone.
 func (b Bin) explainMissing(e *state.BinEntry) error {
-	rules := b.View.Rules(b.Tenant)
-	parts, err := b.View.BinParts(e)
-	err = cmp.Or(err, rules.CheckWrite(e.Record()))
-	for _, part := range parts {
-		if part.GetClient() != nil {
-			err = cmp.Or(err, rules.CheckWrite(part.GetClient()))
-		}
-	}
+	err := b.checkReferences(e)
 	if missing, ok := errors.AsType[*state.MissingError](err); ok {
 		return ConflictError("conflict", "", "it needs what was deleted meanwhile: %s; create that again first", listRefs(missing.Missing))
 	}
 	return err
+}
+
+// checkReferences checks that the entry's record, and the clients that were deleted with it, could be written again.
+func (b Bin) checkReferences(e *state.BinEntry) error {
+	parts, err := b.View.BinParts(e)
+	if err != nil {
+		return err
+	}
+
+	rules := b.View.Rules(b.Tenant)
+	if err := rules.CheckWrite(e.Record()); err != nil {
+		return err
+	}
+	for _, part := range parts {
+		if part.GetClient() == nil {
+			continue
+		}
+		if err := rules.CheckWrite(part.GetClient()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkPlaceFree refuses a record whose name, address or context a newer one has. The state machine allows two of these, but

@@ -67,6 +67,7 @@ func (out *ExternalRevocations) Add(e state.ExternalRevocation, user *EndedUser)
 		line.Kind = "all"
 		line.Target = ""
 	}
+
 	if e.Gap != "" {
 		line.Reason = e.Gap
 		line.Detail = gapDetails[e.Gap]
@@ -77,14 +78,17 @@ func (out *ExternalRevocations) Add(e state.ExternalRevocation, user *EndedUser)
 		}
 		out.Ended = append(out.Ended, line)
 	}
+
 	if user == nil {
 		return
 	}
+
 	warn := func(format string, args ...any) {
 		if text := fmt.Sprintf(format, args...); !slices.Contains(out.Warnings, text) {
 			out.Warnings = append(out.Warnings, text)
 		}
 	}
+
 	switch user.Status {
 	case UserUnknown:
 		warn("%s knows no user %q; check the spelling, unless she has been deleted there", e.KeyManager, e.Target)

@@ -29,14 +29,15 @@ func ValidCertificateName(name string) bool {
 	if name == "" || len(name) > maxCertificateName {
 		return false
 	}
+
 	if isURI(name) {
 		u, err := url.Parse(name)
 		if err != nil || u.String() != name {
 			return false
 		}
-		hasLowerCaseHost := u.Host != "" && u.Host == strings.ToLower(u.Host)
-		return hasLowerCaseHost && u.User == nil && u.Fragment == ""
+		return u.Host != "" && u.Host == strings.ToLower(u.Host) && u.User == nil && u.Fragment == ""
 	}
+
 	for label := range strings.SplitSeq(name, ".") {
 		if label == "" || strings.Trim(label, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_") != "" {
 			return false

@@ -47,6 +47,7 @@ func keyManagerProblem(e *applications.KeyError) error {
 	case errors.Is(e.Err, keymanagers.ErrNoClient):
 		status, code = fasthttp.StatusUnprocessableEntity, "no_such_client"
 	}
+
 	members := map[string]any{"key_manager": e.KeyManager}
 	if k := e.Key; k != nil {
 		members["id"] = k.GetId()
@@ -56,6 +57,7 @@ func keyManagerProblem(e *applications.KeyError) error {
 	if wait := retryAfterOf(e.Err); wait > 0 {
 		members["retry_after"] = int64((wait + time.Second - 1) / time.Second)
 	}
+
 	return httpapi.NewProblemWith(status, code, name, e.Error(), members)
 }
 

@@ -34,6 +34,7 @@ func (o Once) Create(ctx context.Context, create func() error) error {
 	if !o.ByAdmin {
 		return InvalidField(OnceParam, "only an administrator can import records")
 	}
+
 	id := state.SourceMarker("", o.Collection, o.Name)
 	switch wasCreated, err := o.View.IsConsumed(o.Tenant, createdKind, id); {
 	case err != nil:
@@ -41,12 +42,14 @@ func (o Once) Create(ctx context.Context, create func() error) error {
 	case wasCreated:
 		return httpapi.NewProblem(fasthttp.StatusConflict, "exists", OnceParam, "this record has been created before")
 	}
+
 	// A record that exists gets its mark too: it may have been made by hand, or just before a crash.
 	refusal := create()
 	problem, _ := httpapi.AsProblem(MapError(refusal))
-	if isDeleted := strings.HasPrefix(problem.Detail, OnceParam+":"); refusal != nil && problem.Code != "exists" || isDeleted {
+	if deleted := strings.HasPrefix(problem.Detail, OnceParam+":"); refusal != nil && problem.Code != "exists" || deleted {
 		return refusal
 	}
+
 	note := &command.Consume{Tenant: o.Tenant, ValueKind: createdKind, Id: id, ExpiresAt: o.View.Clock()/1000 + state.Never}
 	if err := o.Propose.Commit(command.WithoutKey(ctx), note); err != nil && !errors.Is(err, command.AlreadyUsed) {
 		return err

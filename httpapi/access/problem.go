@@ -63,6 +63,7 @@ func ResponseError(err error) error {
 	var othersAudience *state.OthersAudienceError
 	var routeTaken *state.RouteTakenError
 	var reject command.Reject
+
 	switch {
 	case err == nil:
 		return nil

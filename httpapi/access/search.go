@@ -47,6 +47,7 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 	found := []R{}
 	q := state.Query{After: after, Limit: limit, Search: state.NewSearch(search)}
 	first := ""
+
 	if q.Search != nil && l.Lookup != nil {
 		row, ok, err := l.Lookup(strings.TrimSpace(search))
 		if err != nil {
@@ -60,23 +61,25 @@ func (l *Listing[R]) ReadPage(after string, limit int, search string) (Page[R], 
 			found = append(found, row)
 		}
 	}
+
 	for looked := 0; ; {
 		rows, next, err := l.Read(q)
 		if err != nil {
 			return Page[R]{}, err
 		}
+
 		for _, row := range rows {
-			isListed := first != "" && l.Cursor(row) == first
-			if len(found) == limit && !isListed {
+			listed := first != "" && l.Cursor(row) == first
+			if len(found) == limit && !listed {
 				return Page[R]{Items: found, Next: cmp.Or(after, beforeFirst)}, nil
 			}
-			if after = l.Cursor(row); !isListed && l.shows(row, q.Search) {
+			if after = l.Cursor(row); !listed && l.shows(row, q.Search) {
 				found = append(found, row)
 			}
 		}
+
 		looked += len(rows)
-		isSpent := len(rows) < q.Limit || looked >= maxFilteredRows
-		if next == "" || len(found) == limit || isSpent {
+		if next == "" || len(found) == limit || len(rows) < q.Limit || looked >= maxFilteredRows {
 			return Page[R]{Items: found, Next: next}, nil
 		}
 		q.After = next
@@ -96,13 +99,16 @@ func (l *Listing[R]) QueryPage(v *state.View, cursors Cursors, label string, que
 	if err != nil {
 		return Page[R]{}, err
 	}
+
 	after, err := cursors.Open(v, label, query.Get("cursor"))
 	if err != nil {
 		return Page[R]{}, err
 	}
+
 	p, err := l.ReadPage(after, limit, query.Get("search"))
-	if err == nil && p.Next != "" {
-		p.Next, err = cursors.Seal(v, label, p.Next)
+	if err != nil || p.Next == "" {
+		return p, err
 	}
+	p.Next, err = cursors.Seal(v, label, p.Next)
 	return p, err
 }

@@ -40,6 +40,7 @@ func IfMatch(c *fasthttp.RequestCtx, generation uint64, retry bool) (Preconditio
 	if header == "" || header == "*" { // any version matches
 		return Precondition{Expect: generation}, nil
 	}
+
 	tags, ok := parseTags(header)
 	if !ok {
 		return Precondition{}, InvalidField("If-Match", "send the ETag exactly as received, including its quotes")
@@ -47,6 +48,7 @@ func IfMatch(c *fasthttp.RequestCtx, generation uint64, retry bool) (Preconditio
 	if slices.Contains(tags, EntityTag(generation)) {
 		return Precondition{Expect: generation, Named: true}, nil
 	}
+
 	if retry {
 		for _, t := range tags {
 			if n, err := strconv.ParseUint(strings.Trim(t, `"`), 10, 64); err == nil && n != 0 && n < generation {
@@ -63,8 +65,8 @@ func parseTags(header string) (tags []string, ok bool) {
 	for _, t := range strings.Split(header, ",") {
 		t = strings.Trim(t, " \t")
 		opaque := strings.TrimPrefix(t, "W/")
-		isQuoted := len(opaque) >= 2 && opaque[0] == '"' && opaque[len(opaque)-1] == '"'
-		if !isQuoted || strings.Contains(opaque[1:len(opaque)-1], `"`) {
+		quoted := len(opaque) >= 2 && opaque[0] == '"' && opaque[len(opaque)-1] == '"'
+		if !quoted || strings.Contains(opaque[1:len(opaque)-1], `"`) {
 			return nil, false
 		}
 		tags = append(tags, t)

@@ -87,19 +87,23 @@ func (d *DryRuns) try(c *fasthttp.RequestCtx, route *httpapi.Route) error {
 	}
 	args.Del(tryParam)
 	args.Del(listParam)
+
 	caller, _, err := d.findCaller(c)
 	if err != nil {
 		return err
 	}
+
 	ctx := httpapi.Context(c)
 	run, err := d.start(ctx, httpapi.TenantID(c), caller)
 	if err != nil {
 		return err
 	}
 	defer d.end(run.tenant, run.id)
+
 	if err := run.serve(c, route); err != nil {
 		return err
 	}
+
 	changes, err := d.findAccessChanges(ctx, run, caller)
 	c.Response.Header.Del(fasthttp.HeaderETag)
 	c.Response.Header.Del(fasthttp.HeaderLocation)
@@ -115,6 +119,7 @@ func (a *api) withAccessChanges(e endpoint) endpoint {
 	if !changesAccess(e.method, e.path) {
 		return e
 	}
+
 	write := e.serve
 	e.query = append(slices.Clip(e.query), listParam)
 	e.serve = func(r *request) error {
@@ -124,10 +129,12 @@ func (a *api) withAccessChanges(e endpoint) endpoint {
 		case !isWanted:
 			return write(r)
 		}
+
 		changes, err := a.observeAccess(r, func() error { return write(r) })
 		if changes == nil {
 			return err
 		}
+
 		members, status := map[string]json.RawMessage{}, r.Response.StatusCode()
 		if status == fasthttp.StatusNoContent {
 			status = fasthttp.StatusOK
@@ -137,6 +144,7 @@ func (a *api) withAccessChanges(e endpoint) endpoint {
 		if members[listParam], err = json.Marshal(changes); err != nil {
 			return err
 		}
+
 		r.Response.ResetBody()
 		return r.writeJSON(status, members)
 	}

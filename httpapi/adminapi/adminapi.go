@@ -222,6 +222,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if err := d.check(); err != nil {
 		return nil, err
 	}
+
 	d.Propose = noteWrites(d.Propose)
 	d.Rotation.Propose = access.WithKeyPerKind(d.Propose)
 	job, err := tokens.NewKeyJob(d.Rotation)
@@ -229,10 +230,12 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		return nil, fmt.Errorf("adminapi: %w", err)
 	}
 	d.Cluster = GuardCluster(d.Cluster, d.Propose)
+
 	a := &api{
 		Deps: d, keys: job, sealer: tokens.NewSealer(d.Shared, tokens.KeyCode), backupSlots: make(chan struct{}, maxBackups),
 		watchSlots: make(chan struct{}, maxWatching), passSlots: make(chan struct{}, maxWatching), importSlot: make(chan struct{}, 1),
 	}
+
 	routes := []httpapi.Route{a.watchRoute()}
 	for _, group := range [][]endpoint{
 		a.clientEndpoints(), a.userEndpoints(), a.userLoginEndpoints(), a.resetEndpoints(), a.revocationEndpoints(),

@@ -36,10 +36,11 @@ func (a *api) runStop(r *request, stop func(ctx context.Context) (tokens.Revoked
 // commitStop proposes a command that revokes tokens, and returns the position of its last event.
 func (a *api) commitStop(ctx context.Context, c command.Command) (tokens.Revoked, error) {
 	result, err := a.Propose(ctx, c)
-	if err == nil {
-		err = result.Err()
+	done := tokens.Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}
+	if err != nil {
+		return done, err
 	}
-	return tokens.Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}, err
+	return done, result.Err()
 }
 
 // stopAgent handles POST /admin/v1/agents/{id}/stop.
@@ -83,6 +84,7 @@ func (a *api) stopTreeOf(ctx context.Context, r *request, token string) (tokens.
 	if err != nil || !t.Claims.IsIDJAG() && a.Introspector.IsOwnIssuer(r.view, t.Claims.Issuer) {
 		return a.Revoker.RevokeTarget(ctx, r.view, r.tenant, &tokens.Target{Token: token})
 	}
+
 	// An ID-JAG is a third party's token even if another tenant of this cluster issued it.
 	if issuer, _ := tokens.TenantOf(r.view, t.Claims.Issuer); issuer != r.tenant {
 		return a.stopExternalTree(ctx, r, token, &t.Claims)
@@ -120,18 +122,20 @@ func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Rev
 	if err != nil {
 		return tokens.Revoked{}, err
 	}
+
 	c := &command.StopUserAgents{Tenant: r.tenant, User: user.GetId(), RevokeUntil: a.Revoker.TokensEnd(r.view, r.tenant)}
 	if user == nil {
 		c.User = name
 		known, err := tokens.IsKnownExternalSubject(r.view, r.tenant, name)
-		if err == nil && !known {
-			err = errNoPerson
-		}
 		if err != nil {
 			return tokens.Revoked{}, err
 		}
+		if !known {
+			return tokens.Revoked{}, errNoPerson
+		}
 		return a.commitStop(ctx, c)
 	}
+
 	linked, err := a.Federation.LinkedSubjects(r.view, user)
 	if err != nil {
 		return tokens.Revoked{}, err
@@ -141,11 +145,12 @@ func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Rev
 	if c.Subjects, err = findExternalSubjects(r, linked, names); err != nil {
 		return tokens.Revoked{}, err
 	}
+
 	done, err := a.commitStop(ctx, c)
-	if err == nil {
-		err = a.Users.NotifyEndedSessions(ctx, user)
+	if err != nil {
+		return done, err
 	}
-	return done, err
+	return done, a.Users.NotifyEndedSessions(ctx, user)
 }
 
 // namesOfPerson returns a user's name and verified address. typed is the administrator's spelling, because issuers differ in
@@ -172,6 +177,7 @@ func findExternalSubjects(r *request, linked, names []string) ([]string, error) 
 			candidates = append(candidates, name)
 		}
 	}
+
 	for _, name := range slices.Concat(candidates, names) { // a name that belongs to one issuer is qualified at the others
 		for _, issuer := range r.view.OutsideIssuers(r.tenant) {
 			qualified := r.view.QualifiedSubject(r.tenant, issuer, name)
@@ -184,15 +190,15 @@ func findExternalSubjects(r *request, linked, names []string) ([]string, error) 
 			}
 		}
 	}
+
 	var subjects []string
 	for _, subject := range candidates {
 		// A provider chooses these values. It must not be able to name another user, or a client.
-		isClient := r.view.Client(r.tenant, subject) != nil
 		user, err := r.view.UserBySubject(r.tenant, subject)
 		if err != nil {
 			return nil, err
 		}
-		if user == nil && !isClient && !slices.Contains(subjects, subject) {
+		if user == nil && r.view.Client(r.tenant, subject) == nil && !slices.Contains(subjects, subject) {
 			subjects = append(subjects, subject)
 		}
 	}

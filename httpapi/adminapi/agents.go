@@ -122,6 +122,7 @@ func (r *request) mergeSettings(old *state.Client, body *agentBody) (clients.Age
 		Name: cmp.Or(body.ClientName, old.GetName(), body.ClientID), Owner: before.GetOwner(), Purpose: before.GetPurpose(),
 		ExpiresAt: before.GetExpiresAt(), Childless: before.GetChildless(),
 	}
+
 	if body.Name != nil && (*body.Name != old.GetName() || body.ClientName == "") { // a caller may send back both names, and change one
 		s.Name = *body.Name
 	}
@@ -134,6 +135,7 @@ func (r *request) mergeSettings(old *state.Client, body *agentBody) (clients.Age
 	if body.MayStartAgents != nil {
 		s.Childless = !*body.MayStartAgents
 	}
+
 	if body.Owner != nil && *body.Owner != s.Owner {
 		owner, err := r.findUser(*body.Owner)
 		if err != nil {
@@ -255,11 +257,13 @@ func (a *api) patchAgent(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	for attempt := 1; ; attempt++ {
 		cond, err := r.ifMatch(c.GetGeneration())
 		if err != nil {
 			return err
 		}
+
 		client, err := a.saveAgent(r, c, body, patch)
 		switch {
 		case err == nil:
@@ -267,6 +271,7 @@ func (a *api) patchAgent(r *request) error {
 		case !errors.Is(err, command.Stale):
 			return err
 		}
+
 		if err := a.prepareRetry(r, cond, attempt, err); err != nil {
 			return err
 		}

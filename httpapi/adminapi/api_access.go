@@ -48,6 +48,7 @@ func (r *request) resolveOwner(named, stored string) (string, error) {
 	if named == "" || named == stored {
 		return named, nil
 	}
+
 	if strings.HasPrefix(named, state.GroupOwner) && len(named) <= maxNameLength { // the state machine checks that it exists
 		return named, nil
 	}
@@ -56,11 +57,15 @@ func (r *request) resolveOwner(named, stored string) (string, error) {
 			return named, nil
 		}
 	}
+
 	user, err := r.findUser(named)
-	if user == nil && err == nil {
-		err = invalidField("owner", `must be the ID or name of a user, "group " and a group's name, or "client " and a client's ID`)
+	if err != nil {
+		return "", err
 	}
-	return user.GetId(), err
+	if user == nil {
+		return "", invalidField("owner", `must be the ID or name of a user, "group " and a group's name, or "client " and a client's ID`)
+	}
+	return user.GetId(), nil
 }
 
 // storeAccess copies the members that checkAccess has validated into s.

@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -81,12 +80,16 @@ func warnOfBackends(s *state.API) []string {
 }
 
 func (b *apiBody) checkBackendSettings() error {
-	if err := cmp.Or(b.checkBackend("backend", b.Backend), b.checkBackend("sandbox_backend", b.SandboxBackend)); err != nil {
+	if err := b.checkBackend("backend", b.Backend); err != nil {
+		return err
+	}
+	if err := b.checkBackend("sandbox_backend", b.SandboxBackend); err != nil {
 		return err
 	}
 	if b.BackendTimeout < 0 || b.BackendTimeout > maxBackendTimeout {
 		return invalidField("backend_timeout", "whole seconds up to a day, such as 30 or 5m; leave it out for ten minutes")
 	}
+
 	if strings.EqualFold(b.TokenHeader, "Authorization") { // it always counts
 		b.TokenHeader = ""
 	}
@@ -96,7 +99,11 @@ func (b *apiBody) checkBackendSettings() error {
 	if b.TokenHeader != "" && !match.IsCredentialHeader(b.TokenHeader) {
 		return invalidField("token_header", "name one header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Token")
 	}
-	return cmp.Or(checkJWTAudience(b.JWTAudience), b.checkClaimHeaders())
+
+	if err := checkJWTAudience(b.JWTAudience); err != nil {
+		return err
+	}
+	return b.checkClaimHeaders()
 }
 
 // checkJWTAudience refuses the form TENANT/API, with which one tenant could get JWTs that another's backend accepts.
@@ -121,8 +128,8 @@ var forwardedUser = regexp.MustCompile(`(?i)^x-forwarded-(?:user|email|groups|pr
 func (b *apiBody) mayHoldClaim(header string) bool {
 	isSame := func(other string) bool { return strings.EqualFold(header, other) }
 	holdsCredential := isSame(b.TokenHeader) || slices.ContainsFunc(match.SplitHeaders(b.KeyHeader), isSame)
-	isFree := match.IsCredentialHeader(header) && !notForClaims.MatchString(header)
-	return !holdsCredential && (isFree || forwardedUser.MatchString(header))
+	free := match.IsCredentialHeader(header) && !notForClaims.MatchString(header)
+	return !holdsCredential && (free || forwardedUser.MatchString(header))
 }
 
 func (b *apiBody) checkClaimHeaders() error {

@@ -62,6 +62,7 @@ func (c *catalogueSettings) storeCatalogueSettings(s *state.API) {
 func (in *apiBody) checkCatalogueSettings() error {
 	const linkRule = "an https or http URL of at most 2000 bytes, without a user"
 	in.Visibility = cmp.Or(in.Visibility, state.VisibleToAll)
+
 	switch {
 	case !slices.Contains([]string{state.VisibleToAll, state.VisibleToRoles, state.VisibleToSubscribers}, in.Visibility):
 		return invalidField("visibility", "all, roles or subscribers")

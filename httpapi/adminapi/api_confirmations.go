@@ -104,6 +104,7 @@ func (r *request) writeConfirmation(s *state.API, confirmed []apiimport.Change, 
 		Audience: access.NonNil(written.GetAudience()), Scopes: access.NonNil(written.AllScopes()),
 		Confirmed: []string{}, Waiting: []string{}, Generation: s.GetGeneration(), Warnings: warnings, ConfirmedChanges: confirmed,
 	}
+
 	hasNewNames := written.HasNamesBeyond(s)
 	for _, m := range otherServersOf(r.view, written) {
 		if s.AwaitsConfirmationFor(m) || hasNewNames || !s.Accepts(m.GetId()) {
@@ -112,6 +113,7 @@ func (r *request) writeConfirmation(s *state.API, confirmed []apiimport.Change, 
 			out.Confirmed = append(out.Confirmed, m.GetName())
 		}
 	}
+
 	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(s.GetGeneration()))
 	return r.writeJSON(fasthttp.StatusOK, out)
 }

@@ -114,16 +114,18 @@ func (a *api) importAPI(r *request) error {
 				return err
 			}
 		}
+
 		err := a.commitImport(x)
-		isOvertaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
+		overtaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
 		switch {
 		case err == nil:
 			return r.writeJSON(fasthttp.StatusOK, x.report)
 		case errors.Is(err, command.NotReady):
 			return conflictError("conflict", "", "the tenant has no room for the document's scopes and roles; delete some first")
-		case !isOvertaken || attempt == maxAttempts:
+		case !overtaken || attempt == maxAttempts:
 			return err
 		}
+
 		if err := a.refreshView(r); err != nil {
 			return err
 		}
@@ -172,6 +174,7 @@ func (x *apiImport) convert() (err error) {
 		}
 		return x.standIns
 	})
+
 	switch {
 	case err != nil:
 		return unreadableDocument("document", err)
@@ -203,21 +206,23 @@ func (x *apiImport) findAPI(h apiimport.Heading) error {
 	if err := x.readAPI(cmp.Or(x.in.Name, h.Name)); err != nil || x.in.Name != "" {
 		return err
 	}
+
 	if !h.IsWSO2 && x.holdsOtherVersion(h) {
 		return conflictError("exists", "name", "the API %s is version %s, which is served elsewhere; to keep both, give this one a name such as %s, and to replace it, name %[1]s; to publish it as a new version, use the option succeeds", h.Name, x.old.GetVersion(), h.VersionedName())
 	}
 	if !h.IsWSO2 || x.old != nil && !x.holdsOtherVersion(h) {
 		return nil
 	}
+
 	// In WSO2, name and version together identify an API. The first version may have been deleted since.
-	isTaken := x.old != nil
+	taken := x.old != nil
 	if err := x.readAPI(h.VersionedName()); err != nil {
 		return err
 	}
 	switch {
 	case x.holdsOtherVersion(h):
 		return conflictError("exists", "name", "other versions have the names %s and %s; give this one another name", h.Name, h.VersionedName())
-	case x.old == nil && !isTaken:
+	case x.old == nil && !taken:
 		x.report.Name = h.Name
 	}
 	return nil
@@ -247,9 +252,13 @@ func (x *apiImport) holdsOtherVersion(h apiimport.Heading) bool {
 
 // planAPI merges the document into the API, and validates the result like that of any other request.
 func (x *apiImport) planAPI() error {
-	if err := cmp.Or(checkList("audience", x.in.Audience), checkList("key_managers", x.in.KeyManagers)); err != nil {
+	if err := checkList("audience", x.in.Audience); err != nil {
 		return err
 	}
+	if err := checkList("key_managers", x.in.KeyManagers); err != nil {
+		return err
+	}
+
 	var body apiBody
 	if x.old != nil {
 		body = apiBodyOf(x.view, x.old)
@@ -261,6 +270,7 @@ func (x *apiImport) planAPI() error {
 	if err := x.dropMissingPlans(); err != nil {
 		return err
 	}
+
 	in := apiimport.Import{
 		Stored: body.toDefinition(), Document: x.document.Definition, Baseline: x.old.GetLastImport().GetBaseline(), Overwrite: x.in.Overwrite,
 		Chosen: map[string]string{
@@ -275,6 +285,7 @@ func (x *apiImport) planAPI() error {
 	if x.old == nil && x.in.Succeeds != "" { // what it has from its earlier version yields to the document
 		in.Overwrite = true
 	}
+
 	merged := apiimport.Merge(in)
 	body.setDefinition(merged.Definition)
 	merged.Changes = slices.Concat(x.chooseVisibility(&body, merged.Changes),
@@ -286,9 +297,11 @@ func (x *apiImport) planAPI() error {
 		merged.Changes = append(merged.Changes, setChosen("succeeds", &body.Succeeds, &x.in.Succeeds)...)
 	}
 	body.lastImport = describeImport(merged.Baseline, x.standIns)
+
 	if err := checkAPI(x.request, x.report.Name, &body); err != nil {
 		return body.nameOperation(err)
 	}
+
 	record := body.toRecord(x.tenant, x.report.Name)
 	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper}
 	x.report.Result = "created"
@@ -296,6 +309,7 @@ func (x *apiImport) planAPI() error {
 	x.report.Operations = len(body.Operations)
 	x.report.Changes = append([]apiimport.Change{}, merged.Changes...)
 	x.report.Notes = append([]apiimport.Note{}, x.document.Notes...)
+
 	if x.old != nil {
 		before.refs = x.old.GetKeyManagers()
 		before.lastImport = x.old.GetLastImport()
@@ -303,6 +317,7 @@ func (x *apiImport) planAPI() error {
 			x.report.Result = "unchanged"
 		}
 	}
+
 	x.noteWhatWaits(record)
 	record.CopiedFrom = x.old.GetCopiedFrom()
 	for _, warning := range slices.Concat(warnOfAPI(record), warnOfComingVersion(x.view, record)) {
@@ -417,15 +432,15 @@ func (x *apiImport) planScopes() error {
 	if isAdmin && !x.put.GetApi().NamesBuiltIn() { // its scopes are those of other key managers
 		return nil
 	}
+
 	tenant := x.view.Tenant(x.tenant)
 	usedBefore := x.old.AllScopes()
 	var shared []string
 	for _, name := range x.put.GetApi().AllScopes() {
 		wanted := x.document.Scopes[name]
 		stored := x.view.Scope(x.tenant, name)
-		isFree := len(wanted.Roles) == 0 && x.view.AllowsUnregistered(tenant, name)
 		// A record for a scope that needs none would take it from the clients of other APIs.
-		needsNoRecord := oauth.IsBuiltInScope(name) || isAdmin && isFree
+		needsNoRecord := oauth.IsBuiltInScope(name) || isAdmin && len(wanted.Roles) == 0 && x.view.AllowsUnregistered(tenant, name)
 		switch _, wasUsed := slices.BinarySearch(usedBefore, name); {
 		case stored == nil && !needsNoRecord:
 			if err := x.planScope(name, wanted); err != nil {
@@ -437,6 +452,7 @@ func (x *apiImport) planScopes() error {
 			shared = append(shared, name)
 		}
 	}
+
 	if len(shared) > 0 {
 		x.note(fmt.Sprintf("these scopes exist already, and keep their rules; subscriptions to this API will give them too: %s", strings.Join(shared, ", ")))
 	}
@@ -501,6 +517,7 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 	if b.Deprecated {
 		d.Settings["deprecated"] = "true"
 	}
+
 	b.addToDefinition(d.Settings)
 	if b.Enabled != nil && !*b.Enabled {
 		d.Settings["enabled"] = "false"
@@ -508,6 +525,7 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 	if b.keysOff() {
 		d.Settings["api_keys"] = "false"
 	}
+
 	for _, r := range b.Operations {
 		d.Operations = append(d.Operations, match.Operation{
 			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
@@ -527,6 +545,7 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	b.Backend = settings["backend"]
 	b.SandboxBackend = settings["sandbox_backend"]
 	b.Sandbox = settings["sandbox"] != ""
+
 	if names := settings["plans"]; names != strings.Join(b.Plans, "\n") {
 		b.Plans = splitLines(names)
 	}
@@ -534,6 +553,7 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 		b.SunsetAt = 0
 	}
 	b.setFromDefinition(settings)
+
 	b.Enabled = new(settings["enabled"] == "")
 	b.AcceptsKeys = new(settings["api_keys"] == "")
 	if audience := settings["audience"]; audience != strings.Join(b.Audience, "\n") {
@@ -546,6 +566,7 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	default:
 		b.KeyManagers = strings.Split(names, "\n")
 	}
+
 	b.Operations = nil
 	for _, r := range d.Operations {
 		operation := apiOperation{

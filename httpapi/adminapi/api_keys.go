@@ -67,6 +67,7 @@ func (b *apiKeySettings) checkKeySettings() error {
 		return invalidField("api_key_header", "name a header without another meaning, in up to 64 letters, digits, hyphens and underscores, "+
 			"such as X-Shop-Key; separate up to %d with commas", match.MaxKeyPlaces)
 	}
+
 	names = match.SplitHeaders(b.KeyQuery)
 	isUnfit = func(name string) bool { return !match.IsKeyQuery(name) }
 	if b.KeyQuery != "" && (len(names) > match.MaxKeyPlaces || slices.ContainsFunc(names, isUnfit)) {
@@ -100,6 +101,7 @@ func (r *request) findAPIKey(t *tokens.Target) error {
 	if t.IssuedBefore != 0 {
 		return invalidField("issued_before", "an API key can only be revoked completely; omit this field")
 	}
+
 	if r.isAPIKey(id) {
 		hash, ok := match.HashKeyOf(r.tenant, id)
 		if !ok {
@@ -108,12 +110,14 @@ func (r *request) findAPIKey(t *tokens.Target) error {
 		id = hash.ID()
 	}
 	*t = tokens.Target{APIKey: id}
+
 	if key, err := r.view.APIKey(r.tenant, id); key != nil || err != nil {
 		return err
 	}
 	if r.revokedBefore(verify.KindAPIKey, id) {
 		return nil
 	}
+
 	if tenant := r.findTenantOfAPIKey(id); tenant != "" {
 		return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", field, "the API key belongs to the tenant %s; repeat the request there", tenant)
 	}
@@ -142,10 +146,12 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	explain := func(reason gateway.Reason, needs ...string) explanation {
 		return explanation{Explanation: gateway.ExplainAPIKey(reason, strings.Join(needs, " ")).WithKeyScopes(q.api)}
 	}
+
 	address, err := netip.ParseAddr(q.Address)
 	if err != nil && q.Address != "" {
 		return explanation{}, invalidField("address", "an IP address is needed, such as 192.0.2.7")
 	}
+
 	hash, ok := match.HashKeyOf(r.tenant, q.Token)
 	if !ok {
 		return explain(gateway.Malformed), nil
@@ -154,6 +160,7 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	if err != nil {
 		return explanation{}, err
 	}
+
 	if revocation := r.view.Revocation(r.tenant, "", verify.KindAPIKey, hash.ID(), 0); revocation.Seq > row.GetHead() {
 		e := explain(gateway.Revoked)
 		e.Seq = revocation.Seq
@@ -163,11 +170,13 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	if !k.Matches(r.tenant, hash) {
 		return explain(gateway.UnknownAPIKey), nil
 	}
+
 	if err := q.loadSubscriptions(r.view, new(k.Caller())); err != nil {
 		return explanation{}, err
 	}
 	use := match.APIKeyUse{API: q.api, Request: q.apiRequest(), Address: address, Audience: q.Audience, Now: a.Now().Unix()}
 	_, needs, verdict := q.rules.CheckAPIKey(k, use)
+
 	e := explain(gateway.Reason(verdict), needs...)
 	switch {
 	case verdict == match.WrongNetwork:

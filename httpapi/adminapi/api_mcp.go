@@ -69,10 +69,10 @@ func (r *request) checkAddresses(addresses []string) error {
 	for _, address := range addresses {
 		u, err := url.Parse(address)
 		_, path := oauth.SplitAddress(address)
-		isWebURL := err == nil && oauth.ValidAudience(address) &&
+		webURL := err == nil && oauth.ValidAudience(address) &&
 			(u.Scheme == "https" || u.Scheme == "http") &&
 			u.Hostname() != "" && u.User == nil
-		if !isWebURL || strings.ContainsAny(address, "?{}*") || (&match.Operation{Path: cmp.Or(path, "/")}).Check() != nil {
+		if !webURL || strings.ContainsAny(address, "?{}*") || (&match.Operation{Path: cmp.Or(path, "/")}).Check() != nil {
 			return invalidField("audience", "the address of an MCP server is an https or http URL without user, query and fragment")
 		}
 		if contextOf(address) != contextOf(addresses[0]) {
@@ -91,6 +91,7 @@ func (in *apiBody) checkMCPRules() error {
 	if err := checkMCPScopes("scopes", in.Scopes, all); err != nil {
 		return err
 	}
+
 	seen := map[[2]string]bool{}
 	for i, x := range in.Operations {
 		field := fmt.Sprintf("operations[%d]", i)
@@ -100,23 +101,25 @@ func (in *apiBody) checkMCPRules() error {
 		if x.ScopeSets != nil || x.Closed && x.isMCPRule() {
 			return invalidField(field, "an MCP server has no scope_sets, and only its paths can be closed; use scopes")
 		}
+
 		if !x.isMCPRule() {
 			continue
 		}
 		if x.UsersOnly {
 			return invalidField(field+".users_only", "only a path can be for users only; to limit the whole server, use the path /*")
 		}
+
 		rule := match.MCPRule{Method: x.MCPMethod, Name: x.MCPName}
 		if x.Tool != "" {
 			rule = match.MCPRule{Method: match.ToolsCall, Name: x.Tool}
 		}
-		hasHTTPFields := x.Method != "" || x.Path != "" || x.Public
-		if hasHTTPFields || x.Tool != "" && x.MCPMethod+x.MCPName != "" {
+		if x.Method != "" || x.Path != "" || x.Public || x.Tool != "" && x.MCPMethod+x.MCPName != "" {
 			return invalidField(field, "an operation has either tool, or mcp_method and mcp_name, or method and path; only a path can be public")
 		}
 		if err := rule.Check(); err != nil {
 			return invalidField(field, "%s", err)
 		}
+
 		at := [2]string{rule.Method, cmp.Or(rule.Name, "*")}
 		if seen[at] {
 			return invalidField(field, "this MCP method and name appear twice")
@@ -150,12 +153,14 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 	if in.Kind != state.KindMCP {
 		return nil
 	}
+
 	form := keymanagers.PublishedAPI(in.toRecord(tenant, name))
 	api := form.BuildRules()
 	api.Disabled = false
 	if _, err := new(match.Table).WithChange(match.Change{APIs: []*match.API{api}}); err != nil {
 		return err
 	}
+
 	// GET reads the events of a session, and DELETE ends it.
 	api.MCP = nil // only its paths count here
 	isPublic := func(method string) bool {

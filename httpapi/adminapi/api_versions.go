@@ -150,8 +150,8 @@ func (r *request) checkSuccession(name string, old *state.API, in *apiBody) erro
 	if in.Succeeds == "" && findPredecessor(r.view, old) == nil { // the caller has not seen the name of a deleted one
 		in.Succeeds = old.GetSucceeds()
 	}
-	isKept := in.Succeeds == old.GetSucceeds()
-	if in.Succeeds == "" || isKept && !old.AwaitsSubscribers() {
+	kept := in.Succeeds == old.GetSucceeds()
+	if in.Succeeds == "" || kept && !old.AwaitsSubscribers() {
 		return nil
 	}
 
@@ -159,11 +159,11 @@ func (r *request) checkSuccession(name string, old *state.API, in *apiBody) erro
 	switch {
 	case err != nil:
 		return err
-	case earlier == nil && isKept:
+	case earlier == nil && kept:
 		return nil
 	case earlier == nil, in.Succeeds == name:
 		return invalidField("succeeds", "there is no other API %q; name the earlier version, or none", access.SanitizeName(in.Succeeds))
-	case !isKept && !r.mayDecideFor(in.Succeeds):
+	case !kept && !r.mayDecideFor(in.Succeeds):
 		return errNotYourVersion
 	case in.toRecord(r.tenant, name).SharesRouteWith(earlier):
 		return invalidField("context", "the earlier version %s is served there; give the new one a context of its own", earlier.GetName())

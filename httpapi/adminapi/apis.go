@@ -130,9 +130,11 @@ func (a *api) apiEndpoints() []endpoint {
 			endpoints[i].maxBody = maxAPIBody
 		}
 		if e.method == "GET" && e.path == apisPath {
-			endpoints[i].serve, endpoints[i].query = a.listAPIs, append(e.query, "unconfirmed", "open")
+			endpoints[i].serve = a.listAPIs
+			endpoints[i].query = append(e.query, "unconfirmed", "open")
 			continue
 		}
+
 		endpoints[i].serve = func(r *request) error { // do not report a read error as "not found"
 			name, err := r.pathName()
 			if err != nil {
@@ -143,11 +145,15 @@ func (a *api) apiEndpoints() []endpoint {
 				return err
 			}
 			if viewer := r.viewer(); !viewer.Sees(stored) {
-				return cmp.Or(viewer.Err(), notFound("there is no such API"))
+				if err := viewer.Err(); err != nil {
+					return err
+				}
+				return notFound("there is no such API")
 			}
 			return a.apiCollection(r).buildEndpoints(a)[i].serve(r)
 		}
 	}
+
 	document := endpoint{method: "GET", path: apisPath + "/{id}/document", tenanted: true, apiScope: true, serve: a.getAPIDocument}
 	return append(append(endpoints, document, a.apiImportEndpoint(), a.apiVersionEndpoint()), a.confirmationEndpoints()...)
 }
@@ -173,7 +179,10 @@ func (a *api) listAPIs(r *request) error {
 			return (!onlyUnconfirmed || s.AwaitsConfirmation()) && viewer.Sees(s)
 		},
 	}, r.apiRow)
-	return cmp.Or(err, viewer.Err())
+	if err != nil {
+		return err
+	}
+	return viewer.Err()
 }
 
 // ownVersion returns the version of an API, which may be nil, that the caller reads and edits. Its developer has it as she has written
@@ -210,6 +219,7 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	if findPredecessor(v, s) != nil { // otherwise an export could not be applied
 		b.Succeeds = s.GetSucceeds()
 	}
+
 	b.showAccess(s)
 	b.Warnings = slices.Concat(b.Warnings, warnOfAPI(s), warnOfBackends(s), warnOfVisibility(s))
 	b.deprecationSettings = deprecationSettingsOf(s)
@@ -218,11 +228,13 @@ func apiBodyOf(v *state.View, s *state.API) apiBody {
 	b.catalogueSettings = catalogueSettingsOf(s)
 	b.originSettings = originSettings{s.GetAllowedOrigins(), s.GetAllowCookies()}
 	b.planSettings = planSettings{s.GetPlans(), s.GetDefaultPlan()}
+
 	var deleted []string
 	b.KeyManagers, deleted = splitKeyManagers(v, s)
 	for _, name := range deleted {
 		b.Warnings = append(b.Warnings, fmt.Sprintf("key_managers: %s was deleted; to trust a new key manager of this name, add it again", name))
 	}
+
 	for _, x := range s.GetOperations() {
 		b.Operations = append(b.Operations, apiOperation{
 			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(), x.GetUsersOnly(),
@@ -255,6 +267,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		Disabled: b.Enabled != nil && !*b.Enabled, EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
 		Description: b.Description, Address: b.Address, LastImport: b.lastImport, Succeeds: b.Succeeds,
 	}
+
 	b.storeAccess(s)
 	s.KeysOff = b.keysOff()
 	s.KeyHeader = b.KeyHeader
@@ -267,6 +280,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	s.AllowCookies = b.AllowCookies
 	s.Plans = b.Plans
 	s.DefaultPlan = b.DefaultPlan
+
 	for _, x := range b.Operations {
 		var sets []*state.ScopeSet
 		for _, set := range x.ScopeSets {
@@ -293,6 +307,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := r.checkKind(name, in); err != nil {
 		return err
 	}
+
 	if in.Context != "" {
 		unversioned := strings.ReplaceAll(in.Context, "{version}", "")
 		sample := &match.Operation{Path: in.Context}
@@ -304,6 +319,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 			return invalidField("version", "the context contains it, so it must be fit for a path, such as v1 or 1.0.0")
 		}
 	}
+
 	if err := checkList("audience", in.Audience); err != nil {
 		return err
 	}
@@ -325,7 +341,13 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := in.checkKeySettings(); err != nil {
 		return err
 	}
-	if err := cmp.Or(in.checkBackendSettings(), in.checkCatalogueSettings(), r.checkPlanSettings(old, &in.planSettings)); err != nil {
+	if err := in.checkBackendSettings(); err != nil {
+		return err
+	}
+	if err := in.checkCatalogueSettings(); err != nil {
+		return err
+	}
+	if err := r.checkPlanSettings(old, &in.planSettings); err != nil {
 		return err
 	}
 	if err := r.checkKeyManagers(old, in); err != nil {
@@ -337,12 +359,16 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := r.checkSuccession(name, old, in); err != nil {
 		return err
 	}
+
 	in.lastImport = cmp.Or(in.lastImport, old.GetLastImport())
 	record := in.toRecord(r.tenant, name)
 	if err := checkEffect(old, record); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.checkAPISize(&command.PutAPI{Api: record}), r.checkAPIScopes(old, record)); err != nil {
+	if err := r.checkAPISize(&command.PutAPI{Api: record}); err != nil {
+		return err
+	}
+	if err := r.checkAPIScopes(old, record); err != nil {
 		return err
 	}
 	if in.byDeveloper && stored != nil { // what stays in force beside her free changes must fit too
@@ -378,12 +404,14 @@ func (r *request) checkKeyManagers(old *state.API, in *apiBody) error {
 		in.refs = old.GetKeyManagers()
 		return nil
 	}
-	if isEnabled := in.Enabled == nil || *in.Enabled; isEnabled && len(in.KeyManagers) == 0 {
+
+	if enabled := in.Enabled == nil || *in.Enabled; enabled && len(in.KeyManagers) == 0 {
 		return invalidField("key_managers", "choose at least one key manager, or all; to close the API, disable it")
 	}
 	if err := checkList("key_managers", in.KeyManagers); err != nil {
 		return err
 	}
+
 	in.refs = nil
 	for _, name := range in.KeyManagers {
 		m := r.view.KeyManager(r.tenant, name)
@@ -418,18 +446,21 @@ func (in *apiBody) checkOperations() error {
 	if len(in.Operations) > maxOperations {
 		return invalidField("operations", "at most %d operations; a path may end in * for all below it", maxOperations)
 	}
+
 	for i := range in.Operations {
 		x := &in.Operations[i]
 		field := fmt.Sprintf("operations[%d]", i)
 		if err := x.checkRate(field + ".rate_per_address"); err != nil {
 			return err
 		}
+
 		if x.isMCPRule() {
 			continue // see checkMCPRules
 		}
 		if err := (&match.Operation{Method: x.Method, Path: x.Path}).Check(); err != nil {
 			return invalidField(field, "%s", err)
 		}
+
 		if x.Method == "*" {
 			x.Method = ""
 		}
@@ -464,6 +495,7 @@ func (x *apiOperation) checkScopes(field string) error {
 	}
 	isBadSet := func(set []string) bool { return len(set) == 0 || isInvalid(set) }
 	hasSets, hasPlainRule := len(x.ScopeSets) > 0, x.Public || len(x.Scopes) > 0
+
 	switch {
 	case isInvalid(x.Scopes):
 		return invalidField(field+".scopes", "at most 100 scopes, of up to 255 bytes of printable ASCII without spaces, quotes and backslashes")

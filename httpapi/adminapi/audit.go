@@ -36,9 +36,10 @@ func (r *request) auditFilter() (f audit.Filter, err error) {
 	if f.HideLogins, err = r.boolParam("hide_logins"); err != nil {
 		return f, err
 	}
-	if f.Since, err = r.timeParam("since"); err == nil {
-		f.Until, err = r.timeParam("until")
+	if f.Since, err = r.timeParam("since"); err != nil {
+		return f, err
 	}
+	f.Until, err = r.timeParam("until")
 	return f, err
 }
 
@@ -69,6 +70,7 @@ func (a *api) listAudit(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	after, err := a.openCursor(r, "audit")
 	if err != nil {
 		return err
@@ -79,10 +81,12 @@ func (a *api) listAudit(r *request) error {
 			return err
 		}
 	}
+
 	found, err := audit.List(r.view, r.tenant, filter, before, limit)
 	if err != nil {
 		return err
 	}
+
 	p := page[json.RawMessage]{Items: found.Rows}
 	if found.Before != 0 {
 		if p.Next, err = a.sealCursor(r, "audit", strconv.FormatUint(found.Before, 10)); err != nil {

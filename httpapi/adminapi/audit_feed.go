@@ -43,6 +43,7 @@ func (a *api) serveAuditFeed(r *request) (err error) {
 	if err != nil {
 		return err
 	}
+
 	deadline := time.Now().Add(min(wait, maxFeedWait))
 	checkAccess := a.watchAccess(r)
 	for {
@@ -53,10 +54,10 @@ func (a *api) serveAuditFeed(r *request) (err error) {
 		if err := checkAccess(); err != nil { // the log may have grown since the caller was admitted
 			return err
 		}
-		hasNews := len(p.Items) > 0 || p.More || p.Missed > 0
-		if hasNews || !a.awaitAuditRows(r, q.Log, p.Number, deadline) {
+		if len(p.Items) > 0 || p.More || p.Missed > 0 || !a.awaitAuditRows(r, q.Log, p.Number, deadline) {
 			return r.writeJSON(fasthttp.StatusOK, p)
 		}
+
 		if err := a.recheckAccess(r); err != nil {
 			return err
 		}

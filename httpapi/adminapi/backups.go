@@ -98,12 +98,14 @@ func (p *backupTransfer) addBytes(n int) {
 func (p *backupTransfer) recordResult(err error, epoch uint64, now time.Time) {
 	p.owner.mu.Lock()
 	defer p.owner.mu.Unlock()
+
 	p.backup.EndedAt = now.Unix()
 	if err == nil {
 		p.backup.State = "done"
 		p.backup.Epoch = epoch
 		return
 	}
+
 	p.backup.State = "failed"
 	var refusal *oauth.Error
 	if problem, ok := httpapi.AsProblem(access.MapError(err)); ok {

@@ -48,16 +48,19 @@ func (a *api) importClient(r *request, reg *clients.Registration, secret clients
 	if err := authz.CheckEffectsIn(r.ctx, r.tenant, authz.Register); err != nil {
 		return nil, err // required even for an application's client, whose developers have fewer rights
 	}
+
 	reg.Author.Name = r.caller.ID
 	reg.Author.MayChooseURL = true
 	client, err := a.Clients.ImportClient(r.ctx, r.view, r.tenant, reg, secret)
 	if errors.Is(err, command.Exists) {
 		return nil, conflictError("exists", "client_id", "a client of this id is registered; update it, or choose another id")
 	}
-	if err == nil {
-		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(clientsPath+"/"+encodePathName(client.ClientID)))
+	if err != nil {
+		return client, err
 	}
-	return client, err
+
+	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(clientsPath+"/"+encodePathName(client.ClientID)))
+	return client, nil
 }
 
 // tenantURLPath prepends the request's tenant prefix, such as /t/acme, to path.
@@ -327,6 +330,7 @@ func (a *api) deleteClient(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	var expect uint64 // 0 matches any generation
 	c, err := r.pathClient()
 	if err == nil {
@@ -340,6 +344,7 @@ func (a *api) deleteClient(r *request) error {
 	} else if !command.HasKey(r.ctx) {
 		return err
 	}
+
 	remove := a.Clients.Delete
 	if purges {
 		remove = a.Clients.Purge

@@ -190,6 +190,7 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 	if suffrage != "" && suffrage != "voter" && suffrage != "nonvoter" {
 		return invalidField("suffrage", "voter or nonvoter")
 	}
+
 	if hash := command.CallerFrom(r.ctx).GetAdminToken(); len(hash) == sha256.Size { // once that has expired, nobody can revoke it
 		if maker := r.view.AdminOrBackupToken([sha256.Size]byte(hash)); maker.GetExpiresAt() != 0 {
 			ttl = max(min(ttl, time.UnixMilli(maker.GetExpiresAt()).Sub(a.Now())), time.Second)
@@ -199,6 +200,7 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 	if err != nil {
 		return err
 	}
+
 	here := r.view.Node(a.Cluster.Status().NodeID)
 	line := a.Cluster.Setup.formatCommand(here.GetApiAddr(), token, nodeID, suffrage == "nonvoter")
 	warnings := a.Cluster.Setup.listWarnings()

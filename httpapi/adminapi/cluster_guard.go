@@ -22,6 +22,7 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 		}
 		return audit.RecordCall(ctx, propose)
 	}
+
 	out := c
 	out.Remove = func(ctx context.Context, id string, force bool) error {
 		if err := begin(ctx, authz.Members); err != nil {
@@ -53,12 +54,14 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 		}
 		return c.SetLogLevel(ctx, change)
 	}
+
 	out.JoinToken = func(ctx context.Context, ttl time.Duration, nonVoter bool) (string, time.Time, error) {
 		if err := begin(ctx, authz.Members); err != nil {
 			return "", time.Time{}, err
 		}
 		return c.JoinToken(ctx, ttl, nonVoter)
 	}
+
 	out.RotateGossipKey = func(ctx context.Context, pool string) error {
 		if err := begin(ctx, authz.ClusterKeys); err != nil {
 			return err
@@ -71,6 +74,7 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 		}
 		return c.RotateCA(ctx)
 	}
+
 	out.Backup = func(ctx context.Context, w io.Writer) error {
 		if err := begin(ctx, authz.Backups); err != nil {
 			return err
@@ -78,12 +82,13 @@ func GuardCluster(c Cluster, propose command.Propose) Cluster {
 		return c.Backup(ctx, w)
 	}
 	out.Restore = func(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error) {
-		err := authz.CheckEffects(ctx, authz.Snapshots)
-		if err == nil && !how.DryRun {
-			err = audit.RecordCall(ctx, propose)
-		}
-		if err != nil {
+		if err := authz.CheckEffects(ctx, authz.Snapshots); err != nil {
 			return member.RestoreResult{}, err
+		}
+		if !how.DryRun {
+			if err := audit.RecordCall(ctx, propose); err != nil {
+				return member.RestoreResult{}, err
+			}
 		}
 		return c.Restore(ctx, r, how)
 	}

@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -20,6 +19,7 @@ func (a *api) withOnce(e endpoint) endpoint {
 	if e.method != "POST" || !slices.Contains(importedPaths, e.path) {
 		return e
 	}
+
 	create := e.serve
 	e.query = append(slices.Clip(e.query), access.OnceParam)
 	e.serve = func(r *request) error {
@@ -27,11 +27,16 @@ func (a *api) withOnce(e endpoint) endpoint {
 		if name == "" {
 			return create(r)
 		}
+
 		once := access.Once{View: r.view, Propose: a.Propose, Tenant: r.tenant, Collection: e.path, Name: name, ByAdmin: r.caller.IsAdmin()}
 		return once.Create(r.ctx, func() error {
-			if isLeftOver, err := r.namesDeletedRecord(e.path); err != nil || isLeftOver {
+			deleted, err := r.namesDeletedRecord(e.path)
+			if err != nil {
+				return err
+			}
+			if deleted {
 				const text = "a record of this name has been deleted, and those who had it would get this one"
-				return cmp.Or(err, conflictError("exists", access.OnceParam, text))
+				return conflictError("exists", access.OnceParam, text)
 			}
 			return create(r)
 		})

@@ -61,7 +61,13 @@ func crossAppCollection(readErr *error) *collection[crossAppBody] {
 }
 
 func checkCrossAppRule(r *request, name string, in *crossAppBody) error {
-	if err := cmp.Or(checkTexts(name, "", in.Description), checkList("roles", in.Roles), checkList("groups", in.Groups)); err != nil {
+	if err := checkTexts(name, "", in.Description); err != nil {
+		return err
+	}
+	if err := checkList("roles", in.Roles); err != nil {
+		return err
+	}
+	if err := checkList("groups", in.Groups); err != nil {
 		return err
 	}
 	return grants.CheckCrossAppRule(r.view, in.toRecord(r.tenant, name))

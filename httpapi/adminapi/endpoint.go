@@ -95,6 +95,7 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if err := r.parseQuery(e); err != nil {
 		return err
 	}
+
 	freshness := state.Linearizable
 	if e.anyClock {
 		freshness = state.LinearizableAnyClock
@@ -105,6 +106,7 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if r.view, err = access.AwaitView(r.ctx, a.View, freshness); err != nil {
 		return err
 	}
+
 	if r.caller, err = a.authenticateCaller(r, presented, freshness.IsLinearizable(), e); err != nil {
 		return err
 	}
@@ -113,16 +115,18 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if err := r.checkTenantAccess(e); err != nil {
 		return err
 	}
+
 	err = httpapi.ReadLargeBody(r.RequestCtx, func() error {
-		err := a.recheckAccess(r)
-		if err == nil {
-			r.ctx = callers.WithCaller(r.ctx, r.RequestCtx, r.tenant, r.caller)
+		if err := a.recheckAccess(r); err != nil {
+			return err
 		}
-		return err
+		r.ctx = callers.WithCaller(r.ctx, r.RequestCtx, r.tenant, r.caller)
+		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	if err := r.useIdempotencyKey(e); err != nil {
 		return err
 	}
@@ -219,10 +223,11 @@ func (a *api) watchAccess(r *request) func() error {
 // use it, for example, to retry after a conflict.
 func (a *api) refreshView(r *request) error {
 	v, err := access.AwaitView(r.ctx, a.View, state.Linearizable)
-	if err == nil {
-		r.view = v
+	if err != nil {
+		return err
 	}
-	return err
+	r.view = v
+	return nil
 }
 
 func (r *request) writeJSON(status int, v any) error {

@@ -123,6 +123,7 @@ func (a *api) newExpirySearch(r *request) (*expirySearch, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	now := a.Now()
 	s := &expirySearch{
 		api: a, view: r.view, from: now.Add(-expiredShownFor).Unix(), now: now.Unix(), to: now.Add(within).Unix(),

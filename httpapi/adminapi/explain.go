@@ -116,6 +116,7 @@ func (a *api) handleExplain(r *request) error {
 		q.MCPMethod = match.ToolsCall
 		q.MCPName = q.Tool
 	}
+
 	if err := a.rulesFor(r, q); err != nil {
 		return err
 	}
@@ -126,6 +127,7 @@ func (a *api) handleExplain(r *request) error {
 	if !answer.Accepted && q.api != nil && q.api.IsPublic(q.apiRequest()) {
 		answer = explanation{Explanation: gateway.ExplainAnonymous()}
 	}
+
 	answer = q.addDeprecation(answer, r.now())
 	answer.AppliedIndex = r.view.Index()
 	return r.writeJSON(fasthttp.StatusOK, answer)
@@ -150,6 +152,7 @@ func (q *explainQuery) addDeprecation(e explanation, now time.Time) explanation 
 func (a *api) rulesFor(r *request, q *explainQuery) error {
 	q.tenant = r.tenant
 	var c match.Change
+
 	cluster := r.view.Cluster()
 	t := r.view.Tenant(r.tenant)
 	own := r.view.KeyManager(r.tenant, match.Resident)
@@ -161,6 +164,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 		}
 	}
 	c.Managers = append(c.Managers, resident)
+
 	for _, m := range r.view.KeyManagers(r.tenant) {
 		if m.GetName() != match.Resident {
 			form := keymanagers.PublishedManager(q.record(r.view, m.GetName()), nil, a.KeyManagers.ClaimsOf)
@@ -169,6 +173,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 			c.Managers = append(c.Managers, rules)
 		}
 	}
+
 	if q.API != "" {
 		row, err := r.viewer().FindAPI(q.API)
 		if err != nil {
@@ -182,6 +187,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 	if q.api != nil {
 		c.APIs = append(c.APIs, q.api)
 	}
+
 	var err error
 	q.rules, err = new(match.Table).WithChange(c)
 	return err
@@ -197,6 +203,7 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	if tokens.IsOpaque(q.Token) {
 		return a.explainOpaque(r, q)
 	}
+
 	t, err := verify.Parse(q.Token)
 	if err != nil {
 		if q.manager = q.rules.ByForm(r.tenant, q.Token); q.manager == nil {
@@ -207,6 +214,7 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 		}
 		return a.explainByIntrospection(r, q), nil
 	}
+
 	q.manager = q.rules.ByIssuer(r.tenant, t.Claims.Issuer)
 	if q.manager != nil && !q.manager.Own {
 		if q.record(r.view, q.manager.Name).GetIntrospect() {
@@ -228,6 +236,7 @@ func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller
 		}
 		refs = append(refs, ref)
 	}
+
 	for _, ref := range refs {
 		row, err := v.Subscriber(ref)
 		if err != nil {
@@ -235,6 +244,7 @@ func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller
 		}
 		change.Subscribers = append(change.Subscribers, tokens.PublishedSubscriber(row))
 	}
+
 	rules, err := q.rules.WithChange(change)
 	if err != nil {
 		return match.Caller{}, err
@@ -276,6 +286,7 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if err := gateway.CheckNames(c.Subject, c.ClientID); err != nil {
 		return q.explainRefusal(gateway.Malformed).withDetail("%s", err)
 	}
+
 	caller, err := q.findCaller(v, c)
 	if err != nil {
 		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
@@ -283,6 +294,7 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if caller.IsSuspended {
 		return q.explainRefusal(gateway.Revoked).withDetail("its client's application is suspended; enable that, or give it an owner or a group")
 	}
+
 	check := match.AudienceCheck{
 		Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.ClientID, Audience: c.Audience,
 	}
@@ -292,12 +304,14 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 		}
 		return q.explainRefusal(gateway.WrongAudience).withDetail("the token's aud is %q", c.Audience)
 	}
+
 	if q.api == nil {
 		return e
 	}
 	if verdict := q.rules.CheckSubscription(q.api, &caller); verdict != match.Allowed {
 		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q, a %s key", c.ClientID, caller.KeyType())
 	}
+
 	request := q.apiRequest()
 	request.User = gateway.StandsForUser(c, q.manager.Own)
 	if needs, verdict := q.api.CheckScopes(q.rules.CountScopes(q.api, &caller), request); verdict != match.Allowed {
@@ -354,6 +368,7 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 	case verdict != match.Allowed:
 		return q.explainRefusal(gateway.Reason(verdict)), nil
 	}
+
 	switch former, refusal, err := a.Introspector.FormerToken(r.view, q.Token); {
 	case err != nil:
 		return explanation{}, err
@@ -362,6 +377,7 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 	case former != nil:
 		return q.checkAPIRules(r.view, former.Claims, former.Bound), nil
 	}
+
 	reason, err := a.verifyJWT(r, q, t)
 	canRefresh := reason == gateway.UnknownKey && !q.manager.Own && a.RefreshKeys != nil
 	if canRefresh && a.RefreshKeys(r.ctx, q.manager.Tenant, q.manager.Name) == nil {
@@ -375,6 +391,7 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 	if err != nil && reason == "" {
 		return explanation{}, err
 	}
+
 	lacksOwnKey := reason == gateway.UnknownKey && q.manager.Own
 	if k := r.view.SigningKey(r.tenant, t.Header.KeyID); lacksOwnKey && k != nil && k.GetStatus() == "revoked" {
 		e := q.explainRefusal(gateway.Revoked).withDetail("its signing key was revoked")
@@ -393,7 +410,9 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 // checkClaims explains whether a gateway would accept a verified token with claims c. It checks that the
 // token is not revoked and has the audience and scopes that the API requires.
 func (q *explainQuery) checkClaims(r *request, c *verify.Claims) explanation {
-	c.KeyManager, q.claims = q.manager.Name, c
+	c.KeyManager = q.manager.Name
+	q.claims = c
+
 	if detail, seq := findRevocation(r.view, r.tenant, q.manager, c); detail != "" {
 		e := q.explainRefusal(gateway.Revoked).withDetail("%s", detail)
 		e.Seq = seq

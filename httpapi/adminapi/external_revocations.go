@@ -66,6 +66,7 @@ func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpa
 	if strings.ContainsFunc(token, unicode.IsSpace) || pastedAround.MatchString(token) || keymanagers.IsBrokenJWT(token) {
 		return false, invalidField("token", "give the whole token and nothing else, without a scheme such as Bearer, quotes or white space")
 	}
+
 	q := new(explainQuery)
 	if err := a.rulesFor(r, q); err != nil {
 		return false, err
@@ -75,8 +76,9 @@ func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpa
 	if err == nil {
 		owner = q.rules.ByIssuer(r.tenant, jwt.Claims.Issuer)
 	}
+
 	mayBeItsOwn := owner == nil && err != nil // an opaque one may be revoked before a rule takes it
-	if isItsOwn := owner != nil && owner.Name == m.GetName(); !isItsOwn && !mayBeItsOwn || ownSecret.MatchString(token) {
+	if itsOwn := owner != nil && owner.Name == m.GetName(); !itsOwn && !mayBeItsOwn || ownSecret.MatchString(token) {
 		return false, invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
 	}
 	return err != nil, nil
@@ -93,18 +95,22 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 			return done, err
 		}
 	}
+
 	if p.Kind == verify.KindSubject {
 		found, err := r.findPersonAt(p)
-		if err == nil {
-			err = a.revokePeople(ctx, r, []person{found}, t.IssuedBefore, &done)
+		if err != nil {
+			return done, err
 		}
+		err = a.revokePeople(ctx, r, []person{found}, t.IssuedBefore, &done)
 		return done, err
 	}
+
 	external := r.view.ExternalRevocations(p)
 	done.ExternalRevocations = access.DescribeExternalRevocations(external)
 	revoke := func(ctx context.Context, target string) (tokens.Revoked, error) {
 		return a.commitStop(ctx, newRevoke(p, target, t.IssuedBefore, tokenExpiry(t.Token, a.Now())))
 	}
+
 	var id, client string
 	if t.Token != "" {
 		isOpaque, err := a.checkTokenOf(r, p.Manager, t.Token)
@@ -135,12 +141,16 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 	if byID.Seq > done.Seq { // an earlier attempt has revoked the text alone, and a receipt must wait for both
 		done.Revoked = byID
 	}
-	if err == nil && client != "" {
+	if err != nil {
+		return done, err
+	}
+
+	if client != "" {
 		if err := a.Applications.RevokeAtServer(r.ctx, r.view, r.tenant, p.Manager, client, t.Token); err != nil {
 			done.Warnings = append(done.Warnings, "the token could not be revoked at its server too: "+err.Error())
 		}
 	}
-	return done, err
+	return done, nil
 }
 
 // explainMissingID says, after a key manager's name, why only the text of an opaque token is revoked.

@@ -42,13 +42,14 @@ func readPublicKeys(text string) (keys []verify.Key, err error) {
 		set, err := verify.ImportJWKS([]byte(text))
 		return set.Keys, err
 	}
+
 	all, err := verify.ParsePEM(text)
 	for _, der := range all {
 		key, err := verify.KeyOf(der)
-		if err == nil {
-			err = key.Check()
-		}
 		if err != nil {
+			return nil, err
+		}
+		if err := key.Check(); err != nil {
 			return nil, err
 		}
 		keys = append(keys, key.Key)
@@ -68,9 +69,10 @@ func (r *request) setFormerKeysUntil(s *state.TenantSettings, field string, raw 
 	} else {
 		_ = json.Unmarshal(raw, &until) // anything else stays 0
 	}
-	isAhead := r.now().Unix() < until && until <= r.now().Add(maxSwitchOver).Unix()
-	isUnchanged := until != 0 && until == s.GetFormerKeysUntil()
-	if raw != nil && !isAhead && !isUnchanged {
+
+	ahead := r.now().Unix() < until && until <= r.now().Add(maxSwitchOver).Unix()
+	unchanged := until != 0 && until == s.GetFormerKeysUntil()
+	if raw != nil && !ahead && !unchanged {
 		return invalidField(field, "give a time within the next two years, such as 2030-01-31T12:00:00Z or in seconds since 1970; to end it now, set former_keys to null")
 	}
 	s.FormerKeysUntil = until

@@ -79,6 +79,7 @@ func (a *api) createGateway(r *request) error {
 	if in.Certificate != "" && !access.ValidCertificateName(in.Certificate) {
 		return invalidField("certificate_name", "must be a host name, or a URI such as spiffe://example.org/edge, as it appears in the certificate (subjectAltName)")
 	}
+
 	suffix, err := a.deriveSecret(r.ctx, r.view, "gateway id")
 	if err != nil {
 		return err
@@ -90,6 +91,7 @@ func (a *api) createGateway(r *request) error {
 			return conflictError("exists", "name", "a gateway of this name is registered as %s; choose another name, or delete that gateway", g.GetId())
 		}
 	}
+
 	shown, hash, err := a.makeCredential(r, id, &in)
 	if err != nil {
 		return err
@@ -98,6 +100,7 @@ func (a *api) createGateway(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	err = a.Propose.Commit(r.ctx, &command.PutGateway{Gateway: &state.Gateway{
 		Id: id, Name: in.Name, Tenants: in.Tenants, Credential: hash[:], CreatedAt: a.Now().UnixMilli(), CertificateName: in.Certificate,
 		RevocationsOnly: in.RevocationsOnly,
@@ -105,6 +108,7 @@ func (a *api) createGateway(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	if err := a.refreshView(r); err != nil { // return only a credential that is actually stored
 		return err
 	}
@@ -115,6 +119,7 @@ func (a *api) createGateway(r *request) error {
 	if err := a.ensureUniqueName(r, row); err != nil {
 		return err
 	}
+
 	created := describeGateway(row)
 	created.Credential = shown
 	if !in.RevocationsOnly {
@@ -140,17 +145,25 @@ func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown s
 	case !chosenCredential.MatchString(in.Credential):
 		return "", hash, invalidField("credential", "32 to 200 random characters are needed, as from 'openssl rand -hex 32'")
 	}
+
 	var refusal error
-	isCurrent := false // it may be retired under an older version of the key
+	current := false // it may be retired under an older version of the key
 	err = a.Shared.ForEachVersion(r.view, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(in.Credential))
 		g := r.view.GatewayByCredential(hash)
-		isCurrent, refusal = g.GetId() == id, cmp.Or(refusal, checkUnused(r.view, hash))
-		return !isCurrent
+		current = g.GetId() == id
+		if refusal == nil {
+			refusal = checkUnused(r.view, hash)
+		}
+		return !current
 	})
-	if err != nil || refusal != nil && !isCurrent {
-		return "", hash, cmp.Or(err, refusal)
+	if err != nil {
+		return "", hash, err
 	}
+	if refusal != nil && !current {
+		return "", hash, refusal
+	}
+
 	key, err := a.Shared.NewestKey(r.view, tokens.KeyHash)
 	if err != nil {
 		return "", hash, err
@@ -160,10 +173,10 @@ func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown s
 
 // checkUnused refuses the hash of a credential that is in use or has been replaced.
 func checkUnused(v *state.View, hash [32]byte) error {
-	isGateway := v.GatewayByCredential(hash) != nil
-	if v.AdminToken(hash) != nil || isGateway {
+	if v.GatewayByCredential(hash) != nil || v.AdminToken(hash) != nil {
 		return conflictError("conflict", "credential", "this credential is in use already; choose another")
 	}
+
 	isRetired, err := v.IsRetiredCredential(hash)
 	if isRetired {
 		return invalidField("credential", "this credential has been replaced, and never becomes valid again; send the current one or a new one")
@@ -200,6 +213,7 @@ func (a *api) replaceCredential(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	sent := map[string]json.RawMessage{}
 	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {
 		return err
@@ -208,6 +222,7 @@ func (a *api) replaceCredential(r *request) error {
 	if len(sent) != 1 || json.Unmarshal(sent["credential"], &in.Credential) != nil || in.Credential == "" {
 		return invalidField("", "only a gateway's credential can be replaced; for any other change, register one under a new name")
 	}
+
 	cond, err := r.ifMatch(g.GetGeneration())
 	if err != nil {
 		return err
@@ -216,6 +231,7 @@ func (a *api) replaceCredential(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	next := proto.CloneOf(g)
 	next.Credential = hash[:]
 	err = a.Propose.Commit(r.ctx, &command.PutGateway{Gateway: next, Expect: cond.Expect})
@@ -225,6 +241,7 @@ func (a *api) replaceCredential(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	if err := a.refreshView(r); err != nil {
 		return err
 	}
@@ -300,6 +317,7 @@ func (a *api) listGateways(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	var lines []gatewayLine
 	for _, g := range r.view.Gateways() {
 		line := gatewayLine{
@@ -317,12 +335,14 @@ func (a *api) listGateways(r *request) error {
 			lines = append(lines, line)
 		}
 	}
+
 	for _, s := range seen {
 		if r.view.Gateway(s.Gateway) == nil {
 			line := gatewayLine{ID: cmp.Or(s.Gateway, s.Instance), Tenants: []string{}, Deleted: s.Gateway != ""}
 			lines = append(lines, line.withInstance(r.view, &s))
 		}
 	}
+
 	if search := state.NewSearch(r.query.Get("search")); search != nil {
 		lines = slices.DeleteFunc(lines, func(l gatewayLine) bool { return !search.MatchesAny(l.ID, l.Name, l.Instance) })
 	}

@@ -86,6 +86,7 @@ func (a *api) providerEndpoints() []endpoint {
 		},
 		inUse: "a SCIM source names this identity provider; disable the provider instead, or delete the source first",
 	}
+
 	return append(g.buildEndpoints(a), a.signalsEndpoint(signals.IdentityProviders),
 		endpoint{method: "POST", path: path + "/{id}/check", tenanted: true, timeout: checkTimeout, serve: func(r *request) error {
 			name, err := r.pathName()
@@ -115,6 +116,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if err != nil {
 		return err
 	}
+
 	p := providerFields.ToRecord(in, &state.IdentityProvider{Tenant: r.tenant, Name: name, Id: seal.NewSecret().Reveal()[:22]})
 	p.Kind = cmp.Or(p.Kind, federation.KindOIDC)
 	switch text := saml.DocumentText([]byte(in.Metadata)); {
@@ -131,11 +133,13 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	default:
 		p.MetadataUri = text
 	}
+
 	old := r.view.IdentityProvider(r.tenant, name)
 	if r.view.UserStore(r.tenant, name) != nil && old == nil {
 		return invalidField("name", "a user store already has this name; it must be unique because it prefixes usernames")
 	}
 	in.record = p
+
 	recheck, err := decodeDuration("recheck_after", in.RecheckAfter, 0)
 	if err != nil {
 		return err
@@ -144,6 +148,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 		return invalidField("recheck_after", durationForm)
 	}
 	p.RecheckAfter = int64(recheck / time.Second)
+
 	if err := a.Federation.CheckProvider(p, own); err != nil {
 		return err
 	}
@@ -156,6 +161,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if in.ClientSecret != "" && len(p.GetPrivateKey()) > 0 {
 		return invalidField("client_secret", "a provider has either a client_secret or a private_key; an empty private_key removes the stored one")
 	}
+
 	p.Signals, err = a.Signals.Prepare(r.view, signals.OfProvider(p), in.Signals, old.GetSignals())
 	if err != nil || p.Kind != federation.KindOIDC {
 		return err

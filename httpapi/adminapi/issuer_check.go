@@ -100,9 +100,10 @@ func clientFindings(v *state.View, i *state.TrustedIssuer) (findings []federatio
 		ids = append(ids, rule.GetClientId())
 	}
 	slices.Sort(ids)
+
 	for _, id := range slices.Compact(ids) {
 		client := v.Client(i.GetTenant(), id)
-		if isUsable := client != nil && client.IsApproved() && !client.GetDisabled(); id != "" && !isUsable {
+		if id != "" && (client == nil || !client.IsApproved() || client.GetDisabled()) {
 			findings = append(findings, federation.Finding{
 				Step: fmt.Sprintf("client %s", id), Detail: "it is deleted, disabled or not approved, so its tokens are refused",
 				Fix: "look at the client, or change client_id and client_mapping",

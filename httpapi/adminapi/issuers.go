@@ -115,6 +115,7 @@ func (a *api) issuerEndpoints() []endpoint {
 			return &command.DeleteTrustedIssuer{Tenant: r.tenant, Issuer: issuer, Expect: expect}, nil
 		},
 	}
+
 	return append(g.buildEndpoints(a), endpoint{
 		method: "POST", path: g.path + "/{id}/subjects", tenanted: true, idempotent: true, query: []string{"wait", "timeout"},
 		timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.assignSubject,
@@ -154,6 +155,7 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 	case old != nil && issuer != old.GetIssuer():
 		return invalidField("issuer", "the issuer of a record cannot change; create a new one")
 	}
+
 	own, err := a.Signing.Issuer(r.view, r.tenant)
 	if err != nil {
 		return err
@@ -162,15 +164,21 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 	if tenant, isOurs := tokens.TenantOf(r.view, base); isOurs && tenant == r.tenant { // the tenant's own host or a former issuer
 		own = base
 	}
+
 	i, err := in.toRecord(r.tenant, issuer, a.Now().Unix())
+	if err != nil {
+		return asInvalidField(err)
+	}
 	if name != issuer {
 		i.Name = name
 	}
-	if err == nil {
-		err = a.checkIssuerRecord(r, i, own, in)
-		in.record = i
-	}
-	if invalid, ok := errors.AsType[*validation.FieldError](err); ok { // some rules are shared with clients, but their error code is not
+	in.record = i
+	return asInvalidField(a.checkIssuerRecord(r, i, own, in))
+}
+
+// asInvalidField drops the code of a field's error: some rules are shared with clients, but their error code is not.
+func asInvalidField(err error) error {
+	if invalid, ok := errors.AsType[*validation.FieldError](err); ok {
 		return invalidField(invalid.Field, "%s", invalid.DetailText())
 	}
 	return err
@@ -180,14 +188,14 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 // keys, it sets the jwks_uri from the issuer's discovery document. The error is a *validation.FieldError.
 func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, in *issuerBody) error {
 	hasKeys := i.GetJwksUri() != "" || len(i.GetJwks()) > 0 || len(i.GetCertificates()) > 0
-	canDiscover := i.GetKind() == issuers.KindJWT && strings.HasPrefix(i.GetIssuer(), "http")
-	discover := !hasKeys && canDiscover
+	discover := !hasKeys && i.GetKind() == issuers.KindJWT && strings.HasPrefix(i.GetIssuer(), "http")
 	if discover {
 		i.JwksUri = i.GetIssuer() // stands in for the address, so that nothing is fetched for an invalid record
 	}
 	if err := issuers.Check(i, own, a.OutboundURL); err != nil {
 		return err
 	}
+
 	if len(i.GetJwks()) > 0 {
 		public, err := clients.PublicKeySet(i.GetJwks())
 		if err != nil {
@@ -195,13 +203,24 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 		}
 		i.Jwks = public
 	}
-	if err := cmp.Or(issuers.CheckName(r.view, i), issuers.CheckTenant(r.view, i), issuers.CheckClients(r.view, i)); err != nil {
+
+	if err := issuers.CheckName(r.view, i); err != nil {
 		return err
 	}
+	if err := issuers.CheckTenant(r.view, i); err != nil {
+		return err
+	}
+	if err := issuers.CheckClients(r.view, i); err != nil {
+		return err
+	}
+
 	if err := a.IssuerAccess.Prepare(r.ctx, r.view, i, in.Settings, in.BearerToken, discover); err != nil {
 		return err
 	}
-	return cmp.Or(issuers.Check(i, own, a.OutboundURL), issuers.CheckSameIssuer(r.view, i, a.Now().Unix()))
+	if err := issuers.Check(i, own, a.OutboundURL); err != nil {
+		return err
+	}
+	return issuers.CheckSameIssuer(r.view, i, a.Now().Unix())
 }
 
 // toRecord converts the body to a stored record. now (Unix seconds) is used to reject expired SAML metadata.
@@ -212,6 +231,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	for _, rule := range b.ClientMapping {
 		i.ClientMapping = append(i.ClientMapping, &state.ClientRule{ClientId: rule.ClientID, BoundClaims: rule.BoundClaims.ToRecords()})
 	}
+
 	switch {
 	case b.OneTime == nil:
 	case i.GetKind() != issuers.KindSAML:
@@ -219,6 +239,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	case !*b.OneTime:
 		return i, validation.Errorf("one_time", "a SAML assertion is always accepted only once; leave this field out")
 	}
+
 	if len(b.JWKS) > 0 && string(b.JWKS) != "null" {
 		i.Jwks = b.JWKS
 	}
@@ -235,6 +256,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 			return i, err
 		}
 	}
+
 	switch {
 	case b.Metadata == "":
 	case len(i.Certificates) > 0 || i.GetKind() != issuers.KindSAML:

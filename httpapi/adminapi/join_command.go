@@ -33,6 +33,7 @@ func (s *NodeSetup) formatCommand(apiAddr, token, nodeID string, nonVoter bool) 
 	if s.TLS || s.DevTLS { // without a scheme, the new node would try plain HTTP first, and copy it if anybody answered
 		apiAddr = "https://" + apiAddr
 	}
+
 	command := "keyraft server --join " + apiAddr + " --join-token " + token
 	if nodeID != "" {
 		command += " --node-id " + nodeID
@@ -49,6 +50,7 @@ func (s *NodeSetup) formatCommand(apiAddr, token, nodeID string, nonVoter bool) 
 	if !s.isLocal() {
 		return command
 	}
+
 	// The new node shares this machine, where the default folder and ports are taken.
 	sum := sha256.Sum256([]byte(token))
 	command += " --data-dir keyraft-data-" + cmp.Or(nodeID, fmt.Sprintf("%x", sum[:3])) + " --api-addr 127.0.0.1:0"

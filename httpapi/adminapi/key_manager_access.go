@@ -35,6 +35,7 @@ func (a *api) previewPermissions(r *request) error {
 	if !ok {
 		return notFound("there is no such key manager")
 	}
+
 	in := permissions{}
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
@@ -43,6 +44,7 @@ func (a *api) previewPermissions(r *request) error {
 	if err := a.KeyManagers.CheckPermission(next); err != nil {
 		return err
 	}
+
 	self := r.callingUser()
 	out := permissionsPreview{LosesAccess: []string{}}
 	for after := ""; ; {
@@ -68,6 +70,7 @@ func (a *api) previewPermissions(r *request) error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
+
 	slices.Sort(out.LosesAccess)
 	return r.writeJSON(fasthttp.StatusOK, out)
 }
@@ -121,10 +124,10 @@ const adminLockoutMessage = "you would no longer be able to administer this tena
 // role. roles lists the group's roles after the change, and is empty for a deletion.
 func (a *api) checkGroupLockout(r *request, group string, roles []string) error {
 	self := r.callingUser()
-	isMember := slices.Contains(self.GetGroups(), group)
-	if !isMember || slices.Contains(roles, adminRole) || !slices.Contains(r.view.RolesOf(self), adminRole) {
+	if !slices.Contains(self.GetGroups(), group) || slices.Contains(roles, adminRole) || !slices.Contains(r.view.RolesOf(self), adminRole) {
 		return nil
 	}
+
 	others := slices.DeleteFunc(slices.Clone(self.GetGroups()), func(g string) bool { return g == group })
 	if slices.Contains(r.view.RolesOf(&state.User{Tenant: r.tenant, Roles: self.GetRoles(), Groups: others}), adminRole) {
 		return nil

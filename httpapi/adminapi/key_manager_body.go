@@ -101,6 +101,7 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 		Registration: isTrue(b.Registration, on), TokenGeneration: isTrue(b.TokenGeneration, on), OutOfBand: isTrue(b.OutOfBand, on),
 		TokenType: cmp.Or(b.TokenType, keymanagers.TokensDirect),
 	})
+
 	lifetime, err := decodeDuration("max_token_lifetime", b.MaxTokenLifetime, 0)
 	if err != nil {
 		return nil, err
@@ -109,6 +110,7 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 	if len(b.MaxTokenLifetime) > 0 && (lifetime < time.Second || m.GetMaxTokenLifetime() > maxSeconds) {
 		return nil, invalidField("max_token_lifetime", "from one second to a hundred years; leave it out for 30 days")
 	}
+
 	keymanagers.SetReading(m, b.Reading)
 	if lifetime, err = decodeDuration("fixed_token_lifetime", b.FixedTokenLifetime, 0); err != nil {
 		return nil, err
@@ -116,6 +118,7 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 	if m.FixedTokenLifetime = int64(lifetime / time.Second); len(b.FixedTokenLifetime) > 0 && lifetime < time.Second {
 		return nil, invalidField("fixed_token_lifetime", "at least one second; leave it out if the tokens have iat")
 	}
+
 	if b.Registration == nil && !keymanagers.MayRegister(b.Type, e.Register) {
 		m.Registration = false
 	}
@@ -127,6 +130,7 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 		m.Permission = b.Permissions.Kind
 		m.Roles = b.Permissions.Roles
 	}
+
 	for i, h := range b.TokenHandling {
 		t, err := h.toRecord(i)
 		if err != nil {
@@ -134,6 +138,7 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 		}
 		m.TokenHandling = append(m.TokenHandling, t)
 	}
+
 	for _, field := range slices.Sorted(maps.Keys(b.Connection)) {
 		if raw := b.Connection[field]; string(bytes.Join(bytes.Fields(raw), nil)) != secretSet {
 			values, ok := valuesOf(raw)
@@ -143,6 +148,7 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 			m.Connection = append(m.Connection, &state.ConnectorSetting{Name: field, Values: values})
 		}
 	}
+
 	for _, field := range slices.Sorted(maps.Keys(b.Constraints)) {
 		c := &state.FieldConstraint{Field: field, Kind: b.Constraints[field].Kind}
 		for _, raw := range b.Constraints[field].Values {
@@ -196,6 +202,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	b.OutOfBand = new(m.GetOutOfBand())
 	b.TokenType = cmp.Or(m.GetTokenType(), keymanagers.TokensDirect)
 	b.Permissions = &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()}
+
 	if m.GetName() != state.ResidentKeyManager {
 		b.MaxTokenLifetime = strconv.AppendInt(nil, m.TokenLifetime(), 10)
 		b.Reading = keymanagers.ReadingOf(m, vendor)
@@ -203,6 +210,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	if seconds := m.GetFixedTokenLifetime(); seconds != 0 {
 		b.FixedTokenLifetime = strconv.AppendInt(nil, seconds, 10)
 	}
+
 	b.Signals = signals.SettingsOf(m.GetSignals())
 	b.Settings = servertls.SettingsOf(m.GetTls())
 	if m.GetCertificatesKind() != "" {
@@ -211,12 +219,14 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	for _, h := range m.GetTokenHandling() {
 		b.TokenHandling = append(b.TokenHandling, tokenHandling{new(h.GetOrder()), h.GetKind(), access.QuoteJSON(h.GetValue())})
 	}
+
 	for _, s := range m.GetConnection() {
 		if b.Connection == nil {
 			b.Connection = map[string]json.RawMessage{}
 		}
 		b.Connection[s.GetName()] = settingJSON(vendor.Connection, s)
 	}
+
 	for _, c := range m.GetConstraints() {
 		if b.Constraints == nil {
 			b.Constraints = map[string]constraint{}

@@ -115,6 +115,7 @@ func (a *api) newJudge() keymanagers.Judge {
 		if err := a.rulesFor(r, q); err != nil {
 			return keymanagers.Verdict{}, err
 		}
+
 		e, err := a.explainToken(r, q)
 		switch {
 		case err != nil:

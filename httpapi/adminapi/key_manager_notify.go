@@ -20,6 +20,7 @@ func (a *api) createNotifyCredential(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	secret, err := a.deriveSecret(r.ctx, r.view, "notify credential")
 	if err != nil {
 		return err
@@ -30,6 +31,7 @@ func (a *api) createNotifyCredential(r *request) error {
 		return err
 	}
 	hash := seal.Hash(key, []byte(credential))
+
 	for attempt := 1; ; attempt++ {
 		m, ok := a.KeyManagers.StoredRecord(r.view, r.tenant, name)
 		if !ok {
@@ -38,12 +40,14 @@ func (a *api) createNotifyCredential(r *request) error {
 		if err := r.mayChangeGlobal(m); err != nil {
 			return err
 		}
+
 		m.NotifyCredential = hash[:]
 		err := a.Propose.Commit(r.ctx, &command.PutKeyManager{KeyManager: m, Expect: m.GetGeneration()})
 		overtaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
 		if err != nil && (!overtaken || attempt == maxAttempts) {
 			return err
 		}
+
 		if err := a.refreshView(r); err != nil {
 			return err
 		}
@@ -51,6 +55,7 @@ func (a *api) createNotifyCredential(r *request) error {
 			break
 		}
 	}
+
 	m := r.view.KeyManager(r.tenant, name)
 	if !bytes.Equal(m.GetNotifyCredential(), hash[:]) {
 		return conflictError("gone", "", "this credential has already been replaced; create a new one")

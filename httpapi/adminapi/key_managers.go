@@ -93,6 +93,7 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 	if old != nil && r.IsPost() && old.GetType() != in.Type {
 		return invalidField("name", "a key manager of the type %s has this name; choose another name", old.GetType())
 	}
+
 	if in.Global != old.GetGlobal() || in.Global {
 		if r.caller.Tenant != "" {
 			return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "global", "only cluster operators may create or change a global key manager")
@@ -101,6 +102,7 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 			return invalidField("global", "create a global key manager in the tenant %s; it is then available to all tenants", state.GlobalTenant)
 		}
 	}
+
 	m, err := in.keyManager(r.tenant, name)
 	if err != nil {
 		return err
@@ -114,6 +116,7 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 	if m.Signals, err = a.Signals.Prepare(r.view, signals.OfKeyManager(m), in.Signals, old.GetSignals()); err != nil {
 		return err
 	}
+
 	in.record = m
 	return a.checkKeyManagerLockout(r, old, m)
 }
@@ -176,6 +179,7 @@ func (a *api) discoverKeyManager(r *request) error {
 	if err := a.renameKeyManager(r, typed); err != nil {
 		return err
 	}
+
 	kind, _ := access.DecodeString(typed["type"])
 	tls := servertls.Settings{ClientKey: typed["client_key"]}
 	tls.CACertificates, _ = access.DecodeString(typed["ca_certificates"])
@@ -184,6 +188,7 @@ func (a *api) discoverKeyManager(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	body, err := json.Marshal(a.keyManagerBodyOf(found.KeyManager))
 	if err != nil {
 		return err
@@ -198,6 +203,7 @@ func (a *api) discoverKeyManager(r *request) error {
 	if body, err = mergePatch(body, keys); err != nil { // no response shows a private key
 		return err
 	}
+
 	out := map[string]json.RawMessage{}
 	if err := json.Unmarshal(body, &out); err != nil {
 		return err

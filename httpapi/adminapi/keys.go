@@ -58,6 +58,7 @@ func (a *api) listKeys(r *request) error {
 		}
 		public[named.KID] = k
 	}
+
 	var lines []keyLine
 	keys := r.view.SigningKeys(r.tenant)
 	for _, k := range keys {
@@ -78,6 +79,7 @@ func (a *api) listKeys(r *request) error {
 		}
 		lines = append(lines, l)
 	}
+
 	p, err := pageOf(a, r, "keys", lines, func(l *keyLine) string { return l.KID })
 	if err != nil {
 		return err
@@ -126,6 +128,7 @@ func (a *api) rotateKey(r *request) error {
 	if err := authz.CheckEffectsIn(r.ctx, r.tenant, authz.SigningKeys); err != nil {
 		return err // even if the rotation would change nothing
 	}
+
 	if in.Alg == "" {
 		t := r.view.Tenant(r.tenant)
 		in.Alg = t.WantedAlg()
@@ -134,11 +137,13 @@ func (a *api) rotateKey(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(r.ctx, rotateTimeout) // leave the remaining time for the receipt
 	defer cancel()
 	if in.Emergency {
 		return a.replaceKeys(ctx, r, tokens.Emergency{Tenant: r.tenant, Alg: in.Alg, Signer: in.Signer}, timeout)
 	}
+
 	if timeout != 0 {
 		return invalidField("wait", "a planned rotation revokes nothing; leave wait out, or set emergency")
 	}
@@ -146,6 +151,7 @@ func (a *api) rotateKey(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	key := &rotatedKey{KID: done.KeyID, Alg: in.Alg, SignsFrom: toSeconds(done.SignsFrom)}
 	if done.Active {
 		if key, err = a.readActiveKey(r, in.Alg); err != nil {

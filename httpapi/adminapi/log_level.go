@@ -59,6 +59,7 @@ func (a *api) setLogLevel(r *request) error {
 	if ttl < time.Second || ttl > maxLogLevelTTL {
 		return invalidField("ttl", "from a second to a week; for longer, change the setting log_level")
 	}
+
 	if err := authz.CheckEffects(r.ctx, authz.Members); err != nil { // before the audit log says that it happened
 		return err
 	}
@@ -68,6 +69,7 @@ func (a *api) setLogLevel(r *request) error {
 	if err := audit.RecordAction(ctx, a.Propose, "set", "log level", in.Level); err != nil && level > slog.LevelInfo {
 		return err
 	}
+
 	byNode, err := a.Cluster.SetLogLevel(r.ctx, LogLevelChange{Level: level, For: ttl, By: audit.ActorOf(r.ctx)})
 	if err != nil {
 		return err

@@ -83,17 +83,20 @@ func (a *api) streamMetrics(r *request, events int, slots chan struct{}, authori
 	if r.IsHead() {
 		return nil
 	}
+
 	select {
 	case slots <- struct{}{}:
 	default:
 		return oauth.Code("too_many_requests").With("this node has too many open cluster watches; use another node").
 			WithStatus(fasthttp.StatusTooManyRequests).WithRetryAfter(defaultMetricsEvents)
 	}
+
 	return r.streamResponse(func(ctx context.Context, to io.Writer) error {
 		defer func() { <-slots }()
 		if _, err := io.WriteString(to, "retry: 1000\n\n"); err != nil { // milliseconds
 			return err
 		}
+
 		last, at := a.Cluster.Metrics(ctx), a.Now()
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
@@ -103,6 +106,7 @@ func (a *api) streamMetrics(r *request, events int, slots chan struct{}, authori
 				return ctx.Err()
 			case <-tick.C:
 			}
+
 			members := make(chan []member.Node, 1)
 			go func() { members <- a.pollMembers(ctx) }()
 			status := make(chan member.Status, 1)
@@ -111,6 +115,7 @@ func (a *api) streamMetrics(r *request, events int, slots chan struct{}, authori
 			f := computeRates(last, next, now, now.Sub(at))
 			f.Status = <-status
 			f.Members = <-members
+
 			if v, err := a.View(ctx, state.Stale); err != nil || !authorized(v) {
 				return err
 			}
@@ -154,11 +159,13 @@ func computeRates(before, after map[string]NodeMetrics, now time.Time, since tim
 	f := metricsEvent{Time: float64(now.UnixMilli()) / 1000, Nodes: len(after), Tokens: map[string]float64{}, Backups: []Backup{}}
 	seconds := max(since.Seconds(), 0.001)
 	var token, commit, reach Histogram
+
 	for id, b := range after {
 		for _, backup := range b.Backups {
 			backup.Node = id
 			f.Backups = append(f.Backups, backup)
 		}
+
 		a, ok := before[id]
 		if !ok || b.Requests < a.Requests {
 			continue
@@ -172,6 +179,7 @@ func computeRates(before, after map[string]NodeMetrics, now time.Time, since tim
 		commit.add(a.Commit, b.Commit)
 		reach.add(a.Reach, b.Reach)
 	}
+
 	f.TokenP50 = token.quantile(0.5)
 	f.TokenP99 = token.quantile(0.99)
 	f.Commit = commit.quantile(0.99)

@@ -45,7 +45,10 @@ func (a *api) ownershipEndpoints() []endpoint {
 			}
 			var readErr error
 			err := ownershipCollection(r, &readErr).buildEndpoints(a)[i].serve(r)
-			return cmp.Or(readErr, err)
+			if readErr != nil {
+				return readErr
+			}
+			return err
 		}
 	}
 	return slices.DeleteFunc(all, func(e endpoint) bool { return e.method == "PUT" })
@@ -101,9 +104,8 @@ func (a *api) listOwnerships(r *request) error {
 
 func checkOwnership(r *request, name string, in *ownershipBody) error {
 	kind, object, _ := strings.Cut(name, "/")
-	hasBothParts := kind != "" && object != ""
 	switch {
-	case !hasBothParts || len(name) > maxID || strings.ContainsFunc(name, unicode.IsControl):
+	case kind == "" || object == "" || len(name) > maxID || strings.ContainsFunc(name, unicode.IsControl):
 		return invalidField("name", "the kind and the name of an object are needed, as in Client/shop")
 	case in.Owner == "" || len(in.Owner) > maxOwnerLength || strings.ContainsFunc(in.Owner, unicode.IsControl):
 		return invalidField("owner", "1 to %d bytes of UTF-8 without control characters are needed", maxOwnerLength)

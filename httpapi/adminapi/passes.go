@@ -50,6 +50,7 @@ func (a *api) createPass(r *request) error {
 	if _, err := httpapi.AccessToken(r.RequestCtx); err != nil { // the session has just ended, so the pass would lack its ID
 		return err
 	}
+
 	if r.caller.User != nil {
 		p.By = r.caller.Token.ClientID
 		p.User = r.caller.User.GetId()
@@ -64,6 +65,7 @@ func (a *api) createPass(r *request) error {
 			p.Ends = min(p.Ends, token.Expires)
 		}
 	}
+
 	plain, err := json.Marshal(p)
 	if err != nil {
 		return err
@@ -82,11 +84,14 @@ func (a *api) createPass(r *request) error {
 // holder is still a cluster operator.
 func (a *api) isValidPass(v *state.View, text string) (bool, error) {
 	plain, err := a.sealer.Open(v, passLabel, text)
-	var p watchPass
-	isReadable := err == nil && plain != nil && json.Unmarshal(plain, &p) == nil
-	if !isReadable || a.Now().Unix() >= p.Ends {
+	if err != nil {
 		return false, err
 	}
+	var p watchPass
+	if plain == nil || json.Unmarshal(plain, &p) != nil || a.Now().Unix() >= p.Ends {
+		return false, nil
+	}
+
 	if p.User != "" {
 		revoked := tokens.IsRevoked(v, tokens.DefaultTenant, &verify.Claims{DerivedFrom: p.DerivedFrom, Head: p.Head, IssuedAt: p.IssuedAt})
 		return !revoked && grants.IsOperator(v, p.By, p.User), nil
@@ -96,6 +101,7 @@ func (a *api) isValidPass(v *state.View, text string) (bool, error) {
 			return false, err
 		}
 	}
+
 	found := false
 	v.AdminTokens(func(_ [32]byte, t *state.AdminToken) {
 		if !found && "token "+t.GetId() == p.Of && t.GetTenant() == "" {
@@ -117,6 +123,7 @@ func (a *api) watchRoute() httpapi.Route {
 			if err != nil {
 				return err
 			}
+
 			if origin := string(c.Request.Header.Peek(fasthttp.HeaderOrigin)); origin != "" {
 				if !slices.Contains(a.Origins(v), origin) {
 					return oauth.AccessDenied.With("browser requests are accepted only from pages of this cluster's own nodes").WithStatus(fasthttp.StatusForbidden)
@@ -124,6 +131,7 @@ func (a *api) watchRoute() httpapi.Route {
 				c.Response.Header.Set(fasthttp.HeaderAccessControlAllowOrigin, origin)
 				c.Response.Header.Set(fasthttp.HeaderVary, fasthttp.HeaderOrigin)
 			}
+
 			form, err := httpapi.ParseForm(c)
 			if err != nil {
 				return err
@@ -135,6 +143,7 @@ func (a *api) watchRoute() httpapi.Route {
 			case !ok:
 				return oauth.InvalidToken.With("the pass is invalid or expired; get a new one")
 			}
+
 			_ = r.SetWriteDeadline(time.Now().Add(2 * defaultMetricsEvents * time.Second)) // allow time for the whole stream
 			return a.streamMetrics(r, defaultMetricsEvents, a.passSlots, func(v *state.View) bool {
 				ok, err := a.isValidPass(v, pass)

@@ -77,11 +77,13 @@ func (a *api) revokePeople(ctx context.Context, r *request, people []person, iss
 		}
 		return err
 	}
+
 	for _, p := range people {
 		if err := revoke(ctx, p, p.Target); err != nil {
 			return err
 		}
 	}
+
 	calls, cancel := context.WithTimeout(r.ctx, signOutTimeout)
 	defer cancel()
 	for _, p := range people {
@@ -104,6 +106,7 @@ func (a *api) signOut(ctx context.Context, r *request, p person, e *state.Extern
 	if len(p.known) > 0 {
 		user.Status = access.UserConfirmed
 	}
+
 	if p.Manager.GetDisabled() || p.Manager.GetGlobal() && !e.Everywhere {
 		return user
 	}
@@ -112,6 +115,7 @@ func (a *api) signOut(ctx context.Context, r *request, p person, e *state.Extern
 	if !ok {
 		return user
 	}
+
 	var ids []string
 	var err error
 	for _, name := range slices.Compact(append([]string{p.Target}, p.known...)) {
@@ -127,6 +131,7 @@ func (a *api) signOut(ctx context.Context, r *request, p person, e *state.Extern
 		user.Status = access.UserUnknown
 		return user
 	}
+
 	user.Status = access.UserConfirmed
 	user.Subjects = ids
 	user.SessionsEnded = endsSessions

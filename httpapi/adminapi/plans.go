@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/apis/counts"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/plans"
 )
@@ -129,11 +128,15 @@ func checkPlan(r *request, name string, in *planBody) error {
 		return invalidField("models", "up to %d different names of at most %d bytes, each exactly as callers send it and without *; "+
 			"leave it out to allow any model", plans.MaxModels, plans.MaxModelName)
 	}
+
 	all, err := r.view.Plans(r.tenant)
 	if len(all) >= state.MaxPlans && !slices.ContainsFunc(all, func(p *state.Plan) bool { return p.GetName() == name }) {
 		return conflictError("limit_reached", "", "a tenant can have %d plans; delete one first", state.MaxPlans)
 	}
-	return cmp.Or(err, checkTexts(name, "", in.Description))
+	if err != nil {
+		return err
+	}
+	return checkTexts(name, "", in.Description)
 }
 
 // planSettings holds the members of an API that say how much callers may use it.
@@ -173,7 +176,7 @@ func (d *decision) applyPlan(api *state.API, s *state.Subscription) error {
 	if d.Plan == nil {
 		return nil
 	}
-	if isNew := *d.Plan != "" && *d.Plan != s.GetPlan(); isNew && !slices.Contains(api.GetPlans(), *d.Plan) {
+	if *d.Plan != "" && *d.Plan != s.GetPlan() && !slices.Contains(api.GetPlans(), *d.Plan) {
 		return invalidField("plan", "the API does not offer it; first add it to the API's plans (it offers %s)",
 			cmp.Or(strings.Join(api.GetPlans(), ", "), "no plans"))
 	}
@@ -192,12 +195,16 @@ func (a *api) resetCount(r *request) error {
 	if !s.IsActive() {
 		return conflictError("conflict", "", "only an active subscription has a count to reset")
 	}
+
 	start := time.Now()
 	done, err := a.commitStop(r.ctx, &command.ResetCount{Tenant: r.tenant, Api: s.GetApi(), Holder: s.GetHolder()})
-	if err == nil {
-		a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: start}, resetDeliveryTime, nil)
+	if err != nil {
+		return err
 	}
-	return httpapi.NoContentOr(r.RequestCtx, err)
+
+	a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: start}, resetDeliveryTime, nil)
+	r.SetStatusCode(fasthttp.StatusNoContent)
+	return nil
 }
 
 func (a *api) readUsage(r *request, api, holder string) (*counts.Usage, error) {

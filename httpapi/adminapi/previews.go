@@ -162,18 +162,22 @@ func (a *api) previewRevocation(r *request) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
+
 	x := a.newImpact(r, maxPreviewScan)
 	if namesOtherManager(t) {
 		p, err := r.principalAt(t)
-		if err == nil && t.Token != "" {
-			_, err = a.checkTokenOf(r, p.Manager, t.Token)
-		}
 		if err != nil {
 			return err
+		}
+		if t.Token != "" {
+			if _, err := a.checkTokenOf(r, p.Manager, t.Token); err != nil {
+				return err
+			}
 		}
 		x.addExternalRevocations(r.view.ExternalRevocations(p))
 		return r.writeJSON(fasthttp.StatusOK, x) // the holders of external tokens are unknown
 	}
+
 	n, err := a.resolveTarget(r, t, false)
 	if err != nil {
 		return err
@@ -181,7 +185,17 @@ func (a *api) previewRevocation(r *request) error {
 	for _, p := range n.people {
 		n.elsewhere = append(n.elsewhere, r.view.ExternalRevocations(p.Principal)...)
 	}
-	if err := errors.Join(a.countAffected(x, t, n), x.addSuspended(n.user), x.addShared(n.user), x.addOwnedAPIs(n.user)); err != nil {
+
+	if err := a.countAffected(x, t, n); err != nil {
+		return err
+	}
+	if err := x.addSuspended(n.user); err != nil {
+		return err
+	}
+	if err := x.addShared(n.user); err != nil {
+		return err
+	}
+	if err := x.addOwnedAPIs(n.user); err != nil {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, x)
@@ -205,10 +219,12 @@ func (x *revocationImpact) addShared(u *state.User) error {
 	if u == nil {
 		return nil
 	}
+
 	holders := []string{state.HeldByOwner(u.GetId())}
 	for _, group := range u.GetGroups() {
 		holders = append(holders, state.HeldByGroup(group))
 	}
+
 	left := x.limit
 	for _, holder := range holders {
 		ids, err := x.r.view.ApplicationsHeldBy(x.r.tenant, holder, "", left)
@@ -291,13 +307,17 @@ func (a *api) countAffected(x *revocationImpact, t *tokens.Target, n *resolvedTa
 func (a *api) countToken(x *revocationImpact, token string) error {
 	if tokens.IsRefresh(token) {
 		f, err := a.Revoker.FindFamily(x.r.view, x.r.tenant, token)
-		if err != nil || f == nil {
-			return cmp.Or(err, invalidField("token", "the refresh token is unknown here, or its grant has ended, so there is nothing to revoke"))
+		if err != nil {
+			return err
+		}
+		if f == nil {
+			return invalidField("token", "the refresh token is unknown here, or its grant has ended, so there is nothing to revoke")
 		}
 		x.Complete = true
 		x.addFamily(f)
 		return nil
 	}
+
 	s, err := a.Introspector.SubjectOf(x.r.view, token)
 	if err != nil {
 		return err
@@ -312,6 +332,7 @@ func (a *api) countToken(x *revocationImpact, token string) error {
 	if s == nil || s.Tenant != x.r.tenant {
 		return invalidField("token", "it is not a live access token of this tenant; if another key manager has issued it, name that key manager")
 	}
+
 	x.Complete = true
 	x.addClient(s.ClientID)
 	u, err := a.Introspector.UserOf(x.r.view, s)
@@ -347,6 +368,7 @@ func (a *api) countUser(x *revocationImpact, u *state.User) error {
 	if err != nil {
 		return err
 	}
+
 	for _, id := range sessions {
 		s, err := v.Session(tenant, id)
 		if err != nil {
@@ -356,6 +378,7 @@ func (a *api) countUser(x *revocationImpact, u *state.User) error {
 			x.Sessions++
 		}
 	}
+
 	families, err := v.FamiliesOf(tenant, u.GetId(), "", x.limit)
 	if err != nil {
 		return err
@@ -369,6 +392,7 @@ func (a *api) countUser(x *revocationImpact, u *state.User) error {
 			x.addFamily(f)
 		}
 	}
+
 	x.Complete = x.Complete && len(sessions) < x.limit && len(families) < x.limit
 	return nil
 }
@@ -402,6 +426,7 @@ func (a *api) previewClaims(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, in); err != nil {
 		return err
 	}
+
 	row := &state.KeyManager{Type: in.Type, ClaimMappings: mappingRecords(in.ClaimMappings)}
 	keymanagers.SetReading(row, in.Reading)
 	form := keymanagers.PublishedManager(row, nil, a.KeyManagers.ClaimsOf)
@@ -409,10 +434,12 @@ func (a *api) previewClaims(r *request) error {
 	if len(rules.Invalid) > 0 {
 		return invalidField("claim_mappings", "%s", rules.Invalid[0])
 	}
+
 	claims, err := verify.ParseClaims(string(in.Claims))
 	if err != nil {
 		return invalidField("claims", "must be a token's payload as a JSON object: %s", err)
 	}
+
 	asAccessToken, refusal := *claims, ""
 	subject, err := rules.Claims.Apply(claims)
 	if errors.Is(err, verify.ErrMalformed) {
@@ -424,6 +451,7 @@ func (a *api) previewClaims(r *request) error {
 	if _, err := rules.Claims.ReadAccessToken(&asAccessToken); err != nil {
 		refusal = err.Error()
 	}
+
 	return r.writeJSON(fasthttp.StatusOK, struct {
 		ClientID string          `json:"client_id"`
 		Subject  string          `json:"sub"`

@@ -37,9 +37,11 @@ var realmFields = storetag.MustMap[realmBody, state.KerberosRealm](convertClaimM
 func (a *api) realmEndpoints() []endpoint {
 	line := func(s *state.KerberosRealm) row[realmBody] {
 		b := realmFields.ToBody(s)
-		b.Services, b.Keys = append([]string{}, b.Services...), append([]string{}, s.GetKeys()...) // never null in JSON
+		b.Services = append([]string{}, b.Services...) // never null in JSON
+		b.Keys = append([]string{}, s.GetKeys()...)
 		return row[realmBody]{Name: s.GetName(), Body: b, Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration()}
 	}
+
 	g := &collection[realmBody]{
 		path: realmsPath, list: "kerberos realms", noun: "Kerberos realm",
 		rows: func(v *state.View, tenant string) access.Reader[row[realmBody]] {
@@ -57,6 +59,7 @@ func (a *api) realmEndpoints() []endpoint {
 			return &command.DeleteKerberosRealm{Tenant: r.tenant, Name: name, Expect: expect}, nil
 		},
 	}
+
 	check := endpoint{method: "POST", path: realmsPath + "/{id}/check", tenanted: true, timeout: time.Minute, serve: a.tryRealm}
 	return append(g.buildEndpoints(a), check)
 }

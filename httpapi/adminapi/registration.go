@@ -178,6 +178,7 @@ func (a *api) putRegistrationPolicy(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	for attempt := 1; ; attempt++ {
 		old, err := r.tenantRow()
 		if err != nil {
@@ -190,6 +191,7 @@ func (a *api) putRegistrationPolicy(r *request) error {
 		if err := r.checkPolicyScopes(in.Scopes); err != nil {
 			return err
 		}
+
 		next := proto.CloneOf(old)
 		next.Settings = cmp.Or(next.Settings, &state.TenantSettings{})
 		policy := &state.RegistrationPolicy{
@@ -198,6 +200,7 @@ func (a *api) putRegistrationPolicy(r *request) error {
 			StatementIssuers: issuers, RequireStatement: in.RequireStatement, AllowedOrigins: in.AllowedOrigins,
 		}
 		next.Settings.Registration = policy
+
 		err = a.Propose.Commit(r.ctx, &command.PutTenant{Tenant: next, Expect: cond.Expect})
 		if err == nil {
 			a.settleKeys(r, next.GetId())

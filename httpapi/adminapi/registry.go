@@ -91,6 +91,7 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 	if g.issuers != nil {
 		createQuery = []string{ignoreBinParam}
 	}
+
 	all := []endpoint{
 		{method: "POST", path: g.path, tenanted: true, idempotent: true, query: createQuery, serve: with(g.handleCreate)},
 		{
@@ -102,6 +103,7 @@ func (g *collection[T]) buildEndpoints(a *api) []endpoint {
 		{method: "PATCH", path: itemPath, tenanted: true, idempotent: true, query: g.updateQuery, serve: with(g.handlePatch)},
 		{method: "DELETE", path: itemPath, tenanted: true, idempotent: true, query: g.deleteQuery, serve: with(g.handleDelete)},
 	}
+
 	if g.binKind != "" {
 		all = append(all, endpoint{method: "POST", path: itemPath + "/undelete", tenanted: true, idempotent: true, serve: with(g.handleUndelete)})
 	}
@@ -122,7 +124,10 @@ func diskEndpoints[T any](a *api, build func(readErr *error) *collection[T]) []e
 		all[i].serve = func(r *request) error {
 			var readErr error
 			err := build(&readErr).buildEndpoints(a)[i].serve(r)
-			return cmp.Or(readErr, err)
+			if readErr != nil {
+				return readErr
+			}
+			return err
 		}
 	}
 	return all
@@ -145,6 +150,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	if err != nil {
 		return err
 	}
+
 	var name string
 	key := keyOf(g.key)
 	if g.defaultKey != "" && members[key] == nil {
@@ -154,6 +160,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 		return invalidField(key, "the name of the %s is needed", oauth.Fixed(g.noun))
 	}
 	delete(members, keyOf(g.key))
+
 	in, err := g.decodeFields(r, members, name)
 	if err != nil {
 		return err
@@ -163,6 +170,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 			return err
 		}
 	}
+
 	err = g.commit(a, r, name, in, 0)
 	switch {
 	case errors.Is(err, command.Exists) && key == g.defaultKey:
@@ -174,6 +182,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	case err != nil:
 		return err
 	}
+
 	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(g.path+"/"+encodePathName(name)))
 	return g.writeRow(a, r, fasthttp.StatusCreated, name)
 }
@@ -314,11 +323,13 @@ func (g *collection[T]) changeRow(
 	if err != nil {
 		return err
 	}
+
 	for attempt := 1; ; attempt++ {
 		line, err := g.pathRow(r)
 		if err != nil {
 			return err
 		}
+
 		var name string
 		key := keyOf(g.key)
 		if raw, ok := sent[key]; ok && (json.Unmarshal(raw, &name) != nil || name != line.Name) {
@@ -331,10 +342,12 @@ func (g *collection[T]) changeRow(
 		if err := access.DropMembers(r.RequestCtx, sent, line, "created_at"); err != nil {
 			return err
 		}
+
 		cond, err := r.ifMatch(line.Generation)
 		if err != nil {
 			return err
 		}
+
 		members := sent
 		if onto != nil {
 			if members, err = onto(line, sent); err != nil {
@@ -348,6 +361,7 @@ func (g *collection[T]) changeRow(
 		if err != nil {
 			return err
 		}
+
 		err = g.commit(a, r, line.Name, in, cond.Expect)
 		switch {
 		case err == nil:
@@ -383,6 +397,7 @@ func (g *collection[T]) handleDelete(a *api, r *request) error {
 	if err != nil {
 		return err
 	}
+
 	line, err := g.pathRow(r)
 	var expect uint64 // 0 matches any generation
 	if err == nil {
@@ -396,6 +411,7 @@ func (g *collection[T]) handleDelete(a *api, r *request) error {
 	} else if !command.HasKey(r.ctx) || line.Name == "" {
 		return err
 	}
+
 	c, err := g.remove(r, line.Name, expect)
 	if err != nil {
 		return err

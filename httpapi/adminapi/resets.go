@@ -47,10 +47,10 @@ func (a *api) createResetLink(r *request) error {
 
 func (a *api) withdrawResetLink(r *request) error {
 	u, err := a.currentUser(r)
-	if err == nil {
-		err = a.Resets.RevokeLink(r.ctx, r.view, r.tenant, u.GetId())
-	}
 	if err != nil {
+		return mapUserConflict(err)
+	}
+	if err := a.Resets.RevokeLink(r.ctx, r.view, r.tenant, u.GetId()); err != nil {
 		return mapUserConflict(err)
 	}
 	r.SetStatusCode(fasthttp.StatusNoContent)

@@ -62,9 +62,10 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 			n.subjects = 1
 			return n, err
 		}
-		if err = a.findSubject(r, n, t, force); err == nil && t.KeyManager == "" {
-			n.people, err = r.findAccountsElsewhere(n.user)
+		if err := a.findSubject(r, n, t, force); err != nil || t.KeyManager != "" {
+			return n, err
 		}
+		n.people, err = r.findAccountsElsewhere(n.user)
 		return n, err
 	case t.Session != "":
 		return n, r.findSession(n, t)
@@ -111,6 +112,7 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 	if err != nil {
 		return err
 	}
+
 	if user != nil {
 		pairwise, err := r.view.PairwiseSubjects(r.tenant, user.GetId())
 		if err != nil {
@@ -125,6 +127,7 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 			return nil
 		}
 	}
+
 	client := r.view.Client(r.tenant, t.Subject) != nil
 	if client {
 		n.clients = []string{t.Subject}
@@ -137,8 +140,8 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 	if vouched {
 		n.subjects++
 	}
-	isKnown := client || vouched
-	switch literal := isKnown || force || r.revokedBefore(verify.KindSubject, t.Subject); {
+
+	switch literal := client || vouched || force || r.revokedBefore(verify.KindSubject, t.Subject); {
 	case literal && n.user != nil: // the username is also the subject of a different principal
 		n.targets = append(n.targets, *t)
 	case !literal && n.user == nil:
@@ -180,6 +183,7 @@ func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) e
 			return err
 		}
 	}
+
 	if owner != "" {
 		keys, err := r.view.ApplicationKeys(owner, t.Application)
 		for _, k := range keys {
@@ -190,6 +194,7 @@ func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) e
 		n.elsewhere = r.view.ExternalRevocations(state.PrincipalOf(r.tenant, keys))
 		return err
 	}
+
 	for after, looked := "", 0; looked < maxClientScan; {
 		page := r.view.ListClients(r.tenant, after, 1000)
 		for _, c := range page {
@@ -203,6 +208,7 @@ func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) e
 		}
 		looked, after = looked+len(page), page[len(page)-1].GetId()
 	}
+
 	deleted, err := r.view.BinEntry(r.tenant, state.BinApplication, t.Application) // its API keys could come back with it
 	if err != nil {
 		return err

@@ -71,9 +71,11 @@ func (a *api) handleRevoke(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
+
 	var done revokeResponse
 	if namesOtherManager(target) {
 		done, err = a.revokeAtManager(ctx, r, target)
@@ -194,14 +196,18 @@ func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force
 	if err != nil {
 		return revokeResponse{}, err
 	}
+
 	if t.Session != "" {
 		done, err := a.revokeSession(ctx, r, t.Session)
 		return revokeResponse{Revoked: done, Found: met}, err
 	}
+
 	done, err := a.revokeTargets(ctx, r, n.targets)
 	out := revokeResponse{Revoked: done, Found: met, ExternalRevocations: access.DescribeExternalRevocations(n.elsewhere)}
 	if err == nil && n.user != nil {
-		err = cmp.Or(a.Users.NotifyEndedSessions(ctx, n.user), a.revokePeople(command.WithoutKey(r.ctx), r, n.people, t.IssuedBefore, &out))
+		notifyErr := a.Users.NotifyEndedSessions(ctx, n.user) // her accounts elsewhere end even if this fails
+		revokeErr := a.revokePeople(command.WithoutKey(r.ctx), r, n.people, t.IssuedBefore, &out)
+		err = cmp.Or(notifyErr, revokeErr)
 	}
 	if t.Subject != "" && t.KeyManager == "" {
 		out.Warnings = append(out.Warnings, r.warnOfOtherKeyManagers(n.people)...)
@@ -213,8 +219,8 @@ func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force
 func (r *request) warnOfOtherKeyManagers(accounts []person) []string {
 	var names []string
 	for _, m := range r.view.KeyManagers(r.tenant) {
-		isReached := slices.ContainsFunc(accounts, func(p person) bool { return p.Manager.GetId() == m.GetId() })
-		if m.GetName() != match.Resident && !isReached && len(names) < affectedNames {
+		reached := slices.ContainsFunc(accounts, func(p person) bool { return p.Manager.GetId() == m.GetId() })
+		if m.GetName() != match.Resident && !reached && len(names) < affectedNames {
 			names = append(names, m.GetName())
 		}
 	}
@@ -245,10 +251,12 @@ func (a *api) revokeTargets(ctx context.Context, r *request, all []tokens.Target
 	if signs && t.IssuedBefore != 0 {
 		return tokens.Revoked{}, invalidField("issued_before", "an active signing key can only be revoked completely; omit this field")
 	}
+
 	done, err := a.Revoker.RevokeTargets(ctx, r.view, r.tenant, all)
 	if !signs || !errors.Is(err, oauth.InvalidRequest) {
 		return done, err
 	}
+
 	for _, next := range r.view.SigningKeys(r.tenant) { // it was stored with the leaked key, so it must not take over
 		if next.GetAlg() != k.GetAlg() || next.GetStatus() != "next" {
 			continue
@@ -257,6 +265,7 @@ func (a *api) revokeTargets(ctx context.Context, r *request, all []tokens.Target
 			return tokens.Revoked{}, err
 		}
 	}
+
 	// A retry has just revoked the successor that an interrupted attempt made, so it needs one of its own.
 	if _, err := a.keys.RotateKey(command.WithoutKey(ctx), r.tenant, k.GetAlg(), true); err != nil {
 		return tokens.Revoked{}, err

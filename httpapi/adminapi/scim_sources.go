@@ -82,6 +82,7 @@ func (a *api) scimCollection(readErr *error) *collection[scimSourceBody] {
 		}
 		return row[scimSourceBody]{Name: s.GetName(), Body: body, Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration()}
 	}
+
 	return &collection[scimSourceBody]{
 		path: scimSourcesPath, list: "SCIM sources", noun: "SCIM source",
 		rows: func(v *state.View, tenant string) access.Reader[row[scimSourceBody]] {
@@ -113,10 +114,13 @@ func (r *request) pathSCIMSource() (*state.ScimSource, error) {
 		return nil, err
 	}
 	source, err := findSCIMSource(r.view, r.tenant, name)
-	if source == nil {
-		return nil, cmp.Or(err, notFound("there is no such %s", "SCIM source"))
+	if err != nil {
+		return nil, err
 	}
-	return source, err
+	if source == nil {
+		return nil, notFound("there is no such %s", "SCIM source")
+	}
+	return source, nil
 }
 
 // checkSCIMSource also carries the stored token over to an update, and the stored join_by and provisioned_only if it omits them.
@@ -128,6 +132,7 @@ func checkSCIMSource(r *request, name string, in *scimSourceBody) error {
 	if r.IsPost() {
 		old = nil
 	}
+
 	in.tokenHash = old.GetTokenHash()
 	in.JoinBy = cmp.Or(in.JoinBy, old.GetJoinBy(), state.JoinByExternalID)
 	switch {
@@ -138,8 +143,10 @@ func checkSCIMSource(r *request, name string, in *scimSourceBody) error {
 	case isTrue(in.ProvisionedOnly, false) && !old.GetProvisionedOnly():
 		return invalidField("provisioned_only", "it cannot be set here; disable the source's unjoined accounts, which sets it")
 	}
+
 	keepsProvider := in.IdentityProvider == old.GetIdentityProvider() // another one has accounts that nobody has reviewed
 	in.ProvisionedOnly = new(keepsProvider && isTrue(in.ProvisionedOnly, old.GetProvisionedOnly()))
+
 	providers := r.view.IdentityProviders(r.tenant)
 	isNamed := func(p *state.IdentityProvider) bool { return p.GetName() == in.IdentityProvider }
 	switch {
@@ -157,6 +164,7 @@ func (a *api) createSCIMToken(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	token, err := a.deriveSecret(r.ctx, r.view, "scim token")
 	if err != nil {
 		return err
@@ -165,6 +173,7 @@ func (a *api) createSCIMToken(r *request) error {
 	if err := a.Propose.Commit(r.ctx, &command.PutScimSource{Source: source, Expect: source.GetGeneration()}); err != nil {
 		return err
 	}
+
 	errView := a.refreshView(r)
 	if source, err = findSCIMSource(r.view, r.tenant, source.GetName()); !bytes.Equal(source.GetTokenHash(), token.hash[:]) {
 		return cmp.Or(errors.Join(errView, err), conflictError("gone", "", "this credential has already been replaced; create a new one"))
@@ -224,25 +233,33 @@ func (a *api) listUnjoined(r *request) error {
 
 // disableUnjoined handles POST /admin/v1/scim-sources/{id}/disable-unjoined.
 func (a *api) disableUnjoined(r *request) error {
-	timeout, errTimeout := r.receiptTimeout()
-	source, errSource := r.pathSCIMSource()
-	if err := cmp.Or(errTimeout, errSource); err != nil {
+	timeout, err := r.receiptTimeout()
+	if err != nil {
+		return err
+	}
+	source, err := r.pathSCIMSource()
+	if err != nil {
 		return err
 	}
 	if source.GetIdentityProvider() == "" {
 		return conflictError("conflict", "identity_provider", "this source names no identity provider; give it one first")
 	}
+
 	var done struct {
 		revokeResponse
 		Disabled int `json:"disabled"`
 	}
-	var err error
-	if done.Disabled, err = a.SCIM.DisableUnjoined(r.ctx, source); errors.Is(err, command.Stale) {
+	done.Disabled, err = a.SCIM.DisableUnjoined(r.ctx, source)
+	if errors.Is(err, command.Stale) {
 		return conflictError("conflict", "", "the source was changed meanwhile; repeat the request")
 	}
-	if err := cmp.Or(err, a.refreshView(r)); err != nil {
+	if err != nil {
 		return err
 	}
+	if err := a.refreshView(r); err != nil {
+		return err
+	}
+
 	done.Seq = r.view.Head()
 	done.Head = r.view.Head()
 	if timeout > 0 {

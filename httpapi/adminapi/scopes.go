@@ -85,6 +85,7 @@ func roleCollection() *collection[roleBody] {
 	line := func(s *state.Role) row[roleBody] {
 		return row[roleBody]{s.GetName(), roleBody{s.GetDescription(), s.GetKeycloakName()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
+
 	return &collection[roleBody]{
 		path: "/admin/v1/roles", list: "roles", noun: "role", apiScope: true, deleteQuery: []string{"force"},
 		rows: func(v *state.View, tenant string) access.Reader[row[roleBody]] {
@@ -118,6 +119,7 @@ func (a *api) groupCollection() *collection[groupBody] {
 	line := func(s *state.Group) row[groupBody] {
 		return row[groupBody]{s.GetName(), groupBody{s.GetDescription(), s.GetRoles()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
+
 	return &collection[groupBody]{
 		path: "/admin/v1/groups", list: "groups", noun: "group", deleteQuery: []string{confirmLockout}, updateQuery: []string{confirmLockout},
 		rows: func(v *state.View, tenant string) access.Reader[row[groupBody]] {
@@ -154,19 +156,21 @@ func checkScope(r *request, name string, in *scopeBody) error {
 	if err := checkTexts(name, in.DisplayName, in.Description); err != nil {
 		return err
 	}
+
 	old := r.view.Scope(r.tenant, name)
 	if !r.caller.IsAdmin() {
 		in.API = cmp.Or(in.API, old.GetApi())
 		in.apiOwner = r.caller.AsOwner()
 	}
-	switch isBuiltIn := oauth.IsStandardScope(name) || strings.HasPrefix(name, oauth.OwnScopes); {
+	switch builtIn := oauth.IsStandardScope(name) || strings.HasPrefix(name, oauth.OwnScopes); {
 	case checkTexts(in.API, "", "") != nil:
 		return invalidField("api", "the name of an API, of 1 to 255 bytes without control characters")
 	case in.API == "" && old == nil && !r.caller.IsAdmin():
 		return invalidField("api", "name the API that the scope belongs to; only an administrator can create a shared scope")
-	case in.API != "" && isBuiltIn && r.caller.IsAdmin(): // package authz refuses a developer
+	case in.API != "" && builtIn && r.caller.IsAdmin(): // package authz refuses a developer
 		return invalidField("api", "the scopes of OpenID Connect and of Keyraft belong to no API; leave it out")
 	}
+
 	if err := checkList("roles", in.Roles); err != nil {
 		return err
 	}
@@ -181,7 +185,11 @@ func checkScope(r *request, name string, in *scopeBody) error {
 			return invalidField("includes", "one of them is or includes this scope; a scope can't include itself")
 		}
 	}
-	return cmp.Or(clients.CheckClaims(in.ClaimRules), clients.CheckAudiences("audiences", in.Audiences))
+
+	if err := clients.CheckClaims(in.ClaimRules); err != nil {
+		return err
+	}
+	return clients.CheckAudiences("audiences", in.Audiences)
 }
 
 // checkTexts validates the name, display name and description of a resource.

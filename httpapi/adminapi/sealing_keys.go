@@ -127,6 +127,7 @@ func (a *api) reseal(r *request) error {
 	if err := authz.CheckEffects(r.ctx, authz.ClusterKeys); err != nil {
 		return err
 	}
+
 	ring := a.Rotation.Ring
 	nodes := a.Cluster.Sealing(r.ctx)
 	if silent := nodesThat(nodes, isSilent); len(silent) > 0 {
@@ -136,11 +137,13 @@ func (a *api) reseal(r *request) error {
 		return conflictError("refused", "", "this node encrypts with the sealing key %s, but %s with another; "+
 			"put the new key on the first line at every node and restart it, then try again", ring.KeyID(), strings.Join(others, ", "))
 	}
+
 	for _, c := range tokens.PlanReseal(ring, r.view) {
 		if err := a.Propose.Commit(r.ctx, c); err != nil {
 			return fmt.Errorf("encrypt the stored keys anew: %w", err)
 		}
 	}
+
 	needsAnother := func(n member.Sealing) bool { return len(n.Needs) > 1 }
 	for end := time.Now().Add(resealPatience); time.Now().Before(end) && slices.ContainsFunc(a.Cluster.Sealing(r.ctx), needsAnother); {
 		select {
@@ -149,6 +152,7 @@ func (a *api) reseal(r *request) error {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
+
 	if err := a.refreshView(r); err != nil {
 		return err
 	}

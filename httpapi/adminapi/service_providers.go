@@ -57,6 +57,7 @@ func (a *api) applicationEndpoints() []endpoint {
 			return &command.DeleteServiceProvider{Tenant: r.tenant, EntityId: entity, Expect: expect}, nil
 		},
 	}
+
 	return append(g.buildEndpoints(a), endpoint{method: "POST", path: g.path + "/{id}/check", tenanted: true, serve: func(r *request) error {
 		entity, err := r.pathName()
 		if err != nil {

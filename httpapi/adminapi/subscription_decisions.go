@@ -46,10 +46,10 @@ func (d *decision) editTerms(api *state.API, terms *state.Terms) (*state.Terms, 
 		next.SandboxOnly = sandboxOnly
 	}
 
-	switch isAll := d.AllScopes != nil && *d.AllScopes; {
-	case isAll && d.Scopes != nil:
+	switch all := d.AllScopes != nil && *d.AllScopes; {
+	case all && d.Scopes != nil:
 		return nil, invalidField("scopes", "give either scopes or all_scopes")
-	case isAll:
+	case all:
 		next.Limited = false
 		next.Scopes = nil
 	case d.Scopes != nil:

@@ -40,9 +40,12 @@ func (a *api) subscriptionEndpoints() []endpoint {
 		{method: "POST", path: one + "/unblock", serve: a.unblockSubscription},
 		{method: "DELETE", path: one, revokes: true, serve: a.deleteSubscription},
 	}
+
 	for i := range all {
 		e := &all[i]
-		if e.tenanted, e.apiScope = true, true; e.method != "GET" {
+		e.tenanted = true
+		e.apiScope = true
+		if e.method != "GET" {
 			e.idempotent = true
 			e.query = append(e.query, "wait", "timeout")
 			e.timeout = a.WriteTimeout + maxReceiptTimeout + 2*time.Second
@@ -65,6 +68,7 @@ func (a *api) listSubscriptions(r *request) error {
 	if err := checkSubscriptionState(wanted); err != nil {
 		return err
 	}
+
 	var holder string
 	if who := (subscriber{r.query.Get("application"), r.query.Get("client_id"), r.query.Get("key_manager")}); who != (subscriber{}) {
 		var err error
@@ -74,15 +78,16 @@ func (a *api) listSubscriptions(r *request) error {
 	} else if wanted == state.SubscriptionRequested {
 		holder = state.AllWaiting
 	}
-	isMine := map[string]bool{}
+
+	mine := map[string]bool{}
 	keep := func(s *state.Subscription) bool {
-		if _, isKnown := isMine[s.GetApi()]; !isKnown {
-			isMine[s.GetApi()] = r.mayDecideFor(s.GetApi())
+		if _, ok := mine[s.GetApi()]; !ok {
+			mine[s.GetApi()] = r.mayDecideFor(s.GetApi())
 		}
 		countsAsRequest := wanted == state.SubscriptionRequested && s.IsWaiting()
-		hasState := wanted == "" || s.State() == wanted || countsAsRequest
-		return isMine[s.GetApi()] && hasState
+		return mine[s.GetApi()] && (wanted == "" || s.State() == wanted || countsAsRequest)
 	}
+
 	return writeListPage(a, r, "subscriptions", access.Listing[*state.Subscription]{
 		Read: func(q state.Query) ([]*state.Subscription, string, error) {
 			return r.view.FindSubscriptions(r.tenant, api[:min(len(api), maxNameLength+1)], holder, q, keep)
@@ -258,7 +263,7 @@ func (a *api) changeSubscription(r *request, change func(api *state.API, s *stat
 		}
 
 		next := proto.CloneOf(old)
-		if isRetry := cond.Expect != old.GetGeneration(); !isRetry { // a retry gets the result of its first attempt
+		if cond.Expect == old.GetGeneration() { // otherwise it is a retry, which gets the result of its first attempt
 			if err := change(api, next, cond.Named); err != nil {
 				return err
 			}
@@ -311,6 +316,7 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 	if err != nil {
 		return err
 	}
+
 	start := time.Now()
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
@@ -321,6 +327,7 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 	if err != nil || s == nil && timeout == 0 {
 		return httpapi.NoContentOr(r.RequestCtx, err)
 	}
+
 	var out struct {
 		*applications.SubscriptionInfo
 		*revokeResponse
@@ -331,13 +338,17 @@ func (a *api) commitSubscription(r *request, status int, c command.Command, s *s
 			return err
 		}
 		stored, err := r.view.Subscription(r.tenant, s.GetApi(), s.GetHolder())
+		if err != nil {
+			return err
+		}
 		if stored == nil {
-			return cmp.Or(err, conflictError("gone", "", "the subscription has been deleted in the meantime"))
+			return conflictError("gone", "", "the subscription has been deleted in the meantime")
 		}
 		out.Warnings = a.Applications.PrepareSubscriber(ctx, r.view, stored)
 		out.SubscriptionInfo = new(applications.DescribeSubscription(r.view, stored))
 		r.Response.Header.Set(fasthttp.HeaderETag, entityTag(stored.GetGeneration()))
 	}
+
 	if status == fasthttp.StatusCreated {
 		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(subscriptionsPath+"/"+out.ID))
 	}

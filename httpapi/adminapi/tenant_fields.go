@@ -36,6 +36,7 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {
 		return nil, err
 	}
+
 	t := r.view.Tenant(httpapi.PathParam(r.RequestCtx, "id"))
 	if t == nil {
 		return nil, errNoTenant
@@ -49,17 +50,19 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 	if raw, ok := sent["id"]; ok && !access.SameValue(raw, current["id"]) {
 		return nil, invalidField("id", "a tenant's id cannot be changed; create a new tenant")
 	}
+
 	// The state machine answers a repeated request with the stored result, whichever value is chosen here.
-	isCurrent := access.SameValue(sent["generation"], current["generation"]) || sent["generation"] != nil && command.HasKey(r.ctx)
-	isWhole := sent["created_at"] != nil
+	upToDate := access.SameValue(sent["generation"], current["generation"]) || sent["generation"] != nil && command.HasKey(r.ctx)
+	whole := sent["created_at"] != nil
 	readOnly := []string{"id", "state", "issuer", "created_at", "generation", "deletion", "defaults", "warnings"}
 	if err := access.DropMembers(r.RequestCtx, sent, current, readOnly...); err != nil {
 		return nil, err
 	}
-	if err := mergeSettings(sent, current, isCurrent); err != nil {
+	if err := mergeSettings(sent, current, upToDate); err != nil {
 		return nil, err
 	}
-	if r.caller.Tenant != "" && isWhole { // only operators may change these, so they are read-only for this caller
+
+	if r.caller.Tenant != "" && whole { // only operators may change these, so they are read-only for this caller
 		for _, name := range []string{"enabled", "hosts", "allow_never_expires", "operates_cluster"} {
 			if access.SameValue(sent[name], current[name]) {
 				delete(sent, name)

@@ -114,10 +114,13 @@ func setRememberMe(s *state.TenantSettings, mode string) error {
 
 func setOutageBound(s *state.TenantSettings, field string, raw json.RawMessage) error {
 	err := durationSetter(func(s *state.TenantSettings, n *int64) { s.OutageBound = valueOrZero(n) }, 0)(s, field, raw)
-	if err == nil && s.GetOutageBound() > state.MaxOutageBound {
+	if err != nil {
+		return err
+	}
+	if s.GetOutageBound() > state.MaxOutageBound {
 		return invalidField(field, "at most 24h; null turns outage mode off")
 	}
-	return err
+	return nil
 }
 
 // sessionSetter returns a setter for a lifetime of login sessions. put gets seconds, or 0 for the default.
@@ -256,11 +259,13 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 		s.DocumentHosts, err = clients.ParseDocumentPolicy(raw)
 		return err
 	}
-	known["former_keys"], known["former_keys_until"] = setFormerKeys, r.setFormerKeysUntil
+	known["former_keys"] = setFormerKeys
+	known["former_keys_until"] = r.setFormerKeysUntil
 	known["refuse_unknown_scopes"] = valueSetter(func(s *state.TenantSettings, on *bool) error {
 		s.RefuseUnknownScopes = on == nil || *on
 		return nil
 	})
+
 	if r.caller.Tenant == "" {
 		known["allow_never_expires"] = valueSetter(func(s *state.TenantSettings, on bool) error { s.AllowNeverExpires = on; return nil })
 		known["operates_cluster"] = valueSetter(func(s *state.TenantSettings, on bool) error {
@@ -270,6 +275,7 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 			return nil
 		})
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(patch)) {
 		put, ok := known[name]
 		switch {
@@ -286,10 +292,14 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 			return err
 		}
 	}
+
 	if err := checkPasswords(s); err != nil {
 		return err
 	}
-	return cmp.Or(checkFormerKeys(s, patch), checkFiniteLifetimes(s))
+	if err := checkFormerKeys(s, patch); err != nil {
+		return err
+	}
+	return checkFiniteLifetimes(s)
 }
 
 // settingsLine is the JSON form of a tenant's settings. Omitted fields have their defaults.

@@ -56,6 +56,7 @@ func (a *api) createTenantToken(r *request) error {
 	if err := r.decodeOptional(&in); err != nil {
 		return err
 	}
+
 	if err := tenants.CheckName("name", in.Name); err != nil {
 		return err
 	}
@@ -73,16 +74,19 @@ func (a *api) createTenantToken(r *request) error {
 	if in.BackupOnly && tenant != "" {
 		return invalidField("backup_only", "a backup holds all tenants; create a token of the cluster instead")
 	}
+
 	token, err := a.deriveSecret(r.ctx, r.view, "admin token of "+tenant)
 	if err != nil {
 		return err
 	}
 	now := a.Now()
-	row := &state.AdminToken{Id: hex.EncodeToString(token.hash[:6]), Tenant: tenant, Name: in.Name, CreatedAt: now.UnixMilli()}
-	row.BackupOnly = in.BackupOnly
+	row := &state.AdminToken{
+		Id: hex.EncodeToString(token.hash[:6]), Tenant: tenant, Name: in.Name, CreatedAt: now.UnixMilli(), BackupOnly: in.BackupOnly,
+	}
 	if ttl > 0 {
 		row.ExpiresAt = now.Add(ttl).UnixMilli()
 	}
+
 	var put command.Command = &command.PutTenantToken{Hash: token.hash[:], Token: row}
 	if tenant == "" {
 		put = &command.PutAdminToken{Hash: token.hash[:], Token: row}
@@ -94,6 +98,7 @@ func (a *api) createTenantToken(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	if err := a.refreshView(r); err != nil { // return only a token that is actually stored
 		return err
 	}
@@ -135,6 +140,7 @@ func (a *api) listTenantTokens(r *request) error {
 	if t == nil {
 		return errNoTenant
 	}
+
 	limit, err := r.pageLimit()
 	if err != nil {
 		return err
@@ -144,6 +150,7 @@ func (a *api) listTenantTokens(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	ids, err := r.view.TenantTokens(t.GetId(), after, limit+1)
 	if err != nil {
 		return err
@@ -155,6 +162,7 @@ func (a *api) listTenantTokens(r *request) error {
 			return err
 		}
 	}
+
 	for _, id := range ids {
 		row, err := r.view.TenantToken(t.GetId(), id)
 		if err != nil {

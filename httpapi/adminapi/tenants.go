@@ -182,6 +182,7 @@ func (a *api) createTenant(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &members); err != nil {
 		return err
 	}
+
 	var id string
 	if json.Unmarshal(members["id"], &id) != nil {
 		return invalidField("id", "the tenant's id is required: it is part of the tenant's paths and issuer")
@@ -190,6 +191,7 @@ func (a *api) createTenant(r *request) error {
 	if !state.TenantSlug([]byte(id)) {
 		return invalidField("id", "must have 1 to 63 of a-z, 0-9, '-' and '.', start and end with a letter or digit, and not be a reserved name such as default or admin; put a readable name in display_name")
 	}
+
 	t := &state.Tenant{Id: id, DisplayName: id, CreatedAt: a.Now().UnixMilli(), Settings: state.NewTenantSettings()}
 	if err := r.applyTenant(t, members); err != nil {
 		return err
@@ -203,11 +205,13 @@ func (a *api) createTenant(r *request) error {
 		}
 		return err
 	}
+
 	// Ignore errors: the tenant exists, and its first token request will wait for a key.
 	_, _ = a.keys.EnsureKey(r.ctx, id, "")
 	if err := a.refreshView(r); err != nil {
 		return err
 	}
+
 	tenant := r.view.Tenant(id)
 	if tenant == nil {
 		return conflictError("gone", "id", "the record has been deleted in the meantime")
@@ -277,13 +281,14 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 		if err != nil {
 			return err
 		}
+
 		next := proto.CloneOf(t)
 		next.Settings = cmp.Or(next.Settings, &state.TenantSettings{})
 		if err := change(next); err != nil {
 			return err
 		}
-		isOperatingUser := r.caller.Token != nil && r.caller.Tenant == "" // not an admin token
-		if isOperatingUser && t.OperatesCluster() && !next.OperatesCluster() {
+		byOperatingUser := r.caller.Token != nil && r.caller.Tenant == "" // not an admin token
+		if byOperatingUser && t.OperatesCluster() && !next.OperatesCluster() {
 			if err := r.requireConfirmation("operates_cluster", "you would no longer be able to operate the cluster"); err != nil {
 				return err
 			}
@@ -330,6 +335,7 @@ func (a *api) deleteTenant(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	if id == tokens.DefaultTenant {
 		return conflictError("conflict", "", "the default tenant can't be deleted; suspend it if nobody is to use it")
@@ -342,6 +348,7 @@ func (a *api) deleteTenant(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	tokensEnd := a.Revoker.TokensEnd(r.view, id)
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
@@ -356,6 +363,7 @@ func (a *api) deleteTenant(r *request) error {
 	case err != nil:
 		return err
 	}
+
 	if err := a.refreshView(r); err != nil {
 		return err
 	}
@@ -392,8 +400,7 @@ func (a *api) tenantNotEmptyError(r *request, id string) error {
 func (r *request) checkOwnTenant() error {
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	everywhere := r.tenant == tokens.DefaultTenant && r.caller.Tenant == ""
-	isOtherTenant := id != r.tenant || r.caller.Tenant != "" && r.caller.Tenant != id
-	if !everywhere && isOtherTenant {
+	if !everywhere && (id != r.tenant || r.caller.Tenant != "" && r.caller.Tenant != id) {
 		return errNoTenant
 	}
 	return r.checkNotSuspended(id)

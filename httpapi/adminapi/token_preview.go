@@ -17,6 +17,7 @@ func (a *api) previewTokens(r *request) error {
 	if client == nil {
 		return notFound("there is no such client")
 	}
+
 	var in struct {
 		User  string `json:"user"` // an id, or @ and a name
 		Scope string `json:"scope"`
@@ -25,6 +26,7 @@ func (a *api) previewTokens(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	var user *state.User
 	if name, isName := strings.CutPrefix(in.User, "@"); isName {
 		user, err = a.userByName(r, name)
@@ -37,6 +39,7 @@ func (a *api) previewTokens(r *request) error {
 	if in.User != "" && user == nil {
 		return invalidField("user", "there is no such user")
 	}
+
 	preview, err := a.Pipeline.PreviewTokens(r.ctx, r.view, client, user, in.Scope)
 	if refusal, ok := errors.AsType[*oauth.Error](err); ok { // its own status, such as 401, would seem to be about the caller
 		return invalidField("", "the token endpoint would refuse this request: %v", refusal)

@@ -62,11 +62,13 @@ func usesOfKeyManager(r *request, name string) (*usage, error) {
 		u.Whole = len(keys) < maxUsageScan
 		return u, err
 	}
+
 	m := r.view.KeyManager(r.tenant, name)
 	owner := ""
 	if r.caller.Tenant != "" || m.GetTenant() != r.tenant {
 		owner = r.tenant
 	}
+
 	for _, kind := range []string{state.UseAPI, state.UseKey, state.UseSubscription} {
 		uses, err := r.view.KeyManagerUses(m.GetId(), kind, owner, maxUsageScan)
 		if err != nil {

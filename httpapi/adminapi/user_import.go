@@ -31,6 +31,7 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 	if from == nil {
 		return a.Users.Create(r.ctx, r.tenant, &in.Profile)
 	}
+
 	// Whoever chooses the ID chooses whom applications see.
 	if err := authz.CheckEffectsIn(r.ctx, r.tenant, authz.Factors|authz.Passwords|authz.Roles|authz.Accounts); err != nil {
 		return nil, err
@@ -38,6 +39,7 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 	if len(from.Links) > maxImportedLinks {
 		return nil, invalidField("imported.links", "at most %d links", maxImportedLinks)
 	}
+
 	key, err := identity.FoldName(in.Username)
 	if err != nil {
 		return nil, err
@@ -53,5 +55,6 @@ func (a *api) storeNewUser(r *request, in *newUser) (*state.User, error) {
 		}
 		links = append(links, credential)
 	}
+
 	return a.Factors.ImportUser(r.ctx, r.view, r.tenant, &in.Profile, from.ID, from.TOTPSecret, links...)
 }

@@ -83,6 +83,7 @@ func listUserRows[T any](
 	if err != nil {
 		return err
 	}
+
 	list, err := ids(u, after, limit+1)
 	if err != nil {
 		return err
@@ -94,6 +95,7 @@ func listUserRows[T any](
 			return err
 		}
 	}
+
 	for _, id := range list {
 		row, err := read(u, id)
 		if err != nil {
@@ -199,12 +201,13 @@ func (a *api) deleteCredential(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	err = a.Factors.Remove(r.ctx, u, httpapi.PathParam(r.RequestCtx, "credential"))
 	if errors.Is(err, command.NotFound) || errors.Is(err, command.Invalid) {
 		return notFound("the user has no such credential")
 	}
-	if err == nil {
-		err = a.Users.NotifyEndedSessions(r.ctx, u)
+	if err != nil {
+		return err
 	}
-	return r.writeNoContent(err)
+	return r.writeNoContent(a.Users.NotifyEndedSessions(r.ctx, u))
 }

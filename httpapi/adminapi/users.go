@@ -120,6 +120,7 @@ func (a *api) listUsers(r *request) error {
 		}
 		return r.writeJSON(fasthttp.StatusOK, p)
 	}
+
 	locked, err := r.boolParam("locked")
 	if err != nil {
 		return err
@@ -132,6 +133,7 @@ func (a *api) listUsers(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	var query state.UserQuery
 	list := access.Listing[*state.User]{
 		Read: func(q state.Query) ([]*state.User, string, error) {
@@ -144,6 +146,7 @@ func (a *api) listUsers(r *request) error {
 			return u, u != nil, err
 		},
 	}
+
 	label := "users"
 	switch r.query.Get("order") {
 	case "", "id":
@@ -154,6 +157,7 @@ func (a *api) listUsers(r *request) error {
 	default:
 		return invalidField("order", "must be id or name")
 	}
+
 	if old {
 		list.Filter = a.Users.HasOldHash
 		query.Password = func(hash []byte) bool { return a.Users.HasOldHash(&state.User{Password: string(hash)}) }
@@ -170,6 +174,7 @@ func (a *api) listUsers(r *request) error {
 		list.Lookup = nil
 		list.Names = func(u *state.User) []string { return []string{u.GetId(), u.GetUsername(), u.GetName(), u.GetEmail()} }
 	}
+
 	return writeListPage(a, r, label, list, func(u *state.User) *user {
 		line := a.userOf(r, u)
 		until, _ := a.Users.LockedUntil(r.view, r.tenant, u.GetId()) // list the user even if the lockout record is unreadable
@@ -269,10 +274,12 @@ func (a *api) patchUser(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &patch); err != nil {
 		return err
 	}
+
 	return a.changeUser(r, func(u *state.User) (*identity.Profile, error) {
 		old, p := identity.ProfileOf(u), new(identity.Profile)
 		if patch["claims"] == nil { // she may have chosen values at her provider that no request can hold
-			old.Claims, p.Claims = nil, old.Claims
+			p.Claims = old.Claims
+			old.Claims = nil
 		}
 		if err := r.decodePatched(old, patch, p); err != nil {
 			return nil, err
@@ -323,14 +330,16 @@ func (a *api) changeUser(r *request, change func(*state.User) (*identity.Profile
 		if err != nil {
 			return err
 		}
+
 		p, err := change(u)
-		if err == nil {
-			isEnabled := isTrue(p.Enabled, !u.GetDisabled())
-			err = a.checkUserLockout(r, u, &state.User{Tenant: r.tenant, Roles: p.Roles, Groups: p.Groups, Disabled: !isEnabled})
-		}
 		if err != nil {
 			return err
 		}
+		enabled := isTrue(p.Enabled, !u.GetDisabled())
+		if err := a.checkUserLockout(r, u, &state.User{Tenant: r.tenant, Roles: p.Roles, Groups: p.Groups, Disabled: !enabled}); err != nil {
+			return err
+		}
+
 		p.Retries(earlier)
 		earlier = p
 		changed, err := a.Users.Update(r.ctx, r.view, r.tenant, u.GetId(), p, cond.Expect)
@@ -371,6 +380,7 @@ func (a *api) tryToDeleteUser(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	var expect uint64 // 0 matches any generation
 	u, err := a.currentUser(r)
 	if err == nil {
@@ -392,6 +402,7 @@ func (a *api) tryToDeleteUser(r *request) error {
 	} else if !command.HasKey(r.ctx) {
 		return err
 	}
+
 	if purges {
 		return a.Users.Purge(r.ctx, r.view, r.tenant, id, expect)
 	}
@@ -419,10 +430,11 @@ func (a *api) endLogins(r *request) error {
 			return err
 		}
 		people, err := r.findAccountsElsewhere(u)
-		if err == nil {
-			err = a.Users.EndLogins(r.ctx, r.view, r.tenant, u.GetId())
-		}
 		if err != nil {
+			return err
+		}
+
+		if err := a.Users.EndLogins(r.ctx, r.view, r.tenant, u.GetId()); err != nil {
 			return err
 		}
 		return a.revokePeople(command.WithoutKey(r.ctx), r, people, 0, new(revokeResponse))
@@ -431,16 +443,17 @@ func (a *api) endLogins(r *request) error {
 
 func (a *api) unlockUser(r *request) error {
 	u, err := a.currentUser(r)
-	if err == nil {
-		err = authz.CheckEffectsIn(r.ctx, r.tenant, authz.Accounts)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = audit.RecordCall(r.ctx, a.Propose)
+	if err := authz.CheckEffectsIn(r.ctx, r.tenant, authz.Accounts); err != nil {
+		return err
 	}
-	if err == nil {
-		err = a.unlockAll(r, a.Users.LockoutKeysOf(r.ctx, r.view, u))
+
+	if err := audit.RecordCall(r.ctx, a.Propose); err != nil {
+		return err
 	}
-	return httpapi.NoContentOr(r.RequestCtx, err)
+	return httpapi.NoContentOr(r.RequestCtx, a.unlockAll(r, a.Users.LockoutKeysOf(r.ctx, r.view, u)))
 }
 
 // unlockName handles DELETE /admin/v1/lockouts/{id}, which unlocks a user by the name that they type at

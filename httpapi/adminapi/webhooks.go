@@ -70,6 +70,7 @@ func (a *api) webhookCollection(readErr *error) *collection[webhookBody] {
 		*readErr = cmp.Or(*readErr, err)
 		return row[webhookBody]{Name: w.GetName(), Body: body, Created: toSeconds(w.GetCreatedAt()), Generation: w.GetGeneration()}
 	}
+
 	return &collection[webhookBody]{
 		path: webhooksPath, list: "webhooks", noun: "webhook",
 		rows: func(v *state.View, tenant string) access.Reader[row[webhookBody]] {
@@ -105,8 +106,11 @@ func (r *request) pathWebhook() (*state.Webhook, error) {
 		return nil, err
 	}
 	w, err := findWebhook(r.view, r.tenant, name)
-	if w == nil || err != nil {
-		return nil, cmp.Or(err, notFound("there is no such %s", "webhook"))
+	if err != nil {
+		return nil, err
+	}
+	if w == nil {
+		return nil, notFound("there is no such %s", "webhook")
 	}
 	return w, nil
 }
@@ -133,7 +137,10 @@ func (a *api) describeDelivery(v *state.View, w *state.Webhook) (webhookStatus, 
 
 // checkWebhook sets in.record to the record to be stored. A new webhook without a secret gets one, which the response shows.
 func (a *api) checkWebhook(r *request, name string, in *webhookBody) error {
-	if err := cmp.Or(checkTexts(name, "", in.Description), checkList("events", in.Events)); err != nil {
+	if err := checkTexts(name, "", in.Description); err != nil {
+		return err
+	}
+	if err := checkList("events", in.Events); err != nil {
 		return err
 	}
 	if i := slices.IndexFunc(in.Events, func(pattern string) bool { return !webhooks.IsPattern(pattern) }); i >= 0 {
@@ -142,6 +149,7 @@ func (a *api) checkWebhook(r *request, name string, in *webhookBody) error {
 	if err := a.OutboundURL(in.URL); err != nil {
 		return invalidField("url", "%v", err)
 	}
+
 	old, err := findWebhook(r.view, r.tenant, name)
 	if err != nil {
 		return err
@@ -153,11 +161,13 @@ func (a *api) checkWebhook(r *request, name string, in *webhookBody) error {
 		Tenant: r.tenant, Name: name, Secret: old.GetSecret(), FormerSecret: old.GetFormerSecret(), FormerUntil: old.GetFormerUntil(),
 	})
 	in.record = w
+
 	dialer := servertls.Dialer{Secrets: destination.Secrets{Sealer: a.Webhooks.Seal, Opener: a.Webhooks.Open}}
-	hasMoved := destination.OriginOf(in.URL) != destination.OriginOf(old.GetUrl())
-	if w.Tls, err = dialer.Prepare(r.view, in.Settings, old.GetTls(), hasMoved); err != nil {
+	moved := destination.OriginOf(in.URL) != destination.OriginOf(old.GetUrl())
+	if w.Tls, err = dialer.Prepare(r.view, in.Settings, old.GetTls(), moved); err != nil {
 		return err
 	}
+
 	if old == nil && in.Secret == "" {
 		if in.Secret, err = a.newWebhookSecret(r); err != nil {
 			return err
@@ -195,6 +205,7 @@ func (a *api) rotateWebhookSecret(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	answer := map[string]any{}
 	if in.Secret == "" {
 		if in.Secret, err = a.newWebhookSecret(r); err != nil {
@@ -205,12 +216,14 @@ func (a *api) rotateWebhookSecret(r *request) error {
 	if err := a.Webhooks.SetSecret(r.view, w, in.Secret, overlap); err != nil {
 		return err
 	}
+
 	if w, err = a.commitWebhook(r, &command.PutWebhook{Webhook: w, Expect: w.GetGeneration()}); err != nil {
 		return err
 	}
 	if !a.Webhooks.HasSecret(r.view, w, in.Secret) { // the request was a repeat
 		return conflictError("gone", "", "this credential has already been replaced; create a new one")
 	}
+
 	if w.GetFormerUntil() != 0 {
 		answer["previous_secret_expires_at"] = toSeconds(w.GetFormerUntil())
 	}
@@ -236,19 +249,23 @@ func (a *api) replayWebhook(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
 		return err
 	}
+
 	w, err := r.pathWebhook()
-	switch {
-	case err != nil:
-	case (in.Since == nil) == (in.FromSeq == 0):
-		err = invalidField("since", "give either a time, or the number of a row of the audit log")
-	case in.Since != nil && (*in.Since < 0 || *in.Since > a.Now().Add(time.Minute).Unix()):
-		err = invalidField("since", "give a time that is not in the future, in seconds since 1970")
-	case in.Since != nil:
-		in.FromSeq, err = webhooks.FindSeq(r.view, r.tenant, time.Unix(*in.Since, 0))
-	}
 	if err != nil {
 		return err
 	}
+	if (in.Since == nil) == (in.FromSeq == 0) {
+		return invalidField("since", "give either a time, or the number of a row of the audit log")
+	}
+	if in.Since != nil {
+		if *in.Since < 0 || *in.Since > a.Now().Add(time.Minute).Unix() {
+			return invalidField("since", "give a time that is not in the future, in seconds since 1970")
+		}
+		if in.FromSeq, err = webhooks.FindSeq(r.view, r.tenant, time.Unix(*in.Since, 0)); err != nil {
+			return err
+		}
+	}
+
 	w, err = a.commitWebhook(r, &command.ReplayWebhook{Tenant: r.tenant, Name: w.GetName(), FromSeq: in.FromSeq})
 	if errors.Is(err, command.Invalid) {
 		return invalidField("from_seq", "the audit log has no such row yet")
@@ -256,6 +273,7 @@ func (a *api) replayWebhook(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	status, err := a.describeDelivery(r.view, w)
 	if err != nil {
 		return err

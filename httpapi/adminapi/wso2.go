@@ -46,7 +46,8 @@ func (a *api) wso2Endpoints() []endpoint {
 		{method: "DELETE", path: scope, serve: a.mountWSO2(wso2.DeleteScope)},
 	}
 	for i := range all {
-		all[i].tenanted, all[i].password = true, true
+		all[i].tenanted = true
+		all[i].password = true
 	}
 	return all
 }
@@ -87,6 +88,7 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 			return invalidField("bindings", "each is the name of a role, of 1 to 255 bytes")
 		}
 	}
+
 	// Validate everything except the roles first, so that a rejected scope creates no roles.
 	body := new(scopeFields.ToBody(old))
 	body.DisplayName = in.DisplayName
@@ -95,6 +97,7 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
 	}
+
 	var missing []string
 	for _, name := range in.Bindings {
 		if r.view.Role(r.tenant, name) != nil || slices.Contains(old.GetRoles(), name) {
@@ -105,18 +108,20 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 		}
 		missing = append(missing, name)
 	}
+
 	for _, name := range missing {
 		result, err := a.Propose(r.ctx, &command.PutRole{Role: &state.Role{Tenant: r.tenant, Name: name}})
-		if err == nil && !errors.Is(result.Err(), command.Exists) {
-			err = result.Err()
-		}
 		if err != nil {
+			return err
+		}
+		if err := result.Err(); err != nil && !errors.Is(err, command.Exists) {
 			return err
 		}
 	}
 	if err := a.refreshView(r); err != nil {
 		return err
 	}
+
 	body.Roles = in.Bindings
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
@@ -137,6 +142,7 @@ func (a *api) wso2KeyManagerEndpoints() []endpoint {
 		}
 		return a.checkKeyManager(r, name, in)
 	}
+
 	discover := endpoint{method: "POST", path: wso2KeyManagersPath + "/discover", tenanted: true, timeout: checkTimeout, serve: a.wso2Discover}
 	all := append(g.buildEndpoints(a), discover)
 	all = slices.DeleteFunc(all, func(e endpoint) bool { return e.method == "PATCH" })
@@ -165,6 +171,7 @@ func (b *keyManagerBody) keepWhatWSO2Lacks(old *keyManagerBody) {
 	b.keepReading(old)
 	b.CACertificates = cmp.Or(b.CACertificates, old.CACertificates)
 	b.ClientCertificate = cmp.Or(b.ClientCertificate, old.ClientCertificate)
+
 	if b.Issuer == old.Issuer {
 		b.Endpoints.JWKS = cmp.Or(b.Endpoints.JWKS, old.Endpoints.JWKS)
 	}
@@ -177,11 +184,13 @@ func (b *keyManagerBody) keepWhatWSO2Lacks(old *keyManagerBody) {
 	if b.FurtherIssuers == nil {
 		b.FurtherIssuers = slices.DeleteFunc(slices.Clone(old.FurtherIssuers), func(other string) bool { return other == b.Issuer })
 	}
+
 	for i, sent := range b.TokenHandling {
 		pattern, _ := access.DecodeString(sent.Value)
 		for _, h := range old.TokenHandling {
 			if h.Kind == keymanagers.HandlingReference && sent.Kind == keymanagers.HandlingCustom && pattern == patternOfPrefix(h.Value) {
-				b.TokenHandling[i].Kind, b.TokenHandling[i].Value = h.Kind, h.Value
+				b.TokenHandling[i].Kind = h.Kind
+				b.TokenHandling[i].Value = h.Value
 			}
 		}
 	}
@@ -224,6 +233,7 @@ func wso2KeyManagerOf(line *row[keyManagerBody]) wso2.KeyManager {
 	if text, err := json.Marshal(b.Endpoints); err == nil { // cannot fail: only strings
 		_ = json.Unmarshal(text, &urls)
 	}
+
 	out := wso2.KeyManager{
 		ID: line.Name, Name: wso2.KeyManagerName(line.Name), DisplayName: b.DisplayName, Description: b.Description,
 		Type:      wso2.TypeNameOr(b.Type, b.Type),
@@ -235,6 +245,7 @@ func wso2KeyManagerOf(line *row[keyManagerBody]) wso2.KeyManager {
 		ClaimMappings: []wso2.ClaimMapping{}, TokenHandling: []wso2.TokenHandling{}, Connection: map[string]json.RawMessage{},
 		Permissions: wso2.Permissions{Type: strings.ToUpper(b.Permissions.Kind), Roles: access.NonNil(b.Permissions.Roles)},
 	}
+
 	if b.Certificates != nil {
 		out.Certificates = &wso2.Certificates{Type: strings.ToUpper(b.Certificates.Kind), Value: b.Certificates.Value}
 	}

@@ -110,6 +110,7 @@ func (a *api) createAPIKey(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &body); err != nil {
 		return err
 	}
+
 	in := &applications.APIKeyInput{APIs: body.APIs, Name: body.Name, KeyType: body.KeyType, Scopes: body.Scopes, Networks: body.Networks}
 	if text := string(body.ExpiresIn); text != "" && text != "null" {
 		_ = json.Unmarshal(body.ExpiresIn, &text) // a number stays as it is
@@ -119,6 +120,7 @@ func (a *api) createAPIKey(r *request) error {
 		}
 		in.Lifetime = int64((lifetime + time.Second - 1) / time.Second) // rounded up, because 0 means for ever
 	}
+
 	return a.issueAPIKey(r, fasthttp.StatusCreated, func(ctx context.Context) (*applications.NewAPIKey, error) {
 		if body.KeySHA256 != nil {
 			return a.APIKeys.Import(ctx, r.view, r.developer, r.applicationID(), *body.KeySHA256, in)
@@ -154,11 +156,13 @@ func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (
 	if err != nil {
 		return err
 	}
+
 	start := time.Now()
 	key, err := a.createInTime(r, create)
 	if err != nil {
 		return err
 	}
+
 	var api *state.API // the others may read other headers
 	if len(key.GetApis()) > 0 {
 		api, _ = r.view.API(key.GetTenant(), key.GetApis()[0])
@@ -167,11 +171,13 @@ func (a *api) issueAPIKey(r *request, status int, create func(context.Context) (
 		APIKeyInfo: applications.DescribeAPIKey(r.view, key.APIKey, a.Callers.Now()),
 		Key:        key.Text.Reveal(), Header: cmp.Or(match.SplitHeaders(api.GetKeyHeader())[0], match.HeaderAPIKey),
 	}
+
 	if timeout != 0 {
 		out.receipt = a.awaitReceipt(r, key.Result, start, timeout)
 	} else if key.Text != "" { // nobody waits for an imported key, and there may be thousands
 		a.awaitReceipt(r, key.Result, start, deliveryTimeout)
 	}
+
 	if status == fasthttp.StatusCreated {
 		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/api-keys/"+key.GetId()))
 	}

@@ -113,6 +113,7 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 		ID: a.GetId(), application: application{Name: a.GetName(), Description: a.GetDescription()},
 		CreatedAt: a.GetCreatedAt() / 1000, UpdatedAt: a.GetUpdatedAt() / 1000, Generation: a.GetGeneration(), Suspended: a.GetSuspended(),
 	}
+
 	if a.GetTenant() != r.developer.Tenant { // hide the owning tenant's private fields
 		l.Tenant = a.GetTenant()
 		for _, s := range a.GetShares() {
@@ -125,6 +126,7 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 		}
 		return l
 	}
+
 	l.Owner = a.GetOwner()
 	l.Own = r.developer.Owns(a)
 	l.Enabled = new(!a.GetDisabled())
@@ -135,12 +137,14 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 	if u, _ := r.view.User(a.GetTenant(), a.GetOwner()); u != nil {
 		l.OwnerName = u.GetUsername()
 	}
+
 	for _, at := range a.GetAttributes() {
 		if l.Attributes == nil {
 			l.Attributes = map[string]string{}
 		}
 		l.Attributes[at.GetName()] = at.GetValue()
 	}
+
 	for _, s := range a.GetShares() {
 		l.Shares = append(l.Shares, shareLine{s.GetTenant(), s.GetState()})
 	}
@@ -186,24 +190,27 @@ func (a *api) findAgelessKeys(r *request) (warnings []string) {
 	if err != nil || a.Judge == nil {
 		return nil
 	}
+
 	keys, _ := a.Applications.ListKeys(v, r.developer, r.applicationID()) // the change holds, with or without warnings
-	isDone := map[uint64]bool{0: true}                                    // our own tokens have iat
+	done := map[uint64]bool{0: true}                                      // our own tokens have iat
 	for _, k := range keys {
 		m, ok := a.Registry.Get(v, k.GetTenant(), k.GetKeyManager())
-		if !ok || isDone[k.GetKeyManagerId()] || m.GetFixedTokenLifetime() != 0 {
+		if !ok || done[k.GetKeyManagerId()] || m.GetFixedTokenLifetime() != 0 {
 			continue
 		}
-		isDone[k.GetKeyManagerId()] = true
+		done[k.GetKeyManagerId()] = true
+
 		var verdict keymanagers.Verdict
 		asked := applications.TokenInput{Scopes: k.GetScopes()}
 		if token, err := a.Applications.Token(ctx, v, r.developer, r.applicationID(), k.GetId(), asked); err == nil {
 			verdict, _ = a.Judge(ctx, v, k.GetTenant(), m, token.AccessToken.Reveal(), nil)
 		}
+
 		cure := "gateways refuse this application's new ones too, until the key manager has a fixed_token_lifetime; its check proposes one"
-		switch isIntrospected := m.GetIntrospect() || len(m.GetTokenHandling()) > 0; {
+		switch {
 		case verdict.Claims != nil && verdict.Claims.IssuedAt == 0:
 			warnings = append(warnings, "the tokens of "+m.GetName()+" have no iat, so "+cure)
-		case verdict.Claims == nil && isIntrospected:
+		case verdict.Claims == nil && (m.GetIntrospect() || len(m.GetTokenHandling()) > 0):
 			warnings = append(warnings, "no token of "+m.GetName()+" could be tried; if they have no iat, "+cure)
 		}
 	}
@@ -310,15 +317,17 @@ func (a *api) patchApplication(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {
 		return err
 	}
+
 	return a.changeApplication(r, func(app *state.Application) (*application, error) {
 		members := map[string]json.RawMessage{}
 		before, err := json.Marshal(r.applicationLineOf(app).application)
-		if err == nil {
-			err = json.Unmarshal(before, &members)
-		}
 		if err != nil {
 			return nil, err
 		}
+		if err := json.Unmarshal(before, &members); err != nil {
+			return nil, err
+		}
+
 		current := members["attributes"]
 		maps.Copy(members, sent) // sent must not change, because a retry uses it again
 		if attributes, ok := sent["attributes"]; ok {
@@ -327,6 +336,7 @@ func (a *api) patchApplication(r *request) error {
 			}
 		}
 		maps.DeleteFunc(members, func(_ string, raw json.RawMessage) bool { return string(raw) == "null" })
+
 		after, err := json.Marshal(members)
 		if err != nil {
 			return nil, err
@@ -376,6 +386,7 @@ func (a *api) changeApplication(r *request, onto func(*state.Application) (*appl
 		if err != nil {
 			return err
 		}
+
 		// Update reads from disk again, and may find a newer version than the one that the change is based on.
 		err = a.Applications.Update(r.ctx, r.view, r.developer, r.applicationID(), in.toInput(), cmp.Or(expect, current.GetGeneration()))
 		switch {
@@ -404,6 +415,7 @@ func (a *api) runIfMatch(r *request, change func(context.Context, *state.View, *
 			return err
 		}
 	}
+
 	err := change(r.ctx, r.view, r.developer, r.applicationID(), expect)
 	if errors.Is(err, command.Stale) {
 		return access.ErrChanged
@@ -454,6 +466,7 @@ func (a *api) listKeyManagers(r *request) error {
 	if _, err := a.Applications.Get(r.view, r.developer, r.applicationID()); err != nil {
 		return err
 	}
+
 	offered := a.Applications.OfferedManagers(r.view, r.developer)
 	list := access.Listing[*state.KeyManager]{
 		Read: access.SliceReader(offered, (*state.KeyManager).GetName), Cursor: (*state.KeyManager).GetName,
@@ -466,10 +479,12 @@ func (a *api) listKeyManagers(r *request) error {
 			return offered[i], true, nil
 		},
 	}
+
 	found, err := list.QueryPage(r.view, a.Cursors, "offered/"+r.developer.Tenant, r.query)
 	if err != nil {
 		return err
 	}
+
 	p := access.Page[managerLine]{Items: []managerLine{}, Next: found.Next}
 	for _, m := range found.Items {
 		vendor, _ := a.Registry.Vendor(m.GetType())

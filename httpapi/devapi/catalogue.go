@@ -1,7 +1,6 @@
 package devapi
 
 import (
-	"cmp"
 	"regexp"
 
 	"github.com/valyala/fasthttp"
@@ -67,10 +66,15 @@ func (a *api) listCatalogue(r *request) error {
 			return row, row != nil, err
 		},
 	}
+
 	found, err := list.QueryPage(r.view, a.Cursors, "catalogue/"+tenant, r.query)
-	if err := cmp.Or(err, catalogue.Err()); err != nil {
+	if err != nil {
 		return err
 	}
+	if err := catalogue.Err(); err != nil {
+		return err
+	}
+
 	p := access.Page[applications.CatalogueEntry]{Items: []applications.CatalogueEntry{}, Next: found.Next}
 	for _, row := range found.Items {
 		entry, err := catalogue.Describe(row)

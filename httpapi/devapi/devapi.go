@@ -96,8 +96,10 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if validation.AnyNil(d.APIKeys, d.Traffic, d.Counts, d.Receipt) {
 		return nil, errors.New("devapi: Deps needs APIKeys, Traffic, Counts and Receipt")
 	}
+
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
 	a := &api{Deps: d, writeLimits: newWriteLimits(d), documents: applications.NewDocuments()}
+
 	var routes []httpapi.Route
 	endpoints := slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(),
 		a.subscriptionEndpoints(), a.binEndpoints(), a.wso2Endpoints())
@@ -148,19 +150,21 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		if scheme == "" && e.isPublic {
 			return a.serveStranger(e, r, err)
 		}
-		if scheme == "" || scheme == "Basic" {
-			return cmp.Or(e.errNoToken, err)
+		if e.errNoToken != nil && (scheme == "" || scheme == "Basic") {
+			return e.errNoToken
 		}
 		return err
 	}
 	if err := r.parseQuery(e); err != nil {
 		return err
 	}
+
 	scopes := []string{oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster}
 	if e.isPublic { // an API's developer reads what she has published
 		scopes = append(scopes, oauth.ScopeAPIs)
 	}
 	r.recheck = func(v *state.View) (*access.Caller, error) { return a.Callers.RecheckCaller(v, presented, scopes...) }
+
 	var caller *access.Caller
 	return a.Applications.AwaitTurn(r.ctx, func() (err error) {
 		if r.view, err = a.viewOf(r.ctx); err != nil {
@@ -200,6 +204,7 @@ func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err er
 	if caller == nil {
 		return errToken
 	}
+
 	c := r.RequestCtx
 	tenant := httpapi.TenantID(c)
 	t := r.view.Tenant(tenant)
@@ -209,6 +214,7 @@ func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err er
 	if t.GetDisabled() && caller.Tenant != "" {
 		return access.ErrSuspended
 	}
+
 	if r.developer, err = a.developerOf(r.view, tenant, caller); err != nil {
 		return err
 	}
@@ -217,14 +223,19 @@ func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err er
 			return err
 		}
 	}
+
 	r.developer.Reload = func(v *state.View) (*applications.Developer, error) {
 		v = v.ForHost(httpapi.TenantHost(r.ctx))
 		now, err := r.recheck(v)
+		if err != nil {
+			return nil, err
+		}
 		if now == nil {
-			return nil, cmp.Or(err, error(errToken))
+			return nil, errToken
 		}
 		return a.developerOf(v, tenant, now)
 	}
+
 	r.ctx = a.Callers.WithCaller(r.ctx, c, tenant, caller)
 	if r.ctx, err = access.WithIdempotencyKey(r.ctx, c, r.view, tenant, caller); err != nil {
 		return err

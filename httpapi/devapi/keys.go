@@ -294,6 +294,7 @@ func (a *api) regenerateSecret(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	if !in.Leaked {
 		key, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
 		if err != nil {
@@ -301,6 +302,7 @@ func (a *api) regenerateSecret(r *request) error {
 		}
 		return a.writeKey(r, fasthttp.StatusOK, key)
 	}
+
 	key, hasEnded, err := a.Applications.ReplaceLeakedSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
 	if refusal, ok := errors.AsType[*applications.Refused](err); ok && refusal.Code == applications.CodeNotSupported {
 		if _, err := a.revokeKey(r, 0); err == nil {
@@ -310,6 +312,7 @@ func (a *api) regenerateSecret(r *request) error {
 	if err != nil {
 		return err
 	}
+
 	if r.revocation, err = a.revokeKey(r, timeout); err != nil { // the new secret must not get lost
 		r.revocation = &keyRevocation{Error: "the secret is new, but the tokens are not revoked; revoke them now"}
 	} else if key.Secret == "" {

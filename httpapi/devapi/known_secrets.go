@@ -46,6 +46,7 @@ func (a *api) describeKnownSecrets(r *request, app *state.Application) (*knownSe
 	if found == nil {
 		return nil, err
 	}
+
 	out := &knownSecrets{Keys: []knownKey{}, APIKeys: []knownAPIKey{}}
 	for _, d := range found.Departures {
 		l := leaver{User: d.GetUser(), LeftAt: d.GetLeftAt() / 1000}
@@ -67,6 +68,7 @@ func (a *api) describeKnownSecrets(r *request, app *state.Application) (*knownSe
 			out.Left = append(out.Left, l)
 		}
 	}
+
 	for _, k := range found.Keys {
 		key := knownKey{ID: k.GetId(), KeyManager: k.GetKeyManager(), KeyType: k.GetKeyType(), ConsumerKey: k.GetConsumerKey()}
 		out.Keys = append(out.Keys, key)

@@ -24,7 +24,8 @@ var errWSO2NeedsToken = oauth.InvalidToken.With("this API takes no password and 
 func (a *api) wso2Endpoints() []endpoint {
 	all := slices.Concat(a.wso2ApplicationEndpoints(), a.wso2CatalogueEndpoints())
 	for i, e := range all {
-		all[i].formatError, all[i].formerPaths = wso2.AddErrorFields, wso2.FormerPaths(e.path)
+		all[i].formatError = wso2.AddErrorFields
+		all[i].formerPaths = wso2.FormerPaths(e.path)
 		all[i].errNoToken = errWSO2NeedsToken
 		all[i].serve = func(r *request) error {
 			if !wso2.Enabled(r.view, r.developer.Tenant) {
@@ -40,6 +41,7 @@ func (a *api) wso2ApplicationEndpoints() []endpoint {
 	const application = wso2.ApplicationsPath + "/{id}"
 	const key, apiKeys = application + "/oauth-keys/{key}", application + "/api-keys/{key}"
 	search, group := []string{"query", "sortBy", "sortOrder", "groupId", "limit", "offset"}, []string{"groupId"}
+
 	return []endpoint{
 		{method: "GET", path: wso2.ApplicationsPath, query: search, serve: a.mountWSO2(wso2.ListApplications)},
 		{method: "POST", path: wso2.ApplicationsPath, serve: a.mountWSO2(wso2.CreateApplication)},
@@ -135,8 +137,9 @@ func (a *api) generateWSO2APIKey(r *request) error {
 
 func (a *api) revokeWSO2APIKey(r *request) error {
 	id, err := wso2.DecodeAPIKeyID(r.RequestCtx)
-	if err == nil {
-		_, err = a.APIKeys.Revoke(r.ctx, r.view, r.developer, r.applicationID(), id)
+	if err != nil {
+		return err
 	}
+	_, err = a.APIKeys.Revoke(r.ctx, r.view, r.developer, r.applicationID(), id)
 	return err
 }

@@ -53,6 +53,7 @@ func (a *api) handleUsage(c *fasthttp.RequestCtx, v *state.View, gw *caller) err
 	if err := httpapi.DecodeJSON(c, &usage); err != nil {
 		return err
 	}
+
 	const maxNames, maxAgeMS = 256, math.MaxInt64 / int64(time.Millisecond)
 	isInvalid := func(u wire.KeyUse) bool {
 		return u.AgeMS < 0 || u.AgeMS > maxAgeMS || len(u.Tenant)+len(u.ID) > maxNames
@@ -60,6 +61,7 @@ func (a *api) handleUsage(c *fasthttp.RequestCtx, v *state.View, gw *caller) err
 	if len(usage.APIKeys) > wire.MaxKeyUses || slices.ContainsFunc(usage.APIKeys, isInvalid) {
 		return badRequest("api_keys", "send at most 250 keys, each with its tenant, its id and an age_ms that is not negative")
 	}
+
 	for _, use := range usage.APIKeys {
 		key, err := v.APIKey(use.Tenant, use.ID)
 		if err != nil {

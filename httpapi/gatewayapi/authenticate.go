@@ -105,16 +105,17 @@ func (g *authenticator) authenticateCaller(ctx context.Context, v *state.View, p
 	if gw != nil || err != nil {
 		return gw, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	fresh, err := g.view(ctx, state.Linearizable)
 	if err != nil {
 		return nil, oauth.TemporarilyUnavailable.With("this node does not know the credential and cannot reach the leader; try again or use another node").WithRetryAfter(1)
 	}
-	if gw, err = g.findCaller(fresh, p); gw == nil && err == nil {
-		err = errCredential
+	if gw, err = g.findCaller(fresh, p); gw != nil || err != nil {
+		return gw, err
 	}
-	return gw, err
+	return nil, errCredential
 }
 
 func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error) {
@@ -125,6 +126,7 @@ func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error
 	if row != nil {
 		return &caller{row.GetId(), row.GetCredential(), row.GetTenants(), row.GetRevocationsOnly()}, nil
 	}
+
 	if !g.operators || p.cert != nil {
 		return nil, nil
 	}
@@ -132,8 +134,7 @@ func (g *authenticator) findCaller(v *state.View, p credentials) (*caller, error
 	err = g.shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(p.token))
 		t := v.AdminToken(hash)
-		isClusterToken := t != nil && t.GetTenant() == ""
-		if isClusterToken && (t.GetExpiresAt() == 0 || max(g.now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
+		if t != nil && t.GetTenant() == "" && (t.GetExpiresAt() == 0 || max(g.now().UnixMilli(), v.Clock()) < t.GetExpiresAt()) {
 			gw = &caller{credential: hash[:]}
 		}
 		return gw == nil

@@ -115,6 +115,7 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 		d.Hash, err = a.hashAt(v, v.SpanAt, gw, d.Head)
 		return d, err
 	}
+
 	l, err := v.OpenLog()
 	if err != nil {
 		return nil, err
@@ -124,12 +125,14 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 	if l.Epoch == v.Epoch() && q.since < l.Floor {
 		return nil, compactedError(v)
 	}
+
 	size := 0
 	lacksManagers := q.kinds != "" && !wire.HasKind(q.kinds, wire.KindManager)
 	var unreadable error
 	err = l.EachAfter(q.since, func(e *state.Event) bool {
 		if lacksManagers && e.GetKind() == wire.KindManager && e.GetTarget() == state.ResidentKeyManager {
-			e.Kind, e.Target = keysKind, e.GetTenant() // the issuer says whether it is disabled
+			e.Kind = keysKind // the issuer says whether it is disabled
+			e.Target = e.GetTenant()
 		}
 		if !gw.canSeeEvent(e) || q.kinds != "" && !strings.Contains(","+q.kinds+",", ","+e.GetKind()+",") {
 			return true
@@ -138,6 +141,7 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 			d.Truncated = true
 			return false
 		}
+
 		item := eventOf(e)
 		if item.Issuer == "" && !q.proto && !isRegistryKind(item.Kind) {
 			item.Issuer = tokens.IssuerOf(cluster, item.Tenant)
@@ -151,6 +155,7 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 		if unreadable != nil {
 			return false
 		}
+
 		d.Items = append(d.Items, item)
 		size += 160 + len(item.Tenant) + len(item.Issuer) + len(item.Target) + len(item.Data)
 		return true
@@ -158,6 +163,7 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 	if err = errors.Join(err, unreadable); err != nil {
 		return nil, err
 	}
+
 	d.Epoch = l.Epoch
 	d.Head = l.Head
 	if d.Hash, err = a.hashAt(v, l.SpanAt, gw, d.Next()); err != nil {

@@ -107,6 +107,7 @@ func (p *Pollers) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
+
 	if node := q.For; node != "" {
 		q.For = ""
 		r, err := p.askNode(ctx, node, q)
@@ -115,6 +116,7 @@ func (p *Pollers) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 		}
 		return json.Marshal(r)
 	}
+
 	hold, cancel := context.WithTimeout(ctx, time.Duration(q.WaitMS)*time.Millisecond)
 	defer cancel()
 	lacks := !p.awaitEvent(hold, q)
@@ -222,6 +224,7 @@ func (p *Pollers) queryNode(ctx context.Context, node string, q statusQuery) *re
 	if r, err := p.askNode(ctx, node, &q); err == nil || ctx.Err() != nil {
 		return r
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	q.For = node
@@ -233,6 +236,7 @@ func (p *Pollers) queryNode(ctx context.Context, node string, q statusQuery) *re
 			answers <- r
 		}()
 	}
+
 	for range relays {
 		if r := <-answers; r != nil {
 			return r

@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"strconv"
@@ -80,10 +81,11 @@ func (a *api) withKeyManager(serve func(*fasthttp.RequestCtx, *state.View, *stat
 				return errBehind
 			}
 		}
+
 		tenant, name := form.Get("tenant"), form.Get("key_manager")
 		m := v.KeyManager(tenant, name)
-		isVisible := m != nil && (gw.servesTenant(tenant) || m.GetGlobal())
-		if !isVisible || name == match.Resident || m.GetDisabled() {
+		visible := m != nil && (gw.servesTenant(tenant) || m.GetGlobal())
+		if !visible || name == match.Resident || m.GetDisabled() {
 			return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_manager", "the tenant has no enabled external key manager with this name")
 		}
 		return serve(c, v, m, form)
@@ -116,21 +118,19 @@ func (a *api) handleIntrospect(c *fasthttp.RequestCtx, v *state.View, m *state.K
 // fetches the key manager's keys and returns an event with its current state.
 func (a *api) handleRefresh(c *fasthttp.RequestCtx, v *state.View, m *state.KeyManager, _ httpapi.Values) error {
 	if a.Refresh != nil {
-		latestView, err := v, a.Refresh(httpapi.Context(c), m.GetTenant(), m.GetName())
-		if err == nil {
-			latestView, err = a.linearizableView(httpapi.Context(c))
-		}
-		if err == nil {
-			v = latestView
-		} else {
+		if latest, err := a.refreshKeys(httpapi.Context(c), m); err != nil {
 			a.Log.Warn("refreshing a key manager's keys for an unknown kid failed", "tenant", m.GetTenant(), "key_manager", m.GetName(), "error", err)
+		} else {
+			v = latest
 		}
 	}
+
 	l, err := v.OpenLog()
 	if err != nil {
 		return err
 	}
 	defer l.Close()
+
 	cluster := v.Cluster()
 	d := &wire.Delta{Cluster: cluster.GetId(), Epoch: l.Epoch, Head: l.Head}
 	e := &state.Event{Tenant: m.GetTenant(), Kind: wire.KindManager, Target: m.GetName(), Seq: l.Head}
@@ -142,10 +142,19 @@ func (a *api) handleRefresh(c *fasthttp.RequestCtx, v *state.View, m *state.KeyM
 		return err
 	}
 	d.Items = append(d.Items, item)
+
 	if err := d.Check(); err != nil {
 		return errors.New("the key manager's event: " + err.Error())
 	}
 	c.SetContentType(wire.TypeJSON)
 	c.SetBody(d.AppendJSON(nil))
 	return nil
+}
+
+// refreshKeys fetches a key manager's keys, and returns a view that has them.
+func (a *api) refreshKeys(ctx context.Context, m *state.KeyManager) (*state.View, error) {
+	if err := a.Refresh(ctx, m.GetTenant(), m.GetName()); err != nil {
+		return nil, err
+	}
+	return a.linearizableView(ctx)
 }

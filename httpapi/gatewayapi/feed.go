@@ -52,8 +52,7 @@ func parseFeedCursor(text string) (cursor feedCursor, err error) {
 		return cursor, nil
 	}
 	raw, err := base64.RawURLEncoding.DecodeString(text)
-	isJSON := err == nil && json.Unmarshal(raw, &cursor) == nil
-	if !isJSON || cursor.Cluster == "" || cursor.After > cursor.Head {
+	if err != nil || json.Unmarshal(raw, &cursor) != nil || cursor.Cluster == "" || cursor.After > cursor.Head {
 		return feedCursor{}, badRequest("cursor", "send the cursor of the last response unchanged, or none to begin again")
 	}
 	return cursor, nil
@@ -147,6 +146,7 @@ func (a *api) handleFeed(c *fasthttp.RequestCtx, _ *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	cursor, err := parseFeedCursor(values.Get("cursor"))
 	if err != nil {
 		return err
@@ -155,6 +155,7 @@ func (a *api) handleFeed(c *fasthttp.RequestCtx, _ *state.View) error {
 		cursor = feedCursor{}
 	}
 	q.continueFrom(&cursor, a.Now())
+
 	ctx := httpapi.Context(c)
 	var age time.Duration
 	if a.StateAge != nil { // first, so that the page and the sender's record are at least this recent
@@ -171,6 +172,7 @@ func (a *api) handleFeed(c *fasthttp.RequestCtx, _ *state.View) error {
 	if cursor.Whole {
 		page.FreshMS = new(max(q.bound-age, 0).Milliseconds())
 	}
+
 	cursor.Process = sender.id
 	raw, err := json.Marshal(cursor)
 	if err != nil {
@@ -214,16 +216,19 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 		return nil, a.outdatedError(ctx) // a restore has replaced the store
 	}
 	defer log.Close()
+
 	minExp := max(a.Now().Unix(), log.Clock/1000) - wire.RevocationRetention
 	if minExp+wire.RevocationRetention < cursor.MinExp { // the clock went back, so it has dropped revocations too early
 		*cursor = feedCursor{}
 	}
+
 	page := &feedPage{Revocations: []feedRevocation{}}
 	errPage := a.fillPage(page, log, who, cursor)
 	hash, errHash := a.hashAt(v, log.SpanAt, who, v.Head())
 	if errPage != nil || log.Epoch != v.Epoch() {
 		return nil, a.outdatedError(ctx)
 	}
+
 	cluster := v.Cluster()
 	cursor.Cluster = cluster.GetId()
 	cursor.Epoch = v.Epoch()
@@ -234,6 +239,7 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 	if !cursor.Whole || errHash != nil {
 		return page, errHash
 	}
+
 	key := deltaKey{epoch: v.Epoch(), head: v.Head(), tenants: strings.Join(who.tenants, "\x00"), kinds: "issuers " + cluster.GetIssuer()}
 	issuers, err := a.deltas.get(ctx, key, func() ([]byte, error) { return a.encodeFeedIssuers(v, who) })
 	if err != nil {
@@ -243,7 +249,8 @@ func (a *api) readFeed(ctx context.Context, v *state.View, who *caller, cursor *
 		cursor.Issuers = issuers[:digestSize]
 		page.Issuers = issuers[digestSize:]
 	}
-	page.MinExp, cursor.MinExp = minExp, max(minExp, cursor.MinExp)
+	page.MinExp = minExp
+	cursor.MinExp = max(minExp, cursor.MinExp)
 	return page, nil
 }
 

@@ -114,6 +114,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if d.MaxPolls < 0 || d.PageItems < 0 || d.PageBytes < 0 {
 		return nil, errors.New("gatewayapi: a limit is negative; leave it 0 for its default")
 	}
+
 	d.Log = cmp.Or(d.Log, slog.New(slog.DiscardHandler))
 	setDefault(&d.MaxPolls, 1024)
 	setDefault(&d.PageItems, 8192)
@@ -121,6 +122,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if d.Propose == nil || d.TokensEnd == nil {
 		return nil, errors.New("gatewayapi: Deps needs Propose and TokensEnd")
 	}
+
 	a := &api{Deps: d, auth: &authenticator{d.View, d.Shared, d.Now, d.Operators, d.ClientCAs}, deltas: newDeltaCache()}
 	wso2Data := wso2.GatewayData{Claims: a.Claims}
 	return httpapi.SetDefaultPower(authz.Read, []httpapi.Route{
@@ -199,6 +201,7 @@ func (a *api) authenticateRequest(c *fasthttp.RequestCtx) (*caller, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ctx := httpapi.Context(c)
 	v, err := a.View(ctx, state.Local)
 	if err != nil {
@@ -206,11 +209,13 @@ func (a *api) authenticateRequest(c *fasthttp.RequestCtx) (*caller, error) {
 			return nil, err
 		}
 	}
+
 	gw, err := a.auth.authenticateCaller(ctx, v, creds)
-	if err == nil {
-		httpapi.NoteCaller(ctx, strings.Join(gw.tenants, " "), "gateway "+gw.gateway, creds.cert == nil)
+	if err != nil {
+		return gw, err
 	}
-	return gw, err
+	httpapi.NoteCaller(ctx, strings.Join(gw.tenants, " "), "gateway "+gw.gateway, creds.cert == nil)
+	return gw, nil
 }
 
 // routeHandler is the type of httpapi.Route.Serve.

@@ -85,11 +85,13 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	if err != nil {
 		return nil, a.outdatedError(ctx)
 	}
+
 	record := q.describe(who, addr)
 	if who.revocationsOnly && (record.GetFailOpen() || q.bound > maxFeedBound) {
 		return nil, badRequest("", "with a credential for revocations only, send %s: closed and a %s of at most %d; or follow %s",
 			wire.HeaderFailMode, wire.HeaderBound, maxFeedBound.Milliseconds(), feedPath)
 	}
+
 	stored, err := v.GatewayInstance(record.GetId())
 	if stored.MayAcceptInOutage() { // it may still hold the keys that an earlier credential gave it
 		record.Tenants = uniteTenants(stored.GetTenants(), record.GetTenants())
@@ -102,12 +104,14 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	case stored.Supersedes(record):
 		return nil, signedOffError(v)
 	}
+
 	if err := a.Pollers.checkRoom(record); err != nil {
 		return nil, err
 	}
 	if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
 		return nil, err
 	}
+
 	result, err := a.proposeForPoll(ctx, &command.PutGatewayInstance{Instance: record})
 	switch {
 	case err != nil:
@@ -136,10 +140,12 @@ func uniteTenants(a, b []string) []string {
 func (a *api) proposeForPoll(ctx context.Context, c command.Command) (command.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
+
 	result, err := a.Propose(ctx, c)
-	if err == nil {
-		_, err = a.View(ctx, state.Linearizable)
+	if err != nil {
+		return result, err
 	}
+	_, err = a.View(ctx, state.Linearizable)
 	return result, err
 }
 
@@ -157,6 +163,7 @@ func (a *api) handleDeregister(c *fasthttp.RequestCtx, _ *state.View) error {
 	} else if refusal != nil {
 		return refusal
 	}
+
 	values, err := httpapi.ParseQuery(c)
 	if err != nil {
 		return err
@@ -181,12 +188,14 @@ func (a *api) signOff(ctx context.Context, record *state.GatewayInstance, refusa
 	if err != nil {
 		return err
 	}
+
 	if refusal != nil {
 		if !stored.MayAcceptInOutage() {
 			return refusal
 		}
 		record.Gateway = stored.GetGateway()
 	}
+
 	if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
 		return err
 	}
@@ -197,6 +206,7 @@ func (a *api) signOff(ctx context.Context, record *state.GatewayInstance, refusa
 	if err := result.Err(); err != nil {
 		return err
 	}
+
 	a.Pollers.forget(record)
 	return nil
 }
@@ -236,6 +246,7 @@ type recordVersion struct {
 func (p *Pollers) CloseSilent(ctx context.Context) error {
 	p.closingMu.Lock()
 	defer p.closingMu.Unlock()
+
 	v, err := p.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return err
@@ -244,6 +255,7 @@ func (p *Pollers) CloseSilent(ctx context.Context) error {
 	if err != nil || len(records) == 0 {
 		return err
 	}
+
 	polls := mergeReports(p.queryAllNodes(ctx))
 	now := p.cfg.Clock()
 	firstSeen := make(map[recordVersion]time.Time)
@@ -265,6 +277,7 @@ func (p *Pollers) CloseSilent(ctx context.Context) error {
 		}
 	}
 	p.firstSeen = firstSeen
+
 	for _, record := range changes { // a rejection means that the process is back
 		if _, err := p.cfg.Propose(ctx, &command.PutGatewayInstance{Instance: record, Expect: record.GetGeneration()}); err != nil {
 			return err

@@ -52,8 +52,7 @@ func (p *Pollers) markHead(head uint64) {
 // bool is false if the time is unknown or another node may have delivered the event. The caller must hold mu.
 func (p *Pollers) eventTime(x *poller, head uint64) (time.Time, bool) {
 	at := sort.Search(len(p.marks), func(i int) bool { return p.marks[i].head > x.head })
-	isBetweenMarks := at > 0 && at < len(p.marks)
-	if !isBetweenMarks || p.marks[at].head > head || x.ended.Before(p.marks[at].at) {
+	if at == 0 || at == len(p.marks) || p.marks[at].head > head || x.ended.Before(p.marks[at].at) {
 		return time.Time{}, false
 	}
 	return p.marks[at].at, true

@@ -27,15 +27,18 @@ func (a *api) handleNames(c *fasthttp.RequestCtx, v *state.View, gw *caller) err
 	if len(user) > wire.MaxCallerBytes || len(holder) > wire.MaxCallerBytes {
 		return badRequest("user", "send the subject of a token, and the holder of a subscriber")
 	}
-	names, isComplete, err := findNames(v, tenant, user, holder)
-	if err == nil && !isComplete { // another node may just have created them
+
+	names, complete, err := findNames(v, tenant, user, holder)
+	if err != nil {
+		return err
+	}
+	if !complete { // another node may just have created them
 		if v, err = a.View(httpapi.Context(c), state.Linearizable); err != nil {
 			return errBehind
 		}
-		names, _, err = findNames(v, tenant, user, holder)
-	}
-	if err != nil {
-		return err
+		if names, _, err = findNames(v, tenant, user, holder); err != nil {
+			return err
+		}
 	}
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, names)
 }

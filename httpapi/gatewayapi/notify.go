@@ -2,7 +2,6 @@ package gatewayapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/subtle"
 	"encoding/json"
@@ -42,6 +41,7 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 			n.TokenType = "" // an opaque token must not be published as a jti
 		}
 	}
+
 	r, err := n.toRevocation(a.Now())
 	if r == nil || err != nil {
 		return a.writeNotifyResult(c, err)
@@ -49,12 +49,15 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 	if len(r.GetTarget()) > maxTarget {
 		return badRequest("type", "the target of a %s must have at most 1024 bytes", n.Type)
 	}
+
 	r.Tenant = manager.GetTenant()
 	if manager.GetName() != match.Resident {
-		r.KeyManager, r.Signalled = manager.GetName(), true // its clock may be ahead
+		r.KeyManager = manager.GetName()
+		r.Signalled = true // its clock may be ahead
 	} else if r.GetTargetKind() != verify.KindToken {
 		r.ExpiresAt = a.TokensEnd(v, r.GetTenant())
 	}
+
 	ctx := authz.WithPrincipal(httpapi.Context(c), authz.Principal{Power: authz.Notify, Tenant: r.GetTenant(), KeyManager: r.GetKeyManager()})
 	ctx = audit.WithOrigin(ctx, audit.Origin{
 		Tenant: r.GetTenant(), Actor: "key manager " + manager.GetName(),
@@ -74,6 +77,7 @@ func (a *api) withNotifier(serve func(*fasthttp.RequestCtx, *state.View, *state.
 		if err != nil {
 			return err
 		}
+
 		ctx := httpapi.Context(c)
 		for _, view := range []func(context.Context) (*state.View, error){a.recentView, a.linearizableView} {
 			v, err := view(ctx)
@@ -87,8 +91,13 @@ func (a *api) withNotifier(serve func(*fasthttp.RequestCtx, *state.View, *state.
 			if m != nil {
 				return serve(c, v, m)
 			}
-			if gw, err := a.auth.findCaller(v, credentials{token: credential}); gw != nil || err != nil {
-				return cmp.Or(err, errReadOnly)
+
+			gw, err := a.auth.findCaller(v, credentials{token: credential})
+			if err != nil {
+				return err
+			}
+			if gw != nil {
+				return errReadOnly
 			}
 		}
 		return errNotifier
@@ -153,6 +162,7 @@ func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
 	default:
 		return nil, badRequest("type", "token_revocation, consumer_app_revocation_event or subject_entity_revocation_event")
 	}
+
 	at, ok := parseTimestamp(n.Revoked)
 	if r.GetTarget() == "" || !ok {
 		return nil, badRequest("type", "a %s needs consumerKey or entityId, and revocationTime, in milliseconds", n.Type)

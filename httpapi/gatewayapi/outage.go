@@ -84,14 +84,15 @@ func (b *receiptBuilder) cutOffNodes(v *state.View, now time.Time) (lines []Conf
 			lines = append(lines, Confirmation{Node: node, Reason: wire.CutOff, ClosesAt: end, MS: -1})
 		}
 	}
+
 	cluster := v.Cluster()
 	for _, d := range cluster.GetDepartures() {
 		add(d.GetNode(), earlier(b.lastConfirmed(d.GetNode()), time.UnixMilli(d.GetLeftBy())))
 	}
 	for i, node := range b.nodes {
 		row := v.Node(node)
-		isListed := row.GetRemoved() && slices.ContainsFunc(lines, func(c Confirmation) bool { return c.Node == node })
-		if r := b.reports[i]; !isListed && (r == nil || !r.Persisted) {
+		listed := row.GetRemoved() && slices.ContainsFunc(lines, func(c Confirmation) bool { return c.Node == node })
+		if r := b.reports[i]; !listed && (r == nil || !r.Persisted) {
 			add(node, b.lastConfirmed(node))
 		}
 	}

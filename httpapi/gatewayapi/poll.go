@@ -37,6 +37,7 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 		return err
 	}
 	acknowledges = acknowledges && q.isFromGateway()
+
 	if q.kinds == "" {
 		q.kinds = kinds
 	}
@@ -47,6 +48,7 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 	if gw.revocationsOnly && (q.kinds == "" || slices.ContainsFunc(strings.Split(q.kinds, ","), isRegistryKind)) {
 		return errRevocationsOnly
 	}
+
 	var age time.Duration
 	if a.StateAge != nil { // first, so that the events and the sender's record are at least this recent
 		age = a.StateAge(httpapi.Context(c), q.wait <= 0)
@@ -58,10 +60,12 @@ func (a *api) servePoll(c *fasthttp.RequestCtx, kinds string, acknowledges bool)
 		}
 		defer active.done()
 	}
+
 	body, err := a.awaitDelta(httpapi.Context(c), gw, q, active)
 	if err != nil {
 		return err
 	}
+
 	c.Response.Header.Set(wire.HeaderAge, strconv.FormatInt(age.Milliseconds(), 10))
 	if spread := a.Pollers.reconnectSpread(); spread > 0 {
 		c.Response.Header.Set(wire.HeaderSpread, strconv.FormatInt(spread.Milliseconds(), 10))
@@ -119,11 +123,13 @@ func (a *api) awaitEvents(ctx context.Context, gw *caller, q *pollRequest, activ
 	if err != nil {
 		return nil, err
 	}
+
 	active.recordAck(v, q)
 	a.Pollers.markHead(v.Head())
 	if v.Head() > q.since || q.wait <= 0 {
 		return v, nil
 	}
+
 	hold, err := a.Pollers.acquireSlot(gw, a.MaxPolls)
 	if err != nil {
 		return nil, err
@@ -131,6 +137,7 @@ func (a *api) awaitEvents(ctx context.Context, gw *caller, q *pollRequest, activ
 	defer hold.release()
 	timer := time.NewTimer(q.wait) // ends before the request's deadline
 	defer timer.Stop()
+
 	for {
 		over := false
 		select {
@@ -145,6 +152,7 @@ func (a *api) awaitEvents(ctx context.Context, gw *caller, q *pollRequest, activ
 		case <-hold.ended:
 			return nil, errCredential
 		}
+
 		moved = a.HeadMoved()
 		if v, err = a.viewForPoll(ctx, q); err != nil {
 			return nil, err

@@ -74,16 +74,20 @@ func (a *api) checkHash(ctx context.Context, gw *caller, q *pollRequest) error {
 	if q.hash == "" {
 		return nil
 	}
+
 	v, err := a.recentView(ctx)
-	if err == nil && q.isAheadOf(v) {
-		v, err = a.catchUp(ctx, q)
-	}
 	if err != nil {
 		return a.outdatedError(ctx)
+	}
+	if q.isAheadOf(v) {
+		if v, err = a.catchUp(ctx, q); err != nil {
+			return a.outdatedError(ctx)
+		}
 	}
 	if q.hasEpoch && q.epoch < v.Epoch() {
 		return nil
 	}
+
 	position, err := a.openHash(v, gw, q)
 	if err != nil {
 		return err

@@ -76,13 +76,14 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cluster := v.Cluster()
 	audience, bound := t.GetSettings().GetDefaultAudience(), t.GetSettings().GetOutageBound()
 	own := v.KeyManager(t.GetId(), state.ResidentKeyManager)
 	name, others := tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t)
 	former, until := t.GetSettings().GetFormerKeys(), t.GetSettings().GetFormerKeysUntil()
-	isWSO2 := t.GetSettings().GetWso2Compatibility()
-	return &issuer{t.GetId(), name, others, set, audience, bound, isWSO2, own.GetDisabled(), former, until}, nil
+	compatible := t.GetSettings().GetWso2Compatibility()
+	return &issuer{t.GetId(), name, others, set, audience, bound, compatible, own.GetDisabled(), former, until}, nil
 }
 
 // fillKeys adds the tenant's issuer and public keys to a signing key event, so that gateways need not reload

@@ -45,6 +45,7 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	q := &pollRequest{hash: values.Get(wire.ParamHash)}
 	if q.since, err = parsePosition("since", values.Get("since")); err != nil {
 		return nil, err
@@ -58,6 +59,7 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 			return nil, err
 		}
 	}
+
 	if q.wait, err = parseWait(values.Get("wait")); err != nil {
 		return nil, err
 	}
@@ -66,6 +68,7 @@ func parsePollRequest(c *fasthttp.RequestCtx) (*pollRequest, error) {
 	}
 	q.extraKinds = selectRegistryKinds(values.Get(wire.ParamAlso))
 	q.enforced = enforcedKinds(q.kinds, string(c.Request.Header.Peek(wire.HeaderKinds)))
+
 	if q.process, err = readProcess(c, values.Get("instance")); err != nil {
 		return nil, err
 	}
@@ -93,10 +96,13 @@ func parseConfirmed(text string, since uint64) (uint64, error) {
 		return since, nil
 	}
 	confirmed, err := parsePosition(wire.ParamConfirmed, text)
-	if err == nil && confirmed > since {
+	if err != nil {
+		return confirmed, err
+	}
+	if confirmed > since {
 		return 0, badRequest(wire.ParamConfirmed, `a poll cannot confirm more than it has received; give at most the value of "since"`)
 	}
-	return confirmed, err
+	return confirmed, nil
 }
 
 // parseWait parses a poll's wait parameter, in seconds or as a Go duration, and clamps it to 0..maxWait.
@@ -185,11 +191,12 @@ func (q *pollRequest) parseFailMode(mode, bound string) error {
 	if mode == "" && bound == "" {
 		return nil
 	}
+
 	ms, err := strconv.ParseUint(bound, 10, 32)
-	isKnownMode := mode == "closed" || mode == "open"
-	if err != nil || ms == 0 || !isKnownMode {
+	if err != nil || ms == 0 || mode != "closed" && mode != "open" {
 		return badRequest("", "%s must be closed or open, and %s a number of milliseconds", wire.HeaderFailMode, wire.HeaderBound)
 	}
+
 	q.declared = true
 	q.failOpen = mode == "open"
 	q.bound = time.Duration(ms) * time.Millisecond

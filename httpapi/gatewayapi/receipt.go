@@ -95,6 +95,7 @@ func (p *Pollers) AwaitReceipt(
 ) (receipt []Confirmation, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	b := &receiptBuilder{pollers: p, revocation: r, lines: []Confirmation{}, acked: make(map[string]time.Time)}
 	b.deadline = p.cfg.Clock().Add(timeout)
 	for {
@@ -136,6 +137,7 @@ func (b *receiptBuilder) collect(ctx context.Context, progress func([]Confirmati
 	if err := b.findEvents(ctx); err != nil {
 		return err
 	}
+
 	type answer struct {
 		node   int
 		report *report
@@ -145,6 +147,7 @@ func (b *receiptBuilder) collect(ctx context.Context, progress func([]Confirmati
 	defer askers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	nodes := b.pollers.listNodes()
 	b.nodes = nodes
 	b.inOutageMode = outageTenants(b.view, b.mayLackInOutage)
@@ -160,6 +163,7 @@ func (b *receiptBuilder) collect(ctx context.Context, progress func([]Confirmati
 			})
 		})
 	}
+
 	for {
 		select {
 		case a := <-answers:
@@ -207,6 +211,7 @@ func (b *receiptBuilder) findEvents(ctx context.Context) error {
 	}
 	b.view = v
 	b.committed = b.pollers.cfg.Clock()
+
 	first, last := r.Seq, r.Seq
 	span, err := v.SpanAt(r.Seq)
 	switch {
@@ -218,6 +223,7 @@ func (b *receiptBuilder) findEvents(ctx context.Context) error {
 		first, last = span.GetFirst(), span.GetLast()
 	}
 	b.first = first
+
 	if b.events, err = sampleEvents(v, r.Tenant, first, last); err != nil {
 		return err
 	}
@@ -227,6 +233,7 @@ func (b *receiptBuilder) findEvents(ctx context.Context) error {
 	for _, e := range b.reach {
 		last = max(last, e.GetSeq())
 	}
+
 	span, err = v.SpanAt(last)
 	b.query = statusQuery{Tenant: r.Tenant, Epoch: v.Epoch(), Seq: last, Hash: span.GetHash()}
 	return err
@@ -246,6 +253,7 @@ func sampleEvents(v *state.View, tenant string, first, last uint64) (sample []*s
 			sample[i] = e
 		}
 	}
+
 	if first != 0 {
 		_, _, err = v.EachChange(first-1, func(e *state.Event) bool {
 			if e.GetSeq() <= last {
@@ -253,8 +261,12 @@ func sampleEvents(v *state.View, tenant string, first, last uint64) (sample []*s
 			}
 			return e.GetSeq() < last
 		})
+		if err != nil {
+			return sample, err
+		}
 	}
-	if err == nil && len(sample) == 0 {
+
+	if len(sample) == 0 {
 		err = v.EachRevocation("", add)
 	}
 	return sample, err
@@ -295,11 +307,13 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 	if v.Epoch() != b.view.Epoch() || resumedAt(v) != resumedAt(b.view) {
 		return false, errRenumbered
 	}
+
 	polls := mergeReports(b.reports)
 	records, err := listRecords(v)
 	if err != nil {
 		return false, err
 	}
+
 	now := b.pollers.cfg.Clock()
 	blindUntil := b.blindUntil()
 	b.lines = append([]Confirmation{}, b.cutOffNodes(v, now)...)
@@ -315,12 +329,14 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 		if !isShown {
 			continue
 		}
+
 		mayBePolling := polled && poll.isLive() || now.Sub(blindUntil) < defaultBound
 		canConfirm := !line.OK && line.Reason != wire.UnsupportedKind
 		expected := canConfirm && (mayBePolling || !line.FailOpen)
 		if line.Reason == wire.Lingering {
 			expected = !line.LingersUntil.IsZero() && line.LingersUntil.Before(b.deadline)
 		}
+
 		settled = settled && !expected
 		b.complete = b.complete && line.OK
 		b.lines = append(b.lines, line)
@@ -417,14 +433,15 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 			d.lastRevocation = b.view.Counters().Floor
 		}
 	}
+
 	for _, e := range slices.Concat(b.events, b.reach) {
 		if !gw.canSeeEvent(e) {
 			continue
 		}
 		d.concerned = true
 		d.seq = max(d.seq, e.GetSeq())
-		isRevocation := e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(revokingKinds, e.GetKind())
-		if isRevocation || e.GetKind() == state.KindUnshared && e.GetSeq() > b.view.Counters().Floor { // nothing tells the time of an older one
+		revokes := e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(revokingKinds, e.GetKind())
+		if revokes || e.GetKind() == state.KindUnshared && e.GetSeq() > b.view.Counters().Floor { // nothing tells the time of an older one
 			d.lastRevocation = max(d.lastRevocation, e.GetSeq())
 		}
 		if wire.HasKind(revocationKinds, e.GetKind()) {

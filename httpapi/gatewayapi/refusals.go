@@ -30,6 +30,7 @@ func (a *api) handleRefusals(c *fasthttp.RequestCtx, _ *state.View) error {
 	if gw.revocationsOnly {
 		return errRevocationsOnly
 	}
+
 	var report wire.RefusalReport
 	if err := httpapi.DecodeJSON(c, &report); err != nil {
 		return err
@@ -41,6 +42,7 @@ func (a *api) handleRefusals(c *fasthttp.RequestCtx, _ *state.View) error {
 		return badRequest("items", "send at most 100 refusals, each with its request_id, a status from 400 to 599, a reason "+
 			"in lower case, and an age_ms that is not negative")
 	}
+
 	v, err := a.View(httpapi.Context(c), state.Stale)
 	if err != nil {
 		return err
@@ -55,6 +57,7 @@ func (a *api) handleRefusals(c *fasthttp.RequestCtx, _ *state.View) error {
 			a.Refused(record, time.Duration(min(item.AgeMS, oldest.Milliseconds()))*time.Millisecond)
 		}
 	}
+
 	c.SetStatusCode(fasthttp.StatusNoContent)
 	return nil
 }
@@ -75,6 +78,7 @@ func (w *caller) newRecord(v *state.View, item *wire.RefusedRequest) *refusals.R
 	if address, err := netip.ParseAddr(item.Remote); err == nil {
 		r.Remote = address.WithZone("").String()
 	}
+
 	name := item.Tenant
 	if w.servesTenant(name) {
 		r.Client = item.ClientID
@@ -82,8 +86,10 @@ func (w *caller) newRecord(v *state.View, item *wire.RefusedRequest) *refusals.R
 		name = w.tenants[0]
 	}
 	if tenant := v.Tenant(name); tenant != nil && name != "" {
-		r.Tenant, r.Owner = name, refusals.Tenant{ID: name, CreatedAt: tenant.GetCreatedAt()}
+		r.Tenant = name
+		r.Owner = refusals.Tenant{ID: name, CreatedAt: tenant.GetCreatedAt()}
 	}
+
 	if key, _ := v.APIKey(r.Tenant, r.APIKey); r.APIKey != "" && key != nil {
 		r.Client = cmp.Or(r.Client, r.APIKey)
 	}

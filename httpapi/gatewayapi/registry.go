@@ -55,6 +55,7 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 		item.Data, _ = wire.EncodeAPI(published)
 		return err
 	}
+
 	tenant := e.GetTenant()
 	if tenant == "" { // a global key manager
 		tenant = state.GlobalTenant
@@ -63,6 +64,7 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 	if row == nil || err != nil || row.GetGlobal() != (e.GetTenant() == "") {
 		return err
 	}
+
 	out := keymanagers.PublishedManager(row, keys, a.Claims)
 	var ok bool
 	if item.Data, ok = wire.EncodeData(out); !ok {
@@ -113,13 +115,14 @@ func (a *api) handleKeyManagers(c *fasthttp.RequestCtx, v *state.View, gw *calle
 			continue
 		}
 		for _, m := range v.KeyManagers(t.GetId()) {
-			isVisible := gw.servesTenant(t.GetId()) || m.GetGlobal()
-			if m.GetTenant() != t.GetId() || m.GetName() == match.Resident || !isVisible {
+			visible := gw.servesTenant(t.GetId()) || m.GetGlobal()
+			if m.GetTenant() != t.GetId() || m.GetName() == match.Resident || !visible {
 				continue
 			}
 			keys := v.KeyManagerKeys(m.GetTenant(), m.GetName())
 			others = append(others, keyManager{keymanagers.PublishedManager(m, keys, a.Claims), m.GetIssuer(), []string{}})
 		}
+
 		if !gw.servesTenant(t.GetId()) {
 			continue
 		}
@@ -149,6 +152,7 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 	if cursor != "" && (err != nil || !ok) {
 		return badRequest("cursor", "it is not a next_cursor of this list; begin again without it")
 	}
+
 	ids := make([]string, 0, 8)
 	for _, t := range v.Tenants() {
 		if gw.servesTenant(t.GetId()) && t.GetId() >= tenant {
@@ -156,6 +160,7 @@ func (a *api) handleAPIs(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 		}
 	}
 	slices.Sort(ids)
+
 	items := []wire.API{}
 	for _, id := range ids {
 		if id != tenant {

@@ -33,6 +33,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 		}
 		c.Response.Header.Set(wire.HeaderAlso, extraKinds)
 	}
+
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType(wire.TypeSnapshot)
 	asJSON := httpapi.AcceptWeight(c, wire.TypeJSON) > max(httpapi.AcceptWeight(c, wire.TypeSnapshot), 0)
@@ -42,6 +43,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 	if c.IsHead() {
 		return nil
 	}
+
 	owner := strings.Join(gw.tenants, " ")
 	if err := a.Pollers.beginSnapshot(owner); err != nil {
 		return err
@@ -51,6 +53,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 		a.Pollers.endSnapshot(owner)
 		return oauth.TemporarilyUnavailable.With("the state was just replaced, or this node is shutting down; try again").WithRetryAfter(1)
 	}
+
 	key := snapshotKey{string(gw.credential), gw.gateway, owner, extraKinds, log.Epoch}
 	snapshot := &encodedSnapshot{head: log.Head, clock: log.Clock}
 	if kept := a.snapshots.find(key); kept != nil && !asJSON && kept.canServe(c, log) {
@@ -64,11 +67,13 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 	}
 	c.Response.Header.Set(wire.HeaderHash, hash)
 	c.Response.Header.Set(wire.HeaderClock, strconv.FormatInt(snapshot.clock/1000, 10))
+
 	if snapshot.body != nil {
 		log.Close()
 		c.SetBodyStream(&keptStream{bytes.NewReader(snapshot.body), func() { a.Pollers.endSnapshot(owner) }}, len(snapshot.body))
 		return nil
 	}
+
 	cluster := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {
 		defer log.Close()
@@ -77,11 +82,11 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 			position := wire.Delta{Cluster: cluster.GetId(), Epoch: log.Epoch, Head: log.Head, Hash: hash}
 			return position.WriteJSON(to, events)
 		}
-		err := wire.EncodeSnapshot(io.MultiWriter(to, snapshot), cluster.GetId(), log.Epoch, log.Head, events)
-		if err == nil {
-			a.snapshots.keep(key, snapshot)
+		if err := wire.EncodeSnapshot(io.MultiWriter(to, snapshot), cluster.GetId(), log.Epoch, log.Head, events); err != nil {
+			return err
 		}
-		return err
+		a.snapshots.keep(key, snapshot)
+		return nil
 	})
 	return nil
 }
@@ -118,16 +123,17 @@ func (s *responseStream) Close() error {
 func (a *api) snapshotEvents(log *state.Log, gw *caller, extraKinds string) iter.Seq2[wire.Event, error] {
 	const kinds = "," + revocationKinds + ","
 	return func(yield func(wire.Event, error) bool) {
-		hasMore := true
+		more := true
 		err := log.EachAfter(0, func(e *state.Event) bool {
 			ofRegistry := isRegistryKind(e.GetKind()) && strings.Contains(extraKinds, e.GetKind())
 			if !gw.canSeeEvent(e) || !ofRegistry && !strings.Contains(kinds, ","+e.GetKind()+",") {
 				return true
 			}
+
 			item := eventOf(e)
 			if ofRegistry {
 				if err := a.fillRegistryEvent(log, e, &item); err != nil {
-					hasMore = false
+					more = false
 					yield(wire.Event{}, err)
 					return false
 				}
@@ -135,10 +141,10 @@ func (a *api) snapshotEvents(log *state.Log, gw *caller, extraKinds string) iter
 					return true
 				}
 			}
-			hasMore = yield(item, nil)
-			return hasMore
+			more = yield(item, nil)
+			return more
 		})
-		if err != nil && hasMore {
+		if err != nil && more {
 			yield(wire.Event{}, err)
 		}
 	}

@@ -90,6 +90,7 @@ func (h *agentHandler) handleStart(c *fasthttp.RequestCtx, v *state.View) error 
 	if r.auth.Workload != nil { // a secret would outlive the JWT, and escape the limits of its issuer
 		return oauth.UnauthorizedClient.With("an agent that a workload's JWT authenticates may not start agents; give it credentials of its own")
 	}
+
 	ask := &clients.ChildRequest{
 		Name: strings.Clone(r.form.Get("name")), Purpose: strings.Clone(r.form.Get("purpose")), Scope: r.form.Get("scope"),
 		Resources: slices.Concat(r.form.All("resource"), r.form.All("audience")),
@@ -99,6 +100,7 @@ func (h *agentHandler) handleStart(c *fasthttp.RequestCtx, v *state.View) error 
 			return oauth.InvalidRequest.With("expires_in must be a positive number of seconds; leave it out for the end of the calling agent")
 		}
 	}
+
 	if err := h.countStart(r.auth.Client); err != nil {
 		return err
 	}
@@ -106,6 +108,7 @@ func (h *agentHandler) handleStart(c *fasthttp.RequestCtx, v *state.View) error 
 	if err != nil {
 		return err
 	}
+
 	return httpapi.WriteJSON(c, fasthttp.StatusCreated, struct {
 		ID        string   `json:"client_id"`
 		Secret    string   `json:"client_secret"`

@@ -162,12 +162,15 @@ func (p *discovery) describe(t *state.Tenant, issuer string) *metadata {
 			proved = append(proved, m)
 		}
 	}
-	isForbidden := func(g oauth.GrantType) bool { return !grants.TenantAllows(t, g) }
-	allowed := slices.DeleteFunc(append(slices.Clone(p.grants), oauth.GrantImplicit), isForbidden)
+
+	allowed := slices.DeleteFunc(append(slices.Clone(p.grants), oauth.GrantImplicit), func(g oauth.GrantType) bool {
+		return !grants.TenantAllows(t, g)
+	})
 	registration := ""
 	if p.registers {
 		registration = oauth.EndpointURL(issuer, RegisterPath)
 	}
+
 	return &metadata{
 		Registration: registration, Issuer: issuer, Token: oauth.EndpointURL(issuer, TokenPath),
 		Introspect: oauth.EndpointURL(issuer, IntrospectPath),

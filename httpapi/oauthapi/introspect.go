@@ -36,6 +36,7 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	token := form.Get("token")
 	if token == "" {
 		return oauth.InvalidRequest.With("token is missing")
@@ -49,13 +50,15 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		}
 		v = auth.View
 	}
+
 	result, err := h.tokens.Introspect(v, &caller, token) // token_type_hint is not needed (§2.1)
-	if err == nil {
-		err = claims.CompleteIntrospection(v, &result)
-	}
 	if err != nil {
 		return err
 	}
+	if err := claims.CompleteIntrospection(v, &result); err != nil {
+		return err
+	}
+
 	if outage.IsActive(httpapi.Context(c)) && caller.Client != nil && h.findTenant(c, v) != caller.Client.GetTenant() {
 		return outage.ErrNeedsLeader // another tenant's bound says nothing about this client's credentials
 	}
@@ -65,6 +68,7 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 			return err
 		}
 	}
+
 	if caller.Client != nil && wantsSigned(c) {
 		return h.signed.writeResponse(c, v, caller.Client, &result)
 	}
@@ -98,17 +102,20 @@ func (h *introspect) authenticateCaller(
 			return tokens.Caller{}, clients.Authenticated{}, err
 		}
 		caller, err := h.callerByToken(v, token)
-		if err == nil {
-			httpapi.NoteCaller(httpapi.Context(c), strings.Join(caller.Tenants, " "), "gateways and operators", true)
+		if err != nil {
+			return caller, clients.Authenticated{}, err
 		}
-		return caller, clients.Authenticated{}, err
+		httpapi.NoteCaller(httpapi.Context(c), strings.Join(caller.Tenants, " "), "gateways and operators", true)
+		return caller, clients.Authenticated{}, nil
 	}
+
 	namesClient := creds.ID != "" || len(creds.Authorization) > 0 || creds.AssertionType != ""
 	if h.callerByCert != nil && creds.Certificate != nil && !namesClient {
 		if caller, ok := h.callerByCert(v, creds.Certificate, creds.Intermediates); ok {
 			return caller, clients.Authenticated{}, nil
 		}
 	}
+
 	auth, err := h.clients.Authenticate(httpapi.Context(c), v, &creds)
 	if err != nil {
 		return tokens.Caller{}, clients.Authenticated{}, err

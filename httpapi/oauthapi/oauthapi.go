@@ -93,6 +93,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	if d.JWKSCache < time.Second {
 		return nil, errors.New("oauthapi: JWKSCache must be a second or more")
 	}
+
 	token, published := newToken(d.Pipeline, d.Proofs), newDiscovery(&d)
 	info := &userinfo{clients: d.Clients, keys: d.Keys, tokens: d.Introspector, subjects: d.Subjects, minter: d.Minter, proofs: d.Proofs}
 	signed := &signedIntrospection{d.Keys, d.Minter, d.Now}
@@ -104,6 +105,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	routes = append(routes, (&decoupledHandler{d.Pipeline}).routes()...)
 	revoked := &revoke{d.Clients, d.Revoker}
 	inspect := &introspect{d.Clients, d.Introspector, d.Bearer, d.Certified, signed, newRateLimiter(d.Limits.Guesses, defaultGuesses, d.Now)}
+
 	return httpapi.SetDefaultPower(authz.Protocol, enableCORS(d.View, append(routes, []httpapi.Route{
 		// A grant requests a fresher view if it needs one (grants.Grant.Freshness).
 		{

@@ -33,6 +33,7 @@ func (h *par) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	r := clientCredentials(c, &form)
 	r.Linearizable = true
 	auth, err := h.clients.Authenticate(httpapi.Context(c), v, &r)
@@ -44,6 +45,7 @@ func (h *par) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err := h.limit.countRequest(clientKey, httpapi.ClientIP(c), "requests of this client were pushed from your address"); err != nil {
 		return err
 	}
+
 	request, err := h.engine.Push(httpapi.Context(c), auth.View, auth.Client, &form)
 	if err != nil {
 		return err
@@ -52,6 +54,7 @@ func (h *par) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	// Seal first, so that a failure does not consume the DPoP proof or client assertion.
 	uri, err := h.sealRequestURI(auth.View, request)
 	if err != nil {
@@ -65,6 +68,7 @@ func (h *par) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
 		return err
 	}
+
 	return httpapi.WriteJSON(c, fasthttp.StatusCreated, struct {
 		URI       string `json:"request_uri"`
 		ExpiresIn int    `json:"expires_in"`

@@ -141,6 +141,7 @@ func (h *register) update(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	for attempt := 1; ; attempt++ {
 		changed, err := h.registry.UpdateOwn(ownChangeContext(c, v), v, httpapi.TenantID(c), httpapi.PathParam(c, "client_id"), token, members)
 		if err == nil {

@@ -26,6 +26,7 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	r := clientCredentials(c, &form)
 	r.Linearizable = true
 	r.EndsAccess = true
@@ -33,6 +34,7 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	token := form.Get("token")
 	if token == "" {
 		return oauth.InvalidRequest.With("token is missing")
@@ -46,6 +48,7 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if t, err := verify.Parse(token); err == nil && t.Claims.IsIDJAG() {
 		return oauth.UnsupportedTokenType.With("this is an ID-JAG; revoke the grant that it comes from, or stop it where it is presented")
 	}
+
 	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
 		return err
 	}
@@ -60,6 +63,7 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err := h.tokens.RevokeToken(ctx, auth.View, auth.Client, token); err != nil {
 		return err
 	}
+
 	for name, value := range headers {
 		c.Response.Header.SetCanonical([]byte(name), []byte(value)) // keep WSO2's letter case
 	}

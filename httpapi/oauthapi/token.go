@@ -38,6 +38,7 @@ func newToken(p *grants.Pipeline, proofs *tokens.DPoPVerifier) *token {
 func (t *token) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	w := t.pool.Get().(*tokenWork)
 	defer t.release(w)
+
 	var err error
 	if w.form, err = httpapi.ParseForm(c); err != nil {
 		return err
@@ -55,6 +56,7 @@ func (t *token) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if w.req.Scope, err = wso2.TranslateScope(v, httpapi.TenantID(c), w.req.Scope); err != nil {
 		return err
 	}
+
 	if w.req.Proof != "" {
 		nonce, err := t.proofs.NewNonce(v, httpapi.TenantID(c))
 		if err != nil {
@@ -62,12 +64,14 @@ func (t *token) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		}
 		httpapi.SetDPoPNonce(c, nonce)
 	}
+
 	if err := t.pipeline.Token(httpapi.Context(c), v, &w.req, &w.answer); err != nil {
 		return err
 	}
 	if w.answer.Final {
 		httpapi.KeepResponse(c)
 	}
+
 	w.body = appendTokenResponse(w.body[:0], &w.answer)
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType("application/json")
@@ -125,6 +129,7 @@ func appendTokenResponse(dst []byte, resp *grants.Response) []byte {
 		dst = append(dst, `","token_type":"Bearer","expires_in":`...)
 	}
 	dst = strconv.AppendInt(dst, resp.ExpiresIn, 10)
+
 	if len(resp.Refresh) > 0 {
 		dst = append(append(append(dst, `,"refresh_token":"`...), resp.Refresh...), '"')
 	}

@@ -34,6 +34,7 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	notes := refusals.NotesOf(httpapi.Context(c))
 	s, err := h.tokens.SubjectOfBearer(v, auth.Token, notes)
 	if err != nil {
@@ -45,6 +46,7 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if s.Tenant != httpapi.TenantID(c) {
 		return errToken.Because("the token belongs to another tenant")
 	}
+
 	notes.Client = s.ClientID
 	c.SetUserValue(tokenClientKey{}, s.ClientID)
 	if err := h.verifyBinding(c, v, s, auth); err != nil {
@@ -54,6 +56,7 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		return oauth.InsufficientScope.With("userinfo needs a user's token with the scope openid").
 			WithChallenge(httpapi.BearerChallenge + `, error="insufficient_scope", scope="openid"`)
 	}
+
 	client := v.Client(s.Tenant, s.ClientID)
 	if client == nil {
 		return errToken.Because("the token's client was deleted")
@@ -62,6 +65,7 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	tenant := v.Tenant(s.Tenant)
 	token := claims.Token{View: v, Tenant: tenant, Client: client, Scope: s.Scope, Subject: s.Subject, Principal: s.Principal, User: user}
 	if err := token.LoadConsent(); err != nil {
@@ -152,8 +156,9 @@ func (h *userinfo) writeResponse(
 	for _, claim := range members {
 		fields[claim.Name] = claim.JSON
 	}
+
 	texts := map[string]string{"sub": s.Subject}
-	isSigned, encryption := client.GetUserinfoAlg() != "", client.GetUserinfoEncryptedAlg()
+	signed, encryption := client.GetUserinfoAlg() != "", client.GetUserinfoEncryptedAlg()
 	var keys []byte
 	if encryption != "" {
 		var err error
@@ -161,12 +166,14 @@ func (h *userinfo) writeResponse(
 			return err
 		}
 	}
-	if isSigned {
+
+	if signed {
 		issuer, err := h.keys.Issuer(v, s.Tenant)
 		if err != nil {
 			return err
 		}
-		texts["iss"], texts["aud"] = issuer, client.GetId()
+		texts["iss"] = issuer
+		texts["aud"] = client.GetId()
 	}
 	for name, text := range texts {
 		encoded, err := json.Marshal(text)
@@ -175,12 +182,13 @@ func (h *userinfo) writeResponse(
 		}
 		fields[name] = encoded
 	}
+
 	body, err := json.Marshal(fields)
 	if err != nil {
 		return err
 	}
 	contentType, cty := "application/json", ""
-	if isSigned {
+	if signed {
 		if body, err = h.minter.AppendSignedFor(httpapi.Context(c), nil, v, client, state.ForUserinfo, "JWT", body); err != nil {
 			return err
 		}
@@ -192,6 +200,7 @@ func (h *userinfo) writeResponse(
 		}
 		contentType = "application/jwt"
 	}
+
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType(contentType)
 	c.SetBody(body)

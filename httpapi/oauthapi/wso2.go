@@ -77,6 +77,7 @@ func (h *register) createByAdmin(users *grants.Pipeline) func(c *fasthttp.Reques
 		if !ok || clients.IsInitialToken(basic.Secret) {
 			return h.create(c, v)
 		}
+
 		ctx, tenant := httpapi.Context(c), httpapi.TenantID(c)
 		// A person's password is not form-encoded (RFC 7617), but OAuth libraries encode every Basic header.
 		user, err := users.AuthenticateAdmin(ctx, v, tenant, basic.ID, basic.RawSecret)
@@ -89,6 +90,7 @@ func (h *register) createByAdmin(users *grants.Pipeline) func(c *fasthttp.Reques
 		if err != nil {
 			return err
 		}
+
 		members, err := h.decodeMetadata(c, "")
 		if err != nil {
 			return err
@@ -101,6 +103,7 @@ func (h *register) createByAdmin(users *grants.Pipeline) func(c *fasthttp.Reques
 		reg.SkipConsent = true
 		reg.Author.Name = "user " + user.GetId()
 		reg.Author.Registrant = user.GetId()
+
 		ctx = audit.WithOrigin(ctx, audit.Origin{
 			Tenant: tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(), Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
 		})

@@ -69,6 +69,7 @@ func (d *Deps) checkReadiness(requireLeader, allowOutage, verbose bool) (int, re
 		if verbose {
 			r.Checks = append(r.Checks, out)
 		}
+
 		if err == nil || !c.Needed || r.Status != "ready" {
 			continue
 		}
@@ -78,6 +79,7 @@ func (d *Deps) checkReadiness(requireLeader, allowOutage, verbose bool) (int, re
 			r.Status = "removed"
 		}
 	}
+
 	mayBeCutOff := r.Status == "not_ready" && allowOutage && !requireLeader
 	if mayBeCutOff && d.ServesCutOff != nil && d.ServesCutOff() {
 		r.Status = "outage"

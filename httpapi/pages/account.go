@@ -139,6 +139,7 @@ func (x *pageRequest) requireUser(page string, maxAge int64) (authorize.CurrentL
 	if err != nil {
 		return authorize.CurrentLogin{}, err
 	}
+
 	r := x.p.Engine.NewPageRequest(x.view, x.tenant, page, maxAge)
 	r.LoginHint = login.User.GetUsername()
 	step, err := x.p.Engine.Next(x.view, r, login)
@@ -149,10 +150,19 @@ func (x *pageRequest) requireUser(page string, maxAge int64) (authorize.CurrentL
 		x.ctx = command.WithLogin(x.ctx, login.Describe())
 		return login, nil
 	}
+
 	if x.IsPost() { // redirect, because the form may contain a password
-		return authorize.CurrentLogin{}, cmp.Or(x.redirectOrResume(r), errResponded)
+		return authorize.CurrentLogin{}, responded(x.redirectOrResume(r))
 	}
-	return authorize.CurrentLogin{}, cmp.Or(x.showNextStep(r, login, ""), errResponded)
+	return authorize.CurrentLogin{}, responded(x.showNextStep(r, login, ""))
+}
+
+// responded ends a handler whose helper has written the response. It returns the error of that write, or errResponded.
+func responded(err error) error {
+	if err != nil {
+		return err
+	}
+	return errResponded
 }
 
 // requireUserForm checks a form's CSRF token and returns the signed-in user. It adds the user to
@@ -220,12 +230,14 @@ func (x *pageRequest) listSessions(m *accountPage, login authorize.CurrentLogin)
 	if err != nil {
 		return err
 	}
+
 	isCurrent := func(s *state.Session) bool { return s.GetId() == login.Session.GetId() }
 	rows := slices.DeleteFunc(page.Sessions, isCurrent)
 	slices.SortStableFunc(rows, func(a, b *state.Session) int { return cmp.Compare(b.GetAuthTime(), a.GetAuthTime()) })
 	if after == "" {
 		rows = slices.Insert(rows, 0, login.Session)
 	}
+
 	for _, s := range rows {
 		m.Sessions.Rows = append(m.Sessions.Rows, sessionLine{
 			ID: s.GetId(), Agent: agentName(s.GetUserAgent()), Address: s.GetAddress(),
@@ -248,6 +260,7 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 		next = ids[pageSize-1]
 	}
 	m.Consents.pageLinks = x.linkPages("applications", "consents_after", next)
+
 	for _, id := range ids {
 		c, err := x.view.Consent(x.tenant, user.GetId(), id)
 		if err != nil {
@@ -256,6 +269,7 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 		if c == nil { // withdrawn since the list was read
 			continue
 		}
+
 		name := id
 		if client := x.view.Client(x.tenant, id); client != nil {
 			name = clientLabel(client)
@@ -265,6 +279,7 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 			Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(),
 		})
 	}
+
 	slices.SortStableFunc(m.Consents.Rows, func(a, b consentLine) int { return cmp.Compare(b.Since, a.Since) })
 	return nil
 }

@@ -1,7 +1,6 @@
 package pages
 
 import (
-	"cmp"
 	"errors"
 	"html/template"
 	"net/url"
@@ -182,10 +181,13 @@ func (p *pages) createRecoveryCodes(x *pageRequest, login authorize.CurrentLogin
 // returns errResponded.
 func (x *pageRequest) requireFactors(user *state.User) (*identity.EnrolledFactors, error) {
 	factors, err := x.p.Factors.ListEnrolled(x.view, user)
-	if err == nil && !factors.HasAny() {
-		return nil, cmp.Or(x.redirectToPage(AccountPath), errResponded)
+	if err != nil {
+		return factors, err
 	}
-	return factors, err
+	if !factors.HasAny() {
+		return nil, responded(x.redirectToPage(AccountPath))
+	}
+	return factors, nil
 }
 
 // removeFactorURL returns the path of the page that removes the second factor id.
@@ -202,19 +204,22 @@ func (p *pages) showRemoveFactor(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	m := &removePage{Action: x.tenantPath(removePath), Back: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), ID: id}
 	count := len(factors.Passkeys)
 	if factors.TOTP != nil {
 		count++
 	}
 	m.Last = count == 1
+
 	found := factors.TOTP.GetId() == id
 	if found {
 		m.Name = x.localText("account.authenticator")
 	}
 	for _, c := range factors.Passkeys {
 		if c.GetId() == id {
-			found, m.Name = true, nameOf(x, c)
+			found = true
+			m.Name = nameOf(x, c)
 		}
 	}
 	if !found {
@@ -241,6 +246,7 @@ func (p *pages) removeFactor(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	isPasskey := slices.ContainsFunc(factors.Passkeys, func(c *state.Credential) bool { return c.GetId() == id })
 	if !isPasskey && id != factors.TOTP.GetId() && id != factors.Recovery.GetId() { // a linked account has rules of its own
 		return x.redirectToAccount()
@@ -292,6 +298,7 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 			return x.renderPassword(login, "password.wrong")
 		}
 	}
+
 	next := x.form.Get("new")
 	if next != x.form.Get("again") {
 		return x.renderPassword(login, "password.differ")
@@ -308,6 +315,7 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 	if err := x.renewView(); err != nil {
 		return err
 	}
+
 	how := identity.Authentication{
 		AMR: slices.Clone(login.Session.GetAmr()), ACR: login.Session.GetAcr(), Factors: login.Session.GetFactors(),
 	}
@@ -321,6 +329,7 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 		how.AuthTime = login.Session.GetAuthTime()
 		how.Ends = login.Session.GetExpiresAt()
 	}
+
 	if _, err := x.signIn(changed, how); err != nil {
 		return err
 	}

@@ -131,8 +131,11 @@ func (x *pageRequest) pendingHash(r *state.AuthorizationRequest, login authorize
 		return base64.RawURLEncoding.DecodeString(r.GetId())
 	}
 	b, hash, err := x.p.Pending.BackchannelOf(x.view, x.tenant, login.User.GetId(), r.GetId())
-	if err == nil && b == nil {
-		err = errNotPending
+	if err != nil {
+		return hash, err
 	}
-	return hash, err
+	if b == nil {
+		return hash, errNotPending
+	}
+	return hash, nil
 }

@@ -69,6 +69,7 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 	if err != nil {
 		return err
 	}
+
 	switch step {
 	case authorize.Done:
 		return x.finishFlow(r, login)
@@ -87,11 +88,13 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 	case authorize.Factor:
 		return x.renderFactor(r, x.loginOfSession(login), errKey)
 	}
+
 	authorize.MarkShown(x.view, r, login)
 	flow, err := x.p.Engine.SealFlow(x.view, r, x.browserID())
 	if err != nil {
 		return err
 	}
+
 	client := x.view.ClientOf(r)
 	if step == authorize.Page {
 		return x.showApproval(r, login, flow)
@@ -197,12 +200,15 @@ func (x *pageRequest) openFlow() (*state.AuthorizationRequest, error) {
 	if cookie == "" {
 		return nil, &authorize.Failure{Err: oauth.InvalidRequest.With("this browser blocks cookies for this server, or the login was started in another browser; allow cookies and start again at the application").ShownAs("refusal.cookies")}
 	}
+
 	r, err := x.p.Engine.OpenFlow(x.view, x.tenant, x.form.Get("flow"), browserOf(cookie))
-	if err == nil {
-		x.noteClient(r)
-		x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
+	if err != nil {
+		return r, err
 	}
-	return r, err
+
+	x.noteClient(r)
+	x.lang = i18n.Language(r.GetUiLocales(), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
+	return r, nil
 }
 
 // openLogin is openFlow for the login form. The password check ends with a linearizable read, so the request
@@ -226,6 +232,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	if x.form.Get("cancel") != "" {
 		return flowError(r, oauth.AccessDenied.With("the user did not sign in").ShownAs("refusal.not_signed_in"))
 	}
+
 	username := x.form.Get("username")
 	browser, err := p.Browsers.BrowserID(x.view, x.tenant, x.readCookie(knownCookie), username)
 	if err != nil {
@@ -236,6 +243,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 		return err
 	}
 	x.provedAt = x.view.Head() // the first view may have been old, and a password outlasts the revocations since
+
 	x.noteRefusal(err)
 	if errors.Is(err, oauth.InvalidGrant) {
 		r.LoginHint = truncateString(username, 256)
@@ -248,6 +256,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	if err := x.rememberBrowser(user); err != nil {
 		return err
 	}
@@ -284,13 +293,17 @@ func (x *pageRequest) wrongPasswordKey(first, again string) string {
 func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.User, amr []string) error {
 	r.Remember = r.GetRemember() || x.form.Get("remember") != ""
 	needed, err := x.needsSecondFactor(r, user, amr)
-	if err := cmp.Or(err, x.checkProofHolds(user, r.GetProvider())); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := x.checkProofHolds(user, r.GetProvider()); err != nil {
 		return err
 	}
 	if needed || identity.MustChange(user, amr) {
 		x.p.Engine.RecordFirstFactor(x.view, r, user, amr)
 		return x.redirectOrResume(r)
 	}
+
 	acr := authorize.ACRPassword
 	if slices.Contains(amr, identity.AMRFactors) {
 		acr = authorize.ACRFactors
@@ -304,6 +317,7 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 		how.Earlier = true
 		how.AuthTime = r.GetProvedAt()
 	}
+
 	s, err := x.signIn(user, how)
 	if err != nil {
 		return err
@@ -344,6 +358,7 @@ const sessionEndTolerance = 5
 func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*state.Session, error) {
 	a.UserAgent = truncateString(string(x.UserAgent()), 200)
 	a.Address = httpapi.ClientIP(x.RequestCtx)
+
 	old, err := x.currentSession()
 	if err != nil {
 		return nil, err
@@ -351,11 +366,12 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	if x.stepsUp != "" && x.stepsUp != old.Session.GetId() { // a new session would lose the login's origin, and outlast its end
 		return nil, identity.ErrUserChanged
 	}
+
 	var s identity.BrowserSession
 	before := cmp.Or(old.Session, x.login.Idle)
-	isFull := a.ProviderSubject != "" && len(before.GetSamlLogins()) >= maxSAMLLogins
+	full := a.ProviderSubject != "" && len(before.GetSamlLogins()) >= maxSAMLLogins
 	endsSooner := a.Ends != 0 && a.Ends+sessionEndTolerance < before.GetExpiresAt() // its tokens would outlive a shortened one
-	if before.GetUser() == user.GetId() && !cmp.Or(isFull, endsSooner) {
+	if before.GetUser() == user.GetId() && !full && !endsSooner {
 		a.Remember = a.Remember || x.login.Remember
 		s, err = x.p.Sessions.StepUp(x.ctx, x.view, before, user, a)
 	} else {
@@ -365,12 +381,17 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 			err = x.p.Sessions.EndSession(x.ctx, x.tenant, other.GetId())
 		}
 	}
+
 	if err := cmp.Or(err, x.renewView()); err != nil {
 		return nil, err
 	}
 	if err := x.checkProofHolds(user, a.Provider); err != nil { // the session is later than that revocation
-		return nil, cmp.Or(x.p.Sessions.EndSession(x.ctx, x.tenant, s.Session.GetId()), err)
+		if endErr := x.p.Sessions.EndSession(x.ctx, x.tenant, s.Session.GetId()); endErr != nil {
+			return nil, endErr
+		}
+		return nil, err
 	}
+
 	x.setSessionCookie(s)
 	return s.Session, nil
 }
@@ -411,12 +432,14 @@ func (p *pages) handleConsent(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	if r.GetPage() != "" {
 		return errOtherPage
 	}
 	if x.form.Get("decision") != "allow" {
 		return flowError(r, oauth.AccessDenied.With("the user denied it").ShownAs("refusal.denied"))
 	}
+
 	step, err := p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err
@@ -425,6 +448,7 @@ func (p *pages) handleConsent(x *pageRequest) error {
 	if step != authorize.Consent || !authorize.WasShown(x.view, r, login) {
 		return x.showNextStep(r, login, "")
 	}
+
 	if err := x.storeConsent(r, login.User); err != nil {
 		return err
 	}

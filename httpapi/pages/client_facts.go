@@ -78,6 +78,7 @@ func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.Us
 		consent.Resources = nil
 		consent.Approvals = nil
 	}
+
 	by := audit.Origin{
 		Tenant: x.tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(),
 		Address: httpapi.ClientIP(x.RequestCtx), Request: httpapi.RequestID(x.RequestCtx),
@@ -87,6 +88,7 @@ func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.Us
 		return err
 	}
 	x.view = v
+
 	if err := x.p.Consents.AddConsent(x.ctx, consent); err != nil {
 		return err
 	}

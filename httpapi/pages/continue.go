@@ -19,11 +19,13 @@ func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, login authorize
 	if err != nil {
 		return err
 	}
+
 	// A form_post response is a page, so it needs the redirect too.
-	isFormPost := r.GetPage() == "" && strings.HasPrefix(r.GetResponseMode(), "form_post")
-	if step == authorize.Done && x.enrolled == nil && !isFormPost {
+	formPost := r.GetPage() == "" && strings.HasPrefix(r.GetResponseMode(), "form_post")
+	if step == authorize.Done && x.enrolled == nil && !formPost {
 		return x.finishFlow(r, login)
 	}
+
 	if step == authorize.Consent {
 		r.Scope = asked // that page narrows it again, and tells the user what she lacks
 	}

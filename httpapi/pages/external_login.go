@@ -149,6 +149,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	if err != nil && !denied {
 		return err
 	}
+
 	x.noteRefusal(err)
 	x.setCookie(cookie, "") // the state is single-use
 	switch {
@@ -157,6 +158,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	case a.Link != "":
 		return x.finishConnect(a)
 	}
+
 	browser := x.readCookie(flowCookie)
 	r, err := x.p.Engine.OpenFlow(x.view, x.tenant, a.Flow, browserOf(browser))
 	if err != nil {
@@ -167,6 +169,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	if denied {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.denied")
 	}
+
 	user, login, err := x.p.Federation.Admit(x.ctx, x.view, a)
 	if errors.Is(err, federation.ErrUnknown) {
 		x.noteRefusal(err)
@@ -181,10 +184,12 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	if user.GetDisabled() {
 		return x.showNextStep(r, authorize.CurrentLogin{}, "outside.unknown")
 	}
+
 	if len(a.Hint) > maxHint {
 		a.Hint = "" // without a hint, the provider asks the user to confirm logout
 	}
 	x.setCookie(hintCookie, a.Hint)
+
 	authorize.ForgetFirstFactor(r)
 	r.Provider = a.Provider.GetId()
 	r.ProviderSubject = a.Subject
@@ -193,6 +198,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	r.ProviderLogin = login
 	r.ProviderEnds = a.Ends
 	r.Pending = a.Pending
+
 	if a.AuthTime == 0 && !x.p.Engine.AcceptsAuthTime(x.view, r, 0, false) {
 		x.p.Federation.ReportMissingAuthTime(a)
 	}

@@ -141,6 +141,7 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partial
 	if err != nil || first != nil {
 		return x.loginOfFlow(r, first), err
 	}
+
 	login, err := x.currentSession()
 	if err != nil {
 		return nil, err
@@ -150,8 +151,9 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partial
 		return nil, err
 	}
 	if step != authorize.Factor || login.User == nil {
-		return nil, cmp.Or(x.showNextStep(r, login, ""), errResponded)
+		return nil, responded(x.showNextStep(r, login, ""))
 	}
+
 	authorize.ForgetFirstFactor(r)
 	x.stepsUp = login.Session.GetId()
 	return x.loginOfSession(login), nil
@@ -183,10 +185,12 @@ func (p *pages) secondFactor(x *pageRequest) error {
 	if x.form.Get("cancel") != "" {
 		return flowError(r, oauth.AccessDenied.With("the user did not sign in").ShownAs("refusal.not_signed_in"))
 	}
+
 	login, err := x.requireFactorStep(r)
 	if err != nil {
 		return err
 	}
+
 	user := login.user
 	var mark []byte
 	method, errKey := amrCode, "factor.wrong"
@@ -221,6 +225,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	if x.form.Get("cancel") != "" {
 		return flowError(r, oauth.AccessDenied.With("the user did not set up a second factor").ShownAs("refusal.no_factor"))
 	}
+
 	login, err := x.requireFactorStep(r)
 	if err != nil {
 		return err
@@ -233,6 +238,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	if factors.HasAny() || !login.isRecent {
 		return x.renderFactor(r, login, "")
 	}
+
 	var mark []byte
 	method, value := amrCode, x.form.Get("enrolment")
 	if answer := x.form.Get("answer"); answer != "" {
@@ -261,6 +267,7 @@ func (p *pages) setUp(x *pageRequest) error {
 	case err != nil:
 		return err
 	}
+
 	if err := x.renewView(); err != nil { // so that it has the new factor
 		return err
 	}

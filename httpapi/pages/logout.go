@@ -27,11 +27,12 @@ func (p *pages) handleLogout(x *pageRequest) error {
 	if err := x.applyPortalTicket(s, &params); err != nil {
 		return err
 	}
+
 	if s == nil && x.isServerPost() {
 		return x.redirectToLogout()
 	}
-	isBackendCall := s == nil && params.returnURL == "" && x.isServerGet()
-	if isBackendCall && (params.hidesSession || x.hasSession(params.session)) {
+	fromBackend := s == nil && params.returnURL == "" && x.isServerGet()
+	if fromBackend && (params.hidesSession || x.hasSession(params.session)) {
 		return errBackendLogout // the logged-out page would tell the caller that the session has ended
 	}
 	if s == nil && params.returnURL != "" && !params.approved {
@@ -39,6 +40,7 @@ func (p *pages) handleLogout(x *pageRequest) error {
 		// An automatic redirect would be an open redirector (RFC 9700 §4.11.2).
 		return x.renderLoggedOut(&loggedOutPage{Label: "logged_out.back", Back: params.returnURL, Stay: true})
 	}
+
 	confirmed := x.IsPost() && x.form.Get("confirm") == "yes" &&
 		x.readCookie(flowCookie) != "" && x.form.Get("browser") == browserOf(x.readCookie(flowCookie))
 	if s != nil && !params.hinted && !confirmed {
@@ -105,6 +107,7 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 			return err
 		}
 	}
+
 	x.setCookie(sessionCookie, "")
 	x.endUnfinishedLogins()
 	if x.isInFrame() { // our page cannot be shown in the initiator's frame
@@ -112,6 +115,7 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 		m.Frames = nil
 		m.LogoutMessages = nil
 	}
+
 	switch {
 	case e.backIfConfirmed != "" && isComplete && len(m.LogoutMessages) == 0:
 		e.returnURL = e.backIfConfirmed
@@ -123,6 +127,7 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 	if e.linkOnly {
 		e.returnURL = "" // the return from an external provider would redirect
 	}
+
 	provider, err := x.beginProviderLogout(s, e)
 	switch {
 	case err != nil:
@@ -243,12 +248,14 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 			hinted = s == nil || idHint.Session == s.GetId()
 		}
 	}
+
 	uri := x.form.Get("post_logout_redirect_uri")
 	if uri == "" {
 		client := x.view.Client(x.tenant, clientID)
 		x.loggedOutFor = clientID
 		return logoutParams{hinted: hinted, session: session, hidesSession: hinted && session == "" && client.GetIdTokenOmitSid()}, nil
 	}
+
 	linkOnly := hint != "" && clientID == ""
 	if linkOnly {
 		var err error
@@ -260,6 +267,7 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 	if client == nil || !clients.AllowsLogoutRedirect(x.view, client, uri) {
 		return logoutParams{}, oauth.InvalidRequest.With("post_logout_redirect_uri is not registered for the client that client_id or id_token_hint names")
 	}
+
 	if state := x.form.Get("state"); state != "" {
 		u, err := url.Parse(uri)
 		if err != nil {

@@ -2,7 +2,6 @@ package pages
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"errors"
 	"net/url"
@@ -90,30 +89,42 @@ func (x *pageRequest) negotiate(r *state.AuthorizationRequest) error {
 		x.SetStatusCode(fasthttp.StatusUnauthorized)
 		return nil
 	}
+
 	raw, err := base64.StdEncoding.DecodeString(token)
 	if err != nil {
 		raw = nil // rejected below like any invalid ticket
 	}
 	login, err := x.p.Realms.Accept(x.ctx, x.view, x.tenant, "", raw)
-	if err == nil {
-		err = x.p.Realms.ConsumeLogin(x.ctx, x.tenant, login)
-	}
-	isDisabled := err == nil && login.User.GetDisabled()
-	if errors.Is(err, oauth.InvalidGrant) || errors.Is(err, oauth.TemporarilyUnavailable) || isDisabled {
-		x.noteRefusal(cmp.Or(err, errors.New("the user is disabled")))
-		x.setCookie(negotiatedCookie, "no")
-		return x.renderLogin(r, "login.ticket")
-	}
 	if err != nil {
-		return err
+		return x.refuseTicket(r, err)
 	}
+	if err := x.p.Realms.ConsumeLogin(x.ctx, x.tenant, login); err != nil {
+		return x.refuseTicket(r, err)
+	}
+	if login.User.GetDisabled() {
+		return x.refuseTicket(r, errUserDisabled)
+	}
+
 	if err := x.renewView(); err != nil { // the user may have just been created
 		return err
 	}
 	if login.Reply != nil { // RFC 4559 §5
 		x.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, "Negotiate "+base64.StdEncoding.EncodeToString(login.Reply))
 	}
+
 	authorize.ForgetFirstFactor(r)
 	r.Provider = login.Realm
 	return x.acceptExternalLogin(r, login.User, identity.AMRWindows, login.AuthTime, false)
+}
+
+var errUserDisabled = errors.New("the user is disabled")
+
+// refuseTicket falls back to the login form if err is a refusal, and returns any other error.
+func (x *pageRequest) refuseTicket(r *state.AuthorizationRequest, err error) error {
+	if !errors.Is(err, oauth.InvalidGrant) && !errors.Is(err, oauth.TemporarilyUnavailable) && !errors.Is(err, errUserDisabled) {
+		return err
+	}
+	x.noteRefusal(err)
+	x.setCookie(negotiatedCookie, "no")
+	return x.renderLogin(r, "login.ticket")
 }

@@ -78,6 +78,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 	if x.form.Get("cancel") != "" {
 		return flowError(r, oauth.AccessDenied.With("the user did not set a new password").ShownAs("refusal.no_new_password"))
 	}
+
 	user, err := p.Engine.FirstFactorUser(x.view, r)
 	if err != nil {
 		return err
@@ -93,6 +94,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 	if needed || !identity.MustChange(user, amr) { // posting this form must not skip a step
 		return x.resumeFlow(r)
 	}
+
 	next := x.form.Get("new")
 	if next != x.form.Get("again") {
 		return x.renderNewPassword(r, user, "password.differ")
@@ -109,6 +111,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	if err := x.renewView(); err != nil {
 		return err
 	}

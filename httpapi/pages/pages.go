@@ -90,6 +90,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets) {
 		return nil, errors.New("pages: every field of Deps is required")
 	}
+
 	render, err := loadRenderer()
 	if err != nil {
 		return nil, err
@@ -98,6 +99,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	route := func(method, path string, read state.Freshness, serve func(*pageRequest) error) httpapi.Route {
 		return httpapi.Route{Method: method, Path: path, Tenanted: true, Class: httpapi.Page, Read: read, Serve: p.wrapHandler(serve)}
 	}
+
 	return httpapi.SetDefaultPower(authz.Protocol, append([]httpapi.Route{
 		// Linearizable, because another node may have just written the session or consent.
 		route("GET", AuthorizePath, state.Linearizable, p.handleAuthorize),
@@ -158,10 +160,11 @@ func (x *pageRequest) renewView() error { return x.readView(state.Local) }
 
 func (x *pageRequest) readView(freshness state.Freshness) error {
 	v, err := x.p.View(x.ctx, freshness)
-	if err == nil {
-		x.view = v
+	if err != nil {
+		return err
 	}
-	return err
+	x.view = v
+	return nil
 }
 
 // wrapHandler adapts a page handler to a route. It parses the request, and turns errors into an error page or
@@ -170,16 +173,23 @@ func (p *pages) wrapHandler(serve func(*pageRequest) error) func(*fasthttp.Reque
 	return func(c *fasthttp.RequestCtx, v *state.View) error {
 		x := &pageRequest{RequestCtx: c, p: p, ctx: httpapi.Context(c), view: v, provedAt: v.Head(), tenant: httpapi.TenantID(c)}
 		x.lang = i18n.Language("", string(c.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
-		moved, err := x.parseRequest()
-		if err == nil && !moved && !slices.Contains(openWhileSuspended, x.relativePath()) {
-			err = x.checkTenant()
-		}
-		if err == nil && !moved {
-			x.ctx = accountmail.WithLanguage(x.ctx, x.lang)
-			err = serve(x)
-		}
-		return x.handleError(err)
+		return x.handleError(x.run(serve))
 	}
+}
+
+// run parses the request and checks its tenant, and then calls serve unless the request was redirected.
+func (x *pageRequest) run(serve func(*pageRequest) error) error {
+	if moved, err := x.parseRequest(); err != nil || moved {
+		return err
+	}
+	if !slices.Contains(openWhileSuspended, x.relativePath()) {
+		if err := x.checkTenant(); err != nil {
+			return err
+		}
+	}
+
+	x.ctx = accountmail.WithLanguage(x.ctx, x.lang)
+	return serve(x)
 }
 
 // openWhileSuspended lists the pages that a suspended tenant still serves. Its sessions only pause, so logouts must end them.
@@ -204,6 +214,7 @@ func (x *pageRequest) parseRequest() (moved bool, err error) {
 		return false, err
 	}
 	x.secure = strings.HasPrefix(issuer, "https://")
+
 	host, _, _ := strings.Cut(string(x.Request.Header.Host()), ":")
 	if x.IsGet() && x.view.TenantHost() != nil && strings.HasSuffix(host, ".") {
 		// A host with a trailing dot is a separate origin for cookies and passkeys, so redirect to the
@@ -211,6 +222,7 @@ func (x *pageRequest) parseRequest() (moved bool, err error) {
 		x.redirectTo(strings.TrimSuffix(oauth.EndpointURL(issuer, x.relativePath())+"?"+string(x.URI().QueryString()), "?"))
 		return true, nil
 	}
+
 	switch {
 	case x.relativePath() == AuthorizePath:
 		x.form, x.duplicates, err = httpapi.ParseQueryOrForm(x.RequestCtx)
@@ -221,21 +233,23 @@ func (x *pageRequest) parseRequest() (moved bool, err error) {
 	default:
 		x.form, err = httpapi.ParseQuery(x.RequestCtx)
 	}
-	isCrossSitePost := x.IsPost() && err == nil && !sameOrigin(x, issuer)
-	if isCrossSitePost && !x.isLogoutResponse() {
+	if err != nil {
+		return false, err
+	}
+
+	if x.IsPost() && !sameOrigin(x, issuer) && !x.isLogoutResponse() {
 		if x.isSAMLPath() && x.form.Get("again") == "" {
 			return true, x.repostForm()
 		}
-		if moved = x.allowsCrossSitePost() && len(x.PostBody()) <= maxRedirectBytes; moved {
+		if x.allowsCrossSitePost() && len(x.PostBody()) <= maxRedirectBytes {
 			x.redirectTo(x.tenantPath(x.relativePath()) + "?" + string(x.PostBody()))
 			return true, nil
 		}
-		err = errOrigin
+		return false, errOrigin
 	}
-	if err == nil {
-		x.lang = i18n.Language(x.form.Get("ui_locales"), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
-	}
-	return false, err
+
+	x.lang = i18n.Language(x.form.Get("ui_locales"), string(x.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
+	return false, nil
 }
 
 // maxRedirectBytes limits the data that is put into a redirect URL, to a size that servers and proxies
@@ -269,6 +283,7 @@ func (x *pageRequest) handleError(err error) error {
 	if err == nil || errors.Is(err, errResponded) {
 		return nil
 	}
+
 	if errors.Is(err, command.Stale) {
 		err = identity.ErrUserChanged
 	}

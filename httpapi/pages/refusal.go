@@ -19,8 +19,8 @@ type refusal struct {
 func (x *pageRequest) describeRefusal(e *oauth.Error) refusal {
 	catalogues := x.p.render.catalogues
 	text := catalogues[x.lang][e.PageKey()]
-	isPassing := e.Status() == fasthttp.StatusTooManyRequests || e.Status() >= fasthttp.StatusInternalServerError
-	if text == "" && isPassing {
+	temporary := e.Status() == fasthttp.StatusTooManyRequests || e.Status() >= fasthttp.StatusInternalServerError
+	if text == "" && temporary {
 		text = catalogues.Advice(x.lang, e.Status())
 	}
 	return refusal{Text: text, Detail: e.Description(), Code: string(e.Code())}

@@ -107,6 +107,7 @@ func newRenderer() (*renderer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := &renderer{catalogues: catalogues, assets: map[string]asset{}, names: map[string]string{}}
 	err = fs.WalkDir(files, "assets", func(at string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -116,17 +117,20 @@ func newRenderer() (*renderer, error) {
 		if err != nil {
 			return err
 		}
+
 		name := hashedName(at, data)
 		kind, ok := kinds[path.Ext(at)]
 		if !ok {
 			return fmt.Errorf("asset %s: no media type is known for it", at)
 		}
-		r.assets[name], r.names[path.Base(at)] = asset{kind, data}, name
+		r.assets[name] = asset{kind, data}
+		r.names[path.Base(at)] = name
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	r.pages, err = template.New("").Funcs(template.FuncMap{"asset": r.assetPath}).ParseFS(files, "templates/*.html")
 	return r, err
 }

@@ -80,12 +80,14 @@ func (p *pages) sendSAMLResponse(x *pageRequest) error {
 		}
 		return x.sendViaBrowser(answer)
 	}
+
 	if err := x.checkTenant(); err != nil {
 		return err
 	}
 	if w.Refusal != "" {
 		return x.failSAMLLogin(w, w.Refusal)
 	}
+
 	login, err := x.requireSAMLLogin(w)
 	if err != nil {
 		return err
@@ -95,6 +97,7 @@ func (p *pages) sendSAMLResponse(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	hasRole := func(role string) bool { return x.view.HasRole(x.tenant, user, role) }
 	answer, err := p.Federation.AnswerSSO(x.ctx, x.view, w, login.Session, user, hasRole)
 	if err != nil {
@@ -121,14 +124,16 @@ func (x *pageRequest) requireSAMLLogin(w *federation.SSORequest) (authorize.Curr
 	}
 	need := w.LoginNeed(login.Session.GetAmr(), identity.SPNEGOEnabled(x.view, x.tenant))
 	if need == federation.NeedImpossible {
-		return login, cmp.Or(x.failSAMLLogin(w, saml.StatusNoAuthnContext), errResponded)
+		return login, responded(x.failSAMLLogin(w, saml.StatusNoAuthnContext))
 	}
+
 	// A session of another user or of the wrong kind needs a new login. The user is asked only once, because
 	// the new login may be just as unsuitable.
 	otherUser := login.Session != nil && !w.MatchesUser(login.Session, login.User)
 	otherKind := login.Session != nil && (need == federation.NeedPassword || need == federation.NeedTicket)
 	mustRetry := (otherUser || otherKind) && !w.Retried
 	w.Retried = w.Retried || mustRetry
+
 	r, err := x.newSAMLPageRequest(w, login)
 	if err != nil {
 		return login, err
@@ -136,6 +141,7 @@ func (x *pageRequest) requireSAMLLogin(w *federation.SSORequest) (authorize.Curr
 	if need == federation.NeedFactor {
 		r.AcrValues = []string{authorize.ACRFactors}
 	}
+
 	step, err := x.p.Engine.Next(x.view, r, login)
 	switch {
 	case err != nil || step == authorize.Done && !mustRetry:
@@ -151,7 +157,7 @@ func (x *pageRequest) requireSAMLLogin(w *federation.SSORequest) (authorize.Curr
 	default:
 		err = x.toNegotiate(r)
 	}
-	return login, cmp.Or(err, errResponded)
+	return login, responded(err)
 }
 
 // newSAMLPageRequest builds the request that makes the user sign in for the SAML AuthnRequest w. After the
@@ -190,6 +196,7 @@ func (p *pages) samlLogout(x *pageRequest) error {
 	case x.form.Get("SAMLResponse") != "":
 		return x.finishProviderLogout(x.form.Get("RelayState"))
 	}
+
 	s, err := x.sessionToEnd()
 	if err != nil {
 		return err
@@ -202,6 +209,7 @@ func (p *pages) samlLogout(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	notified := true
 	for _, other := range named {
 		if other.GetId() == s.GetId() {
@@ -216,6 +224,7 @@ func (p *pages) samlLogout(x *pageRequest) error {
 			return err
 		}
 	}
+
 	next := logoutPlan{by: e.By}
 	if e.Answer != nil {
 		if next.backIfConfirmed, err = x.samlResponseURL(e.Answer); err != nil {
@@ -231,6 +240,7 @@ func (p *pages) samlLogout(x *pageRequest) error {
 	if !notified {
 		next.backIfConfirmed = ""
 	}
+
 	if s != nil && !e.Here { // this browser has a different session, which stays
 		x.redirectTo(cmp.Or(next.backIfConfirmed, next.returnURL, x.tenantPath(AccountPath)))
 		return nil

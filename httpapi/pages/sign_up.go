@@ -138,6 +138,7 @@ func (p *pages) createAccount(x *pageRequest) error {
 	if x.form.Get("new") != x.form.Get("again") {
 		return x.renderNewAccount(link, "password.differ")
 	}
+
 	link.Language = strings.Clone(x.lang)
 	ctx := audit.WithOrigin(x.ctx, x.auditOrigin("sign-up link"))
 	user, err := p.Resets.SignUp(ctx, x.view, x.tenant, link, strings.TrimSpace(x.form.Get("name")), x.form.Get("new"))
@@ -150,6 +151,7 @@ func (p *pages) createAccount(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+
 	p.Mail.TellOfSignUp(x.view, user)
 	done := url.Values{"done": {"yes"}, "ui_locales": {x.lang}}
 	if user.AwaitsApproval() {

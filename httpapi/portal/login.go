@@ -51,6 +51,7 @@ func (p *Portal) handleLogin(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	// Cookies are per host, so start the login on the host of the callback.
 	// A proxy may replace the Host header, so the redirect happens only once.
 	if at, err := url.Parse(oauth.Origin(issuer)); err == nil && at.Host != string(c.Host()) && !query.Has("moved") {
@@ -63,9 +64,11 @@ func (p *Portal) handleLogin(c *fasthttp.RequestCtx, v *state.View) error {
 		httpapi.SeeOther(c, oauth.EndpointURL(issuer, Path)+"/login?"+moved.Encode())
 		return nil
 	}
+
 	if err := p.ensureClient(httpapi.Context(c), v, tenant, issuer); err != nil {
 		return err
 	}
+
 	f := flow{State: randomString(), Verifier: randomString(), To: safeReturnPath(query.Get("to")), Ends: p.Now().Unix() + loginTimeout}
 	if earlier, _ := p.flowOf(c, v, tenant, issuer); earlier != nil && !query.Has("to") { // she has left that login to sign up
 		f.To = earlier.To
@@ -79,6 +82,7 @@ func (p *Portal) handleLogin(c *fasthttp.RequestCtx, v *state.View) error {
 		return err
 	}
 	setCookie(c, flowCookie, sealed, issuer)
+
 	challenge := sha256.Sum256([]byte(f.Verifier))
 	ask := url.Values{
 		"response_type": {"code"}, "client_id": {oauth.PortalClient}, "redirect_uri": {oauth.EndpointURL(issuer, Path) + "/callback"},
@@ -106,11 +110,13 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	f, err := p.flowOf(c, v, tenant, issuer)
 	if err != nil {
 		return err
 	}
 	setCookie(c, flowCookie, "", issuer)
+
 	fail := func(word string) error {
 		refusals.NotesOf(httpapi.Context(c)).Err = cmp.Or(err, errors.New("the login to the portal ended with "+word))
 		var page, pageQuery string
@@ -132,6 +138,7 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	case query.Get("error") != "":
 		return fail("login_failed")
 	}
+
 	s, err := p.requestTokens(c, v, tenant, form{
 		"grant_type": {string(oauth.GrantAuthorizationCode)}, "code": {query.Get("code")},
 		"redirect_uri": {oauth.EndpointURL(issuer, Path) + "/callback"}, "code_verifier": {f.Verifier},
@@ -145,6 +152,7 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	if awaitsApproval(v, tenant, s) { // a session from now would lack her role afterwards
 		return fail("unapproved")
 	}
+
 	if err := p.startSession(c, v, tenant, issuer, s); err != nil {
 		return err
 	}
@@ -239,8 +247,8 @@ func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer
 // it returns "", which selects the start page.
 func safeReturnPath(to string) string {
 	const alphabet = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./~%?=&+*"
-	isLocal := strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//") && !strings.Contains(to, "..")
-	if !isLocal || len(to) > 512 || strings.Trim(to, alphabet) != "" {
+	local := strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "//") && !strings.Contains(to, "..")
+	if !local || len(to) > 512 || strings.Trim(to, alphabet) != "" {
 		return ""
 	}
 	return to

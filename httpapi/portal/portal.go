@@ -79,6 +79,7 @@ func (p *Portal) Routes() []httpapi.Route {
 	) httpapi.Route {
 		return httpapi.Route{Method: method, Path: Path + path, Tenanted: true, Class: class, Read: read, Serve: serve}
 	}
+
 	routes := []httpapi.Route{
 		{Method: "GET", Path: Path + "/assets/{build}/{name}", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleAsset},
 		{Method: "GET", Path: Path + "/viewer", AnyHost: true, Class: httpapi.Page, NoView: true, Serve: p.handleViewer},
@@ -91,9 +92,11 @@ func (p *Portal) Routes() []httpapi.Route {
 		route("POST", "/session/token", httpapi.Admin, state.Linearizable, p.signInWithToken),
 		route("POST", "/session/end", httpapi.Admin, state.Linearizable, p.endSession),
 	}
+
 	routes = append(routes,
 		httpapi.Route{Method: "GET", Path: "/", Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleEntry},
 		httpapi.Route{Method: "GET", Path: Path, TrailingSlash: true, Tenanted: true, Class: httpapi.Page, NoView: true, Serve: p.handleEntry})
+
 	// The portal is a single-page application, so every page path serves index.html.
 	for _, path := range []string{"/{a}", "/{a}/{b}", "/{a}/{b}/{c}", "/{a}/{b}/{c}/{d}"} {
 		routes = append(routes, httpapi.Route{

@@ -215,6 +215,7 @@ func (p *Portal) describeSession(c *fasthttp.RequestCtx, v *state.View, s *sessi
 		w.Scopes = scopes
 		return w, nil
 	}
+
 	w.ExpiresIn = max(0, s.Ends-p.Now().Unix())
 	// no signature check: the token comes from our sealed cookie
 	if t, err := verify.Parse(s.Access); err == nil && t.Claims.Principal() == verify.PrincipalUser {
@@ -243,6 +244,7 @@ func (p *Portal) renewSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if !isPortalRequest(c) {
 		return errNotPortal
 	}
+
 	tenant := httpapi.TenantID(c)
 	issuer, err := p.Keys.Issuer(v, tenant)
 	if err != nil {
@@ -252,6 +254,7 @@ func (p *Portal) renewSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	if s != nil && s.Operator != "" {
 		return p.writeSession(c, v, s)
 	}
@@ -269,6 +272,7 @@ func (p *Portal) renewSession(c *fasthttp.RequestCtx, v *state.View) error {
 			return err
 		}
 	}
+
 	setSessionCookie(c, "", issuer)
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, sessionInfo{Tenant: tenant})
 }
@@ -278,12 +282,14 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 	if !isPortalRequest(c) {
 		return errNotPortal
 	}
+
 	var in struct {
 		Token string `json:"token"`
 	}
 	if err := httpapi.DecodeJSON(c, &in); err != nil {
 		return err
 	}
+
 	tenant := httpapi.TenantID(c)
 	admin, err := p.Operator(v, strings.TrimSpace(in.Token))
 	if err != nil {
@@ -292,6 +298,7 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 	if admin == nil || admin.GetTenant() != "" && admin.GetTenant() != tenant {
 		return httpapi.NewProblem(fasthttp.StatusUnauthorized, string(oauth.InvalidToken), "token", "this is not an admin token of this cluster, or it has expired; the first node printed one when it started")
 	}
+
 	issuer, err := p.Keys.Issuer(v, tenant)
 	if err != nil {
 		return err
@@ -312,6 +319,7 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if !isPortalRequest(c) {
 		return errNotPortal
 	}
+
 	tenant := httpapi.TenantID(c)
 	issuer, err := p.Keys.Issuer(v, tenant)
 	if err != nil {
@@ -321,16 +329,18 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+
 	setSessionCookie(c, "", issuer)
 	answer := struct {
 		Logout string `json:"logout,omitempty"`
 	}{}
-	isUser := s != nil && s.Operator == ""
-	if isUser || cookieOf(c, httpapi.LoginCookie, issuer) != "" { // the login outlasts a session that has idled out or was replaced
+	ofUser := s != nil && s.Operator == ""
+	if ofUser || cookieOf(c, httpapi.LoginCookie, issuer) != "" { // the login outlasts a session that has idled out or was replaced
 		if answer.Logout, err = p.logoutURL(v, tenant, issuer, cmp.Or(s, &session{})); err != nil {
 			return err
 		}
 	}
+
 	if err := p.revokeSession(c, v, s); err != nil {
 		return err
 	}

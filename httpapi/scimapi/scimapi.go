@@ -65,6 +65,7 @@ func Routes(d Deps) []httpapi.Route {
 	for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
 		routes = append(routes, d.routeOfSteps(method, "/Me", refuseUnsupported))
 	}
+
 	for _, k := range []*scim.Kind{scim.Users, scim.Groups} {
 		item := k.Endpoint + "/{id}"
 		routes = append(routes,

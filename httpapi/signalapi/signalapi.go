@@ -54,13 +54,16 @@ func (a api) handlePush(c *fasthttp.RequestCtx, v *state.View, source *signals.S
 	if media, _, _ := mime.ParseMediaType(string(c.Request.Header.ContentType())); media == "application/secevent+jwt" {
 		err = a.ReceivePushed(httpapi.Context(c), v, source, strings.TrimSpace(string(c.PostBody())))
 	}
+
 	if refusal, ok := errors.AsType[*signals.RefusedError](err); ok {
 		refusals.NotesOf(httpapi.Context(c)).Err = refusal.Reason
 		c.Response.Header.Set(fasthttp.HeaderContentLanguage, "en")
 		return httpapi.WriteJSON(c, fasthttp.StatusBadRequest, refusal.Body())
 	}
-	if err == nil {
-		c.SetStatusCode(fasthttp.StatusAccepted)
+	if err != nil {
+		return err
 	}
-	return err
+
+	c.SetStatusCode(fasthttp.StatusAccepted)
+	return nil
 }

@@ -120,6 +120,7 @@ func ListAPIs(r *DeveloperRequest) error {
 	if err != nil {
 		return err
 	}
+
 	catalogue := r.Applications.OpenCatalogue(r.View, r.Developer)
 	var equal, similar []apiInfo
 	for after, hasMore := "", true; hasMore; {
@@ -143,6 +144,7 @@ func ListAPIs(r *DeveloperRequest) error {
 	if err := catalogue.Err(); err != nil {
 		return err
 	}
+
 	return writePage(r, append(equal, similar...), func(info apiInfo) (apiInfo, error) { return info, nil })
 }
 

@@ -64,17 +64,19 @@ func claimsOf(v *state.View, u *state.User, dialect string) []claim {
 		"given_name": u.GetGivenName(), "family_name": u.GetFamilyName(), "phone_number": u.GetPhoneNumber(),
 		"locale": u.GetLocale(), "roles": joinNames(v.RolesOf(u)), "groups": joinNames(u.GetGroups()),
 	}
-	list, isTaken := []claim{}, map[string]bool{}
+
+	list, taken := []claim{}, map[string]bool{}
 	add := func(wso2, openid, value string) {
 		uri := cmp.Or(dialect, defaultDialect) + "/" + wso2
 		if dialect == openIDDialect {
 			uri = openid
 		}
-		if value != "" && !isTaken[uri] { // no attribute may pass for one of claimNames, even if she lacks that
+		if value != "" && !taken[uri] { // no attribute may pass for one of claimNames, even if she lacks that
 			list = append(list, claim{uri, value})
 		}
-		isTaken[uri] = true
+		taken[uri] = true
 	}
+
 	for _, n := range claimNames {
 		add(n.wso2, n.openid, known[n.openid])
 	}

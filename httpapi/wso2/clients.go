@@ -65,6 +65,7 @@ func (in *client) applyTo(reg *clients.Registration) error {
 	}
 	reg.SoftwareID = in.Name
 	reg.ClientName = cmp.Or(in.DisplayName, in.Name)
+
 	if in.RedirectURIs != nil {
 		reg.RedirectURIs = splitCallbackURLs(strings.Join(in.RedirectURIs, ","))
 	}
@@ -75,12 +76,14 @@ func (in *client) applyTo(reg *clients.Registration) error {
 			reg.GrantTypes = append(reg.GrantTypes, grantTypeOf(name))
 		}
 	}
+
 	if slices.ContainsFunc(in.Scopes, func(s string) bool { return !oauth.ValidScope(s) }) {
 		return access.InvalidField("application_scopes", "each is one scope, of printable ASCII without spaces, quotes and backslashes")
 	}
 	if in.Scopes != nil {
 		reg.Scope = strings.Join(in.Scopes, " ")
 	}
+
 	switch in.TokenType {
 	case "":
 	case "JWT":
@@ -92,6 +95,7 @@ func (in *client) applyTo(reg *clients.Registration) error {
 	reg.UserTokenLifetime = lifetimeOr(in.UserTokenLife, reg.UserTokenLifetime)
 	reg.RefreshLifetime = lifetimeOr(in.RefreshLife, reg.RefreshLifetime)
 	reg.IDTokenLifetime = lifetimeOr(in.IDTokenLife, reg.IDTokenLifetime)
+
 	reg.RequirePKCE = in.PKCE
 	reg.PlainPKCE = in.Plain
 	switch none := string(oauth.AuthNone); {
@@ -112,15 +116,15 @@ func (r *AdminRequest) checkClientScopes(in *client, reg *clients.Registration) 
 	if err != nil || in.Owner == "" || !actsForItself {
 		return err
 	}
+
 	name, err := identity.TrimWSO2Name(r.View, r.Tenant, in.Owner)
 	if err != nil {
 		return err
 	}
 	owner, err := r.UserByName(name)
 	for _, scope := range r.View.WithIncluded(r.Tenant, strings.Fields(reg.Scope)) {
-		isFree := owner == nil || len(r.View.RolesForScope(r.Tenant, scope)) == 0
-		hasRole := r.View.IsActive(owner) && r.View.HasRoleForScope(r.Tenant, owner, scope)
-		if !isFree && !hasRole {
+		restricted := owner != nil && len(r.View.RolesForScope(r.Tenant, scope)) > 0
+		if restricted && (!r.View.IsActive(owner) || !r.View.HasRoleForScope(r.Tenant, owner, scope)) {
 			return access.InvalidField("application_scopes", "the application's owner lacks the role for the scope %.100s", scope)
 		}
 	}
@@ -155,9 +159,13 @@ func CreateClient(r *AdminRequest) error {
 	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
-	if err := cmp.Or(in.applyTo(reg), r.checkClientScopes(in, reg)); err != nil {
+	if err := in.applyTo(reg); err != nil {
 		return err
 	}
+	if err := r.checkClientScopes(in, reg); err != nil {
+		return err
+	}
+
 	reg.ClientID = in.NewID
 	newClient, err := r.ImportClient(reg, clients.Secret{Text: in.NewSecret})
 	if err != nil {
@@ -210,13 +218,18 @@ func PutClient(r *AdminRequest) error {
 	if err != nil {
 		return err
 	}
+
 	in := new(client)
 	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
-	if err := cmp.Or(in.applyTo(&c.Registration), r.checkClientScopes(in, &c.Registration)); err != nil {
+	if err := in.applyTo(&c.Registration); err != nil {
 		return err
 	}
+	if err := r.checkClientScopes(in, &c.Registration); err != nil {
+		return err
+	}
+
 	c.Author.Name = r.CallerID
 	changed, err := r.Clients.Update(r.Context, r.View, r.Tenant, c.ClientID, &c.Registration, c.Generation)
 	if err != nil {

@@ -236,8 +236,8 @@ func ListApplications(r *DeveloperRequest) error {
 func (r *DeveloperRequest) checkNameIsFree(owner, name string) error {
 	found, err := r.findApplications(name)
 	isTwin := func(a *state.Application) bool {
-		hasOwner := a.GetTenant() == r.Developer.Tenant && a.GetOwner() == owner
-		return hasOwner && strings.EqualFold(a.GetName(), name) && a.GetId() != r.ApplicationID
+		sameOwner := a.GetTenant() == r.Developer.Tenant && a.GetOwner() == owner
+		return sameOwner && strings.EqualFold(a.GetName(), name) && a.GetId() != r.ApplicationID
 	}
 	if slices.ContainsFunc(found, isTwin) {
 		return access.ConflictError("conflict", "", "an application of this name already exists; find it with the parameter query")
@@ -272,6 +272,7 @@ func (r *DeveloperRequest) decodeApplication() (*applications.Input, error) {
 	if !ok {
 		return nil, access.InvalidField("tokenType", "JWT, or OAUTH for opaque tokens")
 	}
+
 	if key, err := precis.UsernameCaseMapped.String(in.Owner); err == nil && key != "" {
 		owner, err := r.View.UserByName(r.Developer.Tenant, key)
 		if err != nil {
@@ -281,6 +282,7 @@ func (r *DeveloperRequest) decodeApplication() (*applications.Input, error) {
 			in.Owner = owner.GetId()
 		}
 	}
+
 	return &applications.Input{
 		Name: in.Name, Description: in.Description, Groups: in.Groups, Attributes: in.Attributes, Owner: in.Owner, AccessTokenFormat: format,
 	}, nil
@@ -301,12 +303,14 @@ func PutApplication(r *DeveloperRequest) error {
 			return err
 		}
 	}
+
 	input.Tenants = r.Developer.SharedWith(current)
 	input.DefaultAudience = current.GetDefaultAudience()
 	input.KeepOrigin(current) // an administrator's scripts do not know of it either
 	if err := r.Applications.Update(r.Context, r.View, r.Developer, r.ApplicationID, input, current.GetGeneration()); err != nil {
 		return err
 	}
+
 	if err := writeApplication(r, fasthttp.StatusOK, r.ApplicationID); !errors.Is(err, command.NotFound) {
 		return err
 	}

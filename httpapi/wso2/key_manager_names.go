@@ -138,6 +138,7 @@ func (c *conversion) renameClaims(m jsonObject) error {
 	kind, _ := access.DecodeString(m["type"])
 	vendor, _ := c.vendorOf(kind)
 	usual := vendor.DefaultReading()
+
 	for _, pair := range [][2]string{{"consumer_key_claim", "client_claims"}, {"scopes_claim", "scope_claims"}} {
 		from, to := pair[0], pair[1]
 		raw, isSent := m[from]
@@ -155,6 +156,7 @@ func (c *conversion) renameClaims(m jsonObject) error {
 		case name == usual.ScopeClaims[0]:
 			list = usual.ScopeClaims
 		}
+
 		value, _ := json.Marshal(list) // cannot fail: only strings
 		if err := renameField(m, from, to, value); err != nil {
 			return err
@@ -189,6 +191,7 @@ func renameEndpoints(m jsonObject) error {
 	case json.Unmarshal(raw, &endpoints) != nil:
 		return nil // the decoder reports the error later
 	}
+
 	flat := false
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		if ourName, ok := endpointNames[name]; ok {
@@ -202,6 +205,7 @@ func renameEndpoints(m jsonObject) error {
 			flat = true
 		}
 	}
+
 	if !flat && list == nil {
 		return nil
 	}
@@ -306,6 +310,7 @@ func (c *conversion) renameHandling(m jsonObject) (err error) {
 				c.warnings = append(c.warnings, fmt.Sprintf(text, i))
 				continue
 			}
+
 			delete(h, "enable")
 			delete(h, "id")
 			if kind = strings.ToLower(kind); kind == keymanagers.HandlingReference {
@@ -317,6 +322,7 @@ func (c *conversion) renameHandling(m jsonObject) (err error) {
 		}
 		rules = append(rules, h)
 	}
+
 	if list != nil {
 		m[name], err = json.Marshal(rules)
 	}
@@ -336,6 +342,7 @@ func (c *conversion) renameProperties(m jsonObject) error {
 		return nil
 	}
 	delete(m, name)
+
 	if raw, ok := object["self_validate_jwt"]; ok {
 		delete(object, "self_validate_jwt")
 		if value, quoted := access.DecodeString(raw); quoted {
@@ -345,6 +352,7 @@ func (c *conversion) renameProperties(m jsonObject) error {
 			m["self_validate_jwt"] = raw
 		}
 	}
+
 	if raw, ok := object["constraints"]; ok {
 		delete(object, "constraints")
 		limits, err := limitsOf(raw)
@@ -355,6 +363,7 @@ func (c *conversion) renameProperties(m jsonObject) error {
 			return err
 		}
 	}
+
 	c.dropUnknownSettings(m, object)
 	if len(object) == 0 {
 		return nil

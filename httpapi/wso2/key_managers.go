@@ -113,15 +113,16 @@ func ParseDiscovery(c *fasthttp.RequestCtx) (url, kind string, err error) {
 	if err != nil || media != "multipart/form-data" || params["boundary"] == "" {
 		return "", "", access.InvalidField("", "send url and type as multipart/form-data")
 	}
+
 	for parts := multipart.NewReader(bytes.NewReader(c.PostBody()), params["boundary"]); ; {
 		part, err := parts.NextPart()
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		var value []byte
-		if err == nil {
-			value, err = io.ReadAll(part)
+		if err != nil {
+			return "", "", access.InvalidField("", "the form is malformed")
 		}
+		value, err := io.ReadAll(part)
 		if err != nil || len(form) > 10 {
 			return "", "", access.InvalidField("", "the form is malformed")
 		}

@@ -311,6 +311,7 @@ func AddSecret(r *DeveloperRequest) error {
 		return err
 	}
 	life := time.Duration(cmp.Or(in.ExpiresIn, in.Properties.ExpiresIn)) * time.Second
+
 	before, err := secretsOf(r)
 	if err != nil {
 		return err
@@ -319,6 +320,7 @@ func AddSecret(r *DeveloperRequest) error {
 	if len(before) >= limit {
 		return access.ConflictError("conflict", "", "the key has %d secrets; revoke one first", limit)
 	}
+
 	key, err := r.Applications.AddSecret(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, life, nil)
 	if err != nil {
 		return err
@@ -326,6 +328,7 @@ func AddSecret(r *DeveloperRequest) error {
 	if r.View, err = r.CurrentView(r.Context); err != nil {
 		return err
 	}
+
 	after, err := secretsOf(r)
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package wso2
 
 import (
-	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -94,8 +93,12 @@ func PutScope(r *AdminRequest) error {
 	if err != nil {
 		return err
 	}
+	if err := r.refuseOwnScopes("name", s.GetName()); err != nil {
+		return err
+	}
+
 	in := new(Scope)
-	if err := cmp.Or(r.refuseOwnScopes("name", s.GetName()), decodeKnown(r.RequestCtx, in)); err != nil {
+	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
 	in.Name = s.GetName()

@@ -68,12 +68,16 @@ func ListSubscriptions(r *DeveloperRequest) error {
 	var err error
 	if application == "" && api != "" {
 		found, err = r.listSubscribersOf(api)
-	} else if _, err = access.ApplicationID("applicationId", application); err == nil {
+	} else {
+		if _, err := access.ApplicationID("applicationId", application); err != nil {
+			return err
+		}
 		found, err = r.Applications.ListSubscriptions(r.View, r.Developer, application)
 	}
 	if err != nil {
 		return err
 	}
+
 	found = slices.DeleteFunc(found, func(s *state.Subscription) bool { return api != "" && s.GetApi() != api })
 	return writePage(r, found, func(s *state.Subscription) (subscriptionLine, error) { return r.subscriptionOf(s), nil })
 }
@@ -136,6 +140,7 @@ func Subscribe(r *DeveloperRequest) error {
 	if _, err := access.ApplicationID("applicationId", in.ApplicationID); err != nil {
 		return err
 	}
+
 	present, err := r.Applications.ListSubscriptions(r.View, r.Developer, in.ApplicationID)
 	if err != nil {
 		return err
@@ -145,6 +150,7 @@ func Subscribe(r *DeveloperRequest) error {
 			return subscribedError(r.subscriptionOf(s))
 		}
 	}
+
 	s, _, err := r.Applications.Subscribe(r.Context, r.View, r.Developer, applications.Request{Application: in.ApplicationID, API: in.APIID})
 	if err != nil {
 		return err
@@ -153,6 +159,7 @@ func Subscribe(r *DeveloperRequest) error {
 	if !s.IsNew {
 		return subscribedError(line)
 	}
+
 	r.Response.Header.Set(fasthttp.HeaderLocation, httpapi.TenantPrefix(r.RequestCtx)+SubscriptionsPath+"/"+line.ID)
 	return r.writeJSON(fasthttp.StatusCreated, line)
 }

@@ -21,24 +21,27 @@ func TranslateScope(v *state.View, tenant, asked string) (string, error) {
 	if asked == "" || !Enabled(v, tenant) {
 		return asked, nil
 	}
+
 	t := v.Tenant(tenant)
 	var kept []string
-	isChanged, isForOtherAPI := false, false
+	changed, forOtherAPI := false, false
 	for scope := range strings.FieldsSeq(asked) {
-		isOfAPI := strings.HasPrefix(scope, "apim:") || strings.HasPrefix(scope, "service_catalog:")
-		if !isOfAPI && !isPlaceholder(scope) || v.KnowsScope(t, scope) {
+		ofAPI := strings.HasPrefix(scope, "apim:") || strings.HasPrefix(scope, "service_catalog:")
+		if !ofAPI && !isPlaceholder(scope) || v.KnowsScope(t, scope) {
 			kept = append(kept, scope)
 			continue
 		}
-		isChanged, isForOtherAPI = true, isForOtherAPI || isOfAPI
+		changed = true
+		forOtherAPI = forOtherAPI || ofAPI
 		if slices.Contains(developerScopes, scope) && !slices.Contains(kept, oauth.ScopeApplications) {
 			kept = append(kept, oauth.ScopeApplications)
 		}
 	}
+
 	switch {
-	case !isChanged:
+	case !changed:
 		return asked, nil
-	case len(kept) == 0 && isForOtherAPI: // an empty scope would ask for all
+	case len(kept) == 0 && forOtherAPI: // an empty scope would ask for all
 		return "", oauth.InvalidScope.Withf("these scopes open no part of WSO2's API that Keyraft serves; ask for one of %s",
 			strings.Join(developerScopes, ", "))
 	}
