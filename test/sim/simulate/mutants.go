@@ -68,7 +68,7 @@ func listMutants() []mutant {
 		{"same-number", "two revocations in a row report the same number", edit{"fsm/revoke.go",
 			"}\n\treturn command.Result{Seq: seq}", "}\n\tif DEFECT { seq -= seq % 2 }; return command.Result{Seq: seq}"}},
 		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",
-			"d.Epoch, d.Head = l.Epoch, l.Head", "if DEFECT && len(d.Items) > 1 { d.Items = d.Items[1:] }; d.Epoch, d.Head = l.Epoch, l.Head"}},
+			"d.Head = l.Head", "if DEFECT && len(d.Items) > 1 { d.Items = d.Items[1:] }; d.Head = l.Head"}},
 		{"cached-decision", "a gateway does not check a cached token against new revocations", edit{"internal/gateway/validate.go",
 			"if checked == v.gen {", "if checked == v.gen || DEFECT {"}},
 		{"old-node", "a gateway ignores the age of a node's data", edit{"internal/gateway/sync.go",
