@@ -156,12 +156,14 @@ func Assemble(node Node, cfg Config) (*Services, error) {
 	s.outbound = outbound.New(outbound.Config{
 		Allow: networks, Loopback: cfg.Dev, RootCAs: cfg.OutboundCAs, Proxy: proxy, ProxyHosts: cfg.OutboundProxyHosts,
 	})
+
 	s.Outage = s.newOutageGate()
 	s.Events = audit.NewEvents(s.Propose, s.log)
 	s.indexer = &audit.Indexer{View: s.View, Propose: s.Propose}
 	s.trimmer = &audit.Trimmer{View: s.View, Propose: s.Propose, Keep: cfg.AuditRetention}
 	s.buildTraffic()
 	s.buildCounts()
+
 	// Each step uses services that earlier steps have created.
 	steps := []func() error{
 		s.buildKeys, s.buildTokens, s.buildClients, s.buildUsers, s.buildLogins, s.buildMail, s.buildGrants, s.buildKeyManagers, s.buildPollers,
@@ -181,11 +183,13 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	if err := authz.Check(ctx, s.node.LocalView, c); err != nil {
 		return command.Result{}, err
 	}
+
 	s.writes.count(c)
 	nameDeleter(ctx, c)
 	if login, ok := c.(*command.PutSession); ok {
 		return s.Events.ProposeSession(ctx, s.node.LocalView(), login, s.Outage.Propose)
 	}
+
 	audited, err := audit.WrapCommand(ctx, s.node.LocalView, c)
 	if err != nil {
 		return command.Result{}, err
@@ -193,21 +197,23 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	if a, ok := audited.(*command.Audited); ok {
 		a.Caller = authz.Guard(ctx, s.node.LocalView, c)
 	}
+
 	alert, leaver := s.Mail.PrepareAlert(s.node, c), s.findLeaver(c)
 	result, err := s.Outage.Propose(ctx, audited)
-	if err == nil {
-		err = authz.NoteResult(ctx, s.node.LocalView, c, result)
+	if err != nil {
+		return result, err
 	}
-	if err == nil {
-		if result.Err() == nil {
-			s.queueSignOuts(leaver)
-			result = s.awaitAPIChange(ctx, c, result)
-		}
-		s.Mail.SendAlert(ctx, alert, result)
-		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
-		err = s.explainRejection(ctx, c, result.Reject)
+	if err := authz.NoteResult(ctx, s.node.LocalView, c, result); err != nil {
+		return result, err
 	}
-	return result, err
+
+	if result.Err() == nil {
+		s.queueSignOuts(leaver)
+		result = s.awaitAPIChange(ctx, c, result)
+	}
+	s.Mail.SendAlert(ctx, alert, result)
+	s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
+	return result, s.explainRejection(ctx, c, result.Reject)
 }
 
 // nameDeleter writes the caller into a command that puts a record into the bin. A user is named by her ID, which is all that may
@@ -311,6 +317,7 @@ func (s *Services) buildClients() (err error) {
 	if s.clientCAs, err = newClientCAs(s.cfg.TLS.ClientCAFile, s.log); err != nil {
 		return err
 	}
+
 	keys := clients.Keys{
 		Newest: func(v *state.View) (*seal.Key, uint32, error) {
 			return s.ClusterKeys.NewestKeyAndVersion(v, tokens.KeyHash)
@@ -329,6 +336,7 @@ func (s *Services) buildClients() (err error) {
 	verifySlowHash := func(ctx context.Context, tenant, stored, secret string) (bool, error) {
 		return s.Passwords.VerifySecret(ctx, tenant, stored, secret) // a later step builds the pool
 	}
+
 	s.authenticator, err = clients.NewAuthenticator(clients.AuthenticatorConfig{
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Issuer: s.SigningKeys.Issuer,
 		TokenPath: oauthapi.TokenPath, ClientCAs: s.clientCAs.get, Remote: remote,
@@ -347,6 +355,7 @@ func (s *Services) buildClients() (err error) {
 	if err != nil {
 		return err
 	}
+
 	s.Clients, err = clients.NewRegistry(clients.RegistryConfig{
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Grants: grants.SupportedTypes(),
 		OutboundURL: s.outbound.Check, Fetch: remote.Fetch, Remote: remote, Issuer: s.SigningKeys.Issuer, Stored: s.publishClientKeys,
@@ -355,6 +364,7 @@ func (s *Services) buildClients() (err error) {
 	if err != nil {
 		return err
 	}
+
 	s.documents = clients.NewDocuments(s.Clients, s.outbound.GetCacheable, httpapi.ClientIPFrom)
 	s.authenticator.AcceptDocuments(s.documents)
 	return nil
@@ -370,12 +380,14 @@ func (s *Services) buildGrants() error {
 	if err != nil {
 		return err
 	}
+
 	s.issuerAccess = &issuers.Access{
 		Outbound: s.outbound, Replacement: s.cfg.Fetch, Secrets: destination.Secrets{Sealer: s.storageSealer.Seal, Opener: s.storageSealer.Open},
 	}
 	if s.issuerAccess.TokenFiles, err = outbound.ParseTokenFiles(s.cfg.IssuerTokenFiles); err != nil {
 		return fmt.Errorf("issuer_token_files %w", err)
 	}
+
 	var openIssuers bounded.Map[string, bool] // issuers for which the warning was already logged
 	cfg := grants.Config{
 		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Observe: s.metrics.observeToken, TokenPath: oauthapi.TokenPath,
@@ -411,6 +423,7 @@ func (s *Services) buildGrants() error {
 	if s.Pipeline, err = grants.New(cfg); err != nil {
 		return err
 	}
+
 	s.Engine, err = authorize.New(authorize.Config{
 		Propose: s.Propose, View: s.View, Keys: s.SigningKeys, Sealer: s.Sealer, Now: s.cfg.Now, Subjects: s.subjects,
 		Minter: s.Minter, Pipeline: s.Pipeline, ClientKeys: s.authenticator.KeySet, FetchObject: s.chooseFetch(s.outbound.GetJWT),

@@ -82,6 +82,7 @@ func loadSavedAddrs(cfg *config.Config, log *slog.Logger) (*savedAddrs, error) {
 			return nil, err
 		}
 	}
+
 	switch {
 	case cfg.NodeID != "" && p.NodeID != "" && p.NodeID != cfg.NodeID:
 		return nil, config.NewError("node_id", fmt.Sprintf("is %q, but the data folder %s belongs to node %q", cfg.NodeID, cfg.Data, p.NodeID),
@@ -162,6 +163,7 @@ func sealingKeys(ctx context.Context, cfg *config.Config, log *slog.Logger) (key
 		}
 		return keys, "", nil
 	}
+
 	path := filepath.Join(cfg.Data, sealKeyFile)
 	raw, err := os.ReadFile(path)
 	switch {
@@ -177,6 +179,7 @@ func sealingKeys(ctx context.Context, cfg *config.Config, log *slog.Logger) (key
 	case cfg.Join != "":
 		return nil, "", nil
 	}
+
 	text := "# Keyraft sealing key. It decrypts every secret in the data folder. Keep a backup in a separate place.\n" + seal.GenerateKey().Encode() + "\n"
 	if err := storage.WriteFile(path, []byte(text)); err != nil {
 		return nil, "", fmt.Errorf("save the sealing key: %w", err)
@@ -240,6 +243,7 @@ func firstAdminToken(cfg *config.Config, kept string, log *slog.Logger) (token s
 		}
 		return seal.NewSecret().Reveal(), nil
 	}
+
 	raw, err := os.ReadFile(cfg.AdminTokenFile)
 	if errors.Is(err, os.ErrNotExist) {
 		token = kept
@@ -254,6 +258,7 @@ func firstAdminToken(cfg *config.Config, kept string, log *slog.Logger) (token s
 	if err != nil {
 		return "", config.NewError("admin_token_file", "can't be read: "+err.Error(), "make it readable, or remove it to generate a token")
 	}
+
 	token = strings.TrimSpace(string(raw))
 	if token == "" { // an empty file was created to receive the token
 		token = seal.NewSecret().Reveal()
@@ -262,6 +267,7 @@ func firstAdminToken(cfg *config.Config, kept string, log *slog.Logger) (token s
 		}
 		return token, nil
 	}
+
 	if len(token) < 8 || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return "", config.NewError("admin_token_file", "holds no usable token", "write one line of at least 8 visible ASCII characters (43 random ones are recommended), or remove the file to generate a token")
 	}

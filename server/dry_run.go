@@ -53,18 +53,25 @@ func (n *forkedNode) Ask(context.Context, string, string, []byte) ([]byte, error
 func (n *forkedNode) Propose(_ context.Context, c command.Command) (command.Result, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	v := n.LocalView()
-	if err := cmp.Or(n.admit(), cluster.CheckCommandLevel(v, c)); err != nil {
+	if err := n.admit(); err != nil {
 		return command.Result{}, err
 	}
+	if err := cluster.CheckCommandLevel(v, c); err != nil {
+		return command.Result{}, err
+	}
+
 	var key command.Key
 	_, _ = rand.Read(key[:]) // never fails
 	next, result, err := fsm.ApplyToFork(v, c, key, n.now().UnixMilli())
-	if err == nil {
-		n.view.Store(next)
-		n.writes.Note(c)
+	if err != nil {
+		return result, err
 	}
-	return result, err
+
+	n.view.Store(next)
+	n.writes.Note(c)
+	return result, nil
 }
 
 func (s *Services) forkNode(ctx context.Context, admit func() error) (*forkedNode, error) {
@@ -92,6 +99,7 @@ func (s *Services) fork(
 	if err != nil {
 		return nil, err
 	}
+
 	cfg := s.cfg
 	cfg.forkOf = s
 	cfg.log = slog.New(slog.DiscardHandler)
@@ -104,18 +112,25 @@ func (s *Services) fork(
 	if err != nil {
 		return nil, errors.Join(err, node.snapshot.Close())
 	}
+
 	forked.DPoP = s.DPoP // a proof must not work both here and in a real request
 	forked.SigningKeys.EnsureKey = nil
+
 	deps := forked.AdminDeps(operations, origins)
 	deps.Gateways.Receipt = confirmNothing
 	deps.DryRuns.IsInFork = true
-	adminRoutes, err1 := adminapi.Routes(deps)
-	devDeps := forked.developerDeps()
-	devDeps.Receipt = confirmNothing
-	devRoutes, err2 := devapi.Routes(devDeps)
-	if err := errors.Join(err1, err2); err != nil {
+	adminRoutes, err := adminapi.Routes(deps)
+	if err != nil {
 		return nil, errors.Join(err, node.snapshot.Close())
 	}
+
+	devDeps := forked.developerDeps()
+	devDeps.Receipt = confirmNothing
+	devRoutes, err := devapi.Routes(devDeps)
+	if err != nil {
+		return nil, errors.Join(err, node.snapshot.Close())
+	}
+
 	life, stop := context.WithCancel(context.Background())
 	go forked.apps.Run(life)
 	return &adminapi.Fork{

@@ -28,6 +28,7 @@ func (s *Server) leaderJobs() []cluster.Job {
 			}
 		}}
 	}
+
 	origin := audit.Origin{Actor: "keyraft"}
 	return []cluster.Job{
 		job("signing-keys", time.Second, func(ctx context.Context) error { return s.services.keyJob.Run(audit.WithOrigin(ctx, origin)) }),

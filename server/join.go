@@ -65,6 +65,7 @@ func askMember(ctx context.Context, api string, fingerprint [32]byte) (member fo
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+
 	for _, scheme := range schemes {
 		base := scheme + strings.TrimSuffix(api, "/")
 		if member.clusterAddr, err = fetchClusterAddr(ctx, client, base+"/cluster/v1/port?ca="+hex.EncodeToString(fingerprint[:])); err == nil {
@@ -73,6 +74,7 @@ func askMember(ctx context.Context, api string, fingerprint [32]byte) (member fo
 			}
 			return member, nil
 		}
+
 		var opErr *net.OpError
 		if errors.Is(err, errOtherCluster) || errors.As(err, &opErr) && opErr.Op == "dial" {
 			break // the other scheme would change nothing
@@ -121,6 +123,7 @@ func fetchClusterAddr(ctx context.Context, client *http.Client, at string) (stri
 	if err != nil {
 		return "", err
 	}
+
 	a, err := client.Do(q)
 	if err != nil {
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
@@ -129,6 +132,7 @@ func fetchClusterAddr(ctx context.Context, client *http.Client, at string) (stri
 		return "", err
 	}
 	defer func() { _ = a.Body.Close() }()
+
 	var out struct {
 		ClusterAddr string `json:"cluster_addr"`
 		Code        string `json:"code"`

@@ -34,6 +34,7 @@ func (s *Server) chooseAddrs(ctx context.Context, fresh bool) error {
 			return err
 		}
 	}
+
 	if s.addrs.Host == "" {
 		return nil
 	}
@@ -43,6 +44,7 @@ func (s *Server) chooseAddrs(ctx context.Context, fresh bool) error {
 	if s.moveToHost("gossip", &s.cfg.GossipAddr, &s.cfg.GossipAdvertise) {
 		s.moveToHost("gateway_gossip", &s.cfg.GatewayGossipAddr, &s.cfg.GatewayGossipAdvertise)
 	}
+
 	// The API leaves loopback without TLS only if the member's API has done the same.
 	if s.addrs.APIOnHost || s.cfg.DevTLS || s.cfg.TLS.IsEnabled() {
 		s.moveToHost("api", &s.cfg.APIAddr, &s.cfg.APIAdvertise)

@@ -21,6 +21,7 @@ func (s *Services) buildKeyManagers() (err error) {
 		View: s.View, Propose: s.Propose, Fetch: s.fetchManagerKeys, Now: s.cfg.Now, Ask: s.node.Ask, Log: s.log,
 		Leader: func() string { return s.node.Status().LeaderID },
 	})
+
 	issueToken := func(ctx context.Context, v *state.View, c *state.Client, api *state.API, scope string) (keymanagers.Token, error) {
 		var out grants.Response
 		if err := s.Pipeline.IssueForClient(ctx, v, c, api, scope, &out); err != nil {
@@ -30,6 +31,7 @@ func (s *Services) buildKeyManagers() (err error) {
 		return keymanagers.Token{AccessToken: seal.Secret(out.Token), Type: "Bearer", ExpiresIn: lifetime, Scope: out.Scope}, nil
 	}
 	own := builtin.Vendor(builtin.Config{Clients: s.Clients, View: s.View, Lifetimes: grants.TokenLifetimes, Token: issueToken})
+
 	s.managers, err = keymanagers.NewRegistry(keymanagers.RegistryConfig{
 		Vendors: append(slices.Clip(s.cfg.Vendors), own), Outbound: s.outbound,
 		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Issuer: s.SigningKeys.Issuer, TenantOf: tokens.TenantOf,
@@ -37,6 +39,7 @@ func (s *Services) buildKeyManagers() (err error) {
 	if err != nil {
 		return err
 	}
+
 	s.apps, err = applications.New(applications.Config{
 		Registry: s.managers, View: s.View, Propose: s.Propose, Now: s.cfg.Now,
 		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Log: s.log, LockWait: 5 * time.Second,

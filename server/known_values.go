@@ -43,9 +43,8 @@ var protocolWords = []string{
 }
 
 func isProtocolWord(value string) bool {
-	isScope := oauth.IsStandardScope(value) || oauth.IsBuiltInScope(value)
-	isListed := slices.Contains(protocolWords, value) || slices.Contains(verify.SupportedAlgs(), value)
-	return isScope || isListed
+	return oauth.IsStandardScope(value) || oauth.IsBuiltInScope(value) ||
+		slices.Contains(protocolWords, value) || slices.Contains(verify.SupportedAlgs(), value)
 }
 
 func isRead[T any](record *T, err error) bool { return err == nil && record != nil }

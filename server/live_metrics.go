@@ -31,6 +31,7 @@ func (s *Server) localCounters(context.Context, string, []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	c := adminapi.NodeMetrics{Tokens: map[string]uint64{}, Backups: s.services.Backups.List()}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {

@@ -80,16 +80,19 @@ func (n *nodeMetrics) Collect(to chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, value uint64) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value))
 	}
+
 	if size, free, err := diskSpace(n.dir); err == nil { // on error the series are omitted
 		gauge(descDiskSize, float64(size))
 		gauge(descDiskFree, float64(free))
 	}
 	gauge(descProofs, float64(n.proofs.CacheSize()))
+
 	apps := n.apps.CollectMetrics(n.view())
 	gauge(descPendingChanges, float64(apps.Pending), "waiting")
 	gauge(descPendingChanges, float64(apps.GivenUp), "given_up")
 	gauge(descUnmatched, float64(apps.OnlyHere), "here")
 	gauge(descUnmatched, float64(apps.OnlyThere), "there")
+
 	open, rejected := n.connections()
 	gauge(descConnections, float64(open))
 	counter(descRejected, rejected)
@@ -99,6 +102,7 @@ func (n *nodeMetrics) Collect(to chan<- prometheus.Metric) {
 	queued, refused = n.passwords()
 	gauge(descPasswords, float64(queued))
 	counter(descPasswordsRefused, refused)
+
 	for alg, f := range n.keys.CollectMetrics(n.view()) {
 		gauge(descKeys, float64(f.Next), alg, "next")
 		gauge(descKeys, float64(f.Active), alg, "active")

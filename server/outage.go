@@ -26,8 +26,7 @@ func (s *Server) outageStatus() outage.Status {
 // servesCutOff reports whether this node is of use although it has lost its leader.
 func (s *Server) servesCutOff() bool {
 	status := s.outageStatus()
-	isOfUse := status.Publishes || status.Tenants > 0
-	return isOfUse && s.node.IsStranded() && s.checkPeersAsked() == nil
+	return (status.Publishes || status.Tenants > 0) && s.node.IsStranded() && s.checkPeersAsked() == nil
 }
 
 // issuesCutOff reports whether this node issues tokens although it has lost its leader.

@@ -41,6 +41,7 @@ func (c *Config) chooseFirstStart(ctx context.Context) error {
 	if err := cluster.CheckDataFolder(c.Data); err != nil { // do not tell the peers that such a folder is empty
 		return err
 	}
+
 	c.setDefaults()
 	if _, err := c.readJoinSecret(); err != nil {
 		return err
@@ -53,17 +54,20 @@ func (c *Config) chooseFirstStart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	stop, err := c.announceEmptyNode(ownTLS, sealing)
 	if err != nil {
 		return err
 	}
 	defer stop()
+
 	logged := ""
 	for {
 		err := c.askPeers(ctx, peerScheme(ownTLS), sealing)
 		if err == nil {
 			return nil
 		}
+
 		if ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
 			c.log.Warn("this node has no data and waits for its peers", "reason", logged)
@@ -109,6 +113,7 @@ func (c *Config) askPeers(ctx context.Context, scheme string, sealing *seal.Keyr
 	if err != nil {
 		return err
 	}
+
 	peers := peerClient{scheme: scheme, keys: keys, self: c.APIAdvertise, ticket: c.peerTicket, nodeID: c.NodeID}
 	var obstacles []error
 	for _, peer := range c.Peers {
@@ -130,12 +135,14 @@ func (c *Config) askPeers(ctx context.Context, scheme string, sealing *seal.Keyr
 			obstacles = append(obstacles, fmt.Errorf("%s: %w", peer, err))
 		}
 	}
+
 	if len(obstacles) > 0 {
 		return errors.Join(obstacles...)
 	}
 	if !c.IsFirstPeer() {
 		return fmt.Errorf("no cluster exists yet; the node whose api_advertise_addr is %s creates it", c.Peers[0])
 	}
+
 	c.log.Info("no peer has data, so this node creates the cluster")
 	c.Bootstrap = true
 	return nil
@@ -293,6 +300,7 @@ func postEnvelope(ctx context.Context, url string, question peerproof.Envelope) 
 		return answer, err
 	}
 	q.Header.Set("Content-Type", "application/json")
+
 	client := &http.Client{
 		Timeout:       findTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -305,6 +313,7 @@ func postEnvelope(ctx context.Context, url string, question peerproof.Envelope) 
 		return answer, err
 	}
 	defer func() { _ = a.Body.Close() }()
+
 	switch {
 	case a.StatusCode == http.StatusUnauthorized:
 		return answer, errors.New("it does not accept this node; give every node the same sealing key, and the same secret in join_secret_file")

@@ -56,6 +56,7 @@ func (p *peerAnswerer) answer(ctx context.Context, from audit.Origin, sealed pee
 	if err != nil {
 		return peerproof.Envelope{}, err
 	}
+
 	q, err := keys.OpenQuestion(sealed)
 	if err != nil {
 		return peerproof.Envelope{}, err
@@ -63,6 +64,7 @@ func (p *peerAnswerer) answer(ctx context.Context, from audit.Origin, sealed pee
 	if q.ClusterID != "" && q.ClusterID != s.node.ClusterID() && s.mayAskBack(q.Node) {
 		s.comparePeer(ctx, keys, q.Node, peerproof.Question{}) // the question alone could be a recording
 	}
+
 	a := peerproof.Answer{Addr: s.apiAddr(), Cluster: s.describeCluster()}
 	switch {
 	case s.checkState() != nil:
@@ -129,6 +131,7 @@ func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, j
 	if err != nil {
 		return "", err
 	}
+
 	finder := s.services.newCallerFinder()
 	admin, err := finder.LookupAdminToken(v, joinSecret)
 	if err != nil {
@@ -138,11 +141,13 @@ func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, j
 		s.services.Events.Count(audit.Event{Action: "refuse", Kind: kindJoinToken, Target: node, Address: from.Address})
 		return "", errors.New("join_secret_file holds an admin token; put a new random secret into that file on every node")
 	}
+
 	from.Actor = "peer " + node
 	ctx = authz.AsServer(ctx)
 	if err := p.removeFormerSelf(ctx, v, from, q); err != nil {
 		return "", err
 	}
+
 	if p.issued.Add(s.cfg.Now(), "", "") > maxPeerTokens {
 		return "", errors.New("it has given too many join tokens in this minute")
 	}

@@ -16,6 +16,7 @@ func (s *Server) printReady() error {
 	if err != nil {
 		return err
 	}
+
 	line := map[string]any{
 		"msg": "ready", "issuer": issuer, "url": s.url, "api_addr": s.apiAddr(), "cluster_addr": s.node.ClusterAddr(),
 		"gossip_addr": s.addrs.GossipAddr, "gateway_gossip_addr": s.addrs.GatewayGossip,
@@ -27,6 +28,7 @@ func (s *Server) printReady() error {
 	if s.ops != nil {
 		line["ops_addr"] = s.ops.Addr().String()
 	}
+
 	showsToken := s.cfg.Dev || s.cfg.AdminTokenFile == "" || s.adminTokenUnshown
 	if s.creds.AdminToken != "" && showsToken {
 		line["admin_token"] = s.creds.AdminToken
@@ -41,6 +43,7 @@ func (s *Server) printReady() error {
 			}
 		}
 	}
+
 	raw, err := json.Marshal(line)
 	if err != nil {
 		return err
@@ -51,10 +54,12 @@ func (s *Server) printReady() error {
 	if s.cfg.Terminal {
 		out = []byte(welcome)
 	}
+
 	defer s.cfg.heldLog.release()
 	if _, err := s.cfg.Stdout.Write(out); err != nil {
 		return fmt.Errorf("print the ready line: %w", err)
 	}
+
 	if s.adminTokenUnshown {
 		if err := os.Remove(filepath.Join(s.cfg.Data, adminFile)); err != nil {
 			return fmt.Errorf("remove the saved admin token: %w", err)

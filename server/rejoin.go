@@ -16,15 +16,18 @@ func RunNode(ctx context.Context, cfg Config) error {
 	if runtime.GOOS == "windows" { // Windows cannot sync a folder, so a power failure could lose a vote
 		return errors.New("a node does not run on Windows; run it on Linux or macOS, or in WSL. The gateway and all other commands work here")
 	}
+
 	defer cfg.holdLog()()
 	cfg.setDefaults()
 	defer cfg.Reload.Watch(cfg.logLevel, cfg.log)()
+
 	if err := cfg.chooseFirstStart(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil // stopped while it waited for its peers
 		}
 		return err
 	}
+
 	for {
 		s, err := cfg.newNode(ctx)
 		if err != nil {
@@ -34,6 +37,7 @@ func RunNode(ctx context.Context, cfg Config) error {
 		if s.ops != nil {
 			cfg.OpsAddr = s.ops.Addr().String()
 		}
+
 		if err := s.Run(ctx); !errors.Is(err, cluster.ErrRejoin) {
 			return cluster.ExplainDiskError(cfg.Data, err)
 		}

@@ -81,15 +81,14 @@ func outranks(a, b peerproof.Cluster) bool {
 // judge decides about a peer of another cluster. The better cluster serves only once the other has yielded. The other
 // yields only to a cluster with a leader, so a forgotten disk cannot stop a working cluster.
 func judge(own, other peerproof.Cluster, before rival) verdict {
-	hasYielded := before == rival{other.ID, yielded}
-	isRanked := own.CreatedAt != 0 && other.CreatedAt != 0
-	isBetter := isRanked && outranks(own, other)
+	ranked := own.CreatedAt != 0 && other.CreatedAt != 0
+	better := ranked && outranks(own, other)
 	switch {
-	case isBetter && other.Yielded:
+	case better && other.Yielded:
 		return serving
-	case isBetter:
+	case better:
 		return waiting
-	case hasYielded, isRanked && other.HasLeader:
+	case before == rival{other.ID, yielded}, ranked && other.HasLeader:
 		return yielded
 	case own.CreatedAt == 0:
 		return waiting
@@ -224,6 +223,7 @@ func (s *Server) watchPeers(ctx context.Context) {
 	if s.cfg.Bootstrap && len(s.cfg.Peers) == 1 {
 		foundBy = time.Now().Add(2 * comparePeersEvery)
 	}
+
 	for len(s.cfg.Peers) > 0 && ctx.Err() == nil {
 		if keys, err := s.cfg.loadPeerKeys(s.keys); err == nil { // an operator may delete the join secret
 			addrs := append(s.listOtherPeers(), s.rivals.listAddrs()...)
@@ -234,6 +234,7 @@ func (s *Server) watchPeers(ctx context.Context) {
 			}
 			round.Wait()
 		}
+
 		s.rivals.asked.Store(!time.Now().Before(foundBy))
 		select {
 		case <-ctx.Done():

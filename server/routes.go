@@ -41,6 +41,7 @@ func (s *Server) buildHTTP() error {
 	if err != nil {
 		return err
 	}
+
 	svc := s.services
 	finder := svc.newCallerFinder()
 	web, err := portal.New(portal.Deps{
@@ -52,19 +53,36 @@ func (s *Server) buildHTTP() error {
 	if err != nil {
 		return err
 	}
-	oauthRoutes, err1 := oauthapi.Routes(svc.OAuthDeps())
-	pageRoutes, err2 := pages.Routes(svc.PageDeps())
-	adminDeps := svc.AdminDeps(s.clusterOperations(), s.nodeOrigins)
-	adminRoutes, err3 := adminapi.Routes(adminDeps)
-	devDeps := svc.developerDeps()
-	devDeps.Judge = adminapi.NewJudge(adminDeps)
-	devRoutes, err4 := devapi.Routes(devDeps)
-	gatewayDeps := svc.gatewayDeps()
-	gatewayDeps.StateAge = s.node.StateAge
-	gatewayRoutes, err5 := gatewayapi.Routes(gatewayDeps)
-	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
+
+	oauthRoutes, err := oauthapi.Routes(svc.OAuthDeps())
+	if err != nil {
 		return err
 	}
+	pageRoutes, err := pages.Routes(svc.PageDeps())
+	if err != nil {
+		return err
+	}
+
+	adminDeps := svc.AdminDeps(s.clusterOperations(), s.nodeOrigins)
+	adminRoutes, err := adminapi.Routes(adminDeps)
+	if err != nil {
+		return err
+	}
+
+	devDeps := svc.developerDeps()
+	devDeps.Judge = adminapi.NewJudge(adminDeps)
+	devRoutes, err := devapi.Routes(devDeps)
+	if err != nil {
+		return err
+	}
+
+	gatewayDeps := svc.gatewayDeps()
+	gatewayDeps.StateAge = s.node.StateAge
+	gatewayRoutes, err := gatewayapi.Routes(gatewayDeps)
+	if err != nil {
+		return err
+	}
+
 	s.routes = slices.Concat(oauthRoutes, web.Routes(), pageRoutes, adminRoutes, devRoutes, gatewayRoutes,
 		opsapi.Routes(s.opsDeps(), s.cfg.Dev))
 	s.routes = append(s.routes, scimapi.Routes(svc.scimDeps())...)
@@ -72,6 +90,7 @@ func (s *Server) buildHTTP() error {
 	s.dryRuns = adminDeps.DryRuns
 	s.dryRuns.Divert(s.routes)
 	s.routes = append(s.routes, signalapi.Routes(svc.signals)...)
+
 	connections := s.cfg.Limits.Concurrency
 	if s.cfg.Hooks.Listen == nil { // simulated connections need no files
 		connections = listen.FitConnections(connections) // the node exits if its store cannot open a file
@@ -79,6 +98,7 @@ func (s *Server) buildHTTP() error {
 	if connections < s.cfg.Limits.Concurrency {
 		s.log.Info("the limit of open files allows fewer connections than limits.concurrency; raise it with ulimit -n", "connections", connections)
 	}
+
 	pageTexts, err := pages.LoadCatalogues()
 	if err != nil {
 		return err

@@ -104,6 +104,7 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 			s.releaseResources()
 		}
 	}()
+
 	if cfg.LibraryMetrics != nil {
 		s.reg.MustRegister(cfg.LibraryMetrics)
 	}
@@ -113,6 +114,7 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 	for _, w := range append(s.cfg.Warnings(), config.UnknownEnv(cfg.Environ)...) { // s.cfg has the addresses that a join has chosen
 		s.log.Warn(w)
 	}
+
 	service := export.Service{Name: "keyraft", Version: cfg.Version, Instance: s.cfg.NodeID, Region: cfg.Region}
 	s.tracer, s.stopTracing = export.Start(service, s.log)
 	if err := s.startPlugins(ctx); err != nil {
@@ -121,6 +123,7 @@ func New(ctx context.Context, cfg Config) (_ *Server, err error) {
 	if err := s.startSigners(ctx); err != nil {
 		return nil, err
 	}
+
 	if s.rivals, err = loadRivals(s.cfg.Data, s.log); err != nil {
 		return nil, err
 	}
@@ -175,10 +178,12 @@ func (s *Server) openResources(ctx context.Context) error {
 	if err := cluster.CheckDataFolder(s.cfg.Data); err != nil {
 		return err
 	}
+
 	var err error
 	if s.addrs, err = loadSavedAddrs(&s.cfg.Config, s.log); err != nil {
 		return err
 	}
+
 	fresh := !hasState(s.cfg.Data)
 	if fresh && s.cfg.Dev && s.cfg.Join == "" {
 		s.cfg.Bootstrap = true
@@ -189,6 +194,7 @@ func (s *Server) openResources(ctx context.Context) error {
 	if err := s.chooseAddrs(ctx, fresh); err != nil {
 		return err
 	}
+
 	if err := readJSON(filepath.Join(s.cfg.Data, devFile), &s.creds); err != nil {
 		return fmt.Errorf("%w; it only holds the credentials that --dev prints, so you can delete it and start again", err)
 	}
@@ -201,6 +207,7 @@ func (s *Server) openResources(ctx context.Context) error {
 		}
 		s.adminTokenUnshown = s.creds.AdminToken != ""
 	}
+
 	if err := s.openTLS(); err != nil {
 		return err
 	}
@@ -212,11 +219,13 @@ func (s *Server) openResources(ctx context.Context) error {
 		scheme = "https://"
 	}
 	s.url = scheme + advertisedAddr(s.cfg.APIAdvertise, s.api.Addr().String())
+
 	if s.cfg.OpsAddr != "" {
 		if s.ops, err = net.Listen("tcp", s.cfg.OpsAddr); err != nil {
 			return s.inUse(config.NewError("ops_addr", err.Error(), "stop the process that uses the address, or choose another address (port 0 picks a free one)"))
 		}
 	}
+
 	if err := errors.Join(
 		checkPortFree("cluster_addr", s.cfg.ClusterAddr, false),
 		checkPortFree("gossip_addr", s.cfg.GossipAddr, true),
@@ -294,9 +303,11 @@ func (s *Server) startNode(ctx context.Context) error {
 	if s.cfg.Join != "" {
 		c.FindMember = findMember(s.cfg.Join)
 	}
+
 	if err := s.planFirstStart(&c); err != nil {
 		return err
 	}
+
 	node, err := cluster.Start(ctx, s.cfg.Hooks.changeNode(c))
 	if err != nil {
 		return s.inUse(err)
@@ -334,6 +345,7 @@ func (s *Server) planFirstStart(c *cluster.Config) error {
 		c.Join.MemberHost = joinHost(s.cfg.Join)
 		return nil
 	}
+
 	var err error
 	if s.creds.AdminToken, err = firstAdminToken(&s.cfg.Config, s.creds.AdminToken, s.log); err != nil {
 		return err
@@ -351,6 +363,7 @@ func (s *Server) planFirstStart(c *cluster.Config) error {
 	if err != nil {
 		return err
 	}
+
 	c.Bootstrap, err = s.buildBootstrap()
 	return err
 }
@@ -368,6 +381,7 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 			},
 		},
 	}
+
 	for _, name := range tokens.SharedKeys() {
 		k, err := tokens.NewClusterKey(s.keys, name, 1, time.Now())
 		if err != nil {
@@ -377,6 +391,7 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 		if name != tokens.KeyHash {
 			continue
 		}
+
 		plain, err := s.keys.Open(tokens.SealLabel(name, 1), k.GetSealed())
 		if err != nil {
 			return nil, err
@@ -394,8 +409,10 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 func (s *Server) Run(ctx context.Context) error {
 	defer s.releaseResources()
 	defer s.services.refusalLog.Flush()
+
 	failed := make(chan error, 1)
 	go func() { failed <- s.http.Serve(listen.Retrying(s.api, s.log)) }()
+
 	opsCtx, stopOps := context.WithCancel(context.Background())
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -422,11 +439,13 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.ops != nil {
 		background.Go(func() { serveOps(opsCtx, s.ops, opsapi.Handler(s.opsDeps()), s.log) })
 	}
+
 	ready := make(chan error, 1)
 	starting, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	background.Go(func() { s.explainWait(starting) })
 	background.Go(func() { ready <- s.becomeReady(starting) })
+
 	for {
 		select {
 		case err := <-ready:
@@ -495,6 +514,7 @@ func (s *Server) becomeReady(ctx context.Context) error {
 			cancel()
 			break
 		}
+
 		<-wait.Done() // a stopping node fails at once, and the loop must not spin
 		cancel()
 		if ctx.Err() != nil {
@@ -504,12 +524,14 @@ func (s *Server) becomeReady(ctx context.Context) error {
 			s.log.Warn("still not ready", "reason", err)
 		}
 	}
+
 	s.awaitMembership(ctx)
 	s.addrs.ClusterAddr = s.node.ClusterAddr()
 	s.addrs.GossipAddr, s.addrs.GatewayGossip = s.node.GossipAddrs()
 	if err := s.saveAddrs(); err != nil {
 		return err
 	}
+
 	if err := s.updateIssuer(ctx); err != nil {
 		return err
 	}
@@ -535,11 +557,11 @@ func (s *Server) awaitMembership(ctx context.Context) {
 		nodes, gateways := s.node.GossipAddrs()
 		nodePoolReady := s.cfg.GossipAddr == "" || nodes != ""
 		gatewayPoolReady := s.cfg.GatewayGossipAddr == "" || gateways != ""
-		isPlaced := isVoter == shouldVote && s.node.HasPublishedRegion()
-		isSettled := isPlaced && nodePoolReady && gatewayPoolReady
-		if isSettled || s.node.IsStranded() {
+		placed := isVoter == shouldVote && s.node.HasPublishedRegion()
+		if placed && nodePoolReady && gatewayPoolReady || s.node.IsStranded() {
 			return
 		}
+
 		select {
 		case <-ctx.Done():
 			s.log.Warn("this node serves, but does not vote yet; it will once it has caught up", "votes", isVoter, "should", shouldVote)
@@ -551,19 +573,28 @@ func (s *Server) awaitMembership(ctx context.Context) {
 
 func (s *Server) awaitReady(ctx context.Context) error {
 	for {
-		err := s.node.CheckReady()
-		if err == nil {
-			err = cmp.Or(s.checkPeersAsked(), s.checkSigningKey())
-		}
+		err := s.checkStarted()
 		if err == nil || s.issuesCutOff() {
 			return nil
 		}
+
 		select {
 		case <-ctx.Done():
 			return err
 		case <-time.After(2 * time.Millisecond):
 		}
 	}
+}
+
+// checkStarted returns why this node cannot serve yet after its start, or nil if it can.
+func (s *Server) checkStarted() error {
+	if err := s.node.CheckReady(); err != nil {
+		return err
+	}
+	if err := s.checkPeersAsked(); err != nil {
+		return err
+	}
+	return s.checkSigningKey()
 }
 
 // updateIssuer changes the cluster's issuer to the configured one. With --dev and no configured issuer, the

@@ -26,15 +26,18 @@ func (s *Server) startSigners(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	opts := signers.Options{Program: s.cfg.Keys.SignerProgram, Environ: s.signerEnviron(), Timeout: s.cfg.Keys.SignerTimeout, Log: s.log}
 	if self, err := os.Executable(); err == nil && opts.Program == "" {
 		if opts.Program, err = findSignerProgram(self); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.log.Warn("keyraft-signer is not used", "reason", err)
 		}
 	}
+
 	s.cfg.openssl = signers.StartOpenSSL(opts)
 	s.helpers = append(s.helpers, s.cfg.openssl)
 	s.cfg.signers = signers.Set{}
+
 	ctx, cancel := context.WithTimeout(ctx, signerStartWait)
 	defer cancel()
 	for _, spec := range specs {

@@ -73,6 +73,7 @@ func loadDevCertificate(cfg *config.Config) (*tls.Certificate, error) {
 	if oldCert, err := tls.LoadX509KeyPair(certFile, keyFile); err == nil && isReusable(oldCert.Leaf, host) {
 		return &oldCert, nil
 	}
+
 	newCert, err := devCertificate(cfg.APIAddr)
 	if err != nil {
 		return nil, err
@@ -107,6 +108,7 @@ func devCertificate(addr string) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "keyraft --dev"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
@@ -119,6 +121,7 @@ func devCertificate(addr string) (*tls.Certificate, error) {
 	} else if ip == nil && host != "" {
 		template.DNSNames = append(template.DNSNames, host)
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
 		return nil, err

@@ -52,6 +52,7 @@ func askOthers[Answer any](ctx context.Context, node Node, topic string, query a
 	if err != nil {
 		return nil, false
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, countersTimeout)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(node.NodeIDs()), func(id string) bool { return id == node.ID() })
@@ -66,6 +67,7 @@ func askOthers[Answer any](ctx context.Context, node Node, topic string, query a
 		})
 	}
 	wg.Wait()
+
 	answers = slices.DeleteFunc(answers, func(a *Answer) bool { return a == nil })
 	return answers, len(answers) == len(others)
 }

@@ -20,6 +20,7 @@ const manualURL = "https://github.com/keyraft/keyraft/blob/main/docs/"
 func (s *Server) formatWelcome(issuer, adminToken string) string {
 	var b strings.Builder
 	line := func(label, text string) { fmt.Fprintf(&b, "%-13s %s\n", label+":", text) }
+
 	api := s.dialableURL()
 	line("Portal", s.portalURL(issuer)+" (sign in with the admin token)")
 	switch {
@@ -32,6 +33,7 @@ func (s *Server) formatWelcome(issuer, adminToken string) string {
 	default:
 		line("Admin token", "the one from the start of the cluster's first node")
 	}
+
 	if s.cfg.Dev && s.creds.ClientSecret != "" {
 		curl := "curl"
 		if s.tls != nil {
@@ -41,6 +43,7 @@ func (s *Server) formatWelcome(issuer, adminToken string) string {
 		line("Guide", manualURL+"start/first-token.md")
 		return b.String()
 	}
+
 	node := fmt.Sprintf("%s, API at %s, cluster port at %s", s.node.ID(), s.url, s.node.ClusterAddr())
 	if s.ops != nil {
 		node += ", monitoring at " + s.ops.Addr().String()

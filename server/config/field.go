@@ -93,6 +93,7 @@ func (s *schema) collectFields(t reflect.Type, prefix string, index []int, envPr
 			Max:     f.Tag.Get("max"),
 		}})
 	}
+
 	for i := range t.NumField() {
 		if f := t.Field(i); f.Type.Kind() == reflect.Struct {
 			key := prefix + f.Tag.Get("key")
@@ -150,6 +151,7 @@ func (st setting) parse(text string) (reflect.Value, error) {
 	if err != nil {
 		return reflect.Value{}, err
 	}
+
 	v := reflect.ValueOf(value)
 	if st.Min != "" || st.Max != "" {
 		low, high := st.parseLimit(st.Min), st.parseLimit(st.Max)

@@ -104,6 +104,7 @@ func load(dst reflect.Value, s schema, src Sources) (Settings, Errors) {
 	if src.File != "" {
 		inFile, errs = readFile(src.File, s)
 	}
+
 	settings := make(Settings, 0, len(s.settings))
 	for _, st := range s.settings {
 		field := dst.FieldByIndex(st.index)
@@ -119,6 +120,7 @@ func load(dst reflect.Value, s schema, src Sources) (Settings, Errors) {
 			out.Origin = origin
 			out.Where = where
 		}
+
 		if st.Default != "" {
 			take(st.Default, FromDefault, string(FromDefault))
 		}
@@ -138,6 +140,7 @@ func load(dst reflect.Value, s schema, src Sources) (Settings, Errors) {
 		if text, ok := src.Flags[st.Flag]; ok {
 			take(text, FromFlag, "flag --"+st.Flag)
 		}
+
 		out.Value = format(field)
 		settings = append(settings, out)
 	}

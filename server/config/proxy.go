@@ -134,6 +134,7 @@ func (g Gateway) validateProxy(k *checker) {
 	if _, err := g.AllowedBackends(); err != nil {
 		k.addError("allow_backend", err.Error(), "write it as http://127.0.0.1:3000, https://*.shop.internal or http://10.0.0.5:*")
 	}
+
 	hasBackends := len(g.AllowBackend)+len(g.Backend)+len(g.SandboxBackend) > 0
 	switch _, err := g.Backends(); {
 	case err != nil:

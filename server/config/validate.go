@@ -35,15 +35,18 @@ func (c *Config) fillDefaults(settings Settings) {
 	replace := func(key string, field *string, value string) {
 		for i := range settings {
 			if settings[i].Key == key && (settings[i].Origin == FromDefault || settings[i].Value == "") {
-				*field, settings[i].Value = value, value
+				*field = value
+				settings[i].Value = value
 			}
 		}
 	}
+
 	c.normalizeIssuer(settings)
 	c.applyTiming(settings)
 	if c.DevTLS || c.TLS.IsEnabled() {
 		replace("api_addr", &c.APIAddr, tlsAPIAddr)
 	}
+
 	if c.Dev {
 		replace("cluster_addr", &c.ClusterAddr, freePort)
 		replace("gossip_addr", &c.GossipAddr, freePort)
@@ -54,6 +57,7 @@ func (c *Config) fillDefaults(settings Settings) {
 			}
 		}
 	}
+
 	if host, _, err := net.SplitHostPort(c.GossipAddr); err == nil {
 		replace("gateway_gossip_addr", &c.GatewayGossipAddr, net.JoinHostPort(host, "0"))
 	}
@@ -94,6 +98,7 @@ func (c Config) Validate() error {
 	if c.DevTLS && c.TLS.IsEnabled() {
 		k.addError("dev_tls", "is on although tls.cert_file names a certificate", "keep one of the two")
 	}
+
 	c.validateIssuer(k)
 	c.validateStart(k)
 	c.validatePeers(k)
@@ -106,6 +111,7 @@ func (c Config) Validate() error {
 	c.Backup.validate(k)
 	c.validateSeal(k)
 	c.validateTimes(k)
+
 	if c.Storage.FullSpace > c.Storage.LowSpace {
 		k.addError("storage.full_space", fmt.Sprintf("is %s, which is more than storage.low_space (%s)", c.Storage.FullSpace, c.Storage.LowSpace),
 			"lower full_space, or raise low_space", "storage.low_space")
@@ -149,8 +155,7 @@ func (c Config) Warnings() []string {
 	if c.Bootstrap && !c.Dev && c.Issuer == "" {
 		out = append(out, "no issuer is configured, so tokens of a new cluster name the address of this API: set issuer to the URL that clients know this service by, such as https://login.example.com")
 	}
-	hasSealingKey := c.Seal.KeyFile != "" || c.Seal.KeyEnv != "" || len(c.Seal.KeyExec) > 0
-	if c.Bootstrap && !c.Dev && !hasSealingKey {
+	if c.Bootstrap && !c.Dev && c.Seal.KeyFile == "" && c.Seal.KeyEnv == "" && len(c.Seal.KeyExec) == 0 {
 		out = append(out, "no sealing key is configured, so one is kept in the data folder, beside what it protects: set seal.key_file, seal.key_env or seal.key_exec")
 	}
 	if c.SMTP.isExposed() {
@@ -217,6 +222,7 @@ func (c Config) validateAddresses(k *checker) {
 	if c.OpsAddr != "" {
 		k.listen("ops_addr", c.OpsAddr)
 	}
+
 	keyByAddr := map[string]string{}
 	for _, a := range []struct{ key, addr string }{
 		{"api_addr", c.APIAddr}, {"cluster_addr", c.ClusterAddr}, {"gossip_addr", c.GossipAddr},
@@ -281,6 +287,7 @@ func (g Gateway) Validate() error {
 			k.addError("nodes", fmt.Sprintf("item %d, %q, %v", i+1, truncateLine(node), err), "write it as https://node1:9443")
 		}
 	}
+
 	switch {
 	case g.CredentialFile == "" && g.ClientCertFile == "":
 		k.addError("credential_file", "is missing", "create one with 'keyraft gateway register NAME --credential-out FILE', or set client_cert_file")
@@ -292,11 +299,13 @@ func (g Gateway) Validate() error {
 	if g.Name != "" && !nodeID.MatchString(g.Name) {
 		k.addError("name", fmt.Sprintf("%q is not a name", truncateLine(g.Name)), "use 1 to 64 of a-z, 0-9 and the hyphen")
 	}
+
 	g.validateListeners(k)
 	g.validateProxy(k)
 	if slices.Contains(g.Audience, "") {
 		k.addError("audience", "has an empty item", "write the audiences with commas between them")
 	}
+
 	k.checkTLS(g.TLS)
 	k.checkHeader("client_cert_header", g.ClientCertHeader)
 	k.checkHeader("tenant_header", g.TenantHeader)
@@ -304,6 +313,7 @@ func (g Gateway) Validate() error {
 	for _, name := range g.APIKeyHeader {
 		k.checkHeader("api_key_header", name)
 	}
+
 	if g.GossipAddr == "" {
 		if g.GossipAdvertise != "" || g.GossipKeyFile != "" {
 			k.addError("gossip_addr", "is missing although other gossip settings are there", "set it, or remove them", "gossip_advertise_addr", "gossip_key_file")
@@ -362,13 +372,13 @@ func (k *checker) listen(key, addr string) bool {
 // checkAdvertiseAddr validates the address advertised to peers, which defaults to the listen address addr. If
 // needed is true, it rejects wildcards such as 0.0.0.0. key and advertiseKey are setting names for errors.
 func (k *checker) checkAdvertiseAddr(key, addr, advertiseKey, advertise string, needed bool) {
-	isExplicit := advertise != "" && advertise != addr
+	explicit := advertise != "" && advertise != addr
 	advertise = cmp.Or(advertise, addr)
 	host, err := splitAddr(advertise)
 	switch {
 	case err != nil:
 		k.addError(advertiseKey, fmt.Sprintf("%q %v", truncateLine(advertise), err), "write it as node1.example.com:9764")
-	case needed && isUnspecified(host) && isExplicit:
+	case needed && isUnspecified(host) && explicit:
 		k.addError(advertiseKey, fmt.Sprintf("%q is every interface, which nobody can dial", truncateLine(advertise)), "set the host:port under which other machines reach this one")
 	case needed && isUnspecified(host):
 		k.addError(advertiseKey, "is missing although "+key+" is every interface ("+addr+")", "set the host:port under which other machines reach this one", key)

@@ -65,6 +65,7 @@ func ParseBytes(text string) (Bytes, error) {
 	if err != nil || n < 0 {
 		return 0, errors.New("is not a size; write 64KiB, 16MiB or a number of bytes")
 	}
+
 	var scale int64
 	switch unit {
 	case "", "b":
@@ -88,6 +89,7 @@ func ParseBytes(text string) (Bytes, error) {
 	default:
 		return 0, errors.New("has an unknown unit; use KiB, MiB, GiB or TiB")
 	}
+
 	if n > math.MaxInt64/scale {
 		return 0, errors.New("is too large")
 	}
@@ -104,6 +106,7 @@ func ParseDuration(text string) (time.Duration, error) {
 		}
 		return time.Duration(n) * time.Second, nil
 	}
+
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
 		return 0, errors.New(fix)

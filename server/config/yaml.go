@@ -39,12 +39,14 @@ func parseYAML(name string, text []byte, s schema) (map[string]fileValue, Errors
 	for _, st := range s.settings {
 		f.byKey[st.Key] = st
 	}
+
 	if len(text) > maxFile {
 		return nil, Errors{{Where: name, Problem: "is larger than 1 MiB", Fix: "name a configuration file"}}
 	}
 	if onlyComments(text) {
 		return f.values, nil
 	}
+
 	var document yaml.Node
 	if err := yaml.Load(text, &document); err != nil {
 		return nil, Errors{syntaxError(name, err)}
@@ -53,6 +55,7 @@ func parseYAML(name string, text []byte, s schema) (map[string]fileValue, Errors
 	if root.Kind == yaml.DocumentNode && len(root.Content) == 1 {
 		root = root.Content[0]
 	}
+
 	switch {
 	case root.Kind == 0 || root.Kind == yaml.DocumentNode, root.Kind == yaml.ScalarNode && root.ShortTag() == "!!null":
 		return f.values, nil // "---" and nothing else
@@ -161,6 +164,7 @@ func (f *fileParser) readSetting(st setting, n *yaml.Node) {
 			return
 		}
 	}
+
 	f.values[st.Key] = fileValue{value: v, where: f.locationOf(n)}
 }
 

@@ -62,11 +62,13 @@ func (f *CertFiles) reload() {
 	if info, err := os.Stat(f.cert); err == nil && f.now().Sub(info.ModTime()).Abs() < certCheckEvery {
 		return // a chain that ends after its first certificate looks complete
 	}
+
 	before := f.loaded.Load()
 	problem := ""
 	if err := f.readFiles(); err != nil {
 		problem = err.Error()
 	}
+
 	switch pair := f.loaded.Load(); {
 	case pair != before:
 		f.log.Info("the TLS certificate was reloaded", "file", f.cert, "expires", pair.Leaf.NotAfter)
@@ -85,10 +87,12 @@ func (f *CertFiles) readFiles() error {
 	if err := errors.Join(errChain, errKey); err != nil {
 		return err
 	}
+
 	sum := sha256.Sum256(slices.Concat(chain, key))
 	if sum == f.sum {
 		return nil
 	}
+
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
 		return err
@@ -96,6 +100,7 @@ func (f *CertFiles) readFiles() error {
 	if pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0]); err != nil { // GODEBUG can leave Leaf empty
 		return err
 	}
+
 	if old := f.loaded.Load(); old != nil {
 		if endsInsideBlock(chain) {
 			return errors.New("the file ends inside a PEM block")
@@ -104,6 +109,7 @@ func (f *CertFiles) readFiles() error {
 			return errors.New("the new certificate has expired or is not valid yet")
 		}
 	}
+
 	f.sum = sum
 	f.loaded.Store(&pair)
 	return nil

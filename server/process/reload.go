@@ -28,12 +28,14 @@ func (r Reload) Watch(level *LogLevel, log *slog.Logger) (stop func()) {
 	if r.Load == nil {
 		return func() {}
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var ticks <-chan time.Time
 	seen := r.readFile()
 	if r.File != "" {
 		ticks = time.Tick(configCheckEvery)
 	}
+
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for {
@@ -50,6 +52,7 @@ func (r Reload) Watch(level *LogLevel, log *slog.Logger) (stop func()) {
 			r.apply(level, log)
 		}
 	})
+
 	return func() {
 		cancel()
 		watching.Wait()
