@@ -86,6 +86,7 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 	if len(rows) == 0 {
 		return fmt.Errorf("-only %q matches no metric that builds are compared by", o.only)
 	}
+
 	table := &loadgen.Table{}
 	for range o.rounds {
 		table.Rounds = append(table.Rounds, round{})
@@ -94,6 +95,7 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 		Machine: loadgen.Machine(), Commit: buildCommit(), Base: filepath.Base(o.base), Rounds: o.rounds,
 		Small: o.small, LeftOut: map[string]string{},
 	}
+
 	for _, group := range groupRows(rows) {
 		if ctx.Err() != nil {
 			break
@@ -101,6 +103,7 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 		begun := time.Now()
 		err = errors.Join(err, compareRows(ctx, o, group, table, d.LeftOut))
 		fmt.Fprintf(os.Stderr, "%s took %s\n", strings.Join(group, ", "), time.Since(begun).Round(time.Second))
+
 		d.Results = compareRounds(table, allComparisons())
 		for _, row := range group {
 			if !slices.ContainsFunc(d.Results, func(r comparisonResult) bool { return strings.HasPrefix(r.Name, row) }) {
@@ -172,6 +175,7 @@ func compareRows(ctx context.Context, o options, rows []string, table *loadgen.T
 			return setupErr
 		}
 		defer func() { err = errors.Join(err, s.stop()) }()
+
 		for _, setup := range s.rowSetups() {
 			name := setup.row
 			if !slices.Contains(rows, name) {
@@ -189,9 +193,11 @@ func compareRows(ctx context.Context, o options, rows []string, table *loadgen.T
 		}
 		servers = slices.AppendSeq(servers, maps.Values(s.servers))
 	}
+
 	if err := awaitIdle(ctx, 300*time.Millisecond, servers...); err != nil {
 		return fmt.Errorf("%s: %w", rows[0], err)
 	}
+
 	for n := 0; n < o.rounds && ctx.Err() == nil; n++ {
 		for _, row := range rows {
 			fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", n+1, o.rounds, row)

@@ -95,6 +95,7 @@ func growSnapshot(ctx context.Context, dir, from, to string, clients int) (err e
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Kill(), halted) }() // its folder is removed anyway
+
 	in, err := os.Open(from)
 	if err != nil {
 		return err
@@ -106,6 +107,7 @@ func growSnapshot(ctx context.Context, dir, from, to string, clients int) (err e
 	if len(tenants) == 0 {
 		return errors.New("the snapshot has no tenant")
 	}
+
 	const batch = 256 // commands per log entry
 	for at := 0; at < clients; at += batch {
 		if ctx.Err() != nil {

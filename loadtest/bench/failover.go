@@ -183,6 +183,7 @@ func (t *threeNodes) measureTransfer(ctx context.Context) (f loadgen.Metrics, er
 	if err != nil {
 		return nil, err
 	}
+
 	w := t.startWriters(ctx, t.c.Nodes...)
 	defer w.stopAndCollect()
 	jwts, err := t.startJWTLoad(ctx, t.c.Nodes...)
@@ -193,6 +194,7 @@ func (t *threeNodes) measureTransfer(ctx context.Context) (f loadgen.Metrics, er
 	if err := w.awaitSteadyLoad(ctx, len(t.c.Nodes)); err != nil {
 		return nil, err
 	}
+
 	begun := time.Now()
 	if err := leader.CallAdmin(ctx, admin.TransferLeader(admin.TransferRequest{}), nil); err != nil {
 		return nil, fmt.Errorf("hand over: %w", err)
@@ -201,12 +203,14 @@ func (t *threeNodes) measureTransfer(ctx context.Context) (f loadgen.Metrics, er
 	if err := sleepContext(ctx, t.s.o.long); err != nil {
 		return nil, err
 	}
+
 	until := time.Now()
 	acks := w.stopAndCollect()
 	served, err := jwts.stopAndCollect()
 	if err != nil {
 		return nil, err
 	}
+
 	next, err := t.awaitLeader(ctx)
 	if err != nil {
 		return nil, err
@@ -249,6 +253,7 @@ func (t *threeNodes) measureFailover(ctx context.Context, fail func(*proc.Proces
 	if err != nil {
 		return nil, err
 	}
+
 	survivors := t.c.NodesExcept(leader)
 	w := t.startWriters(ctx, survivors...)
 	defer w.stopAndCollect()
@@ -260,12 +265,14 @@ func (t *threeNodes) measureFailover(ctx context.Context, fail func(*proc.Proces
 	if err := w.awaitSteadyLoad(ctx, len(survivors)); err != nil {
 		return nil, err
 	}
+
 	begun := time.Now()
 	t.c.ExpectExit(leader.Proc)
 	if err := fail(leader.Proc); err != nil {
 		return nil, err
 	}
 	failedAt := time.Now()
+
 	var first time.Time
 	err = w.awaitAcks(ctx, "writes after the leader was gone", func(acks []ack) (ok bool) {
 		first, ok = firstAckAfter(acks, failedAt)
@@ -277,11 +284,13 @@ func (t *threeNodes) measureFailover(ctx context.Context, fail func(*proc.Proces
 	if err := sleepContext(ctx, t.s.o.long/4); err != nil { // check that writes continue
 		return nil, err
 	}
+
 	acks := w.stopAndCollect()
 	served, err := jwts.stopAndCollect()
 	if err != nil {
 		return nil, err
 	}
+
 	leader.Proc.Kill() // it may only be paused
 	if err := t.restartNode(ctx, leader); err != nil {
 		return nil, err

@@ -54,12 +54,14 @@ func (s *testbed) fillState(
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+
 	var steps []string
 	since := time.Now()
 	step := func(name string) {
 		steps = append(steps, name+" "+time.Since(since).Round(10*time.Millisecond).String())
 		since = time.Now()
 	}
+
 	var halted error
 	f, err := fsm.Open(fsm.Config{
 		Dir: filepath.Join(scratch, "state"), Logger: slog.New(slog.DiscardHandler), Halt: func(e error) { halted = e },
@@ -70,10 +72,12 @@ func (s *testbed) fillState(
 	}
 	closed := sync.OnceValue(f.Close)
 	defer func() { err = errors.Join(err, closed()) }()
+
 	if err := v.downloadSnapshot(ctx, f.Restore); err != nil {
 		return fmt.Errorf("copy the node's state: %w", err)
 	}
 	step("copied in")
+
 	commands, err := generate(f.View())
 	if err != nil {
 		return err
@@ -82,6 +86,7 @@ func (s *testbed) fillState(
 		return errors.Join(err, halted)
 	}
 	step("applied in")
+
 	file, err := os.Create(filepath.Join(scratch, "filled"))
 	if err != nil {
 		return err
@@ -91,6 +96,7 @@ func (s *testbed) fillState(
 		return errors.Join(err, halted)
 	}
 	step("written in")
+
 	if err := errors.Join(closed(), os.RemoveAll(filepath.Join(scratch, "state"))); err != nil {
 		return err
 	}
@@ -98,6 +104,7 @@ func (s *testbed) fillState(
 		return fmt.Errorf("restore the filled snapshot: %w", err)
 	}
 	step("restored in")
+
 	if err := s.restartNode(ctx, v); err != nil {
 		return err
 	}
@@ -114,6 +121,7 @@ func apply(ctx context.Context, f *fsm.FSM, commands iter.Seq[command.Command]) 
 		if count == 0 {
 			return ctx.Err()
 		}
+
 		v := f.View()
 		entry := command.AppendHeader(nil, command.Header{Stamp: time.Now().UnixMilli(), Epoch: v.Epoch()}, count)
 		results := f.Apply(v.Index()+1, v.Applied().Term, append(entry, body...))
@@ -125,9 +133,11 @@ func apply(ctx context.Context, f *fsm.FSM, commands iter.Seq[command.Command]) 
 				return err
 			}
 		}
+
 		body, count = body[:0], 0
 		return ctx.Err()
 	}
+
 	for c := range commands {
 		var key command.Key
 		_, _ = rand.Read(key[:]) // never fails (crypto/rand)
@@ -236,6 +246,7 @@ func clientsLike(v *state.View, ring *seal.Keyring, like string, from, n int, ke
 	if err != nil {
 		return nil, nil, err
 	}
+
 	every := max(1, n/max(1, keep))
 	var kept []filledClient
 	secrets := map[int]string{}
@@ -243,6 +254,7 @@ func clientsLike(v *state.View, ring *seal.Keyring, like string, from, n int, ke
 		secrets[i] = rand.Text()
 		kept = append(kept, filledClient{fmt.Sprintf("fill-%09d", from+i), secrets[i]})
 	}
+
 	return func(yield func(command.Command) bool) {
 		for i := range n {
 			c := proto.CloneOf(template)

@@ -137,12 +137,14 @@ func (p *poller) fetchPosition(ctx context.Context) error {
 	if err != nil || status != http.StatusOK {
 		return errors.Join(err, fmt.Errorf("a gateway asked for the keys: status %d", status))
 	}
+
 	k, err := wire.ParseKeys(body)
-	if err == nil {
-		p.epoch = k.Epoch
-		p.since = k.Head
+	if err != nil {
+		return err
 	}
-	return err
+	p.epoch = k.Epoch
+	p.since = k.Head
+	return nil
 }
 
 // run long-polls the nodes for revocations until ctx is done, and counts the requests in polls.
@@ -177,10 +179,12 @@ func (p *poller) pollOnce(ctx context.Context) error {
 	case status != http.StatusOK:
 		return fmt.Errorf("the poll got status %d", status)
 	}
+
 	d, err := wire.ParseProto(body)
 	if err != nil {
 		return err
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := range d.Items {
@@ -280,6 +284,7 @@ func (t *threeNodes) streamAt(
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, fl.stopPollers()) }()
+
 	log := &revocations{sent: map[uint64]time.Time{}}
 	l := load{server: t.serversOf(nodes[0])[0], others: t.serversOf(nodes[1:]...)}
 	polls, begun := fl.polls.Load(), time.Now()
@@ -290,6 +295,7 @@ func (t *threeNodes) streamAt(
 	if err != nil {
 		return nil, err
 	}
+
 	pollRate := float64(fl.polls.Load()-polls) / time.Since(begun).Seconds()
 	if err := fl.awaitSeq(ctx, log.lastSeq()); err != nil {
 		return nil, err
@@ -301,6 +307,7 @@ func (t *threeNodes) streamAt(
 	if err := fl.stopPollers(); err != nil {
 		return nil, err
 	}
+
 	f = r.ToMetrics()
 	f["polls"] = pollRate
 	took, err := fl.deliveryTimes(log)
@@ -308,7 +315,8 @@ func (t *threeNodes) streamAt(
 		return f, err
 	}
 	f["delivery_us"] = f["cpu_us"] / float64(len(credentials))
-	f["reach_p50_ms"], f["reach_p99_ms"] = toMillis(took[len(took)/2]), toMillis(took[len(took)*99/100])
+	f["reach_p50_ms"] = toMillis(took[len(took)/2])
+	f["reach_p99_ms"] = toMillis(took[len(took)*99/100])
 	f["commit_p99_ms"] = 1000 * quantile(after.bucketsSince(before, "keyraft_raft_commit_seconds"), 0.99)
 	return f, nil
 }

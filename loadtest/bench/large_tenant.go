@@ -102,6 +102,7 @@ func (t *largeTenant) growTo(ctx context.Context, size int) error {
 	had := len(t.applications)
 	t.users = append(t.users, make([]string, (size-had)*usersPerApplication)...)
 	t.applications = append(t.applications, make([]string, size-had)...)
+
 	for _, records := range []struct {
 		perBlock int
 		create   func(ctx context.Context, n int) error
@@ -233,14 +234,17 @@ func (t *largeTenant) measureAct(ctx context.Context, a tenantAct, long time.Dur
 			return 0, err
 		}
 		cpu, _, err := measureCPU(do, t.proc.PID())
-		if err == nil && undo != nil {
-			err = undo()
-		}
 		if err != nil {
 			return 0, err
 		}
+		if undo != nil {
+			if err := undo(); err != nil {
+				return 0, err
+			}
+		}
 		times = append(times, cpu)
 	}
+
 	slices.Sort(times)
 	return times[len(times)/2], nil
 }

@@ -60,6 +60,7 @@ func (l *line) carry(ctx context.Context, to, from net.Conn) {
 		sent time.Time
 		last bool
 	}
+
 	underWay := make(chan packet, 4096)
 	go func() {
 		defer close(underWay)
@@ -74,6 +75,7 @@ func (l *line) carry(ctx context.Context, to, from net.Conn) {
 			}
 		}
 	}()
+
 	for p := range underWay {
 		if l.awaitArrival(ctx, p.sent); ctx.Err() != nil || p.last {
 			return
@@ -92,6 +94,7 @@ func startProxy(ctx context.Context, target string, route func(net.Conn) *line) 
 		return "", err
 	}
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
+
 	forward := func(in net.Conn) {
 		defer func() { _ = in.Close() }()
 		l := route(in)
@@ -102,6 +105,7 @@ func startProxy(ctx context.Context, target string, route func(net.Conn) *line) 
 			l.connect(ctx, in, out)
 		}
 	}
+
 	go func() {
 		for {
 			in, err := listener.Accept()

@@ -75,6 +75,7 @@ func run() int {
 	flag.StringVar(&o.from, "from", "", "write the page and the README from this file, such as "+resultsFile+", without measuring")
 	flag.BoolVar(&o.strict, "strict", false, "exit with 1 if a result is below its floor")
 	flag.Parse()
+
 	var err error
 	if o.only, err = regexp.Compile(only); err != nil || flag.NArg() > 0 || !o.isValid() {
 		fmt.Fprintf(os.Stderr, "bench: %v; see -help\n", errors.Join(err, errors.New("invalid flags")))
@@ -83,12 +84,14 @@ func run() int {
 	if o.from != "" {
 		return exitCode(publishPage(o.from, "."))
 	}
+
 	for _, program := range o.neededPrograms() {
 		if _, err := os.Stat(program); err != nil {
 			fmt.Fprintf(os.Stderr, "bench: %v; run 'make bench', which builds it\n", err)
 			return 2
 		}
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	if o.page {
@@ -106,11 +109,15 @@ func run() int {
 	if o.base != "" {
 		return exitCode(compareBuilds(ctx, o))
 	}
+
 	below, err := runBenchmarks(ctx, o)
-	if err == nil && below > 0 && o.strict {
+	if err != nil {
+		return exitCode(err)
+	}
+	if below > 0 && o.strict {
 		return 1
 	}
-	return exitCode(err)
+	return 0
 }
 
 func (o options) neededPrograms() []string {

@@ -162,6 +162,7 @@ func publishPage(path, root string) error {
 	if err != nil {
 		return err
 	}
+
 	if p.Small {
 		root = filepath.Dir(path)
 	}

@@ -41,6 +41,7 @@ func measureRegions(ctx context.Context, o options) (err error) {
 	if runtime.GOOS != "linux" {
 		return errors.New("-regions needs Linux")
 	}
+
 	benchmarks := slices.DeleteFunc([]regionBenchmark{
 		{"replication", false, (*twoRegions).measureReplication},
 		{"round_trips", false, (*twoRegions).measureRoundTrips},
@@ -50,10 +51,12 @@ func measureRegions(ctx context.Context, o options) (err error) {
 	if len(benchmarks) == 0 {
 		return fmt.Errorf("-only %q matches none of replication, round_trips, leader_return and outage", o.only)
 	}
+
 	builds := []options{o}
 	if o.base != "" {
 		builds = append(builds, o.forBase())
 	}
+
 	var figures [2][]regionFigure
 	for _, b := range benchmarks {
 		var wg sync.WaitGroup
@@ -74,6 +77,7 @@ func measureRegions(ctx context.Context, o options) (err error) {
 		wg.Wait()
 		err = errors.Join(err, errs[0], errs[1])
 	}
+
 	saved := map[string]any{"machine": loadgen.Machine(), "commit": buildCommit(), "results": figures[0], "base": figures[1]}
 	return errors.Join(err, printRegionFigures(figures[0], figures[1]), save(o.regions, saved))
 }
@@ -135,6 +139,7 @@ func longestLag(samples []progress) (lag time.Duration) {
 func (r *twoRegions) measureReplication(ctx context.Context) ([]regionFigure, error) {
 	const writers = 4                                  // more would share entries instead of adding any
 	const interval, rampUp = 200 * time.Millisecond, 5 // the rates leave out the first samples
+
 	client, err := r.leader.CreateClient(ctx, opaqueClient("writer"))
 	if err != nil {
 		return nil, err
@@ -143,6 +148,7 @@ func (r *twoRegions) measureReplication(ctx context.Context) ([]regionFigure, er
 	t := r.s.newTraffic(r.serversOf(r.leader)[0], func(uint64) loadgen.Request { return request })
 	t.connections = writers
 	t.o.warmup = rampUp * interval
+
 	var writes loadgen.Metrics
 	var writeErr error
 	writing, done := context.WithCancel(ctx)
@@ -152,16 +158,19 @@ func (r *twoRegions) measureReplication(ctx context.Context) ([]regionFigure, er
 		defer done()
 		writes, writeErr = t.measure(ctx)
 	})
+
 	var samples []progress
 	for more := true; more && err == nil; more = sleepContext(writing, interval) == nil {
 		far, farErr := readApplied(ctx, r.far) // first, so that a slow reading cannot hide a lag
 		leader, leaderErr := readApplied(ctx, r.leader)
-		samples, err = append(samples, progress{time.Now(), leader, far}), errors.Join(farErr, leaderErr)
+		samples = append(samples, progress{time.Now(), leader, far})
+		err = errors.Join(farErr, leaderErr)
 	}
 	wg.Wait()
 	if err := errors.Join(err, writeErr); err != nil {
 		return nil, err
 	}
+
 	if len(samples) < rampUp+2 {
 		return nil, errors.New("the run was too short; raise -for")
 	}
@@ -197,10 +206,11 @@ func (s *session) refresh(ctx context.Context, at proc.API) error {
 
 func (s *session) requestTokens(ctx context.Context, at proc.API, form url.Values) error {
 	got, err := at.RequestTokens(ctx, proc.Client{ID: s.login.Client.ID, Secret: s.login.Client.Secret}, form)
-	if err == nil {
-		s.refreshToken = got.Refresh
+	if err != nil {
+		return err
 	}
-	return err
+	s.refreshToken = got.Refresh
+	return nil
 }
 
 // newSession creates a user and a client, and logs in at the leader. The far node knows all that when it returns.
@@ -222,6 +232,7 @@ func (r *twoRegions) measureRoundTrips(ctx context.Context) (figures []regionFig
 	if err != nil {
 		return nil, err
 	}
+
 	for _, request := range []struct {
 		name string
 		send func(context.Context, proc.API) error
@@ -240,6 +251,7 @@ func (r *twoRegions) measureRoundTrips(ctx context.Context) (figures []regionFig
 				took[n] = append(took[n], time.Since(begun))
 			}
 		}
+
 		near, far := medianMillis(took[r.leader]), medianMillis(took[r.far])
 		figures = append(figures, regionFigure{
 			"round trips for a " + request.name, (far - near) / toMillis(regionRoundTrip), fmt.Sprintf("(%.0f ms, at the leader %.0f)", far, near),

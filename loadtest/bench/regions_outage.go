@@ -52,12 +52,14 @@ func (r *twoRegions) measureOutage(ctx context.Context) (figures []regionFigure,
 	if err := errors.Join(awaitTokens(ctx, callers), sleepContext(ctx, 3*time.Second)); err != nil {
 		return nil, fmt.Errorf("before the outage: %w", err)
 	}
+
 	repair := r.wan.cut()
 	defer repair()
 	unseen, err := r.leader.CreateClient(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	askForAThird := func() {
 		var wg sync.WaitGroup
 		for _, c := range callers {
@@ -72,6 +74,7 @@ func (r *twoRegions) measureOutage(ctx context.Context) (figures []regionFigure,
 	r.far.Proc.Terminate(stopTimeout)
 	r.startCutOff(ctx)
 	askForAThird()
+
 	if _, err := r.far.IssueToken(ctx, unseen, ""); err == nil {
 		return nil, errors.New("the far node was not cut off: it knows a client that was created meanwhile")
 	}
@@ -80,6 +83,7 @@ func (r *twoRegions) measureOutage(ctx context.Context) (figures []regionFigure,
 			fmt.Sprintf("%s that failed in an outage of %s", c.name, r.s.o.outage), float64(c.failed), fmt.Sprint("of ", c.sent),
 		})
 	}
+
 	repair()
 	if err := r.awaitEqualData(ctx); err != nil {
 		return figures, err
@@ -122,15 +126,20 @@ func (r *twoRegions) newOutageCallers(ctx context.Context) ([]*outageCaller, err
 	platform, platformErr := trustPlatform(ctx, r.leader.API)
 	checker, checkerErr := newJWTChecker(ctx, r.leader.API)
 	user, userErr := r.newSession(ctx)
+
 	askForJWT := func(c proc.Client, form func() url.Values) func(context.Context) error {
 		return func(ctx context.Context) error {
 			token, err := r.far.RequestToken(ctx, c, form())
-			if err == nil && !checker.isSigned(token) {
-				err = errors.New("the cluster's keys do not verify the token")
+			if err != nil {
+				return err
 			}
-			return err
+			if !checker.isSigned(token) {
+				return errors.New("the cluster's keys do not verify the token")
+			}
+			return nil
 		}
 	}
+
 	return []*outageCaller{
 		{name: "JWTs by secret", ask: askForJWT(bySecret, func() url.Values { return url.Values{"grant_type": {"client_credentials"}} })},
 		{name: "JWTs by key", ask: askForJWT(proc.Client{}, func() url.Values { return key.NewTokenForm(byKey.ID, regionsIssuer) })},

@@ -56,6 +56,7 @@ func allMetrics(o options) []metricSpec {
 	us := func(name, limit string, floor float64, bound func(round) float64, needs ...string) metricSpec {
 		return costMetric(name, "µs CPU", limit, floor, cpuMetric(name), bound, append(needs, name)...)
 	}
+
 	es256 := us("jwt_client_credentials_es256", "bare + sig", 0.60, addMetrics(cpuMetric("bare"), cpuMetric("sig_es256")), "bare", "sig_es256")
 	ofCeiling := es256
 	ofCeiling.name = es256.name + "_of_ceiling"
@@ -63,6 +64,7 @@ func allMetrics(o options) []metricSpec {
 	ofCeiling.floor = 0.78
 	ofCeiling.bound = cpuMetric("ceiling_es256")
 	ofCeiling.needs = []string{es256.name, "ceiling_es256"}
+
 	return slices.Concat([]metricSpec{
 		es256,
 		ofCeiling,
@@ -173,6 +175,7 @@ func (s *testbed) rowSetups() []rowSetup {
 			return func(ctx context.Context) (loadgen.Metrics, error) { return s.measureLoad(ctx, l) }, nil
 		}
 	}
+
 	node := func(members map[string]any, l load) func(context.Context) (runner, error) {
 		return func(ctx context.Context) (runner, error) {
 			v, err := s.defaultNode(ctx)
@@ -188,11 +191,13 @@ func (s *testbed) rowSetups() []rowSetup {
 			return func(ctx context.Context) (loadgen.Metrics, error) { return s.measureLoad(ctx, l) }, nil
 		}
 	}
+
 	signature := func(alg string) func(context.Context) (runner, error) {
 		return func(context.Context) (runner, error) {
 			return func(ctx context.Context) (loadgen.Metrics, error) { return s.sign(ctx, alg) }, nil
 		}
 	}
+
 	opaque := opaqueClient("opaque")
 	return slices.Concat([]rowSetup{
 		{"bare", ceiling("jwt", load{token: "/bare", mix: issue})},

@@ -39,6 +39,7 @@ func stateMachineActs() []tenantAct {
 	firstOwner := func(t *largeTenant) string { return usersPath + "/" + t.ownerOf(0) }
 	firstScope := func(*largeTenant) string { return scopesPath + "/" + scopeName(0) }
 	otherAPI := apiName(subscriptionsPerApp) // the first application has no subscription to it
+
 	return []tenantAct{
 		{"delete_api", func(ctx context.Context, t *largeTenant) (do, undo func() error, err error) {
 			name, err := t.createSubscribedAPI(ctx)

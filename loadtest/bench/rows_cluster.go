@@ -135,6 +135,7 @@ func (s *testbed) clusterSetups() []rowSetup {
 			return t.measureLoad(ctx, load{client: t.opaque, mix: loadgen.Mix{Introspect: 1}, tokens: 1000}, at)
 		})
 	}
+
 	issue := loadgen.Mix{Issue: 1}
 	return []rowSetup{
 		{"opaque_issue_3voters", three(func(ctx context.Context) (loadgen.Metrics, error) {

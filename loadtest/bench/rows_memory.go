@@ -83,6 +83,7 @@ func (s *testbed) memorySetups() []rowSetup {
 	if s.o.small {
 		rows[1] = strconv.Itoa(fewRows)
 	}
+
 	// Measure Apply with a second core for the snapshot, if there is one.
 	apply := func(name string) func(context.Context) (runner, error) {
 		return func(context.Context) (runner, error) {
@@ -91,6 +92,7 @@ func (s *testbed) memorySetups() []rowSetup {
 			}, nil
 		}
 	}
+
 	return []rowSetup{
 		{"raw_verify", s.prepareGatewayBenchmark("BenchmarkRawVerify")},
 		{"validate_uncached", s.prepareGatewayBenchmark("BenchmarkValidateUncached")},

@@ -33,6 +33,7 @@ func overloadMetrics() (out []metricSpec) {
 		if row == "overload_rs256" {
 			refusalFloor = 1
 		}
+
 		out = append(out,
 			metricSpec{
 				name: row + "_goodput", unit: "1/s", limit: "peak without a flood", floor: goodputFloor, needs: needs,
@@ -192,13 +193,14 @@ func (f floodRun) awaitRecovery(ctx context.Context, end time.Time, peakRate flo
 		}
 		l.Warmup = 0
 		l.Duration = recoverySlice
+
 		since := time.Since(end)
 		r, err := loadgen.Run(ctx, l)
 		if err != nil {
 			return 0, err
 		}
-		hasRecovered := r.Failed() == 0 && r.Rate >= goodputFloor*peakRate
-		if hasRecovered || since > recoveryLimit || f.s.o.small {
+		recovered := r.Failed() == 0 && r.Rate >= goodputFloor*peakRate
+		if recovered || since > recoveryLimit || f.s.o.small {
 			return since + recoverySlice, nil
 		}
 	}

@@ -96,6 +96,7 @@ func (b *planBed) startAll(ctx context.Context) error {
 	if err := b.start(ctx); err != nil {
 		return err
 	}
+
 	for name, plan := range map[string]object{
 		"quota": {"quota": object{"limit": 1000, "per": "month"}},
 		"rate":  {"rate": object{"limit": 100, "per": "second"}},
@@ -107,6 +108,7 @@ func (b *planBed) startAll(ctx context.Context) error {
 			return err
 		}
 	}
+
 	credentials, err := b.register(ctx, planGateways)
 	for i, c := range credentials {
 		g, err := gateway.New(gateway.Config{
@@ -116,6 +118,7 @@ func (b *planBed) startAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		running, stop := context.WithCancel(context.WithoutCancel(ctx))
 		b.s.cleanups = append(b.s.cleanups, stop)
 		go func() { _ = g.Run(running) }() // a gateway that has stopped refuses the calls, which fails the row
@@ -188,20 +191,27 @@ func (b *planBed) measureLimits(ctx context.Context) (loadgen.Metrics, error) {
 
 func (b *planBed) send(ctx context.Context, o offer) (admitted int, err error) {
 	r, err := b.subscribe(ctx, o.api)
-	if err == nil {
-		err = b.awaitAdmission(ctx, r)
+	if err != nil {
+		return 0, err
 	}
+	if err := b.awaitAdmission(ctx, r); err != nil {
+		return 0, err
+	}
+
 	began := time.Now()
-	for i := 0; i < o.perSecond*int(o.long.Seconds()) && err == nil; i++ {
+	for i := range o.perSecond * int(o.long.Seconds()) {
 		time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(o.perSecond))))
-		_, err = b.gateways[o.turns[i%len(o.turns)]].Validate(ctx, r)
-		if refusal, _ := errors.AsType[*gateway.Refusal](err); err == nil {
+		_, err := b.gateways[o.turns[i%len(o.turns)]].Validate(ctx, r)
+		switch refusal, _ := errors.AsType[*gateway.Refusal](err); {
+		case err == nil:
 			admitted++
-		} else if refusal != nil && refusal.Limit != nil {
-			err = ctx.Err()
+		case refusal == nil || refusal.Limit == nil:
+			return admitted, err
+		case ctx.Err() != nil:
+			return admitted, ctx.Err()
 		}
 	}
-	return admitted, err
+	return admitted, nil
 }
 
 // prepareSubscribers creates 10,000 subscriptions. Its row takes two minutes and does not depend on the machine, so it runs only once.

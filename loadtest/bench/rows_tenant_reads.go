@@ -26,10 +26,13 @@ func listAct(query string, count int) tenantAct {
 	return tenantAct{prepare: func(ctx context.Context, t *largeTenant) (do, undo func() error, err error) {
 		return func() error {
 			items, err := proc.List[json.RawMessage](ctx, t.api, subscriptionsPath+query)
-			if err == nil && len(items) != count {
-				err = fmt.Errorf("%s has %d subscriptions instead of %d", query, len(items), count)
+			if err != nil {
+				return err
 			}
-			return err
+			if len(items) != count {
+				return fmt.Errorf("%s has %d subscriptions instead of %d", query, len(items), count)
+			}
+			return nil
 		}, nil, nil
 	}}
 }

@@ -56,6 +56,7 @@ func (s *testbed) prepareTenants(name string, n int) func(context.Context) (runn
 		if code := v.proc.Terminate(stopTimeout); code != 0 {
 			return nil, fmt.Errorf("the node with %d tenants ended with %d: %s", n, code, v.proc.LogTail(5))
 		}
+
 		dir := filepath.Join(s.dir, name)
 		return func(ctx context.Context) (loadgen.Metrics, error) {
 			v, err := s.startInFolder(ctx, name, dir)
@@ -63,6 +64,7 @@ func (s *testbed) prepareTenants(name string, n int) func(context.Context) (runn
 				return nil, err
 			}
 			defer v.proc.Terminate(stopTimeout)
+
 			f, err := s.measureTenants(ctx, v, callers, n)
 			if err != nil {
 				return nil, err

@@ -88,9 +88,10 @@ func (c *jwtChecker) expect(claim, value string) func([]byte) bool {
 
 func (c *jwtChecker) isSigned(token string) bool {
 	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.ES256})
-	if err == nil {
-		_, err = signed.Verify(c.keys)
+	if err != nil {
+		return false
 	}
+	_, err = signed.Verify(c.keys)
 	return err == nil
 }
 
@@ -111,32 +112,42 @@ func (s *testbed) prepareSubscriber(ctx context.Context) (runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	post := func(path string, record object, into any) {
-		if err == nil {
-			err = v.api.Call(ctx, http.MethodPost, path, record, into)
-		}
+
+	scopes := []string{"orders:read"}
+	if err := v.api.Call(ctx, http.MethodPost, scopesPath, object{"name": scopes[0]}, nil); err != nil {
+		return nil, err
 	}
+	api := object{
+		"name": "orders", "context": "/orders", "audience": []string{audience},
+		"operations": []object{{"method": "GET", "path": "/items", "scopes": scopes}},
+	}
+	if err := v.api.Call(ctx, http.MethodPost, apisPath, api, nil); err != nil {
+		return nil, err
+	}
+
 	var application struct{ ID string }
+	if err := v.api.Call(ctx, http.MethodPost, applicationsPath, object{"name": "Shop"}, &application); err != nil {
+		return nil, err
+	}
+	subscription := object{"api": "orders", "application": application.ID, "state": "active"}
+	if err := v.api.Call(ctx, http.MethodPost, subscriptionsPath, subscription, nil); err != nil {
+		return nil, err
+	}
+
 	var key struct {
 		ID     string `json:"consumer_key"`
 		Secret string `json:"consumer_secret"`
 	}
-	scopes := []string{"orders:read"}
-	post(scopesPath, object{"name": scopes[0]}, nil)
-	post(apisPath, object{
-		"name": "orders", "context": "/orders", "audience": []string{audience},
-		"operations": []object{{"method": "GET", "path": "/items", "scopes": scopes}},
-	}, nil)
-	post(applicationsPath, object{"name": "Shop"}, &application)
-	post(subscriptionsPath, object{"api": "orders", "application": application.ID, "state": "active"}, nil)
-	post(applicationsPath+"/"+application.ID+"/keys", object{
-		"key_manager": "resident", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": scopes,
-	}, &key)
+	wanted := object{"key_manager": "resident", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": scopes}
+	if err := v.api.Call(ctx, http.MethodPost, applicationsPath+"/"+application.ID+"/keys", wanted, &key); err != nil {
+		return nil, err
+	}
+
 	form := url.Values{"grant_type": {"client_credentials"}, "scope": scopes, "resource": {audience}}
 	request := loadgen.Request{
 		Path: tokenPath, Header: basicHeader(proc.Client(key)), Body: []byte(form.Encode()), Check: checker.expect("aud", audience),
 	}
-	return s.newTraffic(v, func(uint64) loadgen.Request { return request }).measure, err
+	return s.newTraffic(v, func(uint64) loadgen.Request { return request }).measure, nil
 }
 
 // trustPlatform registers a platform and a client for its workloads, and returns the platform's key.
@@ -220,6 +231,7 @@ func (s *testbed) prepareDPoP(ctx context.Context) (runner, error) {
 		header.Set("DPoP", key.SignProof(v.ready.Issuer+tokenPath, nonce))
 		return loadgen.Request{Path: tokenPath, Header: header, Body: []byte(clientCredentials), Check: isBound}
 	}
+
 	return func(ctx context.Context) (loadgen.Metrics, error) {
 		nonce, err := v.fetchNonce(ctx, newRequest(""))
 		if err != nil {
@@ -257,6 +269,7 @@ func (s *testbed) prepareMutualTLS(ctx context.Context) (runner, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	v, err := s.startNode(ctx, ca.name, "--tls-cert-file", ca.certFile, "--tls-key-file", ca.keyFile, "--tls-client-ca-file", ca.certFile)
 	if err != nil {
 		return nil, err
@@ -268,6 +281,7 @@ func (s *testbed) prepareMutualTLS(ctx context.Context) (runner, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	checker, err := newJWTChecker(ctx, v.api)
 	thumbprint := sha256.Sum256(cert.Certificate[0])
 	request := loadgen.Request{
@@ -318,6 +332,7 @@ func (s *testbed) prepareJWTIntrospection(ctx context.Context) (runner, error) {
 	if _, err := three.c.EqualChecksums(ctx); err != nil { // the follower must know the client
 		return nil, err
 	}
+
 	servers, header, count := three.serversOf(nodes...), basicHeader(three.jwt), s.o.sized(30_000)
 	forms := make([][]byte, count)
 	err = s.newTraffic(servers[1], func(n uint64) loadgen.Request {
@@ -329,6 +344,7 @@ func (s *testbed) prepareJWTIntrospection(ctx context.Context) (runner, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t := s.newTraffic(servers[0], func(n uint64) loadgen.Request {
 		return loadgen.Request{Path: "/oauth2/introspect", Header: header, Body: forms[n%count], Check: loadgen.IsActive}
 	})

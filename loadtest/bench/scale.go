@@ -89,6 +89,7 @@ func measureScale(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
+
 	d := curves{Machine: loadgen.Machine(), Commit: buildCommit(), Small: o.small, Curves: []curve{}}
 	saved := time.Duration(0) // unused time carries over to the next curve
 	sweeps := slices.DeleteFunc(s.allSweeps(), func(w sweep) bool { return !o.only.MatchString(w.name) })
@@ -96,6 +97,7 @@ func measureScale(ctx context.Context, o options) (err error) {
 	for _, w := range sweeps {
 		shares += w.share
 	}
+
 	for _, w := range sweeps {
 		allowed, begun := saved+time.Duration(w.share/shares*float64(budget)), time.Now()
 		c, runErr := w.run(ctx, &s.o, allowed)
@@ -111,6 +113,7 @@ func measureScale(ctx context.Context, o options) (err error) {
 			return errors.Join(fmt.Errorf("%s: %w", w.name, runErr), save(o.scale, d))
 		}
 	}
+
 	if len(d.Curves) == 0 {
 		return fmt.Errorf("-only %q names no curve", o.only)
 	}
@@ -126,6 +129,7 @@ func (w sweep) run(ctx context.Context, o *options, allowed time.Duration) (curv
 	if err != nil {
 		return c, err
 	}
+
 	begun := time.Now()
 	var last time.Duration
 	for i, n := range w.sizes {
@@ -142,6 +146,7 @@ func (w sweep) run(ctx context.Context, o *options, allowed time.Duration) (curv
 				break
 			}
 		}
+
 		fmt.Fprintf(os.Stderr, "%s: %d\n", w.name, n)
 		started := time.Now()
 		// Give up after twice the remaining time.
@@ -150,6 +155,7 @@ func (w sweep) run(ctx context.Context, o *options, allowed time.Duration) (curv
 		f, err := o.repeatIfNothingDone(sizeCtx, func(ctx context.Context) (loadgen.Metrics, error) { return at(ctx, n) })
 		late := sizeCtx.Err() != nil && ctx.Err() == nil
 		cancel()
+
 		if errors.Is(err, errFewFiles) {
 			c.Skipped = fmt.Sprintf("for %s, %s", formatGrouped(float64(n)), err)
 			break
@@ -165,11 +171,13 @@ func (w sweep) run(ctx context.Context, o *options, allowed time.Duration) (curv
 		if err != nil {
 			return c, fmt.Errorf("at %d: %w", n, err)
 		}
+
 		// Subtract the fixed duration of the load, which does not grow with the size.
 		last = max(0, time.Since(started)-2*(o.warmup+o.long))
 		c.Points = append(c.Points, point{n, f})
 		fmt.Fprintf(os.Stderr, "  %s in %s\n", formatResults(f), time.Since(started).Round(100*time.Millisecond))
 	}
+
 	if c.Skipped != "" {
 		fmt.Fprintf(os.Stderr, "%s: stopped: %s\n", w.name, c.Skipped)
 	}
@@ -245,6 +253,7 @@ func (s *testbed) sweepClients(ctx context.Context) (func(context.Context, int) 
 	if err != nil {
 		return nil, err
 	}
+
 	count := 0
 	var asking []filledClient
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
@@ -261,6 +270,7 @@ func (s *testbed) sweepClients(ctx context.Context) (func(context.Context, int) 
 			return nil, err
 		}
 		count = n
+
 		return s.measureCallers(ctx, v, tokenPath, asking[max(0, len(asking)-activeClients):])
 	}, nil
 }
@@ -306,6 +316,7 @@ func (s *testbed) sweepTokens(ctx context.Context) (func(context.Context, int) (
 	if err != nil {
 		return nil, err
 	}
+
 	count := 0 // tokens from smaller sizes stay valid but are not introspected
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
 		target := loadgen.Target{Servers: []string{v.ready.URL}, Client: loadgen.Credentials{ID: client.ID, Secret: client.Secret}}
@@ -315,12 +326,14 @@ func (s *testbed) sweepTokens(ctx context.Context) (func(context.Context, int) (
 			return nil, err
 		}
 		took := time.Since(begun)
+
 		f, err := s.runWorkers(ctx, v, workers)
-		if err == nil {
-			f["issued_per_second"] = float64(n-count) / took.Seconds()
-			count = n
+		if err != nil {
+			return f, err
 		}
-		return f, err
+		f["issued_per_second"] = float64(n-count) / took.Seconds()
+		count = n
+		return f, nil
 	}, nil
 }
 
@@ -341,6 +354,7 @@ func (s *testbed) sweepRevocations(ctx context.Context) (func(context.Context, i
 	if err != nil {
 		return nil, err
 	}
+
 	count := 0
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
 		err := s.fillState(ctx, v, func(*state.View) (iter.Seq[command.Command], error) {
@@ -350,6 +364,7 @@ func (s *testbed) sweepRevocations(ctx context.Context) (func(context.Context, i
 			return nil, err
 		}
 		count = n
+
 		f, err := s.measureLoad(ctx, load{server: v, client: opaque, mix: loadgen.Mix{Introspect: 1}, tokens: 1000})
 		if err != nil {
 			return nil, err

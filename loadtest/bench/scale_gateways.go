@@ -36,6 +36,7 @@ func (s *testbed) measureGateway(ctx context.Context, v *runningServer, client p
 	if err != nil {
 		return nil, err
 	}
+
 	before, begun := liveHeap(), time.Now()
 	g, err := gateway.New(gateway.Config{
 		Nodes:      []string{v.ready.URL},
@@ -44,6 +45,7 @@ func (s *testbed) measureGateway(ctx context.Context, v *runningServer, client p
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, stop := context.WithTimeout(ctx, syncTimeout)
 	done := make(chan error, 1)
 	go func() { done <- g.Run(ctx) }()
@@ -56,9 +58,11 @@ func (s *testbed) measureGateway(ctx context.Context, v *runningServer, client p
 	}); err != nil {
 		return nil, err
 	}
+
 	f := loadgen.Metrics{"gateway_sync_ms": float64(time.Since(begun)) / float64(time.Millisecond)}
 	f["gateway_bytes"] = max(0, float64(liveHeap())-float64(before))
 	f["gateway_bytes_each"] = f["gateway_bytes"] / float64(n)
+
 	h, begun := loadgen.NewHistogram(), time.Now()
 	for last := begun; last.Sub(begun) < s.o.long/4; {
 		if _, err := g.Validate(ctx, gateway.Request{Token: token}); err != nil {
@@ -214,6 +218,7 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 	if err != nil {
 		return nil, err
 	}
+
 	api := v.adminAPI()
 	var credentials []string
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
@@ -227,6 +232,7 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 			}
 			credentials = append(credentials, g.Credential)
 		}
+
 		ctx, stop := context.WithCancel(ctx)
 		c := &simulatedGateways{
 			url: v.ready.URL, credentials: credentials, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: n}},
@@ -235,6 +241,7 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 		var polling sync.WaitGroup
 		defer polling.Wait()
 		defer stop()
+
 		status, err := api.GetStatus(ctx)
 		if err != nil {
 			return nil, err
@@ -243,11 +250,13 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 			c.moved = append(c.moved, make(chan delivery, 8))
 			polling.Go(func() { c.pollLoop(ctx, i, status.Head) })
 		}
+
 		r := &deliveryWorker{ctx: ctx, api: api, gateways: c, all: loadgen.NewHistogram()}
 		if o := r.Do(0); o.Kind != "" { // ensures that every gateway is connected
 			return nil, fmt.Errorf("the first revocation: %s", o.Kind)
 		}
 		r.all.Reset()
+
 		rate, long := min(20, 5000/float64(n)), s.o.long
 		if !s.o.small {
 			long = max(long, time.Duration(10/rate*float64(time.Second))) // at least ten revocations
@@ -262,7 +271,9 @@ func (s *testbed) sweepGateways(ctx context.Context) (func(context.Context, int)
 		if err != nil {
 			return nil, err
 		}
-		f["told_p50_us"], f["told_p99_us"] = float64(r.all.At(50))/1e3, float64(r.all.At(99))/1e3
+
+		f["told_p50_us"] = float64(r.all.At(50)) / 1e3
+		f["told_p99_us"] = float64(r.all.At(99)) / 1e3
 		f["cpu_us_each"] = f["cpu_us"] / float64(n)
 		return f, nil
 	}, nil

@@ -35,6 +35,7 @@ func (s *testbed) sweepTenants(ctx context.Context) (func(context.Context, int) 
 	if err != nil {
 		return nil, err
 	}
+
 	count := 0
 	var callers []filledClient // of the first tenant
 	return func(ctx context.Context, n int) (loadgen.Metrics, error) {
@@ -46,6 +47,7 @@ func (s *testbed) sweepTenants(ctx context.Context) (func(context.Context, int) 
 			callers = kept
 		}
 		count = n
+
 		ready, cpu, err := s.timedRestart(ctx, v)
 		if err != nil {
 			return nil, err
@@ -54,7 +56,8 @@ func (s *testbed) sweepTenants(ctx context.Context) (func(context.Context, int) 
 		if err != nil {
 			return nil, err
 		}
-		f["ready_ms"], f["ready_cpu_ms"] = ready, cpu
+		f["ready_ms"] = ready
+		f["ready_cpu_ms"] = cpu
 		return f, nil
 	}, nil
 }

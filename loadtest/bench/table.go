@@ -58,6 +58,7 @@ func (s *testbed) buildDocument(t *loadgen.Table, partial string) document {
 		Results: []result{}, Rows: []row{}, LeftOut: s.leftOut,
 		Connections: s.o.connections, Long: s.o.long.String(), Only: s.o.only.String(), Small: s.o.small,
 	}
+
 	for _, f := range s.o.selectedMetrics() {
 		statsOf := func(metric func(round) float64) loadgen.Stats {
 			return t.StatsFunc(func(r round) (float64, bool) {
@@ -70,6 +71,7 @@ func (s *testbed) buildDocument(t *loadgen.Table, partial string) document {
 				return v, isFinite(v)
 			})
 		}
+
 		value, bound := statsOf(f.value), statsOf(f.bound)
 		reported := value.Median
 		switch {
@@ -82,11 +84,13 @@ func (s *testbed) buildDocument(t *loadgen.Table, partial string) document {
 		if value.N == 0 || bound.N == 0 || !isFinite(ratio) {
 			continue
 		}
+
 		d.Results = append(d.Results, result{
 			Name: f.name, Value: reported, Min: value.Min, Max: value.Max, Unit: f.unit,
 			Limit: f.limit, LimitValue: bound.Median, Ratio: ratio, Floor: f.floor, OK: ratio >= f.floor,
 		})
 	}
+
 	for _, name := range t.Rows {
 		r := row{Name: name, Figures: map[string]loadgen.Stats{}}
 		for _, one := range t.Rounds {
@@ -130,6 +134,7 @@ func (d document) printTable(w io.Writer) error {
 	if _, err := fmt.Fprintf(w, "\n%s, commit %s, median of %d rounds\n\n", d.Machine, d.Commit, d.Rounds); err != nil {
 		return err
 	}
+
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "FIGURE\tVALUE\tMIN–MAX\tUNIT\tLIMIT\tIS\tRATIO\tFLOOR\tHOLDS") // Flush reports write errors
 	for _, r := range d.Results {
@@ -143,6 +148,7 @@ func (d document) printTable(w io.Writer) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(d.LeftOut)) {
 		if _, err := fmt.Fprintf(w, "\n%s: %s\n", name, d.LeftOut[name]); err != nil {
 			return err

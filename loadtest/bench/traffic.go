@@ -124,10 +124,14 @@ func measureCPU(work func() error, pids ...int) (cpu, elapsed time.Duration, err
 		}
 		return sum
 	}
+
 	before, begun := read(), time.Now()
 	workErr := work()
 	cpu = read() - before
-	return cpu, time.Since(begun), cmp.Or(workErr, err)
+	if workErr != nil {
+		err = workErr
+	}
+	return cpu, time.Since(begun), err
 }
 
 // awaitIdle waits until the servers have done next to nothing for the time quiet. After a set-up, they may still

@@ -42,6 +42,7 @@ func (t *threeNodes) prepareTreeStops(ctx context.Context) (runner, error) {
 		b.perTree = 50
 		gateways = 5
 	}
+
 	if err := t.start(ctx); err != nil {
 		return nil, err
 	}
@@ -51,6 +52,7 @@ func (t *threeNodes) prepareTreeStops(ctx context.Context) (runner, error) {
 	}
 	b.witness = all[0]
 	b.gateways = all[1:]
+
 	api, owner := t.c.Nodes[0].API, "owner-"+rand.Text()
 	if err := api.WriteAdmin(ctx, admin.CreateUser(admin.UserProfile{Username: owner}), nil); err != nil {
 		return nil, fmt.Errorf("create the owner of the agents: %w", err)
@@ -64,6 +66,7 @@ func (t *threeNodes) prepareTreeStops(ctx context.Context) (runner, error) {
 			return nil, fmt.Errorf("create an agent: %w", err)
 		}
 	}
+
 	return func(ctx context.Context) (loadgen.Metrics, error) {
 		return t.retryOnElection(ctx, atFollower, func(nodes []*proc.Node) (loadgen.Metrics, error) { return b.measure(ctx, nodes) })
 	}, nil
@@ -78,16 +81,19 @@ func (b *treeStops) measure(ctx context.Context, nodes []*proc.Node) (m loadgen.
 	if err != nil {
 		return nil, err
 	}
+
 	running, stop := context.WithCancel(ctx)
 	var ended sync.WaitGroup
 	ended.Go(func() { _ = witness.Run(running) }) // a failure shows as wrong decisions below
 	defer ended.Wait()
 	defer stop()
+
 	fl, err := b.startFleet(ctx, b.gateways)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, fl.stopPollers()) }()
+
 	log := &revocations{sent: map[uint64]time.Time{}}
 	for range b.trees {
 		tree, err := b.buildTree(ctx, nodes)
@@ -97,6 +103,7 @@ func (b *treeStops) measure(ctx context.Context, nodes []*proc.Node) (m loadgen.
 		if err := awaitDecision(ctx, witness, tree, ""); err != nil {
 			return nil, err
 		}
+
 		var receipt proc.Receipt
 		sent := time.Now()
 		if err := nodes[0].WriteAdmin(ctx, admin.CreateStop(nil, admin.StopRequest{Token: tree[0]}), &receipt); err != nil {
@@ -107,6 +114,7 @@ func (b *treeStops) measure(ctx context.Context, nodes []*proc.Node) (m loadgen.
 			return nil, err
 		}
 	}
+
 	if err := fl.stopPollers(); err != nil {
 		return nil, err
 	}

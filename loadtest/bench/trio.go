@@ -29,6 +29,7 @@ func (t *threeNodes) start(ctx context.Context) error {
 	if t.c != nil {
 		return nil
 	}
+
 	var err error
 	if t.c, err = proc.NewCluster(t.s.o.bin, filepath.Join(t.s.dir, t.name), 0, 0, 0); err != nil {
 		return err
@@ -37,6 +38,7 @@ func (t *threeNodes) start(ctx context.Context) error {
 	if t.trust != nil {
 		t.c.HTTP.Transport = &http.Transport{TLSClientConfig: t.trust.Clone()}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*readyTimeout)
 	defer cancel()
 	err = t.c.Run(ctx)
@@ -48,6 +50,7 @@ func (t *threeNodes) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("start three nodes: %w", err)
 	}
+
 	if t.opaque, err = t.c.Nodes[0].CreateClient(ctx, opaqueClient("three")); err != nil {
 		return err
 	}
@@ -137,10 +140,12 @@ func (t *threeNodes) retryOnElection(
 		if err != nil {
 			return nil, err
 		}
+
 		f, runErr := run(nodes)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
+
 		if _, err := t.orderNodes(ctx, first); err != nil { // wait until they agree on a leader
 			return nil, errors.Join(runErr, err)
 		}
@@ -148,6 +153,7 @@ func (t *threeNodes) retryOnElection(
 		if err != nil {
 			return nil, errors.Join(runErr, err)
 		}
+
 		elections += after.Term - before.Term
 		if after.Term == before.Term || elections >= maxElections {
 			if runErr == nil {

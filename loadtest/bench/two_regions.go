@@ -149,10 +149,13 @@ func pollUntil(ctx context.Context, what string, done func() bool) error {
 func readApplied(ctx context.Context, n *proc.Node) (float64, error) {
 	const name = "keyraft_applied_index"
 	all, err := scrapeMetrics(ctx, n)
-	if err == nil && all[name] == 0 {
-		err = fmt.Errorf("%s reports no %s", n.Name, name)
+	if err != nil {
+		return 0, err
 	}
-	return all[name], err
+	if all[name] == 0 {
+		return 0, fmt.Errorf("%s reports no %s", n.Name, name)
+	}
+	return all[name], nil
 }
 
 // awaitEqualData waits until the far node has caught up, and checks that all nodes have the same data.
@@ -163,12 +166,15 @@ func (r *twoRegions) awaitEqualData(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	err = pollUntil(ctx, "the far node to catch up", func() bool {
 		got, _ := readApplied(ctx, r.far) // ask again after an error
 		return got >= want
 	})
-	if err == nil {
-		_, err = r.c.EqualChecksums(ctx)
+	if err != nil {
+		return err
 	}
+
+	_, err = r.c.EqualChecksums(ctx)
 	return err
 }

@@ -41,6 +41,7 @@ func run() error {
 	cert := flag.String("cert", "", "PEM file with a certificate; turns TLS on")
 	key := flag.String("key", "", "PEM file with the key of -cert")
 	flag.Parse()
+
 	signer, err := newSigner(*alg)
 	if err != nil {
 		return err
@@ -48,6 +49,7 @@ func run() error {
 	if *sign {
 		return measureSigning(signer, *long)
 	}
+
 	s, err := newServer(signer, *format == "opaque", *clients)
 	if err != nil {
 		return err
@@ -65,12 +67,14 @@ func run() error {
 		scheme = "https://"
 		ln = tls.NewListener(ln, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"http/1.1"}})
 	}
+
 	ready, err := json.Marshal(map[string]string{
 		"msg": "ready", "url": scheme + ln.Addr().String(), "api_addr": ln.Addr().String(), "client_id": s.id, "client_secret": s.secret,
 	})
 	if err != nil {
 		return err
 	}
+
 	web := &fasthttp.Server{Handler: s.handle, NoDefaultServerHeader: true, NoDefaultContentType: true, CloseOnShutdown: true}
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGINT, syscall.SIGTERM)

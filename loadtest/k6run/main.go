@@ -99,6 +99,7 @@ func (r runner) load(ctx context.Context, nodes *proc.Cluster, scripts []script)
 	if err := nodes.Run(startCtx); err != nil {
 		return fmt.Errorf("start the nodes: %w", err)
 	}
+
 	var urls []string
 	for _, n := range nodes.Nodes {
 		urls = append(urls, n.Base)
@@ -114,6 +115,7 @@ func (r runner) load(ctx context.Context, nodes *proc.Cluster, scripts []script)
 		default:
 		}
 	}
+
 	compareCtx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	sum, err := nodes.EqualChecksums(compareCtx)
@@ -140,11 +142,13 @@ func (r runner) runK6(ctx context.Context, s script, env ...string) error {
 			env = append(env, parameter)
 		}
 	}
+
 	args := []string{"run", "--quiet", "--no-color", "--log-format", "raw", "--address", "", filepath.Join(r.scripts, s.name+".js")}
 	k6, err := proc.Start(proc.Spec{Bin: r.k6, Args: args, Env: env, Log: files + ".log"})
 	if err != nil {
 		return err
 	}
+
 	select {
 	case <-k6.Done():
 	case <-ctx.Done():
@@ -155,6 +159,7 @@ func (r runner) runK6(ctx context.Context, s script, env ...string) error {
 		k6.Kill()
 		return fmt.Errorf("%s: %w", s.name, err)
 	}
+
 	for _, path := range []string{files + ".log.out", files + ".log"} {
 		text, err := os.ReadFile(path)
 		if err != nil {

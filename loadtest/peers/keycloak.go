@@ -80,6 +80,7 @@ func prepareKeycloak(ctx context.Context, f Folders, options ...string) error {
 	if err != nil {
 		return err
 	}
+
 	imports := filepath.Join(home, "data", "import")
 	if err := os.MkdirAll(imports, 0o750); err != nil {
 		return fmt.Errorf("create the peer's folder: %w", err)
@@ -93,6 +94,7 @@ func prepareKeycloak(ctx context.Context, f Folders, options ...string) error {
 			return err
 		}
 	}
+
 	build := append([]string{"build", "--db=dev-mem"}, options...)
 	return runOnce(filepath.Join(home, "installed"), fmt.Append(nil, keycloakVersion, build), func() error {
 		folder := filepath.Dir(home)
@@ -100,6 +102,7 @@ func prepareKeycloak(ctx context.Context, f Folders, options ...string) error {
 			"-Dartifact=org.keycloak:keycloak-quarkus-dist:"+keycloakVersion+":zip", "-DoutputDirectory="+folder); err != nil {
 			return err
 		}
+
 		archive := filepath.Join(folder, "keycloak-quarkus-dist-"+keycloakVersion+".zip")
 		if err := extractZip(archive, home, true); err != nil {
 			return err
@@ -122,6 +125,7 @@ func keycloakCommand(f Folders, _ bool) (proc.Spec, error) {
 	if err != nil {
 		return proc.Spec{}, err
 	}
+
 	return proc.Spec{
 		Bin: filepath.Join(java, "bin", "java"),
 		Args: slices.Concat([]string{

@@ -36,6 +36,7 @@ func prepareOpenAM(ctx context.Context, f Folders) error {
 	if err := os.MkdirAll(folder, 0o750); err != nil {
 		return fmt.Errorf("create the peer's folder: %w", err)
 	}
+
 	return runOnce(filepath.Join(folder, "installed"), []byte(openamVersion+" "+tomcatVersion), func() error {
 		for _, a := range []struct{ artifact, file, to string }{
 			{"org.apache.tomcat:tomcat:" + tomcatVersion + ":zip", "tomcat-" + tomcatVersion + ".zip", "tomcat"},
@@ -45,6 +46,7 @@ func prepareOpenAM(ctx context.Context, f Folders) error {
 			if err != nil {
 				return err
 			}
+
 			archive, to := filepath.Join(folder, a.file), filepath.Join(folder, a.to)
 			if err := os.RemoveAll(to); err != nil { // may hold another version
 				return err
@@ -78,6 +80,7 @@ func openamCommand(f Folders, _ bool) (proc.Spec, error) {
 	if err != nil {
 		return proc.Spec{}, err
 	}
+
 	tomcat := filepath.Join(home, "tomcat")
 	for _, folder := range []string{"conf", "temp"} {
 		if err := os.MkdirAll(filepath.Join(f.Data, folder), 0o750); err != nil {
@@ -93,6 +96,7 @@ func openamCommand(f Folders, _ bool) (proc.Spec, error) {
 			return proc.Spec{}, err
 		}
 	}
+
 	args := []string{
 		"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", // tuned for a run of about a minute
 		"-Duser.home=" + f.Data, "-Djava.io.tmpdir=" + filepath.Join(f.Data, "temp"),
@@ -107,6 +111,7 @@ func openamCommand(f Folders, _ bool) (proc.Spec, error) {
 	for _, pkg := range internalPackages {
 		args = append(args, "--add-exports", pkg+"=ALL-UNNAMED")
 	}
+
 	return proc.Spec{
 		Bin: filepath.Join(java, "bin", "java"),
 		Args: append(args, "-cp", filepath.Join(tomcat, "bin", "bootstrap.jar")+":"+filepath.Join(tomcat, "bin", "tomcat-juli.jar"),

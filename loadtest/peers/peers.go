@@ -143,6 +143,7 @@ func (p *Peer) Start(ctx context.Context, f Folders, core int) (*Running, error)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.Name, err)
 	}
+
 	secret := seal.Secret(rand.Text())
 	key := clientkey.New()
 	jwks, err := json.Marshal(key.JWKS())
@@ -152,12 +153,14 @@ func (p *Peer) Start(ctx context.Context, f Folders, core int) (*Running, error)
 	// Keycloak pastes a variable into the text of its realm, where the key set is a JSON string.
 	escaped := strings.ReplaceAll(string(jwks), `"`, `\"`)
 	spec.Env = append(spec.Env, "PEER_CLIENT_SECRET="+secret.Reveal(), "PEER_CLIENT_JWKS="+string(jwks), "PEER_CLIENT_JWKS_ESCAPED="+escaped)
+
 	spec.Log = filepath.Join(f.Cache, p.Name, "log-"+rand.Text()[:8])
 	if core >= 0 {
 		// taskset execs the server, so the PID stays the same.
 		spec.Args = append([]string{"-c", strconv.Itoa(core), spec.Bin}, spec.Args...)
 		spec.Bin = "taskset"
 	}
+
 	process, err := proc.Start(spec)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", p.Name, err)
@@ -167,6 +170,7 @@ func (p *Peer) Start(ctx context.Context, f Folders, core int) (*Running, error)
 		process.Kill()
 		return nil, fmt.Errorf("start %s: %w; see %s and %s.out", p.Name, err, spec.Log, spec.Log)
 	}
+
 	api := proc.API{Base: at, HTTP: proc.NewHTTP()}
 	return &Running{Peer: p, URL: at, Log: spec.Log, process: process, secret: secret, key: key, api: api}, nil
 }
