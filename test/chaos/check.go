@@ -104,9 +104,11 @@ func (v *verdict) checkRegister(ops, restores []operation) {
 			return
 		}
 	}
+
 	// Each value is written once. An unknown write that nobody has read can be left out, which keeps the
 	// search short.
 	ops = filter(ops, func(op operation) bool { return op.outcome == gotDone || seen[op.value] })
+
 	type register struct{ value, saved string }
 	step := func(s register, op operation) []register {
 		switch op.action {
@@ -119,6 +121,7 @@ func (v *verdict) checkRegister(ops, restores []operation) {
 		}
 		return onlyIf(op.action != opRead || op.value == s.value, s)
 	}
+
 	if len(ops) > 0 && !isLinearizable(v, slices.Concat(ops, restores), register{value: initialValue}, step) {
 		v.add("I1", "the writes and reads of %s are not linearizable", ops[0].key)
 	}
@@ -159,9 +162,9 @@ func (v *verdict) checkToken(ops, restores []operation) {
 func (v *verdict) checkGateway(ops, restores []operation, failOpen bool) {
 	revocations := filter(ops, func(op operation) bool { return op.action == opRevoke && op.outcome != gotFailed })
 	for _, op := range ops {
-		isOverdue := func(r operation) bool { return r.outcome == gotDone && op.call > r.end+gatewayStaleness+stalenessSlack }
+		overdue := func(r operation) bool { return r.outcome == gotDone && op.call > r.end+gatewayStaleness+stalenessSlack }
 		beganBefore := func(r operation) bool { return r.action != opBackup && r.call < op.end }
-		if late := slices.IndexFunc(revocations, isOverdue); late >= 0 && !failOpen && op.is(opValidate, gotAccepted) {
+		if late := slices.IndexFunc(revocations, overdue); late >= 0 && !failOpen && op.is(opValidate, gotAccepted) {
 			v.add("I2", "the gateway accepts a token long after its revocation: %s; %s", revocations[late], op)
 		}
 		if op.is(opValidate, gotRefused) && op.note == "revoked" && !slices.ContainsFunc(slices.Concat(revocations, restores), beganBefore) {

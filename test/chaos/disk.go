@@ -92,12 +92,13 @@ func newDisk(dir string) (*disk, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
+
 	err := runTool("/sbin/mkfs.ext4", "-q", "-m", "0", "-N", "4096", "-J", "size=8", "-O", "^resize_inode",
 		"-E", "lazy_itable_init,lazy_journal_init,nodiscard", d.image, diskSize)
-	if err == nil {
-		err = d.mount()
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err := d.mount(); err != nil {
 		return nil, err
 	}
 	return d, nil
@@ -170,6 +171,7 @@ func (r *round) fillDisk(ctx context.Context, f fault) (observed bool) {
 		return false
 	}
 	defer m.diskBusy.Unlock()
+
 	r.logf("%s hits %s", f.Kind, m.name)
 	filler, err := os.Create(filepath.Join(m.disk.dir, "filler"))
 	if err != nil {
@@ -181,15 +183,17 @@ func (r *round) fillDisk(ctx context.Context, f fault) (observed bool) {
 			_ = errors.Join(dir.Sync(), dir.Close())
 		}
 	}()
+
 	var filled int64
 	for step := int64(1 << 30); step >= 4096; {
 		err = unix.Fallocate(int(filler.Fd()), 0, filled, step)
-		if err == nil {
-			filled += step
-		} else {
+		if err != nil {
 			step /= 2
+			continue
 		}
+		filled += step
 	}
+
 	sleep(ctx, f.duration())
 	return errors.Is(err, unix.ENOSPC)
 }
@@ -259,11 +263,13 @@ func damageRandomFile(dir string, random *rand.Rand) (string, error) {
 		}
 		return nil // a folder may be missing
 	})
+
 	path := pick(random, files[0], pick(random, files...), pick(random, files...))
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return path, err
 	}
+
 	// Damage to the two first pages makes bbolt go back by one transaction without an error. No node can
 	// notice that, so such a disk counts as one that lies.
 	intact := 0

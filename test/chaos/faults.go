@@ -102,15 +102,15 @@ func (r *round) upgradeNode(ctx context.Context, f fault) bool {
 func (r *round) awaitReady(ctx context.Context, invariant string, m *member) bool {
 	waiting, cancel := context.WithTimeout(ctx, patience+faultWindow*time.Millisecond)
 	defer cancel()
-	err := retry(waiting, m.isReady)
-	if err == nil {
-		return true
+
+	if err := retry(waiting, m.isReady); err != nil {
+		if r.pickNodeExcept(m).isReady(ctx) != nil {
+			invariant = invariantRecovery
+		}
+		r.violate(invariant, "a node that was upgraded or has joined does not become ready: %v", err)
+		return false
 	}
-	if r.pickNodeExcept(m).isReady(ctx) != nil {
-		invariant = invariantRecovery
-	}
-	r.violate(invariant, "a node that was upgraded or has joined does not become ready: %v", err)
-	return false
+	return true
 }
 
 // withLimit lowers a resource limit of a process while during runs.
@@ -154,8 +154,10 @@ func (r *round) floodNode(ctx context.Context, f fault) bool {
 	api := r.findTargets(ctx, f.Node)[0].api
 	api.HTTP = proc.NewHTTP()
 	defer api.HTTP.CloseIdleConnections()
+
 	ctx, cancel := context.WithTimeout(ctx, f.duration())
 	defer cancel()
+
 	var observed atomic.Bool
 	var all sync.WaitGroup
 	for range connections {
@@ -267,6 +269,7 @@ const snapshotPath = "/admin/v1/cluster/snapshot"
 func (r *round) restoreBackup(ctx context.Context, f fault) bool {
 	ctx, cancel := context.WithTimeout(ctx, f.duration()+3*requestTimeout)
 	defer cancel()
+
 	var backup string
 	var saved operation
 	err := retry(ctx, func(ctx context.Context) (err error) {
@@ -279,6 +282,7 @@ func (r *round) restoreBackup(ctx context.Context, f fault) bool {
 		return false
 	}
 	r.history.end(saved, gotDone)
+
 	sleep(ctx, f.duration())
 	m := r.findTargets(ctx, f.Node)[0]
 	r.logf("%s hits %s", f.Kind, m.name)
@@ -302,14 +306,19 @@ func transfer(ctx context.Context, api proc.API, method, path, body string) (str
 	}
 	request.Header.Set("Authorization", "Bearer "+api.Token)
 	request.Header.Set("Content-Type", "application/octet-stream")
+
 	response, err := api.HTTP.Do(request)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = response.Body.Close() }() // only read
+
 	answer, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode != http.StatusOK {
+	if err != nil {
+		return string(answer), err
+	}
+	if response.StatusCode != http.StatusOK {
 		return "", &proc.StatusError{Status: response.StatusCode, Body: string(answer)}
 	}
-	return string(answer), err
+	return string(answer), nil
 }

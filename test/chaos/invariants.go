@@ -25,14 +25,14 @@ func (r *round) checkHealth(ctx context.Context) error {
 			return err
 		}
 	}
+
 	listed, err := nodes[0].api.ListMembers(ctx)
 	if err != nil {
 		return err
 	}
 	for _, m := range nodes {
 		m.busy.Lock()
-		isComplete := func(l proc.Member) bool { return l.ID == m.id && (l.Suffrage == "voter") != m.nonVoter }
-		complete := slices.ContainsFunc(listed, isComplete)
+		complete := slices.ContainsFunc(listed, func(l proc.Member) bool { return l.ID == m.id && (l.Suffrage == "voter") != m.nonVoter })
 		m.busy.Unlock()
 		if !complete {
 			return fmt.Errorf("%s is no member, or has the wrong suffrage: %+v", m.name, listed)
@@ -44,11 +44,12 @@ func (r *round) checkHealth(ctx context.Context) error {
 // checkCluster waits for the cluster to recover, reads everything once more, and compares the nodes.
 func (r *round) checkCluster(ctx context.Context) {
 	r.mu.Lock()
-	isStuck := r.result.violates(invariantRecovery)
+	stuck := r.result.violates(invariantRecovery)
 	r.mu.Unlock()
-	if isStuck {
+	if stuck {
 		return
 	}
+
 	for _, step := range []struct {
 		what  string
 		check func(context.Context) error
@@ -205,6 +206,7 @@ func (r *round) checkRemains() error {
 	ops := r.history.sorted()
 	r.result.operations = len(ops)
 	r.result.unknown = len(filter(ops, func(op operation) bool { return op.outcome == gotUnknown }))
+
 	got := checkHistory(ops, r.schedule.FailOpen)
 	r.result.receipts = got.receipts
 	for _, v := range got.violations {
@@ -213,6 +215,7 @@ func (r *round) checkRemains() error {
 	if len(got.undecided) > 0 {
 		r.printf("seed %d: porcupine could not decide in time about %v", r.schedule.Seed, got.undecided)
 	}
+
 	// A node that has installed a backup which was never committed must give up its data.
 	_, mayDiffer := find(ops, opRestore, gotUnknown)
 	for _, m := range r.nodes {
@@ -221,6 +224,7 @@ func (r *round) checkRemains() error {
 			r.violate("I4", "%s had intact files, but sets its data aside%s", m.name, reason)
 		}
 	}
+
 	leaks, err := findSecrets(r.secrets, registerID(0), filepath.Join(r.dir, "data"), filepath.Join(r.dir, "log"))
 	for _, leak := range leaks {
 		r.violate("I6", "%s", leak)
@@ -243,6 +247,7 @@ func findSecrets(secrets map[string]string, control string, folders ...string) (
 		if info, err := entry.Info(); err != nil || info.Size() > largest {
 			return err
 		}
+
 		data, err := os.ReadFile(path)
 		seesData = seesData || bytes.Contains(data, []byte(control))
 		for value, name := range secrets {
@@ -252,11 +257,15 @@ func findSecrets(secrets map[string]string, control string, folders ...string) (
 		}
 		return err
 	}
+
 	for _, folder := range folders {
 		err = errors.Join(err, filepath.WalkDir(folder, search))
 	}
-	if err == nil && !seesData {
-		err = fmt.Errorf("the search for secrets does not even find %q", control)
+	if err != nil {
+		return leaks, err
 	}
-	return leaks, err
+	if !seesData {
+		return leaks, fmt.Errorf("the search for secrets does not even find %q", control)
+	}
+	return leaks, nil
 }

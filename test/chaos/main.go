@@ -53,17 +53,17 @@ func main() {
 	if code, ran := runWithOwnMounts(); ran {
 		os.Exit(code)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := run(ctx, o)
 	stop()
-	if err == nil {
-		return
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "chaos:", err)
+		if errors.Is(err, errViolated) {
+			os.Exit(1)
+		}
+		os.Exit(2)
 	}
-	fmt.Fprintln(os.Stderr, "chaos:", err)
-	if errors.Is(err, errViolated) {
-		os.Exit(1)
-	}
-	os.Exit(2)
 }
 
 func parseFlags() *options {
@@ -94,6 +94,7 @@ func run(ctx context.Context, o *options) error {
 	if o.rate < 1 {
 		return errors.New("-rate must be at least 1")
 	}
+
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
 		return err
 	}
@@ -101,6 +102,7 @@ func run(ctx context.Context, o *options) error {
 	if !o.mounts {
 		o.printf("no full disks, hanging disks or power failures: they need root, loop devices and mkfs.ext4")
 	}
+
 	next, err := chooseSchedules(o)
 	if err != nil {
 		return err
@@ -110,6 +112,7 @@ func run(ctx context.Context, o *options) error {
 	err = runRounds(ctx, o, next, &total)
 	o.printf("seed %d: %d rounds in %d s, %d operations, %d faults, %d violations",
 		total.Seed, total.Rounds, total.Seconds, total.Operations, sumCounts(total.Faults), len(total.Violations))
+
 	if o.record != "" && total.Rounds > 0 {
 		err = errors.Join(err, appendRecord(o.record, total))
 	}
@@ -167,11 +170,13 @@ func keepFailure(ctx context.Context, o *options, s schedule, first violation) e
 	if o.replay != "" && o.duration == 0 {
 		return nil
 	}
+
 	path := filepath.Join(o.keep, fmt.Sprintf("seed-%d.json", s.Seed))
 	s.Found = first.Invariant + ": " + first.Detail
 	if err := s.save(path); err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, o.shrink)
 	defer cancel()
 	var saveErr error
@@ -187,6 +192,7 @@ func keepFailure(ctx context.Context, o *options, s schedule, first violation) e
 		}
 		return false
 	})
+
 	o.printf("kept %d of %d faults; replay them with: bin/chaos -v -replay %s", len(small.Faults), len(s.Faults), path)
 	return saveErr
 }

@@ -75,6 +75,7 @@ func (r *round) addNode(slot int) (string, error) {
 	if r.old != "" && r.schedule.has(kindUpgrade) && slot < r.schedule.Nodes {
 		m.bin = r.old
 	}
+
 	m.clockFile = filepath.Join(r.dir, m.name+".clock")
 	if err := os.WriteFile(m.clockFile, make([]byte, 8), 0o600); err != nil {
 		return "", err
@@ -85,6 +86,7 @@ func (r *round) addNode(slot int) (string, error) {
 			return "", err
 		}
 	}
+
 	apiProxy, err := r.network.addProxy(m.name, listenAddr(slot, 0), func(net.Conn) string { return targetGateway })
 	if err != nil {
 		return "", err
@@ -175,12 +177,14 @@ func (r *round) launchOrJoin(ctx context.Context, m *member) error {
 	if _, err := os.Stat(filepath.Join(m.dir, "node.json")); err == nil || m == r.gateway {
 		return r.launch(m)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	suffrage := "voter"
 	if m.nonVoter {
 		suffrage = "nonvoter"
 	}
+
 	via := r.pickNodeExcept(m)
 	token, err := via.api.JoinToken(ctx, suffrage, "10m")
 	if err != nil {

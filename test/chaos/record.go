@@ -74,6 +74,7 @@ func printSums(to io.Writer, path string) error {
 	if err != nil {
 		return err
 	}
+
 	total := record{Faults: map[string]int{}}
 	runs := 0
 	var violations []byte
@@ -89,6 +90,7 @@ func printSums(to io.Writer, path string) error {
 				strings.NewReplacer("|", `\|`, "\n", " ").Replace(v.Detail))
 		}
 	}
+
 	text := fmt.Appendf(nil, "| Runs | Hours | Rounds | Operations | Faults | Violations |\n|--:|--:|--:|--:|--:|--:|\n| %d | %.2f | %d | %d | %d | %d |\n",
 		runs, float64(total.Seconds)/3600, total.Rounds, total.Operations, sumCounts(total.Faults), len(total.Violations))
 	text = append(text, "\n| Group | Fault | Observed |\n|---|---|--:|\n"...)

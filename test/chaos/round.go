@@ -75,9 +75,11 @@ func runRound(ctx context.Context, o *options, s schedule) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
+
 	r := &round{options: o, schedule: s, dir: dir, http: proc.NewHTTP(), history: newHistory(), secrets: map[string]string{}}
 	r.result = result{dir: dir, faults: map[string]int{}}
 	r.adminToken = cryptorand.Text() + cryptorand.Text()
+
 	running, stop := context.WithCancel(ctx)
 	r.network = newNetwork(running)
 	if err = r.startCluster(running); err == nil {
@@ -86,6 +88,7 @@ func runRound(ctx context.Context, o *options, s schedule) (result, error) {
 	}
 	stop()
 	r.stopProcesses()
+
 	if err == nil && ctx.Err() == nil {
 		err = r.checkRemains()
 	}
@@ -109,6 +112,7 @@ func (r *round) startCluster(running context.Context) error {
 		}
 		urls = append(urls, url)
 	}
+
 	r.gateway = r.newMember(targetGateway, len(r.nodes))
 	r.gateway.args = []string{
 		"gateway", "--allow-unnamed-api", "--nodes", strings.Join(urls[:r.schedule.Nodes], ","), "--credential-file", r.credentialFile(),
@@ -121,9 +125,11 @@ func (r *round) startCluster(running context.Context) error {
 	if r.schedule.FailOpen {
 		r.gateway.args = append(r.gateway.args, "--fail-mode", "open")
 	}
+
 	for _, m := range r.members() {
 		r.workers.Go(func() { r.supervise(running, m) })
 	}
+
 	ctx, cancel := context.WithTimeout(running, patience)
 	defer cancel()
 	if err := r.bootstrap(ctx); err != nil {
@@ -136,6 +142,7 @@ func (r *round) startCluster(running context.Context) error {
 	if r.load, err = newWorkload(ctx, r); err != nil {
 		return fmt.Errorf("prepare the workload: %w", err)
 	}
+
 	for _, m := range r.nodes[:r.schedule.Nodes] {
 		m.present.Store(true)
 	}

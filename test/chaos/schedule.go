@@ -59,6 +59,7 @@ func nodeName(slot int) string { return "n" + strconv.Itoa(slot+1) }
 func generateSchedule(seed uint64, kinds []kind) schedule {
 	random := rand.New(rand.NewPCG(seed, 0))
 	s := schedule{Seed: seed, Nodes: pick(random, 3, 3, 3, 5), TrailingLogs: pick(random, 0, 16, 4096)}
+
 	var lots []kind
 	for len(lots) == 0 {
 		for _, k := range kinds {
@@ -67,6 +68,7 @@ func generateSchedule(seed uint64, kinds []kind) schedule {
 			}
 		}
 	}
+
 	gap := pick[int64](random, 2000, 3500, 5000)
 	for at := 500 + random.Int64N(1500); at < faultWindow && len(lots) > 0; at += random.Int64N(gap) {
 		k := pick(random, lots...)
@@ -82,6 +84,7 @@ func generateSchedule(seed uint64, kinds []kind) schedule {
 			lots = slices.DeleteFunc(lots, func(other kind) bool { return other.once == k.once })
 		}
 	}
+
 	s.FailOpen = random.IntN(2) == 0
 	s.NoCache = random.IntN(3) == 0
 	return s

@@ -102,6 +102,7 @@ func (w *workload) run(ctx context.Context, stop <-chan struct{}) {
 func (w *workload) act(ctx context.Context, random *rand.Rand) {
 	node := func() *member { return pick(random, w.presentNodes()...) }
 	register := registerID(random.IntN(registers))
+
 	switch lot := random.IntN(100); {
 	case lot < 15:
 		w.write(ctx, register, node, random.IntN(2) == 0)
@@ -292,6 +293,7 @@ func (w *workload) revoke(ctx context.Context, m *member, t *token, path string)
 		}
 		return m.api.RevokeOwn(ctx, t.client, t.text)
 	})
+
 	if err != nil {
 		op.note = err.Error()
 	}

@@ -130,6 +130,7 @@ func runPlan(ctx context.Context, s *suite, o options, p plan) ([]moduleResult, 
 		return nil, err
 	}
 	defer n.process.stop()
+
 	config, err := n.configure(ctx, p)
 	if err != nil {
 		return nil, err
@@ -138,6 +139,7 @@ func runPlan(ctx context.Context, s *suite, o options, p plan) ([]moduleResult, 
 	if err != nil {
 		return nil, err
 	}
+
 	var results []moduleResult
 	for _, m := range created.Modules {
 		if !o.modules.MatchString(m.Name) {

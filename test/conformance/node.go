@@ -35,6 +35,7 @@ func startNode(ctx context.Context, s *suite, binary, alias string) (*node, erro
 	if err != nil {
 		return nil, err
 	}
+
 	n := &node{suite: s, alias: alias, dir: filepath.Join(s.dir, alias), issuer: "https://localhost:" + port, password: rand.Text()}
 	n.admin = api{s.client, n.issuer + "/admin/v1", rand.Text() + rand.Text()}
 	if err := os.Mkdir(n.dir, 0o700); err != nil {
@@ -44,6 +45,7 @@ func startNode(ctx context.Context, s *suite, binary, alias string) (*node, erro
 	if err := os.WriteFile(tokenFile, []byte(n.admin.token), 0o600); err != nil {
 		return nil, err
 	}
+
 	ca := filepath.Join(s.dir, caFile)
 	//nolint:gosec // the user names the program
 	cmd := exec.CommandContext(ctx, binary, "server", "--dev", "--issuer", n.issuer, "--api-addr", "127.0.0.1:"+port,
@@ -53,6 +55,7 @@ func startNode(ctx context.Context, s *suite, binary, alias string) (*node, erro
 	if n.process, err = startProcess(cmd, filepath.Join(n.dir, "keyraft.log")); err != nil {
 		return nil, err
 	}
+
 	if err := n.process.await(ctx, func() error { return n.checkKeys(ctx) }); err != nil {
 		n.process.stop()
 		return nil, err
@@ -77,6 +80,7 @@ func (n *node) configure(ctx context.Context, p plan) (object, error) {
 	if err := n.createUser(ctx); err != nil {
 		return nil, err
 	}
+
 	config := object{
 		"alias": n.alias, "description": "Keyraft",
 		"server": object{
@@ -88,6 +92,7 @@ func (n *node) configure(ctx context.Context, p plan) (object, error) {
 	if p.clients == fapiClients || p.clients == cibaClients {
 		return config, n.createFAPIClients(ctx, p, config)
 	}
+
 	grants := []string{"authorization_code", "refresh_token", "implicit"}
 	settings := object{"grant_types": append(grants, "client_credentials"), "session_management": p.id == "session"}
 	if err := n.admin.call(ctx, "PATCH", "/tenants/default", settings, nil); err != nil {
@@ -100,6 +105,7 @@ func (n *node) configure(ctx context.Context, p plan) (object, error) {
 	if err := n.admin.call(ctx, "PUT", "/registration-policy", policy, nil); err != nil {
 		return nil, err
 	}
+
 	if p.clients == staticClients {
 		return config, n.createStaticClients(ctx, config)
 	}
@@ -179,6 +185,7 @@ func (n *node) fapiRegistration(p plan, id string, jwks object) object {
 	} else {
 		c["tls_client_certificate_bound_access_tokens"] = true
 	}
+
 	if p.clients == cibaClients {
 		maps.Copy(c, object{
 			"grant_types": []string{"urn:openid:params:grant-type:ciba", "refresh_token"}, "backchannel_token_delivery_mode": "poll",
@@ -186,6 +193,7 @@ func (n *node) fapiRegistration(p plan, id string, jwks object) object {
 		})
 		return c
 	}
+
 	maps.Copy(c, object{
 		"grant_types": []string{"authorization_code", "refresh_token"}, "require_pkce": true, "require_pushed_authorization_requests": true,
 		"redirect_uris":     []string{n.callback(), n.callback() + "?dummy1=lorem&dummy2=ipsum"},

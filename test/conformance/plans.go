@@ -26,6 +26,7 @@ func allPlans() []plan {
 	oidc := func(id, title, name string, clients clientKind, variant map[string]string) plan {
 		return plan{id, title, "oidcc-" + name + "-certification-test-plan", clients, variant}
 	}
+
 	return []plan{
 		oidc("config", "Config", "config", staticClients, nil),
 		oidc("third-party", "Third-party initiated login", "3rdparty-init-login", dynamicClients, code),

@@ -74,6 +74,7 @@ func (s *suite) start(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+
 	port, err := findFreePort(ctx)
 	if err != nil {
 		return err
@@ -81,6 +82,7 @@ func (s *suite) start(ctx context.Context, o options) error {
 	if err := s.startProxy(ctx, port); err != nil {
 		return err
 	}
+
 	//nolint:gosec // the user names the program
 	cmd := exec.CommandContext(ctx, o.java, "-Xmx4g", "-XX:TieredStopAtLevel=1", "-XX:+UseParallelGC",
 		"-jar", filepath.Join(o.suite, suiteJar),
@@ -125,6 +127,7 @@ func (s *suite) startDatabase(ctx context.Context, mongod string) (string, error
 	if err := os.Mkdir(data, 0o700); err != nil {
 		return "", err
 	}
+
 	//nolint:gosec // the user names the program
 	cmd := exec.CommandContext(ctx, mongod, "--dbpath", data, "--bind_ip", "127.0.0.1", "--port", port, "--nounixsocket")
 	p, err := startProcess(cmd, data+".log")
@@ -135,6 +138,7 @@ func (s *suite) startDatabase(ctx context.Context, mongod string) (string, error
 		p.stop()
 		_ = os.RemoveAll(data) // only frees space
 	})
+
 	address := "127.0.0.1:" + port
 	return address, p.await(ctx, func() error {
 		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)

@@ -89,6 +89,7 @@ func (w *world) compareNodes() bool {
 		if running == nil {
 			return false
 		}
+
 		awaitQuiet() // the store must not be in the middle of an entry
 		v := running.LocalView()
 		differs, lookups := v.CheckMemory(), v.CheckLookups()
@@ -100,6 +101,7 @@ func (w *world) compareNodes() bool {
 		if err != nil || index != v.Index() || index != firstIndex {
 			return false
 		}
+
 		w.checkChain(n, v)
 		if sum != firstSum {
 			w.fail("I4", "the stores of %s and %s differ at index %d", w.nodes[0].name, n.name, index)

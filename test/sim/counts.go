@@ -66,10 +66,11 @@ func (h *history) checkCounts(c *counting) {
 	if c == nil {
 		return
 	}
-	hasEnded := slices.ContainsFunc(h.edges, func(e *edge) bool { return !slices.Contains(c.processes, e.gateway.Load()) })
-	mayLose := hasEnded || time.Since(c.began) > 30*time.Minute
+
+	ended := slices.ContainsFunc(h.edges, func(e *edge) bool { return !slices.Contains(c.processes, e.gateway.Load()) })
+	mayLose := ended || time.Since(c.began) > 30*time.Minute
 	admitted := c.admitted.Load()
-	isComplete := func() bool {
+	complete := func() bool {
 		r := h.send(h.anyNode(), h.adminRequest("read the usage of "+c.api, "GET", "/apis/"+c.api+"/usage?by=month", ""))
 		if r.status == http.StatusNotFound { // a restore has removed the API
 			return true
@@ -83,10 +84,12 @@ func (h *history) checkCounts(c *counting) {
 		}
 		return mayLose || usage.Total.Accepted == admitted
 	}
-	h.await("the usage of "+c.api+" to have every call", isComplete)
+
+	h.await("the usage of "+c.api+" to have every call", complete)
 	time.Sleep(counts.LogEvery + time.Second)
-	h.await("the logged usage of "+c.api+" to have every call", isComplete)
+	h.await("the logged usage of "+c.api+" to have every call", complete)
 	h.countEffect("counts compared")
+
 	h.send(h.leader(), h.adminRequest("delete "+c.api, "DELETE", "/apis/"+c.api+"?purge=true", "")) // gateways with plans cost more
 	h.send(h.leader(), h.adminRequest("delete its plan", "DELETE", "/plans/"+c.api, ""))
 }

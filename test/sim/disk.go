@@ -70,11 +70,13 @@ func (d *disk) beforeWrite(op string, synced bool) error {
 	if !w.plan.Exact && strings.HasPrefix(op, "store") {
 		return nil
 	}
+
 	d.mu.Lock()
 	wait := max(time.Until(d.stalledUntil), 0)
 	sprung := d.springTrap(op)
 	synced = synced && !d.instant
 	d.mu.Unlock()
+
 	switch {
 	case sprung != nil && sprung.crash:
 		w.countEffect("crash inside a write of the " + strings.Fields(op)[0])
@@ -85,6 +87,7 @@ func (d *disk) beforeWrite(op string, synced bool) error {
 	case synced:
 		wait += w.dice.between(100*time.Microsecond, 2*time.Millisecond)
 	}
+
 	time.Sleep(wait)
 	if d.proc.dead.Load() {
 		<-d.proc.buried
@@ -196,11 +199,11 @@ func (f *file) Write(p []byte) (int, error) {
 func (f *file) SyncData() error { return f.Sync() }
 
 func (f *file) Sync() error {
-	err := f.disk.beforeWrite("store sync", true)
-	if err == nil {
-		f.disk.change(func() { f.unsynced = 0 })
+	if err := f.disk.beforeWrite("store sync", true); err != nil {
+		return err
 	}
-	return err
+	f.disk.change(func() { f.unsynced = 0 })
+	return nil
 }
 
 // copyImage copies a data folder as the next process finds it. After a power loss, each of Pebble's files

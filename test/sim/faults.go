@@ -293,11 +293,13 @@ func (h *history) installSnapshot() {
 	if t == nil {
 		return
 	}
+
 	h.revokeClient(h.leader(), t.client)
 	for range trailingLogs {
 		h.useAssertion(h.leader(), h.newAssertion())
 	}
 	h.snapshotAt(h.leader())
+
 	p := n.current()
 	roll := h.dice.below(3)
 	after := h.dice.below(45)
@@ -307,6 +309,7 @@ func (h *history) installSnapshot() {
 			p.disk.trap = &trap{prefix: "store", after: after, crash: true}
 		}
 	})
+
 	h.net.heal()
 	waitUpTo(time.Second, func() bool {
 		running := n.running()
@@ -315,6 +318,7 @@ func (h *history) installSnapshot() {
 		}
 		return running.LocalView().Client(tokens.DefaultTenant, t.client.id) != nil
 	})
+
 	if h.dice.chance(70) { // the old leader would only send its snapshot again; a new one goes on with the log
 		h.transferTo(pick(h.dice, h.without(n, h.leader())))
 	}
@@ -416,6 +420,7 @@ func (h *history) restoreBackup() {
 	if t == nil || !backup.ok() {
 		return
 	}
+
 	var hidden *token
 	if h.dice.chance(30) { // the backup does not know this gateway process
 		e := pick(h.dice, h.edges)
@@ -424,12 +429,14 @@ func (h *history) restoreBackup() {
 		hidden = h.prepareAccepted(e)
 		h.cutOff(e)
 	}
+
 	h.revokeToken(h.anyNode(), t)
 	a := h.newAssertion()
 	h.useAssertion(h.anyNode(), a)
 	if h.dice.chance(30) {
 		h.disableClient(h.anyNode(), t.client)
 	}
+
 	h.model.change(func() {
 		h.model.restores = append(h.model.restores, &restore{backedUp: backup.asked})
 	})
@@ -445,6 +452,7 @@ func (h *history) restoreBackup() {
 			}
 		})
 	}
+
 	q := h.adminRequest("restore", "POST", "/cluster/snapshot", string(backup.body))
 	q.media = "application/octet-stream"
 	r := h.send(h.anyNode(), q)
@@ -457,6 +465,7 @@ func (h *history) restoreBackup() {
 	if r.status == 0 { // the node may still wait for a leader, and the restore must not reach into the next history
 		h.spawn(func(*history) { time.Sleep(5 * time.Second) })
 	}
+
 	h.pause(60*ms, 80*ms)
 	h.readClient(h.anyNode(), t.client)
 	h.introspect(h.anyNode(), t)
@@ -508,6 +517,7 @@ func (h *history) stopForAnHour() {
 	}
 	h.shortenLifetime(h.anyNode(), t.client)
 	h.revokeClient(h.anyNode(), t.client)
+
 	for _, e := range h.edges {
 		e.shutDown()
 	}
@@ -517,6 +527,7 @@ func (h *history) stopForAnHour() {
 	outage := time.Duration(65+h.dice.below(30)) * time.Minute
 	time.Sleep(outage)
 	h.change(func() { h.skipped += outage })
+
 	h.heal()
 	h.settle(true)
 	h.await("the expired rows to be deleted", func() bool {
@@ -527,6 +538,7 @@ func (h *history) stopForAnHour() {
 		minute, found, err := running.LocalView().DueMinute()
 		return err == nil && (!found || int64(minute) > time.Now().Unix()/60)
 	})
+
 	h.introspect(h.anyNode(), t)
 	h.validate(pick(h.dice, h.edges), t)
 }

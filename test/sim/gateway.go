@@ -80,6 +80,7 @@ func (e *edge) start() {
 	if e.gateway.Load() != nil {
 		return
 	}
+
 	w := e.world
 	access := &endpoint{net: w.net, host: e.host}
 	booted := time.Now().Add(-time.Hour)
@@ -110,12 +111,14 @@ func (e *edge) start() {
 	for _, n := range w.nodes {
 		cfg.Nodes = append(cfg.Nodes, "http://"+n.apiAddr())
 	}
+
 	g, err := gateway.New(cfg)
 	w.must(err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- g.Run(ctx) }()
 	e.gateway.Store(g)
+
 	e.stop = func(kill bool) {
 		signedOff := false
 		if kill {

@@ -25,6 +25,7 @@ func (w *world) runHistory(number int) {
 	for _, f := range chosen {
 		names = append(names, f.name)
 	}
+
 	var firstToken int
 	w.model.change(func() { firstToken = len(w.model.tokens) })
 	w.change(func() {
@@ -35,6 +36,7 @@ func (w *world) runHistory(number int) {
 		}
 	})
 	w.logf("=== history %d: %s", number, strings.Join(names, " + "))
+
 	done := make(chan struct{})
 	var counted *counting
 	if number%countingEvery == 1 {
@@ -48,6 +50,7 @@ func (w *world) runHistory(number int) {
 	for range callers {
 		h.spawn(func(h *history) { h.sendRequests(done) })
 	}
+
 	var faults sync.WaitGroup
 	for _, f := range chosen {
 		actor := h.fork()
@@ -57,10 +60,12 @@ func (w *world) runHistory(number int) {
 		})
 	}
 	faults.Wait()
+
 	w.logf("--- heal")
 	h.heal()
 	close(done)
 	h.pending.Wait()
+
 	keepsLogins := !h.model.isRestoring()
 	h.settle(number%compareEvery == 0 || number == w.plan.Histories)
 	h.checkTokens(firstToken)
@@ -81,13 +86,13 @@ func (h *history) chooseFaults() []fault {
 		lacksExact := f.needsExact && !h.plan.Exact
 		lacksPatient := f.needsPatient && h.patientNode() == nil
 		lacksRegions := f.needsRegions && !h.hasRegions()
-		isImpossible := lacksExact || lacksPatient || lacksRegions
-		isExcluded := len(h.plan.Faults) > 0 && !slices.Contains(h.plan.Faults, f.name)
-		return isImpossible || isExcluded
+		excluded := len(h.plan.Faults) > 0 && !slices.Contains(h.plan.Faults, f.name)
+		return lacksExact || lacksPatient || lacksRegions || excluded
 	})
 	if len(possible) == 0 {
 		return []fault{{name: "none", inject: (*history).injectNothing}}
 	}
+
 	weight := func(f fault) int { return f.weight }
 	first := pickWeighted(h.dice, possible, weight)
 	second := pickWeighted(h.dice, possible, weight)
@@ -131,6 +136,7 @@ func (h *history) repeat(done <-chan struct{}, pace time.Duration, act func()) {
 func (h *history) sendRandom(n *node) {
 	c := pickRecent(&h.model, h.dice, &h.model.clients, 4)
 	t := pickRecent(&h.model, h.dice, &h.model.tokens, 8)
+
 	switch roll := h.dice.below(100); {
 	case roll < 8 || c == nil:
 		if c = h.createClient(n, pick(h.dice, []string{clientWithJWTs, clientWithOpaque, clientWithLongJWTs})); c != nil {

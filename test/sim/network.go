@@ -112,16 +112,17 @@ func (n *network) heal() {
 func (n *network) releaseOne(host string, delay time.Duration) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	var waiting []*conn
 	for _, c := range n.conns {
-		isIncoming := c.owner.host == host && c.accepted
-		if isIncoming && len(c.inbox) > 0 && c.isHeld() {
+		if c.owner.host == host && c.accepted && len(c.inbox) > 0 && c.isHeld() {
 			waiting = append(waiting, c)
 		}
 	}
 	if len(waiting) == 0 {
 		return false
 	}
+
 	c := waiting[len(waiting)-1]
 	if n.dice.chance(30) {
 		c = pick(n.dice, waiting)
@@ -188,6 +189,7 @@ func (e *endpoint) listen(addr string) (net.Listener, error) {
 func (e *endpoint) dial(ctx context.Context, addr string) (net.Conn, error) {
 	n := e.net
 	host, _, _ := net.SplitHostPort(addr)
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for !e.dead && (n.blocksDial(link{e.host, host}) || n.blocksDial(link{host, e.host})) {
@@ -202,11 +204,13 @@ func (e *endpoint) dial(ctx context.Context, addr string) (net.Conn, error) {
 			return nil, ctx.Err()
 		}
 	}
+
 	l := n.listeners[addr]
-	isAccepting := l != nil && !l.owner.dead && len(l.backlog) < cap(l.backlog)
-	if e.dead || !isAccepting || n.refused[link{e.host, host}] {
+	accepting := l != nil && !l.owner.dead && len(l.backlog) < cap(l.backlog)
+	if e.dead || !accepting || n.refused[link{e.host, host}] {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
+
 	near := &conn{owner: e, addr: &net.TCPAddr{IP: net.ParseIP(e.host), Port: 40000}, wake: time.NewTimer(0)}
 	far := &conn{owner: l.owner, addr: l.addr, wake: time.NewTimer(0), accepted: true, peer: near}
 	near.peer = far
@@ -305,8 +309,7 @@ func (c *conn) isHeld() bool {
 // arm sets the timer to the next moment at which Read can return.
 func (c *conn) arm() {
 	at := c.deadline
-	hasDelivery := len(c.inbox) > 0 && !c.isHeld()
-	if hasDelivery && (at.IsZero() || c.inbox[0].due.Before(at)) {
+	if len(c.inbox) > 0 && !c.isHeld() && (at.IsZero() || c.inbox[0].due.Before(at)) {
 		at = c.inbox[0].due
 	}
 	switch {
@@ -411,9 +414,10 @@ func (c *conn) shut() {
 }
 
 func (c *conn) fail(err error) {
-	if c.err == nil {
-		c.err = err
-		c.inbox = nil
-		c.arm()
+	if c.err != nil {
+		return
 	}
+	c.err = err
+	c.inbox = nil
+	c.arm()
 }

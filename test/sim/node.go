@@ -252,9 +252,11 @@ func (w *world) verifyOnce(leaf *x509.Certificate, opts x509.VerifyOptions) ([][
 	if _, ok := w.verifiedCerts.Load(key); ok && opts.CurrentTime.After(leaf.NotBefore) && opts.CurrentTime.Before(leaf.NotAfter) {
 		return nil, nil
 	}
+
 	chains, err := leaf.Verify(opts)
-	if err == nil {
-		w.verifiedCerts.Store(key, true)
+	if err != nil {
+		return chains, err
 	}
-	return chains, err
+	w.verifiedCerts.Store(key, true)
+	return chains, nil
 }

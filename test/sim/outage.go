@@ -173,6 +173,7 @@ func (h *history) bridgeOutage() {
 	used := o.useEverything()
 	time.Sleep(4 * time.Second)
 	o.checkReplay(used)
+
 	used = o.useEverything()
 	o.revokeVictim()
 	if h.dice.chance(60) {
@@ -181,6 +182,7 @@ func (h *history) bridgeOutage() {
 	}
 	o.useEverything()
 	o.checkReplay(used)
+
 	late := o.need(n, issueRequest(o.victim))
 	if late.ExpiresIn > state.OutageLifetime || !bytes.Contains(o.ask(n, o.introspection(late.Token)).body, []byte(`"outage":true`)) {
 		h.fail("I10", "a token of outage mode is not short and marked")
@@ -193,6 +195,7 @@ func (h *history) bridgeOutage() {
 	if other != nil && (o.accepts(other.text) || o.isActive(n, other.text)) {
 		h.fail("I7", "a token of the default tenant is accepted under the bound of another tenant")
 	}
+
 	h.net.heal()
 	h.await("the outage to end", func() bool {
 		o.useEverything()
@@ -217,16 +220,18 @@ func (h *history) outlastOutage() {
 	if h.dice.chance(50) {
 		o.administer("", "PATCH", "/tenants/"+o.tenant, `{"outage_bound":`+pick(h.dice, []string{"null", "1"})+`}`)
 	}
-	isRemoved := h.plan.Exact && len(o.side) == 1 && h.dice.chance(30)
-	if isRemoved {
+	removed := h.plan.Exact && len(o.side) == 1 && h.dice.chance(30)
+	if removed {
 		h.removeNode(n, o.rest[0])
 	}
+
 	receipt := o.revokeVictim().Receipt
 	if h.dice.chance(50) {
 		o.restart(n)
 		o.restartGateway()
 	}
-	isNamed := func(name string, at time.Time) bool {
+
+	named := func(name string, at time.Time) bool {
 		return slices.ContainsFunc(receipt, func(l receiptLine) bool {
 			return (l.Node == name || strings.HasPrefix(l.Instance, name+"-")) && at.Unix() < l.ClosesAt
 		})
@@ -234,30 +239,33 @@ func (h *history) outlastOutage() {
 	for serves := true; serves; time.Sleep(time.Second) {
 		asked := time.Now()
 		byGateway, byNode := o.accepts(o.doomed), o.isActive(n, o.doomed)
-		if byGateway && !isNamed(o.edge.name, asked) {
+		if byGateway && !named(o.edge.name, asked) {
 			h.fail("I10", "%s accepts a revoked token at %d, against the receipt %+v", o.edge.name, asked.Unix(), receipt)
 		}
-		if byNode && !isNamed(n.name, asked) {
+		if byNode && !named(n.name, asked) {
 			h.fail("I10", "%s calls a revoked token active at %d, against the receipt %+v", n.name, asked.Unix(), receipt)
 		}
 		serves = byGateway || byNode
 	}
+
 	collectGarbage()
 	// A node that an earlier history has replaced stays on receipts for the grace beyond its bound.
-	isComplete := waitUpTo(recoveryLimit+state.RevocationGrace*time.Second, func() bool {
+	complete := waitUpTo(recoveryLimit+state.RevocationGrace*time.Second, func() bool {
 		time.Sleep(3 * time.Second)
 		return o.revokeVictim().Complete
 	})
-	if !isComplete {
+	if !complete {
 		h.fail("progress", "no receipt is complete after the bound: %+v", o.revokeVictim().Receipt)
 	}
+
 	n.offset.Store(int64(-outageBound))
 	o.restart(n)
 	if o.isActive(n, o.doomed) {
 		h.fail("I10", "%s serves again after its clock was set back", n.name)
 	}
 	n.offset.Store(0)
-	if isRemoved {
+
+	if removed {
 		h.replaceRemoved(n, o.rest[0])
 	}
 	h.countEffect("outage bound ended")

@@ -26,7 +26,8 @@ func (h *history) prepareLogins() {
 	} {
 		h.sendToLeader(q)
 	}
-	h.model.app, h.model.lenientApp = h.createApp("app", 0), h.createApp("lenient", shortGrace)
+	h.model.app = h.createApp("app", 0)
+	h.model.lenientApp = h.createApp("lenient", shortGrace)
 }
 
 func (h *history) createApp(id string, grace time.Duration) *client {
@@ -111,6 +112,7 @@ func (h *history) checkLateConfirmation() {
 		ahead := time.Until(time.UnixMilli(other.running().LocalView().Clock())) // a wrong clock may have left the cluster's ahead
 		time.Sleep(max(ahead, 0) + shortGrace + 10*ms)
 	}
+
 	r := send(other, "grant_type=password&username=alice&password="+userPassword)
 	if !r.ok() {
 		return // a restore has undone the client or the user
@@ -119,6 +121,7 @@ func (h *history) checkLateConfirmation() {
 	if r = refresh(n, first); !r.ok() {
 		h.fail("I1", "a new refresh token was refused: %s", r.body)
 	}
+
 	second, p := h.decode(r).Refresh, n.current()
 	fate := pick(h.dice, []string{"lives", "is stopped", "dies"})
 	switch fate {
@@ -130,6 +133,7 @@ func (h *history) checkLateConfirmation() {
 		p.crash("crash after a refresh", true)
 	}
 	n.start()
+
 	outlastGrace()
 	if r = refresh(other, first); r.ok() && fate == "dies" {
 		h.countEffect("confirmation lost with its node")

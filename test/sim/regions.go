@@ -64,8 +64,7 @@ func (h *history) cutRegion() {
 // checkLeaderReturns checks that the preferred region gets the leader, and keeps it (I11).
 func (h *history) checkLeaderReturns() {
 	home := h.nodesIn(h.settings.LeaderRegions[0])
-	isHome := func() bool { return h.haveNodesAgreed() && findLeader(home) != nil }
-	if !waitUpTo(returnLimit, isHome) {
+	if !waitUpTo(returnLimit, func() bool { return h.haveNodesAgreed() && findLeader(home) != nil }) {
 		h.fail("I11", "the leader is not back in region %s; %s", home[0].region, h.describeNodes())
 	}
 	if waitUpTo(2*leaderHold, func() bool { return findLeader(home) == nil }) {

@@ -247,10 +247,12 @@ func (h *history) revoke(n *node, list *[]*revocation, q request) bool {
 		highest = h.model.highest
 		*list = append(*list, rev)
 	})
+
 	r := h.send(n, q)
 	if !r.ok() {
 		return false
 	}
+
 	a := h.decode(r)
 	var repeated bool
 	h.model.change(func() {
@@ -337,11 +339,13 @@ func (h *history) validate(e *edge, t *token) {
 	if g == nil {
 		return
 	}
+
 	asked := time.Now()
 	head := g.Status().Head
 	_, err := g.Validate(context.Background(), gateway.Request{Token: t.text})
 	h.change(func() { h.result.Operations++ })
 	h.logf("client: validate %s at %s with head %d: %v", t.name, e.name, head, err)
+
 	if rev := h.model.findReceipt(t, asked); rev != nil {
 		if err == nil {
 			h.fail("I9", "%s (fail-%s, cache file: %t) accepts %s at %s, although the receipt for revocation %d was complete at %s",
@@ -355,6 +359,7 @@ func (h *history) validate(e *edge, t *token) {
 		}
 		return
 	}
+
 	h.countEffect("token accepted by a gateway")
 	if rev := h.model.findRevocation(t, func(rev *revocation) bool { return rev.seq != 0 && rev.seq <= head }); rev != nil {
 		h.fail("I2", "%s accepts %s at head %d, although revocation %d covers it", e.name, t.name, head, rev.seq)

@@ -112,6 +112,7 @@ func (w *world) createCluster(d *dice) {
 	if w.plan.Seed%3 == 0 {
 		w.placeInRegions(d)
 	}
+
 	first := w.nodes[0]
 	first.start()
 	w.await("the first node to be ready", func() bool { return first.running() != nil && first.running().CheckReady() == nil })
@@ -124,6 +125,7 @@ func (w *world) createCluster(d *dice) {
 	for _, n := range w.nodes {
 		w.awaitJoin(n)
 	}
+
 	h := &history{world: w, dice: d}
 	modes := []gateway.FailMode{gateway.FailClosed, pick(d, []gateway.FailMode{gateway.FailOpen, gateway.FailOpen, gateway.FailClosed})}
 	for i, mode := range modes {
@@ -133,6 +135,7 @@ func (w *world) createCluster(d *dice) {
 		w.edges = append(w.edges, e)
 		e.start()
 	}
+
 	w.model.signer = h.createClient(first, clientWithAssertions)
 	if w.model.signer == nil {
 		w.fail("progress", "a healthy cluster did not create a client")

@@ -38,6 +38,7 @@ func listDisturbances(w *workload) []disturbance {
 	rotate := func(key string) disturbance {
 		return disturbance{"rotations of a cluster key", write(admin.RotateClusterKey(key, admin.RotateClusterKeyJSONBody{}))}
 	}
+
 	n1, n2, n3 := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	killLeader := func(ctx context.Context) error {
 		if err := c.makeLeader(ctx, n2.Name); err != nil {
@@ -55,6 +56,7 @@ func listDisturbances(w *workload) []disturbance {
 		}
 		return c.restartNode(ctx, n3, func() error { return c.StopProcess(n3.Name, n3.Proc) })
 	}
+
 	return []disturbance{
 		{"kills of the leader", killLeader},
 		{"rotations of a signing key", write(admin.RotateKey(nil, admin.RotateKeyRequest{}))},

@@ -75,6 +75,7 @@ func soak(ctx context.Context, o options, c *cluster) error {
 	if err != nil {
 		return err
 	}
+
 	memory := newMemory(c)
 	parts := append(w.parts(o.rate),
 		func(ctx context.Context) error { return disturb(ctx, w, o.every) },
@@ -89,6 +90,7 @@ func soak(ctx context.Context, o options, c *cluster) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if _, err := c.EqualChecksums(ctx); err != nil {

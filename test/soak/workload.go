@@ -164,11 +164,13 @@ func (w *workload) signIn(ctx context.Context, name string) (proc.Tokens, error)
 func (w *workload) work(ctx context.Context, user string, tokens proc.Tokens) error {
 	refresh := func(ctx context.Context) error {
 		next, err := w.anyNode().RequestTokens(ctx, w.app, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {tokens.Refresh}})
-		if err == nil {
-			tokens = next
+		if err != nil {
+			return err
 		}
-		return err
+		tokens = next
+		return nil
 	}
+
 	t := token{client: w.app, issuedAt: time.Now()}
 	for range 3 {
 		if err := w.insist(ctx, "refresh", refresh); err != nil {
@@ -180,6 +182,7 @@ func (w *workload) work(ctx context.Context, user string, tokens proc.Tokens) er
 			return err
 		}
 	}
+
 	if err := w.revoke(ctx, map[string]any{"subject": user}, &t); err != nil {
 		return err
 	}
@@ -201,14 +204,18 @@ func (w *workload) revoke(ctx context.Context, target map[string]any, t *token) 
 	err := w.insist(ctx, "revoke", func(ctx context.Context) error {
 		var receipt proc.Receipt
 		err := w.anyNode().CallAdmin(ctx, admin.CreateRevocation(params, admin.RevocationRequest{}).WithBody(target), &receipt)
-		if err == nil && !receipt.Complete {
+		if err != nil {
+			return err
+		}
+		if !receipt.Complete {
 			return fmt.Errorf("the receipt is %+v", receipt)
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
 	}
+
 	w.counts.add("complete receipts")
 	t.isRevoked = true
 	return w.check(ctx, *t)
@@ -223,6 +230,7 @@ func (w *workload) check(ctx context.Context, t token) error {
 		w.counts.add("verdicts of nodes and gateways")
 		return nil
 	}
+
 	for _, g := range w.gateways {
 		err := w.insist(ctx, "ask "+g.name, func(ctx context.Context) error {
 			verdict, err := g.api.Validate(ctx, t.text)
@@ -238,6 +246,7 @@ func (w *workload) check(ctx context.Context, t token) error {
 			return err
 		}
 	}
+
 	return w.insist(ctx, "introspect", func(ctx context.Context) error {
 		client := t.client
 		if latest := w.jwt.Load(); latest.ID == client.ID {
@@ -300,9 +309,10 @@ func (w *workload) insist(ctx context.Context, what string, request func(context
 		if err == nil {
 			return nil
 		}
+
 		status := proc.StatusOf(err)
-		isFinal := errors.Is(err, errWrong) || status != 0 && status != http.StatusServiceUnavailable
-		if isFinal || ctx.Err() != nil {
+		final := errors.Is(err, errWrong) || status != 0 && status != http.StatusServiceUnavailable
+		if final || ctx.Err() != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		w.counts.add("requests that were repeated")

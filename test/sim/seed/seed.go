@@ -85,6 +85,7 @@ func Run(ctx context.Context, binary string, plan Plan, out io.Writer, env ...st
 		return Result{}, err
 	}
 	defer func() { _ = os.RemoveAll(plan.Dir) }()
+
 	encoded, err := json.Marshal(plan)
 	if err != nil {
 		return Result{}, err
@@ -94,6 +95,7 @@ func Run(ctx context.Context, binary string, plan Plan, out io.Writer, env ...st
 			return Result{}, err
 		}
 	}
+
 	var output bytes.Buffer
 	cmd := exec.CommandContext(ctx, binary, "-test.run=^TestOneSeed$", "-test.timeout=0")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) }
@@ -106,10 +108,12 @@ func Run(ctx context.Context, binary string, plan Plan, out io.Writer, env ...st
 		"GOMAXPROCS=1", "GOGC=off", "GODEBUG=gcshrinkstackoff=1", ProfileVariable + "=" + os.Getenv(ProfileVariable),
 		PlanVariable + "=" + string(encoded), RuntimeVariable + "=" + strconv.FormatUint(plan.Seed, 10),
 	}, env...)
+
 	if err := cmd.Start(); err != nil {
 		return Result{}, err
 	}
 	ended := cmd.Wait()
+
 	var r Result
 	raw, err := os.ReadFile(filepath.Join(plan.Dir, ResultFile))
 	if err != nil || json.Unmarshal(raw, &r) != nil {

@@ -71,10 +71,12 @@ func (r *runner) run() error {
 	case flag.NArg() > 0, r.perSeed < 1, r.jobs < 1, r.replay && r.first == 0:
 		return errors.New("-histories and -jobs must be positive, and -replay needs -seed; see -help")
 	}
+
 	commit, err := readOutput("git", "describe", "--always", "--dirty")
 	if err != nil {
 		commit = "unknown"
 	}
+
 	dir, err := os.MkdirTemp("", "keyraft-simulate-")
 	if err != nil {
 		return err
@@ -83,6 +85,7 @@ func (r *runner) run() error {
 	if err := r.build(dir); err != nil {
 		return err
 	}
+
 	switch {
 	case r.replay:
 		return r.replaySeed()
@@ -91,6 +94,7 @@ func (r *runner) run() error {
 		r.duration = cmp.Or(r.duration, 10*time.Minute)
 		return r.huntMutants(os.Stdout)
 	}
+
 	// A run would need more than a hundred seeds each second to reach the seeds of a later run.
 	r.first = cmp.Or(r.first, uint64(time.Now().Unix())*100)
 	r.duration = cmp.Or(r.duration, time.Minute)
@@ -113,10 +117,12 @@ func (r *runner) build(dir string) error {
 	if _, err := os.Stat(r.binary); err == nil {
 		return nil
 	}
+
 	root, err := findRoot()
 	if err != nil {
 		return err
 	}
+
 	o := overlay{}
 	if !r.standard {
 		if err := o.seedRuntime(); err != nil {
@@ -128,6 +134,7 @@ func (r *runner) build(dir string) error {
 			return err
 		}
 	}
+
 	r.binary, err = o.buildTest(root, dir, r.binary)
 	return err
 }
@@ -167,6 +174,7 @@ func (r *runner) runSeeds(commit string) error {
 	var failed error
 	started := 0
 	repeated := 0
+
 	takeSeed := func() (uint64, bool) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -178,6 +186,7 @@ func (r *runner) runSeeds(commit string) error {
 		started++
 		return r.first + uint64(started-1), true
 	}
+
 	var jobs sync.WaitGroup
 	for range r.jobs {
 		jobs.Go(func() {
@@ -197,6 +206,7 @@ func (r *runner) runSeeds(commit string) error {
 	if failed != nil {
 		return failed
 	}
+
 	if r.twice {
 		r.logf("%d of %d seeds repeated exactly", repeated, sum.Seeds)
 	}

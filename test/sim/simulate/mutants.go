@@ -194,6 +194,7 @@ func (r *runner) hunt(m mutant) (string, error) {
 		if v == nil {
 			continue
 		}
+
 		upTo := v.History
 		if v.Invariant == "crash" {
 			upTo = r.perSeed // the history is unknown
@@ -205,6 +206,7 @@ func (r *runner) hunt(m mutant) (string, error) {
 		if control.Violation != nil {
 			return "", fmt.Errorf("a violation without any mutant: %s", control.Violation)
 		}
+
 		r.logf("%s: %s", m.name, v)
 		return fmt.Sprintf("%s | %d | %d | %.1f", v.Invariant, number, histories+upTo-got.Histories, cpu.Seconds()), nil
 	}

@@ -55,6 +55,7 @@ func (o overlay) buildTest(root, dir, binary string) (string, error) {
 		}
 		replace[path] = name
 	}
+
 	list, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		return "", err
@@ -63,6 +64,7 @@ func (o overlay) buildTest(root, dir, binary string) (string, error) {
 	if err := os.WriteFile(listFile, list, 0o600); err != nil {
 		return "", err
 	}
+
 	if binary, err = filepath.Abs(cmp.Or(binary, filepath.Join(dir, "sim.test"))); err != nil {
 		return "", err
 	}

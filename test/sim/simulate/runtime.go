@@ -14,6 +14,7 @@ func (o overlay) seedRuntime() error {
 	if err != nil {
 		return err
 	}
+
 	return o.apply(filepath.Join(root, "src", "runtime"), []edit{
 		// Random numbers, and with them Raft's timeouts and the order of maps.
 		{"rand.go", "globalRand.state.Init(*seed)", "*seed = [32]byte{1}; globalRand.state.Init(*seed)"},

@@ -57,6 +57,7 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 	maps.Copy(all, flags)
 	cfg, err := server.LoadConfig(all)
 	require.NoError(t, err)
+
 	out, in := io.Pipe()
 	cfg.Stdout = in
 	cfg.RSAKeys = testkey.GenerateRSA
@@ -68,6 +69,7 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 		}
 	}
 	change(&cfg)
+
 	s, err := server.New(t.Context(), cfg)
 	require.NoError(t, err)
 	n := &Node{Services: s.Services(), URL: s.URL(), Routes: s.Routes(), Done: make(chan error, 1)}
@@ -85,6 +87,7 @@ func StartWith(t *testing.T, flags map[string]string, change func(*server.Config
 		n.Services = nil
 		n.Routes = nil
 	})
+
 	if err := json.NewDecoder(out).Decode(&n.Ready); err != nil {
 		t.Fatalf("no ready line: %v", err)
 	}

@@ -66,6 +66,7 @@ func runChild(t *testing.T) {
 	t.Helper()
 	binary, err := os.Executable()
 	require.NoError(t, err)
+
 	limit := hangLimit
 	if deadline, ok := t.Deadline(); ok { // the child must report before this process gives up
 		limit = max(time.Second, min(limit, time.Until(deadline)*9/10))
@@ -75,6 +76,7 @@ func runChild(t *testing.T) {
 	for _, name := range []string{"test.short", "test.gocoverdir"} {
 		args = append(args, fmt.Sprintf("-%s=%s", name, flag.Lookup(name).Value))
 	}
+
 	cmd := exec.CommandContext(t.Context(), binary, args...)
 	cmd.Env = append(os.Environ(), testVariable+"="+t.Name())
 	raw, err := cmd.CombinedOutput()

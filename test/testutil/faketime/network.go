@@ -207,7 +207,10 @@ func (c *Conn) receive(data []byte, delay time.Duration) {
 
 // Close closes this end. The other end reads the packets that are on their way, and then io.EOF.
 func (c *Conn) Close() error {
-	c.update(func() { c.closed, c.inbox = true, nil })
+	c.update(func() {
+		c.closed = true
+		c.inbox = nil
+	})
 	c.peer.receive(nil, latency)
 	return nil
 }

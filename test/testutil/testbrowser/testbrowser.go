@@ -150,6 +150,7 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 	require.NoError(t, err)
 	req, err := http.NewRequestWithContext(t.Context(), method, b.Base()+at.RequestURI(), body)
 	require.NoError(t, err)
+
 	if form != nil {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		req.Header.Set("Origin", b.Issuer)
@@ -163,6 +164,7 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 			req.AddCookie(&http.Cookie{Name: name, Value: b.Cookies[name]})
 		}
 	}
+
 	resp, err := b.HTTP.Do(req)
 	require.NoError(t, err)
 	defer func() { _ = resp.Body.Close() }() // only read
@@ -174,7 +176,8 @@ func (b *Browser) roundTrip(t testing.TB, method, path string, form url.Values, 
 		if c.Value == "" {
 			delete(b.Cookies, c.Name)
 		} else {
-			b.Cookies[c.Name], b.lasting[c.Name] = c.Value, c.MaxAge > 0
+			b.Cookies[c.Name] = c.Value
+			b.lasting[c.Name] = c.MaxAge > 0
 		}
 	}
 	return read(t, resp, at)

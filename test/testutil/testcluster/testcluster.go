@@ -135,7 +135,10 @@ func (c *Cluster) JoinNode(name string, voter bool) *Node {
 	c.t.Helper()
 	n := c.newNode(name, voter)
 	token := c.Token(!voter)
-	n.start(func(cfg *cluster.Config) { cfg.Join, cfg.NonVoter = &cluster.JoinPlan{Token: token}, !voter })
+	n.start(func(cfg *cluster.Config) {
+		cfg.Join = &cluster.JoinPlan{Token: token}
+		cfg.NonVoter = !voter
+	})
 	n.AwaitReady()
 	return n
 }
@@ -151,12 +154,14 @@ func (c *Cluster) TryJoin(name, token string, change func(*cluster.Config)) (*No
 			change(cfg)
 		}
 	})
-	if err == nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.nodes = append(c.nodes, n)
+	if err != nil {
+		return n, err
 	}
-	return n, err
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes = append(c.nodes, n)
+	return n, nil
 }
 
 // JoinTokenText creates a token with which a new node can join the cluster through this node. If nonVoter is
@@ -214,6 +219,7 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 		},
 		Removed: sync.OnceFunc(func() { close(done) }),
 	}
+
 	if n.c.opts.Gossip {
 		cfg.GossipAddr = "127.0.0.1:0"
 		cfg.GatewayGossipAddr = "127.0.0.1:0"
@@ -243,12 +249,14 @@ func (n *Node) tryStart(change func(*cluster.Config)) error {
 	if change != nil {
 		change(&cfg)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 	defer cancel()
 	node, err := cluster.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
+
 	n.lifecycleMu.Lock()
 	n.Node = node
 	n.fatal = fatal
@@ -443,6 +451,7 @@ func (c *Cluster) EqualChecksums() {
 		sum   [32]byte
 		chain string
 	}
+
 	var got []at
 	c.WaitFor("one applied index with equal checksums", func() bool {
 		got = got[:0]
@@ -460,6 +469,7 @@ func (c *Cluster) EqualChecksums() {
 			}
 			got = append(got, at{index, sum, status.Chain})
 		}
+
 		for _, g := range got {
 			if g.index != got[0].index {
 				return false
@@ -467,6 +477,7 @@ func (c *Cluster) EqualChecksums() {
 		}
 		return true
 	})
+
 	for i, g := range got {
 		if g != got[0] {
 			c.t.Errorf("I4: %s and %s differ at index %d", c.LiveNodes()[0].Name, c.LiveNodes()[i].Name, g.index)

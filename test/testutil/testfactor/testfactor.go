@@ -96,6 +96,7 @@ func (a *Authenticator) Create(t testing.TB, options string, forge ...func(*Resp
 			t.Fatal("this authenticator has a passkey of the user already")
 		}
 	}
+
 	w := &Response{Type: "webauthn.create", Challenge: o.Challenge, Origin: a.Origin, Party: o.RP.ID, Present: true, Verified: true, ID: k.id}
 	if a.Counts {
 		k.count++
@@ -106,6 +107,7 @@ func (a *Authenticator) Create(t testing.TB, options string, forge ...func(*Resp
 	}
 	k.id = w.ID
 	a.keys = append(a.keys, k)
+
 	data := w.authData(0x40)
 	data = append(data, make([]byte, 16)...)                       // AAGUID
 	data = binary.BigEndian.AppendUint16(data, uint16(len(w.ID)))  // attested credential data
@@ -137,6 +139,7 @@ func (a *Authenticator) Get(t testing.TB, options string, forge ...func(*Respons
 	if at < 0 {
 		t.Fatal("this authenticator has no passkey for the page")
 	}
+
 	k := a.keys[at]
 	if a.Counts {
 		k.count++
@@ -148,6 +151,7 @@ func (a *Authenticator) Get(t testing.TB, options string, forge ...func(*Respons
 	for _, f := range forge {
 		f(w)
 	}
+
 	data, client := w.authData(0), w.clientData(t)
 	hash := sha256.Sum256(client)
 	digest := sha256.Sum256(append(slices.Clone(data), hash[:]...))

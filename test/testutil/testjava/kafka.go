@@ -48,12 +48,13 @@ func SignInToKafka(conn net.Conn, token string) (bool, error) {
 	if code := binary.BigEndian.Uint16(response); code != 0 {
 		return false, fmt.Errorf("the handshake failed with the error code %d", code)
 	}
+
 	response, err = callKafka(conn, saslAuthenticate, 0, prefixLength([]byte("n,,\x01auth=Bearer "+token+"\x01\x01")))
 	if err != nil {
 		return false, err
 	}
-	isChallenge := bytes.Contains(response, []byte(`"status"`)) // that is how a refusal comes
-	return binary.BigEndian.Uint16(response) == 0 && !isChallenge, nil
+	challenged := bytes.Contains(response, []byte(`"status"`)) // that is how a refusal comes
+	return binary.BigEndian.Uint16(response) == 0 && !challenged, nil
 }
 
 // FetchKafkaMetadata sends a request that needs a login, and fails unless the broker answers it.

@@ -190,10 +190,10 @@ func (n *Node) admitCommand(ctx context.Context, c command.Command) (_ command.C
 func (n *Node) MustPropose(t testing.TB, c command.Command) command.Result {
 	t.Helper()
 	r, err := n.Propose(context.Background(), c)
-	if err == nil {
-		err = r.Err()
-	}
 	if err != nil {
+		t.Fatalf("%T: %v", c, err)
+	}
+	if err := r.Err(); err != nil {
 		t.Fatalf("%T: %v", c, err)
 	}
 	return r

@@ -44,6 +44,7 @@ func Start(t testing.TB) *Organisation {
 	o := &Organisation{t: t}
 	o.Put(ClientID, ClientSecret)
 	o.Clients.Set("0oaOther", map[string]any{"client_id": "0oaOther", "client_name": "Payroll", "application_type": "web"})
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("/oauth2/default/v1/token", o.HandleToken)
 	mux.HandleFunc("/oauth2/default/v1/introspect", o.HandleIntrospect)
@@ -68,6 +69,7 @@ func Start(t testing.TB) *Organisation {
 		w.WriteHeader(http.StatusNoContent)
 	})
 	mux.Handle("/", contract.FailUnexpected(t))
+
 	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/oauth2/default/"):

@@ -24,6 +24,7 @@ import (
 func StartDS389(t testing.TB, schemas ...string) *Directory {
 	t.Helper()
 	server := testsuite.Program(t, "ns-slapd", "389-ds-base")
+
 	d := &Directory{dir: shortTempDir(t)}
 	for _, folder := range []string{"schema", "db"} {
 		require.NoError(t, os.Mkdir(d.filePath(folder), 0o700))
@@ -34,8 +35,10 @@ func StartDS389(t testing.TB, schemas ...string) *Directory {
 		write(t, d.filePath(fmt.Sprintf("schema/7%dtest.ldif", i)), "%s", schema)
 	}
 	d.importCertificate(t)
+
 	plain, secure := freePort(t), freePort(t)
-	d.URL, d.TLSURL = fmt.Sprintf("ldap://127.0.0.1:%d", plain), fmt.Sprintf("ldaps://127.0.0.1:%d", secure)
+	d.URL = fmt.Sprintf("ldap://127.0.0.1:%d", plain)
+	d.TLSURL = fmt.Sprintf("ldaps://127.0.0.1:%d", secure)
 	d.writeDS389Config(t, plain, secure)
 	d.command = []string{server, "-D", d.dir, "-i", d.filePath("pid"), "-d", "0"}
 	d.Start(t)

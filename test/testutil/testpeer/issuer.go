@@ -113,11 +113,13 @@ func (p *Issuer) Token(kid string, claims map[string]any) string {
 			all[name] = value
 		}
 	}
+
 	payload, err := json.Marshal(all)
 	require.NoError(p.t, err)
 	e := base64.RawURLEncoding
 	text := e.EncodeToString(fmt.Appendf(nil, `{"alg":"ES256","typ":%q,"kid":%q}`, typ, kid)) + "." + e.EncodeToString(payload)
 	sum := sha256.Sum256([]byte(text))
+
 	p.mu.Lock()
 	key := p.keys[kid]
 	p.mu.Unlock()

@@ -35,6 +35,7 @@ func StartKDC(t testing.TB, realm string) *KDC {
 	t.Helper()
 	krb5kdc, kdb5 := testsuite.Program(t, "krb5kdc", "krb5-kdc"), testsuite.Program(t, "kdb5_util", "krb5-kdc")
 	testsuite.Program(t, "kadmin.local", "krb5-admin-server")
+
 	realm = cmp.Or(realm, Realm)
 	k := &KDC{Realm: realm, dir: shortTempDir(t)}
 	port := freePort(t)
@@ -54,10 +55,12 @@ func StartKDC(t testing.TB, realm string) *KDC {
 [logging]
  kdc = FILE:%[3]s/log
 `, realm, port, k.dir)
+
 	k.run(t, kdb5, "create", "-s", "-r", realm, "-P", "master")
 	k.RunKadmin(t, "addprinc -pw \""+UserPassword+"\" alice")
 	k.RunKadmin(t, "addprinc -pw \""+UserPassword+"\" bob")
 	k.RunKadmin(t, "addprinc -randkey HTTP/localhost")
+
 	p := start(t, k.env, krb5kdc, "-n", "-r", realm)
 	p.awaitListening(t, k.addr)
 	return k

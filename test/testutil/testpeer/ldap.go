@@ -48,6 +48,7 @@ type Directory struct {
 func StartLDAP(t testing.TB, extraUsers int) *Directory {
 	t.Helper()
 	slapd := testsuite.Program(t, "slapd", "slapd")
+
 	d := &Directory{dir: shortTempDir(t)}
 	d.writeCertificate(t, time.Now().Add(24*time.Hour))
 	require.NoError(t, os.Mkdir(filepath.Join(d.dir, "db"), 0o700))
@@ -74,10 +75,13 @@ access to * by dn.exact=%[5]q read by dn.exact="uid=carol,ou=people,%[2]s" read 
 limits dn.exact=%[5]q size.soft=500 size.hard=500 size.prtotal=unlimited
 overlay ppolicy
 `, d.dir, BaseDN, ManagerDN, ManagerPassword, ReaderDN)
+
 	d.writeUsers(t, extraUsers)
 	Run(t, nil, slapd, "-T", "add", "-q", "-f", d.filePath("slapd.conf"), "-l", d.filePath("people.ldif"))
+
 	plain, secure := freePort(t), freePort(t)
-	d.URL, d.TLSURL = fmt.Sprintf("ldap://127.0.0.1:%d", plain), fmt.Sprintf("ldaps://127.0.0.1:%d", secure)
+	d.URL = fmt.Sprintf("ldap://127.0.0.1:%d", plain)
+	d.TLSURL = fmt.Sprintf("ldaps://127.0.0.1:%d", secure)
 	d.command = []string{slapd, "-d", "0", "-f", d.filePath("slapd.conf"), "-h", d.URL + " " + d.TLSURL}
 	d.Start(t)
 	return d
@@ -129,11 +133,13 @@ func (d *Directory) writeUsers(t testing.TB, many int) {
 	require.NoError(t, err)
 	w := bufio.NewWriter(file)
 	say := func(format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) } // Flush reports errors
+
 	say("dn: %s\nobjectClass: dcObject\nobjectClass: organization\ndc: example\no: Example\n", BaseDN)
 	say("dn: %s\nobjectClass: organizationalRole\nobjectClass: simpleSecurityObject\ncn: reader\nuserPassword: %s\n", ReaderDN, ReaderPassword)
 	for _, unit := range []string{"people", "groups"} {
 		say("dn: ou=%s,%s\nobjectClass: organizationalUnit\nou: %[1]s\n", unit, BaseDN)
 	}
+
 	person := func(uid, given, family string) {
 		say("dn: uid=%s,ou=people,%s\nobjectClass: inetOrgPerson\nuid: %[1]s\ncn: %[3]s %[4]s\ndisplayName: %[3]s %[4]s\ngivenName: %[3]s\nsn: %[4]s\nmail: %[1]s@example.com\nemployeeType: clerk\nuserPassword: %[5]s\n",
 			uid, BaseDN, given, family, UserPassword)
@@ -144,6 +150,7 @@ func (d *Directory) writeUsers(t testing.TB, many int) {
 	for i := 1; i <= many; i++ {
 		person(fmt.Sprintf("u%05d", i), "Number", fmt.Sprintf("N%05d", i))
 	}
+
 	group := func(name, member string) {
 		say("dn: cn=%s,ou=groups,%s\nobjectClass: groupOfNames\ncn: %[1]s\nmember: %[3]s,%[2]s\n", name, BaseDN, member)
 	}
@@ -151,6 +158,7 @@ func (d *Directory) writeUsers(t testing.TB, many int) {
 	say("dn: cn=employees,ou=groups,%s\nobjectClass: groupOfNames\ncn: employees\nmember: cn=staff,ou=groups,%[1]s\n", BaseDN)
 	say("dn: cn=everybody,ou=groups,%s\nobjectClass: groupOfNames\ncn: everybody\nmember: cn=employees,ou=groups,%[1]s\nmember: cn=circle,ou=groups,%[1]s\n", BaseDN)
 	say("dn: cn=circle,ou=groups,%s\nobjectClass: groupOfNames\ncn: circle\nmember: cn=everybody,ou=groups,%[1]s\n", BaseDN)
+
 	require.NoError(t, w.Flush())
 	require.NoError(t, file.Close())
 }
@@ -161,6 +169,7 @@ func (d *Directory) writeCertificate(t testing.TB, until time.Time) {
 	must := func(err error) {
 		require.NoError(t, err)
 	}
+
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(err)
 	ca := &x509.Certificate{
@@ -170,6 +179,7 @@ func (d *Directory) writeCertificate(t testing.TB, until time.Time) {
 	}
 	caDER, err := x509.CreateCertificate(rand.Reader, ca, ca, &caKey.PublicKey, caKey)
 	must(err)
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(err)
 	leaf := &x509.Certificate{
@@ -179,6 +189,7 @@ func (d *Directory) writeCertificate(t testing.TB, until time.Time) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, leaf, ca, &key.PublicKey, caKey)
 	must(err)
+
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(key)
 	must(err)
 	d.CA = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: caDER}))

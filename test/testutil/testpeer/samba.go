@@ -46,6 +46,7 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 	if _, err := TryRun(t, nil, testsuite.Program(t, "unshare", "util-linux"), "-n", "-m", "true"); err != nil {
 		testsuite.Missing(t, "a domain controller needs its own network namespace, which this user cannot create: run the test as root")
 	}
+
 	d := &Domain{KDC: KDC{Realm: "LAB.EXAMPLE", dir: shortTempDir(t)}, Name: "LAB"}
 	const address = "10.53.57.1"
 	out := d.provisionDomain(t, tool, address)
@@ -78,6 +79,7 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 [netlogon]
  path = %[4]s/state/sysvol
 `, d.Realm, d.Name, address, d.dir, strings.Join(settings, "\n"))
+
 	for _, command := range []string{
 		"domain passwordsettings set --complexity=off", "user create alice", "user create bob", "user create web", "spn add HTTP/localhost web",
 		"group add clerks", "group addmembers clerks alice",
@@ -88,6 +90,7 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 		}
 		d.RunTool(t, args...)
 	}
+
 	d.running = start(t, nil, testsuite.Program(t, "unshare", "util-linux"), "-n", "-m", "/bin/sh", "-c", fmt.Sprintf(
 		"ip link set lo up && ip addr add %s/32 dev lo && mkdir -p /run/samba && mount -t tmpfs none /run/samba && exec %s -i -M single -s %s", address, samba, d.ConfigPath()))
 	p := d.running
@@ -98,6 +101,7 @@ func StartSamba(t testing.TB, settings ...string) *Domain {
 		_, err := TryRun(t, nil, d.commandPrefix[0], args...)
 		return err == nil
 	})
+
 	d.URL = "ldap://" + d.forwardPort(t, p.cmd.Process.Pid, address+":389")
 	d.TLSURL = "ldaps://" + d.forwardPort(t, p.cmd.Process.Pid, address+":636")
 	return d
@@ -111,6 +115,7 @@ func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	var all sync.WaitGroup
 	all.Go(func() {
 		for {
@@ -130,6 +135,7 @@ func (d *Domain) forwardPort(t testing.TB, pid int, address string) string {
 			})
 		}
 	})
+
 	t.Cleanup(func() { _ = ln.Close(); d.running.killGroup(); all.Wait(); _ = namespace.Close() })
 	return ln.Addr().String()
 }

@@ -28,9 +28,8 @@ func NewService(t testing.TB, name string) *Service {
 	t.Helper()
 	s := &Service{Realm: Realm, Name: name, keys: keytab.New()}
 	err := s.keys.AddEntry(name, Realm, "the service's password", time.Unix(1, 0), 1, aes256)
-	if err == nil {
-		s.Keytab, err = s.keys.Marshal()
-	}
+	require.NoError(t, err)
+	s.Keytab, err = s.keys.Marshal()
 	require.NoError(t, err)
 	return s
 }

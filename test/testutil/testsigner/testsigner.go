@@ -37,11 +37,14 @@ func New(t *testing.T) *Device {
 	testsuite.Program(t, "softhsm2-util", "softhsm2")
 	testsuite.Program(t, "pkcs11-tool", "opensc")
 	bin := testsuite.Signer(t)
-	d.Program, d.PINFile = d.path("signer.sh"), d.path("pin")
+
+	d.Program = d.path("signer.sh")
+	d.PINFile = d.path("pin")
 	d.URI = "pkcs11:token=test?module-path=" + d.module + "&pin-source=" + d.PINFile
 	d.check(os.Mkdir(d.path("tokens"), 0o700))
 	d.check(os.WriteFile(d.PINFile, []byte(PIN+"\n"), 0o600))
 	d.check(os.WriteFile(d.path("conf"), []byte("directories.tokendir = "+d.path("tokens")+"\n"), 0o600))
+
 	script := fmt.Sprintf("#!/bin/sh\nenv >'%s'\necho $$ >>'%s'\nSOFTHSM2_CONF='%s' exec '%s' \"$@\"\n", d.path("env"), d.path("pids"), d.path("conf"), bin)
 	d.check(os.WriteFile(d.path("text"), []byte(script), 0o600))
 	// A process that another test starts meanwhile could inherit a file that is open for writing (ETXTBSY).

@@ -22,6 +22,7 @@ func InstallOnce(t testing.TB, script string, env ...string) string {
 	if _, err := os.Stat(done); err == nil {
 		return dir
 	}
+
 	require.NoError(t, os.RemoveAll(dir))
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	cmd := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", script)

@@ -32,21 +32,25 @@ func start(ctx context.Context, protocol, address, path string) error {
 	if err != nil {
 		return err
 	}
+
 	store, err := consumer.NewTraces(func(_ context.Context, traces ptrace.Traces) error {
 		encoded, err := new(ptrace.ProtoMarshaler).MarshalTraces(traces)
-		if err == nil {
-			_, err = file.Write(encoded)
+		if err != nil {
+			return err
 		}
+		_, err = file.Write(encoded)
 		return err
 	})
 	if err != nil {
 		return err
 	}
+
 	factory := otlpreceiver.NewFactory()
 	config := factory.CreateDefaultConfig()
 	if err := confmap.NewFromStringMap(map[string]any{"protocols::" + protocol + "::endpoint": address}).Unmarshal(config); err != nil {
 		return err
 	}
+
 	settings := receiver.Settings{ID: component.NewID(factory.Type()), TelemetrySettings: componenttest.NewNopTelemetrySettings()}
 	otlp, err := factory.CreateTraces(ctx, settings, config, store)
 	if err != nil {

@@ -10,9 +10,10 @@ import (
 func init() {
 	libraries["jwx 4.7.1"+compiler] = func(_ string, set []byte, token string) error {
 		keys, err := jwk.Parse(set)
-		if err == nil {
-			_, err = jwt.ParseString(token, jwt.WithKeySet(keys))
+		if err != nil {
+			return err
 		}
+		_, err = jwt.ParseString(token, jwt.WithKeySet(keys))
 		return err
 	}
 }
