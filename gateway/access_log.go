@@ -111,12 +111,12 @@ func (l *AccessLog) run() {
 	defer close(l.closed)
 
 	var lines []byte
-	for isLast := false; !isLast; {
+	for last := false; !last; {
 		select {
 		case <-l.wake:
 			time.Sleep(gatherLines)
 		case <-l.closing:
-			isLast = true
+			last = true
 		}
 
 		l.mu.Lock()

@@ -82,11 +82,12 @@ func newAnswerFilter(request *http.Request, credential string) answerFilter {
 
 // apply returns the response to pass on. It is a copy, because the transport adds trailers to the original.
 func (f answerFilter) apply(response *http.Response) *http.Response {
-	isSuccess := response.StatusCode < http.StatusMultipleChoices || response.StatusCode == http.StatusNotModified
+	success := response.StatusCode < http.StatusMultipleChoices || response.StatusCode == http.StatusNotModified
 	out := *response
 	out.Status = ""
 	out.Header = http.Header{}
 	out.Trailer = nil
+
 	for name, values := range response.Header {
 		for _, value := range values {
 			if isPolicyHeader(name) {
@@ -95,12 +96,13 @@ func (f answerFilter) apply(response *http.Response) *http.Response {
 			if name == headerAWSError {
 				value, _, _ = strings.Cut(value, ":") // the address of its definition follows
 			}
-			if f.isSafeHeader(name, value, isSuccess) {
+			if f.isSafeHeader(name, value, success) {
 				out.Header.Add(name, value)
 			}
 		}
 	}
-	if !isSuccess {
+
+	if !success {
 		body := f.describeError(response)
 		_ = response.Body.Close()
 		out.Body = io.NopCloser(bytes.NewReader(body))
@@ -121,9 +123,9 @@ func (f answerFilter) isSafeHeader(name, value string, isSuccess bool) bool {
 	case isPolicyHeader(name):
 		return policyForm.MatchString(value)
 	case limitHeader.MatchString(name):
-		hasSafeForm := numberForm.MatchString(value) || timeForm.MatchString(value) || flagForm.MatchString(value)
-		return hasSafeForm && !f.holdsKey(name)
+		return (numberForm.MatchString(value) || timeForm.MatchString(value) || flagForm.MatchString(value)) && !f.holdsKey(name)
 	}
+
 	switch name {
 	case "X-Request-Id", "Request-Id", "X-Amzn-Requestid":
 		return requestIDForm.MatchString(value)
@@ -147,6 +149,7 @@ func (f answerFilter) isSafeLocation(location string) bool {
 	if hasQuery && query != f.request.URL.RawQuery {
 		return false
 	}
+
 	isSeparator := func(r rune) bool { return r == '/' || r == '.' || r == ':' }
 	sent := f.request.Header
 	asked := f.request.URL.Host + f.request.URL.EscapedPath() + "/" + sent.Get(headerForwardedHost) + sent.Get(headerForwardedPrefix)
@@ -170,8 +173,7 @@ func (f answerFilter) holdsKey(value string) bool {
 // skeleton returns the letters and digits of a text, in lower case.
 func skeleton(text string) string {
 	return strings.Map(func(r rune) rune {
-		isLetter := 'a' <= r && r <= 'z'
-		if isLetter || '0' <= r && r <= '9' {
+		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
 			return r
 		}
 		return -1
@@ -201,8 +203,8 @@ func findMessage(value any) string {
 // not its likeness to the key, so the rule holds for encoded keys and confirms no guess.
 func (f answerFilter) maskMessage(message string) string {
 	message = wordForm.ReplaceAllStringFunc(message, func(word string) string {
-		isLong := len(word) >= min(longWord, len(f.key)) || len(word) >= longWord/2 && strings.Contains(word, "...")
-		if isLong && !plainNameForm.MatchString(word) {
+		long := len(word) >= min(longWord, len(f.key)) || len(word) >= longWord/2 && strings.Contains(word, "...")
+		if long && !plainNameForm.MatchString(word) {
 			return "[hidden]"
 		}
 		return word
@@ -292,6 +294,5 @@ func (f answerFilter) keepNames(value any) any {
 
 // isSafeName reports whether a text is a name of a few words. One with capitals between them could well be a Basic password.
 func (f answerFilter) isSafeName(text string) bool {
-	isName := wordsForm.MatchString(text) || camelForm.MatchString(text) && !f.isBasic
-	return isName && !f.holdsKey(text)
+	return (wordsForm.MatchString(text) || camelForm.MatchString(text) && !f.isBasic) && !f.holdsKey(text)
 }

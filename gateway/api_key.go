@@ -123,8 +123,8 @@ func (s *Server) explainUnreadKey(in *inputs, refused *core.Refusal) *core.Refus
 
 	name := in.keys.all[0].name
 	names := s.cfg.APIKeyHeaders(in.values[inTenant], in.values[inAPI])
-	isRead := slices.ContainsFunc(names, func(known string) bool { return equalName(name, known) })
-	if isRead || !match.IsKeyHeader(name) || match.LooksLikeAPIKey(name) {
+	if slices.ContainsFunc(names, func(known string) bool { return equalName(name, known) }) ||
+		!match.IsKeyHeader(name) || match.LooksLikeAPIKey(name) {
 		return refused
 	}
 

@@ -65,11 +65,13 @@ func (b backend) findRedirect(r *http.Request, response *http.Response) *url.URL
 	if response.StatusCode != http.StatusTemporaryRedirect && response.StatusCode != http.StatusPermanentRedirect {
 		return nil
 	}
+
 	location := response.Header.Get("Location")
 	if target, err := r.URL.Parse(location); err == nil && b.isMessage {
 		own, _ := b.route.ResolveOwn(target.String())
 		return own
 	}
+
 	public := b.route.PublicLocation(location, b.publicHost)
 	if oauth.HostOf(public) == oauth.NormalizeHost(b.publicHost) {
 		_, public = oauth.SplitAddress(public)
@@ -78,6 +80,7 @@ func (b backend) findRedirect(r *http.Request, response *http.Response) *url.URL
 	if path != b.route.Path || strings.HasSuffix(path, "/") || !strings.HasSuffix(b.route.BackendPath, "/") {
 		return nil
 	}
+
 	target := *r.URL
 	target.Path = strings.TrimSuffix(target.Path, "/")
 	target.RawPath = strings.TrimSuffix(target.RawPath, "/")

@@ -25,6 +25,7 @@ func loadBackendKeys(file string) (keys []crypto.Signer, certificates []*x509.Ce
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			certificate, err := x509.ParseCertificate(block.Bytes)
@@ -33,9 +34,11 @@ func loadBackendKeys(file string) (keys []crypto.Signer, certificates []*x509.Ce
 			}
 			certificates = append(certificates, certificate)
 		}
+
 		if !strings.HasSuffix(block.Type, "PRIVATE KEY") { // such as the parameters that openssl writes
 			continue
 		}
+
 		var key any
 		switch block.Type {
 		case "RSA PRIVATE KEY":
@@ -51,6 +54,7 @@ func loadBackendKeys(file string) (keys []crypto.Signer, certificates []*x509.Ce
 		}
 		keys = append(keys, signer)
 	}
+
 	if len(keys) == 0 {
 		return nil, nil, errors.New("holds no private key")
 	}

@@ -78,6 +78,7 @@ func (p *proxy) readBody(w http.ResponseWriter, r *http.Request, in *inputs, lar
 		}
 		return nil, refused
 	}
+
 	if large.buffer != nil {
 		large.attach(r)
 	} else {

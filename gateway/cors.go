@@ -49,14 +49,14 @@ func (p *proxy) newCORSWriter(w http.ResponseWriter, r *http.Request, route core
 	}
 
 	c := corsWriter{ResponseWriter: w, isMCP: api != nil && api.MCP != nil, getsID: p.server.cfg.AccessLog != nil}
-	hasList := api != nil && len(api.CORS.Origins) > 0
+	listsOrigins := api != nil && len(api.CORS.Origins) > 0
 	switch {
-	case hasList && origin != "" && isListed(api, origin):
+	case listsOrigins && origin != "" && isListed(api, origin):
 		c.allowed = origin
 		c.cookies = api.CORS.Cookies
 	case origin != "" && r.Header["Cookie"] == nil && p.router.IsPortalOrigin(origin):
 		c.allowed = origin
-	case !hasList:
+	case !listsOrigins:
 		return nil
 	case origin != "" && slices.Contains(api.CORS.Origins, match.AnyOrigin):
 		c.allowed = match.AnyOrigin
@@ -70,8 +70,8 @@ func isListed(api *match.API, origin string) bool {
 
 // isOwnOrigin reports whether an origin is that of the API's address, or of an MCP server's audiences.
 func isOwnOrigin(api *match.API, origin string) bool {
-	hasIt := func(address string) bool { return address != "" && oauth.Origin(address) == origin }
-	return hasIt(api.Address) || api.MCP != nil && slices.ContainsFunc(api.Audience, hasIt)
+	sameOrigin := func(address string) bool { return address != "" && oauth.Origin(address) == origin }
+	return sameOrigin(api.Address) || api.MCP != nil && slices.ContainsFunc(api.Audience, sameOrigin)
 }
 
 func (c *corsWriter) isNamed() bool { return c.allowed != "" && c.allowed != match.AnyOrigin }
@@ -83,18 +83,17 @@ func (p *proxy) admitPage(c *corsWriter, r *http.Request, in *inputs) bool {
 		return true
 	}
 
-	isPreflight := r.Method == http.MethodOptions && in.hasPreflightHeaders()
+	preflight := r.Method == http.MethodOptions && in.hasPreflightHeaders()
 	// Libraries for WebSockets send the server's own origin. It stays in the request, since the caller chooses Host.
-	isForeignSocket := in.upgrades && !strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(r.Host))
-	mustBeListed := isPreflight || isForeignSocket || c.isMCP
-	if mustBeListed && c.allowed == "" {
+	foreignSocket := in.upgrades && !strings.EqualFold(oauth.HostOf(origin), oauth.NormalizeHost(r.Host))
+	if (preflight || foreignSocket || c.isMCP) && c.allowed == "" {
 		p.writeRefusal(c, in, &core.Refusal{
 			Reason: WrongOrigin, Status: http.StatusForbidden,
 			Message: "pages at this origin may not call this API; ask its developer to add the origin to allowed_origins",
 		})
 		return false
 	}
-	if isPreflight {
+	if preflight {
 		c.answerPreflight(r)
 		return false
 	}

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -74,8 +73,8 @@ func (c *Credential) readFile() (string, error) {
 // parseCredential returns the value of the header for the content of a file.
 func parseCredential(content, header string) (string, error) {
 	value := strings.TrimSpace(content)
-	isUnprintable := func(c rune) bool { return c < ' ' || c > '~' }
-	if value == "" || len(content) > maxCredential || strings.ContainsFunc(value, isUnprintable) {
+	unprintable := func(c rune) bool { return c < ' ' || c > '~' }
+	if value == "" || len(content) > maxCredential || strings.ContainsFunc(value, unprintable) {
 		return "", fmt.Errorf("it must hold one line of ASCII, with at most %d bytes", maxCredential)
 	}
 	if header == "Authorization" && !strings.Contains(value, " ") {
@@ -214,5 +213,8 @@ func withoutQuotes(ctx context.Context, err error) error {
 	if hasTooManyHeaders(err) {
 		return err
 	}
-	return cmp.Or(ctx.Err(), errors.New("the connection has ended without a well-formed answer"))
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return errors.New("the connection has ended without a well-formed answer")
 }

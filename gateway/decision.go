@@ -97,6 +97,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *core.Identity
 			refused = newInternalRefusal()
 		}
 	}()
+
 	r, problem := s.buildRequest(in)
 	if problem != "" {
 		return nil, newBadRequest(problem)
@@ -104,6 +105,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *core.Identity
 	if r.API == "" && s.cfg.RequireAPI {
 		return nil, newUnnamedAPIRefusal()
 	}
+
 	ctx := &lazyDeadline{parent: in.trace, deadline: start.Add(validateLimit)}
 	defer ctx.release()
 	var err error
@@ -114,6 +116,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *core.Identity
 		}
 		return nil, newInternalRefusal()
 	}
+
 	in.credential = pickCredential(&r, who)
 	for _, h := range who.Headers() {
 		if !isHeaderSafe(h.Value) {
@@ -122,6 +125,7 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *core.Identity
 			}
 		}
 	}
+
 	if refused := s.addAPIHeaders(ctx, in, &r, who); refused != nil {
 		return nil, refused
 	}
@@ -180,6 +184,7 @@ func (s *Server) buildRefusal(in *inputs, r *core.Refusal) refusalResponse {
 		status:  r.Status,
 		headers: []header{{"Cache-Control", "no-store"}, {headerReason, string(r.Reason)}},
 	}
+
 	if r.Limit == nil && r.Deprecation == nil && r.Reason != WrongOrigin {
 		out.headers = append(out.headers, header{"WWW-Authenticate", r.Challenge()})
 	}
@@ -187,6 +192,7 @@ func (s *Server) buildRefusal(in *inputs, r *core.Refusal) refusalResponse {
 		out.headers = append(out.headers, header{h.Name, h.Value})
 	}
 	out.headers = append(out.headers, header{headerRequestID, s.logRefusal(in, r)})
+
 	switch r.Status {
 	case http.StatusUnauthorized, http.StatusGone, http.StatusTooManyRequests:
 	case http.StatusServiceUnavailable:
@@ -194,6 +200,7 @@ func (s *Server) buildRefusal(in *inputs, r *core.Refusal) refusalResponse {
 	default:
 		out.status = http.StatusForbidden // a proxy could take any other status for a permission
 	}
+
 	if r.Status == http.StatusUnauthorized && (r.Reason != core.Expired || in.mayHaveAPIKey()) {
 		// Claude Code 2.1 would repeat the call for three minutes. Only an expired token is likely to be renewed meanwhile.
 		out.headers = append(out.headers, header{"X-Should-Retry", "false"})
@@ -201,6 +208,7 @@ func (s *Server) buildRefusal(in *inputs, r *core.Refusal) refusalResponse {
 	if r.Reason == AddressBusy {
 		out.headers = append(out.headers, header{"Retry-After", retryAfter})
 	}
+
 	if in.values[inOrigin] != "" && !s.cfg.CheckPreflights {
 		// A refusal holds no data. Without these headers, a page cannot see that it must renew its token.
 		exposed := "WWW-Authenticate, Retry-After, X-Should-Retry, X-Request-Id, " + headerReason + ", " + figureNames
@@ -209,6 +217,7 @@ func (s *Server) buildRefusal(in *inputs, r *core.Refusal) refusalResponse {
 		}
 		out.headers = append(out.headers, header{"Access-Control-Allow-Origin", "*"}, header{headerExpose, exposed})
 	}
+
 	if in.isGRPC && r.Limit != nil {
 		addGRPCStatus(&out, r)
 	} else {

@@ -25,6 +25,6 @@ func (d *delivery) watch(ctx context.Context) context.Context {
 func (d *delivery) hasFailed(err error) bool {
 	// In TLS 1.3, a server that asks for a client's certificate refuses only after the client has finished its handshake.
 	failure, _ := errors.AsType[*net.OpError](err)
-	isTLSAlert := failure != nil && failure.Op == "remote error"
-	return !d.hadConnection.Load() || isTLSAlert || hasTooManyHeaders(err)
+	tlsAlert := failure != nil && failure.Op == "remote error"
+	return !d.hadConnection.Load() || tlsAlert || hasTooManyHeaders(err)
 }

@@ -87,8 +87,8 @@ func splitPublicPort(scheme, host string) (shortHost, port string) {
 // preventBuffering tells an nginx in front to pass on a stream piece by piece.
 func preventBuffering(response *http.Response) {
 	mediaType := response.Header.Get("Content-Type")
-	isStream := isEventStream(mediaType) || strings.HasPrefix(mediaType, "application/x-ndjson")
-	if isStream && response.Header.Get("X-Accel-Buffering") == "" {
+	streaming := isEventStream(mediaType) || strings.HasPrefix(mediaType, "application/x-ndjson")
+	if streaming && response.Header.Get("X-Accel-Buffering") == "" {
 		response.Header.Set("X-Accel-Buffering", "no")
 	}
 }

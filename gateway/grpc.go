@@ -134,6 +134,7 @@ func buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_Ht
 		}
 		allowed.Headers = append(allowed.Headers, buildHeaderOption(header{name, value}))
 	}
+
 	for _, list := range [][]core.Header{identity[:], in.ofAPI} {
 		for _, h := range list {
 			replace(h.Name, h.Value)
@@ -142,6 +143,7 @@ func buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_Ht
 	for _, name := range in.listForgedClaims() {
 		replace(name, "")
 	}
+
 	for _, h := range in.figures {
 		allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, buildHeaderOption(header{h.Name, h.Value}))
 	}
@@ -157,6 +159,7 @@ func buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_Ht
 		exposed.AppendAction = corev3.HeaderValueOption_APPEND_IF_EXISTS_OR_ADD
 		allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, exposed)
 	}
+
 	if in.source.Header != "" && !in.call.PassesToken() {
 		replace(in.source.Header, "")
 	}
@@ -175,6 +178,7 @@ func buildOK(who *core.Identity, in *inputs, request *authv3.AttributeContext_Ht
 			allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, answer)
 		}
 	}
+
 	return &authv3.CheckResponse{Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: allowed}}
 }
 

@@ -149,11 +149,13 @@ func (g *guard) finish() {
 	g.mu.Lock()
 	g.ended = true
 	g.mu.Unlock()
+
 	cause := context.Cause(g.ctx) // nil if the response is complete
 	g.cancel(nil)
 	for _, undo := range g.cuts {
 		undo()
 	}
+
 	finish := func() {
 		g.freeIDs()
 		g.release()
@@ -164,6 +166,7 @@ func (g *guard) finish() {
 		finish()
 		return
 	}
+
 	go func() { // the client need not wait for this
 		defer finish()
 		if refused, ok := errors.AsType[*core.Refusal](cause); ok {
@@ -195,7 +198,9 @@ func (g *guard) watchAbandonedCall() {
 func (g *guard) cancelCalls(reason string) {
 	ctx, cancel := context.WithTimeout(context.Background(), cancelTimeout)
 	defer cancel()
+
 	const method = "notifications/cancelled"
+	const warning = "an MCP server was not told to cancel a call; the call may go on"
 	for _, id := range match.IDsToCancel(g.request.MCP) {
 		body, _ := json.Marshal(map[string]any{ // the ID is valid JSON
 			"jsonrpc": "2.0", "method": method, "params": map[string]any{"requestId": id, "reason": reason},
@@ -207,14 +212,15 @@ func (g *guard) cancelCalls(reason string) {
 		if notice.Header.Get("Mcp-Method") != "" {
 			notice.Header.Set("Mcp-Method", method)
 		}
+
 		response, err := g.backend.RoundTrip(notice)
-		if err == nil {
-			if _ = response.Body.Close(); response.StatusCode >= http.StatusMultipleChoices {
-				err = fmt.Errorf("it answered with status %d", response.StatusCode)
-			}
-		}
 		if err != nil {
-			g.proxy.warnings.warn(g.request.API, "an MCP server was not told to cancel a call; the call may go on", "error", err)
+			g.proxy.warnings.warn(g.request.API, warning, "error", err)
+			return
+		}
+		_ = response.Body.Close()
+		if response.StatusCode >= http.StatusMultipleChoices {
+			g.proxy.warnings.warn(g.request.API, warning, "error", fmt.Errorf("it answered with status %d", response.StatusCode))
 			return
 		}
 	}

@@ -129,6 +129,7 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 		in.values[i] = string(value)
 		return
 	}
+
 	if equalName(name, headerRequestID) {
 		in.requestID = string(value)
 	}
@@ -138,6 +139,7 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 	if equalName(name, "Upgrade") || equalName(name, "Sec-WebSocket-Key") { // proxies keep the first to themselves
 		in.upgrades = true
 	}
+
 	if match.IsMCPHeader(name) {
 		in.mcp = in.mcp.WithHeader(string(name), string(value))
 		return
@@ -147,6 +149,7 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 		in.noteOverride(string(value))
 		return
 	}
+
 	for i := range len(name) {
 		if plainInName[name[i]] {
 			continue
@@ -233,8 +236,8 @@ func isOverrideHeader[Text string | []byte](name Text) bool {
 func (s *Server) isAlias(name string) bool {
 	n := match.PlainHeaderName(name)
 	is := func(known string) bool { return equalName(n, known) }
-	isListed := slices.ContainsFunc(s.names[:], is) || slices.ContainsFunc(cgiVariables, is) || slices.ContainsFunc(routingHeaders, is)
-	return isListed || core.IsBackendHeader(n) || isOverrideHeader(n)
+	return slices.ContainsFunc(s.names[:], is) || slices.ContainsFunc(cgiVariables, is) || slices.ContainsFunc(routingHeaders, is) ||
+		core.IsBackendHeader(n) || isOverrideHeader(n)
 }
 
 // buildRequest converts the header values that a proxy sent into a core.Request. problem is "" for a valid
@@ -246,6 +249,7 @@ func (s *Server) buildRequest(in *inputs) (r core.Request, problem string) {
 	if in.problem != "" {
 		return r, in.problem
 	}
+
 	v := &in.values
 	if in.seen[inURI] && v[inURI] == "" { // or it would count as a proxy that does not tell the path
 		return r, "the request has no path"
@@ -253,6 +257,7 @@ func (s *Server) buildRequest(in *inputs) (r core.Request, problem string) {
 	if strings.EqualFold(v[inMethod], "CONNECT") { // a backend could take what follows for further requests
 		return r, "the method CONNECT opens a tunnel, in which nothing can be checked"
 	}
+
 	r = core.Request{DPoP: v[inDPoP], API: v[inAPI], Tenant: v[inTenant], Method: v[inMethod], URL: v[inURI], MethodOverride: in.override}
 	r.Scheme, r.Token, _ = strings.Cut(v[inAuthorization], " ")
 	r.Token = strings.TrimLeft(r.Token, " ")
@@ -262,6 +267,7 @@ func (s *Server) buildRequest(in *inputs) (r core.Request, problem string) {
 	if problem = s.addAPIKey(in, &r); problem != "" {
 		return r, problem
 	}
+
 	if strings.HasPrefix(r.URL, "/") && v[inProto] != "" && v[inHost] != "" {
 		// The client chooses the host. A host with a delimiter would change the path that is checked.
 		if strings.ContainsAny(v[inProto], `/?#\:`) || strings.ContainsAny(v[inHost], `/?#\`) {
@@ -269,8 +275,10 @@ func (s *Server) buildRequest(in *inputs) (r core.Request, problem string) {
 		}
 		r.URL = v[inProto] + "://" + v[inHost] + r.URL
 	}
+
 	r.MCP = in.mcp
 	r.Preflight = !s.cfg.CheckPreflights && r.Method == "OPTIONS" && in.hasPreflightHeaders()
+
 	certs, err := clientcert.ParseHeader(v[inCertificate])
 	if err != nil {
 		s.certWarnings.Log(s.cfg.Logger, s.cfg.ClientCertHeader, fmt.Sprint(in.proxy), err)

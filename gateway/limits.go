@@ -64,15 +64,17 @@ func (s *Server) count(in *inputs) *core.Refusal {
 // replaceFigures gives a caller with a limit its own figures. Those of the backend describe a credential that all callers share, so they
 // stay only in the backend's own 429, which they explain.
 func replaceFigures(response *http.Response, in *inputs) {
-	isLimited := in.figures != nil || in.call.HasLimit() || in.call.HasBudget()
-	if !isLimited || response.StatusCode == http.StatusTooManyRequests {
+	limited := in.figures != nil || in.call.HasLimit() || in.call.HasBudget()
+	if !limited || response.StatusCode == http.StatusTooManyRequests {
 		return
 	}
+
 	for name := range response.Header {
 		if strings.Contains(name, "Ratelimit") || strings.Contains(name, "Rate-Limit") { // the names are canonical
 			delete(response.Header, name)
 		}
 	}
+
 	for _, h := range in.figures {
 		response.Header.Set(h.Name, h.Value)
 	}
@@ -89,8 +91,7 @@ const grpcType = "application/grpc"
 // isGRPCType reports whether a Content-Type is that of gRPC, and not of gRPC-Web.
 func isGRPCType[Text string | []byte](value Text) bool {
 	n := len(grpcType)
-	hasPrefix := len(value) >= n && string(value[:n]) == grpcType
-	return hasPrefix && (len(value) == n || value[n] != '-')
+	return len(value) >= n && string(value[:n]) == grpcType && (len(value) == n || value[n] != '-')
 }
 
 // addGRPCStatus makes a 429 a gRPC error without a body. Clients would take the HTTP status for UNAVAILABLE, and try again at once.

@@ -48,10 +48,10 @@ func (s *Server) findMetadata(in *inputs) *core.MetadataResponse {
 	if s.cfg.Metadata == nil || !core.IsMetadataPath(v[inURI]) {
 		return nil
 	}
-	isUnclear := in.problem != "" || in.override != "" || len(in.claimHeaders) > 0
-	if isUnclear || match.IsForMCPServer(in.mcp) {
+	if in.problem != "" || in.override != "" || len(in.claimHeaders) > 0 || match.IsForMCPServer(in.mcp) {
 		return nil
 	}
+
 	r := core.MetadataRequest{Method: v[inMethod], Host: v[inHost], Path: v[inURI], Tenant: v[inTenant], ExactHost: v[inAPI] == ""}
 	if v[inAPI] != "" {
 		r.APIs = []string{v[inAPI]}

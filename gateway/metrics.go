@@ -82,10 +82,12 @@ func statusMetrics(s *core.Status) []prometheus.Metric {
 	metric := func(name, help string, kind prometheus.ValueType, value float64) prometheus.Metric {
 		return prometheus.MustNewConstMetric(prometheus.NewDesc("keyraft_gateway_"+name, help, nil, nil), kind, value)
 	}
+
 	headAge := float64(s.HeadAgeMS) / 1000
 	if s.HeadAgeMS < 0 {
 		headAge = -1
 	}
+
 	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
 	return []prometheus.Metric{
 		metric("head", "Highest event sequence number that this gateway has applied.", gauge, float64(s.Head)),

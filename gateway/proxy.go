@@ -175,9 +175,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength != 0 {
 		_ = control.SetReadDeadline(time.Now().Add(bodyTimeout)) // fails only on a closed connection
 	}
-	isForwarded := false
+	forwarded := false
 	defer func() {
-		if !isForwarded && r.ContentLength != 0 { // that wait counts against no address
+		if !forwarded && r.ContentLength != 0 { // that wait counts against no address
 			_ = control.SetReadDeadline(time.Now().Add(unreadGrace))
 		}
 	}()
@@ -253,8 +253,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	isForwarded = true
-	if isUnread := r.ContentLength != 0 && r.GetBody == nil; isUnread && who.Anonymous {
+	forwarded = true
+	if r.ContentLength != 0 && r.GetBody == nil && who.Anonymous {
 		r = r.WithContext(r.Context()) // net/http must find its own body in its own request
 		r.Body = &pacedUpload{ReadCloser: r.Body, client: control}
 	} else {
@@ -267,12 +267,13 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // chooseBackend returns the route for the caller's key type, at the API whose rules the request has passed.
 func (p *proxy) chooseBackend(r *http.Request, checked core.Route, who *core.Identity) (core.Route, *core.Refusal) {
-	switch isSandbox := who.KeyType == core.KeyTypeSandbox; {
-	case isSandbox == checked.IsSandbox:
+	switch sandbox := who.KeyType == core.KeyTypeSandbox; {
+	case sandbox == checked.IsSandbox:
 		return checked, nil
-	case !isSandbox:
+	case !sandbox:
 		return checked, &core.Refusal{Reason: BackendDown, Status: http.StatusBadGateway, Message: "this API has only a sandbox; use a sandbox key"}
 	}
+
 	route, err := p.router.FindRoute(r.Host, match.SentPath(r.URL), true)
 	switch {
 	case err != nil:
@@ -297,18 +298,21 @@ func (p *proxy) readRequest(r *http.Request, route core.Route) *inputs {
 	if p.server.cfg.Tracer != nil {
 		in.trace = context.WithoutCancel(r.Context())
 	}
+
 	for name, values := range r.Header {
-		isForBackend := match.IsMCPHeader(name) || name == "Origin" || name == "Access-Control-Request-Method"
-		if isForBackend && httpguts.HeaderValuesContainsToken(r.Header["Connection"], name) { // so it never gets there
+		forBackend := match.IsMCPHeader(name) || name == "Origin" || name == "Access-Control-Request-Method"
+		if forBackend && httpguts.HeaderValuesContainsToken(r.Header["Connection"], name) { // so it never gets there
 			continue
 		}
 		for _, value := range values {
 			readHeader(p.server, in, name, value)
 		}
 	}
+
 	scheme, host := p.findPublicOrigin(r, route)
 	in.setTarget(r.Method, scheme, host, match.SentPath(r.URL))
 	in.readQuery(r.URL.RawQuery)
+
 	if r.Method != strings.ToUpper(r.Method) { // a backend may take it for a method that this proxy treats with more care
 		in.problem = "the method must be in capital letters"
 	}
@@ -318,6 +322,7 @@ func (p *proxy) readRequest(r *http.Request, route core.Route) *inputs {
 	if strings.Contains(r.Host, ",") { // a backend would read it as a list
 		in.problem = "the Host header must name one host"
 	}
+
 	if r.ContentLength != 0 { // it is no preflight
 		in.values[inRequestMethod] = ""
 	}
@@ -325,8 +330,10 @@ func (p *proxy) readRequest(r *http.Request, route core.Route) *inputs {
 	in.values[inTenant] = ""
 	in.values[inCertificate] = ""
 	if route.API != nil {
-		in.values[inAPI], in.source = route.API.Name, p.Gateway.TokenSource("", route.API.Name)
+		in.values[inAPI] = route.API.Name
+		in.source = p.Gateway.TokenSource("", route.API.Name)
 	}
+
 	if in.source != (core.TokenSource{}) {
 		in.takeToken("?"+r.URL.RawQuery, r.Header.Values)
 	}
@@ -341,12 +348,14 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 		request.Token = ""
 		request.APIKey = ""
 	}
+
 	endpoint, refused := p.endpoints.admit(r, route, who, request)
 	if refused != nil {
 		in.call.Fail(in.call.Calls)
 		p.writeRefusal(w, in, refused)
 		return
 	}
+
 	backend := backend{
 		transport: p.server.cfg.Tracer.WrapTransport(p.transport), route: route, isMessage: endpoint != nil,
 		router: p.router, publicHost: in.values[inHost],
@@ -361,10 +370,12 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 			backend.transport = optionalUsage{backend.transport, meter}
 		}
 	}
+
 	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
 		p.warnOfDeveloper(route.API)
 		backend.transport = credentialTransport{backend.transport, credential}
 	}
+
 	guard, err := p.startGuard(ctx, w, r, backend, request)
 	if err != nil {
 		in.call.Fail(in.call.Calls)
@@ -375,6 +386,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 	if meter != nil {
 		defer func() { meter.Finish(guard.ctx.Err() != nil && !guard.hasTimedOut()) }()
 	}
+
 	aborted := true // ReverseProxy panics to abort a response
 	defer func() {
 		if cut, ok := errors.AsType[*core.Refusal](context.Cause(guard.ctx)); ok {
@@ -387,6 +399,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 			resetConnection(guard.client)
 		}
 	}()
+
 	reverse := httputil.ReverseProxy{
 		Transport: guard.backend, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
 		ModifyResponse: func(response *http.Response) error {
@@ -394,12 +407,14 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 			replaceFigures(response, in)
 			addDeprecation(response, in)
 			preventBuffering(response)
+
 			if meter != nil {
 				meter.watch(response)
 				if r.Context().Err() != nil { // the answer has come only for its usage
 					in.outcome.noteCallerGone()
 				}
 			}
+
 			p.endpoints.watch(response, guard, who)
 			if in.source.WebSocket {
 				confirmProtocol(response, r)
@@ -417,6 +432,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 				pr.Out.Body, _ = pr.Out.GetBody() // from setBody
 			}
 			pr.Out.Close = mayStayUnread(r, who)
+
 			removeToken(pr.Out, in.source)
 			p.replaceHeaders(pr.Out, route)
 			core.ReplaceBackendHeaders(pr.Out.Header, who, in.ofAPI)
@@ -426,6 +442,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 				restoreAuthorization(pr.Out.Header, pr.In.Header, in.source)
 			}
 			setForwarded(pr.Out.Header, in, route)
+
 			if meter != nil {
 				pr.Out = pr.Out.WithContext(meter.Prepare(pr.Out.Context(), pr.Out.Header))
 			}
@@ -436,6 +453,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 			if guard.delivery.hasFailed(err) {
 				in.call.Fail(in.call.Calls)
 			}
+
 			if r.ContentLength != 0 {
 				w.Header().Set("Connection", "close") // a part of the body may be unread
 			}
@@ -446,6 +464,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route
 			p.writeBackendError(w, r, in, route, err)
 		},
 	}
+
 	dropOtherUpgrade(r, route)
 	in.outcome.sentAt = time.Now()
 	reverse.ServeHTTP(w, r.WithContext(guard.delivery.watch(guard.ctx)))
@@ -507,19 +526,21 @@ func (p *proxy) replaceHeaders(out *http.Request, route core.Route) {
 	credential := p.findCredential(route)
 	// Some clients repeat their key in a vendor's header.
 	holdsKey := func(value string) bool { return match.LooksLikeAPIKey(strings.TrimPrefix(value, "Bearer ")) }
+
 	for name, values := range out.Header {
 		plain := match.PlainHeaderName(name)
 		is := func(known string) bool { return equalName(plain, known) || equalName(name, known) }
 		begins := func(prefix string) bool { return equalName(plain[:min(len(plain), len(prefix))], prefix) }
-		isRemoved := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is) || is(route.API.Token.Header)
-		isOfCredential := credential != nil && (is(credential.header) || slices.ContainsFunc(accountHeaders, is))
-		isTrusted := begins("X-Forwarded-") || isOfCredential
+
+		removed := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is) || is(route.API.Token.Header)
+		ofCredential := credential != nil && (is(credential.header) || slices.ContainsFunc(accountHeaders, is))
 		// The backend must see the MCP headers that selected the rule.
-		isKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
-		if isRemoved || isTrusted || isKey {
+		repeatsKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
+		if removed || begins("X-Forwarded-") || ofCredential || repeatsKey {
 			delete(out.Header, name)
 		}
 	}
+
 	out.Trailer = nil
 	if route.API.MCP != nil && out.Method == http.MethodGet { // so that a stream's endpoint can be replaced
 		out.Header.Set("Accept-Encoding", "identity")
@@ -529,8 +550,8 @@ func (p *proxy) replaceHeaders(out *http.Request, route core.Route) {
 // dropOtherUpgrade removes any upgrade but that of a WebSocket handshake. The proxy cannot check what a client sends on an upgraded
 // connection, such as MCP calls or HTTP/2 requests. It must come before ReverseProxy, which fails on a protocol that is not ASCII.
 func dropOtherUpgrade(r *http.Request, route core.Route) {
-	isHandshake := r.Method == http.MethodGet && equalName(r.Header.Get("Upgrade"), "websocket")
-	if hasBody := r.ContentLength != 0; route.API.MCP != nil || !isHandshake || hasBody { // a backend could take it for a request
+	handshake := r.Method == http.MethodGet && equalName(r.Header.Get("Upgrade"), "websocket")
+	if route.API.MCP != nil || !handshake || r.ContentLength != 0 { // a backend could take a body for a request
 		delete(r.Header, "Upgrade")
 	}
 }
@@ -559,6 +580,7 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *core.Re
 		refused = new(*refused) // it may be shared
 		refused.Status = http.StatusBadRequest
 	}
+
 	response := p.server.buildRefusal(in, refused)
 	for _, h := range response.headers {
 		w.Header().Set(h.name, h.value)
@@ -566,6 +588,7 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *core.Re
 	if refused.Reason == AddressBusy { // or the address could hold as many connections as before
 		w.Header().Set("Connection", "close")
 	}
+
 	if refused.Reason == core.BadMCPRequest {
 		writeRPCError(w, refused.Status, codeHeaderMismatch, refused.Message)
 		return
@@ -573,6 +596,7 @@ func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *core.Re
 	if refused.Reason == BackendTimeout { // the libraries for models would send the call twice more
 		w.Header().Set("X-Should-Retry", "false")
 	}
+
 	if !isAboutCredential(refused) {
 		w.Header().Del("WWW-Authenticate") // another token would not help
 		response.status = refused.Status

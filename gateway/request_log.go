@@ -24,6 +24,7 @@ func (s *Server) logRefusal(in *inputs, refused *core.Refusal) string {
 	}
 	in.isLogged = true
 	in.chooseRequestID()
+
 	if in.who != nil {
 		refused = new(*refused) // it may be shared
 		refused.Tenant = in.who.Tenant
@@ -31,6 +32,7 @@ func (s *Server) logRefusal(in *inputs, refused *core.Refusal) string {
 	}
 	in.outcome.refusal = refused
 	in.outcome.reason = refused.Reason
+
 	key, keyID := in.findKey()
 	r := refusals.Record{
 		RequestID: in.requestID, Tenant: refused.Tenant, Client: refused.ClientID, APIKey: keyID,
@@ -41,10 +43,12 @@ func (s *Server) logRefusal(in *inputs, refused *core.Refusal) string {
 	if address.IsValid() {
 		r.Remote = address.String()
 	}
+
 	if s.cfg.ReportRefusal != nil {
 		request := core.Request{Tenant: in.values[inTenant], API: r.API, Method: r.Method, URL: r.Path, APIKey: key, ClientAddress: address}
 		r.Tenant = cmp.Or(s.cfg.ReportRefusal(r.RequestID, request, refused), r.Tenant)
 	}
+
 	if refused.Reason == core.UnknownAPI && r.API != "" {
 		r.API = refusals.Hidden
 	}

@@ -45,13 +45,16 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	log, flushLog := newQueuedLogger(cfg.LogFormat, level, p.Stderr)
 	defer flushLog()
 	defer p.Reload.Watch(level, log)()
+
 	service := export.Service{Name: "keyraft-gateway", Version: p.Version, Instance: cfg.Name, Region: cfg.Region}
 	tracer, stopTracing := export.Start(service, log)
 	defer stopTracing()
+
 	g, err := newValidator(cfg, log, tracer)
 	if err != nil {
 		return err
 	}
+
 	var serverConfig *tls.Config
 	if cfg.TLS.CertFile != "" || cfg.TLS.KeyFile != "" {
 		if serverConfig, _, err = process.LoadListenerTLS(cfg.TLS.CertFile, cfg.TLS.KeyFile, log); err != nil {
@@ -64,6 +67,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 			return err
 		}
 	}
+
 	var accessLog *AccessLog
 	if cfg.AccessLog != "" && cfg.AccessLog != "off" {
 		if accessLog, err = OpenAccessLog(cfg.AccessLog, p.Stdout, p.Stderr, log); err != nil {
@@ -71,6 +75,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		}
 		defer accessLog.Close()
 	}
+
 	srv, err := New(Config{
 		Check: g.Check, Status: g.Status, ReportRefusal: g.ReportRefusal, Logger: log,
 		ClientCertHeader: cfg.ClientCertHeader, TenantHeader: cfg.TenantHeader, ErrorProfile: cfg.ErrorProfile,
@@ -87,6 +92,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	if err != nil {
 		return err
 	}
+
 	listeners := []listener{
 		{"listen", cfg.Listen, serverConfig, srv.Serve},
 		{"ext_authz_listen", cfg.ExtAuthzListen, serverConfig, srv.ServeExtAuthz},
@@ -94,6 +100,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		{"proxy_listen", cfg.ProxyListen, offerHTTP2(serverConfig), srv.ServeProxy},
 	}
 	failed := make(chan error, len(listeners)+1)
+
 	// The sync outlives ctx, because the requests that are being drained need current revocations.
 	run, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
@@ -103,6 +110,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	if proxy != nil {
 		go warnOfUnservedAPIs(run, g, srv.proxy.router, log)
 	}
+
 	synced := make(chan error, 1) // receives when the core has saved its cache and ended
 	go func() {
 		err := g.Run(run)
@@ -112,6 +120,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		}
 		synced <- err
 	}()
+
 	if err = startListeners(listeners, failed, p, log); err == nil {
 		select {
 		case <-ctx.Done():
@@ -119,6 +128,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		case err = <-failed:
 		}
 	}
+
 	drain, cancel := context.WithTimeout(context.Background(), cfg.ShutdownTimeout)
 	defer cancel()
 	shutdownErr := srv.Shutdown(drain)
@@ -131,6 +141,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 	case <-time.After(max(cfg.ShutdownTimeout, minSyncStop)): // a long response may have used up the time of the drain
 		shutdownErr = errors.Join(shutdownErr, errors.New("the gateway did not stop in time; its cache file may lack the latest events"))
 	}
+
 	if deregisterErr := g.Deregister(context.Background()); deregisterErr != nil {
 		log.Warn("the gateway could not deregister; receipts treat it like a gateway that has crashed", "error", deregisterErr)
 	}
@@ -264,6 +275,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 	} else if _, err := os.ReadFile(cfg.CredentialFile); err != nil {
 		return nil, config.NewError("credential_file", err.Error(), "name the file that contains the credential from 'keyraft gateway register'")
 	}
+
 	c := core.Config{
 		CredentialFile: cfg.CredentialFile, Instance: cfg.Name, CacheFile: cfg.CacheFile, Tenant: cfg.Tenant,
 		ForeignTTL: cfg.ForeignTTL, FailMode: core.FailMode(cfg.FailMode),
@@ -280,12 +292,14 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 	if c.BackendKeys, c.BackendCertificates, err = loadBackendKeys(cfg.BackendKeyFile); err != nil {
 		return nil, config.NewError("backend_key_file", err.Error(), "name a PEM file with a private key, such as one from 'openssl genpkey -algorithm RSA'")
 	}
+
 	for _, n := range cfg.Nodes {
 		if !strings.Contains(n, "://") {
 			n = "http://" + n
 		}
 		c.Nodes = append(c.Nodes, strings.TrimSuffix(n, "/"))
 	}
+
 	if cfg.ClientCertFile != "" {
 		c.TLS = &tls.Config{
 			MinVersion:           tls.VersionTLS12,
@@ -306,6 +320,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 		}
 		c.TLS.RootCAs = pool
 	}
+
 	if cfg.GossipAddr != "" {
 		key, err := gossipKey(cfg.GossipKeyFile)
 		if err != nil {
@@ -316,6 +331,7 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 			return nil, err
 		}
 	}
+
 	return core.New(c)
 }
 

@@ -136,6 +136,5 @@ func measureSecret(text string, start int) int {
 }
 
 func isAlphanumeric(c byte) bool {
-	isLetter := 'a' <= c|0x20 && c|0x20 <= 'z'
-	return isLetter || '0' <= c && c <= '9'
+	return 'a' <= c|0x20 && c|0x20 <= 'z' || '0' <= c && c <= '9'
 }

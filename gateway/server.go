@@ -255,6 +255,7 @@ func (s *Server) route(c *fasthttp.RequestCtx) {
 		writeText(c, fasthttp.StatusBadRequest, "the request's target must be a path\n")
 		return
 	}
+
 	path := string(c.URI().PathOriginal()) // as it was sent: nothing here is decoded
 	if s.cfg.Metadata != nil && core.IsMetadataPath(path) {
 		s.handleMetadata(c)
@@ -264,6 +265,7 @@ func (s *Server) route(c *fasthttp.RequestCtx) {
 		s.handleValidate(c, path)
 		return
 	}
+
 	if !c.IsGet() && !c.IsHead() {
 		setIdentityHeaders(c, &core.Identity{})
 		c.Response.Header.Set("Allow", "GET, HEAD")

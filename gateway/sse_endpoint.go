@@ -114,8 +114,7 @@ func (e *sseEndpoints) admit(r *http.Request, route core.Route, who *core.Identi
 
 // watch replaces the endpoint in the response that g guards, if that is an MCP server's event stream.
 func (e *sseEndpoints) watch(response *http.Response, g *guard, who *core.Identity) {
-	isStream := response.Request.Method == http.MethodGet && isEventStream(response.Header.Get("Content-Type"))
-	if g.isMCP() && isStream && isEditable(response) {
+	if g.isMCP() && response.Request.Method == http.MethodGet && isEventStream(response.Header.Get("Content-Type")) && isEditable(response) {
 		response.Body = newEndpointStream(response.Body, func(endpoint string) string { return e.publish(g, endpoint, who) })
 	}
 }
@@ -166,6 +165,7 @@ func (s *endpointStream) readEvent() {
 			}
 			return
 		}
+
 		text := strings.TrimRight(string(line), "\r\n")
 		if text == "" || text[0] == ':' && s.pending.Len() == len(line) {
 			break
@@ -177,6 +177,7 @@ func (s *endpointStream) readEvent() {
 			data = append(data, strings.TrimSpace(value))
 		}
 	}
+
 	s.passed = len(data) > 0
 	if kind == "endpoint" && len(data) == 1 {
 		s.pending.Reset()

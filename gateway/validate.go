@@ -42,6 +42,7 @@ func readAPIParameter(c *fasthttp.RequestCtx, in *inputs) {
 	if len(query) == 0 {
 		return
 	}
+
 	count := 0
 	name := ""
 	for key, value := range c.QueryArgs().All() {
@@ -50,6 +51,7 @@ func readAPIParameter(c *fasthttp.RequestCtx, in *inputs) {
 			name = string(value)
 		}
 	}
+
 	_, clientQuery, _ := strings.Cut(in.values[inURI], "?")
 	clientQuery, _, _ = strings.Cut(clientQuery, "#") // query ends there too
 	switch {
@@ -73,21 +75,25 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 		span.SetStatus(c.Response.StatusCode())
 		span.End()
 	}()
+
 	values := func(name string) []string { return peekAll(&c.Request.Header, name) }
 	if s.findSource(in) {
 		in.takeToken(in.values[inURI], values)
 	}
 	s.takeOtherKey(in, in.values[inURI], values)
+
 	if metadata := s.findMetadata(in); metadata != nil {
 		writeMetadata(c, metadata, accepted)
 		s.recordCall(in, accepted)
 		return
 	}
+
 	who, refused := s.decide(in, nil)
 	if refused != nil {
 		s.writeRefusal(c, in, refused)
 		return
 	}
+
 	c.Response.Header.DisableNormalizing() // the names below are already canonical
 	setIdentityHeaders(c, who)
 	for _, h := range in.ofAPI {
@@ -105,6 +111,7 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	if in.isAtCounted {
 		c.Response.Header.Add(headerCounted, in.countMark())
 	}
+
 	c.Response.Header.Set("Cache-Control", "no-store")
 	c.SetStatusCode(accepted)
 	s.recordCall(in, accepted)

@@ -142,10 +142,9 @@ func (m *Meter) Finish(isCut bool) {
 
 func (m *Meter) estimateRest(isCut bool) (rest plans.Tokens) {
 	sentAt := m.sentAt.Load()
-	isAbandoned := isCut && sentAt != nil
-	isOnlyError := m.hasError && !m.hasText
-	hasFailed := !m.isAnswered && !isAbandoned || isOnlyError
-	if m.request.endpoint == Other || hasFailed || m.stated.isOnlyTotal() {
+	abandoned := isCut && sentAt != nil
+	failed := !m.isAnswered && !abandoned || m.hasError && !m.hasText
+	if m.request.endpoint == Other || failed || m.stated.isOnlyTotal() {
 		return rest
 	}
 
@@ -153,10 +152,10 @@ func (m *Meter) estimateRest(isCut bool) (rest plans.Tokens) {
 		rest.Input = m.request.input
 	}
 
-	isUnseen := !m.hasText && m.stated.output() <= 1 // Anthropic's first event states one token
+	unseen := !m.hasText && m.stated.output() <= 1 // Anthropic's first event states one token
 	switch {
 	case m.request.endpoint == Embeddings:
-	case isAbandoned && isUnseen:
+	case abandoned && unseen:
 		rest.Output = min(int64(time.Since(*sentAt).Seconds()*tokensPerSecond), cmp.Or(m.request.maxOutput, defaultMaxOutput))
 	default:
 		rest.Output = max(toTokens(m.text), m.pieces) // an event has at least one token
@@ -266,8 +265,8 @@ func (s *eventStream) endEvent() {
 	found := s.scanner.found
 	s.scanner = scanner{usage: s.scanner.usage}
 	s.meter.note(found)
-	isNeeded := found.text > 0 || found.hasChoice || found.hasError
-	if found.usage != nil && !isNeeded {
+	needed := found.text > 0 || found.hasChoice || found.hasError
+	if found.usage != nil && !needed {
 		s.held.Reset()
 	}
 	s.release()

@@ -94,11 +94,11 @@ func ReadRequest(endpoint Endpoint, body []byte) (r Request, changed []byte) {
 		r.ModelProblem = "the body names no model; add the member model"
 	}
 
-	isStream := false
+	streaming := false
 	for _, m := range members { // also repeated ones, since servers differ in which they take
 		switch m.name {
 		case "stream": // some servers take 1 or "yes" for true
-			isStream = isStream || string(m.value) != "false" && string(m.value) != "null"
+			streaming = streaming || string(m.value) != "false" && string(m.value) != "null"
 		case "max_tokens", "max_completion_tokens", "max_output_tokens":
 			limit, _ := strconv.ParseInt(string(m.value), 10, 32) // anything else is no limit
 			r.maxOutput = max(r.maxOutput, limit)
@@ -117,7 +117,7 @@ func ReadRequest(endpoint Endpoint, body []byte) (r Request, changed []byte) {
 		}
 	}
 
-	if isStream && endpoint == Completions {
+	if streaming && endpoint == Completions {
 		changed = r.askForUsage(members)
 	}
 	return r, changed
@@ -163,6 +163,7 @@ func hasSeveralPrompts(value []byte) bool {
 	if first, err := d.ReadToken(); err != nil || first.Kind() != '[' {
 		return false
 	}
+
 	hasPrompt := false
 	for items := 1; d.PeekKind() != ']'; items++ {
 		hasPrompt = hasPrompt || d.PeekKind() != '0'

@@ -50,7 +50,9 @@ func (s *scanner) scan(data []byte) {
 			s.inString = true
 			s.current.size = 0
 		case c == ':':
-			if s.name, s.isValue = s.current, true; s.depth == 1 {
+			s.name = s.current
+			s.isValue = true
+			if s.depth == 1 {
 				s.top = s.name
 			}
 		case c == ',':
@@ -100,9 +102,9 @@ func (s *scanner) noteString() {
 // open looks for the usage only where the server writes it. Deeper down, the caller or the model could have chosen that name.
 func (s *scanner) open(c byte) {
 	top := s.top.bytes()
-	isWrapped := string(top) == "message" || string(top) == "response"
-	isOfServer := s.depth == 1 || s.depth == 2 && isWrapped
-	if s.depth++; c == '{' && s.isValue && isOfServer {
+	fromServer := s.depth == 1 || s.depth == 2 && (string(top) == "message" || string(top) == "response")
+	s.depth++
+	if c == '{' && s.isValue && fromServer {
 		switch string(s.name.bytes()) {
 		case "usage":
 			s.usage = append(s.usage[:0], c)
