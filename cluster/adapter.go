@@ -85,16 +85,15 @@ func (a *adapter) Snapshot() (raft.FSMSnapshot, error) {
 // Restore replaces the state with the snapshot read from r. On error, the old state is unchanged.
 func (a *adapter) Restore(r io.ReadCloser) error {
 	a.chains.forget()
-	err := a.fsm.Restore(r)
-	if err != nil {
+	if err := a.fsm.Restore(r); err != nil {
 		a.chains.record(pointOf(a.fsm.View()))
+		return errors.Join(err, r.Close())
 	}
-	if err == nil {
-		a.seen = indexOf(r) // the next entry follows the snapshot's raft index
-		a.log.installed.Store(a.seen)
-		a.bytes.Store(0)
-	}
-	return errors.Join(err, r.Close())
+
+	a.seen = indexOf(r) // the next entry follows the snapshot's raft index
+	a.log.installed.Store(a.seen)
+	a.bytes.Store(0)
+	return r.Close()
 }
 
 // snapshot is a point-in-time copy of the state that raft can write to disk (a raft.FSMSnapshot).

@@ -37,13 +37,16 @@ func (ad *admission) acceptJoins(l net.Listener) {
 		if err != nil {
 			return
 		}
+
 		ad.wg.Go(func() {
 			defer func() { _ = conn.Close() }()
 			_ = conn.SetDeadline(time.Now().Add(joinTimeout))
+
 			var req joinRequest
 			if err := readMessage(conn, &req); err != nil {
 				return // not a join request; send no response
 			}
+
 			ctx, cancel := context.WithTimeout(ad.ctx, joinTimeout)
 			defer cancel()
 			if req.MemberSerial != "" {
@@ -54,6 +57,7 @@ func (ad *admission) acceptJoins(l net.Listener) {
 				_ = writeMessage(conn, ad.handleJoinCheck(ctx, req, conn.RemoteAddr()))
 				return
 			}
+
 			a, err := ad.handleJoin(ctx, req, conn.RemoteAddr())
 			if err != nil {
 				ad.log.Warn("rejected a join request", "node", req.NodeID, "from", conn.RemoteAddr().String(), "reason", err)
@@ -69,6 +73,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 	if err := ca.ValidID(req.NodeID); err != nil {
 		return nil, fmt.Errorf("node id: %w", err)
 	}
+
 	if err := ad.reader.confirmFresh(ctx); err != nil {
 		return nil, err
 	}
@@ -81,6 +86,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 	if token == nil { // unauthenticated caller: reveal, sign and change nothing
 		return nil, joinRefusal(command.NotFound, req.NodeID)
 	}
+
 	if req.Format != dataFormat {
 		return nil, fmt.Errorf("the joining node has another data format: install the cluster's release (%s) on that node, then start it with the same token", ad.cfg.Version)
 	}
@@ -91,6 +97,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 	if err := ad.clock.Read().Err(); err != nil { // the certificate would have wrong dates
 		return nil, fmt.Errorf("member %s admits no node: %w", ad.id.NodeID, err)
 	}
+
 	cluster := v.Cluster()
 	if len(req.SealCheck) > 0 { // before the token is used up
 		if err := ad.keys.Check(req.SealCheck); err != nil {
@@ -98,6 +105,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 				seal.KeyIDOf(req.SealCheck), strings.Join(ad.keys.KeyIDs(), ", "))
 		}
 	}
+
 	authority, err := ad.certificates.loadCA(v)
 	if err != nil {
 		return nil, err
@@ -111,11 +119,13 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 	if err != nil {
 		return nil, err
 	}
+
 	public := sha256.Sum256(request.RawSubjectPublicKeyInfo)
 	nonVoter := req.NonVoter || token.GetNonVoter()
 	if req.WantSealKeys && ad.cfg.ShareSealKeys == "" {
 		return nil, errors.New("this cluster's sealing key comes from its operator: configure the same one (seal.key_file, seal.key_env or seal.key_exec) at the joining node, then start it with the same token")
 	}
+
 	join := &command.Join{Hash: hash[:], Node: &state.Node{
 		Id: req.NodeID, ApiAddr: req.APIAddr, NonVoter: nonVoter, Generation: cluster.GetGeneration(),
 		PublicKey: public[:], Serial: cert.serial, FeatureLevel: req.FeatureLevel, Version: req.Version,
@@ -128,6 +138,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.A
 	if err := joinRefusal(r.Reject, req.NodeID); err != nil {
 		return nil, err
 	}
+
 	resp := &joinResponse{
 		ClusterID: cluster.GetId(), Generation: cluster.GetGeneration(), CA: authority.CertDER(), Cert: cert.Raw,
 		NonVoter: nonVoter, SealCheck: cluster.GetSealCheck(), Index: r.Index,
@@ -266,6 +277,7 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	if err != nil {
 		return "", time.Time{}, err
 	}
+
 	seed, isDerived, err := command.Propose(n.writer.propose).Seed(ctx)
 	if err != nil {
 		return "", time.Time{}, err
@@ -279,6 +291,7 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	if err != nil {
 		return "", time.Time{}, err
 	}
+
 	expires = n.cfg.Now().Add(ttl)
 	r, err := n.writer.propose(ctx, &command.PutJoinToken{Hash: hash[:], Token: &state.JoinToken{
 		ExpiresAt: expires.UnixMilli(), NonVoter: nonVoter, CreatedAt: n.cfg.Now().UnixMilli(), Maker: command.CallerFrom(ctx),
@@ -295,6 +308,7 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	default:
 		return "", time.Time{}, member.Refuse(member.Conflict, "refused", "the join token was refused: %s", r.Reject)
 	}
+
 	if row := n.fsm.View().JoinToken(hash); row != nil {
 		expires = time.UnixMilli(row.GetExpiresAt())
 	}

@@ -38,6 +38,7 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	if m.removal.removed.Load() {
 		return nil
 	}
+
 	s, err := m.group.serverOf(m.id.NodeID)
 	if err != nil {
 		return err
@@ -48,6 +49,7 @@ func (m *membership) announceOnce(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if m.progress.confirmedAt.Load() == 0 { // a replayed record may be old, and writing it back would undo later changes
 		return ErrStale
 	}
@@ -55,6 +57,7 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	if row == nil {
 		return errors.New("this node's record has not been replicated yet")
 	}
+
 	want := cloneNode(row)
 	want.ApiAddr = m.cfg.APIAddr
 	want.ClusterAddr = addr
@@ -65,6 +68,7 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	if proto.Equal(row, want) {
 		return nil
 	}
+
 	r, err := m.writer.propose(ctx, &command.PutNode{Node: want})
 	if err != nil {
 		return err

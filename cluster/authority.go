@@ -72,6 +72,7 @@ func (n *Node) RotateCA(ctx context.Context) (*state.ClusterKey, error) {
 	if err := n.clock.Read().Err(); err != nil { // the certificate would have wrong dates
 		return nil, wrapUnavailable(err)
 	}
+
 	rows := n.fsm.View().ClusterKeys(keyCA)
 	if err := checkCASettled(rows); err != nil {
 		return nil, err
@@ -79,6 +80,7 @@ func (n *Node) RotateCA(ctx context.Context) (*state.ClusterKey, error) {
 	if missing := n.certificates.membersWithout(ctx, authoritiesOf(rows)); missing != "" {
 		return nil, member.Refuse(member.Conflict, "refused", "the rotation needs every member; start, upgrade or remove %s, then try again", missing)
 	}
+
 	authority, err := ca.Create(n.id.ClusterID, n.cfg.Now())
 	if err != nil {
 		return nil, err
@@ -90,6 +92,7 @@ func (n *Node) RotateCA(ctx context.Context) (*state.ClusterKey, error) {
 	if k.Sealed, err = n.keys.Seal(keyLabel(keyCA, k.GetVersion()), authority.KeyDER()); err != nil {
 		return nil, err
 	}
+
 	r, err := n.writer.propose(ctx, &command.PutClusterKey{NewVersion: true, Key: k})
 	if err != nil {
 		return nil, err

@@ -80,6 +80,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 	if n.group.isLeader() {
 		return n.backups.restoreAsLeader(ctx, r, opts)
 	}
+
 	client, _, err := n.group.leaderClient()
 	if err != nil {
 		return member.RestoreResult{}, err
@@ -88,6 +89,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 	if err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
+
 	caller, err := proto.Marshal(command.CallerFrom(ctx))
 	if err != nil {
 		return member.RestoreResult{}, err
@@ -97,6 +99,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 	if err := stream.Send(first); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
+
 	buf := make([]byte, chunkSize)
 	for {
 		m, err := io.ReadFull(r, buf)
@@ -112,6 +115,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 			break
 		}
 	}
+
 	resp, err := stream.CloseAndRecv()
 	if status.Code(err) == codes.FailedPrecondition { // the peer is no longer the leader
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
@@ -122,6 +126,7 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 	if resp.GetCode() != 0 {
 		return member.RestoreResult{}, decodeRefusal(resp.GetCode(), resp.GetMachineCode(), resp.GetReason())
 	}
+
 	var got member.RestoreResult
 	if err := json.Unmarshal(resp.GetResult(), &got); err != nil {
 		return got, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
@@ -153,6 +158,7 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	if !s.node.group.isLeader() {
 		return status.Error(codes.FailedPrecondition, "not the leader")
 	}
+
 	opts := member.RestoreOptions{
 		Foreign: first.GetForeign(), Exact: first.GetExact(), DryRun: first.GetDryRun(),
 	}
@@ -162,6 +168,7 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	}
 	ctx := command.WithCaller(stream.Context(), caller)
 	got, err := s.node.backups.restoreAsLeader(ctx, &chunkReader{stream: stream, data: first.GetData()}, opts)
+
 	var refused *member.RefusedError
 	switch {
 	case errors.As(err, &refused):
@@ -173,6 +180,7 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	case err != nil:
 		return status.Error(codes.Unavailable, err.Error())
 	}
+
 	result, err := json.Marshal(got)
 	if err != nil {
 		return err
@@ -253,20 +261,26 @@ func (b *backups) installBackup(
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrUnavailable, err)
 	}
 	defer resume()
+
 	term := b.group.raft.CurrentTerm()
 	report, err := b.prepare(ctx, backup, file, opts)
 	if err != nil {
 		return member.RestoreResult{}, err
 	}
-	safety, err := b.saveSafetyBackup()
-	if err == nil {
-		err = b.space.CheckRoom((restoreCopies - 1) * uint64(report.Size))
-	}
-	if err != nil {
+
+	refuse := func(err error) error {
 		b.log.Error("a restore was refused, because the safety backup failed", "error", err)
-		return member.RestoreResult{}, member.Refuse(member.Unavailable, "safety_backup_failed", "the leader could not save a safety backup, so nothing was changed; check its disk and its log")
+		return member.Refuse(member.Unavailable, "safety_backup_failed", "the leader could not save a safety backup, so nothing was changed; check its disk and its log")
+	}
+	safety, err := b.saveSafetyBackup()
+	if err != nil {
+		return member.RestoreResult{}, refuse(err)
+	}
+	if err := b.space.CheckRoom((restoreCopies - 1) * uint64(report.Size)); err != nil {
+		return member.RestoreResult{}, refuse(err)
 	}
 	b.log.Info("saved a safety backup in the data folder", "file", safety)
+
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return member.RestoreResult{}, err
 	}
@@ -281,6 +295,7 @@ func (b *backups) installBackup(
 	if err := b.group.raft.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Size: report.Size}, file, restoreTimeout); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %w", command.ErrOutcomeUnknown, err)
 	}
+
 	result := b.resultOf(report)
 	result.SafetyBackup = &member.SafetyBackup{Node: b.id.NodeID, File: safety}
 	b.log.Warn("the state of the cluster was restored from a backup", "epoch", result.Epoch, "head", result.Head, "exact", opts.Exact, "changes", len(result.Changes))
@@ -357,14 +372,15 @@ func (b *backups) spoolToFile(path string, r io.Reader) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	size, err := io.Copy(b.space.Writer(f), r)
-	if err == nil {
-		err = b.space.CheckRoom(restoreCopies * uint64(size))
-	}
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
-	}
 	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	if err := b.space.CheckRoom(restoreCopies * uint64(size)); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil

@@ -84,6 +84,7 @@ func awaitOutcome(ctx context.Context, u *unit) outcome {
 // run builds log entries until ctx ends, then rejects all queued proposals.
 func (b *batcher) run(ctx context.Context) {
 	defer b.queue.rejectAll(errNotDone)
+
 	gather, err := b.cfg.openGatherer()
 	if err != nil {
 		b.log.Warn("cannot poll the network before batching writes; expect more disk syncs under load", "error", err)
@@ -91,6 +92,7 @@ func (b *batcher) run(ctx context.Context) {
 		b.wg.Go(gather.run)
 		defer gather.close()
 	}
+
 	var latest *entry
 	for {
 		select {
@@ -98,6 +100,7 @@ func (b *batcher) run(ctx context.Context) {
 			return
 		case <-b.queue.wake:
 		}
+
 		if !b.awaitTurn(ctx, latest) {
 			return
 		}
@@ -111,6 +114,7 @@ func (b *batcher) run(ctx context.Context) {
 			<-b.slots
 			continue
 		}
+
 		runtime.Gosched() // let runnable proposers join this entry
 		if gather != nil && b.queue.queuedCommands() > 1 {
 			gather.wait(ctx)
@@ -121,6 +125,7 @@ func (b *batcher) run(ctx context.Context) {
 			<-b.slots
 			continue
 		}
+
 		future := b.group.raft.Apply(b.buildEntry(units, epoch), enqueueWait)
 		latest = &entry{finished: make(chan struct{})}
 		go b.finish(units, future, latest)
@@ -153,13 +158,14 @@ func (b *batcher) awaitTurn(ctx context.Context, previous *entry) bool {
 // awaitWriters gives those who were writing during the previous entry a moment to send their next command. A few busy
 // writers would otherwise split into groups that take turns, each with entries of its own.
 func (b *batcher) awaitWriters(previous *entry) {
-	isComplete := func() bool { return b.queue.queuedCommands() >= min(previous.writers, maxAwaited) }
-	if isComplete() {
+	complete := func() bool { return b.queue.queuedCommands() >= min(previous.writers, maxAwaited) }
+	if complete() {
 		return
 	}
+
 	late := time.NewTimer(time.Until(previous.backBy))
 	defer late.Stop()
-	for !isComplete() {
+	for !complete() {
 		select {
 		case <-b.queue.wake:
 		case <-late.C:

@@ -51,6 +51,7 @@ func (n *Node) createCluster() error {
 	if err != nil {
 		return err
 	}
+
 	key, csr, err := ca.NewRequest(n.cfg.NodeID)
 	if err != nil {
 		return err
@@ -60,6 +61,7 @@ func (n *Node) createCluster() error {
 		return err
 	}
 	public := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
+
 	sealedKey, err := n.keys.Seal(nodeKeyLabel(cluster, n.cfg.NodeID), key)
 	if err != nil {
 		return err
@@ -71,6 +73,7 @@ func (n *Node) createCluster() error {
 	if err := n.id.open(n.keys); err != nil {
 		return err
 	}
+
 	cmd.Cluster.Id = cluster
 	cmd.Cluster.Generation = 1
 	cmd.FeatureLevel = command.Level
@@ -83,6 +86,7 @@ func (n *Node) createCluster() error {
 	if err := n.addClusterKeys(cmd, authority); err != nil {
 		return err
 	}
+
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(cmd)
 	if err != nil {
 		return err

@@ -134,10 +134,10 @@ func (h *chainHistory) pointAt(epoch, index uint64) (chainPoint, bool) {
 
 func (h *chainHistory) find(epoch, index uint64) (chainPoint, bool) {
 	n := len(h.recent)
-	hasEpoch := n > 0 && h.recent[0].Epoch == epoch
-	if !hasEpoch || index < h.recent[0].Index || index > h.recent[n-1].Index {
+	if n == 0 || h.recent[0].Epoch != epoch || index < h.recent[0].Index || index > h.recent[n-1].Index {
 		return chainPoint{}, false
 	}
+
 	at, found := slices.BinarySearchFunc(h.recent, index, func(p chainPoint, index uint64) int { return cmp.Compare(p.Index, index) })
 	if !found {
 		return chainPoint{Epoch: epoch, Index: index}, true

@@ -75,6 +75,7 @@ func (n *Node) release() error {
 	n.spawning.Lock()
 	n.stopped = true
 	n.spawning.Unlock()
+
 	var errs []error
 	switch {
 	case n.group.raft != nil:
@@ -90,6 +91,7 @@ func (n *Node) release() error {
 	case n.group.transport != nil:
 		errs = append(errs, n.group.transport.Close())
 	}
+
 	if n.group.peers != nil {
 		n.group.peers.close()
 	}
@@ -101,6 +103,7 @@ func (n *Node) release() error {
 		errs = append(errs, n.group.mux.Close())
 	}
 	n.wg.Wait()
+
 	if n.fsm != nil {
 		errs = append(errs, n.fsm.Close())
 	}

@@ -59,6 +59,7 @@ func (n *Node) ReadQuorum(ctx context.Context) *member.Quorum {
 	if err != nil || leader == "" || n.group.lastContact() > n.cfg.HeartbeatTimeout.Milliseconds() {
 		return nil
 	}
+
 	ages := n.group.askContacts(ctx, leader)
 	if ages == nil {
 		return nil
@@ -67,6 +68,7 @@ func (n *Node) ReadQuorum(ctx context.Context) *member.Quorum {
 		age, ok := ages[id]
 		return id != leader && (!ok || age > 2*n.cfg.HeartbeatTimeout.Milliseconds())
 	}
+
 	placed := n.group.readPlacement()
 	q := &member.Quorum{Voters: len(voters)}
 	for _, v := range voters {
@@ -77,6 +79,7 @@ func (n *Node) ReadQuorum(ctx context.Context) *member.Quorum {
 	q.Spare = q.Voters - len(q.Missing) - (q.Voters/2 + 1)
 	q.CriticalRegions = placed.criticalRegions(q.Missing...)
 	q.Advice = placed.listAdvice(n.cfg.LeaderRegions, q.Missing)
+
 	for _, row := range n.fsm.View().Nodes() {
 		shouldVote := !row.GetRemoved() && !row.GetNonVoter() && row.GetClusterAddr() != "" // a joining node has no address yet
 		if _, votes := placed[row.GetId()]; shouldVote && !votes && isSilent(row.GetId()) {

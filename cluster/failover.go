@@ -161,12 +161,12 @@ func (f *failover) answerLeaderLost(ctx context.Context, _ string, body []byte) 
 }
 
 func (f *failover) buildAnswer(ctx context.Context, query lostQuery) lostAnswer {
-	isLost := f.hasLost(ctx, query.Leader)
+	lost := f.hasLost(ctx, query.Leader)
 	term := f.group.raft.CurrentTerm()
 	lastTerm, lastIndex := f.group.lastEntry() // after hasLost, when the leader's last entries are stored
 
 	return lostAnswer{
-		Node: f.id.NodeID, Term: term, Lost: isLost && term == query.Term,
+		Node: f.id.NodeID, Term: term, Lost: lost && term == query.Term,
 		MayLead:  f.integrity.rejoining.Load() == nil,
 		LastTerm: lastTerm, LastIndex: lastIndex, RegionRank: f.transferrer.regionRank(f.id.NodeID),
 	}

@@ -72,6 +72,7 @@ func (f *forwarder) waitForLeader(ctx context.Context, changed <-chan struct{}) 
 func (f *forwarder) serve(ctx context.Context, id, addr string) error {
 	ctx, cancel := f.group.whileLeading(ctx, id) // a leader change unblocks a Send to a hung leader
 	defer cancel()
+
 	client, err := f.group.peers.clientFor(id, addr)
 	if err != nil {
 		return err
@@ -80,6 +81,7 @@ func (f *forwarder) serve(ctx context.Context, id, addr string) error {
 	if err != nil {
 		return err
 	}
+
 	s := &forwardStream{waiting: map[uint64][]*unit{}, slots: make(chan struct{}, forwardInFlight)}
 	broken := make(chan error, 1)
 	var wg sync.WaitGroup
@@ -87,6 +89,7 @@ func (f *forwarder) serve(ctx context.Context, id, addr string) error {
 	defer cancel()
 	defer s.failPending()
 	wg.Go(func() { broken <- s.receiveOutcomes(stream.Recv) })
+
 	for {
 		select {
 		case err := <-broken:
@@ -102,6 +105,7 @@ func (f *forwarder) serve(ctx context.Context, id, addr string) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+
 		epoch := f.fsm.View().Epoch()
 		units := filterByEpoch(f.queue.popBatch(forwardCommands, forwardBytes), epoch)
 		if len(units) == 0 {
@@ -178,6 +182,7 @@ func deliverOutcome(units []*unit, o *peer.Outcome) error {
 		completeUnits(units, outcome{err: errUnknown})
 		return nil
 	}
+
 	raw := o.GetResults()
 	for i, u := range units {
 		results := make([]command.Result, 0, u.count)
@@ -222,11 +227,13 @@ func (s *server) Forward(stream peer.Peer_ForwardServer) error {
 	if err != nil {
 		return status.Error(codes.Unauthenticated, err.Error())
 	}
+
 	ctx, cancel := context.WithCancel(stream.Context())
 	var sending sync.Mutex
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
+
 	slots := make(chan struct{}, 2*forwardInFlight)
 	for {
 		b, err := stream.Recv()
@@ -239,6 +246,7 @@ func (s *server) Forward(stream peer.Peer_ForwardServer) error {
 		if err := validateBatch(b); err != nil {
 			return status.Error(codes.InvalidArgument, err.Error())
 		}
+
 		select {
 		case slots <- struct{}{}:
 		case <-ctx.Done():
@@ -259,17 +267,20 @@ func (s *server) Forward(stream peer.Peer_ForwardServer) error {
 func (b *batcher) proposeForwarded(ctx context.Context, from string, batch *peer.Batch) *peer.Outcome {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.WriteTimeout)
 	defer cancel()
+
 	o := &peer.Outcome{Id: batch.GetId()}
 	if !b.group.isLeader() {
 		o.Code = codeNotDone
 		o.Reason = "not the leader"
 		return o
 	}
+
 	u := newUnit("node/"+from, batch.GetEpoch(), int(batch.GetCount()), batch.GetEnvelopes())
 	u.caller = callerFollower
 	spans := b.startSharedSpans("leader commit", batch.GetTraceparents())
 	out := b.submitUnit(ctx, u)
 	spans.end(out.err)
+
 	switch {
 	case out.err == nil:
 		b.group.transport.AnnounceCommit(raft.ServerID(from), lastResultIndex(out)) // the sender answers after it has applied

@@ -128,10 +128,12 @@ func (r *reader) confirmFresh(ctx context.Context) (err error) {
 		span := r.startReadSpan(ctx)
 		defer func() { endSpan(span, err) }()
 	}
+
 	begun := time.Now()
 	if r.confirmFast() {
 		return nil
 	}
+
 	ctx, cancel := r.withTimeout(ctx, freshnessTimeout-time.Since(begun))
 	defer cancel()
 	for {

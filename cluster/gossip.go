@@ -54,29 +54,38 @@ func (g *gossiper) gossipLoop(ctx context.Context) {
 func (g *gossiper) startPools() bool {
 	g.pools.mu.Lock()
 	defer g.pools.mu.Unlock()
+
 	ok := true
+	fail := func(key string, err error) {
+		ok = false
+		if g.logThrottle.shouldLog("gossip/"+key, err.Error(), time.Now()) {
+			g.log.Warn("gossip could not be started; trying again", "pool", key, "error", err)
+		}
+	}
 	start := func(pool **gossip.Pool, bind, advertise, key string, rejoin func() []string) {
 		if *pool != nil || bind == "" || g.ctx.Err() != nil {
 			return
 		}
+
 		keys, err := g.gossipKeys(key)
-		if err == nil && len(keys) == 0 {
+		if err != nil {
+			fail(key, err)
+			return
+		}
+		if len(keys) == 0 {
 			ok = false // the keys are not replicated yet
 			return
 		}
-		if err == nil {
-			*pool, err = gossip.Start(gossip.Config{
-				Label: g.id.ClusterID, Name: g.id.NodeID, BindAddr: bind, AdvertiseAddr: advertise, Keys: keys, Info: g.gossipInfo,
-				OnHead: g.onGossipHead, Logger: g.log, Rejoin: rejoin,
-			})
-		}
+
+		*pool, err = gossip.Start(gossip.Config{
+			Label: g.id.ClusterID, Name: g.id.NodeID, BindAddr: bind, AdvertiseAddr: advertise, Keys: keys, Info: g.gossipInfo,
+			OnHead: g.onGossipHead, Logger: g.log, Rejoin: rejoin,
+		})
 		if err != nil {
-			ok = false
-			if g.logThrottle.shouldLog("gossip/"+key, err.Error(), time.Now()) {
-				g.log.Warn("gossip could not be started; trying again", "pool", key, "error", err)
-			}
+			fail(key, err)
 		}
 	}
+
 	start(&g.pools.nodes, g.cfg.GossipAddr, g.cfg.GossipAdvertiseAddr, keyGossip, g.nodeGossipAddrs)
 	start(&g.pools.gateways, g.cfg.GatewayGossipAddr, g.cfg.GatewayGossipAdvertiseAddr, keyGatewayGossip, g.gatewayGossipAddrs)
 	return ok

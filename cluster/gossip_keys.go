@@ -145,6 +145,7 @@ func (g *gossiper) gossipKeyJob(ctx context.Context) error {
 		next := at(gossipNext)
 		active := at(gossipActive)
 		retired := at(gossipRetired)
+
 		switch {
 		case active != newestActiveKey(rows): // an earlier run failed between activating and retiring
 			if err := g.writer.setKeyStatus(ctx, active, gossipRetired); err != nil {
@@ -209,6 +210,7 @@ func (g *gossiper) checkKeyInstalled(ctx context.Context, name string, k *state.
 		return err
 	}
 	want := gossip.KeyID(plain)
+
 	var missing []string
 	for _, id := range g.group.memberIDs() {
 		ask, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -216,11 +218,12 @@ func (g *gossiper) checkKeyInstalled(ctx context.Context, name string, k *state.
 		err := g.group.askJSON(ask, id, topicGossipKeys, nil, &held)
 		cancel()
 		keys, runs := held[name]
-		hasKey := slices.Contains(keys, want) && (!first || keys[0] == want)
-		if err != nil || runs && !hasKey {
+		installed := slices.Contains(keys, want) && (!first || keys[0] == want)
+		if err != nil || runs && !installed {
 			missing = append(missing, id)
 		}
 	}
+
 	if len(missing) > 0 {
 		return fmt.Errorf("the rotation of the %s key waits for %s", name, strings.Join(missing, ", "))
 	}

@@ -84,8 +84,8 @@ func (n *Node) RemoveLost(ctx context.Context, id string) error {
 func (m *membership) removeLostAsLeader(ctx context.Context, id string) error {
 	silence := lostAfter * m.cfg.HeartbeatTimeout
 	row := m.fsm.View().Node(id)
-	isJoining := row.GetClusterAddr() == "" && m.cfg.Now().Sub(time.UnixMilli(row.GetJoinedAt())) < joinTimeout
-	if isJoining || !m.group.isDead(ctx, id, silence) {
+	joining := row.GetClusterAddr() == "" && m.cfg.Now().Sub(time.UnixMilli(row.GetJoinedAt())) < joinTimeout
+	if joining || !m.group.isDead(ctx, id, silence) {
 		return member.Refuse(member.Conflict, "alive", "node %s may still run; it can be replaced once it has been silent for %s", id, silence)
 	}
 	return m.removeAsLeader(ctx, id, false)

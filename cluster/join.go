@@ -110,6 +110,7 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 	if err != nil {
 		return nil, err
 	}
+
 	key, csr, err := ca.NewRequest(cfg.NodeID)
 	if err != nil {
 		return nil, err
@@ -121,6 +122,7 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 	if cfg.Keyring != nil {
 		req.SealCheck = cfg.Keyring.CheckValue()
 	}
+
 	var resp joinResponse
 	checked := !plan.CheckBothWays
 	for try := range joinTries {
@@ -136,6 +138,7 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 				break
 			}
 		}
+
 		tried := token.Addr
 		var failed net.Error
 		silent := !checked && errors.As(err, &failed) && failed.Timeout()
@@ -154,6 +157,7 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 	if err != nil {
 		return nil, explainNoMember(token.Addr, plan.MemberHost, err)
 	}
+
 	if reason, ok := strings.CutSuffix(resp.Error, ErrNewJoinToken.Error()); ok {
 		return nil, fmt.Errorf("%s%w", reason, ErrNewJoinToken)
 	}

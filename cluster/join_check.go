@@ -173,6 +173,7 @@ func (ad *admission) handleJoinCheck(ctx context.Context, req joinRequest, from 
 func (ad *admission) connectBack(ctx context.Context, check *joinCheck) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
+
 	conn, err := ad.group.mux.DialPlain(ctx, check.Addr)
 	for lookup := new(net.DNSError); errors.As(err, &lookup) && ctx.Err() == nil; { // the name of a new machine can be late
 		select {
@@ -186,12 +187,14 @@ func (ad *admission) connectBack(ctx context.Context, check *joinCheck) error {
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	got := make([]byte, len(check.Nonce))
-	if _, err = io.WriteString(conn, checkGreeting); err == nil {
-		_, err = io.ReadFull(conn, got)
+
+	errStranger := errors.New("something accepts connections there, but it is not the joining node")
+	if _, err := io.WriteString(conn, checkGreeting); err != nil {
+		return errStranger
 	}
-	if err != nil || string(got) != check.Nonce {
-		return errors.New("something accepts connections there, but it is not the joining node")
+	got := make([]byte, len(check.Nonce))
+	if _, err := io.ReadFull(conn, got); err != nil || string(got) != check.Nonce {
+		return errStranger
 	}
 	return nil
 }

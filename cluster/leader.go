@@ -50,6 +50,7 @@ func (l *leader) leaderLoop(ctx context.Context) {
 		working.Wait()
 	}
 	defer end()
+
 	begin := func() {
 		work, cancel := context.WithCancel(ctx)
 		stop = cancel
@@ -58,6 +59,7 @@ func (l *leader) leaderLoop(ctx context.Context) {
 	if l.group.isLeader() {
 		begin()
 	}
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -78,6 +80,7 @@ func (l *leader) leaderWork(ctx context.Context) {
 	defer announcing.Wait()
 	announcing.Go(func() { l.announceEvents(ctx) })
 	announcing.Go(func() { l.announceCommits(ctx) })
+
 	term, err := l.startTerm(ctx)
 	for err != nil && ctx.Err() == nil {
 		l.log.Error("this leader can't commit its first command; handing over", "error", err)
@@ -89,12 +92,14 @@ func (l *leader) leaderWork(ctx context.Context) {
 	}
 	l.log.Info("leading", "term", term)
 	l.failedStarts.Store(0)
+
 	for err = l.finishBootstrap(ctx); err != nil; err = l.finishBootstrap(ctx) {
 		l.log.Error("the cluster could not be created; trying again", "error", err)
 		if !restFor(ctx, time.Second) {
 			return
 		}
 	}
+
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
 	for _, j := range l.jobs() {
@@ -140,6 +145,7 @@ func (l *leader) startTerm(ctx context.Context) (uint64, error) {
 			l.group.leadership.start(term)
 			return term, nil
 		}
+
 		if ctx.Err() != nil {
 			return 0, ctx.Err()
 		}

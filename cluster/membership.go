@@ -234,6 +234,7 @@ func (m *membership) removeAsLeader(ctx context.Context, id string, force bool) 
 	if id == m.id.NodeID {
 		return member.Refuse(member.Conflict, codeIsLeader, "node %s is the leader and must transfer leadership first; try again", id)
 	}
+
 	// New connections to a removed node are rejected. Connect now, to check later that it has applied its
 	// removal.
 	_, _ = m.group.queryStatus(ctx, id)
@@ -248,11 +249,13 @@ func (m *membership) removeAsLeader(ctx context.Context, id string, force bool) 
 	if r.Reject == command.NotFound {
 		return member.Refuse(member.NotFound, "not_found", "there is no node %q", id)
 	}
+
 	m.awaitRemovalApplied(ctx, id, r.Index)
 	m.releaseFromReceipts(ctx, id)
 	if row := m.fsm.View().Node(id); row != nil && !row.GetRemoved() {
 		return nil // a new node has joined under this ID meanwhile, and takes the place without a vote
 	}
+
 	err = m.group.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout).Error()
 	m.group.peers.closePeer(id)
 	m.group.mux.RecheckPeers()
@@ -290,6 +293,7 @@ func (m *membership) checkQuorumWithout(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+
 	voters := 0
 	alive := 0
 	isVoter := false
@@ -306,6 +310,7 @@ func (m *membership) checkQuorumWithout(ctx context.Context, id string) error {
 			alive++
 		}
 	}
+
 	if isVoter && alive < voters/2+1 {
 		return member.Refuse(member.Conflict, "quorum",
 			"removing %s would leave %d voters, of which %d respond: no majority. Bring a voter back first; to remove it anyway, use the option force", id, voters, alive)
@@ -368,16 +373,18 @@ func (m *membership) awaitVoters(ctx context.Context, except string) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()    // gRPC can report the deadline before ctx.Err does
 	last := m.group.raft.LastIndex() // a voter may be stuck on an uncommitted entry
+
 	for _, v := range voters {
 		for id := string(v.ID); id != m.id.NodeID && id != except; {
 			s, err := m.group.queryStatus(ctx, id)
-			isUnreachable := err != nil && ctx.Err() == nil && time.Now().Before(deadline)
-			if isUnreachable || s.GetLastIndex() >= last {
-				break // unreachable or caught up
+			unreachable := err != nil && ctx.Err() == nil && time.Now().Before(deadline)
+			if unreachable || s.GetLastIndex() >= last {
+				break
 			}
 			if !restFor(ctx, 20*time.Millisecond) {
 				return fmt.Errorf("voter %s is reachable but lagging: a new voter can be added once it has caught up", id)
@@ -405,16 +412,17 @@ func (m *membership) promoteJob(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	v := m.fsm.View()
 	for _, s := range servers {
 		row := v.Node(string(s.ID))
 		if s.Suffrage == raft.Voter {
 			m.healthySince.Delete(s.ID)
 		}
-		shouldVote := row != nil && !row.GetNonVoter() && !row.GetRemoved()
-		if s.Suffrage == raft.Voter || !shouldVote {
+		if s.Suffrage == raft.Voter || row == nil || row.GetNonVoter() || row.GetRemoved() {
 			continue
 		}
+
 		if err := m.checkCaughtUp(ctx, string(s.ID)); err != nil {
 			m.healthySince.Delete(s.ID)
 			continue
@@ -423,6 +431,7 @@ func (m *membership) promoteJob(ctx context.Context) error {
 		if m.progress.sinceStart()-since.(time.Duration) < stableFor {
 			continue
 		}
+
 		if err := m.makeVoter(ctx, s); err != nil {
 			return err
 		}

@@ -45,6 +45,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		}
 		return c
 	}
+
 	m := &metrics{
 		commit: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "keyraft_raft_commit_seconds", Help: "Time from submitting an entry to raft until the leader applied it.", Buckets: buckets}),
@@ -61,6 +62,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		jobFailures: counterBy("task", "keyraft_leader_job_failures_total", "Failed runs of leader jobs, by job."),
 		backups:     counterBy("result", "keyraft_backups_total", "Backups served by this node.", resultOK, resultFailed),
 	}
+
 	if r != nil {
 		r.MustRegister(m.commit, m.apply, m.entry, m.disk, m.readRounds, m.reads, m.givenUp, m.jobFailures, m.backups)
 	}
@@ -114,6 +116,7 @@ func (n *Node) readings() []reading {
 		fresh = n.progress.sinceStart().Seconds() - float64(at)/1e9
 	}
 	votes, _ := n.VoterStatus()
+
 	return append([]reading{
 		gaugeReading("keyraft_applied_index", "Raft index of the last applied entry.", v.Index()),
 		gaugeReading("keyraft_commit_index", "Highest committed raft index known to this node.", n.group.raft.CommitIndex()),
@@ -192,6 +195,7 @@ func (d *folder) fileReadings() []reading {
 			snapshotBytes += info.Size()
 		}
 	}
+
 	return []reading{
 		gaugeReading("keyraft_log_file_bytes", "Size of the Raft log, raft.db. The file reuses its free space, but never shrinks.", logBytes),
 		gaugeReading("keyraft_snapshot_files_bytes", "Size of the snapshots in the data folder.", snapshotBytes),
@@ -217,9 +221,10 @@ func listKinds(entry []byte) (names []string) {
 		if audited, ok := c.(*command.Audited); ok {
 			c, err = audited.DecodeInner()
 		}
-		if err == nil {
-			names = append(names, string(c.ProtoReflect().Descriptor().Name()))
+		if err != nil {
+			continue
 		}
+		names = append(names, string(c.ProtoReflect().Descriptor().Name()))
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -188,16 +188,19 @@ func newNode(cfg Config) *Node {
 		progress: newProgress(), metrics: newMetrics(cfg.Registerer), timers: timers{new(sync.Pool)},
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
+
 	n := &Node{env: e, health: &leaderHealth{}, ended: make(chan struct{})}
 	n.clock = clock.New(cfg.NodeID, cfg.Now, func() []string { return n.group.voterIDs() })
 	n.space = &space.Guard{
 		Dir: cfg.DataDir, Reserve: cfg.Reserve, Disk: cfg.Disk, Logger: cfg.Logger,
 		ShouldLog: func(what string) bool { return e.logThrottle.shouldLog(what, "failed", time.Now()) },
 	}
+
 	n.group = &group{env: e, clock: n.clock, leadership: newLeadership(), ownStatus: n.peerStatus, handlerOf: n.topicHandler}
 	n.folder = &folder{env: e}
 	n.integrity = &integrity{env: e, group: n.group, folder: n.folder}
 	n.reader = &reader{env: e, clock: n.clock, health: n.health, group: n.group, integrity: n.integrity}
+
 	n.batcher = &batcher{
 		env: e, clock: n.clock, group: n.group,
 		queue: newQueue(), slots: make(chan struct{}, inFlight), last: time.Now(),
@@ -209,6 +212,7 @@ func newNode(cfg Config) *Node {
 		env: e, space: n.space, group: n.group, batcher: n.batcher, forwarder: n.forwarder,
 		units: units{new(sync.Pool)},
 	}
+
 	n.timekeeper = &timekeeper{
 		env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, transferrer: n.transferrer,
 	}
@@ -217,6 +221,7 @@ func newNode(cfg Config) *Node {
 		env: e, group: n.group, folder: n.folder, integrity: n.integrity, batcher: n.batcher, snapshotter: n.snapshotter,
 	}
 	n.backups = &backups{env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher}
+
 	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
 	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, snapshotter: n.snapshotter}
 	n.removal = &removal{env: e, group: n.group}
@@ -224,6 +229,7 @@ func newNode(cfg Config) *Node {
 		env: e, clock: n.clock, group: n.group, folder: n.folder, integrity: n.integrity, reader: n.reader, removal: n.removal,
 		saving: make(chan struct{}, 1),
 	}
+
 	n.locator = &locator{env: e, group: n.group, integrity: n.integrity, reader: n.reader, removal: n.removal}
 	n.membership = &membership{
 		env: e, group: n.group, writer: n.writer, transferrer: n.transferrer, gossiper: n.gossiper, removal: n.removal, locator: n.locator,
@@ -250,6 +256,7 @@ func (c *Config) applyDefaults() error {
 	case c.Keyring == nil && c.Join == nil:
 		return errors.New("cluster: a sealing key must be given")
 	}
+
 	set := func(d *time.Duration, to time.Duration) {
 		if *d == 0 {
 			*d = to
@@ -262,6 +269,7 @@ func (c *Config) applyDefaults() error {
 	set(&c.WriteTimeout, 5*time.Second)
 	set(&c.ScrubEvery, 12*time.Hour)
 	set(&c.LeaderHold, 10*time.Second)
+
 	if c.Fence == nil {
 		c.Fence = func() error { return nil }
 	}
@@ -315,8 +323,7 @@ func (n *Node) run() {
 // electSingleVoter starts an election at once if this node is the only voter, skipping the election timeout.
 func (n *Node) electSingleVoter() {
 	voters, err := n.group.voters()
-	isOnlyVoter := err == nil && len(voters) == 1 && string(voters[0].ID) == n.id.NodeID
-	if !isOnlyVoter || n.integrity.rejoining.Load() != nil {
+	if err != nil || len(voters) != 1 || string(voters[0].ID) != n.id.NodeID || n.integrity.rejoining.Load() != nil {
 		return
 	}
 	n.wg.Go(n.group.transport.StandForElection)

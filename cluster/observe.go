@@ -117,7 +117,8 @@ func (h indexHeap) Len() int           { return len(h) }
 func (h indexHeap) Less(i, j int) bool { return h[i].index < h[j].index }
 func (h indexHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].at, h[j].at = i, j
+	h[i].at = i
+	h[j].at = j
 }
 
 // Push adds a waiter for a log index. Only container/heap should call it.

@@ -29,6 +29,7 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.space.UpdateOwnLevel(false) // on a full disk, the start needs the space of the ballast
+
 	if err := n.initIdentity(ctx); err != nil {
 		return err
 	}
@@ -38,9 +39,11 @@ func (n *Node) open(ctx context.Context) error {
 	if n.removal.wasRemoved() {
 		return ErrRemoved
 	}
+
 	if err := n.openPort(); err != nil {
 		return err
 	}
+
 	config := n.raftConfig()
 	if err := n.folder.reconcileStores(config); err != nil {
 		return err
@@ -51,10 +54,12 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.folder.claimFolder(); err != nil {
 		return err
 	}
+
 	n.reader.committedEpoch.Store(max(n.fsm.View().Epoch(), 1)) // a leader confirms this state before it is served
 	n.integrity.chains.forget()                                 // a snapshot may have replaced the state
 	n.integrity.chains.record(pointOf(n.fsm.View()))
 	n.last.resume()
+
 	if err := n.integrity.prepareRejoin(config); err != nil {
 		return err
 	}
@@ -63,6 +68,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
+
 	logs := guardedLog{watchedLog: n.folder.logs, store: n.folder.store, fsm: n.fsm, space: n.space, integrity: n.integrity}
 	var err error
 	n.group.raft, err = raft.NewRaft(config, n.folder.adapter, logs, n.folder.store.StableStore(), n.folder.snapshots, n.group.transport)
@@ -88,6 +94,7 @@ func (n *Node) initIdentity(ctx context.Context) error {
 		}
 		return n.folder.checkLogFile()
 	}
+
 	switch {
 	case n.cfg.Bootstrap != nil:
 		return n.createCluster()
@@ -102,12 +109,14 @@ func (n *Node) initIdentity(ctx context.Context) error {
 			}
 			n.cfg.ShareSealKeys = got.sealText
 		}
+
 		n.id = got.id
 		n.keys = got.keys
 		n.joinedAt.Store(got.index)
 		if err := n.id.save(n.cfg.DataDir); err != nil || got.voteFrom == nil {
 			return err
 		}
+
 		// Old entries and lagging members still count this ID as a voter, whose promises this node does not know.
 		// After a crash at this point, checkLogFile makes the plan.
 		plan := rejoinPlan{Reason: "it replaces a node with the same ID", Moved: true, LogEnd: *got.voteFrom}
@@ -130,12 +139,14 @@ func (n *Node) openStores(salvage bool) error {
 	if n.folder.store, err = logstore.Open(filepath.Join(n.cfg.DataDir, logFile), logs); err != nil {
 		return err
 	}
+
 	files, err := logstore.NewSnapshots(n.cfg.DataDir, 2, logs)
 	if err != nil {
 		return err
 	}
 	n.folder.snapshots = &snapshots{SnapshotStore: files, dir: filepath.Join(n.cfg.DataDir, snapshotsDir), clusterID: n.id.ClusterID}
 	n.folder.logs = &watchedLog{LogStore: n.folder.store.LogStore(), halt: n.cfg.Fatal}
+
 	o := n.cfg.Storage
 	o.Latch = n.folder.latch
 	o.Logger = n.log
@@ -145,6 +156,7 @@ func (n *Node) openStores(salvage bool) error {
 	if err != nil {
 		return err
 	}
+
 	n.progress.observeView(n.fsm.View())
 	n.folder.adapter = &adapter{
 		fsm: n.fsm, log: n.folder.logs, halt: n.cfg.Fatal, now: n.cfg.Now, before: n.cfg.BeforeApply,

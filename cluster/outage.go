@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,8 +80,8 @@ func (l *lastConfirmation) replaySaved() bool {
 	want := l.saved
 	l.folder.replayTo(want.Index, want.Term)
 	v := l.fsm.View()
-	isSame := v.Index() == want.Index && v.Applied().Chain == want.Chain
-	if v.Epoch() != want.Epoch || !isSame && v.Index() <= want.Index { // a later restore may never have been committed
+	same := v.Index() == want.Index && v.Applied().Chain == want.Chain
+	if v.Epoch() != want.Epoch || !same && v.Index() <= want.Index { // a later restore may never have been committed
 		return false
 	}
 	l.folder.replayTo(l.folder.store.ReadApplied())
@@ -111,15 +110,23 @@ func (l *lastConfirmation) age() (time.Duration, error) {
 	if l.removal.removed.Load() {
 		return 0, fmt.Errorf("%w: %w", ErrStale, ErrRemoved)
 	}
-	if err := cmp.Or(l.cfg.Fence(), l.integrity.chains.Err(), l.clock.Check(l.fsm.View().Clock())); err != nil {
+	if err := l.cfg.Fence(); err != nil {
 		return 0, err
 	}
+	if err := l.integrity.chains.Err(); err != nil {
+		return 0, err
+	}
+	if err := l.clock.Check(l.fsm.View().Clock()); err != nil {
+		return 0, err
+	}
+
 	if at := l.progress.confirmedAt.Load(); at != 0 {
 		return l.progress.sinceStart() - time.Duration(at), nil
 	}
 	if l.unusable != nil {
 		return 0, l.unusable
 	}
+
 	steady := l.beganAt + l.progress.sinceStart().Milliseconds()
 	wall := l.cfg.Now().UnixMilli() // it also runs while the machine is suspended
 	if wall < steady-maxSetBack.Milliseconds() {
@@ -133,17 +140,19 @@ func (l *lastConfirmation) age() (time.Duration, error) {
 func (l *lastConfirmation) save(isEnough func(saved, next logstore.Confirmation) bool) error {
 	l.saving <- struct{}{}
 	defer func() { <-l.saving }()
+
 	var next logstore.Confirmation
 	now := l.cfg.Now()
 	age, err := l.age()
 	v := l.fsm.View()
-	isCommitted := v.Epoch() <= l.reader.committedEpoch.Load() || l.group.raft.CommitIndex() >= v.Index()
-	if err == nil && isCommitted {
+	committed := v.Epoch() <= l.reader.committedEpoch.Load() || l.group.raft.CommitIndex() >= v.Index()
+	if err == nil && committed {
 		next = logstore.Confirmation{
 			At: now.Add(-age).UnixMilli(), SeenAt: now.UnixMilli(),
 			Epoch: v.Epoch(), Head: v.Head(), Index: v.Index(), Term: v.Applied().Term, Chain: v.Applied().Chain,
 		}
 	}
+
 	if next == l.saved || next.Epoch == l.saved.Epoch && isEnough(l.saved, next) {
 		return nil
 	}
@@ -156,9 +165,9 @@ func (l *lastConfirmation) save(isEnough func(saved, next logstore.Confirmation)
 
 func (l *lastConfirmation) saveLoop(ctx context.Context) {
 	for restFor(ctx, saveOften) {
-		isUrgent := l.isStranded() || l.fsm.View().UsesOutageMode()
+		urgent := l.isStranded() || l.fsm.View().UsesOutageMode()
 		_ = l.save(func(saved, next logstore.Confirmation) bool { // a failed write stops the node
-			return !isUrgent && time.UnixMilli(next.SeenAt).Sub(time.UnixMilli(saved.SeenAt)).Abs() < saveRarely
+			return !urgent && time.UnixMilli(next.SeenAt).Sub(time.UnixMilli(saved.SeenAt)).Abs() < saveRarely
 		})
 	}
 }
@@ -184,9 +193,16 @@ func (n *Node) IsStranded() bool { return n.last.isStranded() }
 // node started. It fails if that time is unknown, or if anything but its age speaks against the state.
 func (n *Node) AgedView(ctx context.Context) (*state.View, time.Duration, error) {
 	age, err := n.last.age()
-	if err := cmp.Or(err, n.folder.latch.Err(), n.checkOwnData()); err != nil {
+	if err != nil {
 		return nil, 0, err
 	}
+	if err := n.folder.latch.Err(); err != nil {
+		return nil, 0, err
+	}
+	if err := n.checkOwnData(); err != nil {
+		return nil, 0, err
+	}
+
 	v := n.fsm.View()
 	if err := n.reader.awaitRestoreCommit(ctx, v); err != nil {
 		return nil, 0, err
@@ -216,14 +232,17 @@ func (m *membership) releaseFromReceipts(ctx context.Context, id string) {
 	if !m.fsm.View().UsesOutageMode() {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
 	defer cancel()
-	_, err := m.group.ask(ctx, id, topicLeft, nil)
-	if err == nil {
-		_, err = m.writer.propose(ctx, &command.RemoveNode{Id: id, HasStopped: true})
+
+	const warning = "a removed node may still serve in outage mode; receipts name it until its bound has ended"
+	if _, err := m.group.ask(ctx, id, topicLeft, nil); err != nil {
+		m.log.Warn(warning, "node", id, "error", err)
+		return
 	}
-	if err != nil {
-		m.log.Warn("a removed node may still serve in outage mode; receipts name it until its bound has ended", "node", id, "error", err)
+	if _, err := m.writer.propose(ctx, &command.RemoveNode{Id: id, HasStopped: true}); err != nil {
+		m.log.Warn(warning, "node", id, "error", err)
 	}
 }
 

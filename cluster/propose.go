@@ -53,6 +53,7 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 	if err := w.space.AdmitWrite(view, c); err != nil {
 		return command.Result{}, err
 	}
+
 	idem, ok := command.KeyFrom(ctx)
 	if !ok {
 		if _, err := rand.Read(idem.Key[:]); err != nil {
@@ -66,6 +67,7 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 	if err != nil {
 		return command.Result{}, err
 	}
+
 	results, err := w.commitWithRetry(ctx, tenantOf(c), callerOf(c), 1, envelope)
 	if errors.Is(err, errNotApplied) && isAnsweredByResult(c, results[0].Reject) {
 		return results[0], nil
@@ -148,6 +150,7 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 	if w.progress.confirmedAt.Load() != 0 { // before that, the state may still be replayed
 		epoch = w.fsm.View().Epoch()
 	}
+
 	changed := w.group.leadership.nextChange()
 	u := w.units.get(tenant, epoch, count, envelopes)
 	u.caller = caller
@@ -159,6 +162,7 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 	if ended && out.err == nil && w.progress.waitBriefly(&w.timers, lastResultIndex(out)) {
 		return out.results, nil
 	}
+
 	ctx, cancel := w.withTimeout(ctx, w.cfg.WriteTimeout-time.Since(begun))
 	defer cancel()
 	for {
@@ -177,6 +181,7 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 		case errors.Is(out.err, errUnknown):
 			mayCommit = true
 		}
+
 		if !restUntil(ctx, changed, retryPause) {
 			if mayCommit {
 				w.metrics.givenUp.WithLabelValues(outcomeUnknown).Inc()
@@ -185,6 +190,7 @@ func (w *writer) commitWithRetry(ctx context.Context, tenant, caller string, cou
 			w.metrics.givenUp.WithLabelValues(outcomeNotDone).Inc()
 			return nil, command.ErrUnavailable
 		}
+
 		changed = w.group.leadership.nextChange()
 		u = newUnit(tenant, epoch, count, envelopes)
 		u.caller = caller

@@ -219,6 +219,7 @@ func (q *queue) fillsEntryLocked() bool {
 func (q *queue) popBatch(maxCommands, maxSize int) []*unit {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	var out []*unit
 	count, size := 0, 0
 	for len(q.turns) > 0 {
@@ -227,6 +228,7 @@ func (q *queue) popBatch(maxCommands, maxSize int) []*unit {
 		if len(out) > 0 && (count+u.count > maxCommands || size+len(u.envelopes) > maxSize) {
 			break
 		}
+
 		l.pop()
 		q.count -= u.count
 		q.bytes -= len(u.envelopes)
@@ -236,12 +238,14 @@ func (q *queue) popBatch(maxCommands, maxSize int) []*unit {
 		} else {
 			delete(q.byTenant, l.tenant)
 		}
+
 		if u.tryClaim() {
 			out = append(out, u)
 			count += u.count
 			size += len(u.envelopes)
 		}
 	}
+
 	if len(q.turns) > 0 {
 		notify(q.wake)
 	}

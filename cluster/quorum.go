@@ -33,16 +33,17 @@ type quorum struct {
 // that counts has read its term after this call began.
 func (r *reader) confirmTerm(ctx context.Context, voters []raft.Server, term uint64) error {
 	q := &r.quorum
-	isCurrent := q.term == term && r.progress.sinceStart() < q.until && slices.Equal(q.voters, voters)
-	if isCurrent && r.confirmWithFastest(q) {
+	if q.term == term && r.progress.sinceStart() < q.until && slices.Equal(q.voters, voters) && r.confirmWithFastest(q) {
 		return nil
 	}
+
 	q.term = 0
 	begun := r.progress.sinceStart()
 	fastest, err := r.confirmQuorum(ctx, voters, term)
 	if err != nil {
 		return err
 	}
+
 	now := r.progress.sinceStart()
 	q.voters = voters
 	q.fastest = fastest
@@ -63,6 +64,7 @@ func (r *reader) confirmWithFastest(q *quorum) bool {
 	if q.running.Load() >= maxStuckQueries {
 		return false
 	}
+
 	term := q.term
 	confirmed := make(chan bool, len(q.fastest)) // new for each round, so that no late answer counts
 	for _, v := range q.fastest {
@@ -75,6 +77,7 @@ func (r *reader) confirmWithFastest(q *quorum) bool {
 			return false
 		}
 	}
+
 	late := time.NewTimer(q.patience)
 	defer late.Stop()
 	for range q.fastest {

@@ -94,6 +94,7 @@ func (r *reader) runRounds() {
 		if g := r.gather.Load(); g != nil && waiting >= gatherFrom && !r.isOnlyVoter() {
 			g.wait(r.ctx)
 		}
+
 		r.mu.Lock()
 		now := r.next
 		waiting = r.waiting
@@ -105,6 +106,7 @@ func (r *reader) runRounds() {
 			return
 		}
 		r.mu.Unlock()
+
 		r.metrics.readRounds.Inc()
 		r.metrics.reads.Add(float64(waiting))
 		switch {
@@ -200,6 +202,7 @@ var errNoMajority = errors.New("no majority of the voters confirmed the leader i
 func (r *reader) confirmQuorum(ctx context.Context, voters []raft.Server, term uint64) ([]raft.Server, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	need := len(voters)/2 + 1
 	answers := make(chan *raft.Server, len(voters)) // nil from a voter that does not confirm
 	asked := 0
@@ -217,6 +220,7 @@ func (r *reader) confirmQuorum(ctx context.Context, voters []raft.Server, term u
 			answers <- nil
 		}()
 	}
+
 	var confirmed []raft.Server
 	for ; asked > 0 && len(confirmed) < need; asked-- {
 		select {

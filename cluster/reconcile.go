@@ -17,6 +17,7 @@ func (d *folder) reconcileStores(config *raft.Config) error {
 	if err != nil {
 		return fmt.Errorf("read where the log ends: %w", err)
 	}
+
 	snaps, err := d.snapshots.List()
 	if err != nil {
 		return fmt.Errorf("list the snapshots: %w", err)
@@ -25,6 +26,7 @@ func (d *folder) reconcileStores(config *raft.Config) error {
 	if err != nil {
 		return err
 	}
+
 	applied := d.fsm.View().Index()
 	if applied > max(last, snapIndex) {
 		return d.dataFolderError("the state is at index %d, but the log ends at %d: the log was lost, and with it this node's votes", applied, last)
@@ -32,6 +34,7 @@ func (d *folder) reconcileStores(config *raft.Config) error {
 	if first > snapIndex+1 { // raft resumes from the snapshot, regardless of the state
 		return d.dataFolderError("the newest intact snapshot is at index %d and the state at %d, but the log begins at %d: the entries between are gone", snapIndex, applied, first)
 	}
+
 	d.adapter.seen = snapIndex
 	config.NoSnapshotRestoreOnStart = true // catchUp has restored it if necessary
 	return nil
@@ -45,6 +48,7 @@ func (d *folder) catchUp(snaps []*raft.SnapshotMeta) (uint64, error) {
 		if v.Index() >= meta.Index {
 			return meta.Index, nil // the state already includes this snapshot
 		}
+
 		h, err := d.snapshots.readHeader(meta.ID)
 		if err != nil {
 			d.skipSnapshot(meta.ID, err)
@@ -53,10 +57,10 @@ func (d *folder) catchUp(snaps []*raft.SnapshotMeta) (uint64, error) {
 		if h.Index > meta.Index {
 			return 0, d.dataFolderError("snapshot %s says index %d for a state at %d", meta.ID, meta.Index, h.Index)
 		}
-		hasEntries := v.Epoch() == h.Epoch && v.Index() >= h.Index && v.Index() > 0
-		if v.Epoch() > h.Epoch || hasEntries {
+		if v.Epoch() > h.Epoch || v.Epoch() == h.Epoch && v.Index() >= h.Index && v.Index() > 0 {
 			return meta.Index, nil
 		}
+
 		if err := d.snapshots.verify(meta.ID); err != nil {
 			d.skipSnapshot(meta.ID, err)
 			continue

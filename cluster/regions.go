@@ -96,8 +96,8 @@ func (h *transferrer) newRegionJob() Job {
 // isFitToLead reports whether a voter's status shows none of the reasons for which a leader hands over.
 func (h *transferrer) isFitToLead(s *peer.StatusAnswer) bool {
 	follows := s.GetTerm() == h.group.raft.CurrentTerm() && s.GetLeaderSilentMs() == 0
-	hasGoodDisk := s.GetLogWriteMs() < slowWrite.Milliseconds() && !h.space.HasLessSpace(s.GetNodeId())
-	return s.GetReady() && follows && hasGoodDisk
+	goodDisk := s.GetLogWriteMs() < slowWrite.Milliseconds() && !h.space.HasLessSpace(s.GetNodeId())
+	return s.GetReady() && follows && goodDisk
 }
 
 // askCandidacy reports whether a voter agrees to lead.

@@ -143,6 +143,7 @@ func newSetAsideFolder(dir string) (string, error) {
 	if count := countSetAside(dir); count >= maxSetAside {
 		return "", fmt.Errorf("this node must set its data aside, but has done so %d times before: find the cause, move the folders out of %s, and try again", count, base)
 	}
+
 	if err := os.MkdirAll(base, 0o700); err != nil {
 		return "", err
 	}
@@ -150,12 +151,13 @@ func newSetAsideFolder(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	id, err := os.ReadFile(filepath.Join(dir, identityFile))
-	if err == nil {
-		err = errors.Join(storage.WriteFile(filepath.Join(to, identityFile), id), storage.SyncDir(base))
-	}
 	if err != nil {
 		return "", errors.Join(err, os.RemoveAll(to)) // it holds no data yet
+	}
+	if err := errors.Join(storage.WriteFile(filepath.Join(to, identityFile), id), storage.SyncDir(base)); err != nil {
+		return "", errors.Join(err, os.RemoveAll(to))
 	}
 	return filepath.Base(to), nil
 }

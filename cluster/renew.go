@@ -55,6 +55,7 @@ func (c *certificates) renewLoop(ctx context.Context) {
 			retry = min(2*retry, renewRetryMax)
 			c.log.Warn("this node's certificate could not be renewed; trying again", "until", c.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339), "error", err)
 		}
+
 		if err := c.followSealingKey(); err != nil && c.logThrottle.shouldLog("sealing key", "failed", time.Now()) {
 			c.log.Warn("this node still needs an old sealing key; trying again", "error", err)
 		}
@@ -82,11 +83,13 @@ func (c *certificates) renewCertificate(ctx context.Context) error {
 	if err := c.clock.Read().Err(); err != nil { // peers would reject a certificate from the future
 		return err
 	}
+
 	v := c.fsm.View()
 	row := v.Node(c.id.NodeID)
 	if row == nil || row.GetRemoved() {
 		return errors.New("this node is not a member of the cluster")
 	}
+
 	authority, err := c.loadCA(v)
 	if err != nil {
 		return err
@@ -104,6 +107,7 @@ func (c *certificates) renewCertificate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	want := cloneNode(row)
 	want.Serial = cert.serial
 	want.PreviousSerial = c.id.certSerial()
@@ -111,6 +115,7 @@ func (c *certificates) renewCertificate(ctx context.Context) error {
 	if err := errors.Join(err, r.Err()); err != nil {
 		return err
 	}
+
 	c.id.Cert = cert.Raw
 	c.id.CA = authority.CertDER()
 	if err := c.applyIdentity(); err != nil {

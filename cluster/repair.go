@@ -101,15 +101,23 @@ func (n *Node) openCheckedStores() error {
 	if err := n.integrity.resumeRejoin(); err != nil {
 		return err
 	}
-	err := n.openStores(false)
-	if err == nil {
-		err = n.folder.store.Verify()
+
+	if err := n.openStores(false); err != nil {
+		return n.explainDamage(err)
 	}
-	if err != nil && isDamage(err) {
-		cause, _, _ := strings.Cut(err.Error(), "\n") // closing a broken store repeats the cause
-		return n.dataFolderError("%s", strings.Replace(cause, storage.ErrBroken.Error()+": ", "", 1))
+	if err := n.folder.store.Verify(); err != nil {
+		return n.explainDamage(err)
 	}
-	return err
+	return nil
+}
+
+// explainDamage turns damage into an error that says what to do with the data folder. Other errors stay as they are.
+func (n *Node) explainDamage(err error) error {
+	if !isDamage(err) {
+		return err
+	}
+	cause, _, _ := strings.Cut(err.Error(), "\n") // closing a broken store repeats the cause
+	return n.dataFolderError("%s", strings.Replace(cause, storage.ErrBroken.Error()+": ", "", 1))
 }
 
 // claimFolder marks the log as this node's, and deletes what a crash has left. It refuses the log of another
@@ -142,6 +150,7 @@ func inspectFolder(dir string) (folderFacts, error) {
 			return found, err
 		}
 	}
+
 	if !hasAny(dir, stateDir) {
 		return found, nil
 	}
@@ -154,6 +163,7 @@ func inspectFolder(dir string) (folderFacts, error) {
 		}
 		return found, err
 	}
+
 	found.stateOpens = true
 	found.raiseLogEnd(f.View().Applied().Term, f.View().Index())
 	for _, row := range f.View().Nodes() {
@@ -177,11 +187,12 @@ func (f *folderFacts) readLog(dir string) error {
 		return err
 	}
 	defer func() { _ = store.Close() }() // only read
+
 	id, err := readIdentity(dir)
-	if err == nil {
-		err = store.CheckOwner(id.owner())
-	}
 	if err != nil {
+		return err
+	}
+	if err := store.CheckOwner(id.owner()); err != nil {
 		return err
 	}
 	if f.vote, err = store.ReadVote(); err != nil {
@@ -190,6 +201,7 @@ func (f *folderFacts) readLog(dir string) error {
 	if err := store.Verify(); err != nil {
 		return err
 	}
+
 	span, err := store.Stats()
 	if err != nil {
 		return err
@@ -200,6 +212,7 @@ func (f *folderFacts) readLog(dir string) error {
 			return err
 		}
 	}
+
 	files, err := logstore.NewSnapshots(dir, 2, logstore.Options{})
 	if err != nil {
 		return err
@@ -209,6 +222,7 @@ func (f *folderFacts) readLog(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	f.logEnd = logPosition{Term: last.Term, Index: last.Index}
 	f.replayable = span.FirstIndex == 1
 	for _, meta := range all {
@@ -256,9 +270,9 @@ func repairFolder(dir string, out *RepairResult) (folder string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	others, known := readPeersFile(dir)
-	hasOneMember := found.members == 1 || known && found.members == 0
-	alone := len(others) == 0 && hasOneMember
+	alone := len(others) == 0 && (found.members == 1 || known && found.members == 0)
 	canRebuild := earlier == nil && found.replayable
 	if canRebuild && (alone || !found.stateOpens) {
 		out.Next = "start the node; it rebuilds its state from its own snapshot and log"
@@ -270,6 +284,7 @@ func repairFolder(dir string, out *RepairResult) (folder string, err error) {
 	if alone {
 		return "", errors.New("nothing was changed: the log or the snapshot is damaged, and this node is its cluster's only member; move the folder away, create a new cluster and run 'keyraft operator snapshot restore FILE --foreign' with a backup")
 	}
+
 	out.Next = "start the node while a majority of the voters runs; it fetches its data from the leader"
 	plan := &rejoinPlan{Reason: "an operator ran 'keyraft operator repair'"}
 	if earlier != nil {

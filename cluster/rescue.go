@@ -50,6 +50,7 @@ func RescueData(dir string, w io.Writer, o RescueOptions) (RescueResult, error) 
 	if err := id.checkFormat(dir); err != nil {
 		return RescueResult{}, err
 	}
+
 	names := []string{logFile, snapshotsDir}
 	if o.Before == 0 { // otherwise the state may have that entry already, so it is rebuilt from snapshot and log
 		names = append(names, stateDir)
@@ -59,23 +60,32 @@ func RescueData(dir string, w io.Writer, o RescueOptions) (RescueResult, error) 
 			return RescueResult{}, fmt.Errorf("copy %s: %w", filepath.Join(dir, name), err)
 		}
 	}
+
 	halted, halt := context.WithCancelCause(context.Background()) // the latch halts from a goroutine of its own
 	defer halt(nil)
 	n := newNode(Config{DataDir: o.Scratch, NodeID: id.NodeID, Logger: o.Logger, Now: time.Now, Fatal: halt})
 	n.id = &identity{ClusterID: id.ClusterID}
 	defer n.cancel()
 	n.folder.latch = storage.NewLatch(n.cfg.Fatal)
-	err = n.openStores(true)
-	if err == nil {
-		err = n.folder.reconcileStores(raft.DefaultConfig())
-	}
+
 	out := RescueResult{NodeID: id.NodeID, ClusterID: id.ClusterID}
-	if err == nil {
-		err = n.folder.replayLog(o.Before, &out)
+	rescue := func() error {
+		if err := n.openStores(true); err != nil {
+			return err
+		}
+		if err := n.folder.reconcileStores(raft.DefaultConfig()); err != nil {
+			return err
+		}
+		if err := n.folder.replayLog(o.Before, &out); err != nil {
+			return err
+		}
+		if halted.Err() != nil {
+			return nil // its cause is reported below
+		}
+		return n.folder.rescueTo(w, &out)
 	}
-	if err == nil && halted.Err() == nil {
-		err = n.folder.rescueTo(w, &out)
-	}
+	err = rescue()
+
 	if n.fsm != nil {
 		err = errors.Join(err, n.fsm.Kill()) // the copy is thrown away
 	}
@@ -97,6 +107,7 @@ func (d *folder) replayLog(before uint64, out *RescueResult) error {
 	case before != 0 && before <= d.adapter.seen:
 		return fmt.Errorf("this node's snapshot already includes the entries up to %d; name a later one, or restore a backup", d.adapter.seen)
 	}
+
 	for i := d.adapter.seen + 1; i <= last; i++ {
 		var l raft.Log
 		if err := d.logs.GetLog(i, &l); err != nil {
@@ -112,6 +123,7 @@ func (d *folder) replayLog(before uint64, out *RescueResult) error {
 			d.adapter.Apply(&l)
 		}
 	}
+
 	if at := d.fsm.View().Applied(); out.LastIndex < at.Index {
 		out.LastTerm = at.Term
 		out.LastIndex = at.Index

@@ -27,20 +27,23 @@ func (b *backups) saveSafetyBackup() (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
+
 	file, err := os.OpenFile(filepath.Join(b.cfg.DataDir, restoreDir, "safety"), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
 		return "", err
 	}
 	header, err := b.writeState(b.space.Writer(file))
-	if err == nil {
-		_, err = file.Seek(0, io.SeekStart)
+	if err != nil {
+		return "", errors.Join(err, file.Sync(), file.Close())
 	}
-	if err == nil {
-		_, _, err = fsm.InspectSnapshot(file)
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return "", errors.Join(err, file.Sync(), file.Close())
 	}
+	_, _, err = fsm.InspectSnapshot(file)
 	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return "", err
 	}
+
 	name := fmt.Sprintf("epoch-%06d.snap", header.Epoch)
 	if err := os.Rename(file.Name(), filepath.Join(dir, name)); err != nil {
 		return "", err
@@ -48,6 +51,7 @@ func (b *backups) saveSafetyBackup() (string, error) {
 	if err := errors.Join(storage.SyncDir(dir), storage.SyncDir(b.cfg.DataDir)); err != nil {
 		return "", err
 	}
+
 	saved, _ := fs.Glob(os.DirFS(dir), "epoch-*.snap") // sorted, and the pattern is valid
 	others := slices.DeleteFunc(saved, func(other string) bool { return other == name })
 	for _, old := range others[:max(len(others)+1-maxSafetyBackups, 0)] {

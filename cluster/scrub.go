@@ -248,6 +248,7 @@ func (sc *scrubber) stopForDamage(ctx context.Context, cause error) {
 	if !sc.damage.CompareAndSwap(nil, &stale) {
 		return
 	}
+
 	voters, _ := sc.group.voters() // there are none after raft has stopped
 	alone := len(voters) == 1 && string(voters[0].ID) == sc.id.NodeID
 	for try := 0; try < damageTries && !alone; try++ {
@@ -269,6 +270,7 @@ func (sc *scrubber) stopForDamage(ctx context.Context, cause error) {
 			return
 		}
 	}
+
 	if alone && errors.Is(cause, errLogGone) {
 		if path, err := sc.saveLastBackup(ctx); err == nil {
 			sc.cfg.Fatal(fmt.Errorf("%w, and this node is its cluster's only voter; it has saved all its data in %s: move the data folder away, create a new cluster and run 'keyraft operator snapshot restore FILE --foreign' with that file", cause, path))

@@ -66,6 +66,7 @@ func (l *locator) searchLoop(ctx context.Context) {
 			return
 		}
 		l.group.addrs.dropOutdated(servers)
+
 		configured := configuredAddr(servers, l.id.NodeID)
 		moved := configured != "" && configured != l.group.ownAddr()
 		switch {
@@ -85,6 +86,7 @@ func (l *locator) searchLoop(ctx context.Context) {
 				hints = l.searchMembers(ctx, servers, moved, hints)
 			}
 		}
+
 		if !restFor(ctx, searchEvery) {
 			return
 		}
@@ -182,6 +184,7 @@ func (l *locator) addrsToSearch(ctx context.Context, servers []raft.Server, hint
 	for _, addr := range l.group.peerAddrs() {
 		all = append(all, addr)
 	}
+
 	if l.cfg.FindMember != nil {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
@@ -189,10 +192,10 @@ func (l *locator) addrsToSearch(ctx context.Context, servers []raft.Server, hint
 			all = append(all, addr)
 		}
 	}
+
 	var out []string
 	for _, addr := range append(all, hints...) {
-		isCandidate := addr != l.group.ownAddr() && !strings.HasPrefix(addr, noAddress)
-		if isCandidate && len(out) < maxSearched && !slices.Contains(out, addr) {
+		if addr != l.group.ownAddr() && !strings.HasPrefix(addr, noAddress) && len(out) < maxSearched && !slices.Contains(out, addr) {
 			out = append(out, addr)
 		}
 	}

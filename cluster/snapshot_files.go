@@ -133,10 +133,12 @@ func (d *folder) findNewestSnapshot() error {
 	if err := d.checkNewestSnapshot(false); err != nil {
 		return err
 	}
+
 	all, err := d.snapshots.listUsable()
-	if err == nil && len(all) > 0 {
-		_, err = os.Stat(filepath.Join(d.snapshots.dir, all[0].ID, snapshotData))
+	if err != nil || len(all) == 0 {
+		return err
 	}
+	_, err = os.Stat(filepath.Join(d.snapshots.dir, all[0].ID, snapshotData))
 	return err
 }
 

@@ -95,17 +95,22 @@ func (s *snapshotter) renewSnapshotJob(ctx context.Context) error {
 	if !listed && !failed {
 		return nil
 	}
+
 	cause := s.folder.checkNewestSnapshot(failed)
 	if cause == nil {
 		return nil
 	}
+
 	s.log.Warn("followers cannot catch up from the newest snapshot, so this leader takes a new one", "error", cause)
-	err := s.takeSnapshot()
-	if err == nil {
-		err = s.folder.checkNewestSnapshot(true)
-	}
-	if err != nil && ctx.Err() == nil {
+	if err := s.takeCheckedSnapshot(); err != nil && ctx.Err() == nil {
 		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), s.transferrer.resign(ctx, ""))
 	}
 	return nil
+}
+
+func (s *snapshotter) takeCheckedSnapshot() error {
+	if err := s.takeSnapshot(); err != nil {
+		return err
+	}
+	return s.folder.checkNewestSnapshot(true)
 }

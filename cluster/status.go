@@ -83,6 +83,7 @@ func (g *group) listMembers(ctx context.Context) ([]member.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	suffrage, addr := map[string]string{}, map[string]string{}
 	for _, s := range servers {
 		suffrage[string(s.ID)], addr[string(s.ID)] = "nonvoter", string(s.Address)
@@ -90,6 +91,7 @@ func (g *group) listMembers(ctx context.Context) ([]member.Node, error) {
 			suffrage[string(s.ID)] = "voter"
 		}
 	}
+
 	rows := g.fsm.View().Nodes()
 	out := make([]member.Node, 0, len(rows))
 	for _, r := range rows {
@@ -107,6 +109,7 @@ func (g *group) listMembers(ctx context.Context) ([]member.Node, error) {
 		}
 		out = append(out, m)
 	}
+
 	var wg sync.WaitGroup
 	contacts := make([]map[string]int64, len(out))
 	for i := range out {
@@ -117,6 +120,7 @@ func (g *group) listMembers(ctx context.Context) ([]member.Node, error) {
 		})
 	}
 	wg.Wait()
+
 	fillLastContacts(out, contacts)
 	return out, nil
 }

@@ -42,9 +42,10 @@ func (t *timekeeper) clockLoop(ctx context.Context) {
 	defer clients.close()
 	var reading sync.WaitGroup
 	defer reading.Wait()
+
 	var busy sync.Map // IDs of the voters that have not answered yet
 	var known []raft.Server
-	for isWrong := false; ; {
+	for wrong := false; ; {
 		voters, _ := t.group.voters() // there are none after raft has stopped
 		for _, old := range known {
 			if !slices.Contains(voters, old) {
@@ -52,6 +53,7 @@ func (t *timekeeper) clockLoop(ctx context.Context) {
 			}
 		}
 		known = voters
+
 		for _, v := range voters {
 			if string(v.ID) == t.id.NodeID {
 				continue
@@ -63,7 +65,8 @@ func (t *timekeeper) clockLoop(ctx context.Context) {
 				})
 			}
 		}
-		isWrong = t.logClock(isWrong)
+
+		wrong = t.logClock(wrong)
 		if !restFor(ctx, clockInterval) {
 			return
 		}

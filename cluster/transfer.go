@@ -105,6 +105,7 @@ func (h *transferrer) transferJob(ctx context.Context) error {
 	if err != nil || len(voters) < 3 {
 		return err
 	}
+
 	own := h.health.quickestWrite()
 	var cutOff, quicker []string
 	var successor string // a voter that is not ready, for example because of its clock, would hand back
@@ -119,6 +120,7 @@ func (h *transferrer) transferJob(ctx context.Context) error {
 			}
 		}
 	}
+
 	switch majority := len(voters)/2 + 1; {
 	case len(cutOff) >= majority:
 		h.log.Warn("a majority of the voters cannot connect to this leader, so it hands over; check its cluster port and the firewall", "voters", cutOff)
@@ -185,6 +187,7 @@ func (h *transferrer) transferTo(ctx context.Context, to string) error {
 	if err != nil {
 		return err
 	}
+
 	f := h.group.raft.LeadershipTransferToServer(target.ID, target.Address)
 	done := make(chan error, 1)
 	go awaitFuture(f, done)
@@ -196,6 +199,7 @@ func (h *transferrer) transferTo(ctx context.Context, to string) error {
 	if err == nil {
 		return nil
 	}
+
 	h.spawnTracked(h.checkTransferEnded)
 	return fmt.Errorf("hand leadership to %s: %w", target.ID, err)
 }

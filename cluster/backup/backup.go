@@ -114,11 +114,15 @@ func (l Location) readBack(ctx context.Context, sent Backup) error {
 		return err
 	}
 	defer func() { _ = r.Close() }() // only read
+
 	got, err := Verify(r)
-	if err == nil && got != sent {
+	if err != nil {
+		return err
+	}
+	if got != sent {
 		return errors.New("it holds another snapshot")
 	}
-	return err
+	return nil
 }
 
 // List returns the backups of all clusters that Save has named in the folder l, newest first. It reads only names.
@@ -175,11 +179,10 @@ func (l Location) Prune(ctx context.Context, saved Backup, keep int) (removed in
 
 // isAbandoned reports whether name is a temporary file that a crash has left, from the same cluster as saved.
 func isAbandoned(name string, saved Backup) bool {
-	name, isHidden := strings.CutPrefix(name, ".")
-	name, _, isPartial := strings.Cut(name, storage.PartialMark)
+	name, hidden := strings.CutPrefix(name, ".")
+	name, _, partial := strings.Cut(name, storage.PartialMark)
 	b, ok := parseName(name)
-	isTemporary := isHidden && isPartial && ok
-	return isTemporary && b.Cluster == saved.Cluster && saved.TakenAt.Sub(b.TakenAt) > timeout
+	return hidden && partial && ok && b.Cluster == saved.Cluster && saved.TakenAt.Sub(b.TakenAt) > timeout
 }
 
 func (l Location) matchesHeader(ctx context.Context, b Backup) bool {

@@ -64,17 +64,20 @@ func newClient(rawQuery string, proxy ProxyFunc) (*minio.Client, error) {
 	if err != nil || len(query) > 0 {
 		return nil, errors.New("may have only the parameters endpoint and region")
 	}
+
 	errEndpoint := errors.New("needs an endpoint of the form https://HOST or http://HOST:PORT")
 	scheme, host, _ := strings.Cut(strings.TrimSuffix(address, "/"), "://")
 	if scheme != "https" && scheme != "http" || strings.ContainsAny(host, "@/?#") {
 		return nil, errEndpoint
 	}
+
 	transport, err := minio.DefaultTransport(scheme == "https")
 	if err != nil {
 		return nil, err
 	}
 	transport.Proxy = proxy
 	transport.DisableKeepAlives = true // backups are rare, and so a Location needs no Close
+
 	chain := credentials.NewChainCredentials([]credentials.Provider{
 		&credentials.EnvAWS{},
 		&credentials.FileAWSCredentials{},

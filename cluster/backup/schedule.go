@@ -52,11 +52,13 @@ func (s *Schedule) Run(ctx context.Context) error {
 	if !s.isDue() || s.Now().Sub(s.triedAt).Abs() < s.pause {
 		return nil
 	}
+
 	err := s.store(ctx)
 	if err == nil || ctx.Err() != nil {
 		s.pause = 0
 		return err
 	}
+
 	s.triedAt = s.Now()
 	s.pause = min(max(2*s.pause, firstRetry), lastRetry, s.Every)
 	s.failure.Store(&failure{err, s.last().TakenAt.UnixMilli()})

@@ -53,6 +53,7 @@ func Create(clusterID string, now time.Time) (*Authority, error) {
 	if err := ValidID(clusterID); err != nil {
 		return nil, fmt.Errorf("cluster id: %w", err)
 	}
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("generate the key of the cluster's authority: %w", err)
@@ -61,6 +62,7 @@ func Create(clusterID string, now time.Time) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	template := &x509.Certificate{
 		SerialNumber:          serial,
 		Subject:               pkix.Name{CommonName: "Keyraft cluster " + clusterID},
@@ -75,6 +77,7 @@ func Create(clusterID string, now time.Time) (*Authority, error) {
 		PermittedDNSDomainsCritical: true,
 		PermittedDNSDomains:         []string{dnsDomain},
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, fmt.Errorf("sign the certificate of the cluster's authority: %w", err)
@@ -162,6 +165,7 @@ func (a *Authority) IssueCertificate(csrDER []byte, id Identity, now time.Time) 
 		return nil, fmt.Errorf("the cluster's authority is valid from %s to %s; check the clock or rotate the authority",
 			a.cert.NotBefore.Format(time.RFC3339), a.cert.NotAfter.Format(time.RFC3339))
 	}
+
 	public, err := requestKey(csrDER)
 	if err != nil {
 		return nil, err
@@ -169,6 +173,7 @@ func (a *Authority) IssueCertificate(csrDER []byte, id Identity, now time.Time) 
 	if public.Equal(a.cert.PublicKey) {
 		return nil, errors.New("the request uses the key of the authority itself; generate a key for the node")
 	}
+
 	serial, err := newSerial()
 	if err != nil {
 		return nil, err
@@ -184,6 +189,7 @@ func (a *Authority) IssueCertificate(csrDER []byte, id Identity, now time.Time) 
 		URIs:                  []*url.URL{id.toURI()},
 		DNSNames:              []string{DNSName(id.NodeID)},
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, public, a.key)
 	if err != nil {
 		return nil, fmt.Errorf("sign the certificate of node %q: %w", id.NodeID, err)

@@ -80,6 +80,7 @@ func ParseJoinToken(text string) (JoinToken, error) {
 	if strings.ContainsAny(encoded, "\r\n") { // the decoder would ignore them
 		return JoinToken{}, errors.New("the join token is broken by a line end; copy it again as one line")
 	}
+
 	body, err := base64.RawURLEncoding.Strict().DecodeString(encoded)
 	if err != nil {
 		return JoinToken{}, errors.New("the join token has characters that do not belong to it; copy it again")
@@ -87,10 +88,12 @@ func ParseJoinToken(text string) (JoinToken, error) {
 	if len(body) < tokenFixed+checkLength {
 		return JoinToken{}, errors.New("the join token is cut short; copy it again")
 	}
+
 	body, check := body[:len(body)-checkLength], body[len(body)-checkLength:]
 	if sum := sha256.Sum256(body); string(sum[:checkLength]) != string(check) {
 		return JoinToken{}, errors.New("the join token is damaged: its checksum differs; copy it again")
 	}
+
 	t := JoinToken{Secret: Secret(body[:32]), Fingerprint: [32]byte(body[32:tokenFixed]), Addr: string(body[tokenFixed:])}
 	if err := validAddr(t.Addr); err != nil {
 		return JoinToken{}, err

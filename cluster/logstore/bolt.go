@@ -112,12 +112,15 @@ func withChecksum(key, value []byte) []byte {
 // openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking.
 func openBolt(path string, o Options) (*boltEngine, error) {
 	transaction, err := verifyPages(path, o.Salvage)
-	if last, ok := readStamp(path); err == nil && ok && !o.Salvage {
-		err = verifyStamp(path, last, transaction)
-	}
 	if err != nil {
 		return nil, openError(path, err)
 	}
+	if last, ok := readStamp(path); ok && !o.Salvage {
+		if err := verifyStamp(path, last, transaction); err != nil {
+			return nil, openError(path, err)
+		}
+	}
+
 	e := &boltEngine{stamp: stamp{transaction: transaction}}
 	err = withFile(func(open openFile) (err error) {
 		e.BoltStore, err = raftboltdb.New(raftboltdb.Options{
@@ -135,6 +138,7 @@ func openBolt(path string, o Options) (*boltEngine, error) {
 		if err != nil {
 			return err
 		}
+
 		e.stampFile, _ = os.OpenFile(path+StampSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err := catchPanics(func() error { e.advanceStamp(); return nil }); err != nil { // New has committed once
 			return errors.Join(err, e.Close())
@@ -173,21 +177,25 @@ func verifyPages(path string, salvage bool) (transaction uint64, err error) {
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return firstTransaction, nil
 	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = file.Close() }() // only read
+
 	err = withFile(func(open openFile) error {
 		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockWait, OpenFile: open})
 		if err != nil {
 			return err
 		}
 		defer func() { _ = db.Close() }() // only read
+
 		return db.View(func(tx *bbolt.Tx) error {
 			if now, err := os.Stat(path); err == nil && now.Size() < tx.Size() { // the cut-off part would read as zeros
 				return fmt.Errorf("%w: it is cut short", errDamaged)
 			}
+
 			size := uint64(db.Info().PageSize)
 			pages := pageReader{file: file, salvage: salvage, size: size, seen: make([]bool, uint64(tx.Size())/size)}
 			_, err := pages.checkTree(uint64(tx.Cursor().Bucket().Root()), nil, true)
@@ -195,6 +203,7 @@ func verifyPages(path string, salvage bool) (transaction uint64, err error) {
 			if err != nil || salvage || transaction <= firstTransaction {
 				return err
 			}
+
 			if tx.Bucket([]byte("logs")) == nil || tx.Bucket([]byte("conf")) == nil { // raft-boltdb would create it anew
 				return fmt.Errorf("%w: a bucket is missing", errDamaged)
 			}

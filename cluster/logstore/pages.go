@@ -84,6 +84,7 @@ func (r pageReader) checkPage(page []byte, id uint64, first []byte, top bool) (l
 	if !r.hasAllElements(page) {
 		return nil, fmt.Errorf("%w: page %d has lost elements", errDamaged, id)
 	}
+
 	for i := 1; i <= count && err == nil; i++ {
 		element := page[i*headerSize:]
 		fields, isBucket := element, top
@@ -96,10 +97,12 @@ func (r pageReader) checkPage(page []byte, id uint64, first []byte, top bool) (l
 		if misplaced || isBucket != top || bytes.Compare(key, last) <= 0 {
 			return nil, fmt.Errorf("%w: page %d has a bad key", errDamaged, id)
 		}
+
 		if kind == branchPage {
 			last, err = r.checkTree(order.Uint64(fields[8:]), key, top)
 			continue
 		}
+
 		last = key
 		value := slices.Clip(data[len(key):][:order.Uint32(fields[8:])])
 		switch {

@@ -14,8 +14,7 @@ const keyOwner = "KeyraftOwner"
 
 // IsDamaged reports whether err was caused by a damaged entry or page, and not by a failed disk operation.
 func IsDamaged(err error) bool {
-	hasBadSeal := errors.Is(err, errSealSum) || errors.Is(err, errSealForm) || errors.Is(err, errUnsealed)
-	return hasBadSeal || errors.Is(err, errDamaged)
+	return errors.Is(err, errSealSum) || errors.Is(err, errSealForm) || errors.Is(err, errUnsealed) || errors.Is(err, errDamaged)
 }
 
 // CheckOwner returns an error if Claim has stored another owner. The log of another node holds that node's
@@ -52,8 +51,10 @@ func (s *Store) readOwner(want string) (found bool, err error) {
 // next start does not find them.
 func (s *Store) IsFileGone() bool {
 	now, err := os.Stat(s.path)
-	isReplaced := err == nil && s.file != nil && !os.SameFile(now, s.file)
-	return isReplaced || errors.Is(err, os.ErrNotExist)
+	if err != nil {
+		return errors.Is(err, os.ErrNotExist)
+	}
+	return s.file != nil && !os.SameFile(now, s.file)
 }
 
 // Scrub reads the entries up to the given index, without the cache, and returns the index of the last damaged

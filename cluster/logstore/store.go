@@ -144,6 +144,7 @@ func (s *Store) write(op string, do func() error) error {
 		return err
 	}
 	defer s.observeDuration(op, time.Now())
+
 	lost := false // the store was closed before the write started
 	err := s.opts.Latch.Write("raft log: "+op, s.opts.Stall, func() error {
 		err := s.injectFault(op)
@@ -156,10 +157,13 @@ func (s *Store) write(op string, do func() error) error {
 		}
 		return err
 	})
-	if err == nil && lost {
+	if err != nil {
+		return err
+	}
+	if lost {
 		return ErrClosed
 	}
-	return err
+	return nil
 }
 
 func (s *Store) injectFault(op string) error {

@@ -28,12 +28,13 @@ func resizeBallast(dir string, size uint64) error {
 	if size == 0 {
 		return os.RemoveAll(path)
 	}
+
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	if err = f.Truncate(int64(size)); err == nil {
-		err = allocate(f, int64(size))
+	if err := f.Truncate(int64(size)); err != nil {
+		return errors.Join(err, f.Close())
 	}
-	return errors.Join(err, f.Close())
+	return errors.Join(allocate(f, int64(size)), f.Close())
 }

@@ -39,16 +39,17 @@ func (r Reserve) fitTo(size uint64) Reserve {
 // levelFor returns the level of a disk. room is the space that is free while the whole ballast exists. A disk
 // leaves a level only with an eighth more room than the watermark, so that the level does not flap.
 func (r Reserve) levelFor(room int64, before Level) Level {
-	isBelow := func(mark uint64, level Level) bool {
+	below := func(mark uint64, level Level) bool {
 		if before >= level {
 			mark += mark / 8
 		}
 		return mark > 0 && room < int64(mark)
 	}
+
 	switch {
-	case isBelow(r.Full, Full):
+	case below(r.Full, Full):
 		return Full
-	case isBelow(r.Low, Low):
+	case below(r.Low, Low):
 		return Low
 	}
 	return Enough
@@ -158,6 +159,7 @@ func (g *Guard) Run(ctx context.Context, self string, voters func() []string) {
 func (g *Guard) UpdateOwnLevel(allocate bool) {
 	g.changing.Lock()
 	defer g.changing.Unlock()
+
 	r, ok := g.readSpace()
 	if !ok {
 		return
@@ -165,12 +167,14 @@ func (g *Guard) UpdateOwnLevel(allocate bool) {
 	if g.noBallast {
 		r.Ballast = 0
 	}
+
 	have := ballastSize(g.Dir)
 	before := g.OwnLevel()
 	// The ballast counts as used even while it is deleted. Otherwise its deletion would end the level.
 	room := int64(r.free) + int64(have) - int64(r.Ballast)
 	level := r.levelFor(room, before)
 	g.own.Store(uint32(level))
+
 	want := r.Ballast &^ (ballastStep - 1)
 	if level == Full || room < 0 {
 		want = 0
@@ -187,6 +191,7 @@ func (g *Guard) UpdateOwnLevel(allocate bool) {
 		}
 	}
 	g.ballast.Store(have)
+
 	switch {
 	case level == before:
 	case level == Enough:

@@ -41,6 +41,7 @@ func (t *RaftTransport) forwardRPCs() {
 			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(req.ID) > 0 {
 				t.contacts.note(string(req.ID))
 			}
+
 			if t.answerTermQuery(rpc) || t.skipKnownSnapshot(rpc) {
 				continue
 			}
@@ -51,6 +52,7 @@ func (t *RaftTransport) forwardRPCs() {
 				t.wg.Go(func() { t.trackInstall(rpc) })
 				continue
 			}
+
 			t.matchSnapshotEnd(rpc)
 			select {
 			case t.out <- rpc:

@@ -13,8 +13,8 @@ import (
 // follower, and the kernel closes them all when its process ends.
 func (m *Mux) HasRaftConnFrom(node string) bool {
 	for _, c := range m.peerConns() {
-		isAccepted := c.usage == x509.ExtKeyUsageClientAuth
-		if isAccepted && c.peer.NodeID == node && c.ConnectionState().NegotiatedProtocol == protoRaft {
+		accepted := c.usage == x509.ExtKeyUsageClientAuth
+		if accepted && c.peer.NodeID == node && c.ConnectionState().NegotiatedProtocol == protoRaft {
 			return true
 		}
 	}

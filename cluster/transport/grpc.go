@@ -76,6 +76,7 @@ func (m *Mux) DialGRPC(addr, nodeID string) (*grpc.ClientConn, error) {
 	if err := ca.ValidID(nodeID); err != nil {
 		return nil, fmt.Errorf("dial %s: node id: %w", addr, err)
 	}
+
 	client, err := grpc.NewClient("passthrough:///"+addr,
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			c, err := m.dial(ctx, addr, protoGRPC, nodeID)

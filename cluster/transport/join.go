@@ -29,10 +29,12 @@ func DialJoinWith(
 ) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, defaultHandshake)
 	defer cancel()
+
 	raw, err := dial(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial the cluster port of %s: %w", addr, err)
 	}
+
 	c := tls.Client(raw, &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		SessionTicketsDisabled: true,
@@ -40,13 +42,13 @@ func DialJoinWith(
 		InsecureSkipVerify:     true, // verifyPinned verifies against the pinned CA
 		VerifyConnection:       func(cs tls.ConnectionState) error { return verifyPinned(cs, fingerprint, time.Now()) },
 	})
-	err = c.HandshakeContext(ctx)
-	if err == nil && c.ConnectionState().NegotiatedProtocol != protoJoin {
-		err = errors.New("the server does not support joining; is this the cluster port?")
-	}
-	if err != nil {
+	if err := c.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, explainHandshake(addr, err)
+	}
+	if c.ConnectionState().NegotiatedProtocol != protoJoin {
+		_ = raw.Close()
+		return nil, explainHandshake(addr, errors.New("the server does not support joining; is this the cluster port?"))
 	}
 	return c, nil
 }
@@ -57,6 +59,7 @@ func verifyPinned(cs tls.ConnectionState, fingerprint [32]byte, now time.Time) e
 		if sha256.Sum256(presented.Raw) != fingerprint {
 			continue
 		}
+
 		authority, err := ca.ParseAuthority(presented.Raw)
 		if err != nil {
 			return err
@@ -69,6 +72,7 @@ func verifyPinned(cs tls.ConnectionState, fingerprint [32]byte, now time.Time) e
 		}); err != nil {
 			return fmt.Errorf("the server's certificate is not valid for the token's cluster: %w", err)
 		}
+
 		id, err := ca.IdentityOf(leaf)
 		if err != nil {
 			return err

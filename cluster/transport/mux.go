@@ -141,6 +141,7 @@ func (c *Config) applyDefaults() error {
 	if err := ca.ValidID(c.ClusterID); err != nil {
 		return fmt.Errorf("transport: cluster id: %w", err)
 	}
+
 	cert, err := c.Certificate()
 	if err != nil {
 		return fmt.Errorf("transport: the node's certificate: %w", err)
@@ -148,6 +149,7 @@ func (c *Config) applyDefaults() error {
 	if len(cert.Certificate) < 2 {
 		return errors.New("transport: the node's certificate comes without its authority's; a joining node could not verify it")
 	}
+
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.HandshakeTimeout <= 0 {
 		c.HandshakeTimeout = defaultHandshake
@@ -155,6 +157,7 @@ func (c *Config) applyDefaults() error {
 	if c.MaxConnsPerIP <= 0 {
 		c.MaxConnsPerIP = defaultPerIP
 	}
+
 	if c.Dial == nil && c.Lookup == nil {
 		c.Lookup = net.DefaultResolver.LookupHost
 	}
@@ -166,6 +169,7 @@ func (c *Config) applyDefaults() error {
 		lc := net.ListenConfig{KeepAliveConfig: keepAlive()}
 		c.Listen = func(addr string) (net.Listener, error) { return lc.Listen(context.Background(), "tcp", addr) }
 	}
+
 	if c.VerifyChain == nil {
 		c.VerifyChain = (*x509.Certificate).Verify
 	}
@@ -205,6 +209,7 @@ func advertisedAddr(want, bound string) (address, error) {
 		}
 		return address(bound), nil
 	}
+
 	host, port, err := net.SplitHostPort(want)
 	if err != nil || host == "" {
 		return "", fmt.Errorf("the advertised address %q is not host:port", want)
@@ -286,11 +291,13 @@ func (m *Mux) accept() {
 			m.startHandshake(raw)
 			continue
 		}
+
 		select {
 		case <-m.done:
 			return
 		default:
 		}
+
 		pause = min(max(2*pause, 5*time.Millisecond), maxBackoff)
 		m.logWarning("accepting on the cluster port failed", "err", err, "again_in", pause)
 		timer := time.NewTimer(pause)
@@ -320,16 +327,21 @@ func (m *Mux) handleConn(c *conn) {
 	defer m.wg.Done()
 	ctx, cancel := context.WithTimeout(context.Background(), m.cfg.HandshakeTimeout)
 	defer cancel()
-	err := c.HandshakeContext(ctx)
-	var to *queue
-	if err == nil {
-		to, err = m.routeConn(c)
-	}
-	if err != nil {
+
+	refuse := func(reason error) {
 		c.forceClose()
-		m.logWarning("refused a connection on the cluster port", "addr", c.RemoteAddr().String(), "reason", err)
+		m.logWarning("refused a connection on the cluster port", "addr", c.RemoteAddr().String(), "reason", reason)
+	}
+	if err := c.HandshakeContext(ctx); err != nil {
+		refuse(err)
 		return
 	}
+	to, err := m.routeConn(c)
+	if err != nil {
+		refuse(err)
+		return
+	}
+
 	if !to.deliverConn(ctx, c) {
 		c.forceClose()
 		m.logWarning("no listener accepted a connection on the cluster port in time; is this node still starting?", "addr", c.RemoteAddr().String())

@@ -48,10 +48,12 @@ func newNames(lookup func(ctx context.Context, host string) ([]string, error)) *
 func (s *names) startLookup(host string) (*hostName, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	h, _ := s.hosts.LoadOrStore(host, &hostName{})
 	if h.running != nil {
 		return h, h.running
 	}
+
 	done := make(chan struct{})
 	h.running = done
 	go func() {
@@ -59,6 +61,7 @@ func (s *names) startLookup(host string) (*hostName, <-chan struct{}) {
 		ctx, cancel := context.WithTimeout(s.ctx, lookupTimeout)
 		defer cancel()
 		ips, err := s.lookup(ctx, host)
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		h.running = nil
@@ -81,10 +84,10 @@ func (s *names) lastAnswer(h *hostName) ([]string, error) {
 func (s *names) resolve(ctx context.Context, addr string) ([]string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	_, ipErr := netip.ParseAddr(host)
-	isName := err == nil && ipErr != nil && host != ""
-	if !isName || s.lookup == nil {
+	if err != nil || ipErr == nil || host == "" || s.lookup == nil { // no name to look up
 		return []string{addr}, nil
 	}
+
 	h, done := s.startLookup(host)
 	if known, _ := s.lastAnswer(h); len(known) > 0 {
 		var cancel context.CancelFunc
@@ -95,6 +98,7 @@ func (s *names) resolve(ctx context.Context, addr string) ([]string, error) {
 	case <-done:
 	case <-ctx.Done():
 	}
+
 	ips, err := s.lastAnswer(h)
 	if len(ips) == 0 {
 		return nil, errors.Join(errors.New("DNS has no address for "+host), err)

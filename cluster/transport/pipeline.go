@@ -74,8 +74,10 @@ func splitAppend(req *raft.AppendEntriesRequest) []*raft.AppendEntriesRequest {
 				break
 			}
 		}
+
 		part := rest
-		part.Entries, rest.Entries = rest.Entries[:count], rest.Entries[count:]
+		part.Entries = rest.Entries[:count]
+		rest.Entries = rest.Entries[count:]
 		end := emptyAppendAfter(&part)
 		rest.PrevLogEntry = end.PrevLogEntry
 		rest.PrevLogTerm = end.PrevLogTerm

@@ -120,6 +120,7 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	if cfg.MaxPool < 0 || cfg.MaxPool > 64 {
 		return nil, errors.New("raft transport: MaxPool must be from 1 to 64")
 	}
+
 	cfg.MaxPool = cmp.Or(cfg.MaxPool, 3)
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = 10 * time.Second
@@ -127,6 +128,7 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
+
 	network := raft.NetworkTransportConfig{
 		ServerAddressProvider:   cfg.Addresses,
 		Logger:                  cfg.Logger,
@@ -139,12 +141,14 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	t := &RaftTransport{out: make(chan raft.RPC), done: make(chan struct{}), NetworkTransport: raft.NewNetworkTransportWithConfig(&network)}
 	network.Stream = dialOnly{layer, make(chan struct{})}
 	t.side = raft.NewNetworkTransportWithConfig(&network)
+
 	t.maxPool = cfg.MaxPool
 	t.route = cfg.Route
 	t.ballot = cfg.Ballot
 	t.timeout = cfg.LeaderTimeout
 	t.room = cfg.Room
 	t.entries = cfg.Log
+
 	t.wg.Go(t.forwardRPCs)
 	return t, nil
 }

@@ -16,6 +16,7 @@ func (t *RaftTransport) refuseData(rpc raft.RPC) bool {
 	if t.room == nil {
 		return false
 	}
+
 	switch q := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		if len(q.Entries) == 0 {

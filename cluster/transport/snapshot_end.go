@@ -18,11 +18,11 @@ func (t *RaftTransport) Attach(r *raft.Raft) { t.raft.Store(r) }
 func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	r := t.raft.Load()
-	hasEntries := ok && len(req.Entries) > 0
-	overlapsLog := hasEntries && r != nil && req.PrevLogEntry < r.LastIndex()
+	overlapsLog := ok && len(req.Entries) > 0 && r != nil && req.PrevLogEntry < r.LastIndex()
 	if !overlapsLog || t.installing.Load() != nil {
 		return
 	}
+
 	stats := r.Stats()
 	index, term := strconv.FormatUint(req.PrevLogEntry, 10), strconv.FormatUint(req.PrevLogTerm, 10)
 	if stats["last_snapshot_index"] == index && stats["last_snapshot_term"] == term {

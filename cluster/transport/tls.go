@@ -64,6 +64,7 @@ func (m *Mux) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, node string
 	if cs.DidResume {
 		return errors.New("the peer resumed a session, which this port never offers")
 	}
+
 	leaf := cs.PeerCertificates[0]
 	if _, err := m.cfg.VerifyChain(leaf, x509.VerifyOptions{
 		Roots:       m.cfg.Authorities(),
@@ -74,6 +75,7 @@ func (m *Mux) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage, node string
 	} else if err != nil {
 		return fmt.Errorf("the peer's certificate is not valid for this cluster: %w", err)
 	}
+
 	id, err := ca.IdentityOf(leaf)
 	if err != nil {
 		return err
@@ -102,6 +104,7 @@ func (m *Mux) dial(ctx context.Context, addr, proto, node string) (*conn, error)
 		case <-ctx.Done():
 		}
 	}()
+
 	raw, err := m.dialTCP(ctx, addr)
 	if err != nil {
 		select {
@@ -111,21 +114,25 @@ func (m *Mux) dial(ctx context.Context, addr, proto, node string) (*conn, error)
 		}
 		return nil, fmt.Errorf("dial the cluster port of %s: %w", addr, err)
 	}
+
 	c := &conn{Conn: tls.Client(raw, m.clientConfig(proto, node)), mux: m, usage: x509.ExtKeyUsageServerAuth}
 	if err := m.registerConn(c); err != nil {
 		_ = raw.Close()
 		return nil, err
 	}
-	err = c.HandshakeContext(ctx)
-	if err == nil && c.ConnectionState().NegotiatedProtocol != proto {
-		err = fmt.Errorf("the peer does not speak %s", proto)
-	}
-	if err == nil {
-		err = m.authorizeConn(c)
-	}
-	if err != nil {
+
+	fail := func(err error) error {
 		c.forceClose()
-		return nil, explainHandshake(addr, err)
+		return explainHandshake(addr, err)
+	}
+	if err := c.HandshakeContext(ctx); err != nil {
+		return nil, fail(err)
+	}
+	if c.ConnectionState().NegotiatedProtocol != proto {
+		return nil, fail(fmt.Errorf("the peer does not speak %s", proto))
+	}
+	if err := m.authorizeConn(c); err != nil {
+		return nil, fail(err)
 	}
 	return c, nil
 }

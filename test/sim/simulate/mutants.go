@@ -42,7 +42,7 @@ func listMutants() []mutant {
 		{"lone-witness", "a follower that has lost the leader stands without a majority", edit{"cluster/failover.go",
 			"return lost > len(voters)/2", "return lost > len(voters)/2 || DEFECT"}},
 		{"deaf-witness", "a refusing port counts as a crash although heartbeats arrive", edit{"cluster/transport/election.go",
-			"if isAccepted && c.peer.NodeID == node", "if !DEFECT && isAccepted && c.peer.NodeID == node"}},
+			"if accepted && c.peer.NodeID == node", "if !DEFECT && accepted && c.peer.NodeID == node"}},
 		{"early-read", "a read does not wait until its index is applied", edit{"cluster/freshness.go",
 			"!r.progress.waitBriefly(&r.timers, asked.index)", "!DEFECT && !r.progress.waitBriefly(&r.timers, asked.index)"}},
 		{"never-stale", "a node without a leader issues tokens for ever", edit{"cluster/freshness.go",
