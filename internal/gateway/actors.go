@@ -57,7 +57,7 @@ func formatActors(claim []byte) string {
 
 func appendEscaped(dst []byte, name string) []byte {
 	for _, b := range []byte(name) {
-		if isVisible := ' ' < b && b <= '~'; !isVisible || b == '%' || b == '|' {
+		if b <= ' ' || b > '~' || b == '%' || b == '|' {
 			dst = fmt.Appendf(dst, "%%%02X", b)
 		} else {
 			dst = append(dst, b)

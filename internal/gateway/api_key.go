@@ -86,6 +86,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 		}
 		return nil, newAPIKeyRefusal(UnknownAPIKey)
 	}
+
 	scope, needs, verdict := v.keys.table.CheckAPIKey(k, match.APIKeyUse{
 		API: u.api, Request: g.apiRequest(&u.Request), Address: u.ClientAddress, Audience: g.cfg.Audience, Now: u.now.Unix(),
 	})
@@ -93,6 +94,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 		refusal := newAPIKeyRefusal(Reason(verdict)).withClient(u.tenant, hash.ID()).withScopes(u.api, needs)
 		return nil, refusal.noteInactive(v.keys.table, u.api, new(k.Caller()))
 	}
+
 	// The nodes delete the keys of a revoked application or tenant in batches. The revocation applies at once.
 	from := v.keys.residentVerifier(k.Tenant)
 	claims := verify.Claims{Own: true, Head: k.Head, IssuedAt: k.CreatedAt, Application: k.Application}
@@ -100,6 +102,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 	if v.set.isRevoked(e) {
 		return nil, newAPIKeyRefusal(Revoked).withClient(u.tenant, hash.ID())
 	}
+
 	e.identity = Identity{
 		Tenant: k.Tenant, KeyManager: match.Resident, Issuer: from.manager.Issuers[0], Principal: PrincipalAPIKey,
 		Subject: k.Application, Application: k.Application, ClientID: k.Hash.ID(), TokenID: k.Hash.ID(),

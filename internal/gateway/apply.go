@@ -70,6 +70,7 @@ func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config)
 	if next.keys, _, err = v.keys.withKeys(d, since); err != nil { // keys missing from the events were already fetched
 		return next, err
 	}
+
 	var adds []*wire.Event
 	var changed []*wire.Event
 	for i := range d.Items {
@@ -88,6 +89,7 @@ func (v *view) withDelta(d *wire.Delta, since uint64, hash *hasher, cfg *Config)
 			}
 		}
 	}
+
 	if len(adds) > 0 && v.set.len()+len(adds) > cfg.MaxRevocations {
 		return next, errFull
 	}
@@ -197,6 +199,7 @@ func (g *Gateway) resetView() {
 func (g *Gateway) setKeys(doc *wire.Keys) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	next := *g.view.Load()
 	if doc.Head < next.keys.at {
 		if g.confirmed.Load() {
@@ -204,11 +207,13 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 		}
 		return nil
 	}
+
 	keys, err := next.keys.withDocument(doc)
 	if err != nil {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("keys: %w", err)
 	}
+
 	if coversMore(keys.covers, next.keys.covers) {
 		// The gateway lacks the revocations of the new tenants, and their receipts do not wait for it yet.
 		g.setAdmission(unrecorded)
@@ -217,6 +222,7 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 			return fmt.Errorf("write the process file: %w", err)
 		}
 	}
+
 	if keys.covers != next.keys.covers || !maps.Equal(keys.verifiers, next.keys.verifiers) {
 		g.unsaved = unsaved{whole: true}
 	}
@@ -323,6 +329,7 @@ func (r *refresher) fetchOnce(ctx context.Context, clock Clock, fetch func(conte
 			return false
 		}
 	}
+
 	if r.began && now-r.last < refreshPause {
 		r.mu.Unlock()
 		return false
@@ -333,6 +340,7 @@ func (r *refresher) fetchOnce(ctx context.Context, clock Clock, fetch func(conte
 	r.flight = flight
 	r.waiting = 0
 	r.mu.Unlock()
+
 	defer func() {
 		r.mu.Lock()
 		r.flight = nil
@@ -355,6 +363,7 @@ func (g *Gateway) fetchForeign(ctx context.Context, m *match.Manager, kid string
 	if err != nil {
 		return err
 	}
+
 	d, err := wire.ParseJSON(body)
 	if err != nil {
 		return err
@@ -365,16 +374,19 @@ func (g *Gateway) fetchForeign(ctx context.Context, m *match.Manager, kid string
 			changed = append(changed, &d.Items[i])
 		}
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	next := *g.view.Load()
 	if d.Cluster != g.clusterID() || d.Epoch != next.epoch || d.Head < next.head {
 		return errBehind
 	}
-	if next.keys, err = next.keys.withRegistry(changed, g.cfg.Logger); err == nil {
-		g.publishView(next, d.Items...)
+
+	if next.keys, err = next.keys.withRegistry(changed, g.cfg.Logger); err != nil {
+		return err
 	}
-	return err
+	g.publishView(next, d.Items...)
+	return nil
 }
 
 func (g *Gateway) fetchKeys(ctx context.Context) error {

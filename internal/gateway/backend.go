@@ -41,9 +41,9 @@ var errPaddedName = errors.New("the token's subject, client or issuer begins or 
 // CheckNames returns an error if a backend could take one of a token's names for another. HTTP drops the white space
 // around a header's value (RFC 9110 §5.5), and many libraries drop more.
 func CheckNames(names ...string) error {
-	isDropped := func(c rune) bool { return unicode.IsSpace(c) || unicode.IsControl(c) }
+	dropped := func(c rune) bool { return unicode.IsSpace(c) || unicode.IsControl(c) }
 	for _, name := range names {
-		if len(strings.TrimFunc(name, isDropped)) != len(name) {
+		if len(strings.TrimFunc(name, dropped)) != len(name) {
 			return errPaddedName
 		}
 	}
@@ -158,11 +158,11 @@ func formatClaim(value json.RawMessage) string {
 		_ = json.Compact(&compact, value) // a missing claim gives ""
 		text = compact.String()
 	}
+
 	var out []byte
 	for i, b := range []byte(text) {
-		isKept := ' ' < b && b <= '~' && b != '%'
-		isInnerSpace := b == ' ' && 0 < i && i < len(text)-1
-		if isKept || isInnerSpace {
+		innerSpace := b == ' ' && 0 < i && i < len(text)-1
+		if ' ' < b && b <= '~' && b != '%' || innerSpace {
 			out = append(out, b)
 		} else {
 			out = fmt.Appendf(out, "%%%02X", b)

@@ -142,6 +142,7 @@ func (s *backendSigner) sign(claims map[string]any, wso2 bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	key := keys.pick(wso2)
 	header := fmt.Appendf(nil, `{"typ":"JWT","alg":%q,"kid":%q`, key.Alg, key.ID)
 	if wso2 {
@@ -149,6 +150,7 @@ func (s *backendSigner) sign(claims map[string]any, wso2 bool) (string, error) {
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	text := encode(append(header, '}')) + "." + encode(payload)
+
 	sum := sha256.Sum256([]byte(text))
 	signature, err := key.signer.Sign(rand.Reader, sum[:], crypto.SHA256)
 	if err != nil {

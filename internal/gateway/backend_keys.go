@@ -84,13 +84,14 @@ func describeKeys(signers []crypto.Signer, certificates []*x509.Certificate) (*b
 
 // findCertificate returns the key's own certificate, or else a self-signed one, which is the same at every gateway with this key.
 func findCertificate(key *backendKey, certificates []*x509.Certificate) ([]byte, error) {
-	isForKey := func(c *x509.Certificate) bool {
+	forKey := func(c *x509.Certificate) bool {
 		id, _ := verify.Thumbprint(c.PublicKey) // a key of another kind has none
 		return id == key.ID
 	}
-	if i := slices.IndexFunc(certificates, isForKey); i >= 0 {
+	if i := slices.IndexFunc(certificates, forKey); i >= 0 {
 		return certificates[i].Raw, nil
 	}
+
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: backendIssuer}, KeyUsage: x509.KeyUsageDigitalSignature,
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC), // RFC 5280 §4.1.2.5

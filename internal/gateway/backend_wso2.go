@@ -48,14 +48,16 @@ func (g *Gateway) findNames(ctx context.Context, tenant string, who *Identity) (
 	if caller.user == "" && caller.holder == "" {
 		return noNames, nil
 	}
+
 	slot, now := &g.backend.names[maphash.Comparable(g.backend.seed, caller)%backendSlots], g.cfg.Clock.Now().Unix()
 	kept := slot.Load()
 	if kept != nil && kept.namedCaller == caller {
-		isFresh := kept.from <= now && now < kept.until
-		if isFresh || !slot.CompareAndSwap(kept, &keptNames{caller, kept.names, now, now + namesLifetime}) { // one request asks for all
+		fresh := kept.from <= now && now < kept.until
+		if fresh || !slot.CompareAndSwap(kept, &keptNames{caller, kept.names, now, now + namesLifetime}) { // one request asks for all
 			return kept.names, nil
 		}
 	}
+
 	names, err := g.queryNames(ctx, caller)
 	switch {
 	case err == nil:
@@ -64,6 +66,7 @@ func (g *Gateway) findNames(ctx context.Context, tenant string, who *Identity) (
 	case kept != nil && kept.namedCaller == caller:
 		return kept.names, nil
 	}
+
 	refusal := newRefusal(Unreachable).withClient(tenant, who.ClientID)
 	refusal.Message = "no node is reachable to name the caller to the API's server; try again soon"
 	return nil, refusal
@@ -73,17 +76,25 @@ func (g *Gateway) findNames(ctx context.Context, tenant string, who *Identity) (
 func (g *Gateway) queryNames(ctx context.Context, c namedCaller) (*wire.Names, error) {
 	form := url.Values{"tenant": {c.tenant}, "user": {c.user}, "holder": {c.holder}}
 	for _, node := range g.introspectionNodes() {
-		names := new(wire.Names)
-		body, err := g.client.postForm(ctx, node+wire.NamesPath, form, maxNames)
-		if err == nil {
-			err = json.Unmarshal(body, names)
-		}
+		names, err := g.queryNamesAt(ctx, node, form)
 		if err == nil {
 			return names, nil
 		}
 		g.cfg.Logger.Warn("the names for a backend's JWT could not be read", "node", node, "error", err)
 	}
 	return nil, errors.New("no node answers")
+}
+
+func (g *Gateway) queryNamesAt(ctx context.Context, node string, form url.Values) (*wire.Names, error) {
+	body, err := g.client.postForm(ctx, node+wire.NamesPath, form, maxNames)
+	if err != nil {
+		return nil, err
+	}
+	names := new(wire.Names)
+	if err := json.Unmarshal(body, names); err != nil {
+		return nil, err
+	}
+	return names, nil
 }
 
 // describeForWSO2 returns the claims of WSO2 API Manager's backend JWT, without their dialect. What is unknown is "". The names and

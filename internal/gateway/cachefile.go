@@ -45,29 +45,37 @@ var errCache = errors.New("the cache file is not usable")
 // the saved key for hashing revocation targets. If the file is missing or invalid, it returns `first`. The
 // loaded data counts as stale until the gateway syncs with a node.
 func (g *Gateway) loadCacheFile(first *view, key *hasher) *view {
+	drop := func(err error) *view {
+		g.cfg.Logger.Warn("the cache file is dropped; starting from a snapshot", "error", err)
+		return first
+	}
+
 	f, err := os.Open(g.cfg.CacheFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return first
 	}
-	if err == nil {
-		defer func() { _ = f.Close() }()
-		var c *cacheFile
-		if c, err = readCache(f, g.cfg.MaxRevocations); err == nil {
-			err = c.check(g.cfg.Clock.Now().Unix(), g.clusterID())
-		}
-		if err == nil {
-			var v *view
-			if v, err = c.buildView(first, &g.cfg); err == nil {
-				*key = c.hash
-				g.cluster.Store(&c.keys.Cluster)
-				g.cached.Store(true)
-				g.resumeLease(v, c.keys)
-				return v
-			}
-		}
+	if err != nil {
+		return drop(err)
 	}
-	g.cfg.Logger.Warn("the cache file is dropped; starting from a snapshot", "error", err)
-	return first
+	defer func() { _ = f.Close() }()
+
+	c, err := readCache(f, g.cfg.MaxRevocations)
+	if err != nil {
+		return drop(err)
+	}
+	if err := c.check(g.cfg.Clock.Now().Unix(), g.clusterID()); err != nil {
+		return drop(err)
+	}
+	v, err := c.buildView(first, &g.cfg)
+	if err != nil {
+		return drop(err)
+	}
+
+	*key = c.hash
+	g.cluster.Store(&c.keys.Cluster)
+	g.cached.Store(true)
+	g.resumeLease(v, c.keys)
+	return v
 }
 
 // cacheFile holds the parsed contents of the file in which a gateway saves its revocations, public keys, key
@@ -99,18 +107,21 @@ func (c *cacheFile) check(now int64, cluster string) error {
 
 func (c *cacheFile) buildView(first *view, cfg *Config) (*view, error) {
 	keys, err := first.keys.withDocument(c.keys)
-	if err == nil {
-		keys, err = keys.withRegistry(c.registry, cfg.Logger)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errCache, err)
 	}
+	keys, err = keys.withRegistry(c.registry, cfg.Logger)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errCache, err)
+	}
+
 	set := newRevset()
 	set.named.Store(c.named)
 	set.bare.Store(c.bare)
 	for _, r := range c.records {
 		set.insertRecord(r)
 	}
+
 	v := view{gen: 1, epoch: c.epoch, head: c.head, hash: c.headHash, set: set, keys: keys, made: c.written}
 	for _, d := range c.tail {
 		if v, err = v.withDelta(d, v.head, &c.hash, cfg); err != nil {
@@ -145,6 +156,7 @@ func readCache(r io.Reader, limit int) (*cacheFile, error) {
 	if string(front[:len(cacheMagic)]) != cacheMagic {
 		return nil, fmt.Errorf("%w: its format is not known here", errCache)
 	}
+
 	s.sum.Reset()
 	b := make([]byte, 24+32+2+4)
 	if err := s.readFull(b); err != nil {
@@ -156,6 +168,7 @@ func readCache(r io.Reader, limit int) (*cacheFile, error) {
 		named: b[56] == 1, bare: b[57] == 1,
 	}
 	copy(c.hash.key[:], b[24:56])
+
 	doc, err := s.readBlock(binary.BigEndian.Uint32(b[58:]), wire.MaxKeysBytes)
 	if err != nil {
 		return nil, err
@@ -169,12 +182,14 @@ func readCache(r io.Reader, limit int) (*cacheFile, error) {
 		return nil, err
 	}
 	c.headHash = string(headHash)
+
 	if err := c.readRegistry(s); err != nil {
 		return nil, err
 	}
 	if err := c.readRecords(s, limit); err != nil {
 		return nil, err
 	}
+
 	want := s.sum.Sum(nil)
 	var got [sha256.Size]byte
 	if err := s.readFull(got[:]); err != nil {
@@ -183,6 +198,7 @@ func readCache(r io.Reader, limit int) (*cacheFile, error) {
 	if subtle.ConstantTimeCompare(got[:], want) != 1 {
 		return nil, fmt.Errorf("%w: its checksum does not match", errCache)
 	}
+
 	if err := c.readTail(s.r, got, front[len(cacheMagic):]); err != nil {
 		return nil, err
 	}
@@ -284,17 +300,20 @@ func (g *Gateway) encodeCache(v *view) []byte {
 		keys.Issuers[i].OutageBound = uint64(g.lease.Load().allBounds()[s.Tenant].Seconds())
 	}
 	doc := keys.AppendJSON(nil)
+
 	b := appendMark([]byte(cacheMagic), 0)
 	b = binary.BigEndian.AppendUint64(b, uint64(max(g.cfg.Clock.Now().Unix(), v.swept, v.made)))
 	b = binary.BigEndian.AppendUint64(b, v.epoch)
 	b = binary.BigEndian.AppendUint64(b, v.head)
 	b = append(b, g.cache.hash.key[:]...)
 	b = append(b, boolByte(v.set.named.Load()), boolByte(v.set.bare.Load()))
+
 	b = binary.BigEndian.AppendUint32(b, uint32(len(doc)))
 	b = append(b, doc...)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(v.hash)))
 	b = append(b, v.hash...)
 	b = v.keys.registryBlocks(b)
+
 	b = binary.BigEndian.AppendUint64(b, uint64(v.set.len()))
 	b = slices.Grow(b, v.set.len()*recordSize+sha256.Size)
 	v.set.eachRecord(func(r *record) {

@@ -75,6 +75,7 @@ func (w *cacheWriter) save() (*view, error) {
 	if !g.confirmed.Load() {
 		return nil, nil
 	}
+
 	now := g.cfg.Clock.Boot()
 	needsRewrite := !w.ownsFile() || w.tail > max(minTail, w.copy/4) || now-w.written > rewriteEvery
 	var content []byte
@@ -85,6 +86,7 @@ func (w *cacheWriter) save() (*view, error) {
 		content = g.encodeCache(v)
 	}
 	g.mu.Unlock()
+
 	var err error
 	if needsRewrite {
 		w.written = now
@@ -103,7 +105,11 @@ func (w *cacheWriter) save() (*view, error) {
 func (w *cacheWriter) saveResumable(id *processID) (*view, error) {
 	start, lease := w.g.process.current.Load(), w.g.lease.Load() // first, so that the file is at least as recent
 	v, err := w.save()
-	if err == nil && w.g.cfg.FailMode == FailClosed {
+	if err != nil {
+		return nil, err
+	}
+
+	if w.g.cfg.FailMode == FailClosed {
 		var head uint64
 		if v != nil {
 			head = v.head
@@ -144,24 +150,33 @@ func (w *cacheWriter) replaceFile(content []byte) error {
 	if err != nil {
 		return err
 	}
+
 	content = appendCacheSum(content)
-	if _, err = f.Write(content); err == nil {
-		err = f.Sync()
-	}
-	if err == nil {
-		w.file, err = f.Stat()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
+	if err := errors.Join(w.fillFile(f, content), f.Close()); err != nil {
 		_ = os.Remove(f.Name())
 		return err
 	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		_ = os.Remove(f.Name())
+		return err
+	}
+
 	w.copy = int64(len(content))
 	w.tail = 0
 	w.sum = checksum(content[len(content)-sha256.Size:])
 	return syncFolder(filepath.Dir(path))
+}
+
+// fillFile writes and syncs the content of a new file, and makes it the writer's own.
+func (w *cacheWriter) fillFile(f *os.File, content []byte) (err error) {
+	if _, err := f.Write(content); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	w.file, err = f.Stat()
+	return err
 }
 
 // syncFolder makes a rename in the folder durable. Windows has no call for that.
@@ -181,6 +196,7 @@ func (w *cacheWriter) appendDeltas(deltas [][]byte) error {
 	if err != nil {
 		return err
 	}
+
 	var b []byte
 	for _, d := range deltas {
 		start := len(b)
@@ -188,14 +204,17 @@ func (w *cacheWriter) appendDeltas(deltas [][]byte) error {
 		w.sum = chainSum(w.sum, b[start:])
 		b = append(b, w.sum[:]...)
 	}
-	if _, err = f.WriteAt(b, w.copy+w.tail); err == nil {
-		err = f.Sync()
+
+	if _, err := f.WriteAt(b, w.copy+w.tail); err != nil {
+		return errors.Join(err, f.Close())
 	}
-	if err == nil {
-		// The mark must never reach the disk before the events. It may be late, so it needs no fsync.
-		w.tail += int64(len(b))
-		_, err = f.WriteAt(appendMark(nil, uint64(w.tail)), int64(len(cacheMagic)))
+	if err := f.Sync(); err != nil {
+		return errors.Join(err, f.Close())
 	}
+
+	// The mark must never reach the disk before the events. It may be late, so it needs no fsync.
+	w.tail += int64(len(b))
+	_, err = f.WriteAt(appendMark(nil, uint64(w.tail)), int64(len(cacheMagic)))
 	return errors.Join(err, f.Close())
 }
 
@@ -213,6 +232,7 @@ func (c *cacheFile) readTail(r io.Reader, sum checksum, mark []byte) error {
 	if binary.BigEndian.Uint64(mark[8:]) != ^durable {
 		return fmt.Errorf("%w: its header is damaged", errCache)
 	}
+
 	rest, err := io.ReadAll(r)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errCache, err)
@@ -233,6 +253,7 @@ func (c *cacheFile) readTail(r io.Reader, sum checksum, mark []byte) error {
 		c.tail = append(c.tail, d)
 		rest = rest[end+sha256.Size:]
 	}
+
 	if uint64(total-len(rest)) < durable {
 		return fmt.Errorf("%w: events at its end are damaged or missing", errCache)
 	}

@@ -104,8 +104,7 @@ func (g *Gateway) CheckInPlace(ctx context.Context, r *Request) (Call, error) {
 // PassesToken reports whether the API's backend is to get the access token of the request. It never gets an API key, nor a token
 // that has not been checked.
 func (c Call) PassesToken() bool {
-	isAllowed := c.account != nil && c.account.api.Backend.PassToken
-	return isAllowed && !c.Identity.Anonymous && c.Identity.Principal != PrincipalAPIKey
+	return c.account != nil && c.account.api.Backend.PassToken && !c.Identity.Anonymous && c.Identity.Principal != PrincipalAPIKey
 }
 
 func (c Call) isForMCP() bool { return c.account != nil && c.account.api.MCP != nil }
@@ -315,20 +314,20 @@ func (c Call) Limit() Limit {
 	}
 
 	var tightest Limit
-	isKnown := true
+	known := true
 	c.g.ledger.eachMeter(c.account, c.at, func(m *meter, hasPlan bool) {
 		if !hasPlan {
 			return
 		}
 		if c.account.plan.Quota.IsSet() && !c.g.ledger.knowsTotal(m, c.at) {
-			isKnown = false
+			known = false
 		}
 		l := m.describeTightest(c.account.plan, c.g.ledger.share.Load(), c.at)
 		if tightest.Limit == 0 || l.Remaining <= tightest.Remaining {
 			tightest = l
 		}
 	})
-	if !isKnown {
+	if !known {
 		return Limit{}
 	}
 	return tightest

@@ -48,11 +48,13 @@ func (r *Refusal) Body() []byte {
 	if r.RPCID != "" && r.Limit != nil {
 		return r.buildRPCError()
 	}
+
 	type detail struct {
 		Type    string `json:"type"`
 		Code    Reason `json:"code"`
 		Message string `json:"message"`
 	}
+
 	kind := "api_error"
 	switch r.Status {
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUpgradeRequired:
@@ -70,6 +72,7 @@ func (r *Refusal) Body() []byte {
 	if code == QuotaExceeded || code == BudgetExceeded {
 		code = "insufficient_quota"
 	}
+
 	body, _ := json.Marshal(struct { // strings always marshal
 		Type  string `json:"type"`
 		Error detail `json:"error"`

@@ -50,6 +50,7 @@ func newClient(cfg *Config, process *process) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12}
 	if cfg.TLS != nil {
 		tlsConfig = cfg.TLS.Clone()
@@ -68,6 +69,7 @@ func newClient(cfg *Config, process *process) (*client, error) {
 	if cfg.WrapTransport != nil {
 		wrapped = cfg.WrapTransport(transport)
 	}
+
 	return &client{
 		transport: transport,
 		http: &http.Client{
@@ -106,6 +108,7 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		if err != nil {
 			return nil, err
 		}
+
 		value, err := c.credential.get(ctx)
 		if err != nil {
 			return nil, err
@@ -120,6 +123,7 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		req.Header.Set(wire.HeaderKinds, wire.RevocationKinds)
 		req.Header.Set(wire.HeaderFailMode, c.failMode)
 		req.Header.Set(wire.HeaderBound, c.maxStaleness)
+
 		resp, err := c.http.Do(req.WithContext(ctx))
 		if err != nil {
 			return nil, explainCertificate(withoutURL(err))
@@ -127,6 +131,7 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		if resp.StatusCode != http.StatusUnauthorized { // a 403 comes from a proxy, and must not close the gateway
 			return resp, nil
 		}
+
 		_ = resp.Body.Close()
 		changed, err := c.credential.reloadAfter(ctx, value)
 		if err != nil {
@@ -158,15 +163,17 @@ func (c *client) get(ctx context.Context, clock Clock, address, accept string, l
 	a := &nodeResponse{sent: clock.readInstant()}
 	resp, err := c.do(ctx, func() (*http.Request, error) {
 		req, err := http.NewRequest(http.MethodGet, address, nil)
-		if err == nil {
-			req.Header.Set("Accept", accept)
+		if err != nil {
+			return nil, err
 		}
-		return req, err
+		req.Header.Set("Accept", accept)
+		return req, nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if a.body, err = readBounded(resp.Body, limit); err != nil {
 		return nil, err
 	}
@@ -176,6 +183,7 @@ func (c *client) get(ctx context.Context, clock Clock, address, accept string, l
 	}
 	a.spread = parseSpread(resp.Header)
 	a.media, _, _ = mime.ParseMediaType(resp.Header.Get("Content-Type"))
+
 	if a.status == http.StatusConflict || a.status == http.StatusGone {
 		if a.refused, err = wire.ParseRefusal(a.body); err != nil {
 			return nil, fmt.Errorf("response %d: %w", a.status, err)
@@ -270,6 +278,7 @@ func (c *client) snapshot(
 	defer cancel()
 	idle := time.AfterFunc(idleTimeout, cancel)
 	defer idle.Stop()
+
 	resp, err := c.do(ctx, func() (*http.Request, error) {
 		query := "?instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
 		req, err := http.NewRequest(http.MethodGet, node+"/gateway/v1/revocations/snapshot"+query, nil)
@@ -286,6 +295,7 @@ func (c *client) snapshot(
 		return at, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if resp.StatusCode != http.StatusOK {
 		return at, statusError(resp)
 	}
@@ -296,6 +306,7 @@ func (c *client) snapshot(
 	if clusterTime, err := strconv.ParseInt(resp.Header.Get(wire.HeaderClock), 10, 64); err == nil && clusterTime > 0 {
 		at.made = clusterTime
 	}
+
 	at.Snapshot, err = wire.DecodeSnapshot(&idleTimeoutReader{resp.Body, idle}, put)
 	return at, err
 }
@@ -333,26 +344,31 @@ func (c *client) introspectToken(ctx context.Context, node, path string, form ur
 func (c *client) postForm(ctx context.Context, address string, form url.Values, limit int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	resp, err := c.do(ctx, func() (*http.Request, error) {
 		req, err := http.NewRequest(http.MethodPost, address, strings.NewReader(form.Encode()))
-		if err == nil {
-			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-			req.Header.Set("Accept", wire.TypeJSON)
+		if err != nil {
+			return nil, err
 		}
-		return req, err
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		req.Header.Set("Accept", wire.TypeJSON)
+		return req, nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	body, err := readBounded(resp.Body, limit)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the node answered %d", resp.StatusCode)
-		if resp.StatusCode == http.StatusBadGateway {
-			err = errKeyManager
-		}
+	switch {
+	case err != nil:
+		return body, err
+	case resp.StatusCode == http.StatusBadGateway:
+		return body, errKeyManager
+	case resp.StatusCode != http.StatusOK:
+		return body, fmt.Errorf("the node answered %d", resp.StatusCode)
 	}
-	return body, err
+	return body, nil
 }
 
 func refusalError(f *wire.Refusal) error {

@@ -42,9 +42,9 @@ func (c Clock) elapsedSince(at instant, now time.Time) time.Duration {
 func (c Clock) isWithin(at instant, now time.Time, limit time.Duration) bool {
 	mono := now.Sub(at.wall)
 	wall := time.Duration(now.UnixNano() - at.wall.UnixNano())
-	isFarFromLimit := mono >= 0 && mono < limit/2 && limit > 4*time.Second
+	farFromLimit := mono >= 0 && mono < limit/2 && limit > 4*time.Second
 	clocksAgree := (mono - wall).Abs() < time.Second
-	if isFarFromLimit && clocksAgree {
+	if farFromLimit && clocksAgree {
 		return true
 	}
 	return c.elapsedSince(at, now) <= limit

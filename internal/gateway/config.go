@@ -138,6 +138,7 @@ func (c *Config) applyDefaults() error {
 			return fmt.Errorf("gateway: node %d is not a base URL; write https://host:port", i+1)
 		}
 	}
+
 	if c.Credential != nil && c.CredentialFile != "" {
 		return errors.New("gateway: both a credential function and a credential file; give one of them")
 	}
@@ -145,6 +146,7 @@ func (c *Config) applyDefaults() error {
 	if c.Credential == nil && c.CredentialFile == "" && !hasCertificate {
 		return errors.New("gateway: no credential; register a gateway, and name the file with its credential")
 	}
+
 	c.FailMode = cmp.Or(c.FailMode, FailClosed)
 	if c.FailMode != FailClosed && c.FailMode != FailOpen {
 		return fmt.Errorf("gateway: fail mode %q; use %q or %q", c.FailMode, FailClosed, FailOpen)
@@ -152,11 +154,13 @@ func (c *Config) applyDefaults() error {
 	if err := c.fillTimes(); err != nil {
 		return err
 	}
+
 	c.CacheBytes = cmp.Or(c.CacheBytes, 64<<20)
 	c.MaxRevocations = cmp.Or(c.MaxRevocations, 20_000_000)
 	if c.CacheBytes < 1<<20 || c.MaxRevocations < 0 || c.MaxProofs < 0 {
 		return errors.New("gateway: the decision cache needs at least 1 MiB, and the limits for revocations and proofs can't be negative")
 	}
+
 	if c.Instance == "" {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails (crypto/rand)
@@ -165,6 +169,7 @@ func (c *Config) applyDefaults() error {
 	if strings.Trim(c.Instance, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.") != "" || len(c.Instance) > 64 {
 		return errors.New("gateway: the instance may have 64 letters, digits, '-', '_' and '.'")
 	}
+
 	if len(c.APIKeyHeaders) == 0 {
 		c.APIKeyHeaders = []string{"Authorization", match.HeaderAPIKey, match.HeaderXAPIKey}
 	}

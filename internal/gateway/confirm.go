@@ -55,6 +55,7 @@ func (c *confirmer) settle(ctx context.Context, file *cacheWriter) {
 	id := g.recordedAs.Load()
 	v := g.view.Load()
 	stopped := g.stopRefusedStreams()
+
 	start := g.cfg.Clock.Boot()
 	saved, err := file.saveResumable(id) // covers v or a later view
 	if err != nil {
@@ -68,6 +69,7 @@ func (c *confirmer) settle(ctx context.Context, file *cacheWriter) {
 	if g.saveProblem.Swap(nil) != nil {
 		g.cfg.Logger.Info("the cache file is written again")
 	}
+
 	select {
 	case <-ctx.Done():
 	case <-stopped:

@@ -172,23 +172,25 @@ func (x *countReporter) noteResult(began time.Time, err error) {
 func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
 	now := x.g.cfg.Clock.Now()
 	x.dropHeld(func(r heldReport) bool { return now.Sub(r.madeAt) > wire.MaxReportAge })
-	hasRest := x.hasFailed // a report would grow too old in a long outage, so the meters keep their counts
+	unreported := x.hasFailed // a report would grow too old in a long outage, so the meters keep their counts
 	if x.findUnreceived() == nil && !x.hasFailed {
-		hasRest = x.makeReport(now)
+		unreported = x.makeReport(now)
 	}
+
 	answer, askedAt, err := x.g.sendCounts(ctx, x.buildRequest)
 	x.hasNews = len(answer.Items) > 0
 	if x.hasFailed = err != nil; x.hasFailed {
 		return false, err
 	}
-	hasMoved := answer.Received != x.received
+
+	moved := answer.Received != x.received
 	x.received = answer.Received
 	x.gateways = int64(max(answer.Gateways, 1))
 	x.dropHeld(func(r heldReport) bool {
 		return r.number <= answer.Logged || x.heldItems > maxHeldCounts && r.number <= answer.Received
 	})
 	if x.findUnreceived() != nil { // the totals lack some of this gateway's own counts
-		return hasMoved, nil
+		return moved, nil
 	}
 
 	if leader := leaderOf(x.cursor); leader != "" && leader != leaderOf(answer.Cursor) {
@@ -197,7 +199,7 @@ func (x *countReporter) exchange(ctx context.Context) (more bool, err error) {
 	x.g.ledger.settle(x.g.view.Load().keys.table, x.awaiting, &answer, askedAt)
 	x.awaiting = nil
 	x.cursor = answer.Cursor
-	return answer.More || hasRest, nil
+	return answer.More || unreported, nil
 }
 
 // leaderOf returns the part of a cursor that changes with the leader.
@@ -232,7 +234,8 @@ func (x *countReporter) makeReport(now time.Time) (isFull bool) {
 	x.awaiting = append(x.awaiting, from...)
 	for _, items := range reports {
 		x.last++
-		x.held, x.heldItems = append(x.held, heldReport{x.last, now, items}), x.heldItems+len(items)
+		x.held = append(x.held, heldReport{x.last, now, items})
+		x.heldItems += len(items)
 	}
 	return len(from) < waiting
 }
@@ -270,19 +273,22 @@ func (c *client) postCounts(ctx context.Context, node string, report *wire.Count
 	if err != nil {
 		return answer, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	resp, err := c.do(ctx, func() (*http.Request, error) {
 		req, err := http.NewRequest(http.MethodPost, node+wire.CountsPath, bytes.NewReader(body))
-		if err == nil {
-			req.Header.Set("Content-Type", wire.TypeJSON)
+		if err != nil {
+			return nil, err
 		}
-		return req, err
+		req.Header.Set("Content-Type", wire.TypeJSON)
+		return req, nil
 	})
 	if err != nil {
 		return answer, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if resp.StatusCode != http.StatusOK {
 		return answer, statusError(resp)
 	}

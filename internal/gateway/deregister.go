@@ -66,20 +66,23 @@ func (g *Gateway) Deregister(ctx context.Context) error {
 	if g.counts.polls.Load() == 0 {
 		return nil // no node knows this process
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, deregisterLimit)
 	defer cancel()
 	defer g.client.transport.CloseIdleConnections()
 	defer g.process.unlock()
+
 	if g.process.isResumable() {
 		if err := g.callAnyNode(ctx, g.checkLeader); err != nil {
 			return fmt.Errorf("gateway: the cluster cannot be reached, so this process keeps its record: %w", err)
 		}
 	}
+
 	id, err := g.process.end(false)
-	if err == nil {
-		err = g.signOff(ctx, id)
-	}
 	if err != nil {
+		return fmt.Errorf("gateway: no node accepted the deregistration: %w", err)
+	}
+	if err := g.signOff(ctx, id); err != nil {
 		return fmt.Errorf("gateway: no node accepted the deregistration: %w", err)
 	}
 	return nil

@@ -27,8 +27,8 @@ func (t *earlyTokens) find(id digest, tenant string) *entry {
 // remember puts e in the cache, and among the earlyTokens if it is one. These may take as much memory as the cache.
 func (g *Gateway) remember(e *entry) {
 	g.cache.put(e)
-	isEarly := e.claims.seenAt != 0 && e.claims.seenAt < e.claims.IssuedAt
-	if !isEarly || g.early.bytes.Load() >= g.cfg.CacheBytes {
+	early := e.claims.seenAt != 0 && e.claims.seenAt < e.claims.IssuedAt
+	if !early || g.early.bytes.Load() >= g.cfg.CacheBytes {
 		return
 	}
 	if _, isKnown := g.early.entries.LoadOrStore(earlyKey{e.id, e.tenant}, e); !isKnown {

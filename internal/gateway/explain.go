@@ -171,10 +171,12 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 			e, refusal = nil, newRefusal(Internal)
 		}
 	}()
+
 	g.takeBearerKey(r)
-	hasAuthorization := r.Token != "" || r.Scheme != ""
-	if r.APIKey != "" && hasAuthorization && g.TokenSource(r.Tenant, r.API).Off {
-		r.Scheme, r.Token = "", "" // they are the backend's
+	if r.APIKey != "" && (r.Token != "" || r.Scheme != "") && g.TokenSource(r.Tenant, r.API).Off {
+		// They are the backend's.
+		r.Scheme = ""
+		r.Token = ""
 	}
 	if r.usesAPIKey() {
 		if refusal := g.checkBesideAPIKey(r); refusal != nil {
@@ -182,6 +184,7 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 		}
 		return g.decideAPIKey(r)
 	}
+
 	e, refusal = g.decideRequest(ctx, r)
 	if refusal != nil && refusal.Reason == NoToken && g.TokenSource(r.Tenant, r.API).Off {
 		refusal.Message = "this operation is closed, or accepts only API keys; if you have one, send it as the API's documentation says"

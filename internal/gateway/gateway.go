@@ -99,6 +99,7 @@ func New(cfg Config) (*Gateway, error) {
 	if _, err := rand.Read(hash.key[:]); err != nil {
 		return nil, err
 	}
+
 	g := &Gateway{
 		cfg: cfg, skew: int64(cfg.Skew.Seconds()), nodes: newNodes(cfg.Nodes, cfg.Region, cfg.Clock),
 		proofs: verify.NewReplayCache(cfg.MaxProofs),
@@ -108,6 +109,7 @@ func New(cfg Config) (*Gateway, error) {
 	if cfg.Cluster != "" {
 		g.cluster.Store(&cfg.Cluster)
 	}
+
 	first := &view{set: newRevset(), keys: keys}
 	if cfg.CacheFile != "" {
 		if g.cfg.CacheFile, err = resolveCacheFile(cfg.CacheFile); err == nil {
@@ -126,6 +128,7 @@ func New(cfg Config) (*Gateway, error) {
 	}
 	g.view.Store(first)
 	g.cache = newCache(hash, cfg.CacheBytes)
+
 	g.client, err = newClient(&g.cfg, &g.process)
 	if err != nil {
 		return nil, err
@@ -133,6 +136,7 @@ func New(cfg Config) (*Gateway, error) {
 	if g.backend, err = newBackendSigner(cfg.BackendKeys, cfg.BackendCertificates); err != nil {
 		return nil, err
 	}
+
 	g.counts.init()
 	g.flights.init()
 	g.streams.init()

@@ -97,6 +97,7 @@ func (g *Gateway) trustedNodeURLs(addrs []string) []string {
 		u, err := url.Parse(n)
 		return err == nil && isLoopback(u)
 	})
+
 	var urls []string
 	for _, addr := range addrs {
 		u, err := url.Parse(g.nodeURL(addr))

@@ -107,19 +107,22 @@ func (c *client) postReport(ctx context.Context, address string, report any) err
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := c.do(ctx, func() (*http.Request, error) {
 		req, err := http.NewRequest(http.MethodPost, address, bytes.NewReader(body))
-		if err == nil {
-			req.Header.Set("Content-Type", wire.TypeJSON)
+		if err != nil {
+			return nil, err
 		}
-		return req, err
+		req.Header.Set("Content-Type", wire.TypeJSON)
+		return req, nil
 	})
 	if err != nil {
 		return err
 	}
 	_ = resp.Body.Close()
+
 	switch resp.StatusCode {
 	case http.StatusNoContent:
 		return nil

@@ -130,8 +130,9 @@ func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
 	c.next.at = doc.Head
 	c.next.only = doc.OnlyTenant()
 	c.next.covers = doc.Covers
+
 	names := formerNames(doc)
-	isListed := make(map[*verifier]bool, len(doc.Issuers))
+	listed := make(map[*verifier]bool, len(doc.Issuers))
 	for i := range doc.Issuers {
 		s := &doc.Issuers[i]
 		issuers := []string{s.Issuer}
@@ -144,11 +145,12 @@ func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
 		if err != nil {
 			return nil, err
 		}
-		isListed[old], isListed[next] = true, true
+		listed[old], listed[next] = true, true
 		c.put(old, next)
 	}
+
 	for _, p := range k.verifiers {
-		if p.listed && !isListed[p] {
+		if p.listed && !listed[p] {
 			c.removeManager(p)
 		}
 	}
@@ -188,6 +190,7 @@ func (k *keyring) withKeys(d *wire.Delta, since uint64) (next *keyring, missingS
 	if len(last) == 0 {
 		return k, 0, nil
 	}
+
 	c := k.beginChange()
 	for _, e := range last {
 		hasKeys, err := c.applyKeysEvent(k, e)
@@ -201,6 +204,7 @@ func (k *keyring) withKeys(d *wire.Delta, since uint64) (next *keyring, missingS
 	if missingSeq != 0 {
 		return k, missingSeq, nil
 	}
+
 	c.next.at = at
 	next, err = c.done()
 	return next, 0, err
@@ -212,6 +216,7 @@ func (c *change) applyKeysEvent(k *keyring, e *wire.Event) (hasKeys bool, err er
 	if len(e.Data) == 0 || e.Tenant == "" {
 		return false, nil
 	}
+
 	s, err := wire.ParseIssuer(e.Data)
 	if err != nil {
 		return false, fmt.Errorf("keys event %d: %w", e.Seq, err)
@@ -223,15 +228,17 @@ func (c *change) applyKeysEvent(k *keyring, e *wire.Event) (hasKeys bool, err er
 	if s.Tenant != e.Tenant {
 		return false, fmt.Errorf("keys event %d: %w: its issuer belongs to another tenant", e.Seq, wire.ErrInvalid)
 	}
+
 	issuers := []string{s.Issuer}
 	for _, name := range s.FormerIssuers {
 		m := k.table.ByIssuer(s.Tenant, name)
-		isTaken := m != nil && (m.Tenant != s.Tenant || !m.Own)
-		if isTaken || slices.Contains(issuers, name) {
+		taken := m != nil && (m.Tenant != s.Tenant || !m.Own)
+		if taken || slices.Contains(issuers, name) {
 			continue // another key manager now uses this issuer
 		}
 		issuers = append(issuers, name)
 	}
+
 	old, next, err := k.verifierForIssuer(s, issuers)
 	if err != nil {
 		return false, err
@@ -248,12 +255,13 @@ func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, next
 	m.Disabled = m.Own && k.off[m.Tenant]
 	old = k.findVerifier([2]string{s.Tenant, name})
 	bound := time.Duration(min(s.OutageBound, math.MaxInt32)) * time.Second
-	isSame := old != nil && old.listed && old.isUnchanged(m, s.JWKS)
 	until := int64(min(s.FormerKeysUntil, math.MaxInt64))
-	isSame = isSame && old.former.Until == until && bytes.Equal(old.formerJWKS, s.FormerKeys)
-	if isSame && old.outageBound == bound && old.wso2 == s.WSO2 {
+	if old != nil && old.listed && old.isUnchanged(m, s.JWKS) &&
+		old.former.Until == until && bytes.Equal(old.formerJWKS, s.FormerKeys) &&
+		old.outageBound == bound && old.wso2 == s.WSO2 {
 		return old, old, nil
 	}
+
 	next = &verifier{manager: m, jwks: s.JWKS, listed: true, outageBound: bound, wso2: s.WSO2, formerJWKS: s.FormerKeys}
 	if next.former.Until = until; len(s.FormerKeys) > 0 {
 		next.former.Keys, _ = verify.ParseJWKS(s.FormerKeys) // without them, only their tokens are refused
@@ -381,8 +389,8 @@ func (k *keyring) findManager(tenant, token string) (*match.Manager, *verify.Tok
 // new token, and lets nothing about it differ but Keyraft's other signing keys.
 func (k *keyring) stillTrusts(e *entry) bool {
 	old, now := e.claims.verifier, k.residentVerifier(e.tenant)
-	isOwnOpaque := strings.HasPrefix(e.token, match.OpaquePrefix)
-	if !isOwnOpaque {
+	ownOpaque := strings.HasPrefix(e.token, match.OpaquePrefix)
+	if !ownOpaque {
 		m, _, _ := k.findManager(e.tenant, e.token)
 		now = k.verifiers[m]
 	}
@@ -392,7 +400,7 @@ func (k *keyring) stillTrusts(e *entry) bool {
 	case now == nil || !old.manager.Own || !reflect.DeepEqual(now.manager, old.manager):
 		return false
 	case e.identity.Opaque: // or else it is a former server's JWT
-		return isOwnOpaque
+		return ownOpaque
 	}
 	key, ok := now.findKey(e.claims.KeyID)
 	return ok && key.Alg == e.claims.key.Alg && equalKey(key.Public, e.claims.key.Public)

@@ -47,10 +47,11 @@ func (l *ledger) init() {
 // count counts n calls, or refuses them.
 func (l *ledger) count(a *account, n int64, now time.Time) *Refusal {
 	if m := a.meter.Load(); m != nil && a.plan == nil {
-		if isThisHour := uint64(now.Unix()-m.hour.Load()) < 3600; isThisHour && m.plain.Add(n) > 0 {
+		if thisHour := uint64(now.Unix()-m.hour.Load()) < 3600; thisHour && m.plain.Add(n) > 0 {
 			return nil
 		}
 	}
+
 	m := l.lockMeter(a, now)
 	defer m.mu.Unlock()
 	share := l.share.Load()
@@ -263,22 +264,25 @@ func (l *ledger) sweep(table *match.Table, now time.Time) {
 	l.mu.Lock()
 	all := maps.Clone(l.meters)
 	l.mu.Unlock()
+
 	for key, m := range all {
 		m.mu.Lock()
 		plan := findPlan(table, key, m.plan)
-		isUsedUp := plan != nil && !plans.IsUser(key.Caller) && plan.IsUsedUp(m.known, now.Unix())
-		isBusy := m.isListed || now.Sub(m.usedAt) < meterIdleTime || m.fullAt.After(now)
+		usedUp := plan != nil && !plans.IsUser(key.Caller) && plan.IsUsedUp(m.known, now.Unix())
+		busy := m.isListed || now.Sub(m.usedAt) < meterIdleTime || m.fullAt.After(now)
 		awaitsModel := m.models.running > 0 || m.models.fullAt.After(now)
-		if m.isRetired = !isUsedUp && !isBusy && !awaitsModel; m.isRetired {
+		if m.isRetired = !usedUp && !busy && !awaitsModel; m.isRetired {
 			l.mu.Lock()
 			delete(l.meters, key)
 			l.mu.Unlock()
 		}
 		m.mu.Unlock()
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.meters) < l.peak/4+1 { // a map never shrinks, and neither does its clone
-		l.meters, l.peak = maps.Collect(maps.All(l.meters)), len(l.meters)
+		l.meters = maps.Collect(maps.All(l.meters))
+		l.peak = len(l.meters)
 	}
 }

@@ -127,6 +127,7 @@ func (r Reason) Describe() string {
 	case Revoked:
 		return "the access token or API key was revoked; get a new one"
 	}
+
 	for _, refusal := range []*Refusal{newRefusal(r), newAPIKeyRefusal(r)} {
 		if refusal.Reason == r {
 			return refusal.Message

@@ -16,10 +16,12 @@ func lockFile(f *os.File) (number uint64, err error) {
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return 0, errFileInUse
 	}
-	var info unix.Stat_t
-	if err == nil {
-		err = unix.Fstat(int(f.Fd()), &info)
+	if err != nil {
+		return 0, err
 	}
+
+	var info unix.Stat_t
+	err = unix.Fstat(int(f.Fd()), &info)
 	return info.Ino, err
 }
 

@@ -15,10 +15,12 @@ func lockFile(f *os.File) (number uint64, err error) {
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) {
 		return 0, errFileInUse
 	}
-	var info windows.ByHandleFileInformation
-	if err == nil {
-		err = windows.GetFileInformationByHandle(handle, &info)
+	if err != nil {
+		return 0, err
 	}
+
+	var info windows.ByHandleFileInformation
+	err = windows.GetFileInformationByHandle(handle, &info)
 	return uint64(info.FileIndexHigh)<<32 | uint64(info.FileIndexLow), err
 }
 

@@ -108,10 +108,11 @@ func (g *Gateway) nodeURL(address string) string {
 // isDialable reports whether address is a host:port with a specific host and a non-zero port.
 func isDialable(address string) bool {
 	host, port, err := net.SplitHostPort(address)
+	if err != nil || host == "" || port == "" || port == "0" {
+		return false
+	}
 	ip := net.ParseIP(host)
-	hasHost := host != "" && (ip == nil || !ip.IsUnspecified())
-	hasPort := port != "" && port != "0"
-	return err == nil && hasHost && hasPort
+	return ip == nil || !ip.IsUnspecified()
 }
 
 // fetchMembers requests the cluster's member list from a node.

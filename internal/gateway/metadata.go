@@ -82,6 +82,7 @@ func (g *Gateway) BuildMetadata(r MetadataRequest) MetadataResponse {
 		out.Body = []byte(text + "\n")
 		return out
 	}
+
 	if outdated := g.checkTenantFreshness(r.Tenant, g.cfg.Clock.Now(), false); outdated != "" {
 		out.Header["Retry-After"] = "1"
 		return fail(http.StatusServiceUnavailable, newRefusal(outdated).Message)
@@ -92,6 +93,7 @@ func (g *Gateway) BuildMetadata(r MetadataRequest) MetadataResponse {
 	if api == nil || api.Disabled {
 		return fail(http.StatusNotFound, "no single MCP server has this host and path; use the resource_metadata of the server's 401 response")
 	}
+
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 	case http.MethodOptions:
@@ -103,6 +105,7 @@ func (g *Gateway) BuildMetadata(r MetadataRequest) MetadataResponse {
 		out.Header["Allow"] = "GET, HEAD, OPTIONS"
 		return fail(http.StatusMethodNotAllowed, "read the metadata with GET")
 	}
+
 	body, err := json.Marshal(resourceMetadata{
 		Resource: address, Name: api.Name, AuthorizationServers: keys.listIssuers(tenant, api), Scopes: api.Scopes,
 		BearerMethods: []string{"header"}, DPoPAlgs: verify.ProofAlgs(),
@@ -122,6 +125,7 @@ func findServer(apis []*match.API, r *MetadataRequest) (*match.API, string) {
 	if !IsMetadataPath(r.Path) {
 		return nil, ""
 	}
+
 	host, _, _ := strings.Cut(r.Host, ",") // each proxy may add a host
 	path := r.Path[len(MetadataPath):]
 	var servers, onHost []*match.API
@@ -137,6 +141,7 @@ func findServer(apis []*match.API, r *MetadataRequest) (*match.API, string) {
 	if len(onHost) > 0 || r.ExactHost {
 		servers = onHost
 	}
+
 	bare := strings.TrimSuffix(path, "/")
 	fitting := slices.DeleteFunc(slices.Clone(servers), func(api *match.API) bool {
 		_, own := oauth.SplitAddress(api.Audience[0])
@@ -148,6 +153,7 @@ func findServer(apis []*match.API, r *MetadataRequest) (*match.API, string) {
 	if len(fitting) != 1 {
 		return nil, ""
 	}
+
 	address, _ := fitting[0].ChooseAddress(host)
 	return fitting[0], matchEnding(address, path)
 }

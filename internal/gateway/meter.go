@@ -49,8 +49,7 @@ const disarmed = math.MinInt64 / 2
 // begin prepares the meter to count for a at the time now.
 func (m *meter) begin(a *account, now time.Time) {
 	hour := plans.Hour.Start(now.Unix())
-	hasPlans := a.plan != nil && m.open.Plan != ""
-	changesPlan := hasPlans && (m.open.Plan != a.plan.Name || m.open.Round != max(a.round, m.round))
+	changesPlan := a.plan != nil && m.open.Plan != "" && (m.open.Plan != a.plan.Name || m.open.Round != max(a.round, m.round))
 	if hour != m.open.Hour || changesPlan {
 		m.closeCount()
 		m.open.Hour = hour
@@ -133,8 +132,7 @@ func (m *meter) admit(n, share int64, now time.Time) {
 func (m *meter) refuse(plan *match.Plan, n, share int64, now time.Time) *Refusal {
 	var worst Limit
 	for _, l := range [...]Limit{m.describeRate(share, now), m.describeQuota(plan, share, now), m.describeBudget(plan, share, now)} {
-		hasTokens := l.Reason == BudgetExceeded && l.Remaining > 0
-		if l.Limit == 0 || l.Remaining >= n || hasTokens {
+		if l.Limit == 0 || l.Remaining >= n || l.Reason == BudgetExceeded && l.Remaining > 0 {
 			continue
 		}
 		if l.RetryAfter = l.Reset.Sub(now); l.Reason == RateLimited {
@@ -148,6 +146,7 @@ func (m *meter) refuse(plan *match.Plan, n, share int64, now time.Time) *Refusal
 	if l := m.models.describeRate(share, now); l.RetryAfter > worst.RetryAfter {
 		worst = l
 	}
+
 	if worst.Limit != 0 {
 		worst.Plan = plan.Name
 		m.noteThrottled(worst.Reason, now)
@@ -163,8 +162,7 @@ func (m *meter) refuse(plan *match.Plan, n, share int64, now time.Time) *Refusal
 func (m *meter) hasRoomBeyondShare(plan *match.Plan, n int64, now time.Time) bool {
 	quota := m.describeAmount(QuotaExceeded, plan.Quota, plans.Used.Calls, 1, now.Unix())
 	budget := m.describeAmount(BudgetExceeded, plan.ModelTokens, plans.Used.Tokens, 1, now.Unix())
-	hasCalls := quota.Limit == 0 || quota.Remaining >= n
-	return hasCalls && (budget.Limit == 0 || budget.Remaining > 0)
+	return (quota.Limit == 0 || quota.Remaining >= n) && (budget.Limit == 0 || budget.Remaining > 0)
 }
 
 func latest(a, b time.Time) time.Time {

@@ -214,13 +214,13 @@ func (c Call) TokenHeaders() []Header {
 	}
 
 	m := c.g.ledger.lockMeter(c.account.limited(), c.at)
-	isKnown := c.g.ledger.knowsTotal(m, c.at)
+	known := c.g.ledger.knowsTotal(m, c.at)
 	share := c.g.ledger.share.Load()
 	l := m.describeBudget(c.account.plan, share, c.at)
 	rate := m.models.describeRate(share, c.at)
 	m.mu.Unlock()
 
-	if l.Limit != 0 && !isKnown {
+	if l.Limit != 0 && !known {
 		return nil
 	}
 	if l.Limit == 0 || rate.Limit != 0 && rate.Remaining < l.Remaining {

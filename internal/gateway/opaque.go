@@ -85,6 +85,7 @@ func (g *Gateway) resolveOpaque(ctx context.Context, id digest, u *resolvedReque
 		f.byID[id] = call
 	}
 	f.mu.Unlock()
+
 	if !shared {
 		// Other callers must not fail if this caller cancels.
 		own, cancel := context.WithTimeout(context.WithoutCancel(ctx), introspectLimit)
@@ -100,6 +101,7 @@ func (g *Gateway) resolveOpaque(ctx context.Context, id digest, u *resolvedReque
 		call.entry, call.refusal = g.introspectAndCache(own, id, u, m)
 		return call.entry, g.view.Load(), call.refusal
 	}
+
 	select {
 	case <-call.done:
 		return call.entry, g.view.Load(), call.refusal
@@ -120,6 +122,7 @@ func (g *Gateway) introspect(ctx context.Context, id digest, u *resolvedRequest,
 	if last, ok := f.refused.load(id); ok && last.asked == asked && u.now.Sub(last.at) < wire.RefusalTTL {
 		return nil, nil, last.err
 	}
+
 	lane := lanes.unknown
 	_, hasPassed := f.passed.load(id)
 	if hasPassed {
@@ -131,6 +134,7 @@ func (g *Gateway) introspect(ctx context.Context, id digest, u *resolvedRequest,
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
+
 	answer, v, err := g.queryUntilSettled(ctx, u, m, hasPassed)
 	if errors.Is(err, errInactive) {
 		f.passed.forget(id)
@@ -157,6 +161,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if err != nil {
 		return nil, newRefusal(Unreachable).withManager(m)
 	}
+
 	c := answer.toClaims()
 	if c.Raw = string(answer.Claims); m == nil {
 		c.Raw = string(answer.body)
@@ -175,6 +180,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 			c.Expires = u.now.Add(ttl).Unix()
 		}
 	}
+
 	if c.Expires == 0 || now >= c.Expires+g.skew {
 		return nil, newRefusal(Expired).withManager(m)
 	}
@@ -188,6 +194,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if g.isEarly(&c, now) {
 		return nil, newRefusal(NotYetValid).withManager(m)
 	}
+
 	until := min(u.now.Add(ttl).Unix(), c.Expires) // its issuer may then forget it, and could not revoke it any more
 	if u.former != nil {
 		if !from.former.HaveSigned(u.former, now) { // the key was removed meanwhile
@@ -195,6 +202,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 		}
 		c.Raw, until = u.former.Claims.Raw, min(until, from.former.Until)
 	}
+
 	e := g.newEntry(id, u, c, from)
 	e.identity.Opaque = true
 	e.setCaller(v.keys.findCaller(e))
@@ -202,12 +210,14 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 		e.identity.Actors = formatActors(answer.Act)
 	}
 	e.until = until
+
 	if !v.keys.stillTrusts(e) { // the token has gone to another key manager meanwhile
 		return nil, newRefusal(UnknownIssuer).withManager(m)
 	}
 	if refusal := v.checkEnded(e); refusal != nil {
 		return nil, newRefusal(refusal.Reason).withManager(m)
 	}
+
 	g.remember(e)
 	g.flights.passed.store(id, struct{}{})
 	return e, nil
@@ -242,6 +252,7 @@ func (g *Gateway) queryNodes(
 	} else if u.tenant != defaultTenant {
 		path = "/t/" + u.tenant + path
 	}
+
 	err = errors.New("no node")
 	for _, n := range g.introspectionNodes() {
 		if answer, err = g.client.introspectToken(ctx, n, path, form); err == nil || errors.Is(err, errInactive) {
@@ -347,6 +358,7 @@ func (in *introspection) toClaims() verify.Claims {
 		Bound: len(in.Bound) > 0 && string(in.Bound) != "null",
 		Grant: in.Grant, Root: in.Root, RootClient: in.RootClient, DerivedFrom: in.DerivedFrom, Application: in.Application,
 	}
+
 	var keys struct {
 		JKT string `json:"jkt"`
 		X5T string `json:"x5t#S256"`
@@ -355,6 +367,7 @@ func (in *introspection) toClaims() verify.Claims {
 		c.JKT = keys.JKT
 		c.X5T = keys.X5T
 	}
+
 	epoch, head, found := strings.Cut(in.Event, ".")
 	e, errE := strconv.ParseUint(epoch, 10, 64)
 	h, errH := strconv.ParseUint(head, 10, 64)

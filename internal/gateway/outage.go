@@ -134,15 +134,16 @@ func (g *Gateway) decidesInOutage(u *resolvedRequest, v *view) bool {
 	if len(g.lease.Load().allBounds()) == 0 {
 		return false
 	}
+
 	owner := u.tenant
 	if t, err := verify.Parse(u.Token); err == nil {
 		if m := v.keys.table.ByIssuer(u.tenant, t.Claims.Issuer); m != nil && m.Own {
 			owner = m.Tenant
 		}
 	}
-	isOwnAPI := u.api != nil && u.api.Tenant == ""
-	hasNoTenant := u.open && (u.API == "" || isOwnAPI)
-	return g.servesInOutage(owner, u.now) && (hasNoTenant || g.servesInOutage(u.tenant, u.now))
+
+	tenantless := u.open && (u.API == "" || u.api != nil && u.api.Tenant == "")
+	return g.servesInOutage(owner, u.now) && (tenantless || g.servesInOutage(u.tenant, u.now))
 }
 
 // introspectionNodes returns the nodes to ask about a token. In an outage every poll fails, so the gateway's usual

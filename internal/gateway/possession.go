@@ -32,19 +32,19 @@ func (g *Gateway) checkPossession(c *verify.Claims, r *Request) *Refusal {
 	case c.JKT == "":
 		return nil
 	}
+
 	now := g.cfg.Clock.Now().Unix()
 	p, err := verify.ParseProof(r.DPoP)
-	if err == nil {
-		err = p.Check(verify.ProofExpect{Method: r.Method, URL: r.URL, Token: r.Token, Now: now})
-	}
 	if err != nil {
-		refusal := newRefusal(BadProof)
-		refusal.Message = err.Error() // never quotes the proof
-		return refusal
+		return newProofRefusal(err)
+	}
+	if err := p.Check(verify.ProofExpect{Method: r.Method, URL: r.URL, Token: r.Token, Now: now}); err != nil {
+		return newProofRefusal(err)
 	}
 	if p.Thumbprint != c.JKT {
 		return newRefusal(BadProof)
 	}
+
 	switch err := g.proofs.MarkUsed(p.ID(), p.KeepUntil(), now); {
 	case errors.Is(err, verify.ErrReplayed):
 		return newRefusal(ProofUsed)
@@ -52,4 +52,10 @@ func (g *Gateway) checkPossession(c *verify.Claims, r *Request) *Refusal {
 		return newRefusal(ProofsFull)
 	}
 	return nil
+}
+
+func newProofRefusal(err error) *Refusal {
+	refusal := newRefusal(BadProof)
+	refusal.Message = err.Error() // never quotes the proof
+	return refusal
 }

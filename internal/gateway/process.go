@@ -105,34 +105,40 @@ func (p *process) write(next processFile) error {
 		p.stored.processID = next.processID
 		return nil
 	}
+
 	if p.file == nil {
 		content, err := p.lock()
-		if err == nil && content != p.stored && content.ID != "" {
-			unlockFile(p.file)
-			p.file = nil
-			err = errFileInUse
-		}
 		if err != nil {
 			return err
 		}
+		if content != p.stored && content.ID != "" {
+			unlockFile(p.file)
+			p.file = nil
+			return errFileInUse
+		}
 	}
+
 	next.File = p.number
 	next.Host = p.host
 	text, err := json.Marshal(next)
 	if err != nil {
 		return err
 	}
+
 	// The head and the times may be late, so they need no fsync.
 	onlyHead := p.stored.processID == next.processID && p.stored.Resumable == next.Resumable && p.stored.canResume() == next.canResume()
 	p.stored.Resumable = p.stored.Resumable || next.Resumable // a write that fails may still reach the disk
 	p.stored.FreshAt = cmp.Or(p.stored.FreshAt, next.FreshAt)
-	if _, err = p.file.WriteAt(fmt.Appendf(nil, "%-511s\n", text), 0); err == nil && !onlyHead {
-		err = p.file.Sync()
+	if _, err := p.file.WriteAt(fmt.Appendf(nil, "%-511s\n", text), 0); err != nil {
+		return err
 	}
-	if err == nil {
-		p.stored = next
+	if !onlyHead {
+		if err := p.file.Sync(); err != nil {
+			return err
+		}
 	}
-	return err
+	p.stored = next
+	return nil
 }
 
 // begin counts a new start. The process gets a new ID if renew is true, or if the start cannot be stored.
@@ -170,8 +176,7 @@ func (p *process) allowResume(id *processID, head uint64) error {
 func (p *process) noteLease(id *processID, head uint64, times outageTimes) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	isCurrent := id != nil && id == p.current.Load() && *id == p.stored.processID
-	if !isCurrent || times == p.stored.outageTimes {
+	if id == nil || id != p.current.Load() || *id != p.stored.processID || times == p.stored.outageTimes {
 		return nil
 	}
 	return p.write(processFile{processID: *id, Head: cmp.Or(head, p.stored.Head), outageTimes: times})

@@ -25,7 +25,8 @@ func (r *recent[K, V]) store(key K, value V) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.newer == nil || len(r.newer) >= recentSize {
-		r.newer, r.older = map[K]V{}, r.newer
+		r.older = r.newer
+		r.newer = map[K]V{}
 	}
 	r.newer[key] = value
 }

@@ -27,14 +27,17 @@ func (k *keyring) withRegistry(events []*wire.Event, log *slog.Logger) (*keyring
 	if len(events) == 0 {
 		return k, nil
 	}
+
 	last := make(map[[3]string]int, len(events)) // each event has the full definition, so the last one wins
 	for i, e := range events {
 		last[[3]string{e.Kind, e.Tenant, e.Target}] = i
 	}
+
 	c := k.beginChange()
 	c.next.apiKeys = k.apiKeys.withEvents(events, log)
 	c.next.unsupported = make(map[[2]string][]byte, len(k.unsupported))
 	maps.Copy(c.next.unsupported, k.unsupported)
+
 	for i, e := range events {
 		switch {
 		case isAPIKeyKind(e.Kind):
@@ -144,6 +147,7 @@ func newVerifier(in *wire.Manager, log *slog.Logger) *verifier {
 	for _, err := range rules.Invalid {
 		log.Error("ignoring an invalid rule of a key manager", "error", err)
 	}
+
 	p := &verifier{
 		manager: rules.Match, jwks: in.JWKS, introspectJWTs: !in.SelfValidateJWT, refresh: &refresher{},
 		lanes: newLanes(), reading: rules.Claims, lifetime: rules.Lifetime,
@@ -189,6 +193,7 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		e.Seq = seq
 		return yield(&e)
 	}
+
 	if !k.apiKeys.putEvents(put) || !k.putSubscriptions(put) {
 		return
 	}
@@ -202,6 +207,7 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 			return
 		}
 	}
+
 	k.table.EachAPI(func(a *match.API) bool {
 		if a.Tenant == "" { // from Config.APIs
 			return true

@@ -33,10 +33,12 @@ func (g *Gateway) ReportRefusal(requestID string, r Request, refusal *Refusal) s
 	if !refusals.IsRequestID(requestID) || refusal == nil {
 		return ""
 	}
+
 	record := &refusals.Record{
 		At: g.cfg.Clock.Now().UnixMilli(), RequestID: strings.Clone(requestID), Method: r.Method, Path: r.URL,
 		Status: refusal.Status, Error: refusal.Code, Reason: string(refusal.Reason), Cause: refusal.Message,
 	}
+
 	keys := g.view.Load().keys
 	tenant, isOpen := g.resolveTenant(keys, r.Tenant)
 	if isOpen && r.API == "" {
@@ -49,6 +51,7 @@ func (g *Gateway) ReportRefusal(requestID string, r Request, refusal *Refusal) s
 	if refusal.Tenant == record.Tenant { // the refusal belongs to the API's tenant, which must not see another's client
 		record.Client = refusal.ClientID
 	}
+
 	if record.API = r.API; r.API != "" && keys.table.API(tenant, r.API) == nil {
 		record.API = refusals.Hidden
 	}
@@ -58,6 +61,7 @@ func (g *Gateway) ReportRefusal(requestID string, r Request, refusal *Refusal) s
 	if r.ClientAddress.IsValid() {
 		record.Remote = r.ClientAddress.WithZone("").String()
 	}
+
 	record.CleanAtGateway()
 	g.refused.Add(record)
 	g.wakeRefusalReports()

@@ -159,6 +159,7 @@ func (s *revset) insertRecord(r record) {
 	if t.filled+1 > len(t.slots)*3/4 || t.used+1 > len(t.chunks)*chunkSize {
 		t = s.rebuildShard(sh, 0)
 	}
+
 	mask, tag := uint64(len(t.slots)-1), uint32(r.id[1]>>56)
 	i := r.id[1] & mask
 	for ; ; i = (i + 1) & mask {
@@ -182,6 +183,7 @@ func (s *revset) insertRecord(r record) {
 			break
 		}
 	}
+
 	t.slots[i].Store(tag<<indexBits | uint32(t.add(r)+1))
 }
 
@@ -206,12 +208,14 @@ func (s *revset) rebuildShard(sh *shard, now int64) *table {
 			live++
 		}
 	})
+
 	slots := firstSlots
 	for slots*3/4 < live+live/8+1 {
 		slots *= 2
 	}
 	t := newTable(slots)
 	mask := uint64(slots - 1)
+
 	old.eachRecord(func(r *record) {
 		if r.isExpired(now) {
 			return
@@ -223,6 +227,7 @@ func (s *revset) rebuildShard(sh *shard, now int64) *table {
 		t.slots[i].Store(uint32(r.id[1]>>56)<<indexBits | uint32(t.add(*r)+1))
 		t.filled++
 	})
+
 	s.count.Add(int64(t.filled - old.filled))
 	sh.table.Store(t)
 	return t
@@ -248,9 +253,9 @@ func (s *revset) eachRecord(fn func(*record)) {
 // and the cluster could no longer lift it. It must not run concurrently with other writes to the set.
 func (s *revset) sweepExpired(now int64) {
 	for i := range s.shards {
-		hasExpired := false
-		s.shards[i].table.Load().eachRecord(func(r *record) { hasExpired = hasExpired || r.isExpired(now) })
-		if hasExpired {
+		expired := false
+		s.shards[i].table.Load().eachRecord(func(r *record) { expired = expired || r.isExpired(now) })
+		if expired {
 			s.rebuildShard(&s.shards[i], now)
 		}
 	}

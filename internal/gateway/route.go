@@ -90,8 +90,8 @@ func (r *Router) buildRouting() *routing {
 	var unserved []match.Mount
 	for api := range keys.table.EachAPI {
 		listsOrigins := api.Tenant == tenant && len(api.CORS.Origins) > 0
-		_, isServed := slices.BinarySearch(next.names, api.Name)
-		if isReachable := !api.Disabled && api.Context != ""; listsOrigins && isReachable && !isServed {
+		_, served := slices.BinarySearch(next.names, api.Name)
+		if listsOrigins && !api.Disabled && api.Context != "" && !served {
 			unserved = append(unserved, match.Mount{API: api})
 		}
 	}
@@ -110,6 +110,7 @@ func (m *mounts) add(name string, api *match.API, backends *Backends) {
 	} else {
 		m.unknown = append(m.unknown, name)
 	}
+
 	choose := func(override *url.URL, address string) *url.URL {
 		if override != nil || address == "" {
 			return override
@@ -121,6 +122,7 @@ func (m *mounts) add(name string, api *match.API, backends *Backends) {
 		}
 		return backend
 	}
+
 	production := match.Mount{API: api, Backend: choose(backends.Production[name], recorded.URL)}
 	sandbox := match.Mount{API: api, Backend: choose(backends.Sandbox[name], recorded.SandboxURL), IsSandbox: true}
 	production.Standby = sandbox.Backend
@@ -133,6 +135,7 @@ func (m *mounts) add(name string, api *match.API, backends *Backends) {
 	case sandbox.Backend == nil:
 		sandbox = production
 	}
+
 	m.forProduction = append(m.forProduction, production)
 	m.forSandbox = append(m.forSandbox, sandbox)
 	m.names = append(m.names, name)
@@ -149,6 +152,7 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 	if sandbox {
 		all = current.sandbox
 	}
+
 	switch route, verdict := all.Find(host, path); verdict {
 	case match.Allowed:
 		return route, nil
@@ -160,6 +164,7 @@ func (r *Router) FindRoute(host, path string, sandbox bool) (Route, error) {
 		}
 		return Route{}, refusal
 	}
+
 	if outdated := r.g.checkTenantFreshness("", r.g.cfg.Clock.Now(), false); outdated != "" {
 		return Route{}, newRefusal(outdated)
 	}

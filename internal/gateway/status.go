@@ -89,6 +89,7 @@ func (g *Gateway) Status() Status {
 		BoundTokens:   "checked",
 		FromCacheFile: g.cached.Load() && !g.confirmed.Load(),
 	}
+
 	if freshAt != nil {
 		age := g.cfg.Clock.elapsedSince(*freshAt, now)
 		s.HeadAgeMS = age.Milliseconds()
@@ -97,12 +98,14 @@ func (g *Gateway) Status() Status {
 			s.State = StaleNow
 		}
 	}
+
 	admission := g.admission.Load()
-	hasRecord := admission == admitted || admission == resuming
-	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || !hasRecord
+	recorded := admission == admitted || admission == resuming
+	s.Refusing = s.State != Synced && g.cfg.FailMode == FailClosed || !recorded
 	if s.Refusing {
 		s.OutageTenants = g.countOutageTenants(now)
 	}
+
 	s.Node, s.Nodes = g.nodes.listStatus()
 	if p := cmp.Or(g.problem.Load(), g.saveProblem.Load()); p != nil {
 		s.Problem = *p

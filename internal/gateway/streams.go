@@ -95,12 +95,12 @@ func (l *streams) listAwake(wakeAll bool) []*stream {
 
 // reviewStreams starts the review of each stream that is awake or due. It repeats itself for as long as there are streams.
 func (g *Gateway) reviewStreams() {
-	isOutdated, now := g.isOutdated(), g.cfg.Clock.Now().Unix()
+	outdated, now := g.isOutdated(), g.cfg.Clock.Now().Unix()
 	l := &g.streams
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if isOutdated {
+	if outdated {
 		maps.Copy(l.awake, l.reviewed)
 	}
 	if now >= l.nextDue {

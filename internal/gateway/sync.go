@@ -57,6 +57,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	if g.running.Swap(true) {
 		return errors.New("gateway: Run was called before; create another Gateway")
 	}
+
 	defer g.process.unlock()
 	defer g.endFirstContact()
 	defer time.AfterFunc(dialTimeout, g.endFirstContact).Stop()
@@ -64,6 +65,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		g.setAdmission(unrecorded)
 		return fmt.Errorf("gateway: %w", err)
 	}
+
 	v := g.view.Load()
 	s := &syncer{g: g, mayHaveRecord: g.process.current.Load().Start > 1, kick: make(chan hint, 1), ask: make(chan string, 1)}
 	if g.cached.Load() {
@@ -73,6 +75,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		s.epoch = v.epoch
 		s.since = v.head
 	}
+
 	var stopConfirmer func() error
 	s.confirmer, stopConfirmer = g.startConfirmer(ctx)
 	stop := g.startGossip(ctx, s)
@@ -83,6 +86,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	defer g.startKeyReports(ctx)()
 	defer g.startCountReports(ctx)()
 	defer g.startRefusalReports(ctx)()
+
 	for ctx.Err() == nil {
 		s.confirmer.wake()
 		url, wait := g.nodes.pickNode()
@@ -94,6 +98,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		if g.nodes.setCurrent(url) {
 			g.counts.switches.Add(1)
 		}
+
 		err := s.followNode(ctx, url)
 		if ctx.Err() != nil {
 			break
@@ -103,6 +108,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 			g.nodes.prefer(nearer.node)
 			continue
 		}
+
 		g.nodes.markFailed(url, err.Error())
 		left := g.freshTimeLeft()
 		busy := busyPause(err)
@@ -114,6 +120,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 		}
 		g.nodes.extendBackoff(url, busy)
 		g.reportProblem(url, err)
+
 		if errors.Is(err, errCredential) || errors.Is(err, errSignedOff) {
 			s.leaveRecord(ctx, err)
 		}
@@ -125,6 +132,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 			sleepFor(ctx, pause)
 		}
 	}
+
 	g.nodes.setCurrent("")
 	return stopConfirmer()
 }
@@ -211,6 +219,7 @@ func (p *polls) finishPoll(ctx context.Context, r pollResult) error {
 		}
 		return p.s.judgeScout(r)
 	}
+
 	if r.probe {
 		p.probing = false
 	} else {
@@ -221,12 +230,14 @@ func (p *polls) finishPoll(ctx context.Context, r pollResult) error {
 		p.noLongPollUntil = p.s.g.cfg.Clock.Boot() + pause
 		return nil
 	}
+
 	more, err := p.s.applyPoll(ctx, p.node, r)
 	if err != nil {
 		return err
 	}
-	hasMoved := p.s.since != r.since || p.s.epoch != r.epoch
-	if !r.probe && (hasMoved || p.s.g.wasLongPoll(r.response)) {
+
+	moved := p.s.since != r.since || p.s.epoch != r.epoch
+	if !r.probe && (moved || p.s.g.wasLongPoll(r.response)) {
 		p.start(ctx, false) // after an immediate empty response, wait for the next tick instead
 	}
 	if more {
@@ -255,6 +266,7 @@ func (s *syncer) followNode(ctx context.Context, node string) error {
 	p := &polls{s: s, node: node, results: make(chan pollResult, 3)}
 	defer p.awaitAll()
 	defer cancel()
+
 	var epoch, head uint64 // minimum position of the node
 	if s.known && s.g.confirmed.Load() {
 		epoch, head = s.epoch, s.since
@@ -269,15 +281,18 @@ func (s *syncer) followNode(ctx context.Context, node string) error {
 			return err
 		}
 	}
+
 	s.askMembers(node)
 	p.start(ctx, true)
 	p.start(ctx, false)
+
 	tick := time.NewTicker(s.g.cfg.pace.probe)
 	defer tick.Stop()
 	upkeep := time.NewTicker(sweepEvery)
 	defer upkeep.Stop()
 	members := time.NewTicker(membersEvery)
 	defer members.Stop()
+
 	for {
 		s.confirmer.wake()
 		select {
@@ -381,19 +396,24 @@ func (s *syncer) applyPoll(ctx context.Context, node string, r pollResult) (more
 	if r.response.refused != nil {
 		return false, s.handleRefusal(ctx, node, r)
 	}
-	d, err := parseDelta(r.response)
-	if err == nil {
-		err = s.checkDelta(d, r)
-	}
-	if err != nil {
+
+	discard := func(err error) error {
 		if !errors.Is(err, errBehind) {
 			s.g.counts.badAnswers.Add(1)
 		}
-		return false, err
+		return err
+	}
+	d, err := parseDelta(r.response)
+	if err != nil {
+		return false, discard(err)
+	}
+	if err := s.checkDelta(d, r); err != nil {
+		return false, discard(err)
 	}
 	if d.Epoch != s.epoch {
 		return false, s.load(ctx, node)
 	}
+
 	s.spread = r.response.spread
 	if at := s.g.needsKeys(d, s.since); at > 0 {
 		if err := s.keysAt(ctx, node, d.Epoch, at); err != nil {
@@ -403,6 +423,7 @@ func (s *syncer) applyPoll(ctx context.Context, node string, r pollResult) (more
 	if err := s.g.apply(d, &s.since); err != nil {
 		return false, err
 	}
+
 	if !d.Truncated {
 		s.g.markFresh(r.sender, r.response.sent.minus(r.response.age))
 		s.g.nodes.markHealthy(node)
@@ -504,6 +525,7 @@ func (s *syncer) load(ctx context.Context, node string) error {
 		set.add(&g.cache.hash, e)
 		return nil
 	})
+
 	if err != nil {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("snapshot: %w", err)
@@ -515,6 +537,7 @@ func (s *syncer) load(ctx context.Context, node string) error {
 	if s.known && snapshot.IsBefore(s.epoch, s.since) {
 		return errBehind
 	}
+
 	// A snapshot has no keys events, so fetch the keys separately.
 	if err := s.keysAt(ctx, node, snapshot.Epoch, snapshot.Head); err != nil {
 		return err
@@ -522,6 +545,7 @@ func (s *syncer) load(ctx context.Context, node string) error {
 	if err := g.installSnapshot(snapshot, set, registry); err != nil {
 		return err
 	}
+
 	g.counts.snapshots.Add(1)
 	s.hasData = true
 	s.loaded = true

@@ -152,11 +152,11 @@ func (s TokenSource) holdsOtherToken(authorization, checked string) bool {
 			continue
 		}
 		_, notJWT := verify.Parse(word)
-		isJWT := notJWT == nil || strings.Contains(word, "eyJ") && strings.Count(word, ".") >= 2 // also in a form that we refuse
-		isOurs := strings.Contains(word, match.OpaquePrefix) || match.LooksLikeAPIKey(word)
-		isScheme := i == 0 && (len(words) > 1 || strings.EqualFold(word, "Bearer"))
-		isForeign := !isScheme && s.managers != nil && s.managers.ByForm(s.tenant, word) != nil
-		if isJWT || isOurs || isForeign {
+		jwt := notJWT == nil || strings.Contains(word, "eyJ") && strings.Count(word, ".") >= 2 // also in a form that we refuse
+		ours := strings.Contains(word, match.OpaquePrefix) || match.LooksLikeAPIKey(word)
+		scheme := i == 0 && (len(words) > 1 || strings.EqualFold(word, "Bearer"))
+		foreign := !scheme && s.managers != nil && s.managers.ByForm(s.tenant, word) != nil
+		if jwt || ours || foreign {
 			return true
 		}
 	}

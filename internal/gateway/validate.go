@@ -99,18 +99,21 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	if r.API != "" {
 		u.api = v.keys.table.API(u.tenant, r.API)
 	}
+
 	if outdated != "" && g.decidesInOutage(&u, v) {
 		if g.view.Load() != v { // the lease that allows this may belong to the newer view
 			return g.decideRequest(ctx, r)
 		}
 		outdated = ""
 	}
+
 	if u.api.HasEnded(u.now) && !u.isPreflight() { // a page would see the refusal of a preflight only as a network error
 		if outdated != "" { // the sunset may have been moved
 			return nil, newRefusal(outdated)
 		}
 		return nil, newSunsetRefusal(v.keys.table, u.api)
 	}
+
 	unknownAPI := r.API != "" && u.api == nil
 	refusal := checkTokenPresent(r)
 	needsFreshData := refusal == nil || unknownAPI // an unknown API may be new, and may have public operations
@@ -120,6 +123,7 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	case refusal == nil && unknownAPI:
 		return nil, newRefusal(UnknownAPI)
 	}
+
 	var e *entry
 	if refusal == nil {
 		e, v, refusal = g.resolveToken(ctx, &u, v)
@@ -130,6 +134,7 @@ func (g *Gateway) decideRequest(ctx context.Context, r *Request) (*entry, *Refus
 	if refusal != nil && g.needsNoToken(&u) {
 		return g.anonymous, nil
 	}
+
 	r.admitted = u.admitted
 	r.account = u.account
 	r.decidedAt = u.now
@@ -160,8 +165,7 @@ func (g *Gateway) needsNoToken(u *resolvedRequest) bool {
 }
 
 func (r *Request) isPreflight() bool {
-	isOptions := r.Method == "OPTIONS" && r.MethodOverride == ""
-	return r.Preflight && isOptions && r.Token == ""
+	return r.Preflight && r.Method == "OPTIONS" && r.MethodOverride == "" && r.Token == ""
 }
 
 // apiRequest returns the parts of a request that select an operation of its API.
@@ -179,6 +183,7 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	if len(u.Token) > verify.MaxSize {
 		return nil, nil, newRefusal(Malformed)
 	}
+
 	id := g.cache.hash.hashBytes(unsafe.Slice(unsafe.StringData(u.Token), len(u.Token))) // read only, not kept
 	e := u.held
 	if e == nil {
@@ -189,6 +194,7 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 			return e, v, refusal
 		}
 	}
+
 	g.counts.misses.Add(1)
 	miss := *u // on the heap, so that a hit allocates nothing
 	miss.earlier = cmp.Or(g.early.find(id, u.tenant), e)
@@ -241,6 +247,7 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 	if refusal := e.finalRefusal.Load(); refusal != nil {
 		return refusal, true
 	}
+
 	seconds, skew := u.now.Unix(), g.skew
 	if e.until != 0 && seconds >= e.until && u.held == nil {
 		g.cache.removeEntry(e)
@@ -257,6 +264,7 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 	if g.isEarly(&e.claims.Claims, seconds) {
 		return newRefusal(NotYetValid), true
 	}
+
 	checked := e.gen.Load()
 	if checked == v.gen {
 		return nil, true
@@ -334,6 +342,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 		}
 		return g.resolveOpaque(ctx, id, u, m)
 	}
+
 	c := &t.Claims
 	if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
 		return nil, nil, newRefusal(Reason(verdict)).withManager(m)
@@ -342,6 +351,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	if from.introspectJWTs {
 		return g.resolveOpaque(ctx, id, u, m)
 	}
+
 	key, reason := from.verifySignature(t)
 	if reason != "" && from.former.HaveSigned(t, u.now.Unix()) {
 		return g.resolveFormer(ctx, id, u, t, m)
@@ -359,6 +369,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	if reason != "" {
 		return nil, nil, newRefusal(reason).withManager(m)
 	}
+
 	subject, err := from.check(t, u.now.Unix(), g.skew)
 	if err != nil {
 		return nil, nil, refusalOf(ReasonOfCheck(err), err.Error()).withManager(m).withClient(m.Tenant, c.ClientID)
@@ -366,6 +377,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	if v.mayLackRevocations(c.Expires) {
 		return nil, nil, newRefusal(Expired).withManager(m).withClient(m.Tenant, c.ClientID)
 	}
+
 	e := g.newEntry(id, u, *c, from)
 	e.identity.Subject = subject
 	e.claims.key = key
@@ -446,6 +458,7 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 	}
 	c.KeyManager = m.Name
 	c.Issuer = ownIssuer
+
 	e := &entry{id: id, token: strings.Clone(u.Token), tenant: u.tenant, claims: claims{Claims: c, verifier: from}}
 	e.claims.targets = e.claims.space[:0]
 	if m.Own {
@@ -463,6 +476,7 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 		}
 		g.addForeignTargets(e)
 	}
+
 	e.identity = Identity{
 		Tenant: m.Tenant, KeyManager: m.Name, Issuer: issuer,
 		Subject: c.Subject, ClientID: c.ClientID, Application: c.Application, TokenID: c.JTI, Grant: c.Grant,
@@ -483,13 +497,13 @@ func (g *Gateway) addForeignTargets(e *entry) {
 	scopes := outside.Namespaces(e.tenant, m.ID, m.Global)
 	c.Issuer = scopes[0].Issuer
 	verify.ForEachTarget(&c.Claims, func(kind, value string) bool {
-		isName := kind == verify.KindKeyManager && value == m.Name
+		byName := kind == verify.KindKeyManager && value == m.Name
 		for i, scope := range scopes {
-			if i > 0 && (isName || kind == verify.KindKey) { // no tenant revokes these by itself
+			if i > 0 && (byName || kind == verify.KindKey) { // no tenant revokes these by itself
 				break
 			}
 			t := target{kind: kind, value: value, named: g.cache.hash.hashTarget(scope.Tenant, scope.Issuer, kind, value)}
-			if t.bare = t.named; isName {
+			if t.bare = t.named; byName {
 				t.bare = g.cache.hash.hashTarget(m.Tenant, "", kind, value)
 			}
 			c.targets = append(c.targets, t)
@@ -511,6 +525,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	if m.Own && m.Tenant != u.tenant && !u.open {
 		return newRefusal(UnknownIssuer) // the subject belongs to another tenant
 	}
+
 	if !e.hasFitNames.Load() {
 		if err := CheckNames(e.identity.Issuer, e.identity.Subject, e.identity.ClientID); err != nil {
 			return refusalOf(Malformed, err.Error())
@@ -520,11 +535,13 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	if e.caller.IsSuspended {
 		return newRefusal(Revoked)
 	}
+
 	if !v.keys.table.AcceptsAudience(match.AudienceCheck{
 		Tenant: u.tenant, API: u.api, Gateway: g.cfg.Audience, Manager: m, ClientID: e.claims.ClientID, Audience: e.identity.Audience,
 	}) {
 		return newRefusal(WrongAudience).withAudienceOf(u.api, g.cfg.Audience)
 	}
+
 	if u.api != nil {
 		admitted, verdict := v.checkSubscription(e, u.api)
 		if verdict != match.Allowed {
@@ -533,6 +550,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 		if u.admitted = admitted.identity; u.api.Tenant != "" {
 			u.account = &admitted.account
 		}
+
 		request := g.apiRequest(&u.Request)
 		request.User = u.api.HasUsersOnly() && e.isUser()
 		if needs, verdict := u.api.CheckScopes(u.admitted.Scope, request); verdict != match.Allowed {

@@ -32,10 +32,12 @@ func (c Bars) SVG() string {
 		}
 	}
 	x.fitRange(true)
+
 	bottom := barsTop + barHeight*len(c.Bars)
 	right := plotWidth - barsRight
 	b := newCanvas(c.Title, 8, bottom+barsBottom)
 	b.drawXTicks(x, c.Format, barsLeft, right, barsTop, bottom)
+
 	colours := plotColours()
 	for i, bar := range c.Bars {
 		at := barsTop + i*barHeight
@@ -51,6 +53,7 @@ func (c Bars) SVG() string {
 		b.printf(`<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/><text x="%.1f" y="%d">%s</text>`+"\n",
 			barsLeft, at+4, end-barsLeft, barHeight-8, colour, end+6, at+16, html.EscapeString(formatValue(c.Format, bar.Value)))
 	}
+
 	b.printf(`<line class="f" x1="%d" y1="%d" x2="%d" y2="%d"/><text x="%d" y="%d" text-anchor="end">%s</text>`+"\n</svg>\n",
 		barsLeft, barsTop, barsLeft, bottom, right, bottom+31, html.EscapeString(c.X))
 	return b.String()

@@ -122,6 +122,7 @@ func Run(ctx context.Context, l Load) (*Result, error) {
 	case l.Rate < 0 || math.IsNaN(l.Rate) || math.IsInf(l.Rate, 0):
 		return nil, fmt.Errorf("bench: %v is not a valid rate", l.Rate)
 	}
+
 	if l.clock == nil {
 		c, err := newClock()
 		if err != nil {
@@ -134,6 +135,7 @@ func Run(ctx context.Context, l Load) (*Result, error) {
 	if l.every == 0 {
 		l.every = max(time.Second, (l.Duration / maxPoints).Round(time.Second))
 	}
+
 	r := &runner{Load: l, end: l.Warmup + l.Duration, rec: newRecorder(len(l.Ops), len(l.Workers))}
 	r.pacer = &pacer{
 		clock: l.clock, rate: l.Rate, end: r.end, quit: r.end + min(drainTimeout, l.Duration/10), first: l.Warmup, late: NewHistogram(),
@@ -222,6 +224,7 @@ func (r *runner) watchProgress(ctx context.Context, done <-chan struct{}, stop c
 	checkInterval := min(r.every, time.Second) // a long run has points farther apart than that
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
+
 	scratch := NewHistogram()
 	var last time.Duration // of the last point
 	point := func(final bool) {
@@ -229,6 +232,7 @@ func (r *runner) watchProgress(ctx context.Context, done <-chan struct{}, stop c
 		if now <= 0 || now-last < r.every-checkInterval/2 && !final {
 			return // too short to have a rate
 		}
+
 		p := r.rec.takePoint(scratch)
 		p.At = now
 		p.Length = now - last
@@ -240,6 +244,7 @@ func (r *runner) watchProgress(ctx context.Context, done <-chan struct{}, stop c
 			r.Progress(p)
 		}
 	}
+
 	for {
 		select {
 		case <-done:
@@ -302,6 +307,7 @@ func (r *runner) buildResult(ctx context.Context, stopped, quit time.Duration) *
 		Wanted: r.Rate, Elapsed: max(0, stopped-r.Warmup), All: NewHistogram(),
 		Points: r.points, Queued: queued, Late: r.pacer.late, Usage: r.usage,
 	}
+
 	switch {
 	case r.lost != "":
 		res.Partial = r.lost
@@ -311,6 +317,7 @@ func (r *runner) buildResult(ctx context.Context, stopped, quit time.Duration) *
 	if from, to := r.pacer.unsentRange(stopped); to > from {
 		r.countUnsent(tallies, from, to, quit, res)
 	}
+
 	for i, t := range tallies {
 		if t.ok == 0 && len(t.errors) == 0 {
 			continue

@@ -196,19 +196,21 @@ func (c *conn) sendOnce(e endpoint, form []byte) response {
 			return response{failure: KindConnect}
 		}
 	}
+
 	c.out = append(c.out[:0], e[c.at]...)
 	if form != nil {
 		c.out = strconv.AppendInt(c.out, int64(len(form)), 10)
 		c.out = append(append(c.out, "\r\n\r\n"...), form...)
 	}
-	err := c.net.SetDeadline(time.Now().Add(c.timeout))
-	if err == nil {
-		_, err = c.net.Write(c.out)
-	}
-	if err != nil {
+	if err := c.net.SetDeadline(time.Now().Add(c.timeout)); err != nil {
 		c.dropConn()
 		return response{failure: kindOf(err)}
 	}
+	if _, err := c.net.Write(c.out); err != nil {
+		c.dropConn()
+		return response{failure: kindOf(err)}
+	}
+
 	c.resp.Reset()
 	if err := c.resp.ReadLimitBody(c.in, maxResponseBytes); err != nil {
 		kind := KindBad

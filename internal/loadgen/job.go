@@ -114,6 +114,7 @@ func (t *Target) discoverEndpoints(ctx context.Context, c ProbeClient) error {
 	if err != nil {
 		return err
 	}
+
 	var metadata map[string]any
 	for _, name := range []string{"oauth-authorization-server", "openid-configuration"} {
 		body, err := c.GetDocument(ctx, "/.well-known/"+name)
@@ -124,6 +125,7 @@ func (t *Target) discoverEndpoints(ctx context.Context, c ProbeClient) error {
 			break
 		}
 	}
+
 	// The metadata has the server's public host name, so only the path is used.
 	findPath := func(field, fallback string) string {
 		endpoint, _ := metadata[field].(string)

@@ -56,10 +56,12 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 	if l.Timeout <= 0 {
 		l.Timeout = 10 * time.Second
 	}
+
 	cookies, _, err := l.signIn(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("sign %s in: %w", l.Username, err)
 	}
+
 	servers := []server{s}
 	basic := base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(l.Client.ID) + ":" + url.QueryEscape(l.Client.Secret)))
 	shared := &loginLoad{
@@ -69,6 +71,7 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 		refresh:   l.Refresh,
 		redeem:    []byte(l.formWithoutCode().Encode() + "&code="),
 	}
+
 	workers := make([]Worker, connections)
 	for i := range workers {
 		w := &loginWorker{loginLoad: shared, conn: newConn(servers, i, l.Timeout)}
@@ -123,6 +126,7 @@ func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 		return nil
 	}}
 	defer browser.CloseIdleConnections()
+
 	at, err := url.Parse(l.Server + l.authorizePath())
 	if err != nil {
 		return "", "", err
@@ -131,6 +135,7 @@ func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+
 	form := url.Values{"username": {l.Username}, "password": {l.Password}}
 	target := l.Server + "/login"
 	if flow := flowField.FindSubmatch(page); flow != nil {
@@ -140,6 +145,7 @@ func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 	} else {
 		return "", "", errors.New("the response is not a login page")
 	}
+
 	_, to, err := fetchPage(ctx, browser, http.MethodPost, target, form)
 	if err != nil {
 		return "", "", err
@@ -148,6 +154,7 @@ func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 	if !found {
 		return "", "", errors.New("the login did not redirect to the client; check whether it asks for consent")
 	}
+
 	var pairs []string
 	for _, c := range jar.Cookies(at) {
 		pairs = append(pairs, c.Name+"="+c.Value)

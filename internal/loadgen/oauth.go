@@ -82,6 +82,7 @@ func (t Target) NewWorkers(ctx context.Context, connections int, m Mix, tokens i
 	if connections < 1 {
 		return nil, errors.New("bench: at least one connection is needed")
 	}
+
 	workers := make([]Worker, connections)
 	errs := make(chan error, connections)
 	for i := range workers {
@@ -93,6 +94,7 @@ func (t Target) NewWorkers(ctx context.Context, connections int, m Mix, tokens i
 		}
 		go func() { errs <- w.setUp(ctx, share) }()
 	}
+
 	for range workers {
 		if e := <-errs; e != nil && err == nil {
 			err = e
@@ -121,6 +123,7 @@ func (t Target) buildLoad(m Mix) (*oauthLoad, error) {
 	if min(m.Issue, m.Introspect, m.Revoke) < 0 || m.totalShares() == 0 || m.totalShares() > 1000 {
 		return nil, fmt.Errorf("bench: the shares %+v are invalid; they must sum to between 1 and 1000", m)
 	}
+
 	o := &oauthLoad{timeout: t.Timeout, pattern: interleaveOps(m.Issue, m.Introspect, m.Revoke), keep: m.Introspect+m.Revoke > 0}
 	if o.timeout <= 0 {
 		o.timeout = 10 * time.Second
@@ -135,6 +138,7 @@ func (t Target) buildLoad(m Mix) (*oauthLoad, error) {
 	if len(o.servers) == 0 {
 		return nil, errors.New("bench: a target needs a server")
 	}
+
 	form, authorization := url.Values{}, ""
 	switch {
 	case t.Client.Form:
@@ -150,6 +154,7 @@ func (t Target) buildLoad(m Mix) (*oauthLoad, error) {
 	form.Set("grant_type", "client_credentials")
 	maps.Copy(form, t.Form)
 	o.form = []byte(form.Encode())
+
 	at := func(path, usual string) endpoint {
 		path = cmp.Or(path, usual)
 		return newEndpoint(o.servers, path, authorization)
@@ -324,8 +329,7 @@ func (r response) errorKind() string {
 // sanitizeCode removes unexpected characters from a server's error code and truncates it.
 func sanitizeCode(code string) string {
 	code = strings.Map(func(r rune) rune {
-		isAlphanumeric := r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r))
-		if isAlphanumeric || strings.ContainsRune("_-. ", r) {
+		if r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r)) || strings.ContainsRune("_-. ", r) {
 			return r
 		}
 		return -1

@@ -42,11 +42,13 @@ type slot struct {
 func (p *pacer) nextSlot(ctx context.Context) (slot, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	now := p.clock.now()
 	timeIsUp := now >= p.quit || p.rate == 0 && now >= p.end
 	if ctx.Err() != nil || timeIsUp {
 		return slot{}, false
 	}
+
 	s := slot{n: p.next, due: now}
 	if p.rate > 0 {
 		if s.due = p.dueAt(p.next); s.due >= p.end {
@@ -64,6 +66,7 @@ func (p *pacer) nextSlot(ctx context.Context) (slot, bool) {
 			p.late.Record(now - s.due)
 		}
 	}
+
 	p.next++
 	return s, true
 }

@@ -50,8 +50,10 @@ func (p Plot) SVG() string {
 	}
 	x.fitRange(false)
 	y.fitRange(true)
+
 	b := newCanvas(p.Title, plotLeft, plotHeight)
 	p.drawGrid(b, x, y)
+
 	colours := plotColours()
 	at := plotLeft
 	for i, l := range p.Lines {
@@ -66,6 +68,7 @@ func (p Plot) SVG() string {
 			at, plotHeight-14, colour, at+16, plotHeight-9, html.EscapeString(l.Name))
 		at += 34 + 7*len([]rune(l.Name))
 	}
+
 	b.printf("</svg>\n")
 	return b.String()
 }
@@ -154,7 +157,10 @@ func (a *axis) canShow(v float64) bool {
 	return math.Abs(v) < 1e100 && (!a.log || v > 1e-100) // false for NaN; the limits keep the range finite
 }
 
-func (a *axis) add(v float64) { a.min, a.max = min(a.min, v), max(a.max, v) }
+func (a *axis) add(v float64) {
+	a.min = min(a.min, v)
+	a.max = max(a.max, v)
+}
 
 // fitRange sets the axis range from the added values. If room is set, it adds a margin at the top.
 func (a *axis) fitRange(room bool) {

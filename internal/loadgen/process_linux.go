@@ -52,6 +52,7 @@ func (p *Process) readOwn() (sample, error) {
 		return s, fmt.Errorf("read the CPU time of process %d: %w", p.PID, err)
 	}
 	s.cpu = time.Duration(ts.Nano())
+
 	stat, err := os.ReadFile(p.procPath("stat"))
 	if err != nil {
 		return s, err
@@ -66,6 +67,7 @@ func (p *Process) readOwn() (sample, error) {
 	system, errS := strconv.ParseInt(fields[stime], 10, 64)
 	s.user = time.Duration(user) * time.Second / ticks
 	s.system = time.Duration(system) * time.Second / ticks
+
 	status, errF := os.ReadFile(p.procPath("status"))
 	s.rss = statusBytes(status, "VmRSS:")
 	s.peak = statusBytes(status, "VmHWM:")

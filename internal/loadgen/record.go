@@ -109,9 +109,11 @@ func (r *recorder) add(worker int, s slot, o Outcome, took time.Duration, w opTi
 	} else {
 		r.lost.Add(1)
 	}
+
 	sh := r.shards[worker%len(r.shards)]
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
+
 	t := &sh.tallies[o.Op]
 	if w.ended && o.Kind == "" {
 		t.within++
@@ -120,6 +122,7 @@ func (r *recorder) add(worker int, s slot, o Outcome, took time.Duration, w opTi
 	if !w.begun {
 		return
 	}
+
 	if o.Kind == "" {
 		t.ok++
 	} else {

@@ -120,10 +120,12 @@ func (r Report) Plots() []Plot {
 		p99 = append(p99, toMicros(p.P99))
 		top = append(top, toMicros(p.Max))
 	}
+
 	rates := []Line{{"succeeded", at, ok}, {"failed", at, failed}}
 	if r.Result.Wanted > 0 {
 		rates = append(rates, Line{"wanted", at, wanted})
 	}
+
 	shares := Plot{
 		Title: "Latency by percentile", X: "percentile", Y: "latency", LogX: true, LogY: true,
 		FormatX: func(v float64) string { return strconv.FormatFloat(100-100/v, 'f', -1, 64) + " %" }, FormatY: FormatMicroseconds,
@@ -131,6 +133,7 @@ func (r Report) Plots() []Plot {
 	for _, o := range r.Result.Ops {
 		shares.Lines = append(shares.Lines, percentileLine(o.Name, o.Latency))
 	}
+
 	return []Plot{
 		{Title: "Operations per second", X: "seconds", Y: "per second", Lines: rates},
 		{Title: "Latency over time", X: "seconds", Y: "latency", LogY: true, FormatY: FormatMicroseconds,

@@ -93,6 +93,7 @@ func New(cfg Config) (*Mailer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("smtp.from: %w", err)
 	}
+
 	if cfg.Pauses == nil {
 		cfg.Pauses = []time.Duration{5 * time.Second, 30 * time.Second, 2 * time.Minute, 5 * time.Minute, 15 * time.Minute}
 	}
@@ -103,6 +104,7 @@ func New(cfg Config) (*Mailer, error) {
 		queue: make(chan Message, MaxQueued), byTenant: map[string]int{},
 		draining: make(chan struct{}), emptied: make(chan struct{}, 1),
 	}
+
 	if cfg.CAFile != "" {
 		pem, err := os.ReadFile(cfg.CAFile)
 		if err != nil {
@@ -113,6 +115,7 @@ func New(cfg Config) (*Mailer, error) {
 			return nil, fmt.Errorf("smtp.ca_file: %s holds no PEM certificate", cfg.CAFile)
 		}
 	}
+
 	if cfg.Username != "" {
 		if _, err := m.readPassword(); err != nil {
 			return nil, err
@@ -137,9 +140,11 @@ func (m *Mailer) readPassword() (string, error) {
 // may quote the server, so show it only to operators.
 func (m *Mailer) Send(ctx context.Context, msg Message) error {
 	built, err := m.build(msg)
-	if err == nil {
-		err = m.attempt(ctx, m.direct, built)
+	if err != nil {
+		m.recordResult(msg, err)
+		return err
 	}
+	err = m.attempt(ctx, m.direct, built)
 	m.recordResult(msg, err)
 	return err
 }

@@ -99,6 +99,7 @@ func (m *Mailer) deliver(ctx context.Context, msg Message) error {
 	if err != nil {
 		return err
 	}
+
 	for i, pause := range m.cfg.Pauses {
 		err := m.attempt(ctx, m.background, built)
 		if err == nil || isPermanent(err) {
@@ -107,6 +108,7 @@ func (m *Mailer) deliver(ctx context.Context, msg Message) error {
 		if ctx.Err() != nil {
 			return errStopped
 		}
+
 		m.retried.Add(1)
 		if i == 0 {
 			m.cfg.Log.Warn("a mail is delayed and will be sent again", "tenant", msg.Tenant, "subject", msg.Subject, "err", err)

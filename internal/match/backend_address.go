@@ -14,8 +14,7 @@ const maxBackend = 2000 // bytes
 // ParseBackend parses the address of a backend. The error does not quote it, because a URL may hold a password.
 func ParseBackend(address string) (*url.URL, error) {
 	u, err := url.Parse(address)
-	isURL := err == nil && len(address) <= maxBackend && oauth.IsHTTPURL(u)
-	if !isURL || u.User != nil || strings.ContainsAny(address, "?#") {
+	if err != nil || len(address) > maxBackend || !oauth.IsHTTPURL(u) || u.User != nil || strings.ContainsAny(address, "?#") {
 		return nil, errors.New("not an http or https URL without user and query")
 	}
 	// An administrator must see at a glance where it leads.
@@ -75,9 +74,8 @@ func PatternOf(u *url.URL) BackendPattern {
 // Covers reports whether the pattern describes a backend that ParseBackend has returned.
 func (p BackendPattern) Covers(backend *url.URL) bool {
 	b := PatternOf(backend)
-	suffix, isWild := strings.CutPrefix(p.host, "*")
-	hasHost := b.host == p.host || isWild && strings.HasSuffix(b.host, suffix)
-	hasPort := b.port == p.port || p.port == "*"
-	hasOrigin := b.scheme == p.scheme && hasHost && hasPort
-	return hasOrigin && IsBelow(b.path, p.path)
+	suffix, wildcard := strings.CutPrefix(p.host, "*")
+	hostFits := b.host == p.host || wildcard && strings.HasSuffix(b.host, suffix)
+	portFits := b.port == p.port || p.port == "*"
+	return b.scheme == p.scheme && hostFits && portFits && IsBelow(b.path, p.path)
 }

@@ -146,6 +146,7 @@ func New(managers []Manager, apis []API) (*Table, error) {
 			return nil, fmt.Errorf("key manager %s/%s is listed twice: names must be unique", m.Tenant, m.Name)
 		}
 		named[m.key()] = true
+
 		for _, issuer := range m.indexedIssuers() {
 			k := key{m.indexTenant(), issuer}
 			if m.Own {
@@ -158,6 +159,7 @@ func New(managers []Manager, apis []API) (*Table, error) {
 		}
 		c.Managers = append(c.Managers, m)
 	}
+
 	for i := range apis {
 		a := &apis[i]
 		if a.Name == "" {
@@ -222,6 +224,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 	issuers := t.issuers.newEditor()
 	own := t.own.newEditor()
 	options := t.options.newEditor()
+
 	remove := func(k key) {
 		old, ok := managers.get(k)
 		if !ok {
@@ -242,12 +245,14 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 			options.put(key{k.tenant, ""}, slices.DeleteFunc(slices.Clone(all), func(o *option) bool { return o.manager == old }))
 		}
 	}
+
 	for _, removal := range c.GoneManagers {
 		remove(key{cmp.Or(removal[0], everyone), removal[1]})
 	}
 	for _, m := range c.Managers {
 		remove(m.key())
 	}
+
 	for _, m := range c.Managers {
 		added, err := m.compileOptions()
 		if err != nil {
@@ -268,6 +273,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 			options.put(key{m.indexTenant(), ""}, all)
 		}
 	}
+
 	apis := t.apis.newEditor()
 	for _, removal := range c.GoneAPIs {
 		apis.delete(key{removal[0], removal[1]})
@@ -276,6 +282,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 		a.routes = &routes{}
 		apis.put(key{a.Tenant, a.Name}, a)
 	}
+
 	next.subscribers = withSubscribers(t.subscribers, c.Subscribers)
 	next.subscriptions, next.blocks = t.withSubscriptions(c.Subscriptions)
 	next.managers = managers.done()

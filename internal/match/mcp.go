@@ -46,8 +46,8 @@ func (r *MCPRule) Check() error {
 
 // isNamePattern reports whether name is plain text, with a wildcard at most at its end.
 func isNamePattern(name string) bool {
-	isPlain := isClearName(name) && len(name) <= maxPath && !strings.HasPrefix(name, "=?")
-	return isPlain && !strings.Contains(strings.TrimSuffix(name, "*"), "*")
+	return isClearName(name) && len(name) <= maxPath && !strings.HasPrefix(name, "=?") &&
+		!strings.Contains(strings.TrimSuffix(name, "*"), "*")
 }
 
 func isURIPattern(name string) bool {

@@ -93,8 +93,7 @@ func IsMCPSubscription(m *MCPRequest) bool {
 // character sets, in which the same bytes name another tool.
 func isPlainJSON(contentType, contentEncoding string) bool {
 	media, parameters, err := mime.ParseMediaType(contentType)
-	isUnencoded := contentEncoding == "" || strings.EqualFold(contentEncoding, "identity")
-	if err != nil || media != "application/json" || !isUnencoded {
+	if err != nil || media != "application/json" || contentEncoding != "" && !strings.EqualFold(contentEncoding, "identity") {
 		return false
 	}
 	statesUTF8 := strings.EqualFold(parameters["charset"], "utf-8") && !strings.Contains(contentType, "*")
@@ -143,10 +142,11 @@ func (b *mcpBody) readMessage(s mcpScanner) (problem string) {
 	if problem := message.checkMembers("method", "params", "id", "result", "error"); problem != "" {
 		return problem
 	}
-	isAnswer := message.member("result").raw != nil || message.member("error").raw != nil
-	if isAnswer && message.member("method").raw == nil {
+	answers := message.member("result").raw != nil || message.member("error").raw != nil
+	if answers && message.member("method").raw == nil {
 		return "" // an older client answers a request of the server
 	}
+
 	call := mcpCall{method: unquote(message.member("method").raw)}
 	if !isWord(call.method) {
 		return "the member method must hold one method in plain ASCII"
@@ -161,6 +161,7 @@ func (b *mcpBody) readMessage(s mcpScanner) (problem string) {
 		}
 		b.uses++
 	}
+
 	if id := bytes.Clone(message.member("id").raw); id != nil { // the caller may reuse the body
 		b.requests = append(b.requests, id)
 		if call.method != "initialize" {
@@ -168,6 +169,7 @@ func (b *mcpBody) readMessage(s mcpScanner) (problem string) {
 		}
 	}
 	b.calls = append(b.calls, call)
+
 	switch method := strings.ToLower(call.method); {
 	case method == listenMethod:
 		return b.readSubscriptions(params)

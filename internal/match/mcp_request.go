@@ -103,6 +103,7 @@ func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
 	if m == nil {
 		m = &MCPRequest{}
 	}
+
 	var field *string
 	plain := PlainHeaderName(name)
 	switch {
@@ -117,6 +118,7 @@ func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
 		m.socket = m.socket || isSocketHeader(name)
 		return m
 	}
+
 	value = strings.Trim(value, " \t")
 	switch {
 	case plain != name: // CGI-style servers read it as the real header
@@ -177,6 +179,7 @@ func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string, space []mcpCall)
 	if problem != "" {
 		return nil, problem
 	}
+
 	lacksMethod := m.requiresHeaders() && m.method == ""
 	const missing = "this protocol version needs the header Mcp-Method"
 	switch b := m.body; {
@@ -194,6 +197,7 @@ func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string, space []mcpCall)
 		// A proxy joins repeated headers with commas. URIs often have commas, so they pass where no rule depends on them.
 		return nil, "Mcp-Name has a comma; send the header once, and encode such a name as =?base64?...?="
 	}
+
 	// No header repeats what the following methods name.
 	anyResource := mcpCall{method: resourcesRead, partial: true}
 	switch method := strings.ToLower(stated.method); {
@@ -270,11 +274,11 @@ func decodeName(value string) (name string, ok bool) {
 	if !strings.HasPrefix(value, "=?") {
 		return value, isClearName(value)
 	}
+
 	text, hasPrefix := strings.CutPrefix(value, encodedPrefix)
 	text, hasSuffix := strings.CutSuffix(text, encodedSuffix)
 	raw, err := base64.StdEncoding.Strict().DecodeString(text)
-	isEncoded := hasPrefix && hasSuffix && err == nil
-	return string(raw), isEncoded && isClearName(string(raw))
+	return string(raw), hasPrefix && hasSuffix && err == nil && isClearName(string(raw))
 }
 
 // isClearName reports whether all servers read name alike. Decoders drop a byte order mark, and C ends a

@@ -37,10 +37,11 @@ func (r *Operation) Check() error {
 	if r.Method != "*" && strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-") != "" || len(r.Method) > 20 {
 		return errors.New("method must be an HTTP method in capital letters, or * for any")
 	}
-	isTooLong := len(r.Path) > maxPath || strings.Count(r.Path, "/") > maxSegments
-	if _, ok := cleanPath(r.Path); !ok || isTooLong || strings.ContainsAny(r.Path, "?# ") {
+	tooLong := len(r.Path) > maxPath || strings.Count(r.Path, "/") > maxSegments
+	if _, ok := cleanPath(r.Path); !ok || tooLong || strings.ContainsAny(r.Path, "?# ") {
 		return errors.New("path must begin with / and have no query, no empty segment and no . or .. segment")
 	}
+
 	for _, placeholder := range parameter.FindAllString(r.Path, -1) {
 		if !IsPlainName(placeholder[1 : len(placeholder)-1]) {
 			return errors.New("a placeholder is a plain name such as {id}, and matches any one segment; for the rest of a path, end it in /*")
@@ -49,6 +50,7 @@ func (r *Operation) Check() error {
 	if i := FindForeignSyntax(r.Path); i >= 0 {
 		return fmt.Errorf("this path would match only literally; write a parameter as {id}, or if you mean %c itself, write %%%02[1]X", r.Path[i])
 	}
+
 	for rest := r.Path; rest != ""; {
 		var segment string
 		if segment, rest = cutSegment(rest); segment == "*" {
@@ -63,8 +65,7 @@ func (r *Operation) Check() error {
 
 // isName reports whether a path segment is a parameter such as {id}.
 func isName(segment string) bool {
-	hasBraces := len(segment) > 2 && segment[0] == '{' && segment[len(segment)-1] == '}'
-	return hasBraces && !strings.ContainsAny(segment[1:len(segment)-1], "{}*")
+	return len(segment) > 2 && segment[0] == '{' && segment[len(segment)-1] == '}' && !strings.ContainsAny(segment[1:len(segment)-1], "{}*")
 }
 
 // cutSegment splits a path into its first segment and the rest.

@@ -15,8 +15,8 @@ func (a *API) FindRated(r Request) (rated []*Operation) {
 	var reached []*Operation
 	a.routeTree().checkURL(caller{reached: &reached}, r)
 	for _, found := range reached {
-		isSame := func(other *Operation) bool { return other.Method == found.Method && other.Path == found.Path }
-		if found.RatePerAddress.IsSet() && !slices.ContainsFunc(rated, isSame) {
+		same := func(other *Operation) bool { return other.Method == found.Method && other.Path == found.Path }
+		if found.RatePerAddress.IsSet() && !slices.ContainsFunc(rated, same) {
 			rated = append(rated, found)
 		}
 	}

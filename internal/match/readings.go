@@ -44,13 +44,13 @@ var rewrites = [...]func(string) string{
 // servers normalize paths differently. It returns nil if the path is malformed or has too many readings, and if one
 // has a dot segment or names a host, since that may lead to any API.
 func listReadings(path string) []string {
-	isPath := strings.HasPrefix(path, "/") && !strings.Contains(path, "#")
-	if !isPath || len(path) > maxUnclearPath {
+	if !strings.HasPrefix(path, "/") || strings.Contains(path, "#") || len(path) > maxUnclearPath {
 		return nil
 	}
 	if !hasValidEscapes(path) || !utf8.ValidString(decodeAll(path)) {
 		return nil
 	}
+
 	forms := []string{path}
 	var readings []string
 	for i := 0; i < len(forms); i++ {
@@ -61,6 +61,7 @@ func listReadings(path string) []string {
 		if namesHost(form) || hasDotSegment(form) {
 			return nil
 		}
+
 		for _, rewrite := range rewrites {
 			if next := rewrite(form); !slices.Contains(forms, next) {
 				forms = append(forms, next)
@@ -237,9 +238,7 @@ func decodePath(path string) (string, bool) {
 		if c == '%' {
 			var ok bool
 			c, ok = escapeAt(path, i)
-			isControl := c < ' ' || c == 0x7f
-			isSeparator := c == '/' || c == '\\' || c == ';'
-			if !ok || isControl || isSeparator {
+			if !ok || c < ' ' || c == 0x7f || c == '/' || c == '\\' || c == ';' { // a control character or a separator
 				return "", false
 			}
 			i += 2

@@ -101,19 +101,19 @@ func (r Route) PublicLocation(location, publicHost string) string {
 	}
 
 	hasOrigin := target.Scheme != "" || target.Host != ""
-	isAtBackend := hasOrigin && isSameServer(target, r.Backend)
-	isAtProxy := target.Host != "" && oauth.NormalizeHost(target.Host) == oauth.NormalizeHost(publicHost)
-	if hasOrigin && !isAtBackend && !isAtProxy {
+	atBackend := hasOrigin && isSameServer(target, r.Backend)
+	atProxy := target.Host != "" && oauth.NormalizeHost(target.Host) == oauth.NormalizeHost(publicHost)
+	if hasOrigin && !atBackend && !atProxy {
 		return location
 	}
-	if !isAtBackend && r.base() == r.context() {
+	if !atBackend && r.base() == r.context() {
 		return location
 	}
 
 	path := cmp.Or(r.BackendURL().ResolveReference(target).EscapedPath(), "/")
 	path = r.publicPath(path, hasOrigin || strings.HasPrefix(location, "/"))
 	switch {
-	case isAtProxy && !isAtBackend:
+	case atProxy && !atBackend:
 		path = (&url.URL{Scheme: target.Scheme, Host: target.Host}).String() + path
 	case strings.HasPrefix(path, "//"):
 		path = "/." + path // otherwise it would name a host
@@ -129,13 +129,12 @@ func (r Route) PublicLocation(location, publicHost string) string {
 // Prefix in front of its own path, or in its place.
 func (r Route) publicPath(path string, isFromRoot bool) string {
 	prefix, base := r.Prefix(), r.base()
-	hasPrefix := isFromRoot && prefix != "" && IsBelow(path, prefix)
-	isBelowBase := IsBelow(path, base)
+	prefixed := isFromRoot && prefix != "" && IsBelow(path, prefix)
 
 	switch {
-	case hasPrefix && IsBelow(path, prefix+base):
+	case prefixed && IsBelow(path, prefix+base):
 		return r.context() + path[len(prefix+base):]
-	case isBelowBase && (!hasPrefix || len(base) > len(prefix)):
+	case IsBelow(path, base) && (!prefixed || len(base) > len(prefix)):
 		return cmp.Or(r.context()+path[len(base):], "/")
 	}
 	return path
@@ -148,17 +147,19 @@ func (r Route) ResolveOwn(location string) (own *url.URL, isInside bool) {
 	if err != nil || !oauth.IsHTTPURL(target) {
 		return nil, false
 	}
+
 	path, base := target.EscapedPath(), r.base()
 	if !isSameServer(target, r.Backend) {
-		isItsOrigin := func(address string) bool {
+		sameOrigin := func(address string) bool {
 			origin, _ := oauth.SplitAddress(address)
 			return oauth.SameAudience(target.Scheme+"://"+target.Host, origin)
 		}
-		if !slices.ContainsFunc(r.API.Audience, isItsOrigin) {
+		if !slices.ContainsFunc(r.API.Audience, sameOrigin) {
 			return nil, false
 		}
 		base = r.context()
 	}
+
 	if isInside = IsBelow(path, base); isInside {
 		path = r.base() + path[len(base):]
 	}

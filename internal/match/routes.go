@@ -169,19 +169,19 @@ func (g *rivals) pick(host string) *Mount {
 func pickStrongest(mounts []*Mount, host string) *Mount {
 	var best *Mount
 	bestRank := -1
-	isTie := false
+	tied := false
 	for _, mount := range mounts {
 		switch rank := mount.API.rankAt(host); {
 		case rank > bestRank:
 			best = mount
 			bestRank = rank
-			isTie = false
+			tied = false
 		case rank == bestRank && mount != best:
-			isTie = true
+			tied = true
 		}
 	}
 
-	if isTie {
+	if tied {
 		return nil
 	}
 	return best

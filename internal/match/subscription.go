@@ -57,9 +57,9 @@ type Subscriber struct {
 
 // Allows reports whether the client's tokens count for a scope. Those of OpenID Connect come without being asked for.
 func (s *Subscriber) Allows(scope string, isUser bool) bool {
-	isNamed := !s.Limited || slices.Contains(s.Scopes, scope) || oauth.IsStandardScope(scope)
+	named := !s.Limited || slices.Contains(s.Scopes, scope) || oauth.IsStandardScope(scope)
 	lacksUser := !isUser && slices.Contains(s.ForUsers, scope)
-	return isNamed && !lacksUser && !slices.Contains(s.Withheld, scope)
+	return named && !lacksUser && !slices.Contains(s.Withheld, scope)
 }
 
 // Token holds the claims of a valid token that decide about its Caller.
@@ -148,8 +148,8 @@ func (c *Caller) limitTo(s *Subscriber, isUser func() bool) {
 	c.IsSandbox = c.IsSandbox || s.Sandbox
 	c.IsSuspended = c.IsSuspended || s.Suspended
 	if s.Limited || len(s.Withheld)+len(s.ForUsers) > 0 {
-		isCut := func(scope string) bool { return !s.Allows(scope, slices.Contains(s.ForUsers, scope) && isUser()) }
-		c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), isCut), " ")
+		denied := func(scope string) bool { return !s.Allows(scope, slices.Contains(s.ForUsers, scope) && isUser()) }
+		c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), denied), " ")
 	}
 }
 

@@ -20,8 +20,7 @@ const maxAudience = 2048
 // quotes and backslashes. In a URL, each % must begin an escape.
 func ValidAudience(s string) bool {
 	forbidden := func(r rune) bool { return !isQuotable(r) || r == ' ' || r == '#' }
-	hasValidLength := s != "" && len(s) <= maxAudience
-	return hasValidLength && !strings.ContainsFunc(s, forbidden) && !hasBrokenEscape(s)
+	return s != "" && len(s) <= maxAudience && !strings.ContainsFunc(s, forbidden) && !hasBrokenEscape(s)
 }
 
 // hasBrokenEscape reports whether s is a URL with a % that begins no escape. Such a URL has no single normal form,

@@ -151,8 +151,7 @@ func sanitizeDescription(s string) string {
 
 // isQuotable reports whether r may stand between quotes without an escape (NQSCHAR in RFC 6749, appendix A).
 func isQuotable(r rune) bool {
-	isPrintable := ' ' <= r && r <= '~'
-	return isPrintable && r != '"' && r != '\\'
+	return ' ' <= r && r <= '~' && r != '"' && r != '\\'
 }
 
 func cleanSlow(s string) string {

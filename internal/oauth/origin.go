@@ -13,10 +13,12 @@ func Origin(uri string) string {
 	if err != nil || !IsHTTPURL(u) || u.Hostname() == "" {
 		return ""
 	}
+
 	host := strings.ToLower(u.Hostname())
 	if addr, err := netip.ParseAddr(host); err == nil && addr.Is6() {
 		host = "[" + addr.String() + "]"
 	}
+
 	port := strings.TrimLeft(u.Port(), "0")
 	defaultPort := "443"
 	if u.Scheme == "http" {

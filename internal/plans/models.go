@@ -34,12 +34,12 @@ func AreModels(names []string) bool {
 		return false
 	}
 
-	isOdd := func(r rune) bool { return r == '*' || r == utf8.RuneError || unicode.IsControl(r) }
+	forbidden := func(r rune) bool { return r == '*' || r == utf8.RuneError || unicode.IsControl(r) }
 	for i, name := range names {
 		if name == "" || len(name) > MaxModelName || name != strings.TrimSpace(name) {
 			return false
 		}
-		if strings.ContainsFunc(name, isOdd) || slices.Contains(names[:i], name) {
+		if strings.ContainsFunc(name, forbidden) || slices.Contains(names[:i], name) {
 			return false
 		}
 	}

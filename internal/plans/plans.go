@@ -76,14 +76,12 @@ func (l Limit) IsSet() bool { return l.Limit > 0 }
 
 // IsRate reports whether l is valid as a rate.
 func (l Limit) IsRate() bool {
-	hasPeriod := l.Per == Second || l.Per == Minute || l.Per == Hour
-	return l.IsSet() && l.Limit <= MaxRate && hasPeriod
+	return l.IsSet() && l.Limit <= MaxRate && (l.Per == Second || l.Per == Minute || l.Per == Hour)
 }
 
 // IsQuota reports whether l is valid as a quota or a budget.
 func (l Limit) IsQuota() bool {
-	hasPeriod := l.Per == Day || l.Per == Month
-	return l.IsSet() && l.Limit <= MaxAmount && hasPeriod
+	return l.IsSet() && l.Limit <= MaxAmount && (l.Per == Day || l.Per == Month)
 }
 
 // Interval returns the time in which a rate that is set gains room for one call.
@@ -109,8 +107,8 @@ func (p *Plan) HasAmount() bool { return p.Quota.IsSet() || p.ModelTokens.IsSet(
 // IsUsedUp reports whether u leaves nothing of the plan's quota or budget at the time now.
 func (p *Plan) IsUsedUp(u Used, now int64) bool {
 	u = u.At(now)
-	hasNoCalls := p.Quota.IsSet() && u.Calls(p.Quota.Per) >= p.Quota.Limit
-	return hasNoCalls || p.ModelTokens.IsSet() && u.Tokens(p.ModelTokens.Per) >= p.ModelTokens.Limit
+	return p.Quota.IsSet() && u.Calls(p.Quota.Per) >= p.Quota.Limit ||
+		p.ModelTokens.IsSet() && u.Tokens(p.ModelTokens.Per) >= p.ModelTokens.Limit
 }
 
 // Used holds the calls and model tokens of one day and of its month. Both are always counted, so that a plan can change its period.

@@ -91,12 +91,14 @@ func (b *budget) admit(r *Record) bool {
 		b.shares[s.source] = s
 		b.order = append(b.order, s)
 	}
-	hasRoom := s.kinds[r.kind()] < linesPerKind && s.lines < linesPerSource && b.lines < sharedLines
-	if !hasRoom && s.lines > 0 {
+
+	full := s.kinds[r.kind()] >= linesPerKind || s.lines >= linesPerSource || b.lines >= sharedLines
+	if full && s.lines > 0 {
 		s.suppressed++
 		s.lastCause = r.Cause
 		return false
 	}
+
 	s.kinds[r.kind()]++
 	s.lines++
 	b.lines++

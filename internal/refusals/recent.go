@@ -161,10 +161,9 @@ type Filter struct {
 
 func (f *Filter) matches(r *Record) bool {
 	fits := func(want, have string) bool { return want == "" || want == have }
-	isVisible := f.Owner == Tenant{} || f.Owner == r.Owner
-	isNamed := fits(f.Tenant, r.Tenant) && fits(f.Client, r.Client) && fits(f.RequestID, r.RequestID)
-	isSkipped := f.SkipsMistakes && r.IsMistake
-	return isVisible && isNamed && !isSkipped
+	visible := f.Owner == Tenant{} || f.Owner == r.Owner
+	skipped := f.SkipsMistakes && r.IsMistake
+	return visible && !skipped && fits(f.Tenant, r.Tenant) && fits(f.Client, r.Client) && fits(f.RequestID, r.RequestID)
 }
 
 func (p *pools) find(f *Filter) (found []*Record) {

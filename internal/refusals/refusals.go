@@ -139,25 +139,24 @@ func measureWord(text string) (length int, isRandom bool) {
 	unusual := 0
 	for ; length < len(text); length++ {
 		c := text[length]
-		isCapital, isDigit := 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
-		isSmall := 'a' <= c && c <= 'z'
-		if isCapital || isDigit {
+		if 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' {
 			unusual++
-		} else if !isSmall && c != '-' && c != '_' {
+		} else if (c < 'a' || c > 'z') && c != '-' && c != '_' {
 			break
 		}
 	}
+
 	const surelyNoName = 32
-	isMixed := unusual*5 >= length || unusual > 0 && length >= surelyNoName
-	return max(length, 1), length >= MinSecret && isMixed
+	mixed := unusual*5 >= length || unusual > 0 && length >= surelyNoName
+	return max(length, 1), length >= MinSecret && mixed
 }
 
 // IsRequestID reports whether a caller's X-Request-Id can be adopted: 1 to 64 letters, digits and dashes.
 func IsRequestID[Text string | []byte](id Text) bool {
 	for i := range len(id) {
-		isLetter := 'a' <= id[i]|0x20 && id[i]|0x20 <= 'z'
-		isDigit := '0' <= id[i] && id[i] <= '9'
-		if !isLetter && !isDigit && id[i] != '-' {
+		letter := 'a' <= id[i]|0x20 && id[i]|0x20 <= 'z'
+		digit := '0' <= id[i] && id[i] <= '9'
+		if !letter && !digit && id[i] != '-' {
 			return false
 		}
 	}

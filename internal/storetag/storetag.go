@@ -79,6 +79,7 @@ func readTags(body, record reflect.Type, conversions []Conversion) ([]link, erro
 		if tag == "-" || tag == "" && !field.IsExported() {
 			continue
 		}
+
 		name, isOpposite := strings.CutPrefix(tag, "!")
 		stored, ok := record.FieldByName(name)
 		if !ok {
@@ -88,6 +89,7 @@ func readTags(body, record reflect.Type, conversions []Conversion) ([]link, erro
 			return nil, fmt.Errorf("%s.%s: another field has the store tag %q", body, field.Name, name)
 		}
 		taken[name] = true
+
 		c, ok := findConversion(field.Type, stored.Type, conversions)
 		if isOpposite {
 			c, ok = opposite, opposite.fits(field.Type, stored.Type)

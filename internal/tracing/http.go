@@ -43,11 +43,13 @@ func Send(r *http.Request, send func(*http.Request) (*http.Response, error)) (*h
 		return send(r)
 	}
 	defer span.End()
+
 	span.SetRequest(r.Method, "")
 	span.SetText("server.address", r.URL.Hostname())
 	if port, err := strconv.Atoi(r.URL.Port()); err == nil {
 		span.SetNumber("server.port", port)
 	}
+
 	response, err := send(r.WithContext(ctx))
 	if err != nil {
 		span.Fail("no_response")

@@ -56,8 +56,7 @@ func (e *Expect) acceptsPlainType(c *Claims) bool {
 // (ADR 7). ID tokens and signed userinfo responses also have the typ JWT, but they lack the claims token_use
 // and client_id.
 func (c *Claims) isPlainAccessToken() bool {
-	hasIDs := c.ClientID != "" && c.JTI != ""
-	return c.Type == oauth.TypJWT && hasIDs && c.StatedKind() == AccessToken
+	return c.Type == oauth.TypJWT && c.ClientID != "" && c.JTI != "" && c.StatedKind() == AccessToken
 }
 
 func (c *Claims) checkTimes(e Expect) error {

@@ -72,6 +72,7 @@ func (s *scanner) readClaims(c *Claims) bool {
 			c.More = true
 			return s.checkCase(name, claimNames) && s.skipValue()
 		}
+
 		switch name {
 		case "iss":
 			return s.readNonEmpty(&c.Issuer)
@@ -127,6 +128,7 @@ func (s *scanner) readDateUpTo(to *int64, limit float64) bool {
 	if !ok {
 		return false
 	}
+
 	if n, err := strconv.ParseUint(text, 10, 64); err == nil && n <= MaxDate {
 		*to = int64(n)
 		return true
@@ -182,10 +184,10 @@ func (s *scanner) readScope(c *Claims) bool {
 func (s *scanner) readConfirmation(c *Claims) bool {
 	c.Bound = true
 	return s.readObject(func(name string) bool {
-		switch isSet := s.peek() != 'n'; {
-		case name == "jkt" && isSet:
+		switch set := s.peek() != 'n'; {
+		case name == "jkt" && set:
 			return s.readNonEmpty(&c.JKT)
-		case name == "x5t#S256" && isSet:
+		case name == "x5t#S256" && set:
 			return s.readNonEmpty(&c.X5T)
 		default:
 			return s.checkCase(name, []string{"jkt", "x5t#S256"}) && s.skipValue()

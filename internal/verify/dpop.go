@@ -47,17 +47,20 @@ func ParseProof(text string) (*Proof, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
 	}
+
 	var names [32]string
 	var key jwk
 	s := scanner{text: header, names: names[:0]}
 	if !s.readDocument(func() bool { return s.proofHeader(&t.Header, &key) }) {
 		return nil, fmt.Errorf("%w: header: %s", ErrProof, s.why)
 	}
+
 	p := new(Proof)
 	s = scanner{text: payload, names: names[:0]}
 	if !s.readDocument(func() bool { return s.readProof(p) }) {
 		return nil, fmt.Errorf("%w: payload: %s", ErrProof, s.why)
 	}
+
 	if key.alg != "" && !SameAlg(key.alg, t.Header.Alg) {
 		return nil, fmt.Errorf("%w: the alg of its jwk differs from the alg in its header", ErrProof)
 	}
@@ -69,6 +72,7 @@ func ParseProof(text string) (*Proof, error) {
 	if !isSupported || !t.verify(k) {
 		return nil, fmt.Errorf("%w: it is not signed by the key in it, which must be EC, Ed25519, RSA or ML-DSA and fit its alg", ErrProof)
 	}
+
 	if p.Thumbprint, err = Thumbprint(k.Public); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
 	}
@@ -96,6 +100,7 @@ func (s *scanner) proofHeader(h *Header, key *jwk) bool {
 			return s.checkCase(name, headerNames) && s.skipValue()
 		}
 	})
+
 	switch {
 	case !ok:
 		return false
@@ -135,6 +140,7 @@ func (s *scanner) readProof(p *Proof) bool {
 			return s.checkCase(name, proofNames) && s.skipValue()
 		}
 	})
+
 	namesRequest := p.Method != "" && p.URL != ""
 	switch {
 	case !ok:
@@ -219,6 +225,7 @@ func splitURL(text string) (urlParts, bool) {
 	if end := strings.IndexAny(text, "?#"); end >= 0 {
 		text = text[:end]
 	}
+
 	rawScheme, rest, found := strings.Cut(text, "://")
 	var scheme, port string
 	switch {
@@ -231,6 +238,7 @@ func splitURL(text string) (urlParts, bool) {
 	default:
 		return urlParts{}, false
 	}
+
 	host, path := rest, "/"
 	if slash := strings.IndexByte(rest, '/'); slash >= 0 {
 		host, path = rest[:slash], rest[slash:]

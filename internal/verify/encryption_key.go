@@ -31,6 +31,7 @@ func FindEncryptionKey(jwks []byte, alg string) (EncryptionKey, error) {
 	if err != nil {
 		return EncryptionKey{}, err
 	}
+
 	var skipped error // why the first matching key cannot be used
 	for i := range entries {
 		j := &entries[i]
@@ -39,6 +40,7 @@ func FindEncryptionKey(jwks []byte, alg string) (EncryptionKey, error) {
 		if j.err != nil || !canEncrypt || !fitsAlg {
 			continue
 		}
+
 		public, err := j.encryptionKey(alg)
 		if j.isLeaked() || public != nil && isExposed(Key{Public: public}, entries) {
 			err = errLeaked
@@ -50,6 +52,7 @@ func FindEncryptionKey(jwks []byte, alg string) (EncryptionKey, error) {
 			skipped = fmt.Errorf("key %d of the set: %w", i+1, err)
 		}
 	}
+
 	if skipped != nil {
 		return EncryptionKey{}, skipped
 	}

@@ -261,6 +261,7 @@ func (s *scanner) readNumber() (string, bool) {
 	}
 	digits := s.skipDigits()
 	ok := digits == 1 || digits > 1 && s.text[s.at-digits] != '0'
+
 	if ok && s.at < len(s.text) && s.text[s.at] == '.' {
 		s.at++
 		ok = s.skipDigits() > 0
@@ -272,6 +273,7 @@ func (s *scanner) readNumber() (string, bool) {
 		}
 		ok = s.skipDigits() > 0
 	}
+
 	n := s.text[start:s.at]
 	if !ok {
 		return "", s.fail("a number is badly written")

@@ -82,10 +82,13 @@ func (e *setEntry) readCertificate() {
 	if err != nil {
 		return
 	}
+
 	var read jwk
 	s := scanner{text: string(appendJWK(nil, key.Key, ""))}
 	if s.readJWK(&read) && read.kty == e.kty {
-		e.n, e.e, e.pub = read.n, read.e, read.pub
+		e.n = read.n
+		e.e = read.e
+		e.pub = read.pub
 		e.crv = read.crv
 		e.x = read.x
 		e.y = read.y

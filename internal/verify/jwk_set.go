@@ -53,6 +53,7 @@ func ReadJWKS(data []byte) (JWKS, error) {
 	if err != nil {
 		return JWKS{}, err
 	}
+
 	var set JWKS
 	for i := range entries {
 		key, ok, err := entries[i].signatureKey()
@@ -69,6 +70,7 @@ func ReadJWKS(data []byte) (JWKS, error) {
 			}
 		}
 	}
+
 	switch {
 	case len(set.Keys) > 0:
 		return set, nil
@@ -109,8 +111,7 @@ func (e *setEntry) signatureKey() (key Key, ok bool, err error) {
 	}
 	key, ok, err = e.key()
 	forEncryption := strings.HasPrefix(e.alg, "RSA-OAEP") || strings.HasPrefix(e.alg, "ECDH-") || e.alg == "RSA1_5"
-	hasOtherUse := !e.isForSignatures() || forEncryption
-	if ok || err != nil || hasOtherUse {
+	if ok || err != nil || !e.isForSignatures() || forEncryption {
 		return key, ok, err
 	}
 	return Key{}, false, fmt.Errorf("%w: the combination of kty %.20q, crv %.20q and alg %.20q is not supported", ErrKey, e.kty, e.crv, e.alg)
@@ -138,6 +139,7 @@ func readEntries(data []byte) ([]setEntry, error) {
 	if len(data) > maxJWKS {
 		return nil, fmt.Errorf("%w: the key set is larger than %d bytes", ErrKey, maxJWKS)
 	}
+
 	s := scanner{text: string(bytes.TrimPrefix(data, []byte(byteOrderMark)))}
 	var entries []setEntry
 	readKey := func(n int) bool {
@@ -151,6 +153,7 @@ func readEntries(data []byte) ([]setEntry, error) {
 		entries = append(entries, parseEntry(s.text[start:s.at]))
 		return true
 	}
+
 	seen := false
 	readMember := func(name string) bool {
 		if name != "keys" {
@@ -159,6 +162,7 @@ func readEntries(data []byte) ([]setEntry, error) {
 		seen = true
 		return s.readArray(readKey)
 	}
+
 	if !s.readDocument(func() bool { return s.readObject(readMember) && (seen || s.fail("the member keys is missing")) }) {
 		return nil, fmt.Errorf("%w: key set: %s", ErrKey, s.why)
 	}

@@ -32,6 +32,7 @@ func (s *scanner) readJWK(j *jwk) bool {
 		if s.peek() == 'n' {
 			return s.skipValue()
 		}
+
 		j.secret = j.secret || isSecretMember(name)
 		switch name {
 		case "kty":
@@ -122,6 +123,7 @@ func (j *jwk) key() (k Key, isSupported bool, err error) {
 	if !j.isForSignatures() || j.alg != "" && !knownAlg(j.alg) {
 		return k, false, nil
 	}
+
 	k = Key{ID: j.kid, Alg: j.alg, algInferred: j.alg == ""}
 	switch j.kty + " " + j.crv {
 	case "EC P-256":
@@ -144,10 +146,14 @@ func (j *jwk) key() (k Key, isSupported bool, err error) {
 	default:
 		return Key{}, false, nil
 	}
-	if err == nil {
-		err = k.Check()
+	if err != nil {
+		return k, false, err
 	}
-	return k, err == nil, err
+
+	if err := k.Check(); err != nil {
+		return k, false, err
+	}
+	return k, true, nil
 }
 
 func (k *Key) defaultAlg(alg string) {
@@ -183,14 +189,16 @@ func (j *jwk) parseRSA() (*rsa.PublicKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	isMinimal := func(number []byte) bool { return len(number) > 0 && number[0] != 0 }
-	if !isMinimal(n) || !isMinimal(e) {
+
+	minimal := func(number []byte) bool { return len(number) > 0 && number[0] != 0 }
+	if !minimal(n) || !minimal(e) {
 		return nil, fmt.Errorf("%w: n and e must be there, without leading zero bytes (RFC 7518 §6.3.1)", ErrKey)
 	}
 	exceeds31Bits := len(e) > 4 || len(e) == 4 && e[0] > 0x7f
 	if len(n) > maxRSABits/8 || exceeds31Bits {
 		return nil, fmt.Errorf("%w: n has at most %d bits and e at most 31", ErrKey, maxRSABits)
 	}
+
 	exp := 0
 	for _, b := range e {
 		exp = exp<<8 | int(b)
@@ -211,10 +219,13 @@ func (j *jwk) parseMLDSA() (*mldsa.PublicKey, error) {
 
 func decodeFixed(text string, size int) ([]byte, error) {
 	b, err := bytesOf(text)
-	if err == nil && len(b) != size {
+	if err != nil {
+		return b, err
+	}
+	if len(b) != size {
 		return nil, fmt.Errorf("%w: a coordinate must have %d bytes", ErrKey, size)
 	}
-	return b, err
+	return b, nil
 }
 
 // bytesOf decodes strict base64url. The caller must reject line breaks first, as decoding ignores them.
@@ -277,6 +288,7 @@ func appendJWK(dst []byte, k Key, use string) []byte {
 		dst = appendMember(dst, "kty", "AKP")
 		dst = appendMember(dst, "pub", base64.RawURLEncoding.EncodeToString(pub.Bytes()))
 	}
+
 	if !k.algInferred {
 		dst = appendMember(dst, "alg", k.Alg)
 	}

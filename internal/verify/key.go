@@ -223,6 +223,7 @@ func (s *KeySet) Verify(t *Token, registeredAlg string) (Key, error) {
 	if len(candidates) == 0 {
 		return Key{}, fmt.Errorf("%w", ErrUnknownKey)
 	}
+
 	var err error
 	tried := 0
 	for _, key := range candidates {

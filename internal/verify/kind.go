@@ -182,6 +182,7 @@ func marksOf(c *Claims) (m marks) {
 	if c.Subject != "" && c.Subject == c.Issuer {
 		m.claims |= ownSubject
 	}
+
 	s.readObject(func(name string) bool {
 		next := s.peek()
 		mark := markerClaims[name]
@@ -189,6 +190,7 @@ func marksOf(c *Claims) (m marks) {
 			mark &^= hasScope | hasClient | hasAccessMark | hasActive | hasSubject | hasParty
 		}
 		m.claims |= mark
+
 		switch name {
 		case "typ", "token_use", "tokenName", "token_type":
 			if next == '"' { // other types are unrelated custom claims

@@ -59,6 +59,7 @@ func KeyOf(der []byte) (DERKey, error) {
 	if err != nil {
 		return DERKey{}, fmt.Errorf("%w: neither a certificate nor a public key (PKIX) of a known type", ErrKey)
 	}
+
 	k := Key{Public: public}
 	switch p := public.(type) {
 	case *ecdsa.PublicKey:

@@ -108,10 +108,10 @@ func (c *Claims) fitsIDToken(audience []string) bool {
 
 // admit refuses claims that Apply has read unless they are those of an access token with a client.
 func (r *ClaimMapping) admit(c *Claims, fitsIDToken bool) error {
-	switch hasMarks := len(r.AccessTokenMarks) > 0; {
-	case hasMarks && !c.hasAccessMark:
+	switch needsMark := len(r.AccessTokenMarks) > 0; {
+	case needsMark && !c.hasAccessMark:
 		return fmt.Errorf("%w: it has none of its key manager's access_token_marks", ErrType)
-	case !hasMarks && fitsIDToken:
+	case !needsMark && fitsIDToken:
 		return fmt.Errorf("%w: like an ID token, it is addressed to its own client and has no scope of an API", ErrType)
 	case c.ClientID == "":
 		return ErrNoClientClaim
@@ -130,6 +130,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if all == nil {
 		return "", fmt.Errorf("%w: payload: not an object", ErrMalformed)
 	}
+
 	reading := r.Or(standard)
 	if c.JTI != "" { // a notice may have passed it off as an opaque token
 		c.AddName(KindToken, outside.Hashed(c.JTI))
@@ -139,6 +140,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if c.IssuedAt == 0 && c.Expires != 0 && r.FixedTokenLifetime != 0 {
 		c.IssuedAt = max(1, c.Expires-r.FixedTokenLifetime)
 	}
+
 	subject = cmp.Or(c.Subject, textOf(all["username"])) // RFC 7662 §2.2
 	if r.SubjectClaim != "" {
 		subject = cmp.Or(nameIn(all, r.SubjectClaim), subject)
@@ -146,6 +148,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if c.ClientID, err = reading.readClientID(all); err == nil {
 		c.Scope, err = reading.readScope(c, all)
 	}
+
 	reading.addNames(c, all)
 	c.hasAccessMark = hasMark(all, r.AccessTokenMarks)
 	c.hasUserMark = hasMark(all, reading.UserMarks)
@@ -199,8 +202,8 @@ func DateOf(raw json.RawMessage) (seconds int64) {
 func (r *Reading) readClientID(all members) (string, error) {
 	for _, name := range r.ClientClaims {
 		raw := oauth.FindClaim(all, name)
-		isText := len(raw) == 0 || raw[0] == '"' || raw[0] == 'n'
-		if !isText && name != "aud" { // an audience of one is as good as a string
+		textual := len(raw) == 0 || raw[0] == '"' || raw[0] == 'n'
+		if !textual && name != "aud" { // an audience of one is as good as a string
 			return "", fmt.Errorf("%w: the claim that names the client is not a string", ErrMalformed)
 		}
 		if id := textOf(raw); id != "" {
@@ -253,10 +256,11 @@ func (r *Reading) addNames(c *Claims, all members) {
 
 // addSessionsOfUser lets the end of any of her sessions reach a user's token that names none. It replaces earlier such targets.
 func (c *Claims) addSessionsOfUser() {
-	isOfUser := func(source string) bool { return strings.HasPrefix(source, KindSession+":"+outside.SessionsOf("")) }
-	if slices.ContainsFunc(c.DerivedFrom, isOfUser) {
-		c.DerivedFrom = slices.DeleteFunc(slices.Clone(c.DerivedFrom), isOfUser)
+	ofUser := func(source string) bool { return strings.HasPrefix(source, KindSession+":"+outside.SessionsOf("")) }
+	if slices.ContainsFunc(c.DerivedFrom, ofUser) {
+		c.DerivedFrom = slices.DeleteFunc(slices.Clone(c.DerivedFrom), ofUser)
 	}
+
 	var subjects []string
 	var namesSession bool
 	ForEachTarget(c, func(kind, target string) bool {
@@ -340,6 +344,7 @@ func (r *ClaimMapping) renameClaims(c *Claims, all members, subject string) (str
 	if len(r.Renamed) == 0 {
 		return subject, nil
 	}
+
 	values := make(map[string]json.RawMessage, len(r.Renamed))
 	for _, m := range r.Renamed {
 		keepsName := m.Remote == "email" && m.Local == "email"
@@ -348,6 +353,7 @@ func (r *ClaimMapping) renameClaims(c *Claims, all members, subject string) (str
 			values[m.Local] = raw
 		}
 	}
+
 	for _, m := range r.Renamed {
 		if !slices.Contains(limiting, m.Remote) {
 			delete(all, m.Remote)
@@ -357,6 +363,7 @@ func (r *ClaimMapping) renameClaims(c *Claims, all members, subject string) (str
 	if raw, ok := values["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
 		return "", fmt.Errorf("%w: the claim that is mapped to sub is not a string", ErrMalformed)
 	}
+
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

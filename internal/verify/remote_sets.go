@@ -89,17 +89,19 @@ func (s Source) cacheKey() fetchcache.Key {
 
 // Download fetches and reads the set exactly as RemoteSets does, but without the cache.
 func (s Source) Download(ctx context.Context) (document []byte, set JWKS, err error) {
-	if document, err = s.Fetch(ctx, s.URL, MaxRemoteSet); err == nil {
-		set, err = ReadJWKS(document)
+	document, err = s.Fetch(ctx, s.URL, MaxRemoteSet)
+	if err != nil {
+		return document, JWKS{}, err
 	}
+	set, err = ReadJWKS(document)
 	return document, set, err
 }
 
 // Lacks reports whether the source was asked lately and had no key for kid. It never fetches or waits.
 func (r *RemoteSets) Lacks(source Source, kid string) bool {
 	s, _, _ := r.sets.Begin(source.cacheKey(), func(fetchedSet, bool) bool { return false })
-	isRecent := !s.triedAt.IsZero() && r.Now().Sub(s.triedAt) < freshKeys
-	return isRecent && (s.set == nil || len(s.set.findCandidates(kid)) == 0)
+	recent := !s.triedAt.IsZero() && r.Now().Sub(s.triedAt) < freshKeys
+	return recent && (s.set == nil || len(s.set.findCandidates(kid)) == 0)
 }
 
 // GetKeySet returns the key set at url. It refetches the set if it is old or lacks kid, at most once per
@@ -113,8 +115,11 @@ func (r *RemoteSets) GetKeySetFrom(ctx context.Context, source Source, kid strin
 	s, err := r.findOrFetch(ctx, source, true, func(s fetchedSet) bool {
 		return s.set != nil && len(s.set.findCandidates(kid)) > 0
 	})
-	if err != nil || s.set == nil {
-		return nil, cmp.Or(err, ErrNoSet)
+	if err != nil {
+		return nil, err
+	}
+	if s.set == nil {
+		return nil, ErrNoSet
 	}
 	return s.set, nil
 }
@@ -162,11 +167,12 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bo
 		return fetchedSet{}, ErrNoSet
 	}
 	r.setup.Do(r.initialize)
+
 	var now time.Time
 	isCurrent := func(s fetchedSet) bool {
 		now = r.Now()
-		isCoolingDown := !s.triedAt.IsZero() && now.Sub(s.triedAt) < coolDown
-		return s.isYounger(freshKeys, now) && fits(s) || isCoolingDown
+		coolingDown := !s.triedAt.IsZero() && now.Sub(s.triedAt) < coolDown
+		return s.isYounger(freshKeys, now) && fits(s) || coolingDown
 	}
 	s, err := r.sets.Get(ctx, source.cacheKey(), isCurrent, func(s fetchedSet) (fetchedSet, error) {
 		defer func() { now = r.Now() }() // the old set has aged meanwhile
@@ -179,6 +185,7 @@ func (r *RemoteSets) findOrFetch(ctx context.Context, source Source, verifies bo
 		defer release()
 		return r.fetchSet(context.WithoutCancel(ctx), source, s, verifies), nil // others wait for it; Fetch has its own timeout
 	})
+
 	if err != nil && !errors.Is(err, ErrNoSet) {
 		return fetchedSet{}, fmt.Errorf("wait for a key set: %w", err)
 	}
@@ -218,14 +225,15 @@ func (r *RemoteSets) fetchSet(ctx context.Context, source Source, s fetchedSet, 
 	if err == nil {
 		set, err = NewKeySet(parsed.Keys)
 	}
-	isValid := err == nil || errors.Is(err, ErrNoKey)
-	hasFailed := !isValid || err != nil && verifies
-	if hasFailed && r.Failed != nil {
+
+	valid := err == nil || errors.Is(err, ErrNoKey)
+	if (!valid || err != nil && verifies) && r.Failed != nil {
 		r.Failed(source.URL, err)
 	}
-	if !isValid {
+	if !valid {
 		return s
 	}
+
 	if r.Skipped != nil {
 		for _, key := range s.skips.FindNew(parsed.Skipped) {
 			r.Skipped(source.URL, key)
@@ -234,6 +242,7 @@ func (r *RemoteSets) fetchSet(ctx context.Context, source Source, s fetchedSet, 
 	if r.Archive != nil {
 		r.Archive.SaveSet(source, body)
 	}
+
 	s.document = body
 	s.set = set
 	s.fetchedAt = r.Now()

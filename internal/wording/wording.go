@@ -40,13 +40,13 @@ func ForCommand(text string, flagOf func(option string) string) string { return 
 func rewrite(text string, termOf func(name string) string) string {
 	var kept []string
 	for clause := range strings.SplitSeq(text, "; ") {
-		isKnown := true
+		known := true
 		worded := option.ReplaceAllStringFunc(clause, func(found string) string {
 			term := termOf(option.FindStringSubmatch(found)[1])
-			isKnown = isKnown && term != ""
+			known = known && term != ""
 			return term
 		})
-		if isKnown {
+		if known {
 			kept = append(kept, worded)
 		} else if kept == nil {
 			kept = append(kept, clause)

@@ -157,6 +157,7 @@ func parseEnvoy(value string) ([]*x509.Certificate, error) {
 		fields[name] = strings.Trim(text, `"`)
 		rest = rest[min(end+1, len(rest)):]
 	}
+
 	if fields["cert"] == "" && fields["chain"] == "" {
 		return nil, errEnvoyNoCert
 	}
@@ -170,6 +171,7 @@ func parseEnvoy(value string) ([]*x509.Certificate, error) {
 	if len(certs) > 1 && certs[0].Equal(certs[1]) { // Chain starts with the client's certificate
 		certs = certs[1:]
 	}
+
 	sum := sha256.Sum256(certs[0].Raw)
 	if hash, ok := fields["hash"]; ok && !strings.EqualFold(hash, hex.EncodeToString(sum[:])) {
 		return nil, errEnvoyHash

@@ -85,6 +85,7 @@ func readPEM(text string) (k *Key, certificates []*x509.Certificate) {
 		if err != nil {
 			return nil, nil
 		}
+
 		var parsed any
 		switch block[1] {
 		case "CERTIFICATE":
@@ -96,6 +97,7 @@ func readPEM(text string) (k *Key, certificates []*x509.Certificate) {
 		case "EC PRIVATE KEY":
 			parsed, err = x509.ParseECPrivateKey(der)
 		}
+
 		signer, isKey := parsed.(crypto.Signer)
 		if err != nil || isKey && k != nil {
 			return nil, nil
@@ -146,6 +148,7 @@ func (k *Key) SignAssertion(form url.Values, client, endpoint string, now time.T
 	if err != nil {
 		return fmt.Errorf("sign a client assertion: %w", err)
 	}
+
 	claims, err := json.Marshal(map[string]any{
 		"iss": client, "sub": client, "aud": endpoint, "jti": rand.Text(),
 		"iat": now.Unix(), "nbf": now.Add(-time.Minute).Unix(), "exp": now.Add(assertionLifetime).Unix(),
@@ -157,6 +160,7 @@ func (k *Key) SignAssertion(form url.Values, client, endpoint string, now time.T
 	if err != nil {
 		return fmt.Errorf("sign a client assertion: %w", err)
 	}
+
 	assertion, err := signed.CompactSerialize()
 	form.Set("client_id", client)
 	form.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")

@@ -40,6 +40,7 @@ func parseLegacyHash(s string) (*legacyHash, error) {
 	if len(s) > 256 || len(part) < 4 || part[0] != "" {
 		return nil, ErrPasswordHash
 	}
+
 	h := new(legacyHash)
 	name, slow := strings.CutPrefix(part[1], "pbkdf2-")
 	switch {
@@ -52,6 +53,7 @@ func parseLegacyHash(s string) (*legacyHash, error) {
 	default:
 		return nil, ErrPasswordHash
 	}
+
 	least := h.digest().Size()
 	maxSize := h.digest().Size()
 	rest := part[2:]
@@ -69,6 +71,7 @@ func parseLegacyHash(s string) (*legacyHash, error) {
 	if len(rest) != 2 {
 		return nil, ErrPasswordHash
 	}
+
 	var okS, okH bool
 	h.salt, okS = rawBase64(rest[0], 8, 64)
 	h.hash, okH = rawBase64(rest[1], least, maxSize)

@@ -224,16 +224,17 @@ func parsePHC(s string) (*phc, error) {
 	if len(param) != 3 {
 		return nil, ErrPasswordHash
 	}
+
 	m, okM := parseParam(param[0], "m=", 8, maxMemory)
 	t, okT := parseParam(param[1], "t=", 1, maxTime)
 	l, okL := parseParam(param[2], "p=", 1, maxLanes)
 	salt, okS := rawBase64(part[4], 8, 64)
 	hash, okH := rawBase64(part[5], 16, 64)
+
 	if m > maxMemory || t > maxTime || l > maxLanes {
 		return nil, ErrPasswordCost
 	}
-	validCost := okM && okT && okL
-	if !validCost || m < 8*l { // RFC 9106 §3.1: 8 KiB a lane
+	if !okM || !okT || !okL || m < 8*l { // RFC 9106 §3.1: 8 KiB a lane
 		return nil, ErrPasswordHash
 	}
 	if !okS || !okH {

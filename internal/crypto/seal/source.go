@@ -58,11 +58,13 @@ func (s Source) loadFile() (*Keyring, error) {
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("sealing key file %q is not a regular file; use a command for keys from elsewhere", s.File)
 	}
+
 	f, err := os.Open(s.File)
 	if err != nil {
 		return nil, fmt.Errorf("sealing key file: %w; let this process's user read it", err)
 	}
 	defer func() { _ = f.Close() }()
+
 	if info, err = f.Stat(); err != nil {
 		return nil, fmt.Errorf("sealing key file: %w", err)
 	}
@@ -71,6 +73,7 @@ func (s Source) loadFile() (*Keyring, error) {
 	} else if mode&0o044 != 0 && s.Warn != nil {
 		s.Warn(fmt.Sprintf("sealing key file %q may be read by others (mode %04o); run chmod 600 on it", s.File, mode))
 	}
+
 	text, err := io.ReadAll(io.LimitReader(f, maxKeyText+1))
 	if err != nil {
 		return nil, fmt.Errorf("sealing key file: %w", err)

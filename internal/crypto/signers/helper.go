@@ -109,6 +109,7 @@ func (h *Helper) Close() {
 // module: a call may hang, and SoftHSM finds a token that came back only after a new C_Initialize.
 func (h *Helper) supervise(ctx context.Context) {
 	defer close(h.stopped)
+
 	logged := ""
 	for pause := restartFrom; ctx.Err() == nil; pause = min(2*pause, restartTo) {
 		pinBefore := h.readPINVersion()
@@ -120,6 +121,7 @@ func (h *Helper) supervise(ctx context.Context) {
 		} else {
 			h.markDown(err)
 		}
+
 		if h.starts.Add(1) == 1 {
 			close(h.tried)
 			if err != nil && h.spec.Setup.Kind == wire.OpenSSL && ctx.Err() == nil {
@@ -127,6 +129,7 @@ func (h *Helper) supervise(ctx context.Context) {
 				return
 			}
 		}
+
 		if err == nil {
 			begun := time.Now()
 			err = h.watchProcess(ctx, p)
@@ -136,6 +139,7 @@ func (h *Helper) supervise(ctx context.Context) {
 				pause = restartFrom
 			}
 		}
+
 		if ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
 			h.opts.Log.Error("the signer is down; the node keeps trying to start it", "error", err)
@@ -236,10 +240,12 @@ func (h *Helper) Sign(ctx context.Context, key *Key, message []byte) ([]byte, er
 	if inDevice {
 		req.Key = key.ID
 	}
+
 	reply, err := h.call(ctx, key.Tenant, &req, h.opts.Timeout)
 	if err == nil && inDevice && !isValidSignature(key, req.Data, reply.Data) {
 		err = fmt.Errorf("the device's key with the ID %x does not match the public key", key.ID)
 	}
+
 	switch {
 	case err == nil:
 		h.signed.Add(1)
@@ -286,15 +292,20 @@ func (h *Helper) GenerateKey(ctx context.Context, key *Key) error {
 		h.logFailure(key, err)
 		return err
 	}
-	if key.Public, err = x509.ParsePKIXPublicKey(reply.Data); err == nil {
-		err = CheckKey(ctx, h, key)
-	}
-	if err != nil {
+
+	discard := func(err error) error {
 		h.logFailure(key, err)
 		// The leader tries again every second, and would soon reach the tenant's limit of keys.
 		_ = h.DestroyKey(ctx, key) // if this fails, the leader's cleanup removes the key
+		return err
 	}
-	return err
+	if key.Public, err = x509.ParsePKIXPublicKey(reply.Data); err != nil {
+		return discard(err)
+	}
+	if err := CheckKey(ctx, h, key); err != nil {
+		return discard(err)
+	}
+	return nil
 }
 
 // CheckKey returns an error unless s can sign with the key now.

@@ -45,17 +45,20 @@ func startProcess(ctx context.Context, setup wire.Setup, opts Options) (*process
 	p.cmd.Stdout = outputLogger{opts.Log}
 	p.cmd.Stderr = p.cmd.Stdout
 	p.cmd.WaitDelay = killAfter
+
 	control, err := p.launch(setup.Sessions)
 	if err != nil {
 		closeFiles(p.pipes)
 		return nil, fmt.Errorf("start keyraft-signer (see the setting keys.signer_program): %w", err)
 	}
+
 	p.alive, p.fail = context.WithCancelCause(context.Background())
 	go func() {
 		defer close(p.exited)
 		_ = p.cmd.Wait() // ProcessState has the result
 		p.fail(fmt.Errorf("keyraft-signer has ended: %s", p.cmd.ProcessState))
 	}()
+
 	defer context.AfterFunc(ctx, func() { _ = control.replies.Close() })()
 	reply, err := control.roundTrip(setup, max(slowTimeout, opts.Timeout))
 	switch {
@@ -78,6 +81,7 @@ func (p *process) launch(sessions int) (control *session, err error) {
 	if _, err := os.Stat(p.cmd.Path); err != nil { // so that a node without the program does not fork
 		return nil, err
 	}
+
 	var childFiles []*os.File
 	defer func() { closeFiles(childFiles) }()
 	for range 1 + sessions {
@@ -87,12 +91,14 @@ func (p *process) launch(sessions int) (control *session, err error) {
 		}
 		childFiles = append(childFiles, theirIn)
 		p.pipes = append(p.pipes, requests)
+
 		replies, theirOut, err := os.Pipe()
 		if err != nil {
 			return nil, err
 		}
 		childFiles = append(childFiles, theirOut)
 		p.pipes = append(p.pipes, replies)
+
 		s := &session{requests: requests, replies: replies, out: gob.NewEncoder(requests), in: gob.NewDecoder(replies)}
 		if control == nil {
 			control = s
@@ -100,6 +106,7 @@ func (p *process) launch(sessions int) (control *session, err error) {
 			p.idle <- s
 		}
 	}
+
 	p.cmd.Stdin = childFiles[0]
 	p.cmd.ExtraFiles = childFiles[1:]
 	return control, p.cmd.Start()
@@ -109,13 +116,16 @@ func (p *process) launch(sessions int) (control *session, err error) {
 // or of the whole device ends p.alive.
 func (p *process) exchange(s *session, req *wire.Request, timeout time.Duration) (wire.Reply, error) {
 	reply, err := s.roundTrip(req, timeout)
-	if err == nil && reply.Broken {
-		err = errors.New(reply.Error)
-	}
 	if err != nil {
 		p.fail(err)
 		return wire.Reply{}, err
 	}
+	if reply.Broken {
+		err := errors.New(reply.Error)
+		p.fail(err)
+		return wire.Reply{}, err
+	}
+
 	p.idle <- s
 	if reply.Error != "" {
 		return wire.Reply{}, errors.New(reply.Error)
@@ -134,19 +144,24 @@ func (p *process) ping(timeout time.Duration) {
 
 func (s *session) roundTrip(message any, timeout time.Duration) (reply wire.Reply, err error) {
 	deadline := time.Now().Add(timeout)
-	if err = errors.Join(s.requests.SetWriteDeadline(deadline), s.replies.SetReadDeadline(deadline)); err == nil {
-		err = s.out.Encode(message)
+	if err := errors.Join(s.requests.SetWriteDeadline(deadline), s.replies.SetReadDeadline(deadline)); err != nil {
+		return reply, explainPipeError(err, timeout)
 	}
-	if err == nil {
-		err = s.in.Decode(&reply)
+
+	if err := s.out.Encode(message); err != nil {
+		return reply, explainPipeError(err, timeout)
 	}
-	switch {
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return reply, fmt.Errorf("keyraft-signer did not answer within %s", timeout)
-	case err != nil:
-		return reply, fmt.Errorf("the connection to keyraft-signer is lost: %w", err)
+	if err := s.in.Decode(&reply); err != nil {
+		return reply, explainPipeError(err, timeout)
 	}
 	return reply, nil
+}
+
+func explainPipeError(err error, timeout time.Duration) error {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Errorf("keyraft-signer did not answer within %s", timeout)
+	}
+	return fmt.Errorf("the connection to keyraft-signer is lost: %w", err)
 }
 
 // end closes the pipes, which fails all calls in progress and tells the process to exit. It kills a process

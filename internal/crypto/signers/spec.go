@@ -34,11 +34,11 @@ func ParseSpecs(entries []string) ([]Spec, error) {
 	var specs []Spec
 	for i, entry := range entries {
 		spec, err := parseSpec(entry)
-		if err == nil && slices.ContainsFunc(specs, func(s Spec) bool { return s.Name == spec.Name }) {
-			err = errors.New("an earlier entry has the same name")
-		}
 		if err != nil {
 			return nil, fmt.Errorf("entry %d: %w", i+1, err)
+		}
+		if slices.ContainsFunc(specs, func(s Spec) bool { return s.Name == spec.Name }) {
+			return nil, fmt.Errorf("entry %d: an earlier entry has the same name", i+1)
 		}
 		specs = append(specs, spec)
 	}
@@ -50,11 +50,13 @@ func parseSpec(entry string) (Spec, error) {
 	if !validName.MatchString(name) || name == BuiltIn || name == wire.OpenSSL {
 		return Spec{}, errors.New("the name must have 1 to 32 lowercase letters, digits or hyphens, and must not be builtin or openssl")
 	}
+
 	uri, query, _ := strings.Cut(uri, "?")
 	kind, path, _ := strings.Cut(uri, ":")
 	if kind != wire.PKCS11 {
 		return Spec{}, errors.New("it must begin with NAME=pkcs11:; OpenSSL needs no entry, because the node uses it whenever it is installed")
 	}
+
 	s := Spec{Name: name, Setup: wire.Setup{Version: wire.Version, Kind: kind, Sessions: deviceSessions}}
 	for attribute := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == ';' }) {
 		if err := s.setAttribute(attribute, "token"); err != nil {
@@ -66,6 +68,7 @@ func parseSpec(entry string) (Spec, error) {
 			return Spec{}, err
 		}
 	}
+
 	if len(s.Tenants) == 0 {
 		s.Tenants = []string{"default"}
 	}
@@ -88,6 +91,7 @@ func (s *Spec) setAttribute(attribute string, allowed ...string) error {
 	if err != nil || value == "" {
 		return fmt.Errorf("%s is empty or has a wrong percent-encoding", name)
 	}
+
 	switch name {
 	case "token":
 		s.Setup.Token = value

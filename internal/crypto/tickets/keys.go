@@ -125,6 +125,7 @@ func (r *Keyring) replaceAllKeys() {
 // A node that is down or cut off only causes full handshakes. Call Run once.
 func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 	r.change(func() { r.nodes = nodes })
+
 	var members []string
 	var pause time.Duration
 	var due time.Time // of the next exchange
@@ -135,6 +136,7 @@ func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 		if slices.ContainsFunc(slices.Concat(oldMembers, recipients), func(id string) bool { return !slices.Contains(members, id) }) {
 			r.replaceAllKeys() // the removed node knows all of them
 		}
+
 		next := r.current.Load()
 		rotates := time.Until(next.expires) <= SessionLifetime
 		r.change(func() {
@@ -143,6 +145,7 @@ func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 				r.own = append(r.own, next)
 			}
 		})
+
 		if rotates || !slices.Equal(oldMembers, members) {
 			pause = 0
 		}
@@ -153,6 +156,7 @@ func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 			due = time.Now().Add(pause)
 		}
 		r.current.Store(next) // only now, so that no ticket reaches a node before its key
+
 		select {
 		case <-ctx.Done():
 			return

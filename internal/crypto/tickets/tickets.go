@@ -100,21 +100,25 @@ func (h *handshake) decryptTicket(ticket []byte, _ tls.ConnectionState) (*tls.Se
 		counts.unknownKey.Add(1)
 		return nil, nil
 	}
+
 	plain, err := k.aead.Open(nil, nil, sealed, h.scope)
 	if err != nil || len(plain) < timeBytes {
 		counts.invalid.Add(1)
 		return nil, nil
 	}
+
 	start := time.Unix(int64(binary.BigEndian.Uint64(plain)), 0)
 	if time.Since(start).Abs() > SessionLifetime { // the other node's clock may be ahead
 		counts.expired.Add(1)
 		return nil, nil
 	}
+
 	session, err := tls.ParseSessionState(plain[timeBytes:])
 	if err != nil { // another version of Go may encode sessions in another way
 		counts.invalid.Add(1)
 		return nil, nil
 	}
+
 	// A client may offer several tickets, and crypto/tls does not say which one it takes.
 	if h.began.IsZero() || start.Before(h.began) {
 		h.began = start

@@ -22,8 +22,7 @@ func ParseAPIKey(e *Event) (*match.APIKey, error) {
 	if d.Decode(k) != nil {
 		return nil, invalidError("the API key is not well-formed, or has a field that is not known here")
 	}
-	isComplete := len(k.Hash) == 2*sha256.Size && k.Tenant != "" && k.Application != ""
-	if !isComplete || k.Hash.ID() != e.Target || k.Tenant != e.Tenant {
+	if len(k.Hash) != 2*sha256.Size || k.Tenant == "" || k.Application == "" || k.Hash.ID() != e.Target || k.Tenant != e.Tenant {
 		return nil, invalidError("the API key does not match its event")
 	}
 	return k, nil

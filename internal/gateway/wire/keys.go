@@ -57,6 +57,7 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 	dst = strconv.AppendUint(dst, k.Head, 10)
 	dst = appendField(dst, "cluster", k.Cluster)
 	dst = appendField(dst, "covers", k.Covers)
+
 	dst = append(dst, `,"issuers":[`...)
 	for i, s := range k.Issuers {
 		if i > 0 {
@@ -68,6 +69,7 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 			dst = appendField(dst, "key_manager", s.KeyManager)
 		}
 		dst = appendField(dst, "issuer", s.Issuer)
+
 		for j, name := range s.FormerIssuers {
 			dst = append(dst, [...]string{`,"former_issuers":[`, `,`}[min(j, 1)]...)
 			dst = appendString(dst, name)
@@ -75,6 +77,7 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 		if len(s.FormerIssuers) > 0 {
 			dst = append(dst, ']')
 		}
+
 		if s.DefaultAudience != "" {
 			dst = appendField(dst, "default_audience", s.DefaultAudience)
 		}
@@ -88,6 +91,7 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 			dst = append(append(dst, `,"former_keys":`...), s.FormerKeys...)
 			dst = strconv.AppendUint(append(dst, `,"former_keys_until":`...), s.FormerKeysUntil, 10)
 		}
+
 		dst = append(dst, `,"jwks":`...)
 		dst = append(dst, s.JWKS...)
 		dst = append(dst, '}')
@@ -148,10 +152,12 @@ func issuerDecoder(s *Issuer) decoder {
 		"wso2_compatibility": scalar(&s.WSO2),
 	}, "tenant", "issuer", "jwks")
 	return func(dec *jsontext.Decoder) error {
-		err := decodeFields(dec)
-		if err == nil && (s.Tenant == "" || s.Issuer == "") {
+		if err := decodeFields(dec); err != nil {
+			return err
+		}
+		if s.Tenant == "" || s.Issuer == "" {
 			return invalidError("tenant or issuer is empty")
 		}
-		return err
+		return nil
 	}
 }

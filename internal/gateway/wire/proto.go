@@ -98,6 +98,7 @@ func ParseProto(data []byte) (*Delta, error) {
 	if len(data) > MaxDeltaBytes {
 		return nil, invalidError("%d bytes, at most %d are allowed", len(data), MaxDeltaBytes)
 	}
+
 	d := &Delta{}
 	count := uint64(0)
 	seen := uint32(0)
@@ -107,15 +108,19 @@ func ParseProto(data []byte) (*Delta, error) {
 			return nil, err
 		}
 		data = rest
+
 		switch f.number {
 		case deltaEpoch:
 			d.Epoch, err = f.asUint()
 		case deltaHead:
 			d.Head, err = f.asUint()
 		case deltaTruncated:
-			var v uint64
-			if v, err = f.asUint(); err == nil && v > 1 {
-				err = invalidError("truncated is neither true nor false")
+			v, err := f.asUint()
+			if err != nil {
+				return nil, err
+			}
+			if v > 1 {
+				return nil, invalidError("truncated is neither true nor false")
 			}
 			d.Truncated = v == 1
 		case deltaCluster:
@@ -128,15 +133,17 @@ func ParseProto(data []byte) (*Delta, error) {
 			if len(d.Items) == MaxItems {
 				return nil, invalidError("more than %d items", MaxItems)
 			}
-			var e Event
-			if e, err = parseEvent(f); err == nil {
-				d.Items = append(d.Items, e)
+			e, err := parseEvent(f)
+			if err != nil {
+				return nil, err
 			}
+			d.Items = append(d.Items, e)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	if need := uint32(1<<deltaEpoch | 1<<deltaHead | 1<<deltaCount); seen&need != need {
 		return nil, invalidError("epoch, head or count is missing")
 	}
@@ -165,6 +172,7 @@ func decodeEvent(data []byte) (e Event, err error) {
 			return e, err
 		}
 		data = rest
+
 		switch f.number {
 		case eventSeq:
 			e.Seq, err = f.asUint()
@@ -209,6 +217,7 @@ func nextField(data []byte, seen *uint32, repeated protowire.Number) (f field, r
 		return f, nil, invalidError("a broken protobuf tag")
 	}
 	data = data[n:]
+
 	f.number = number
 	f.kind = kind
 	switch kind {
@@ -224,6 +233,7 @@ func nextField(data []byte, seen *uint32, repeated protowire.Number) (f field, r
 	if n < 0 {
 		return f, nil, invalidError("a protobuf field that is cut short")
 	}
+
 	if number < 32 && number != repeated {
 		if *seen&(1<<number) != 0 {
 			return f, nil, invalidError("field %d comes twice", number)
@@ -242,10 +252,13 @@ func (f field) asUint() (uint64, error) {
 
 func (f field) asTime() (int64, error) {
 	v, err := f.asUint()
-	if err == nil && int64(v) < 0 {
-		err = invalidError("field %d is negative", f.number)
+	if err != nil {
+		return int64(v), err
 	}
-	return int64(v), err
+	if int64(v) < 0 {
+		return int64(v), invalidError("field %d is negative", f.number)
+	}
+	return int64(v), nil
 }
 
 func (f field) asString() (string, error) {

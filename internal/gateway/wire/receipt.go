@@ -91,6 +91,7 @@ func (c Confirmation) MarshalJSON() ([]byte, error) {
 		Node:    c.Node, Instance: c.Instance, Head: c.Head, OK: c.OK, FailMode: FailModeName(c.FailOpen), Reason: c.Reason,
 		Name: c.Name, LingerMS: c.LingerMS,
 	}
+
 	if !c.LingersUntil.IsZero() {
 		line.LingersUntil = c.LingersUntil.Unix() + 1
 	}

@@ -57,27 +57,35 @@ func EncodeSnapshot(w io.Writer, cluster string, epoch, head uint64, items iter.
 	if cluster == "" {
 		return errors.New("a snapshot needs the cluster's id")
 	}
+
 	z, err := zstd.NewWriter(w, zstd.WithWindowSize(encoderWindow), zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return fmt.Errorf("start the compressor: %w", err)
 	}
-	sum := sha256.New()
-	out := bufio.NewWriterSize(io.MultiWriter(z, sum), 64<<10)
-	count, err := writeSnapshot(out, cluster, epoch, head, items)
-	if err == nil {
-		err = out.Flush()
-	}
-	if err == nil {
-		var end [9]byte
-		binary.BigEndian.PutUint64(end[1:], count)
-		sum.Write(end[:])
-		_, err = z.Write(sum.Sum(end[:]))
-	}
-	if err != nil {
+
+	abort := func(err error) error {
 		z.Reset(io.Discard) // leave the zstd frame incomplete
 		_ = z.Close()
 		return fmt.Errorf("write the snapshot: %w", err)
 	}
+
+	sum := sha256.New()
+	out := bufio.NewWriterSize(io.MultiWriter(z, sum), 64<<10)
+	count, err := writeSnapshot(out, cluster, epoch, head, items)
+	if err != nil {
+		return abort(err)
+	}
+	if err := out.Flush(); err != nil {
+		return abort(err)
+	}
+
+	var end [9]byte
+	binary.BigEndian.PutUint64(end[1:], count)
+	sum.Write(end[:])
+	if _, err := z.Write(sum.Sum(end[:])); err != nil {
+		return abort(err)
+	}
+
 	if err := z.Close(); err != nil {
 		return fmt.Errorf("write the snapshot's end: %w", err)
 	}
@@ -93,12 +101,13 @@ func writeSnapshot(out *bufio.Writer, cluster string, epoch, head uint64, items 
 	if _, err := out.Write(buf); err != nil {
 		return 0, err
 	}
+
 	var last uint64
 	for e, err := range items {
-		if err == nil {
-			err = e.Check()
-		}
 		if err != nil {
+			return count, err
+		}
+		if err := e.Check(); err != nil {
 			return count, err
 		}
 		if e.Seq <= last || e.Seq > head {
@@ -107,6 +116,7 @@ func writeSnapshot(out *bufio.Writer, cluster string, epoch, head uint64, items 
 		if count == MaxSnapshotItems {
 			return count, fmt.Errorf("more than %d items", MaxSnapshotItems)
 		}
+
 		last = e.Seq
 		buf = append(buf[:0], markItem)
 		buf = binary.AppendUvarint(buf, uint64(e.protoSize()))
@@ -208,6 +218,7 @@ func (d *snapshotReader) readItems(head uint64, put func(*Event) error) (count u
 		default:
 			return count, invalidError("an unknown record")
 		}
+
 		e, err := d.readItem()
 		if err != nil {
 			return count, err
@@ -218,6 +229,7 @@ func (d *snapshotReader) readItems(head uint64, put func(*Event) error) (count u
 		if count == MaxSnapshotItems {
 			return count, invalidError("more than %d items", MaxSnapshotItems)
 		}
+
 		last = e.Seq
 		count++
 		if err := put(&e); err != nil {
@@ -234,15 +246,19 @@ func (d *snapshotReader) readItem() (Event, error) {
 	if size > maxEventBytes {
 		return Event{}, invalidError("an item of %d bytes", size)
 	}
+
 	b, err := d.readBytes(int(size))
 	if err != nil {
 		return Event{}, err
 	}
 	e, err := decodeEvent(b)
-	if err == nil {
-		err = e.Check()
+	if err != nil {
+		return e, err
 	}
-	return e, err
+	if err := e.Check(); err != nil {
+		return e, err
+	}
+	return e, nil
 }
 
 func (d *snapshotReader) readUvarint() (v uint64, err error) {

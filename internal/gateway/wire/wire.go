@@ -174,6 +174,7 @@ func (d *Delta) Check() error {
 	if d.Truncated && len(d.Items) == 0 {
 		return invalidError("a truncated delta must have items")
 	}
+
 	var last uint64
 	for i := range d.Items {
 		e := &d.Items[i]

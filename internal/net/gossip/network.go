@@ -45,6 +45,7 @@ func newNetwork(ip netip.Addr, port int, logger *log.Logger) (*network, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for gossip: %w", err)
 	}
+
 	life, cancel := context.WithCancel(context.Background())
 	return &network{
 		NetTransport: inner, cancel: cancel, conns: make(map[*trackedConn]struct{}),

@@ -124,11 +124,13 @@ func Start(cfg Config) (*Pool, error) {
 		return nil, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+
 	ring, err := newKeys(cfg.Keys)
 	if err != nil {
 		return nil, err
 	}
 	cfg.Keys = nil // only the keyring keeps the keys
+
 	p := &Pool{cfg: cfg, keys: ring, delegate: newDelegate(meta), announce: make(chan struct{}, 1), done: make(chan struct{})}
 	c, err := p.memberlistConfig()
 	if err != nil {
@@ -139,6 +141,7 @@ func Start(cfg Config) (*Pool, error) {
 		_ = c.Transport.Shutdown()
 		return nil, fmt.Errorf("start gossip on %s: %w", cfg.BindAddr, err)
 	}
+
 	p.addr = p.delegate.addressOf(cfg.Name)
 	p.wg.Go(p.announceLoop)
 	p.wg.Go(p.headLoop)
@@ -177,6 +180,7 @@ func (p *Pool) memberlistConfig() (*memberlist.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip: the address to listen on: %w", err)
 	}
+
 	c := memberlist.DefaultLANConfig()
 	p.intervals = intervals{
 		announce: 100 * time.Millisecond, heads: 50 * time.Millisecond, rejoin: 10 * time.Second, rejoinMore: 20 * time.Second,
@@ -192,6 +196,7 @@ func (p *Pool) memberlistConfig() (*memberlist.Config, error) {
 		c.PushPullInterval = 15 * time.Second
 		c.DeadNodeReclaimTime = time.Second
 	}
+
 	c.Name = p.cfg.Name
 	c.Label = p.cfg.Label
 	c.Keyring = p.keys.ring
@@ -253,6 +258,7 @@ func lookupHost(host string) ([]netip.Addr, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{ip.Unmap()}, nil
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)

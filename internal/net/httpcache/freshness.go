@@ -41,10 +41,12 @@ func readFreshness(header http.Header, now time.Time) freshness {
 			}
 		}
 	}
+
 	if f.noStore || noCache {
 		f.noStale = true
 		return f
 	}
+
 	if expires := header.Values("Expires"); !stated && len(expires) > 0 {
 		date, err := http.ParseTime(header.Get("Date"))
 		if err != nil {
@@ -55,6 +57,7 @@ func readFreshness(header http.Header, now time.Time) freshness {
 			lifetime = max(end.Sub(date), 0)
 		}
 	}
+
 	age, _, _ := strings.Cut(header.Get("Age"), ",")
 	f.lifetime = min(max(lifetime-parseSeconds(age), 0), maxLifetime)
 	return f

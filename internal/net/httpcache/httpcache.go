@@ -119,15 +119,16 @@ func New(fetch Fetch, validate func(url string, body []byte) error, now func() t
 // the error of the validate function.
 func (c *Cache) Get(ctx context.Context, r Request) (Document, error) {
 	key, now := fetchcache.Key{Tenant: r.Tenant, URL: r.URL}, c.now()
-	var isUsable, isFresh bool
+	var usable, fresh bool
 	old, flight, isOwner := c.entries.Begin(key, func(old *entry, isRunning bool) bool {
-		isUsable = old != nil && !old.FetchedAt.Before(r.NotBefore)
-		isFresh = isUsable && now.Sub(old.FetchedAt) < old.lifetime
-		return !isFresh && (isRunning || c.countFetch(r, now))
+		usable = old != nil && !old.FetchedAt.Before(r.NotBefore)
+		fresh = usable && now.Sub(old.FetchedAt) < old.lifetime
+		return !fresh && (isRunning || c.countFetch(r, now))
 	})
-	if isFresh {
+	if fresh {
 		return old.Document, nil
 	}
+
 	if isOwner {
 		go c.run(key, r, old) // not in this request, because other callers may wait for the result
 	}
@@ -142,7 +143,8 @@ func (c *Cache) Get(ctx context.Context, r Request) (Document, error) {
 			err = ErrUnavailable
 		}
 	}
-	if isUsable && old.mayReplaceFetch(r, now, err) {
+
+	if usable && old.mayReplaceFetch(r, now, err) {
 		return old.Document, nil
 	}
 	return Document{}, err
@@ -199,6 +201,7 @@ func (c *Cache) download(r Request, old *entry) (*entry, error) {
 		return nil, ErrBusy
 	}
 	defer release()
+
 	etag := ""
 	if old != nil && !old.noStore {
 		etag = old.header.Get("Etag")
@@ -227,6 +230,7 @@ func (c *Cache) download(r Request, old *entry) (*entry, error) {
 	default:
 		return nil, ErrRefused
 	}
+
 	next.freshness = readFreshness(resp.Header, next.FetchedAt)
 	for _, name := range []string{"Etag", "Cache-Control", "Expires"} {
 		if value := strings.Join(resp.Header[name], ","); len(value) > maxHeader {

@@ -87,8 +87,7 @@ func (l *until) Close() error { return l.close() }
 // reports a lack of resources in this way, and also the network errors of a single connection.
 func canPass(err error) bool {
 	errno, ok := errors.AsType[syscall.Errno](err)
-	isBroken := errno == syscall.EBADF || errno == syscall.EINVAL || errno == syscall.ENOTSOCK
-	return ok && !isBroken
+	return ok && errno != syscall.EBADF && errno != syscall.EINVAL && errno != syscall.ENOTSOCK
 }
 
 // FitConnections returns the number of connections that a server may keep open: want, or fewer if the limit

@@ -54,12 +54,14 @@ func (i Info) Encode() ([]byte, error) {
 	default:
 		return nil, fmt.Errorf("member kind %q is not known; use %q or %q", i.Kind, KindNode, KindGateway)
 	}
+
 	if n := fixed + 3 + len(i.ID) + len(i.APIAddr) + len(i.ClusterAddr); n > MaxEncoded {
 		return nil, fmt.Errorf("member record has %d bytes, at most %d are allowed; use shorter addresses or a shorter id", n, MaxEncoded)
 	}
 	if err := i.check(); err != nil {
 		return nil, err
 	}
+
 	b := make([]byte, 0, MaxEncoded)
 	b = append(b, version, kind)
 	b = binary.BigEndian.AppendUint32(b, i.Level)
@@ -87,6 +89,7 @@ func Decode(b []byte) (Info, error) {
 	if b[0] != version {
 		return Info{}, fmt.Errorf("member record has version %d, this program reads %d", b[0], version)
 	}
+
 	var i Info
 	switch b[1] {
 	case 1:
@@ -100,6 +103,7 @@ func Decode(b []byte) (Info, error) {
 	i.Epoch = binary.BigEndian.Uint64(b[6:])
 	i.Head = binary.BigEndian.Uint64(b[14:])
 	i.Instance = binary.BigEndian.Uint64(b[22:])
+
 	b = b[fixed:]
 	for _, s := range []*string{&i.ID, &i.APIAddr, &i.ClusterAddr} {
 		if len(b) == 0 || len(b) < 1+int(b[0]) {
@@ -113,6 +117,7 @@ func Decode(b []byte) (Info, error) {
 	if len(b) != 0 {
 		return Info{}, errors.New("member record has bytes after its end")
 	}
+
 	if err := i.check(); err != nil {
 		return Info{}, err
 	}

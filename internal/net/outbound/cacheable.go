@@ -13,6 +13,7 @@ func (c *Client) GetCacheable(ctx context.Context, url, etag string, limit int64
 	if err := c.Check(url); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -24,11 +25,13 @@ func (c *Client) GetCacheable(ctx context.Context, url, etag string, limit int64
 	if etag != "" {
 		req.Header.Set("If-None-Match", etag)
 	}
+
 	resp, err := c.fresh.RoundTrip(req) // bypass http.Client: no redirects, no cookies
 	if err != nil {
 		return nil, classifyError(ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	answer := &Response{Status: resp.StatusCode, Header: resp.Header}
 	if resp.StatusCode != http.StatusOK {
 		return answer, nil
@@ -36,6 +39,7 @@ func (c *Client) GetCacheable(ctx context.Context, url, etag string, limit int64
 	if resp.Header.Get("Content-Encoding") != "" || !isJSON(resp.Header.Get("Content-Type")) {
 		return nil, newResponseError(resp)
 	}
+
 	body, err := readBody(ctx, resp, limit)
 	if err != nil {
 		return nil, err

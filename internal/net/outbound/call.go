@@ -44,6 +44,7 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 	if err := c.Check(r.URL); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, bytes.NewReader(r.Body))
@@ -54,6 +55,7 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 		req.Header = r.Header.Clone()
 	}
 	req.Header.Set("User-Agent", "keyraft")
+
 	client := c.fresh
 	if r.Repeatable {
 		client = c.pooled
@@ -63,6 +65,7 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 		return nil, withCause(classifyError(ctx, err))
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if r.StatusOnly {
 		_, _ = io.CopyN(io.Discard, resp.Body, r.Limit)
 		return newResponse(resp, nil), nil

@@ -93,7 +93,8 @@ type TLS struct {
 // WithTLS returns a client with the same address rules and other TLS settings. It shares no connection with c.
 func (c *Client) WithTLS(settings TLS) *Client {
 	c = &Client{cfg: c.cfg, tls: settings, lookup: c.lookup}
-	c.fresh, c.pooled = c.newTransport(false), c.newTransport(true)
+	c.fresh = c.newTransport(false)
+	c.pooled = c.newTransport(true)
 	c.http = http.Client{
 		Timeout:       timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -182,9 +183,10 @@ func (c *Client) GetDocument(ctx context.Context, format Format, raw string, lim
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Encoding") != "" {
 		return nil, newResponseError(resp)
 	}
+
 	body, err := readBody(ctx, resp, limit)
-	isObject := format.accept == JSON.accept && bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) && json.Valid(body)
-	if !format.takes(resp.Header.Get("Content-Type")) && !isObject { // a JSON object has one reading, whatever its label
+	jsonObject := format.accept == JSON.accept && bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) && json.Valid(body)
+	if !format.takes(resp.Header.Get("Content-Type")) && !jsonObject { // a JSON object has one reading, whatever its label
 		return nil, newResponseError(resp)
 	}
 	if err != nil {
@@ -198,13 +200,13 @@ func (c *Client) GetDocument(ctx context.Context, format Format, raw string, lim
 // server may react by ending the incomplete body properly.
 func readBody(ctx context.Context, resp *http.Response, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
-	if err == nil {
-		err = ctx.Err()
-	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, classifyError(ctx, err)
-	case int64(len(body)) > limit:
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, classifyError(ctx, err)
+	}
+	if int64(len(body)) > limit {
 		return nil, ErrTooLarge
 	}
 	return trimByteOrderMark(body), nil
@@ -232,6 +234,7 @@ func (c *Client) do(ctx context.Context, method, raw string, form url.Values, ac
 	if err := c.Check(raw); err != nil {
 		return nil, err
 	}
+
 	var body io.Reader
 	if form != nil {
 		body = strings.NewReader(form.Encode())
@@ -248,6 +251,7 @@ func (c *Client) do(ctx context.Context, method, raw string, form url.Values, ac
 	if access.BearerToken != "" {
 		req.Header.Set("Authorization", "Bearer "+access.BearerToken)
 	}
+
 	if access.RootCAs != nil {
 		c = c.WithTLS(TLS{RootCAs: access.RootCAs, Certificate: c.tls.Certificate})
 	}

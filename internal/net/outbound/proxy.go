@@ -87,30 +87,37 @@ func (c *Client) dialHTTP(ctx context.Context, _, target string) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	isForbidden := func(address netip.Addr) bool { return !c.isAllowed(address) }
+	forbidden := func(address netip.Addr) bool { return !c.isAllowed(address) }
 	if c.isLeftToProxy(host) {
 		lookup, cancel := context.WithTimeout(ctx, briefLookup)
 		defer cancel()
-		if addresses, _ := c.lookup(lookup, "ip", host); slices.ContainsFunc(addresses, isForbidden) {
+		if addresses, _ := c.lookup(lookup, "ip", host); slices.ContainsFunc(addresses, forbidden) {
 			return nil, ErrAddress
 		}
 		return c.openTunnel(ctx, target)
 	}
+
 	lookup, cancel := context.WithTimeout(ctx, timeout-time.Second) // so that the request ends with the advice below
 	defer cancel()
 	addresses, err := c.lookup(lookup, "ip", host)
 	if err != nil {
 		return nil, unreachable("the name does not resolve here; if only the forward proxy can resolve it, an operator can list it in outbound_proxy_hosts")
 	}
-	return c.dialFirst(ctx, slices.DeleteFunc(addresses, isForbidden), port)
+	return c.dialFirst(ctx, slices.DeleteFunc(addresses, forbidden), port)
 }
 
 // dialFirst connects to the first of the allowed addresses that answers. It returns ErrAddress if there are none.
 func (c *Client) dialFirst(ctx context.Context, addresses []netip.Addr, port string) (net.Conn, error) {
+	if len(addresses) == 0 {
+		return nil, ErrAddress
+	}
+
 	// The resolver has sorted them by this machine's routes, but many proxies lack IPv6.
 	slices.SortStableFunc(addresses, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() })
+
 	var firstErr error
 	for i, address := range addresses {
 		target, dial, limit := net.JoinHostPort(address.Unmap().String(), port), c.Dial, timeout
@@ -120,15 +127,18 @@ func (c *Client) dialFirst(ctx context.Context, addresses []netip.Addr, port str
 		if i < len(addresses)-1 {
 			limit /= 2
 		}
+
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		conn, err := dial(attempt, target)
 		cancel()
 		if err == nil {
 			return conn, nil
 		}
-		firstErr = cmp.Or(firstErr, err)
+		if firstErr == nil {
+			firstErr = err
+		}
 	}
-	return nil, cmp.Or(firstErr, ErrAddress)
+	return nil, firstErr
 }
 
 // isLeftToProxy reports whether the operator lets the proxy resolve host. That never holds for what a proxy could

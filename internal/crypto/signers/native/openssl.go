@@ -46,6 +46,7 @@ func loadOpenSSL(setup wire.Setup) (*library, error) {
 			return nil, fmt.Errorf("load OpenSSL 3 or 4: %w", err)
 		}
 	}
+
 	c := new(libcrypto)
 	for symbol, to := range map[string]*uintptr{
 		"d2i_AutoPrivateKey": &c.parseKey, "EVP_PKEY_free": &c.freeKey, "EVP_PKEY_CTX_new": &c.newContext, "EVP_PKEY_CTX_free": &c.freeContext,
@@ -57,6 +58,7 @@ func loadOpenSSL(setup wire.Setup) (*library, error) {
 			return nil, fmt.Errorf("the library is not the libcrypto of OpenSSL: %w", err)
 		}
 	}
+
 	lib := &library{algs: []string{wire.PS256, wire.RS256}, close: func() {}, yields: true}
 	for range setup.Sessions {
 		lib.sessions = append(lib.sessions, &opensslSession{libcrypto: c, keys: map[parsedName]*parsedKey{}})
@@ -126,8 +128,7 @@ func (s *opensslSession) answer(req *wire.Request) (wire.Reply, error) {
 }
 
 func canSign(alg string, key, digest []byte) bool {
-	isRSA := alg == wire.RS256 || alg == wire.PS256
-	return isRSA && len(key) > 0 && len(digest) == sha256.Size
+	return (alg == wire.RS256 || alg == wire.PS256) && len(key) > 0 && len(digest) == sha256.Size
 }
 
 // findKey returns the parsed form of a PKCS #8 key, and parses the key on first use.
@@ -159,6 +160,7 @@ func (s *opensslSession) forgetKey(name parsedName) {
 func (s *opensslSession) prepareContext(alg string, der []byte) (uintptr, error) {
 	var pins runtime.Pinner
 	defer pins.Unpin()
+
 	// OpenSSL moves the cursor behind the key. It is no Go pointer, because it then points outside of der.
 	cursor := pinBytes(&pins, der)
 	key := call(s.parseKey, 0, uintptr(unsafe.Pointer(&cursor)), uintptr(len(der)))
@@ -166,10 +168,12 @@ func (s *opensslSession) prepareContext(alg string, der []byte) (uintptr, error)
 		return 0, s.takeError("parse the key")
 	}
 	defer call(s.freeKey, key) // the context has its own reference
+
 	context := call(s.newContext, key, 0)
 	if context == 0 {
 		return 0, s.takeError("create a context")
 	}
+
 	padding := uintptr(paddingPKCS1)
 	if alg == wire.PS256 {
 		padding = paddingPSS

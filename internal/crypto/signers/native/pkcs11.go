@@ -68,6 +68,7 @@ func loadPKCS11(setup wire.Setup) (_ *library, err error) {
 			lib.close()
 		}
 	}()
+
 	slot, err := m.findSlot(setup.Token)
 	if err != nil {
 		return nil, err
@@ -84,6 +85,7 @@ func loadPKCS11(setup wire.Setup) (_ *library, err error) {
 	if err := m.logIn(handle, setup.PINFile); err != nil { // one login covers all sessions
 		return nil, err
 	}
+
 	mechanisms, err := m.listMechanisms(slot)
 	if err != nil {
 		return nil, err
@@ -217,6 +219,7 @@ func (s *deviceSession) sign(req *wire.Request) ([]byte, error) {
 	if !ok || len(req.Data) == 0 || len(req.Key) == 0 {
 		return nil, errors.New("the request to sign is incomplete")
 	}
+
 	name := req.Label + "\x00" + string(req.Key)
 	if key, ok := s.keys.Load(name); ok {
 		signature, err := s.signWith(key, alg, req.Data)
@@ -228,6 +231,7 @@ func (s *deviceSession) sign(req *wire.Request) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	found, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaID: req.Key, ckaLabel: []byte(req.Label)})
 	if err != nil {
 		return nil, err
@@ -264,6 +268,7 @@ func (s *deviceSession) generateKey(req *wire.Request) ([]byte, error) {
 	if !ok || len(req.Key) == 0 || req.Label == "" {
 		return nil, errors.New("the request for a key is incomplete")
 	}
+
 	found, err := s.findObjects(template{ckaClass: encodeNumbers(ckoPrivateKey), ckaLabel: []byte(req.Label)})
 	if err != nil {
 		return nil, err
@@ -271,6 +276,7 @@ func (s *deviceSession) generateKey(req *wire.Request) ([]byte, error) {
 	if len(found) >= maxKeysPerLabel {
 		return nil, fmt.Errorf("the device already has %d keys with the label %s", len(found), req.Label)
 	}
+
 	var pins runtime.Pinner
 	defer pins.Unpin()
 	yes, no := []byte{1}, []byte{0}
@@ -281,6 +287,7 @@ func (s *deviceSession) generateKey(req *wire.Request) ([]byte, error) {
 		ckaToken: yes, ckaPrivate: yes, ckaSensitive: yes, ckaExtractable: no, ckaSign: yes, ckaDecrypt: no, ckaUnwrap: no,
 		ckaID: req.Key, ckaLabel: []byte(req.Label),
 	}.toFields(&pins)
+
 	mechanism := field{kind: alg.generate}
 	var publicKey, privateKey uintptr
 	if err := s.call(cGenerateKeyPair, s.handle, uintptr(unsafe.Pointer(&mechanism)),
@@ -289,6 +296,7 @@ func (s *deviceSession) generateKey(req *wire.Request) ([]byte, error) {
 		return nil, fmt.Errorf("generate a key for %s: %w", req.Alg, err)
 	}
 	defer func() { _ = s.call(cDestroyObject, s.handle, publicKey) }() // otherwise it ends with the session
+
 	key, err := s.readPublicKey(req.Alg, publicKey)
 	if err != nil {
 		return nil, fmt.Errorf("read the new public key: %w", err)

@@ -46,6 +46,7 @@ func Serve() error {
 	if err := syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}); err != nil {
 		return fmt.Errorf("turn off core dumps: %w", err)
 	}
+
 	var setup wire.Setup
 	if err := gob.NewDecoder(os.Stdin).Decode(&setup); err != nil {
 		return fmt.Errorf("read the setup: %w", err)
@@ -55,9 +56,11 @@ func Serve() error {
 		time.Sleep(exitWithin)
 		os.Exit(1)
 	}()
+
 	for i := range 1 + 2*setup.Sessions {
 		syscall.CloseOnExec(wire.SetupReplyFile + i) // a module may start programs of its own
 	}
+
 	toNode := gob.NewEncoder(os.NewFile(wire.SetupReplyFile, "setup reply"))
 	lib, err := loadLibrary(setup)
 	if err != nil {
@@ -67,6 +70,7 @@ func Serve() error {
 	if err := toNode.Encode(wire.Reply{Algs: lib.algs}); err != nil {
 		return fmt.Errorf("answer the setup: %w", err)
 	}
+
 	var running sync.WaitGroup
 	for i, s := range lib.sessions {
 		fd := uintptr(wire.SetupReplyFile + 1 + 2*i)
