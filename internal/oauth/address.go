@@ -24,11 +24,17 @@ func HostOf(address string) string {
 }
 
 // NormalizeHost returns the value of a Host header in lower case, and without the ports 80 and 443, since a proxy that ends TLS
-// hides the scheme.
+// hides the scheme. A final dot goes too, because backends such as nginx take the name for the same without it.
 func NormalizeHost(host string) string {
 	host = lowerASCII(host)
-	if name, port, found := cutPort(host); found && (port == "80" || port == "443") {
+	dotted, port, found := cutPort(host)
+	name := strings.TrimRight(dotted, ".")
+
+	switch {
+	case !found || port == "80" || port == "443":
 		return name
+	case name != dotted:
+		return name + ":" + port
 	}
 	return host
 }
