@@ -189,9 +189,6 @@ func (c *converter) addOperation(o operation) {
 	if len(c.operations) == MaxOperations {
 		o.at.fail(fmt.Sprintf("an API can have at most %d operations; split the document", MaxOperations))
 	}
-	if o.public {
-		o.at.note("the document makes this operation public, so it needs no token")
-	}
 	// Operations can share a rule, but each stores it.
 	if o.at.spend(len(fmt.Sprint(o.sets)) / 4) {
 		c.operations = append(c.operations, o)
@@ -203,6 +200,10 @@ func (c *converter) combineOperations() {
 	var distinct []operation
 	positions := map[string]int{}
 	for _, o := range c.operations {
+		if o.public {
+			o.at.note("the document makes this operation public, so it needs no token")
+		}
+
 		key := keyOf(o.method, o.path)
 		if i, found := positions[key]; !found {
 			positions[key], distinct = len(distinct), append(distinct, o)

@@ -304,7 +304,11 @@ func (a *api) noteFinalSlash(c contest) {
 func (a *api) accept(c contest) bool {
 	for _, r := range c.contenders {
 		if r.Doubt != "" {
-			a.NoteGap(fmt.Sprintf("the route %s opens nothing, because %s", r.Name, r.Doubt), "simplify it in the file, or set it up by hand")
+			opens := "nothing"
+			if slices.ContainsFunc(a.routes, func(part *Route) bool { return part.Name == r.Name && part.Doubt == "" }) {
+				opens = "only a part of what it matches"
+			}
+			a.NoteGap(fmt.Sprintf("the route %s opens %s, because %s", r.Name, opens, r.Doubt), "simplify it in the file, or set it up by hand")
 		}
 		if r.Closed != "" {
 			a.NoteGap(fmt.Sprintf("the route %s is closed, because %s", r.Name, r.Closed), r.advice)
