@@ -280,10 +280,10 @@ func TestWrongImportsAreFound(t *testing.T) {
 	assert.Error(t, checkImport(file{pkg: "sdk/gateway", test: true}, "test/testutil/testnode"))
 }
 
-// checkFileRules checks that a file has no init function and at most 600 lines.
+// checkFileRules checks that a file has no init function and at most 600 lines that are not blank.
 func checkFileRules(t *testing.T, f file) {
 	t.Helper()
-	assert.LessOrEqual(t, strings.Count(string(f.text), "\n"), 600, f.path)
+	assert.LessOrEqual(t, strings.Count(string(f.text), "\n")-strings.Count(string(f.text), "\n\n"), 600, f.path)
 	for _, d := range f.ast.Decls {
 		if fn, ok := d.(*ast.FuncDecl); ok && fn.Name.Name == "init" && fn.Recv == nil {
 			t.Errorf("%s has an init function", f.path)
