@@ -175,6 +175,7 @@ func shorten(text string) string {
 func (a *Activity) add(key activityKey, t *IssuedToken) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if a.agents == nil {
 		a.agents = map[activityKey]*list.Element{}
 	}
@@ -184,10 +185,12 @@ func (a *Activity) add(key activityKey, t *IssuedToken) {
 		a.agents[key] = element
 	}
 	a.order.MoveToFront(element)
+
 	entry := element.Value.(*agentActivity)
 	if t.ClientID == key.ID {
 		entry.last = t
 	}
+
 	added := t.estimateBytes()
 	if len(entry.recent) == maxRecentTokens {
 		added -= entry.recent[0].estimateBytes()
@@ -196,6 +199,7 @@ func (a *Activity) add(key activityKey, t *IssuedToken) {
 	entry.recent = append(entry.recent, t)
 	entry.bytes += added
 	a.bytes += added
+
 	for a.bytes > maxActivityBytes {
 		idle := a.order.Remove(a.order.Back()).(*agentActivity)
 		delete(a.agents, idle.key)

@@ -31,6 +31,7 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	if err != nil {
 		return nil, refuse(err)
 	}
+
 	next := &actor{Subject: in.Client.GetId(), Act: before}
 	if a != nil {
 		if a.act != nil {
@@ -41,6 +42,7 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	if err := checkMayAct(in, s, next, a); err != nil {
 		return nil, err
 	}
+
 	if in.Client.GetAgent() != nil {
 		return agentActClaim(in, s, next, depth)
 	}
@@ -49,6 +51,7 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 		next = before
 		depth--
 	}
+
 	switch {
 	case next == nil:
 		return nil, nil
@@ -76,10 +79,12 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 	if raw == nil || string(raw) == "null" {
 		return nil
 	}
+
 	mayAct := map[string]json.RawMessage{}
 	if json.Unmarshal(raw, &mayAct) != nil || len(mayAct) == 0 {
 		return refusal
 	}
+
 	issuer, client := next.Issuer, in.Client.GetId()
 	// Without iss, may_act refers to this server or to the subject token's issuer, never to a third party.
 	if mayAct["iss"] == nil && issuer != "" && issuer != s.issuer {
@@ -89,11 +94,11 @@ func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) e
 	if a != nil {
 		client = a.client
 	}
+
 	for name, value := range mayAct {
 		var want string
 		actual, known := map[string]string{"sub": next.Subject, "iss": issuer, "client_id": client}[name]
-		isComparable := known && json.Unmarshal(value, &want) == nil && want != ""
-		if !isComparable || want != actual {
+		if !known || json.Unmarshal(value, &want) != nil || want == "" || want != actual {
 			return refusal // a field that cannot be compared matches no actor
 		}
 	}
@@ -110,10 +115,12 @@ func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
 	if depth >= maxActors {
 		return nil, 0, errChain
 	}
+
 	claims := map[string]json.RawMessage{}
 	if json.Unmarshal(raw, &claims) != nil {
 		return nil, 0, errChain
 	}
+
 	a := &actor{Issuer: issuer}
 	for name, to := range map[string]*string{"iss": &a.Issuer, "sub": &a.Subject, "client_id": &a.ClientID} {
 		if value, ok := claims[name]; ok && json.Unmarshal(value, to) != nil {
@@ -123,10 +130,12 @@ func parseActor(raw []byte, issuer string, depth int) (*actor, int, error) {
 	if a.Issuer == "" { // with an empty iss, another issuer could name an actor of this server
 		a.Issuer = issuer
 	}
-	isTooLong := len(a.Subject) > maxSubject || len(a.ClientID) > maxSubject || len(a.Issuer) > issuers.MaxNameBytes
-	if a.Subject == "" && a.ClientID == "" || isTooLong {
+
+	tooLong := len(a.Subject) > maxSubject || len(a.ClientID) > maxSubject || len(a.Issuer) > issuers.MaxNameBytes
+	if a.Subject == "" && a.ClientID == "" || tooLong {
 		return nil, 0, errChain
 	}
+
 	var err error
 	a.Act, depth, err = parseActor(claims["act"], issuer, depth+1)
 	return a, depth, err

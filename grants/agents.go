@@ -76,9 +76,10 @@ func isPlainTokenOfOwner(in *Input, s *presentedToken) bool {
 func agentActClaim(in *Input, s *presentedToken, next *actor, depth int) ([]byte, error) {
 	id := in.Client.GetId()
 	isAgent := func(a *actor) bool { return a != nil && a.Issuer == "" && a.Subject == id }
+
 	chain := next.Act
-	isSubject := chain == nil && s.local != nil && s.subject == id
-	if !isAgent(chain) && !isSubject {
+	agentIsSubject := chain == nil && s.local != nil && s.subject == id
+	if !isAgent(chain) && !agentIsSubject {
 		chain = &actor{Subject: id, Act: chain}
 		depth++
 	}
@@ -86,6 +87,7 @@ func agentActClaim(in *Input, s *presentedToken, next *actor, depth int) ([]byte
 		chain = &actor{Issuer: next.Issuer, Subject: next.Subject, Act: chain}
 		depth++
 	}
+
 	switch {
 	case chain == nil:
 		return nil, nil
@@ -126,6 +128,7 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 	if agent == nil && len(chain) == 0 {
 		return nil
 	}
+
 	// An administrator chooses the owner. That choice must not give the agent the owner's rights in Keyraft itself.
 	forOwner := agent != nil && in.Client.IsApproved() &&
 		out.Authorization.GetUser() == agent.GetOwner() && !hasOwnScope(out.Scope)
@@ -134,17 +137,19 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 	if len(chain) > 0 {
 		out.agent = chain[0]
 	}
+
 	if s.audience == nil { // the delegation begins here
 		return nil
 	}
+
 	out.exchangedID = s.local.JTI
-	isOwn := continuesDelegation(in.Client, s) || agent != nil && s.isIDToken
+	ownToken := continuesDelegation(in.Client, s) || agent != nil && s.isIDToken
 	namesAPI := slices.ContainsFunc(s.audience, func(a string) bool { return a != in.Issuer && a != in.Client.GetId() })
 	for _, target := range out.Audience {
 		if oauth.HasAudience(s.audience, target) {
 			continue
 		}
-		if namesAPI && isOwn {
+		if namesAPI && ownToken {
 			return oauth.InvalidTarget.Withf("%.200s is not an audience of the subject token, and an agent can only narrow its tokens", target)
 		}
 		for _, c := range chain {

@@ -21,6 +21,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" || in.Client.GetAgent() != nil {
 		return oauth.InvalidRequest.With("an API key cannot be exchanged by an agent, or with an actor_token")
 	}
+
 	key, err := findActiveAPIKey(in, now)
 	if err != nil {
 		return err
@@ -29,6 +30,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	if err != nil {
 		return err
 	}
+
 	parent := &tokens.TokenInfo{}
 	parent.Application = key.GetApplication()
 	parent.DerivedFrom = []string{verify.KindAPIKey + ":" + key.GetId()}
@@ -36,6 +38,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	if !mayExchange(in.Client, s) {
 		return errNotExchangeable("subject", "is a key for an API whose audience is not among the client's token_exchange_subjects")
 	}
+
 	s.audience = slices.DeleteFunc(slices.Clone(s.audience), func(a string) bool { return isSharedAudience(in, a) })
 	switch {
 	case len(s.audience) == 0:
@@ -47,6 +50,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	case slices.ContainsFunc(in.Audience, func(a string) bool { return !oauth.HasAudience(s.audience, a) }):
 		return oauth.InvalidTarget.With("an API key gives a token only for one API; name only its audience in resource")
 	}
+
 	out.Subject = state.APIKeySubject(key.GetApplication())
 	if err := checkNotLocal(in.View, in.Tenant.GetId(), out.Subject, oauth.InvalidRequest); err != nil {
 		return err
@@ -57,12 +61,14 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	out.markers = append(out.markers, key.Marker(), api.KeysMarker())
 	out.skipsConsent = true
 	out.apiKey = key
+
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}
 	if out.Details, err = narrowDetails(in, nil); err != nil {
 		return err
 	}
+
 	r, granted := scopesForClient(in), key.GrantedScopes() // as at a gateway, without the scopes that these include
 	if key.GetAllScopes() {
 		rule := in.View.ScopesOfAPI(in.Tenant.GetId(), api.GetName())
@@ -93,6 +99,7 @@ func findActiveAPIKey(in *Input, now int64) (*state.APIKey, error) {
 	if !ok {
 		return nil, errInactiveAPIKey
 	}
+
 	key, err := in.View.APIKey(tenant, hash.ID())
 	if err != nil {
 		return nil, err
@@ -100,10 +107,11 @@ func findActiveAPIKey(in *Input, now int64) (*state.APIKey, error) {
 	if key == nil || subtle.ConstantTimeCompare([]byte(hash), hex.AppendEncode(nil, key.GetHash())) != 1 {
 		return nil, errInactiveAPIKey
 	}
+
 	// Such keys are deleted only in batches.
-	_, isRevoked := in.View.IsRevoked(tenant, "", verify.KindKeyManager, match.Resident, key.GetHead(), key.GetCreatedAt()/1000)
-	hasExpired := key.GetExpiresAt() != 0 && key.GetExpiresAt() <= now
-	if hasExpired || isRevoked || key.GetSuspended() {
+	_, revoked := in.View.IsRevoked(tenant, "", verify.KindKeyManager, match.Resident, key.GetHead(), key.GetCreatedAt()/1000)
+	expired := key.GetExpiresAt() != 0 && key.GetExpiresAt() <= now
+	if expired || revoked || key.GetSuspended() {
 		return nil, errInactiveAPIKey
 	}
 	return key, nil

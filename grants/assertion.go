@@ -177,10 +177,11 @@ func (x *assertion) findLimit(name string) json.RawMessage {
 		told, _ := jsonField(x.introspected.Raw, name) // it has been parsed before
 		values = append(values, told)
 	}
+
 	for _, value := range values {
 		text := strings.Join(strings.Fields(string(value)), "")
-		isEmptyList := name == "authorization_details" && text == "[]"
-		if text != "" && text != "null" && !isEmptyList {
+		emptyList := name == "authorization_details" && text == "[]"
+		if text != "" && text != "null" && !emptyList {
 			return value
 		}
 	}
@@ -244,10 +245,12 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if use.code == oauth.InvalidGrant && t.Claims.Issuer == ownIssuer && !t.Claims.IsIDJAG() {
 		return nil, use.code.With("this tenant has issued it, so it is no assertion; to trade it for another token, use token exchange")
 	}
+
 	records, err := findJWTIssuers(v, tenant, &t.Claims, use)
 	if err != nil {
 		return nil, err
 	}
+
 	now := max(a.now().Unix(), v.Clock()/1000)
 	t.UseCache(a.signatures)
 	issuer, err := a.keys.FindSigner(ctx, v, records, t, now, use.code)
@@ -257,6 +260,7 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if err != nil {
 		return nil, err
 	}
+
 	life := firstPositive(issuer.GetMaxLife(), state.DefaultAssertionLifetime)
 	audiences := append([]string{ownIssuer, oauth.EndpointURL(ownIssuer, a.tokenPath)}, issuer.GetAudiences()...)
 	exceedsAnyLimit := t.Claims.Expires-cmp.Or(t.Claims.IssuedAt, now+assertionSkew) > state.MaxAssertionLifetime
@@ -270,11 +274,13 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	case t.Claims.Expires <= now: // the new token ends with this JWT, so the allowed clock skew cannot help
 		return nil, use.code.Withf("%v; get a new one", verify.ErrExpired)
 	}
+
 	if a.checkExternal != nil {
 		if err := a.checkExternal(v, tenant, &t.Claims, now); err != nil {
 			return nil, use.code.Withf("%s", err)
 		}
 	}
+
 	x := &assertion{issuer: issuer, candidates: records, claims: &t.Claims, issuedAt: t.Claims.IssuedAt, expires: t.Claims.Expires}
 	if err := json.Unmarshal([]byte(t.Claims.Raw), &x.fields); err != nil {
 		return nil, use.code.With("its payload is not a JSON object")
@@ -360,18 +366,23 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 		return err
 	}
 	in.assertions = append(in.assertions, out)
+
 	claims := out.fields
 	for _, m := range out.issuer.GetClaimMapping() {
 		value := oauth.FindClaim(claims, m.GetRemote())
-		hasValue := value != nil && string(value) != "null"
-		if hasValue && !oauth.ReservedClaim(strings.ToLower(m.GetLocal())) && !isUnverifiedEmail(out.issuer, claims, m.GetRemote()) {
+		if value == nil || string(value) == "null" {
+			continue
+		}
+		if !oauth.ReservedClaim(strings.ToLower(m.GetLocal())) && !isUnverifiedEmail(out.issuer, claims, m.GetRemote()) {
 			out.mappedClaims = append(out.mappedClaims, &state.Attribute{Name: m.GetLocal(), Json: value})
 		}
 	}
+
 	if out.own != nil {
 		out.user = out.own.User
 		return nil
 	}
+
 	claim := cmp.Or(out.issuer.GetSubjectClaim(), "sub")
 	if json.Unmarshal(oauth.FindClaim(claims, claim), &out.subject) != nil || !isValidSubject(out.subject) {
 		return code.Withf("its %.100s is missing, longer than %d bytes, or contains control characters", claim, maxSubject)
@@ -379,10 +390,12 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	if isUnverifiedEmail(out.issuer, claims, claim) {
 		return code.With("its subject is the e-mail address in the claim email, which the issuer has not verified (email_verified)")
 	}
+
 	tenant := in.Tenant.GetId()
 	if claim := out.issuer.GetRolesClaim(); claim != "" && !isUnverifiedEmail(out.issuer, claims, claim) {
 		out.roles = identity.MapExternalRoles(oauth.FindClaim(claims, claim), out.issuer.GetRoleMapping())
 	}
+
 	if out.subject == in.Client.GetId() && out.mayNameClient(in.View, out.subject) {
 		out.client = out.subject
 		out.sub = out.subject
@@ -392,6 +405,7 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	if !out.issuer.GetMapToUser() {
 		return out.chooseSubject(in.View, code)
 	}
+
 	key, err := identity.FoldName(out.subject)
 	if err != nil {
 		return errUnknownSubject(code)

@@ -108,11 +108,13 @@ func (x *tokenRequest) decideAudience() error {
 	if d.apiKey != nil { // its API has admitted the key's application, whichever client exchanges it
 		return nil
 	}
+
 	policy := x.in.audiencePolicy()
 	policy.rootClient = d.RootClient
 	if len(d.Audience) == 0 {
 		return x.applyDefaultAudience(&policy)
 	}
+
 	// The rules of token exchange have already decided which audiences the client may pass on. A renewal passes
 	// nothing on.
 	exchanged := d.IssuedTokenType != "" && d.Authorization != nil
@@ -121,6 +123,7 @@ func (x *tokenRequest) decideAudience() error {
 	if d.IssuedTokenType != "" && !exchanged {
 		defaults = x.listDefaultAudiences(&policy)
 	}
+
 	var kept []string
 	var refusal error
 	for i, target := range d.Audience {
@@ -142,6 +145,7 @@ func (x *tokenRequest) decideAudience() error {
 			kept = slices.Clone(d.Audience[:i])
 		}
 	}
+
 	if refusal == nil || len(kept) == 0 {
 		return refusal
 	}

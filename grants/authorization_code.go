@@ -56,6 +56,7 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	if value == "" {
 		return oauth.InvalidRequest.With("code is missing")
 	}
+
 	plain, err := g.sealer.Open(in.View, codeLabel(in.Tenant.GetId()), value)
 	if err != nil {
 		return err
@@ -64,6 +65,7 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	if plain == nil || proto.Unmarshal(plain, code) != nil {
 		return errCode.Because("unknown code: this tenant did not issue it")
 	}
+
 	a := code.GetAuthorization()
 	// A restore (new epoch) may have lost the used codes. A recreated client with the same id is a
 	// different client.
@@ -76,13 +78,15 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	if tokens.ClientRevokedSince(in.View, in.Client, code.GetHead(), code.GetExpiresAt()-CodeLifetime) {
 		return errCode.Because("the client's tokens were revoked after the code was issued")
 	}
+
 	if code.GetRedirectUri() != in.Form.Get("redirect_uri") {
 		return oauth.InvalidGrant.With("redirect_uri must exactly match the authorization request, and must be omitted if that request had none")
 	}
-	isCheckable := code.GetSentTo() != "" && in.Client.GetId() != oauth.PortalClient // its URI changes with the host
-	if isCheckable && !clients.RedirectMatches(in.Client.GetRedirectUris(), code.GetSentTo()) {
+	checkable := code.GetSentTo() != "" && in.Client.GetId() != oauth.PortalClient // its URI changes with the host
+	if checkable && !clients.RedirectMatches(in.Client.GetRedirectUris(), code.GetSentTo()) {
 		return errCode.Because("the code went to a redirect URI that the client no longer has")
 	}
+
 	if err := verifyPKCE(code.GetChallenge(), in.Form.Get("code_verifier")); err != nil {
 		return err
 	}
@@ -92,12 +96,14 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	if a.GetJkt() != "" && a.GetJkt() != in.Binding.JKT {
 		return oauth.InvalidDPoPProof.With("the code is bound to another DPoP key (dpop_jkt); send a proof for that key")
 	}
+
 	if out.Audience, err = narrowAudience(in, a.GetResources()); err != nil {
 		return err
 	}
 	if out.Details, err = narrowDetails(in, a.GetDetails()); err != nil {
 		return err
 	}
+
 	out.Authorization = proto.CloneOf(a)
 	out.Authorization.Jkt = ""
 	out.Subject = a.GetSubject()
@@ -135,9 +141,7 @@ func verifyPKCE(challenge, verifier string) error {
 // allows the characters of plain base64, which some programs send. They make a verifier no easier to guess.
 func IsVerifier(s string) bool {
 	return len(s) >= 43 && len(s) <= 128 && !strings.ContainsFunc(s, func(r rune) bool {
-		isAlphanumeric := 'a' <= r && r <= 'z' ||
-			'A' <= r && r <= 'Z' ||
-			'0' <= r && r <= '9'
-		return !isAlphanumeric && !strings.ContainsRune("-._~+/=", r)
+		alphanumeric := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9'
+		return !alphanumeric && !strings.ContainsRune("-._~+/=", r)
 	})
 }

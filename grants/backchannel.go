@@ -45,6 +45,7 @@ func (p *Pipeline) StartBackchannel(ctx context.Context, v *state.View, req *Sta
 	if client.BelongsToApplication() && !client.IsApproved() { // its answers tell who has an account, and it can prompt anybody
 		return nil, oauth.UnauthorizedClient.With("an application's key may use backchannel authentication once an administrator has approved its client")
 	}
+
 	form, err := p.resolveSignedRequest(ctx, &start, req.Form)
 	if err != nil {
 		return nil, err
@@ -55,6 +56,7 @@ func (p *Pipeline) StartBackchannel(ctx context.Context, v *state.View, req *Sta
 	if !hasScope(start.scope, "openid") {
 		return nil, oauth.InvalidScope.With("scope must include openid, and the client must be allowed to request it")
 	}
+
 	b := &state.BackchannelRequest{
 		Tenant: client.GetTenant(), ClientId: client.GetId(), ClientGeneration: client.GetGeneration(),
 		Scope: start.scope, Details: start.details,
@@ -66,6 +68,7 @@ func (p *Pipeline) StartBackchannel(ctx context.Context, v *state.View, req *Sta
 	if len(b.AcrValues) > maxACRValues {
 		return nil, oauth.InvalidRequest.Withf("acr_values is longer than %d bytes", maxACRValues)
 	}
+
 	life, err := backchannelLifetime(form.Get("requested_expiry"))
 	if err != nil {
 		return nil, err
@@ -76,12 +79,14 @@ func (p *Pipeline) StartBackchannel(ctx context.Context, v *state.View, req *Sta
 	if b.User, err = p.resolveUserHint(ctx, v, client, form); err != nil {
 		return nil, err
 	}
+
 	if err := p.cfg.Clients.ConsumeAssertion(ctx, start.auth); err != nil {
 		return nil, err
 	}
 	if err := p.consumeSignedRequest(ctx, client.GetTenant(), form); err != nil {
 		return nil, err
 	}
+
 	id, err := p.cfg.Pending.StartBackchannel(ctx, v, b, life)
 	if err != nil {
 		return nil, err
@@ -123,6 +128,7 @@ func (p *Pipeline) resolveUserHint(ctx context.Context, v *state.View, client *s
 	case (name == "") == (token == ""):
 		return "", oauth.InvalidRequest.With("send login_hint or id_token_hint, one of the two")
 	}
+
 	user, err := p.userOfHint(v, client, name, token)
 	if err != nil {
 		return "", err
@@ -130,6 +136,7 @@ func (p *Pipeline) resolveUserHint(ctx context.Context, v *state.View, client *s
 	if user == nil {
 		return "", errHint.Because("unknown user")
 	}
+
 	if user.GetStore() != "" {
 		user, err = p.cfg.refreshUser(ctx, v, user, name != "")
 	}

@@ -64,6 +64,7 @@ func (p *Pipeline) verifySignedRequest(ctx context.Context, start *validStart, t
 	if err != nil {
 		return nil, errCode.Withf("the request object is not a signed JWT in a supported form (RFC 9101 §4): %v", err)
 	}
+
 	set, err := p.cfg.Clients.KeySet(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
 		return nil, errCode.With("the client has no keys to check its request object with, or they can't be fetched now")
@@ -75,6 +76,7 @@ func (p *Pipeline) verifySignedRequest(ctx context.Context, start *validStart, t
 	if key, err := set.Verify(t, alg); err != nil || alg != "" && !verify.SameAlg(alg, key.Alg) {
 		return nil, errCode.With("the CIBA request is not signed by a key of the client, or not with its backchannel_authentication_request_signing_alg")
 	}
+
 	if refusal := CheckObjectClaims(t, client.GetId(), start.issuer, max(p.cfg.Now().Unix(), v.Clock()/1000), errCode); refusal != nil {
 		return nil, refusal
 	}

@@ -41,9 +41,11 @@ func (x *tokenRequest) decideClaims() (err error) {
 	if err != nil || !d.isLogin() {
 		return err
 	}
+
 	released, err := x.releaseClaims()
-	if err == nil && d.Only != FrontToken {
-		x.idClaims, err = token.IDToken(released)
+	if err != nil || d.Only == FrontToken {
+		return err
 	}
+	x.idClaims, err = token.IDToken(released)
 	return err
 }

@@ -24,11 +24,13 @@ func ParseDetails(tenant *state.Tenant, client *state.Client, text string) ([]by
 	if text == "" {
 		return nil, nil
 	}
+
 	var list []json.RawMessage
-	isArray := len(text) <= maxDetailsSize && identity.StrictJSON([]byte(text), maxDetailsDepth) && json.Unmarshal([]byte(text), &list) == nil
-	if !isArray || len(list) == 0 || len(list) > maxDetails {
+	if len(text) > maxDetailsSize || !identity.StrictJSON([]byte(text), maxDetailsDepth) ||
+		json.Unmarshal([]byte(text), &list) != nil || len(list) == 0 || len(list) > maxDetails {
 		return nil, oauth.InvalidAuthorizationDetails.Withf("authorization_details must be a JSON array of 1 to %d objects, at most %d bytes and %d levels, without duplicate names", maxDetails, maxDetailsSize, maxDetailsDepth)
 	}
+
 	for _, detail := range list {
 		kind := detailsType(detail)
 		if kind == "" {
@@ -38,6 +40,7 @@ func ParseDetails(tenant *state.Tenant, client *state.Client, text string) ([]by
 			return nil, oauth.InvalidAuthorizationDetails.Withf("the type %.100s of authorization_details is not known here, or the client is not registered for it", kind)
 		}
 	}
+
 	var short bytes.Buffer
 	if err := json.Compact(&short, []byte(text)); err != nil {
 		return nil, err

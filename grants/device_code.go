@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 
@@ -38,6 +37,7 @@ func (p *Pipeline) StartDevice(ctx context.Context, v *state.View, req *StartReq
 	if err != nil {
 		return nil, err
 	}
+
 	if err := start.parseAccess(req.Form); err != nil {
 		return nil, err
 	}
@@ -50,9 +50,11 @@ func (p *Pipeline) StartDevice(ctx context.Context, v *state.View, req *StartReq
 	if err != nil {
 		return nil, err
 	}
+
 	if err := p.cfg.Clients.ConsumeAssertion(ctx, start.auth); err != nil {
 		return nil, err
 	}
+
 	d := &state.DeviceRequest{
 		Tenant: client.GetTenant(), ClientId: client.GetId(), ClientGeneration: client.GetGeneration(), Scope: start.scope, Resources: resources,
 		ScopeGiven: req.Form.Get("scope") != "", Details: start.details, Jkt: jkt, Address: req.Address,
@@ -85,10 +87,15 @@ func (p *Pipeline) validateStart(
 	if err != nil {
 		return validStart{}, err
 	}
+
 	tenant := proved.View.Tenant(proved.Client.GetTenant())
-	if err = cmp.Or(checkAllowed(tenant, proved.Client, grant), CheckSuspension(proved.View, proved.Client)); err != nil {
+	if err := checkAllowed(tenant, proved.Client, grant); err != nil {
 		return validStart{}, err
 	}
+	if err := CheckSuspension(proved.View, proved.Client); err != nil {
+		return validStart{}, err
+	}
+
 	if start.issuer, err = p.cfg.Keys.Issuer(proved.View, tenant.GetId()); err != nil {
 		return validStart{}, err
 	}
@@ -139,19 +146,21 @@ func (g deviceCode) Authorize(ctx context.Context, in *Input, out *Decision) err
 	if err != nil {
 		return err
 	}
+
 	// A recreated client with the same id is a different client. But the row of a client by document
 	// may have been created by the approval of this request.
 	storedLater := d.GetUnstoredClient() != nil && in.Client.HasDocument()
-	isRecreated := in.Client.GetCreatedAt() > d.GetCreatedAt() && !storedLater
+	recreated := in.Client.GetCreatedAt() > d.GetCreatedAt() && !storedLater
 	if d == nil {
 		return errDevice.Because("unknown device_code")
 	}
-	if d.GetClientId() != in.Client.GetId() || isRecreated {
+	if d.GetClientId() != in.Client.GetId() || recreated {
 		return errDevice.Because("the device_code was issued to another client")
 	}
 	if d.GetJkt() != "" && d.GetJkt() != in.Binding.JKT {
 		return oauth.InvalidDPoPProof.With("the device_code is bound to another DPoP key (dpop_jkt); send a proof for that key")
 	}
+
 	w := polledRequest{d, deviceKind, hash, d.GetStatus(), d.GetExpiresAt(), d.GetDecidedAt(), d.GetAuthorization(), d.GetResources()}
 	return w.authorizePoll(in, out, g.cfg, errDevice, func() error { return g.cfg.Pending.PollDevice(ctx, d, hash) })
 }
@@ -182,6 +191,7 @@ func (w *polledRequest) authorizePoll(in *Input, out *Decision, cfg *Config, use
 	case state.StatusDenied:
 		return oauth.AccessDenied.With("the user denied it")
 	}
+
 	id := base64.RawURLEncoding.EncodeToString(w.hash)
 	redeemed, err := in.View.IsConsumed(in.Tenant.GetId(), w.kind, id)
 	if err != nil {
@@ -193,12 +203,14 @@ func (w *polledRequest) authorizePoll(in *Input, out *Decision, cfg *Config, use
 	if err := w.checkApprover(in, cfg); err != nil {
 		return err
 	}
+
 	if out.Audience, err = narrowAudience(in, w.resources); err != nil {
 		return err
 	}
 	if out.Details, err = narrowDetails(in, w.allowed.GetDetails()); err != nil {
 		return err
 	}
+
 	a := proto.CloneOf(w.allowed)
 	a.Session = ""
 	a.Jkt = ""
@@ -223,12 +235,16 @@ func (w *polledRequest) checkApprover(in *Input, cfg *Config) error {
 	if user == nil || w.decidedAt <= in.View.SessionsAfter(user) || in.View.HaveLoginsEnded(user, w.allowed.GetHead()) {
 		return errUserDenied.Because("the user's logins were ended after the approval")
 	}
+
 	if cfg.Locked == nil {
 		return nil
 	}
 	locked, err := cfg.Locked(in.View, in.Tenant.GetId(), user.GetId())
-	if err == nil && locked {
+	if err != nil {
+		return err
+	}
+	if locked {
 		return errUserDenied.Because("the user is locked after too many failed logins")
 	}
-	return err
+	return nil
 }

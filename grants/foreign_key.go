@@ -42,10 +42,12 @@ func findForeignKeys(readClaims claimsReader, in *Input, x *assertion, code oaut
 	if m == nil {
 		return "", nil, nil
 	}
+
 	read := x.readBy(readClaims, m)
 	if len(read.ClientID) > maxRootClientID {
 		return "", nil, code.Withf("the presented token names a client whose ID has more than %d bytes", maxRootClientID)
 	}
+
 	for _, name := range listClientNames(&read) {
 		key, err := in.View.Subscriber(state.ClientRef{Tenant: in.Tenant.GetId(), KeyManager: m.GetId(), ID: name})
 		switch {

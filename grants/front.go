@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -41,12 +40,16 @@ func (p *Pipeline) issueImplicit(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, a *state.Authorization,
 	tokenKinds Front, code, clientState string, out *Response,
 ) error {
-	if err := cmp.Or(checkAllowed(tenant, client, oauth.GrantImplicit), CheckSuspension(v, client)); err != nil {
+	if err := checkAllowed(tenant, client, oauth.GrantImplicit); err != nil {
+		return err
+	}
+	if err := CheckSuspension(v, client); err != nil {
 		return err
 	}
 	if tokenKinds != FrontID && (requiresDPoP(tenant, client) || client.GetTlsBound()) {
 		return oauth.UnauthorizedClient.With("the client's tokens must be bound to a key, which is not possible at the authorization endpoint; use response_type=code")
 	}
+
 	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())
 	if err != nil {
 		return err
@@ -57,6 +60,7 @@ func (p *Pipeline) issueImplicit(
 		Subject: a.GetSubject(), Scope: a.GetScope(), Audience: audience, Grant: a.GetGrant(),
 		Authorization: a, Details: a.GetDetails(), Nonce: a.GetNonce(), Code: code, State: clientState, Only: tokenKinds, head: v.Head(),
 	}
+
 	if err := p.checkAuthorization(ctx, v, tenant, client, &x.out, &x.basis); err != nil {
 		return err
 	}
@@ -66,6 +70,7 @@ func (p *Pipeline) issueImplicit(
 	if err := recordOrigin(&x.in, &x.out); err != nil {
 		return err
 	}
+
 	if err := p.prepareMint(ctx, v, tenant, client, x); err != nil {
 		return err
 	}

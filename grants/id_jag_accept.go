@@ -35,6 +35,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 	if out.markers, err = g.findIDJAGSource(in, x.claims); err != nil {
 		return err
 	}
+
 	if out.Audience, err = narrowIDJAGResources(in, x.fields["resource"]); err != nil {
 		return err
 	}
@@ -44,6 +45,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 	if out.Scope, err = narrowIDJAGScope(in, x); err != nil {
 		return err
 	}
+
 	granted, err := ParseDetails(in.Tenant, in.Client, string(x.fields["authorization_details"]))
 	if err != nil {
 		return err
@@ -51,6 +53,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 	if out.Details, err = narrowDetails(in, granted); err != nil {
 		return err
 	}
+
 	// auth_time, acr and amr are not copied: another server's word must not count as a recent or strong login.
 	if out.Authorization, err = x.newAuthorization(in, g.subject); err != nil {
 		return err
@@ -58,6 +61,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 	if out.Authorization.Act, err = buildIDJAGActClaim(in, x); err != nil {
 		return err
 	}
+
 	// The provider's administrator decides in place of the user, but never about Keyraft's own APIs.
 	out.skipsConsent = (in.Client.IsApproved() || isNamedByIssuer(in, x)) && !hasOwnScope(out.Scope)
 	if out.skipsConsent {
@@ -77,7 +81,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 func checkIDJAG(in *Input, x *assertion) error {
 	c := x.claims
 	login := x.dateOfLogin(c.IssuedAt)
-	isRevoked := isStoppedAt(in, state.StopIDJAGMarker(""), c.IssuedAt) || isStoppedAt(in, state.StopIDJAGMarker(x.sub), login) ||
+	revoked := isStoppedAt(in, state.StopIDJAGMarker(""), c.IssuedAt) || isStoppedAt(in, state.StopIDJAGMarker(x.sub), login) ||
 		x.hasStoppedName(in, state.AssertedName.StopIDJAGMarker, login)
 	switch {
 	case c.Issuer == "", c.Subject == "", c.JTI == "", c.IssuedAt == 0:
@@ -88,7 +92,7 @@ func checkIDJAG(in *Input, x *assertion) error {
 		return oauth.InvalidGrant.With("the client_id claim of the ID-JAG does not name this client; ask its issuer for an ID-JAG for this client")
 	case in.withoutClient, in.isPublic() && c.JKT == "" && !isNamedByIssuer(in, x):
 		return oauth.InvalidGrant.With("a public client can present an ID-JAG only if it is bound to a DPoP key, or if the trusted issuer lists the client; otherwise register the client with a secret or a key")
-	case isRevoked, x.user != nil && in.View.SessionsAfter(x.user) >= c.IssuedAt*1000:
+	case revoked, x.user != nil && in.View.SessionsAfter(x.user) >= c.IssuedAt*1000:
 		return errIDJAGRevoked
 	}
 	return nil
@@ -111,6 +115,7 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 	if provider == in.Tenant.GetId() { // draft §9.3
 		return nil, oauth.InvalidGrant.With("a server does not accept its own ID-JAG; present it to the server that it was made for")
 	}
+
 	origin, err := tokens.OpenIDJAGOrigin(g.sealer, in.View, provider, c)
 	if err != nil {
 		return nil, err
@@ -118,6 +123,7 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 	if origin == nil {
 		return nil, errIDJAGRevoked
 	}
+
 	route := state.IDJAGRoute{Provider: provider, Receiver: in.Tenant.GetId()}
 	var markers []string
 	kind, id, _ := route.Row(c.Expires)
@@ -129,6 +135,7 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 	if !isKnown {
 		return nil, errIDJAGRevoked
 	}
+
 	verify.ForEachTarget(origin.Claims(in.View, provider, c), func(kind, target string) bool {
 		markers = append(markers, route.Target(kind, target))
 		return true
@@ -197,6 +204,7 @@ func buildIDJAGActClaim(in *Input, x *assertion) ([]byte, error) {
 	if err != nil {
 		return nil, oauth.InvalidGrant.Withf("%s", err)
 	}
+
 	if isAgent {
 		a = &actor{Subject: in.Client.GetId(), Act: a}
 	}

@@ -42,6 +42,7 @@ func (g idJAGExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" {
 		return oauth.InvalidRequest.With("a request for an ID-JAG takes no actor_token; leave it out")
 	}
+
 	text, kind := in.Form.Get("subject_token"), oauth.TokenType(in.Form.Get("subject_token_type"))
 	switch {
 	case text == "":
@@ -56,10 +57,12 @@ func (g idJAGExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if err != nil {
 		return err
 	}
+
 	// Without a secret or a key, whoever has seen the subject token could act as the client (draft §9.1).
 	if in.withoutClient || in.isPublic() && out.Authorization.GetJkt() == "" {
 		return oauth.UnauthorizedClient.With("a public client gets an ID-JAG only for a refresh token that is bound to a DPoP key; otherwise register the client with a secret or a key")
 	}
+
 	out.PreAuthenticated = true
 	out.IssuedTokenType = oauth.TypeIDJAG
 	return nil
@@ -133,13 +136,14 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if r := d.Rotated; r != nil {
 		x.arrivedAt = max(p.cfg.Now().UnixMilli(), in.View.Clock())
 		err := p.checkPresentedRefreshToken(ctx, x)
-		isReplaced := err == nil && string(r.hash[:]) != string(r.family.GetHash()) // only a refresh may be repeated
-		if isReplaced || errors.Is(err, oauth.InvalidGrant) {
+		replaced := err == nil && string(r.hash[:]) != string(r.family.GetHash()) // only a refresh may be repeated
+		if replaced || errors.Is(err, oauth.InvalidGrant) {
 			return errNotExchangeable("subject", "was replaced or has expired, or its login has ended")
 		} else if err != nil {
 			return err
 		}
 	}
+
 	access, err := decideCrossAppAccess(in, d.user)
 	if err != nil {
 		return err
@@ -148,6 +152,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if err := p.markRoles(x); err != nil {
 		return err
 	}
+
 	claims, err := p.buildIDJAGClaims(in, d, access)
 	if err != nil {
 		return err
@@ -155,12 +160,14 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if err := p.cfg.Minter.EnsureSigner(ctx, in.View, claims.Tenant, claims.Alg); err != nil {
 		return err
 	}
+
 	if err := p.useProof(ctx, x); err != nil {
 		return err
 	}
 	if err := p.cfg.Clients.ConsumeAssertion(ctx, &x.auth); err != nil {
 		return err
 	}
+
 	// Without a session and a refresh token, commitGrant only records a pairwise subject.
 	d.Rotated = nil
 	d.Authorization.Session = ""
@@ -176,6 +183,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if err := p.markClientUsed(ctx, in, d); err != nil {
 		return err
 	}
+
 	if out.Token, err = p.cfg.Minter.AppendIDJAG(ctx, out.Token[:0], in.View, claims); err != nil {
 		return err
 	}
@@ -183,6 +191,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if _, err := p.cfg.View(ctx, state.Local); err != nil {
 		return clients.WrapViewError(err)
 	}
+
 	p.cfg.Activity.recordIDJAG(d.agent, claims, p.cfg.Now())
 	*out = Response{
 		Token: out.Token, Refresh: out.Refresh, ID: out.ID, IssuedTokenType: oauth.TypeIDJAG,
@@ -202,10 +211,12 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 	if err := p.cfg.Subject.setSubject(a, &Input{View: in.View, Client: server}, a.GetUser()); err != nil {
 		return nil, err
 	}
+
 	alg, err := p.cfg.Minter.ChooseAlg(in.View, server, state.ForIDToken)
 	if err != nil {
 		return nil, err
 	}
+
 	now := p.cfg.Now().Unix()
 	c := &tokens.IDJAGClaims{
 		Tenant: in.Tenant.GetId(), Subject: a.GetSubject(), Audience: rule.GetAudience(), ClientID: audienceClientID(rule), ID: rand.Text(),
@@ -248,12 +259,13 @@ func (p *Pipeline) storeIDJAGRoute(ctx context.Context, v *state.View, route sta
 	if known, err := v.IsConsumed(route.Provider, kind, id); known || err != nil {
 		return err
 	}
+
 	result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: route.Provider, ValueKind: kind, Id: id, ExpiresAt: end})
-	if err == nil && result.Reject != command.Accepted && result.Reject != command.AlreadyUsed {
-		err = result.Reject
-	}
 	if err != nil {
 		return fmt.Errorf("route an ID-JAG to its origin: %w", err)
+	}
+	if result.Reject != command.Accepted && result.Reject != command.AlreadyUsed {
+		return fmt.Errorf("route an ID-JAG to its origin: %w", result.Reject)
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ func decideCrossAppAccess(in *Input, user *state.User) (*crossAppAccess, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	access := &crossAppAccess{}
 	if access.resources, err = chooseResources(in.Form.All("resource"), rules); err != nil {
 		return nil, err
@@ -38,6 +39,7 @@ func decideCrossAppAccess(in *Input, user *state.User) (*crossAppAccess, error) 
 	if len(targets) == 0 {
 		targets = []string{""}
 	}
+
 	var scopes, types []string
 	var hasScopes bool
 	for i, target := range targets {
@@ -53,12 +55,14 @@ func decideCrossAppAccess(in *Input, user *state.User) (*crossAppAccess, error) 
 		types = keepShared(types, sum.GetDetailsTypes())
 		hasScopes = hasScopes || len(sum.GetScopes()) > 0
 	}
+
 	if len(scopes) == 0 && hasScopes { // the other server might read a missing scope claim as "no limit"
 		return nil, oauth.InvalidScope.With("no scope is allowed for all of these resources; ask for one resource at a time")
 	}
 	if access.scope, err = narrowToList(in.Scope, scopes, true); err != nil {
 		return nil, err
 	}
+
 	// The types belong to the other server, so the rules take the place of the tenant's and the client's lists.
 	tenant := &state.Tenant{Settings: &state.TenantSettings{DetailsTypes: types}}
 	access.details, err = ParseDetails(tenant, &state.Client{DetailsTypes: types}, in.Form.Get("authorization_details"))
@@ -91,8 +95,7 @@ func findCrossAppRules(in *Input, user *state.User) ([]*state.CrossAppRule, erro
 // admitsUser reports whether a rule covers the user. Deleted roles and groups cover nobody.
 func admitsUser(v *state.View, r *state.CrossAppRule, user *state.User) bool {
 	isMember := func(group string) bool {
-		exists := v.Group(r.GetTenant(), group) != nil
-		return exists && slices.Contains(user.GetGroups(), group)
+		return v.Group(r.GetTenant(), group) != nil && slices.Contains(user.GetGroups(), group)
 	}
 	return r.GetAllUsers() || v.HasRole(r.GetTenant(), user, r.GetRoles()...) || slices.ContainsFunc(r.GetGroups(), isMember)
 }
@@ -210,14 +213,21 @@ func CheckCrossAppRule(v *state.View, r *state.CrossAppRule) error {
 	case len(r.GetResources()) > maxTargets || slices.ContainsFunc(r.GetResources(), func(s string) bool { return !isValidResource(s) }):
 		return validation.Errorf("resources", "at most %d absolute URIs without a fragment", maxTargets)
 	}
+
 	for _, s := range r.GetScopes() {
 		if !oauth.ValidScope(s) {
 			return validation.Errorf("scopes", "%.64q is not a valid scope", s)
 		}
 	}
-	err := cmp.Or(issuers.CheckNames("scopes", r.GetScopes()), issuers.CheckNames("authorization_details_types", r.GetDetailsTypes()))
-	if err != nil || r.GetDisabled() {
+	if err := issuers.CheckNames("scopes", r.GetScopes()); err != nil {
 		return err
+	}
+	if err := issuers.CheckNames("authorization_details_types", r.GetDetailsTypes()); err != nil {
+		return err
+	}
+
+	if r.GetDisabled() {
+		return nil
 	}
 	return checkRuleReferences(v, r)
 }

@@ -42,6 +42,7 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if err != nil {
 		return err
 	}
+
 	// Anybody can publish a document, so an administrator must have chosen this client.
 	if in.Client.HasDocument() && (!x.claims.IsIDJAG() || !isNamedByIssuer(in, x)) {
 		return oauth.UnauthorizedClient.With("a client by document can present only ID-JAGs, and only if the trusted issuer lists it in clients; ask the tenant's administrator")
@@ -52,6 +53,7 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if x.namesActors() {
 		return oauth.InvalidGrant.With("this grant would drop the claims act and may_act; use a token exchange")
 	}
+
 	foreign, keys, err := findForeignKeys(g.assertions.readClaims, in, x, oauth.InvalidGrant)
 	if err != nil {
 		return err

@@ -32,17 +32,23 @@ func NarrowScopeFor(
 	// An MCP client ends its whole session on invalid_scope. With a narrower token, only the guarded call fails.
 	isOtherAPI := func(target string) bool { return findMCPScopes(v, tenant.GetId(), target) == nil }
 	p.dropForUser = len(targets) > 0 && !slices.ContainsFunc(targets, isOtherAPI)
+
 	scope, err := p.decide(p.dropOfflineAccess(asked, targets))
-	if err == nil && user != nil { // a scope that is added before the login would count as requested after it
-		scope = p.withDefaults(scope)
-	}
-	if err != nil || offer == nil {
+	if err != nil {
 		return scope, err
 	}
+	if user != nil { // a scope that is added before the login would count as requested after it
+		scope = p.withDefaults(scope)
+	}
+	if offer == nil {
+		return scope, nil
+	}
+
 	granted := scopeItems(scope)
 	if asked == "" { // an MCP client has no use for the user's profile
 		granted = slices.DeleteFunc(granted, oauth.IsStandardScope)
 	}
+
 	// Gateways do not know which scope includes which, so the token must name the included scopes.
 	held := strings.Join(granted, " ")
 	in := &Input{View: v, Tenant: tenant}

@@ -42,6 +42,7 @@ func (p *Pipeline) mintIDToken(
 	if !d.isLogin() {
 		return nil
 	}
+
 	c, grant := x.describeIDToken(), x.describeGrant()
 	c.AccessToken = string(out.Token)
 	grant.Expires = c.Expires
@@ -51,6 +52,7 @@ func (p *Pipeline) mintIDToken(
 	} else {
 		c.SessionID = a.GetSession()
 	}
+
 	var err error
 	if c.ID, err = tokens.SealLogin(p.cfg.Sealer, v, tenant.GetId(), grant); err != nil {
 		return err
@@ -58,15 +60,18 @@ func (p *Pipeline) mintIDToken(
 	if c.Alg, err = p.cfg.Minter.ChooseAlg(v, client, state.ForIDToken); err != nil {
 		return err
 	}
+
 	v = tokens.AtLoginIssuer(v, tenant.GetId(), a.GetLoginIssuer())
 	if client.GetIdTokenEncryptedAlg() == "" {
 		out.ID, err = p.cfg.Minter.AppendIDToken(ctx, out.ID[:0], v, c)
 		return err
 	}
+
 	signed, err := p.cfg.Minter.AppendIDToken(ctx, nil, v, c)
-	if err == nil {
-		out.ID, err = tokens.EncryptJWE(out.ID[:0], x.clientKeys, client.GetIdTokenEncryptedAlg(), client.GetIdTokenEncryptedEnc(), "JWT", signed)
+	if err != nil {
+		return err
 	}
+	out.ID, err = tokens.EncryptJWE(out.ID[:0], x.clientKeys, client.GetIdTokenEncryptedAlg(), client.GetIdTokenEncryptedEnc(), "JWT", signed)
 	return err
 }
 
@@ -82,7 +87,9 @@ func (x *tokenRequest) describeGrant() tokens.IDTokenGrant {
 	default:
 		grant.Scope = d.Scope
 	}
-	grant.JKT, grant.X5T = cmp.Or(x.in.Binding.JKT, a.GetJkt()), x.in.Binding.X5T // the authorization endpoint has only dpop_jkt
+
+	grant.JKT = cmp.Or(x.in.Binding.JKT, a.GetJkt()) // the authorization endpoint has only dpop_jkt
+	grant.X5T = x.in.Binding.X5T
 	if len(a.GetResources()) > 0 {
 		grant.Resources = d.Audience // without those that the grant has lost
 	}
@@ -124,15 +131,18 @@ func (x *tokenRequest) releaseClaims() ([]identity.Claim, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	byScope := identity.ScopeClaims(v, client.GetTenant(), d.Scope)
 	isAllowed := func(name string) bool {
 		return client.SkipsConsent() || slices.Contains(byScope, name) || slices.Contains(d.consentedClaims, name)
 	}
+
 	for _, claim := range identity.PickClaims(v, d.user, request.Userinfo, isAllowed) {
 		if !slices.Contains(byScope, claim.Name) {
 			x.userinfoClaims = append(x.userinfoClaims, claim.Name)
 		}
 	}
+
 	released := identity.PickClaims(v, d.user, IDTokenClaims(client, request), isAllowed)
 	if d.Only == FrontID && d.Code == "" { // without an access token or a code, the client cannot call userinfo (§5.4)
 		released = append(released, identity.UserClaims(v, d.user, byScope)...)

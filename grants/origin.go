@@ -38,6 +38,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	if d.Authorization == nil && d.markers == nil {
 		return nil
 	}
+
 	origin, err := findOrigin(in, d)
 	if err != nil {
 		return err
@@ -46,6 +47,7 @@ func recordOrigin(in *Input, d *Decision) error {
 		return errUserDenied.Because("the session, consent or issuer from which the grant comes has ended")
 	}
 	origin.Markers = append(identity.FactorMarkers(d.Subject, d.Authorization.GetFactors()), d.markers...)
+
 	next := verify.Claims{
 		Subject: d.Subject, ClientID: in.Client.GetId(), Application: in.Client.GetApplication(),
 		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient,
@@ -63,6 +65,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	for kind, target := range origin.Targets {
 		next.AddTarget(kind, target)
 	}
+
 	if len(next.DerivedFrom) > verify.MaxDerivedFrom {
 		return errLongChain
 	}
@@ -120,6 +123,7 @@ func (p *Pipeline) markOutsiders(ctx context.Context, in *Input, d *Decision, gr
 			return err
 		}
 	}
+
 	presented := in.assertions
 	if w := in.workload; w != nil { // VerifyWorkload has checked it
 		presented = append(slices.Clip(presented), assertionOf(w))
@@ -128,6 +132,7 @@ func (p *Pipeline) markOutsiders(ctx context.Context, in *Input, d *Decision, gr
 	if len(presented) == 0 {
 		return nil
 	}
+
 	var unknown []string // the issuers whose markers the state machine revokes only if it is told of them
 	for _, x := range presented {
 		issuer, markers := x.issuer.GetIssuer(), p.buildMarkers(in, x)
@@ -230,18 +235,21 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, inAllTenants := in.View.IsRevoked(state.GlobalTenant, "", state.MarkerKind, state.StopGlobalIssuerMarker(name), 0, issuedAt)
 		return inAllTenants || isRevoked(state.StopIssuerMarker(name))
 	}
+
 	var hasManager bool // whose revocations count in place of its issuer's stops
 	if x.claims != nil {
 		hasManager = in.View.KeyManagerOf(in.Tenant.GetId(), x.claims.Issuer) != nil
 	}
-	hasStop := !hasManager && isIssuerStopped(issuer)
-	hasStop = hasStop || tokens.WasOwnIssuer(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), issuedAt)
+	issuerStopped := !hasManager && isIssuerStopped(issuer) ||
+		tokens.WasOwnIssuer(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), issuedAt)
+
 	oldest := cmp.Or(x.issuedAt, x.expires-state.MaxAssertionLifetime-assertionSkew) // the issuer's limit may have been higher
 	oldest = x.dateOfLogin(oldest)
-	isPersonStopped := isStoppedAt(in, state.StopMarker(x.localSubject()), oldest) ||
+	personStopped := isStoppedAt(in, state.StopMarker(x.localSubject()), oldest) ||
 		x.hasStoppedName(in, state.AssertedName.StopMarker, oldest)
-	isEarlier := hasStop || isPersonStopped || isRevoked(state.StopAllMarker)
-	return isEarlier || x.claims != nil && isRevoked(state.SourceMarker(issuer, verify.KindToken, x.claims.TokenID()))
+
+	return issuerStopped || personStopped || isRevoked(state.StopAllMarker) ||
+		x.claims != nil && isRevoked(state.SourceMarker(issuer, verify.KindToken, x.claims.TokenID()))
 }
 
 // dateOfLogin returns the assertion's AuthnInstant or auth_time if that is before issuedAt. What ends a person's access also ends her
@@ -302,18 +310,20 @@ func (p *Pipeline) recordUsedIssuers(ctx context.Context, in *Input, issuers []s
 				return err
 			}
 		}
+
 		if !known {
 			result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: key.tenant, ValueKind: state.UsedIssuerKind, Id: id, ExpiresAt: expires})
-			if err == nil && result.Reject != command.AlreadyUsed {
-				err = result.Err()
-			}
 			if err != nil {
+				return fmt.Errorf("note an issuer whose tokens are exchanged: %w", err)
+			}
+			if err := result.Err(); err != nil && result.Reject != command.AlreadyUsed {
 				return fmt.Errorf("note an issuer whose tokens are exchanged: %w", err)
 			}
 			index, _ = p.used.LoadOrStore(key, result.Index)
 		}
 		needed = max(needed, index)
 	}
+
 	if in.View.Index() < needed {
 		return command.Stale
 	}

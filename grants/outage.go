@@ -28,16 +28,17 @@ func confineGrant(ctx context.Context, grant Grant) error {
 // write can make it safe.
 func (p *Pipeline) confineDecision(ctx context.Context, x *tokenRequest) error {
 	d, client := &x.out, x.in.Client
-	isBound := d.Authorization.GetJkt() != "" || d.Authorization.GetX5T() != ""
-	needsRotation := d.Rotated != nil && client.GetAuthMethod() == string(oauth.AuthNone) && !isBound // RFC 9700 §4.14.2
+	bound := d.Authorization.GetJkt() != "" || d.Authorization.GetX5T() != ""
+	needsRotation := d.Rotated != nil && client.GetAuthMethod() == string(oauth.AuthNone) && !bound // RFC 9700 §4.14.2
 	// An ID-JAG may come from another tenant, whose receipts do not wait for this tenant's bound.
 	hasIDJAG := slices.ContainsFunc(x.in.assertions, (*assertion).isIDJAG)
 	// Of the exchanges, only that of a trusted issuer's token is left, which is how many workloads sign in.
 	hasOwnSource := len(d.parents) > 0 || d.IssuedTokenType != "" && d.AssertedBy == nil
-	isDelegation := hasOwnSource || hasIDJAG || d.IssuedTokenType == oauth.TypeIDJAG
-	if needsRotation || isDelegation || client.GetAccessTokenFormat() == formatOpaque {
+	delegated := hasOwnSource || hasIDJAG || d.IssuedTokenType == oauth.TypeIDJAG
+	if needsRotation || delegated || client.GetAccessTokenFormat() == formatOpaque {
 		return outage.Forgo(ctx)
 	}
+
 	if !x.in.inOutage {
 		return nil
 	}
@@ -57,8 +58,8 @@ func (p *Pipeline) decide(
 ) error {
 	wasActive := outage.IsActive(ctx)
 	err := p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
-	hasRotated := err == nil && len(out.Refresh) > 0 // the cluster may count on the client having that token
-	if !wasActive && outage.IsActive(ctx) && !hasRotated {
+	rotated := err == nil && len(out.Refresh) > 0 // the cluster may count on the client having that token
+	if !wasActive && outage.IsActive(ctx) && !rotated {
 		return p.authorizeAndMint(ctx, v, tenant, client, grant, req, x, out)
 	}
 	return err
@@ -104,8 +105,9 @@ func (x *assertion) isUncontested(v *state.View) bool {
 	if !isReserved && slices.ContainsFunc(v.KeyManagers(tenant), (*state.KeyManager).AllowsExchange) {
 		return false
 	}
+
 	return !slices.ContainsFunc(v.TrustedIssuers(tenant), func(other *state.TrustedIssuer) bool {
-		isRival := !other.GetMapToUser() && !v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName())
-		return isRival && (!isReserved || bindsSubject(other, x.subject))
+		rival := !other.GetMapToUser() && !v.ShareSubjects(tenant, other.RecordName(), x.issuer.RecordName())
+		return rival && (!isReserved || bindsSubject(other, x.subject))
 	})
 }

@@ -23,35 +23,37 @@ func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
 	if err := checkNotLocal(v, tenant, x.sub, code); err != nil {
 		return err
 	}
+
 	owner, err := v.IssuerOfSubject(tenant, x.sub)
-	isPlain := !v.IsQualifiedSubject(tenant, x.subject)
-	x.ownsSub = isPlain && owner != "" && v.ShareSubjects(tenant, owner, issuer)
+	plain := !v.IsQualifiedSubject(tenant, x.subject)
+	x.ownsSub = plain && owner != "" && v.ShareSubjects(tenant, owner, issuer)
 	if x.ownsSub || err != nil {
 		return err
 	}
+
 	qualified := v.QualifiedSubject(tenant, issuer, x.subject)
 	ownerOfQualified, err := v.IssuerOfSubject(tenant, qualified)
 	x.ownsSub = ownerOfQualified != "" && v.ShareSubjects(tenant, ownerOfQualified, issuer)
-	isFree := isPlain && owner == "" && !strings.HasPrefix(x.subject, state.APIKeySubject(""))
+	unclaimed := plain && owner == "" && !strings.HasPrefix(x.subject, state.APIKeySubject(""))
 	switch {
 	case err != nil:
 		return err
-	case !x.ownsSub && isFree && !x.isReserved(v):
+	case !x.ownsSub && unclaimed && !x.isReserved(v):
 		return nil
 	case !x.ownsSub && ownerOfQualified != "":
 		return code.With("its subject belongs to another issuer; if the two use the same names, ask the tenant's administrator to set shares_subjects_with")
 	}
+
 	x.sub = qualified
 	return checkNotLocal(v, tenant, x.sub, code)
 }
 
 func checkNotLocal(v *state.View, tenant, subject string, code oauth.Code) error {
-	isClient := v.Client(tenant, subject) != nil
 	user, err := v.UserBySubject(tenant, subject)
 	if err != nil {
 		return err
 	}
-	if isClient || user != nil {
+	if v.Client(tenant, subject) != nil || user != nil {
 		return code.With("its subject matches a user or client of this tenant, whom its issuer may not assert")
 	}
 	return nil

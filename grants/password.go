@@ -41,6 +41,7 @@ func (g password) Authorize(ctx context.Context, in *Input, out *Decision) error
 	if _, err := narrowDetails(in, nil); err != nil { // no user has approved any details
 		return err
 	}
+
 	user, err := g.check(ctx, in.View, in.Tenant.GetId(), name, secret, "")
 	if err != nil {
 		return err
@@ -48,6 +49,7 @@ func (g password) Authorize(ctx context.Context, in *Input, out *Decision) error
 	if out.Scope, err = NarrowScopeFor(in.View, in.Tenant, in.Client, user, in.Scope, nil); err != nil {
 		return err
 	}
+
 	a := &state.Authorization{User: user.GetId(), AuthTime: g.now(in.View), Acr: ACRPassword, Amr: []string{identity.AMRPassword}}
 	if err = g.subject.setSubject(a, in, user.GetId()); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 
@@ -25,24 +24,33 @@ func (p *Pipeline) PreviewTokens(
 ) (*Preview, error) {
 	tenant := v.Tenant(client.GetTenant())
 	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())
-	if err := cmp.Or(err, CheckSuspension(v, client)); err != nil {
+	if err != nil {
 		return nil, err
 	}
+	if err := CheckSuspension(v, client); err != nil {
+		return nil, err
+	}
+
 	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: scope, Form: audienceForm(nil)}}
 	if user != nil {
 		err = p.assumeLogin(x, user)
-	} else if err = checkAllowed(tenant, client, oauth.GrantClientCredentials); err == nil {
+	} else {
+		if err := checkAllowed(tenant, client, oauth.GrantClientCredentials); err != nil {
+			return nil, err
+		}
 		err = clientCredentials{}.Authorize(ctx, &x.in, &x.out)
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	if err := p.prepareClaims(x); err != nil {
 		return nil, err
 	}
 	if err := p.fillClaims(tenant, client, x); err != nil {
 		return nil, err
 	}
+
 	token := x.describeToken()
 	payload, response := p.cfg.Minter.PreviewAccessToken(v, issuer, &x.claims)
 	if user.GetId() == x.out.Subject { // a pairwise subject hides the name
@@ -64,17 +72,22 @@ func (p *Pipeline) assumeLogin(x *tokenRequest, user *state.User) (err error) {
 	if user.GetDisabled() {
 		return errUserDenied
 	}
+
 	d.Authorization = &state.Authorization{User: user.GetId(), AuthTime: p.cfg.Now().Unix()}
 	if err := p.cfg.Subject.setSubject(d.Authorization, in, user.GetId()); err != nil {
 		return err
 	}
-	d.user, d.Subject, d.Grant = user, d.Authorization.GetSubject(), tokens.NewGrantID()
+	d.user = user
+	d.Subject = d.Authorization.GetSubject()
+	d.Grant = tokens.NewGrantID()
+
 	if d.Scope, err = NarrowScopeFor(in.View, in.Tenant, in.Client, user, in.Scope, nil); err != nil {
 		return err
 	}
 	if d.Audience, err = ParseTargets(in.View, in.Tenant, in.Client, in.Issuer, in.Form); err != nil {
 		return err
 	}
+
 	token := x.describeToken()
 	d.consentedResources = d.Audience
 	d.consentedClaims = append(token.NeedingConsent(), in.Client.GetIdTokenClaims()...)

@@ -55,6 +55,7 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 	if d.Authorization == nil {
 		return nil
 	}
+
 	for _, presented := range x.in.assertions {
 		if err := p.claimSubject(ctx, &x.in, presented); err != nil {
 			return err
@@ -63,17 +64,20 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 	if d.Rotated != nil {
 		return p.checkPresentedRefreshToken(ctx, x)
 	}
+
 	if portalRecheckInterval(x) > 0 && !x.in.inOutage { // or signing in again with the browser's session would avoid the recheck
 		if err := p.cfg.Recheck(ctx, x.in.View, d.Authorization); err != nil {
 			return err
 		}
 	}
+
 	if d.Grant == "" && d.SubjectClient == "" { // a client's own token has its jti as gid
 		d.Grant = tokens.NewGrantID()
 		if d.Authorization.GetUser() == "" { // an external subject without a local account
 			d.Grant = verify.WorkloadGrant(d.Grant)
 		}
 	}
+
 	if d.Use.Kind == "" {
 		return nil
 	}
@@ -112,6 +116,7 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 			return clients.WrapViewError(err)
 		}
 	}
+
 	d, client := &x.out, x.in.Client
 	if d.Authorization == nil {
 		return nil
@@ -122,6 +127,7 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 	if d.Rotated != nil {
 		return p.useRefreshToken(ctx, x, out)
 	}
+
 	c := x.newRedeem()
 	a := c.GetAuthorization()
 	a.LoginIssuer = cmp.Or(a.GetLoginIssuer(), tokens.LoginIssuer(x.in.View, x.in.Tenant.GetId()))
@@ -135,10 +141,12 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 			return err
 		}
 	}
+
 	recordsLogin := a.GetSession() != "" || a.GetSector() != ""
 	if c.ValueKind == "" && c.Family == nil && !recordsLogin {
 		return nil
 	}
+
 	result, err := p.cfg.Propose(ctx, c)
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown) && c.ValueKind != "":
@@ -154,7 +162,8 @@ func (p *Pipeline) commitGrant(ctx context.Context, x *tokenRequest, out *Respon
 func (x *tokenRequest) newRedeem() *command.Redeem {
 	d := &x.out
 	a := proto.CloneOf(d.Authorization)
-	a.Grant, a.Scope = cmp.Or(d.Grant, d.SubjectClient), d.Scope // the command needs an ID even if it stores no grant
+	a.Grant = cmp.Or(d.Grant, d.SubjectClient) // the command needs an ID even if it stores no grant
+	a.Scope = d.Scope
 	return &command.Redeem{ValueKind: d.Use.Kind, ValueId: d.Use.ID, ValueExpiresAt: d.Use.ExpiresAt, Authorization: a, Decided: &x.basis}
 }
 
@@ -168,13 +177,17 @@ func (p *Pipeline) refuseUsedValue(ctx context.Context, x *tokenRequest) error {
 	if !x.out.Use.RevokeOnReuse {
 		return redeemError(command.AlreadyUsed)
 	}
+
 	c := x.newRedeem()
 	c.RevokeOnReuse = true
 	result, err := p.cfg.Propose(ctx, c)
 	if err != nil {
 		return fmt.Errorf("revoke the tokens of a reused code: %w", err)
 	}
-	return cmp.Or(redeemError(result.Reject), redeemError(command.AlreadyUsed))
+	if err := redeemError(result.Reject); err != nil {
+		return err
+	}
+	return redeemError(command.AlreadyUsed)
 }
 
 func redeemError(r command.Reject) error {

@@ -34,6 +34,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	if token == "" {
 		return oauth.InvalidRequest.With("refresh_token is missing")
 	}
+
 	id, err := g.tokens.FamilyID(in.View, token)
 	if err != nil {
 		return err
@@ -53,29 +54,29 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	if in.View.PredatesRestore(family.GetCreatedAt()) {
 		return errRefresh.Because("the refresh token is older than the last restore")
 	}
+
 	auth := family.GetAuthorization()
-	// A recreated client with the same id is a different client.
-	isOtherClient := auth.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > family.GetCreatedAt()
-	isOtherKey := auth.GetJkt() != "" && auth.GetJkt() != in.Binding.JKT
-	isOtherCert := auth.GetX5T() != "" && auth.GetX5T() != in.Binding.X5T
 	needsBinding := in.Client.GetAuthMethod() == string(oauth.AuthNone) && (requiresDPoP(in.Tenant, in.Client) || in.Client.GetTlsBound())
 	switch {
-	case isOtherClient:
+	// A recreated client with the same id is a different client.
+	case auth.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > family.GetCreatedAt():
 		return errRefresh.Because("the refresh token was issued to another client")
-	case isOtherKey:
+	case auth.GetJkt() != "" && auth.GetJkt() != in.Binding.JKT:
 		return errRefresh.Because("the refresh token is bound to another DPoP key")
-	case isOtherCert:
+	case auth.GetX5T() != "" && auth.GetX5T() != in.Binding.X5T:
 		return errRefresh.Because("the refresh token is bound to another certificate")
 	case needsBinding && auth.GetJkt()+auth.GetX5T() == "": // binding it now would give it to whoever comes first
 		return errRefresh.Because("the refresh token is from before the client had to bind its tokens")
 	case isFamilyRevoked(in, family):
 		return errRefresh.Because("the refresh token was revoked")
 	}
+
 	// The hash is compared in checkRefreshToken, and the log decides between concurrent uses.
 	hash, err := g.tokens.Hash(in.View, family, token)
 	if err != nil {
 		return err
 	}
+
 	if out.Scope, err = narrowToList(in.Scope, scopeItems(auth.GetScope()), false); err != nil {
 		return err
 	}
@@ -85,6 +86,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	if out.Details, err = narrowDetails(in, auth.GetDetails()); err != nil {
 		return err
 	}
+
 	out.Authorization = proto.CloneOf(auth)
 	out.Subject = auth.GetSubject()
 	out.Grant = family.GetId()

@@ -22,15 +22,17 @@ func (p *Pipeline) detectRenewal(v *state.View, tenant *state.Tenant, grant Gran
 	if grant.Type() != oauth.GrantTokenExchange || !tenantAllows(tenant, grant.Type()) {
 		return grant, nil
 	}
+
 	client := x.auth.Client
 	kind := oauth.TokenType(form.Get("subject_token_type"))
 	hasActor := form.Get("actor_token") != "" || form.Get("actor_token_type") != ""
-	isPlain := (kind == oauth.TypeAccessToken || kind == oauth.TypeJWT) && !hasActor
+	plain := (kind == oauth.TypeAccessToken || kind == oauth.TypeJWT) && !hasActor
 	// An agent's exchanges form a tree that its owner can stop (ADR 26).
 	mayRenew := !x.withoutClient && client.GetAgent() == nil && mayActForItself(tenant, client)
-	if !isPlain || !mayRenew || asksForIDJAG(grant, form) {
+	if !plain || !mayRenew || asksForIDJAG(grant, form) {
 		return grant, nil
 	}
+
 	old, err := p.cfg.Introspector.AccessToken(v, form.Get("subject_token"))
 	if old == nil && err == nil && checkAllowed(tenant, client, grant.Type()) != nil {
 		// Such a client can mean nothing but a renewal, and it may have slept or waited for an outage to end.
@@ -39,11 +41,12 @@ func (p *Pipeline) detectRenewal(v *state.View, tenant *state.Tenant, grant Gran
 	if err != nil || old == nil {
 		return grant, err
 	}
-	isOwn := old.Tenant == tenant.GetId() && old.ClientID == client.GetId()
-	isOriginal := old.Grant == old.JTI && old.Act == nil // see verify.Claims.Principal
+
+	own := old.Tenant == tenant.GetId() && old.ClientID == client.GetId()
+	original := old.Grant == old.JTI && old.Act == nil // see verify.Claims.Principal
 	targets, err := readTargets(form)
 	addsAudience := slices.ContainsFunc(targets, func(target string) bool { return !oauth.HasAudience(old.Audience, target) })
-	if !isOwn || !isOriginal || addsAudience {
+	if !own || !original || addsAudience {
 		return grant, err
 	}
 	return renewal{old: old}, err

@@ -60,6 +60,7 @@ func ParseObjectParams(payload string) (Form, bool) {
 	if json.Unmarshal([]byte(payload), &all) != nil {
 		return nil, false
 	}
+
 	out := objectParams{}
 	for name, raw := range all {
 		switch name {
@@ -69,6 +70,7 @@ func ParseObjectParams(payload string) (Form, bool) {
 			out[name] = []string{string(raw)}
 			continue
 		}
+
 		var text string
 		var number int64
 		var list []string

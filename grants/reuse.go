@@ -18,6 +18,7 @@ func (p *Pipeline) prepareReuse(ctx context.Context, grant Grant, req *Request, 
 	if w := x.auth.Workload; w != nil && w.Use != nil { // the token is tied to a JWT that never comes again
 		return nil
 	}
+
 	latest, err := p.cfg.View(ctx, state.LinearizablePromptly)
 	if x.mayReuse = err == nil; !x.mayReuse {
 		return nil

@@ -37,6 +37,7 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 	if err != nil {
 		return err
 	}
+
 	var entries []string
 	named := x.findNamedRights()
 	switch {
@@ -52,6 +53,7 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 			entries = append(slices.Clip(entries), entry)
 		}
 	}
+
 	if subscribed != nil {
 		entries = slices.Concat(entries, subscribed)
 	}
@@ -65,9 +67,11 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 		}
 		entries = append(slices.Clip(entries), ofKeys...)
 	}
+
 	if len(entries) > verify.MaxDerivedFrom {
 		return oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
 	}
+
 	if len(d.DerivedFrom) == 0 {
 		d.accessOrigin = entries
 		return nil
@@ -86,8 +90,8 @@ func (p *Pipeline) markRoles(x *tokenRequest) error {
 
 // findNamedRights returns the roles, groups and entitlements that the token's claims name.
 func (x *tokenRequest) findNamedRights() claims.Named {
-	isOnlyForClient := x.out.Authorization == nil && x.out.Subject == x.in.Client.GetId()
-	if x.out.IssuedTokenType == oauth.TypeIDJAG || isOnlyForClient && !x.in.Client.HasMemberships() {
+	onlyForClient := x.out.Authorization == nil && x.out.Subject == x.in.Client.GetId()
+	if x.out.IssuedTokenType == oauth.TypeIDJAG || onlyForClient && !x.in.Client.HasMemberships() {
 		return claims.Named{}
 	}
 	token := x.describeToken()
@@ -99,13 +103,13 @@ func (x *tokenRequest) findNamedRights() claims.Named {
 func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 	in, d := &x.in, &x.out
 	tenant := in.Tenant.GetId()
-	isForService := slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer })
+	forService := slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer })
 	behind, err := x.findCallersBehind()
 	standsAlone := !in.Client.BelongsToApplication() && d.RootClient == "" && behind == nil
 	if err != nil {
 		return nil, err
 	}
-	if x.isSandbox = false; standsAlone && !isForService && x.listSubscribedScopes(false) == nil {
+	if x.isSandbox = false; standsAlone && !forService && x.listSubscribedScopes(false) == nil {
 		return nil, nil
 	}
 
@@ -122,7 +126,7 @@ func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 	if !caller.IsSandbox && slices.ContainsFunc(behind, func(c *policy.Caller) bool { return c.IsSandbox }) {
 		return nil, oauth.InvalidGrant.With("the presented token comes from a sandbox key, so only a sandbox key can get another for it")
 	}
-	if x.isSandbox = caller.IsSandbox; !isForService {
+	if x.isSandbox = caller.IsSandbox; !forService {
 		return x.markSubscribedScopes(nil, caller, false), nil
 	}
 
@@ -191,6 +195,7 @@ func (x *tokenRequest) markUser(user *state.User, holder string, named claims.Na
 			scopes = x.appendGivingScopes(scopes, user, item)
 		}
 	}
+
 	var needs []state.Need
 	for _, scope := range scopes {
 		entries = append(entries, markerEntry(state.ScopeMarker(scope)))
@@ -201,12 +206,14 @@ func (x *tokenRequest) markUser(user *state.User, holder string, named claims.Na
 	if len(entries) > maxListedMarkers {
 		entries = []string{markerEntry(state.ManyScopesMarker)}
 	}
+
 	entries = append(entries, markerEntry(state.AdmissionMarker(x.in.Client.GetId())))
 	roles := append(x.findAdmittingRoles(user), named.Roles...)
 	slices.Sort(roles)
 	for _, role := range slices.Compact(roles) {
 		needs = append(needs, state.NeedOfRole(role))
 	}
+
 	for _, rule := range x.out.crossAppRules {
 		if !rule.GetAllUsers() && !v.HasRole(tenant, user, rule.GetRoles()...) { // a group has admitted her
 			named.Lists = append(named.Lists, state.ListOfGroups)
@@ -216,6 +223,7 @@ func (x *tokenRequest) markUser(user *state.User, holder string, named claims.Na
 	for _, list := range slices.Compact(named.Lists) {
 		needs = append(needs, state.NeedOfAll(list))
 	}
+
 	if len(roles)+len(named.Lists) > 0 {
 		entries = append(entries, markerEntry(state.RolesMarker))
 	}

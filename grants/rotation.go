@@ -42,6 +42,7 @@ func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x
 	if client.HasDocument() { // it was authenticated on a linearizable view, and may have no record
 		return nil
 	}
+
 	tenant := v.Tenant(client.GetTenant())
 	var written command.Result
 	switch err := p.authorize(ctx, v, tenant, client, grant, req, x); {
@@ -55,6 +56,7 @@ func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x
 			return refreshError(written, err)
 		}
 	}
+
 	fresh, err := p.cfg.View(ctx, state.Local)
 	if err != nil || written.Index == 0 || fresh.Index() < written.Index {
 		if fresh, err = p.cfg.View(ctx, state.Linearizable); err != nil {
@@ -68,8 +70,8 @@ func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x
 // mayRotateEarly reports whether the refresh needs a write that does no harm if the state behind it was outdated.
 func (x *tokenRequest) mayRotateEarly() bool {
 	r := x.out.Rotated
-	isCurrent := bytes.Equal(r.hash[:], r.family.GetHash()) && x.arrivedAt/1000 < r.family.GetExpiresAt()
-	return isCurrent && x.out.Offline == r.family.GetOffline()
+	return bytes.Equal(r.hash[:], r.family.GetHash()) && x.arrivedAt/1000 < r.family.GetExpiresAt() &&
+		x.out.Offline == r.family.GetOffline()
 }
 
 // checkRefreshToken returns invalid_grant unless the presented token is the current one or may be retried. For a
@@ -90,17 +92,19 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 	case x.in.inOutage && tokens.RefreshNumber(r.token) > r.family.GetNumber():
 		return nil // its tag shows that the cluster has issued it, in a rotation that this node has missed
 	}
+
 	sealed, graceUntil, err := v.RefreshSuccessor(r.family, tokens.RefreshNumber(r.token))
 	if err != nil {
 		return err
 	}
-	isInGrace := sealed != nil && x.arrivedAt < graceUntil
-	isUnanswered := p.isUnanswered(r.family) && bytes.Equal(r.hash[:], r.family.GetPrevious())
-	if isInGrace || isUnanswered {
+	inGrace := sealed != nil && x.arrivedAt < graceUntil
+	unanswered := p.isUnanswered(r.family) && bytes.Equal(r.hash[:], r.family.GetPrevious())
+	if inGrace || unanswered {
 		if err := r.findCurrent(v); !errors.Is(err, errOvertaken) {
 			return err
 		}
 	}
+
 	if x.in.inOutage {
 		return errRefresh.Because("the refresh token was reused after its rotation")
 	}
@@ -154,10 +158,12 @@ func (p *Pipeline) useRefreshToken(ctx context.Context, x *tokenRequest, out *Re
 	if r.current != nil {
 		return p.sendCurrent(ctx, x, out)
 	}
+
 	next, result, err := p.rotate(ctx, x)
 	if err == nil && (result.Reject == command.Conflict || result.Reject == command.InGrace) {
 		return p.followWinner(ctx, x, out)
 	}
+
 	out.Refresh = append(out.Refresh[:0], next...)
 	if err := refreshError(result, err); err != nil || next == nil {
 		return err
@@ -173,13 +179,15 @@ func (p *Pipeline) rotate(ctx context.Context, x *tokenRequest) (next []byte, re
 		Tenant: r.tenant(), Family: r.family.GetId(), Presented: r.hash[:], Next: r.hash[:],
 		ExpiresAt: expiryAfterUse(r.family, x.arrivedAt/1000), Decided: &x.basis, BySession: !x.out.Offline,
 	}
+
 	if r.family.GetFixed() {
-		isSessionDue := r.session != nil && x.in.Tenant.IsUseDue(r.session.GetRefreshedAt(), x.arrivedAt/1000)
-		if isSessionDue || c.GetExpiresAt() > r.family.GetExpiresAt() {
+		sessionDue := r.session != nil && x.in.Tenant.IsUseDue(r.session.GetRefreshedAt(), x.arrivedAt/1000)
+		if sessionDue || c.GetExpiresAt() > r.family.GetExpiresAt() {
 			result, err = p.cfg.Propose(ctx, c)
 		}
 		return nil, result, err
 	}
+
 	number := r.family.GetNumber() + 1
 	next, hash, err := p.cfg.Refresh.AppendToken(nil, v, r.family.GetId(), number)
 	if err != nil {
@@ -188,6 +196,7 @@ func (p *Pipeline) rotate(ctx context.Context, x *tokenRequest) (next []byte, re
 	if c.Successor, err = tokens.SealSuccessor(r.token, next); err != nil {
 		return nil, result, err
 	}
+
 	c.Next = hash[:]
 	c.Grace = refreshGrace(x.in.Tenant, x.in.Client)
 	c.Provisional = true

@@ -77,11 +77,15 @@ func (g samlBearer) verifyWithoutClient(ctx context.Context, v *state.View, tena
 	if !slices.ContainsFunc(v.TrustedIssuers(tenant), isSAMLWithClient) {
 		return nil, nil
 	}
+
 	x, err := g.verifyAssertion(ctx, v, tenant, form.Get("assertion"))
-	if err == nil && x.isLogin { // it has passed through a browser, so it proves nothing about the sender
+	if err != nil {
+		return x, err
+	}
+	if x.isLogin { // it has passed through a browser, so it proves nothing about the sender
 		return nil, oauth.InvalidClient.With("the assertion is from a login at an application; authenticate that application's client")
 	}
-	return x, err
+	return x, nil
 }
 
 // verifyAssertion decodes and validates a SAML assertion (RFC 7522 §3). It leaves the checks that depend on the
@@ -94,10 +98,12 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 	if err != nil {
 		return nil, oauth.InvalidGrant.With("the assertion is neither base64url nor base64; encode its XML once")
 	}
+
 	x, a, err := g.open(ctx, v, tenant, data)
 	if err != nil {
 		return nil, err
 	}
+
 	x.fields = a.Claims()
 	if x.fields["aud"], err = json.Marshal(slices.Concat(a.Audiences...)); err != nil {
 		return nil, err
@@ -108,6 +114,7 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 	if a.Subject.Value == "" && x.issuer.GetSubjectClaim() == "" {
 		return nil, oauth.InvalidGrant.Withf("%s", saml.ErrNoSubject)
 	}
+
 	x.issuedAt = a.IssuedAt
 	if x.own == nil { // or else its session decides
 		x.samlLoginAt = a.Login.At
@@ -122,6 +129,7 @@ func (g samlBearer) checkConditions(v *state.View, x *assertion, a *saml.Asserti
 	if err != nil {
 		return err
 	}
+
 	endpoint, aliases := oauth.EndpointURL(ownIssuer, g.tokenPath), x.issuer.GetAudiences()
 	e := saml.Expect{
 		Audience:  append([]string{ownIssuer, endpoint, oauth.EndpointURL(ownIssuer, saml.MetadataPath)}, aliases...),
@@ -136,6 +144,7 @@ func (g samlBearer) checkConditions(v *state.View, x *assertion, a *saml.Asserti
 			e.Recipient = append(e.Recipient, c.Recipient)
 		}
 	}
+
 	if x.expires, err = a.Check(e); err != nil {
 		return oauth.InvalidGrant.Withf("%s", err)
 	}
@@ -145,12 +154,14 @@ func (g samlBearer) checkConditions(v *state.View, x *assertion, a *saml.Asserti
 	if a.Login.Ends != 0 {
 		x.expires = min(x.expires, a.Login.Ends)
 	}
+
 	if clients.IssuedBeforeRestore(v, a.IssuedAt, e.MaxLife) {
 		return oauth.InvalidGrant.With("it may have been used before the last restore of this cluster; get a new one")
 	}
 	if x.expires <= e.Now { // the new token ends with this assertion, so the allowed clock skew cannot help
 		return oauth.InvalidGrant.With("the grant has expired; start again")
 	}
+
 	// Other addresses of a token endpoint, such as WSO2's, end as ours does. The rest are those of applications.
 	isApplication := func(address string) bool { return !strings.HasSuffix(address, "/token") }
 	e.Recipient = slices.DeleteFunc(e.Recipient, isApplication)
@@ -174,12 +185,12 @@ func (x *assertion) isAssignedByAudience() bool {
 // client could act for the users of an application whose assertions it gets to see.
 func (x *assertion) checkApplication(in *Input) error {
 	id, owners := in.Client.GetId(), x.listOwners()
-	isOnlyClient := len(x.issuer.GetClientMapping()) == 0 && len(x.issuer.GetClients()) == 1
-	if owners == nil && isOnlyClient {
+	if owners == nil && len(x.issuer.GetClientMapping()) == 0 && len(x.issuer.GetClients()) == 1 {
 		owners = x.issuer.GetClients()
 	} else if _, err := x.findOwner(in.View, id); err != nil {
 		return err
 	}
+
 	switch {
 	case owners == nil:
 		return oauth.InvalidGrant.With("it is from a login at an application that has no client here; ask the tenant's administrator to name one client in the trusted issuer's clients, or to add a rule on aud to its client_mapping")
@@ -211,6 +222,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 		return nil, nil, err
 	}
 	defer release()
+
 	var decrypt saml.Decrypter
 	if g.cfg.SAMLKeys != nil {
 		if decrypt.Keys, err = g.cfg.SAMLKeys(v, tenant); err != nil {
@@ -221,10 +233,12 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 	if err != nil {
 		return nil, nil, oauth.InvalidGrant.Withf("%s", err)
 	}
+
 	issuer := v.TrustedIssuer(tenant, m.Issuer)
 	if issuer == nil || issuer.GetDisabled() || issuer.GetKind() != issuers.KindSAML {
 		return nil, nil, oauth.InvalidGrant.Withf("its issuer is not trusted here; ask the tenant's administrator to trust %.200q with the kind saml", m.Issuer)
 	}
+
 	if issuers.IsOwnProvider(v, issuer) && g.cfg.OpenOwnAssertion != nil {
 		own, err := g.cfg.OpenOwnAssertion(v, tenant, m)
 		if err != nil {
@@ -232,6 +246,7 @@ func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data
 		}
 		return &assertion{issuer: issuer, own: own}, own.Assertion, nil
 	}
+
 	if err := checkOutsideIssuer(v, strings.TrimSuffix(m.Issuer, saml.MetadataPath), oauth.InvalidGrant); err != nil {
 		return nil, nil, err
 	}

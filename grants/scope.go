@@ -23,6 +23,7 @@ func narrow(asked string, check func(name string) error) (string, error) {
 	if strings.Count(asked, " ") >= maxScopes {
 		return "", oauth.InvalidScope.Withf("scope has more than %d items; ask for fewer", maxScopes)
 	}
+
 	var space [16]string
 	kept := space[:0]
 	for name := range strings.SplitSeq(asked, " ") {
@@ -38,6 +39,7 @@ func narrow(asked string, check func(name string) error) (string, error) {
 			return "", err
 		}
 	}
+
 	switch len(kept) {
 	case 0:
 		return "", oauth.InvalidScope.With("none of the scopes that were asked for is allowed")
@@ -110,8 +112,9 @@ func (r *scopeRequest) decide(asked string) (string, error) {
 		scopes := r.AppendScopes(space[:0])
 		return r.keepAllowed(scopes, func(name string) bool { return isUserOnlyScope(name) || needsRequest(r.client, name) })
 	}
+
 	// Programs often ask for openid in every grant, so a client's scopes that need a user are passed over.
-	isPassedOver := false
+	passedOver := false
 	scope, err := narrow(asked, func(name string) error {
 		err := r.CheckScope(name)
 		denial, isDenied := errors.AsType[policy.Denial](err)
@@ -119,14 +122,14 @@ func (r *scopeRequest) decide(asked string) (string, error) {
 		case !isDenied:
 			return err
 		case denial == policy.ErrNeedsUser && isUserOnlyScope(name):
-			isPassedOver = true
+			passedOver = true
 			return nil
 		case r.drop, r.dropForUser && denial == policy.ErrNeedsRole:
 			return errLeftOut
 		}
 		return r.explain(name, denial)
 	})
-	if isPassedOver {
+	if passedOver {
 		scope = strings.Join(slices.DeleteFunc(strings.Fields(scope), isUserOnlyScope), " ")
 	}
 	return scope, err
@@ -155,8 +158,8 @@ func (r *scopeRequest) keepAllowed(scopes []string, skip func(string) bool) (str
 // exchange must not call it, because these can only narrow what was granted.
 func (r *scopeRequest) withDefaults(scope string) string {
 	for _, name := range r.client.GetDefaultScopes() {
-		isWanted := slices.Contains(r.client.GetScopes(), name) && !isUserOnlyScope(name) && !hasScope(scope, name)
-		if isWanted && strings.Count(scope, " ") < maxScopes-1 && r.CheckScope(name) == nil {
+		wanted := slices.Contains(r.client.GetScopes(), name) && !isUserOnlyScope(name) && !hasScope(scope, name)
+		if wanted && strings.Count(scope, " ") < maxScopes-1 && r.CheckScope(name) == nil {
 			scope = strings.TrimPrefix(scope+" "+name, " ")
 		}
 	}
@@ -170,9 +173,10 @@ func needsRequest(client *state.Client, name string) bool {
 
 // explain returns the error for a denied scope. It does not tell a client which scopes others have.
 func (r *scopeRequest) explain(name string, denial policy.Denial) error {
-	isRegistered := r.v.Scope(r.tenant.GetId(), name) != nil
-	isListed := slices.Contains(r.client.GetScopes(), name)
+	registered := r.v.Scope(r.tenant.GetId(), name) != nil
+	listed := slices.Contains(r.client.GetScopes(), name)
 	seemsStandard := name == "groups" || name == "roles" // to many applications
+
 	switch {
 	case denial == policy.ErrExceedsGrant:
 		return errExceedsGrant(name)
@@ -186,13 +190,13 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 		return oauth.InvalidScope.Withf("the scope %.100s needs a role, so a subscription does not give it to a client that acts for itself; an administrator can register the client for all the scopes that it needs", name)
 	case denial == policy.ErrNeedsRole:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s, which needs a role of its application's owner; ask for less, or ask the tenant's administrator", name)
-	case r.forUser && !isRegistered && seemsStandard:
+	case r.forUser && !registered && seemsStandard:
 		return oauth.InvalidScope.Withf("%s is not a standard scope; an administrator can create the scope %[1]s with the claim %[1]s, and add it to the client's scope", name)
-	case denial == policy.ErrUnknown && isListed:
+	case denial == policy.ErrUnknown && listed:
 		return oauth.InvalidScope.Withf("the tenant has no scope %.100s; an administrator can create it", name)
 	case denial == policy.ErrNotSubscribed, r.client.TakesSubscribedScopes() && !oauth.IsBuiltInScope(name):
 		return oauth.InvalidScope.Withf("no subscription of the application gives this key the scope %.100s; ask for less, or ask the API's developer for it", name)
-	case isListed:
+	case listed:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s: %s", name, denial)
 	}
 	return oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less, add it to the client's scope, or name it in the client's subscription", name)

@@ -62,6 +62,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		out.IssuedTokenType = issued
 		return exchangeAPIKey(in, g.cfg.nowUnix(in.View), out)
 	}
+
 	s, err := g.readPresented(ctx, in, "subject")
 	if err != nil {
 		return err
@@ -75,6 +76,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 			return err
 		}
 	}
+
 	user, err := g.setAuthorization(in, s, out)
 	if err != nil {
 		return err
@@ -82,6 +84,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Authorization.Act, err = buildActClaim(in, s, actor); err != nil {
 		return err
 	}
+
 	var keys foreignKeys
 	if out.RootClient, keys, err = findForeignKeys(g.assertions.readClaims, in, s.external, oauth.InvalidRequest); err != nil {
 		return err
@@ -92,12 +95,14 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}
+
 	out.passesOn = !isOwnWorkloadJWT(in, s)
 	out.choosesAudience = s.audience == nil || s.isIDToken
 	out.isHandedOver = s.client != in.Client.GetId()
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}
+
 	out.Subject = out.Authorization.GetSubject()
 	out.PreAuthenticated = true
 	out.IssuedTokenType = issued
@@ -109,6 +114,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		out.Until = min(out.Until, actor.expires)
 		out.outsideActor = actor.external
 	}
+
 	if s.local != nil {
 		out.Grant = s.local.Grant
 		out.Root = s.local.Root
@@ -119,6 +125,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 			out.RootClient = s.local.ClientID
 		}
 	}
+
 	for _, parent := range [...]*presentedToken{s, actor} {
 		if parent != nil && parent.local != nil {
 			out.parents = append(out.parents, &parent.local.Claims)
@@ -204,6 +211,7 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 		return nil, oauth.InvalidRequest.Withf("%s_token is signed with %s, which is not supported; use one of %s",
 			role, alg, strings.Join(verify.SupportedAlgs(), ", "))
 	}
+
 	switch kind {
 	case oauth.TypeAccessToken:
 		isOwn = malformed != nil || g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer) // an opaque token can only be local
@@ -215,12 +223,14 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 	default:
 		return nil, oauth.InvalidRequest.Withf("%s_token_type must be that of an access_token, an id_token or a jwt (RFC 8693 §3)", role)
 	}
+
 	if !isOwn {
 		return g.readExternal(ctx, in, role, text, kind)
 	}
 	if kind == oauth.TypeIDToken {
 		return readOwnIDToken(g.tokens, in, role, text)
 	}
+
 	found, err := g.tokens.AccessToken(in.View, text)
 	if err != nil {
 		return nil, err
@@ -228,9 +238,10 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 	if found == nil {
 		return nil, errNotExchangeable(role, "is not active, or not of the stated type; an administrator can have it explained")
 	}
+
 	s := presentOwn(found, found.Audience)
-	isForClient := mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s)
-	if found.Tenant != in.Tenant.GetId() || !isForClient {
+	forClient := mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s)
+	if found.Tenant != in.Tenant.GetId() || !forClient {
 		return nil, errNotExchangeable(role, "is active, but not meant for this client or tenant")
 	}
 	return s, checkPossession(found.Bound, found.JKT, found.X5T, in, oauth.InvalidRequest)
@@ -297,6 +308,7 @@ func (a *assertions) readScope(in *Input, x *assertion) (scope string, isUnlimit
 		_, _ = mapping.Apply(&read) // a claim of another form grants nothing
 		scope = read.Scope
 	}
+
 	isPresent := func(name string) bool {
 		value := oauth.FindClaim(x.fields, name)
 		return value != nil && string(value) != "null"
@@ -318,6 +330,7 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 	if m == nil || !m.AllowsExchange() || isRecordName {
 		return nil
 	}
+
 	out := &state.TrustedIssuer{
 		Tenant: tenant, Issuer: issuer, Kind: issuers.KindJWT, Disabled: m.GetDisabled(), TokenExchange: true,
 		MaxLife: state.MaxAssertionLifetime, SubjectClaim: m.GetSubjectClaim(), SigningAlg: m.GetSigningAlg(),
@@ -355,11 +368,11 @@ func (g tokenExchange) checkActor(ctx context.Context, in *Input, actor *present
 	} else if user, _, err = g.resolvePrincipal(in, actor, "actor"); err != nil {
 		return err
 	}
+
 	if user.GetStore() != "" {
 		user, err = g.cfg.refreshUser(ctx, in.View, user, actor.external != nil)
 	}
-	isDisabled := user != nil && !in.View.IsActive(user)
-	if isDisabled || errors.Is(err, oauth.InvalidGrant) {
+	if user != nil && !in.View.IsActive(user) || errors.Is(err, oauth.InvalidGrant) {
 		return errNotExchangeable("actor", "belongs to a disabled user")
 	}
 	return err
@@ -482,8 +495,7 @@ func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
 
 // isOwnWorkloadJWT reports whether the subject token s is a workload's JWT that no actor or agent passes on.
 func isOwnWorkloadJWT(in *Input, s *presentedToken) bool {
-	isWorkload := s.external != nil && s.external.user == nil && presentsTrustedJWT(in)
-	return isWorkload && in.Client.GetAgent() == nil
+	return s.external != nil && s.external.user == nil && presentsTrustedJWT(in) && in.Client.GetAgent() == nil
 }
 
 // mayExchangeFor reports whether the client may exchange a token for an audience that this token lacks.

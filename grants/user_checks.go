@@ -25,6 +25,7 @@ func (p *Pipeline) checkAuthorization(
 	if a == nil {
 		return nil
 	}
+
 	a.Tenant = tenant.GetId()
 	a.ClientId = client.GetId()
 	if err := checkAssertingIssuer(tenant, d, seen); err != nil {
@@ -33,6 +34,7 @@ func (p *Pipeline) checkAuthorization(
 	if d.SubjectClient != "" {
 		return checkSubjectClient(v, tenant, d)
 	}
+
 	if a.GetUser() == "" {
 		if d.AssertedBy == nil && !d.skipsConsent {
 			return oauth.InvalidGrant.With("the grant does not identify who authorized it; start again")
@@ -42,6 +44,7 @@ func (p *Pipeline) checkAuthorization(
 		}
 		return nil
 	}
+
 	user, err := v.User(tenant.GetId(), a.GetUser())
 	if err != nil {
 		return err
@@ -54,15 +57,17 @@ func (p *Pipeline) checkAuthorization(
 			return err
 		}
 	}
+
 	seen.User = user.GetGeneration()
 	d.user = user
 	refusals.NotesOf(ctx).User = user.GetUsername()
 	if user.GetDisabled() {
 		return errUserDenied.Because("the user is disabled")
 	}
+
 	// A password lockout does not affect grants for which the user has already authenticated, wherever the
 	// wrong passwords were entered.
-	if hasLogin := wasInBrowser(a) || d.PreAuthenticated; p.cfg.Locked != nil && !hasLogin {
+	if p.cfg.Locked != nil && !wasInBrowser(a) && !d.PreAuthenticated {
 		locked, err := p.cfg.Locked(v, tenant.GetId(), user.GetId())
 		if err != nil {
 			return err
@@ -71,6 +76,7 @@ func (p *Pipeline) checkAuthorization(
 			return errUserDenied.Because("the user is locked after too many failed logins")
 		}
 	}
+
 	if err := checkSecondFactor(v, user, d); err != nil {
 		return err
 	}
@@ -80,12 +86,14 @@ func (p *Pipeline) checkAuthorization(
 	if d.Rotated != nil && d.Rotated.family.GetCreatedAt() <= v.SessionsAfter(user) {
 		return errUserDenied.Because("the user's logins were ended, for example by a new password")
 	}
+
 	if err := downgradeOffline(v, tenant, client, user, d); err != nil {
 		return err
 	}
 	if err := p.checkSession(v, client, user, d); err != nil {
 		return err
 	}
+
 	// Drop the scopes that the client or the user has lost since the grant.
 	if d.Scope, err = remainingScope(v, tenant, client, user, d.Scope, d.Audience); err != nil {
 		return err
@@ -97,10 +105,13 @@ func (p *Pipeline) checkAuthorization(
 // name may be somebody else's by now, and the error is command.Stale.
 func (c *Config) refreshUser(ctx context.Context, v *state.View, user *state.User, isByName bool) (*state.User, error) {
 	fresh, err := c.RefreshUser(ctx, v, user)
-	if err == nil && isByName && fresh.GetUsername() != user.GetUsername() {
+	if err != nil {
+		return fresh, err
+	}
+	if isByName && fresh.GetUsername() != user.GetUsername() {
 		return nil, command.Stale
 	}
-	return fresh, err
+	return fresh, nil
 }
 
 func wasInBrowser(a *state.Authorization) bool { return a.GetSession() != "" || a.GetAtBrowser() }
@@ -121,8 +132,8 @@ func RefuseUser(code oauth.Code) *oauth.Error {
 
 // checkOnlyRoles applies AdmitsUser to the decision of any grant, unless the token's subject is a client.
 func (x *tokenRequest) checkOnlyRoles(v *state.View, client *state.Client) error {
-	isForClient := x.out.Authorization == nil || x.out.SubjectClient != ""
-	if isForClient || AdmitsUser(v, client, cmp.Or(x.out.user, x.in.assertedUser)) {
+	forClient := x.out.Authorization == nil || x.out.SubjectClient != ""
+	if forClient || AdmitsUser(v, client, cmp.Or(x.out.user, x.in.assertedUser)) {
 		return nil
 	}
 	return RefuseUser(oauth.InvalidGrant)
@@ -182,15 +193,16 @@ func (p *Pipeline) checkSession(v *state.View, client *state.Client, user *state
 	if a.GetSession() == "" || d.Offline && d.Rotated != nil {
 		return nil
 	}
+
 	session, err := v.Session(a.GetTenant(), a.GetSession())
 	if err != nil {
 		return err
 	}
-	hasEnded := session == nil || v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) ||
-		session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000)
-	if hasEnded {
+	if session == nil || v.HasSessionEnded(session, user) || v.PredatesRestore(session.GetCreatedAt()) ||
+		session.GetExpiresAt() <= max(p.cfg.Now().Unix(), v.Clock()/1000) {
 		return errUserDenied.Because("the login session has ended")
 	}
+
 	if d.Rotated != nil {
 		d.Rotated.session = session
 	}
@@ -216,10 +228,11 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 		return oauth.InvalidGrant.With("the user has not consented to this grant, and the client now has to ask; take them through the login page")
 	}
 	// Even an empty scope needs consent if the client is not approved, or if the user has not seen the client.
-	hasNothingToApprove := scope == "" && !d.PreAuthenticated && client.IsApproved()
-	if client.SkipsConsent() || d.skipsConsent || hasNothingToApprove {
+	nothingToApprove := scope == "" && !d.PreAuthenticated && client.IsApproved()
+	if client.SkipsConsent() || d.skipsConsent || nothingToApprove {
 		return nil
 	}
+
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())
 	if err != nil {
 		return err
@@ -233,6 +246,7 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 			return oauth.InvalidGrant.Withf("the user has not consented to the scope %.100s; %s", item, adviseOnConsent(client))
 		}
 	}
+
 	seen.Consent = consent.GetGeneration()
 	d.consentedClaims = consent.GetClaims()
 	if !client.HasDocument() { // its scopes count only at the resources that the same request named

@@ -42,6 +42,7 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 	if t := v.Tenant(r.Tenant); t == nil || t.GetDisabled() {
 		return authErr
 	}
+
 	verified, err := g.verifyWithoutClient(ctx, v, r.Tenant, req.Form)
 	namesNone := verified == nil && err == nil || errors.Is(err, errNeedsClient)
 	switch {
@@ -52,16 +53,18 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 	case verified == nil:
 		return errNoClient
 	}
+
 	client, err := verified.findOwner(v, r.ID)
-	if client == nil && err == nil && r.ID == "" {
+	if err != nil {
+		return err
+	}
+	if client == nil && r.ID == "" {
 		client = findOnlyPublicClient(v, verified.issuer)
 	}
-	switch {
-	case err != nil:
-		return err
-	case client == nil:
+	if client == nil {
 		return errNotOwned
 	}
+
 	x.auth = clients.Authenticated{Client: client, View: v}
 	x.withoutClient = true
 	x.namedBy = verified
@@ -149,8 +152,7 @@ func (x *assertion) allowsClient(id string) bool {
 // mayNameClient reports whether the assertion may have the client with this ID as its subject, and so get the
 // client's own token (RFC 7521 §6.2). It may if it belongs to that client, since it could authenticate it too.
 func (x *assertion) mayNameClient(v *state.View, id string) bool {
-	isForUser := x.issuer.GetMapToUser() || x.isLogin || x.isIDJAG()
-	if isForUser || issuers.OpenIssuer(x.issuer) != nil {
+	if x.issuer.GetMapToUser() || x.isLogin || x.isIDJAG() || issuers.OpenIssuer(x.issuer) != nil {
 		return false
 	}
 	owner, err := x.findOwner(v, id)
@@ -211,12 +213,14 @@ func (*assertions) IsTrusted(v *state.View, tenant string, t *verify.Token) bool
 func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clients.Request, t *verify.Token) (*clients.Workload, error) {
 	const code = oauth.InvalidClient
 	x, err := a.verifyJWT(ctx, v, r.Tenant, t, asClientAssertion)
-	if err == nil {
-		err = a.askKeyManager(ctx, v, r.Tenant, r.Assertion, x, code)
-	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	if err := a.askKeyManager(ctx, v, r.Tenant, r.Assertion, x, code); err != nil {
+		return nil, err
+	}
+
+	switch {
 	case issuers.OpenIssuer(x.issuer) != nil:
 		return nil, errOpenIssuer(code)
 	case x.issuer.GetMapToUser():
@@ -226,6 +230,7 @@ func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clien
 	case x.namesActors():
 		return nil, code.With("it has the claim act or may_act, which client authentication would drop; present it in a token exchange")
 	}
+
 	client, err := x.findOwner(v, r.ID)
 	if err != nil {
 		return nil, err
@@ -233,6 +238,7 @@ func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clien
 	if client == nil {
 		return nil, errNotOwned
 	}
+
 	w := &clients.Workload{
 		Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer,
 		Claims: x.claims, Fields: x.fields, Introspected: x.introspected,

@@ -53,11 +53,8 @@ type Engine struct {
 
 // New validates the configuration and returns an Engine.
 func New(cfg Config) (*Engine, error) {
-	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Keys != nil &&
-		cfg.Sealer != nil && cfg.Now != nil && cfg.Subjects != nil &&
-		cfg.Minter != nil && cfg.Pipeline != nil && cfg.ClientKeys != nil &&
-		cfg.FetchObject != nil
-	if !isComplete {
+	if cfg.Propose == nil || cfg.View == nil || cfg.Keys == nil || cfg.Sealer == nil || cfg.Now == nil ||
+		cfg.Subjects == nil || cfg.Minter == nil || cfg.Pipeline == nil || cfg.ClientKeys == nil || cfg.FetchObject == nil {
 		return nil, errors.New("authorize: every field of Config except Documents is required")
 	}
 	return &Engine{cfg, fairshare.New(maxFetching, 0)}, nil

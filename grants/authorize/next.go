@@ -66,26 +66,29 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login Curren
 	if r.GetWaiting() != "" && r.GetClientId() == "" {
 		return e.nextWithoutClient(v, r, login)
 	}
+
 	client := v.ClientOf(r)
-	isExpired := r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime
-	if !isClientOf(v, r, client) || client.GetAgent().HasEnded(e.nowUnix(v)) || isExpired {
+	expired := r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime
+	if !isClientOf(v, r, client) || client.GetAgent().HasEnded(e.nowUnix(v)) || expired {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long, or its client is gone; start again at the application").ShownAs("refusal.login_expired")}
 	}
 	tenant := v.Tenant(r.GetTenant())
 	if err := checkPresentRules(r, tenant, client); err != nil {
 		return 0, err
 	}
-	isSilent := slices.Contains(r.GetPrompt(), "none")
+
+	silent := slices.Contains(r.GetPrompt(), "none")
 	step, refusal, err := e.checkLogin(v, client, r, login)
 	if err != nil {
 		return 0, err
 	}
 	if step != 0 {
-		if isSilent {
+		if silent {
 			return 0, &Failure{Err: refusal, Request: r}
 		}
 		return step, nil
 	}
+
 	if !grants.AdmitsUser(v, client, login.User) {
 		return 0, &Failure{Err: grants.RefuseUser(oauth.AccessDenied), Request: r}
 	}
@@ -96,11 +99,12 @@ func (e *Engine) Next(v *state.View, r *state.AuthorizationRequest, login Curren
 	if err := narrowScope(v, tenant, client, login.User, r, asked); err != nil {
 		return 0, err
 	}
+
 	needed, err := e.needsConsent(v, client, r, login)
 	switch {
 	case err != nil:
 		return 0, err
-	case needed && isSilent:
+	case needed && silent:
 		return 0, &Failure{Err: oauth.ConsentRequired.With("the user has to consent to this client first"), Request: r}
 	case needed && r.GetWaiting() != "":
 		return Page, nil
@@ -144,23 +148,26 @@ func (e *Engine) checkLogin(
 	if s == nil {
 		return Login, oauth.LoginRequired.With("nobody is signed in"), nil
 	}
+
 	fresh := r.GetLogin() != 0 && r.GetLogin() == s.GetGeneration() && r.GetUser() == s.GetUser()
 	if (slices.Contains(r.GetPrompt(), "login") || slices.Contains(r.GetPrompt(), "select_account")) && !fresh {
 		return Login, oauth.LoginRequired.With("the client asked for a fresh login"), nil
 	}
 	// max_age=0 equals prompt=login (OpenID Connect Core §3.1.2.1), even within the same second.
-	isTooOld := r.GetMaxAge() == 0 || r.GetMaxAge() > 0 && e.nowUnix(v)-s.GetAuthTime() > r.GetMaxAge()
-	if isTooOld && !fresh {
+	tooOld := r.GetMaxAge() == 0 || r.GetMaxAge() > 0 && e.nowUnix(v)-s.GetAuthTime() > r.GetMaxAge()
+	if tooOld && !fresh {
 		return Login, oauth.LoginRequired.With("the login is older than max_age"), nil
 	}
 	if client.GetRequireAuthTime() && s.GetAuthTime() == 0 {
 		return Login, oauth.LoginRequired.With("the client needs to know when the user signed in"), nil
 	}
+
 	if r.GetHintSubject() != "" {
 		if sub, err := e.cfg.Subjects.ForClient(v, client, login.User.GetId()); err != nil || sub.Subject != r.GetHintSubject() {
 			return Login, oauth.LoginRequired.With("the signed-in user does not match id_token_hint"), nil
 		}
 	}
+
 	if identity.MustChange(login.User, s.GetAmr()) { // the login page requires a new password
 		return Login, oauth.LoginRequired.With("the user must set a new password"), nil
 	}
@@ -234,6 +241,7 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 	if at := r.GetConsentedAt(); at != 0 && at != c.GetGrantedAt() {
 		return true, nil
 	}
+
 	hasDetails := len(r.GetDetails()) > 0 // she has just approved this request, and its resources are not stored
 	isNew := func(resource string) bool { return !hasDetails && !oauth.HasAudience(c.GetResources(), resource) }
 	return !containsAll(c.ScopesFor(hasDetails), strings.Fields(r.GetScope())) || slices.ContainsFunc(r.GetResources(), isNew) ||
@@ -303,6 +311,7 @@ func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.Auth
 	if client == nil || r.GetWaiting() != "" {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application").ShownAs("refusal.client_gone")}
 	}
+
 	if r.GetPushed() != "" {
 		if tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt()) {
 			return nil, &Failure{Err: errPushedRevoked, Request: r}
@@ -311,10 +320,12 @@ func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.Auth
 			return nil, err
 		}
 	}
+
 	a, err := e.newAuthorization(v, client, r, login)
 	if err != nil {
 		return nil, err
 	}
+
 	params, err := e.issueCodeAndTokens(ctx, v, r, client, a)
 	if refusal, ok := errors.AsType[*oauth.Error](err); ok {
 		return nil, &Failure{Err: refusal, Request: r}
@@ -322,6 +333,7 @@ func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.Auth
 	if err != nil {
 		return nil, err
 	}
+
 	if params, err = e.appendSessionState(params, v, r, login); err != nil {
 		return nil, err
 	}
@@ -336,6 +348,7 @@ func (e *Engine) issueCodeAndTokens(
 	var params [][2]string
 	code := ""
 	a.Grant = tokens.NewGrantID()
+
 	if hasResponseType(r, "code") {
 		codeAuth := proto.CloneOf(a)
 		codeAuth.LoginIssuer = tokens.LoginIssuer(v, r.GetTenant())
@@ -353,6 +366,7 @@ func (e *Engine) issueCodeAndTokens(
 		}
 		params = append(params, [2]string{"code", code})
 	}
+
 	var tokenKinds grants.Front
 	switch hasToken, hasID := hasResponseType(r, "token"), hasResponseType(r, "id_token"); {
 	case hasToken && hasID:
@@ -365,11 +379,13 @@ func (e *Engine) issueCodeAndTokens(
 	if tokenKinds == 0 {
 		return params, nil
 	}
+
 	a.Jkt = ""
 	out := &grants.Response{}
 	if err := e.cfg.Pipeline.IssueImplicit(ctx, v, a, tokenKinds, code, r.GetState(), out); err != nil {
 		return nil, err
 	}
+
 	if tokenKinds != grants.FrontID {
 		params = append(params, [2]string{"access_token", string(out.Token)}, [2]string{"token_type", "Bearer"},
 			[2]string{"expires_in", strconv.FormatInt(out.ExpiresIn, 10)}, [2]string{"scope", out.Scope})
@@ -469,16 +485,19 @@ func (e *Engine) openPushed(v *state.View, client *state.Client, uri string) (*s
 	if !ok {
 		return nil, refusal
 	}
+
 	r, err := e.open(v, pushedLabel(client.GetTenant()), sealed)
 	if err != nil {
 		return nil, err
 	}
-	isUsable := r != nil && r.GetClientId() == client.GetId() && isClientOf(v, r, client) &&
-		r.GetEpoch() == v.Epoch() && e.nowUnix(v) < r.GetStartedAt()+PushedLifetime &&
-		!tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt())
-	if !isUsable || !clients.RedirectMatches(client.GetRedirectUris(), r.GetRedirectUri()) {
+
+	if r == nil || r.GetClientId() != client.GetId() || !isClientOf(v, r, client) ||
+		r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+PushedLifetime ||
+		tokens.ClientRevokedSince(v, client, r.GetHead(), r.GetStartedAt()) ||
+		!clients.RedirectMatches(client.GetRedirectUris(), r.GetRedirectUri()) {
 		return nil, refusal
 	}
+
 	// Report reuse before the user signs in. consumePushed makes the final check.
 	used, err := v.ConsumedValue(r.GetTenant(), pushedKind, r.GetPushed())
 	if err != nil {

@@ -1,7 +1,6 @@
 package authorize
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -70,6 +69,7 @@ func (e *Engine) openObject(
 	if payload, ok := unsignedPayload(text); ok && mayBeUnsigned {
 		return objectForm(payload, client)
 	}
+
 	t, err := verify.Parse(text)
 	if err != nil {
 		if isUnsigned(text) && client.GetRequestObjectAlg() == "" {
@@ -77,6 +77,7 @@ func (e *Engine) openObject(
 		}
 		return nil, errCode.Withf("the request object is not a signed JWT in a supported form (RFC 9101 §4): %v", err), nil
 	}
+
 	set, err := e.cfg.ClientKeys(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
 		return nil, errCode.With("the client has no keys to check its request object with, or they can't be fetched now"), nil
@@ -88,6 +89,7 @@ func (e *Engine) openObject(
 	if err != nil || client.GetRequestObjectAlg() != "" && !verify.SameAlg(client.GetRequestObjectAlg(), key.Alg) {
 		return nil, errCode.With("the request object is not signed by a key of the client, or not with its request_object_signing_alg"), nil
 	}
+
 	issuer, err := e.cfg.Keys.Issuer(v, client.GetTenant())
 	if err != nil {
 		return nil, nil, err
@@ -151,12 +153,13 @@ func unsignedPayload(text string) (string, bool) {
 	if len(parts) != 3 || parts[2] != "" {
 		return "", false
 	}
+
 	header, err1 := base64.RawURLEncoding.Strict().DecodeString(parts[0])
 	payload, err2 := base64.RawURLEncoding.Strict().DecodeString(parts[1])
 	var fields struct {
 		Alg string `json:"alg"`
 	}
-	return string(payload), cmp.Or(err1, err2) == nil && json.Unmarshal(header, &fields) == nil && fields.Alg == "none"
+	return string(payload), err1 == nil && err2 == nil && json.Unmarshal(header, &fields) == nil && fields.Alg == "none"
 }
 
 // isUnsigned reports whether a JWT has an empty signature part.

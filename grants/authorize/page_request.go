@@ -21,6 +21,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 	if r.GetEpoch() != v.Epoch() || e.nowUnix(v) >= r.GetStartedAt()+FlowLifetime {
 		return 0, &Failure{Err: oauth.InvalidRequest.With("this login has taken too long; open the page again").ShownAs("refusal.page_expired")}
 	}
+
 	s := login.Session
 	if s == nil || identity.MustChange(login.User, s.GetAmr()) {
 		return Login, nil
@@ -32,6 +33,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 	if needed {
 		return Factor, nil
 	}
+
 	reference := e.nowUnix(v)
 	if slices.Contains(r.GetPrompt(), "login") { // a forced login must not grow too old while it is being stored
 		reference = r.GetStartedAt()
@@ -42,6 +44,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 		}
 		return Done, nil
 	}
+
 	if slices.Contains(s.GetAmr(), identity.AMRFactors) {
 		return Factor, nil
 	}

@@ -81,17 +81,18 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 	if id == "" {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("client_id is missing")}
 	}
+
 	v, client, err := e.findClient(ctx, v, tenant, id)
 	if err != nil {
 		return nil, err
 	}
 	t := v.Tenant(tenant)
-	isClientGone := client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v))
-	if isClientGone || t == nil || t.GetDisabled() {
+	if client == nil || client.GetDisabled() || client.GetAgent().HasEnded(e.nowUnix(v)) || t == nil || t.GetDisabled() {
 		cause := cmp.Or(clients.FindObstacle(t, client), "the agent has ended")
 		return nil, &Failure{Err: oauth.InvalidRequest.With("there is no such client here, or it is disabled").
 			ShownAs("refusal.client_unknown").Because(oauth.Fixed(cause))}
 	}
+
 	if uri := form.Get("request_uri"); uri != "" {
 		if form.Get("request") != "" {
 			return nil, e.refuseUnparsed(v, t, client, form, oauth.InvalidRequest.With("request and request_uri exclude each other (RFC 9101 §5)"))
@@ -100,6 +101,7 @@ func (e *Engine) Parse(ctx context.Context, v *state.View, tenant string, form F
 			return e.openPushed(v, client, uri)
 		}
 	}
+
 	if grants.RequiresPAR(t, client) {
 		return nil, e.refuseUnparsed(v, t, client, form, errNotPushed)
 	}
@@ -137,12 +139,14 @@ func (e *Engine) parse(
 	if err != nil {
 		return nil, err
 	}
+
 	r := e.newRequest(v, tenant.GetId(), client)
 	r.Signed = isSigned
 	if refusal := parseRedirectURI(r, tenant, client, form); refusal != nil {
 		return nil, &Failure{Err: refusal}
 	}
 	r.UnstoredClient = clients.CopyUnstored(client, r.GetRedirectUri())
+
 	// The redirect URI is valid, so later errors may be sent to the client.
 	if s := form.Get("state"); len(s) <= maxState {
 		r.State = s
@@ -154,6 +158,7 @@ func (e *Engine) parse(
 			return nil, &Failure{Err: refusal, Request: r}
 		}
 	}
+
 	if err := e.parseResources(ctx, v, r, tenant, client, form); err != nil {
 		return nil, err
 	}
@@ -161,6 +166,7 @@ func (e *Engine) parse(
 	if err := narrowScope(v, tenant, client, nil, r, form.Get("scope")); err != nil {
 		return nil, err
 	}
+
 	if hint := form.Get("id_token_hint"); hint != "" {
 		hinted, err := e.cfg.Keys.ParseHint(v, r.GetTenant(), hint)
 		if err != nil {
@@ -252,14 +258,15 @@ func parseResponseMode(r *state.AuthorizationRequest, asked string, front bool) 
 // accepted only for legacy WSO2 clients, and its challenge is converted to S256.
 func parsePKCE(r *state.AuthorizationRequest, tenant *state.Tenant, client *state.Client, form Form) *oauth.Error {
 	challenge, method := form.Get("code_challenge"), form.Get("code_challenge_method")
-	isPlain := challenge != "" && (method == "plain" || method == "")
-	if r.PlainChallenge = isPlain && allowsPlainPKCE(tenant, client); r.PlainChallenge {
+	r.PlainChallenge = challenge != "" && (method == "plain" || method == "") && allowsPlainPKCE(tenant, client)
+	if r.PlainChallenge {
 		if !grants.IsVerifier(challenge) {
 			return oauth.InvalidRequest.With("code_challenge must be 43 to 128 letters, digits and - . _ ~ + / = (RFC 7636 §4.2)")
 		}
 		sum := sha256.Sum256([]byte(challenge))
 		challenge, method = base64.RawURLEncoding.EncodeToString(sum[:]), "S256"
 	}
+
 	switch {
 	case challenge == "" && method != "":
 		return oauth.InvalidRequest.With("code_challenge is missing")
@@ -271,6 +278,7 @@ func parsePKCE(r *state.AuthorizationRequest, tenant *state.Tenant, client *stat
 		return oauth.InvalidRequest.With("code_challenge must be the base64url of a SHA-256: 43 characters")
 	}
 	r.Challenge = challenge
+
 	if r.Jkt = form.Get("dpop_jkt"); r.Jkt != "" && !grants.IsDigest(r.Jkt) {
 		return oauth.InvalidRequest.With("dpop_jkt must be the base64url of a SHA-256: 43 characters")
 	}
@@ -329,6 +337,7 @@ func parseInteraction(r *state.AuthorizationRequest, _ *state.Tenant, client *st
 	if slices.Contains(r.Prompt, "none") && len(r.Prompt) > 1 || len(r.Prompt) > maxList {
 		return oauth.InvalidRequest.With("prompt=none cannot be combined with other values")
 	}
+
 	if text := form.Get("max_age"); text != "" {
 		n, err := strconv.ParseInt(text, 10, 32)
 		if err != nil || n < 0 {
@@ -338,6 +347,7 @@ func parseInteraction(r *state.AuthorizationRequest, _ *state.Tenant, client *st
 	} else if client.GetDefaultMaxAge() > 0 {
 		r.MaxAge = client.GetDefaultMaxAge()
 	}
+
 	r.AcrValues = strings.Fields(form.Get("acr_values"))
 	if len(r.AcrValues) == 0 {
 		r.AcrValues = client.GetDefaultAcrValues()
@@ -371,6 +381,7 @@ func parseJSONParams(r *state.AuthorizationRequest, tenant *state.Tenant, client
 		return asOAuthError(err)
 	}
 	r.Details = details
+
 	request, err := identity.ParseClaimsRequest([]byte(form.Get("claims")))
 	if err != nil {
 		return oauth.InvalidRequest.Withf("%s", err)
@@ -379,6 +390,7 @@ func parseJSONParams(r *state.AuthorizationRequest, tenant *state.Tenant, client
 		return nil
 	}
 	r.Claims = []byte(form.Get("claims"))
+
 	// The claims parameter can also require a particular sub or acr (OpenID Connect Core §5.5.1, §5.5.1.1).
 	switch subjects := request.StringValues("sub"); len(subjects) {
 	case 0:
@@ -387,6 +399,7 @@ func parseJSONParams(r *state.AuthorizationRequest, tenant *state.Tenant, client
 	default:
 		return oauth.InvalidRequest.With("claims asks for two users by sub; ask for one")
 	}
+
 	for _, acr := range request.StringValues("acr") {
 		if !slices.Contains(r.AcrValues, acr) {
 			r.AcrValues = append(slices.Clone(r.AcrValues), acr) // do not modify the client's default slice

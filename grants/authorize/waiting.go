@@ -90,11 +90,13 @@ func (e *Engine) ApproveRequest(v *state.View, r *state.AuthorizationRequest, lo
 	if client == nil {
 		return nil, &Failure{Err: oauth.InvalidRequest.With("the client is gone; start again at the application").ShownAs("refusal.client_gone")}
 	}
+
 	a, err := e.newAuthorization(v, client, r, login)
-	if err == nil {
-		a.Grant = tokens.NewGrantID()
+	if err != nil {
+		return nil, err
 	}
-	return a, err
+	a.Grant = tokens.NewGrantID()
+	return a, nil
 }
 
 func (e *Engine) newAuthorization(

@@ -3,7 +3,6 @@
 package claims
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -46,8 +45,12 @@ func (t *Token) AccessToken(asserted []*state.Attribute) ([]tokens.Claim, error)
 		}
 	}
 	t.limitProofs(&root, rules)
+
 	claims := root.encode()
-	return claims, cmp.Or(t.readErr, checkSize(claims))
+	if t.readErr != nil {
+		return claims, t.readErr
+	}
+	return claims, checkSize(claims)
 }
 
 // IDToken returns the custom claims of the ID token. released holds the user's claims that the client asked for
@@ -55,9 +58,13 @@ func (t *Token) AccessToken(asserted []*state.Attribute) ([]tokens.Claim, error)
 func (t *Token) IDToken(released []identity.Claim) ([]tokens.Claim, error) {
 	var root node
 	t.apply(&root, t.rulesFor(clients.InIDToken))
-	if err := cmp.Or(t.readErr, checkSize(root.encode())); err != nil {
+	if t.readErr != nil {
+		return nil, t.readErr
+	}
+	if err := checkSize(root.encode()); err != nil {
 		return nil, err
 	}
+
 	t.addReleased(&root, released, clients.InIDToken)
 	return root.encode(), nil
 }
@@ -293,14 +300,15 @@ func (t *Token) limitProofs(root *node, rules []*state.ClaimRule) {
 		if claim == nil || proof == nil {
 			continue
 		}
+
 		writesEither := func(rule *state.ClaimRule) bool {
 			return (rule.GetClaim() == claim.name || rule.GetClaim() == proof.name) && t.valueOf(rule) != ""
 		}
 		isChosen := func(rule *state.ClaimRule) bool {
 			return rule.GetClaim() == proof.name && rule.GetSource() != proof.name
 		}
-		isWrong := claim.value != quote(field.value) || !field.isVerified && unquote(proof.value) == "true"
-		if isWrong && slices.ContainsFunc(rules, writesEither) && !slices.ContainsFunc(rules, isChosen) {
+		unproven := claim.value != quote(field.value) || !field.isVerified && unquote(proof.value) == "true"
+		if unproven && slices.ContainsFunc(rules, writesEither) && !slices.ContainsFunc(rules, isChosen) {
 			proof.merge("false")
 		}
 	}

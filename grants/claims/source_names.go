@@ -31,8 +31,7 @@ func (t *Token) readsSourceNames(rule *state.ClaimRule) bool {
 	if rule.GetSource() != sourceUsername || t.User.GetStore() == "" {
 		return false
 	}
-	isOfProvider := t.View.IdentityProviderByID(t.Tenant.GetId(), t.User.GetStore()) != nil
-	return isOfProvider
+	return t.View.IdentityProviderByID(t.Tenant.GetId(), t.User.GetStore()) != nil
 }
 
 // dropImpostors removes the JSON strings from items of which rule makes the value of another record.
@@ -80,10 +79,12 @@ func (t *Token) findValuesOfOthers(rule *state.ClaimRule) map[string]bool {
 	if len(peers) == 1 && !clients.HasSteps(rule) { // the names of groups are unique
 		return taken
 	}
+
 	for _, peer := range peers {
 		add := func(name string) {
 			taken[strings.ToLower(name)], taken[strings.ToLower(valueFor(peer, name))] = true, true
 		}
+
 		switch source := strings.TrimPrefix(peer.GetSource(), clients.ClientSource); {
 		case peer.GetValue() != "":
 			for _, item := range splitList(peer.GetValue()) {
@@ -118,6 +119,7 @@ func (t *Token) namesAnotherSubject(rule *state.ClaimRule, value string) bool {
 			}
 		}
 	}
+
 	if rule.GetStripPrefix() == "" && !rule.GetLastSegment() {
 		return false
 	}
@@ -125,6 +127,7 @@ func (t *Token) namesAnotherSubject(rule *state.ClaimRule, value string) bool {
 	if strings.HasPrefix(strings.ToLower(short), identity.ServiceAccountPrefix) { // as no source may name a user outright
 		return true
 	}
+
 	names := []string{short, rule.GetStripPrefix() + short}
 	if rule.GetLastSegment() {
 		for _, domain := range identity.DomainsOf(t.View, tenant) {

@@ -14,9 +14,8 @@ import (
 
 // readsSubject reports whether a source reads the record of the token's subject.
 func readsSubject(source string) bool {
-	isInToken := source == clients.SourceSubject || source == clients.SourceClientID
-	isOfClient := strings.HasPrefix(source, clients.ClientSource) || strings.HasPrefix(source, clients.ApplicationSource)
-	return source != "" && !isInToken && !isOfClient
+	return source != "" && source != clients.SourceSubject && source != clients.SourceClientID &&
+		!strings.HasPrefix(source, clients.ClientSource) && !strings.HasPrefix(source, clients.ApplicationSource)
 }
 
 // readsRoles reports whether a source reads the roles of the token's subject.
@@ -83,12 +82,14 @@ func (t *Token) valueOf(rule *state.ClaimRule) string {
 	if rule.GetValue() != "" {
 		return rule.GetValue()
 	}
+
 	value := t.read(rule)
 	isKeycloak := strings.HasPrefix(rule.GetSource(), keycloakSources)
-	isPlain := !isKeycloak && !clients.HasSteps(rule) && !t.readsSourceNames(rule)
-	if value == "" || isPlain {
+	plain := !isKeycloak && !clients.HasSteps(rule) && !t.readsSourceNames(rule)
+	if value == "" || plain {
 		return value
 	}
+
 	items := splitList(value)
 	if t.readsSourceNames(rule) {
 		items = t.dropImpostors(rule, items)
@@ -102,6 +103,7 @@ func (t *Token) valueOf(rule *state.ClaimRule) string {
 	if isKeycloak {
 		items = t.keycloakRoles(items, rule.GetSource())
 	}
+
 	var kept []string
 	for _, item := range items {
 		if item = convert(rename(item, rule), rule.GetType()); item != "" {

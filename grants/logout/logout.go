@@ -112,12 +112,11 @@ type delivery struct {
 
 // New validates the configuration and returns a Notifier.
 func New(cfg Config) (*Notifier, error) {
-	isComplete := cfg.View != nil && cfg.Minter != nil && cfg.Keys != nil &&
-		cfg.Subjects != nil && cfg.ClientKeys != nil && cfg.Post != nil &&
-		cfg.Now != nil
-	if !isComplete {
+	if cfg.View == nil || cfg.Minter == nil || cfg.Keys == nil || cfg.Subjects == nil ||
+		cfg.ClientKeys == nil || cfg.Post == nil || cfg.Now == nil {
 		return nil, errors.New("logout: Config needs View, Minter, Keys, Subjects, Post and Now")
 	}
+
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	n := &Notifier{cfg: cfg, queues: map[address]*clientQueue{}, held: map[string]int{}}
 	n.ready = sync.NewCond(&n.mu)
@@ -146,6 +145,7 @@ func (n *Notifier) NotifyLogout(v *state.View, s *state.Session, clients []strin
 func (n *Notifier) add(d delivery) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	l := n.queues[d.address]
 	if l != nil && l.count >= maxQueuedPerClient {
 		d.sid = ""
@@ -157,6 +157,7 @@ func (n *Notifier) add(d delivery) bool {
 	if n.held[d.tenant] >= maxQueued-n.count {
 		return false
 	}
+
 	if l == nil {
 		l = &clientQueue{}
 		n.queues[d.address] = l
@@ -300,6 +301,7 @@ func (n *Notifier) token(ctx context.Context, v *state.View, client *state.Clien
 	if err != nil {
 		return nil, err
 	}
+
 	var id [16]byte
 	rand.Read(id[:]) // never fails: crypto/rand ends the process instead
 	now := n.cfg.Now().Unix()
@@ -314,12 +316,14 @@ func (n *Notifier) token(ctx context.Context, v *state.View, client *state.Clien
 	if err != nil {
 		return nil, err
 	}
+
 	var keys []byte
 	if encryption := client.GetIdTokenEncryptedAlg(); encryption != "" {
 		if keys, err = n.cfg.ClientKeys(ctx, client, encryption); err != nil {
 			return nil, err
 		}
 	}
+
 	signed, err := n.cfg.Minter.AppendSignedFor(ctx, nil, v, client, state.ForIDToken, tokenType, payload)
 	if err != nil || client.GetIdTokenEncryptedAlg() == "" {
 		return signed, err

@@ -86,6 +86,7 @@ func (r *Requests) reserveLookup(ctx context.Context, tenant, user string) error
 	if err != nil {
 		return err
 	}
+
 	for _, subject := range []string{allUsers, user} {
 		lookups, err := findLookups(v, tenant, subject)
 		if err != nil {
@@ -95,18 +96,23 @@ func (r *Requests) reserveLookup(ctx context.Context, tenant, user string) error
 			return ErrTooMany
 		}
 	}
+
 	if err := r.recordAttempt(ctx, tenant, user, maxLookups); err != nil {
 		return err
 	}
+
 	// The write was applied on this node, so a local view includes it and all earlier attempts.
 	if v, err = r.cfg.View(ctx, state.Local); err != nil {
 		return err
 	}
 	lookups, err := findLookups(v, tenant, user)
-	if err == nil && lookups.GetFailed() > maxLookups {
+	if err != nil {
+		return err
+	}
+	if lookups.GetFailed() > maxLookups {
 		return ErrTooMany
 	}
-	return err
+	return nil
 }
 
 // findLookups returns the rate limit counter for entering device flow user codes, or nil if there is none.
@@ -120,10 +126,10 @@ func (r *Requests) recordAttempt(ctx context.Context, tenant, subject string, li
 		Tenant: tenant, User: subject, Class: attemptClass, Limit: limit, Window: attemptWindow.Milliseconds(),
 		Lock: attemptWindow.Milliseconds(),
 	})
-	if err == nil {
-		err = result.Err()
-	}
 	if err != nil {
+		return fmt.Errorf("count a user code: %w", err)
+	}
+	if err := result.Err(); err != nil {
 		return fmt.Errorf("count a user code: %w", err)
 	}
 	return nil

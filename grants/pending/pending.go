@@ -71,9 +71,7 @@ type Requests struct {
 
 // New validates the configuration and returns a Requests service.
 func New(cfg Config) (*Requests, error) {
-	isComplete := cfg.Node != "" && cfg.Propose != nil && cfg.View != nil &&
-		cfg.Shared != nil && cfg.Now != nil
-	if !isComplete {
+	if cfg.Node == "" || cfg.Propose == nil || cfg.View == nil || cfg.Shared == nil || cfg.Now == nil {
 		return nil, errors.New("pending: every field of Config is required")
 	}
 	return &Requests{

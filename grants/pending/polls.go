@@ -51,14 +51,16 @@ func (r *Requests) handlePoll(ctx context.Context, req Request, hash []byte, new
 	if known && now.Sub(before.answeredAt) < state.PollRepeatWindow*time.Millisecond {
 		return before.answer()
 	}
+
 	known = known && req.GetPolledBy() == r.cfg.Node
-	isEarly := known && now.Sub(before.arrivedAt) < time.Duration(req.GetInterval())*time.Second-pollSlack
-	current := poll{arrivedAt: now, answeredAt: now, wasEarly: isEarly}
+	early := known && now.Sub(before.arrivedAt) < time.Duration(req.GetInterval())*time.Second-pollSlack
+	current := poll{arrivedAt: now, answeredAt: now, wasEarly: early}
 	r.polls.Store(string(hash), current)
-	if known && (!isEarly || req.GetInterval() >= maxInterval) {
+	if known && (!early || req.GetInterval() >= maxInterval) {
 		return current.answer()
 	}
-	result, err := r.cfg.Propose(ctx, newPoll(isEarly))
+
+	result, err := r.cfg.Propose(ctx, newPoll(early))
 	if err != nil {
 		return fmt.Errorf("note a poll: %w", err)
 	}

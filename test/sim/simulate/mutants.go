@@ -50,7 +50,7 @@ func listMutants() []mutant {
 		{"used-twice", "the state machine accepts a used one-time value", edit{"fsm/one_time_value.go",
 			"if string(old.GetProposal()) == string(s.key[:]) {", "if string(old.GetProposal()) == string(s.key[:]) || DEFECT {"}},
 		{"false-alarm", "the retry of a refresh that got a 503 counts as reuse", edit{"grants/rotation.go",
-			"if isInGrace || isUnanswered {", "if isInGrace || isUnanswered && !DEFECT {"}},
+			"if inGrace || unanswered {", "if inGrace || unanswered && !DEFECT {"}},
 		{"lost-confirmation", "a node that is stopped forgets the refresh tokens that it has handed out", edit{"server/server.go",
 			"s.flushConfirmations(ctx)\n", "if !DEFECT { s.flushConfirmations(ctx) }\n"}},
 		{"late-refusal", "a node that becomes stale replaces a confirmed refresh with a 503", edit{"httpapi/oauthapi/token.go",
