@@ -41,8 +41,8 @@ func SameAddress(a, b string) bool {
 // isDotted reports whether s consists of parts between dots, each of ASCII letters, digits and symbols.
 func isDotted(s, symbols string) bool {
 	isOther := func(r rune) bool {
-		isAlphanumeric := r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r))
-		return !isAlphanumeric && !strings.ContainsRune(symbols, r)
+		alphanumeric := r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r))
+		return !alphanumeric && !strings.ContainsRune(symbols, r)
 	}
 	for part := range strings.SplitSeq(s, ".") {
 		if part == "" || strings.ContainsFunc(part, isOther) {

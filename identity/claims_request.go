@@ -61,6 +61,7 @@ func parseRequestedClaims(text []byte) ([]RequestedClaim, error) {
 	if json.Unmarshal(text, &members) != nil || len(members) > maxRequestedClaims {
 		return nil, errClaims
 	}
+
 	list := make([]RequestedClaim, 0, len(members))
 	for name, value := range members {
 		claim := RequestedClaim{Name: name}
@@ -84,6 +85,7 @@ func parseRequestedClaims(text []byte) ([]RequestedClaim, error) {
 		}
 		list = append(list, claim)
 	}
+
 	slices.SortFunc(list, func(a, b RequestedClaim) int { return bytes.Compare([]byte(a.Name), []byte(b.Name)) })
 	return list, nil
 }
@@ -144,13 +146,13 @@ func strictValue(d *json.Decoder, depth int) bool {
 	if depth == 0 {
 		return false
 	}
+
 	var names []string
 	for d.More() {
 		if open == '{' {
 			name, err := d.Token()
 			text, ok := name.(string)
-			isName := err == nil && ok
-			if !isName || slices.Contains(names, text) || len(names) > maxRequestedClaims {
+			if err != nil || !ok || slices.Contains(names, text) || len(names) > maxRequestedClaims {
 				return false
 			}
 			names = append(names, text)
@@ -159,6 +161,7 @@ func strictValue(d *json.Decoder, depth int) bool {
 			return false
 		}
 	}
+
 	_, err = d.Token() // the closing bracket
 	return err == nil
 }

@@ -36,6 +36,7 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 		if err != nil {
 			return err
 		}
+
 		next := &state.Consent{
 			Tenant: allowed.GetTenant(), User: allowed.GetUser(), ClientId: allowed.GetClientId(),
 			Scopes:    mergeUnique(old.GetScopes(), allowed.GetScopes()),
@@ -52,6 +53,7 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			next.Resources = allowed.GetResources()
 			next.Claims = allowed.GetClaims()
 		}
+
 		err = c.Propose.Commit(ctx, &command.PutConsent{Consent: next, Expect: expect})
 		if !errors.Is(err, command.Stale) && !errors.Is(err, command.Exists) {
 			if err != nil {
@@ -104,8 +106,8 @@ func (c *Consents) RevokeConsent(ctx context.Context, tenant, user, client strin
 	if err != nil {
 		return err
 	}
-	isKnown := v.Client(tenant, client) != nil // its access tokens leave no record
-	missing := consent == nil && !isKnown
+	missing := consent == nil && v.Client(tenant, client) == nil // a client's access tokens leave no record
+
 	for round := range forgetRound {
 		families, err := c.listFamilies(v, tenant, user, client)
 		if err != nil {
@@ -117,10 +119,12 @@ func (c *Consents) RevokeConsent(ctx context.Context, tenant, user, client strin
 			}
 			return nil
 		}
+
 		err = c.Propose.Commit(ctx, &command.DeleteConsent{Tenant: tenant, User: user, ClientId: client, Families: families})
 		if err != nil {
 			return fmt.Errorf("revoke a consent: %w", err)
 		}
+
 		// This node has applied the command, so the local view includes it.
 		if v, err = c.View(ctx, state.Stale); err != nil {
 			return err

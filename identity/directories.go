@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -47,10 +46,12 @@ const bindLabel = "directory bind password"
 func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirectory, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	old, version := d.known[s.GetId()], v.VersionOf(s.GetGeneration())
 	if old != nil && !old.version.Before(version) {
 		return old, nil
 	}
+
 	cfg, err := d.buildConfig(v, s)
 	if err != nil {
 		return nil, err
@@ -59,6 +60,7 @@ func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirect
 	if err != nil {
 		return nil, fmt.Errorf("user store %s: %w", s.GetName(), err)
 	}
+
 	if old != nil {
 		old.Close()
 	}
@@ -72,6 +74,7 @@ func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirect
 			delete(d.known, id)
 		}
 	}
+
 	d.known[s.GetId()] = &cachedDirectory{tenant: s.GetTenant(), version: version, Directory: dir}
 	return d.known[s.GetId()], nil
 }
@@ -86,6 +89,7 @@ func (d *Directories) buildConfig(v *state.View, s *state.UserStore) (*directory
 		Member: s.GetMemberAttribute(), Nesting: int(s.GetNesting()),
 		Timeout: time.Duration(s.GetTimeout()) * time.Millisecond, Connections: int(s.GetConnections()), Dial: d.Dial,
 	}
+
 	if len(s.GetAuthorities()) > 0 {
 		cfg.Authorities = x509.NewCertPool()
 		for _, der := range s.GetAuthorities() {
@@ -96,6 +100,7 @@ func (d *Directories) buildConfig(v *state.View, s *state.UserStore) (*directory
 			cfg.Authorities.AddCert(cert)
 		}
 	}
+
 	if s.GetBindPassword() == "" {
 		return cfg, nil
 	}
@@ -109,13 +114,14 @@ func (d *Directories) buildConfig(v *state.View, s *state.UserStore) (*directory
 
 // logAvailability logs once when a directory becomes unavailable and once when it recovers.
 func (d *Directories) logAvailability(s *state.UserStore, o *cachedDirectory, err error) {
-	isDown := errors.Is(err, directory.ErrUnavailable)
+	down := errors.Is(err, directory.ErrUnavailable)
 	d.mu.Lock()
-	changed := o.unavailable != isDown
-	o.unavailable = isDown
+	changed := o.unavailable != down
+	o.unavailable = down
 	d.mu.Unlock()
+
 	switch {
-	case changed && isDown:
+	case changed && down:
 		d.Log.Warn("a user store is unavailable; its users can't sign in, but other stores are not affected", "tenant", s.GetTenant(), "store", s.GetName(), "err", err)
 	case changed:
 		d.Log.Info("the user store is available again", "tenant", s.GetTenant(), "store", s.GetName())
@@ -165,18 +171,23 @@ func (r *directoryStore) queryProvenUser(
 		if err != nil {
 			return nil, err
 		}
+
 		person := userFromEntry(v, r.row, entry)
 		person.ProvedAt = max(provedAt.Unix(), 1)
 		old, err := v.User(person.Tenant, externalUserID(person))
-		if refusal = err; err == nil {
-			refusal = person.checkNotEnded(v, old)
+		if err != nil {
+			refusal = err
+			return nil, directory.ErrRefused
 		}
-		if refusal != nil {
+		if refusal = person.checkNotEnded(v, old); refusal != nil {
 			return nil, directory.ErrRefused
 		}
 		return entry, nil
 	})
-	return user, cmp.Or(refusal, err)
+	if refusal != nil {
+		return user, refusal
+	}
+	return user, err
 }
 
 // queryUser runs a directory query and creates or updates the local user record from the result.
@@ -186,10 +197,12 @@ func (r *directoryStore) queryUser(
 	if r.row.GetDisabled() || r.cfg.Directories == nil {
 		return nil, errUnknownUser
 	}
+
 	d, err := r.cfg.Directories.forStore(v, r.row)
 	if err != nil {
 		return nil, err
 	}
+
 	entry, err := question(d.Directory)
 	if !errors.Is(err, directory.ErrBusy) {
 		r.cfg.Directories.logAvailability(r.row, d, err)
@@ -208,6 +221,7 @@ func (r *directoryStore) queryUser(
 	case err != nil:
 		return nil, err
 	}
+
 	person := userFromEntry(v, r.row, entry)
 	person.renamed = func(ctx context.Context, owner *state.User) (bool, error) {
 		return r.isRenamed(ctx, d.Directory, owner)
@@ -221,6 +235,7 @@ func (r *directoryStore) queryUser(
 	if err != nil {
 		return nil, err
 	}
+
 	return r.setGone(ctx, user, false)
 }
 
@@ -247,14 +262,18 @@ func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *sta
 	if s == nil || s.GetDisabled() || u.cfg.Directories == nil {
 		return nil
 	}
+
 	store := &directoryStore{u, s}
 	_, err := store.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
 		entry, err := d.ByID(ctx, user.GetStoreUser())
 		if errors.Is(err, directory.ErrUnusable) || errors.Is(err, directory.ErrUnknownUser) {
-			err = cmp.Or(d.CheckFindsUsers(ctx), err)
+			if err := d.CheckFindsUsers(ctx); err != nil {
+				return entry, err
+			}
 		}
 		return entry, err
 	})
+
 	if cannotSignIn(err) {
 		_, err = store.setGone(ctx, user, true)
 	}
@@ -310,10 +329,12 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 	if p := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); p != nil && !p.GetDisabled() {
 		return user, nil // keep the data from the last login
 	}
+
 	s := v.UserStoreByID(user.GetTenant(), user.GetStore())
 	if s == nil || u.cfg.Directories == nil {
 		return nil, errUserDenied.Because("the user's store was removed")
 	}
+
 	byID := func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) }
 	now, err := (&directoryStore{u, s}).queryUser(ctx, v, byID)
 	if cannotSignIn(err) {
@@ -321,6 +342,7 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 			u.cfg.Log.Warn("cannot disable a user whom her directory refuses", "tenant", user.GetTenant(), "user", user.GetUsername(), "err", err)
 		}
 	}
+
 	switch {
 	case errors.Is(err, ErrTooManyGroups):
 		return nil, err

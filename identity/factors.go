@@ -48,10 +48,8 @@ type Factors struct{ cfg FactorsConfig }
 
 // NewFactors returns a Factors, or an error if cfg lacks a required field.
 func NewFactors(cfg FactorsConfig) (*Factors, error) {
-	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Now != nil &&
-		cfg.Users != nil && cfg.Seal != nil && cfg.Open != nil &&
-		cfg.OpenKept != nil && cfg.Hashes != nil && cfg.Issuer != nil
-	if !isComplete {
+	if cfg.Propose == nil || cfg.View == nil || cfg.Now == nil || cfg.Users == nil || cfg.Seal == nil ||
+		cfg.Open == nil || cfg.OpenKept == nil || cfg.Hashes == nil || cfg.Issuer == nil {
 		return nil, errors.New("identity: FactorsConfig needs Propose, View, Now, Users, Seal, Open, OpenKept, Hashes and Issuer")
 	}
 	return &Factors{cfg}, nil

@@ -35,6 +35,7 @@ func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, ol
 		}
 		return old.GetUsername(), nil // her roles must still be updated
 	}
+
 	for n := range maxFreeNames {
 		name := numberedName(p.Username, id, n)
 		// If the store cannot be queried, a numbered name is permanent. Applications may distinguish the two
@@ -43,6 +44,7 @@ func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, ol
 			return name, nil
 		}
 	}
+
 	for n := range maxFreeNames {
 		name := numberedName(p.Username, id, n)
 		key, err := FoldName(name)
@@ -56,6 +58,7 @@ func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, ol
 		case owner == nil, owner.GetId() == id:
 			return name, nil
 		}
+
 		if n > 0 || p.renamed == nil {
 			continue
 		}
@@ -107,10 +110,13 @@ const placeholderMark = "/formerly-"
 // checkExternalName refuses the names that FoldName does, and those that could take another user's placeholderName.
 func checkExternalName(name string) error {
 	key, err := FoldName(name)
-	if err == nil && strings.Contains(key, placeholderMark) {
+	if err != nil {
+		return err
+	}
+	if strings.Contains(key, placeholderMark) {
 		return validation.Errorf("username", "names with %s are reserved", placeholderMark)
 	}
-	return err
+	return nil
 }
 
 // placeholderName returns the name of a directory's user who has lost hers.

@@ -55,6 +55,7 @@ func (f *Factors) ImportUser(
 	if _, err := u.applyPassword(ctx, v, tenant, record, p); err != nil {
 		return nil, err
 	}
+
 	hasLogins := false
 	if id == "" {
 		id, err = u.newUserID(ctx)
@@ -66,6 +67,7 @@ func (f *Factors) ImportUser(
 	}
 	record.Tenant = tenant
 	record.Id = id
+
 	credentials := slices.Clone(links)
 	if secret != nil {
 		sealed, err := f.cfg.Seal(v, totpLabel(record), secret)
@@ -84,9 +86,10 @@ func (f *Factors) ImportUser(
 // hasOldLogins reports whether a deleted user with this ID has left sessions or refresh tokens.
 func hasOldLogins(v *state.View, tenant, id string) (bool, error) {
 	left, err := v.SessionsOf(tenant, id, "", 1)
-	if err == nil && len(left) == 0 {
-		left, err = v.FamiliesOf(tenant, id, "", 1)
+	if err != nil || len(left) > 0 {
+		return len(left) > 0, err
 	}
+	left, err = v.FamiliesOf(tenant, id, "", 1)
 	return len(left) > 0, err
 }
 

@@ -37,12 +37,14 @@ func (u *Users) notifyEndedBetween(v *state.View, tenant, user string, since, un
 	if u.cfg.Ended == nil || until <= since {
 		return nil
 	}
+
 	now := max(u.cfg.Now().Unix(), v.Clock()/1000)
 	for after := ""; ; {
 		ids, err := v.SessionsOf(tenant, user, after, MaxSessions)
 		if err != nil {
 			return err
 		}
+
 		for _, id := range ids {
 			session, err := v.Session(tenant, id)
 			if err != nil {
@@ -54,12 +56,14 @@ func (u *Users) notifyEndedBetween(v *state.View, tenant, user string, since, un
 			if at := session.GetCreatedAt(); at <= since || at > until || session.GetExpiresAt() <= now {
 				continue
 			}
+
 			clients, err := v.ClientsOfSession(tenant, id, "", math.MaxInt)
 			if err != nil {
 				return err
 			}
 			u.cfg.Ended(v, session, clients)
 		}
+
 		if len(ids) < MaxSessions {
 			return nil
 		}

@@ -78,10 +78,13 @@ func (s *Resets) EndLinks(ctx context.Context, v *state.View, user *state.User) 
 	row := proto.CloneOf(user)
 	endLinks(row)
 	changed, err := s.Users.put(ctx, row, user.GetGeneration(), false)
-	if err == nil && changed.GetLinkVersion() != row.GetLinkVersion() {
+	if err != nil {
+		return changed, err
+	}
+	if changed.GetLinkVersion() != row.GetLinkVersion() {
 		return nil, command.Stale // a link for this record could go to an address that the caller has not seen
 	}
-	return changed, err
+	return changed, nil
 }
 
 // NewMailLink creates the token of a link for a mail to address. It writes nothing. The caller decides whether
@@ -113,6 +116,7 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 	if json.Unmarshal(plain, link) != nil {
 		return nil, nil, errReset.Because("this tenant did not issue the link")
 	}
+
 	user, err := v.User(tenant, link.User)
 	if err != nil {
 		return nil, nil, err
@@ -120,6 +124,7 @@ func (s *Resets) openMailLink(v *state.View, tenant, token string) (*mailLink, *
 	if user == nil {
 		return nil, nil, errReset.Because("the user was deleted")
 	}
+
 	expired := link.Issued/1000+link.Kind.lifetime() <= s.nowSeconds(v)
 	// A restore brings back the state from before a link was used.
 	if expired || v.PredatesRestore(link.Issued) {

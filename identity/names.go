@@ -22,6 +22,7 @@ func FoldName(name string) (string, error) {
 	if name == "" || len(name) > maxUsername || !utf8.ValidString(name) {
 		return "", validation.Errorf("username", "1 to %d bytes of UTF-8 are needed", maxUsername)
 	}
+
 	folded, err := precis.UsernameCaseMapped.String(name)
 	if err == nil {
 		// Folding must be idempotent, or two names could collide later.
@@ -30,16 +31,17 @@ func FoldName(name string) (string, error) {
 			folded, err = precis.UsernameCaseMapped.String(refolded)
 		}
 	}
+
 	isInvisible := func(r rune) bool {
 		return unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 	}
-	hasValidLength := folded != "" && len(folded) <= maxUsername
-	if err != nil || !hasValidLength || strings.ContainsFunc(folded, isInvisible) {
+	if err != nil || folded == "" || len(folded) > maxUsername || strings.ContainsFunc(folded, isInvisible) {
 		return "", validation.Errorf("username", "only letters, digits and symbols are allowed, without spaces, control or invisible characters (RFC 8265)")
 	}
 	if strings.HasPrefix(folded, ".") || strings.HasSuffix(folded, ".") {
 		return "", validation.Errorf("username", "a name must not begin or end with a dot, which is easy to overlook")
 	}
+
 	// The part before a slash or after an at sign is a domain, which may use another script.
 	parts := strings.FieldsFunc(folded, func(r rune) bool { return r == '/' || r == '@' })
 	if slices.ContainsFunc(parts, func(part string) bool { return !oneScript(part) }) {
@@ -76,12 +78,11 @@ func oneScript(name string) bool {
 			}
 		}
 	}
+
 	if other != nil {
-		hasSyllables := kana || hangul || bopomofo
-		return !latin && !east && !hasSyllables
+		return !latin && !east && !kana && !hangul && !bopomofo
 	}
-	mixesLanguages := kana && (hangul || bopomofo) ||
-		hangul && bopomofo
+	mixesLanguages := kana && (hangul || bopomofo) || hangul && bopomofo
 	return !mixesLanguages
 }
 

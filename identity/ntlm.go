@@ -61,6 +61,7 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 	if n.Domain == nil || !slices.Contains(n.Tenants, client.GetTenant()) {
 		return nil, oauth.UnauthorizedClient.With("NTLM is off here, as recommended; use grant_type=kerberos, or ask the operator to set ntlm.helper and ntlm.tenants")
 	}
+
 	message, isWrapped, err := ntlm.Unwrap(token)
 	if err != nil {
 		return nil, oauth.InvalidGrant.Withf("windows_token: %v", err)
@@ -68,6 +69,7 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 	if ntlm.Kind(message) == 1 {
 		return nil, n.issueChallenge(v, client, message, isWrapped)
 	}
+
 	var login *TicketLogin
 	name := "" // the claimed user name
 	response, err := ntlm.ReadResponse(message)
@@ -75,6 +77,7 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 		name = response.Domain + "/" + response.User
 		login, err = n.verifyResponse(ctx, v, client, issuer, response)
 	}
+
 	var refusal *ntlm.Refusal
 	switch {
 	case errors.Is(err, ntlm.ErrUnavailable):
@@ -132,6 +135,7 @@ func (n *NTLM) verifyResponse(
 	refuse := func(format string, args ...any) (*TicketLogin, error) {
 		return nil, &ntlm.Refusal{Why: fmt.Sprintf(format, args...)}
 	}
+
 	plain, err := n.Open(v, challengeLabel, a.State)
 	if err != nil {
 		return nil, err
@@ -140,6 +144,7 @@ func (n *NTLM) verifyResponse(
 	if plain == nil || json.Unmarshal(plain, &c) != nil {
 		return refuse("the challenge was not issued by this cluster")
 	}
+
 	ends := time.UnixMilli(c.Made).Add(challengeLife)
 	service, err := url.Parse(issuer)
 	if err != nil {
@@ -157,6 +162,7 @@ func (n *NTLM) verifyResponse(
 	case !a.IsFor(service):
 		return refuse("the client meant the service %.200q, not HTTP/%s: correct its host name, or suspect a relay attack", a.Target, service.Hostname())
 	}
+
 	s := v.UserStore(client.GetTenant(), a.Domain)
 	if s == nil {
 		return refuse("no user store has the domain's name")
@@ -164,6 +170,7 @@ func (n *NTLM) verifyResponse(
 	if err := n.Domain.Verify(ctx, client.GetTenant(), n.buildChallenge(&c, a.State), a); err != nil {
 		return nil, err
 	}
+
 	byName := func(d *directory.Directory) (*directory.Entry, error) { return d.ByName(ctx, a.User) }
 	user, err := (&directoryStore{n.Users, s}).queryProvenUser(ctx, v, time.UnixMilli(c.Made), byName)
 	if errors.Is(err, errLoginsEnded) {
@@ -178,6 +185,7 @@ func (n *NTLM) verifyResponse(
 	if err != nil {
 		return nil, errDirectory
 	}
+
 	id := sha256.Sum256([]byte(a.State))
 	return &TicketLogin{User: user, Kind: challengeLabel, ID: base64.RawURLEncoding.EncodeToString(id[:]), Until: ends.Unix() + 1}, nil
 }

@@ -157,6 +157,7 @@ func (f *Factors) Register(
 	if len(name) > maxPasskeyName || !isPlainText(name) {
 		return nil, validation.Errorf("name", "at most %d bytes without control characters", maxPasskeyName)
 	}
+
 	c, err := f.openCeremony(v, registrationLabel(user), browser, value)
 	if err != nil {
 		return nil, err
@@ -169,6 +170,7 @@ func (f *Factors) Register(
 	if err != nil {
 		return nil, err
 	}
+
 	if party == nil || len(response) > maxCeremony {
 		return nil, errPasskey.Because("the passkey's response is too long, or the issuer allows no passkeys")
 	}
@@ -180,6 +182,7 @@ func (f *Factors) Register(
 	if err != nil {
 		return nil, errPasskey.Becausef("the passkey does not verify: %s", err)
 	}
+
 	key.Attestation = webauthn.CredentialAttestation{} // attestation was not requested
 	public, err := json.Marshal(key)
 	if err != nil {
@@ -239,6 +242,7 @@ func (f *Factors) FinishLogin(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	var internalErr error // an internal error, kept apart from the library's errors
 	found, key, err := party.ValidatePasskeyLogin(func(rawID, handle []byte) (webauthn.User, error) {
 		var h *webAuthnUser
@@ -256,6 +260,7 @@ func (f *Factors) FinishLogin(
 	if err != nil {
 		return nil, nil, errPasskey.Becausef("the passkey does not verify: %s", err)
 	}
+
 	user := found.(*webAuthnUser).user
 	if NeedsExternalLogin(v, user) {
 		return nil, nil, errPasskey.Because("the user must sign in at the identity provider")

@@ -51,6 +51,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 			return nil, err
 		}
 	}
+
 	class := classOf(browser)
 	username = strings.TrimSpace(username) // phones add a space after a completed word
 	stores, name := u.storesFor(v, tenant, username)
@@ -59,6 +60,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		return nil, err
 	}
 	refusals.NotesOf(ctx).User = named.GetUsername()
+
 	result := passwordResult{}
 	// Do not forward attempts on a locked account to a directory. It counts failures too, and would lock the
 	// account for all its services.
@@ -71,6 +73,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 	}
 	user := result.user
 	isCorrect := user != nil && !user.GetDisabled()
+
 	// Reread the state to see concurrent failed attempts and changes to the user.
 	hadDirectories := len(v.UserStores(tenant)) > 0
 	if v, err = u.cfg.View(ctx, state.Linearizable); err != nil {
@@ -79,6 +82,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 	if !hadDirectories && u.wasOutdated(named, v, tenant, username) {
 		return u.Check(ctx, v, tenant, username, password, browser)
 	}
+
 	lock, err := u.lockStatus(v, tenant, account, class)
 	if err != nil {
 		return nil, err
@@ -92,6 +96,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 		}
 		isCorrect = user != nil
 	}
+
 	if lock.locked || !isCorrect && result.isInconclusive() {
 		// Do a dummy write of the same cost that neither sets nor extends a lock.
 		account, isCorrect = lockedAccount, false
@@ -101,6 +106,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 			return nil, err
 		}
 	}
+
 	switch {
 	case isCorrect && result.fresh != "" && u.HasOldHash(user):
 		return u.upgradeHash(ctx, user, result.fresh)
@@ -128,8 +134,8 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 // in the newer view v.
 func (u *Users) wasOutdated(checked *state.User, v *state.View, tenant, username string) bool {
 	now, _ := u.FindByName(v, tenant, username)
-	isSame := checked.GetId() == now.GetId() && checked.GetPassword() == now.GetPassword() && checked.GetDisabled() == now.GetDisabled()
-	return !isSame || len(v.UserStores(tenant)) > 0
+	return checked.GetId() != now.GetId() || checked.GetPassword() != now.GetPassword() ||
+		checked.GetDisabled() != now.GetDisabled() || len(v.UserStores(tenant)) > 0
 }
 
 // lockedAccount is the key of a dummy account. Login attempts on a locked account are recorded under it, so

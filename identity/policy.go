@@ -87,6 +87,7 @@ func FoldPolicy(p *state.PasswordPolicy) error {
 	if minLength, maxLength := p.GetMinLength(), p.GetMaxLength(); maxLength != 0 && maxLength < minLength {
 		return validation.Errorf("password_max_length", "it is less than password_min_length")
 	}
+
 	if len(p.GetRefused()) > maxRefused {
 		return validation.Errorf("password_refused", "at most %d words", maxRefused)
 	}
@@ -166,6 +167,7 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 	case row.HasIdentitySource():
 		return false, errDirectoryManaged("password_hash")
 	}
+
 	err = seal.CheckPasswordHash(p.PasswordHash)
 	if errors.Is(err, seal.ErrPasswordCost) {
 		return false, validation.Errorf("password_hash", "the hash is too expensive to verify; the limits are 1500000 iterations for PBKDF2, and 65536 KiB of memory, 10 passes and 4 lanes for argon2id; give the user a new password")
@@ -212,14 +214,15 @@ func (u *Users) setHash(row *state.User, hash string) {
 // overloaded.
 func (u *Users) ChangePassword(ctx context.Context, v *state.View, user *state.User, password string) (*state.User, error) {
 	if folded, err := foldPassword(password); err == nil && user.GetPassword() != "" {
-		isSame, _, err := u.cfg.Passwords.Verify(ctx, user.GetTenant(), user.GetPassword(), folded)
+		same, _, err := u.cfg.Passwords.Verify(ctx, user.GetTenant(), user.GetPassword(), folded)
 		if err != nil {
 			return nil, err
 		}
-		if isSame {
+		if same {
 			return nil, passwordRuleError(RuleSame, "it is the same as the current password; choose another")
 		}
 	}
+
 	row := proto.CloneOf(user)
 	if err := u.setPassword(ctx, v, user.GetTenant(), row, password); err != nil {
 		return nil, err

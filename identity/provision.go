@@ -76,6 +76,7 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		if err := p.checkNotEnded(v, old); err != nil {
 			return nil, err
 		}
+
 		name, err := u.freeName(ctx, v, p, old, id)
 		if err != nil {
 			return nil, err
@@ -92,14 +93,14 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		if old != nil && proto.Equal(old, next) {
 			return old, nil
 		}
+
 		row, err := u.put(ctx, next, old.GetGeneration(), false)
 		switch {
 		case err == nil:
 			return row, nil
 		case errors.Is(err, command.Conflict), errors.Is(err, command.Stale), errors.Is(err, command.Exists), errors.Is(err, command.NotFound):
-			err = nil // another node was quicker
-		}
-		if err != nil {
+		// Another node was quicker.
+		default:
 			return nil, err
 		}
 		if v, err = u.cfg.View(ctx, state.Linearizable); err != nil {
@@ -155,6 +156,7 @@ func (u *Users) LimitStoreRoles(
 	for _, list := range []*[]string{&next.Roles, &next.StoreRoles, &next.MappedRoles} {
 		*list = slices.DeleteFunc(*list, isLost)
 	}
+
 	if next.MappedBy = rulesFor(MatchingRules(claim, mapping), next.GetMappedRoles()); proto.Equal(user, next) {
 		return nil
 	}
@@ -184,6 +186,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	}
 	next := *before
 	next.Username = username
+
 	validText := func(s string) string {
 		if s = strings.TrimSpace(s); !isPlainText(s) {
 			return ""
@@ -202,6 +205,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 		next.Email = ""
 	}
 	next.EmailVerified = p.EmailVerified && next.Email != ""
+
 	var roles, groups []string
 	next.Roles, roles = splitBySource(old.GetRoles(), old.GetStoreRoles(), normalizeNames(p.Roles))
 	if old == nil && p.IsDeveloper {
@@ -215,10 +219,12 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 		roles = slices.DeleteFunc(roles, func(role string) bool { return !slices.Contains(old.GetStoreRoles(), role) })
 	}
 	next.Groups, groups = splitBySource(old.GetGroups(), old.GetStoreGroups(), normalizeNames(p.Groups))
+
 	for _, name := range old.GetStoreClaims() { // its rule may be gone
 		delete(before.Claims, name)
 	}
 	next.Claims = withClaims(before.Claims, p.Claims)
+
 	row, err := next.toRecord(old)
 	if err != nil {
 		return nil, err
@@ -241,6 +247,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 		row.MappedRoles = roles
 		row.MappedBy = rulesFor(p.Rules, roles)
 	}
+
 	if len(roles) > maxStoreNames || len(groups) > maxStoreNames || proto.Size(row) > maxUserRecord {
 		return nil, ErrTooManyGroups
 	}
@@ -361,6 +368,7 @@ func userFromEntry(v *state.View, s *state.UserStore, e *directory.Entry) *Exter
 		Tenant: s.GetTenant(), Store: s.GetId(), ID: e.ID, Username: s.GetName() + "/" + e.Name,
 		EmailVerified: s.GetTrustEmail(), Mapped: true, Claims: map[string]json.RawMessage{},
 	}
+
 	members := map[string]*string{
 		"email": &p.Email, "name": &p.Name, "given_name": &p.GivenName, "family_name": &p.FamilyName,
 		"phone_number": &p.PhoneNumber, "locale": &p.Locale,
@@ -375,6 +383,7 @@ func userFromEntry(v *state.View, s *state.UserStore, e *directory.Entry) *Exter
 		}
 		p.Claims[m.GetLocal()] = claimOf(values)
 	}
+
 	for _, g := range e.Groups {
 		name := s.GetName() + "/" + g.Name
 		if v.Group(s.GetTenant(), name) != nil {

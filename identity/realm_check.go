@@ -25,6 +25,7 @@ func (r *Realms) CheckRealm(
 		if err != nil {
 			return []directory.Step{{Step: "keytab", Detail: err.Error(), Fix: "upload the keytab again"}}, nil
 		}
+
 		out = nil
 		for _, name := range row.GetServices() {
 			out = append(out, keyStep(service, name))
@@ -37,6 +38,7 @@ func (r *Realms) CheckRealm(
 			out = append(out, r.ticketStep(v, service, ticket))
 		}
 	}
+
 	if row.GetUserStore() == "" {
 		return out, nil
 	}

@@ -64,15 +64,16 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 	now := r.Users.clusterNow(v)
 	refusal := errors.New("no realm of this name is set up")
 	for _, row := range v.KerberosRealms(tenant) {
-		isWanted := strings.EqualFold(row.GetName(), realm) || // WSO2's examples write it in lower case
+		wanted := strings.EqualFold(row.GetName(), realm) || // WSO2's examples write it in lower case
 			realm == "" && row.GetSpnego()
-		if row.GetDisabled() || !isWanted {
+		if row.GetDisabled() || !wanted {
 			continue
 		}
 		if row.GetKeytab() == "" {
 			refusal = errors.New("the realm has no keytab: its users sign in with tickets for a realm that trusts it")
 			continue
 		}
+
 		service, err := r.buildService(v, row)
 		if err != nil {
 			return nil, err
@@ -86,6 +87,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 			refusal = errors.New("its authenticator may have been used before the last restore of this cluster")
 			break
 		}
+
 		home := v.KerberosRealm(tenant, ticket.Realm) // buildService found it in this view
 		user, err := r.userForTicket(ctx, v, home, ticket)
 		if err != nil {
@@ -94,6 +96,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		if err := checkTicketTime(v, user, ticket.AuthTime.Unix()); err != nil {
 			return nil, err
 		}
+
 		ids := []string{row.GetId()}
 		for _, name := range ticket.Path {
 			other := v.KerberosRealm(tenant, name)
@@ -190,17 +193,22 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 		}
 		return user, err
 	}
+
 	s := v.UserStore(row.GetTenant(), row.GetUserStore())
 	if s == nil {
 		return nil, errTicket.Because("the realm's user store was removed")
 	}
+
 	store := &directoryStore{r.Users, s}
 	user, err := store.queryProvenUser(ctx, v, t.AuthTime, func(d *directory.Directory) (*directory.Entry, error) {
 		e, err := d.ByName(ctx, t.Name)
-		if err == nil && !isTicketOf(e, t) {
+		if err != nil {
+			return e, err
+		}
+		if !isTicketOf(e, t) {
 			return nil, fmt.Errorf("%w: the ticket belongs to another account with this or a similar name", directory.ErrRefused)
 		}
-		return e, err
+		return e, nil
 	})
 	switch {
 	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
@@ -298,6 +306,7 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 	case len(row.GetRoleMapping()) > 10*maxSettings:
 		return validation.Errorf("role_mapping", "at most %d", 10*maxSettings)
 	}
+
 	for _, m := range row.GetRoleMapping() {
 		if !strings.HasPrefix(m.GetRemote(), "S-1-") || m.GetLocal() == "" {
 			return validation.Errorf("role_mapping", "each entry needs remote (the SID of a group) and local (a role)")
@@ -316,6 +325,7 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 			return validation.Errorf("role_mapping", "with user_store, roles come from that store; set them there")
 		}
 	}
+
 	row.Id = randomID()
 	if old != nil {
 		row.Id = old.GetId()
@@ -325,6 +335,7 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 		row.Keytab = old.GetKeytab()
 		row.Keys = old.GetKeys()
 	}
+
 	if keytab != nil {
 		keys, err := kerberos.ReadKeytab(keytab)
 		if err != nil {
@@ -341,6 +352,7 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 			row.Keys = append(row.Keys, k.String())
 		}
 	}
+
 	switch {
 	case row.GetKeytab() == "" && len(row.GetServices()) > 0:
 		return validation.Errorf("keytab", "it is needed for services, in base64: export one with ktpass, kadmin ktadd or ktutil")

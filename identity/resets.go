@@ -110,6 +110,7 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	if strings.HasPrefix(token, mailLinkPrefix) {
 		return s.userForMailLink(v, tenant, token)
 	}
+
 	id, secret, ok := strings.Cut(token, ".")
 	if !ok || len(token) > 256 {
 		return nil, errReset
@@ -121,6 +122,7 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	if user == nil {
 		return nil, errReset
 	}
+
 	hashes, err := s.hashToken(v, tenant, id, secret)
 	if err != nil {
 		return nil, err
@@ -129,12 +131,13 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	for i := range hashes {
 		matches |= subtle.ConstantTimeCompare(hashes[i][:], user.GetResetHash())
 	}
+
 	// A restore brings back a link that was used since its backup.
 	old := v.PredatesRestore((user.GetResetUntil() - ResetLifetime) * 1000)
 	_, stamp, _ := strings.Cut(secret, ".")
 	revoked := stamp != computeStamp(v, user)
-	hasEnded := old || revoked || user.GetResetUntil() <= s.nowSeconds(v)
-	if matches != 1 || hasEnded || user.GetDisabled() {
+	ended := old || revoked || user.GetResetUntil() <= s.nowSeconds(v)
+	if matches != 1 || ended || user.GetDisabled() {
 		return nil, errReset
 	}
 	return user, nil
@@ -185,10 +188,13 @@ func (s *Resets) SealToken(v *state.View, tenant, token, browser string) (string
 // value is invalid or was created for another tenant or browser.
 func (s *Resets) OpenToken(v *state.View, tenant, value, browser string) (string, error) {
 	plain, err := s.Open(v, resetLabel, value)
-	var p resetPage
-	isReadable := err == nil && json.Unmarshal(plain, &p) == nil
-	if !isReadable || p.Tenant != tenant || p.Browser != browser {
+	if err != nil {
 		return "", err
+	}
+
+	var p resetPage
+	if json.Unmarshal(plain, &p) != nil || p.Tenant != tenant || p.Browser != browser {
+		return "", nil //nolint:nilerr // a page that is not ours holds no token
 	}
 	return p.Token, nil
 }

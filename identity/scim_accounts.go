@@ -68,18 +68,20 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 	if row.GetEmail() != base.GetEmail() {
 		endLinks(row)
 	}
-	isSame := p.Password == ""
+
+	samePassword := p.Password == ""
 	if folded, err := foldPassword(p.Password); err == nil && base.GetPassword() != "" { // some clients repeat it in every PUT
-		if isSame, _, err = u.cfg.Passwords.Verify(ctx, base.GetTenant(), base.GetPassword(), folded); err != nil {
+		if samePassword, _, err = u.cfg.Passwords.Verify(ctx, base.GetTenant(), base.GetPassword(), folded); err != nil {
 			return nil, err
 		}
 	}
-	if !isSame {
+	if !samePassword {
 		if err := u.setPassword(ctx, v, base.GetTenant(), row, p.Password); err != nil {
 			return nil, err
 		}
 	}
-	return u.put(ctx, row, base.GetGeneration(), !isSame && base.GetGeneration() != 0)
+
+	return u.put(ctx, row, base.GetGeneration(), !samePassword && base.GetGeneration() != 0)
 }
 
 // SetDisabledBy adds or lifts one author's disabling of an account; see state.ByScim. It returns command.Stale after a concurrent

@@ -34,9 +34,7 @@ type Sessions struct{ cfg SessionsConfig }
 
 // NewSessions returns a Sessions, or an error if cfg lacks a required field.
 func NewSessions(cfg SessionsConfig) (*Sessions, error) {
-	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Now != nil &&
-		cfg.Seal != nil && cfg.Open != nil && cfg.Hashes != nil
-	if !isComplete {
+	if cfg.Propose == nil || cfg.View == nil || cfg.Now == nil || cfg.Seal == nil || cfg.Open == nil || cfg.Hashes == nil {
 		return nil, errors.New("identity: SessionsConfig needs Propose, View, Now, Seal, Open and Hashes")
 	}
 	return &Sessions{cfg}, nil
@@ -168,6 +166,7 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	if json.Unmarshal(plain, c) != nil || c.Tenant != tenant {
 		return BrowserSession{}, nil
 	}
+
 	row, err := v.Session(tenant, c.ID)
 	if row == nil {
 		return BrowserSession{}, err
@@ -179,6 +178,7 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	if err != nil || !genuine {
 		return BrowserSession{}, err
 	}
+
 	owner, err := s.findActiveOwner(v, row)
 	if err != nil || owner == nil {
 		return BrowserSession{}, err
@@ -190,6 +190,7 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	if err := DropLostFactor(v, owner, row); err != nil {
 		return BrowserSession{}, err
 	}
+
 	found := BrowserSession{Session: row, User: owner, Remember: c.Remember}
 	if t.IsUseDue(c.Used, now) {
 		c.Used = now

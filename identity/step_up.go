@@ -35,6 +35,7 @@ func (s *Sessions) storeLogin(
 	if err != nil {
 		return BrowserSession{}, err
 	}
+
 	row.Secret = hashes[0][:]
 	row.AuthTime = a.authTime(now)
 	row.Acr = a.ACR
@@ -43,6 +44,7 @@ func (s *Sessions) storeLogin(
 	row.UserAgent = a.UserAgent
 	row.Address = a.Address
 	a.recordProvider(row)
+
 	put := &command.PutSession{Session: row, Expect: row.GetGeneration(), UserGeneration: user.GetGeneration(), Pending: a.Pending}
 	result, err := s.cfg.Propose(ctx, put)
 	if err != nil {
@@ -57,6 +59,7 @@ func (s *Sessions) storeLogin(
 	default:
 		return BrowserSession{}, fmt.Errorf("%s: %w", action, result.Reject)
 	}
+
 	return s.issueCookie(ctx, user, &cookie{Tenant: row.GetTenant(), ID: row.GetId(), Secret: secret, Used: now, Remember: a.Remember})
 }
 

@@ -40,6 +40,7 @@ func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, passw
 	case password != "" && s.GetBindDn() == "":
 		return validation.Errorf("bind_dn", "it is needed with bind_password")
 	}
+
 	for _, m := range s.GetClaimMapping() {
 		if m.GetRemote() == "" || !CanMapClaim(m.GetLocal()) {
 			return validation.Errorf("claim_mapping", "%.64q can't be set by a directory; name one of email, name, given_name, family_name, phone_number, locale, or a claim of your own", m.GetLocal())
@@ -58,10 +59,12 @@ func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, passw
 			return validation.Errorf("certificates", "a certificate can't be parsed")
 		}
 	}
+
 	s.Id = randomID()
 	if old != nil {
 		s.Id = old.GetId()
 	}
+
 	var err error
 	switch kept := old.GetBindPassword(); {
 	case password != "":
@@ -75,6 +78,7 @@ func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, passw
 	if s.GetBindDn() != "" && s.GetBindPassword() == "" {
 		return validation.Errorf("bind_password", "required with bind_dn: a directory treats a bind without a password as anonymous")
 	}
+
 	if _, err = d.newDirectory(v, s); err != nil || old == nil {
 		return err
 	}
@@ -154,6 +158,7 @@ func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.Us
 		return nil, err
 	}
 	defer dir.Close()
+
 	report := dir.Check(ctx, username)
 	for _, m := range s.GetClaimMapping() {
 		if directory.IsPhotoAttribute(m.GetRemote()) {
@@ -163,6 +168,7 @@ func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.Us
 			})
 		}
 	}
+
 	if username == "" {
 		return report, nil
 	}

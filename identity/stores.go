@@ -171,6 +171,7 @@ func verifyInStores(ctx context.Context, v *state.View, stores []store, name, pa
 				continue
 			}
 		}
+
 		name = randomID()
 		password = randomID()
 		taken = true
@@ -200,16 +201,17 @@ func (b builtin) verifyPassword(ctx context.Context, v *state.View, name, passwo
 	if known && user.GetPassword() != "" {
 		stored = user.GetPassword()
 	}
+
 	folded, err := foldPassword(password)
 	differsAsTyped := err == nil && folded != password
 	if err != nil {
 		folded = randomID() // never matches, and costs the same as any wrong password
 	}
 	isCorrect, fresh, err := b.cfg.Passwords.Verify(ctx, b.tenant, stored, folded)
-	isMismatch := err == nil && !isCorrect
-	if isMismatch && differsAsTyped && b.cfg.Passwords.NeedsRehash(stored) {
+	if err == nil && !isCorrect && differsAsTyped && b.cfg.Passwords.NeedsRehash(stored) {
 		isCorrect, fresh, err = b.verifyAsTyped(ctx, b.tenant, stored, password, folded)
 	}
+
 	switch {
 	case err != nil:
 		return passwordMatch{}, err

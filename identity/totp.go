@@ -130,6 +130,7 @@ func (f *Factors) newEnrolment(v *state.View, user *state.User, secret []byte, v
 	if u, err := url.Parse(issuer); err == nil {
 		host = u.Hostname()
 	}
+
 	text := base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(secret)
 	// Authenticators read %20 and not +.
 	query := strings.ReplaceAll(url.Values{"secret": {text}, "issuer": {host}}.Encode(), "+", "%20")
@@ -152,9 +153,9 @@ func (f *Factors) openEnrolment(v *state.View, user *state.User, browser, value 
 	if err != nil {
 		return nil, err
 	}
+
 	e := &enrolment{}
-	hasSecret := json.Unmarshal(plain, e) == nil && len(e.Secret) == totpSecret
-	if !hasSecret || e.Browser != browser || e.Ends <= f.clusterNow(v).Unix() {
+	if json.Unmarshal(plain, e) != nil || len(e.Secret) != totpSecret || e.Browser != browser || e.Ends <= f.clusterNow(v).Unix() {
 		return nil, oauth.InvalidRequest.With("this page belongs to another browser or has expired; set the authenticator up again").ShownAs("refusal.other_browser_totp")
 	}
 	return e, nil

@@ -36,10 +36,12 @@ func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, us
 	if user != nil {
 		return u.LockoutKeysOf(ctx, v, user), nil
 	}
+
 	typed, _, err := u.lockoutKey(v, tenant, username)
 	if err != nil {
 		return nil, err
 	}
+
 	var storeErr error
 	stores, name := u.storesFor(v, tenant, username)
 	for _, s := range stores {
@@ -55,6 +57,7 @@ func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, us
 			storeErr = errDirectory
 		}
 	}
+
 	counters, err := v.AttemptClasses(tenant, typed, "", 1)
 	switch {
 	case err != nil:

@@ -62,11 +62,10 @@ type Users struct {
 
 // NewUsers validates cfg and returns a Users.
 func NewUsers(cfg UsersConfig) (*Users, error) {
-	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Passwords != nil &&
-		cfg.Now != nil && cfg.TokensEnd != nil
-	if !isComplete {
+	if cfg.Propose == nil || cfg.View == nil || cfg.Passwords == nil || cfg.Now == nil || cfg.TokensEnd == nil {
 		return nil, errors.New("identity: UsersConfig needs Propose, View, Passwords, Now and TokensEnd")
 	}
+
 	cfg.Policy.setDefaults()
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return &Users{cfg: cfg, dummy: cfg.Passwords.NewDummyHash()}, nil
@@ -189,6 +188,7 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 			return nil, validation.Errorf(m.field, "at most %d names, none empty, without control characters", maxItems)
 		}
 	}
+
 	u := &state.User{}
 	if old != nil {
 		u = proto.CloneOf(old)
@@ -205,6 +205,7 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	if p.SignedUp != nil {
 		u.SignedUp = *p.SignedUp
 	}
+
 	// A store's role or group that an administrator removes and adds again counts as locally assigned.
 	isRemoved := func(name string) bool { return !slices.Contains(p.Roles, name) }
 	u.StoreRoles = slices.DeleteFunc(u.StoreRoles, isRemoved)
@@ -369,13 +370,14 @@ func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogi
 	if err != nil {
 		return nil, err
 	}
+
 	row.EmailKey = addressKey(row)
 	change := &command.PutUser{User: row, Expect: expect, EndLogins: endLogins, Login: command.LoginFrom(ctx), Credentials: first}
 	if endLogins || row.GetDisabled() { // only when revoking, because TokensEnd is slow with many clients
 		change.RevokeUntil = u.cfg.TokensEnd(v, row.GetTenant())
 	}
-	err = u.cfg.Propose.Commit(ctx, change)
-	putErr := err
+	putErr := u.cfg.Propose.Commit(ctx, change)
+
 	// This node has applied the command, so the local view includes it.
 	if v, err = u.cfg.View(ctx, state.Stale); err == nil && expect == 0 && errors.Is(putErr, command.Conflict) {
 		if v.Client(row.GetTenant(), row.GetId()) != nil {
@@ -388,6 +390,7 @@ func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogi
 	if err != nil {
 		return nil, fmt.Errorf("read user %q back: %w", row.GetUsername(), err)
 	}
+
 	stored, err := u.getUser(v, row.GetTenant(), row.GetId())
 	if err != nil {
 		return nil, err

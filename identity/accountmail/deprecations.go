@@ -137,10 +137,10 @@ func findSubscribedTeams(v *state.View, api, successor *state.API) (readers []re
 			continue
 		}
 
-		hasSuccessor := v.SubscriptionRule(tenant, successor.GetName(), s.GetHolder()) != nil
+		onSuccessor := v.SubscriptionRule(tenant, successor.GetName(), s.GetHolder()) != nil
 		for _, name := range asOwners(app.GetOwner(), app.GetGroups()) {
 			subscribed[name] = true
-			movedOn[name] = movedOn[name] || hasSuccessor
+			movedOn[name] = movedOn[name] || onSuccessor
 		}
 	}
 

@@ -60,11 +60,15 @@ func (s *Service) queueLink(ctx context.Context, v *state.View, user *state.User
 	if err := s.countInCluster(ctx, user, d.kind, d.to); err != nil {
 		return err
 	}
+
 	msg, _, err := s.composeLink(v, user, d)
-	if err == nil && !s.cfg.Mailer.Enqueue(msg) {
+	if err != nil {
+		return err
+	}
+	if !s.cfg.Mailer.Enqueue(msg) {
 		return ErrLimit
 	}
-	return err
+	return nil
 }
 
 // SendLink sends a link to a user's stored address for the administrator in ctx. It waits for the mail server,
@@ -82,6 +86,7 @@ func (s *Service) SendLink(ctx context.Context, v *state.View, user *state.User,
 	if err := checkRecipient(user, kind); err != nil {
 		return 0, err
 	}
+
 	issuer, err := s.cfg.Issuer(v, user.GetTenant())
 	if err != nil {
 		return 0, err
@@ -90,6 +95,7 @@ func (s *Service) SendLink(ctx context.Context, v *state.View, user *state.User,
 	if err := s.countInCluster(ctx, user, d.kind, d.to); err != nil {
 		return 0, err
 	}
+
 	if err := audit.RecordAction(ctx, s.cfg.Propose, "send", auditKind(kind), user.GetUsername()); err != nil {
 		return 0, err
 	}
@@ -98,6 +104,7 @@ func (s *Service) SendLink(ctx context.Context, v *state.View, user *state.User,
 			return 0, err
 		}
 	}
+
 	msg, until, err := s.composeLink(v, user, d)
 	if err != nil {
 		return 0, err
@@ -192,6 +199,7 @@ func (s *Service) RequestReset(ctx context.Context, v *state.View, tenant, login
 func (s *Service) answerReset(ctx context.Context, r resetRequest) error {
 	ctx, cancel := context.WithTimeout(WithLanguage(ctx, r.language), resetTimeout)
 	defer cancel()
+
 	v, err := s.cfg.View(ctx, state.Local) // the request has waited for a linearizable view on this node
 	if err != nil || !s.OffersReset(v, r.tenant) {
 		return err
@@ -200,10 +208,12 @@ func (s *Service) answerReset(ctx context.Context, r resetRequest) error {
 	if err != nil {
 		return err
 	}
+
 	for _, user := range users {
 		if checkRecipient(user, identity.LinkPasswordReset) != nil {
 			continue
 		}
+
 		mail := draft{kind: string(identity.LinkPasswordReset), to: user.GetEmail(), issuer: r.issuer, language: languageOf(ctx, user)}
 		err := s.queueLink(ctx, v, user, mail)
 		if errors.Is(err, ErrLimit) {
@@ -212,6 +222,7 @@ func (s *Service) answerReset(ctx context.Context, r resetRequest) error {
 		if err != nil {
 			return err
 		}
+
 		s.cfg.Count(audit.Event{
 			Tenant: r.tenant, Action: "send", Kind: auditKind(identity.LinkPasswordReset), Target: user.GetUsername(), Address: r.ip,
 		})

@@ -153,17 +153,18 @@ func findApprovers(v *state.View, n requestNotice) (found []*state.User, err err
 	if owner != nil && !owner.GetDisabled() {
 		return []*state.User{owner}, nil
 	}
+
 	group, isGroup := strings.CutPrefix(n.owner, state.GroupOwner)
 	roles := v.RolesForScope(n.tenant, oauth.ScopeAdmin)
 	if isGroup {
 		roles = slices.Concat(roles, v.RolesForScope(n.tenant, oauth.ScopeAPIs))
 	}
+
 	for query := (state.UserQuery{Query: state.Query{Limit: 500}}); ; {
 		page, next, err := v.FindUsers(n.tenant, query)
 		for _, user := range page {
-			isReachable := user.GetEmail() != "" && !user.GetDisabled()
-			isOwner := !isGroup || slices.Contains(user.GetGroups(), group)
-			if isReachable && isOwner && v.HasGrantedRole(n.tenant, user, roles...) {
+			reachable := user.GetEmail() != "" && !user.GetDisabled()
+			if reachable && (!isGroup || slices.Contains(user.GetGroups(), group)) && v.HasGrantedRole(n.tenant, user, roles...) {
 				found = append(found, user)
 			}
 		}

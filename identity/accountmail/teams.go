@@ -26,6 +26,7 @@ func (s *Service) TellTeams(ctx context.Context) error {
 	if s.cfg.Mailer == nil {
 		return nil
 	}
+
 	v, err := s.cfg.View(ctx, state.Stale)
 	if err != nil {
 		return err
@@ -34,15 +35,17 @@ func (s *Service) TellTeams(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	byTenant, told := map[string][]*state.TeamDeparture{}, s.toldUpTo
 	for _, d := range all {
-		isRecent := s.cfg.Now().Sub(time.UnixMilli(d.GetLeftAt())) < maxDepartureAge
-		isNew := d.GetGeneration() > told && d.GetGeneration() <= v.Applied().Index // the disk can be ahead of the view
-		if isNew && isRecent && s.IsOn(v, d.GetTenant()) {
+		recent := s.cfg.Now().Sub(time.UnixMilli(d.GetLeftAt())) < maxDepartureAge
+		untold := d.GetGeneration() > told && d.GetGeneration() <= v.Applied().Index // the disk can be ahead of the view
+		if untold && recent && s.IsOn(v, d.GetTenant()) {
 			byTenant[d.GetTenant()] = append(byTenant[d.GetTenant()], d)
 		}
 	}
 	s.toldUpTo = v.Applied().Index
+
 	for tenant, departures := range byTenant {
 		apps, errApps := s.findExposed(v, departures)
 		err = errors.Join(err, errApps, s.tellTeamsOf(v, tenant, apps))
@@ -63,6 +66,7 @@ func (s *Service) findExposed(v *state.View, departures []*state.TeamDeparture) 
 		}
 		ids = append(ids, found...)
 	}
+
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		app, err := v.Application(tenant, id)
@@ -72,6 +76,7 @@ func (s *Service) findExposed(v *state.View, departures []*state.TeamDeparture) 
 		if app == nil {
 			continue
 		}
+
 		known, err := v.FindKnownSecrets(app, s.cfg.Now().UnixMilli())
 		if err != nil {
 			return nil, err

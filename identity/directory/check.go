@@ -49,12 +49,14 @@ func (d *Directory) Check(ctx context.Context, name string) []Step {
 	if workingIndex < 0 {
 		return out
 	}
+
 	probe := &Directory{
 		cfg: d.cfg, ids: d.ids, members: d.members, base: d.base, slots: make(chan struct{}, 1), waiting: make(chan struct{}, 1),
 	}
 	s := d.servers[workingIndex]
 	probe.servers = []*server{{url: s.url, address: s.address, name: s.name, tls: s.tls, startTLS: s.startTLS}}
 	defer probe.Close()
+
 	out = append(out, probe.checkUsers(ctx))
 	if attribute := lockoutAttribute.FindString(d.cfg.UserFilter); attribute != "" {
 		out = append(out, Step{
@@ -84,6 +86,7 @@ func (d *Directory) checkServer(ctx context.Context, s *server) ([]Step, bool) {
 		return []Step{{step, false, detail, fix}}, false
 	}
 	defer func() { _ = c.Close() }()
+
 	transport := fmt.Sprintf("over TLS, with a certificate for %s", s.name)
 	if !s.tls && !s.startTLS {
 		transport = "in clear text, on this machine"
@@ -93,6 +96,7 @@ func (d *Directory) checkServer(ctx context.Context, s *server) ([]Step, bool) {
 		account = "without an account"
 	}
 	out := []Step{{step, true, fmt.Sprintf("%s, %s", transport, account), ""}}
+
 	c.resetLimits(time.Now().Add(d.cfg.Timeout))
 	root, err := c.Search(&ldap.SearchRequest{Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"currentTime"}})
 	if err != nil || len(root.Entries) != 1 || root.Entries[0].GetAttributeValue("currentTime") == "" {
@@ -102,6 +106,7 @@ func (d *Directory) checkServer(ctx context.Context, s *server) ([]Step, bool) {
 	if err != nil {
 		return out, true
 	}
+
 	skew := d.cfg.Now().Sub(serverTime).Round(time.Second)
 	clock := Step{fmt.Sprintf("clock of %s", s.url), skew.Abs() < maxSkew, fmt.Sprintf("this node's clock is %s ahead of it", skew), ""}
 	if !clock.OK {
@@ -128,6 +133,7 @@ func (d *Directory) checkGroups(ctx context.Context) Step {
 	if !step.OK {
 		return step
 	}
+
 	withMembers := 0
 	filter := "(&" + d.cfg.GroupFilter + "(|(" + strings.Join(d.members, "=*)(") + "=*)))"
 	err := d.searchPaged(ctx, d.cfg.GroupBase, filter, []string{"1.1"}, 1, func(*ldap.Entry) { withMembers++ })
@@ -148,6 +154,7 @@ func (d *Directory) count(ctx context.Context, step, field, base, filter string,
 	for _, alternatives := range needed {
 		names = append(names, strings.Join(alternatives, "/"))
 	}
+
 	err := d.do(ctx, search, func(c *conn, deadline time.Time) error {
 		c.resetLimits(deadline)
 		_, err := c.Search(&ldap.SearchRequest{BaseDN: base, Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"1.1"}})
@@ -167,6 +174,7 @@ func (d *Directory) count(ctx context.Context, step, field, base, filter string,
 			usableCount++
 		})
 	}
+
 	switch {
 	case err != nil:
 		return Step{step, false, fmt.Sprintf("the search failed: %s", resultOf(err)), fmt.Sprintf("let %s read %s", d.cfg.BindDN, base)}
@@ -209,6 +217,7 @@ func (d *Directory) checkPerson(ctx context.Context, name string) []Step {
 	case err != nil:
 		return []Step{{step, false, "the directory did not answer", "try again"}}
 	}
+
 	names := make([]string, len(e.Groups))
 	for i, g := range e.Groups {
 		names[i] = g.Name
@@ -217,6 +226,7 @@ func (d *Directory) checkPerson(ctx context.Context, name string) []Step {
 	if all, err := d.resolveGroups(ctx, found, maxNesting); err == nil && len(all) > len(e.Groups) && d.cfg.Nesting > 0 {
 		out[0].Fix = fmt.Sprintf("%d more groups are nested deeper than %d levels and give no roles; raise group_nesting to include them", len(all)-len(e.Groups), d.cfg.Nesting)
 	}
+
 	step = fmt.Sprintf("password of %s", name)
 	switch {
 	case d.isPasswordExpired(found):
@@ -233,6 +243,7 @@ func explainConnectError(err error, s *server) (detail, fix string) {
 	var authority x509.UnknownAuthorityError
 	var invalid x509.CertificateInvalidError
 	var dns *net.DNSError
+
 	switch {
 	case errors.As(err, &name) && len(name.Certificate.DNSNames)+len(name.Certificate.IPAddresses) == 0:
 		return "the certificate has no subjectAltName, so it fits no server name",

@@ -121,12 +121,14 @@ func New(cfg Config) (*Directory, error) {
 	if cfg.Dial == nil {
 		return nil, errors.New("directory: Config needs Dial")
 	}
+
 	p := presetFor(&cfg)
 	cfg.setDefaults(p)
 	d := &Directory{
 		cfg: cfg, ids: p.ids, members: p.members, slots: make(chan struct{}, cfg.Connections),
 		waiting: make(chan struct{}, cfg.Connections*waitersPerSlot),
 	}
+
 	var err error
 	if d.base, err = ldap.ParseDN(cfg.UserBase); err != nil || len(d.base.RDNs) == 0 {
 		return nil, validation.Errorf("user_base", "a distinguished name such as ou=people,dc=example,dc=com is needed")
@@ -141,6 +143,7 @@ func New(cfg Config) (*Directory, error) {
 			return nil, validation.Errorf(f.field, "must be a filter such as (objectClass=person) (RFC 4515)")
 		}
 	}
+
 	for _, a := range [...]struct {
 		field string
 		names []string
@@ -152,6 +155,7 @@ func New(cfg Config) (*Directory, error) {
 			return nil, validation.Errorf(a.field, "an attribute name must consist of letters, digits and hyphens")
 		}
 	}
+
 	if len(cfg.URLs) == 0 || len(cfg.URLs) > maxServers {
 		return nil, validation.Errorf("urls", "1 to %d URLs such as ldaps://dc1.example.com are needed", maxServers)
 	}
@@ -195,12 +199,11 @@ func validAttribute(name string) bool {
 // parseServer parses and validates one LDAP server URL.
 func (d *Directory) parseServer(raw string) (*server, error) {
 	u, err := url.Parse(raw)
-	isLDAP := err == nil && (u.Scheme == "ldap" || u.Scheme == "ldaps")
-	isServerURL := isLDAP && u.Hostname() != "" && u.User == nil &&
-		strings.Trim(u.Path, "/") == "" && u.RawQuery == "" && u.Fragment == ""
-	if !isServerURL {
+	if err != nil || u.Scheme != "ldap" && u.Scheme != "ldaps" || u.Hostname() == "" || u.User != nil ||
+		strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
 		return nil, validation.Errorf("urls", "%.100q is not a URL such as ldaps://dc1.example.com:636", raw)
 	}
+
 	s := &server{url: raw, name: d.cfg.ServerName, tls: u.Scheme == "ldaps"}
 	s.name = cmp.Or(s.name, u.Hostname())
 	port := u.Port()
@@ -208,6 +211,7 @@ func (d *Directory) parseServer(raw string) (*server, error) {
 		port = map[bool]string{true: ldap.DefaultLdapsPort, false: ldap.DefaultLdapPort}[s.tls]
 	}
 	s.address = net.JoinHostPort(u.Hostname(), port)
+
 	s.startTLS = !s.tls && d.cfg.StartTLS
 	if !s.tls && !s.startTLS && !isLoopback(u.Hostname()) {
 		return nil, validation.Errorf("start_tls", "%.100q would send passwords in clear text: use ldaps://, or set start_tls", raw)

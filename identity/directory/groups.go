@@ -35,10 +35,12 @@ func (d *Directory) resolveGroups(ctx context.Context, user *ldap.Entry, nesting
 	if d.cfg.GroupBase == "" {
 		return nil, nil
 	}
+
 	posix, err := d.posixFilter(ctx, user)
 	if err != nil {
 		return nil, err
 	}
+
 	var out []Group
 	seen := map[string]bool{}
 	filters := []string{d.memberFilter(user.DN) + posix + primaryGroupFilter(user)}
@@ -85,11 +87,11 @@ func (d *Directory) posixFilter(ctx context.Context, user *ldap.Entry) (string, 
 		attribute = d.cfg.Login[0]
 	}
 	name := user.GetEqualFoldAttributeValue(attribute)
-	isUsed := slices.ContainsFunc(d.members, func(member string) bool { return strings.EqualFold(member, posixMember) })
-	isValid := name != "" && len(name) <= maxPOSIXName && !strings.ContainsFunc(name, unicode.IsControl)
-	if !isUsed || !isValid {
+	used := slices.ContainsFunc(d.members, func(member string) bool { return strings.EqualFold(member, posixMember) })
+	if !used || name == "" || len(name) > maxPOSIXName || strings.ContainsFunc(name, unicode.IsControl) {
 		return "", nil
 	}
+
 	value, holders := ldap.EscapeFilter(name), 0
 	filter := "(&" + d.cfg.UserFilter + "(|(uid=" + value + ")(" + attribute + "=" + value + ")))"
 	if err := d.searchPaged(ctx, d.cfg.UserBase, filter, []string{"1.1"}, 2, func(*ldap.Entry) { holders++ }); err != nil || holders > 1 {
@@ -149,6 +151,7 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 				return err
 			}
 			all = append(all, result.Entries...)
+
 			next, _ := ldap.FindControl(result.Controls, ldap.ControlTypePaging).(*ldap.ControlPaging)
 			if next == nil || len(next.Cookie) == 0 {
 				return nil
@@ -159,12 +162,14 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 			}
 		}
 	})
+
 	if tooMany(err) || errors.Is(err, ErrUnusable) {
 		return errSizeLimit
 	}
 	if err != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrBusy) {
 		return fmt.Errorf("%w: the search was refused: %s", ErrUnavailable, resultOf(err))
 	}
+
 	for _, e := range all[:min(limit, len(all))] {
 		fn(e)
 	}

@@ -90,11 +90,13 @@ func (d *Directory) do(ctx context.Context, u connUse, operation call) error {
 		return err
 	}
 	defer done()
+
 	last := errors.New("all servers failed a moment ago")
 	for _, s := range d.servers {
 		if !s.allowCall(d.cfg.Now()) {
 			continue
 		}
+
 		err := d.callServer(ctx, s, u, operation)
 		// A user who can edit her entry must not be able to make a sound server look down.
 		if errors.Is(err, errTooMuch) && !isServerFailure(d.callServer(ctx, s, u, readRoot)) {
@@ -104,6 +106,7 @@ func (d *Directory) do(ctx context.Context, u connUse, operation call) error {
 			s.recordSuccess()
 			return err
 		}
+
 		s.recordFailure(d.cfg.Now())
 		last = fmt.Errorf("%s: %w", s.url, err)
 		if ctx.Err() != nil {
@@ -195,10 +198,12 @@ func readRoot(c *conn, deadline time.Time) error {
 func (d *Directory) openConn(ctx context.Context, s *server, u connUse, deadline time.Time) (*conn, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	plain, err := d.cfg.Dial(ctx, s.address)
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
+
 	bound := &limitedConn{Conn: plain}
 	bound.left.Store(responseLimit)
 	var transport net.Conn = bound
@@ -210,6 +215,7 @@ func (d *Directory) openConn(ctx context.Context, s *server, u connUse, deadline
 		}
 		transport = client
 	}
+
 	c := &conn{Conn: ldap.NewConn(transport, s.tls), limit: bound}
 	c.Start()
 	c.resetLimits(deadline)
@@ -221,6 +227,7 @@ func (d *Directory) openConn(ctx context.Context, s *server, u connUse, deadline
 			return nil, fmt.Errorf("StartTLS: %w", err)
 		}
 	}
+
 	if u == search && d.cfg.BindDN != "" {
 		c.resetLimits(deadline)
 		if err := d.bind(c, d.cfg.BindDN, d.cfg.BindPassword); err != nil {

@@ -48,6 +48,7 @@ func presetFor(cfg *Config) preset {
 		ids:     []string{"entryUUID", "nsUniqueId"},
 		members: []string{"member", "uniqueMember"},
 	}
+
 	switch cfg.Type {
 	case ActiveDirectory, Samba:
 		p.users = "(&(objectCategory=person)(objectClass=user))"
@@ -73,6 +74,7 @@ func presetFor(cfg *Config) preset {
 			p.members = append(p.members, posixMember)
 		}
 	}
+
 	if cfg.ID != "" {
 		p.ids = []string{cfg.ID}
 	}

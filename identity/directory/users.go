@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -25,6 +24,7 @@ func (d *Directory) VerifyPassword(ctx context.Context, name, password string) (
 	if password == "" || len(password) > maxPassword || strings.ContainsRune(password, 0) {
 		return nil, fmt.Errorf("%w: the password is empty or malformed", ErrRefused)
 	}
+
 	found, err := d.findUser(ctx, d.nameFilter(name))
 	dn := "uid=nobody-of-that-name," + d.cfg.UserBase
 	switch {
@@ -33,6 +33,7 @@ func (d *Directory) VerifyPassword(ctx context.Context, name, password string) (
 	case !errors.Is(err, ErrUnknownUser):
 		return nil, err
 	}
+
 	bindErr := d.do(ctx, userBind, func(c *conn, deadline time.Time) error {
 		c.resetLimits(deadline)
 		return d.bind(c, dn, password)
@@ -40,11 +41,15 @@ func (d *Directory) VerifyPassword(ctx context.Context, name, password string) (
 	if err != nil {
 		return nil, err
 	}
+
 	switch {
 	case errors.Is(bindErr, ErrUnavailable) || errors.Is(bindErr, ErrBusy):
 		return nil, bindErr
 	case errors.Is(bindErr, ErrMustChange) || bindErr == nil && d.isPasswordReset(found):
-		return nil, cmp.Or(d.checkEnabled(found), ErrMustChange)
+		if err := d.checkEnabled(found); err != nil {
+			return nil, err
+		}
+		return nil, ErrMustChange
 	case bindErr != nil:
 		return nil, fmt.Errorf("%w: %s", ErrRefused, resultOf(bindErr))
 	}
@@ -83,8 +88,8 @@ func (d *Directory) ByID(ctx context.Context, id string) (*Entry, error) {
 // would otherwise look as if everybody had left.
 func (d *Directory) CheckFindsUsers(ctx context.Context) error {
 	filter := "(&" + d.cfg.UserFilter + "(" + d.cfg.Login[0] + "=*)(|(" + strings.Join(d.ids, "=*)(") + "=*)))"
-	hasUser := false
-	if err := d.searchPaged(ctx, d.cfg.UserBase, filter, []string{"1.1"}, 1, func(*ldap.Entry) { hasUser = true }); err != nil || hasUser {
+	found := false
+	if err := d.searchPaged(ctx, d.cfg.UserBase, filter, []string{"1.1"}, 1, func(*ldap.Entry) { found = true }); err != nil || found {
 		return err
 	}
 	return fmt.Errorf("%w: user_base and user_filter find nobody", ErrUnavailable)
@@ -135,11 +140,15 @@ func (d *Directory) findByID(ctx context.Context, id string) (*ldap.Entry, error
 		}
 		filter += "(" + attribute + "=" + value + ")"
 	}
+
 	found, err := d.findUser(ctx, filter+")")
-	if err == nil && d.idOf(found) != id {
+	if err != nil {
+		return found, err
+	}
+	if d.idOf(found) != id {
 		return nil, ErrUnknownUser
 	}
-	return found, err
+	return found, nil
 }
 
 // idOf returns the permanent ID of an entry, or "" if it has none. A binary ID is returned as hexadecimal.

@@ -67,8 +67,8 @@ func IsSecretAttribute(attribute string) bool {
 func textValues(e *ldap.Entry, name string) (out []string) {
 	for _, a := range e.Attributes {
 		option, ok := strings.CutPrefix(strings.ToLower(a.Name), strings.ToLower(name))
-		isKnownOption := option == "" || option == ";binary" || strings.HasPrefix(option, ";range=")
-		if !ok || !isKnownOption {
+		knownOption := option == "" || option == ";binary" || strings.HasPrefix(option, ";range=")
+		if !ok || !knownOption {
 			continue
 		}
 		for _, raw := range a.ByteValues {

@@ -1,7 +1,6 @@
 package federation
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,31 +42,46 @@ func sourcesOf(v *state.View, p *state.IdentityProvider) ([]*state.ScimSource, e
 
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
 	p := a.Provider
-	linked, errLinked := l.linkedUser(v, p, a.externalID)
-	created, errCreated := l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), a.externalID)
-	err, followsLink := cmp.Or(errLinked, errCreated), linked != nil && maySignInAt(v, linked, p)
-	if err == nil && followsLink {
-		linked, err = l.cfg.Users.RefreshUser(ctx, v, linked)
+	linked, err := l.linkedUser(v, p, a.externalID)
+	if err != nil {
+		return nil, err
+	}
+	created, err := l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), a.externalID)
+	if err != nil {
+		return nil, err
+	}
+
+	followsLink := linked != nil && maySignInAt(v, linked, p)
+	if followsLink {
+		if linked, err = l.cfg.Users.RefreshUser(ctx, v, linked); err != nil {
+			return nil, err
+		}
 	}
 	switch {
-	case err != nil:
-		return nil, err
 	case linked.GetDisabled(), created.GetDisabled() && !(followsLink && isOnlyNotJoined(created)):
 		return nil, errDisabled
 	case followsLink:
 		return linked, l.limitRoles(ctx, v, created, a)
 	}
+
 	person := l.mapUser(a)
-	if user, err := l.byEmail(v, a, person); err != nil || user != nil {
-		if err == nil {
-			err = cmp.Or(l.storeLink(ctx, user, a), l.limitRoles(ctx, v, created, a))
-		}
+	user, err := l.byEmail(v, a, person)
+	if err != nil {
 		return user, err
 	}
+	if user != nil {
+		errLink := l.storeLink(ctx, user, a)
+		errRoles := l.limitRoles(ctx, v, created, a) // even if the link was not stored
+		if errLink != nil {
+			return user, errLink
+		}
+		return user, errRoles
+	}
+
 	if !provision {
 		return nil, ErrUnknown
 	}
-	user, err := l.cfg.Users.ProvisionUser(ctx, v, person)
+	user, err = l.cfg.Users.ProvisionUser(ctx, v, person)
 	if errors.Is(err, command.Conflict) {
 		return nil, l.rejectResponse(p, errors.New("too many accounts here have the name that it gives; set username_claim"))
 	}
@@ -104,6 +118,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 	if !p.GetLinkEmail() || !person.EmailVerified || person.Email == "" {
 		return nil, nil
 	}
+
 	key, err := identity.FoldName(person.Email)
 	if err != nil {
 		return nil, nil //nolint:nilerr // nobody has such a name
@@ -117,6 +132,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 	case !user.GetEmailVerified() || !identity.SameAddress(user.GetEmail(), person.Email):
 		return nil, nil
 	}
+
 	links, err := l.LinkedAccounts(v, user)
 	if err != nil {
 		return nil, err
@@ -170,13 +186,8 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 		}
 		return oauth.AccessDenied.With("the provider did not ask you to sign in again, or did not confirm it; sign out there, and connect the account again").ShownAs("refusal.provider_old_login")
 	}
-	sources, err := sourcesOf(v, a.Provider)
-	if err == nil {
-		err = l.checkAdmitted(ctx, a, sources, user)
-	}
-	if err == nil {
-		err = l.storeLink(ctx, user, a)
-	}
+
+	err := l.admitAndLink(ctx, v, user, a)
 	switch {
 	case errors.Is(err, errLeft), errors.Is(err, errNotProvisioned):
 		return oauth.AccessDenied.With("that account is deactivated, so it cannot be connected").ShownAs("refusal.connect_deactivated")
@@ -186,6 +197,18 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 		return oauth.InvalidRequest.With("your account has too many ways to sign in; remove one first").ShownAs("refusal.many_connections")
 	}
 	return err
+}
+
+// admitAndLink links the account at the provider to the user, unless the provider's SCIM sources keep it out.
+func (l *Broker) admitAndLink(ctx context.Context, v *state.View, user *state.User, a *ExternalLogin) error {
+	sources, err := sourcesOf(v, a.Provider)
+	if err != nil {
+		return err
+	}
+	if err := l.checkAdmitted(ctx, a, sources, user); err != nil {
+		return err
+	}
+	return l.storeLink(ctx, user, a)
 }
 
 // newLink returns the credential that stands for a subject at p. The caller fills in its tenant and user.
@@ -200,25 +223,27 @@ func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLog
 	if err := l.checkUnchanged(ctx, a, user); err != nil { // her name or address may have been another's when the provider answered
 		return err
 	}
+
 	link, err := newLink(a.Provider, a.externalID)
 	if err != nil {
 		return err
 	}
 	link.Tenant = user.GetTenant()
 	link.User = user.GetId()
+
 	result, err := l.cfg.Propose(ctx, &command.PutCredential{
 		Credential: link, UserGeneration: user.GetGeneration(), Login: command.LoginFrom(ctx),
 	})
-	if err == nil && result.Reject == command.Stale { // the names that led to her may have changed
-		return errLoginState
-	}
-	if err == nil && result.Reject != command.Exists {
-		err = result.Err()
-	}
 	if err != nil {
 		return fmt.Errorf("link an account of %s: %w", link.GetName(), err)
 	}
-	return nil
+	switch result.Reject {
+	case command.Accepted, command.Exists:
+		return nil
+	case command.Stale: // the names that led to her may have changed
+		return errLoginState
+	}
+	return fmt.Errorf("link an account of %s: %w", link.GetName(), result.Reject)
 }
 
 // LinkedAccounts returns the external accounts that a user can sign in with.
@@ -270,6 +295,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	out := &identity.ExternalUser{Tenant: p.GetTenant(), Store: p.GetId(), ID: a.externalID, Claims: map[string]json.RawMessage{}}
 	out.IsDeveloper = p.GetMakeDevelopers()
 	out.IsPartner = p.GetMakePartners()
+
 	members := map[string]*string{
 		"email": &out.Email, "name": &out.Name, "given_name": &out.GivenName, "family_name": &out.FamilyName,
 		"phone_number": &out.PhoneNumber, "locale": &out.Locale,
@@ -284,6 +310,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 			out.Claims[m.GetLocal()] = value
 		}
 	}
+
 	first := func(all []string) (text, claim string) {
 		for _, name := range all {
 			if text := textOf(oauth.FindClaim(a.claims, name)); text != "" {
@@ -295,9 +322,10 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	for name, member := range members {
 		*member, _ = first(names[name])
 	}
+
 	_, source := first(names["email"])
-	isVouchedFor := p.GetTrustEmail() || a.verified && source == "email"
-	out.EmailVerified = out.Email != "" && isVouchedFor
+	out.EmailVerified = out.Email != "" && (p.GetTrustEmail() || a.verified && source == "email")
+
 	username, source := first(names["preferred_username"])
 	if claim := p.GetUsernameClaim(); claim != "" {
 		username, source = textOf(oauth.FindClaim(a.claims, claim)), claim
@@ -306,6 +334,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 		username = ""
 	}
 	out.OwnName = username
+
 	address := ""
 	if out.EmailVerified {
 		address = out.Email
@@ -321,6 +350,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 			break
 		}
 	}
+
 	if roles := findRoles(p, a.claims); roles != nil {
 		out.RolesInUserinfo = a.issued != nil && !a.issued.hasRoles
 		out.RoleSource = p.RoleSource()
@@ -341,8 +371,8 @@ func findRoles(p *state.IdentityProvider, claims map[string]json.RawMessage) jso
 }
 
 func hasVerifiedEmail(p *state.IdentityProvider, claims map[string]json.RawMessage) bool {
-	isMarked := string(claims["email_verified"]) == "true" || textOf(claims["email_verified"]) == "true"
-	return isMarked && p.GetKind() == KindOIDC // SAML has no email_verified
+	marked := string(claims["email_verified"]) == "true" || textOf(claims["email_verified"]) == "true"
+	return marked && p.GetKind() == KindOIDC // SAML has no email_verified
 }
 
 // mayIdentify reports whether a claim from the external provider may be copied to the local user's name or
@@ -350,6 +380,6 @@ func hasVerifiedEmail(p *state.IdentityProvider, claims map[string]json.RawMessa
 // email.
 func (a *ExternalLogin) mayIdentify(claim string) bool {
 	status := oauth.StatusOfEmail(a.claims, claim)
-	isVerified := status == oauth.EmailVerified && a.Provider.GetKind() == KindOIDC // SAML has no email_verified
-	return status == oauth.NoEmail || isVerified || a.Provider.GetTrustEmail()
+	verified := status == oauth.EmailVerified && a.Provider.GetKind() == KindOIDC // SAML has no email_verified
+	return status == oauth.NoEmail || verified || a.Provider.GetTrustEmail()
 }

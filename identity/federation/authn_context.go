@@ -40,6 +40,7 @@ func acceptedClasses(asked *saml.RequestedContext) (out []string) {
 	if asked == nil {
 		return nil
 	}
+
 	all := authnClasses()
 	weakest := math.MaxInt
 	strongest := -1
@@ -52,6 +53,7 @@ func acceptedClasses(asked *saml.RequestedContext) (out []string) {
 			strongest = max(strongest, all[i].strength)
 		}
 	}
+
 	// An application may compare only the name, so a class that it named comes before an equally good class.
 	if asked.Comparison == "exact" || asked.Comparison == "minimum" {
 		out = slices.Clone(classes)

@@ -90,13 +90,11 @@ func (l *Broker) reportFailure(p *state.IdentityProvider, err error) {
 
 // New returns a Broker, or an error if cfg lacks a required field.
 func New(cfg Config) (*Broker, error) {
-	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Now != nil &&
-		cfg.Users != nil && cfg.Keys != nil && cfg.Issuer != nil &&
-		cfg.Seal != nil && cfg.Open != nil && cfg.OpenKept != nil &&
-		cfg.Outbound != nil && cfg.Failed != nil
-	if !isComplete {
+	if cfg.Propose == nil || cfg.View == nil || cfg.Now == nil || cfg.Users == nil || cfg.Keys == nil || cfg.Issuer == nil ||
+		cfg.Seal == nil || cfg.Open == nil || cfg.OpenKept == nil || cfg.Outbound == nil || cfg.Failed == nil {
 		return nil, errors.New("federation: all fields of Config except KeySkipped are required")
 	}
+
 	l := &Broker{cfg: cfg, rechecks: fairshare.New(maxRechecks, 16*maxRechecks)}
 	l.documents.now = cfg.Now
 	l.documents.byURL.Max = maxDocuments
@@ -201,9 +199,9 @@ func (l *Broker) openState(v *state.View, label, tenant, value, id string) (*log
 	if err != nil {
 		return nil, err
 	}
+
 	k := new(loginState)
-	isExpected := json.Unmarshal(plain, k) == nil && k.Tenant == tenant && k.ID == id
-	if !isExpected || l.nowSeconds(v) >= k.Ends {
+	if json.Unmarshal(plain, k) != nil || k.Tenant != tenant || k.ID != id || l.nowSeconds(v) >= k.Ends {
 		return nil, errLoginState
 	}
 	return k, nil

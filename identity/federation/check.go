@@ -145,6 +145,7 @@ func (l *Broker) read(at string, fetch func() (*outbound.Response, error)) ([]by
 	if err != nil {
 		return nil, []Finding{{"reach", false, err.Error(), "check the address and any firewalls; a private address must be in outbound_allow"}}
 	}
+
 	out := []Finding{{"reach", true, fmt.Sprintf("%s answers", at), ""}}
 	if date, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		// The Date header has whole seconds and should lie between the request's start and now.
@@ -234,6 +235,7 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 	if err != nil {
 		return nil, err
 	}
+
 	now := l.cfg.Now()
 	e, err := saml.ReadMetadata(p.GetMetadata(), p.GetEntityId(), now.Unix())
 	if err != nil || e.SP == nil {
@@ -241,6 +243,7 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 			{"metadata", false, fmt.Sprintf("its metadata is no longer valid: %v", err), "send its current metadata"},
 		}, nil
 	}
+
 	out := []Finding{{"metadata", true, "the stored metadata is valid, but was not compared with the application", "send it again whenever the application changes its keys or addresses"}}
 	if len(e.SP.Signing) == 0 {
 		out = append(out, Finding{
@@ -254,6 +257,7 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 		sealed := encryptionKey(e.SP.Encryption, now.Unix()) != nil
 		out = append(out, Finding{"encryption", sealed, "responses to it are encrypted, which needs a certificate with an RSA key", ""})
 	}
+
 	logout := Finding{"logout", true, "it is notified when its users sign out", ""}
 	if _, ok := saml.FindEndpoint(e.SP.SLO, saml.BindingRedirect); !ok {
 		if _, ok := saml.FindEndpoint(e.SP.SLO, saml.BindingPost); !ok {
@@ -261,6 +265,7 @@ func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) (
 			logout.Fix = "turn single logout on there, and send its new metadata"
 		}
 	}
+
 	return append(out, logout, Finding{
 		"registration", true,
 		fmt.Sprintf("the application must know this server as %s, and send users to %s", issuer+saml.MetadataPath, issuer+SSOPath),
@@ -276,6 +281,7 @@ func (l *Broker) checkCertificates(all [][]byte, now time.Time) (out []Finding) 
 		if err != nil {
 			continue // it was validated before it was stored
 		}
+
 		name := fmt.Sprintf("the certificate %.100q", c.Subject)
 		switch {
 		case now.After(c.NotAfter):
@@ -298,6 +304,7 @@ func (l *Broker) checkCertificates(all [][]byte, now time.Time) (out []Finding) 
 			})
 		}
 	}
+
 	if len(out) == 0 {
 		out = append(out, Finding{
 			"certificates", false, "it has no signing certificate, so all its signatures are rejected", "register the provider's new certificate, or its metadata by address",

@@ -22,12 +22,14 @@ func (l *Broker) dialer() servertls.Dialer {
 // SetTLS validates a provider's TLS settings and stores them in p. old is the previous record, or nil. signalsMoved says
 // that its signals, which use these settings too, get a new address. Bad input gives a *validation.FieldError.
 func (l *Broker) SetTLS(v *state.View, old, p *state.IdentityProvider, in servertls.Settings, signalsMoved bool) (err error) {
-	hasMoved := signalsMoved || p.GetIssuer() != old.GetIssuer() || p.GetMetadataUri() != old.GetMetadataUri()
-	p.Tls, err = l.dialer().Prepare(v, in, old.GetTls(), hasMoved)
-	if err == nil && p.GetTls() != nil && len(p.GetMetadata()) > 0 {
+	moved := signalsMoved || p.GetIssuer() != old.GetIssuer() || p.GetMetadataUri() != old.GetMetadataUri()
+	if p.Tls, err = l.dialer().Prepare(v, in, old.GetTls(), moved); err != nil {
+		return err
+	}
+	if p.GetTls() != nil && len(p.GetMetadata()) > 0 {
 		return validation.Errorf("metadata", "ca_certificates and client_certificate serve to fetch it; give its URL, or remove them")
 	}
-	return err
+	return nil
 }
 
 func (l *Broker) clientFor(ctx context.Context, p *state.IdentityProvider) (*outbound.Client, error) {

@@ -34,6 +34,7 @@ type document struct {
 func (c *documentCache) get(ctx context.Context, key string, maxAge time.Duration, fetch func() ([]byte, error)) ([]byte, error) {
 	isYounger := func(d document, age time.Duration) bool { return d.data != nil && c.now().Sub(d.fetchedAt) < age }
 	isCurrent := func(d document) bool { return isYounger(d, maxAge) || c.now().Sub(d.triedAt) < retryDocument }
+
 	d, err := c.byURL.Get(ctx, fetchcache.Key{URL: key}, isCurrent, func(d document) (document, error) {
 		var data []byte
 		d.triedAt = c.now()
@@ -46,6 +47,7 @@ func (c *documentCache) get(ctx context.Context, key string, maxAge time.Duratio
 	if err != nil {
 		return nil, err
 	}
+
 	if d.err != nil && !isYounger(d, staleDocument) {
 		return nil, d.err
 	}

@@ -53,6 +53,7 @@ func (m *Message) verifyRequest(lookup func(issuer string) (*signingPolicy, erro
 	if err != nil {
 		return nil, oauth.InvalidRequest.Withf("%s", err)
 	}
+
 	policy, err := lookup(r.Issuer)
 	if err != nil {
 		return nil, err
@@ -64,6 +65,7 @@ func (m *Message) verifyRequest(lookup func(issuer string) (*signingPolicy, erro
 	case m.Query == "" && (r.IsSigned() || policy.required):
 		r, err = r.Open(keys)
 	}
+
 	switch {
 	case err != nil:
 		return nil, oauth.InvalidRequest.Withf("the application's request is not accepted: %s", err)
@@ -132,6 +134,7 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 	if len(v.ServiceProviders(tenant)) == 0 { // a tenant that does not use SAML reads nobody's XML
 		return nil, errApplication
 	}
+
 	now := l.nowSeconds(v)
 	r, err := m.verifyRequest(func(issuer string) (*signingPolicy, error) {
 		p, err := findServiceProvider(v, tenant, issuer, now)
@@ -143,6 +146,7 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 	if err != nil {
 		return nil, err
 	}
+
 	ownIssuer, err := l.cfg.Issuer(v, tenant)
 	if err != nil {
 		return nil, err
@@ -150,6 +154,7 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 	if r.Logout || r.Destination != "" && r.Destination != oauth.EndpointURL(ownIssuer, SSOPath) {
 		return nil, oauth.InvalidRequest.With("this is not an AuthnRequest for this address")
 	}
+
 	p, err := findServiceProvider(v, tenant, r.Issuer, now)
 	if err != nil {
 		return nil, err
@@ -164,6 +169,7 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 	if len(r.Subject.Value) > maxName {
 		return nil, oauth.InvalidRequest.Withf("the NameID in the request is longer than %d bytes", maxName)
 	}
+
 	w := &SSORequest{
 		Tenant: tenant, Provider: r.Issuer, ID: r.ID, Consumer: p.role.Consumers[i].Location, Relay: m.Relay,
 		Version: p.GetGeneration(), At: now, Force: r.Force, Passive: r.Passive,
@@ -244,6 +250,7 @@ func (l *Broker) AnswerSSO(
 	if !w.MatchesUser(s, user) {
 		return l.FailSSO(ctx, v, w, saml.StatusUnknownPrincipal)
 	}
+
 	now := l.nowSeconds(v)
 	p, err := findServiceProvider(v, w.Tenant, w.Provider, now)
 	if err != nil {
@@ -252,6 +259,7 @@ func (l *Broker) AnswerSSO(
 	if needsRole := len(p.GetRoles()) > 0 || v.IsPartner(user); needsRole && !slices.ContainsFunc(p.GetRoles(), hasRole) {
 		return nil, oauth.AccessDenied.With("your account may not use this application; ask the administrator").ShownAs("refusal.saml_not_allowed")
 	}
+
 	signer, err := l.cfg.Keys.EnsureSigner(ctx, v, w.Tenant)
 	if err != nil {
 		return nil, err
@@ -260,6 +268,7 @@ func (l *Broker) AnswerSSO(
 	if err != nil {
 		return nil, err
 	}
+
 	name, err := nameFor(p, w.Format, s, user)
 	if err != nil {
 		return nil, err
@@ -267,6 +276,7 @@ func (l *Broker) AnswerSSO(
 	if err := l.joinSession(ctx, s, w.Provider, name); err != nil {
 		return nil, err
 	}
+
 	id, err := l.newAssertionID(v, s)
 	if err != nil {
 		return nil, err

@@ -19,12 +19,13 @@ func (l *Broker) ConvertLink(v *state.View, tenant, key string, link ImportedLin
 	if p == nil || link.Subject == "" || len(link.Subject) > maxSubject {
 		return nil, validation.Errorf(field, "each link needs the name of an identity provider of this tenant, and a subject of 1 to %d bytes", maxSubject)
 	}
+
 	owner, err := l.linkedUser(v, p, link.Subject)
-	if err == nil && owner != nil && owner.GetKey() != key {
-		err = validation.Errorf(field, "that account is connected to another account here; remove it there first")
-	}
 	if err != nil {
 		return nil, err
+	}
+	if owner != nil && owner.GetKey() != key {
+		return nil, validation.Errorf(field, "that account is connected to another account here; remove it there first")
 	}
 	return newLink(p, link.Subject)
 }

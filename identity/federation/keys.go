@@ -206,6 +206,7 @@ func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, fi
 		return fmt.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
 	defer release()
+
 	if first {
 		if v, err = k.View(ctx, state.Linearizable); err != nil {
 			return err
@@ -214,21 +215,23 @@ func (k *Keys) add(ctx context.Context, v *state.View, tenant, status string, fi
 			return nil
 		}
 	}
+
 	newKey, err := k.generateKey(tenant, nextVersion(v, tenant))
 	if err != nil {
 		return err
 	}
 	newKey.Status = status
+
 	if first {
 		// On a busy node, key generation can outlast the request. Store the key anyway, so that a retry
 		// finds it. Propose applies its own timeout.
 		ctx = context.WithoutCancel(ctx)
 	}
 	result, err := k.Propose(ctx, &command.PutClusterKey{Key: newKey, NewVersion: true})
-	if err == nil && result.Reject != command.Exists {
-		err = result.Err()
-	}
 	if err != nil {
+		return fmt.Errorf("create a SAML key for tenant %q: %w", tenant, err)
+	}
+	if err := result.Err(); err != nil && result.Reject != command.Exists {
 		return fmt.Errorf("create a SAML key for tenant %q: %w", tenant, err)
 	}
 	return nil

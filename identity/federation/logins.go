@@ -56,12 +56,14 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		user, err = l.ResolveUser(ctx, v, a)
 		return user, "", err
 	}
+
 	if v, err = l.welcomeBack(ctx, v, a); err != nil {
 		return nil, "", err
 	}
 	if user, err = l.ResolveUser(ctx, v, a); err != nil || user.GetDisabled() {
 		return user, "", err
 	}
+
 	login := &state.ProviderLogin{
 		Tenant: p.GetTenant(), User: user.GetId(), Id: randomToken(), Provider: p.GetId(),
 		Subject: a.Subject, ProviderSession: a.Session, IssuedAt: a.issuedAt,
@@ -75,6 +77,7 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 			l.reportFailure(p, errNoRefreshToken)
 		}
 	}
+
 	c := &command.PutProviderLogin{Login: login, ExternalId: a.externalID, Answer: a.answer, Began: a.began}
 	if email := l.mapUser(a).Email; len(email) <= maxSubject {
 		c.Email = strings.ToLower(email)
@@ -110,18 +113,29 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 			return err
 		}
 	}
+
 	found, err := l.findPerson(v, p, s)
-	if err == nil && len(found.keys) > 0 {
-		if v, err = l.recordLogout(ctx, p, s, found.keys...); err == nil {
-			found, err = l.findPerson(v, p, s)
-		}
-	}
-	if err == nil && (s.Effect == DisableAccount || s.Effect == EnableAccount) {
-		err = l.switchPerson(ctx, v, found, s)
-	}
-	if err != nil || s.Effect == EnableAccount {
+	if err != nil {
 		return err
 	}
+	if len(found.keys) > 0 {
+		if v, err = l.recordLogout(ctx, p, s, found.keys...); err != nil {
+			return err
+		}
+		if found, err = l.findPerson(v, p, s); err != nil {
+			return err
+		}
+	}
+
+	if s.Effect == DisableAccount || s.Effect == EnableAccount {
+		if err := l.switchPerson(ctx, v, found, s); err != nil {
+			return err
+		}
+	}
+	if s.Effect == EnableAccount {
+		return nil
+	}
+
 	// A user who has signed in since stays enabled, but loses her earlier logins.
 	for _, account := range found.accounts {
 		if err := l.endLoginsOf(ctx, v, account, s); err != nil {
@@ -141,29 +155,37 @@ type person struct {
 
 func (l *Logins) findPerson(v *state.View, p *state.IdentityProvider, s Signal) (found person, err error) {
 	accounts, err := l.findAccounts(v, p, s)
-	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
-		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})
+	if err != nil {
+		return person{}, err
+	}
+	if len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
+		if accounts, err = l.findAccounts(v, p, Signal{Email: s.Email}); err != nil {
+			return person{}, err
+		}
 	}
 	if s.Effect == EnableAccount {
 		accounts = slices.DeleteFunc(accounts, func(a *state.ProviderAccount) bool { return !s.isSurelyAbout(v, a) })
 	}
-	if err == nil {
-		found.accounts, err = l.addOtherAccounts(v, p, accounts, s.Effect)
+
+	if found.accounts, err = l.addOtherAccounts(v, p, accounts, s.Effect); err != nil {
+		return person{}, err
 	}
-	if namesPerson := s.Subject != "" || s.Email != ""; err != nil || s.Effect == EnableAccount || !namesPerson {
-		return found, err
+	if namesPerson := s.Subject != "" || s.Email != ""; s.Effect == EnableAccount || !namesPerson {
+		return found, nil
 	}
+
 	for _, a := range accounts {
 		user, err := v.User(a.GetTenant(), a.GetUser())
 		if err != nil {
 			return person{}, err
 		}
-		isOwnLogout := s.Effect == EndSessions && a.GetSubject() == s.Subject // frequent, and about no other subject
-		if user.GetScim() == nil || isOwnLogout || isUnlinked(v, a) {
+		ownLogout := s.Effect == EndSessions && a.GetSubject() == s.Subject // frequent, and about no other subject
+		if user.GetScim() == nil || ownLogout || isUnlinked(v, a) {
 			continue
 		}
 		found.keys = append(slices.Concat(found.keys, user.GetScim().KeyTerms()), state.ScimExternalID(a.GetExternalId()))
 	}
+
 	found.keys = slices.Compact(slices.Sorted(slices.Values(found.keys)))
 	return found, nil
 }
@@ -200,8 +222,8 @@ func (s Signal) isSurelyAbout(v *state.View, a *state.ProviderAccount) bool {
 		return true
 	}
 	user, _ := v.User(a.GetTenant(), a.GetUser())
-	isFromSource := user.GetScim() != nil && !user.GetScim().GetAdopted()
-	return (isFromSource || user.GetEmailVerified()) && identity.SameAddress(s.Email, user.GetEmail())
+	fromSource := user.GetScim() != nil && !user.GetScim().GetAdopted()
+	return (fromSource || user.GetEmailVerified()) && identity.SameAddress(s.Email, user.GetEmail())
 }
 
 // addOtherAccounts adds the accounts that the same people have at p as other users here. Only the one that she has last signed in
@@ -218,12 +240,20 @@ func (l *Logins) addOtherAccounts(
 		if isStandIn(a) && user.GetScim().GetExternalId() != "" {
 			subject, externalID = user.GetScim().GetExternalId(), user.GetScim().GetExternalId()
 		}
-		others, errSubject := l.findAccounts(v, p, Signal{Effect: effect, Subject: subject})
-		users, errID := l.AccountsOf(v, p, externalID)
-		own, errOwn := v.ProviderAccounts(p.GetTenant(), a.GetUser(), p.GetId())
-		if err := errors.Join(errSubject, errID, errOwn); err != nil {
+
+		others, err := l.findAccounts(v, p, Signal{Effect: effect, Subject: subject})
+		if err != nil {
 			return nil, err
 		}
+		users, err := l.AccountsOf(v, p, externalID)
+		if err != nil {
+			return nil, err
+		}
+		own, err := v.ProviderAccounts(p.GetTenant(), a.GetUser(), p.GetId())
+		if err != nil {
+			return nil, err
+		}
+
 		for _, user := range users {
 			others = append(others, &state.ProviderAccount{
 				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: subject, ExternalId: externalID,
@@ -247,6 +277,7 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 	default:
 		kind, name = state.NameEmail, strings.ToLower(s.Email)
 	}
+
 	users, err := v.UsersAtProvider(p.GetTenant(), p.GetId(), kind, name)
 	if err != nil {
 		return nil, err
@@ -260,8 +291,9 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 			return kind != state.NameSession && a.GetSubject() != name && a.GetEmail() != name
 		})...)
 	}
+
 	// A user who was imported or linked has no record until she signs in.
-	if isExternalID := p.GetSubjectClaim() == kind || p.GetSubjectClaim() == "" && kind == state.NameSubject; isExternalID {
+	if p.GetSubjectClaim() == kind || p.GetSubjectClaim() == "" && kind == state.NameSubject { // the name is her external ID
 		others, err := l.AccountsOf(v, p, name)
 		if err != nil {
 			return nil, err
@@ -274,6 +306,7 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 			}
 		}
 	}
+
 	if kind == state.NameSession {
 		return found, nil
 	}
@@ -356,8 +389,8 @@ func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.Prov
 
 // isLinked reports whether a is still the user's account.
 func isLinked(v *state.View, user *state.User, a *state.ProviderAccount) (bool, error) {
-	isFromSource := v.IdentitySourceOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
-	if user.GetStore() == a.GetProvider() || isFromSource {
+	fromSource := v.IdentitySourceOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
+	if user.GetStore() == a.GetProvider() || fromSource {
 		return true, nil
 	}
 	link, err := v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
@@ -391,8 +424,8 @@ func (l *Logins) endLoginsOf(ctx context.Context, v *state.View, a *state.Provid
 		return err
 	}
 	for _, login := range logins {
-		isOwn := login.GetProvider() == a.GetProvider() && login.GetSubject() == a.GetSubject()
-		if isOwn && s.covers(login.GetProviderSession(), login.GetIssuedAt()) {
+		own := login.GetProvider() == a.GetProvider() && login.GetSubject() == a.GetSubject()
+		if own && s.covers(login.GetProviderSession(), login.GetIssuedAt()) {
 			if err := l.endLogin(ctx, login, s.Effect != EndSessions); err != nil {
 				return err
 			}

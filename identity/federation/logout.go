@@ -71,14 +71,15 @@ func (l *Broker) appendSessions(
 	if err != nil {
 		return nil, err
 	}
+
 	ids, err := v.SessionsAtProvider(p.GetTenant(), p.GetId(), subject)
 	for _, id := range ids {
 		s, err := v.Session(p.GetTenant(), id)
 		if err != nil {
 			return nil, err
 		}
-		isListed := slices.ContainsFunc(found, func(other *state.Session) bool { return other.GetId() == id })
-		if s != nil && e.names(s) && !isListed {
+		listed := slices.ContainsFunc(found, func(other *state.Session) bool { return other.GetId() == id })
+		if s != nil && e.names(s) && !listed {
 			found = append(found, s)
 		}
 	}
@@ -106,8 +107,8 @@ func (l *Broker) findSubjects(v *state.View, e *LogoutRequest) ([]string, error)
 func (e *LogoutRequest) names(s *state.Session) bool {
 	r := e.request
 	return slices.ContainsFunc(s.GetSamlLogins(), func(l *state.SAMLLogin) bool {
-		isAtSender := slices.ContainsFunc(e.providers, func(p *state.IdentityProvider) bool { return p.GetId() == l.GetProvider() })
-		if !isAtSender || !slices.Contains(e.subjects, l.GetSubject()) {
+		atSender := slices.ContainsFunc(e.providers, func(p *state.IdentityProvider) bool { return p.GetId() == l.GetProvider() })
+		if !atSender || !slices.Contains(e.subjects, l.GetSubject()) {
 			return false
 		}
 		if len(r.Sessions) == 0 || l.GetSession() == "" { // so only its time keeps a replay from ending a later login
@@ -126,6 +127,7 @@ func (l *Broker) ParseLogoutRequest(
 	if len(v.ServiceProviders(tenant)) == 0 && !slices.ContainsFunc(v.IdentityProviders(tenant), isSAML) {
 		return nil, errApplication
 	}
+
 	now := l.nowSeconds(v)
 	var endpoints []saml.Endpoint
 	var providers []*state.IdentityProvider
@@ -155,6 +157,7 @@ func (l *Broker) ParseLogoutRequest(
 	if err != nil {
 		return nil, err
 	}
+
 	ownIssuer, err := l.cfg.Issuer(v, tenant)
 	if err != nil {
 		return nil, err
@@ -165,6 +168,7 @@ func (l *Broker) ParseLogoutRequest(
 	if err := l.decryptSubject(v, tenant, r); err != nil {
 		return nil, err
 	}
+
 	e := &LogoutRequest{By: r.Issuer, Answer: answerTo(r, endpoints), providers: providers, request: r}
 	if e.Answer != nil {
 		e.Answer.Tenant = tenant
@@ -177,6 +181,7 @@ func (l *Broker) ParseLogoutRequest(
 	if e.joined, err = findJoinedSessions(v, tenant, r); err != nil {
 		return nil, err
 	}
+
 	e.Here = matchesSession(s, r) || e.names(s)
 	matchesNothing := !e.Here && len(e.joined) == 0
 	if s != nil && matchesNothing && providers == nil {
@@ -195,8 +200,8 @@ func findJoinedSessions(v *state.View, tenant string, r *saml.Request) (found []
 			return nil, err
 		}
 		// Without an index, only its time keeps a replay from ending a later session.
-		isLater := len(r.Sessions) == 0 && s.GetCreatedAt()/1000 > r.IssuedAt+providerClockSkew
-		if s != nil && matchesSession(s, r) && !isLater {
+		later := len(r.Sessions) == 0 && s.GetCreatedAt()/1000 > r.IssuedAt+providerClockSkew
+		if s != nil && matchesSession(s, r) && !later {
 			found = append(found, s)
 		}
 	}

@@ -58,13 +58,17 @@ func (l *Broker) LogoutMessages(ctx context.Context, v *state.View, s *state.Ses
 		if a.GetEntityId() == endedBy {
 			continue
 		}
+
 		p, err := findServiceProvider(v, s.GetTenant(), a.GetEntityId(), l.nowSeconds(v))
-		var to *Redirect
-		if err == nil {
-			subject := saml.Name{Value: a.GetName(), Format: a.GetFormat()}
-			r := &saml.LogoutRequest{ID: saml.NewID(), Subject: subject, Session: sessionIndex(s, a.GetEntityId())}
-			to, err = l.logoutRedirect(ctx, v, s.GetTenant(), p.role.SLO, r, logoutRelay)
+		if err != nil {
+			l.cfg.Failed(a.GetEntityId(), err)
+			complete = false
+			continue
 		}
+
+		subject := saml.Name{Value: a.GetName(), Format: a.GetFormat()}
+		r := &saml.LogoutRequest{ID: saml.NewID(), Subject: subject, Session: sessionIndex(s, a.GetEntityId())}
+		to, err := l.logoutRedirect(ctx, v, s.GetTenant(), p.role.SLO, r, logoutRelay)
 		if err != nil {
 			l.cfg.Failed(a.GetEntityId(), err)
 		}
@@ -94,6 +98,7 @@ func verifyLogoutResponse(v *state.View, tenant string, m *Message, now int64) e
 	if len(v.ServiceProviders(tenant)) == 0 {
 		return errApplication
 	}
+
 	data, err := m.decodeXML()
 	if err != nil {
 		return err
@@ -102,6 +107,7 @@ func verifyLogoutResponse(v *state.View, tenant string, m *Message, now int64) e
 	if err != nil {
 		return err
 	}
+
 	p, err := findServiceProvider(v, tenant, c.Issuer, now)
 	if err != nil {
 		return err
@@ -112,10 +118,14 @@ func verifyLogoutResponse(v *state.View, tenant string, m *Message, now int64) e
 	} else {
 		c, err = c.Open(keys)
 	}
-	if err == nil && !c.Ended {
-		err = errors.New("its status is not Success")
+	if err != nil {
+		return err
 	}
-	return err
+
+	if !c.Ended {
+		return errors.New("its status is not Success")
+	}
+	return nil
 }
 
 // logoutRedirect signs a LogoutRequest for one of the given endpoints, preferring the redirect binding to
@@ -155,6 +165,7 @@ func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *stat
 	if p == nil || p.GetDisabled() {
 		return nil, nil //nolint:nilnil // as it says
 	}
+
 	k := &loginState{
 		Tenant: s.GetTenant(), Provider: p.GetId(), ID: "_" + randomToken(), Flow: returnURL, Ends: l.nowSeconds(v) + providerTimeout,
 	}
@@ -170,6 +181,7 @@ func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *stat
 	if to == nil {
 		return nil, nil //nolint:nilnil // as it says
 	}
+
 	plain, err := json.Marshal(k)
 	if err != nil {
 		return nil, err
@@ -213,6 +225,7 @@ func (l *Broker) endOIDC(
 	if err != nil || l.cfg.Outbound.Check(d.EndSession) != nil {
 		return nil, errors.New("its end_session_endpoint is not an https URL")
 	}
+
 	issuer, err := l.cfg.Issuer(v, p.GetTenant())
 	if err != nil {
 		return nil, err
@@ -230,6 +243,7 @@ func (l *Broker) endOIDC(
 			query.Set("id_token_hint", string(token))
 		}
 	}
+
 	u.RawQuery = query.Encode()
 	return &Redirect{URL: u.String()}, nil
 }

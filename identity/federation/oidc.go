@@ -108,9 +108,11 @@ func (l *Broker) beginOIDCLogin(
 	if err != nil {
 		return nil, err
 	}
+
 	k.Nonce = randomToken()
 	k.Verifier = randomToken() + randomToken()
 	challenge := sha256.Sum256([]byte(k.Verifier))
+
 	query := u.Query()
 	for name, value := range map[string]string{
 		"response_type": "code", "client_id": p.GetClientId(), "redirect_uri": callback, "scope": scopeOf(p), "state": k.ID, "nonce": k.Nonce,
@@ -131,6 +133,7 @@ func (l *Broker) beginOIDCLogin(
 		age = anyAge
 	}
 	query.Set("max_age", strconv.FormatInt(age, 10)) // obliges the provider to send auth_time
+
 	u.RawQuery = query.Encode()
 	return &Redirect{URL: u.String()}, nil
 }
@@ -164,20 +167,22 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if p.GetName() != a.Provider || p.GetKind() != KindOIDC {
 		return nil, errLoginState // a response from another provider (mix-up)
 	}
+
 	d, err := l.loadDiscovery(ctx, p)
 	if err != nil {
 		return nil, l.unavailableError(p, err)
 	}
-	isOtherIssuer := a.Issuer != "" && a.Issuer != d.Issuer
-	if isOtherIssuer || a.Issuer == "" && d.SendsIss {
+	if a.Issuer != "" && a.Issuer != d.Issuer || a.Issuer == "" && d.SendsIss {
 		return nil, errLoginState // RFC 9207 §2.4
 	}
+
 	switch {
 	case a.Error == string(oauth.AccessDenied) || a.Error == string(oauth.LoginRequired):
 		return &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link}, ErrDenied
 	case a.Error != "" || a.Code == "":
 		return nil, l.rejectResponse(p, fmt.Errorf("it answers %.100q", a.Error))
 	}
+
 	issued, err := l.redeemCode(ctx, v, p, d, k, a.Code)
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
@@ -186,11 +191,13 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
+
 	issued.hasRoles = findRoles(p, claims) != nil
 	if err := l.mergeUserinfo(ctx, p, d, issued.Access, claims); err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
 	mergeAccessTokenRoles(p, issued.Access, claims)
+
 	out, err := l.newExternalLogin(p, k, claims)
 	if err != nil {
 		return nil, err
@@ -202,6 +209,7 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	began := issuedAt - (now - (k.Ends - providerTimeout)) - 1 // the two clocks' seconds do not begin together
 	out.issued = issued
 	out.issuedAt = min(issuedAt, max(began, authTime))
+
 	if out.Hint, err = l.cfg.Seal(v, hintLabel(p), []byte(issued.ID)); err != nil {
 		return nil, err
 	}
@@ -231,12 +239,17 @@ func (l *Broker) redeemCode(
 	if err != nil {
 		return nil, err
 	}
+
 	form := url.Values{"grant_type": {"authorization_code"}, "code": {code}, "redirect_uri": {callback}, "code_verifier": {k.Verifier}}
 	got, err := l.requestTokens(ctx, v, p, d, form)
-	if err == nil && (got.status != http.StatusOK || got.ID == "") {
-		err = fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI", got.status, got.Error)
+	if err != nil {
+		return nil, err
 	}
-	return got, err
+	if got.status != http.StatusOK || got.ID == "" {
+		return got, fmt.Errorf("its token endpoint answers %d %.60q and no ID token; compare client_id, secret and redirect URI",
+			got.status, got.Error)
+	}
+	return got, nil
 }
 
 // requestTokens posts a grant to the provider's token endpoint, with a client authentication method that the provider
@@ -248,10 +261,10 @@ func (l *Broker) requestTokens(
 	switch sealed := p.GetClientSecret(); {
 	case len(p.GetPrivateKey()) > 0:
 		key, err := l.openPrivateKey(v, p)
-		if err == nil {
-			err = key.SignAssertion(form, p.GetClientId(), d.Token, l.cfg.Now())
-		}
 		if err != nil {
+			return nil, err
+		}
+		if err := key.SignAssertion(form, p.GetClientId(), d.Token, l.cfg.Now()); err != nil {
 			return nil, err
 		}
 	case sealed == "": // a public client, or one that its certificate proves (RFC 8705 §2)
@@ -269,6 +282,7 @@ func (l *Broker) requestTokens(
 		pair := url.QueryEscape(p.GetClientId()) + ":" + url.QueryEscape(string(plain)) // RFC 6749 §2.3.1
 		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(pair)))
 	}
+
 	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
 	resp, err := l.call(ctx, p, req)
 	if err != nil {
@@ -295,6 +309,7 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 	if t.Claims.IsIDJAG() {
 		return nil, errors.New("its token is an ID-JAG, which is only for the token endpoint")
 	}
+
 	set, err := l.keySets.GetKeySetFrom(ctx, l.keySource(p, d), t.Header.KeyID)
 	if err != nil {
 		return nil, fmt.Errorf("its keys are unavailable: %w", err)
@@ -306,6 +321,7 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 		}
 		return nil, errors.New("its token is not signed with any of its keys")
 	}
+
 	if err := t.Check(verify.Expect{Issuer: d.Issuer, Audience: []string{p.GetClientId()}, Now: now, Skew: providerClockSkew}); err != nil {
 		return nil, err
 	}
@@ -346,6 +362,7 @@ func (l *Broker) mergeUserinfo(
 	if d.Userinfo == "" || access == "" {
 		return nil
 	}
+
 	resp, err := l.call(ctx, p, outbound.Request{
 		Method: http.MethodGet, URL: d.Userinfo, Header: http.Header{"Authorization": {"Bearer " + access}, "Accept": {"application/json"}},
 		Limit: maxResponse, Repeatable: true,
@@ -360,6 +377,7 @@ func (l *Broker) mergeUserinfo(
 	if textOf(info["sub"]) != textOf(claims["sub"]) {
 		return errors.New("its userinfo describes another user")
 	}
+
 	delete(info, "auth_time") // trusted only from the ID token, like iat
 	delete(info, "iat")
 	// email_verified applies only to the email address in the same document.
@@ -368,6 +386,7 @@ func (l *Broker) mergeUserinfo(
 	} else if textOf(email) != textOf(info["email"]) {
 		delete(info, "email_verified")
 	}
+
 	for name, value := range info {
 		if _, ok := claims[name]; !ok {
 			claims[name] = value
@@ -388,8 +407,9 @@ func mergeAccessTokenRoles(p *state.IdentityProvider, access string, claims map[
 	if err != nil || json.Unmarshal([]byte(t.Claims.Raw), &fields) != nil {
 		return
 	}
-	isAboutHer := textOf(fields["iss"]) == p.GetIssuer() && textOf(fields["sub"]) == textOf(claims["sub"])
-	if roles := findRoles(p, fields); roles != nil && isAboutHer {
+
+	sameUser := textOf(fields["iss"]) == p.GetIssuer() && textOf(fields["sub"]) == textOf(claims["sub"])
+	if roles := findRoles(p, fields); roles != nil && sameUser {
 		claims[p.GetRolesClaim()] = roles
 	}
 }

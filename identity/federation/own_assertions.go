@@ -49,6 +49,7 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 	if err != nil {
 		return nil, oauth.InvalidGrant.Withf("%s", err)
 	}
+
 	a := &OwnAssertion{Assertion: opened.Assertion}
 	plain, err := l.cfg.Open(v, assertionLabel, strings.TrimPrefix(a.ID, "_"))
 	if err != nil {
@@ -60,6 +61,7 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 	}
 	a.Head = head
 	a.Application = a.Audiences[0][0]
+
 	login := string(plain[size:])
 	id, _, _ := strings.Cut(login, " ")
 	if a.Session, err = v.Session(tenant, id); a.Session != nil {
@@ -71,6 +73,7 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 	if a.User == nil {
 		return nil, errSessionGone
 	}
+
 	if err := identity.DropLostFactor(v, a.User, a.Session); err != nil {
 		return nil, err
 	}

@@ -23,12 +23,14 @@ func (l *Logins) RecheckOwners(ctx context.Context, v *state.View, tenant string
 	if len(providers)+len(v.UserStores(tenant)) == 0 {
 		return nil
 	}
+
 	owners, err := v.Owners(tenant)
 	if err != nil {
 		return err
 	}
 	// In a fixed order, a few users for whom the server fails would shield all after them.
 	rand.Shuffle(len(owners), func(i, j int) { owners[i], owners[j] = owners[j], owners[i] })
+
 	var lastErr error
 	failures := map[string]int{}
 	ask := func(server string, question func() error) {
@@ -42,6 +44,7 @@ func (l *Logins) RecheckOwners(ctx context.Context, v *state.View, tenant string
 		}
 		failures[server] = 0
 	}
+
 	for _, id := range owners {
 		if v, err = l.cfg.View(ctx, state.Stale); err != nil || ctx.Err() != nil { // a round can take minutes
 			return errors.Join(err, ctx.Err())
@@ -52,6 +55,7 @@ func (l *Logins) RecheckOwners(ctx context.Context, v *state.View, tenant string
 			continue
 		}
 		ask(user.GetStore(), func() error { return l.cfg.Users.RecheckAtDirectory(ctx, v, user) })
+
 		logins, err := v.ProviderLogins(tenant, id)
 		if err != nil {
 			return err

@@ -21,27 +21,29 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 	if err != nil {
 		return nil, err
 	}
-	record := func(marker string, issuedBefore int64) {
-		if err == nil {
-			err = l.cfg.Propose.Commit(ctx, &command.Revoke{
-				Tenant: p.GetTenant(), TargetKind: state.MarkerKind, Target: marker, IssuedBefore: issuedBefore,
-				Signalled: true, ExpiresAt: l.nowSeconds(v) + state.MaxLoginTime,
-			})
-		}
+
+	record := func(marker string, issuedBefore int64) error {
+		return l.cfg.Propose.Commit(ctx, &command.Revoke{
+			Tenant: p.GetTenant(), TargetKind: state.MarkerKind, Target: marker, IssuedBefore: issuedBefore,
+			Signalled: true, ExpiresAt: l.nowSeconds(v) + state.MaxLoginTime,
+		})
 	}
+
 	markers := keyMarkers(p.GetId(), keys, s.Session != "")
 	if len(keys) == 0 {
 		markers = personMarkers(p.GetId(), s.Subject, s.Email, s.Session != "")
 		if s.Session != "" {
-			record(state.LogoutMarker(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew)
+			if err := record(state.LogoutMarker(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew); err != nil {
+				return nil, err
+			}
 		}
 	}
 	for _, marker := range markers {
-		record(marker, s.At)
+		if err := record(marker, s.At); err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
+
 	return l.cfg.View(ctx, state.Local)
 }
 
@@ -85,6 +87,7 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 		markers = append(markers, personMarkers(id, identity.NameOfIndex(a.Session), "", false)...)
 	}
 	a.Pending = &state.PendingLogin{Head: k.Head, IssuedAt: issuedAt, Markers: markers}
+
 	v, err := l.cfg.View(ctx, state.Linearizable) // the provider may have taken long to answer
 	if err != nil {
 		return nil, err
@@ -92,6 +95,7 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if v.Epoch() != k.Epoch || v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
+
 	slices.Sort(person.Roles)
 	said, err := json.Marshal(person)
 	if err != nil {
@@ -120,6 +124,7 @@ func (l *Broker) checkNotOutdated(ctx context.Context, v *state.View, a *Externa
 		}
 		accounts = append(accounts, former)
 	}
+
 	saysOtherwise := func(known *state.ProviderAccount) bool {
 		return known.GetExternalId() == a.externalID && known.Outdates(a.answer, a.began, v.Index())
 	}
@@ -142,9 +147,13 @@ func (l *Broker) checkUnchanged(ctx context.Context, a *ExternalLogin, user *sta
 	if user.GetGeneration() <= a.began {
 		return nil
 	}
+
 	v, err := l.cfg.View(ctx, state.Linearizable)
-	if err == nil && state.WasWrittenBetween(user.GetGeneration(), a.began, v.Index()) {
+	if err != nil {
+		return err
+	}
+	if state.WasWrittenBetween(user.GetGeneration(), a.began, v.Index()) {
 		return errLoginState
 	}
-	return err
+	return nil
 }

@@ -75,6 +75,7 @@ func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Autho
 	if p.GetRecheckAfter() == 0 {
 		return nil
 	}
+
 	login, err := v.ProviderLogin(a.GetTenant(), a.GetUser(), a.GetProviderLogin())
 	switch {
 	case err != nil:
@@ -84,6 +85,7 @@ func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Autho
 	case max(l.cfg.Now().UnixMilli(), v.Clock()) < login.GetCheckedAt()+1000*p.GetRecheckAfter():
 		return nil
 	}
+
 	wait, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	leave, err := l.rechecks.AcquireSlot(wait, p.GetId(), 1)
@@ -91,6 +93,7 @@ func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Autho
 		return errNotAsked.Because("too many refreshes wait for this provider")
 	}
 	defer leave()
+
 	d, err := l.loadDiscovery(wait, p)
 	if err != nil {
 		return l.notAsked(p, err)
@@ -103,6 +106,7 @@ func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Autho
 	case err != nil:
 		return err
 	}
+
 	// The provider may replace the token, so its answer must be stored even if the request ends or enters outage mode.
 	detached, stop := context.WithTimeout(context.Background(), askTimeout+storeTimeout)
 	defer stop()
@@ -152,12 +156,14 @@ func (l *Logins) askProvider(
 	if errors.Is(err, destination.ErrMoved) || errors.Is(err, destination.ErrKeys) {
 		return l.endRefused(ctx, p, login, nil)
 	}
+
 	var got *tokenResponse
 	brief, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if err == nil {
 		got, err = l.requestTokens(brief, v, p, d, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {string(token)}})
 	}
+
 	outcome := nextStep(login, 1)
 	switch {
 	case err != nil:
@@ -173,6 +179,7 @@ func (l *Logins) askProvider(
 		outcome.Renewed = got.status/100 == 4 && !lacksAnswer(login)
 		err = fmt.Errorf("its token endpoint answers %d %.60q", got.status, got.Error)
 	}
+
 	storeErr := insist(ctx, func() error { return l.cfg.Propose.Commit(ctx, outcome) })
 	switch {
 	case errors.Is(storeErr, command.NotFound):
@@ -231,8 +238,11 @@ func (l *Logins) readRoles(
 		return nil, false, err
 	case got.ID != "" && outside.Hashed(got.ID) != login.GetIdTokenHash():
 		t, err := l.verifyToken(ctx, p, d, got.ID, l.cfg.Now().Unix())
-		if err != nil || t.Claims.Subject != login.GetSubject() {
-			return nil, false, cmp.Or(err, errors.New("its ID token names another user"))
+		if err != nil {
+			return nil, false, err
+		}
+		if t.Claims.Subject != login.GetSubject() {
+			return nil, false, errors.New("its ID token names another user")
 		}
 		claims = t.fields
 	case !user.GetRolesInUserinfo():
@@ -240,6 +250,7 @@ func (l *Logins) readRoles(
 	default:
 		claims["sub"], _ = json.Marshal(login.GetSubject()) // a string always encodes
 	}
+
 	if roles = findRoles(p, claims); roles != nil {
 		return roles, true, nil
 	}
@@ -311,9 +322,9 @@ func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, l
 
 // hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.
 func hasHarmlessCause(login *state.ProviderLogin, account *state.ProviderAccount, now int64) bool {
-	hasExpired := login.GetRefreshUntil() != 0 && now >= login.GetRefreshUntil()-providerClockSkew
+	expired := login.GetRefreshUntil() != 0 && now >= login.GetRefreshUntil()-providerClockSkew
 	mayBeReplaced := lacksAnswer(login) || account.GetKnownAt() > max(login.GetIssuedAt(), login.GetCheckedAt()/1000)
-	return login.GetSignedOut() || hasExpired || mayBeReplaced
+	return login.GetSignedOut() || expired || mayBeReplaced
 }
 
 // lacksAnswer reports whether the provider may have replaced the login's refresh token in an answer that was lost.

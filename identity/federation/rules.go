@@ -46,6 +46,7 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 	if err := servertls.CheckKeyID("private_key_id", p.GetPrivateKeyId()); err != nil {
 		return err
 	}
+
 	if p.GetKind() == KindSAML {
 		switch {
 		case p.GetClientId() != "" || p.GetClientSecret() != "" || p.GetScope() != "":
@@ -61,6 +62,7 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 		}
 		return checkNames(p)
 	}
+
 	if err := l.cfg.Outbound.Check(p.GetIssuer()); err != nil {
 		return validation.Errorf("issuer", "%v", err)
 	}
@@ -90,17 +92,19 @@ func checkNames(p *state.IdentityProvider) error {
 			return validation.Errorf(m.field, "at most %d names of %d bytes", maxNames, maxName)
 		}
 	}
+
 	if len(p.GetRoleMapping()) > 0 && p.GetRolesClaim() == "" {
 		return validation.Errorf("roles_claim", "role_mapping needs the name of the claim with the roles")
 	}
 	if err := checkPairs("role_mapping", p.GetRoleMapping()); err != nil {
 		return err
 	}
+
 	for _, m := range p.GetClaimMapping() {
 		name := m.GetLocal()
 		member := name == "" || name == "preferred_username" // checkPairs refuses an empty one
-		isForbidden := oauth.ReservedClaim(strings.ToLower(name)) && !identity.IsMappableField(name) || !identity.CanMapClaim(name)
-		if !member && isForbidden {
+		forbidden := oauth.ReservedClaim(strings.ToLower(name)) && !identity.IsMappableField(name) || !identity.CanMapClaim(name)
+		if !member && forbidden {
 			return validation.Errorf("claim_mapping", "%.64q can't be set by a provider; name one of email, name, given_name, family_name, phone_number, locale, preferred_username, or a claim of your own; roles come from roles_claim", name)
 		}
 	}

@@ -66,6 +66,7 @@ func (l *Broker) beginSAMLLogin(
 	if err != nil {
 		return nil, err
 	}
+
 	r := &saml.AuthnRequest{
 		ID: k.ID, Issuer: oauth.EndpointURL(issuer, saml.MetadataPath), Consumer: oauth.EndpointURL(issuer, ConsumerPath),
 		Now: l.nowSeconds(v), Force: opts.Fresh || opts.MaxAge >= 0,
@@ -75,6 +76,7 @@ func (l *Broker) beginSAMLLogin(
 		to, err := signer.RedirectURL(at.Location, "SAMLRequest", r, k.ID)
 		return &Redirect{URL: to}, err
 	}
+
 	at, ok := saml.FindEndpoint(e.IDP.SSO, saml.BindingPost)
 	if !ok {
 		return nil, l.unavailableError(p, errors.New("its metadata names no SingleSignOnService by redirect or POST"))
@@ -95,10 +97,12 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	if p.GetKind() != KindSAML {
 		return nil, errLoginState
 	}
+
 	a, err := l.open(ctx, v, p, k, response)
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
+
 	consume := &command.Consume{Tenant: tenant, ValueKind: saml.ConsumedKind, Id: a.UsedID(), ExpiresAt: a.LastUse() + providerClockSkew}
 	result, err := l.cfg.Propose(ctx, consume)
 	switch {
@@ -109,12 +113,14 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	case result.Reject != command.Accepted:
 		return nil, fmt.Errorf("consume an assertion: %w", result.Reject)
 	}
+
 	if a.Subject.Value == "" && p.GetSubjectClaim() == "" {
 		return nil, l.rejectResponse(p, saml.ErrNoSubject)
 	}
 	if a.Subject.Format == saml.NameTransient && p.GetSubjectClaim() == "" {
 		return nil, l.rejectResponse(p, errors.New("its NameID is transient and changes at each login; set it to persistent, or name an attribute in subject_claim"))
 	}
+
 	out, err := l.newExternalLogin(p, k, a.Claims())
 	if err != nil {
 		return nil, err
@@ -151,22 +157,24 @@ func (l *Broker) open(
 	if m.Issuer != p.GetIssuer() || !m.Response {
 		return nil, errors.New("it is not a response from the provider at which this login began")
 	}
+
 	now := l.nowSeconds(v)
 	o, err := l.openBy(ctx, p, m)
 	if err != nil {
 		return nil, err
 	}
+
 	issuer, err := l.cfg.Issuer(v, p.GetTenant())
 	if err != nil {
 		return nil, err
 	}
-	isMisdirected := o.Destination != "" && o.Destination != oauth.EndpointURL(issuer, ConsumerPath)
-	if isMisdirected || o.InResponseTo != "" && o.InResponseTo != k.ID {
+	if o.Destination != "" && o.Destination != oauth.EndpointURL(issuer, ConsumerPath) || o.InResponseTo != "" && o.InResponseTo != k.ID {
 		return nil, errors.New("the response was sent to another address, or answers another request")
 	}
 	if c := v.Cluster(); c.GetRestoredAt() != 0 && o.Assertion.IssuedAt*1000 <= c.GetRestoredAt() {
 		return nil, errors.New("it may have been used before the last restore of this cluster; sign in again")
 	}
+
 	_, err = o.Assertion.Check(saml.Expect{
 		Audience: []string{oauth.EndpointURL(issuer, saml.MetadataPath)}, Recipient: []string{oauth.EndpointURL(issuer, ConsumerPath)},
 		InResponseTo: k.ID, Now: now, Skew: providerClockSkew, MaxLife: maxLogin,
@@ -204,6 +212,7 @@ func (l *Broker) SAMLMetadata(ctx context.Context, v *state.View, tenant string)
 	if err != nil {
 		return nil, err
 	}
+
 	endpointsAt := func(path string) []saml.Endpoint {
 		location := oauth.EndpointURL(issuer, path)
 		return []saml.Endpoint{{Binding: saml.BindingRedirect, Location: location}, {Binding: saml.BindingPost, Location: location}}
@@ -214,6 +223,7 @@ func (l *Broker) SAMLMetadata(ctx context.Context, v *state.View, tenant string)
 			certs = append(certs, k.Certificate)
 		}
 	}
+
 	return saml.WriteMetadata(&saml.Entity{
 		ID: oauth.EndpointURL(issuer, saml.MetadataPath),
 		IDP: &saml.Role{

@@ -26,22 +26,32 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 	if err != nil {
 		return nil, err
 	}
-	accounts, errAccounts := l.AccountsOf(v, a.Provider, a.externalID)
-	user, errUser := l.findSCIMUser(v, a, sources, accounts)
-	if err := cmp.Or(errAccounts, errUser); err != nil {
-		return nil, err
-	}
-	if user != nil {
-		if err = l.checkAdmitted(ctx, a, sources, user); err == nil {
-			err = l.storeLink(ctx, user, a)
-		}
-	} else if err = l.checkAdmitted(ctx, a, sources, cmp.Or(accounts...)); err == nil {
-		isAdopted := slices.ContainsFunc(accounts, func(u *state.User) bool { return u.GetScim() != nil })
-		user, err = l.resolveAccount(ctx, v, a, isAdopted || a.Provider.GetProvision())
-	}
+	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
 	if err != nil {
 		return nil, err
 	}
+	user, err := l.findSCIMUser(v, a, sources, accounts)
+	if err != nil {
+		return nil, err
+	}
+
+	if user != nil {
+		if err := l.checkAdmitted(ctx, a, sources, user); err != nil {
+			return nil, err
+		}
+		if err := l.storeLink(ctx, user, a); err != nil {
+			return nil, err
+		}
+	} else {
+		if err := l.checkAdmitted(ctx, a, sources, cmp.Or(accounts...)); err != nil {
+			return nil, err
+		}
+		adopted := slices.ContainsFunc(accounts, func(u *state.User) bool { return u.GetScim() != nil })
+		if user, err = l.resolveAccount(ctx, v, a, adopted || a.Provider.GetProvision()); err != nil {
+			return nil, err
+		}
+	}
+
 	// A deactivation in the meantime could not see a new account, and the login may have taken an administrator's role.
 	return user, l.checkAdmitted(ctx, a, sources, user)
 }
@@ -107,16 +117,22 @@ func (l *Broker) checkAdmitted(ctx context.Context, a *ExternalLogin, sources []
 	if err != nil {
 		return err
 	}
+
 	for _, source := range sources {
 		if isManaged(accounts, source) { // she has left if that account is disabled
 			continue
 		}
-		if left, err := hasLeft(v, source, l.mapUser(a), isManaged([]*state.User{user}, source)); err != nil || left {
-			return cmp.Or(err, errLeft)
+		left, err := hasLeft(v, source, l.mapUser(a), isManaged([]*state.User{user}, source))
+		if err != nil {
+			return err
+		}
+		if left {
+			return errLeft
 		}
 	}
-	isProvisioned := isManaged(append(accounts, user), sources...)
-	if slices.ContainsFunc(sources, (*state.ScimSource).GetProvisionedOnly) && !isProvisioned && !v.IsAdministrator(user) {
+
+	provisioned := isManaged(append(accounts, user), sources...)
+	if slices.ContainsFunc(sources, (*state.ScimSource).GetProvisionedOnly) && !provisioned && !v.IsAdministrator(user) {
 		return errNotProvisioned
 	}
 	return nil
@@ -126,15 +142,22 @@ func (l *Broker) checkAdmitted(ctx context.Context, a *ExternalLogin, sources []
 // is about to be joined with a user of the source, which ends a deletion, but not a disabling by somebody else.
 func hasLeft(v *state.View, source *state.ScimSource, person *identity.ExternalUser, isBack bool) (bool, error) {
 	tenant, name, key := source.GetTenant(), source.GetName(), person.SCIMKeyTerm(source)
-	users, errUsers := identity.FindSCIMUsers(v, source, key)
-	ofKey, errKey := v.ScimLeaver(tenant, name, key)
-	ofSubject, errSubject := v.ScimLeaver(tenant, name, state.ScimExternalID(person.ID))
-	if err := errors.Join(errUsers, errKey, errSubject); err != nil {
+	users, err := identity.FindSCIMUsers(v, source, key)
+	if err != nil {
 		return false, err
 	}
+	ofKey, err := v.ScimLeaver(tenant, name, key)
+	if err != nil {
+		return false, err
+	}
+	ofSubject, err := v.ScimLeaver(tenant, name, state.ScimExternalID(person.ID))
+	if err != nil {
+		return false, err
+	}
+
 	if !isBack {
-		isInactive := len(users) > 0 && len(slices.DeleteFunc(users, (*state.User).GetDisabled)) == 0
-		return isInactive || ofKey != nil || ofSubject != nil, nil
+		inactive := len(users) > 0 && len(slices.DeleteFunc(users, (*state.User).GetDisabled)) == 0
+		return inactive || ofKey != nil || ofSubject != nil, nil
 	}
 	if ofSubject.GetHeld() && ofSubject.GetNameTerm() != "" {
 		ofName, err := v.ScimLeaver(tenant, name, ofSubject.GetNameTerm())
@@ -154,6 +177,7 @@ func (l *Broker) FindUnjoined(v *state.View, p *state.IdentityProvider, after st
 	if err != nil {
 		return nil, err
 	}
+
 	for {
 		ids, err := v.UsersOfStore(p.GetTenant(), p.GetId(), after, indexPage)
 		if err != nil || len(ids) == 0 {
@@ -161,14 +185,15 @@ func (l *Broker) FindUnjoined(v *state.View, p *state.IdentityProvider, after st
 		}
 		for _, after = range ids {
 			account, err := v.User(p.GetTenant(), after)
-			isJoined := false
+			joined := false
 			if account != nil {
-				isJoined, err = l.isJoined(v, p, sources, account)
+				joined, err = l.isJoined(v, p, sources, account)
 			}
 			if err != nil {
 				return nil, err
 			}
-			if account != nil && !isJoined {
+
+			if account != nil && !joined {
 				found = append(found, account)
 			}
 			if len(found) == limit {

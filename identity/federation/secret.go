@@ -45,6 +45,7 @@ func (l *Broker) SetClientSecret(ctx context.Context, v *state.View, old, p *sta
 		p.ClientSecret = kept
 		return nil
 	}
+
 	endpoint := p.GetIssuer()
 	if d, err := l.discoverNow(ctx, p); err == nil {
 		endpoint = d.Token

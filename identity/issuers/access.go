@@ -144,10 +144,13 @@ func storedKeys(i *state.TrustedIssuer, now int64) (set verify.JWKS, err error) 
 	if len(i.GetJwks()) > 0 {
 		return verify.ReadJWKS(i.GetJwks())
 	}
-	if set.Keys, err = namedKeys(i, "", now); err == nil && len(set.Keys) == 0 {
-		err = errors.New("none of its certificates is valid now")
+	if set.Keys, err = namedKeys(i, "", now); err != nil {
+		return set, err
 	}
-	return set, err
+	if len(set.Keys) == 0 {
+		return set, errors.New("none of its certificates is valid now")
+	}
+	return set, nil
 }
 
 // LoadPublishedKeys returns the keys that an issuer shows to everybody through its discovery document.
@@ -168,21 +171,24 @@ func (a *Access) Prepare(
 	ctx context.Context, v *state.View, i *state.TrustedIssuer, tls servertls.Settings, token *string, discover bool,
 ) (err error) {
 	old := v.TrustedIssuer(i.GetTenant(), i.RecordName())
-	hasMoved := destination.OriginOf(keysURL(i)) != destination.OriginOf(keysURL(old))
-	if i.Tls, err = a.dialer().Prepare(v, tls, old.GetTls(), hasMoved); err != nil {
+	moved := destination.OriginOf(keysURL(i)) != destination.OriginOf(keysURL(old))
+	if i.Tls, err = a.dialer().Prepare(v, tls, old.GetTls(), moved); err != nil {
 		return err
 	}
+
 	var newToken string
 	if token == nil {
 		i.BearerToken = old.GetBearerToken()
 	} else if newToken = strings.TrimSpace(*token); *token != "" && !outbound.IsBearerToken(newToken) {
 		return validation.Errorf("bearer_token", "give the token alone, as at most %d bytes of printable ASCII without spaces", outbound.MaxBearerToken)
 	}
+
 	if discover {
 		if err := a.discover(ctx, v, i, newToken); err != nil {
 			return err
 		}
 	}
+
 	switch {
 	case newToken != "":
 		if i.BearerToken, err = a.Secrets.Seal(v, tokenLabel(i), tokenDestination(i), []byte(newToken)); err != nil {
@@ -199,29 +205,34 @@ func (a *Access) discover(ctx context.Context, v *state.View, i *state.TrustedIs
 	if i.GetBearerToken() != "" || i.GetBearerTokenFile() != "" {
 		return validation.Errorf("jwks_uri", "a stored token or a token file is not sent for discovery; give jwks_uri")
 	}
+
 	client, err := a.dialer().Open(v, i.GetTls())
 	if err != nil {
 		return validation.Errorf("client_key", "%v", err)
 	}
+
 	i.JwksUri, err = discoverKeys(ctx, a.fetchWith(client, outbound.Access{BearerToken: token}), i.GetIssuer())
-	if err == nil && token != "" && destination.OriginOf(i.GetJwksUri()) != destination.OriginOf(i.GetIssuer()) {
+	if err != nil {
+		return err
+	}
+	if token != "" && destination.OriginOf(i.GetJwksUri()) != destination.OriginOf(i.GetIssuer()) {
 		return validation.Errorf("jwks_uri", "the issuer has its keys on another server, at %.200q; give that as jwks_uri if the token may go there", i.GetJwksUri())
 	}
-	return err
+	return nil
 }
 
 // checkAccess validates how the CAs and credentials of i go together. old is the stored record, or nil.
 func (a *Access) checkAccess(old, i *state.TrustedIssuer) error {
-	_, isAllowed := a.findTokenFile(i)
+	_, allowed := a.findTokenFile(i)
 	// A record must stay editable, above all to disable it, after the operator has withdrawn its file.
-	isUnchanged := old.GetBearerTokenFile() == i.GetBearerTokenFile() && keysURL(old) == keysURL(i)
+	unchanged := old.GetBearerTokenFile() == i.GetBearerTokenFile() && keysURL(old) == keysURL(i)
 	switch {
 	case keysURL(i) == "" && hasPrivateAccess(i):
 		return validation.Errorf("jwks_uri", "ca_certificates, client_certificate, bearer_token and bearer_token_file serve to fetch keys; give a URL, or remove them")
 	case i.GetBearerTokenFile() == "":
 	case i.GetBearerToken() != "" || len(i.GetTls().GetCaCertificates()) > 0:
 		return validation.Errorf("bearer_token_file", "remove bearer_token and ca_certificates; the operator names the CAs for a token file in issuer_token_files")
-	case !isAllowed && !isUnchanged:
+	case !allowed && !unchanged:
 		return validation.Errorf("bearer_token_file", "%v", errTokenFile)
 	}
 	return nil

@@ -52,6 +52,7 @@ func metadataToJWKS(metadata []byte, issuer string, now time.Time) ([]byte, erro
 	if entity.IDP == nil {
 		return nil, errors.New("the metadata is not an identity provider's")
 	}
+
 	var keys []verify.Key
 	for n, der := range entity.IDP.Signing {
 		if key, err := verify.KeyOf(der); err == nil {

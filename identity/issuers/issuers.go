@@ -55,14 +55,16 @@ func Check(i *state.TrustedIssuer, ownIssuer string, url func(string) error) err
 	if err := checkIssuerRoles(i); err != nil {
 		return err
 	}
+
 	keys := checkIssuerKeys
 	if i.GetKind() == KindSAML {
 		keys = checkCertificates
 	}
-	isOwnProvider := i.GetKind() == KindSAML && iss == ownIssuer+saml.MetadataPath // its keys are known
-	if err := keys(i, url); err != nil && !isOwnProvider {
+	ownProvider := i.GetKind() == KindSAML && iss == ownIssuer+saml.MetadataPath // its keys are known
+	if err := keys(i, url); err != nil && !ownProvider {
 		return err
 	}
+
 	for _, m := range [...]struct {
 		field string
 		list  []string
@@ -76,6 +78,7 @@ func Check(i *state.TrustedIssuer, ownIssuer string, url func(string) error) err
 			return validation.Errorf("scopes", "%.64q is not a valid scope", s)
 		}
 	}
+
 	if err := checkMapping(i); err != nil {
 		return err
 	}
@@ -197,8 +200,8 @@ func CheckNames(field string, list []string) error {
 		return validation.Errorf(field, "at most %d", maxIssuerItems)
 	}
 	for n, s := range list {
-		isMalformed := s == "" || len(s) > MaxNameBytes || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f })
-		if isMalformed || slices.Contains(list[:n], s) {
+		malformed := s == "" || len(s) > MaxNameBytes || strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c == 0x7f })
+		if malformed || slices.Contains(list[:n], s) {
 			return validation.Errorf(field, "each entry must be unique and have 1 to %d bytes without spaces", MaxNameBytes)
 		}
 	}
@@ -237,10 +240,10 @@ func checkPEM(keys [][]byte) error {
 	}
 	for _, der := range keys {
 		key, err := verify.KeyOf(der)
-		if err == nil {
-			err = key.Check()
-		}
 		if err != nil {
+			return validation.Errorf("pem", "%v", err)
+		}
+		if err := key.Check(); err != nil {
 			return validation.Errorf("pem", "%v", err)
 		}
 	}

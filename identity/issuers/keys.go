@@ -51,6 +51,7 @@ func (k *Keys) FindSigner(
 			likely = append(likely, i)
 		}
 	}
+
 	var failure error
 	for _, group := range [...][]*state.TrustedIssuer{likely, others} {
 		signers, err := k.listSigners(ctx, v, group, t, now)
@@ -62,6 +63,7 @@ func (k *Keys) FindSigner(
 		}
 		failure = cmp.Or(failure, err)
 	}
+
 	if failure != nil {
 		return nil, failure
 	}
@@ -81,6 +83,7 @@ func (k *Keys) listSigners(
 		}
 		return records, nil
 	}
+
 	results := make(chan loadedKeys, len(records))
 	for _, i := range records {
 		if i.GetJwksUri() == "" {
@@ -91,6 +94,7 @@ func (k *Keys) listSigners(
 		kid := strings.Clone(t.Header.KeyID)
 		go func() { results <- k.load(context.Background(), v, i, kid) }()
 	}
+
 	var patience <-chan time.Time
 	for range records {
 		if len(signers) > 0 && patience == nil {
@@ -131,6 +135,7 @@ func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
 	if l.err != nil {
 		return false, l.err
 	}
+
 	if l.set == nil {
 		keys, err := namedKeys(l.record, t.Header.KeyID, now)
 		if slices.ContainsFunc(keys, func(key verify.Key) bool { return t.Verify(key) == nil }) {
@@ -143,6 +148,7 @@ func (l loadedKeys) hasSigned(t *verify.Token, now int64) (bool, error) {
 		}
 		return false, err
 	}
+
 	if _, err := l.set.Verify(t, l.record.GetSigningAlg()); err == nil {
 		return true, nil
 	}

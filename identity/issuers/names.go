@@ -19,14 +19,14 @@ var recordName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
 // CheckName validates the name of a trusted issuer's record. The error is a *validation.FieldError.
 func CheckName(v *state.View, i *state.TrustedIssuer) error {
 	exists := v.TrustedIssuer(i.GetTenant(), i.RecordName()) != nil
-	isManaged := v.KeyManagerOf(i.GetTenant(), i.RecordName()) != nil
+	managed := v.KeyManagerOf(i.GetTenant(), i.RecordName()) != nil
 	switch {
 	case i.GetName() == "":
 	case !recordName.MatchString(i.GetName()):
 		return validation.Errorf("name", "1 to 64 letters, digits, dots, hyphens and underscores, or the same as issuer")
 	case i.GetKind() != KindJWT:
 		return validation.Errorf("name", "a SAML issuer goes by its entity ID; leave the name out")
-	case isManaged && !exists:
+	case managed && !exists:
 		return validation.Errorf("name", "it is the issuer of a key manager; choose another name")
 	}
 	return nil

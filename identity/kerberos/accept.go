@@ -29,6 +29,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 			t, err = nil, newRefusal("the AP-REQ is malformed")
 		}
 	}()
+
 	var req messages.APReq
 	if req.Unmarshal(message) != nil || len(req.Ticket.SName.NameString) == 0 {
 		return nil, newRefusal("the AP-REQ is malformed")
@@ -41,6 +42,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	case !s.hasName(service):
 		return nil, newRefusal("the ticket is for the service %.200q, which this realm's settings don't name", service)
 	}
+
 	key, err := s.key(service, ticket.EncPart.KVNO, ticket.EncPart.EType)
 	if err != nil {
 		return nil, err
@@ -52,6 +54,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	if keySize(part.Key.KeyType) != len(part.Key.KeyValue) || req.DecryptAuthenticator(part.Key) != nil {
 		return nil, newRefusal("the authenticator can't be opened with the ticket's key")
 	}
+
 	if err := s.validateTicket(part, &req.Authenticator, now); err != nil {
 		return nil, err
 	}
@@ -63,6 +66,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	createdAt := req.Authenticator.CTime.Add(time.Duration(req.Authenticator.Cusec) * time.Microsecond)
 	id := sha256.Sum256(req.EncryptedAuthenticator.Cipher)
 	t = &Ticket{
@@ -75,6 +79,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	if err := s.checkDomain(t); err != nil {
 		return nil, err
 	}
+
 	if types.IsFlagSet(&req.APOptions, flags.APOptionMutualRequired) {
 		if t.Reply, err = newReply(&req.Authenticator, part.Key); err != nil {
 			return nil, fmt.Errorf("answer an AP-REQ: %w", err)

@@ -78,10 +78,12 @@ func (s *Service) Accept(token []byte, now time.Time) (*Ticket, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	t, err := s.open(message, now)
-	if err == nil && t.Reply != nil {
-		t.Reply, err = wrapReply(t.Reply, token)
+	if err != nil || t.Reply == nil {
+		return t, err
 	}
+	t.Reply, err = wrapReply(t.Reply, token)
 	return t, err
 }
 
@@ -94,8 +96,8 @@ func (s *Service) hasName(name string) bool {
 // principalName returns the name of a single-component user principal. It rejects services, machine accounts
 // and names with separator characters.
 func principalName(parts []string) (string, error) {
-	isOneName := len(parts) == 1 && parts[0] != "" && len(parts[0]) <= 256
-	if !isOneName || strings.ContainsAny(parts[0], "@/\\\x00") || strings.HasSuffix(parts[0], "$") {
+	if len(parts) != 1 || parts[0] == "" || len(parts[0]) > 256 ||
+		strings.ContainsAny(parts[0], "@/\\\x00") || strings.HasSuffix(parts[0], "$") {
 		return "", newRefusal("the ticket's client is not a user: it is a service or a machine, or its name has a forbidden character")
 	}
 	return parts[0], nil

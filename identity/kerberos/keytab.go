@@ -77,6 +77,7 @@ func ReadKeytab(data []byte) ([]Key, error) {
 	if !s.ReadUint16(&version) || version != 0x0502 {
 		return nil, newRefusal("it is not a keytab of the format 5.2; export it with ktutil, kadmin ktadd or ktpass")
 	}
+
 	var out []Key
 	var passed []string
 	for !s.Empty() {
@@ -95,6 +96,7 @@ func ReadKeytab(data []byte) ([]Key, error) {
 		if hole {
 			continue
 		}
+
 		k, err := readKey(raw)
 		if err != nil {
 			return nil, err
@@ -107,6 +109,7 @@ func ReadKeytab(data []byte) ([]Key, error) {
 			return nil, newRefusal("the keytab holds more than %d keys", maxKeys)
 		}
 	}
+
 	if len(out) == 0 && len(passed) > 0 {
 		return nil, newRefusal("it has keys only for %s, which is insecure; give the service AES keys and export the keytab again", strings.Join(slices.Compact(passed), ", "))
 	}
@@ -128,10 +131,10 @@ func readKey(raw []byte) (k Key, err error) {
 		*to = string(t)
 		return true
 	}
+
 	var parts, kind uint16
 	var short uint8
-	hasParts := s.ReadUint16(&parts) && parts > 0 && parts <= 8
-	if !hasParts || !text(&k.Realm) {
+	if !s.ReadUint16(&parts) || parts == 0 || parts > 8 || !text(&k.Realm) {
 		return k, errKeytab
 	}
 	names := make([]string, parts)
@@ -141,9 +144,9 @@ func readKey(raw []byte) (k Key, err error) {
 		}
 	}
 	k.Principal = strings.Join(names, "/")
+
 	var value cryptobyte.String
-	hasHeader := s.Skip(8) && s.ReadUint8(&short) && s.ReadUint16(&kind)
-	if !hasHeader || !s.ReadUint16LengthPrefixed(&value) {
+	if !s.Skip(8) || !s.ReadUint8(&short) || !s.ReadUint16(&kind) || !s.ReadUint16LengthPrefixed(&value) {
 		return k, errKeytab
 	}
 	k.Type = int32(kind)

@@ -48,18 +48,18 @@ var errPAC = newRefusal("its PAC is malformed")
 func readPAC(data []byte, verify func(kind int32, sum, data []byte) bool) (*PAC, error) {
 	r := reader{data: data}
 	count, version := r.readUint32(), r.readUint32()
-	isOutOfRange := count == 0 || count > maxBuffers
-	if r.isMalformed || version != 0 || isOutOfRange {
+	if r.isMalformed || version != 0 || count == 0 || count > maxBuffers {
 		return nil, errPAC
 	}
+
 	buffers := map[uint32][]byte{}
 	signed := slices.Clone(data)
 	for range count {
 		kind := r.readUint32()
 		size := uint64(r.readUint32())
 		at := r.readUint64()
-		isOutOfBounds := at > uint64(len(data)) || size > uint64(len(data))-at
-		if r.isMalformed || isOutOfBounds || buffers[kind] != nil {
+		outOfBounds := at > uint64(len(data)) || size > uint64(len(data))-at
+		if r.isMalformed || outOfBounds || buffers[kind] != nil {
 			return nil, errPAC
 		}
 		buffers[kind] = data[at : at+size : at+size]
@@ -70,6 +70,7 @@ func readPAC(data []byte, verify func(kind int32, sum, data []byte) bool) (*PAC,
 			clear(checksumOf(int32(binary.LittleEndian.Uint32(buffers[kind])), signed[at+signatureHead:at+size]))
 		}
 	}
+
 	server := buffers[bufferServer]
 	if len(server) <= signatureHead {
 		return nil, newRefusal("its PAC has no checksum")
@@ -78,6 +79,7 @@ func readPAC(data []byte, verify func(kind int32, sum, data []byte) bool) (*PAC,
 	if !verify(kind, checksumOf(kind, server[signatureHead:]), signed) {
 		return nil, newRefusal("the checksum of its PAC is wrong")
 	}
+
 	p := &PAC{}
 	if err := p.readClient(buffers[bufferClient]); err != nil {
 		return nil, err
@@ -130,6 +132,7 @@ func (p *PAC) readLogon(data []byte) error {
 	if r.isMalformed || head[0] != 1 || head[1] != 0x10 {
 		return errPAC // PACs are always little-endian
 	}
+
 	r.skip(6 * 8) // timestamps
 	names := r.readStringHeaders(6)
 	r.skip(4) // counters
@@ -146,6 +149,7 @@ func (p *PAC) readLogon(data []byte) error {
 	resourceAt := r.readUint32()
 	resources := r.readUint32()
 	resourcesAt := r.readUint32()
+
 	for _, isPresent := range names[:6] {
 		r.skipString(isPresent)
 	}
@@ -160,6 +164,7 @@ func (p *PAC) readLogon(data []byte) error {
 	if r.isMalformed || p.Domain == "" {
 		return errPAC
 	}
+
 	p.SID = fmt.Sprintf("%s-%d", p.Domain, user)
 	p.Groups = append(others, fmt.Sprintf("%s-%d", p.Domain, primary))
 	for _, id := range members {
@@ -291,14 +296,15 @@ func (r *reader) readSID(pointer uint32) string {
 	if pointer == 0 {
 		return ""
 	}
+
 	r.align()
 	parts := r.readUint32()
 	head := r.readBytes(8)
-	isOutOfRange := parts == 0 || parts > 15
-	if r.isMalformed || isOutOfRange || uint32(head[1]) != parts {
+	if r.isMalformed || parts == 0 || parts > 15 || uint32(head[1]) != parts {
 		r.isMalformed = true
 		return ""
 	}
+
 	var authority uint64
 	for _, b := range head[2:] {
 		authority = authority<<8 | uint64(b)

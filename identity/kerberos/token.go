@@ -53,8 +53,11 @@ func cutRequestID(payload []byte) ([]byte, error) {
 // wrapReply wraps an AP-REP as the client has wrapped the AP-REQ in token.
 func wrapReply(reply, token []byte) ([]byte, error) {
 	reply, err := spnego.WriteToken(spnego.Kerberos, slices.Concat(replyID, reply))
-	if first, _ := spnego.ReadInit(token); first != nil && err == nil {
+	if err != nil {
+		return reply, err
+	}
+	if first, _ := spnego.ReadInit(token); first != nil {
 		return spnego.WriteResponse(spnego.Completed, first, reply)
 	}
-	return reply, err
+	return reply, nil
 }

@@ -48,6 +48,7 @@ func parseTransited(transited, client, service string) ([]string, error) {
 	if len(parts) > maxTransited {
 		return nil, newRefusal("the ticket came through more than %d realms", maxTransited)
 	}
+
 	var out []string
 	last, gap := "", false
 	for i, part := range append(parts, "") {
@@ -61,6 +62,7 @@ func parseTransited(transited, client, service string) ([]string, error) {
 		case strings.HasSuffix(part, "."):
 			name = part + last
 		}
+
 		if gap {
 			from := cmp.Or(last, client)
 			all, err := realmsBetween(from, name)
@@ -97,11 +99,12 @@ func splitTransited(transited string) []string {
 
 // realmsBetween returns the realms on the path between two realms. One must be a descendant of the other.
 func realmsBetween(from, to string) ([]string, error) {
-	isDownward := len(from) < len(to)
+	downward := len(from) < len(to)
 	low, high := from, to
-	if isDownward {
+	if downward {
 		low, high = to, from
 	}
+
 	var out []string
 	for at := low; at != high; {
 		_, parent, ok := strings.Cut(at, ".")
@@ -112,7 +115,8 @@ func realmsBetween(from, to string) ([]string, error) {
 			out = append(out, at)
 		}
 	}
-	if isDownward {
+
+	if downward {
 		slices.Reverse(out)
 	}
 	return out, nil

@@ -99,6 +99,7 @@ func isDomainFailure(reason string) bool {
 func (d *Domain) run(ctx context.Context, tenant, question string) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, helperTimeout)
 	defer cancel()
+
 	release, err := d.queue.AcquireSlot(ctx, tenant, 1)
 	if errors.Is(err, fairshare.ErrFull) {
 		return nil, fmt.Errorf("%w: %d requests are waiting already", ErrUnavailable, maxWaiting)
@@ -107,6 +108,7 @@ func (d *Domain) run(ctx context.Context, tenant, question string) (map[string]s
 		return nil, fmt.Errorf("%w: timed out waiting for other requests", ErrUnavailable)
 	}
 	defer release()
+
 	var output, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, d.command[0], append(d.command[1:len(d.command):len(d.command)], "--helper-protocol=ntlm-server-1")...)
 	cmd.Stdin = strings.NewReader(question)
@@ -115,12 +117,14 @@ func (d *Domain) run(ctx context.Context, tenant, question string) (map[string]s
 	killChildrenOnCancel(cmd)
 	cmd.WaitDelay = time.Second
 	err = cmd.Run()
+
 	members := map[string]string{}
 	for line := range strings.Lines(output.String()) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), ": "); ok && members[name] == "" {
 			members[name] = value
 		}
 	}
+
 	switch {
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("%w: ntlm_auth has not answered within %s", ErrUnavailable, helperTimeout)

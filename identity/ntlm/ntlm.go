@@ -117,6 +117,7 @@ func (c *Challenge) Marshal() ([]byte, error) {
 	if flags&flagUnicode == 0 || flags&flagSession == 0 {
 		return nil, newRefusal("the client must support both Unicode and NTLMv2")
 	}
+
 	domain := encodeUTF16(c.Domain)
 	var info []byte
 	for _, p := range []struct {
@@ -130,6 +131,7 @@ func (c *Challenge) Marshal() ([]byte, error) {
 		info = binary.LittleEndian.AppendUint16(info, uint16(len(p.value)))
 		info = append(info, p.value...)
 	}
+
 	const head = 56
 	out := binary.LittleEndian.AppendUint32([]byte(signature), 2)
 	field := func(size, at int) {
@@ -171,6 +173,7 @@ func ReadResponse(message []byte) (*Response, error) {
 	if Kind(message) != 3 || len(message) < header || len(message) > MaxToken {
 		return nil, newRefusal("the message is neither an NTLM negotiate message nor an authenticate message")
 	}
+
 	var isMalformed bool
 	hasRoomForMIC := len(message) >= payload
 	field := func(at int) []byte {
@@ -185,6 +188,7 @@ func ReadResponse(message []byte) (*Response, error) {
 		}
 		return message[from : from+size]
 	}
+
 	a := &Response{response: field(20), key: field(52), raw: message}
 	domain, user := field(28), field(36)
 	field(12) // the LM response and the workstation may also stand where the MIC would be
@@ -198,6 +202,7 @@ func ReadResponse(message []byte) (*Response, error) {
 	if len(a.response) <= 24 {
 		return nil, newRefusal("the response uses NTLMv1, which an eavesdropper can forge; let the client use NTLMv2 (LmCompatibilityLevel 3 or more)")
 	}
+
 	var ok1, ok2 bool
 	if a.Domain, ok1 = decodeName(domain); !ok1 {
 		return nil, newRefusal("the domain's name is invalid")
@@ -205,12 +210,14 @@ func ReadResponse(message []byte) (*Response, error) {
 	if a.User, ok2 = decodeName(user); !ok2 {
 		return nil, newRefusal("the user's name is invalid")
 	}
+
 	if len(a.response) < proof+blobHead || a.response[proof] != 1 || a.response[proof+1] != 1 {
 		return nil, newRefusal("the response is malformed")
 	}
 	if !hasRoomForMIC || [16]byte(message[signedAt:]) == [16]byte{} {
 		return nil, newRefusal("the response has no signature (MIC), so it could be relayed; use a library that sends one, such as Windows' SSPI, Samba, pyspnego or jcifs")
 	}
+
 	a.MajorVersion = message[header]
 	return a, a.readAVPairs(a.response[proof+blobHead:])
 }
@@ -226,8 +233,8 @@ func (a *Response) IsFor(service *url.URL) bool {
 	wanted, _, _ = strings.Cut(wanted, "@") // a realm
 	port := cmp.Or(service.Port(), map[string]string{"http": "80", "https": "443"}[service.Scheme])
 	host := strings.TrimSuffix(service.Host, ":"+port)
-	isPlaceholder := wanted == "unspecified" && a.MajorVersion < oldestWindows
-	return !hasHost || isPlaceholder || strings.EqualFold(strings.TrimSuffix(wanted, ":"+port), host)
+	placeholder := wanted == "unspecified" && a.MajorVersion < oldestWindows
+	return !hasHost || placeholder || strings.EqualFold(strings.TrimSuffix(wanted, ":"+port), host)
 }
 
 // readAVPairs reads an NTLM attribute-value list into a: the timestamp, the target service name, and the
@@ -245,9 +252,11 @@ func (a *Response) readAVPairs(data []byte) error {
 		if size > len(data) || slices.Contains(seen, kind) {
 			return newRefusal("the response is malformed")
 		}
+
 		seen = append(seen, kind)
 		value := data[:size]
 		data = data[size:]
+
 		switch kind {
 		case pairTree:
 			a.State = decodeUTF16(value)
@@ -290,8 +299,7 @@ func (a *Response) verifyMIC(first, second, session []byte) bool {
 func decodeName(raw []byte) (string, bool) {
 	s := decodeUTF16(raw)
 	isForbidden := func(r rune) bool { return r < ' ' || r == utf8.RuneError || strings.ContainsRune("/\\\x7f", r) }
-	isText := len(raw)%2 == 0 && utf8.ValidString(s)
-	return s, isText && len(s) <= 256 && !strings.ContainsFunc(s, isForbidden)
+	return s, len(raw)%2 == 0 && utf8.ValidString(s) && len(s) <= 256 && !strings.ContainsFunc(s, isForbidden)
 }
 
 func encodeUTF16(s string) []byte {

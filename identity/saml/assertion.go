@@ -88,14 +88,15 @@ func checkElementOrder(e *etree.Element) error {
 		"Issuer": 1, "Signature": 2, "Subject": 3, "Conditions": 4, "Advice": 5,
 		"Statement": statement, "AuthnStatement": statement, "AuthzDecisionStatement": statement, "AttributeStatement": statement,
 	}
+
 	last := 0
 	for _, c := range e.ChildElements() {
 		space, place := nsAssertion, places[c.Tag]
 		if c.Tag == "Signature" {
 			space = nsSignature
 		}
-		isRepeated := place == last && place != statement
-		if !isElement(c, space, c.Tag) || place < last || isRepeated {
+		repeated := place == last && place != statement
+		if !isElement(c, space, c.Tag) || place < last || repeated {
 			return fmt.Errorf("the assertion has a misplaced %.40s element", c.Tag)
 		}
 		last = place

@@ -105,6 +105,7 @@ func (c *canonicalizer) writeElement(e *etree.Element, declared namespaces) erro
 		return err
 	}
 	defer c.written.override(missing)()
+
 	c.out.WriteString("<" + e.FullTag())
 	for _, prefix := range slices.Sorted(maps.Keys(missing)) {
 		c.writeAttribute(declarationName(prefix), missing[prefix])
@@ -119,6 +120,7 @@ func (c *canonicalizer) writeElement(e *etree.Element, declared namespaces) erro
 	if c.out.Len() > maxCanonical {
 		return fmt.Errorf("its canonical form has more than %d bytes", maxCanonical)
 	}
+
 	for _, child := range e.Child {
 		if err := c.writeChild(child); err != nil {
 			return err

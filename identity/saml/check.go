@@ -33,6 +33,7 @@ func (a *Assertion) Check(e Expect) (ends int64, err error) {
 	case a.Login.Ends != 0 && e.Now >= a.Login.Ends+e.Skew:
 		return 0, errors.New("its session has ended (SessionNotOnOrAfter); sign in again")
 	}
+
 	refusal := errors.New("it has no SubjectConfirmation with the method bearer")
 	for _, c := range slices.Backward(a.Confirmed) {
 		if until, err := a.checkConfirmation(c, e); err != nil {

@@ -37,6 +37,7 @@ func (a *Assertion) Claims() map[string]json.RawMessage {
 	if a.Subject.Value != "" {
 		values["sub"] = []string{a.Subject.Value}
 	}
+
 	out := make(map[string]json.RawMessage, len(values))
 	for name, all := range values {
 		var value any = all

@@ -207,6 +207,7 @@ func (x *inspector) checkElement(t xml.StartElement) error {
 	if len(x.open) == 0 && x.rooted {
 		return errors.New("it has more than one root element")
 	}
+
 	x.rooted = true
 	x.open = append(x.open, t)
 	x.elements++
@@ -217,6 +218,7 @@ func (x *inspector) checkElement(t xml.StartElement) error {
 	if len(t.Attr) > maxAttributes || x.inScope > maxInScope {
 		return fmt.Errorf("an element has more than %d attributes, or %d together with its ancestors", maxAttributes, maxInScope)
 	}
+
 	if !isPlainName(t.Name) || t.Name.Space == "xmlns" {
 		return errors.New("an element has a name that parsers may read differently")
 	}

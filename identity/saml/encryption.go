@@ -74,6 +74,7 @@ func (d *Decrypter) decrypt(e *etree.Element) ([]byte, error) {
 	if d == nil || len(d.Keys) == 0 {
 		return nil, errors.New("it is encrypted, and this server has published no key for that; send it in clear over TLS")
 	}
+
 	data := findChild(orEmpty(e), nsEncrypted, "EncryptedData")
 	keys := findAll(orEmpty(e), nsEncrypted, "EncryptedKey")
 	if data == nil || len(keys) == 0 || len(keys) > maxRecipients {
@@ -84,6 +85,7 @@ func (d *Decrypter) decrypt(e *etree.Element) ([]byte, error) {
 	if !ok {
 		return nil, fmt.Errorf("it is encrypted by %.80q; set the issuer to AES-GCM, %s", method, orInClear)
 	}
+
 	key, err := d.decryptKey(keys)
 	if err != nil {
 		return nil, err
@@ -92,6 +94,7 @@ func (d *Decrypter) decrypt(e *etree.Element) ([]byte, error) {
 	if err != nil || len(key) != size || len(sealed) < gcmNonce {
 		return nil, errDecrypt
 	}
+
 	gcm, err := newGCM(key)
 	if err != nil {
 		return nil, errDecrypt
@@ -109,14 +112,15 @@ const orInClear = "or turn its encryption off if it has no such setting"
 // decryptKey returns the content of the EncryptedKey that is meant for this server, or nil. It fails only if none of
 // them has an accepted algorithm.
 func (d *Decrypter) decryptKey(encrypted []*etree.Element) (key []byte, refusal error) {
-	isTried := false
+	tried := false
 	for _, e := range encrypted {
 		options, err := oaepOptions(findChild(e, nsEncrypted, "EncryptionMethod"))
 		if err != nil {
 			refusal = err
 			continue
 		}
-		isTried = true
+
+		tried = true
 		sealed, err := cipherValue(e)
 		if err != nil {
 			continue
@@ -127,7 +131,8 @@ func (d *Decrypter) decryptKey(encrypted []*etree.Element) (key []byte, refusal 
 			}
 		}
 	}
-	if isTried {
+
+	if tried {
 		return key, nil
 	}
 	return nil, refusal

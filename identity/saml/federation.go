@@ -19,12 +19,14 @@ func ExtractEntity(data []byte, id string) (string, error) {
 	decoder := xml.NewDecoder(strings.NewReader(text))
 	var groups []string // the start tags of the open EntitiesDescriptor elements
 	var entity string
+
 	for {
 		start := decoder.InputOffset()
 		token, err := decoder.Token()
 		if err != nil && len(groups) == 0 {
 			return text, nil
 		}
+
 		switch element := token.(type) {
 		case xml.StartElement:
 			if element.Name == (xml.Name{Space: nsMetadata, Local: "EntitiesDescriptor"}) && len(groups) < maxDepth {
@@ -76,8 +78,8 @@ func skipElement(decoder *xml.Decoder) error {
 }
 
 func isEntity(element xml.StartElement, id string) bool {
-	hasID := id == "" || slices.Contains(element.Attr, xml.Attr{Name: xml.Name{Local: "entityID"}, Value: id})
-	return hasID && element.Name == xml.Name{Space: nsMetadata, Local: "EntityDescriptor"}
+	return element.Name == xml.Name{Space: nsMetadata, Local: "EntityDescriptor"} &&
+		(id == "" || slices.Contains(element.Attr, xml.Attr{Name: xml.Name{Local: "entityID"}, Value: id}))
 }
 
 // enclose puts content into the elements with these start tags, the outermost first.

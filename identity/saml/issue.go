@@ -68,6 +68,7 @@ func (s *Signer) buildAssertion(g *Grant) (*etree.Element, error) {
 		a.CreateAttr(at[0], at[1])
 	}
 	addElement(a, "saml:Issuer", g.Issuer)
+
 	subject := addElement(a, "saml:Subject", "")
 	if g.Subject.Value != "" {
 		addElement(subject, "saml:NameID", g.Subject.Value, "Format", g.Subject.Format,
@@ -76,8 +77,10 @@ func (s *Signer) buildAssertion(g *Grant) (*etree.Element, error) {
 	confirmation := addElement(subject, "saml:SubjectConfirmation", "", "Method", bearer)
 	addElement(confirmation, "saml:SubjectConfirmationData", "", "NotOnOrAfter", formatTime(g.Now+g.Life),
 		"Recipient", g.Recipient, "InResponseTo", g.InResponseTo)
+
 	conditions := addElement(a, "saml:Conditions", "", "NotBefore", formatTime(g.Now), "NotOnOrAfter", formatTime(g.Now+g.Life))
 	addElement(addElement(conditions, "saml:AudienceRestriction", ""), "saml:Audience", g.Audience)
+
 	if g.Login.At != 0 {
 		login := addElement(a, "saml:AuthnStatement", "", "AuthnInstant", formatTime(g.Login.At), "SessionIndex", g.Login.Session)
 		if g.Login.Ends != 0 {
@@ -85,6 +88,7 @@ func (s *Signer) buildAssertion(g *Grant) (*etree.Element, error) {
 		}
 		addElement(addElement(login, "saml:AuthnContext", ""), "saml:AuthnContextClassRef", g.Login.Class)
 	}
+
 	if len(g.Attributes) > 0 {
 		statement := addElement(a, "saml:AttributeStatement", "")
 		for _, attribute := range g.Attributes {
@@ -154,6 +158,7 @@ func encryptAssertion(a *etree.Element, to *rsa.PublicKey) (*etree.Element, erro
 	if err != nil {
 		return nil, err
 	}
+
 	key, nonce := make([]byte, 32), make([]byte, gcmNonce)
 	rand.Read(key)
 	rand.Read(nonce)
@@ -165,6 +170,7 @@ func encryptAssertion(a *etree.Element, to *rsa.PublicKey) (*etree.Element, erro
 	if err != nil {
 		return nil, err
 	}
+
 	e := etree.NewElement("saml:EncryptedAssertion")
 	data := addElement(e, "xenc:EncryptedData", "", "xmlns:xenc", nsEncrypted, "Type", typeElement)
 	addElement(data, "xenc:EncryptionMethod", "", "Algorithm", encAES256GCM)

@@ -63,6 +63,7 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	if !isElement(root, nsMetadata, "EntityDescriptor") && !isElement(root, nsMetadata, "EntitiesDescriptor") {
 		return nil, errors.New("it is not SAML 2.0 metadata: its root is neither EntityDescriptor nor EntitiesDescriptor")
 	}
+
 	var found []*etree.Element
 	for _, e := range findAll(root, nsMetadata, "EntityDescriptor") {
 		if id == "" || attr(e, "entityID") == id {
@@ -75,10 +76,12 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	case len(found) != 1:
 		return nil, fmt.Errorf("it describes %d providers, not one", len(found))
 	}
+
 	out := &Entity{ID: attr(found[0], "entityID")}
 	if out.ID == "" {
 		return nil, errors.New("it has no entityID")
 	}
+
 	for e := found[0]; e != nil; e = e.Parent() {
 		ends, err := parseTime(e, "validUntil")
 		if err != nil {
@@ -91,6 +94,7 @@ func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	if out.Ends != 0 && now >= out.Ends {
 		return nil, fmt.Errorf("it expired %d seconds ago (validUntil); get a new one", now-out.Ends)
 	}
+
 	if out.IDP, err = readRole(found[0], "IDPSSODescriptor"); err != nil {
 		return nil, err
 	}
@@ -103,10 +107,12 @@ func readRole(entity *etree.Element, tag string) (*Role, error) {
 	if e == nil || !strings.Contains(" "+attr(e, "protocolSupportEnumeration")+" ", " "+nsProtocol+" ") {
 		return nil, nil //nolint:nilnil // that it has not this role is no error
 	}
+
 	r := &Role{
 		SignedRequests:   isTrue(attr(e, "WantAuthnRequestsSigned")) || isTrue(attr(e, "AuthnRequestsSigned")),
 		SignedAssertions: isTrue(attr(e, "WantAssertionsSigned")),
 	}
+
 	certificates := 0
 	for _, k := range findChildren(e, nsMetadata, "KeyDescriptor") {
 		use := attr(k, "use")
@@ -125,6 +131,7 @@ func readRole(entity *etree.Element, tag string) (*Role, error) {
 			if key, ok := parsed.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > maxRSA {
 				return nil, fmt.Errorf("one of its certificates has an RSA key of %d bits; at most %d are allowed", key.N.BitLen(), maxRSA)
 			}
+
 			if use != "encryption" { // without a use it is for both (metadata §2.4.1.1)
 				r.Signing = append(r.Signing, der)
 			}
@@ -133,6 +140,7 @@ func readRole(entity *etree.Element, tag string) (*Role, error) {
 			}
 		}
 	}
+
 	r.SSO = readEndpoints(e, "SingleSignOnService")
 	r.SLO = readEndpoints(e, "SingleLogoutService")
 	r.Consumers = readEndpoints(e, "AssertionConsumerService")

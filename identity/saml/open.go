@@ -30,6 +30,7 @@ func Read(data []byte, decrypt *Decrypter) (*Message, error) {
 			return nil, err
 		}
 	}
+
 	m := &Message{root: root, decrypt: decrypt, Response: isElement(root, nsProtocol, "Response")}
 	if !m.Response && !isElement(root, nsAssertion, "Assertion") {
 		return nil, errors.New("it is neither a SAML 2.0 response nor an assertion")
@@ -37,6 +38,7 @@ func Read(data []byte, decrypt *Decrypter) (*Message, error) {
 	if err := checkSignatures(root); err != nil {
 		return nil, err
 	}
+
 	plain, sealed := findAll(root, nsAssertion, "Assertion"), findAll(root, nsAssertion, "EncryptedAssertion")
 	if m.Response {
 		if err := checkResponse(root); err != nil {
@@ -46,6 +48,7 @@ func Read(data []byte, decrypt *Decrypter) (*Message, error) {
 	if len(plain)+len(sealed) != 1 { // assertions in Advice or Extensions count too
 		return nil, fmt.Errorf("it holds %d assertions, not one", len(plain)+len(sealed))
 	}
+
 	m.sealed = len(sealed) == 1
 	m.Issuer = trimmedText(findChild(root, nsAssertion, "Issuer"))
 	if !m.sealed {
@@ -112,6 +115,7 @@ func (m *Message) Open(keys []crypto.PublicKey) (*Opened, error) {
 		out.Destination = attr(root, "Destination")
 		out.InResponseTo = attr(root, "InResponseTo")
 	}
+
 	assertion := root
 	if m.Response {
 		assertion = findChild(root, nsAssertion, "Assertion")
@@ -127,6 +131,7 @@ func (m *Message) Open(keys []crypto.PublicKey) (*Opened, error) {
 			return nil, err
 		}
 	}
+
 	if signatureOf(assertion) != nil {
 		var err error
 		if assertion, err = verify(assertion, keys); err != nil {
@@ -137,6 +142,7 @@ func (m *Message) Open(keys []crypto.PublicKey) (*Opened, error) {
 	if !signed {
 		return nil, errors.New("neither the assertion nor the response around it is signed")
 	}
+
 	var err error
 	if out.Assertion, err = readAssertion(assertion); err != nil {
 		return nil, err
@@ -150,6 +156,7 @@ func (m *Message) Open(keys []crypto.PublicKey) (*Opened, error) {
 			return nil, err
 		}
 	}
+
 	// A key is valid only for the issuer that it is registered for.
 	if frame := trimmedText(findChild(m.root, nsAssertion, "Issuer")); out.Assertion.Issuer != m.Issuer || frame != "" && frame != m.Issuer {
 		return nil, errors.New("the response and its assertion have different issuers")

@@ -25,6 +25,7 @@ func (s *Signer) RedirectURL(location, parameter string, m Sendable, relay strin
 	if err != nil {
 		return "", err
 	}
+
 	var packed bytes.Buffer
 	w, err := flate.NewWriter(&packed, flate.BestCompression)
 	if err != nil {
@@ -34,6 +35,7 @@ func (s *Signer) RedirectURL(location, parameter string, m Sendable, relay strin
 	if err := errors.Join(err1, w.Close()); err != nil {
 		return "", fmt.Errorf("pack a SAML message: %w", err)
 	}
+
 	query := parameter + "=" + url.QueryEscape(base64.StdEncoding.EncodeToString(packed.Bytes()))
 	if relay != "" {
 		query += "&RelayState=" + url.QueryEscape(relay)
@@ -44,6 +46,7 @@ func (s *Signer) RedirectURL(location, parameter string, m Sendable, relay strin
 		return "", fmt.Errorf("sign a SAML message: %w", err)
 	}
 	query += "&Signature=" + url.QueryEscape(base64.StdEncoding.EncodeToString(signature))
+
 	if strings.Contains(location, "?") {
 		return location + "&" + query, nil
 	}
@@ -91,11 +94,13 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	if parts["SAMLRequest"] != "" && parts["SAMLResponse"] != "" {
 		return errors.New("the query has both a request and a response")
 	}
+
 	signed := parts[parameter]
 	if parts["RelayState"] != "" {
 		signed += "&" + parts["RelayState"]
 	}
 	signed += "&" + parts["SigAlg"]
+
 	value := func(name string) string {
 		_, text, _ := strings.Cut(parts[name], "=")
 		text, err := url.QueryUnescape(text)
@@ -104,6 +109,7 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 		}
 		return text
 	}
+
 	signature, err := base64.StdEncoding.DecodeString(value("Signature"))
 	if err != nil || len(signature) == 0 || parts[parameter] == "" {
 		return errors.New("the message is not signed; set its sender to sign what it sends by redirect")

@@ -68,6 +68,7 @@ func readRequest(root *etree.Element) (*Request, error) {
 	if r.ID == "" || r.Issuer == "" {
 		return nil, errors.New("the request lacks its ID or its Issuer")
 	}
+
 	var err error
 	if r.IssuedAt, err = parseTime(root, "IssueInstant"); err != nil {
 		return nil, err
@@ -75,6 +76,7 @@ func readRequest(root *etree.Element) (*Request, error) {
 	if r.Logout {
 		return r, r.readLogout(root)
 	}
+
 	r.Consumer = attr(root, "AssertionConsumerServiceURL")
 	r.Binding = attr(root, "ProtocolBinding")
 	r.Force = isTrue(attr(root, "ForceAuthn"))
@@ -84,6 +86,7 @@ func readRequest(root *etree.Element) (*Request, error) {
 			return nil, errors.New("AssertionConsumerServiceIndex is not a number")
 		}
 	}
+
 	policy := findChild(root, nsProtocol, "NameIDPolicy")
 	r.NameFormat = attr(policy, "Format")
 	r.NameQualifier = attr(policy, "SPNameQualifier")

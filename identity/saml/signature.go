@@ -62,6 +62,7 @@ func readSignature(s *etree.Element) (*signature, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	id, transforms := attr(s.Parent(), "ID"), orEmpty(reference["Transforms"]).ChildElements()
 	switch {
 	case id == "" || attr(info["Reference"], "URI") != "#"+id:
@@ -71,6 +72,7 @@ func readSignature(s *etree.Element) (*signature, error) {
 	case !isExclusive(info["CanonicalizationMethod"]):
 		return nil, errors.New("a signature is not made over exclusive canonical XML; set the issuer to xml-exc-c14n")
 	}
+
 	out := &signature{
 		info: top["SignedInfo"], infoForm: info["CanonicalizationMethod"], form: transforms[1],
 		value: top["SignatureValue"], sum: reference["DigestValue"],
@@ -144,6 +146,7 @@ func verify(e *etree.Element, keys []crypto.PublicKey) (*etree.Element, error) {
 	if err1 != nil || err2 != nil {
 		return nil, ErrSignature
 	}
+
 	info, err := canonicalize(s.info, nil, s.infoForm)
 	if err != nil {
 		return nil, err
@@ -151,6 +154,7 @@ func verify(e *etree.Element, keys []crypto.PublicKey) (*etree.Element, error) {
 	if err := s.method.verify(keys, info, value); err != nil {
 		return nil, err
 	}
+
 	signed, err := canonicalize(e, element, s.form)
 	if err != nil {
 		return nil, err

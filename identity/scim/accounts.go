@@ -53,10 +53,10 @@ func (s userStore) findAdoptable(doc Object) (*state.User, error) {
 	name := textOf(doc["userName"])
 	accounts, err := s.findByKey(name, textOf(doc["externalId"]))
 	named := s.findByName(name)
-	isAdoptable := named != nil && named.GetStore() == "" && !named.GetSignedUp()
-	if s.Source.GetAdoptExisting() && isAdoptable {
+	if s.Source.GetAdoptExisting() && named != nil && named.GetStore() == "" && !named.GetSignedUp() {
 		accounts = append(accounts, named)
 	}
+
 	for _, u := range accounts {
 		if u.GetScim() == nil {
 			return u, err
@@ -72,10 +72,13 @@ func (s userStore) needsOtherName(u *state.User, name string) bool {
 	if strings.HasPrefix(key, identity.ServiceAccountPrefix) || identity.IsInDomain(s.View, u.GetTenant(), key) {
 		return true // it would stand for a client, or for a user of a directory or provider
 	}
+	if err != nil {
+		return true
+	}
+
 	owner := s.findByName(name)
-	isTaken := owner != nil && owner.GetId() != u.GetId()
-	if err != nil || !isTaken {
-		return err != nil
+	if owner == nil || owner.GetId() == u.GetId() {
+		return false
 	}
 	return owner.GetSignedUp() || s.findAtProvider(name) != nil
 }
@@ -84,7 +87,7 @@ func (s userStore) needsOtherName(u *state.User, name string) bool {
 // An older record that has them already counts when the source activates it again.
 func (s userStore) takesHeldIdentity(old *state.User, next *state.ScimUser, isActive bool) (bool, error) {
 	var hadBefore []string
-	if isReactivated := isActive && old.GetDisabled() && !old.IsHeld(); old.GetScim() != nil && !isReactivated {
+	if reactivated := isActive && old.GetDisabled() && !old.IsHeld(); old.GetScim() != nil && !reactivated {
 		hadBefore = old.GetScim().KeyTerms()
 	}
 	for _, term := range next.KeyTerms() {
@@ -122,9 +125,9 @@ func (s *Service) UpdateOtherAccounts(ctx context.Context, u *state.User) error 
 func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error {
 	accounts, err := s.findOtherAccounts(u)
 	for _, account := range accounts {
-		isDue := account.GetScim().GetSource() != u.GetScim().GetSource() && account.IsDisabledBy(state.ByScim+u.GetId()) != u.GetDisabled()
+		due := account.GetScim().GetSource() != u.GetScim().GetSource() && account.IsDisabledBy(state.ByScim+u.GetId()) != u.GetDisabled()
 		mayChange := u.GetDisabled() || !s.View.IsAdministrator(account)
-		if err == nil && isDue && mayChange {
+		if err == nil && due && mayChange {
 			_, err = s.cfg.Users.SetDisabledBy(ctx, account, state.ByScim+u.GetId(), u.GetDisabled())
 		}
 	}

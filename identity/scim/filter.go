@@ -1,7 +1,6 @@
 package scim
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"regexp"
@@ -69,11 +68,15 @@ var errFilterSyntax = invalidFilter.With("the filter is malformed; write an attr
 func (a *attribute) compile(e parser.Expression) (*condition, error) {
 	switch e := e.(type) {
 	case *parser.LogicalExpression:
-		left, errLeft := a.compile(e.Left)
-		right, errRight := a.compile(e.Right)
-		if err := cmp.Or(errLeft, errRight); err != nil {
+		left, err := a.compile(e.Left)
+		if err != nil {
 			return nil, err
 		}
+		right, err := a.compile(e.Right)
+		if err != nil {
+			return nil, err
+		}
+
 		both := &condition{equals: Object{}, readsMembers: left.readsMembers || right.readsMembers}
 		both.matches = func(doc Object) bool { return left.matches(doc) || right.matches(doc) }
 		if e.Operator == parser.AND {
@@ -132,6 +135,7 @@ func (a *attribute) compileComparison(e *parser.AttributeExpression) (*condition
 	if err != nil {
 		return nil, err
 	}
+
 	present := anyValueOf(chain, func(value any) bool { return value != "" })
 	switch {
 	case e.Operator == parser.PR, e.Operator == parser.NE && e.CompareValue == nil:
@@ -139,6 +143,7 @@ func (a *attribute) compileComparison(e *parser.AttributeExpression) (*condition
 	case e.Operator == parser.EQ && e.CompareValue == nil:
 		return negate(present), nil
 	}
+
 	if value := chain[len(chain)-1].child("value"); value != nil {
 		chain = append(chain, value)
 	}
@@ -154,6 +159,7 @@ func (a *attribute) compileComparison(e *parser.AttributeExpression) (*condition
 	if err != nil || wanted == nil || comparison.Validate() != nil {
 		return nil, invalidFilter.Withf("the operator or the value does not fit the type of %s; see /Schemas", leaf.name)
 	}
+
 	c := anyValueOf(chain, func(value any) bool {
 		if leaf.MultiValued() {
 			value = []any{value}

@@ -76,7 +76,7 @@ func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
 	id, name := rand.Text(), textOf(doc["displayName"])
 	old := s.View.Group(s.Source.GetTenant(), name)
 	administers := s.View.IsAdministrator(&state.User{Tenant: s.Source.GetTenant(), Groups: []string{name}})
-	if isAdoptable := old != nil && old.GetScim() == nil && !administers; !s.Source.GetAdoptExisting() || !isAdoptable {
+	if !s.Source.GetAdoptExisting() || old == nil || old.GetScim() != nil || administers {
 		if err := s.checkUnused(name); err != nil {
 			return "", err
 		}
@@ -87,23 +87,27 @@ func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
 func (s groupStore) update(ctx context.Context, id string, change edit) error {
 	old := s.byID[id]
 	doc, err := s.read(id, true)
-	if err == nil {
-		err = s.checkVersion(old.GetGeneration())
-	}
-	if err == nil {
-		doc, err = change(doc)
-	}
 	if err != nil {
 		return err
 	}
+	if err := s.checkVersion(old.GetGeneration()); err != nil {
+		return err
+	}
+	if doc, err = change(doc); err != nil {
+		return err
+	}
+
 	c := &command.PutScimGroup{Name: old.GetName(), Expect: old.GetGeneration()}
 	if name := textOf(doc["displayName"]); name != old.GetScim().GetDisplayName() && name != old.GetName() {
-		isNamed, err := s.isNamed(old.GetName())
-		if err == nil && !isNamed && len(old.GetRoles()) == 0 { // what an administrator has built on the name must go on working
-			c.NewName, err = name, s.checkUnused(name)
-		}
+		named, err := s.isNamed(old.GetName())
 		if err != nil {
 			return err
+		}
+		if !named && len(old.GetRoles()) == 0 { // what an administrator has built on the name must go on working
+			if err := s.checkUnused(name); err != nil {
+				return err
+			}
+			c.NewName = name
 		}
 	}
 	return s.write(ctx, id, doc, c)
@@ -137,20 +141,22 @@ func (s groupStore) write(ctx context.Context, id string, doc Object, c *command
 	c.Scim = &state.ScimGroup{Source: s.Source.GetName(), Id: id}
 	c.Scim.DisplayName = textOf(doc["displayName"])
 	c.Scim.ExternalId = textOf(doc["externalId"])
+
 	old := s.byID[id].GetScim()
-	isRenamed := old.GetDisplayName() != c.GetScim().GetDisplayName()
+	renamed := old.GetDisplayName() != c.GetScim().GetDisplayName()
 	for other, g := range s.byID {
-		if isRenamed && other != id && strings.EqualFold(g.GetScim().GetDisplayName(), c.GetScim().GetDisplayName()) {
+		if renamed && other != id && strings.EqualFold(g.GetScim().GetDisplayName(), c.GetScim().GetDisplayName()) {
 			return errGroupTaken
 		}
 	}
+
 	if c.Add, c.Remove, err = s.compareMembers(c.GetName(), listOf(doc["members"])); err != nil {
 		return err
 	}
 	switch changes := len(c.GetAdd()) + len(c.GetRemove()); {
 	case changes > maxMemberChanges:
 		return tooMany.Withf("one request may add and remove at most %d members; send several", maxMemberChanges)
-	case changes == 0 && !isRenamed && old.GetExternalId() == c.GetScim().GetExternalId():
+	case changes == 0 && !renamed && old.GetExternalId() == c.GetScim().GetExternalId():
 		return s.checkUnchanged(ctx, c)
 	}
 	return s.commit(ctx, c)

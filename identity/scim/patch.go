@@ -40,6 +40,7 @@ func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object
 	if len(operations) == 0 || len(operations) > maxOperations {
 		return nil, nil, invalidSyntax.Withf("Operations must be a list of 1 to %d operations", maxOperations)
 	}
+
 	deactivates := false
 	for _, operation := range operations {
 		if err := ctx.Err(); err != nil {
@@ -61,6 +62,7 @@ func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object
 			}
 		}
 	}
+
 	if k == Groups {
 		lossOfAccess = keepOnly(doc["members"])
 	} else if deactivates {
@@ -94,6 +96,7 @@ func (k *Kind) parseOperation(operation Object) ([]change, error) {
 	case path != "" && !strings.EqualFold(path, k.core.ID):
 		return []change{{op, path, value}}, nil
 	}
+
 	if text, isText := value.(string); isText { // some clients encode the attributes twice
 		value, _ = Decode([]byte(text)) // any other text is refused below
 	}
@@ -103,6 +106,7 @@ func (k *Kind) parseOperation(operation Object) ([]change, error) {
 	case objectOf(value) == nil:
 		return nil, invalidValue.With("without a path, the value must be an object of attributes")
 	}
+
 	values, err := k.flatten(objectOf(value))
 	if err != nil {
 		return nil, err
@@ -141,12 +145,12 @@ func (op verb) applyEach(parent *attribute, doc, values Object) error {
 func (op verb) applyAt(parent *attribute, doc Object, path string, value any) error {
 	chain, where, err := parent.parsePath(path)
 	lower := strings.ToLower(path)
-	isExtension := strings.HasPrefix(lower, "urn:") && !strings.Contains(lower, ":core:")
+	inExtension := strings.HasPrefix(lower, "urn:") && !strings.Contains(lower, ":core:")
 	clears := op == opRemove || value == nil || value == ""
 	switch {
 	case parent.misplacesDeactivation(path, value):
 		return errMisplacedActive
-	case isExtension && errors.As(err, new(unknownError)): // as in POST and PUT
+	case inExtension && errors.As(err, new(unknownError)): // as in POST and PUT
 		return nil
 	case err != nil:
 		return err
@@ -204,7 +208,8 @@ func (op verb) apply(doc Object, chain []*attribute, where *condition, value any
 	a, rest := chain[0], chain[1:]
 	inner := Object{}
 	maps.Copy(inner, objectOf(doc[a.name]))
-	isPassedOver := where != nil && a.takesFilter() && !where.matches(inner)
+	passedOver := where != nil && a.takesFilter() && !where.matches(inner)
+
 	switch {
 	case a.MultiValued() && (where != nil || len(rest) > 0):
 		value, err = op.applyToItems(a, listOf(doc[a.name]), rest, where, value)
@@ -213,7 +218,7 @@ func (op verb) apply(doc Object, chain []*attribute, where *condition, value any
 		if value, err = op.applyToList(a, listOf(doc[a.name]), value); err != nil && valid != nil {
 			assign(doc, a.name, value) // the valid members decide who is removed all the same
 		}
-	case op == opRemove && isPassedOver:
+	case op == opRemove && passedOver:
 		return nil
 	case len(rest) > 0:
 		err = op.apply(inner, rest, where, value)
@@ -226,10 +231,12 @@ func (op verb) apply(doc Object, chain []*attribute, where *condition, value any
 	default:
 		value, err = a.normalize(value)
 	}
-	if err == nil { // the other operations go on
-		assign(doc, a.name, value)
+	if err != nil {
+		return err // doc keeps its value, because the other operations go on
 	}
-	return err
+
+	assign(doc, a.name, value)
+	return nil
 }
 
 // applyToList returns the new value of a multi-valued attribute that the path names as a whole.
@@ -241,6 +248,7 @@ func (op verb) applyToList(a *attribute, items []any, value any) (any, error) {
 	if err != nil && value == nil || op == opReplace {
 		return value, err
 	}
+
 	keyOf := func(item any) string {
 		if id := textOf(objectOf(item)["value"]); id != "" && (op == opRemove || a.name == "members") {
 			return id
@@ -254,6 +262,7 @@ func (op verb) applyToList(a *attribute, items []any, value any) (any, error) {
 	if op == opRemove { // Entra lists the members to remove
 		return orNil(slices.DeleteFunc(items, func(item any) bool { return named[keyOf(item)] })), err
 	}
+
 	for _, item := range items {
 		delete(named, keyOf(item))
 	}
@@ -274,6 +283,7 @@ func (op verb) applyToItems(a *attribute, items []any, rest []*attribute, where 
 			others = append(others, item)
 		}
 	}
+
 	if op == opRemove && len(rest) == 0 {
 		return orNil(others), nil
 	}
@@ -289,6 +299,7 @@ func (op verb) applyToItems(a *attribute, items []any, rest []*attribute, where 
 		}
 		op, chosen, items = opAdd, []any{item}, append(items, item)
 	}
+
 	for _, item := range chosen {
 		if err := op.applyToItem(a, objectOf(item), rest, value); err != nil {
 			return nil, err

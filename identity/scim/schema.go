@@ -154,6 +154,7 @@ func (a *attribute) normalizeOne(value any) (any, error) {
 	if value == nil {
 		return nil, nil
 	}
+
 	if a.children == nil {
 		checked, fault := a.ValidateSingular(value)
 		if fault != nil {
@@ -161,10 +162,12 @@ func (a *attribute) normalizeOne(value any) (any, error) {
 		}
 		return checked, nil
 	}
+
 	sent, ok := value.(Object)
 	if !ok {
 		return nil, invalidValue.Withf("a value of %s must be an object", a.name)
 	}
+
 	out := Object{}
 	for name, value := range sent {
 		c := a.child(a.trimURN(name))
@@ -199,8 +202,7 @@ func (a *attribute) undoVendorForm(value any) any {
 			return a.undoVendorForm(inner)
 		}
 	case float64:
-		isExact := v == math.Trunc(v) && math.Abs(v) < 1<<53
-		if isExact {
+		if v == math.Trunc(v) && math.Abs(v) < 1<<53 { // an exact integer
 			return a.undoVendorForm(strconv.FormatInt(int64(v), 10))
 		}
 	case string:
@@ -281,8 +283,8 @@ func (a *attribute) misplacesDeactivation(path string, value any) bool {
 	if strings.EqualFold(path, enterpriseURN) {
 		path, value = enterpriseURN+":active", memberOf(objectOf(value), "active")
 	}
-	isMisplaced := !a.isActive(path) && a.isActive(trimSchema(strings.ToLower(path), enterpriseURN))
-	return isMisplaced && a.child("active").undoVendorForm(value) == false
+	misplaced := !a.isActive(path) && a.isActive(trimSchema(strings.ToLower(path), enterpriseURN))
+	return misplaced && a.child("active").undoVendorForm(value) == false
 }
 
 var (
@@ -312,6 +314,7 @@ func (k *Kind) normalize(sent Object) (Object, error) {
 	if strings.TrimSpace(textOf(doc[k.required])) == "" {
 		return nil, invalidValue.Withf("%s is required", k.required)
 	}
+
 	isControl := func(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) }
 	for _, name := range []string{k.required, "externalId"} {
 		if text := textOf(doc[name]); len(text) > maxName || strings.ContainsFunc(text, isControl) {

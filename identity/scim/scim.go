@@ -145,9 +145,10 @@ func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, err
 	var id string
 	err := r.retry(ctx, func() error {
 		doc, err := k.parseResource(body)
-		if err == nil {
-			id, err = r.storeOf(k).create(ctx, doc)
+		if err != nil {
+			return err
 		}
+		id, err = r.storeOf(k).create(ctx, doc)
 		return err
 	})
 	if err != nil {
@@ -161,13 +162,17 @@ func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, err
 func (r *Request) Replace(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
 	return r.change(ctx, k, id, func(current Object) (Object, edit, error) {
 		doc, err := k.parseResource(body)
-		if err == nil && doc["active"] == nil {
+		if err != nil {
+			return doc, k.findLossOfAccess(body, doc), err
+		}
+
+		if doc["active"] == nil {
 			assign(doc, "active", current["active"])
 		}
-		if err == nil && k == Users && doc["externalId"] == nil {
+		if k == Users && doc["externalId"] == nil {
 			assign(doc, "externalId", current["externalId"])
 		}
-		return doc, k.findLossOfAccess(body, doc), err
+		return doc, k.findLossOfAccess(body, doc), nil
 	})
 }
 
@@ -192,11 +197,12 @@ func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(cur
 			doc, lossOfAccess, err = apply(current)
 			return doc, err
 		})
+
 		if lossOfAccess == nil || !isRefusal(refusal) {
 			return refusal
 		}
-		isPasswordChange := wasInactive && isAboutPassword(refusal)
-		if err := r.storeOf(k).update(ctx, id, lossOfAccess); err != nil || k == Users && !isPasswordChange {
+		changesPassword := wasInactive && isAboutPassword(refusal)
+		if err := r.storeOf(k).update(ctx, id, lossOfAccess); err != nil || k == Users && !changesPassword {
 			return err
 		}
 		return refusal // the source must not believe that its new members have joined, or that her old password has ended
@@ -231,8 +237,8 @@ func isAboutPassword(err error) bool {
 
 // isRefusal reports whether err would meet the same request again.
 func isRefusal(err error) bool {
-	isForCaller := errors.As(err, new(*oauth.Error)) && !errors.Is(err, oauth.TemporarilyUnavailable)
-	return isForCaller || errors.As(err, new(*validation.FieldError)) || errors.Is(err, command.Invalid)
+	forCaller := errors.As(err, new(*oauth.Error)) && !errors.Is(err, oauth.TemporarilyUnavailable)
+	return forCaller || errors.As(err, new(*validation.FieldError)) || errors.Is(err, command.Invalid)
 }
 
 func (r *Request) inTurn(ctx context.Context, id string, write func() error) (err error) {
@@ -254,12 +260,13 @@ func (r *Request) inTurn(ctx context.Context, id string, write func() error) (er
 func (r *Request) retry(ctx context.Context, write func() error) error {
 	for ctx.Err() == nil {
 		err := write()
-		isOvertaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
-		if err != nil && !isOvertaken {
+		overtaken := errors.Is(err, command.Stale) || errors.Is(err, command.Exists)
+		if err != nil && !overtaken {
 			return err
 		}
+
 		// This node has applied the command, and so all that came before it.
-		if r.View, err = r.cfg.View(ctx, state.Stale); err != nil || !isOvertaken {
+		if r.View, err = r.cfg.View(ctx, state.Stale); err != nil || !overtaken {
 			return err
 		}
 		if tenant := r.View.Tenant(r.Source.GetTenant()); tenant == nil || tenant.GetDeletion() != nil {

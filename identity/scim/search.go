@@ -38,12 +38,14 @@ func ParseQuery(parameters Object) (q Query, err error) {
 		}
 		return int(min(max(n, lowest), highest))
 	}
+
 	names := func(name string) (all []string) {
 		for _, item := range listOf(memberOf(parameters, name)) {
 			all = append(all, strings.Fields(strings.ReplaceAll(textOf(item), ",", " "))...)
 		}
 		return all
 	}
+
 	filter := memberOf(parameters, "filter")
 	if _, isText := filter.(string); filter != nil && !isText {
 		return q, errFilterSyntax
@@ -94,25 +96,27 @@ func (r *Request) searchKind(ctx context.Context, k *Kind, found *results) (err 
 			return err
 		}
 	}
+
 	resources, wanted := r.storeOf(k), k.selectionOf(r.Query)
 	readsMembers := f != nil && f.readsMembers
 	ids, err := resources.candidates(f)
 	for _, id := range ids {
-		isOnPage := found.total+1 >= r.Query.startIndex && len(found.page) < r.Query.count
-		if f == nil && !isOnPage {
+		onPage := found.total+1 >= r.Query.startIndex && len(found.page) < r.Query.count
+		if f == nil && !onPage {
 			found.total++
 			continue
 		}
 		if ctx.Err() != nil {
 			return tooMany.With("the search takes too long; filter with eq on id, userName, externalId or emails.value")
 		}
-		doc, err := resources.read(id, readsMembers || isOnPage && wanted.hasMembers())
+
+		doc, err := resources.read(id, readsMembers || onPage && wanted.hasMembers())
 		switch {
 		case errors.Is(err, errNotFound): // deleted in the meantime
 		case err != nil:
 			return err
 		case f == nil || f.matches(doc):
-			if found.total++; isOnPage {
+			if found.total++; onPage {
 				found.page = append(found.page, wanted.apply(doc))
 			}
 		}

@@ -121,18 +121,24 @@ func (s userStore) update(ctx context.Context, id string, change edit) error {
 		return err
 	}
 	doc, err := documentOf(old)
-	if err := cmp.Or(err, s.checkVersion(old.GetGeneration())); err != nil {
+	if err != nil {
 		return err
 	}
+	if err := s.checkVersion(old.GetGeneration()); err != nil {
+		return err
+	}
+
 	if doc["active"] == false && !old.GetDisabled() { // an administrator has enabled her, and the source reads her as active
 		doc["active"] = true
 	}
 	if doc["active"] == true && old.IsDisabledBy(state.ByScim+old.GetId()) { // a restore sets her attributes back, but not her deactivation
 		doc["active"] = false
 	}
-	if doc, err = change(doc); err == nil {
-		_, err = s.write(ctx, old, doc)
+
+	if doc, err = change(doc); err != nil {
+		return err
 	}
+	_, err = s.write(ctx, old, doc)
 	return err
 }
 
@@ -147,12 +153,13 @@ func (s userStore) remove(ctx context.Context, id string) error {
 // write gives the account old, which has no ID if it is new, the attributes in doc.
 func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*state.User, error) {
 	before, err := documentOf(old)
-	if err == nil {
-		err = s.protectSignIn(old, before, doc)
-	}
 	if err != nil {
 		return nil, err
 	}
+	if err := s.protectSignIn(old, before, doc); err != nil {
+		return nil, err
+	}
+
 	password := textOf(doc["password"])
 	delete(doc, "password")
 	next := proto.CloneOf(old)
@@ -162,17 +169,21 @@ func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*sta
 	if !s.View.IsAdministrator(old) {
 		next.SetDisabledBy(state.ByNotJoined, false)
 	}
-	if isHeld, err := s.takesHeldIdentity(old, next.GetScim(), doc["active"] != false); err != nil {
+	held, err := s.takesHeldIdentity(old, next.GetScim(), doc["active"] != false)
+	if err != nil {
 		return nil, err
-	} else if isHeld {
+	}
+	if held {
 		next.SetDisabledBy(state.ByAdministrator, true)
 	}
+
 	profile := s.profileOf(next, before, doc)
 	profile.Password = password
 	changesStatus := profile.Enabled != nil && *profile.Enabled == old.IsDisabledBy(state.ByScim+old.GetId())
 	if !proto.Equal(old, next) || password != "" || changesStatus {
 		next, err = s.cfg.Users.StoreFromSCIM(ctx, s.View, next, profile)
 	}
+
 	wasInactive := before["active"] == false || old.GetDisabled()
 	switch {
 	case errors.Is(err, command.Conflict):
@@ -194,11 +205,13 @@ func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
 	if old.GetScim() == nil {
 		return nil
 	}
+
 	deactivates, isAdmin := doc["active"] == false, s.View.IsAdministrator(old)
 	isAdopted := old.GetScim().GetAdopted()
 	if deactivates && (isAdmin || isAdopted) {
 		delete(doc, "password")
 	}
+
 	subjects, err := s.cfg.Broker.SubjectsAt(s.View, old, s.provider().GetId())
 	if err != nil {
 		return err
@@ -208,6 +221,7 @@ func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
 	keepsNames := doc["userName"] == before["userName"] && doc["externalId"] == before["externalId"]
 	keepsSignIn := keepsNames && primaryOf(doc["emails"]) == primaryOf(before["emails"]) && doc["password"] == nil
 	enables := old.GetDisabled() && doc["active"] == true
+
 	switch {
 	case isAdmin && deactivates:
 		for _, name := range []string{"userName", "externalId", "emails"} {
@@ -259,16 +273,19 @@ func (s userStore) profileOf(u *state.User, before, doc Object) *identity.Profil
 		}
 		return changes
 	}
+
 	follow(&p.Name, func(d Object) string {
 		return cmp.Or(textOf(d["displayName"]), textOf(objectOf(d["name"])["formatted"]))
 	})
 	follow(&p.GivenName, func(d Object) string { return textOf(objectOf(d["name"])["givenName"]) })
 	follow(&p.FamilyName, func(d Object) string { return textOf(objectOf(d["name"])["familyName"]) })
 	follow(&p.Locale, func(d Object) string { return cmp.Or(textOf(d["locale"]), textOf(d["preferredLanguage"])) })
+
 	p.Enabled = nil
 	if active, ok := doc["active"].(bool); ok && (!active || !isAdmin) {
 		p.Enabled = &active
 	}
+
 	if isAdmin || u.GetScim().GetAdopted() {
 		return p
 	}

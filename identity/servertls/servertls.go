@@ -81,6 +81,7 @@ func parsePEM(field, text string) (all [][]byte, err error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
 	}
+
 	invalid := validation.Errorf(field, "give 1 to %d certificates in PEM format, and no keys", maxCertificates)
 	for block, rest := pem.Decode([]byte(strings.TrimPrefix(text, "\ufeff"))); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
@@ -88,8 +89,7 @@ func parsePEM(field, text string) (all [][]byte, err error) {
 		}
 		all = append(all, block.Bytes)
 	}
-	isTooLarge := len(all) > maxCertificates || len(formatPEM(all)) > maxPEM
-	if len(all) == 0 || isTooLarge || len(all) != strings.Count(text, "-----BEGIN") {
+	if len(all) == 0 || len(all) > maxCertificates || len(formatPEM(all)) > maxPEM || len(all) != strings.Count(text, "-----BEGIN") {
 		return nil, invalid
 	}
 	return all, nil

@@ -102,8 +102,8 @@ func readChoice(s cryptobyte.String, n uint8) (fields cryptobyte.String, ok bool
 // readMessage reads the fields 1 and 2 of either choice, and returns the content of the second.
 func readMessage(fields *cryptobyte.String) []byte {
 	var tagged, message cryptobyte.String
-	hasMessage := fields.SkipOptionalASN1(field(1)) && fields.ReadASN1(&tagged, field(2)) && tagged.ReadASN1(&message, casn1.OCTET_STRING)
-	if !hasMessage || !tagged.Empty() {
+	if !fields.SkipOptionalASN1(field(1)) || !fields.ReadASN1(&tagged, field(2)) ||
+		!tagged.ReadASN1(&message, casn1.OCTET_STRING) || !tagged.Empty() {
 		return nil
 	}
 	return message
