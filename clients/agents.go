@@ -72,6 +72,7 @@ func (r *Registry) PutAgent(
 	if err := s.check(old.GetAgent() == nil, r.nowUnix(v)); err != nil {
 		return nil, err
 	}
+
 	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
@@ -80,6 +81,7 @@ func (r *Registry) PutAgent(
 	if err != nil {
 		return nil, err
 	}
+
 	if c.GetAgent() == nil {
 		c.Agent = &state.Agent{}
 	}
@@ -91,6 +93,7 @@ func (r *Registry) PutAgent(
 	if err := checkAgentChange(v, old, c); err != nil {
 		return nil, err
 	}
+
 	c.RegistrationToken = nil // or the agent could change its own name and limits
 	var change SecretChange
 	if reg != nil {
@@ -103,6 +106,7 @@ func (r *Registry) PutAgent(
 	if len(c.GetScopes()) == 0 && len(old.GetScopes()) > 0 {
 		return nil, metadataError("scope", "an agent without scopes may ask for all those of OpenID Connect; keep one scope, or stop the agent")
 	}
+
 	return r.store(ctx, &command.PutAgent{Client: c, Expect: old.GetGeneration()}, secret)
 }
 
@@ -164,6 +168,7 @@ func (r *Registry) StartChild(ctx context.Context, v *state.View, parent *state.
 	if err != nil {
 		return nil, 0, err
 	}
+
 	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, 0, err
@@ -173,6 +178,7 @@ func (r *Registry) StartChild(ctx context.Context, v *state.View, parent *state.
 	if err != nil {
 		return nil, 0, err
 	}
+
 	end := c.GetAgent().GetExpiresAt()
 	child, err := r.store(ctx, &command.PutAgent{Client: c, ParentGeneration: parent.GetGeneration()}, secret)
 	switch {
@@ -195,6 +201,7 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 	if !parent.MayStartAgents() || len(grants) == 0 {
 		return nil, oauth.UnauthorizedClient.Withf("the client may not start agents: it must be an agent that an administrator registered with may_start_agents, and have fewer than %d ancestors", state.MaxAgentDepth)
 	}
+
 	parentAgent := parent.GetAgent()
 	s := AgentSettings{Name: req.Name, Purpose: req.Purpose, ExpiresAt: parentAgent.GetExpiresAt()}
 	s.Name = cmp.Or(s.Name, parent.GetName())
@@ -205,10 +212,12 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 	if err := s.check(true, now); err != nil {
 		return nil, oauth.InvalidRequest.Withf("%s", err)
 	}
+
 	scopes, resources, err := narrowForChild(parent, req)
 	if err != nil {
 		return nil, err
 	}
+
 	c := &state.Client{
 		Tenant: parent.GetTenant(), Name: s.Name, AuthMethod: string(oauth.AuthSecretBasic), SecretPostAllowed: true,
 		Scopes: scopes, GrantTypes: grants, Resources: resources, DefaultAudience: parent.GetDefaultAudience(),
@@ -222,6 +231,7 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 			Ancestors: append(slices.Clone(parentAgent.GetAncestors()), parent.GetId()),
 		},
 	}
+
 	if parent.GetAccessTokenProfile() == ProfileWSO2 { // Keycloak's consists of claim rules, which no child inherits
 		c.AccessTokenProfile = ProfileWSO2
 	}
@@ -261,10 +271,10 @@ func narrowForChild(parent *state.Client, req *ChildRequest) (scopes, resources 
 // is no such agent.
 func (r *Registry) StopAgent(ctx context.Context, tenant, id string) (command.Result, error) {
 	result, err := r.cfg.Propose(ctx, &command.StopAgent{Tenant: tenant, Id: id})
-	if err == nil {
-		err = result.Err()
-	}
 	if err != nil {
+		return command.Result{}, fmt.Errorf("stop agent %q: %w", id, err)
+	}
+	if err := result.Err(); err != nil {
 		return command.Result{}, fmt.Errorf("stop agent %q: %w", id, err)
 	}
 	return result, nil

@@ -159,6 +159,7 @@ func WaitingFor(v *state.View, c *state.Client) *Waiting {
 	if c.GetSharedBy() == "" {
 		return nil
 	}
+
 	original := v.Client(c.GetSharedBy(), c.GetId())
 	missing := func(now, have []string) []string {
 		return slices.DeleteFunc(slices.Clone(now), func(s string) bool { return slices.Contains(have, s) })
@@ -169,6 +170,7 @@ func WaitingFor(v *state.View, c *state.Client) *Waiting {
 		}
 		return now
 	}
+
 	w := &Waiting{
 		Scope:                  strings.Join(missing(original.GetScopes(), c.GetScopes()), " "),
 		GrantTypes:             missing(original.GetGrantTypes(), c.GetGrantTypes()),
@@ -210,14 +212,17 @@ func (r *Registration) checkCopy(old *state.Client) error {
 	if old.GetSharedBy() == "" {
 		return nil
 	}
+
 	members := func(r *Registration) (map[string]json.RawMessage, error) {
-		out := map[string]json.RawMessage{}
 		text, err := json.Marshal(r)
-		if err == nil {
-			err = json.Unmarshal(text, &out)
+		if err != nil {
+			return nil, err
 		}
+		out := map[string]json.RawMessage{}
+		err = json.Unmarshal(text, &out)
 		return out, err
 	}
+
 	before, err := members(&FromClient(old).Registration)
 	if err != nil {
 		return err
@@ -226,6 +231,7 @@ func (r *Registration) checkCopy(old *state.Client) error {
 	if err != nil {
 		return err
 	}
+
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 	for _, name := range names {

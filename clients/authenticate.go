@@ -86,9 +86,7 @@ type Authenticator struct {
 
 // NewAuthenticator returns an Authenticator, or an error if cfg lacks a required field.
 func NewAuthenticator(cfg AuthenticatorConfig) (*Authenticator, error) {
-	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Keys.isConfigured() &&
-		cfg.Now != nil && cfg.Issuer != nil && cfg.TokenPath != ""
-	if !isComplete {
+	if cfg.Propose == nil || cfg.View == nil || !cfg.Keys.isConfigured() || cfg.Now == nil || cfg.Issuer == nil || cfg.TokenPath == "" {
 		return nil, errors.New("clients: AuthenticatorConfig needs Propose, View, Keys, Now, Issuer and TokenPath")
 	}
 	return &Authenticator{cfg: cfg}, nil
@@ -143,10 +141,10 @@ type Authenticated struct {
 // invalid_client, or a failure to read the state.
 func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Request) (Authenticated, error) {
 	auth, err := a.identify(ctx, v, r)
-	if err == nil {
-		err = checkUnspent(auth.View, auth.tenant, auth.assertion)
-	}
 	if err != nil {
+		return Authenticated{}, err
+	}
+	if err := checkUnspent(auth.View, auth.tenant, auth.assertion); err != nil {
 		return Authenticated{}, err
 	}
 	return auth, nil
@@ -163,19 +161,22 @@ func (a *Authenticator) identify(ctx context.Context, v *state.View, r *Request)
 			return auth, err
 		}
 	}
+
 	if claimed.malformed || len(claimed.id) > maxURLID {
 		return Authenticated{}, explainMalformed(&claimed) // invalid in any state
 	}
 	if claimed.id == oauth.PortalClient && !r.IsPortal {
 		return Authenticated{}, oauth.InvalidClient.With("this client is only for the built-in portal; register one of your own")
 	}
+
 	client := v.Client(r.Tenant, claimed.id)
 	if (client == nil || client.HasDocument()) && a.mayHaveDocument(&claimed) {
 		return a.authenticateByURL(ctx, v, r, &claimed)
 	}
+
 	err = a.verifyCredentials(ctx, v, r, client, &claimed)
-	isRefused := err != nil && (errors.Is(err, oauth.InvalidClient) || errors.Is(err, errSeveralMethods))
-	if isRefused && !r.Linearizable {
+	refused := errors.Is(err, oauth.InvalidClient) || errors.Is(err, errSeveralMethods)
+	if refused && !r.Linearizable {
 		fresh, viewErr := a.cfg.View(ctx, state.Linearizable)
 		if viewErr != nil {
 			return Authenticated{}, WrapViewError(viewErr)
@@ -189,6 +190,7 @@ func (a *Authenticator) identify(ctx context.Context, v *state.View, r *Request)
 	if err != nil {
 		return Authenticated{}, err
 	}
+
 	if a.cfg.Proven != nil && claimed.method != oauth.AuthNone { // anybody can name a public client
 		a.cfg.Proven(ctx, client, sendsSecret(claimed.method))
 	}
@@ -295,6 +297,7 @@ func (r *Request) parseCredentials() (credentials, error) {
 		r.Authorization = nil
 		basic = false
 	}
+
 	secret, assertion := r.Secret != "", r.Assertion != "" || r.AssertionType != ""
 	switch {
 	case assertion && (basic || secret):

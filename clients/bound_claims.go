@@ -72,6 +72,7 @@ func CheckBoundClaims(field string, all []*state.BoundClaim) error {
 	if len(all) > maxBoundClaims {
 		return fieldErrorf(field, "at most %d claims", maxBoundClaims)
 	}
+
 	isInvalid := func(s string) bool {
 		return s == "" || len(s) > maxClaimPattern || strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 	}

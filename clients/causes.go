@@ -24,10 +24,8 @@ func (r *Request) IDForLog(v *state.View) string {
 	if len(id) > maxURLID {
 		return ""
 	}
-	isKnown := v.Client(r.Tenant, id) != nil
-	tenant := v.Tenant(r.Tenant)
-	isDocument := IsURLID(id) && !strings.ContainsAny(id, "@?") && tenant.AllowsDocument(id)
-	if isKnown || isDocument {
+
+	if v.Client(r.Tenant, id) != nil || IsURLID(id) && !strings.ContainsAny(id, "@?") && v.Tenant(r.Tenant).AllowsDocument(id) {
 		return id
 	}
 	return ""

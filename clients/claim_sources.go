@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -32,9 +31,11 @@ func (r *Registration) checkClaimSettings() error {
 			return fieldErrorf("attributes", "the attributes have more than %d bytes; use fewer or shorter ones", maxAttributeBytes)
 		}
 	}
-	return cmp.Or(
-		CheckClaims(r.ClaimRules), CheckAudiences("extra_audiences", r.ExtraAudiences),
-	)
+
+	if err := CheckClaims(r.ClaimRules); err != nil {
+		return err
+	}
+	return CheckAudiences("extra_audiences", r.ExtraAudiences)
 }
 
 // CheckAudiences validates the audiences that a scope or a client adds to tokens. The error is a
@@ -56,11 +57,13 @@ func checkClaimReferences(v *state.View, c, old *state.Client) error {
 			return fieldErrorf("extra_audiences", "%.200s is not among the client's resources; add it there too", audience)
 		}
 	}
-	isRole := func(name string) bool { ; return v.Role(c.GetTenant(), name) != nil }
-	isGroup := func(name string) bool { ; return v.Group(c.GetTenant(), name) != nil }
-	return cmp.Or(
-		checkMemberships("roles", c.GetRoles(), old.GetRoles(), isRole), checkMemberships("groups", c.GetGroups(), old.GetGroups(), isGroup),
-	)
+
+	isRole := func(name string) bool { return v.Role(c.GetTenant(), name) != nil }
+	if err := checkMemberships("roles", c.GetRoles(), old.GetRoles(), isRole); err != nil {
+		return err
+	}
+	isGroup := func(name string) bool { return v.Group(c.GetTenant(), name) != nil }
+	return checkMemberships("groups", c.GetGroups(), old.GetGroups(), isGroup)
 }
 
 func checkMemberships(field string, names, before []string, exists func(string) bool) error {

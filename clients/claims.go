@@ -2,7 +2,6 @@ package clients
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -160,17 +159,25 @@ func CheckClaims(rules []ClaimRule) error {
 	if len(rules) > maxClaimRules {
 		return fieldErrorf(claimRulesField, "at most %d claims", maxClaimRules)
 	}
+
 	stored, size, fixed := ClaimRulesTo(rules), 0, 0
 	for i, rule := range stored {
 		if size += proto.Size(rule); size > maxRuleBytes {
 			return fieldErrorf(claimRulesField, "the rules have more than %d bytes; use fewer or shorter ones", maxRuleBytes)
 		}
-		if err := cmp.Or(checkClaimName(rule), checkClaimValue(rule), checkClaimOptions(rule)); err != nil {
+		if err := checkClaimName(rule); err != nil {
+			return err
+		}
+		if err := checkClaimValue(rule); err != nil {
+			return err
+		}
+		if err := checkClaimOptions(rule); err != nil {
 			return err
 		}
 		if only := rules[i].Only; only != nil && len(only) == 0 { // once stored, it would let every value pass
 			return fieldErrorf(claimRulesField, "only is empty in the rule for %s; name a value, or remove the rule", rules[i].Claim)
 		}
+
 		switch other := slices.IndexFunc(stored[:i], func(other *state.ClaimRule) bool { return collide(other, rule) }); {
 		case other >= 0 && rules[other].Claim == rules[i].Claim:
 			return fieldErrorf(claimRulesField, "the claim %s is listed twice", rules[i].Claim)
@@ -181,6 +188,7 @@ func CheckClaims(rules []ClaimRule) error {
 			fixed += len(`,"":`) + len(rules[i].Claim) + len(rule.GetValue())
 		}
 	}
+
 	if fixed > MaxClaimBytes {
 		return fieldErrorf(claimRulesField, "the fixed values have more than %d bytes, which no token can hold; use fewer or shorter ones", MaxClaimBytes)
 	}
@@ -252,8 +260,7 @@ func SetsReservedClaim(r *state.ClaimRule) bool {
 	switch {
 	case len(r.GetPath()) > 0:
 	case r.GetClaim() == "aud":
-		isPlain := len(r.GetTargets()) == 0 && r.GetPrefix() == "" && !reshapes(r)
-		return r.GetSource() != SourceRoleClients || !isPlain
+		return r.GetSource() != SourceRoleClients || len(r.GetTargets()) > 0 || r.GetPrefix() != "" || reshapes(r)
 	case r.GetClaim() == "azp":
 		return r.GetSource() != SourceClientID || HasSteps(r)
 	case r.GetClaim() == "typ" && r.GetValue() == `"Bearer"`:

@@ -38,8 +38,8 @@ func isEmptyBasic(header []byte) bool {
 // repeatedCredentials reads a request with a secret in both the header, which c is from, and the form. Unless the two
 // agree, it returns invalid_request.
 func (r *Request) repeatedCredentials(c *credentials) (credentials, error) {
-	isSameSecret := r.Secret == c.secret || r.Secret == c.rawSecret
-	if !isSameSecret || r.ID != "" && r.ID != c.id {
+	sameSecret := r.Secret == c.secret || r.Secret == c.rawSecret
+	if !sameSecret || r.ID != "" && r.ID != c.id {
 		return credentials{}, errSeveralMethods
 	}
 	return credentials{method: c.method, id: c.id, secret: r.Secret, sentTwice: true}, nil
@@ -58,10 +58,10 @@ type BasicAuth struct {
 // ID. Each part is form-decoded once and must be UTF-8 without control characters.
 func ParseBasic(header []byte) (basic BasicAuth, ok bool) {
 	scheme, text, found := bytes.Cut(header, []byte(" "))
-	isBasic := found && bytes.EqualFold(scheme, []byte("Basic"))
-	if !isBasic || len(text) > maxHeader || bytes.ContainsAny(text, "\r\n") {
+	if !found || !bytes.EqualFold(scheme, []byte("Basic")) || len(text) > maxHeader || bytes.ContainsAny(text, "\r\n") {
 		return BasicAuth{}, false
 	}
+
 	var stack [256]byte // most headers fit
 	raw, err := base64.StdEncoding.Strict().AppendDecode(stack[:0], text)
 	if err != nil {
@@ -71,6 +71,7 @@ func ParseBasic(header []byte) (basic BasicAuth, ok bool) {
 	if !found {
 		return BasicAuth{}, false
 	}
+
 	if id, ok = formDecode(id); !ok || id == "" {
 		return BasicAuth{}, false
 	}

@@ -33,13 +33,13 @@ func IsURLID(id string) bool { return strings.HasPrefix(id, "https://") }
 func checkURLID(id string) error {
 	const field = "client_id"
 	u, ok := parseAbsoluteURI(id)
-	isPlainURL := ok && IsURLID(id) && plainAuthority(u)
-	if !isPlainURL || len(id) > maxURLID || strings.ContainsAny(id, "\"<>^`{|}") {
+	if !ok || !IsURLID(id) || !plainAuthority(u) || len(id) > maxURLID || strings.ContainsAny(id, "\"<>^`{|}") {
 		return fieldErrorf(field, "an https URL of at most %d bytes is needed, without user information (@) and fragment (#)", maxURLID)
 	}
 	if u.Path == "" || u.Path == "/" {
 		return fieldErrorf(field, "the URL needs a path, such as /client.json")
 	}
+
 	// u.Path is decoded, because web servers also resolve %2e%2e, and some of them ..; and backslashes.
 	for segment := range strings.FieldsFuncSeq(u.Path, func(r rune) bool { return r == '/' || r == '\\' }) {
 		if name, _, _ := strings.Cut(segment, ";"); name == "." || name == ".." {
@@ -61,12 +61,12 @@ func ParseDocumentPolicy(raw json.RawMessage) ([]string, error) {
 	case json.Unmarshal(raw, &listed) != nil || len(listed) > maxItems:
 		return nil, fieldErrorf(field, `must be "off", "all" or a list of at most %d hosts, such as ["app.example"]`, maxItems)
 	}
+
 	for _, host := range listed {
 		host = strings.ToLower(host)
 		name := strings.TrimPrefix(host, "*.")
 		u, err := url.Parse("https://" + name)
-		isHost := err == nil && u.Host == name
-		if !isHost || len(name) > maxDomain || !plainAuthority(u) {
+		if err != nil || u.Host != name || len(name) > maxDomain || !plainAuthority(u) {
 			return nil, fieldErrorf(field, "%.128q is not a host; write it without scheme and path, such as app.example, app.example:8443 or *.app.example", host)
 		}
 		if !slices.Contains(hosts, host) {
@@ -262,6 +262,7 @@ func (r *Registry) buildDocumentClient(
 		base.GrantTypes = nil
 		base.Document = nil
 	}
+
 	// The subject type is set afterwards, because the sector of such a client is its ID, not its redirect host.
 	subjectType, _ := jsonString(d["subject_type"])
 	delete(d, "subject_type")
@@ -274,6 +275,7 @@ func (r *Registry) buildDocumentClient(
 			completeDocumentClient(c, old)
 			return c, nil
 		}
+
 		var invalid *validation.FieldError
 		if !errors.As(err, &invalid) {
 			return nil, err

@@ -88,6 +88,7 @@ func (d *Documents) find(ctx context.Context, v *state.View, req httpcache.Reque
 	if err != nil || stored.Client != nil && !stored.Client.HasDocument() {
 		return stored, err
 	}
+
 	req.Address = d.address(ctx)
 	req.Known = stored.Client != nil
 	if at := time.UnixMilli(stored.Client.GetDocument().GetFetchedAt()); at.After(req.NotBefore) {
@@ -97,13 +98,16 @@ func (d *Documents) find(ctx context.Context, v *state.View, req httpcache.Reque
 	if fetchErr != nil && !(req.Known && errors.Is(fetchErr, errOtherClient)) {
 		return Found{}, explainDocumentError(fetchErr)
 	}
+
 	for range maxDocumentRaces {
 		// The fetch may have taken seconds, and the policy or the row may have changed meanwhile.
 		if stored, err = d.admitLatest(ctx, req.Tenant, req.URL); err != nil || stored.Client != nil && !stored.Client.HasDocument() {
 			return stored, err
 		}
 		if fetchErr != nil {
-			err = cmp.Or(d.revokeClient(ctx, stored.Client), explainDocumentError(fetchErr))
+			if err = d.revokeClient(ctx, stored.Client); err == nil {
+				err = explainDocumentError(fetchErr)
+			}
 		} else {
 			stored, err = d.applyDocument(ctx, stored, req, fetched)
 		}
@@ -138,6 +142,7 @@ func (d *Documents) admitClient(v *state.View, tenant, id string) (Found, error)
 	if err := checkURLID(id); err != nil {
 		return Found{}, oauth.InvalidClient.Withf("%v", err)
 	}
+
 	issuer, err := d.registry.cfg.Issuer(v, tenant)
 	if err != nil {
 		return Found{}, err
@@ -183,6 +188,7 @@ func (d *Documents) applyDocument(ctx context.Context, stored Found, req httpcac
 	if err != nil {
 		return Found{}, explainDocumentError(err)
 	}
+
 	next.Document.FetchedAt = old.GetDocument().GetFetchedAt()
 	if proto.Equal(next, old) {
 		return stored, nil
@@ -192,20 +198,26 @@ func (d *Documents) applyDocument(ctx context.Context, stored Found, req httpcac
 	if at := next.GetDocument().GetFetchedAt(); at > fetched.FetchedAt.UnixMilli() && at > req.NotBefore.UnixMilli() {
 		return stored, nil
 	}
+
 	next.Document.FetchedAt = fetched.FetchedAt.UnixMilli()
 	if old == nil {
 		return Found{next, v}, nil
 	}
+
 	if d.changed.Add(d.registry.cfg.Now(), req.Tenant, req.URL) > maxChangesPerClient {
 		return Found{}, errDocumentBusy
 	}
 	if err := d.putClient(ctx, &command.PutDocumentClient{Client: next, Expect: old.GetGeneration()}); err != nil {
 		return Found{}, err
 	}
-	if stored, err = d.admitLatest(ctx, req.Tenant, req.URL); err == nil && stored.Client == nil {
-		err = command.Stale // deleted meanwhile
+
+	if stored, err = d.admitLatest(ctx, req.Tenant, req.URL); err != nil {
+		return stored, err
 	}
-	return stored, err
+	if stored.Client == nil {
+		return stored, command.Stale // deleted meanwhile
+	}
+	return stored, nil
 }
 
 // revokeClient revokes the tokens of a stored client whose URL now describes another client (§6.1). It writes
@@ -306,15 +318,16 @@ func (a *Authenticator) authenticateByURL(ctx context.Context, v *state.View, r 
 	if row := v.Client(r.Tenant, c.id); err != nil && row != nil && r.EndsAccess {
 		found, err = Found{row, v}, nil
 	}
-	if err == nil {
-		err = a.verifyCredentials(ctx, found.View, r, found.Client, c)
-	}
 	if err != nil {
 		return Authenticated{}, err
 	}
+	if err := a.verifyCredentials(ctx, found.View, r, found.Client, c); err != nil {
+		return Authenticated{}, err
+	}
+
 	// Each accepted assertion is a write, and anybody can publish a key.
-	isUnknown := c.assertion != nil && found.Client.GetGeneration() == 0
-	if now := a.cfg.Now(); isUnknown &&
+	unstored := c.assertion != nil && found.Client.GetGeneration() == 0
+	if now := a.cfg.Now(); unstored &&
 		(d.assertions.Add(now, "", d.address(ctx)) > maxAssertionsPerAddress || d.assertions.Add(now, r.Tenant, "") > maxAssertionsPerTenant) {
 		return Authenticated{}, errDocumentBusy
 	}

@@ -24,6 +24,7 @@ func (r *Registration) checkExchange() error {
 	if len(r.ExchangeSubjects) > 0 && r.AuthMethod == string(oauth.AuthNone) {
 		return fieldErrorf("token_exchange_subjects", "a public client may exchange only the JWTs of trusted issuers; choose a token_endpoint_auth_method other than none")
 	}
+
 	if err := checkAudiences("token_exchange_subjects", r.ExchangeSubjects); err != nil {
 		return err
 	}

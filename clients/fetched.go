@@ -49,6 +49,7 @@ func (r *Registry) checkOutboundURLs(c, old *state.Client) error {
 		}
 		return nil
 	}
+
 	if uri := c.GetJwksUri(); uri != "" && uri != old.GetJwksUri() {
 		if err := checkURL("jwks_uri", uri); err != nil {
 			return err
@@ -59,12 +60,14 @@ func (r *Registry) checkOutboundURLs(c, old *state.Client) error {
 			return err
 		}
 	}
+
 	for _, uri := range c.GetRequestUris() {
 		u, err := url.Parse(uri)
 		if err != nil {
 			return fieldErrorf("request_uris", "an https URL is needed")
 		}
-		u.Fragment, u.RawFragment = "", "" // the fragment is a digest of the content
+		u.Fragment = "" // it is a digest of the content
+		u.RawFragment = ""
 		if slices.Contains(old.GetRequestUris(), uri) {
 			continue
 		}
@@ -91,6 +94,7 @@ func (r *Registry) verifySector(ctx context.Context, c, old *state.Client) error
 	if r.cfg.Fetch == nil {
 		return fieldErrorf(field, "this server does not fetch URLs, so the sector can't be verified; ask the operator")
 	}
+
 	release, err := r.sectorFetches.AcquireSlot(ctx, c.GetTenant(), 1)
 	if err != nil {
 		return fieldErrorf(field, "the document can't be read: %v", err)
@@ -100,6 +104,7 @@ func (r *Registry) verifySector(ctx context.Context, c, old *state.Client) error
 	if err != nil {
 		return fieldErrorf(field, "the document can't be read: %v", err)
 	}
+
 	var uris []string
 	if json.Unmarshal(list, &uris) != nil {
 		return fieldErrorf(field, "the document is not a JSON list of redirect URIs (OpenID Connect Registration §5)")

@@ -82,7 +82,8 @@ func PublicKeySet(document []byte) ([]byte, error) {
 		return nil, err
 	}
 	for i := range set.Keys { // only the key itself is used, and these could hold anything
-		set.Keys[i].Chain, set.Keys[i].Thumbs = nil, ""
+		set.Keys[i].Chain = nil
+		set.Keys[i].Thumbs = ""
 	}
 	return json.Marshal(set)
 }

@@ -45,6 +45,7 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 	if a.cfg.VerifySlowHash == nil || !mayLearnCause(v, client) {
 		return false, nil
 	}
+
 	for i, s := range client.GetSecrets() {
 		if s.GetPhc() == "" || hasExpired(s, now) {
 			continue
@@ -53,13 +54,14 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 			if secret == "" || len(secret) > maxSecret {
 				continue
 			}
-			isCorrect, err := a.cfg.VerifySlowHash(ctx, client.GetTenant(), s.GetPhc(), secret)
+
+			correct, err := a.cfg.VerifySlowHash(ctx, client.GetTenant(), s.GetPhc(), secret)
 			if err != nil {
 				return false, err
 			}
-			if isCorrect {
+			if correct {
 				// Only now can it be seen whether the hash was made from a replaced secret.
-				if isRetired, err := a.cfg.Keys.isRetired(v, client, Secret{Text: secret}, s.GetId()); isRetired || err != nil {
+				if retired, err := a.cfg.Keys.isRetired(v, client, Secret{Text: secret}, s.GetId()); retired || err != nil {
 					return false, err
 				}
 				c.secretID = s.GetId()
@@ -76,15 +78,17 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 // protection against guessing. A copy of a shared client changes only with its original.
 func (a *Authenticator) replaceSlowHash(ctx context.Context, v *state.View, client *state.Client, i int, secret string) {
 	key, version, err := a.cfg.Keys.Newest(v)
-	isReadOnly := client.GetSharedBy() != "" || client.GetDisabled()
-	if err != nil || len(secret) < minSecret || isReadOnly {
+	readOnly := client.GetSharedBy() != "" || client.GetDisabled()
+	if err != nil || len(secret) < minSecret || readOnly {
 		return
 	}
+
 	next := proto.CloneOf(client)
 	hash := seal.Hash(key, []byte(secret))
 	next.Secrets[i].Hash = hash[:]
 	next.Secrets[i].KeyVersion = version
 	next.Secrets[i].Phc = ""
+
 	ctx, cancel := context.WithTimeout(command.WithoutKey(ctx), rehashTimeout)
 	defer cancel()
 	_ = a.cfg.Propose.Commit(ctx, &command.PutClient{Client: next, Expect: client.GetGeneration()})

@@ -69,16 +69,17 @@ func (r *Registration) checkSubject() error {
 	default:
 		return fieldErrorf("subject_type", "must be public or pairwise")
 	}
+
 	const field = "sector_identifier_uri"
 	if r.SectorIdentifierURI != "" {
 		u, ok := parseAbsoluteURI(r.SectorIdentifierURI)
-		isSecure := ok &&
-			(u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname()))
-		if !isSecure || !plainAuthority(u) {
+		secure := ok && (u.Scheme == "https" || u.Scheme == "http" && isLoopback(u.Hostname()))
+		if !secure || !plainAuthority(u) {
 			return fieldErrorf(field, "an https URL, or http on loopback, of at most %d bytes is needed", maxURI)
 		}
 		return nil
 	}
+
 	hosts := redirectHosts(r.RedirectURIs)
 	lacksCommonHost := len(hosts) > 1 || len(hosts) == 1 && hosts[0] == ""
 	if r.SubjectType == subjectPairwise && lacksCommonHost {
@@ -123,6 +124,7 @@ func (r *Registration) checkLogout() error {
 			return err
 		}
 	}
+
 	for _, m := range r.valuesWithRule("endpoint") {
 		if m.value != "" && (state.PrivateScheme(m.value) != "" || checkRedirectTarget(m.field, m.value) != nil) {
 			return fieldErrorf(m.field, "an https URL, or http on loopback, of at most %d bytes is needed, without fragment", maxURI)
@@ -132,6 +134,7 @@ func (r *Registration) checkLogout() error {
 	if r.FrontchannelLogoutURI != "" && !slices.ContainsFunc(r.RedirectURIs, hasLogoutOrigin) {
 		return fieldErrorf("frontchannel_logout_uri", "it must have scheme, host and port of one of the redirect_uris (OpenID Connect Front-Channel Logout §2)")
 	}
+
 	if r.FrontchannelLogoutSession && r.FrontchannelLogoutURI == "" {
 		return fieldErrorf("frontchannel_logout_session_required", "it needs a frontchannel_logout_uri")
 	}
@@ -180,6 +183,7 @@ func (r *Registration) checkAlgs() error {
 			}
 		}
 	}
+
 	if err := r.checkEncryption(); err != nil {
 		return err
 	}
@@ -203,6 +207,7 @@ func (r *Registration) checkEncryption() error {
 	case r.AccessTokenEncryptedFor != "" && r.AccessTokenEncryptedAlg == "":
 		return fieldErrorf("access_token_encrypted_for", "it needs an access_token_encrypted_response_alg")
 	}
+
 	for _, m := range [...]struct {
 		alg, enc, kind string
 		own            bool // the key is the client's own
@@ -265,6 +270,7 @@ func (r *Registration) checkBinding() error {
 			return fieldErrorf(m.field, "the value is malformed or contains a wildcard")
 		}
 	}
+
 	public := r.AuthMethod == string(oauth.AuthNone)
 	needsRotation := public && !r.DPoPBound && !r.TLSBound
 	switch {

@@ -32,6 +32,7 @@ func (r *Registry) PreviewRegistration(
 	draft.SecretChange.Chosen = cmp.Or(imported, reg.SecretChange.Chosen)
 	draft.allowSchemes(v, tenant, old)
 	effective := draft.withDefaults()
+
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: effective.collectWarnings()}
 	switch taken := v.Client(tenant, draft.ClientID) != nil; {
 	case old != nil && draft.ClientID != old.GetId():
@@ -39,6 +40,7 @@ func (r *Registry) PreviewRegistration(
 	case old == nil && taken && reg.ClientID != "":
 		p.Problems = append(p.Problems, metadataError("client_id", "a client with this id is already registered; choose another id"))
 	}
+
 	rules := append(effective.rulesFor(old, r.cfg.Grants),
 		func() error { return draft.checkCopy(old) },
 		func() error { return draft.SecretChange.check(old, effective.AuthMethod, r.nowUnix(v)) },
@@ -50,6 +52,7 @@ func (r *Registry) PreviewRegistration(
 			_, err := r.buildClient(v, tenant, old, &draft) // repeats the first problem, or finds a remaining one
 			return err
 		})
+
 	for _, rule := range rules {
 		err := rule()
 		if fieldErr, ok := errors.AsType[*validation.FieldError](err); ok {
@@ -79,6 +82,7 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 			w = append(w, metadataError(indexedField("post_logout_redirect_uris", i), risk))
 		}
 	}
+
 	w = append(w, r.warnOfSkippedKeys()...)
 	if i := slices.IndexFunc(r.GrantTypes, NeedsEarlierConsent); i >= 0 && !r.SkipConsent && !CanAskForConsent(r.GrantTypes) {
 		w = append(w, metadataError("skip_consent", fmt.Sprintf("skip_consent: the grant %s needs the consent of the tenant's users, and this client has no grant that could ask them; turn skip_consent on", r.GrantTypes[i])))

@@ -35,6 +35,7 @@ func (r *Request) assertionCredentials() (credentials, error) {
 	if r.Assertion == "" {
 		return credentials{}, oauth.InvalidRequest.With("client_assertion is missing")
 	}
+
 	c := credentials{method: oauth.AuthPrivateKeyJWT}
 	t, err := verify.Parse(r.Assertion)
 	if err != nil {
@@ -51,6 +52,7 @@ func (r *Request) assertionCredentials() (credentials, error) {
 		}
 		return c, nil
 	}
+
 	c.id = t.Claims.Subject
 	c.assertion = t
 	c.malformed = c.id == "" || r.AssertionType == oauth.ClientAssertionSPIFFE
@@ -102,6 +104,7 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, r *Request, client *
 	if err != nil {
 		return err
 	}
+
 	c, errCode := &t.Claims, oauth.InvalidClient
 	isFor := func(audience string) bool { return len(c.Audience) == 1 && c.Audience[0] == audience }
 	endpoint := "" // that aud names
@@ -112,7 +115,8 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, r *Request, client *
 	case len(r.Endpoint) > 0 && isFor(oauth.EndpointURL(issuer, string(r.Endpoint))):
 		endpoint = "the endpoint that is called"
 	}
-	isMisaddressed := endpoint == "" && !isFor(issuer)
+
+	misaddressed := endpoint == "" && !isFor(issuer)
 	switch {
 	case c.Issuer != client.GetId():
 		return errCode.With("iss of the client assertion must be the client's id, like sub (RFC 7523 §3)")
@@ -122,13 +126,14 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, r *Request, client *
 		return errCode.Withf("the client assertion needs a unique jti of at most %d bytes", maxJTI)
 	case endpoint != "" && !allowsEndpointAudience(v, client):
 		return errCode.Withf("aud of the client assertion is %s, but must be the issuer %s; change aud, or ask the administrator for assertion_audience_token_endpoint", endpoint, issuer)
-	case isMisaddressed && allowsEndpointAudience(v, client):
+	case misaddressed && allowsEndpointAudience(v, client):
 		return errCode.Withf("aud of the client assertion must be the issuer %s, the token endpoint or the endpoint that is called, and nothing else", issuer)
-	case isMisaddressed:
+	case misaddressed:
 		return errCode.Withf("aud of the client assertion must be the issuer %s and nothing else", issuer)
 	case IssuedBeforeRestore(v, c.IssuedAt, maxAssertionLife):
 		return errCode.With("the client assertion may have been used before the last restore of this cluster; sign a new one, with iat")
 	}
+
 	now := max(a.cfg.Now().Unix(), v.Clock()/1000)
 	if err := t.Check(verify.Expect{Now: now, Skew: assertionSkew, MaxLife: maxAssertionLife}); err != nil {
 		return errCode.Withf("the client assertion is not valid: %v", err)
@@ -165,9 +170,11 @@ func (a *Authenticator) verifySignature(ctx context.Context, _ *state.View, clie
 	if err != nil {
 		return false, err
 	}
+
 	if _, err = set.Verify(t, client.GetAssertionAlg()); err == nil {
 		return true, nil
 	}
+
 	c.fault = "the signature of the client assertion matches no key of the client"
 	if errors.Is(err, verify.ErrUnknownKey) {
 		c.fault = "the client assertion is signed with an unknown key: the client has none with its kid"
@@ -201,15 +208,20 @@ func checkUnspent(v *state.View, tenant string, assertion *verify.Token) error {
 // use, and only a new check with IssuedBeforeRestore can tell.
 func (a *Authenticator) consumeJTI(ctx context.Context, checked *state.View, c *command.Consume) error {
 	result, err := a.cfg.Propose(ctx, c)
-	if err == nil && result.Reject == command.Accepted {
-		var now *state.View
-		if now, err = a.cfg.View(ctx, state.Stale); err == nil && now.Epoch() != checked.Epoch() {
-			result.Reject = command.EpochChanged
-		}
-	}
 	if err != nil {
 		return fmt.Errorf("use a client assertion: %w", err)
 	}
+
+	if result.Reject == command.Accepted {
+		now, err := a.cfg.View(ctx, state.Stale)
+		if err != nil {
+			return fmt.Errorf("use a client assertion: %w", err)
+		}
+		if now.Epoch() != checked.Epoch() {
+			result.Reject = command.EpochChanged
+		}
+	}
+
 	switch result.Reject {
 	case command.Accepted:
 		return nil

@@ -116,6 +116,7 @@ func checkRedirectTarget(field, s string, schemes ...string) error {
 	if !strings.HasPrefix(s, u.Scheme+":") {
 		return fieldErrorf(field, "write %s: in lower case", u.Scheme)
 	}
+
 	switch u.Scheme {
 	case "https":
 		if !plainAuthority(u) {

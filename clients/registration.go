@@ -217,6 +217,7 @@ func FromClient(c *state.Client) *Registered {
 	if len(c.GetJwks()) > 0 {
 		r.JWKS = json.RawMessage(c.GetJwks())
 	}
+
 	switch {
 	case c.GetIntrospectAny():
 		r.Introspection = introspectAny
@@ -225,6 +226,7 @@ func FromClient(c *state.Client) *Registered {
 	default:
 		r.Introspection = introspectOwn
 	}
+
 	if c.GetSecretPostAllowed() {
 		r.SecretPostAllowed = new(true)
 	}
@@ -232,6 +234,7 @@ func FromClient(c *state.Client) *Registered {
 		r.RefreshGrace = new(Seconds(c.GetRefreshGrace()))
 	}
 	r.Approved = new(c.IsApproved())
+
 	out := &Registered{
 		Registration: r, IssuedAt: c.GetCreatedAt() / 1000, UpdatedAt: c.GetUpdatedAt() / 1000, Generation: c.GetGeneration(),
 		SelfRegistered: c.GetSelfRegistered(), ByDocument: c.HasDocument(), SoftwareStatement: c.GetSoftwareStatement(),
@@ -311,6 +314,7 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	if err != nil {
 		return nil, err
 	}
+
 	c := &state.Client{}
 	if old != nil {
 		c = proto.CloneOf(old)
@@ -319,6 +323,7 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	if d.Enabled == nil { // only an update that says so enables a client
 		c.Disabled = old.GetDisabled()
 	}
+
 	c.Tenant = tenant
 	c.SecretPostAllowed = *d.SecretPostAllowed
 	c.Jwks = jwks

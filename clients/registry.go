@@ -53,11 +53,10 @@ type Registry struct {
 
 // NewRegistry returns a Registry, or an error if cfg lacks a required field.
 func NewRegistry(cfg RegistryConfig) (*Registry, error) {
-	isComplete := cfg.Propose != nil && cfg.View != nil && cfg.Keys.isConfigured() &&
-		cfg.Now != nil && cfg.Issuer != nil && len(cfg.Grants) > 0
-	if !isComplete {
+	if cfg.Propose == nil || cfg.View == nil || !cfg.Keys.isConfigured() || cfg.Now == nil || cfg.Issuer == nil || len(cfg.Grants) == 0 {
 		return nil, errors.New("clients: RegistryConfig needs Propose, View, Keys, Now, Issuer and Grants")
 	}
+
 	if cfg.Stored == nil {
 		cfg.Stored = func(context.Context, *state.Client) {}
 	}
@@ -100,21 +99,25 @@ func (r *Registry) ImportClient(
 func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, reg *Registration) (*state.Client, error) {
 	reg.allowSchemes(v, tenant, old)
 	c, err := reg.toClient(tenant, old, r.cfg.Grants)
-	if err == nil {
-		err = r.checkOutboundURLs(c, old)
-	}
-	if err == nil {
-		err = checkTenantPolicy(v, c, old)
-	}
-	if err == nil {
-		err = CheckOrigins(c.GetAllowedOrigins())
-	}
-	if err == nil && old == nil {
-		err = checkNoUser(v, tenant, c.GetId())
-	}
 	if err != nil {
 		return nil, err
 	}
+
+	if err := r.checkOutboundURLs(c, old); err != nil {
+		return nil, err
+	}
+	if err := checkTenantPolicy(v, c, old); err != nil {
+		return nil, err
+	}
+	if err := CheckOrigins(c.GetAllowedOrigins()); err != nil {
+		return nil, err
+	}
+	if old == nil {
+		if err := checkNoUser(v, tenant, c.GetId()); err != nil {
+			return nil, err
+		}
+	}
+
 	c.Approval = reg.decideApproval(v, old, c)
 	c.DeveloperResources = reg.listDeveloperResources(old, c)
 	if err := checkURLClient(c, old); err != nil {
@@ -131,6 +134,7 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 	if err != nil {
 		return nil, err
 	}
+
 	draft := *reg
 	draft.ClientID = cmp.Or(draft.ClientID, id)
 	if draft.ClientID != id {
@@ -143,6 +147,7 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 	if err != nil {
 		return nil, err
 	}
+
 	if old.GetSharedBy() != "" {
 		if err := draft.SecretChange.check(old, old.GetAuthMethod(), r.nowUnix(v)); err != nil {
 			return nil, err
@@ -152,7 +157,11 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		changed.Approval = c.GetApproval()
 		return r.put(ctx, changed, expect, "")
 	}
-	if err := cmp.Or(checkAgentChange(v, old, c), checkKeepsItsKey(v, old, c)); err != nil {
+
+	if err := checkAgentChange(v, old, c); err != nil {
+		return nil, err
+	}
+	if err := checkKeepsItsKey(v, old, c); err != nil {
 		return nil, err
 	}
 	endSelfManagement(old, c)
@@ -167,8 +176,8 @@ func endSelfManagement(old, c *state.Client) {
 	}
 	before, after := reflect.ValueOf(FromClient(old).Registration), reflect.ValueOf(FromClient(c).Registration)
 	for i, f := range clientFields() {
-		isSettable := f.self || f.name == "client_secret_post_allowed" // which follows from the method
-		decides := isSettable && f.rule != "text" && f.rule != "link"
+		settable := f.self || f.name == "client_secret_post_allowed" // which follows from the method
+		decides := settable && f.rule != "text" && f.rule != "link"
 		if decides && !haveSameValue(before.Field(i), after.Field(i)) {
 			c.RegistrationToken = nil
 		}
@@ -322,10 +331,10 @@ func (r *Registry) Purge(ctx context.Context, tenant, id string, expect uint64) 
 
 func (r *Registry) remove(ctx context.Context, c *command.DeleteClient) (seq uint64, err error) {
 	result, err := r.cfg.Propose(ctx, c)
-	if err == nil {
-		err = result.Err()
-	}
 	if err != nil {
+		return 0, fmt.Errorf("delete client %q: %w", c.GetId(), err)
+	}
+	if err := result.Err(); err != nil {
 		return 0, fmt.Errorf("delete client %q: %w", c.GetId(), err)
 	}
 	return result.Seq, nil
@@ -369,6 +378,7 @@ func (r *Registry) store(ctx context.Context, write clientWrite, secret string) 
 		return nil, fmt.Errorf("store client %q: %w", c.GetId(), err)
 	}
 	defer r.cfg.Stored(ctx, c)
+
 	// This node has applied the command, so the local view includes it.
 	v, err := r.cfg.View(ctx, state.Stale)
 	if err != nil {
@@ -378,6 +388,7 @@ func (r *Registry) store(ctx context.Context, write clientWrite, secret string) 
 	if stored == nil {
 		return nil, fmt.Errorf("client %q was deleted meanwhile: %w", c.GetId(), command.NotFound)
 	}
+
 	if secret != "" {
 		held, err := r.cfg.Keys.containsSecret(v, stored, secret)
 		if err != nil {
@@ -387,6 +398,7 @@ func (r *Registry) store(ctx context.Context, write clientWrite, secret string) 
 			return nil, fmt.Errorf("the secret created with this Idempotency-Key is no longer the client's; rotate with a new key: %w", command.Stale)
 		}
 	}
+
 	out := Describe(v, stored, r.cfg.Now())
 	out.secret = secret
 	return out, nil

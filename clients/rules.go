@@ -125,11 +125,12 @@ func (r *Registration) checkID() error {
 	if id == "" || len(id) > maxID {
 		return fieldErrorf("client_id", "1 to %d characters are needed", maxID)
 	}
+
 	for i := range len(id) {
 		b := id[i]
-		isLetter, isDigit := 'a' <= b|0x20 && b|0x20 <= 'z', '0' <= b && b <= '9'
-		isInnerSymbol := i > 0 && strings.IndexByte("-._~:@", b) >= 0
-		if !isLetter && !isDigit && !isInnerSymbol {
+		letter, digit := 'a' <= b|0x20 && b|0x20 <= 'z', '0' <= b && b <= '9'
+		innerSymbol := i > 0 && strings.IndexByte("-._~:@", b) >= 0
+		if !letter && !digit && !innerSymbol {
 			return fieldErrorf("client_id", "letters, digits and - . _ ~ : @ are allowed, starting with a letter or digit")
 		}
 	}
@@ -177,6 +178,7 @@ func (r *Registration) checkMethod() error {
 	default:
 		return fieldErrorf(field, "one of %s is needed", strings.Join(append(AuthMethods(), string(oauth.AuthWorkloadJWT)), ", "))
 	}
+
 	switch {
 	case !asserts && r.AuthSigningAlg != "":
 		return fieldErrorf("token_endpoint_auth_signing_alg", "it is for private_key_jwt and client_secret_jwt only; leave it out")
@@ -209,8 +211,7 @@ func (r *Registration) checkGrants(served []oauth.GrantType) error {
 func (r *Registration) checkURIs() error {
 	for _, m := range r.valuesWithRule("link") {
 		u, ok := parseAbsoluteURI(m.value)
-		isHTTP := ok && (u.Scheme == "https" || u.Scheme == "http")
-		if m.value != "" && (!isHTTP || u.Host == "") {
+		if m.value != "" && (!ok || u.Scheme != "https" && u.Scheme != "http" || u.Host == "") {
 			return fieldErrorf(m.field, "an http or https URL of at most %d bytes is needed", maxURI)
 		}
 	}
@@ -267,12 +268,14 @@ func (r *Registration) checkTokens() error {
 	default:
 		return fieldErrorf("introspection", "must be own, audience or any")
 	}
+
 	if names, err := oauth.SplitScope(strings.Join(r.DefaultScopes, " ")); err != nil || !slices.Equal(names, r.DefaultScopes) {
 		return fieldErrorf("default_scopes", "a list of at most 256 different names of scopes")
 	}
 	if g := r.RefreshGrace; g != nil && (*g < 0 || *g > maxGrace) {
 		return fieldErrorf("refresh_grace", "0 to %d seconds, as a number or such as \"10s\"; leave it out for the default", maxGrace)
 	}
+
 	for _, m := range [...]struct {
 		field string
 		value *Seconds

@@ -119,6 +119,7 @@ func checkImported(method string, imported Secret) error {
 	if imported.SlowHash != "" {
 		return checkSlowHash(method, imported)
 	}
+
 	field := "client_secret"
 	if imported.SHA256 != "" {
 		field = "client_secret_sha256"
@@ -192,6 +193,7 @@ func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (f
 	if err != nil {
 		return nil, false, err
 	}
+
 	var buf [maxSecret]byte
 	given := buf[:copy(buf[:], secret)]
 	digest := sha256.Sum256(given)
@@ -214,6 +216,7 @@ func (k Keys) match(v *state.View, c *state.Client, secret string, now int64) (f
 		liveIndex = subtle.ConstantTimeSelect(equal&live, i, liveIndex)
 		anyMatch |= equal
 	}
+
 	if liveIndex >= 0 {
 		found = c.GetSecrets()[liveIndex]
 	}

@@ -71,6 +71,7 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 		c.Secrets = nil
 		return "", nil
 	}
+
 	if err := r.checkNotRetired(v, c, change.Chosen); err != nil {
 		return "", err
 	}
@@ -79,6 +80,7 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 	if err != nil {
 		return "", err
 	}
+
 	now, current := max(r.cfg.Now().UnixMilli(), v.Clock()), currentSecret(c)
 	if change.ExpiresAt != nil && *change.ExpiresAt != SecretExpiry(c) {
 		current.ExpiresAt = *change.ExpiresAt * 1000
@@ -86,6 +88,7 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 	if before != nil && current != before && hasExpired(current, now) { // the caller has repeated the old secret's end
 		return "", errSecretEnd
 	}
+
 	if change.Keep != nil && len(c.GetSecrets()) > 1 {
 		if end := now + change.Keep.Milliseconds(); end <= now {
 			c.Secrets = c.GetSecrets()[:1]
@@ -98,24 +101,25 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 
 // rotateIfNeeded gives c a new current secret if the change asks for one, or if c has none that its method can use.
 func (r *Registry) rotateIfNeeded(v *state.View, m generator, c *state.Client, change SecretChange) (generated string, err error) {
-	before, isUsable := currentSecret(c), normalizeSecrets(c)
-	isChosen := change.Chosen != Secret{}
-	isCurrent, err := r.cfg.Keys.isStoredAs(v, change.Chosen, before)
-	isWanted := (isChosen || change.Generate) && !isCurrent
-	if err != nil || isUsable && !isWanted {
+	before, usable := currentSecret(c), normalizeSecrets(c)
+	chosen := change.Chosen != Secret{}
+	current, err := r.cfg.Keys.isStoredAs(v, change.Chosen, before)
+	wanted := (chosen || change.Generate) && !current
+	if err != nil || usable && !wanted {
 		return "", err
 	}
+
 	m.imported = change.Chosen
 	secret, err := r.newSecret(v, m, c)
 	switch {
 	case err != nil:
 		return "", err
-	case isUsable:
+	case usable:
 		c.Secrets = append(c.Secrets, before)
-	case isCurrent: // the same secret, now sealed for client_secret_jwt
+	case current: // the same secret, now sealed for client_secret_jwt
 		c.Secrets[0].ExpiresAt = before.GetExpiresAt()
 	}
-	if isChosen {
+	if chosen {
 		return "", nil
 	}
 	return secret, nil
@@ -128,6 +132,7 @@ func (r *Registry) checkNotRetired(v *state.View, c *state.Client, secret Secret
 	if isCurrent, err := r.cfg.Keys.isStoredAs(v, secret, currentSecret(c)); isCurrent || err != nil || secret == (Secret{}) {
 		return err
 	}
+
 	isRetired, err := r.cfg.Keys.isRetired(v, c, secret, "")
 	if !isRetired && err == nil {
 		isRetired, err = r.matchesRetiredSlowHash(v, c, secret.Text)

@@ -47,13 +47,13 @@ var errSecretExpired = oauth.InvalidClient.With("this client secret has expired;
 // Once the secret has proved the client, the error names the cause.
 func (a *Authenticator) verifySecret(ctx context.Context, v *state.View, client *state.Client, c *credentials) error {
 	isLive, isKnown, err := a.matchSecret(ctx, v, client, c)
-	isProved := isKnown && mayLearnCause(v, client)
+	proved := isKnown && mayLearnCause(v, client)
 	switch {
 	case err != nil:
 		return err
-	case c.sentTwice && (!isProved || !client.GetSecretTwiceAllowed()):
+	case c.sentTwice && (!proved || !client.GetSecretTwiceAllowed()):
 		return errSeveralMethods
-	case !isProved:
+	case !proved:
 		c.fault = "wrong client secret"
 		return errRefused
 	case !isLive:

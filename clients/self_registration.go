@@ -95,6 +95,7 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 	case uses < 0 || uses > MaxInitialUses:
 		return nil, fieldErrorf("uses", "1 to %d; 0 for any number", MaxInitialUses)
 	}
+
 	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
@@ -103,6 +104,7 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 	id := base64.RawURLEncoding.EncodeToString(name[:12])
 	token := initialPrefix + id + "." + base64.RawURLEncoding.EncodeToString(secret[:])
 	hash := seal.Hash(m.hash, []byte(token))
+
 	err = r.cfg.Propose.Commit(ctx, &command.PutInitialAccessToken{Token: &state.InitialAccessToken{
 		Tenant: tenant, Id: id, Hash: hash[:], HashKey: m.version, ExpiresAt: r.cfg.Now().Add(ttl).Unix(),
 		UsesLeft: uint32(uses), Unlimited: uses == 0,
@@ -110,6 +112,7 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 	if err != nil {
 		return nil, fmt.Errorf("store an initial access token: %w", err)
 	}
+
 	fresh, err := r.cfg.View(ctx, state.Stale)
 	if err != nil {
 		return nil, fmt.Errorf("read an initial access token back: %w", err)
@@ -138,6 +141,7 @@ func (r *Registry) Register(
 	if err != nil {
 		return nil, err
 	}
+
 	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
@@ -146,6 +150,7 @@ func (r *Registry) Register(
 	if err != nil {
 		return nil, err
 	}
+
 	c.SelfRegistered = true
 	secret := ""
 	if hasSecret(c.GetAuthMethod()) {
@@ -154,6 +159,7 @@ func (r *Registry) Register(
 		}
 	}
 	token := m.registrationToken(c)
+
 	t := v.Tenant(tenant)
 	policy := t.GetSettings().GetRegistration()
 	limit := cmp.Or(policy.GetMaxClients(), defaultMaxSelfRegistered)
@@ -162,6 +168,7 @@ func (r *Registry) Register(
 	}
 	var hash [32]byte // all zeros for open registration
 	copy(hash[:], row.GetHash())
+
 	result, err := r.cfg.Propose(ctx, &command.RegisterClient{Token: row.GetId(), Hash: hash[:], Client: c, Limit: limit})
 	if err != nil {
 		return nil, fmt.Errorf("register a client: %w", err)
@@ -175,6 +182,7 @@ func (r *Registry) Register(
 	default:
 		return nil, fmt.Errorf("register a client: %w", result.Reject)
 	}
+
 	defer r.cfg.Stored(ctx, c)
 	return r.ownResponse(ctx, c, secret, token)
 }
@@ -217,21 +225,21 @@ func IsInitialToken(text string) bool { return strings.HasPrefix(text, initialPr
 func (r *Registry) initialToken(v *state.View, tenant, token string) (*state.InitialAccessToken, error) {
 	id, _, found := strings.Cut(strings.TrimPrefix(token, initialPrefix), ".")
 	row := v.InitialAccessToken(tenant, id)
-	isWellFormed := found && len(token) <= maxSecret && strings.HasPrefix(token, initialPrefix)
-	if !isWellFormed || row == nil {
+	if !found || len(token) > maxSecret || !strings.HasPrefix(token, initialPrefix) || row == nil {
 		return nil, errToken.Because("the initial access token is not stored; it is deleted once it is used up or has expired")
 	}
+
 	key, err := r.cfg.Keys.Version(v, row.GetHashKey())
 	if err != nil {
 		return nil, err
 	}
 	hash := seal.Hash(key, []byte(token))
 	t := v.Tenant(tenant)
-	isExpired := row.GetExpiresAt() <= max(r.cfg.Now().Unix(), v.Clock()/1000)
+	expired := row.GetExpiresAt() <= max(r.cfg.Now().Unix(), v.Clock()/1000)
 	switch {
 	case subtle.ConstantTimeCompare(hash[:], row.GetHash()) != 1:
 		return nil, errToken.Because("wrong initial access token")
-	case isExpired:
+	case expired:
 		return nil, errToken.Because("the initial access token has expired")
 	case t.GetDisabled():
 		return nil, errToken.Because("the tenant is suspended")
@@ -299,6 +307,7 @@ func (r *Registry) UpdateOwn(
 	if err := r.checkUpdate(v, old, members); err != nil {
 		return nil, err
 	}
+
 	c, err := r.selfClient(ctx, v, tenant, id, old, members)
 	if err != nil {
 		return nil, err
@@ -314,10 +323,12 @@ func (r *Registry) UpdateOwn(
 	if SecretExpiry(c) != SecretExpiry(old) { // even a method without a secret is a way to a new one
 		return nil, fieldErrorf("token_endpoint_auth_method", "the client's secret has an expiry, which this change would remove; keep the method, or ask the operator")
 	}
+
 	// A client that never stops writing would make every change by an administrator conflict.
 	if err := r.countWrite(v, tenant, "client "+id); err != nil {
 		return nil, err
 	}
+
 	next := m.registrationToken(c)
 	if err := r.cfg.Propose.Commit(ctx, &command.PutClient{Client: c, Expect: old.GetGeneration()}); err != nil {
 		return nil, fmt.Errorf("store client %q: %w", id, err)
@@ -422,12 +433,14 @@ func (r *Registry) buildSelfClient(
 			return nil, err
 		}
 	}
+
 	for _, name := range selfRegistrableFields() {
 		delete(merged, name)
 		if raw, ok := members[name]; ok && string(raw) != "null" {
 			merged[name] = raw
 		}
 	}
+
 	policy := t.GetSettings().GetRegistration()
 	// A scope can become assigned_only after the policy has listed it.
 	needsAssignment := func(name string) bool { return isAssignedOnly(v, tenant, name) }
@@ -442,6 +455,7 @@ func (r *Registry) buildSelfClient(
 	if err := reg.applyRegistrationPolicy(old, policy, scopes); err != nil {
 		return nil, err
 	}
+
 	reg.allowSchemes(v, tenant, nil)
 	reg.dropUnusableRedirects()
 	reg.ClientID = id
@@ -449,16 +463,18 @@ func (r *Registry) buildSelfClient(
 		return nil, fieldErrorf("token_endpoint_auth_method", "one of %s is needed", strings.Join(AuthMethods(), ", "))
 	}
 	reg.DropInapplicable()
+
 	c, err := reg.toClient(tenant, old, r.cfg.Grants)
-	if err == nil {
-		err = checkAllowedAlgs(t, c, old)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err := checkAllowedAlgs(t, c, old); err != nil {
 		return nil, err
 	}
 	if err := r.checkOutboundURLs(c, old); err != nil {
 		return nil, err
 	}
+
 	c.SoftwareStatement = statement
 	c.Approval = inheritApproval(old, c)
 	return c, r.verifySector(ctx, c, old)
@@ -469,10 +485,7 @@ func RegistrationOf(members map[string]json.RawMessage) (*Registration, error) {
 	reg := new(Registration)
 	for name, raw := range members {
 		member, err := json.Marshal(map[string]json.RawMessage{name: raw})
-		if err == nil {
-			err = json.Unmarshal(member, reg)
-		}
-		if err != nil {
+		if err != nil || json.Unmarshal(member, reg) != nil {
 			return nil, fieldErrorf(name, "the value has the wrong type for this field")
 		}
 	}
@@ -506,6 +519,7 @@ func (r *Registration) applyRegistrationPolicy(old *state.Client, policy *state.
 		r.GrantTypes = kept
 	}
 	r.dropUnusableResponses(kept, len(dropped) > 0)
+
 	names, err := oauth.SplitScope(r.Scope)
 	if err != nil {
 		return nil //nolint:nilerr // toClient reports a malformed scope
@@ -534,8 +548,8 @@ func (r *Registration) dropUnusableResponses(grants []string, narrowed bool) {
 			kept = append(kept, name)
 		}
 	}
-	hasOtherWay := r.GrantTypes != nil && slices.ContainsFunc(grants, givesFirstToken)
-	needsNone := hasOtherWay && lacks(oauth.GrantAuthorizationCode) && lacks(oauth.GrantImplicit)
+	otherWay := r.GrantTypes != nil && slices.ContainsFunc(grants, givesFirstToken)
+	needsNone := otherWay && lacks(oauth.GrantAuthorizationCode) && lacks(oauth.GrantImplicit)
 	if len(kept) > 0 || needsNone || narrowed {
 		r.ResponseTypes = kept
 	}

@@ -55,6 +55,7 @@ func (r *Registry) StatementIssuers(list []StatementIssuer) ([]*state.StatementI
 	if len(list) > maxStatementIssuers {
 		return nil, fieldErrorf(field, "at most %d", maxStatementIssuers)
 	}
+
 	var out []*state.StatementIssuer
 	for _, in := range list {
 		switch {
@@ -68,6 +69,7 @@ func (r *Registry) StatementIssuers(list []StatementIssuer) ([]*state.StatementI
 			slices.ContainsFunc(in.SoftwareIDs, func(s string) bool { return s == "" || !isPlainText(s) }):
 			return nil, fieldErrorf(field, "software_ids of %.128q: at most %d non-empty strings", in.Issuer, maxSoftwareIDs)
 		}
+
 		row := &state.StatementIssuer{
 			Issuer: in.Issuer, JwksUri: in.JWKSURI, Alg: in.Alg, SoftwareIds: in.SoftwareIDs, BoundClaims: in.BoundClaims.ToRecords(),
 		}
@@ -125,12 +127,15 @@ func (r *Registry) applyStatement(
 	default:
 		return "", members, nil
 	}
-	if err == nil && given && kept != "" {
-		err = sameSoftware(kept, claims)
-	}
 	if err != nil {
 		return "", nil, err
 	}
+	if given && kept != "" {
+		if err := sameSoftware(kept, claims); err != nil {
+			return "", nil, err
+		}
+	}
+
 	all := maps.Clone(members)
 	if claims["jwks"] != nil || claims["jwks_uri"] != nil { // one excludes the other
 		delete(all, "jwks")
@@ -165,6 +170,7 @@ func (r *Registry) verifyStatement(
 	if t.Claims.Issuer == "" {
 		return nil, unapproved.With("software_statement has no iss claim; its issuer must put one in it (RFC 7591 §2.3)")
 	}
+
 	list := tenant.GetSettings().GetRegistration().GetStatementIssuers()
 	at := slices.IndexFunc(list, func(i *state.StatementIssuer) bool { return i.GetIssuer() == t.Claims.Issuer })
 	if at < 0 {
@@ -177,6 +183,7 @@ func (r *Registry) verifyStatement(
 	if !signed {
 		return nil, invalid.With("software_statement is not signed by a key of its issuer, or not with the algorithm of that key")
 	}
+
 	issuer, err := r.cfg.Issuer(v, tenant.GetId())
 	if err != nil {
 		return nil, err
@@ -190,6 +197,7 @@ func (r *Registry) verifyStatement(
 	if err := t.Check(expect); err != nil {
 		return nil, invalid.Withf("software_statement is not valid: %v", err)
 	}
+
 	claims, err := statementClaims(t)
 	if err != nil {
 		return nil, err

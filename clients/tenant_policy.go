@@ -26,7 +26,14 @@ func checkTenantPolicy(v *state.View, c, old *state.Client) error {
 			return fieldErrorf(m.field, "%d means that tokens never expire, which the cluster's operator has not allowed for this tenant (allow_never_expires); set a lifetime in seconds, or leave it out for the default", NeverExpires)
 		}
 	}
-	if err := cmp.Or(checkAllowedAlgs(t, c, old), checkOnlyRoles(v, c, old), checkClaimReferences(v, c, old)); err != nil {
+
+	if err := checkAllowedAlgs(t, c, old); err != nil {
+		return err
+	}
+	if err := checkOnlyRoles(v, c, old); err != nil {
+		return err
+	}
+	if err := checkClaimReferences(v, c, old); err != nil {
 		return err
 	}
 	return checkRecipientKey(v, c)

@@ -68,8 +68,11 @@ func certMatchesClient(c *state.Client, cert *x509.Certificate) bool {
 		}
 	case c.GetTlsSanIp() != "":
 		want, err := netip.ParseAddr(c.GetTlsSanIp())
+		if err != nil {
+			return false
+		}
 		for _, ip := range cert.IPAddresses {
-			if have, ok := netip.AddrFromSlice(ip); err == nil && ok && have.Unmap() == want.Unmap() {
+			if have, ok := netip.AddrFromSlice(ip); ok && have.Unmap() == want.Unmap() {
 				return true
 			}
 		}
