@@ -15,7 +15,8 @@ import (
 func collectLibraryMetrics() (prometheus.Collector, error) {
 	sink := &librarySink{series: map[string]*librarySeries{}}
 	c := metrics.DefaultConfig("")
-	c.EnableHostname, c.EnableRuntimeMetrics = false, false // runtime metrics have their own collector
+	c.EnableHostname = false
+	c.EnableRuntimeMetrics = false // they have their own collector
 	if _, err := metrics.NewGlobal(c, sink); err != nil {
 		return nil, fmt.Errorf("set up the series of raft: %w", err)
 	}
@@ -93,12 +94,14 @@ func (s *librarySink) findOrCreate(kind prometheus.ValueType, key []string, labe
 	for _, l := range labels {
 		id = append(append(append(append(id, 0), l.Name...), 0), l.Value...)
 	}
+
 	s.mu.RLock()
 	found := s.series[string(id)]
 	s.mu.RUnlock()
 	if found != nil {
 		return found
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if found := s.series[string(id)]; found != nil {
@@ -107,7 +110,8 @@ func (s *librarySink) findOrCreate(kind prometheus.ValueType, key []string, labe
 	made := &librarySeries{kind: kind}
 	var names []string
 	for _, l := range labels {
-		names, made.labels = append(names, l.Name), append(made.labels, strings.ToValidUTF8(l.Value, "?"))
+		names = append(names, l.Name)
+		made.labels = append(made.labels, strings.ToValidUTF8(l.Value, "?"))
 	}
 	made.desc = prometheus.NewDesc(string(name[1:]), "Metric reported by raft, raft-boltdb or memberlist.", names, nil)
 	s.series[string(id)] = made

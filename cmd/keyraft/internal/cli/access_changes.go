@@ -28,16 +28,17 @@ func (a *api) reviewAccess(ctx context.Context, op admin.Operation, question str
 	}
 	answer, err := sender.send(ctx, trial)
 	status := admin.StatusOf(err)
-	isRefused := status/100 == 4 && status != http.StatusTooManyRequests
+	refused := status/100 == 4 && status != http.StatusTooManyRequests
 	mayBeInBin := trial.Query.Has("purge") && status == http.StatusNotFound
 	switch {
 	case err == nil:
-	case isRefused && (isUrgent || mayBeInBin):
-	case isRefused, !a.yes && !isUrgent:
+	case refused && (isUrgent || mayBeInBin):
+	case refused, !a.yes && !isUrgent:
 		return err
 	default:
 		a.io.warn("warning: cannot tell who loses access: " + err.Error())
 	}
+
 	changes := accessChangesIn(answer)
 	a.io.warn(describeAccess(changes))
 	return a.confirmAccess(changes, question)

@@ -239,6 +239,7 @@ func printAgentTree(out printer, answer json.RawMessage) error {
 	if out.json {
 		return out.printJSON(answer)
 	}
+
 	var tree struct {
 		Agents   []map[string]json.RawMessage `json:"agents"`
 		Tokens   []map[string]json.RawMessage `json:"tokens"`
@@ -252,23 +253,29 @@ func printAgentTree(out printer, answer json.RawMessage) error {
 			token["subject"] = name
 		}
 	}
+
 	err := out.printTable(indentByParent(tree.Agents), []column{
 		{"AGENT", "id", nil}, {"NAME", "name", nil}, {"STATUS", "status", nil}, {"ENDS", "expires_at", formatUnixTime},
 		{"SCOPE", "scope", nil},
 	}, "no agents")
-	if err == nil {
-		err = out.write("\n")
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = out.printTable(indentByParent(tree.Tokens), []column{
-			{"TOKEN", "id", nil}, {"CLIENT", "client_id", nil}, {"FOR", "subject", nil}, {"STATUS", "status", nil},
-			{"ISSUED", "issued_at", formatUnixTime}, {"SCOPE", "scope", nil}, {"AUDIENCE", "audience", nil},
-		}, "no node remembers a token of these agents")
+	if err := out.write("\n"); err != nil {
+		return err
 	}
-	if err == nil && !tree.AllNodes {
-		err = out.write("a node did not answer, so its tokens are missing\n")
+
+	err = out.printTable(indentByParent(tree.Tokens), []column{
+		{"TOKEN", "id", nil}, {"CLIENT", "client_id", nil}, {"FOR", "subject", nil}, {"STATUS", "status", nil},
+		{"ISSUED", "issued_at", formatUnixTime}, {"SCOPE", "scope", nil}, {"AUDIENCE", "audience", nil},
+	}, "no node remembers a token of these agents")
+	if err != nil {
+		return err
 	}
-	return err
+	if !tree.AllNodes {
+		return out.write("a node did not answer, so its tokens are missing\n")
+	}
+	return nil
 }
 
 // indentByParent puts each row below the row that its member "parent" names, and indents its member "id". A row
@@ -278,6 +285,7 @@ func indentByParent(rows []map[string]json.RawMessage) (sorted []json.RawMessage
 	for _, row := range rows {
 		known[string(row["id"])] = true
 	}
+
 	children := map[string][]map[string]json.RawMessage{}
 	for _, row := range rows {
 		parent := string(row["parent"])
@@ -286,6 +294,7 @@ func indentByParent(rows []map[string]json.RawMessage) (sorted []json.RawMessage
 		}
 		children[parent] = append(children[parent], row)
 	}
+
 	var add func(parent, indent string)
 	add = func(parent, indent string) {
 		below := children[parent]

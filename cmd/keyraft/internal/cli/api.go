@@ -49,6 +49,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		warning: "Gateways will refuse every token for this API.",
 		flags:   addAPIFlags, more: setAPIFields, changesAccess: allWrites, nextStep: suggestSubscription, notice: suggestConfirmation,
 	}
+
 	cmd := kind.buildCommand(dial)
 	cmd.AddCommand(newAPIImportCommand(c, dial), newAPIVersionCommand(kind, dial), newAPIConfirmCommand(dial), newAPIWithdrawCommand(dial))
 	cmd.AddCommand(newAPIDeprecateCommand(kind, dial))
@@ -114,6 +115,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	if err := setDeprecation(cmd, members); err != nil {
 		return err
 	}
+
 	f := cmd.Flags()
 	switches := map[string]string{
 		"enabled": "enabled", "api-keys": "api_keys", "access-tokens": "access_tokens", "allow-cookies": "allow_cookies",
@@ -127,6 +129,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	if err := setTypedFields(cmd, members, forBackend); err != nil {
 		return err
 	}
+
 	if f.Changed("key-manager") {
 		names, err := f.GetStringSlice("key-manager")
 		if err != nil {
@@ -141,6 +144,7 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			members[field] = strings.Join(valuesOf(cmd.Flag(flag)), ",")
 		}
 	}
+
 	if !slices.ContainsFunc([]string{"operation", "public", "closed", usersOnlyFlag, "tool", "mcp-rule"}, f.Changed) {
 		return nil
 	}

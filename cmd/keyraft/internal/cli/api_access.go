@@ -32,6 +32,7 @@ func setAccessFields(cmd *cobra.Command, members map[string]any) error {
 			members[member] = f.Value.String()
 		}
 	}
+
 	if f := cmd.Flag("subscription"); f.Changed {
 		policy := strings.ReplaceAll(f.Value.String(), "-", "_")
 		if !slices.Contains([]string{"approval", "self_service", "open"}, policy) {
@@ -39,8 +40,10 @@ func setAccessFields(cmd *cobra.Command, members map[string]any) error {
 		}
 		members["subscription"] = policy
 	}
+
 	if f := cmd.Flag("visible-role"); f.Changed {
-		members["visibility"], members["visible_roles"] = "roles", valuesOf(f)
+		members["visibility"] = "roles"
+		members["visible_roles"] = valuesOf(f)
 		if slices.Contains(valuesOf(f), oauth.RolePartner) {
 			members["partners"] = true
 		}
@@ -50,6 +53,7 @@ func setAccessFields(cmd *cobra.Command, members map[string]any) error {
 			members["visible_roles"] = []string{}
 		}
 	}
+
 	if cmd.Flag("public-docs").Value.String() == "true" {
 		members["partners"] = true
 	}

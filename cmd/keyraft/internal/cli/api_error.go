@@ -61,9 +61,11 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 		e.text = a.describeUnexpected(resp)
 		return e
 	}
+
 	e.code = cmp.Or(doc.Error, doc.Code)
 	e.field = doc.Field
 	e.missing = doc.Missing
+
 	text := cmp.Or(doc.Description, doc.Detail, doc.Title, doc.Error, doc.Code)
 	if e.code == string(oauth.InsufficientUserAuthentication) && a.login != nil { // the rest is advice for a client's developer
 		text, _, _ = strings.Cut(text, ": ")
@@ -71,13 +73,14 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 	if e.code == string(oauth.InvalidToken) && resp.Request != nil && resp.Request.Header.Get("Authorization") == "" {
 		text = "you are not signed in"
 	}
-	isHeader := doc.Field == "If-Match" || doc.Field == "Idempotency-Key" // the command sets them itself
-	if doc.Field != "" && !isHeader && !strings.HasPrefix(text, doc.Field) {
+	ownHeader := doc.Field == "If-Match" || doc.Field == "Idempotency-Key" // the command sets them itself
+	if doc.Field != "" && !ownHeader && !strings.HasPrefix(text, doc.Field) {
 		text = doc.Field + ": " + text
 	}
 	if e.code != "" && !strings.Contains(text, e.code) {
 		text += " (" + e.code + ")"
 	}
+
 	e.text = text
 	if hint := a.errorHint(r, e); hint != "" {
 		text = strings.TrimRight(text, ". ") + "; " + hint

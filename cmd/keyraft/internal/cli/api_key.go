@@ -50,6 +50,7 @@ func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
 		})
 		return applicationRequest("POST", body, args[0], "api-keys"), nil
 	})
+
 	f := cmd.Flags()
 	f.StringSliceVar(&apis, "api", nil, "the only APIs at which the API key works; by default, all that admit the application (apis)")
 	f.StringVar(&keyType, "key-type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
@@ -97,10 +98,13 @@ func newAPIKeyRegenerateCommand(c console, dial dialer) *cobra.Command {
 	}
 	printNewAPIKey(cmd, dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
 		id, err := parseAPIKeyID(args[1])
-		if err == nil {
-			err = prompt.confirm(c, "The old key stops working at once.")
+		if err != nil {
+			return nil, err
 		}
-		return applicationRequest("POST", nil, args[0], "api-keys", id, "regenerate"), err
+		if err := prompt.confirm(c, "The old key stops working at once."); err != nil {
+			return nil, err
+		}
+		return applicationRequest("POST", nil, args[0], "api-keys", id, "regenerate"), nil
 	})
 	prompt.add(cmd)
 	return cmd
@@ -120,10 +124,13 @@ func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
 				return nil, err
 			}
 			req := applicationRequest("DELETE", nil, args[0], "api-keys", id)
-			if req.Query, err = wait.buildQuery(); err == nil {
-				err = prompt.confirm(c, "The key stops working at once. This cannot be undone.")
+			if req.Query, err = wait.buildQuery(); err != nil {
+				return nil, err
 			}
-			return req, err
+			if err := prompt.confirm(c, "The key stops working at once. This cannot be undone."); err != nil {
+				return nil, err
+			}
+			return req, nil
 		}, wait.asReceiptOr("revoked")),
 	}
 	wait.add(cmd)

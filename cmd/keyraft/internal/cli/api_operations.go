@@ -27,6 +27,7 @@ func parseOperations(cmd *cobra.Command) ([]map[string]any, error) {
 			if !ok || !strings.HasPrefix(path, "/") {
 				return nil, usage.Errorf("--%s %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", flag, text)
 			}
+
 			operation := newOperation(method, path, scopes)
 			if flag == usersOnlyFlag && !hasScopes {
 				isSame := func(other map[string]any) bool { return identifyEntry(other).key == identifyEntry(operation).key }
@@ -72,11 +73,12 @@ func parseMarkedOperation(flag, text string) (map[string]any, error) {
 // without scopes it changes nothing else.
 func mergeOperations(stored, given any, edits []listEdit) ([]any, error) {
 	old, _ := stored.([]any)
-	isForUsers := map[string]bool{}
+	forUsers := map[string]bool{}
 	for _, entry := range old {
 		members, _ := entry.(map[string]any)
-		isForUsers[identifyEntry(entry).key] = members[usersOnlyMember] == true
+		forUsers[identifyEntry(entry).key] = members[usersOnlyMember] == true
 	}
+
 	var others []listEdit
 	for _, e := range edits {
 		if e.flag != usersOnlyFlag {
@@ -84,22 +86,23 @@ func mergeOperations(stored, given any, edits []listEdit) ([]any, error) {
 			continue
 		}
 		if e.replaces {
-			clear(isForUsers)
+			clear(forUsers)
 		}
 		for _, name := range e.removed {
 			key, _, _ := strings.Cut(name, "=")
-			if !isForUsers[key] {
+			if !forUsers[key] {
 				return nil, fmt.Errorf("nothing was changed: no operation %q is for users only; 'get' shows the entries", key)
 			}
-			isForUsers[key] = false
+			forUsers[key] = false
 		}
 	}
+
 	added, _ := given.([]any)
 	var whole, marks []any
 	for _, entry := range added {
 		members, _ := entry.(map[string]any)
 		if members[usersOnlyMember] == true {
-			isForUsers[identifyEntry(entry).key] = true
+			forUsers[identifyEntry(entry).key] = true
 		}
 		if members[usersOnlyMember] == true && members["scopes"] == nil {
 			marks = append(marks, entry)
@@ -107,6 +110,7 @@ func mergeOperations(stored, given any, edits []listEdit) ([]any, error) {
 			whole = append(whole, entry)
 		}
 	}
+
 	merged, err := mergeList(stored, whole, others)
 	if err != nil {
 		return nil, err
@@ -122,11 +126,13 @@ func mergeOperations(stored, given any, edits []listEdit) ([]any, error) {
 			merged[i] = mark
 		}
 	}
+
 	for i, entry := range merged {
 		if id := identifyEntry(entry); id.flag == "operation" {
 			members, _ := entry.(map[string]any)
 			members = maps.Clone(members)
-			if delete(members, usersOnlyMember); isForUsers[id.key] {
+			delete(members, usersOnlyMember)
+			if forUsers[id.key] {
 				members[usersOnlyMember] = true
 			}
 			merged[i] = members

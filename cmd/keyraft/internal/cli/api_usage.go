@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -82,20 +81,24 @@ func (f *usageFlags) fetch(ctx context.Context, a *api, name string) (json.RawMe
 	get := func(path string) (json.RawMessage, error) {
 		return a.send(ctx, admin.Request{Method: http.MethodGet, Path: path + "/usage", Query: query})
 	}
+
 	missing := errNoSubscription
 	if !f.namesSubscriber() {
 		query.Set("limit", mostSubscribers)
 		answer, err := get("/admin/v1/apis/" + admin.EscapeName(name))
-		if isNotHers := isForbidden(err) || admin.StatusOf(err) == http.StatusNotFound; !isNotHers {
+		if !isForbidden(err) && admin.StatusOf(err) != http.StatusNotFound {
 			return answer, err
 		}
 		query.Del("limit")
 		missing = fmt.Errorf("you have no API %q, and no subscription to one", name)
 	}
+
 	found, err := a.findSubscriptions(ctx, f.who.buildFilter(name))
 	switch {
-	case err != nil || len(found) == 0:
-		return nil, cmp.Or(err, missing)
+	case err != nil:
+		return nil, err
+	case len(found) == 0:
+		return nil, missing
 	case len(found) > 1:
 		return nil, errors.New("several of your applications have subscribed to it; name one with --application")
 	}

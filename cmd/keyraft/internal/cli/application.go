@@ -142,11 +142,15 @@ func newApplicationUpdateCommand(dial dialer) *cobra.Command {
 	var f applicationFlags
 	build := func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 		m, err := f.requestFields(cmd)
-		if err == nil && len(m) == 0 {
-			err = usage.Errorf("nothing to change; set at least one field; see --help")
+		if err != nil {
+			return nil, err
 		}
-		return applicationRequest("PATCH", m, args[0]), err
+		if len(m) == 0 {
+			return nil, usage.Errorf("nothing to change; set at least one field; see --help")
+		}
+		return applicationRequest("PATCH", m, args[0]), nil
 	}
+
 	cmd := &cobra.Command{
 		Use: "update APPLICATION", Short: "Update the given fields of an application", Args: requireArgs("APPLICATION"),
 		Example: "  keyraft application update Orders --description \"Sells more\"",
@@ -263,6 +267,7 @@ changed.`,
 				}
 				call = admin.RepairKeyManager(args[0])
 			}
+
 			api, err := dial(cmd)
 			if err != nil {
 				return err
@@ -278,6 +283,7 @@ changed.`,
 			if err := json.Unmarshal(answer, &found); err != nil {
 				return err
 			}
+
 			failed := func(line reportStatus) bool { return line.Error != "" }
 			if api.out.json {
 				if err := api.out.printObject(answer); err != nil {
@@ -285,6 +291,7 @@ changed.`,
 				}
 				return failedLines(found.Items, notRepaired, failed)
 			}
+
 			same := "both sides have the same clients"
 			if !found.BothSides {
 				same = "every key has its client at the key manager"
@@ -300,6 +307,7 @@ changed.`,
 			return failedLines(found.Items, notRepaired, failed)
 		},
 	}
+
 	cmd.Flags().BoolVar(&repair, "repair", false, "repair the differences")
 	prompt.add(cmd)
 	return cmd

@@ -120,10 +120,12 @@ func newKeyUpdateCommand(dial dialer) *cobra.Command {
 			"  keyraft application key update Shop production --keep 0",
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			m, err := f.requestFields()
+			if err != nil {
+				return err
+			}
+
 			hasEdits := len(listEditsOf(cmd)) > 0
 			switch {
-			case err != nil:
-				return err
 			case secret.keep != nil:
 				if err := api.endPreviousSecret(cmd.Context(), args[0], args[1], *secret.keep); err != nil {
 					return err
@@ -131,6 +133,7 @@ func newKeyUpdateCommand(dial dialer) *cobra.Command {
 			case !hasEdits:
 				return usage.Errorf("nothing to change; set at least one field; see --help")
 			}
+
 			if !hasEdits {
 				return api.run(cmd.Context(), applicationRequest("GET", nil, args[0], "keys", args[1]), asResult(""))
 			}
@@ -140,6 +143,7 @@ func newKeyUpdateCommand(dial dialer) *cobra.Command {
 			return api.runReviewed(cmd.Context(), applicationRequest("PUT", m, args[0], "keys", args[1]), "", asResult(""))
 		}),
 	}
+
 	f.add(cmd)
 	secret.addKeep(cmd)
 	return cmd

@@ -50,6 +50,7 @@ func (r *keyRotation) run(ctx context.Context, api *api, application, key string
 	if err != nil {
 		return err
 	}
+
 	replace := applicationRequest("POST", nil, application, "keys", key, "regenerate-secret")
 	add := applicationRequest("POST", nil, application, "keys", key, "secrets")
 	show := r.out.hiding("consumer_secret")
@@ -75,6 +76,7 @@ func (r *keyRotation) run(ctx context.Context, api *api, application, key string
 	case hasKeep:
 		return api.run(ctx, replace, show)
 	}
+
 	if err := api.run(ctx, add, show); codeOf(err) != "not_supported" {
 		return err
 	}
@@ -98,12 +100,17 @@ func (r *keyRotation) buildBody() (map[string]int64, error) {
 	if r.expires == nil || *r.expires == "never" {
 		return body, nil
 	}
+
 	now := time.Now()
 	end, err := parseEndFrom(now, "--secret-expires", *r.expires)
-	if body["expires_in"] = end - now.Unix(); err == nil && end <= now.Unix() {
-		err = usage.Errorf("--secret-expires is not in the future; write a later time, or never")
+	if err != nil {
+		return nil, err
 	}
-	return body, err
+	if end <= now.Unix() {
+		return nil, usage.Errorf("--secret-expires is not in the future; write a later time, or never")
+	}
+	body["expires_in"] = end - now.Unix()
+	return body, nil
 }
 
 // endPreviousSecret ends all secrets of a key but the newest, after the duration keep at the latest.

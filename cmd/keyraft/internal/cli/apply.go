@@ -65,6 +65,7 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 	if len(flags.paths) == 0 {
 		return usage.Errorf("-f is missing; name a folder of YAML files")
 	}
+
 	variables, err := flags.readVariables()
 	if err != nil {
 		return err
@@ -73,11 +74,12 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 	if err != nil {
 		return err
 	}
+
 	plan, err := flags.preparePlan(cmd, api, folder)
-	if err == nil {
-		err = plan.CheckOwners()
-	}
 	if err != nil {
+		return err
+	}
+	if err := plan.CheckOwners(); err != nil {
 		return err
 	}
 	if !api.out.json {
@@ -85,12 +87,14 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 			return err
 		}
 	}
+
 	var outcome error
 	if !flags.dryRun {
 		outcome = api.runPlan(cmd.Context(), plan)
 	} else if plan.CountChanges() > 0 {
 		outcome = silentError(exitDrift)
 	}
+
 	if api.out.json { // after a failure too, because it says which steps are done
 		if err := api.out.value(plan); err != nil {
 			return err
@@ -178,6 +182,7 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 			return err
 		}
 	}
+
 	say := func(format string, args ...any) {
 		if !out.json {
 			_ = out.write(fmt.Sprintf(format, args...)) // a closed pipe must not stop the run halfway
@@ -195,6 +200,7 @@ func (a *api) runPlan(ctx context.Context, plan *apply.Plan) error {
 			say("    note: %s\n", note)
 		}
 	})
+
 	done := total
 	for _, s := range plan.Steps {
 		if s.IsChange() && !s.Done {

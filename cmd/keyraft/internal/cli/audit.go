@@ -116,6 +116,7 @@ long as that row has the same hash, the log is unchanged up to that row.`,
 			if err != nil {
 				return err
 			}
+
 			if len(args) == 1 && args[0] == "-" {
 				return verifyAuditLog(out, c.In)
 			}
@@ -127,6 +128,7 @@ long as that row has the same hash, the log is unchanged up to that row.`,
 				defer func() { _ = f.Close() }() // only read
 				return verifyAuditLog(out, f)
 			}
+
 			api, err := dial(cmd)
 			if err != nil {
 				return err

@@ -60,6 +60,7 @@ several nodes with commas, and the command turns to the next when one fails.`,
 			return err
 		},
 	}
+
 	addAuditFilters(cmd)
 	flags := cmd.Flags()
 	flags.Var(new(commaList), "addr", "URLs of nodes (KEYRAFT_ADDR; default "+defaultAddr+")")
@@ -74,6 +75,7 @@ func (f *feedReader) prepare(cmd *cobra.Command) error {
 	if f.allTenants && cmd.Flags().Changed("tenant") {
 		return usage.Errorf("--all-tenants and --tenant are both given; keep one")
 	}
+
 	all, err := newAPI(cmd, f.io)
 	if err != nil {
 		return err
@@ -87,12 +89,14 @@ func (f *feedReader) prepare(cmd *cobra.Command) error {
 	for _, node := range all.nodes {
 		f.nodes = append(f.nodes, all.onlyAt(node))
 	}
+
 	f.request = admin.ReadAuditFeed(nil).Request
 	if f.allTenants {
 		f.request = admin.ReadClusterAuditFeed(nil).Request
 	}
 	f.request = withAuditFilters(cmd, f.request)
 	f.request.Query.Set("limit", "1000")
+
 	if f.file == "" {
 		return nil
 	}
@@ -102,6 +106,7 @@ func (f *feedReader) prepare(cmd *cobra.Command) error {
 	if f.store.isStream {
 		return usage.Errorf("--position-file is read again at the next start; name a plain file, or leave the flag out")
 	}
+
 	saved, err := os.ReadFile(f.file)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = os.WriteFile(f.file, nil, 0o600) // to fail before a row is printed
@@ -142,13 +147,14 @@ func (f *feedReader) fetch(ctx context.Context) (*feedPage, error) {
 	if f.follow && f.hasAnswer { // "now" must become a position at once, or a failure would move it
 		f.request.Query.Set("wait", feedWait.String())
 	}
+
 	deadline := time.Now().Add(f.io.RetryTimeout)
 	for failures := 1; ; failures++ {
 		node := f.nodes[f.current]
 		page, err := node.readFeed(ctx, f.request)
 		status := admin.StatusOf(err)
 		endsRound := failures%len(f.nodes) == 0
-		isHopeless := status == 0 || time.Now().After(deadline)
+		hopeless := status == 0 || time.Now().After(deadline)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -159,12 +165,14 @@ func (f *feedReader) fetch(ctx context.Context) (*feedPage, error) {
 			return page, nil
 		case status != 0 && status < http.StatusInternalServerError && status != http.StatusTooManyRequests:
 			return nil, err
-		case endsRound && isHopeless && !f.follow:
+		case endsRound && hopeless && !f.follow:
 			return nil, err
 		case failures <= len(f.nodes):
 			f.warn("%v", err)
 		}
-		if f.current = (f.current + 1) % len(f.nodes); endsRound {
+
+		f.current = (f.current + 1) % len(f.nodes)
+		if endsRound {
 			select {
 			case <-ctx.Done():
 			case <-time.After(feedPause):
@@ -197,12 +205,14 @@ func (f *feedReader) deliver(page *feedPage) error {
 			return fmt.Errorf("print the audit rows: %w", err)
 		}
 	}
-	isSaved := f.hasAnswer && page.Position == f.position
+
+	saved := f.hasAnswer && page.Position == f.position
 	f.position = page.Position
 	f.hasAnswer = true
-	if f.file == "" || isSaved {
+	if f.file == "" || saved {
 		return nil
 	}
+
 	if out, ok := f.io.Out.(*os.File); ok {
 		_ = out.Sync() // a pipe or a terminal cannot be synced
 	}

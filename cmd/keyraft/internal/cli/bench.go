@@ -122,6 +122,7 @@ func (f *benchFlags) check(cmd *cobra.Command, c console, workload string) (*ben
 	if !slices.Contains(benchWorkloads(), workload) {
 		return nil, usage.Errorf("there is no workload %q; use %s", workload, strings.Join(benchWorkloads(), ", "))
 	}
+
 	r := &benchRun{Job: loadgen.Job{Workload: workload, Connections: f.connections}, io: c, report: f.report}
 	var err error
 	if r.Mix, err = f.workloadMix(workload); err != nil {
@@ -130,6 +131,7 @@ func (f *benchFlags) check(cmd *cobra.Command, c console, workload string) (*ben
 	if err := f.parseDurations(&r.Load, &r.Target); err != nil {
 		return nil, err
 	}
+
 	if f.connections < 1 || f.connections > maxBenchConnections {
 		return nil, usage.Errorf("--connections %d is out of range; use 1 to %d", f.connections, maxBenchConnections)
 	}
@@ -140,6 +142,7 @@ func (f *benchFlags) check(cmd *cobra.Command, c console, workload string) (*ben
 	if r.Tokens, err = f.initialTokens(r); err != nil {
 		return nil, err
 	}
+
 	all, err := newAPI(cmd, c)
 	if err != nil {
 		return nil, err

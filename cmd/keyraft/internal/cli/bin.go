@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,6 +35,7 @@ func newBinCommand(dial dialer) *cobra.Command {
 			if kind != "" && !slices.Contains(state.BinKinds(), kind) {
 				return usage.Errorf("--kind must be one of %s", strings.Join(state.BinKinds(), ", "))
 			}
+
 			items, err := api.list(cmd.Context(), binKind(kind).listRequest(search), 0)
 			if status := admin.StatusOf(err); kind == "" && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
 				items, err = api.list(cmd.Context(), binKind(state.BinApplication).listRequest(search), 0) // a developer's token
@@ -51,6 +51,7 @@ func newBinCommand(dial dialer) *cobra.Command {
 	}
 	list.Flags().StringVar(&kind, "kind", "", "show only one kind: "+strings.Join(state.BinKinds(), ", "))
 	list.Flags().StringVar(&search, "search", "", "show only entries whose name contains this text (case-insensitive)")
+
 	cmd := newParentCommand("bin", "List deleted records, which you can undelete", "  keyraft bin list", list)
 	cmd.Long = `A deleted application, client, user or API stays in the bin for 30 days. A key manager or an
 identity provider stays until it is purged. 'keyraft KIND undelete NAME' brings one back, and
@@ -156,6 +157,7 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 					return err
 				}
 			}
+
 			answer, err := api.send(cmd.Context(), req)
 			if err != nil {
 				return err
@@ -163,6 +165,7 @@ func (k binKind) newUndeleteCommand(dial dialer, example string) *cobra.Command 
 			if err := api.printSummary(answer, "undeleted "+args[0]); err != nil {
 				return err
 			}
+
 			var record struct{ Warnings []string }
 			_ = json.Unmarshal(answer, &record) // the record is back, with or without warnings
 			for _, warning := range record.Warnings {
@@ -255,8 +258,11 @@ func (a *api) purge(cmd *cobra.Command, k binKind, req admin.Request) error {
 	answer, err := a.send(ctx, req)
 	if admin.StatusOf(err) == http.StatusNotFound {
 		id, errName := a.resolveInBin(ctx, k, name)
-		if errName != nil || id == name {
-			return cmp.Or(errName, err)
+		if errName != nil {
+			return errName
+		}
+		if id == name {
+			return err
 		}
 		req.Path = k.deletionOf(id).Path
 		answer, err = a.send(ctx, req)

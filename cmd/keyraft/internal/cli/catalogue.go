@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -32,6 +31,7 @@ func newCatalogueCommand(dial dialer) *cobra.Command {
 		}),
 	}
 	list.Flags().StringVar(&search, "search", "", "show only entries whose name contains this text (case-insensitive)")
+
 	get := func(suffix string) requestBuilder {
 		return func(_ *cobra.Command, args []string) (admin.Operation, error) {
 			return admin.Request{Method: http.MethodGet, Path: cataloguePath + "/" + admin.EscapeName(args[0]) + suffix}, nil
@@ -58,6 +58,7 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 	if a.out.json {
 		return a.out.printJSON(answer)
 	}
+
 	var facts map[string]any
 	var page struct {
 		Description string
@@ -72,9 +73,12 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 			ScopeSets               [][]string `json:"scope_sets"`
 		}
 	}
-	if err := cmp.Or(json.Unmarshal(answer, &facts), json.Unmarshal(answer, &page)); err != nil {
-		return fmt.Errorf("the response is not an entry of the catalogue: %w", err)
+	for _, into := range []any{&facts, &page} {
+		if err := json.Unmarshal(answer, into); err != nil {
+			return fmt.Errorf("the response is not an entry of the catalogue: %w", err)
+		}
 	}
+
 	var scopes []string
 	for _, scope := range page.Scopes {
 		scopes = append(scopes, scope.Name)
@@ -90,6 +94,7 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 		}
 		facts["versions"] = strings.Join(versions, " ")
 	}
+
 	var head json.RawMessage
 	var rows []json.RawMessage
 	var operations []map[string]string
@@ -108,20 +113,38 @@ func asCataloguePage(a *api, answer json.RawMessage) error {
 			"method": o.Method, "target": o.Target, "scopes": needs, "summary": o.Summary,
 		})
 	}
-	if err := cmp.Or(convertJSON(facts, &head), convertJSON(operations, &rows)); err != nil {
+	if err := convertJSON(facts, &head); err != nil {
 		return err
 	}
+	if err := convertJSON(operations, &rows); err != nil {
+		return err
+	}
+
 	var description strings.Builder
 	for line := range strings.Lines(page.Description) {
 		description.WriteString(oneLine(strings.TrimRight(line, "\r\n")) + "\n")
 	}
-	columns := []column{{"METHOD", "method", nil}, {"TARGET", "target", nil}, {"SCOPES", "scopes", nil}, {"SUMMARY", "summary", nil}}
-	err := a.out.printObject(head)
-	if len(page.Plans) > 0 {
-		err = cmp.Or(err, a.out.write("\n"), a.out.printTable(page.Plans, planColumns, ""))
+
+	if err := a.out.printObject(head); err != nil {
+		return err
 	}
-	return cmp.Or(err, a.out.write("\n"), a.out.printTable(rows, columns, "it lists no operations"),
-		a.out.write(strings.TrimSuffix("\n"+description.String(), "\n")+"\n"))
+	if len(page.Plans) > 0 {
+		if err := a.out.write("\n"); err != nil {
+			return err
+		}
+		if err := a.out.printTable(page.Plans, planColumns, ""); err != nil {
+			return err
+		}
+	}
+
+	if err := a.out.write("\n"); err != nil {
+		return err
+	}
+	columns := []column{{"METHOD", "method", nil}, {"TARGET", "target", nil}, {"SCOPES", "scopes", nil}, {"SUMMARY", "summary", nil}}
+	if err := a.out.printTable(rows, columns, "it lists no operations"); err != nil {
+		return err
+	}
+	return a.out.write(strings.TrimSuffix("\n"+description.String(), "\n") + "\n")
 }
 
 // suggestSubscription returns the next step after the creation of an API that admits nobody yet, or "".

@@ -124,6 +124,7 @@ func run(ctx context.Context, args []string, io console, d deps) int {
 	if err == nil {
 		return 0
 	}
+
 	var quiet silentError
 	switch {
 	case errors.As(err, &quiet):
@@ -132,6 +133,7 @@ func run(ctx context.Context, args []string, io console, d deps) int {
 		_, _ = fmt.Fprintln(io.Err, "keyraft: interrupted") // nowhere left to report a failing standard error
 		return 1
 	}
+
 	code := exitCode(err)
 	line := wordError(cmd, err)
 	if code == 2 && !isConfigError(err) {

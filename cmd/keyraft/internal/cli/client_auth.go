@@ -54,6 +54,7 @@ func (a *clientAuth) apply(cmd *cobra.Command, c console, api *api, r *request) 
 	if id == "" {
 		return usage.Errorf("--client-id is missing; pass it or set KEYRAFT_CLIENT_ID")
 	}
+
 	r.basic = true
 	if a.key != "" {
 		assertion, err := a.signAssertion(cmd, api, id)
@@ -65,6 +66,7 @@ func (a *clientAuth) apply(cmd *cobra.Command, c console, api *api, r *request) 
 		r.form.Set("client_assertion", assertion)
 		return nil
 	}
+
 	secret, err := a.secretText(cmd, c)
 	if err != nil {
 		return err
@@ -106,6 +108,7 @@ func (a *clientAuth) signAssertion(cmd *cobra.Command, api *api, id string) (str
 	if err != nil {
 		return "", err
 	}
+
 	answer, err := api.call(cmd.Context(), request{method: http.MethodGet, path: "/.well-known/oauth-authorization-server", basic: true})
 	if err != nil {
 		return "", err
@@ -116,6 +119,7 @@ func (a *clientAuth) signAssertion(cmd *cobra.Command, api *api, id string) (str
 	if err := json.Unmarshal(answer, &metadata); err != nil || metadata.Issuer == "" {
 		return "", usage.Errorf("%s names no issuer; is it a Keyraft node? Set --addr or KEYRAFT_ADDR", api.currentNode())
 	}
+
 	options := (&jose.SignerOptions{}).WithType("JWT")
 	if a.keyID != "" {
 		options = options.WithHeader("kid", a.keyID)
@@ -124,6 +128,7 @@ func (a *clientAuth) signAssertion(cmd *cobra.Command, api *api, id string) (str
 	if err != nil {
 		return "", usage.Errorf("%s can't sign: %v", a.key, err)
 	}
+
 	now := time.Now()
 	claims, err := json.Marshal(map[string]any{
 		"iss": id, "sub": id, "aud": metadata.Issuer, "jti": newRandomID(),
@@ -146,6 +151,7 @@ func parsePrivateKey(path string, text []byte) (crypto.PrivateKey, jose.Signatur
 	if block == nil {
 		return nil, "", usage.Errorf("%s holds no PEM key; %s", path, fix)
 	}
+
 	var key any
 	var err error
 	switch block.Type {
@@ -159,6 +165,7 @@ func parsePrivateKey(path string, text []byte) (crypto.PrivateKey, jose.Signatur
 	if err != nil {
 		return nil, "", usage.Errorf("%s holds no private key that can be read (encrypted keys are not supported); %s", path, fix)
 	}
+
 	switch k := key.(type) {
 	case *ecdsa.PrivateKey:
 		switch k.Curve {

@@ -81,6 +81,7 @@ func reportCheck(io console, out printer, file string, warnings []string, err er
 	if err != nil && !errors.As(err, &mistakes) {
 		return err
 	}
+
 	if out.json {
 		type mistake struct {
 			Where   string `json:"where,omitempty"`
@@ -106,6 +107,7 @@ func reportCheck(io console, out printer, file string, warnings []string, err er
 			_, _ = fmt.Fprintln(io.Err, "keyraft: warning: "+oneLine(w))
 		}
 	}
+
 	switch {
 	case len(mistakes) > 0:
 		return silentError(2)
@@ -172,9 +174,11 @@ func newConfigShowCommand(io console) *cobra.Command {
 		Example: "  keyraft config show --origin --config keyraft.yaml\n  KEYRAFT_LOG_LEVEL=debug keyraft config show --origin",
 		Args:    requireArgs(),
 	}
+
 	settings := addSettings(cmd, config.ServerFields(), "KEYRAFT_CONFIG")
 	cmd.Flags().BoolVar(&gateway, "gateway", false, "show the settings of a gateway")
 	cmd.Flags().BoolVar(&origin, "origin", false, "show the source of each value")
+
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		sources, err := selectSources(settings, gateway, io)
 		if err != nil {
@@ -184,6 +188,7 @@ func newConfigShowCommand(io console) *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		origins, _, err := loadSettings(gateway, sources)
 		if err != nil {
 			return err
@@ -205,11 +210,13 @@ func showSettings(out printer, settings config.Settings, origin bool) error {
 		for i, s := range settings {
 			list[i] = shown{Key: s.Key, Value: s.Value}
 			if origin {
-				list[i].Origin, list[i].Where = s.Origin, s.Where
+				list[i].Origin = s.Origin
+				list[i].Where = s.Where
 			}
 		}
 		return out.value(map[string]any{"items": list})
 	}
+
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, s := range settings {

@@ -48,12 +48,17 @@ func newCrossAppRuleCommand(dial dialer) *cobra.Command {
 
 // copySwitches returns a resourceKind.more that copies boolean flags to the members of the same names.
 func copySwitches(flags ...string) func(*cobra.Command, map[string]any) error {
-	return func(cmd *cobra.Command, members map[string]any) (err error) {
+	return func(cmd *cobra.Command, members map[string]any) error {
 		for _, flag := range flags {
-			if err == nil && cmd.Flags().Changed(flag) {
-				members[strings.ReplaceAll(flag, "-", "_")], err = cmd.Flags().GetBool(flag)
+			if !cmd.Flags().Changed(flag) {
+				continue
 			}
+			on, err := cmd.Flags().GetBool(flag)
+			if err != nil {
+				return err
+			}
+			members[strings.ReplaceAll(flag, "-", "_")] = on
 		}
-		return err
+		return nil
 	}
 }

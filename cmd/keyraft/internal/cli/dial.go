@@ -139,6 +139,7 @@ func newAPI(cmd *cobra.Command, io console) (*api, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a := &api{out: out, io: io, edits: listEditsOf(cmd)}
 	if a.yes, _ = cmd.Flags().GetBool("yes"); a.yes {
 		a.io.Interactive = false
@@ -153,6 +154,7 @@ func newAPI(cmd *cobra.Command, io console) (*api, error) {
 	if tenant := fromFlag(cmd, io, "tenant", "KEYRAFT_TENANT", ""); tenant != "" && tenant != "default" {
 		a.prefix = "/t/" + url.PathEscape(tenant)
 	}
+
 	transport, err := newTransport(fromFlag(cmd, io, "cacert", "KEYRAFT_CACERT", ""))
 	if err != nil {
 		return nil, err
@@ -299,6 +301,7 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 	a.chooseNode(ctx)
 	pr := a.io.startProgress("waiting for "+a.currentNode(), 0)
 	defer pr.Stop()
+
 	key := newRandomID()
 	deadline := time.Now().Add(a.io.RetryTimeout)
 	var unavailable *apiError // the latest of this round
@@ -310,12 +313,15 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 		} else if !mayTryElsewhere(err) || ctx.Err() != nil {
 			return answer, err
 		}
-		if a.leaveNode(node); tries%len(a.nodes) != 0 {
+
+		a.leaveNode(node)
+		if tries%len(a.nodes) != 0 {
 			continue
 		}
 		if unavailable == nil {
 			return nil, err
 		}
+
 		wait := max(unavailable.retryAfter, 100*time.Millisecond)
 		if time.Now().Add(wait).After(deadline) {
 			return nil, unavailable
@@ -332,6 +338,7 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMessage, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	var body io.Reader
 	kind := ""
 	switch {
@@ -347,6 +354,7 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 			kind = "application/merge-patch+json"
 		}
 	}
+
 	req, err := a.newRequest(ctx, r, body)
 	if err != nil {
 		return nil, err
@@ -360,6 +368,7 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	if r.ifMatch != "" {
 		req.Header.Set("If-Match", r.ifMatch)
 	}
+
 	resp, err := a.do(req)
 	if err != nil {
 		return nil, err
@@ -368,6 +377,7 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 		*r.etag = resp.Header.Get("ETag")
 	}
 	defer func() { _ = resp.Body.Close() }() // only read
+
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read the response from %s: %w", a.currentNode(), err)
@@ -378,6 +388,7 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	if resp.StatusCode/100 != 2 {
 		return nil, a.parseError(r, resp, answer)
 	}
+
 	answer = bytes.TrimSpace(answer)
 	if len(answer) == 0 {
 		return nil, nil
@@ -439,6 +450,7 @@ func (a *api) eachItem(ctx context.Context, op admin.Operation, limit int, visit
 	query := url.Values{}
 	maps.Copy(query, req.Query)
 	req.Query = query
+
 	for {
 		if limit > 0 {
 			query.Set("limit", strconv.Itoa(min(limit-count, 1000)))
@@ -454,6 +466,7 @@ func (a *api) eachItem(ctx context.Context, op admin.Operation, limit int, visit
 		if err != nil {
 			return err
 		}
+
 		for _, item := range page {
 			if count++; !visit(item) || count == limit {
 				return nil
@@ -466,7 +479,8 @@ func (a *api) eachItem(ctx context.Context, op admin.Operation, limit int, visit
 		if seen[next] {
 			return fmt.Errorf("%s gave the same page twice; try again", a.currentNode())
 		}
-		cursor, seen[next] = next, true
+		cursor = next
+		seen[next] = true
 	}
 }
 

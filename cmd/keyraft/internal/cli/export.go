@@ -35,6 +35,7 @@ It has no users, tokens or signing keys either, so it does not replace a backup.
 			if err := checkExportFolder(dir); err != nil {
 				return err
 			}
+
 			o.Tenant = fromFlag(cmd, c, "tenant", "KEYRAFT_TENANT", "")
 			export, err := apply.NewExport(cmd.Context(), api.asCaller(), o)
 			if err != nil {
@@ -47,6 +48,7 @@ It has no users, tokens or signing keys either, so it does not replace a backup.
 			return nil
 		}),
 	}
+
 	addClientFlags(cmd)
 	f := cmd.Flags()
 	f.StringVarP(&dir, "dir", "d", "", "an empty or new folder for the files; without it, the YAML goes to standard output")
@@ -82,6 +84,7 @@ func writeExport(out printer, export *apply.Export, dir string) error {
 		}
 		return out.write(string(text))
 	}
+
 	files, err := export.Files()
 	if err != nil {
 		return err
@@ -97,6 +100,7 @@ func writeExport(out printer, export *apply.Export, dir string) error {
 		}
 		paths = append(paths, path)
 	}
+
 	if out.json {
 		return out.value(map[string]any{"files": paths, "skipped": export.Skipped})
 	}

@@ -100,6 +100,7 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 			if revocationsOnly && cmd.Flags().Changed("gossip-key-out") {
 				return usage.Errorf("--revocations-only gives no gossip key; leave out --gossip-key-out")
 			}
+
 			gossipKey.isKnown = gossipKey.path == "" && !showGossipKey // all gateways share it, so it must not land in a log unasked
 			return dial.run(cmd, admin.CreateGateway(body), func(api *api, answer json.RawMessage) error {
 				rest, err := credential.extractSecret(api, answer, "credential")
@@ -110,6 +111,7 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 			})
 		},
 	}
+
 	cmd.Flags().StringSliceVar(&body.Tenants, "tenants", nil, "tenants whose tokens the gateway may validate (default: all)")
 	cmd.Flags().StringVar(&body.CertificateName, "certificate-name", "", "host name or URI in the client certificate that the gateway uses instead of a credential; requires tls.client_ca_file on the nodes")
 	cmd.Flags().BoolVar(&revocationsOnly, "revocations-only", false, "let the credential read only revocations, as the libraries for Java, Node and Python need")

@@ -27,6 +27,7 @@ func applyGrammar(root *cobra.Command, c console) {
 		cmd.Flags().VisitAll(watchRepetition)
 		cmd.PersistentFlags().VisitAll(watchRepetition)
 	})
+
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.DisableFlagParsing { // a request of the shell's completion
 			return nil
@@ -34,6 +35,7 @@ func applyGrammar(root *cobra.Command, c console) {
 		if _, err := newPrinter(cmd, c.Out); err != nil {
 			return err
 		}
+
 		for _, f := range givenFlags(cmd) {
 			if value, ok := f.Value.(*singleValue); ok && len(value.given) > 1 {
 				return usage.Errorf("--%s takes one value, but got %d; keep one", f.Name, len(value.given))
@@ -45,6 +47,7 @@ func applyGrammar(root *cobra.Command, c console) {
 				splitAtSpaces(f)
 			}
 		}
+
 		cmd.SetContext(context.WithValue(cmd.Context(), typedArgsKey{}, slices.Clone(args)))
 		if err := resolveNames(cmd, c, args); err != nil {
 			return err
@@ -62,16 +65,18 @@ func protectDashedIDs(root *cobra.Command, words []string) []string {
 	if takesArgs := strings.Contains(cmd.Use, " "); err != nil || !takesArgs || slices.Contains(words, "--") {
 		return words
 	}
+
 	var kept, moved []string
 	for i := 0; i < len(words); i++ {
 		word := words[i]
 		name, isLong := strings.CutPrefix(word, "--")
-		isID := dashedID.MatchString(word) && word != strings.ToLower(word) // no flag has a capital
-		isPlain := word == "-" || !strings.HasPrefix(word, "-")
-		if isID || isPlain && moved != nil {
+		id := dashedID.MatchString(word) && word != strings.ToLower(word) // no flag has a capital
+		plain := word == "-" || !strings.HasPrefix(word, "-")
+		if id || plain && moved != nil {
 			moved = append(moved, word)
 			continue
 		}
+
 		kept = append(kept, word)
 		if f := cmd.Flag(name); isLong && f != nil && f.NoOptDefVal == "" {
 			if i++; i == len(words) {
@@ -80,6 +85,7 @@ func protectDashedIDs(root *cobra.Command, words []string) []string {
 			kept = append(kept, words[i])
 		}
 	}
+
 	if moved == nil {
 		return words
 	}

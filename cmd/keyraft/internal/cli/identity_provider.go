@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"os"
 	"strings"
 
@@ -61,7 +60,13 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			if err := setMetadataField(cmd, entity, members); err != nil {
 				return err
 			}
-			if err := cmp.Or(setSignalFields(cmd, members), setTLSFields(cmd, members), setPrivateKeyFields(cmd, members)); err != nil {
+			if err := setSignalFields(cmd, members); err != nil {
+				return err
+			}
+			if err := setTLSFields(cmd, members); err != nil {
+				return err
+			}
+			if err := setPrivateKeyFields(cmd, members); err != nil {
 				return err
 			}
 			return setTypedFields(cmd, members, map[string]string{
@@ -72,6 +77,7 @@ func newIdentityProviderCommand(dial dialer) *cobra.Command {
 			})
 		},
 	}
+
 	cmd := g.buildCommand(dial)
 	cmd.AddCommand(newCheckCommand(dial, g, "corp"), newSignalsCommand(dial, g))
 	return cmd
@@ -108,6 +114,7 @@ func newServiceProviderCommand(dial dialer) *cobra.Command {
 			})
 		},
 	}
+
 	cmd := g.buildCommand(dial)
 	cmd.AddCommand(newCheckCommand(dial, g, "https://wiki.example/saml"))
 	return cmd
@@ -122,12 +129,13 @@ func setMetadataField(cmd *cobra.Command, entity string, members map[string]any)
 	if err != nil {
 		return err
 	}
+
 	if !strings.HasPrefix(value, "https://") && !strings.HasPrefix(value, "http://") {
 		text, err := os.ReadFile(value)
-		if err == nil {
-			value, err = saml.ExtractEntity(text, entity)
-		}
 		if err != nil {
+			return usage.Errorf("--metadata: %v", err)
+		}
+		if value, err = saml.ExtractEntity(text, entity); err != nil {
 			return usage.Errorf("--metadata: %v", err)
 		}
 	}

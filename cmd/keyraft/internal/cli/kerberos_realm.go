@@ -47,6 +47,7 @@ func newKerberosRealmCommand(dial dialer) *cobra.Command {
 			return setTypedFields(cmd, members, map[string]string{"spnego": "spnego", "enabled": "enabled", "role": "role_mapping"})
 		},
 	}
+
 	cmd := g.buildCommand(dial)
 	check := newCheckCommand(dial, g, "EXAMPLE.COM --username alice")
 	check.Flags().String("username", "", "also look up this user in the realm's user store")

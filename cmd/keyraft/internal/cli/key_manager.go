@@ -54,11 +54,10 @@ func explainKeyManagerChange(name string, r request) string {
 		SubjectClaim json.RawMessage `json:"subject_claim"`
 	}
 	_ = convertJSON(r.body, &members) // the server refuses other types
-	isDisabled := members.Enabled != nil && !*members.Enabled
 	switch {
 	case members.Global && r.method != http.MethodPatch:
 		return "A global key manager counts in every tenant: all APIs that take every key manager will accept the tokens of " + oneLine(name) + "."
-	case isDisabled && r.method == http.MethodPatch:
+	case members.Enabled != nil && !*members.Enabled && r.method == http.MethodPatch:
 		return "Disabling " + oneLine(name) + ": gateways refuse its tokens a moment later."
 	case len(members.ClientClaims)+len(members.UserClaims)+len(members.SubjectClaim) > 0 && r.method == http.MethodPatch:
 		return "If this changes a claim that names the client or the user, all tokens that " + oneLine(name) + " has issued so far are refused."
@@ -124,21 +123,26 @@ must say everything.`
 	create.Example = "  keyraft key-manager create partner https://idp.example/realms/main \\\n" +
 		"    --connection client_id=keyraft --connection client_secret=\"$SECRET\"\n" + create.Example
 	check := create.Flags().Bool("check", false, "then run 'keyraft key-manager check'; a terminal asks by default")
+
 	create.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 		members, err := keyManagers().buildBody(cmd)
-		var warnings []string
-		if err == nil && len(args) == 2 {
-			members, warnings, err = api.discoverKeyManager(cmd.Context(), args[1], members)
-		}
 		if err != nil {
 			return err
 		}
+		var warnings []string
+		if len(args) == 2 {
+			if members, warnings, err = api.discoverKeyManager(cmd.Context(), args[1], members); err != nil {
+				return err
+			}
+		}
+
 		members["name"] = args[0]
 		call := admin.CreateKeyManager(nil, admin.KeyManagerMembers{}).WithBody(members)
 		call.Query = creationQuery(cmd)
 		if err := keyManagers().review(cmd.Context(), api, args[0], call.Untyped(), ""); err != nil {
 			return err
 		}
+
 		for _, w := range warnings {
 			cmd.PrintErrln("note: " + oneLine(w))
 		}

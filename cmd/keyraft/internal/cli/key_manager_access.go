@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,6 +35,7 @@ Existing keys stay valid.`,
 			case !public || f.Changed("allow") || f.Changed("deny"):
 				return usage.Errorf("give one of --allow, --deny and --public")
 			}
+
 			api, err := dial(cmd)
 			if err != nil {
 				return err
@@ -48,9 +48,13 @@ Existing keys stay valid.`,
 				return err
 			}
 			if preview {
-				_, err = api.tryRequest(cmd.Context(), requestOf(call))
-				return cmp.Or(api.out.printObject(answer), err)
+				_, refusal := api.tryRequest(cmd.Context(), requestOf(call))
+				if err := api.out.printObject(answer); err != nil {
+					return err
+				}
+				return refusal
 			}
+
 			var effect admin.PermissionPreview
 			if err := json.Unmarshal(answer, &effect); err != nil {
 				return err
@@ -61,6 +65,7 @@ Existing keys stay valid.`,
 			return api.run(cmd.Context(), call, asSummary("changed "+args[0]+". "+describeLostAccess(effect)))
 		},
 	}
+
 	cmd.Flags().StringSliceVar(&allow, "allow", nil, "allow only these roles (permissions)")
 	cmd.Flags().StringSliceVar(&deny, "deny", nil, "allow all except these roles (permissions)")
 	cmd.Flags().BoolVar(&public, "public", false, "allow everyone")
@@ -72,8 +77,11 @@ Existing keys stay valid.`,
 // previewPermissions asks who would lose access by a patch of the key manager.
 func (a *api) previewPermissions(ctx context.Context, name string, patch request) (json.RawMessage, error) {
 	merged, err := a.mergeWithStored(ctx, patch)
+	if err != nil {
+		return nil, err
+	}
 	var body struct{ Permissions admin.Permissions }
-	if err := cmp.Or(err, convertJSON(merged.body, &body)); err != nil {
+	if err := convertJSON(merged.body, &body); err != nil {
 		return nil, err
 	}
 	return a.callPatiently(ctx, requestOf(admin.PreviewPermissions(name, body.Permissions)))

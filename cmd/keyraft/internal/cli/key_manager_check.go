@@ -111,6 +111,7 @@ func signInForCheck(ctx context.Context, c console, api *api, name, redirectURI 
 	if err != nil {
 		return usage.Errorf("--redirect-uri needs a URL, such as http://127.0.0.1:8400/callback")
 	}
+
 	ended := make(chan string, 1)
 	var listener net.Listener
 	if at.Scheme == "http" && slices.Contains([]string{"127.0.0.1", "::1", "localhost"}, at.Hostname()) { // RFC 8252 §7.3
@@ -122,11 +123,13 @@ func signInForCheck(ctx context.Context, c console, api *api, name, redirectURI 
 			at.Host = listener.Addr().String()
 		}
 	}
+
 	var begun struct{ URL, Ticket string }
 	call := admin.BeginCheckSignIn(name, admin.CheckSignInRequest{}).WithBody(overlay(body, map[string]any{"redirect_uri": at.String()}))
 	if err := api.sendAs(ctx, call, &begun); err != nil {
 		return err
 	}
+
 	_, _ = fmt.Fprintf(c.Err, "Open this URL, and sign in as a user of %s:\n\n  %s\n\n", oneLine(name), oneLine(begun.URL))
 	if listener != nil {
 		server := &http.Server{Handler: catchRedirect(begun.URL, ended), ReadHeaderTimeout: time.Minute}
@@ -138,6 +141,7 @@ func signInForCheck(ctx context.Context, c console, api *api, name, redirectURI 
 			ended <- strings.TrimSpace(line)
 		}()
 	}
+
 	const patience = 10 * time.Minute
 	body["ticket"] = begun.Ticket
 	select {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -75,10 +74,11 @@ func newKeyListCommand(dial dialer) *cobra.Command {
 func (dial dialer) forCluster() dialer {
 	return func(cmd *cobra.Command) (*api, error) {
 		a, err := dial(cmd)
-		if err == nil {
-			a.prefix = ""
+		if err != nil {
+			return nil, err
 		}
-		return a, err
+		a.prefix = ""
+		return a, nil
 	}
 }
 
@@ -176,13 +176,17 @@ func (f *rotateFlags) rotate(cmd *cobra.Command, io console, dial dialer, kind s
 	if f.pool != "" && f.pool != "nodes" && f.pool != "gateways" {
 		return usage.Errorf("--pool %q is not known; use nodes or gateways", f.pool)
 	}
+
 	timeout, err := parseWaitFlags(f.wait, f.timeout)
-	if err == nil && f.emergency {
-		err = f.prompt.confirm(io, emergencyWarnings[kind])
-	}
 	if err != nil {
 		return err
 	}
+	if f.emergency {
+		if err := f.prompt.confirm(io, emergencyWarnings[kind]); err != nil {
+			return err
+		}
+	}
+
 	switch kind {
 	case "signing":
 		show := asResult("the signing key was rotated")
@@ -214,7 +218,10 @@ The exit code is 1 while an old key is still needed.`,
 		Args:    requireArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return dial.forCluster().run(cmd, admin.ResealKeys(), func(a *api, answer json.RawMessage) error {
-				return cmp.Or(asSealingKeys(a, answer), checkResealed(answer))
+				if err := asSealingKeys(a, answer); err != nil {
+					return err
+				}
+				return checkResealed(answer)
 			})
 		},
 	}

@@ -53,6 +53,7 @@ func newListCommand(dial dialer, noun string, op admin.Operation, columns []colu
 			if err != nil {
 				return err
 			}
+
 			req := op.Untyped()
 			emptyText := "no " + noun + "s; create one with 'keyraft " + noun + " create'"
 			query := url.Values{}
@@ -67,6 +68,7 @@ func newListCommand(dial dialer, noun string, op admin.Operation, columns []colu
 			return api.printList(cmd.Context(), req, limit, columns, emptyText)
 		},
 	}
+
 	cmd.Flags().IntVar(&limit, "limit", 0, "maximum number of entries to show (0: all)")
 	cmd.Flags().String("search", "", "show only entries whose name contains this text (case-insensitive)")
 	for _, f := range filters {

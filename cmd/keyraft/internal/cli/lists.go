@@ -151,15 +151,20 @@ func (a *api) mergeWithStored(ctx context.Context, r request) (request, error) {
 	if len(a.edits) == 0 {
 		return r, nil
 	}
+
 	path, _, _ := strings.Cut(r.path, "?")
 	answer, err := a.callPatiently(ctx, request{method: http.MethodGet, path: path, etag: &r.ifMatch})
 	if err != nil {
 		return r, err
 	}
 	var stored, body map[string]any
-	if err := cmp.Or(convertJSON(answer, &stored), convertJSON(r.body, &body)); err != nil {
+	if err := convertJSON(answer, &stored); err != nil {
 		return r, fmt.Errorf("read the record to update: %w", err)
 	}
+	if err := convertJSON(r.body, &body); err != nil {
+		return r, fmt.Errorf("read the record to update: %w", err)
+	}
+
 	byField := map[string][]listEdit{}
 	for _, e := range a.edits {
 		byField[e.field] = append(byField[e.field], e)
@@ -168,6 +173,7 @@ func (a *api) mergeWithStored(ctx context.Context, r request) (request, error) {
 	if stored["mapped"] == false && body[properties] == nil {
 		body[properties] = stored[properties]
 	}
+
 	for _, field := range slices.Sorted(maps.Keys(byField)) {
 		from, into, name := stored, body, field
 		if outer, inner, isNested := strings.Cut(field, "."); isNested {
@@ -255,14 +261,15 @@ func mergeMembers(stored, given map[string]any, e listEdit, isPatch bool) (map[s
 			return nil, fmt.Errorf("nothing was changed: cannot remove %q; --remove-%s takes only the name of a stored entry", name, e.flag)
 		}
 	}
+
 	merged := map[string]any{}
 	for name, value := range stored {
-		switch isDropped := e.replaces || slices.Contains(e.removed, name); {
-		case isDropped && reflect.DeepEqual(value, map[string]any{"set": true}): // a secret, which null would keep
+		switch dropped := e.replaces || slices.Contains(e.removed, name); {
+		case dropped && reflect.DeepEqual(value, map[string]any{"set": true}): // a secret, which null would keep
 			merged[name] = ""
-		case isDropped && isPatch:
+		case dropped && isPatch:
 			merged[name] = nil
-		case !isDropped && !isPatch:
+		case !dropped && !isPatch:
 			merged[name] = value
 		}
 	}
@@ -337,8 +344,7 @@ type entryID struct {
 // isRemovedBy reports whether --remove-FLAG NAME means this entry. Somebody who wants to end public access must not
 // remove a rule that protects the path instead.
 func (id entryID) isRemovedBy(flag, name string) bool {
-	isForOneKind := flag == "public" || flag == "closed"
-	return slices.Contains(id.names, name) && (id.flag == flag || !isForOneKind)
+	return slices.Contains(id.names, name) && (id.flag == flag || flag != "public" && flag != "closed")
 }
 
 func identifyEntry(entry any) entryID {
@@ -349,6 +355,7 @@ func identifyEntry(entry any) entryID {
 	}
 	named := func(flag string, names ...string) entryID { return entryID{key: names[0], names: names, flag: flag} }
 	scopes := "=" + strings.Join(textsOf(members["scopes"]), ",")
+
 	switch {
 	case text("remote") != "":
 		return named("", text("remote")+"="+text("local"), text("remote"))

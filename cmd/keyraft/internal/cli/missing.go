@@ -48,6 +48,7 @@ func (a *api) callCreatingMissing(ctx context.Context, r request) (json.RawMessa
 	if err == nil {
 		return a.completeClient(ctx, answer), nil
 	}
+
 	refusal, ok := errors.AsType[*apiError](err)
 	if !ok || len(refusal.missing) == 0 {
 		return nil, err

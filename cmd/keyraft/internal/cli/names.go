@@ -121,8 +121,7 @@ func (r namedRecord) hasRegisteredItself() bool {
 // isSelfNamed reports whether the name could pass for one that an administrator has chosen, although somebody outside the
 // tenant has, or the developer whose key this client is.
 func (r namedRecord) isSelfNamed() bool {
-	isKey := r.ClientID != "" && r.Application != ""
-	return r.hasRegisteredItself() || isKey || r.SharedBy+r.OwnerTenant != ""
+	return r.hasRegisteredItself() || r.ClientID != "" && r.Application != "" || r.SharedBy+r.OwnerTenant != ""
 }
 
 func (r namedRecord) String() string {
@@ -199,10 +198,13 @@ func kindOfFlag(cmd *cobra.Command, name string) namedKind {
 func (r resolver) resolveSetting(kind namedKind, flag, variable string) error {
 	text := fromFlag(r.cmd, r.io, flag, variable, "")
 	id, err := r.resolve(kind, "", text)
-	if err == nil && id != text {
+	if err != nil {
+		return err
+	}
+	if id != text {
 		setValues(r.cmd.Flag(flag), []string{id})
 	}
-	return err
+	return nil
 }
 
 func (r resolver) resolveFlag(f *pflag.Flag) error {
@@ -237,11 +239,13 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 	if !r.mayBeName(kind, text) {
 		return text, nil
 	}
+
 	a, err := r.connect(kind)
 	if a == nil {
 		return text, err
 	}
 	defer a.http.CloseIdleConnections()
+
 	name, isExplicit := strings.CutPrefix(text, "@")
 	found, isID, err := r.findNamed(a, kind, parent, text)
 	if kind == kindApplication && !isID && looksAtSubscribers(r.cmd) {
@@ -250,6 +254,7 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 		}
 		found, err = a.addSubscribers(r.cmd.Context(), text, found, err)
 	}
+
 	canDoWithout := !isExplicit && (r.isOptional || isRefusedOrUnreachable(err))
 	switch {
 	case err != nil && canDoWithout:
@@ -264,6 +269,7 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 		}
 		return text, nil
 	}
+
 	if !isExplicit && !r.isOptional {
 		if wasID, err := a.wasID(r.cmd.Context(), kind, text); err != nil {
 			return "", err
@@ -350,6 +356,7 @@ func (r resolver) findNamed(a *api, kind namedKind, parent, text string) (found 
 	if r.isOptional {
 		search.Query.Set("consistency", "stale")
 	}
+
 	var similar []namedRecord
 	err = a.eachItem(r.cmd.Context(), search, 0, func(item json.RawMessage) bool {
 		var record namedRecord
@@ -366,6 +373,7 @@ func (r resolver) findNamed(a *api, kind namedKind, parent, text string) (found 
 	if err != nil || isID || len(found) == 0 {
 		return nil, isID, err
 	}
+
 	if kind == kindUser && name == text { // their list is searched only by name
 		if _, err := a.send(r.cmd.Context(), admin.GetUser(text)); err == nil || !isRefusedOrUnreachable(err) {
 			return nil, true, err
@@ -381,11 +389,13 @@ func (a *api) wasID(ctx context.Context, kind namedKind, text string) (found boo
 	if kind == kindUser && len(text) < shortestUserID || kind == kindKey {
 		return false, nil
 	}
+
 	if kind == kindClient || kind == kindAgent { // one that expired or went with its owner has no audit row, but a revocation
 		if _, err := a.send(ctx, admin.PreviewRevocation(admin.RevocationRequest{ClientID: text})); err == nil {
 			return true, nil
 		}
 	}
+
 	deletions := admin.ListAudit(nil).Request
 	deletions.Query = url.Values{"action": {"delete"}, "target": {text}}
 	if kind == kindUser { // the target is the user's name
@@ -401,6 +411,7 @@ func (a *api) wasID(ctx context.Context, kind namedKind, text string) (found boo
 		found = strings.EqualFold(row.Kind, logged) && cmp.Or(row.Before.ID, row.Target) == text
 		return !found
 	})
+
 	if status := admin.StatusOf(err); status == http.StatusForbidden || status == http.StatusNotFound {
 		return false, nil // developers cannot read the log, but see only their own records
 	}

@@ -106,6 +106,7 @@ func (a *api) do(req *http.Request) (*http.Response, error) {
 	if err == nil {
 		return resp, nil
 	}
+
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err // the wrapper repeats the method and URL
 	}

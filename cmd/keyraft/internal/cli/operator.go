@@ -151,6 +151,7 @@ func removalConsequence(ctx context.Context, a *api, id string) (string, error) 
 	if err != nil {
 		return "", err
 	}
+
 	var ids []string
 	var target *admin.Member
 	voters := 0
@@ -175,6 +176,7 @@ func removalConsequence(ctx context.Context, a *api, id string) (string, error) 
 		slices.Sort(ids)
 		return "", fmt.Errorf("there is no node %s; the members are %s", oneLine(id), oneLine(strings.Join(ids, ", ")))
 	}
+
 	text := "Removing " + oneLine(id)
 	if target.Suffrage != "voter" {
 		text += ", which does not vote, changes no quorum."

@@ -141,11 +141,12 @@ func (a *api) writeSecretFile(path, secret string) error {
 	if err != nil {
 		return err
 	}
+
 	a.out = to.yield(a.out, a.io)
 	err = to.write(0o600, copyFrom(strings.NewReader(secret+"\n")))
 	// A file that is mounted into a container can be written, but not replaced.
-	isFixed := errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
-	if isFixed && !to.isStream {
+	irreplaceable := errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission)
+	if irreplaceable && !to.isStream {
 		_ = os.Chmod(to.path, 0o600) // only its owner can
 		err = os.WriteFile(to.path, []byte(secret+"\n"), 0o600)
 	}

@@ -215,6 +215,7 @@ func formatCell(value json.RawMessage) string {
 	if err := d.Decode(&v); err != nil || v == nil {
 		return "-"
 	}
+
 	switch x := v.(type) {
 	case string:
 		if x == "" {
@@ -310,9 +311,9 @@ func formatGiB(value json.RawMessage) string {
 
 // steersTerminal reports whether r is a control character, or changes the direction of the text after it.
 func steersTerminal(r rune) bool {
-	isBidiEmbedding := r >= 0x202a && r <= 0x202e
-	isBidiIsolate := r >= 0x2066 && r <= 0x2069
-	return unicode.IsControl(r) || isBidiEmbedding || isBidiIsolate
+	bidiEmbedding := r >= 0x202a && r <= 0x202e
+	bidiIsolate := r >= 0x2066 && r <= 0x2069
+	return unicode.IsControl(r) || bidiEmbedding || bidiIsolate
 }
 
 // oneLine makes text safe to print on one line by replacing line breaks and other control characters.

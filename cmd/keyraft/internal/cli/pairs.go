@@ -42,15 +42,16 @@ func parseValue(name, text string, field reflect.Type) any {
 	if field != nil {
 		kind = field.Kind()
 	}
-	isJSON := json.Valid([]byte(text))
-	isWord := !isJSON || text != "null" && !strings.ContainsAny(text, `"[{`)
-	isPlain := text != "" && !strings.ContainsAny(text, `"[{`) // an empty or broken list is for the server to refuse
+
+	validJSON := json.Valid([]byte(text))
+	word := !validJSON || text != "null" && !strings.ContainsAny(text, `"[{`)
+	plain := text != "" && !strings.ContainsAny(text, `"[{`) // an empty or broken list is for the server to refuse
 	takesWords := kind == reflect.Slice && field.Elem().Kind() == reflect.String
-	isList := takesWords || kind == reflect.Interface && strings.Contains(text, ",")
+	list := takesWords || kind == reflect.Interface && strings.Contains(text, ",")
 	switch {
-	case isWord && isPlain && isList:
+	case word && plain && list:
 		return splitList(text, strings.HasSuffix(name, "_uris"))
-	case isWord && kind == reflect.String, !isJSON:
+	case word && kind == reflect.String, !validJSON:
 		return text
 	}
 	return json.RawMessage(text)

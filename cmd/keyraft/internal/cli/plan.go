@@ -95,13 +95,17 @@ func newPlanCommand(dial dialer) *cobra.Command {
 				members["per_user"] = flag.Value.String() == "true"
 			}
 			for _, f := range limitFlags {
-				if err == nil && cmd.Flags().Changed(f.flag) {
-					members[f.field()], err = f.parse(cmd.Flag(f.flag).Value.String())
+				if !cmd.Flags().Changed(f.flag) {
+					continue
+				}
+				if members[f.field()], err = f.parse(cmd.Flag(f.flag).Value.String()); err != nil {
+					return err
 				}
 			}
-			return err
+			return nil
 		},
 	}.buildCommand(dial)
+
 	cmd.Long = `A plan limits how much each subscriber may call an API. Offer it with 'keyraft api update API --plan NAME',
 and pick it for a subscriber with 'keyraft subscription update --plan NAME'. A change applies at once.`
 	return cmd

@@ -48,6 +48,7 @@ func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview
 	if err != nil && !slices.Contains(verdicts, admin.StatusOf(err)) {
 		return found, err
 	}
+
 	if form, err := a.mergeWithStored(ctx, r); err == nil && r.method != http.MethodPut {
 		path := r.path + "/preview"
 		if r.path == admin.CreateClient(admin.ClientRegistration{}).Path {
@@ -56,6 +57,7 @@ func (a *api) preview(ctx context.Context, r request) (admin.RegistrationPreview
 		answer, _ := a.callPatiently(ctx, request{method: http.MethodPost, path: path, body: form.body})
 		_ = json.Unmarshal(answer, &found) // the verdict does not depend on it
 	}
+
 	switch {
 	case !isRefused:
 		found.Problems = []admin.FieldRemark{}

@@ -49,6 +49,7 @@ developers, whose errors have told them everything.`,
 			if len(args) > 0 {
 				params.RequestID = args[0]
 			}
+
 			list := admin.ListRefusals(&params)
 			list.Query.Set("consistency", "stale") // refusals matter most when there is no leader
 			return node.run(cmd.Context(), list, func(a *api, answer json.RawMessage) error {
@@ -56,6 +57,7 @@ developers, whose errors have told them everything.`,
 			})
 		}),
 	}
+
 	cmd.Flags().StringVar(&params.ClientID, "client", "", "only the refusals of this client")
 	cmd.Flags().BoolVar(&params.AllTenants, "all-tenants", false, "include all tenants, and requests that belong to none")
 	cmd.Flags().IntVar(&params.Limit, "limit", 50, "maximum number of refusals to show")

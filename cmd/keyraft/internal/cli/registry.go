@@ -107,9 +107,11 @@ func newScopeCommand(dial dialer) *cobra.Command {
 		},
 		more: func(cmd *cobra.Command, members map[string]any) (err error) {
 			if cmd.Flags().Changed("assigned-only") {
-				members["assigned_only"], err = cmd.Flags().GetBool("assigned-only")
+				if members["assigned_only"], err = cmd.Flags().GetBool("assigned-only"); err != nil {
+					return err
+				}
 			}
-			return cmp.Or(err, setClaims(cmd, members))
+			return setClaims(cmd, members)
 		},
 		columns: []column{
 			{"NAME", "name", nil}, {"API", "api", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil},
@@ -184,6 +186,7 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		short = "Update the given fields of " + g.nounWithArticle()
 		example = "  keyraft " + g.commandName() + " update " + g.example
 	}
+
 	cmd := &cobra.Command{Use: verb + " NAME", Short: short, Example: example, Args: requireArgs("NAME")}
 	g.addWriteFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -194,11 +197,13 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		if !create && len(members) == 0 {
 			return usage.Errorf("nothing to change; set at least one field; see --help")
 		}
+
 		r := admin.Request{Method: "PATCH", Path: g.itemPath(args[0]), Body: members}
 		if create {
 			members[cmp.Or(g.key, "name")] = args[0]
 			r = admin.Request{Method: "POST", Path: g.path, Query: creationQuery(cmd), Body: members}
 		}
+
 		api, err := dial(cmd)
 		if err != nil {
 			return err
@@ -206,6 +211,7 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 		if err := g.review(cmd.Context(), api, args[0], r, ""); err != nil {
 			return err
 		}
+
 		answer, err := api.send(cmd.Context(), r)
 		if err != nil {
 			return err
@@ -230,13 +236,18 @@ func (g resourceKind) addWriteFlags(cmd *cobra.Command) {
 // buildBody builds the request body from all flags that were given.
 func (g resourceKind) buildBody(cmd *cobra.Command) (map[string]any, error) {
 	members, err := g.requestFields(cmd)
-	if err == nil {
-		err = setFields(members, valuesOf(cmd.Flag("set")), g.schema, "description=Orders")
+	if err != nil {
+		return nil, err
 	}
-	if err == nil && g.more != nil {
-		err = g.more(cmd, members)
+	if err := setFields(members, valuesOf(cmd.Flag("set")), g.schema, "description=Orders"); err != nil {
+		return nil, err
 	}
-	return members, err
+	if g.more != nil {
+		if err := g.more(cmd, members); err != nil {
+			return nil, err
+		}
+	}
+	return members, nil
 }
 
 // requestFields returns the members for those of g.fields that were given.
@@ -313,6 +324,7 @@ func (g resourceKind) newDeleteCommand(dial dialer) *cobra.Command {
 			if isPurging(cmd) {
 				req.Query.Set("purge", "true")
 			}
+
 			if err := g.review(cmd.Context(), api, args[0], req, "Deleting "+typedArg(cmd, 0)+": "+g.warning+describeUndo(cmd)); err != nil {
 				return err
 			}
@@ -322,6 +334,7 @@ func (g resourceKind) newDeleteCommand(dial dialer) *cobra.Command {
 			return api.run(cmd.Context(), req, asResult("deleted "+typedArg(cmd, 0)))
 		}),
 	}
+
 	if g.forceHelp != "" {
 		cmd.Flags().BoolVar(&force, "force", false, g.forceHelp)
 	}

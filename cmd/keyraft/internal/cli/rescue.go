@@ -86,6 +86,7 @@ func rescueInto(c console, d deps, dir string, to outFile, before uint64) (found
 	if _, err := os.Stat(dir); err != nil {
 		return nil, usage.Errorf("%v; name the data folder of a stopped node", err)
 	}
+
 	path := to.path
 	if to.isStream { // it gets the snapshot only once that is verified
 		if c.Terminal && to.stdout != nil {
@@ -93,6 +94,7 @@ func rescueInto(c console, d deps, dir string, to outFile, before uint64) (found
 		}
 		path = filepath.Join(os.TempDir(), "rescued.snap")
 	}
+
 	scratch, err := os.MkdirTemp(filepath.Dir(path), ".keyraft-rescue-*")
 	if err != nil {
 		return nil, fmt.Errorf("create a folder next to %s: %w", path, err)
@@ -101,6 +103,7 @@ func rescueInto(c console, d deps, dir string, to outFile, before uint64) (found
 	if to.isStream {
 		path = filepath.Join(scratch, filepath.Base(path))
 	}
+
 	err = storage.FillFile(path, func(f *os.File) error {
 		pr := c.startProgress("reading "+dir, 0)
 		found, err = d.RescueSnapshot(dir, scratch, before, f)
@@ -108,11 +111,12 @@ func rescueInto(c console, d deps, dir string, to outFile, before uint64) (found
 		if err != nil {
 			return err
 		}
+
 		size, err := f.Seek(0, io.SeekCurrent)
-		if err == nil {
-			_, err = f.Seek(0, io.SeekStart)
-		}
 		if err != nil {
+			return fmt.Errorf("read %s again: %w", path, err)
+		}
+		if _, err := f.Seek(0, io.SeekStart); err != nil {
 			return fmt.Errorf("read %s again: %w", path, err)
 		}
 		if err := verifySnapshot(c, f, path, size, d.InspectSnapshot); err != nil || !to.isStream {

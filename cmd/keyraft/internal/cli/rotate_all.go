@@ -99,6 +99,7 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 	if err := r.checkMembers(ctx); err != nil {
 		return err
 	}
+
 	steps, err := r.plan(ctx)
 	if err != nil {
 		return err
@@ -113,6 +114,7 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 			return err
 		}
 	}
+
 	steps = append(steps, rotationStep{"check that nobody else has changed anything meanwhile", func(ctx context.Context) error {
 		return r.checkAudit(ctx, start.Position)
 	}})
@@ -122,13 +124,15 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if r.Steps = append(r.Steps, result); result.Error != "" {
+		r.Steps = append(r.Steps, result)
+		if result.Error != "" {
 			failed++
 		}
 		if err := r.print(strings.TrimSuffix(fmt.Sprintf("%-12s %s: %s", result.Outcome, result.Step, result.Error), ": ")); err != nil {
 			return err
 		}
 	}
+
 	if err := r.printRest(ctx); err != nil || failed == 0 {
 		return err
 	}
@@ -164,6 +168,7 @@ func (r *fullRotation) plan(ctx context.Context) (steps []rotationStep, err erro
 	if r.tenants, err = r.listTenants(ctx); err != nil {
 		return nil, err
 	}
+
 	replaceAdminTokens := func(title string) {
 		if r.tokenOut != "" {
 			steps = append(steps, rotationStep{title, r.replaceAdminTokens})
@@ -177,6 +182,7 @@ func (r *fullRotation) plan(ctx context.Context) (steps []rotationStep, err erro
 		rotate := admin.RotateClusterKey(name, admin.RotateClusterKeyJSONBody{Emergency: true})
 		steps = append(steps, r.clusterKeyStep("replace the cluster key "+name, name, 1, rotate))
 	}
+
 	rotate := admin.RotateKey(&admin.RotateKeyParams{Wait: "gateways", Timeout: r.timeout}, admin.RotateKeyRequest{Emergency: new(true)})
 	revoke := admin.CreateRevocation(&admin.CreateRevocationParams{Wait: "gateways", Timeout: r.timeout},
 		admin.RevocationRequest{All: new(true), KeyManager: match.Resident})
@@ -184,6 +190,7 @@ func (r *fullRotation) plan(ctx context.Context) (steps []rotationStep, err erro
 		steps = append(steps, r.tenantStep("replace the signing and SAML keys", tenant, rotate),
 			r.tenantStep("end all sessions, tokens and API keys", tenant, revoke))
 	}
+
 	replaceAdminTokens("replace all admin tokens again")
 	gossip := func(pool string) admin.Operation {
 		return admin.RotateGossipKeys(admin.RotateGossipRequest{Pool: pool})
@@ -217,13 +224,17 @@ func (r *fullRotation) replaceAdminTokens(ctx context.Context) error {
 		_, errDelete := r.send(ctx, admin.DeleteOperatorToken(fresh.ID))
 		return errors.Join(err, errDelete)
 	}
+
 	r.login = nil
-	r.token, r.tokenIDs = newSecret(fresh.Token), append(r.tokenIDs, fresh.ID)
+	r.token = newSecret(fresh.Token)
+	r.tokenIDs = append(r.tokenIDs, fresh.ID)
+
 	if err := r.deleteTokens(ctx, fresh.ID, admin.ListOperatorTokens(nil), func(id string) admin.Operation {
 		return admin.DeleteOperatorToken(id)
 	}); err != nil {
 		return err
 	}
+
 	for _, tenant := range r.tenants {
 		if err := r.deleteTokens(ctx, "", admin.ListTenantTokens(tenant, nil), func(id string) admin.Operation {
 			return admin.DeleteTenantToken(tenant, id)
@@ -317,13 +328,18 @@ func (r *fullRotation) clusterKeyStep(title, name string, times int, rotate admi
 	return rotationStep{
 		name: title,
 		run: func(ctx context.Context) error {
-			err := r.awaitSettled(ctx, name) // an interrupted run may have begun a rotation
-			for i := 0; i < times && err == nil; i++ {
-				if _, err = r.send(ctx, rotate); err == nil {
-					err = r.awaitSettled(ctx, name)
+			if err := r.awaitSettled(ctx, name); err != nil { // an interrupted run may have begun a rotation
+				return err
+			}
+			for range times {
+				if _, err := r.send(ctx, rotate); err != nil {
+					return err
+				}
+				if err := r.awaitSettled(ctx, name); err != nil {
+					return err
 				}
 			}
-			return err
+			return nil
 		},
 	}
 }
@@ -358,10 +374,13 @@ func (a *api) inTenant(tenant string) *api {
 // sendAs sends a request and decodes its response.
 func (a *api) sendAs(ctx context.Context, op admin.Operation, into any) error {
 	answer, err := a.send(ctx, op)
-	if err == nil && json.Unmarshal(answer, into) != nil {
+	if err != nil {
+		return err
+	}
+	if json.Unmarshal(answer, into) != nil {
 		return fmt.Errorf("the response from %s can't be read; is it a Keyraft node?", a.currentNode())
 	}
-	return err
+	return nil
 }
 
 // listAs returns all items of a list.

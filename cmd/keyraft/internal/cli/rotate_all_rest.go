@@ -49,6 +49,7 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 	if err := r.sendAs(ctx, admin.ListSealingKeys(), &sealing); err != nil {
 		return nil, err
 	}
+
 	tasks = append(tasks, "Check that these members are all yours, since they get the new keys and the intruder may have joined again: "+
 		strings.Join(r.members, ", ")+". Remove any other, and run this command again.")
 	for _, k := range sealing.Items {
@@ -59,6 +60,7 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 			tasks = append(tasks, "Remove the sealing key "+k.ID+" from every node, once 'keyraft operator key list sealing' shows it as unused.")
 		}
 	}
+
 	if r.tokenOut == "" {
 		tasks = append(tasks, "Replace all admin tokens, or else the intruder can undo this. --token-out does that for you.")
 	} else {
@@ -70,6 +72,7 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 			"first, replace copied keys, and test each with an old and a new token.",
 		"Have developers create new API keys. If the node has seen tokens of other key managers, end them with "+
 			"'keyraft token revoke --all --key-manager NAME'.")
+
 	named, err := r.listNamedRest(ctx)
 	return append(append(tasks, named...),
 		"Replace what the node had in its settings: the API certificate's key, the join secret, and the credentials for mail, backups and HSMs.",
@@ -95,6 +98,7 @@ func (r *fullRotation) listNamedRest(ctx context.Context) (tasks []string, err e
 		if len(keys) > 0 {
 			withSAML = append(withSAML, tenant)
 		}
+
 		for _, list := range []struct {
 			kind string
 			op   admin.Operation
@@ -112,19 +116,22 @@ func (r *fullRotation) listNamedRest(ctx context.Context) (tasks []string, err e
 				return nil, err
 			}
 			for _, record := range records {
-				isBuiltIn := list.kind == "key-manager" && record.Name == match.Resident
-				if isInherited := record.Global && tenant != "default"; !isBuiltIn && !isInherited {
+				builtIn := list.kind == "key-manager" && record.Name == match.Resident
+				inherited := record.Global && tenant != "default"
+				if !builtIn && !inherited {
 					withSecrets = append(withSecrets, fmt.Sprintf("%s %s (%s)", list.kind, cmp.Or(record.Name, record.ID), tenant))
 				}
 			}
 		}
 	}
+
 	registered, err := listAs[namedRecord](ctx, r.api, admin.ListGateways(nil))
 	for _, g := range registered {
 		if g.Name != "" && !slices.Contains(gateways, g.Name) {
 			gateways = append(gateways, g.Name)
 		}
 	}
+
 	for _, task := range []struct {
 		text  string
 		names []string

@@ -33,6 +33,7 @@ func newSCIMSourceCommand(c console, dial dialer) *cobra.Command {
 		},
 		more: copySwitches("provisioned-only", "adopt-existing", "trust-email", "enabled"),
 	}.buildCommand(dial)
+
 	cmd.AddCommand(&cobra.Command{
 		Use: "token NAME", Short: "Create the token of a SCIM source",
 		Long:    "Create the token of a SCIM source. It is shown only once and replaces the previous token.",

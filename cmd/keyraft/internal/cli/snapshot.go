@@ -51,6 +51,7 @@ func (a *api) openStream(ctx context.Context, op admin.Operation, body func(aliv
 	})
 	alive := func() { timer.Reset(idleTimeout) }
 	stop := func() { timer.Stop(); cancel(nil) }
+
 	var reader io.Reader
 	if body != nil {
 		// After the last byte, the node needs time to verify and commit the snapshot.
@@ -68,6 +69,7 @@ func (a *api) openStream(ctx context.Context, op admin.Operation, body func(aliv
 	} else {
 		req.Header.Set("Accept", "application/octet-stream, application/problem+json")
 	}
+
 	resp, err := a.do(req) // its error has the cause of ctx
 	if err != nil {
 		stop()
@@ -96,17 +98,20 @@ func newSnapshotInspectCommand(c console, inspect snapshotInspector) *cobra.Comm
 			if inspect == nil {
 				return errNoInspect
 			}
+
 			f, err := openSnapshot(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
 			defer func() { _ = f.Close() }() // only read
+
 			pr := c.startProgress("reading "+args[0], 0)
 			header, err := inspect(pr.WrapReader(f, func() {}))
 			pr.Stop()
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
+
 			text, err := json.Marshal(header)
 			if err != nil {
 				return fmt.Errorf("encode the header: %w", err)

@@ -69,8 +69,8 @@ func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, par
 	}
 
 	var shown member.RestoreResult
-	isAsked := !params.DryRun && prompt.isNeeded(a.io)
-	if isAsked {
+	asked := !params.DryRun && prompt.isNeeded(a.io)
+	if asked {
 		rehearsal := params
 		rehearsal.DryRun = true
 		var err error
@@ -83,6 +83,7 @@ func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, par
 			return err
 		}
 	}
+
 	result, answer, err := a.sendSnapshot(ctx, path, f, params)
 	if err != nil {
 		return err
@@ -90,13 +91,14 @@ func (a *api) restore(ctx context.Context, path string, f *io.SectionReader, par
 	if a.out.json {
 		return a.printResult(answer, "restored "+path)
 	}
+
 	text := formatRestore(result)
 	switch {
 	case result.DryRun:
 		return a.out.write(text + "A restore would also end all sessions and tokens. This was a dry run; nothing was changed.\n")
-	case isAsked && reflect.DeepEqual(shown.Changes, result.Changes) && reflect.DeepEqual(shown.Warnings, result.Warnings):
+	case asked && reflect.DeepEqual(shown.Changes, result.Changes) && reflect.DeepEqual(shown.Warnings, result.Warnings):
 		text = ""
-	case isAsked:
+	case asked:
 		text = "The cluster has changed since you saw the list. This is what the restore has done.\n\n" + text
 	}
 	text += fmt.Sprintf("Restored %s. All earlier sessions and tokens have ended, and the epoch is %d.\n", path, result.Epoch)
@@ -121,11 +123,15 @@ func (a *api) sendSnapshot(
 		return result, nil, err
 	}
 	defer resp.release()
-	if answer, err = io.ReadAll(io.LimitReader(resp.Body, maxRestoreReport)); err == nil {
-		err = json.Unmarshal(answer, &result)
+
+	unreadable := func(err error) error {
+		return fmt.Errorf("read the response from %s: %w; check 'keyraft operator status'", a.currentNode(), err)
 	}
-	if err != nil {
-		return result, nil, fmt.Errorf("read the response from %s: %w; check 'keyraft operator status'", a.currentNode(), err)
+	if answer, err = io.ReadAll(io.LimitReader(resp.Body, maxRestoreReport)); err != nil {
+		return result, nil, unreadable(err)
+	}
+	if err := json.Unmarshal(answer, &result); err != nil {
+		return result, nil, unreadable(err)
 	}
 	return result, bytes.TrimSpace(answer), nil
 }
@@ -143,6 +149,7 @@ func formatRestore(result member.RestoreResult) string {
 		}
 		groups[group] = append(groups[group], c)
 	}
+
 	var out strings.Builder
 	for i, changes := range groups {
 		if len(changes) == 0 {
@@ -157,6 +164,7 @@ func formatRestore(result member.RestoreResult) string {
 		}
 		out.WriteString("\n")
 	}
+
 	for _, warning := range result.Warnings {
 		fmt.Fprintf(&out, "Warning: %s\n\n", oneLine(warning))
 	}

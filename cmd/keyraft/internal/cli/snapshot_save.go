@@ -178,6 +178,7 @@ func openSnapshotFile(ctx context.Context, c console, source string) (_ *io.Sect
 		}
 	}
 	defer closeSource()
+
 	f, release, err := createScratchFile()
 	if err != nil {
 		return nil, nil, err
@@ -242,6 +243,7 @@ func newSnapshotListCommand(c console) *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			rows := make([]json.RawMessage, len(found))
 			for i, b := range found {
 				if rows[i], err = json.Marshal(describeBackup(b)); err != nil {

@@ -85,6 +85,7 @@ func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(c
 			if err := who.check(); err != nil {
 				return err
 			}
+
 			x := subscriptionChange{api: api, filter: who.buildFilter(args[0])}
 			found, err := api.findSubscriptions(cmd.Context(), x.filter)
 			if err != nil {
@@ -93,6 +94,7 @@ func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(c
 			if len(found) > 0 {
 				x.stored = &found[0]
 			}
+
 			if cmd.Flags().Changed("plan") {
 				x.plan = new(cmd.Flag("plan").Value.String())
 			}
@@ -102,6 +104,7 @@ func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(c
 			return change(cmd.Context(), x)
 		}),
 	}
+
 	who.add(cmd)
 	return cmd
 }
@@ -293,9 +296,13 @@ func newSubscriptionDeleteCommand(dial dialer) *cobra.Command {
 	cmd := newSubscriptionChangeCommand(dial, "delete", "End a subscription, or withdraw a request",
 		func(ctx context.Context, x subscriptionChange) error {
 			query, err := wait.buildQuery()
-			if err != nil || x.stored == nil {
-				return cmp.Or(err, errNoSubscription)
+			if err != nil {
+				return err
 			}
+			if x.stored == nil {
+				return errNoSubscription
+			}
+
 			consequence := "Unless the API is open, it refuses this caller at once."
 			if x.stored.State == "blocked" {
 				consequence = "This lifts the block: the caller can ask again, and an open API admits it at once."
@@ -330,12 +337,14 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 			if !slices.Contains([]string{"", "requested", "declined", "active", "blocked"}, state) {
 				return usage.Errorf("--state %q is not known; use requested, declined, active or blocked", state)
 			}
+
 			filter := who.buildFilter(name)
 			filter.State = state
 			found, err := api.findSubscriptions(cmd.Context(), filter)
 			if err != nil {
 				return err
 			}
+
 			var items []json.RawMessage
 			for _, s := range found {
 				items = append(items, s.raw)
@@ -353,6 +362,7 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 			return api.out.printTable(items, columns, "no such subscriptions")
 		}),
 	}
+
 	who.add(cmd)
 	cmd.Flags().StringVar(&name, "api", "", "show only the subscriptions to this API")
 	cmd.Flags().StringVar(&state, "state", "", "show only those that are requested, declined, active or blocked; requested includes requests for production or more scopes")
@@ -412,31 +422,47 @@ func (a *api) findSubscriptions(ctx context.Context, filter admin.ListSubscripti
 			s := visibleSubscription{collection: list.Path, raw: item}
 			_ = json.Unmarshal(item, &s) // the table reports what is no object
 			countsAsRequest := filter.State == "requested" && s.isWaiting()
-			hasState := filter.State == "" || s.State == filter.State || countsAsRequest
-			if !seen[s.ID] && hasState && cmp.Or(filter.API, s.API) == s.API {
-				found, seen[s.ID] = append(found, s), true
+			inState := filter.State == "" || s.State == filter.State || countsAsRequest
+			if !seen[s.ID] && inState && cmp.Or(filter.API, s.API) == s.API {
+				found = append(found, s)
+				seen[s.ID] = true
 			}
 			return true
 		})
 	}
+
 	refusal := collect(admin.ListSubscriptions(&filter).Request)
 	if refusal != nil && !isForbidden(refusal) || filter.ClientID != "" {
 		return found, refusal
 	}
 	if _, err := a.list(ctx, admin.ListGroups(nil), 1); !isForbidden(err) { // an administrator has seen them all
-		return found, cmp.Or(refusal, err)
+		if refusal != nil {
+			return found, refusal
+		}
+		return found, err
 	}
+
 	applications, err := a.list(ctx, applicationRequest("GET", nil), 0)
 	if isForbidden(err) {
 		return found, refusal
 	}
+	if err != nil {
+		return found, err
+	}
 	for _, item := range applications {
 		var app struct{ ID string }
-		if err = cmp.Or(err, json.Unmarshal(item, &app)); err == nil && cmp.Or(filter.Application, app.ID) == app.ID {
-			err = collect(admin.Request{Method: http.MethodGet, Path: requestsPath, Query: url.Values{"application": {app.ID}}})
+		if err := json.Unmarshal(item, &app); err != nil {
+			return found, err
+		}
+		if cmp.Or(filter.Application, app.ID) != app.ID {
+			continue
+		}
+		requests := admin.Request{Method: http.MethodGet, Path: requestsPath, Query: url.Values{"application": {app.ID}}}
+		if err := collect(requests); err != nil {
+			return found, err
 		}
 	}
-	return found, err
+	return found, nil
 }
 
 func isForbidden(err error) bool { return admin.StatusOf(err) == http.StatusForbidden }

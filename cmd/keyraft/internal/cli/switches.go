@@ -23,10 +23,11 @@ func findChild(parent *cobra.Command, name string) *cobra.Command {
 // update, and so warn of the same consequences.
 func addEnableCommands(parent *cobra.Command) {
 	update := findChild(parent, "update")
-	hasOwn := slices.ContainsFunc(parent.Commands(), func(cmd *cobra.Command) bool { return cmd.HasAlias("disable") })
-	if update == nil || update.Flag("enabled") == nil || hasOwn {
+	if update == nil || update.Flag("enabled") == nil ||
+		slices.ContainsFunc(parent.Commands(), func(cmd *cobra.Command) bool { return cmd.HasAlias("disable") }) {
 		return
 	}
+
 	placeholder := strings.Fields(update.Use)[1]
 	_, example, _ := strings.Cut(update.Example, " update ")
 	for verb, short := range map[string]string{"enable": "Enable it again", "disable": "Disable it, and keep its settings"} {

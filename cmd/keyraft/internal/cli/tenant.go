@@ -254,6 +254,7 @@ and records each in the audit log; you can also pass it later.`,
 func (a *api) awaitDeletion(ctx context.Context, id string) error {
 	pr := a.io.startProgress("deleting "+oneLine(id), 0)
 	defer pr.Stop()
+
 	for {
 		answer, err := a.send(ctx, admin.GetTenant(id))
 		if admin.StatusOf(err) == http.StatusNotFound {
@@ -266,6 +267,7 @@ func (a *api) awaitDeletion(ctx context.Context, id string) error {
 		if err := json.Unmarshal(answer, &t); err != nil {
 			return err
 		}
+
 		remainders := []string{}
 		for _, kind := range slices.Sorted(maps.Keys(t.Deletion.Remaining)) {
 			remainders = append(remainders, fmt.Sprintf("%d %s", t.Deletion.Remaining[kind], oneLine(kind)))
@@ -281,6 +283,7 @@ func (a *api) awaitDeletion(ctx context.Context, id string) error {
 			}
 		}
 		pr.SetStatus(status)
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -329,6 +332,7 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 			if ttl != "" {
 				body.TTL = ttl
 			}
+
 			call := admin.CreateOperatorToken(body)
 			if t.tenantArg != nil {
 				call = admin.CreateTenantToken(args[0], body)
@@ -336,6 +340,7 @@ func (t adminTokens) create(dial dialer, example string) *cobra.Command {
 			return dial.run(cmd, call, asObject)
 		},
 	}
+
 	cmd.Flags().StringVar(&name, "name", "", "name that describes the token's purpose (name)")
 	cmd.Flags().StringVar(&ttl, "ttl", "", "lifetime, such as 720h; by default the token never expires (ttl)")
 	if t.tenantArg == nil {

@@ -64,6 +64,7 @@ standard output. Its type, lifetime and scope go to standard error.`,
 			if err := auth.apply(cmd, c, api, &r); err != nil {
 				return err
 			}
+
 			answer, err := api.call(cmd.Context(), r)
 			if err != nil {
 				return err
@@ -71,6 +72,7 @@ standard output. Its type, lifetime and scope go to standard error.`,
 			return printToken(c, api.out, answer)
 		}),
 	}
+
 	auth.add(cmd)
 	wanted.add(cmd)
 	return cmd
@@ -144,6 +146,7 @@ for it.`,
 			if err != nil {
 				return err
 			}
+
 			r := request{method: "POST", path: "/oauth2/introspect", form: url.Values{"token": {token}}}
 			if auth.hasClientID(cmd, c) {
 				if err := auth.apply(cmd, c, api, &r); err != nil {
@@ -152,6 +155,7 @@ for it.`,
 			} else if api.token.isEmpty() {
 				return usage.Errorf("credentials are missing; give --client-id and a secret, or an admin token")
 			}
+
 			answer, err := api.call(cmd.Context(), r)
 			if err != nil {
 				return err
@@ -159,6 +163,7 @@ for it.`,
 			if err := api.out.printObject(answer); err != nil {
 				return err
 			}
+
 			var state struct {
 				Active bool `json:"active"`
 			}
@@ -171,6 +176,7 @@ for it.`,
 			return nil
 		},
 	}
+
 	auth.add(cmd)
 	return cmd
 }
@@ -363,6 +369,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 	if err := json.Unmarshal(answer, &revocation); err != nil {
 		return fmt.Errorf("the response is not a receipt (%w); see it with --output json", err)
 	}
+
 	if out.json {
 		if err := out.printJSON(answer); err != nil {
 			return err
@@ -382,6 +389,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			}
 		}
 	}
+
 	if len(revocation.NotEnded) > 0 {
 		return errors.New("revoked, but some tokens of other key managers stay valid; see what was not ended")
 	}

@@ -35,6 +35,7 @@ the required scopes. TOKEN may also be an API key.`,
 			if body.API == "" && body.Tool+body.MCPMethod+body.MCPName != "" {
 				return usage.Errorf("--tool, --mcp-method and --mcp-name belong to an MCP server; name it with --api")
 			}
+
 			body.Token = token
 			body.ContextRemoved = optional(contextRemoved)
 			if len(audience) > 0 {
@@ -43,6 +44,7 @@ the required scopes. TOKEN may also be an API key.`,
 			return dial.run(cmd, admin.Explain(body), printExplanation)
 		},
 	}
+
 	cmd.Flags().StringVar(&body.API, "api", "", "name of the API that receives the token")
 	cmd.Flags().StringVar(&body.Method, "method", "", "HTTP method of the API request")
 	cmd.Flags().StringVar(&body.URL, "url", "", "URL or path of the API request; if omitted, the token must be valid for every operation")

@@ -39,6 +39,7 @@ func newTrustedIssuerCommand(dial dialer) *cobra.Command {
 		warning: "Its tokens will be refused, and the access tokens that were issued for them will be revoked.",
 		flags:   addIssuerFlags, more: setIssuerFields,
 	}
+
 	cmd := g.buildCommand(dial)
 	cmd.AddCommand(newCheckCommand(dial, g, "https://adfs.example"), newAssignSubjectCommand(dial))
 	return cmd
@@ -90,6 +91,7 @@ func setIssuerFields(cmd *cobra.Command, members map[string]any) error {
 	if ways > 1 {
 		return usage.Errorf("give its public keys by one of --jwks-uri, --jwks-file, --pem-file and --metadata")
 	}
+
 	typed := map[string]string{
 		"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled",
 		"bearer-token-file": "bearer_token",
@@ -151,6 +153,7 @@ func setClientMapping(cmd *cobra.Command, members map[string]any) error {
 	if err != nil {
 		return err
 	}
+
 	rules := []map[string]any{}
 	conditions := map[string]map[string][]string{} // by client
 	for _, text := range values {
@@ -162,6 +165,7 @@ func setClientMapping(cmd *cobra.Command, members map[string]any) error {
 		if !hasValue || colon < 1 || colon == len(left)-1 {
 			return usage.Errorf("--client-rule %q is not CLIENT:NAME=VALUE", text)
 		}
+
 		client, name := left[:colon], left[colon+1:]
 		if conditions[client] == nil {
 			conditions[client] = map[string][]string{}
@@ -200,6 +204,7 @@ func issuerKeys(cmd *cobra.Command, flag, member string, members map[string]any)
 			members[other] = nil
 		}
 	}
+
 	file, err := cmd.Flags().GetString(flag)
 	if err != nil || flag == "jwks-uri" {
 		return err
@@ -207,6 +212,7 @@ func issuerKeys(cmd *cobra.Command, flag, member string, members map[string]any)
 	if flag == "metadata" {
 		return setMetadataField(cmd, cmd.Flags().Arg(0), members)
 	}
+
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return usage.Errorf("--%s: %v", flag, err)

@@ -98,6 +98,7 @@ func readPassword(c console, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	password := strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r")
 	if password == "" {
 		return "", usage.Errorf("the password is empty")
@@ -148,6 +149,7 @@ file (mode 0600) or on standard input.`,
 			if f.file == "-" && file == "-" {
 				return usage.Errorf("--file and --password-file can't both read standard input")
 			}
+
 			members, err := f.requestFields(cmd, c)
 			if err != nil {
 				return err
@@ -161,6 +163,7 @@ file (mode 0600) or on standard input.`,
 			return dial.run(cmd, admin.CreateUser(admin.UserProfile{}).WithBody(members), asObject)
 		},
 	}
+
 	f.add(cmd)
 	cmd.Flags().StringVar(&file, "password-file", "", "file that holds the password (- for standard input)")
 	cmd.Flags().BoolVar(&noPassword, "no-password", false, "create a user who cannot sign in with a password")

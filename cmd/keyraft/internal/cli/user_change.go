@@ -34,6 +34,7 @@ func newUserUpdateCommand(c console, dial dialer) *cobra.Command {
 			if len(members) == 0 {
 				return usage.Errorf("nothing to change; set a field such as --email, or use --file")
 			}
+
 			var change struct{ Enabled *bool }
 			if convertJSON(members, &change) == nil && change.Enabled != nil && !*change.Enabled {
 				c.warn(describeDeparture(cmd, dial, args[0]))
@@ -42,6 +43,7 @@ func newUserUpdateCommand(c console, dial dialer) *cobra.Command {
 			return dial.run(cmd, call, asObject)
 		},
 	}
+
 	f.add(cmd)
 	cmd.Flags().StringVar(&name, "username", "", "new user name")
 	return cmd
@@ -145,6 +147,7 @@ func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 	if err != nil {
 		return ""
 	}
+
 	var preview struct {
 		Ended     []admin.ExternalRevocation
 		NotEnded  []admin.ExternalRevocation `json:"not_ended"`
@@ -159,6 +162,7 @@ func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 	if err != nil || json.Unmarshal(answer, &preview) != nil {
 		return ""
 	}
+
 	var lines []string
 	for _, e := range preview.Ended {
 		lines = append(lines, fmt.Sprintf("This ends their tokens at %s too. It can still give them new ones, so also disable them there.",
@@ -177,6 +181,7 @@ func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 		lines = append(lines, fmt.Sprintf("Their APIs (%d) go on, but only administrators can manage them: %s. "+
 			"Hand each over with 'keyraft api update NAME --owner USER'.", apis.Count, oneLine(strings.Join(apis.Names, ", "))))
 	}
+
 	gaps := formatExternalRevocations(admin.Revocation{NotEnded: slices.Concat(preview.NotEnded, found.NotEnded)})
 	return strings.TrimSpace(strings.Join(append(slices.Compact(lines), gaps), "\n"))
 }

@@ -30,6 +30,7 @@ With --mail, the server sends a link to the user's verified address instead.`,
 			return dial.run(cmd, call, asObject)
 		},
 	}
+
 	cmd.Flags().BoolVar(&link, "link", false, "create the link; it is shown only once")
 	cmd.Flags().BoolVar(&mail, "mail", false, "send a link to the user's verified address")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "revoke the current link, and the links in all mails to the user")

@@ -59,6 +59,7 @@ func newUserStoreCommand(dial dialer) *cobra.Command {
 			})
 		},
 	}
+
 	cmd := g.buildCommand(dial)
 	check := newCheckCommand(dial, g, "CORP --username alice")
 	check.Flags().String("username", "", "also look up this user")
@@ -74,6 +75,7 @@ func setTypedFields(cmd *cobra.Command, members map[string]any, flags map[string
 		if !f.Changed {
 			continue
 		}
+
 		switch f.Value.Type() {
 		case "int", "bool":
 			members[member] = json.RawMessage(f.Value.String())
@@ -129,12 +131,14 @@ func printCheckReport(a *api, answer json.RawMessage) error {
 	if err := json.Unmarshal(answer, &steps); err != nil {
 		return fmt.Errorf("the response is not a report: %w", err)
 	}
+
 	failed := 0
 	var b strings.Builder
 	for _, s := range steps {
 		mark := "ok   "
 		if !s.OK {
-			mark, failed = "WRONG", failed+1
+			mark = "WRONG"
+			failed++
 		} else if s.Fix != "" { // untested, or in need of attention
 			mark = "note "
 		}
@@ -143,14 +147,18 @@ func printCheckReport(a *api, answer json.RawMessage) error {
 			fmt.Fprintf(&b, "       -> %s\n", oneLine(s.Fix))
 		}
 	}
+
 	var err error
 	if a.out.json {
 		err = a.out.printJSON(answer)
 	} else {
 		err = a.out.write(b.String())
 	}
-	if err == nil && failed > 0 {
+	if err != nil {
+		return err
+	}
+	if failed > 0 {
 		return fmt.Errorf("%d of %d steps went wrong", failed, len(steps))
 	}
-	return err
+	return nil
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -35,7 +34,13 @@ func newWebhookCommand(dial dialer) *cobra.Command {
 			addTLSFlags(cmd)
 		},
 		more: func(cmd *cobra.Command, members map[string]any) error {
-			return cmp.Or(setTLSFields(cmd, members), copySwitches("enabled")(cmd, members), setWebhookSecret(cmd, members))
+			if err := setTLSFields(cmd, members); err != nil {
+				return err
+			}
+			if err := copySwitches("enabled")(cmd, members); err != nil {
+				return err
+			}
+			return setWebhookSecret(cmd, members)
 		},
 		nextStep: func(answer json.RawMessage) string {
 			var created struct{ Secret string }
@@ -45,6 +50,7 @@ func newWebhookCommand(dial dialer) *cobra.Command {
 			return "Give the secret to the receiver; it is not shown again. Then try 'keyraft webhook test'."
 		},
 	}.buildCommand(dial)
+
 	cmd.AddCommand(newWebhookTestCommand(dial), newWebhookReplayCommand(dial), newWebhookRotateCommand(dial))
 	return cmd
 }
@@ -122,12 +128,14 @@ events since then again, and a later one skips those that are waiting before it.
 					return err
 				}
 			}
+
 			call := admin.Request{Method: "POST", Path: "/admin/v1/webhooks/" + admin.EscapeName(args[0]) + "/replay", Body: body}
 			return dial.run(cmd, call, func(a *api, answer json.RawMessage) error {
 				return a.printSummary(answer, args[0]+": "+formatDelivery(answer))
 			})
 		},
 	}
+
 	cmd.Flags().StringVar(&since, "since", "", "a `time` in RFC 3339 or Unix seconds, or a duration before now such as 2h")
 	cmd.Flags().Int64Var(&from, "from-seq", 0, "`number` of a row of the audit log; the status has that of the next event as next_seq")
 	return cmd

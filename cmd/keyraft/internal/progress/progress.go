@@ -47,6 +47,7 @@ func (pr *Line) run(w io.Writer, redraw bool, p Pace) {
 	if p == (Pace{}) {
 		return
 	}
+
 	begun := time.Now()
 	timer := time.NewTimer(p.Delay)
 	defer timer.Stop()
