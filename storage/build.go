@@ -64,6 +64,7 @@ func buildIn(
 	if err := fs.MkdirAll(tmp, 0o700); err != nil {
 		return err
 	}
+
 	w := &tableWriter{opts: opts, dir: tmp, limit: tableBytes}
 	defer w.abortTable()
 	if err := rows(w.put); err != nil {
@@ -72,6 +73,7 @@ func buildIn(
 	if err := w.finishTables(); err != nil {
 		return err
 	}
+
 	if err := watch.run(func() error { return ingestTables(dir, opts, w.paths) }); err != nil {
 		return err
 	}
@@ -89,13 +91,13 @@ func ingestTables(dir string, opts *pebble.Options, paths []string) error {
 	if err != nil {
 		return err
 	}
+
 	if len(paths) > 0 {
-		err = p.Ingest(context.Background(), paths)
+		if err := p.Ingest(context.Background(), paths); err != nil {
+			return errors.Join(err, p.Close())
+		}
 	}
-	if err == nil {
-		err = p.Flush()
-	}
-	return errors.Join(err, p.Close())
+	return errors.Join(p.Flush(), p.Close())
 }
 
 // makeDir durably creates dir and any missing parents.

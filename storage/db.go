@@ -104,6 +104,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := o.Latch.Err(); err != nil {
 		return nil, err
 	}
+
 	db := &DB{
 		dir: dir, opts: o, faults: newFaultReporter(o.Latch), counters: new(counters),
 		guard: newGuard(), cache: newRowCache(o.CachedTables), snapshots: map[*Snapshot]struct{}{}, end: make(chan struct{}),
@@ -114,6 +115,7 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := checkNotNew(o.FS, dir); err != nil {
 		return nil, err
 	}
+
 	db.faults.idle = db.guard.idle
 	opts, release := pebbleOptions(o, db.faults, db.counters)
 	db.release = release
@@ -125,6 +127,7 @@ func Open(dir string, o Options) (*DB, error) {
 		release()
 		return nil, openError(o.FS, dir, err)
 	}
+
 	db.faults.armed.Store(true)
 	go db.closeWhenBroken()
 	return db, nil
@@ -270,20 +273,25 @@ func (d *DB) ScanPrefix(prefix []byte, fn func(key, value []byte) error) error {
 		return err
 	}
 	defer d.guard.endCall()
+
 	cached := d.cache.covers(prefix)
 	if cached && d.cache.isEmpty(prefix) {
 		return nil
 	}
+
 	commits := d.cache.commits.Load()
 	found := false
 	err := d.scan(d.engine, prefix, PrefixEnd(prefix), func(key, value []byte) error {
 		found = true
 		return fn(key, value)
 	})
-	if cached && err == nil && !found {
+	if err != nil {
+		return err
+	}
+	if cached && !found {
 		d.cache.add(prefix, nil, emptyPrefix, commits)
 	}
-	return err
+	return nil
 }
 
 func (d *DB) scan(r rowReader, lower, upper []byte, fn func(key, value []byte) error) error {
@@ -296,6 +304,7 @@ func (d *DB) scan(r rowReader, lower, upper []byte, fn func(key, value []byte) e
 	if upper != nil && bytes.Compare(lower, upper) >= 0 {
 		return nil
 	}
+
 	var fnErr error
 	err := r.scan(lower, upper, func(key, value []byte) bool {
 		if fnErr = ErrClosed; !d.guard.isClosed() {
@@ -306,6 +315,7 @@ func (d *DB) scan(r rowReader, lower, upper []byte, fn func(key, value []byte) e
 		}
 		return fnErr == nil
 	})
+
 	if err := d.checkResult("scan", err); err != nil {
 		return err
 	}
@@ -404,12 +414,14 @@ func (d *DB) finishClose(flush bool) (err error) {
 			err = fmt.Errorf("flush before closing: %w", err)
 		}
 	}
+
 	d.mu.Lock()
 	for s := range d.snapshots {
 		_ = s.rows.close()
 	}
 	d.snapshots = nil
 	d.mu.Unlock()
+
 	closeErr := d.engine.close()
 	d.release()
 	if err == nil && closeErr != nil {

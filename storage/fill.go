@@ -17,6 +17,7 @@ func FillFile(path string, fill func(f *os.File) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // the rename would replace a device
 		return fmt.Errorf("%s is not a regular file", path)
 	}
+
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+PartialMark+"*")
 	if err != nil {
 		return fmt.Errorf("create a file next to %s: %w", path, err)
@@ -25,6 +26,7 @@ func FillFile(path string, fill func(f *os.File) error) error {
 		_ = f.Close()           // already closed on success
 		_ = os.Remove(f.Name()) // already renamed on success
 	}()
+
 	if err := fill(f); err != nil {
 		return err
 	}

@@ -123,6 +123,7 @@ func (c *rowCache) commit(w *cacheChanges, write func() error) error {
 	if len(w.order) == 0 && !w.wipes {
 		return write()
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.commits.Add(1)
@@ -132,6 +133,7 @@ func (c *rowCache) commit(w *cacheChanges, write func() error) error {
 		}
 		return write()
 	}
+
 	slots := make([]*atomic.Pointer[cachedRow], len(w.order))
 	for i, row := range w.order {
 		c.changes[row.key[0]].Add(1)
@@ -141,6 +143,7 @@ func (c *rowCache) commit(w *cacheChanges, write func() error) error {
 	if err := write(); err != nil {
 		return err
 	}
+
 	for i, row := range w.order {
 		if w.rows[row.key] == row && len(row.key)+len(row.value) <= maxCachedRow {
 			slots[i].Store(row)

@@ -1,9 +1,6 @@
 package storage
 
-import (
-	"cmp"
-	"sync"
-)
+import "sync"
 
 // startWatch ends the opening or building of a store at the first failure in Pebble's background work.
 // Pebble retries a failed flush for ever and without a pause, and pebble.Open waits for that flush.
@@ -23,6 +20,7 @@ func (w *startWatch) run(start func() error) error {
 	w.mu.Lock()
 	w.active = true
 	w.mu.Unlock()
+
 	result := make(chan error, 1)
 	go func() {
 		var err error
@@ -35,20 +33,26 @@ func (w *startWatch) run(start func() error) error {
 	case err = <-result:
 	case <-w.gaveUp:
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.active = w.fatal != nil
-	if err = cmp.Or(w.fatal, err); err != nil {
-		return cmp.Or(w.cause, err)
+	if w.fatal != nil {
+		err = w.fatal
 	}
-	return nil
+	if err != nil && w.cause != nil {
+		return w.cause
+	}
+	return err
 }
 
 // noteFailedWrite remembers the first failed write, because Pebble may report only its consequences.
 func (w *startWatch) noteFailedWrite(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cause = cmp.Or(w.cause, err)
+	if w.cause == nil {
+		w.cause = err
+	}
 }
 
 // giveUp makes run return, and then blocks the calling goroutine for ever, so that Pebble cannot retry.
