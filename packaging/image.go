@@ -49,6 +49,7 @@ func (r *release) buildImage() error {
 	if len(images) == 0 {
 		return nil
 	}
+
 	const dir = workDir + "/image"
 	folder, err := layout.Write(dir, empty.Index)
 	if err != nil {
@@ -58,6 +59,7 @@ func (r *release) buildImage() error {
 	if err := folder.AppendIndex(mutate.AppendManifests(empty.Index, images...), tag); err != nil {
 		return err
 	}
+
 	entries := []tarEntry{{name: "blobs/", mode: 0o755}, {name: "blobs/sha256/", mode: 0o755}}
 	err = forEachFile(dir, func(name string, data []byte) error {
 		entries = append(entries, tarEntry{name: name, mode: 0o644, data: data})
@@ -83,6 +85,7 @@ func (r *release) newImage(b binary) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	files, err := r.packTar(append([]tarEntry{
 		{name: "etc/", mode: 0o755},
 		{name: "etc/group", mode: 0o644, data: []byte("root:x:0:\nkeyraft:x:65532:\n")},
@@ -101,11 +104,13 @@ func (r *release) newImage(b binary) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(files)), nil }
 	layer, err := tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressedCaching)
 	if err != nil {
 		return nil, err
 	}
+
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	base, err = mutate.ConfigFile(base, &v1.ConfigFile{
 		OS: b.Goos, Architecture: b.Goarch, Created: v1.Time{Time: r.date}, RootFS: v1.RootFS{Type: "layers"},
@@ -138,11 +143,13 @@ func (r *release) readSigner(arch string) ([]tarEntry, error) {
 	if at < 0 {
 		return nil, fmt.Errorf("keyraft-signer was not built for %s", arch)
 	}
+
 	machine, loader := "x86_64", "lib64/ld-linux-x86-64.so.2"
 	if arch == "arm64" {
 		machine, loader = "aarch64", "lib/ld-linux-aarch64.so.1"
 	}
 	glibc := filepath.Join(r.libraries, arch, machine+"-conda-linux-gnu", "sysroot")
+
 	entries := []tarEntry{{name: "lib/", mode: 0o755}, {name: "lib64/", mode: 0o755}}
 	for _, file := range []struct {
 		name, from string

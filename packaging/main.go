@@ -95,6 +95,7 @@ func (r *release) readTag() error {
 	if tag == "" || semver.Canonical(tag) != tag {
 		return errors.New("HEAD has no tag like v1.2.3 or v1.2.3-rc.1; create one with: git tag -a v1.2.3")
 	}
+
 	changes, err := r.run("git", "status", "--porcelain", "--untracked-files=normal")
 	if err != nil {
 		return err
@@ -102,16 +103,21 @@ func (r *release) readTag() error {
 	if changes != "" {
 		return fmt.Errorf("the working tree differs from %s; commit or remove these files:\n%s", tag, changes)
 	}
+
 	head, err := r.run("git", "log", "-1", "--no-show-signature", "--format=%H %ct")
 	if err != nil {
 		return err
 	}
 	commit, seconds, _ := strings.Cut(strings.TrimSpace(head), " ")
 	unix, err := strconv.ParseInt(seconds, 10, 64)
+	if err != nil {
+		return err
+	}
+
 	r.version = tag[1:]
 	r.commit = commit
 	r.date = time.Unix(unix, 0).UTC()
-	return err
+	return nil
 }
 
 // outPath returns the path of the release's file that ends in suffix.

@@ -75,6 +75,7 @@ func (r *release) buildPackages() error {
 	if _, err := r.run("goreleaser", "release", "--snapshot", "--parallelism", "1", "--timeout", "2h", "--config", config); err != nil {
 		return err
 	}
+
 	list, err := os.ReadFile(workDir + "/goreleaser/artifacts.json")
 	if err != nil {
 		return err
@@ -86,6 +87,7 @@ func (r *release) buildPackages() error {
 	if err := json.Unmarshal(list, &artifacts); err != nil {
 		return err
 	}
+
 	for _, a := range artifacts {
 		switch a.Type {
 		case "Binary":
@@ -106,6 +108,7 @@ func (r *release) selectPlatforms() (string, error) {
 	if len(r.platforms) == 0 {
 		return all, nil
 	}
+
 	text, err := os.ReadFile(all)
 	if err != nil {
 		return "", err
@@ -121,6 +124,7 @@ func (r *release) selectPlatforms() (string, error) {
 	if err := yaml.Unmarshal(text, &config); err != nil {
 		return "", err
 	}
+
 	for _, platform := range r.platforms {
 		if !slices.Contains(config.Builds[0].Targets, strings.Replace(platform, "/", "_", 1)) {
 			return "", fmt.Errorf("%s has no platform %s; write one like linux/amd64", all, platform)
@@ -133,6 +137,7 @@ func (r *release) selectPlatforms() (string, error) {
 		})
 		build.Skip = len(build.Targets) == 0
 	}
+
 	if text, err = yaml.Marshal(config); err != nil {
 		return "", err
 	}

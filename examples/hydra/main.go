@@ -227,17 +227,20 @@ func (h *hydra) call(ctx context.Context, method, endpoint string, body, out any
 			return status.Error(codes.Internal, err.Error())
 		}
 	}
+
 	r, err := http.NewRequestWithContext(ctx, method, endpoint, bytes.NewReader(text))
 	if err != nil {
 		return status.Error(codes.InvalidArgument, "connection.admin_url: it is not a URL")
 	}
 	r.Header.Set("Content-Type", media)
 	sign(r)
+
 	answer, err := h.http.Do(r)
 	if err != nil {
 		return status.Error(codes.Unavailable, "Hydra can't be reached")
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	text, err = io.ReadAll(io.LimitReader(answer.Body, 1<<20))
 	if err != nil {
 		return status.Error(codes.Unavailable, "Hydra's response was interrupted")

@@ -50,11 +50,15 @@ func (c Call[T]) Do(ctx context.Context, node *Node) (T, error) {
 		return result, err
 	}
 	defer func() { _ = resp.Body.Close() }() // only read
+
 	body, err := io.ReadAll(resp.Body)
-	if err == nil && len(body) > 0 {
-		err = json.Unmarshal(body, &result)
-	}
 	if err != nil {
+		return result, fmt.Errorf("read the response to %s %s: %w", c.Method, c.Path, err)
+	}
+	if len(body) == 0 {
+		return result, nil
+	}
+	if err := json.Unmarshal(body, &result); err != nil {
 		return result, fmt.Errorf("read the response to %s %s: %w", c.Method, c.Path, err)
 	}
 	return result, nil

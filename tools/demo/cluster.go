@@ -44,6 +44,7 @@ func (c *cluster) startGateway(ctx context.Context) error {
 			return err
 		}
 	}
+
 	var urls []string
 	for _, n := range c.Nodes {
 		urls = append(urls, n.Base)
@@ -54,6 +55,7 @@ func (c *cluster) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	r, err := c.edge.AwaitReady(ctx)
 	if err != nil {
 		return fmt.Errorf("the gateway: %w", err)
@@ -62,10 +64,11 @@ func (c *cluster) startGateway(ctx context.Context) error {
 	err = proc.RetryUntil(ctx, "the gateway in sync", func(ctx context.Context) error {
 		return c.front.Call(ctx, http.MethodGet, "/readyz", nil, nil)
 	})
-	if err == nil {
-		c.s.printStep("the gateway is in sync, "+c.front.Base, formatDuration(time.Since(begun)))
+	if err != nil {
+		return err
 	}
-	return err
+	c.s.printStep("the gateway is in sync, "+c.front.Base, formatDuration(time.Since(begun)))
+	return nil
 }
 
 // stop stops the gateway and then the nodes.

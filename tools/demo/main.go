@@ -65,6 +65,7 @@ func runDemo(ctx context.Context, o options, s *screen) (err error) {
 		}
 		err = errors.Join(err, c.stop(), c.removeData(o.keep))
 	}()
+
 	story, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	if err := c.runScenario(story); err != nil {
@@ -78,6 +79,7 @@ func runDemo(ctx context.Context, o options, s *screen) (err error) {
 		}
 		return err
 	}
+
 	if o.once {
 		s.printNote("all steps passed")
 		return nil

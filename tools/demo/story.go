@@ -110,10 +110,13 @@ func (c *cluster) firstRefusal(ctx context.Context, token string, begun time.Tim
 // expectVerdict returns an error unless the gateway responds to the token with the given status and reason.
 func (c *cluster) expectVerdict(ctx context.Context, token string, status int, reason string) error {
 	v, err := c.front.Validate(ctx, token)
-	if err == nil && (v.Status != status || v.Reason != reason) {
-		err = fmt.Errorf("the gateway says %d %q, not %d %q", v.Status, v.Reason, status, reason)
+	if err != nil {
+		return err
 	}
-	return err
+	if v.Status != status || v.Reason != reason {
+		return fmt.Errorf("the gateway says %d %q, not %d %q", v.Status, v.Reason, status, reason)
+	}
+	return nil
 }
 
 // awaitLeader waits until one of the given nodes is the leader, and returns it.
@@ -147,12 +150,14 @@ func (c *cluster) showFailover(ctx context.Context) error {
 	if r, err := rest[0].RevokeTarget(ctx, map[string]any{"token": revoked}, 5*time.Second); err != nil || !r.Complete {
 		return fmt.Errorf("revoke a token: %+v, %w", r, err)
 	}
+
 	c.s.printSection("The leader dies, and nobody notices")
 	load := c.load(ctx, rest)
 	c.ExpectExit(leader.Proc)
 	leader.Proc.Kill()
 	begun := time.Now()
 	c.s.printFault("SIGKILL to " + leader.Name + ", the leader, while tokens are issued at the others")
+
 	next, err := c.awaitLeader(ctx, rest)
 	if err != nil {
 		load.stopAndCount()
@@ -168,9 +173,11 @@ func (c *cluster) showFailover(ctx context.Context) error {
 	if failed > 0 || issued == 0 {
 		return fmt.Errorf("%d tokens were issued meanwhile and %d refused: %s", issued, failed, load.firstError())
 	}
+
 	c.s.printStep(fmt.Sprintf("%s and %s issued %d tokens meanwhile, none failed", rest[0].Name, rest[1].Name, issued), "")
 	c.s.printStep(next.Name+" leads now", formatDuration(elected))
 	c.s.printStep("writes are accepted again: client "+truncateID(client.ID), formatDuration(written))
+
 	if err := c.expectVerdict(ctx, revoked, http.StatusUnauthorized, "revoked"); err != nil {
 		return err
 	}

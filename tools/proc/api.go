@@ -126,6 +126,7 @@ func (a API) newRequest(ctx context.Context, method, path string, body any) (*ht
 			kind = "application/merge-patch+json"
 		}
 	}
+
 	req, err := http.NewRequestWithContext(ctx, method, a.Base+path, reader)
 	if err != nil {
 		return nil, err
@@ -205,11 +206,13 @@ type Tokens struct {
 
 // RequestTokens posts form to the token endpoint. Leave c empty if the form authenticates the client.
 func (a API) RequestTokens(ctx context.Context, c Client, form url.Values) (got Tokens, err error) {
-	err = a.postForm(ctx, "/oauth2/token", c, form, &got)
-	if err == nil && got.Access == "" {
-		err = errors.New("the response contains no access token")
+	if err := a.postForm(ctx, "/oauth2/token", c, form, &got); err != nil {
+		return got, err
 	}
-	return got, err
+	if got.Access == "" {
+		return got, errors.New("the response contains no access token")
+	}
+	return got, nil
 }
 
 // IsActive introspects a token and reports whether it is active (RFC 7662).
@@ -306,6 +309,7 @@ func List[T any](ctx context.Context, a API, path string) ([]T, error) {
 	if strings.Contains(path, "?") {
 		separator = "&"
 	}
+
 	for cursor := ""; ; {
 		at := path
 		if cursor != "" {
@@ -315,6 +319,7 @@ func List[T any](ctx context.Context, a API, path string) ([]T, error) {
 		if err := a.Call(ctx, http.MethodGet, at, nil, &raw); err != nil {
 			return nil, err
 		}
+
 		if len(raw) > 0 && raw[0] == '[' {
 			err := json.Unmarshal(raw, &all)
 			return all, err

@@ -161,6 +161,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	if c.hasData() {
 		return c.resumeNodes(ctx)
 	}
+
 	begun := time.Now()
 	first := c.Nodes[0]
 	if err := c.LaunchNode(first, "--bootstrap"); err != nil {
@@ -170,6 +171,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 		return err
 	}
 	c.Step("n1 creates a cluster, "+first.Base, time.Since(begun))
+
 	for _, n := range c.Nodes[1:] {
 		begun = time.Now()
 		token, err := first.JoinToken(ctx, "voter", "10m")
@@ -223,10 +225,11 @@ func (c *Cluster) awaitVoters(ctx context.Context, begun time.Time) error {
 		}
 		return nil
 	})
-	if err == nil {
-		c.Step(fmt.Sprintf("all %d vote: any one may fail now", len(c.Nodes)), time.Since(begun))
+	if err != nil {
+		return err
 	}
-	return err
+	c.Step(fmt.Sprintf("all %d vote: any one may fail now", len(c.Nodes)), time.Since(begun))
+	return nil
 }
 
 // EqualChecksums waits until all nodes have applied the same Raft entries, and returns the checksum of their

@@ -88,6 +88,7 @@ func Start(s Spec) (*Process, error) {
 	if err != nil {
 		return nil, errors.Join(err, logFile.Close())
 	}
+
 	p := &Process{log: s.Log, ready: make(chan Ready, 1), ended: make(chan struct{})}
 	lines := &readyWriter{file: out, ready: p.ready}
 	p.cmd = exec.Command(s.Bin, s.Args...)
@@ -99,6 +100,7 @@ func Start(s Spec) (*Process, error) {
 		p.cmd.Stderr = struct{ io.Writer }{logFile} // os/exec uses a pipe for every writer that is not a file
 	}
 	p.cmd.SysProcAttr = attributes()
+
 	if err := p.cmd.Start(); err != nil {
 		return nil, errors.Join(fmt.Errorf("start %s: %w", s.Bin, err), out.Close(), logFile.Close())
 	}

@@ -32,6 +32,7 @@ func SocketInode(local, remote int) (string, error) {
 	}
 	netlink := os.NewFile(uintptr(fd), "netlink")
 	defer func() { _ = netlink.Close() }()
+
 	loopback := [16]byte{127, 0, 0, 1}
 	query := socketQuery{
 		Family: unix.AF_INET, Protocol: unix.IPPROTO_TCP, States: ^uint32(0), LocalIP: loopback, RemoteIP: loopback, Cookie: ^uint64(0),
@@ -42,6 +43,7 @@ func SocketInode(local, remote int) (string, error) {
 	if err := binary.Write(netlink, binary.NativeEndian, query); err != nil {
 		return "", err
 	}
+
 	answer := make([]byte, 1024)
 	size, err := netlink.Read(answer)
 	if err != nil {
