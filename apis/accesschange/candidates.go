@@ -57,16 +57,24 @@ func (x *comparison) ask(s subject) error {
 
 	old, errOld := x.before.readAPI(s.api)
 	next, errNext := x.after.readAPI(s.api)
-	holders, err := []string{s.holder}, errors.Join(errOld, errNext)
-	if s.holder == "" && err == nil {
+	if err := errors.Join(errOld, errNext); err != nil {
+		return err
+	}
+
+	holders := []string{s.holder}
+	if s.holder == "" {
 		if (old == nil) == (next == nil) && isHarmless(old, next) {
 			return nil
 		}
 		if err := x.askAboutRoute(old, next); err != nil {
 			return err
 		}
+
 		x.questionAbout(s.api).isWhole = true
-		holders, err = x.listSubscribers(s.api)
+		var err error
+		if holders, err = x.listSubscribers(s.api); err != nil {
+			return err
+		}
 	}
 
 	// A subscription gives a scope for every API that names it.
@@ -78,12 +86,13 @@ func (x *comparison) ask(s subject) error {
 	for _, scope := range slices.Concat(old.SubscribableScopes(), next.SubscribableScopes()) {
 		x.after.v.EachAPIWithScope(x.tenant, scope, note)
 	}
+
 	for api := range related {
 		for _, holder := range holders {
 			x.questionAbout(api).holders[holder] = true
 		}
 	}
-	return err
+	return nil
 }
 
 func (x *comparison) askAboutScope(name string) {
@@ -319,8 +328,9 @@ func (x *comparison) callersAt(pair *apiPair, holder string) ([]caller, error) {
 	if err != nil {
 		return nil, err
 	}
-	isUseful := func(c caller) bool { return c.apiKey == nil || c.apiKey.IsFor(pair.name) }
-	if slices.ContainsFunc(callers, isUseful) || !x.isSubscribed(pair.name, holder) {
+
+	useful := func(c caller) bool { return c.apiKey == nil || c.apiKey.IsFor(pair.name) }
+	if slices.ContainsFunc(callers, useful) || !x.isSubscribed(pair.name, holder) {
 		return callers, nil
 	}
 

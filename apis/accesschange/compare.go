@@ -144,6 +144,7 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 	case s.managers[manager] == refused, !s.api.Accepts(manager):
 		return rights{refusal: managerRefused}, nil
 	}
+
 	who, err := s.findCaller(c)
 	if err == nil {
 		err = who.CheckAPI(s.api.GetName(), s.api.Rule())
@@ -156,9 +157,9 @@ func (s *version) findRights(c caller, known []string) (rights, error) {
 
 	r := s.findTokenKinds(c)
 	own, user, err := s.listScopes(c, known)
-	isIgnored := func(name string) bool { return !who.CountsScope(s.api.GetName(), name) }
-	r.ownScope = strings.Join(slices.DeleteFunc(own, isIgnored), " ")
-	r.userScope = strings.Join(slices.DeleteFunc(user, isIgnored), " ")
+	ignored := func(name string) bool { return !who.CountsScope(s.api.GetName(), name) }
+	r.ownScope = strings.Join(slices.DeleteFunc(own, ignored), " ")
+	r.userScope = strings.Join(slices.DeleteFunc(user, ignored), " ")
 	return r, err
 }
 
@@ -530,10 +531,11 @@ func (s *version) findPlan(holder string) (*state.Plan, error) {
 // needsNewAudience reports whether the API may refuse the audience that a client has asked for so far.
 func (p *apiPair) needsNewAudience(ref state.ClientRef) bool {
 	old, next := p.before.api, p.after.api
-	isNarrower := len(old.GetAudience()) == 0 || len(old.AudiencesBeyond(next)) > 0
-	if len(next.GetAudience()) == 0 || !isNarrower {
+	narrower := len(old.GetAudience()) == 0 || len(old.AudiencesBeyond(next)) > 0
+	if len(next.GetAudience()) == 0 || !narrower {
 		return false
 	}
+
 	client := p.after.v.Client(ref.Tenant, ref.ID)
 	return ref.KeyManager != 0 || !oauth.HasAudience(next.GetAudience(), p.after.defaultAudience(client))
 }
@@ -544,6 +546,7 @@ func (p *apiPair) compareAudiences(ref state.ClientRef) (loss, gain *change, err
 	if ref.KeyManager != 0 {
 		return nil, nil, nil
 	}
+
 	for _, audience := range p.claimed {
 		free, guarded := p.before.side, p.after.side
 		if free.v.HasAPIWith(free.id, audience) {
@@ -552,6 +555,7 @@ func (p *apiPair) compareAudiences(ref state.ClientRef) (loss, gain *change, err
 		if !free.assigns(ref.ID, audience) {
 			continue
 		}
+
 		who, err := policy.CallerOfClient(guarded.v, ref)
 		if err == nil {
 			_, err = who.CheckAudience(audience)
@@ -573,8 +577,11 @@ func (p *apiPair) compareAudiences(ref state.ClientRef) (loss, gain *change, err
 func (s *side) assigns(id, audience string) bool {
 	client := s.v.Client(s.id, id)
 	needsAPI := client.GetDefaultAudience() == "" && s.v.AudienceNeedsAPI(client)
-	isDefault := oauth.SameAudience(s.defaultAudience(client), audience) && !needsAPI
-	return isDefault || client.IsAssignedResource(audience) || slices.ContainsFunc(client.GetScopes(), func(name string) bool {
+	if oauth.SameAudience(s.defaultAudience(client), audience) && !needsAPI {
+		return true
+	}
+
+	return client.IsAssignedResource(audience) || slices.ContainsFunc(client.GetScopes(), func(name string) bool {
 		scope := s.v.Scope(s.id, name)
 		return oauth.HasAudience(scope.GetAudiences(), audience)
 	})

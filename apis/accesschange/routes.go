@@ -60,10 +60,10 @@ func (x *comparison) noteTakeovers(written *state.API, before, after []match.Mou
 		}
 
 		for _, below := range listOverlaps(api, written) {
-			isLost := func(host string) bool {
+			lost := func(host string) bool {
 				return !leadsTo(before[i], rivals, host, below) && leadsTo(before[i], before, host, below)
 			}
-			if slices.ContainsFunc(hosts, isLost) {
+			if slices.ContainsFunc(hosts, lost) {
 				q := x.questionAbout(api.GetName())
 				q.isWhole = true
 				q.takeovers = append(q.takeovers, takeover{written.GetName(), below, isSandbox})

@@ -206,8 +206,8 @@ func lowersLimit(old, next *state.Plan) bool {
 	if len(next.GetModels()) == 0 {
 		return false
 	}
-	isDropped := func(model string) bool { return !slices.Contains(next.GetModels(), model) }
-	return len(old.GetModels()) == 0 || slices.ContainsFunc(old.GetModels(), isDropped)
+	dropped := func(model string) bool { return !slices.Contains(next.GetModels(), model) }
+	return len(old.GetModels()) == 0 || slices.ContainsFunc(old.GetModels(), dropped)
 }
 
 var secondsIn = map[string]int64{"second": 1, "minute": 60, "hour": 3600, "day": 86400, "month": 31 * 86400}

@@ -89,19 +89,21 @@ func (h Heading) IsOtherVersion(stored, chosen map[string]string, baseline []byt
 		text := h.Settings[name]
 		return text != "" && text != stored[name] && hash(text) != last[hash(name)] // or else it was changed by hand
 	}
+
 	if stored["version"] == "" || !differs("version") {
 		return false
 	}
-	hasOtherPath := differs("context") || strings.Contains(stored["context"], "{version}")
-	hasOtherAddress := stored["address"] != "" && differs("address")
-	return h.IsWSO2 || hasOtherPath || hasOtherAddress
+
+	otherPath := differs("context") || strings.Contains(stored["context"], "{version}")
+	otherAddress := stored["address"] != "" && differs("address")
+	return h.IsWSO2 || otherPath || otherAddress
 }
 
 // FindMismatch says why a document seems to describe another service than the stored API of its name, or returns "". Many have a
 // framework's default title, and the subscribers of one must not get the other. The arguments are those of Merge.
 func FindMismatch(in Import) string {
 	last, stored := parseBaseline(in.Baseline), in.Stored.Settings
-	hasMoved := func(name string) bool {
+	moved := func(name string) bool {
 		if chosen := in.Chosen[name]; chosen != "" {
 			return stored[name] != "" && chosen != stored[name]
 		}
@@ -111,6 +113,7 @@ func FindMismatch(in Import) string {
 		}
 		return text != stored[name] && hash(text) != cmp.Or(last[hash(name)], hash(""))
 	}
+
 	imported, remaining, wanted := 0, 0, map[string]bool{}
 	for _, r := range in.Document.Operations {
 		wanted[keyOf(r.Method, r.Path)] = true
@@ -122,12 +125,13 @@ func FindMismatch(in Import) string {
 			}
 		}
 	}
+
 	switch {
-	case hasMoved("context"):
+	case moved("context"):
 		return "has another context"
 	case imported > 0 && remaining == 0:
 		return "has none of these operations"
-	case 2*remaining < imported && (hasMoved("address") || hasMoved("backend")):
+	case 2*remaining < imported && (moved("address") || moved("backend")):
 		return "has another address and few of these operations"
 	}
 	return ""
@@ -205,10 +209,10 @@ func shorten(text string, limit int) string {
 // IsAddress reports whether text is a web address that the catalogue may show. It can hold no credentials.
 func IsAddress(text string) bool {
 	u, err := url.Parse(text)
-	isWeb := err == nil && (u.Scheme == "https" || u.Scheme == "http")
-	isPlain := len(text) <= maxText && !strings.ContainsAny(text, "?# ")
-	return isWeb && isPlain &&
-		u.Hostname() != "" && u.User == nil
+	if err != nil || len(text) > maxText || strings.ContainsAny(text, "?# ") {
+		return false
+	}
+	return (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.User == nil
 }
 
 // checkContext returns a context without a slash at its end, and fails if no API can have it.

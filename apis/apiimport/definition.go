@@ -16,8 +16,8 @@ const definitionMember = "x-keyraft-definition"
 // fs.ErrNotExist.
 func AttachDefinition(document string, read func(name string) ([]byte, error)) (string, error) {
 	root := newReader(document).root
-	isProject := root.find("data").isObject() && strings.EqualFold(root.find("type").prose(maxName), "api")
-	if !isProject || len(root.find("data", "operations").items()) > 0 || root.has(definitionMember) {
+	project := root.find("data").isObject() && strings.EqualFold(root.find("type").prose(maxName), "api")
+	if !project || len(root.find("data", "operations").items()) > 0 || root.has(definitionMember) {
 		return document, nil
 	}
 

@@ -39,11 +39,12 @@ func ParseOperationDocs(stored []byte) (docs OperationDocs, err error) {
 	if len(stored) == 0 {
 		return nil, nil
 	}
+
 	text, err := gzip.NewReader(bytes.NewReader(stored))
-	if err == nil {
-		err = json.NewDecoder(text).Decode(&docs)
-	}
 	if err != nil {
+		return nil, fmt.Errorf("read the texts of the operations: %w", err)
+	}
+	if err := json.NewDecoder(text).Decode(&docs); err != nil {
 		return nil, fmt.Errorf("read the texts of the operations: %w", err)
 	}
 	return docs, nil
@@ -77,10 +78,13 @@ func (d OperationDocs) compress(room int) []byte {
 	if err != nil || len(text) > maxOperationDocs {
 		return nil
 	}
+
 	var out bytes.Buffer
 	packer := gzip.NewWriter(&out)
-	_, err = packer.Write(text)
-	if cmp.Or(err, packer.Close()) != nil || out.Len() > room {
+	if _, err := packer.Write(text); err != nil {
+		return nil
+	}
+	if err := packer.Close(); err != nil || out.Len() > room {
 		return nil
 	}
 	return out.Bytes()
@@ -114,8 +118,8 @@ func (v value) prose(limit int) string {
 
 // lineOf returns a value as one short line without control characters.
 func lineOf(v value) string {
-	isGap := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
-	return strings.Join(strings.FieldsFunc(v.prose(maxName), isGap), " ")
+	gap := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
+	return strings.Join(strings.FieldsFunc(v.prose(maxName), gap), " ")
 }
 
 // follow is resolve for a value that may be anything. A broken reference gives an empty value.
@@ -124,7 +128,8 @@ func (v value) follow() value {
 		v, _ = v.resolve()
 	}
 	if v.err != nil {
-		v.err, v.node = nil, nil // if it has run out of work, the next step fails again
+		v.err = nil // if it has run out of work, the next step fails again
+		v.node = nil
 	}
 	return v
 }

@@ -108,7 +108,11 @@ func publish(root *yaml.Node, room int) ([]byte, error) {
 	p := &publisher{side: newSideReader(root), room: room}
 	packer := gzip.NewWriter(&p.packed)
 	p.encoder = jsontext.NewEncoder(packer, jsontext.AllowInvalidUTF8(true))
-	if err := cmp.Or(p.write(root, inRoot), packer.Close()); err != nil {
+
+	if err := p.write(root, inRoot); err != nil {
+		return nil, err
+	}
+	if err := packer.Close(); err != nil {
 		return nil, err
 	}
 	if p.packed.Len() > room {
@@ -121,6 +125,7 @@ func (p *publisher) write(node *yaml.Node, at position) error {
 	if p.encoder.OutputOffset() > maxDownload || p.packed.Len() > p.room || p.encoder.StackDepth() > maxDepth {
 		return errTooLarge
 	}
+
 	switch node = cmp.Or(node.Alias, node); node.Kind {
 	case yaml.MappingNode:
 		return p.writeObject(node, at)
@@ -128,12 +133,17 @@ func (p *publisher) write(node *yaml.Node, at position) error {
 		if at != inData {
 			at = inObject // as in an operation's list of parameters
 		}
-		err := p.encoder.WriteToken(jsontext.BeginArray)
-		for i := 0; i < len(node.Content) && err == nil; i++ {
-			err = p.write(node.Content[i], at)
+		if err := p.encoder.WriteToken(jsontext.BeginArray); err != nil {
+			return err
 		}
-		return cmp.Or(err, p.encoder.WriteToken(jsontext.EndArray))
+		for _, item := range node.Content {
+			if err := p.write(item, at); err != nil {
+				return err
+			}
+		}
+		return p.encoder.WriteToken(jsontext.EndArray)
 	}
+
 	switch tag := node.ShortTag(); {
 	case tag == "!!null":
 		return p.encoder.WriteToken(jsontext.Null)
@@ -153,11 +163,21 @@ func (p *publisher) writeObject(node *yaml.Node, at position) error {
 	if !p.side.root.spend(len(members.keys)) {
 		return p.side.err
 	}
-	err := p.encoder.WriteToken(jsontext.BeginObject)
+
+	if err := p.encoder.WriteToken(jsontext.BeginObject); err != nil {
+		return err
+	}
 	for _, key := range members.keys {
-		if inner, isKept := at.enter(key.Value); isKept && err == nil {
-			err = cmp.Or(p.encoder.WriteToken(jsontext.String(key.Value)), p.write(members.values[key.Value], inner))
+		inner, kept := at.enter(key.Value)
+		if !kept {
+			continue
+		}
+		if err := p.encoder.WriteToken(jsontext.String(key.Value)); err != nil {
+			return err
+		}
+		if err := p.write(members.values[key.Value], inner); err != nil {
+			return err
 		}
 	}
-	return cmp.Or(err, p.encoder.WriteToken(jsontext.EndObject))
+	return p.encoder.WriteToken(jsontext.EndObject)
 }

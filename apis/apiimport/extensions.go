@@ -92,16 +92,18 @@ func (c *converter) convertExtension(name string, member value) rule {
 	if plugin, found := strings.CutPrefix(name, "x-adc-plugin-"); found {
 		return c.convertAPISIXPlugin(name, plugin, member)
 	}
+
 	plugin, isPlugin := strings.CutPrefix(name, "x-kong-plugin-")
-	isOff := isUnset(member, 1)
+	off := isUnset(member, 1)
 	if isPlugin { // it needs no settings
-		isOff = isSwitchedOff(member)
-	} else if isOff && restrictingName.MatchString(name) {
-		isOff = !holdsRestriction(name, member, maxNesting)
+		off = isSwitchedOff(member)
+	} else if off && restrictingName.MatchString(name) {
+		off = !holdsRestriction(name, member, maxNesting)
 	}
-	isMild := slices.Contains(mildExtensions, name) || isPlugin && IsHarmlessKongPlugin(plugin)
-	switch isExtension := strings.HasPrefix(name, "x-"); {
-	case !isExtension: // it may be a mistyped restriction, but nothing has enforced it
+	mild := slices.Contains(mildExtensions, name) || isPlugin && IsHarmlessKongPlugin(plugin)
+
+	switch {
+	case !strings.HasPrefix(name, "x-"): // it may be a mistyped restriction, but nothing has enforced it
 		noteUnknown(name, member)
 	case !restrictingName.MatchString(name):
 		if holdsRestriction(name, member, maxNesting) {
@@ -110,7 +112,7 @@ func (c *converter) convertExtension(name string, member value) rule {
 		if notableName.MatchString(name) {
 			noteUnknown(name, member)
 		}
-	case isOff, isMild:
+	case off, mild:
 		noteUnknown(name, member)
 	case name == "x-wso2-application-security" && slices.Contains(member.find("security-types").texts(), "oauth2"):
 	case strings.HasPrefix(name, "x-kong-") && strings.HasSuffix(name, "-openid-connect") && asksOnlyForScopes(member):
@@ -123,8 +125,8 @@ func (c *converter) convertExtension(name string, member value) rule {
 
 // convertAPISIXPlugin returns what a plugin demands. name is the one for its stand-in.
 func (c *converter) convertAPISIXPlugin(name, plugin string, settings value) rule {
-	isOff := settings.find("_meta", "disable").prose(maxName) == "true" || settings.find("disable").prose(maxName) == "true"
-	if isOff || IsHarmlessAPISIXPlugin(plugin) || slices.Contains(mildAPISIXPlugins, plugin) {
+	off := settings.find("_meta", "disable").prose(maxName) == "true" || settings.find("disable").prose(maxName) == "true"
+	if off || IsHarmlessAPISIXPlugin(plugin) || slices.Contains(mildAPISIXPlugins, plugin) {
 		noteUnknown(name, settings)
 		return public
 	}
@@ -145,20 +147,25 @@ func holdsRestriction(name string, v value, depth int) bool {
 	if depth == 0 || descriptiveName.MatchString(name) {
 		return false
 	}
+
 	if v.isList() {
 		return slices.ContainsFunc(v.items(), func(item value) bool { return holdsRestriction("", item, depth-1) })
 	}
 	if !v.isObject() {
 		return false
 	}
+
 	for inner, member := range v.members() {
-		isTemplate := inner == "security" && member.isList() // OpenAPI's own field, which counts where an alias puts it
-		if isTemplate || descriptiveName.MatchString(inner) || isSwitchedOff(member) {
+		if inner == "security" && member.isList() { // OpenAPI's own field, which counts where an alias puts it
 			continue
 		}
-		isBare := member.isObject() && len(member.node.Content) == 0 // a plugin needs no settings
+		if descriptiveName.MatchString(inner) || isSwitchedOff(member) {
+			continue
+		}
+
+		bare := member.isObject() && len(member.node.Content) == 0 // a plugin needs no settings
 		mayRestrict := restrictingName.MatchString(inner) || restrictingMember.MatchString(inner)
-		if mayRestrict && (isBare || !isUnset(member, 1)) {
+		if mayRestrict && (bare || !isUnset(member, 1)) {
 			return true
 		}
 		if holdsRestriction(inner, member, depth-1) {
@@ -186,9 +193,10 @@ func asksOnlyForScopes(plugin value) bool {
 	if !plugin.isObject() || plugin.has("$ref") || plugin.find("config", "$ref").node != nil {
 		return false
 	}
+
 	for name, setting := range plugin.get("config").members() {
-		isDemand := strings.HasSuffix(name, "_required") || strings.HasSuffix(name, "_claim") || name == "domains"
-		if isDemand && name != "scopes_required" && !isUnset(setting, 1) {
+		demands := strings.HasSuffix(name, "_required") || strings.HasSuffix(name, "_claim") || name == "domains"
+		if demands && name != "scopes_required" && !isUnset(setting, 1) {
 			return false
 		}
 	}

@@ -56,11 +56,13 @@ func Describe(r match.Operation) string {
 	case r.Public:
 		return "no token needed"
 	}
+
 	alternatives := slices.Clone(r.Scopes)
 	for _, set := range r.ScopeSets {
 		alternatives = append(alternatives, strings.Join(slices.Sorted(slices.Values(set)), " + "))
 	}
 	slices.Sort(alternatives)
+
 	text := cmp.Or(strings.Join(alternatives, ", "), "any valid token")
 	if r.UsersOnly {
 		return text + " (users only)"
@@ -92,11 +94,12 @@ func Merge(in Import) Merged {
 		text, isInFormat := in.Document.Settings[name]
 		m.remember(name, text)
 		change := Change{Kind: "setting", Name: name, Before: m.Settings[name], After: cmp.Or(in.Chosen[name], text)}
-		isForced := in.Chosen[name] != "" || in.Overwrite && text != ""
-		if (isInFormat || isForced) && m.decide(name, change, isForced) {
+		forced := in.Chosen[name] != "" || in.Overwrite && text != ""
+		if (isInFormat || forced) && m.decide(name, change, forced) {
 			m.Settings[name] = change.After
 		}
 	}
+
 	m.mergeOperations(in)
 	slices.Sort(m.next)
 	m.Baseline = []byte(strings.Join(m.next, ""))
@@ -110,18 +113,21 @@ func (m *merger) mergeOperations(in Import) {
 		for _, r := range operations {
 			key := keyOf(r.Method, r.Path)
 			if pairs[key] == nil {
-				keys, pairs[key] = append(keys, key), new([2]match.Operation)
+				keys = append(keys, key)
+				pairs[key] = new([2]match.Operation)
 			}
 			if pairs[key][side].Path == "" { // of two equal paths, the first counts
 				pairs[key][side] = r
 			}
 		}
 	}
+
 	for _, key := range keys {
 		operation, wanted := pairs[key][0], pairs[key][1]
 		name := cmp.Or(wanted.Method, operation.Method, "*") + " " + cmp.Or(wanted.Path, operation.Path)
 		change := Change{Kind: "operation", Name: name, Before: Describe(operation), After: Describe(wanted)}
 		m.remember(key, change.After)
+
 		if wanted.Public { // no document has a rate
 			wanted.RatePerAddress = operation.RatePerAddress
 		}
@@ -132,6 +138,7 @@ func (m *merger) mergeOperations(in Import) {
 			m.Operations = append(m.Operations, operation)
 		}
 	}
+
 	if len(m.Operations) == 0 { // that would allow every path
 		m.Operations = []match.Operation{{Path: "/*", Closed: true}}
 	}

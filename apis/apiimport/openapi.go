@@ -36,11 +36,13 @@ func (c *converter) convertOpenAPI() {
 	if !knownVersion.MatchString(version.text()) {
 		version.fail("the import reads the OpenAPI versions 2.0 and 3.0 to 3.2")
 	}
-	isForKong := false
+
+	forKong := false
 	for name := range root.members() {
-		isForKong = isForKong || strings.HasPrefix(name, "x-kong-")
+		forKong = forKong || strings.HasPrefix(name, "x-kong-")
 		c.isWSO2 = c.isWSO2 || strings.HasPrefix(name, "x-wso2-")
 	}
+
 	address, base := c.findServer()
 	c.Settings = map[string]string{
 		"version": versionOf(info.get("version")), "address": address, "context": base, "title": lineOf(info.find("title")),
@@ -48,7 +50,8 @@ func (c *converter) convertOpenAPI() {
 	}
 	contact := info.find("contact")
 	c.readContact(contact.find("name"), contact.find("email"), contact.find("url"), root.find("externalDocs", "url"))
-	if isForKong && address != "" {
+
+	if forKong && address != "" {
 		root.get("servers").note("for Kong, this is the backend; give the catalogue an address with the option address")
 		c.Settings["address"] = ""
 	}
@@ -58,6 +61,7 @@ func (c *converter) convertOpenAPI() {
 	if c.isWSO2 {
 		c.Settings["token_header"] = tokenHeaderOf(root.get("x-wso2-auth-header"))
 	}
+
 	c.announce(nameOf(info.get("title").text()))
 	c.readScopes()
 	c.ofDocument = c.convertExtensions(root, rootMembers)
@@ -120,12 +124,14 @@ func (c *converter) readScopes() {
 		if scheme, _ = scheme.resolve(); kindOf(scheme) != otherScheme {
 			c.tokenSchemes++
 		}
+
 		flows := []value{scheme} // as in version 2
 		for name, flow := range scheme.get("flows").members() {
 			if !strings.HasPrefix(name, "x-") {
 				flows = append(flows, flow)
 			}
 		}
+
 		for _, flow := range flows {
 			if scopes := flow.get("scopes"); scopes.isObject() {
 				for name, description := range scopes.members() {
@@ -139,6 +145,7 @@ func (c *converter) readScopes() {
 			}
 		}
 	}
+
 	for _, scope := range c.root.get("x-wso2-security").get("apim").get("x-wso2-scopes").items() {
 		name := scope.get("key").text()
 		c.addScope(scope, name, Scope{Description: descriptionOf(scope.get("description"), maxText), Roles: rolesOf(scope.get("roles"))})
@@ -158,18 +165,21 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 	if !isWhole {
 		c.addOperation(operation{at: item, template: path})
 	}
+
 	ofPath := c.ofDocument
 	for name, member := range item.members() {
 		if strings.HasPrefix(name, "x-") {
 			ofPath = ofPath.and(member, c.convertExtension(name, member))
 		}
 	}
+
 	convert := func(method string, at value) {
 		o := operation{at: at, item: item, method: strings.ToUpper(method), template: path}
 		at, isWhole := at.required().resolve()
 		if isWhole {
 			o.rule = c.findRule(at).and(at, ofPath)
 		}
+
 		servers := at.get("servers")
 		if len(servers.items()) == 0 {
 			servers = item.get("servers")
@@ -185,6 +195,7 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 		}
 		c.addOperation(o)
 	}
+
 	for name, member := range item.members() {
 		switch {
 		case slices.Contains(methods, name):
@@ -204,9 +215,9 @@ func (c *converter) convertPathItem(item value, base string, path template) {
 
 // findRule returns the rule of an operation.
 func (c *converter) findRule(at value) (r rule) {
-	isExempt := c.isWSO2 && strings.EqualFold(at.get("x-auth-type").text(), "None")
+	exempt := c.isWSO2 && strings.EqualFold(at.get("x-auth-type").text(), "None")
 	switch {
-	case isExempt:
+	case exempt:
 		r = public
 	case at.has("security"):
 		r = c.convertSecurity(at.get("security"))
@@ -216,9 +227,10 @@ func (c *converter) findRule(at value) (r rule) {
 		at.note("the document names no security for this operation, so it needs a valid token")
 		r = anyToken
 	}
-	if scope := at.get("x-scope"); !isExempt && scope.isList() {
+
+	if scope := at.get("x-scope"); !exempt && scope.isList() {
 		r = r.and(scope, allOf(scope, scope.texts()...))
-	} else if !isExempt && scope.text() != "" {
+	} else if !exempt && scope.text() != "" {
 		r = r.and(scope, allOf(scope, scope.text()))
 	}
 	if tls := c.root.get("x-wso2-mutual-ssl"); tls.text() != "" && !strings.EqualFold(tls.text(), "optional") {
@@ -226,9 +238,10 @@ func (c *converter) findRule(at value) (r rule) {
 	}
 	if authType := at.get("x-auth-type"); !strings.EqualFold(authType.text(), "None") {
 		r = r.and(authType, convertAuthType(authType))
-	} else if !isExempt {
+	} else if !exempt {
 		noteUnknown("x-auth-type", authType)
 	}
+
 	return r.and(at, c.convertExtensions(at, operationMembers))
 }
 

@@ -66,9 +66,10 @@ func simplify(at value, sets [][]string) (out rule) {
 		sets[i] = slices.Compact(slices.Sorted(slices.Values(set)))
 	}
 	slices.SortFunc(sets, func(a, b []string) int { return cmp.Or(len(a)-len(b), slices.Compare(a, b)) })
+
 	for _, set := range sets {
-		isMissing := func(scope string) bool { _, found := slices.BinarySearch(set, scope); return !found }
-		if !slices.ContainsFunc(out.sets, func(smaller []string) bool { return !slices.ContainsFunc(smaller, isMissing) }) {
+		missing := func(scope string) bool { _, found := slices.BinarySearch(set, scope); return !found }
+		if !slices.ContainsFunc(out.sets, func(smaller []string) bool { return !slices.ContainsFunc(smaller, missing) }) {
 			out.sets = append(out.sets, set)
 		}
 		if len(out.sets) > maxList || len(set) > maxList {
@@ -132,6 +133,7 @@ func (c *converter) convertPath(at value, path string) (t template) {
 		at.fail("a path must begin with / and have at most 1000 bytes")
 		return t
 	}
+
 	path = defaultValue.ReplaceAllStringFunc(queryVariables.ReplaceAllString(path, ""), func(variable string) string {
 		if strings.HasPrefix(variable, "{name=") || strings.HasPrefix(variable, "{parent=") {
 			return variable
@@ -145,6 +147,7 @@ func (c *converter) convertPath(at value, path string) (t template) {
 	path = namedSegments.ReplaceAllStringFunc(path, func(variable string) string {
 		return strings.ReplaceAll(namedSegments.FindStringSubmatch(variable)[1], "*", "{id}")
 	})
+
 	rest := ""
 	if restVariable.MatchString(path) {
 		path, rest = restVariable.ReplaceAllString(path, ""), restSegments
@@ -152,6 +155,7 @@ func (c *converter) convertPath(at value, path string) (t template) {
 		path, rest = strings.TrimSuffix(path, "/*"), "/*"
 	}
 	t.meant = widenPath(optionalSegments.ReplaceAllString(path+rest, "/*"))
+
 	path = oddVariable.ReplaceAllStringFunc(path, func(variable string) string {
 		at.note("this parameter matches any one segment, and no value with a slash")
 		t.isNarrower = true
@@ -162,17 +166,20 @@ func (c *converter) convertPath(at value, path string) (t template) {
 		}
 		return "{" + name + "}"
 	})
+
 	path, _, _ = strings.Cut(variableRun.ReplaceAllString(path, "$1"), "#") // clients send no fragment
 	if plain := slashes.ReplaceAllString(notRouted.ReplaceAllString(path, ""), "/"); plain != path {
 		at.note("rules cannot depend on a query, a semicolon or an empty segment, so this is closed unless the document has the plain path too")
 		path, t.isWider = plain, true
 	}
+
 	path = strings.ReplaceAll(path, " ", "%20")
 	for i := findForeignSyntax(path); i >= 0 && at.spend(1+len(path)/16); i = findForeignSyntax(path) {
 		at.note(fmt.Sprintf("%c matches only itself in OpenAPI; write a parameter as {id}, and the rest of a path as {path+}", path[i]))
 		t.isNarrower = true
 		path = fmt.Sprintf("%s%%%X%s", path[:i], path[i], path[i+1:])
 	}
+
 	t.path = path + rest
 	return t
 }
@@ -206,17 +213,21 @@ func (c *converter) combineOperations() {
 
 		key := keyOf(o.method, o.path)
 		if i, found := positions[key]; !found {
-			positions[key], distinct = len(distinct), append(distinct, o)
+			positions[key] = len(distinct)
+			distinct = append(distinct, o)
 		} else if c.err == nil {
 			o.at.note("this operation matches the same requests as an earlier one, so these must meet the requirements of both")
-			distinct[i].rule, distinct[i].isWider = distinct[i].and(o.at, o.rule), distinct[i].isWider && o.isWider
+			distinct[i].rule = distinct[i].and(o.at, o.rule)
+			distinct[i].isWider = distinct[i].isWider && o.isWider
 			distinct[i].isConstrained = distinct[i].isConstrained || o.isConstrained
 		}
 	}
+
 	meanings := make([]pattern, len(c.operations))
 	for i, o := range c.operations {
 		meanings[i] = parsePattern(o.meant)
 	}
+
 	for _, o := range distinct {
 		o.rule = c.tightenOverlap(o, meanings)
 		if o.isWider {
@@ -227,6 +238,7 @@ func (c *converter) combineOperations() {
 		}
 		c.Operations = append(c.Operations, o.toOperation())
 	}
+
 	c.closeBarePaths(positions)
 }
 

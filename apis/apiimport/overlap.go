@@ -93,8 +93,8 @@ func (c *converter) tightenOverlap(o operation, meanings []pattern) rule {
 	own := parsePattern(o.path)
 	for i, meant := range meanings {
 		other := &c.operations[i]
-		isExact := !o.isConstrained && !other.isNarrower
-		if isExact || !o.sharesMethod(other) {
+		exact := !o.isConstrained && !other.isNarrower
+		if exact || !o.sharesMethod(other) {
 			continue
 		}
 		if !o.at.spend(len(o.path) / 128) { // only long paths take time to compare
@@ -103,11 +103,13 @@ func (c *converter) tightenOverlap(o operation, meanings []pattern) rule {
 		if !own.overlaps(meant) {
 			continue
 		}
+
 		takesTooMany := o.isConstrained && !meant.isSpecialCaseOf(own)
 		getsMissed := other.isNarrower && other.meant != other.path && !own.isSpecialCaseOf(meant)
 		if !takesTooMany && !getsMissed {
 			continue
 		}
+
 		if both := o.and(o.at, other.rule); both.public != o.public || !slices.EqualFunc(both.sets, o.sets, slices.Equal) {
 			o.at.note("this also gets requests for paths that were not converted exactly, so it has their requirements too")
 			o.rule = both

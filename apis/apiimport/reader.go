@@ -53,10 +53,12 @@ func newReader(document string) *reader {
 	r := &reader{objects: map[*yaml.Node]object{}}
 	r.root = value{reader: r, line: 1}
 	document = strings.TrimPrefix(document, "\ufeff")
+
 	isJSON, values := jsonStart.MatchString(document), countMarks(document)
 	if !isJSON {
 		values *= 2 // in YAML, {a, b} has four
 	}
+
 	switch {
 	case len(document) > MaxDocument || values > maxValues:
 		r.root.fail("the document is too large; remove its schemas and examples, which the import does not need")
@@ -112,6 +114,7 @@ func parseJSON(document string) (*yaml.Node, *Note) {
 	top := &yaml.Node{}
 	open := []*yaml.Node{top}
 	line, offset := 1, int64(0)
+
 	for {
 		token, err := decoder.ReadToken()
 		end := decoder.InputOffset()
@@ -119,26 +122,30 @@ func parseJSON(document string) (*yaml.Node, *Note) {
 			end, err = min(max(syntax.ByteOffset, offset), int64(len(document))), syntax.Err
 		}
 		line, offset = line+strings.Count(document[offset:end], "\n"), end
-		isComplete := len(open) == 1 && len(top.Content) == 1
+
+		complete := len(open) == 1 && len(top.Content) == 1
 		switch {
-		case isComplete && errors.Is(err, io.EOF):
+		case complete && errors.Is(err, io.EOF):
 			return top.Content[0], nil
 		case err != nil:
 			place := shorten(string(decoder.StackPointer()), maxName) // the document may be a single line
 			return nil, &Note{Line: line, Place: place, Detail: fmt.Sprintf("this is not valid JSON: %.200s", err.Error())}
-		case isComplete:
+		case complete:
 			return nil, &Note{Line: line, Detail: "a second document begins here; import one at a time"}
 		case token.Kind() == '}', token.Kind() == ']':
 			open = open[:len(open)-1]
 			continue
 		}
+
 		node, parent := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Line: line}, open[len(open)-1]
 		parent.Content = append(parent.Content, node)
 		switch token.Kind() {
 		case '{':
-			node.Kind, open = yaml.MappingNode, append(open, node)
+			node.Kind = yaml.MappingNode
+			open = append(open, node)
 		case '[':
-			node.Kind, open = yaml.SequenceNode, append(open, node)
+			node.Kind = yaml.SequenceNode
+			open = append(open, node)
 		case 'n':
 			node.Tag = "!!null"
 		case '0':
@@ -258,6 +265,7 @@ func (v value) object(hops int) object {
 		v.fail("the references form a loop or too long a chain")
 		return object{}
 	}
+
 	out := object{values: map[string]*yaml.Node{}}
 	var merged []value
 	for pair := range slices.Chunk(v.node.Content, 2) {
@@ -271,17 +279,21 @@ func (v value) object(hops int) object {
 		case out.values[key.Value] != nil:
 			v.child(key, "."+key.Value).fail("the field appears twice")
 		default:
-			out.keys, out.values[key.Value] = append(out.keys, key), pair[1]
+			out.keys = append(out.keys, key)
+			out.values[key.Value] = pair[1]
 		}
 	}
+
 	for _, source := range merged {
 		other := source.object(hops + 1)
 		for _, key := range other.keys {
 			if v.spend(1+len(key.Value)/16) && out.values[key.Value] == nil {
-				out.keys, out.values[key.Value] = append(out.keys, key), other.values[key.Value]
+				out.keys = append(out.keys, key)
+				out.values[key.Value] = other.values[key.Value]
 			}
 		}
 	}
+
 	v.objects[v.node] = out
 	return out
 }
@@ -309,6 +321,7 @@ func (v value) resolve() (resolved value, isWhole bool) {
 	if !v.has("$ref") {
 		return v, true
 	}
+
 	resolved = v
 	resolved.node = &yaml.Node{Kind: yaml.MappingNode}
 	for range maxHops {
@@ -316,12 +329,14 @@ func (v value) resolve() (resolved value, isWhole bool) {
 		if !v.has("$ref") {
 			return resolved, true
 		}
+
 		ref := v.get("$ref")
 		pointer, isLocal := strings.CutPrefix(ref.text(), "#/")
 		if !isLocal {
 			ref.note("other files are not read, so what depends on this reference is closed; bundle the document into one file")
 			return resolved, false
 		}
+
 		pointer, _ = url.PathUnescape(pointer) // "" is found nowhere
 		v = v.root
 		for _, name := range strings.SplitN(pointer, "/", maxHops) {
@@ -335,6 +350,7 @@ func (v value) resolve() (resolved value, isWhole bool) {
 			ref.fail("the document has no object at this reference")
 		}
 	}
+
 	resolved.fail("the references form a loop or too long a chain")
 	return resolved, false
 }

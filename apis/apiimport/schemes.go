@@ -45,13 +45,14 @@ func (c *converter) asksForScopes(requirement value) bool {
 // convertScheme returns what a scheme demands apart from the scopes that at lists. wouldVoidScopes is true if its
 // requirement has no scopes, and an alternative has some.
 func (c *converter) convertScheme(at value, name string, wouldVoidScopes bool) rule {
-	isElsewhere := false
-	if _, hasStandIn := c.standIns[name]; !hasStandIn {
-		name, isElsewhere = c.resolveSchemeName(name)
+	elsewhere := false
+	if _, ok := c.standIns[name]; !ok {
+		name, elsewhere = c.resolveSchemeName(name)
 	}
-	if _, hasStandIn := c.standIns[name]; hasStandIn || isElsewhere {
+	if _, ok := c.standIns[name]; ok || elsewhere {
 		return c.requireStandIn(at, name)
 	}
+
 	if !c.schemes.has(name) {
 		at.fail("the document does not define this security scheme; define it; or say with the option schemes which scope stands in for it")
 	}
@@ -105,18 +106,20 @@ func convertFlows(at value, name string, scheme value) rule {
 	for grant, flow := range scheme.get("flows").members() {
 		add(grant, flow)
 	}
+
 	offers := func(flows []value, scope string) bool {
 		return slices.ContainsFunc(flows, func(flow value) bool { return flow.get("scopes").isObject() && flow.get("scopes").has(scope) })
 	}
-	isLimitedTo := func(flows, others []value) bool {
-		isOnlyThere := func(scope string) bool { return offers(flows, scope) && !offers(others, scope) }
-		return len(flows) > 0 && len(others) == 0 || slices.ContainsFunc(at.texts(), isOnlyThere)
+	limitedTo := func(flows, others []value) bool {
+		onlyThere := func(scope string) bool { return offers(flows, scope) && !offers(others, scope) }
+		return len(flows) > 0 && len(others) == 0 || slices.ContainsFunc(at.texts(), onlyThere)
 	}
+
 	switch {
-	case isLimitedTo(ofUsers, ofClients):
+	case limitedTo(ofUsers, ofClients):
 		at.note(fmt.Sprintf("only flows with a user meet this requirement, so it is for users only; to admit clients too, use the option schemes %.100s=", name))
 		return anyUser
-	case isLimitedTo(ofClients, ofUsers):
+	case limitedTo(ofClients, ofUsers):
 		noteClientsOnly(at)
 	}
 	return anyToken

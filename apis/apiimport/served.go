@@ -158,7 +158,7 @@ func (f *pathFilter) keepServedPaths(paths jsontext.Value) jsontext.Value {
 func (f *pathFilter) keepServedOperations(path string, item jsonObject) jsonObject {
 	side := newSideReader(&yaml.Node{})
 	sample := match.SamplePath((&converter{reader: side}).convertPath(side.root, path).path)
-	isRefused := func(operation jsonMember) bool {
+	refused := func(operation jsonMember) bool {
 		_, verdict := f.rules.CheckScopes("", match.Request{Method: strings.ToUpper(operation.name), URL: sample})
 		return verdict != match.Allowed
 	}
@@ -168,12 +168,12 @@ func (f *pathFilter) keepServedOperations(path string, item jsonObject) jsonObje
 	for _, m := range item {
 		switch {
 		case m.name == "additionalOperations":
-			others := slices.DeleteFunc(splitObject(m.value), isRefused)
+			others := slices.DeleteFunc(splitObject(m.value), refused)
 			kept = append(kept, jsonMember{m.name, others.join()})
 			served += len(others)
 		case !slices.Contains(methods, m.name):
 			kept = append(kept, m)
-		case !isRefused(m):
+		case !refused(m):
 			kept = append(kept, m)
 			served++
 		}

@@ -24,11 +24,13 @@ func (c *converter) convertProject(data value) {
 	if !slices.Contains([]string{"", "HTTP", "SOAP", "SOAPTOREST"}, data.get("type").text()) {
 		data.get("type").fail("only an API with HTTP methods and paths can be imported")
 	}
+
 	c.readProjectSettings(data)
 	c.announce(data.get("name").text())
 	if protocols := data.get("transport").texts(); len(protocols) > 0 && !slices.Contains(protocols, "http") {
 		data.get("transport").note("its transport was only HTTPS; let callers reach the gateway only over TLS")
 	}
+
 	for _, entry := range data.get("scopes").items() {
 		scope := entry.get("scope").required()
 		c.addScope(scope, scope.get("name").text(), Scope{
@@ -36,6 +38,7 @@ func (c *converter) convertProject(data value) {
 			Roles: rolesOf(scope.get("bindings")),
 		})
 	}
+
 	transport, credential := c.readProjectSchemes(data.get("securityScheme"))
 	transport = transport.and(data, c.convertPolicies(data))
 	for _, at := range data.get("operations").items() {
@@ -51,13 +54,15 @@ func (c *converter) convertProject(data value) {
 		noteProjectMembers(at)
 		c.addOperation(o)
 	}
+
 	if len(c.operations) == 0 && c.root.has(definitionMember) {
 		c.convertDefinition(c.root.get(definitionMember), transport, credential)
 	} else if len(c.operations) == 0 {
 		data.get("operations").fail("the file lists no operations; import the project's folder, with its Definitions/swagger.yaml")
 	}
-	if isDefault := data.get("isDefaultVersion"); !isUnset(isDefault, 0) {
-		isDefault.note("there is no default version here, so callers who leave the version out of the path get 404; let them add it")
+
+	if setting := data.get("isDefaultVersion"); !isUnset(setting, 0) {
+		setting.note("there is no default version here, so callers who leave the version out of the path get 404; let them add it")
 	}
 	data.note(NoSubscribers)
 	noteProjectMembers(data)
@@ -72,6 +77,7 @@ func (c *converter) readProjectSettings(data value) {
 	c.Settings["context"] = c.contextInWSO2(data.get("context").required())
 	c.Settings["visibility"] = readVisibility(data)
 	c.Settings["plans"] = readTiers(data.get("policies"))
+
 	owners, kind := data.find("businessInformation"), "technicalOwner"
 	if owners.find(kind+"Email").prose(maxName) == "" && owners.find("businessOwnerEmail").prose(maxName) != "" {
 		kind = "businessOwner"
@@ -79,10 +85,12 @@ func (c *converter) readProjectSettings(data value) {
 	c.readContact(owners.find(kind), owners.find(kind+"Email"), value{}, value{})
 	delete(c.Settings, "contact_url") // the format has neither
 	delete(c.Settings, "documentation_url")
+
 	c.readEndpoints(data.get("endpointConfig"))
 	if address := data.get("advertiseInfo").get("apiExternalProductionEndpoint").text(); IsAddress(address) {
 		c.Settings["address"] = address
 	}
+
 	switch status := data.get("lifeCycleStatus"); strings.ToUpper(status.text()) {
 	case "":
 		delete(c.Settings, "enabled") // or else it would enable an API that an earlier document has blocked
@@ -98,6 +106,7 @@ func (c *converter) readProjectSettings(data value) {
 	default:
 		c.Settings["enabled"] = "false"
 	}
+
 	if names := data.get("keyManagers").texts(); !slices.Contains(names, "all") {
 		if i := slices.Index(names, "Resident Key Manager"); i >= 0 {
 			names[i] = match.Resident

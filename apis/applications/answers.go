@@ -59,11 +59,12 @@ func mayHaveArrived(ctx context.Context, err error) bool {
 func confirmClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, isAdmin bool) (keymanagers.Client, error) {
 	if adopter, ok := connector.(keymanagers.Adopter); ok {
 		found, err := adopter.FindClient(ctx, c)
-		if err == nil && c.Secret != "" {
-			err = adopter.Verify(ctx, c)
+		if err != nil || c.Secret == "" {
+			return found, asSecretFieldError(err)
 		}
-		return found, asSecretFieldError(err)
+		return found, asSecretFieldError(adopter.Verify(ctx, c))
 	}
+
 	secret, err := keymanagers.ProveSecret(ctx, connector, c)
 	switch {
 	case err != nil:
@@ -73,6 +74,7 @@ func confirmClient(ctx context.Context, connector keymanagers.Connector, c keyma
 	case secret == keymanagers.SecretUnknown && !isAdmin:
 		return keymanagers.Client{}, fmt.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", keymanagers.ErrRefused)
 	}
+
 	found, err := connector.Read(ctx, c)
 	_, lacksEndpoint := errors.AsType[*validation.FieldError](err)
 	showsNoClients := lacksEndpoint || errors.Is(err, keymanagers.ErrUnmanaged)
@@ -133,11 +135,12 @@ func (s *Service) NoticesOf(v *state.View, key *Key) (n Notices) {
 			if isOnlyForUsers(client.GetGrantTypes()) {
 				holder = policy.ForUser(v, tenant, client, nil)
 			}
-			isDenied := func(name string) bool { return holder.CheckScope(name) != nil }
-			n.SubscribedScopes = slices.DeleteFunc(sortedSet(subtract(holder.AppendScopes(nil), client.GetScopes())), isDenied)
+			denied := func(name string) bool { return holder.CheckScope(name) != nil }
+			n.SubscribedScopes = slices.DeleteFunc(sortedSet(subtract(holder.AppendScopes(nil), client.GetScopes())), denied)
 		}
 		return n
 	}
+
 	if secrets, err := s.open(v, k); err == nil { // any call to the key manager reports the error
 		if n.SecretWaiting = secrets.isWaiting(); n.SecretWaiting {
 			n.Warnings = append(n.Warnings, "the key manager has replaced the client's secret; ask for a new secret to see it, once")
@@ -146,10 +149,12 @@ func (s *Service) NoticesOf(v *state.View, key *Key) (n Notices) {
 			n.Warnings = append(n.Warnings, "the key manager has named no address for managing this client, so expect that it cannot be changed or deleted from here")
 		}
 	}
+
 	if needs, err := s.findNeeds(v, s.keyManagerOf(v, k), k); err == nil && k.HasClient() {
 		n.Missing = needs.missingIn(k)
 		n.SubscribedScopes = intersect(needs.scopes, k.GetPreparedScopes())
 	}
+
 	vendor, _ := s.cfg.Registry.Vendor(s.keyManagerOf(v, k).GetType())
 	if vendor.IgnoresGrantTypes {
 		n.Warnings = append(n.Warnings, "grant_types: the key manager does not enforce them, so the client can use any that the server offers")

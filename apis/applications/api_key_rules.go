@@ -1,7 +1,6 @@
 package applications
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -118,18 +117,27 @@ func (p *KeyApplicant) checkScopes(k *state.APIKey, ofAPIs []string) error {
 		const text = "an API key can name at most %d scopes of %d bytes in all; name only those that it needs"
 		return validation.Errorf("scopes", text, state.MaxAPIKeyScopes, state.MaxAPIKeyScopeBytes)
 	}
+
 	holder, err := p.holder(k.GetSandbox())
-	if err = cmp.Or(err, checkTokens("scopes", k.GetScopes())); err != nil {
-		return err
-	}
-	offered, err := holder.ListScopesForAPIKey(k.GetApis()...)
-	for _, api := range k.GetApis() { // also those that do not fit into a key that names none
-		found, errAPI := holder.ListScopesAt(api)
-		offered, err = append(offered, found...), cmp.Or(err, errAPI)
-	}
 	if err != nil {
 		return err
 	}
+	if err := checkTokens("scopes", k.GetScopes()); err != nil {
+		return err
+	}
+
+	offered, err := holder.ListScopesForAPIKey(k.GetApis()...)
+	if err != nil {
+		return err
+	}
+	for _, api := range k.GetApis() { // also those that do not fit into a key that names none
+		found, err := holder.ListScopesAt(api)
+		if err != nil {
+			return err
+		}
+		offered = append(offered, found...)
+	}
+
 	for _, scope := range subtract(k.GetScopes(), offered) {
 		switch err = holder.CheckScope(scope); {
 		case strings.HasPrefix(scope, oauth.OwnScopes) || policy.NeedsUser(scope):

@@ -58,16 +58,20 @@ func (s *APIKeys) Import(ctx context.Context, v *state.View, dev *Developer, app
 	case notHex != nil || len(digest) != sha256.Size:
 		return nil, validation.Errorf("key_sha256", "the SHA-256 of the key, as 64 hexadecimal digits")
 	}
+
 	hash := match.HashImportedKey(dev.Tenant, [sha256.Size]byte(digest))
 	k.Id = hash.ID()
 	k.Hash, _ = hex.DecodeString(string(hash)) // it has just been encoded
+
 	result, err := s.Applications.cfg.Propose(ctx, &command.PutAPIKey{Key: k})
-	if err == nil {
-		err = explainRejection(result)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		v, err = s.Applications.cfg.View(ctx, state.Stale) // includes the write
+	if err := explainRejection(result); err != nil {
+		return nil, err
 	}
+
+	v, err = s.Applications.cfg.View(ctx, state.Stale) // includes the write
 	if err != nil {
 		return nil, err
 	}
@@ -124,16 +128,20 @@ func (s *APIKeys) store(ctx context.Context, v *state.View, k *state.APIKey) (*N
 			return nil, err
 		}
 	}
+
 	sum := sha256.Sum256([]byte(text))
 	k.Hash = sum[:]
 	k.Id = hashOf(k).ID()
+
 	result, err := s.Applications.cfg.Propose(ctx, &command.PutAPIKey{Key: k})
-	if err == nil {
-		err = explainRejection(result)
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		v, err = s.Applications.cfg.View(ctx, state.Stale) // includes the write
+	if err := explainRejection(result); err != nil {
+		return nil, err
 	}
+
+	v, err = s.Applications.cfg.View(ctx, state.Stale) // includes the write
 	if err != nil {
 		return nil, err
 	}
@@ -141,6 +149,7 @@ func (s *APIKeys) store(ctx context.Context, v *state.View, k *state.APIKey) (*N
 	if stored != nil || err != nil {
 		return &NewAPIKey{APIKey: stored, Text: seal.Secret(text), Result: result}, err
 	}
+
 	// The result is that of an earlier try, or the key has already ended.
 	if key, err := s.findRetried(ctx, v, k.GetTenant(), k.GetApplication()); key != nil || err != nil {
 		return key, err

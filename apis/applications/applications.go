@@ -101,6 +101,7 @@ func (s *Service) runInBackground(
 	if err != nil {
 		return false, keymanagers.ErrBusy
 	}
+
 	done := make(chan struct{})
 	do := func(life context.Context) {
 		defer close(done)
@@ -113,6 +114,7 @@ func (s *Service) runInBackground(
 		life = authz.CopyPrincipal(audit.CopyOrigin(life, ctx), ctx)
 		work(life)
 	}
+
 	select {
 	case s.jobs <- do:
 	case <-waitCtx.Done():
@@ -122,6 +124,7 @@ func (s *Service) runInBackground(
 		}
 		return false, keymanagers.ErrBusy
 	}
+
 	select {
 	case <-done:
 		return true, nil
@@ -239,16 +242,17 @@ func (in *Input) check() error {
 	case len(in.Attributes) > maxAttributes:
 		return validation.Errorf("attributes", "at most %d", maxAttributes)
 	}
+
 	size := 0
 	for name, value := range in.Attributes {
 		if size += len(name) + len(value); size > maxChosen {
 			return validation.Errorf("attributes", "at most %d bytes in all", maxChosen)
 		}
-		isValidName := name != "" && len(name) <= maxApplicationName && isDisplaySafe(name)
-		if !isValidName || len(value) > maxAttribute {
+		if name == "" || len(name) > maxApplicationName || !isDisplaySafe(name) || len(value) > maxAttribute {
 			return validation.Errorf("attributes", "names have 1 to %d bytes, values at most %d", maxApplicationName, maxAttribute)
 		}
 	}
+
 	return keymanagers.CheckNameList("groups", in.Groups, maxApplicationName)
 }
 
@@ -299,10 +303,13 @@ func (s *Service) Get(v *state.View, dev *Developer, id string) (*state.Applicat
 // an application that another tenant owns and only shares with the developer's tenant.
 func (s *Service) getForUpdate(v *state.View, dev *Developer, id string) (*state.Application, error) {
 	app, err := s.Get(v, dev, id)
-	if err == nil && app.GetTenant() != dev.Tenant {
+	if err != nil {
+		return app, err
+	}
+	if app.GetTenant() != dev.Tenant {
 		return nil, &Refused{CodeForbidden, fmt.Sprintf("the application belongs to the tenant %s, and only that tenant can change it; you may end its share here", app.GetTenant())}
 	}
-	return app, err
+	return app, nil
 }
 
 // Create creates an application for the developer and returns its ID.
@@ -311,6 +318,7 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 	if err != nil {
 		return "", err
 	}
+
 	app := &state.Application{Tenant: dev.Tenant, Id: id, Owner: dev.Owner}
 	if err := s.applyInput(v, dev, nil, app, in); err != nil {
 		return "", err
@@ -320,6 +328,7 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 			return "", &Refused{CodeForbidden, "an agent cannot own an application, whose keys would outlive it; create it for a user"}
 		}
 	}
+
 	limit := uint32(0) // no limit for programs, which may need one per user
 	owner, err := v.User(dev.Tenant, app.GetOwner())
 	if err != nil {
@@ -328,6 +337,7 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 	if owner != nil {
 		limit = MaxPerOwner(v, owner)
 	}
+
 	err = s.put(ctx, &command.PutApplication{Application: app, Limit: limit})
 	if errors.Is(err, command.NotReady) && v.IsPartner(owner) {
 		err = &Refused{CodeLimit, fmt.Sprintf("a partner owns at most %d applications; delete one", limit)}
@@ -414,20 +424,22 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 	if err := in.check(); err != nil {
 		return err
 	}
-	isInCharge := old == nil || dev.Admin || dev.Owns(old)
+
+	inCharge := old == nil || dev.Admin || dev.Owns(old)
 	for _, g := range in.Groups {
 		switch {
 		case dev.Admin || slices.Contains(old.GetGroups(), g):
-		case !isInCharge: // or a member could stay in by another of her groups
+		case !inCharge: // or a member could stay in by another of her groups
 			return &Refused{CodeForbidden, "only its owner or an administrator can share an application with a further group"}
 		case !slices.Contains(dev.Groups, g):
 			return validation.Errorf("groups", "you can share it with groups that you are in; ask an administrator for others")
 		}
 	}
 	// Files and commands subscribe an application by its name.
-	if !isInCharge && in.Name != old.GetName() {
+	if !inCharge && in.Name != old.GetName() {
 		return &Refused{CodeForbidden, "only its owner or an administrator can rename an application"}
 	}
+
 	if in.Owner != "" && in.Owner != app.GetOwner() {
 		if !dev.Admin {
 			return &Refused{CodeForbidden, "only an administrator can change an application's owner"}
@@ -441,6 +453,7 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 		}
 		app.Owner = in.Owner
 	}
+
 	if in.Enabled != nil && *in.Enabled == app.GetDisabled() {
 		if !dev.Admin && !app.GetUndeleted() {
 			return &Refused{CodeForbidden, "only an administrator can enable or disable an application"}
@@ -450,12 +463,14 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 	if in.Enabled != nil && dev.Admin { // whatever she has sent is her decision now
 		app.Undeleted = false
 	}
+
 	if err := checkDefaultAudience(v, dev, app, in.DefaultAudience); err != nil {
 		return err
 	}
 	if err := checkMappedClients(v, dev, app, in.DefaultAudience); err != nil {
 		return err
 	}
+
 	if in.DefaultAudience != app.GetDefaultAudience() {
 		app.DefaultAudience = in.DefaultAudience
 		app.AudienceNeedsApi = !dev.Admin || v.HasAPIWith(app.GetTenant(), in.DefaultAudience)
@@ -469,6 +484,7 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 		app.Attributes = append(app.Attributes, &state.ApplicationAttribute{Name: name, Value: value})
 	}
 	slices.SortFunc(app.Attributes, func(x, y *state.ApplicationAttribute) int { return strings.Compare(x.GetName(), y.GetName()) })
+
 	return setShares(v, dev, old, app, in.Tenants)
 }
 
@@ -482,6 +498,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 	if !dev.Admin && old.GetSuspended() && len(subtract(old.ActiveShares(), tenants)) > 0 { // its keys would be unknown there
 		return &Refused{CodeForbidden, "only an administrator can end a share while the application is suspended"}
 	}
+
 	app.Shares = nil
 	for _, tenant := range tenants {
 		i := slices.IndexFunc(old.GetShares(), func(s *state.ApplicationShare) bool { return s.GetTenant() == tenant })
@@ -490,6 +507,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 			app.Shares = append(app.Shares, old.GetShares()[i])
 			continue
 		}
+
 		if !dev.Admin {
 			return &Refused{CodeForbidden, "only an administrator of the tenant can share an application with other tenants"}
 		}
@@ -502,6 +520,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 		}
 		app.Shares = append(app.Shares, share)
 	}
+
 	for _, s := range old.GetShares() { // keep ended shares visible to the owner
 		exists := v.Tenant(s.GetTenant()) != nil
 		staysEnded := s.GetState() == state.ShareEnded && !slices.Contains(tenants, s.GetTenant())
@@ -509,6 +528,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 			app.Shares = append(app.Shares, s)
 		}
 	}
+
 	slices.SortFunc(app.Shares, func(x, y *state.ApplicationShare) int { return strings.Compare(x.GetTenant(), y.GetTenant()) })
 	return nil
 }

@@ -33,15 +33,15 @@ func OpenPublicCatalogue(v *state.View, tenant string) *Catalogue {
 // Shows reports whether the developer may see the API and subscribe to it. It must be enabled and visible to her, and accept a
 // key manager at which she can get a key. Check Err afterwards.
 func (c *Catalogue) Shows(api *state.API) bool {
-	isUsable := c.dev.Admin || c.isStranger || len(c.acceptedManagers(api)) > 0
-	return !api.IsOffline() && isUsable && c.Sees(api)
+	usable := c.dev.Admin || c.isStranger || len(c.acceptedManagers(api)) > 0
+	return !api.IsOffline() && usable && c.Sees(api)
 }
 
 func (c *Catalogue) needsNoApproval(api *state.API) bool {
 	role := api.GetSubscriptionRole()
-	isAdminToken := c.dev.Owner == "" && !c.isStranger
-	hasRole := role == "" || isAdminToken || slices.Contains(c.dev.Roles, role)
-	return api.IsOpen() || api.GetSubscription() == state.SelfService && hasRole
+	adminToken := c.dev.Owner == "" && !c.isStranger
+	eligible := role == "" || adminToken || slices.Contains(c.dev.Roles, role)
+	return api.IsOpen() || api.GetSubscription() == state.SelfService && eligible
 }
 
 // acceptedManagers returns the names of the key managers that the API accepts and the developer may use.

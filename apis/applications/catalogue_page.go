@@ -46,9 +46,9 @@ var plainOrigin = regexp.MustCompile(`^https?://[a-z0-9.-]+(:[0-9]+)?$`)
 // CanTry reports whether the portal's page can call an API at its address with a test token. Only the gateways' reverse proxy is known
 // to allow that, so the API must name a backend.
 func CanTry(api *state.API) bool {
-	isProxied := api.GetBackend() != "" || api.GetSandboxBackend() != ""
+	proxied := api.GetBackend() != "" || api.GetSandboxBackend() != ""
 	takesCalls := !api.IsOffline() && !api.IsMCP() && !api.GetTokensOff()
-	return isProxied && takesCalls && plainOrigin.MatchString(oauth.Origin(api.GetAddress()))
+	return proxied && takesCalls && plainOrigin.MatchString(oauth.Origin(api.GetAddress()))
 }
 
 // Find returns an API that the catalogue shows. For any other name, it returns nil.

@@ -60,15 +60,18 @@ func (s *Service) RunCompare(ctx context.Context) error {
 	if now.Sub(last.at) < compareEvery {
 		return nil
 	}
+
 	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return err
 	}
+
 	next := &comparison{at: now}
 	v.EachKeyManager(func(m *state.KeyManager) bool {
 		if m.GetDisabled() || !m.GetRegistration() || m.GetName() == match.Resident {
 			return true
 		}
+
 		callCtx, cancel := context.WithTimeout(ctx, compareTime)
 		defer cancel()
 		found, _, err := s.ReconcileKeys(callCtx, v, m.GetTenant(), m.GetName(), false)
@@ -82,6 +85,7 @@ func (s *Service) RunCompare(ctx context.Context) error {
 		}
 		next.onlyHere = next.onlyHere + onlyHere
 		next.onlyThere = next.onlyThere + onlyThere
+
 		if err != nil || len(found) > 0 {
 			s.cfg.Log.Warn("a key manager and the keys here differ; see keyraft application reconcile",
 				slog.String("tenant", m.GetTenant()), slog.String("key_manager", m.GetName()), slog.Int("only_here",
@@ -89,6 +93,7 @@ func (s *Service) RunCompare(ctx context.Context) error {
 		}
 		return ctx.Err() == nil
 	})
+
 	if ctx.Err() == nil {
 		s.compared.Store(next)
 	}

@@ -53,11 +53,15 @@ func (s *Service) loadReadyKey(v *state.View, dev *Developer, application, id st
 	if err != nil {
 		return readyKey{}, err
 	}
+
 	m, connector, err := s.connectorFor(v, k)
-	if err == nil && !k.HasClient() {
-		err = &Refused{CodeInProgress, fmt.Sprintf("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
+	if err != nil {
+		return readyKey{}, err
 	}
-	return readyKey{app: app, key: k, manager: m, connector: connector}, err
+	if !k.HasClient() {
+		return readyKey{}, &Refused{CodeInProgress, fmt.Sprintf("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
+	}
+	return readyKey{app: app, key: k, manager: m, connector: connector}, nil
 }
 
 // loadKeyToChange loads an application key whose OAuth client the developer wants to change. It fails if the
@@ -88,6 +92,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if err := authz.CheckEffectsIn(ctx, r.key.GetTenant(), authz.Register|authz.RedirectURIs); err != nil {
 		return nil, err // checked before the key manager is called
 	}
+
 	namesScopes := len(in.Scopes) > 0
 	if r.key, in, err = s.checkUpdate(ctx, v, dev, r, *in); err != nil {
 		return nil, err
@@ -100,6 +105,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if keepsScopes && len(r.key.GetCheckedScopes()) == 0 { // nobody has checked those of a mapped client
 		in.checked = nil
 	}
+
 	next := proto.CloneOf(r.key)
 	if err := in.applyTo(next, in.Settings); err != nil {
 		return nil, err
@@ -108,10 +114,12 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if !dev.Admin || !keepsScopes { // an administrator's other edits approve no scopes
 		noteAuthor(ctx, dev, next)
 	}
+
 	losses, err := s.warnOfLostScopes(v, r, next)
 	if err != nil {
 		return nil, err
 	}
+
 	if r.key, err = s.lockKey(ctx, r.key); err != nil {
 		return nil, err
 	}
@@ -125,10 +133,13 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 		}
 		return key, nil
 	})
-	if err == nil && updated.GetGeneration() == r.key.GetGeneration() { // the work goes on, so that no new credentials are lost
+	if err != nil {
+		return updated, err
+	}
+	if updated.GetGeneration() == r.key.GetGeneration() { // the work goes on, so that no new credentials are lost
 		return nil, &KeyError{r.manager.GetName(), r.key, fmt.Errorf("%w: no answer yet; %s", keymanagers.ErrUnreachable, repeatAdvice)}
 	}
-	return updated, err
+	return updated, nil
 }
 
 // warnOfLostScopes returns a warning if r's key has had the scopes of its subscriptions, and next names others.
@@ -154,6 +165,7 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	errScopes := s.createNamedScopes(ctx, v, r.manager, r.connector, next)
 	ctx, remainingLock := s.watchWrites(ctx)
 	defer s.unlockKey(ctx, r.key, remainingLock)
+
 	send := func(ctx context.Context, present keymanagers.Client) (keymanagers.Client, error) {
 		want := clientOf(r.app.GetName(), next, &keySecrets{})
 		want.Secret = present.Secret
@@ -173,6 +185,7 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	if err != nil {
 		return nil, &KeyError{r.manager.GetName(), k, err}
 	}
+
 	next.Sealed = k.GetSealed()
 	next.SecretExpiresAt = k.GetSecretExpiresAt()
 	next.Until = remainingLock()
@@ -182,8 +195,10 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	if err != nil {
 		return nil, err
 	}
+
 	if secrets, err := s.open(v, stored); err == nil && secrets.isWaiting() {
-		client.Secret, warnings = seal.Secret(secrets.New), append(warnings, newSecretWarning)
+		client.Secret = seal.Secret(secrets.New)
+		warnings = append(warnings, newSecretWarning)
 	}
 	return &Key{stored, client.Secret, warnings}, nil
 }
@@ -266,27 +281,31 @@ func (s *Service) issueSecret(
 	if err := authz.CheckEffectsIn(ctx, r.key.GetTenant(), authz.Secrets); err != nil {
 		return nil, err // checked before the key manager is called
 	}
+
 	var by, body string
 	if idem, ok := command.KeyFrom(ctx); ok {
 		by, body = hex.EncodeToString(idem.Key[:]), hex.EncodeToString(idem.Body[:])
 	}
+
 	return s.runStep(ctx, v, dev, r.manager, r.key, func(ctx context.Context) (*Key, error) {
 		secrets, err := s.open(v, r.key)
 		if err != nil {
 			return nil, err
 		}
-		isRetry := by != "" && secrets.By == by
-		if isRetry && secrets.Body != body {
+		retry := by != "" && secrets.By == by
+		if retry && secrets.Body != body {
 			return nil, command.KeyReused
 		}
-		if isRetry && secrets.New != "" { // the secret already exists
+		if retry && secrets.New != "" { // the secret already exists
 			return &Key{ApplicationKey: r.key, Secret: seal.Secret(secrets.New)}, nil
 		}
+
 		if r.key, err = s.lockKey(ctx, r.key); err != nil {
 			return nil, err
 		}
 		ctx, remainingLock := s.watchWrites(ctx)
 		defer s.unlockKey(ctx, r.key, remainingLock)
+
 		next := proto.CloneOf(r.key)
 		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
 		var endedOld bool
@@ -303,6 +322,7 @@ func (s *Service) issueSecret(
 			next.SecretExpiresAt = expiryOf(client)
 			next.SecretReplacedAt = s.cfg.Now().UnixMilli()
 		}
+
 		sent := *secrets
 		if r.key.GetKeyManagerId() != 0 {
 			secrets.noteReplaced()
@@ -312,6 +332,7 @@ func (s *Service) issueSecret(
 			first.Secret = seal.Secret(*secrets.First)
 			endedOld = keymanagers.IsRefused(ctx, r.connector, first)
 		}
+
 		if secrets.copyFrom(r.connector, &client); !mayKeepSecret(r.key) {
 			secrets.Secret = ""
 		}
@@ -323,6 +344,7 @@ func (s *Service) issueSecret(
 			secrets.Body = body
 			secrets.EndedOld = endedOld
 		}
+
 		if err := s.sealSecrets(v, next, secrets); err != nil {
 			return nil, err
 		}
@@ -408,6 +430,7 @@ func (s *Service) DeleteKey(
 	if _, err := s.getForUpdate(v, dev, application); err != nil {
 		return nil, err
 	}
+
 	k, err := s.Key(v, dev, application, id)
 	propose := s.proposeWithNewKey
 	if command.HasKey(ctx) { // the state machine detects a retry
@@ -419,12 +442,14 @@ func (s *Service) DeleteKey(
 	if err != nil {
 		return nil, err
 	}
+
 	if !dev.Admin && isMappedByAdmin(k) {
 		return nil, errPlacedByAdmin(k.GetConsumerKey())
 	}
 	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister {
 		return nil, &Refused{CodeInProgress, "the key is being created; wait until that succeeds or fails"}
 	}
+
 	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	_, err = propose(shortCtx, &command.DeleteApplicationKey{
@@ -453,6 +478,7 @@ func (s *Service) CleanUp(
 		}
 		return nil, err
 	}
+
 	if k.HasClient() {
 		return nil, &Refused{CodeConflict, "the key has its client, so there is nothing to clean up; change it again, or delete it"}
 	}

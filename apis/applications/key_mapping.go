@@ -36,10 +36,12 @@ func (s *Service) MapKey(
 	if err := keymanagers.CheckNotOwnClient(m, "consumer_key", consumerKey); err != nil {
 		return nil, err
 	}
+
 	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, err
 	}
+
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	if err != nil {
 		return nil, err
@@ -55,6 +57,7 @@ func (s *Service) MapKey(
 	if err := checkKeyLimit(v, app.GetTenant(), keys); err != nil {
 		return nil, err
 	}
+
 	client := keymanagers.Client{ID: consumerKey, Secret: secret, Application: app.GetId()}
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newKeyID(), KeyManager: m.GetName(),
 		KeyManagerId: managerID(m), KeyType: in.KeyType, State: state.KeyCreated, Mapped: true, ConsumerKey: consumerKey}
@@ -66,20 +69,23 @@ func (s *Service) MapKey(
 		}
 		k.Managed = true
 	}
-	isBlank := strings.TrimSpace(secret.Reveal()) == "" // some servers take that for a public client's
-	if isBlank && !isAdminOf(dev, m) {
+
+	// Some servers take a blank secret for a public client's.
+	if strings.TrimSpace(secret.Reveal()) == "" && !isAdminOf(dev, m) {
 		return nil, validation.Errorf("consumer_secret", "the client's own secret is needed; an administrator of the key manager may leave it out")
 	}
 	found, err := confirmClient(ctx, connector, client, isAdminOf(dev, m))
 	if err != nil {
 		return nil, &KeyError{m.GetName(), nil, err}
 	}
+
 	if err := mayAdopt(ctx, v, dev, app, connector, &found); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(keys, k.HasPlaceOf) {
 		return nil, refuseSecondKey(k)
 	}
+
 	k.GrantTypes = found.GrantTypes
 	k.RedirectUris = found.RedirectURIs
 	k.Scopes = found.Scopes
@@ -88,12 +94,14 @@ func (s *Service) MapKey(
 	if err := s.sealSecrets(v, k, secrets); err != nil {
 		return nil, err
 	}
+
 	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	stored, err := s.storeKey(shortCtx, k, 0)
 	if err != nil {
 		return nil, err
 	}
+
 	// Adopt last, so that a rejected key leaves the client unchanged.
 	key, err := s.adoptClient(ctx, connector, app, stored)
 	if err != nil {

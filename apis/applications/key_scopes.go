@@ -26,13 +26,17 @@ func checkChoice(v *state.View, dev *Developer, app *state.Application, manager 
 	if dev.Admin {
 		return nil
 	}
+
 	holder, err := holderOf(v, app, policy.Key{Manager: manager, IsSandbox: isSandbox})
+	if err != nil {
+		return err
+	}
 	for _, name := range scopes {
-		if err == nil {
-			err = explainDenial(holder.CheckChoice(name), name, manager)
+		if err := explainDenial(holder.CheckChoice(name), name, manager); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // checkRoles returns a *validation.FieldError if a key that acts for itself names a scope for which it would lack a role.
@@ -41,17 +45,21 @@ func checkRoles(v *state.View, dev *Developer, app *state.Application, in *KeyIn
 	key := policy.Key{Scopes: in.Scopes, IsApproved: dev.Admin || app.GetOwner() != "", ForUsers: isOnlyForUsers(in.GrantTypes)}
 	key.IsSandbox = in.KeyType == Sandbox
 	holder, err := holderOf(v, app, key)
+	if err != nil {
+		return err
+	}
+
 	for _, name := range in.Scopes {
-		switch {
-		case err != nil || !errors.Is(holder.CheckScope(name), policy.ErrNeedsRole):
-		case app.GetOwner() == "":
+		if !errors.Is(holder.CheckScope(name), policy.ErrNeedsRole) {
+			continue
+		}
+		if app.GetOwner() == "" {
 			return validation.Errorf("scopes", "%.100s requires a role, and the application has no owner whose roles could count; "+
 				"ask an administrator to give it one, or to set this key up", name)
-		default:
-			return explainDenial(policy.ErrNeedsRole, name, 0)
 		}
+		return explainDenial(policy.ErrNeedsRole, name, 0)
 	}
-	return err
+	return nil
 }
 
 // explainDenial turns a policy.Denial of a scope at a key manager into a *validation.FieldError, and returns other errors as they are.
@@ -89,8 +97,8 @@ func checkAddedScopes(
 
 // opensKeyraft reports whether a scope is, or includes, one of Keyraft's own APIs.
 func opensKeyraft(v *state.View, tenant, scope string) bool {
-	isOwn := func(name string) bool { return strings.HasPrefix(name, oauth.OwnScopes) }
-	return slices.ContainsFunc(v.WithIncluded(tenant, []string{scope}), isOwn)
+	own := func(name string) bool { return strings.HasPrefix(name, oauth.OwnScopes) }
+	return slices.ContainsFunc(v.WithIncluded(tenant, []string{scope}), own)
 }
 
 // listNamedScopes returns the scopes that somebody has asked for on k's behalf, or that its client had when it was mapped.
@@ -105,8 +113,8 @@ func listNamedScopes(k *state.ApplicationKey) []string {
 // them, so a request that repeats them does not ask for them.
 func listUnaskedScopes(v *state.View, dev *Developer, app *state.Application, k *state.ApplicationKey) []string {
 	return slices.DeleteFunc(subtract(k.GetScopes(), listNamedScopes(k)), func(name string) bool {
-		isRegistered := v.Scope(dev.Tenant, name) != nil
-		return isRegistered || checkChoice(v, dev, app, k.GetKeyManagerId(), k.GetKeyType() == Sandbox, []string{name}) == nil
+		return v.Scope(dev.Tenant, name) != nil ||
+			checkChoice(v, dev, app, k.GetKeyManagerId(), k.GetKeyType() == Sandbox, []string{name}) == nil
 	})
 }
 

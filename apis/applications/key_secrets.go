@@ -64,16 +64,18 @@ func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, err
 	if k.GetSealed() == "" {
 		return out, nil
 	}
+
 	plain, err := s.boundSecrets().Open(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), k.GetSealed())
 	if errors.Is(err, destination.ErrMoved) {
 		return &keySecrets{moved: true}, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(plain, out)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("unseal the secrets of key %q: %w", k.GetId(), err)
 	}
+	if err := json.Unmarshal(plain, out); err != nil {
+		return nil, fmt.Errorf("unseal the secrets of key %q: %w", k.GetId(), err)
+	}
+
 	if s.cfg.IsDryRun {
 		out.hide()
 	}
@@ -91,14 +93,15 @@ func (k *keySecrets) hide() {
 
 func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
 	k.Sealed = ""
-	hasNotes := what.Unmanaged || what.MayExist
-	if what.Management == nil && what.Secret+what.New == "" && !hasNotes {
+	if what.Management == nil && what.Secret+what.New == "" && !what.Unmanaged && !what.MayExist {
 		return nil
 	}
+
 	plain, err := json.Marshal(what)
-	if err == nil {
-		k.Sealed, err = s.boundSecrets().Seal(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), plain)
+	if err != nil {
+		return err
 	}
+	k.Sealed, err = s.boundSecrets().Seal(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), plain)
 	return err
 }
 
@@ -124,16 +127,18 @@ func (s *Service) keyManagerOf(v *state.View, k *state.ApplicationKey) *state.Ke
 func (s *Service) storeCredentials(
 	ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned keymanagers.Client,
 ) *state.ApplicationKey {
-	isSame := len(returned.Management) == 0 || maps.Equal(sent.Management, returned.Management)
-	if sent.moved || isSame && returned.Secret == "" {
+	sameManagement := len(returned.Management) == 0 || maps.Equal(sent.Management, returned.Management)
+	if sent.moved || sameManagement && returned.Secret == "" {
 		return k
 	}
+
 	ctx, cancel := context.WithTimeout(authz.AsServer(context.WithoutCancel(ctx)), workTimeout)
 	defer cancel()
 	stored, err := s.replaceCredentials(ctx, v, k, sent, returned)
 	if err == nil {
 		return stored
 	}
+
 	for refusal := new(Refused); errors.As(err, &refusal) && refusal.Code == CodeInProgress && ctx.Err() == nil; {
 		var latest *state.ApplicationKey
 		latest, err = s.reloadKey(ctx, k)
@@ -157,12 +162,12 @@ func (s *Service) replaceCredentials(
 	if err != nil || secrets.moved {
 		return k, err
 	}
+
 	next := proto.CloneOf(k)
 	if len(answer.Management) > 0 && maps.Equal(secrets.Management, sent.Management) {
 		secrets.Management = answer.Management
 	}
-	isNew := answer.Secret != "" && secrets.Secret == sent.Secret
-	if isNew && (mayKeepSecret(k) || sent.Secret != "") {
+	if answer.Secret != "" && secrets.Secret == sent.Secret && (mayKeepSecret(k) || sent.Secret != "") {
 		secrets.noteReplaced()
 		secrets.Secret = answer.Secret.Reveal()
 		next.SecretExpiresAt = expiryOf(answer)
@@ -177,12 +182,15 @@ func (s *Service) replaceCredentials(
 			secrets.Secret = ""
 		}
 	}
+
 	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
 	stored, err := s.storeKey(ctx, next, k.GetGeneration())
 	if errors.Is(err, command.NotFound) {
-		err = cmp.Or(s.keepForDeletion(ctx, next), err)
+		if err := s.keepForDeletion(ctx, next); err != nil {
+			return stored, err
+		}
 	}
 	return stored, err
 }

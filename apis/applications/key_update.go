@@ -22,6 +22,7 @@ func (s *Service) checkUpdate(
 		}
 		return client, nil
 	}
+
 	if asked.Settings == nil && (k.GetMapped() || k.GetKeyManagerId() != 0) {
 		asked.Settings = clientOf("", k, &keySecrets{}).Settings
 		if len(asked.Settings) == 0 && k.GetMapped() {
@@ -32,12 +33,14 @@ func (s *Service) checkUpdate(
 			asked.Settings = client.Settings
 		}
 	}
+
 	vendor, _ := s.cfg.Registry.Vendor(r.manager.GetType())
 	in := asked.completeFrom(&vendor, k)
 	settings, err := s.check(v, dev, r.app, r.manager, k, in)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	if _, errAsNew := s.check(v, dev, r.app, r.manager, nil, in); errAsNew != nil && k.GetKeyManagerId() != 0 {
 		client, err := read()
 		if err != nil {
@@ -52,6 +55,7 @@ func (s *Service) checkUpdate(
 			return nil, nil, err
 		}
 	}
+
 	in.Settings = settings
 	return k, in, nil
 }

@@ -225,6 +225,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if !m.GetRegistration() {
 		return nil, &Refused{CodeConflict, fmt.Sprintf("creating clients at the key manager %q is disabled; map a client that exists there", m.GetName())}
 	}
+
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	if err != nil {
 		return nil, err
@@ -234,6 +235,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return nil, err
 	}
+
 	approved := m.GetName() == match.Resident && dev.Admin &&
 		(authz.HasUserGrant(in.GrantTypes) || len(in.Scopes)+len(settings[fieldResources]) > 0)
 	if approved || slices.ContainsFunc(in.Scopes, func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }) {
@@ -241,6 +243,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 			return nil, err // checked before any write, because the client would be privileged or approved
 		}
 	}
+
 	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, err
@@ -252,6 +255,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	} else if err := checkKeyLimit(v, app.GetTenant(), keys); err != nil {
 		return nil, err
 	}
+
 	k, err := s.storePendingKey(ctx, v, dev, app, m, old, in, settings)
 	if err != nil {
 		return nil, err
@@ -279,6 +283,7 @@ func (s *Service) resolveExistingKey(
 	case !k.HasClient():
 		return nil, nil
 	}
+
 	secrets, err := s.open(v, k)
 	if err != nil {
 		return nil, err
@@ -287,6 +292,7 @@ func (s *Service) resolveExistingKey(
 	if err != nil {
 		return nil, err
 	}
+
 	if derives, ok := connector.(keymanagers.Repeater); ok && repeats {
 		secret, same, err := derives.RederiveSecret(ctx, clientOf("", k, secrets))
 		switch {
@@ -299,8 +305,9 @@ func (s *Service) resolveExistingKey(
 		}
 		repeats = false
 	}
-	isUnseen, isFirst := secrets.New != "" && !secrets.Shown && !k.GetMapped(), secrets.First == nil
-	if isFirst && (repeats || isUnseen) { // a later secret takes the rights of a rotation
+
+	unseen := secrets.New != "" && !secrets.Shown && !k.GetMapped()
+	if secrets.First == nil && (repeats || unseen) { // a later secret takes the rights of a rotation
 		return s.markSecretShown(ctx, v, &Key{ApplicationKey: k, Secret: seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
 	}
 	return nil, &Refused{CodeExists, fmt.Sprintf("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
@@ -367,6 +374,7 @@ func (s *Service) storePendingKey(
 			k.ConsumerKey = vendor.ClientID(k.GetClientName())
 		}
 	}
+
 	if err := in.applyTo(k, settings); err != nil {
 		return nil, err
 	}
@@ -378,10 +386,15 @@ func (s *Service) storePendingKey(
 			return nil, err
 		}
 	}
+
 	noteRequest(ctx, k)
-	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, state.KeyStepRegister, "", k.GetAttempts()+1
+	k.State = state.KeyPending
+	k.Step = state.KeyStepRegister
+	k.Error = ""
+	k.Attempts++
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	noteAuthor(ctx, dev, k)
+
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return s.storeKey(ctx, k, old.GetGeneration())
@@ -454,13 +467,16 @@ func (s *Service) recheckDeveloper(ctx context.Context, dev *Developer, k *state
 	if dev.Reload == nil || k.GetKeyManagerId() == 0 {
 		return nil
 	}
+
 	v, err := s.cfg.View(ctx, state.Linearizable)
-	if err == nil {
-		dev, err = dev.Reload(v)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		_, err = s.getForUpdate(v, dev, k.GetApplication())
+	dev, err = dev.Reload(v)
+	if err != nil {
+		return err
 	}
+	_, err = s.getForUpdate(v, dev, k.GetApplication())
 	return err
 }
 
@@ -474,12 +490,14 @@ func (s *Service) register(
 	if err != nil {
 		return nil, err
 	}
+
 	want := clientOf(app.GetName(), k, secrets)
 	if want.ID == "" && k.GetAttempts() > 1 {
 		if want.ID, err = keymanagers.FindClientID(ctx, connector, k.GetClientName()); err != nil {
 			return nil, s.recordFailure(ctx, m, k, earlierLock, err)
 		}
 	}
+
 	errScopes := s.createNamedScopes(ctx, v, m, connector, k) // many servers take a client without them
 	ctx, remainingLock := s.watchWrites(ctx)
 	var hasConnected atomic.Bool // without a connection, the server has got nothing
@@ -487,32 +505,39 @@ func (s *Service) register(
 	client, err := connector.Create(httptrace.WithClientTrace(ctx, trace), want)
 	if err != nil {
 		k = s.storeCredentials(ctx, v, k, secrets, keymanagers.Client{Management: client.Management})
-		isInDoubt := remainingLock() != 0 || hasConnected.Load() && mayHaveArrived(ctx, err)
-		if _, lists := connector.(keymanagers.Lister); !lists && isInDoubt {
+		inDoubt := remainingLock() != 0 || hasConnected.Load() && mayHaveArrived(ctx, err)
+		if _, lists := connector.(keymanagers.Lister); !lists && inDoubt {
 			err = fmt.Errorf("%w. If the server got the request, it may now have an unused client named %s", err, want.Name)
-			k, secrets.MayExist = proto.CloneOf(k), true
+			k = proto.CloneOf(k)
+			secrets.MayExist = true
 			err = errors.Join(err, s.sealSecrets(v, k, secrets))
 		}
 		return nil, s.recordFailure(ctx, m, k, max(earlierLock, remainingLock()), explainRefusedScope(err, errScopes))
 	}
+
 	next := proto.CloneOf(k)
 	next.State = state.KeyCreated
 	next.Step = ""
 	next.Until = max(earlierLock, remainingLock())
 	next.ConsumerKey = client.ID
-	next.PreparedScopes, next.PreparedAudiences, next.PrepareError = nil, nil, "" // they were those of a lost client
+	next.PreparedScopes = nil // these three were those of a lost client
+	next.PreparedAudiences = nil
+	next.PrepareError = ""
 	next.SecretExpiresAt = expiryOf(client)
 	if k.GetConsumerKey() != "" { // it replaces a lost client
 		next.SecretReplacedAt = s.cfg.Now().UnixMilli()
 	}
 	warnings := takeAnswer(next, client)
+
 	secrets.copyFrom(connector, &client)
 	if k.GetKeyManagerId() != 0 {
-		secrets.First, secrets.By = nil, "" // they were those of a lost client
+		secrets.First = nil // these two were those of a lost client
+		secrets.By = ""
 		secrets.New = client.Secret.Reveal()
 		secrets.Shown = false
 		secrets.Unmanaged = client.Unmanaged
 	}
+
 	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
@@ -534,6 +559,7 @@ func (s *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *sta
 	next.State = state.KeyFailed
 	next.Until = until
 	next.Error = truncateError(cause.Error())
+
 	// If this write fails, the key still counts as failed once workTimeout passes.
 	write, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
@@ -566,12 +592,14 @@ func (s *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect 
 	case err != nil:
 		return nil, fmt.Errorf("store key %q: %w", k.GetId(), err)
 	}
+
 	if v, err := s.cfg.View(ctx, state.Local); err == nil { // it was applied here
 		stored, err := v.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
 		if err == nil && stored != nil && stored.GetGeneration() == result.Generation {
 			return stored, nil
 		}
 	}
+
 	k = proto.CloneOf(k)
 	k.Generation = result.Generation
 	return k, nil
@@ -587,9 +615,13 @@ func (s *Service) proposeWithNewKey(ctx context.Context, c command.Command) (com
 func (s *Service) persist(ctx context.Context, c command.Command) (command.Result, error) {
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		result, err := s.cfg.Propose(ctx, c)
-		if !errors.Is(err, command.ErrUnavailable) && !errors.Is(err, command.ErrOutcomeUnknown) {
-			return result, cmp.Or(err, result.Err())
+		if err == nil {
+			return result, result.Err()
 		}
+		if !errors.Is(err, command.ErrUnavailable) && !errors.Is(err, command.ErrOutcomeUnknown) {
+			return result, err
+		}
+
 		timer := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():

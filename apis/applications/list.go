@@ -17,6 +17,7 @@ func (s *Service) List(v *state.View, dev *Developer, q state.Query) (page []*st
 	if !dev.Admin {
 		return s.listAccessible(v, dev, after, limit)
 	}
+
 	shared, isShared := strings.CutPrefix(after, "/") // no ID starts with "/"
 	if !isShared {
 		if page, next, err = v.FindApplications(dev.Tenant, q); err != nil || next != "" {
@@ -27,6 +28,7 @@ func (s *Service) List(v *state.View, dev *Developer, q state.Query) (page []*st
 		}
 		shared = ""
 	}
+
 	for len(page) < limit {
 		names, err := v.SharedWith(dev.Tenant, shared, limit-len(page))
 		if err != nil || len(names) == 0 {
@@ -102,13 +104,17 @@ func (s *Service) findShared(v *state.View, tenant, id string) (*state.Applicati
 	if err != nil {
 		return nil, err
 	}
+
 	for _, share := range all {
 		if share.ID == id {
 			app, err := v.Application(share.Owner, share.ID)
-			if app == nil && err == nil {
+			if err != nil {
+				return nil, err
+			}
+			if app == nil {
 				return nil, command.NotFound
 			}
-			return app, err
+			return app, nil
 		}
 	}
 	return nil, command.NotFound

@@ -41,6 +41,7 @@ func (s *Service) findGiven(v *state.View, m *state.KeyManager, k *state.Applica
 	if app == nil {
 		return n, command.NotFound
 	}
+
 	n.isGlobal = m.GetGlobal()
 	caller := policy.CallerOf(v, app.GetTenant(), app, k.GetKeyType() == Sandbox)
 	apis, err := findSubscribedAPIs(v, app, m, caller)
@@ -51,6 +52,7 @@ func (s *Service) findGiven(v *state.View, m *state.KeyManager, k *state.Applica
 	if err != nil {
 		return n, err
 	}
+
 	for _, api := range apis {
 		given := holder.AppendScopesAt(nil, api.GetName())
 		if api.AwaitsConfirmationFor(m) {
@@ -62,9 +64,11 @@ func (s *Service) findGiven(v *state.View, m *state.KeyManager, k *state.Applica
 		n.offered = append(n.offered, given...)
 		n.audiences = append(n.audiences, api.GetAudience()...)
 	}
+
 	n.audiences = sortedSet(n.audiences)
 	n.offered = sortedSet(n.offered)
 	n.audiences = n.audiences[:min(len(n.audiences), maxAudiences)]
+
 	if !state.NarrowsKey(k.GetCheckedScopes()) {
 		for _, name := range n.offered {
 			if len(n.scopes) < maxScopeItems && s.mayHave(v, holder, app, m, name) {

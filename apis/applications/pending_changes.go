@@ -40,6 +40,7 @@ func (s *Service) RunPendingChanges(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	now := s.cfg.Now().UnixMilli()
 	due := map[string][]*state.PendingChange{}
 	for _, e := range v.PendingChanges("") {
@@ -48,6 +49,7 @@ func (s *Service) RunPendingChanges(ctx context.Context) error {
 			due[m] = append(due[m], e)
 		}
 	}
+
 	begin, cancel := context.WithTimeout(ctx, pendingChangesTime)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -59,6 +61,7 @@ func (s *Service) RunPendingChanges(ctx context.Context) error {
 				return
 			}
 			defer leave()
+
 			for _, e := range changes {
 				if begin.Err() != nil || !s.tryPending(ctx, v, e) {
 					return
@@ -85,6 +88,7 @@ func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.Pendin
 	if ctx.Err() != nil { // canceled locally; not the key manager's fault
 		return false
 	}
+
 	next := proto.CloneOf(e)
 	next.Key = nil // it stays as it is
 	next.Attempts++
@@ -145,10 +149,12 @@ func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.Appl
 	if err != nil {
 		return err
 	}
+
 	secrets, err := s.open(v, k)
 	if err != nil {
 		return err
 	}
+
 	c := clientOf("", k, secrets)
 	if c.ID == "" {
 		mayExist := secrets.MayExist || k.GetState() == state.KeyPending
@@ -163,6 +169,7 @@ func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.Appl
 			}
 		}
 	}
+
 	c.SecretWorked = *secretWorked
 	err = deleteClient(ctx, connector, k.GetKeyManagerId(), &c)
 	*secretWorked = c.SecretWorked

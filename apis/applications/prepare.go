@@ -51,14 +51,16 @@ func (s *Service) PrepareSubscriber(ctx context.Context, v *state.View, sub *sta
 
 func (s *Service) prepareSubscriber(ctx context.Context, v *state.View, sub *state.Subscription, wait time.Duration) []string {
 	sharedBy, application := subscription.ApplicationIn(sub.GetHolder())
-	isOwn := sharedBy == "" && application != "" // another tenant's clients are not ours to change
-	if !isOwn || sub.IsBlock() || s.cfg.IsDryRun {
+	// Another tenant's clients are not ours to change.
+	if sharedBy != "" || application == "" || sub.IsBlock() || s.cfg.IsDryRun {
 		return nil
 	}
+
 	keys, err := v.ApplicationKeys(sub.GetTenant(), application)
 	if err != nil {
 		return []string{"the application's keys could not be read; each shows what it lacks"}
 	}
+
 	warnings := make([]string, len(keys))
 	var all sync.WaitGroup
 	for i, k := range keys {
@@ -116,6 +118,7 @@ func (s *Service) PrepareAPI(ctx context.Context, v *state.View, api *state.API,
 			warnings = append(warnings, truncateError((&KeyError{KeyManager: m.GetName(), Err: err}).Error()))
 		}
 	}
+
 	all := func(*state.Subscription) bool { return true }
 	subscriptions, _, err := v.FindSubscriptions(api.GetTenant(), api.GetName(), "", state.Query{Limit: math.MaxInt}, all)
 	const maxWarnings = 20
@@ -151,6 +154,7 @@ func (s *Service) prepare(ctx context.Context, key *state.ApplicationKey) (*stat
 	if s.cfg.IsDryRun {
 		return key, nil
 	}
+
 	ctx = authz.AsServer(ctx) // the subscription is the authority, and its approver has no rights to the application
 	v, err := s.cfg.View(ctx, state.Linearizable)
 	if err != nil {
@@ -166,20 +170,24 @@ func (s *Service) prepare(ctx context.Context, key *state.ApplicationKey) (*stat
 	if r.manager, r.connector, err = s.connectorFor(v, r.key); err != nil {
 		return r.key, err
 	}
+
 	n, err := s.findNeeds(v, r.manager, r.key)
 	missing := n.missingIn(r.key)
 	if err != nil || !missing.canBePrepared() || !r.key.HasClient() {
 		return r.key, err
 	}
+
 	locked, err := s.lockKey(ctx, r.key)
 	if err != nil {
 		return r.key, err
 	}
 	r.key = locked
+
 	calls, cancel := context.WithTimeout(ctx, requestTimeout) // leaves time to store the outcome
 	defer cancel()
 	calls, remainingLock := s.watchWrites(calls)
 	k, got, failure := s.addMissing(calls, v, r, missing)
+
 	next := proto.CloneOf(k)
 	next.PreparedScopes = intersect(n.scopes, slices.Concat(k.GetPreparedScopes(), got.scopes))
 	next.PreparedAudiences = intersect(n.audiences, slices.Concat(k.GetPreparedAudiences(), got.audiences))
@@ -188,6 +196,7 @@ func (s *Service) prepare(ctx context.Context, key *state.ApplicationKey) (*stat
 	if failure != nil {
 		next.PrepareError = truncateError(failure.Error())
 	}
+
 	stored, err := s.storeKey(ctx, next, k.GetGeneration())
 	if err != nil {
 		s.unlockKey(ctx, locked, remainingLock)
@@ -206,16 +215,19 @@ func (s *Service) addMissing(
 	if k = r.key; r.manager.GetDisabled() {
 		return k, got, errors.New("the key manager is disabled; prepare the key when it is enabled again")
 	}
+
 	scopes, errScopes := createScopes(ctx, v, k.GetTenant(), r.connector, missing.Scopes, false)
 	if isOutcomeUnknown(ctx, errScopes) {
 		return k, got, errScopes
 	}
+
 	if preparer, ok := r.connector.(keymanagers.Preparer); ok {
 		if err := preparer.PrepareClient(ctx, clientOf("", k, &keySecrets{}), scopes, missing.Audiences); err != nil {
 			return k, got, err
 		}
 		return k, granted{scopes, missing.Audiences}, errScopes
 	}
+
 	vendor, _ := s.cfg.Registry.Vendor(r.manager.GetType())
 	if vendor.UpdatesScopes(r.manager) && len(scopes) > 0 {
 		add := func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
@@ -227,16 +239,19 @@ func (s *Service) addMissing(
 		}
 		got.scopes = intersect(scopes, answer.Scopes)
 	}
+
 	rest := granted{subtract(scopes, got.scopes), missing.Audiences}
 	if len(rest.scopes)+len(rest.audiences) == 0 {
 		return r.key, got, errScopes
 	}
+
 	seen, err := s.inspectToken(ctx, v, r, scopes, rest.audiences)
 	if errors.Is(err, keymanagers.ErrRefused) && len(rest.scopes) > 0 && len(rest.audiences) > 0 {
 		seen, _ = s.inspectToken(ctx, v, r, got.scopes, rest.audiences) // a refused scope must not hide the audiences
 	}
 	got.scopes = slices.Concat(got.scopes, seen.scopes)
 	got.audiences = seen.audiences
+
 	advice := "these cannot be added to a client at this key manager; have its administrator do that, and prepare the key again"
 	if vendor.MayUpdateScopes(r.manager) && len(subtract(scopes, got.scopes)) > 0 {
 		advice = "no scopes are added at this key manager; name them in the key, or ask an administrator whether its check proposes " +

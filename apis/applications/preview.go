@@ -1,7 +1,6 @@
 package applications
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,8 +33,12 @@ func (s *Service) check(
 		presentURIs, presentGrants = present.GetRedirectUris(), present.GetGrantTypes()
 		in.Scopes = subtract(in.Scopes, listUnaskedScopes(v, dev, app, present))
 	}
-	errs := []error{
-		cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes)),
+
+	var errs []error
+	if err := keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName); err != nil {
+		errs = append(errs, err)
+	} else if err := checkTokens("grant_types", in.GrantTypes); err != nil {
+		errs = append(errs, err)
 	}
 	if in.KeyType != Production && in.KeyType != Sandbox {
 		errs = append(errs, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
@@ -52,6 +55,7 @@ func (s *Service) check(
 	if allowed := m.GetGrantTypes(); len(in.GrantTypes) == 0 && len(allowed) > 0 && len(subtract(possibleDefaults(in), allowed)) > 0 {
 		errs = append(errs, validation.Errorf("grant_types", "name at least one; the key manager %q has %s", m.GetName(), strings.Join(allowed, ", ")))
 	}
+
 	redirects := slices.Contains(in.GrantTypes, "authorization_code") || slices.Contains(in.GrantTypes, "implicit")
 	if redirects && len(in.RedirectURIs) == 0 {
 		errs = append(errs, validation.Errorf("redirect_uris", "browser-based grants need at least one redirect URI"))
@@ -67,12 +71,14 @@ func (s *Service) check(
 			errs = append(errs, validation.Errorf(fmt.Sprintf("redirect_uris[%d]", i), "write the whole address, such as https://app.example/callback, without fragment (#), user (@) and wildcard"))
 		}
 	}
+
 	if format := app.GetAccessTokenFormat(); format != "" && m.GetName() == match.Resident && in.Settings.Get(fieldFormat) == "" {
 		settings := keymanagers.Settings{fieldFormat: {format}}
 		maps.Copy(settings, in.Settings)
 		in.Settings = settings
 	}
 	settings, err := s.cfg.Registry.ResolveSettings(v, m, in.Settings)
+
 	vendor, _ := s.cfg.Registry.Vendor(m.GetType())
 	scopes := scopesOf(&vendor, in.Scopes, settings)
 	if err := checkTokens("scopes", scopes); err != nil {
@@ -83,10 +89,20 @@ func (s *Service) check(
 		if !isAdminOf(dev, m) && changesAudience(vendor.Application, present, settings) { // its scopes were given for the present one
 			present = nil
 		}
-		scopeErr := cmp.Or(checkAddedScopes(v, dev, app, m, present, input), checkRoles(v, dev, app, input))
-		audienceErr := checkAudienceFields(v, dev, app, m, vendor.Application, present, input)
-		errs = append(errs, scopeErr, cmp.Or(checkPrivileges(v, dev, m, &vendor, scopes, settings), audienceErr))
+
+		if err := checkAddedScopes(v, dev, app, m, present, input); err != nil {
+			errs = append(errs, err)
+		} else if err := checkRoles(v, dev, app, input); err != nil {
+			errs = append(errs, err)
+		}
+
+		if err := checkPrivileges(v, dev, m, &vendor, scopes, settings); err != nil {
+			errs = append(errs, err)
+		} else if err := checkAudienceFields(v, dev, app, m, vendor.Application, present, input); err != nil {
+			errs = append(errs, err)
+		}
 	}
+
 	return settings, errors.Join(append(errs, err, checkResources(v, dev, app, m, present, in), checkShareConflict(v, app, present))...)
 }
 
@@ -146,6 +162,7 @@ func (s *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer,
 	if err != nil {
 		return nil, err
 	}
+
 	present := keyOf(keys, m, in.KeyType)
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: []*validation.FieldError{}}
 	settings, checkErr := s.check(v, dev, app, m, present, in)
@@ -161,6 +178,7 @@ func (s *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer,
 	if err := p.add(checkErr); err != nil {
 		return nil, err
 	}
+
 	for _, risk := range oauth.GrantRisks(in.GrantTypes) {
 		p.Warnings = append(p.Warnings, &validation.FieldError{Field: "grant_types", Detail: risk})
 	}

@@ -50,6 +50,7 @@ func (s *Service) ReconcileKeys(
 			return nil, false, err
 		}
 	}
+
 	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
 		return nil, false, err
@@ -58,6 +59,7 @@ func (s *Service) ReconcileKeys(
 	if err != nil {
 		return nil, false, err
 	}
+
 	ids, strays, complete, err := listClients(ctx, connector, clusterMarker(v, managerID(m)), keys)
 	if err != nil {
 		return nil, false, &KeyError{m.GetName(), nil, err}
@@ -68,6 +70,7 @@ func (s *Service) ReconcileKeys(
 	if strays, err = s.filterOrphans(ctx, m, strays); err != nil {
 		return nil, false, err
 	}
+
 	for _, k := range keys {
 		if k.GetState() != state.KeyCreated {
 			continue
@@ -75,6 +78,7 @@ func (s *Service) ReconcileKeys(
 		if ids[k.GetConsumerKey()] {
 			continue
 		}
+
 		exists, err := s.clientExists(ctx, v, connector, k)
 		if err != nil {
 			return found, complete, &KeyError{m.GetName(), k, err}
@@ -89,6 +93,7 @@ func (s *Service) ReconcileKeys(
 			found = append(found, d)
 		}
 	}
+
 	for _, c := range strays {
 		d := Difference{Only: OnlyThere, ConsumerKey: c.ID, ClientName: c.Name}
 		if repair {
@@ -128,13 +133,13 @@ func (s *Service) keysAt(v *state.View, tenant string, manager uint64) (map[stri
 // clientExists asks the key manager whether the OAuth client of k exists. It reads the client directly,
 // because the key manager's client list may be out of date.
 func (s *Service) clientExists(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (bool, error) {
-	isLost := false
+	lost := false
 	_, _, err := s.callClient(ctx, v, connector, "", k, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
 		found, err := connector.Read(ctx, c)
-		isLost, err = keymanagers.IsLost(ctx, connector, c, err)
+		lost, err = keymanagers.IsLost(ctx, connector, c, err)
 		return found, err
 	})
-	return !isLost, err
+	return !lost, err
 }
 
 // listClients returns the IDs of all OAuth clients at a key manager. complete is false if the connector

@@ -43,14 +43,18 @@ func checkNothingPlacedByAdmin(v *state.View, app *state.Application) error {
 	if at := slices.IndexFunc(keys, isMappedByAdmin); at >= 0 {
 		return errPlacedByAdmin(keys[at].GetConsumerKey())
 	}
-	assigned, errAssigned := v.ClientsAssignedTo(app.GetTenant(), app.GetId())
+	if err != nil {
+		return err
+	}
+
+	assigned, err := v.ClientsAssignedTo(app.GetTenant(), app.GetId())
 	for _, id := range assigned {
-		isItsKey := func(k *state.ApplicationKey) bool { return k.IsOwnClient(id) || k.IsOwnClient("") } // or is about to be
-		if err == nil && !slices.ContainsFunc(keys, isItsKey) {
+		itsKey := func(k *state.ApplicationKey) bool { return k.IsOwnClient(id) || k.IsOwnClient("") } // or is about to be
+		if !slices.ContainsFunc(keys, itsKey) {
 			return errPlacedByAdmin(id)
 		}
 	}
-	return errors.Join(err, errAssigned)
+	return err
 }
 
 // isAdminOf reports whether the caller administers all clients of a key manager. A global key manager
@@ -153,7 +157,14 @@ func checkPrivileges(
 	if isAdminOf(dev, m) {
 		return nil
 	}
-	return cmp.Or(checkReserved(v, dev, m, scopes), vendor.CheckOpenToDevelopers(m), vendor.CheckUnprivileged(m, scopes, settings))
+
+	if err := checkReserved(v, dev, m, scopes); err != nil {
+		return err
+	}
+	if err := vendor.CheckOpenToDevelopers(m); err != nil {
+		return err
+	}
+	return vendor.CheckUnprivileged(m, scopes, settings)
 }
 
 // checkReserved keeps other tenants' keys from the scopes that the owner of a global key manager has reserved. All share the

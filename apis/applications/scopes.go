@@ -38,15 +38,18 @@ func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 	if !ok {
 		return nil, s.unsupportedError(m, "register scopes; create them there by hand")
 	}
+
 	if put {
 		if err := authz.CheckEffectsIn(ctx, tenant, authz.Roles); err != nil {
 			return nil, err
 		}
 	}
+
 	remoteScopes, err := registrar.ListScopes(ctx)
 	if err != nil {
 		return nil, &KeyError{m.GetName(), nil, err}
 	}
+
 	out := []ScopeStatus{}
 	for _, scope := range v.Scopes(tenant) {
 		status := ScopeStatus{Name: scope.GetName(), There: slices.Contains(remoteScopes, scope.GetName())}
@@ -90,10 +93,12 @@ func createScopes(
 	if !ok || len(names) == 0 {
 		return names, nil
 	}
+
 	remote, err := registrar.ListScopes(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, name := range names {
 		var failure error
 		switch scope := v.Scope(tenant, name); {
@@ -105,6 +110,7 @@ func createScopes(
 		default:
 			failure = registrar.PutScope(ctx, name, scope.GetDescription(), scope.GetRoles())
 		}
+
 		switch {
 		case failure == nil:
 			there = append(there, name)
@@ -125,14 +131,16 @@ func (s *Service) createNamedScopes(
 	if k.GetKeyManagerId() == 0 || k.GetMapped() {
 		return nil
 	}
+
 	n, err := s.findNeeds(v, m, k)
 	if err != nil {
 		return err
 	}
+
 	names := slices.DeleteFunc(slices.Clone(k.GetCheckedScopes()), func(name string) bool {
 		scope := v.Scope(k.GetTenant(), name)
-		isAdministrators := scope != nil && !isDevelopers(v, scope) && !m.GetGlobal()
-		return oauth.IsStandardScope(name) || !isAdministrators && !slices.Contains(n.offered, name)
+		byAdmin := scope != nil && !isDevelopers(v, scope) && !m.GetGlobal()
+		return oauth.IsStandardScope(name) || !byAdmin && !slices.Contains(n.offered, name)
 	})
 	_, err = createScopes(ctx, v, k.GetTenant(), connector, names, false)
 	return err
@@ -145,15 +153,15 @@ func CreateConfirmedScopes(
 ) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		scope := v.Scope(tenant, name)
-		isConfirmed := scope != nil && !isDevelopers(v, scope) && !m.GetGlobal()
+		confirmed := scope != nil && !isDevelopers(v, scope) && !m.GetGlobal()
 		v.EachAPIWithScope(tenant, name, func(rule *state.AudienceRule) bool { // an API for other servers needs no record of it
 			api, _ := v.API(tenant, rule.GetApi()) // one that cannot be read confirms nothing
 			if api != nil && api.Accepts(m.GetId()) && api.IsConfirmedFor(m) {
-				isConfirmed = true
+				confirmed = true
 			}
-			return !isConfirmed
+			return !confirmed
 		})
-		return !isConfirmed
+		return !confirmed
 	})
 	_, err := createScopes(ctx, v, tenant, connector, names, false)
 	return err

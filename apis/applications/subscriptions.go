@@ -86,8 +86,8 @@ func describeRequester(v *state.View, tenant, who string) *Requester {
 
 // CheckText returns a *validation.FieldError unless text can be the message of a request, or the reason for declining it.
 func CheckText(field, text string) error {
-	isHidden := func(r rune) bool { return r != '\n' && unicode.In(r, unicode.Cc, unicode.Bidi_Control) }
-	if len(text) > state.MaxSubscriptionText || strings.ContainsFunc(text, isHidden) {
+	hidden := func(r rune) bool { return r != '\n' && unicode.In(r, unicode.Cc, unicode.Bidi_Control) }
+	if len(text) > state.MaxSubscriptionText || strings.ContainsFunc(text, hidden) {
 		return validation.Errorf(field, "plain text of at most %d bytes", state.MaxSubscriptionText)
 	}
 	return nil
@@ -167,12 +167,16 @@ func FindSubscription(v *state.View, tenant, id string) (*state.Subscription, er
 	if err != nil || len(name) > maxName {
 		return nil, command.NotFound
 	}
+
 	api, holder := subscription.SplitName(string(name))
 	s, err := v.Subscription(tenant, api, holder)
-	if s == nil && err == nil {
+	if err != nil {
+		return nil, err
+	}
+	if s == nil {
 		return nil, command.NotFound
 	}
-	return s, err
+	return s, nil
 }
 
 // ParseSubscribedKeyType reports whether the key type of a subscription means the sandbox alone. Production, which is the default,
@@ -253,9 +257,13 @@ func (s *Service) Subscribe(
 ) (out Subscribed, result command.Result, err error) {
 	name := in.API
 	app, err := s.getForUpdate(v, dev, in.Application)
-	if err = cmp.Or(err, CheckText("message", in.Message)); err != nil {
+	if err != nil {
 		return out, result, err
 	}
+	if err := CheckText("message", in.Message); err != nil {
+		return out, result, err
+	}
+
 	api, err := s.OpenCatalogue(v, dev).Find(name)
 	if err != nil {
 		return out, result, err
@@ -263,6 +271,7 @@ func (s *Service) Subscribe(
 	if api == nil {
 		return out, result, validation.Errorf("api", "there is no such API; the catalogue lists those that you may use")
 	}
+
 	c := &command.RequestSubscription{
 		Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin, Requester: dev.Owner, Message: in.Message,
 	}
@@ -273,6 +282,7 @@ func (s *Service) Subscribe(
 	if c.Scopes, err = ParseScopes(api, in.Scopes); err != nil {
 		return out, result, err
 	}
+
 	old, err := v.Subscription(dev.Tenant, name, app.HolderIn(dev.Tenant))
 	if err != nil {
 		return out, result, err
@@ -281,20 +291,26 @@ func (s *Service) Subscribe(
 	if result.Reject == command.Conflict {
 		return out, result, NewViewer(v, dev).ExplainDeprecation(name)
 	}
-	if err := cmp.Or(err, explainBlock(result, name)); err != nil {
+	if err != nil {
 		return out, result, err
 	}
+	if err := explainBlock(result, name); err != nil {
+		return out, result, err
+	}
+
 	if v, err = s.cfg.View(ctx, state.Stale); err != nil { // it includes the write
 		return out, result, err
 	}
 	stored, err := v.Subscription(dev.Tenant, name, app.HolderIn(dev.Tenant))
-	if stored == nil && err == nil {
-		err = &Refused{CodeConflict, "the subscription has been deleted in the meantime; ask again"}
+	if err != nil {
+		return out, result, err
 	}
-	if err == nil {
-		s.PrepareSubscriber(ctx, v, stored) // her keys show what they lack
+	if stored == nil {
+		return out, result, &Refused{CodeConflict, "the subscription has been deleted in the meantime; ask again"}
 	}
-	return Subscribed{stored, old == nil}, result, err
+
+	s.PrepareSubscriber(ctx, v, stored) // her keys show what they lack
+	return Subscribed{stored, old == nil}, result, nil
 }
 
 // Unsubscribe deletes a subscription that GetSubscription returns, unless that would undo a block, or a plan at an open API.
@@ -303,12 +319,16 @@ func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return command.Result{}, err
 	}
+
 	deletion := &command.DeleteSubscription{Tenant: dev.Tenant, Api: old.GetApi(), Holder: old.GetHolder(), BySubscriber: true}
 	result, err := s.cfg.Propose(ctx, deletion)
-	if err == nil && result.Reject == command.Disabled && !old.IsBlock() {
-		err = &Refused{CodeForbidden, fmt.Sprintf("the developer of the API %q has chosen this subscription's plan; ask her to delete it", old.GetApi())}
+	if err != nil {
+		return result, err
 	}
-	return result, cmp.Or(err, explainBlock(result, old.GetApi()))
+	if result.Reject == command.Disabled && !old.IsBlock() {
+		return result, &Refused{CodeForbidden, fmt.Sprintf("the developer of the API %q has chosen this subscription's plan; ask her to delete it", old.GetApi())}
+	}
+	return result, explainBlock(result, old.GetApi())
 }
 
 func explainBlock(r command.Result, api string) error {

@@ -40,6 +40,7 @@ func (s *Service) Token(
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
+
 	if err := s.mayObtainCredentials(ctx, v, dev, r); err != nil {
 		return keymanagers.Token{}, err
 	}
@@ -51,6 +52,7 @@ func (s *Service) Token(
 			CodeNotSupported, fmt.Sprintf("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), tokenEndpointOf(r.manager)),
 		}
 	}
+
 	if err := checkTestScopes(v, r.key, in.Scopes); err != nil {
 		return keymanagers.Token{}, err
 	}
@@ -58,10 +60,12 @@ func (s *Service) Token(
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
+
 	issuer, ok := r.connector.(keymanagers.TokenIssuer)
 	if !ok {
 		return keymanagers.Token{}, s.unsupportedError(r.manager, "issue tokens to anyone but the client itself")
 	}
+
 	secrets, err := s.open(v, r.key)
 	if err != nil {
 		return keymanagers.Token{}, err
@@ -73,6 +77,7 @@ func (s *Service) Token(
 	if needsSecret && secrets.Secret == "" {
 		return keymanagers.Token{}, &Refused{CodeNotSupported, fmt.Sprintf("the secret of this client is not known here, so no test token is available; use the token endpoint %s", tokenEndpointOf(r.manager))}
 	}
+
 	token, err := issuer.Token(ctx, client, in.Scopes)
 	if err != nil {
 		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}

@@ -30,8 +30,8 @@ func (w *Viewer) Sees(api *state.API) bool {
 		return true
 	}
 
-	isForHer := !w.dev.Partner || api.GetPartners() || api.IsOpen()
-	if isForHer && (!api.IsHidden() || slices.ContainsFunc(api.GetVisibleRoles(), w.hasRole)) {
+	offered := !w.dev.Partner || api.GetPartners() || api.IsOpen()
+	if offered && (!api.IsHidden() || slices.ContainsFunc(api.GetVisibleRoles(), w.hasRole)) {
 		return true
 	}
 

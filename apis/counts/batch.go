@@ -83,8 +83,7 @@ func (l *lane) grow(bytes int) {
 // update lets edit alter a count's change for one hour and one plan. One without a plan goes with any.
 func (l *lane) update(key plans.Key, hour int64, plan string, round int64, edit func(*state.CountChange)) {
 	i := slices.IndexFunc(l.changes[key], func(c *state.CountChange) bool {
-		hasPlan := plan == "" || c.GetPlan() == plan && c.GetRound() == round
-		return c.GetHour().GetStart() == hour && hasPlan
+		return c.GetHour().GetStart() == hour && (plan == "" || c.GetPlan() == plan && c.GetRound() == round)
 	})
 	if i >= 0 {
 		l.grow(-proto.Size(l.changes[key][i]) - framing)
@@ -94,6 +93,7 @@ func (l *lane) update(key plans.Key, hour int64, plan string, round int64, edit 
 			Caller: key.Caller, Sandbox: key.Sandbox, Hour: &state.UsageInterval{Start: hour}, Plan: plan, Round: round,
 		})
 	}
+
 	edit(l.changes[key][i])
 	l.grow(proto.Size(l.changes[key][i]) + framing)
 }
@@ -173,8 +173,8 @@ func (l *lane) hasOwnUsage(v *state.View, api *state.API, c *wire.Count) (bool, 
 
 	_, application := subscription.ApplicationIn(c.Caller)
 	wasAdmitted := c.Figures != plans.Figures{Refused: c.Figures.Refused}
-	isNamed := application != "" || !api.IsOpen() // otherwise it may be any of the world's clients
-	if found != nil || wasAdmitted && isNamed {
+	named := application != "" || !api.IsOpen() // otherwise it may be any of the world's clients
+	if found != nil || wasAdmitted && named {
 		return true, nil
 	}
 

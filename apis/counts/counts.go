@@ -148,23 +148,28 @@ func (s *Service) findTally(ctx context.Context) (*tally, *state.View, error) {
 	if !isSelf {
 		return nil, nil, ErrNoLeader
 	}
+
 	v, err := s.cfg.View(ctx, state.Local)
 	if t := s.tally.Load(); err != nil || t.isFor(term, v) {
 		return t, v, err
 	}
+
 	if err := s.takeTurn(ctx); err != nil {
 		return nil, nil, err
 	}
 	defer s.endTurn()
+
 	v, err = s.cfg.View(ctx, state.Linearizable) // with all that the last leader has logged
 	t := s.tally.Load()
 	if err != nil || t.isFor(term, v) {
 		return t, v, err
 	}
-	if t, err = newTally(v, term, s.cfg.Now()); err == nil {
-		s.tally.Store(t)
+
+	if t, err = newTally(v, term, s.cfg.Now()); err != nil {
+		return t, v, err
 	}
-	return t, v, err
+	s.tally.Store(t)
+	return t, v, nil
 }
 
 func (s *Service) takeTurn(ctx context.Context) error {

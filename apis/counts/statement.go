@@ -115,8 +115,8 @@ func (s *Statement) addIdleSubscribers(v *state.View, api *state.API) error {
 	for _, found := range all {
 		production := plans.Key{Tenant: s.tenant, API: s.api, Caller: found.GetHolder()}
 		sandbox := plans.Key{Tenant: s.tenant, API: s.api, Caller: found.GetHolder(), Sandbox: true}
-		hasCalled := s.lines[production] != nil || s.lines[sandbox] != nil
-		if hasCalled || !found.IsActive() || found.GetCreatedAt()/1000 >= plans.Month.End(s.month) {
+		called := s.lines[production] != nil || s.lines[sandbox] != nil
+		if called || !found.IsActive() || found.GetCreatedAt()/1000 >= plans.Month.End(s.month) {
 			continue
 		}
 
@@ -299,18 +299,17 @@ func (s *Statement) WriteCSV(to io.Writer) error {
 // apostrophe before what could be a formula. In many countries, spreadsheets also begin a cell after a semicolon.
 func defuseCell(text string) string {
 	var out strings.Builder
-	isAtStart := true
+	atStart := true
 	for _, r := range text {
 		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) {
 			r = ' '
 		}
-		if isAtStart && strings.ContainsRune("=+-@＝＋－＠", r) {
+		if atStart && strings.ContainsRune("=+-@＝＋－＠", r) {
 			out.WriteByte('\'')
 		}
 		out.WriteRune(r)
 
-		isSkipped := unicode.IsSpace(r) || r == '"'
-		isAtStart = r == ';' || isAtStart && isSkipped
+		atStart = r == ';' || atStart && (unicode.IsSpace(r) || r == '"')
 	}
 	return out.String()
 }

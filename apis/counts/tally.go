@@ -124,10 +124,12 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 		t.head = v.Head()
 		t.apis = map[[2]string]*offer{}
 	}
+
 	name := [2]string{key.Tenant, key.API}
 	if o := t.apis[name]; o != nil {
 		return o, nil
 	}
+
 	api, err := v.API(key.Tenant, key.API)
 	if err != nil {
 		return nil, err
@@ -135,6 +137,7 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 	if api == nil {
 		return nil, nil
 	}
+
 	o := &offer{plans: map[string]*plans.Plan{}}
 	o.api = &state.API{
 		CreatedAt: api.GetCreatedAt(), Subscription: api.GetSubscription(), Plans: api.GetPlans(), DefaultPlan: api.GetDefaultPlan(),
@@ -146,6 +149,7 @@ func (t *tally) findOffer(v *state.View, key plans.Key) (*offer, error) {
 		}
 		o.plans[name] = plan.Rule()
 	}
+
 	t.apis[name] = o
 	return o, nil
 }
@@ -265,12 +269,13 @@ func (t *tally) countPeers(r *reporter, now time.Time) int {
 	if now.Sub(r.countedAt) < time.Second && r.countedAmong == len(t.reporters) {
 		return r.peers
 	}
+
 	r.countedAmong = len(t.reporters)
 	r.peers = 0
 	r.countedAt = now
 	for _, other := range t.reporters {
-		isPeer := len(r.tenants) == 0 || slices.ContainsFunc(r.tenants, func(tenant string) bool { return serves(other.tenants, tenant) })
-		if isPeer && now.Sub(other.heardAt) < heardWithin {
+		peer := len(r.tenants) == 0 || slices.ContainsFunc(r.tenants, func(tenant string) bool { return serves(other.tenants, tenant) })
+		if peer && now.Sub(other.heardAt) < heardWithin {
 			r.peers++
 		}
 	}
@@ -283,10 +288,12 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 	if o == nil {
 		return err
 	}
+
 	if c.Hour > now.Add(maxClockLead).Unix() {
 		c.Hour = now.Unix()
 	}
 	c.Hour = plans.Hour.Start(c.Hour)
+
 	if plan := o.plans[c.Plan]; plan != nil && c.Caller != plans.Others {
 		sum, err := t.findTotal(v, o, c, now)
 		if err != nil {
@@ -305,14 +312,14 @@ func (t *tally) add(v *state.View, b *lane, from *reporter, c *wire.Count, madeA
 			b.addCalls(c)
 		}
 
-		isNews := c.Calls+c.ModelTokens > 0 || sum.position == 0
-		hasRoomAgain := c.Returned > 0 && sum.position != 0 // other gateways may take it for used up
-		isWatched := sum.isShared && plan.HasAmount()
-		concernsOthers := isWatched || sum.refuses(c.CountKey, now)
-		if hasRoomAgain || isNews && concernsOthers {
+		news := c.Calls+c.ModelTokens > 0 || sum.position == 0
+		roomAgain := c.Returned > 0 && sum.position != 0 // other gateways may take it for used up
+		concernsOthers := sum.isShared && plan.HasAmount() || sum.refuses(c.CountKey, now)
+		if roomAgain || news && concernsOthers {
 			t.announce(c.CountKey)
 		}
 	}
+
 	if c.Holder != "" {
 		return nil
 	}
@@ -385,9 +392,9 @@ func (sum *total) add(c *wire.Count, first, now time.Time) {
 // users, so gateways ask for their quotas instead.
 func (sum *total) refuses(key plans.Key, now time.Time) bool {
 	rate := sum.plan.Rate
-	isDrained := rate.IsSet() && rate.Per != plans.Second && sum.fullAt.Sub(now) > rate.Per.Length()-rate.Interval()
-	isUsedUp := !plans.IsUser(key.Caller) && sum.plan.IsUsedUp(sum.used, now.Unix())
-	return isDrained || sum.models.isDrained(now) || isUsedUp
+	drained := rate.IsSet() && rate.Per != plans.Second && sum.fullAt.Sub(now) > rate.Per.Length()-rate.Interval()
+	exhausted := !plans.IsUser(key.Caller) && sum.plan.IsUsedUp(sum.used, now.Unix())
+	return drained || sum.models.isDrained(now) || exhausted
 }
 
 func (sum *total) describe(key plans.Key, now time.Time) wire.Total {
@@ -484,13 +491,14 @@ func (t *tally) markLogged(b *batch, c *command.RecordCounts) {
 func (t *tally) forgetIdle(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	maps.DeleteFunc(t.reporters, func(_ string, r *reporter) bool {
 		return r.logged.GetLogged() == r.received && now.Sub(r.heardAt) > idleTime
 	})
 	maps.DeleteFunc(t.totals, func(key plans.Key, sum *total) bool {
-		isLogged := !slices.ContainsFunc(t.batches, func(b *batch) bool { return b.has(key) })
-		isIdle := now.Sub(sum.seenAt) > idleTime && !sum.fullAt.After(now) && !sum.models.fullAt.After(now)
-		return isLogged && isIdle && !sum.refuses(key, now)
+		logged := !slices.ContainsFunc(t.batches, func(b *batch) bool { return b.has(key) })
+		idle := now.Sub(sum.seenAt) > idleTime && !sum.fullAt.After(now) && !sum.models.fullAt.After(now)
+		return logged && idle && !sum.refuses(key, now)
 	})
 	t.usedUp = slices.DeleteFunc(t.usedUp, func(u usedUp) bool { return t.findAnnounced(u) == nil })
 }

@@ -44,8 +44,7 @@ func ParseQuery(tenant, api, holder string, get func(name string) string) (*Quer
 }
 
 func (q *Query) covers(caller string, isSandbox bool) bool {
-	hasType := q.KeyType == "" || q.KeyType == subscription.KeyType(isSandbox)
-	return hasType && (q.Holder == "" || q.Holder == caller)
+	return (q.KeyType == "" || q.KeyType == subscription.KeyType(isSandbox)) && (q.Holder == "" || q.Holder == caller)
 }
 
 // Sum is the JSON form of some usage.
@@ -295,13 +294,14 @@ func (r *reading) describeLimits(v *state.View, t *tally) error {
 	r.out.Plan = plan.Rule()
 	for _, isSandbox := range [...]bool{false, true} {
 		key := plans.Key{Tenant: r.Tenant, API: r.API, Caller: r.Holder, Sandbox: isSandbox}
-		isAdmitted := api.GetSandbox()
+		admitted := api.GetSandbox()
 		if !isSandbox {
-			isAdmitted = !found.Terms().GetSandboxOnly() || api.IsOpen()
+			admitted = !found.Terms().GetSandboxOnly() || api.IsOpen()
 		}
-		if !isAdmitted || !r.covers(r.Holder, isSandbox) {
+		if !admitted || !r.covers(r.Holder, isSandbox) {
 			continue
 		}
+
 		used, countOf, err := t.findLimiting(v, api, found, key, r.now)
 		if err != nil {
 			return err
