@@ -56,6 +56,7 @@ func (e *Eraser) eraseTenant(ctx context.Context, v *state.View, id string) erro
 	if exists, err := e.eraseUntilEmpty(ctx, &command.EraseTenant{Id: id, Limit: eraseBatchSize}); err != nil || !exists {
 		return err
 	}
+
 	v, err := e.View(ctx, state.Linearizable)
 	if err != nil {
 		return err
@@ -77,6 +78,7 @@ func (e *Eraser) eraseTenant(ctx context.Context, v *state.View, id string) erro
 			rows = rows[n:]
 		}
 	}
+
 	// The tenant gets no new rows, so this step should be the last. Otherwise the next run finishes.
 	_, err = e.proposeStep(ctx, &command.EraseTenant{Id: id, Limit: eraseBatchSize, Last: true})
 	return err
@@ -102,16 +104,19 @@ func (e *Eraser) externalClientsDone(ctx context.Context, id string) (bool, erro
 	if err != nil {
 		return false, err
 	}
+
 	pending := v.PendingChanges(id)
 	if len(pending) == 0 { // all done, or the queue was full and applications remain
 		applications, err := v.ListApplications(id, "", 1)
 		return len(applications) == 0, err
 	}
+
 	t := v.Tenant(id)
-	isAbandoned := t.GetDeletion().GetAbandoned() || v.Clock()-t.GetDeletion().GetBeganAt() > keyManagerTimeout.Milliseconds()
-	if !isAbandoned && slices.ContainsFunc(pending, func(client *state.PendingChange) bool { return !client.GetGivenUp() }) {
+	abandoned := t.GetDeletion().GetAbandoned() || v.Clock()-t.GetDeletion().GetBeganAt() > keyManagerTimeout.Milliseconds()
+	if !abandoned && slices.ContainsFunc(pending, func(client *state.PendingChange) bool { return !client.GetGivenUp() }) {
 		return false, nil
 	}
+
 	for _, client := range pending {
 		_, err := e.Propose(ctx, &command.DeletePendingChange{Tenant: id, Application: client.GetApplication(), KeyId: client.GetKeyId()})
 		if err != nil { // a change that completed in the meantime is not an error
@@ -127,6 +132,7 @@ func (e *Eraser) proposeStep(ctx context.Context, c *command.EraseTenant) (int, 
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
+
 	result, err := e.Propose(ctx, c)
 	if err == nil {
 		err = result.Err()

@@ -30,8 +30,8 @@ const (
 // CheckName validates a display name. It rejects invisible and bidirectional control characters,
 // surrounding spaces and names that are too long.
 func CheckName(field, text string) error {
-	isPrintable := utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
-	if !isPrintable || utf8.RuneCountInString(text) > maxName || strings.TrimSpace(text) != text {
+	printable := utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	if !printable || utf8.RuneCountInString(text) > maxName || strings.TrimSpace(text) != text {
 		return validation.Errorf(field, "a name of printable characters is needed, without spaces at its ends, and not too long")
 	}
 	return nil
@@ -69,9 +69,10 @@ func isHostName(name string) bool {
 	if _, err := netip.ParseAddr(name); err == nil {
 		return false
 	}
+
 	for label := range strings.SplitSeq(name, ".") {
-		isWellFormed := strings.Trim(label, "-") == label && strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
-		if label == "" || len(label) > 63 || !isWellFormed {
+		wellFormed := strings.Trim(label, "-") == label && strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
+		if label == "" || len(label) > 63 || !wellFormed {
 			return false
 		}
 	}
@@ -108,10 +109,12 @@ func logoOrigin(uri string) string {
 	if len(uri) > 1024 || strings.ContainsFunc(uri, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune("\"'<>\\;,", r) }) {
 		return ""
 	}
+
 	u, err := url.Parse(uri)
-	isPlainHTTPS := err == nil && u.Scheme == "https" &&
-		u.User == nil && u.Fragment == "" && u.Opaque == ""
-	if !isPlainHTTPS || !isHostName(strings.ToLower(u.Hostname())) || strings.Trim(u.Port(), "0123456789") != "" {
+	if err != nil || u.Scheme != "https" || u.User != nil || u.Fragment != "" || u.Opaque != "" {
+		return ""
+	}
+	if !isHostName(strings.ToLower(u.Hostname())) || strings.Trim(u.Port(), "0123456789") != "" {
 		return ""
 	}
 	return "https://" + u.Host

@@ -74,7 +74,8 @@ func aboutRecord(v *state.View, app *state.Application) about {
 	a := about{Application: app.GetId(), ApplicationName: app.GetName(), Owner: app.GetOwner()}
 	if a.Owner != "" && !strings.HasPrefix(a.Owner, "client ") {
 		user, _ := v.User(app.GetTenant(), a.Owner) // she may have been deleted
-		a.Owner, a.OwnerID = user.GetUsername(), a.Owner
+		a.OwnerID = a.Owner
+		a.Owner = user.GetUsername()
 	}
 	return a
 }

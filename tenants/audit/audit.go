@@ -106,15 +106,18 @@ func (r *row) encodeLine() []byte {
 	r.Client = truncateString(r.Client)
 	r.Target = truncateString(r.Target)
 	r.Address = truncateString(r.Address)
+
 	out, err := json.Marshal(r)
 	for _, limit := range []int{maxRow / 2, maxValue} {
-		if err == nil && len(out) > maxRow {
-			r.dropUnchangedItems()
-			truncateFields(r.Before, limit)
-			truncateFields(r.After, limit)
-			out, err = json.Marshal(r)
+		if err != nil || len(out) <= maxRow {
+			break
 		}
+		r.dropUnchangedItems()
+		truncateFields(r.Before, limit)
+		truncateFields(r.After, limit)
+		out, err = json.Marshal(r)
 	}
+
 	if err != nil || len(out) > maxRow { // still too large after truncation
 		r.Before = nil
 		r.After = map[string]any{"left_out": "the change is too large to be told"}

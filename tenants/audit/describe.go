@@ -26,12 +26,14 @@ func describeCommand(v *state.View, c command.Command) row {
 	case *command.Purge:
 		return describeBinChange(v, "purge", c.GetTenant(), c.GetRecordKind(), c.GetId())
 	}
+
 	m := c.ProtoReflect()
 	action, kind := splitCommandName(string(m.Descriptor().Name()))
 	if rest, ok := strings.CutPrefix(kind, "off "); ok {
 		action, kind = action+" off", rest
 	}
 	r := row{Action: action, Kind: kind}
+
 	record := m
 	changesSeveral := c.Kind() == command.KindReplaceKeys || c.Kind() == command.KindPutScimGroup
 	if carried := command.RecordOf(c); carried != nil && action != "delete" && !changesSeveral {
@@ -42,6 +44,7 @@ func describeCommand(v *state.View, c command.Command) row {
 	if strings.HasPrefix(kind, "tenant") { // a tenant has no log before its creation or after its deletion
 		r.Tenant = ""
 	}
+
 	before := storedRecord(v, c)
 	switch {
 	case action == "put" && before == nil:
@@ -52,6 +55,7 @@ func describeCommand(v *state.View, c command.Command) row {
 	if before != nil {
 		r.Before = redactedFields(before.ProtoReflect())
 	}
+
 	switch { // use the names that readers of the log search for
 	case kind == "user" && before != nil:
 		r.Target = stringField(before.ProtoReflect(), "username")
@@ -60,6 +64,7 @@ func describeCommand(v *state.View, c command.Command) row {
 	case action == "revoke":
 		r.Kind = stringField(record, "target_kind")
 	}
+
 	if action != "delete" {
 		r.After = redactedFields(record)
 		markReplacedSecrets(r.After, before, record)
@@ -67,6 +72,7 @@ func describeCommand(v *state.View, c command.Command) row {
 	if deletion, ok := c.(interface{ GetPurge() bool }); ok && deletion.GetPurge() {
 		r.After = map[string]any{"purged": true}
 	}
+
 	if put, ok := c.(*command.PutAPI); ok {
 		created := &command.PutAPI{NewScopes: put.GetNewScopes(), NewRoles: put.GetNewRoles(), Confirm: put.GetConfirm()}
 		maps.Copy(r.After, redactedFields(created.ProtoReflect()))
@@ -80,6 +86,7 @@ func describeCommand(v *state.View, c command.Command) row {
 			r.Before["state"] = old.State()
 		}
 	}
+
 	for name, value := range r.Before { // keep only the fields that changed
 		if other, ok := r.After[name]; ok && reflect.DeepEqual(value, other) {
 			delete(r.Before, name)

@@ -109,6 +109,7 @@ func (r *Events) ObserveCommand(
 			return
 		}
 	}
+
 	origin, _ := ctx.Value(originKey{}).(Origin)
 	address := addressOf(ctx)
 	e := Event{Actor: origin.Actor, Address: address}
@@ -143,8 +144,8 @@ func (r *Events) ObserveCommand(
 		e.Target = "client " + c.GetAuthorization().GetClientId()
 		e.Actor = cmp.Or(e.Actor, e.Target)
 	case *command.Revoke:
-		hasRow := origin.Actor != "" && !origin.Counted
-		if hasRow || isRoutine(c) || result.Reject != command.Accepted {
+		audited := origin.Actor != "" && !origin.Counted
+		if audited || isRoutine(c) || result.Reject != command.Accepted {
 			return
 		}
 		e.Tenant = c.GetTenant()
@@ -182,6 +183,7 @@ func (r *Events) ObserveCommand(
 	default:
 		return
 	}
+
 	r.Count(e)
 }
 
@@ -246,11 +248,13 @@ func (r *Events) Flush(ctx context.Context) {
 func (r *Events) flushCounts(ctx context.Context) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
+
 	r.mu.Lock()
 	counts, others := r.counts, r.others
 	r.counts = map[string]map[Event]int{}
 	r.others = map[string]int{}
 	r.mu.Unlock()
+
 	rows := map[string][][]byte{}
 	for _, action := range slices.Sorted(maps.Keys(counts)) {
 		rest := others[action]
@@ -268,6 +272,7 @@ func (r *Events) flushCounts(ctx context.Context) {
 			rows[state.GlobalTenant] = append(rows[state.GlobalTenant], overflow.encodeLine())
 		}
 	}
+
 	for tenant, lines := range rows {
 		err := r.write(ctx, tenant, lines)
 		if errors.Is(err, command.NotFound) { // the request named an unknown tenant

@@ -98,10 +98,12 @@ func ReadFeed(v *state.View, q FeedQuery) (FeedPage, error) {
 		return p, err
 	}
 	defer s.Close()
+
 	at, err := s.resolve(q.After, logTag(v, q.Log))
 	if err != nil {
 		return p, err
 	}
+
 	var reads, size int
 	err = s.EachPosition(q.Log, at.number+1, func(number uint64, tenant string, line []byte) bool {
 		if p.More = len(p.Items) == q.Limit || reads == maxReads || size > maxFeedBytes; p.More {
@@ -116,11 +118,13 @@ func ReadFeed(v *state.View, q FeedQuery) (FeedPage, error) {
 		}
 		return true
 	})
+
 	if !p.More && at.number < s.head.GetSeq() {
 		p.Missed += s.head.GetSeq() - at.number
 		at.number = s.head.GetSeq()
 		at.row = noRow
 	}
+
 	p.Position = at.String()
 	p.Number = at.number
 	return p, err
@@ -134,19 +138,22 @@ func (s *search) resolve(text, log string) (position, error) {
 	case Now:
 		return s.positionAt(s.head.GetSeq(), log)
 	}
+
 	theirs, err := parsePosition(text)
 	if err != nil {
 		return theirs, err
 	}
 	ours, err := s.positionAt(theirs.number, log)
-	isSame := ours.row == theirs.row
+	if err != nil {
+		return ours, err
+	}
+
+	same := ours.row == theirs.row
 	if ours.row == noRow || theirs.row == noRow {
-		isSame = ours.log == theirs.log
+		same = ours.log == theirs.log
 	}
 	switch {
-	case err != nil:
-		return ours, err
-	case !isSame || ours.number > s.head.GetSeq():
+	case !same || ours.number > s.head.GetSeq():
 		return ours, ErrOtherHistory
 	case ours.number < s.head.GetTrimmed():
 		return ours, ErrExpired

@@ -58,8 +58,8 @@ func (f Filter) matcher() func(line []byte) bool {
 }
 
 func isNeverEscaped(text string) bool {
-	isSpecial := func(c rune) bool { return c < ' ' || c > '~' || strings.ContainsRune(`"\<>&`, c) }
-	return text != "" && !strings.ContainsFunc(text, isSpecial)
+	special := func(c rune) bool { return c < ' ' || c > '~' || strings.ContainsRune(`"\<>&`, c) }
+	return text != "" && !strings.ContainsFunc(text, special)
 }
 
 func (f Filter) matches(row facts) bool {

@@ -46,6 +46,7 @@ func (x *Indexer) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	logs, err := v.OpenAuditLogs()
 	if err != nil {
 		return err
@@ -58,6 +59,7 @@ func (x *Indexer) Run(ctx context.Context) error {
 	case v.Epoch() == x.epoch && feed.GetSeq() == x.position:
 		return nil
 	}
+
 	for _, tenant := range v.Tenants() {
 		if tenant.GetDeletion() != nil {
 			continue
@@ -66,6 +68,7 @@ func (x *Indexer) Run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	x.epoch = v.Epoch()
 	x.position = feed.GetSeq()
 	return nil
@@ -116,12 +119,14 @@ func indexBlock(v *state.View, tenant string, last uint64) (*command.IndexAudit,
 		if !f.isLogin() {
 			terms[termNoLogin] = append(terms[termNoLogin], row)
 		}
+
 		earliest, latest = min(earliest, f.millis()), max(latest, f.millis())
 		if seq == last {
 			_, c.LastHash = cutHash(line)
 		}
 		return true
 	})
+
 	times := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(termTimes), uint64(earliest)), uint64(latest))
 	terms[string(times)] = nil
 	for _, term := range slices.Sorted(maps.Keys(terms)) {

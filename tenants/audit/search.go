@@ -64,10 +64,11 @@ func (s *search) findRuns(last uint64) (runs []run, isTooOld bool, err error) {
 			return nil, isTooOld, err
 		}
 	}
-	isAll := rows.Sign() < 0
+
+	all := rows.Sign() < 0
 	for seq := max(block, s.head.GetTrimmed()+1); seq <= last; seq++ {
 		switch end := len(runs) - 1; {
-		case !isAll && rows.Bit(int(seq-block)) == 0:
+		case !all && rows.Bit(int(seq-block)) == 0:
 		case end >= 0 && runs[end].to+1 == seq && seq-runs[end].from < maxRun:
 			runs[end].to = seq
 		default:
@@ -84,6 +85,7 @@ func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) 
 			err = s.EachTerm(s.tenant, block, []byte(prefix), fn)
 		}
 	}
+
 	if s.filter.Since != 0 || s.filter.Until != 0 {
 		lookUp(termTimes, func(times []byte, _ []uint32) {
 			earliest, latest := int64(binary.BigEndian.Uint64(times)), int64(binary.BigEndian.Uint64(times[8:]))
@@ -92,6 +94,7 @@ func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) 
 			}
 		})
 	}
+
 	found := new(big.Int)
 	collect := func(_ []byte, listed []uint32) {
 		for _, row := range listed {
@@ -103,6 +106,7 @@ func (s *search) narrow(block uint64, rows *big.Int) (isTooOld bool, err error) 
 		rows.And(rows, found)
 		found.SetInt64(0)
 	}
+
 	if actor := s.filter.Actor; actor != "" {
 		lookUp(hashedTerm(termActorID, actor), collect)
 		lookUp(termActor, func(name []byte, listed []uint32) {

@@ -124,6 +124,7 @@ func (r *Events) ProposeSession(
 	if user == nil { // the state machine decides whether the user exists
 		user = &state.User{Tenant: session.GetTenant(), Id: session.GetUser(), Username: session.GetUser()}
 	}
+
 	s := SignInOf(user, session.GetAddress(), "browser")
 	if !r.signIns.admit(&s) {
 		result, err := propose(ctx, c)
@@ -132,6 +133,7 @@ func (r *Events) ProposeSession(
 		}
 		return result, err
 	}
+
 	record := s.toRow()
 	if amr := session.GetAmr(); len(amr) > 0 {
 		record.After["amr"] = amr
@@ -139,6 +141,7 @@ func (r *Events) ProposeSession(
 	if provider := v.IdentityProviderByID(s.Tenant, session.GetIdentityProvider()); provider != nil {
 		record.After["identity_provider"] = provider.GetName()
 	}
+
 	audited, err := command.WithAudit(chainOf(s.Tenant), record.encodeLine(), c)
 	if err != nil {
 		return command.Result{}, err

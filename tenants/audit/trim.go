@@ -75,6 +75,7 @@ func (t *Trimmer) trimTenant(ctx context.Context, v *state.View, tenant string, 
 	if err != nil {
 		return err
 	}
+
 	batch := cmp.Or(t.batch, trimBatchSize)
 	for from := head.GetTrimmed() + 1; ; from += batch {
 		old := uint64(0)
@@ -83,9 +84,9 @@ func (t *Trimmer) trimTenant(ctx context.Context, v *state.View, tenant string, 
 			at := struct {
 				Time float64 `json:"time"`
 			}{}
-			isOld := json.Unmarshal(line, &at) == nil && at.Time < before
-			isTooEarly := seq == head.GetTrimmed()+1 && at.Time >= due
-			if !isOld || isTooEarly || seq >= head.GetSeq() {
+			expired := json.Unmarshal(line, &at) == nil && at.Time < before
+			tooEarly := seq == head.GetTrimmed()+1 && at.Time >= due
+			if !expired || tooEarly || seq >= head.GetSeq() {
 				return false
 			}
 			old = seq
@@ -94,6 +95,7 @@ func (t *Trimmer) trimTenant(ctx context.Context, v *state.View, tenant string, 
 		if err != nil || old == 0 {
 			return err
 		}
+
 		if err := t.Propose.Commit(ctx, &command.TrimAudit{Tenant: tenant, UpTo: old}); err != nil || old < last {
 			return err
 		}

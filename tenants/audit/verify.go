@@ -50,6 +50,7 @@ const hashField = `,"hash":"`
 func Verify(in io.Reader) (*Verified, error) {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 1<<20)
+
 	out, missing := &Verified{}, ""
 	for lines.Scan() {
 		line := lines.Bytes()
@@ -58,6 +59,7 @@ func Verify(in io.Reader) (*Verified, error) {
 		}
 		out.Rows++
 		tamperedError := func(why string) error { return &TamperedError{out.Rows, out.Last + 1, why} }
+
 		body, hash := cutHash(line)
 		if body == nil {
 			return nil, tamperedError("it does not end with its hash")
@@ -65,6 +67,7 @@ func Verify(in io.Reader) (*Verified, error) {
 		if sum := sha256.Sum256(body); hex.EncodeToString(sum[:]) != hash {
 			return nil, tamperedError("its hash does not match its content")
 		}
+
 		l := link{}
 		if err := json.Unmarshal(body, &l); err != nil {
 			return nil, tamperedError("it is not a JSON object")
@@ -81,6 +84,7 @@ func Verify(in io.Reader) (*Verified, error) {
 		case l.Prev != out.Hash:
 			return nil, tamperedError("it does not link to the previous row")
 		}
+
 		if l.Action == "trim" && l.Kind == "audit" && fmt.Sprint(l.After.LastSeq, l.After.LastHash) == missing {
 			missing = ""
 		}
@@ -90,6 +94,7 @@ func Verify(in io.Reader) (*Verified, error) {
 	if err := lines.Err(); err != nil {
 		return nil, err
 	}
+
 	if missing != "" {
 		return nil, &TamperedError{1, out.First - 1, "it is missing, and no later row shows that retention deleted it; export the whole log"}
 	}

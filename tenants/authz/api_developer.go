@@ -50,8 +50,11 @@ func checkAPIDeveloper(v *state.View, tenant, owner string, c command.Command) (
 		return true, d.checkScopeDeletion(c.GetTenant(), c.GetName())
 	case *command.PutOwnership:
 		tenant, record := c.GetOwnership().GetTenant(), c.GetOwnership().GetName()
-		isCovered, err := d.checkOwnership(tenant, record)
-		return isCovered, cmp.Or(err, d.checkObjectExists(tenant, record))
+		covered, err := d.checkOwnership(tenant, record)
+		if err != nil {
+			return covered, err
+		}
+		return covered, d.checkObjectExists(tenant, record)
 	case *command.DeleteOwnership:
 		return d.checkOwnership(c.GetTenant(), c.GetName())
 	}
@@ -123,17 +126,23 @@ func (d apiDeveloper) checkManages(scope *state.Scope) error {
 	if scope.GetApi() == "" {
 		return forbid("the scope %.100s is not yours: one that names no api is shared", scope.GetName())
 	}
+
 	owner, exists, err := d.v.OwnerOfAPI(scope.GetTenant(), scope.GetApi())
-	isStored := d.v.Scope(scope.GetTenant(), scope.GetName()) != nil
-	isHers, isFree := d.v.ActsAs(d.tenant, d.owner, owner), !exists && !isStored
-	if err == nil && !isHers && !isFree {
+	if err != nil {
+		return err
+	}
+	free := !exists && d.v.Scope(scope.GetTenant(), scope.GetName()) == nil
+	if !free && !d.v.ActsAs(d.tenant, d.owner, owner) {
 		return forbid("the scope %.100s is not yours: it belongs to the API %.100s", scope.GetName(), scope.GetApi())
 	}
-	return err
+	return nil
 }
 
 func (d apiDeveloper) checkScopeDeletion(tenant, name string) error {
-	return cmp.Or(d.checkOwnsScope(tenant, name), d.checkGuardsNoOtherAPI(tenant, name))
+	if err := d.checkOwnsScope(tenant, name); err != nil {
+		return err
+	}
+	return d.checkGuardsNoOtherAPI(tenant, name)
 }
 
 // checkOwnership covers the records by which "keyraft apply --prune" deletes an object.
@@ -190,22 +199,22 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	decidesAccess := old == nil
 	for _, f := range changedFields(old, next) {
 		field := f.Name()
-		isRestriction := field == "roles" || field == "assigned_only"
-		decidesAccess = decidesAccess || isRestriction || field == "api"
-		isAllowed := state.ClassOf(f).Effect == state.Effect_DESCRIBE || isRestriction || field == "api"
-		if !isAllowed {
+		if field == "roles" || field == "assigned_only" || field == "api" {
+			decidesAccess = true
+		} else if state.ClassOf(f).Effect != state.Effect_DESCRIBE {
 			return forbid("an API developer cannot set %s of a scope", field)
 		}
 	}
 	if !decidesAccess {
 		return nil
 	}
+
 	t := d.v.Tenant(tenant)
-	isEverybodys := oauth.IsBuiltInScope(name) || d.v.MatchesScopePattern(t, name)
-	isReserved := isEverybodys || strings.HasPrefix(name, oauth.OwnScopes)
-	if old == nil && (isReserved || d.v.Rules(tenant).GivesClaims(name)) {
+	reserved := oauth.IsBuiltInScope(name) || d.v.MatchesScopePattern(t, name) || strings.HasPrefix(name, oauth.OwnScopes)
+	if old == nil && (reserved || d.v.Rules(tenant).GivesClaims(name)) {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
+
 	if err := d.checkNotLeftOver(tenant, name); err != nil {
 		return err
 	}
@@ -229,8 +238,7 @@ func (d apiDeveloper) checkScopeMove(scope *state.Scope, to string) error {
 		return err
 	}
 
-	isConfirmed := api != nil && !api.GetUnconfirmed() && !api.GetRestored()
-	if !isConfirmed || api.GetOwner() != owner {
+	if api == nil || api.GetUnconfirmed() || api.GetRestored() || api.GetOwner() != owner {
 		return forbid("the scope %.100s belongs to the API %.100s, and you can move it only to a confirmed API with the same owner",
 			scope.GetName(), scope.GetApi())
 	}
@@ -266,16 +274,18 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	next := c.GetApi()
 	tenant := next.GetTenant()
 	old, err := d.findAPI(tenant, next.GetName())
-	drafted := old.AsWritten()
-	hasNewOwner := old == nil || next.GetOwner() != old.GetOwner() && next.GetOwner() != drafted.GetOwner()
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+
+	drafted := old.AsWritten()
+	newOwner := old == nil || next.GetOwner() != old.GetOwner() && next.GetOwner() != drafted.GetOwner()
+	switch {
 	case old != nil && !d.owns(old):
 		return forbid("the API %.100s is not yours", next.GetName())
 	case old.GetRestored(): // its audience, path and scopes may have become another's meanwhile
 		return forbid("the API %.100s has come back from a backup, and nobody has checked it yet", next.GetName())
-	case hasNewOwner && !d.owns(next):
+	case newOwner && !d.owns(next):
 		return forbid("you can give an API only to a group of yours")
 	case c.GetConfirm() || len(c.GetConfirmFor()) > 0:
 		return forbid("you cannot confirm an API")
@@ -284,19 +294,21 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	case len(c.GetNewRoles()) > 0:
 		return forbid("the role %.100s does not exist, and you cannot create it", c.GetNewRoles()[0])
 	}
+
 	if earlier := next.GetSucceeds(); earlier != "" && earlier != old.GetSucceeds() && earlier != drafted.GetSucceeds() {
 		if err := d.checkOwnsAPI(tenant, earlier); err != nil {
 			return err
 		}
 	}
-	if hasNewOwner {
+	if newOwner {
 		if err := d.checkNewOwner(old, next); err != nil {
 			return err
 		}
 	}
 	for _, scope := range c.GetNewScopes() {
 		scope = proto.CloneOf(scope)
-		scope.Tenant, scope.Api = tenant, next.GetName() // as the state machine stores it
+		scope.Tenant = tenant // as the state machine stores it
+		scope.Api = next.GetName()
 		if err := d.checkScope(scope); err != nil {
 			return err
 		}
@@ -370,12 +382,20 @@ func (d apiDeveloper) checkUndeletion(c *command.Undelete) error {
 	if e == nil {
 		return err
 	}
+
 	d.since = e.GetGeneration()
 	unchanged := &state.API{Scopes: slices.DeleteFunc(e.GetApi().AllScopes(), func(name string) bool {
 		scope := d.v.Scope(c.GetTenant(), name)
 		return scope.GetGeneration() > d.since
 	})}
-	return cmp.Or(d.checkRoom(c.GetTenant(), e.GetOwner()), d.checkNamedScopes(unchanged, e.GetApi(), nil), d.checkNeighbours(nil, e.GetApi()))
+
+	if err := d.checkRoom(c.GetTenant(), e.GetOwner()); err != nil {
+		return err
+	}
+	if err := d.checkNamedScopes(unchanged, e.GetApi(), nil); err != nil {
+		return err
+	}
+	return d.checkNeighbours(nil, e.GetApi())
 }
 
 // checkAudiences refuses a new audience that stands for something else, which the API would open or close.
@@ -397,9 +417,10 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 
 // checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests.
 func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
-	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.ExpandedContext() != next.ExpandedContext())
-	isRehosted := next.GetContext() != "" && !slices.Equal(old.Hosts(), next.Hosts())
+	moved := next.GetContext() != "" && (old.GetContext() == "" || old.ExpandedContext() != next.ExpandedContext())
+	rehosted := next.GetContext() != "" && !slices.Equal(old.Hosts(), next.Hosts())
 	path := foldPath(next)
+
 	check := func(other *state.API, which string) error {
 		if other.GetGeneration() < d.since {
 			return nil
@@ -412,27 +433,33 @@ func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 		if old == nil && strings.EqualFold(other.GetName(), next.GetName()) { // proxies take the name from a path
 			return forbid("the name is too close to that of %s, which is not yours", which)
 		}
+
 		otherPath := foldPath(other)
 		overlaps := strings.HasPrefix(path, otherPath) || strings.HasPrefix(otherPath, path)
 		switch {
 		case other.GetContext() == "" || !overlaps:
 		case path == otherPath && haveHostsOfTheirOwn(next, other):
-		case isMoved, isRehosted && path == otherPath:
+		case moved, rehosted && path == otherPath:
 			return forbid("the context overlaps with that of %s, which is not yours", which)
 		}
 		return nil
 	}
+
 	checkLeft := func(api *state.API) error {
 		if !d.owns(api) && api.GetName() != next.GetName() {
 			return check(api, fmt.Sprintf("an earlier version of the API %.100s", api.GetName()))
 		}
 		return nil
 	}
+
 	like := &state.API{
 		Tenant: next.GetTenant(), Name: next.GetName(), NormalAudience: next.GetNormalAudience(),
 		Context: next.GetContext(), Version: next.GetVersion(),
 	}
-	return cmp.Or(d.eachOtherAPI(like, check), d.v.EachDeletedAPINear(next.GetTenant(), state.LeftByAPI, like, checkLeft))
+	if err := d.eachOtherAPI(like, check); err != nil {
+		return err
+	}
+	return d.v.EachDeletedAPINear(next.GetTenant(), state.LeftByAPI, like, checkLeft)
 }
 
 // haveHostsOfTheirOwn reports whether both APIs name hosts, and none that the other has on any port.

@@ -182,6 +182,7 @@ func (p Principal) checkEffects(effects Effect, tenant string) error {
 	if tenant != "" && p.Tenant != "" && tenant != p.Tenant {
 		return errOtherTenant
 	}
+
 	login, denied := false, error(nil)
 	for left := effects; left != 0; left &= left - 1 {
 		effect := left & -left // lowest set bit
@@ -193,9 +194,10 @@ func (p Principal) checkEffects(effects Effect, tenant string) error {
 		default:
 			denied = errPower
 		}
-		isOperatorChange := p.Power&Cluster != 0 && effect&(Upkeep|Step) == 0
-		login = login || rule.login || isOperatorChange
+		operatorChange := p.Power&Cluster != 0 && effect&(Upkeep|Step) == 0
+		login = login || rule.login || operatorChange
 	}
+
 	// Cluster operators need a recent login for almost any change, because it could give them more power.
 	if login && p.Person && !p.Recent {
 		return errOldLogin

@@ -133,6 +133,7 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	if isStale(old, expect) {
 		return Describe
 	}
+
 	effects := Describe
 	if old.GetPassword() != next.GetPassword() || len(next.GetResetHash()) > 0 && string(old.GetResetHash()) != string(next.GetResetHash()) {
 		effects |= Passwords
@@ -154,14 +155,14 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	if old != nil && (old.GetDisabled() != next.GetDisabled() || !slices.Equal(old.GetDisabledBy(), next.GetDisabledBy())) {
 		effects |= Accounts
 	}
-	isNewAddress := old != nil && old.GetEmail() != next.GetEmail() // invitations go to unverified addresses too
-	email := isNewAddress || next.GetEmailVerified() && !old.GetEmailVerified()
+
+	newAddress := old != nil && old.GetEmail() != next.GetEmail() // invitations go to unverified addresses too
+	email := newAddress || next.GetEmailVerified() && !old.GetEmailVerified()
 	phone := next.GetPhoneNumberVerified() && (!old.GetPhoneNumberVerified() || old.GetPhoneNumber() != next.GetPhoneNumber())
 	name := old != nil && (old.GetKey() != next.GetKey() || old.GetUsername() != next.GetUsername()) // issuers match the exact spelling
 	directory := old.GetStore() != next.GetStore() || old.GetStoreUser() != next.GetStoreUser()
-	changesIdentity := email || phone || name
 	dropsFactor := old.GetSecondFactor() && !next.GetSecondFactor()
-	if changesIdentity || directory || dropsFactor {
+	if email || phone || name || directory || dropsFactor {
 		effects |= Factors
 	}
 	return effects
@@ -173,9 +174,9 @@ func applicationKeyEffects(v *state.View, c *command.PutApplicationKey) Effect {
 	old, err := v.ApplicationKey(next.GetTenant(), next.GetApplication(), next.GetId())
 
 	effects := OwnApplications
-	isAsked := next.GetState() == state.KeyPending // no caller may veto the record of what a key manager has done
-	isChanged := err != nil || old != nil && !slices.Equal(old.GetRedirectUris(), next.GetRedirectUris())
-	if isAsked && isChanged && !isStale(old, c.GetExpect()) {
+	asked := next.GetState() == state.KeyPending // no caller may veto the record of what a key manager has done
+	changed := err != nil || old != nil && !slices.Equal(old.GetRedirectUris(), next.GetRedirectUris())
+	if asked && changed && !isStale(old, c.GetExpect()) {
 		effects |= RedirectURIs
 	}
 	if next.GetKeyManagerId() != 0 && next.GetApprovedBy() != "" && old.GetApprovedBy() == "" { // its tokens count for more scopes
@@ -218,12 +219,11 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 		return Describe
 	}
 	if old == nil {
-		isOwnScope := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
+		ownScope := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
 		privileged := next.GetSkipConsent() || next.GetIntrospectAny() || next.GetIntrospectAudience() ||
 			next.GetExchangeImpersonation() || len(next.GetExchangeSubjects())+len(next.GetExchangeAudiences()) > 0 || shapesClaims(next)
 		approved := next.GetApproval().GetBy() != "" && (HasUserGrant(next.GetGrantTypes()) || len(next.GetScopes())+len(next.GetResources()) > 0)
-		isOrdinary := !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), isOwnScope)
-		if next.GetApplication() != "" && isOrdinary {
+		if next.GetApplication() != "" && !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), ownScope) {
 			return OwnApplications
 		}
 		return Register
@@ -250,8 +250,8 @@ func HasUserGrant(grants []string) bool {
 // apiEffects returns the effects of creating or changing an API.
 func apiEffects(v *state.View, c *command.PutAPI) Effect {
 	if c.GetConfirm() || len(c.GetConfirmFor()) > 0 {
-		isGlobal := func(m *state.KeyManager) bool { return m.GetGlobal() && slices.Contains(c.GetConfirmFor(), m.GetId()) }
-		if slices.ContainsFunc(v.KeyManagers(c.GetApi().GetTenant()), isGlobal) {
+		global := func(m *state.KeyManager) bool { return m.GetGlobal() && slices.Contains(c.GetConfirmFor(), m.GetId()) }
+		if slices.ContainsFunc(v.KeyManagers(c.GetApi().GetTenant()), global) {
 			return GuardedAPIs | Trust | Tenants
 		}
 		return GuardedAPIs | Trust

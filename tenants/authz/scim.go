@@ -12,8 +12,8 @@ func mayProvision(v *state.View, source string, c command.Command) bool {
 	switch c := c.(type) {
 	case *command.PutUser:
 		old, _ := v.User(c.GetUser().GetTenant(), c.GetUser().GetId())
-		isGone := old == nil && c.GetExpect() != 0
-		return isGone || isStale(old, c.GetExpect()) || mayProvisionUser(v, source, old, c.GetUser())
+		gone := old == nil && c.GetExpect() != 0
+		return gone || isStale(old, c.GetExpect()) || mayProvisionUser(v, source, old, c.GetUser())
 	case *command.DeleteUser:
 		old, _ := v.User(c.GetTenant(), c.GetId())
 		return old == nil || old.GetScim().GetSource() == source
@@ -27,19 +27,20 @@ func mayProvision(v *state.View, source string, c command.Command) bool {
 }
 
 func mayProvisionUser(v *state.View, source string, old, next *state.User) bool {
-	isAdmin := v.IsAdministrator(old)
+	admin := v.IsAdministrator(old)
 	for _, author := range old.GetDisabledBy() {
-		isLifted := !next.GetDisabled() || !next.IsDisabledBy(author)
-		if isLifted && (isAdmin || !strings.HasPrefix(author, state.ByScim)) {
+		lifted := !next.GetDisabled() || !next.IsDisabledBy(author)
+		if lifted && (admin || !strings.HasPrefix(author, state.ByScim)) {
 			return false
 		}
 	}
-	isOwn := next.GetScim().GetSource() == source && (old.GetScim() == nil || old.GetScim().GetSource() == source)
-	ownsSignIn := isOwn && !isAdmin && !next.GetScim().GetAdopted()
+
+	ownsProfile := next.GetScim().GetSource() == source && (old.GetScim() == nil || old.GetScim().GetSource() == source)
+	ownsSignIn := ownsProfile && !admin && !next.GetScim().GetAdopted()
 	for _, f := range changedFields(old, next) {
 		switch part := state.ClassOf(f).Provisioning; {
 		case part == state.Provisioning_STATUS:
-		case part == state.Provisioning_PROFILE && isOwn:
+		case part == state.Provisioning_PROFILE && ownsProfile:
 		case part == state.Provisioning_SIGN_IN && ownsSignIn:
 		default:
 			return false

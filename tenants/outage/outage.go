@@ -89,11 +89,12 @@ func (g *Gate) Begin(rule Rule, tenantOf func(*state.View) string) *Request {
 	if g == nil {
 		return nil
 	}
+
 	v := g.cfg.Node.LocalView()
-	isUnused := rule != Publish && !v.UsesOutageMode()
-	if isUnused || rule == Refuse && !g.cfg.Node.IsCutOff() {
+	if rule != Publish && !v.UsesOutageMode() || rule == Refuse && !g.cfg.Node.IsCutOff() {
 		return nil
 	}
+
 	tenant := tenantOf(v)
 	if g.bound(v, tenant, rule) == 0 {
 		return nil
@@ -226,9 +227,10 @@ func (g *Gate) proposeOrEnter(ctx context.Context, r *Request, c command.Command
 		defer cancel()
 		result, err = node.Propose(brief, c)
 	}
-	hasFailed := errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)
+
+	failed := errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)
 	// The leader keeps confirming a node that only lacks disk space, so no bound would ever end.
-	if hasFailed && !errors.Is(err, space.ErrNoSpace) {
+	if failed && !errors.Is(err, space.ErrNoSpace) {
 		g.enter(ctx, r)
 	}
 	return result, err

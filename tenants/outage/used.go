@@ -53,25 +53,28 @@ func (g *Gate) consume(ctx context.Context, r *Request, c command.Command, use *
 	sum := sha256.Sum256([]byte(use.GetTenant() + "\x00" + use.GetValueKind() + "\x00" + use.GetId()))
 	id, tenant := valueID(sum[:]), sha256.Sum256([]byte(use.GetTenant()))
 	copy(id[:], tenant[:len(tenantHash{})])
+
 	now := g.cfg.Now().Unix()
 	isUsed, err := g.used.lock(ctx, id, now)
 	if err != nil {
 		return command.Result{}, err
 	}
 	defer g.used.unlock(id)
+
 	if !isUsed && r.mayEnter() { // afterwards, the state could show this request's own write
 		isUsed, err = g.cfg.Node.LocalView().IsConsumed(use.GetTenant(), use.GetValueKind(), use.GetId())
 	}
 	if isUsed || err != nil {
 		return command.Result{Reject: command.AlreadyUsed}, err
 	}
+
 	result, err := g.proposeOrEnter(ctx, r, c)
-	isNotApplied := err == nil && result.Reject == command.Accepted && result.Index > g.cfg.Node.LocalView().Index()
-	isLocal := IsActive(ctx) && c.Kind() == command.KindConsume
+	unapplied := err == nil && result.Reject == command.Accepted && result.Index > g.cfg.Node.LocalView().Index()
+	local := IsActive(ctx) && c.Kind() == command.KindConsume
 	switch {
-	case isLocal && use.GetExpiresAt() <= now:
+	case local && use.GetExpiresAt() <= now:
 		return command.Result{Reject: command.AlreadyExpired}, nil
-	case isLocal, isNotApplied && r != nil:
+	case local, unapplied && r != nil:
 		if err := g.used.add(id, use.GetExpiresAt()); err != nil {
 			return command.Result{}, fmt.Errorf("%w: remember a one-time value: %w", ErrNeedsLeader, err)
 		}

@@ -72,7 +72,7 @@ func (t *Tracker) Run(ctx context.Context) {
 			}
 		case <-due:
 			due = nil
-			if isDone := t.saveBatch(ctx, false); !isDone {
+			if done := t.saveBatch(ctx, false); !done {
 				due = time.After(batchPause)
 			}
 		}
@@ -135,6 +135,6 @@ func (t *Tracker) forgetSaved() {
 	old := t.cfg.Now().UnixMilli() - resaveAfter
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	isCrowded := len(t.uses) > manyUses
-	maps.DeleteFunc(t.uses, func(_ Credential, use lastUse) bool { return use.at <= use.saved && (isCrowded || use.saved <= old) })
+	crowded := len(t.uses) > manyUses
+	maps.DeleteFunc(t.uses, func(_ Credential, use lastUse) bool { return use.at <= use.saved && (crowded || use.saved <= old) })
 }

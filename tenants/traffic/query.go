@@ -128,6 +128,7 @@ func (t *Tracker) DescribeClient(ctx context.Context, v *state.View, client *sta
 	}
 	q.Uses = append(q.Uses, q.Client)
 	all, complete := t.collect(ctx, q)
+
 	saved, err := v.LastUse(client.GetTenant(), state.UseOfClient, client.GetId())
 	if err != nil {
 		return nil, err
@@ -135,6 +136,7 @@ func (t *Tracker) DescribeClient(ctx context.Context, v *state.View, client *sta
 	if saved.GetCreatedAt() != client.GetCreatedAt() {
 		saved = nil
 	}
+
 	usage := &ClientUsage{
 		LastUsedAt: max(saved.GetUsedAt(), all.LastToken, slices.Max(all.UsedAt)) / 1000,
 		Secrets:    []SecretUsage{}, Refusals: all.Refusals, Summary: t.summarize(all, clientStep, complete),

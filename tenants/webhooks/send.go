@@ -70,6 +70,7 @@ func (s *Sender) send(ctx context.Context, v *state.View, client *outbound.Clien
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	answer, err := client.Call(ctx, outbound.Request{

@@ -41,6 +41,7 @@ func (s *Sender) Run(ctx context.Context) error {
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var seen *state.AuditHead
 	for {
 		v, err := s.View(ctx, state.Stale)
@@ -51,6 +52,7 @@ func (s *Sender) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		if !proto.Equal(head, seen) {
 			hooks, err := v.AllWebhooks()
 			if err != nil || len(hooks) == 0 {
@@ -59,6 +61,7 @@ func (s *Sender) Run(ctx context.Context) error {
 			s.wakeWorkers(ctx, &running, hooks)
 			seen = head
 		}
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -169,11 +172,11 @@ func (w *worker) work(ctx context.Context) (pause time.Duration, err error) {
 
 // follow adopts the stored record. After an edit, or on a new leader, the next attempt is due at once.
 func (w *worker) follow(hook *state.Webhook) {
-	isNewRun := w.hook == nil || hook.GetProgress().GetRun() != w.progress.GetRun()
-	if isNewRun || hook.GetProgress().GetSeq() > w.progress.GetSeq() { // the last leader's last write may come late
+	newRun := w.hook == nil || hook.GetProgress().GetRun() != w.progress.GetRun()
+	if newRun || hook.GetProgress().GetSeq() > w.progress.GetSeq() { // the last leader's last write may come late
 		w.progress = proto.CloneOf(hook.GetProgress())
 	}
-	if isNewRun || hook.GetGeneration() != w.hook.GetGeneration() {
+	if newRun || hook.GetGeneration() != w.hook.GetGeneration() {
 		w.progress.RetryAt = 0
 		w.hangUp()
 	}
@@ -190,6 +193,7 @@ func (w *worker) deliverNext(ctx context.Context, v *state.View) (pause time.Dur
 	if err != nil {
 		return 0, err
 	}
+
 	if next == nil {
 		if last == p.GetSeq() {
 			pause = idle
@@ -200,6 +204,7 @@ func (w *worker) deliverNext(ctx context.Context, v *state.View) (pause time.Dur
 		w.waiting.Store(nil)
 		return pause, nil
 	}
+
 	p.Seq = next.first - 1
 	w.waiting.Store(&waitingEvent{next.Time, p.GetFailingSince() != 0})
 	if w.client == nil {
@@ -217,6 +222,7 @@ func (w *worker) deliverNext(ctx context.Context, v *state.View) (pause time.Dur
 	case next.Type == typeMissed:
 		p.Missed += next.last - next.first + 1
 	}
+
 	w.delivered.Add(1)
 	p.Seq = next.last
 	p.DeliveredAt = w.Now().UnixMilli()
