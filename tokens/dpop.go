@@ -54,9 +54,7 @@ type DPoPVerifier struct {
 // NewDPoPVerifier returns a DPoP proof verifier with an empty replay cache. It puts a random instance ID in
 // its nonces, so that it can reject nonces issued before a restart.
 func NewDPoPVerifier(cfg DPoPConfig) (*DPoPVerifier, error) {
-	isComplete := cfg.Node != "" && cfg.Shared != nil && cfg.Now != nil &&
-		cfg.Ask != nil
-	if !isComplete {
+	if cfg.Node == "" || cfg.Shared == nil || cfg.Now == nil || cfg.Ask == nil {
 		return nil, errors.New("tokens: DPoPConfig needs Node, Shared, Now and Ask")
 	}
 	p := &DPoPVerifier{cfg: cfg, sealer: NewSealer(cfg.Shared, KeyNonce), used: verify.NewReplayCache(cfg.Limit)}
@@ -114,13 +112,14 @@ type PresentedProof struct {
 // invalid_dpop_proof or use_dpop_nonce.
 func (p *DPoPVerifier) Read(v *state.View, tenant, proof string, e verify.ProofExpect) (PresentedProof, error) {
 	read, err := verify.ParseProof(proof)
-	if err == nil {
-		e.Now = p.cfg.Now().Unix()
-		err = read.Check(e)
-	}
 	if err != nil {
 		return PresentedProof{}, oauth.InvalidDPoPProof.Withf("%s", err)
 	}
+	e.Now = p.cfg.Now().Unix()
+	if err := read.Check(e); err != nil {
+		return PresentedProof{}, oauth.InvalidDPoPProof.Withf("%s", err)
+	}
+
 	if read.Nonce == "" {
 		return PresentedProof{}, errNonce
 	}
@@ -146,6 +145,7 @@ func (p *DPoPVerifier) ConsumeProof(ctx context.Context, s *PresentedProof) erro
 			verdict = reply[0]
 		}
 	}
+
 	switch verdict {
 	case proofAccepted:
 		return nil

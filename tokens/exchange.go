@@ -53,8 +53,7 @@ func (i *Introspector) ExpiredJWT(v *state.View, token string) (*TokenInfo, erro
 // ignores revocations.
 func (i *Introspector) findIDToken(v *state.View, tenant, token string, at int64) (*TokenInfo, error) {
 	c, err := i.cfg.Signing.ownIDToken(v, tenant, token)
-	isLive := c != nil && at < c.Expires && c.IssuedAt != 0
-	if err != nil || !isLive {
+	if err != nil || c == nil || at >= c.Expires || c.IssuedAt == 0 {
 		return nil, err
 	}
 	return c, nil
@@ -72,6 +71,7 @@ func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*Toke
 	if login == nil {
 		return nil, err
 	}
+
 	c.Epoch = login.Epoch
 	c.Head = login.Head
 	c.Grant = login.Grant
@@ -81,14 +81,20 @@ func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*Toke
 	c.Scope = login.Scope
 	c.Resources = login.Resources
 	c.SkippedConsent = login.SkippedConsent
-	c.JKT, c.X5T, c.Bound = login.JKT, login.X5T, login.JKT != "" || login.X5T != ""
+	c.JKT = login.JKT
+	c.X5T = login.X5T
+	c.Bound = login.JKT != "" || login.X5T != ""
 	c.SessionID = cmp.Or(c.SessionID, login.Session)
+
 	client := v.Client(tenant, c.Audience[0])
 	if client == nil || client.GetDisabled() {
 		return nil, nil
 	}
+	c.ClientID = client.GetId()
+	c.Application = client.GetApplication()
+
 	// The grant pipeline checks the user and the session.
-	if c.ClientID, c.Application = client.GetId(), client.GetApplication(); IsRevoked(v, tenant, &c.Claims) {
+	if IsRevoked(v, tenant, &c.Claims) {
 		return nil, nil
 	}
 	c.Login = loginOf(c.Raw)

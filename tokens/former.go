@@ -43,6 +43,7 @@ func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ow
 	if !ok || tenant.GetSwitchOver() == nil {
 		return nil, false, nil
 	}
+
 	set, err := i.cfg.Signing.keySetOf(v, id)
 	if err != nil || !set.former.HaveSigned(t, now) {
 		return nil, false, err
@@ -50,6 +51,7 @@ func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ow
 	if t.Check(verify.Expect{Now: now}) != nil || now >= t.Claims.Expires || !readFormerClaims(&t.Claims) {
 		return nil, true, nil
 	}
+
 	c := &t.Claims
 	// Only these claims are taken over, because the former server may use the names of our private ones.
 	h = &ownToken{tenant: id, former: &formerToken{until: set.former.Until}, claims: verify.Claims{
@@ -57,6 +59,7 @@ func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ow
 		IssuedAt: c.IssuedAt, Expires: c.Expires, Bound: c.Bound, JKT: c.JKT, X5T: c.X5T,
 		Own: true, Epoch: v.Epoch(), Head: tenant.GetSwitchOver().GetHead(),
 	}}
+
 	if err := h.placeFormer(v, c); err != nil {
 		return nil, true, err
 	}
@@ -79,8 +82,9 @@ func readFormerClaims(c *verify.Claims) bool {
 	if c.ClientID == "" && len(c.Audience) == 1 && !strings.Contains(c.Audience[0], ":") { // where Spring names the client
 		c.ClientID = c.Audience[0]
 	}
-	isOther := kind != verify.Unknown && kind != verify.AccessToken
-	if isOther && (stated == kind || !c.GrantsAccess()) {
+
+	otherKind := kind != verify.Unknown && kind != verify.AccessToken
+	if otherKind && (stated == kind || !c.GrantsAccess()) {
 		return false
 	}
 	return !c.Bound || c.JKT+c.X5T != ""
@@ -98,28 +102,32 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	c.Application = client.GetApplication()
 	c.AddName(verify.KindToken, outside.Hashed(c.JTI)) // for the notices of its server
 	addMarker := func(marker string) { c.AddTarget(state.MarkerKind, marker) }
+
 	if !match.NamesRecipient(c.Audience, c.ClientID) {
 		c.Audience = append(slices.Clip(c.Audience), c.Issuer)
 	}
 	h.dropRefusedAudiences(v, client)
+
 	var told struct {
 		Kind     string `json:"aut"` // WSO2 names the application's owner in sub
 		Username string `json:"username"`
 	}
 	_ = json.Unmarshal([]byte(original.Raw), &told) // a claim of another form names nobody
-	subject, isClient := c.Subject, c.Subject == "" || c.Subject == c.ClientID || told.Kind == "APPLICATION"
-	if isClient {
+	subject := c.Subject
+	if subject == "" || subject == c.ClientID || told.Kind == "APPLICATION" { // the client's own token
 		c.Subject = c.ClientID
 		c.Grant = c.JTI
 		c.AddName(verify.KindSubject, subject)
 		addMarker(state.AnyNeed.MarkerOf(c.ClientID))
 		return nil
 	}
+
 	c.Grant = "former." + c.JTI
 	user, err := h.findFormerUser(v, subject, told.Username)
 	if err != nil {
 		return err
 	}
+
 	for scope := range strings.FieldsSeq(c.Scope) {
 		addMarker(state.ScopeMarker(scope))
 	}
@@ -131,11 +139,13 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 		addMarker(state.FormerNameMarker(""))
 		return nil
 	}
+
 	if source := v.IdentitySourceOf(user); user.GetDisabled() || v.HasEnded(h.tenant, &state.Origin{Store: source}, v.Head()) {
 		h.former.refusal = "the token's user is disabled"
 	} else if source != "" {
 		addMarker(state.ProviderMarker(source))
 	}
+
 	c.Scope = limitToRoles(v, user, c.Scope)
 	c.AddName(verify.KindSubject, user.GetId()) // sub stays as APIs know it
 	addMarker(state.ConsentMarker(user.GetId(), c.ClientID))

@@ -39,16 +39,20 @@ func (s *SigningKeys) ownIDToken(v *state.View, tenant, token string) (*TokenInf
 	if !ok || t.Verify(key) != nil {
 		return nil, nil
 	}
+
 	c := &t.Claims
+	issuerTenant, ok := TenantOf(v, c.Issuer)
+	if !ok || issuerTenant != tenant {
+		return nil, nil
+	}
 	// Check the token as of its issue time, so expired tokens pass.
-	issuerTenant, isOwn := TenantOf(v, c.Issuer)
-	isOwnIDToken := isOwn && issuerTenant == tenant && t.Check(verify.Expect{Type: idTokenType, Issuer: c.Issuer, Now: c.IssuedAt}) == nil
-	if !isOwnIDToken || c.Subject == "" || len(c.Audience) != 1 {
+	if t.Check(verify.Expect{Type: idTokenType, Issuer: c.Issuer, Now: c.IssuedAt}) != nil || c.Subject == "" || len(c.Audience) != 1 {
 		return nil, nil
 	}
 	if c.ClientID != "" { // an access token may have the typ JWT, too
 		return nil, nil
 	}
+
 	var fields map[string]json.RawMessage // a struct would also match a user claim named "SID"
 	if json.Unmarshal([]byte(c.Raw), &fields) != nil || fields["events"] != nil {
 		return nil, nil

@@ -31,6 +31,7 @@ func (m *Minter) AppendIDJAG(ctx context.Context, dst []byte, v *state.View, c *
 	if err != nil {
 		return dst, err
 	}
+
 	b, err := json.Marshal(map[string]any{
 		"iss": set.issuerFor(v, c.Tenant), "sub": c.Subject, "aud": c.Audience, "client_id": c.ClientID,
 		"jti": c.ID, "iat": c.IssuedAt, "exp": c.Expires,
@@ -49,12 +50,16 @@ func (m *Minter) AppendIDJAG(ctx context.Context, dst []byte, v *state.View, c *
 		b = append(append(append(b, `,"email":`...), c.Email...), `,"email_verified":true`...)
 	}
 	b = append(c.appendFields(appendConfirmation(b, c.JKT, "")), '}')
+
 	start := len(dst)
 	dst, err = m.appendSigned(ctx, dst, set, c.Tenant, c.Alg, oauth.TypIDJAG, b)
-	if err == nil && len(dst)-start > verify.MaxSize {
+	if err != nil {
+		return dst, err
+	}
+	if len(dst)-start > verify.MaxSize {
 		return dst[:start], oauth.InvalidRequest.Withf("the ID-JAG would be longer than %d bytes; ask for fewer resources, scopes or authorization_details", verify.MaxSize)
 	}
-	return dst, err
+	return dst, nil
 }
 
 // AppendResources appends one resource as a JSON string, or several as an array (RFC 8707 §2).
@@ -100,10 +105,10 @@ func OpenIDJAGOrigin(sealer *Sealer, v *state.View, tenant string, c *verify.Cla
 	if err != nil || json.Unmarshal(plain, &origin) != nil {
 		return nil, err
 	}
+
 	t := v.Tenant(tenant)
 	client := v.Client(tenant, origin.Client)
-	isTenantGone := t == nil || t.GetDisabled()
-	if isTenantGone || client == nil || client.GetDisabled() {
+	if t == nil || t.GetDisabled() || client == nil || client.GetDisabled() {
 		return nil, nil
 	}
 	if IsRevoked(v, tenant, origin.Claims(v, tenant, c)) {

@@ -85,6 +85,7 @@ func (a *Introspection) AppendJSON(dst []byte) []byte {
 	if !a.Active {
 		return append(dst, `{"active":false}`...)
 	}
+
 	dst = append(dst, `{"active":true`...)
 	if a.Scope != "" {
 		dst = appendString(append(dst, `,"scope":`...), a.Scope)
@@ -96,6 +97,7 @@ func (a *Introspection) AppendJSON(dst []byte) []byte {
 	dst = strconv.AppendInt(append(dst, `,"exp":`...), a.Expires, 10)
 	dst = strconv.AppendInt(append(dst, `,"iat":`...), a.IssuedAt, 10)
 	dst = appendString(append(dst, `,"jti":`...), a.ID)
+
 	if a.JKT != "" {
 		dst = append(dst, `,"token_type":"DPoP"`...)
 	} else {
@@ -112,6 +114,7 @@ func (a *Introspection) AppendJSON(dst []byte) []byte {
 	if !a.Detailed {
 		return append(dst, '}')
 	}
+
 	dst = append(appendEvent(append(dst, `,"ev":"`...), a.Epoch, a.Head), '"')
 	for _, m := range [...][2]string{{"gid", a.Grant}, {"root", a.Root}, {"root_client", a.RootClient}, {"app", a.Application}} {
 		if m[1] != "" {
@@ -149,10 +152,10 @@ func NewIntrospector(cfg IntrospectorConfig) (*Introspector, error) {
 // include all committed writes, so that a revoked token is never active (I2).
 func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (Introspection, error) {
 	h, isOwn, err := i.recognizeAny(v, token)
-	isFound := err == nil && h != nil
-	if !isFound || !caller.canSee(h) || !i.isActive(v, h) {
+	if err != nil || h == nil || !caller.canSee(h) || !i.isActive(v, h) {
 		return Introspection{Foreign: !isOwn}, err
 	}
+
 	c := &h.claims
 	a := h.describe(v)
 	if h.former != nil {
@@ -161,6 +164,7 @@ func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (
 	if a.Username, err = i.lookupUsername(v, h); err != nil {
 		return Introspection{}, err
 	}
+
 	if caller.isPrivileged() {
 		a.Detailed = true
 		a.Grant = c.Grant
@@ -185,6 +189,7 @@ func (i *Introspector) ClaimedTenant(v *state.View, token, fallback string) stri
 		}
 		return fallback
 	}
+
 	if h, err := i.findToken(v, token); err == nil && h != nil {
 		return h.tenant
 	}
@@ -284,6 +289,7 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	if v.Cluster() == nil {
 		return nil, false, nil
 	}
+
 	now := nowUnix(i.cfg.Now, v)
 	digest := i.seen.digestOf(token)
 	if g, ok := i.seen.Load(digest); ok {
@@ -297,6 +303,7 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 			return &g.token, true, nil
 		}
 	}
+
 	g := &cacheEntry{epoch: v.Epoch()}
 	var ok bool
 	if IsOpaque(token) {
@@ -307,6 +314,7 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	if err != nil || !ok {
 		return nil, isOwn, err
 	}
+
 	if g.token.claims.More {
 		g.token.login = loginOf(g.token.claims.Raw)
 	}
@@ -323,6 +331,7 @@ func (i *Introspector) findToRevoke(v *state.View, tenant, token string) (*ownTo
 			return h, err
 		}
 	}
+
 	g, at := &cacheEntry{}, nowUnix(i.cfg.Now, v)
 	if IsOpaque(token) {
 		if _, ok, err := i.findOpaque(v, token, at-revocableFor, g); !ok {
@@ -330,6 +339,7 @@ func (i *Introspector) findToRevoke(v *state.View, tenant, token string) (*ownTo
 		}
 		return &g.token, nil
 	}
+
 	if t, err := verify.Parse(token); err == nil && IsRevocable(t.Claims.Expires, at) {
 		at = min(at, t.Claims.Expires-1)
 	}
@@ -392,6 +402,7 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 	if err != nil || !isOwn || uint64(max(now, 0)) >= minute*60 {
 		return isOwn, false, err
 	}
+
 	var row *state.OpaqueToken
 	var failed error
 	err = i.cfg.Shared.ForEachVersion(v, KeyHash, func(_ uint32, key *seal.Key) bool {
@@ -406,6 +417,7 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 	case row == nil || now >= row.GetExpiresAt():
 		return true, false, nil
 	}
+
 	t := v.Tenant(row.GetTenant())
 	g.size = proto.Size(row)
 	g.since = t.GetCreatedAt()

@@ -111,16 +111,18 @@ func hostOfIssuer(issuer string) string {
 // WasOwnIssuer reports whether issuer is no tenant's now, but may have been at issuedAt, in Unix seconds. The cluster
 // remembers that for as long as an assertion can live.
 func WasOwnIssuer(v *state.View, issuer string, issuedAt int64) bool {
-	isStopped := func(marker string) bool {
+	stopped := func(marker string) bool {
 		_, found := v.IsRevoked(state.GlobalTenant, "", state.MarkerKind, marker, 0, issuedAt)
 		return found
 	}
+
 	if tenant, ok := TenantOf(v, issuer); ok {
-		return !v.HasTenant(tenant) && isStopped(state.StopTenantMarker(tenant))
+		return !v.HasTenant(tenant) && stopped(state.StopTenantMarker(tenant))
 	}
+
 	cluster := v.Cluster()
 	host := hostOfIssuer(issuer)
-	return isStopped(state.StopHostMarker(host)) && slices.Contains(IssuersAt(cluster, host), issuer)
+	return stopped(state.StopHostMarker(host)) && slices.Contains(IssuersAt(cluster, host), issuer)
 }
 
 func tenantBelow(base, issuer string) (string, bool) {

@@ -24,6 +24,7 @@ func appendString(dst []byte, s string) []byte {
 			i++
 			continue
 		}
+
 		dst = append(dst, s[from:i]...)
 		if b < ' ' {
 			dst = append(dst, '\\', 'u', '0', '0', hexDigits[b>>4], hexDigits[b&15])

@@ -30,6 +30,7 @@ func (j *KeyJob) ReplaceKeys(ctx context.Context, e Emergency) (Revoked, error) 
 	if err := j.checkRotation(ctx, e.Tenant, e.Alg, e.Signer); err != nil {
 		return Revoked{}, err
 	}
+
 	v, err := j.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return Revoked{}, fmt.Errorf("read the signing keys: %w", err)
@@ -38,6 +39,7 @@ func (j *KeyJob) ReplaceKeys(ctx context.Context, e Emergency) (Revoked, error) 
 	if err != nil {
 		return Revoked{}, err
 	}
+
 	result, err := j.cfg.Propose(ctx, &command.ReplaceKeys{
 		Tenant: e.Tenant, Keys: keys, SamlKey: e.SAMLKey, LongestLifetime: v.LongestTenantLifetime(e.Tenant), ReadIndex: v.Index(),
 	})
@@ -63,6 +65,7 @@ func (j *KeyJob) generateReplacements(ctx context.Context, v *state.View, e Emer
 	}
 	first.KeptUntil = j.keepUntil(findNewestKey(stored, e.Alg))
 	keys := []*state.SigningKey{first}
+
 	t := v.Tenant(e.Tenant)
 	plan := j.readPlan(v, t)
 	plan.inForce = 0 // every fresh key signs at once, so no former algorithm has to go on
@@ -71,13 +74,16 @@ func (j *KeyJob) generateReplacements(ctx context.Context, v *state.View, e Emer
 		if alg == e.Alg || old == nil || !plan.keeps(alg) {
 			continue
 		}
+
 		k, err := j.generateLike(ctx, v, old)
-		if err == nil {
-			k.KeptUntil = old.GetKeptUntil()
-			keys = append(keys, k)
-		} else if !isInDevice(old) {
+		if err != nil {
+			if isInDevice(old) {
+				continue
+			}
 			return nil, err
 		}
+		k.KeptUntil = old.GetKeptUntil()
+		keys = append(keys, k)
 	}
 	return keys, nil
 }

@@ -89,6 +89,7 @@ func (j *KeyJob) NoteFetch(v *state.View, tenant string) (*state.View, bool) {
 	} else if t.GetDeletion() != nil || j.cfg.Now().UnixMilli() < j.noFetchUntil.Load() {
 		return v, false
 	}
+
 	// The write is the server's own, so it carries nothing of the request.
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
@@ -98,6 +99,7 @@ func (j *KeyJob) NoteFetch(v *state.View, tenant string) (*state.View, bool) {
 			return fresh, true
 		}
 	}
+
 	j.noFetchUntil.Store(j.cfg.Now().Add(fetchPause).UnixMilli())
 	return v, false
 }

@@ -46,14 +46,13 @@ type KeyJobConfig struct {
 }
 
 func (c KeyJobConfig) withDefaults() (KeyJobConfig, error) {
-	isComplete := c.View != nil && c.Propose != nil && c.Ring != nil &&
-		c.Now != nil
-	if !isComplete {
+	if c.View == nil || c.Propose == nil || c.Ring == nil || c.Now == nil {
 		return c, errors.New("tokens: KeyJobConfig needs View, Propose, Ring and Now")
 	}
 	if c.Rotation < 0 || c.Lead < 0 || c.CacheFor < 0 {
 		return c, errors.New("tokens: rotation, lead and cache time of signing keys must not be negative")
 	}
+
 	if c.RSAKeys == nil {
 		c.RSAKeys = GenerateRSAKey
 	}
@@ -107,22 +106,28 @@ func (j *KeyJob) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the signing keys: %w", err)
 	}
+
 	now := j.cfg.Now().UnixMilli()
-	isIdle := j.epoch == v.Epoch() && now < j.idleUntil && now >= j.idleUntil-scanInterval
-	if isIdle && !j.haveKeysChanged(v) {
+	idle := j.epoch == v.Epoch() && now < j.idleUntil && now >= j.idleUntil-scanInterval
+	if idle && !j.haveKeysChanged(v) {
 		return nil
 	}
+
 	j.idleUntil = 0
 	j.head = v.Head()
 	before := v.Index()
 	if err := j.run(ctx, v); err != nil {
 		return err
 	}
-	if v, err = j.cfg.View(ctx, state.Stale); err == nil && v.Index() == before {
+
+	if v, err = j.cfg.View(ctx, state.Stale); err != nil {
+		return err
+	}
+	if v.Index() == before {
 		j.idleUntil = min(now+scanInterval, max(j.nextStep(v, now), now))
 		j.epoch = v.Epoch()
 	}
-	return err
+	return nil
 }
 
 // scanInterval is the longest time between checks of all signing keys for due rotations, in milliseconds. New
@@ -145,14 +150,18 @@ func (j *KeyJob) haveKeysChanged(v *state.View) (found bool) {
 
 func (j *KeyJob) run(ctx context.Context, v *state.View) error {
 	var postponed error // a signer that is down must not hold up the keys of other signers
+
 	known := j.choices
-	if j.choices = make(map[string]*clientChoices, len(known)); j.epoch != v.Epoch() {
-		known, j.epoch = nil, v.Epoch()
+	j.choices = make(map[string]*clientChoices, len(known))
+	if j.epoch != v.Epoch() {
+		known = nil
+		j.epoch = v.Epoch()
 	}
 	tenants := v.Tenants()
 	for _, t := range tenants {
 		j.choices[t.GetId()] = cmp.Or(known[t.GetId()], new(clientChoices))
 	}
+
 	for _, t := range tenants {
 		if t.GetDeletion() != nil {
 			continue
@@ -166,7 +175,9 @@ func (j *KeyJob) run(ctx context.Context, v *state.View) error {
 				if !errors.Is(err, oauth.TemporarilyUnavailable) {
 					return err
 				}
-				postponed = cmp.Or(postponed, err)
+				if postponed == nil {
+					postponed = err
+				}
 			}
 		}
 	}
@@ -204,6 +215,7 @@ func (j *KeyJob) advanceRotation(ctx context.Context, p *keyPlan, alg string) er
 	case active == nil && !order.atOnce && now < next.GetSignsFrom():
 		return nil
 	}
+
 	usable, err := j.isUsable(ctx, next)
 	switch {
 	case err != nil:
@@ -213,6 +225,7 @@ func (j *KeyJob) advanceRotation(ctx context.Context, p *keyPlan, alg string) er
 	case active == nil:
 		return j.activate(ctx, next, order.atOnce)
 	}
+
 	_, err = j.proposeRotation(ctx, p.view, next, false)
 	if errors.Is(err, command.NotReady) {
 		return nil // the cluster's clock is behind; retry on the next run
@@ -294,6 +307,7 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, o keyOrder) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	newest := findNewestKey(v.SigningKeys(tenant), alg)
 	at, err := j.placeKey(tenant, alg, o.signer, findPredecessor(v.SigningKeys(tenant), alg))
 	if err != nil {
@@ -307,6 +321,7 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, o keyOrder) error {
 	if o.isManual {
 		k.KeptUntil = j.keepUntil(newest)
 	}
+
 	put := &command.PutSigningKey{Key: k, ReadIndex: v.Index(), First: newest == nil, AtOnce: o.atOnce}
 	if len(j.cfg.Signers) > 0 || newest.GetSigner() != "" {
 		put.Follows = newest.GetId()
@@ -427,7 +442,7 @@ func errConcurrentRotation() error {
 // be, the returned key is nil. It replaces a successor that has the wrong signer or cannot sign.
 func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string) (*state.View, *state.SigningKey, error) {
 	activeBefore := "" // this key is no successor, even if the new key was rejected
-	for hasCreated := false; ; hasCreated = true {
+	for created := false; ; created = true {
 		v, err := j.cfg.View(ctx, state.Linearizable)
 		if err != nil {
 			return nil, nil, fmt.Errorf("read the signing keys: %w", err)
@@ -435,12 +450,12 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		if v.Tenant(tenant) == nil {
 			return nil, nil, oauth.InvalidRequest.With("the tenant does not exist")
 		}
+
 		keys := v.SigningKeys(tenant)
 		next := keyWith(keys, alg, keyNext)
 		newest := findNewestKey(keys, alg)
-		hasNewKey := hasCreated && newest != nil && newest.GetId() != activeBefore
-		fits := (next != nil || hasNewKey) &&
-			(signer == "" || signer == SignerName(newest))
+		newKey := created && newest != nil && newest.GetId() != activeBefore
+		fits := (next != nil || newKey) && (signer == "" || signer == SignerName(newest))
 		if fits && next != nil {
 			if fits, err = j.isUsable(ctx, next); err != nil {
 				return nil, nil, err
@@ -449,7 +464,8 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 		if fits {
 			return v, next, nil
 		}
-		if hasCreated {
+
+		if created {
 			return nil, nil, oauth.TemporarilyUnavailable.With("the new key is not there yet; try again").WithRetryAfter(1)
 		}
 		activeBefore = keyWith(keys, alg, keyActive).GetId()

@@ -174,9 +174,11 @@ func (j *KeyJob) dropUnusedKeys(ctx context.Context, p *keyPlan, alg string) err
 			return err
 		}
 	}
+
 	active := keyWith(p.keys, alg, keyActive)
-	isOther := func(k *state.SigningKey) bool { return k.GetAlg() != alg || k.GetStatus() != keyRetired }
-	retired := slices.DeleteFunc(slices.Clone(p.keys), isOther)
+	retired := slices.DeleteFunc(slices.Clone(p.keys), func(k *state.SigningKey) bool {
+		return k.GetAlg() != alg || k.GetStatus() != keyRetired
+	})
 	if active == nil || len(retired) >= maxRetiredKeys {
 		return nil
 	}

@@ -109,15 +109,18 @@ func (j *KeyJob) isUsable(ctx context.Context, row *state.SigningKey) (bool, err
 	if !isInDevice(row) {
 		return true, nil
 	}
+
 	key, err := openDeviceKey(j.cfg.Ring, row)
 	s := j.cfg.Signers[row.GetSigner()]
-	if err == nil && s != nil {
-		err = signers.CheckKey(ctx, s, &key)
+	if err != nil || s == nil {
+		return false, nil
 	}
+
+	err = signers.CheckKey(ctx, s, &key)
 	if errors.Is(err, signers.ErrBusy) {
 		return false, errSignerBusy
 	}
-	return err == nil && s != nil, nil
+	return err == nil, nil
 }
 
 // unusedKeyGrace is how long a key stays in its device after it was first seen unused. The time covers a key
@@ -159,6 +162,7 @@ func (d *DeviceSweeper) sweepDevice(ctx context.Context, name string, s signers.
 	if err != nil {
 		return err
 	}
+
 	// A slow device lists for a long time, and a restore may bring keys back meanwhile.
 	if v, err = d.View(ctx, state.Linearizable); err != nil {
 		return err
@@ -169,6 +173,7 @@ func (d *DeviceSweeper) sweepDevice(ctx context.Context, name string, s signers.
 		d.term = term
 		d.epoch = v.Epoch()
 	}
+
 	needed := map[string]bool{} // of all signers, because two names may stand for one device
 	for _, row := range v.SigningKeys("") {
 		if maySign(row) {
@@ -182,6 +187,7 @@ func (d *DeviceSweeper) sweepDevice(ctx context.Context, name string, s signers.
 		}
 	}
 	d.unusedSince[name] = unused
+
 	for _, key := range present {
 		if since, ok := unused[string(key.ID)]; ok && now.Sub(since) >= unusedKeyGrace {
 			if err := s.DestroyKey(ctx, &key); err != nil {

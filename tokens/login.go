@@ -77,11 +77,13 @@ func customOf(payload string) []byte {
 	if json.Unmarshal([]byte(payload), &all) != nil {
 		return nil
 	}
-	isWSO2 := all["aut"] != nil
+
+	wso2 := all["aut"] != nil
 	maps.DeleteFunc(all, func(name string, _ json.RawMessage) bool {
-		isFromRule := name == "typ" || name == "azp" && !isWSO2
-		return !isFromRule && name != "key_type" && oauth.ReservedClaim(strings.ToLower(name))
+		fromRule := name == "typ" || name == "azp" && !wso2
+		return !fromRule && name != "key_type" && oauth.ReservedClaim(strings.ToLower(name))
 	})
+
 	var members []Claim
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		members = append(members, Claim{name, all[name]})

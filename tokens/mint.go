@@ -94,6 +94,7 @@ func (m *Minter) AppendJWT(ctx context.Context, dst []byte, v *state.View, c *Cl
 	if err != nil {
 		return dst, err
 	}
+
 	start := len(dst)
 	dst = m.appendUnsigned(dst, set.issuerFor(v, c.Tenant), v, key, c)
 	end := len(dst)
@@ -106,6 +107,7 @@ func (m *Minter) AppendJWT(ctx context.Context, dst []byte, v *state.View, c *Cl
 	if len(dst)-start > verify.MaxSize { // such a token could be neither verified nor revoked
 		return dst[:start], errTooLong
 	}
+
 	m.keys.issued.add(key, dst[start:])
 	return dst, nil
 }
@@ -148,6 +150,7 @@ func (m *Minter) appendStamped(dst []byte, issuer string, s stamp, c *Claims) []
 	if c.Scope != "" {
 		dst = appendString(append(dst, `,"scope":`...), c.Scope)
 	}
+
 	dst = appendEvent(append(dst, `,"ev":"`...), s.epoch, s.head)
 	dst = append(dst, `","gid":`...)
 	if c.Grant != "" {
@@ -155,6 +158,7 @@ func (m *Minter) appendStamped(dst []byte, issuer string, s stamp, c *Claims) []
 	} else {
 		dst = m.appendIDString(dst, s.number)
 	}
+
 	if c.PlainTyp { // ID tokens have the same header, so a claim must state the kind (RFC 8725 §3.12)
 		dst = append(dst, `,"token_use":"access"`...)
 	}
@@ -173,10 +177,8 @@ func (m *Minter) appendStamped(dst []byte, issuer string, s stamp, c *Claims) []
 	if c.Application != "" {
 		dst = appendString(append(dst, `,"app":`...), c.Application)
 	}
-	hasOptionalClaims := c.JKT != "" || c.X5T != "" || c.AuthTime != 0 ||
-		c.Act != nil || c.Details != nil || c.Userinfo != nil ||
-		c.Extra != nil || c.WSO2
-	if hasOptionalClaims {
+
+	if c.JKT != "" || c.X5T != "" || c.AuthTime != 0 || c.Act != nil || c.Details != nil || c.Userinfo != nil || c.Extra != nil || c.WSO2 {
 		dst = appendOptionalClaims(dst, c)
 	}
 	return append(dst, '}')

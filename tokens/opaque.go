@@ -72,12 +72,14 @@ func (o *Opaque) AppendToken(
 	if err != nil {
 		return dst, err
 	}
+
 	start := len(dst)
 	dst = appendOpaque(dst, tagKey, state.ExpiryMinute(c.Expires))
 	id := o.minter.NextID()
 	if c.IssuedID != nil {
 		*c.IssuedID = id
 	}
+
 	grant := cmp.Or(c.Grant, id)
 	p := &proposal{hash: seal.Hash(hashKey, dst[start:])}
 	p.token = state.OpaqueToken{
@@ -91,6 +93,7 @@ func (o *Opaque) AppendToken(
 	p.command = command.IssueOpaque{
 		Hash: p.hash[:], Token: &p.token, ClientGeneration: client.GetGeneration(), TenantGeneration: t.GetGeneration(),
 	}
+
 	result, err := o.propose(ctx, &p.command)
 	if err != nil {
 		return dst[:start], fmt.Errorf("issue an opaque token: %w", err)

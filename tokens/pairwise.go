@@ -66,10 +66,12 @@ func sectorOf(client *state.Client) (string, error) {
 	if client.HasDocument() {                  // a document can list anybody's redirect URIs
 		return clientSector, nil
 	}
+
 	uris := client.GetRedirectUris()
 	if uri := client.GetSectorIdentifierUri(); uri != "" {
 		uris = []string{uri}
 	}
+
 	sector := ""
 	for _, text := range uris {
 		u, err := url.Parse(text)
@@ -85,6 +87,7 @@ func sectorOf(client *state.Client) (string, error) {
 		}
 		sector = host
 	}
+
 	if sector == "" {
 		return clientSector, nil
 	}

@@ -70,12 +70,13 @@ func (p *DPoPVerifier) checkProof(ctx context.Context, v *state.View, s *Subject
 	if shown.Proof == "" {
 		return withDPoPChallenge(oauth.InvalidDPoPProof.With("the DPoP header with the proof is missing"))
 	}
+
 	read, err := p.Read(v, s.Tenant, shown.Proof, verify.ProofExpect{Method: shown.Method, URL: shown.URL, Token: shown.Token})
-	if err == nil && read.JKT != s.JKT {
-		err = oauth.InvalidDPoPProof.With("the proof uses a different key than the one that the token is bound to")
+	if err != nil {
+		return withDPoPChallenge(err)
 	}
-	if err == nil {
-		err = p.ConsumeProof(ctx, &read)
+	if read.JKT != s.JKT {
+		return withDPoPChallenge(oauth.InvalidDPoPProof.With("the proof uses a different key than the one that the token is bound to"))
 	}
-	return withDPoPChallenge(err)
+	return withDPoPChallenge(p.ConsumeProof(ctx, &read))
 }

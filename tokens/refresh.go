@@ -1,7 +1,6 @@
 package tokens
 
 import (
-	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -53,15 +52,21 @@ func (r *RefreshTokens) AppendToken(dst []byte, v *state.View, family string, nu
 	if err != nil || n != familySize {
 		return dst, [32]byte{}, fmt.Errorf("%q is not the id of a grant that can be refreshed", family)
 	}
-	tagKey, err1 := r.shared.NewestKey(v, KeyTag)
-	hashKey, err2 := r.shared.NewestKey(v, KeyHash)
-	if err1 != nil || err2 != nil {
-		return dst, [32]byte{}, fmt.Errorf("create a refresh token: %w", cmp.Or(err1, err2))
+
+	tagKey, err := r.shared.NewestKey(v, KeyTag)
+	if err != nil {
+		return dst, [32]byte{}, fmt.Errorf("create a refresh token: %w", err)
 	}
+	hashKey, err := r.shared.NewestKey(v, KeyHash)
+	if err != nil {
+		return dst, [32]byte{}, fmt.Errorf("create a refresh token: %w", err)
+	}
+
 	binary.BigEndian.PutUint32(raw[familySize:], uint32(number))
 	rand.Read(raw[familySize+4 : refreshBody])
 	tag := seal.ComputeTag(tagKey, refreshTagLabel, raw[:refreshBody])
 	copy(raw[refreshBody:], tag[:])
+
 	start := len(dst)
 	dst = base64.RawURLEncoding.AppendEncode(append(dst, refreshPrefix...), raw[:])
 	return dst, seal.Hash(hashKey, dst[start:]), nil

@@ -23,14 +23,17 @@ func PlanReseal(ring *seal.Keyring, v *state.View) (commands []*command.ResealKe
 		if err != nil {
 			return // it is still counted for its sealing key
 		}
+
 		if len(last.Keys) == resealedAtOnce {
-			commands, last = append(commands, last), &command.ResealKeys{}
+			commands = append(commands, last)
+			last = &command.ResealKeys{}
 		}
 		previous := sha256.Sum256(sealed)
 		k.Previous = previous[:]
 		k.Sealed = fresh
 		last.Keys = append(last.Keys, k)
 	}
+
 	for _, k := range v.AllClusterKeys() {
 		add(&command.ResealedKey{Name: k.GetName(), Version: k.GetVersion()}, SealLabel(k.GetName(), k.GetVersion()), k.GetSealed())
 	}
@@ -41,6 +44,7 @@ func PlanReseal(ring *seal.Keyring, v *state.View) (commands []*command.ResealKe
 		}
 		add(&command.ResealedKey{Tenant: k.GetTenant(), Id: k.GetId()}, label, k.GetSealed())
 	}
+
 	if cluster := v.Cluster(); len(last.Keys) == 0 && seal.KeyIDOf(cluster.GetSealCheck()) == ring.KeyID() {
 		return nil
 	}

@@ -122,6 +122,7 @@ func (r *Reusable) identify(ctx context.Context, g *Granted) (key [sha256.Size]b
 	if err != nil {
 		return key, "", err
 	}
+
 	c.IssuedAt = 0
 	c.Expires = 0
 	if strings.Contains(c.Scope, " ") { // the order means nothing (RFC 6749 §3.3)
@@ -130,12 +131,14 @@ func (r *Reusable) identify(ctx context.Context, g *Granted) (key [sha256.Size]b
 	if !slices.IsSorted(c.Audience) {
 		c.Audience = slices.Sorted(slices.Values(c.Audience))
 	}
+
 	buf := r.minter.pool.Get().(*[]byte)
 	defer r.minter.pool.Put(buf)
 	b := r.minter.appendStamped((*buf)[:0], set.issuerFor(v, c.Tenant), stamp{epoch: v.Epoch()}, &c)
 	b = appendString(b, c.Tenant)
 	b = binary.AppendUvarint(b, g.Tenant.GetGeneration())
 	b = binary.AppendUvarint(b, g.Client.GetGeneration())
+
 	if g.IsOpaque {
 		for _, name := range [...]string{KeyHash, KeyTag} {
 			_, version, err := r.shared.NewestKeyAndVersion(v, name)
@@ -152,6 +155,7 @@ func (r *Reusable) identify(ctx context.Context, g *Granted) (key [sha256.Size]b
 		kid = signer.id
 		b = appendString(b, kid)
 	}
+
 	if g.Recipient.Public != nil {
 		der, err := x509.MarshalPKIXPublicKey(g.Recipient.Public)
 		if err != nil {
@@ -159,6 +163,7 @@ func (r *Reusable) identify(ctx context.Context, g *Granted) (key [sha256.Size]b
 		}
 		b = append(appendString(b, g.Recipient.ID), der...)
 	}
+
 	*buf = b
 	return sha256.Sum256(b), kid, nil
 }

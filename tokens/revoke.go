@@ -135,10 +135,10 @@ func (r *Revoker) endFamily(ctx context.Context, f *state.RefreshFamily) (Revoke
 	if err == nil && result.Reject == command.EpochChanged {
 		result, err = r.propose(ctx, c) // also revoke a grant that the restore brought back
 	}
-	if err == nil {
-		err = rejectError(result.Reject)
-	}
 	if err != nil {
+		return Revoked{}, fmt.Errorf("end a grant: %w", err)
+	}
+	if err := rejectError(result.Reject); err != nil {
 		return Revoked{}, fmt.Errorf("end a grant: %w", err)
 	}
 	return Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}, nil
@@ -177,6 +177,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 	if err != nil {
 		return Revoked{}, err
 	}
+
 	if kind == verify.KindRoot {
 		if done, isIDToken, err := r.revokeIDToken(ctx, v, tenant, target, t.IssuedBefore); isIDToken || err != nil {
 			return done, err
@@ -190,6 +191,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 	if kind != verify.KindToken {
 		return r.revokeAll(ctx, v, tenant, kind, target, t.IssuedBefore)
 	}
+
 	if IsRefresh(target) {
 		f, err := r.FindFamily(v, tenant, target)
 		if err != nil {
@@ -200,6 +202,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 		}
 		return r.endFamily(ctx, f)
 	}
+
 	found, err := r.findRevocable(v, tenant, target)
 	if err != nil {
 		return Revoked{}, err
@@ -247,6 +250,7 @@ func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, ta
 	if kind == verify.KindKeyManager {
 		stored = ResidentKeyManager
 	}
+
 	for n := range maxExtensions {
 		end := state.RevocationExpiry(nowUnix(r.now, v), longest)
 		c := &command.Revoke{Tenant: tenant, TargetKind: kind, Target: target, IssuedBefore: before, ExpiresAt: end}
@@ -254,6 +258,7 @@ func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, ta
 		if done, err = r.proposeRevocation(withDerivedKey(ctx, n), c); err != nil {
 			return Revoked{}, err
 		}
+
 		now, err := r.view(ctx, state.Stale) // includes the revocation just committed
 		if err != nil {
 			return Revoked{}, err
@@ -266,6 +271,7 @@ func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, ta
 			}
 		})
 		v = now
+
 		row := v.Revocation(tenant, "", kind, stored, before)
 		if row.Seq == 0 || row.ExpiresAt >= v.Clock()/1000+longest+state.RevocationGrace/2 {
 			return done, nil
@@ -338,6 +344,7 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 			wildcard = ResidentKeyManager
 		}
 	}
+
 	for _, m := range [...]struct{ kind, member, value string }{
 		{verify.KindToken, "token", t.Token}, {verify.KindClient, "client_id", t.ClientID}, {verify.KindSubject, "subject", t.Subject},
 		{verify.KindApplication, "application", t.Application}, {verify.KindKey, "key_id", t.KeyID}, {verify.KindRoot, "root", t.Root},
@@ -351,6 +358,7 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 			count++
 		}
 	}
+
 	switch {
 	case count != 1:
 		return "", "", oauth.InvalidRequest.With("give exactly one of token, client_id, subject, session, application, api_key, key_id, root and all, not empty")

@@ -21,6 +21,7 @@ func (j *KeyJob) RotateShared(ctx context.Context, name string, emergency bool) 
 	case !slices.Contains(SharedKeys(), name):
 		return nil, oauth.InvalidRequest.With("name must be hash, tag, code, nonce or ca").WithField("name")
 	}
+
 	v, err := j.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, fmt.Errorf("read the shared keys: %w", err)
@@ -29,6 +30,7 @@ func (j *KeyJob) RotateShared(ctx context.Context, name string, emergency bool) 
 	if len(versions) == 0 {
 		return nil, oauth.TemporarilyUnavailable.With("the cluster is still creating this key; try again").WithRetryAfter(1)
 	}
+
 	k, err := NewClusterKey(j.cfg.Ring, name, versions[len(versions)-1].GetVersion()+1, j.cfg.Now())
 	if err != nil {
 		return nil, err
@@ -45,6 +47,7 @@ func (j *KeyJob) RotateShared(ctx context.Context, name string, emergency bool) 
 	case err != nil:
 		return nil, fmt.Errorf("rotate the shared key %q: %w", name, err)
 	}
+
 	if v, err = j.cfg.View(ctx, state.Stale); err != nil { // the proposal was applied on this node
 		return nil, fmt.Errorf("read the shared key %q back: %w", name, err)
 	}

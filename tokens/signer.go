@@ -177,6 +177,7 @@ func (s *signer) signRSA(ctx context.Context, l *fairshare.Queue, message []byte
 			return nil, errRSABusy
 		}
 	}
+
 	release, err := l.AcquireSlotFor(ctx, s.tenant, fairshare.CallerOf(ctx), 1)
 	if errors.Is(err, fairshare.ErrFull) {
 		return nil, errRSABusy
@@ -185,6 +186,7 @@ func (s *signer) signRSA(ctx context.Context, l *fairshare.Queue, message []byte
 		return nil, fmt.Errorf("wait for an RSA signature: %w", err)
 	}
 	defer release()
+
 	digest := sha256.Sum256(message)
 	var sig []byte
 	if s.pss {

@@ -104,6 +104,7 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 	rows := slices.DeleteFunc(v.SigningKeys(tenant), func(row *state.SigningKey) bool { return row.GetTenant() != tenant })
 	set.states = state.NewAlgStates(rows, true)
 	sortForPublication(rows, t, set.states)
+
 	var keys []verify.Key
 	for _, row := range rows {
 		switch row.GetStatus() {
@@ -121,11 +122,13 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 		}
 		keys = append(keys, key)
 	}
+
 	var err error
 	if set.public, err = verify.NewKeySet(keys); err != nil {
 		return nil, fmt.Errorf("signing keys of tenant %q: %w", tenant, err)
 	}
 	set.jwks = verify.AppendJWKS(nil, keys)
+
 	if len(t.GetSettings().GetFormerKeys()) > 0 {
 		set.former.Until = t.GetSettings().GetFormerKeysUntil()
 		set.former.Keys, _ = verify.ParseJWKS(t.GetSettings().GetFormerKeys()) // they were checked when they were saved
@@ -207,17 +210,18 @@ func (s *SigningKeys) activeSigner(set *keySet, alg string) (*signer, error) {
 // ensureSigner returns the tenant's active key for alg, and creates the key if the tenant has none yet.
 func (s *SigningKeys) ensureSigner(ctx context.Context, set *keySet, tenant, alg string) (*signer, error) {
 	key, err := s.activeSigner(set, alg)
-	isMissing := err != nil && errors.Is(err, ErrNoKey)
-	if !isMissing || s.EnsureKey == nil || state.AlgIndex(alg) < 0 {
+	if !errors.Is(err, ErrNoKey) || s.EnsureKey == nil || state.AlgIndex(alg) < 0 {
 		return key, translateNoKey(err)
 	}
+
 	newView, err := s.EnsureKey(ctx, tenant, alg)
 	if err != nil {
 		return nil, translateNoKey(err)
 	}
-	if set, err = s.keySetOf(newView, tenant); err == nil {
-		key, err = s.activeSigner(set, alg)
+	if set, err = s.keySetOf(newView, tenant); err != nil {
+		return nil, translateNoKey(err)
 	}
+	key, err = s.activeSigner(set, alg)
 	return key, translateNoKey(err)
 }
 

@@ -35,13 +35,13 @@ func appendWSO2(dst []byte, ofClient bool, jkt, x5t string) []byte {
 func (r *Revoker) TokenOwner(v *state.View, client *state.Client, token string) (user string, ok bool, err error) {
 	if !IsRefresh(token) {
 		h, err := r.tokens.findToRevoke(v, client.GetTenant(), token)
-		isOwnToken := h != nil && h.tenant == client.GetTenant() && h.claims.ClientID == client.GetId()
-		if err != nil || !isOwnToken || !r.tokens.isActive(v, h) {
+		if err != nil || h == nil || h.tenant != client.GetTenant() || h.claims.ClientID != client.GetId() || !r.tokens.isActive(v, h) {
 			return "", false, err
 		}
 		user, err = r.tokens.lookupUsername(v, h)
 		return user, err == nil, err
 	}
+
 	f, err := r.FindFamily(v, client.GetTenant(), token)
 	if err != nil || f == nil || f.GetAuthorization().GetClientId() != client.GetId() {
 		return "", false, err
