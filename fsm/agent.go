@@ -20,6 +20,7 @@ func (s step) putAgent(c *command.PutAgent) command.Result {
 	if !fits || !validIDs(a.GetOwner()) || !validEnd(a.GetExpiresAt()) {
 		return reject(command.Invalid)
 	}
+
 	old := s.Client(next.GetTenant(), next.GetId())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -27,6 +28,7 @@ func (s step) putAgent(c *command.PutAgent) command.Result {
 	if old.GetSharedBy() != "" || len(old.GetSharedWith()) > 0 || next.GetId() == portalClient { // a copy would not be an agent
 		return reject(command.Conflict)
 	}
+
 	if old != nil {
 		a.Ancestors = old.GetAgent().GetAncestors()
 	}
@@ -45,6 +47,7 @@ func (s step) putAgent(c *command.PutAgent) command.Result {
 		s.markStopped(next, state.StoppedDirectly)
 	}
 	next.UnusedUntil = 0
+
 	if r := s.checkParent(old, next, c.GetParentGeneration()); r != command.Accepted {
 		return reject(r)
 	}
@@ -52,6 +55,7 @@ func (s step) putAgent(c *command.PutAgent) command.Result {
 	if verdict != command.Accepted {
 		return command.Result{Reject: verdict}
 	}
+
 	r := s.storeClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
 	if r.Reject != command.Accepted {
 		return r
@@ -62,6 +66,7 @@ func (s step) putAgent(c *command.PutAgent) command.Result {
 	if old == nil {
 		return r
 	}
+
 	r.Seq = max(r.Seq, s.revokeOutdated(old, next))
 	seq := s.updateDescendants(next)
 	r.Seq = max(r.Seq, seq)
@@ -114,18 +119,20 @@ func (s step) findRoom(old, next *state.Client) (surplus []*state.Client, verdic
 	if verdict := s.checkOwner(next); verdict != command.Accepted {
 		return nil, verdict
 	}
+
 	owned := s.AgentIDs(tenant, a.GetOwner(), "", math.MaxInt)
-	isNewChild := old == nil && a.Parent() != ""
+	newChild := old == nil && a.Parent() != ""
 	top := next.GetId()
-	if isNewChild {
+	if newChild {
 		top = a.GetAncestors()[0]
 	}
 	tree := s.DescendantIDs(tenant, top)
 	excess := len(owned) + len(tree) + 1 - state.MaxAgentsOfOwner // a new owner gets the descendants too
-	if isNewChild {
+	if newChild {
 		excess = max(len(owned)+1-state.MaxAgentsOfOwner, len(tree)+1-state.MaxDescendants)
 	}
-	if excess > 0 && isNewChild {
+
+	if excess > 0 && newChild {
 		surplus = slices.DeleteFunc(s.Agents(tenant, tree), func(c *state.Client) bool {
 			return !c.GetDisabled() && !s.hasExpired(c.GetAgent().GetExpiresAt())
 		})

@@ -23,14 +23,15 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	if tooLarge || !validLists(next.GetAudience(), next.GetNormalAudience(), next.GetScopes()) || !fitsKey(next.AllScopes()...) {
 		return reject(command.Invalid)
 	}
+
 	old := s.API(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
 	named := slices.Concat(old.GetKeyManagers(), old.GetDraft().GetKeyManagers())
 	for _, ref := range next.GetKeyManagers() {
-		isKept := slices.ContainsFunc(named, func(was *state.KeyManagerRef) bool { return proto.Equal(was, ref) })
-		if !isKept && !s.HasKeyManager(next.GetTenant(), ref) {
+		kept := slices.ContainsFunc(named, func(was *state.KeyManagerRef) bool { return proto.Equal(was, ref) })
+		if !kept && !s.HasKeyManager(next.GetTenant(), ref) {
 			return reject(command.Conflict)
 		}
 	}
@@ -55,7 +56,7 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	next.DisabledByAdmin = isDisabledByAdmin(old, c)
 	next.AssignedScopes = s.listAssignedScopes(next)
 	next.ConfirmedFor = listConfirmedFor(old, next, c)
-	isNewVersion := noteSuccession(old, next)
+	newVersion := noteSuccession(old, next)
 
 	if old == nil && !s.isUndeletion { // those of a deleted API are not the new one's
 		s.DeleteCounts(next.GetTenant(), next.GetName())
@@ -70,7 +71,7 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	s.closeToKeys(old, next)
 
 	change := &state.APIChange{Tenant: next.GetTenant(), Api: next.GetName(), Old: old}
-	if isNewVersion {
+	if newVersion {
 		change.CopiesFrom = next.GetSucceeds()
 		change.Stage = state.APIChange_COPY
 	}
@@ -80,7 +81,7 @@ func (s step) putAPI(c *command.PutAPI) command.Result {
 	s.runAPIBatch(change, next)
 
 	wasInForce := old != nil && !old.IsOffline()
-	if isNewVersion && !wasInForce && !change.IsDone() {
+	if newVersion && !wasInForce && !change.IsDone() {
 		held := cloneOf(next)
 		held.Copying = true
 		s.PutAPI(next, held)
@@ -97,6 +98,7 @@ func (s step) createScopes(api *state.API, scopes []*state.Scope, roles []string
 	if len(s.Scopes(tenant))+len(scopes) > maxRegistered || len(s.Roles(tenant))+len(roles) > maxRegistered {
 		return command.NotReady
 	}
+
 	for _, name := range roles {
 		if !validIDs(name) {
 			return command.Invalid
@@ -105,16 +107,18 @@ func (s step) createScopes(api *state.API, scopes []*state.Scope, roles []string
 			return command.Stale
 		}
 	}
-	isMissing := func(role string) bool { return !slices.Contains(roles, role) && !s.rolesExist(tenant, []string{role}) }
+
+	missing := func(role string) bool { return !slices.Contains(roles, role) && !s.rolesExist(tenant, []string{role}) }
 	for _, scope := range scopes {
 		verdict := s.checkCommonFields(tenant, scope.GetName(), scope.GetDisplayName(), scope.GetDescription())
 		if verdict != command.Accepted || !validLists(scope.GetRoles()) {
 			return command.Invalid
 		}
-		if s.Scope(tenant, scope.GetName()) != nil || slices.ContainsFunc(scope.GetRoles(), isMissing) {
+		if s.Scope(tenant, scope.GetName()) != nil || slices.ContainsFunc(scope.GetRoles(), missing) {
 			return command.Stale
 		}
 	}
+
 	for _, name := range roles {
 		s.PutRole(&state.Role{Tenant: tenant, Name: name, Generation: s.index, CreatedAt: s.now})
 	}

@@ -28,8 +28,7 @@ func concernsSubscribers(old, next *state.API) bool {
 	if old == nil {
 		return false
 	}
-	hasOtherAudiences := len(old.AudiencesBeyond(next))+len(next.AudiencesBeyond(old)) > 0
-	return hasOtherAudiences || hasOtherScopes(old, next) || asksForNewRole(old, next)
+	return len(old.AudiencesBeyond(next))+len(next.AudiencesBeyond(old)) > 0 || hasOtherScopes(old, next) || asksForNewRole(old, next)
 }
 
 func hasOtherScopes(old, next *state.API) bool {
@@ -184,10 +183,10 @@ func (b *apiBatch) dropNext() {
 
 // returnNext takes a part of an undeleted API from the bin.
 func (b *apiBatch) returnNext() {
-	isFirstPass := b.change.GetStage() == state.APIChange_RETURN
+	firstPass := b.change.GetStage() == state.APIChange_RETURN
 	part, position := b.NextAPIPart(b.api.GetTenant(), b.api.GetName(), b.change.GetAfter())
 	switch {
-	case part == nil && isFirstPass:
+	case part == nil && firstPass:
 		b.begin(state.APIChange_RETURN_PASSED)
 		return
 	case part == nil:
@@ -197,7 +196,7 @@ func (b *apiBatch) returnNext() {
 
 	b.change.After = position
 	b.countWork(part.GetSubscription().GetHolder())
-	if isFirstPass && part.GetSubscription().GetPassedFrom() != "" {
+	if firstPass && part.GetSubscription().GetPassedFrom() != "" {
 		return
 	}
 

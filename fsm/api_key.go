@@ -29,6 +29,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) command.Result {
 	if !validAPIKey(k) || proto.Size(k) > maxAPIKey {
 		return reject(command.Invalid)
 	}
+
 	same := s.APIKey(k.GetTenant(), k.GetId())
 	replaced := s.APIKey(k.GetTenant(), k.GetReplaces())
 	app := s.Application(k.GetTenant(), k.GetApplication())
@@ -38,6 +39,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) command.Result {
 	case app == nil, k.GetReplaces() != "" && replaced.GetApplication() != app.GetId():
 		return reject(command.NotFound)
 	}
+
 	s.applyRules(k)
 	if k.GetSuspended() {
 		return reject(command.Disabled)
@@ -47,6 +49,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) command.Result {
 	} else if s.hasNoRoomFor(k) {
 		return command.Result{Reject: command.NotReady}
 	}
+
 	k.CreatedAt = s.now
 	k.Head = s.Head()
 	k.ExpiresAt = 0
@@ -98,12 +101,12 @@ func (s step) listLiveAPIKeys(tenant, application string) []*state.APIKey {
 
 // isRevokedKey reports whether a revocation of its application or tenant covers a key. Those of a tenant are deleted only in batches.
 func (s step) isRevokedKey(k *state.APIKey) bool {
-	isRevokedWith := func(kind, target string) bool {
+	revokedWith := func(kind, target string) bool {
 		all := s.Revocation(k.GetTenant(), "", kind, target, 0)
 		before := s.Revocation(k.GetTenant(), "", kind, target, 1)
 		return k.GetHead() < all.Seq || k.GetHead() < before.Seq && k.GetCreatedAt()/1000 <= before.IssuedBefore
 	}
-	return isRevokedWith("application", k.GetApplication()) || isRevokedWith("keymanager", state.ResidentKeyManager)
+	return revokedWith("application", k.GetApplication()) || revokedWith("keymanager", state.ResidentKeyManager)
 }
 
 // renewAPIKey stores k so that it outlives the revocations so far. These go on covering the tokens that were exchanged for it. old is

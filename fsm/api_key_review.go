@@ -36,6 +36,7 @@ func (s step) reviewAPIKeysAfter(c command.Command, before *state.View) {
 	case *command.DeleteAPI:
 		api = c.GetName()
 	}
+
 	if isAll {
 		s.startReview(tenantOf(c))
 		return
@@ -43,11 +44,13 @@ func (s step) reviewAPIKeysAfter(c command.Command, before *state.View) {
 	if api == "" && len(roles)+len(scopes) == 0 || !s.hasAPIKeys(tenantOf(c)) {
 		return
 	}
+
 	tenant := tenantOf(c)
 	scopes = s.withIncluding(tenant, append(s.LookUp(tenant, state.ScopesByRole, roles...), scopes...))
 	apis := listAPINamesWith(&s.View, tenant, scopes)
 	if old, next := before.ScopesOfAPI(tenant, api), s.ScopesOfAPI(tenant, api); !proto.Equal(old, next) {
-		apis, scopes = append(apis, api), slices.Concat(scopes, old.GetScopes(), next.GetScopes())
+		apis = append(apis, api)
+		scopes = slices.Concat(scopes, old.GetScopes(), next.GetScopes())
 	}
 	s.updateAPIKeysWith(tenant, apis, scopes)
 }
@@ -166,8 +169,9 @@ func (s step) applyRules(k *state.APIKey) {
 	owner, _ := s.findOwner(app)
 	k.Suspended = !tenant.AllowsAPIKeys() || app == nil || app.GetSuspended()
 	k.Withheld = nil
-	isApproved := k.GetApproved() && app.GetOwner() == ""
-	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: isApproved, IsSandbox: k.GetSandbox()})
+
+	approved := k.GetApproved() && app.GetOwner() == ""
+	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: approved, IsSandbox: k.GetSandbox()})
 	if k.GetAllScopes() {
 		k.Scopes = must(holder.ListScopesForAPIKey(k.GetApis()...))
 		return

@@ -117,11 +117,12 @@ func (s step) followSubscription(changed *state.Subscription) {
 	if id == "" || sharedBy != "" || !s.isLive(tenant) {
 		return
 	}
-	hasScopes := s.ScopesOfAPI(tenant, changed.GetApi()) != nil // not after its deletion, which reviews API keys by itself
-	if hasScopes || changed.ScopeRule().Limited {
+
+	scoped := s.ScopesOfAPI(tenant, changed.GetApi()) != nil // not after its deletion, which reviews API keys by itself
+	if scoped || changed.ScopeRule().Limited {
 		s.publishForeignKeys(tenant, changed.GetHolder())
 	}
-	if hasScopes {
+	if scoped {
 		s.updateAPIKeysOf(tenant, id)
 	}
 }

@@ -14,8 +14,7 @@ func noteSuccession(old, next *state.API) bool {
 
 // awaitsBusyAPI reports whether next is to get the subscriptions of an API that is being changed. old may be nil.
 func (s step) awaitsBusyAPI(old, next *state.API) bool {
-	isWaiting := next.GetSucceeds() != "" && next.GetSucceeds() != old.GetCopiedFrom()
-	if !isWaiting || next.IsOffline() {
+	if next.GetSucceeds() == "" || next.GetSucceeds() == old.GetCopiedFrom() || next.IsOffline() {
 		return false
 	}
 

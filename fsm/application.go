@@ -36,10 +36,12 @@ func (s step) putApplication(c *command.PutApplication) command.Result {
 	if tooLarge || !validNames(next.GetGroups()) || !s.hasValidShares(next) {
 		return reject(command.Invalid)
 	}
+
 	old := s.Application(next.GetTenant(), next.GetId())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
+
 	next.CreatedAt = s.now
 	next.Suspended = old.GetSuspended()
 	next.Undeleted = next.GetUndeleted() && next.GetDisabled()
@@ -61,12 +63,14 @@ func (s step) hasValidShares(a *state.Application) bool {
 	if len(a.GetShares()) > maxShares {
 		return false
 	}
+
 	for i, share := range a.GetShares() {
-		ok := s.Tenant(share.GetTenant()) != nil
+		if s.Tenant(share.GetTenant()) == nil || share.GetTenant() == a.GetTenant() {
+			return false
+		}
 		known := share.GetState() == state.ShareOffered || share.GetState() == state.ShareActive || share.GetState() == state.ShareEnded
-		isOtherTenant := ok && share.GetTenant() != a.GetTenant()
 		sameTenant := func(o *state.ApplicationShare) bool { return o.GetTenant() == share.GetTenant() }
-		if !isOtherTenant || !known || slices.ContainsFunc(a.GetShares()[:i], sameTenant) {
+		if !known || slices.ContainsFunc(a.GetShares()[:i], sameTenant) {
 			return false
 		}
 	}
@@ -86,6 +90,7 @@ func (s step) storeApplication(old, next *state.Application) command.Result {
 			if !ok {
 				continue
 			}
+
 			// The ID of a recreated client may be taken in a tenant with an existing share. That must not
 			// block ending a share or deleting a tenant.
 			recipients := s.copyableTo(client, tenants)
@@ -94,12 +99,15 @@ func (s step) storeApplication(old, next *state.Application) command.Result {
 			}) {
 				return reject(command.Conflict)
 			}
-			shared, among = append(shared, client), append(among, recipients)
+			shared = append(shared, client)
+			among = append(among, recipients)
 		}
 	}
+
 	next.Generation = s.index
 	next.UpdatedAt = s.now
 	s.PutApplication(old, next)
+
 	var seq uint64
 	// Only new shares count as accepted. Existing tenants have not seen a client that was recreated since.
 	accepted := slices.DeleteFunc(tenants, func(tenant string) bool { return slices.Contains(before, tenant) })
@@ -167,6 +175,7 @@ func (s step) decideShare(c *command.DecideShare) command.Result {
 	if !fitsKey(c.GetOwner(), c.GetApplication()) || c.GetState() != state.ShareActive && c.GetState() != state.ShareEnded {
 		return reject(command.Invalid)
 	}
+
 	old := s.Application(c.GetOwner(), c.GetApplication())
 	i := slices.IndexFunc(old.GetShares(), func(share *state.ApplicationShare) bool { return share.GetTenant() == c.GetTenant() })
 	if i < 0 {
@@ -180,11 +189,11 @@ func (s step) decideShare(c *command.DecideShare) command.Result {
 			return command.Result{Reject: command.Stale}
 		}
 	}
+
 	next := cloneOf(old)
 	next.Shares[i].State = c.GetState()
 	r := s.storeApplication(old, next)
-	isStored := r.Reject == command.Accepted
-	if !isStored || c.GetState() != state.ShareActive {
+	if r.Reject != command.Accepted || c.GetState() != state.ShareActive {
 		return r
 	}
 	s.acceptChanges(next, c.GetTenant())
@@ -197,10 +206,12 @@ func (s step) putPendingChange(c *command.PutPendingChange) command.Result {
 	if !fitsKey(in.GetTenant(), in.GetApplication(), in.GetKeyId()) || len(in.GetError()) > maxText {
 		return reject(command.Invalid)
 	}
+
 	old := s.PendingChange(in.GetTenant(), in.GetApplication(), in.GetKeyId())
 	if r := checkGeneration(max(c.GetExpect(), 1), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
+
 	next := cloneOf(old)
 	next.Attempts = in.GetAttempts()
 	next.NextAt = in.GetNextAt()
@@ -216,6 +227,7 @@ func (s step) putPendingChange(c *command.PutPendingChange) command.Result {
 		next.Key.State = late.GetState()
 		next.Key.Step = late.GetStep()
 	}
+
 	s.PutPendingChange(next)
 	if next.GetKey().GetConsumerKey() != old.GetKey().GetConsumerKey() || next.GetGivenUp() && !old.GetGivenUp() {
 		s.endUndeletedClient(next.GetKey(), next.GetGivenUp())

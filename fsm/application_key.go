@@ -21,6 +21,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) command.Result {
 	if application == nil {
 		return reject(command.NotFound)
 	}
+
 	keys := s.ApplicationKeys(next.GetTenant(), next.GetApplication())
 	var old *state.ApplicationKey
 	for _, k := range keys {
@@ -36,9 +37,9 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) command.Result {
 	if old == nil && (len(keys) >= maxKeys || !s.hasKeyManager(next)) {
 		return reject(command.NotReady)
 	}
+
 	owner := s.ConsumerKeyOf(next)
-	isTaken := next.GetConsumerKey() != "" && owner != "" && owner != next.FullID()
-	if isTaken {
+	if next.GetConsumerKey() != "" && owner != "" && owner != next.FullID() {
 		return command.Result{Reject: command.Conflict}
 	}
 	if old == nil && next.GetKeyManagerId() != 0 && !s.canQueueChanges(next.GetTenant(), 1) {
@@ -50,6 +51,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) command.Result {
 			return reject(command.Conflict)
 		}
 	}
+
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
@@ -64,6 +66,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) command.Result {
 		next.Until = max(next.GetUntil(), s.savedLock(next))
 	}
 	s.PutApplicationKey(old, next)
+
 	r := command.Result{Generation: s.index}
 	if next.IsKeyOf(client) {
 		shares := application.ActiveShares()

@@ -13,9 +13,11 @@ func (s step) assertedNamesOf(tenant, subject string) []state.AssertedName {
 	owner := s.IssuerOfSubject(tenant, subject)
 	values := []string{subject}
 	namespace, plain, _ := strings.Cut(subject, "#")
-	if isQualified := owner == "" || owner == namespace || s.IsQualifiedSubject(tenant, subject); isQualified && plain != "" {
-		owner, values = cmp.Or(owner, namespace), append(values, plain)
+	if qualified := owner == "" || owner == namespace || s.IsQualifiedSubject(tenant, subject); qualified && plain != "" {
+		owner = cmp.Or(owner, namespace)
+		values = append(values, plain)
 	}
+
 	var issuers []string
 	for _, name := range s.OutsideIssuers(tenant) {
 		if owner != "" && s.ShareSubjects(tenant, owner, name) {

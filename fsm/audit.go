@@ -73,8 +73,8 @@ func (s step) appendAudit(c *command.AppendAudit) command.Result {
 // validAuditRow reports whether the tenant ID is valid and row looks like a non-empty, single-line JSON
 // object within the size limit.
 func validAuditRow(tenant string, row []byte) bool {
-	isJSONLine := bytes.HasPrefix(row, []byte(`{"`)) && bytes.HasSuffix(row, []byte("}")) && !bytes.ContainsAny(row, "\r\n")
-	return validIDs(tenant) && len(row) <= maxAuditRow && isJSONLine
+	jsonLine := bytes.HasPrefix(row, []byte(`{"`)) && bytes.HasSuffix(row, []byte("}")) && !bytes.ContainsAny(row, "\r\n")
+	return validIDs(tenant) && len(row) <= maxAuditRow && jsonLine
 }
 
 // writeAuditRow appends a row to a tenant's audit log.
@@ -138,18 +138,20 @@ func (s step) trimAuditFeed(head *state.AuditHead, last uint64) command.Result {
 
 // indexAudit stores terms that the leader has worked out, so that Apply never depends on a JSON decoder.
 func (s step) indexAudit(c *command.IndexAudit) command.Result {
-	isOutside := func(row uint32) bool { return row >= state.AuditBlockRows }
-	isUnfit := func(t *state.AuditTerm) bool {
-		return len(t.GetTerm()) > maxPart || slices.ContainsFunc(t.GetRows(), isOutside)
+	outside := func(row uint32) bool { return row >= state.AuditBlockRows }
+	invalid := func(t *state.AuditTerm) bool {
+		return len(t.GetTerm()) > maxPart || slices.ContainsFunc(t.GetRows(), outside)
 	}
-	if !validIDs(c.GetTenant()) || slices.ContainsFunc(c.GetTerms(), isUnfit) {
+	if !validIDs(c.GetTenant()) || slices.ContainsFunc(c.GetTerms(), invalid) {
 		return reject(command.Invalid)
 	}
+
 	head := s.AuditHead(c.GetTenant())
 	last := s.AuditLine(c.GetTenant(), c.GetUpTo())
 	if c.GetUpTo() != head.NextBlockEnd() || !bytes.HasSuffix(last, []byte(`"`+c.GetLastHash()+`"}`)) {
 		return reject(command.Stale)
 	}
+
 	head.Indexed = c.GetUpTo()
 	s.IndexAudit(c.GetTenant(), head, c.GetTerms())
 	return command.Result{}

@@ -33,6 +33,7 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	if !validKeys || !validTimes || len(next.GetSecrets()) > 2 {
 		return reject(command.Invalid)
 	}
+
 	tenant := s.Tenant(next.GetTenant())
 	if tenant == nil {
 		return reject(command.NotFound)
@@ -48,15 +49,15 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	case old.GetSharedBy() != "":
 		return s.putCopy(tenant, old, next)
 	}
-	if old == nil {
-		if s.IsSubject(next.GetTenant(), next.GetId()) {
-			return command.Result{Reject: command.Conflict}
-		}
+	if old == nil && s.IsSubject(next.GetTenant(), next.GetId()) {
+		return command.Result{Reject: command.Conflict}
 	}
+
 	next.Generation = s.index
 	next.UpdatedAt = s.now
 	next.CreatedAt = s.now
-	next.SharedBy, next.SharedWith = "", old.GetSharedWith() // only the application controls sharing
+	next.SharedBy = "" // only the application controls sharing
+	next.SharedWith = old.GetSharedWith()
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 		carryLease(old, next)
@@ -65,6 +66,7 @@ func (s step) storeClient(c *command.PutClient) command.Result {
 	s.updateLifetimes(tenant, old, next)
 	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)
+
 	r := command.Result{Generation: s.index}
 	if endsTokens(old, next) {
 		r.Seq = s.revokeClient(tenant, next)

@@ -48,6 +48,7 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 			return slices.Contains(oldItems, item) && !slices.Contains(newItems, item)
 		}))
 	})
+
 	if next.IsWiderThan(old) || !next.LooksLike(old) {
 		next.Approval = &state.Approval{}
 	}
@@ -55,6 +56,7 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 		next.GrantTypes = slices.DeleteFunc(next.GrantTypes, func(grant string) bool { return grant != "client_credentials" })
 		next.ResponseTypes = nil
 	}
+
 	// Clear URIs that the owner no longer uses, because someone else may control them now.
 	for _, m := range [...]struct {
 		theirs   *string
@@ -68,6 +70,7 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 			*m.theirs = ""
 		}
 	}
+
 	next.UpdatedAt = c.GetUpdatedAt()
 	return next
 }
@@ -93,7 +96,8 @@ func (s step) acceptChanges(a *state.Application, tenant string) {
 	s.eachCopy(a.GetTenant(), a.GetId(), tenant, func(c, old *state.Client) {
 		next := cloneOf(old)
 		next.CopyFields(c, state.FieldAccess)
-		next.SubjectType, next.SectorIdentifierUri = old.GetSubjectType(), old.GetSectorIdentifierUri() // keeps the users' sub values stable
+		next.SubjectType = old.GetSubjectType() // these two keep the users' sub values stable
+		next.SectorIdentifierUri = old.GetSectorIdentifierUri()
 		eachAccessList(func(f protoreflect.FieldDescriptor) {
 			all := old.StringList(f)
 			for _, item := range c.StringList(f) {
@@ -103,6 +107,7 @@ func (s step) acceptChanges(a *state.Application, tenant string) {
 			}
 			setStrings(next, f, all)
 		})
+
 		if !proto.Equal(next, old) {
 			next.Generation = s.index
 			s.PutClient(next)

@@ -11,11 +11,12 @@ import (
 // client or a disabled client.
 func (s step) putDocumentClient(c *command.PutDocumentClient) command.Result {
 	next := c.GetClient()
-	isFromDocument := next.HasDocument() && next.GetSelfRegistered() && !next.IsApproved()
-	hasAdminFields := next.GetDisabled() || len(next.GetSecrets()) > 0 || next.GetApplication() != ""
-	if !isFromDocument || hasAdminFields || !fitsKey(next.GetTenant(), next.GetId()) {
+	fromDocument := next.HasDocument() && next.GetSelfRegistered() && !next.IsApproved()
+	setsAdminFields := next.GetDisabled() || len(next.GetSecrets()) > 0 || next.GetApplication() != ""
+	if !fromDocument || setsAdminFields || !fitsKey(next.GetTenant(), next.GetId()) {
 		return reject(command.Invalid)
 	}
+
 	tenant := s.Tenant(next.GetTenant())
 	old := s.Client(next.GetTenant(), next.GetId())
 	switch {
@@ -29,6 +30,7 @@ func (s step) putDocumentClient(c *command.PutDocumentClient) command.Result {
 			return reject(command.NotReady)
 		}
 	}
+
 	r := s.putClient(&command.PutClient{Client: next, Expect: c.GetExpect()})
 	if r.Reject == command.Accepted && c.GetRevoke() {
 		r.Seq = s.revokeClient(tenant, next)

@@ -61,9 +61,9 @@ func (r *roleReview) compareOwnScopes(old, next *state.Client, scopes []string) 
 func (r *roleReview) passLossesOn() {
 	for _, loss := range r.losses {
 		lost := r.before.WithIncluded(r.tenant, loss.scopes)
-		isKept := func(scope string) bool { return !slices.Contains(lost, scope) }
+		kept := func(scope string) bool { return !slices.Contains(lost, scope) }
 		r.eachClientIn(r.LookUp(r.tenant, state.ClientsByApplication, loss.id), func(c *state.Client) {
-			r.endOwnTokens(c, slices.DeleteFunc(r.listPossibleScopes(c, nil), isKept))
+			r.endOwnTokens(c, slices.DeleteFunc(r.listPossibleScopes(c, nil), kept))
 		})
 	}
 }

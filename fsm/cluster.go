@@ -17,13 +17,16 @@ func (s step) bootstrapCluster(c *command.Bootstrap) command.Result {
 	if !validBootstrap(c) {
 		return reject(command.Invalid)
 	}
+
 	level := max(c.GetFeatureLevel(), 1)
 	abortOn(checkLevel(level))
 	s.SetEpoch(1)
 	s.SetLevel(level)
 	s.PutCluster(c.GetCluster())
+
 	t := c.GetTenant()
-	t.Generation, t.LongestLifetime = s.index, max(t.GetLongestLifetime(), t.GetSettings().GetAccessTokenLifetime())
+	t.Generation = s.index
+	t.LongestLifetime = max(t.GetLongestLifetime(), t.GetSettings().GetAccessTokenLifetime())
 	s.PutTenant(t)
 	for _, k := range c.GetKeys() {
 		s.PutClusterKey(k)
@@ -91,6 +94,7 @@ func (s step) setIssuer(c *command.SetIssuer) command.Result {
 	if c.GetIssuer() == "" || !fitsKey(c.GetIssuer()) {
 		return reject(command.Invalid)
 	}
+
 	old := s.Cluster()
 	if old == nil {
 		return reject(command.NotFound)
@@ -101,6 +105,7 @@ func (s step) setIssuer(c *command.SetIssuer) command.Result {
 	if old.GetIssuerFixed() && !c.GetFixed() {
 		return reject(command.Conflict)
 	}
+
 	next := cloneOf(old)
 	next.Issuer = c.GetIssuer()
 	next.IssuerFixed = c.GetFixed()
@@ -110,6 +115,7 @@ func (s step) setIssuer(c *command.SetIssuer) command.Result {
 			next.FormerIssuers = append(next.FormerIssuers, name)
 		}
 	}
+
 	s.PutCluster(next)
 	s.keysChanged(state.GlobalTenant)
 	if s.HasOtherTenants() {
@@ -178,6 +184,7 @@ func (s step) joinNode(c *command.Join) command.Result {
 	if cas := s.ClusterKeys("ca"); len(cas) > 0 && cas[len(cas)-1].GetVersion() != c.GetCaVersion() {
 		return reject(command.Stale) // the node would not trust the new CA, and the rotation would wait for it for ever
 	}
+
 	t := s.JoinToken([32]byte(c.GetHash()))
 	switch {
 	case t == nil:
@@ -189,6 +196,7 @@ func (s step) joinNode(c *command.Join) command.Result {
 	case t.GetNonVoter() && !n.GetNonVoter():
 		return reject(command.Conflict)
 	}
+
 	old := s.Node(n.GetId())
 	switch {
 	case old != nil && !old.GetRemoved() && !bytes.Equal(old.GetPublicKey(), n.GetPublicKey()):
@@ -196,10 +204,12 @@ func (s step) joinNode(c *command.Join) command.Result {
 	case old != nil && old.GetRemoved() && t.GetUsedBy() != "":
 		return reject(command.AlreadyUsed) // a removed node needs a new token
 	}
+
 	used := cloneOf(t)
 	used.UsedBy = n.GetId()
 	used.PublicKey = n.GetPublicKey()
 	s.PutJoinToken([32]byte(c.GetHash()), used)
+
 	n.Removed = false
 	n.RemovedAt = 0
 	n.JoinedAt = s.now

@@ -20,6 +20,7 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) command.Result {
 	if !validIDs(k.GetName()) || len(k.GetSealed()) == 0 || len(k.GetPublicPart()) != 0 {
 		return reject(command.Invalid)
 	}
+
 	versions := s.ClusterKeys(k.GetName())
 	if len(versions) == 0 {
 		return reject(command.NotFound)
@@ -30,12 +31,14 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) command.Result {
 	if len(versions) >= maxKeyVersions && !c.GetRetireOld() { // an intruder must not be able to block an emergency
 		return reject(command.NotReady)
 	}
+
 	if c.GetRetireOld() {
 		s.setStatus(versions, state.ClusterKeyRetired)
 	}
 	s.PutClusterKey(&state.ClusterKey{
 		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), Status: state.ClusterKeyActive, CreatedAt: s.now,
 	})
+
 	// Nothing tells the tokens of a forged grant from others, and no logout would reach those of a retired cookie or refresh token.
 	if c.GetRetireOld() && (k.GetName() == state.TagKey || k.GetName() == state.CodeKey) {
 		for _, t := range s.Tenants() {
@@ -70,30 +73,32 @@ func (s step) setStatus(keys []*state.ClusterKey, status string) {
 // that was dropped or replaced since the caller read it is left alone.
 func (s step) resealKeys(c *command.ResealKeys) command.Result {
 	cluster := s.Cluster()
-	isUnfit := func(k *command.ResealedKey) bool {
+	invalid := func(k *command.ResealedKey) bool {
 		return len(k.GetSealed()) == 0 || !fitsKey(k.GetName(), k.GetTenant(), k.GetId())
 	}
-	if cluster == nil || slices.ContainsFunc(c.GetKeys(), isUnfit) {
+	if cluster == nil || slices.ContainsFunc(c.GetKeys(), invalid) {
 		return reject(command.Invalid)
 	}
+
 	for _, k := range c.GetKeys() {
-		isReplaced := func(sealed []byte) bool {
+		replaces := func(sealed []byte) bool {
 			sum := sha256.Sum256(sealed)
 			return bytes.Equal(sum[:], k.GetPrevious())
 		}
-		if old := s.SigningKey(k.GetTenant(), k.GetId()); old != nil && isReplaced(old.GetSealed()) {
+		if old := s.SigningKey(k.GetTenant(), k.GetId()); old != nil && replaces(old.GetSealed()) {
 			next := cloneOf(old)
 			next.Sealed = k.GetSealed()
 			s.PutSigningKey(next)
 		}
 		for _, old := range s.ClusterKeys(k.GetName()) {
-			if old.GetVersion() == k.GetVersion() && isReplaced(old.GetSealed()) {
+			if old.GetVersion() == k.GetVersion() && replaces(old.GetSealed()) {
 				next := cloneOf(old)
 				next.Sealed = k.GetSealed()
 				s.PutClusterKey(next)
 			}
 		}
 	}
+
 	if len(c.GetSealCheck()) > 0 {
 		next := cloneOf(cluster)
 		next.SealCheck = c.GetSealCheck()

@@ -102,18 +102,18 @@ func (s step) recordCounts(c *command.RecordCounts) command.Result {
 }
 
 func followsLogged(r *command.ReportRange, logged *state.CountReporter) bool {
-	isSame := func(a, b *state.LoggedLanes) bool { return a.GetLanes() == b.GetLanes() && a.GetLast() == b.GetLast() }
-	return r.GetAfter() == logged.GetLogged() && slices.EqualFunc(r.GetAhead(), logged.GetAhead(), isSame)
+	same := func(a, b *state.LoggedLanes) bool { return a.GetLanes() == b.GetLanes() && a.GetLast() == b.GetLast() }
+	return r.GetAfter() == logged.GetLogged() && slices.EqualFunc(r.GetAhead(), logged.GetAhead(), same)
 }
 
 func hasInvalidCounts(at *command.APICounts) bool {
 	return !validIDs(at.GetTenant(), at.GetApi()) || slices.ContainsFunc(at.GetChanges(), func(c *state.CountChange) bool {
 		start := c.GetHour().GetStart()
-		isHour := start > 0 && start <= maxClock/1000 && start == plans.Hour.Start(start)
+		validStart := start > 0 && start <= maxClock/1000 && start == plans.Hour.Start(start)
 		hour := c.GetHour().Interval()
-		areCounts := hour.Figures.IsValid() && hour.Models.IsValid() &&
+		validCounts := hour.Figures.IsValid() && hour.Models.IsValid() &&
 			plans.AreCounts(max(c.GetCalls(), -c.GetCalls()), c.GetModelTokens(), c.GetMeanTokens())
-		return !isHour || !areCounts || !fitsKey(c.GetCaller(), c.GetHolder(), c.GetPlan(), hour.Plan)
+		return !validStart || !validCounts || !fitsKey(c.GetCaller(), c.GetHolder(), c.GetPlan(), hour.Plan)
 	})
 }
 
@@ -207,6 +207,7 @@ func (s step) describeUse(key plans.Key, holder, plan, kind string, used int64, 
 	}
 	row := appendJSONText(fmt.Appendf(nil, `{"actor":"keyraft","action":%q,"kind":"quota","target":`, action), key.API)
 	row = fmt.Appendf(row, `,"after":{"kind":%q,"limit":%d,"used":%d,"resets_at":%d`, kind, notice.GetLimit(), used, notice.GetResetsAt())
+
 	add := func(name, value string) {
 		if value != "" {
 			row = appendJSONText(fmt.Appendf(row, `,%q:`, name), value)
@@ -217,6 +218,7 @@ func (s step) describeUse(key plans.Key, holder, plan, kind string, used int64, 
 	add("key_type", subscription.KeyType(key.Sandbox))
 	_, client := subscription.ClientIn(holder)
 	add("client_id", client)
+
 	sharedBy, id := subscription.ApplicationIn(holder)
 	add("application", id)
 	add("shared_by", sharedBy)

@@ -42,6 +42,7 @@ func (s step) putCredential(c *command.PutCredential) command.Result {
 	if !validCredential(next) || !fitsKey(c.GetReplaces()) {
 		return reject(command.Invalid)
 	}
+
 	user := s.User(next.GetTenant(), next.GetUser())
 	if user == nil {
 		return reject(command.NotFound)
@@ -55,6 +56,7 @@ func (s step) putCredential(c *command.PutCredential) command.Result {
 	if s.isCredentialTaken(next) {
 		return command.Result{Reject: command.Conflict}
 	}
+
 	have := s.CredentialsOf(next.GetTenant(), next.GetUser())
 	var replaced *state.Credential
 	for _, m := range have {
@@ -67,11 +69,12 @@ func (s step) putCredential(c *command.PutCredential) command.Result {
 			return reject(command.Stale) // only one of this kind is allowed, and the caller did not know this one
 		}
 	}
-	hasFactor := slices.ContainsFunc(have, (*state.Credential).IsFactor)
-	isLoneRecovery := !hasFactor && next.GetKind() == state.KindRecovery
-	if hasFactor && c.GetFirst() || isLoneRecovery {
+
+	enrolled := slices.ContainsFunc(have, (*state.Credential).IsFactor)
+	if enrolled && c.GetFirst() || !enrolled && next.GetKind() == state.KindRecovery {
 		return reject(command.Stale)
 	}
+
 	if c.GetReplaces() != "" && replaced == nil {
 		return reject(command.Stale)
 	}
@@ -85,10 +88,11 @@ func (s step) putCredential(c *command.PutCredential) command.Result {
 	if r := s.consumeChallenge(next.GetTenant(), c.GetChallenge(), c.GetChallengeEndsAt()); r != command.Accepted {
 		return command.Result{Reject: r}
 	}
+
 	if replaced != nil {
 		s.DeleteCredential(replaced)
 	}
-	if !hasFactor { // a restore may have brought some back
+	if !enrolled { // a restore may have brought some back
 		s.dropLoneRecoveryCodes(user)
 	}
 	s.addCredential(next)
@@ -109,12 +113,13 @@ func (s step) checkFirstCredentials(c *command.PutUser) command.Reject {
 	if len(all) > maxCredentials || len(all) > 0 && c.GetExpect() != 0 {
 		return command.Invalid
 	}
+
 	for i, m := range all {
-		isHers := m.GetTenant() == user.GetTenant() && m.GetUser() == user.GetId()
+		sameUser := m.GetTenant() == user.GetTenant() && m.GetUser() == user.GetId()
 		excludes := func(other *state.Credential) bool {
 			return other.GetId() == m.GetId() || other.GetKind() == m.GetKind() && !m.HasUniqueID()
 		}
-		if !isHers || !validCredential(m) || slices.ContainsFunc(all[:i], excludes) {
+		if !sameUser || !validCredential(m) || slices.ContainsFunc(all[:i], excludes) {
 			return command.Invalid
 		}
 		if s.isCredentialTaken(m) {
@@ -207,6 +212,7 @@ func (s step) useCredential(c *command.UseCredential) command.Result {
 	if len(c.GetPublic()) > maxPasskey || !fitsKey(c.GetAttempts()) {
 		return reject(command.Invalid)
 	}
+
 	old := s.findCredential(c.GetTenant(), c.GetUser(), c.GetId())
 	if old == nil {
 		return reject(command.NotFound)
@@ -215,6 +221,7 @@ func (s step) useCredential(c *command.UseCredential) command.Result {
 	if user == nil || user.GetDisabled() {
 		return reject(command.Disabled)
 	}
+
 	var tried *state.Attempts
 	if c.GetAttempts() != "" {
 		tried = s.FailedAttempts(c.GetTenant(), c.GetUser(), c.GetAttempts())
@@ -222,6 +229,7 @@ func (s step) useCredential(c *command.UseCredential) command.Result {
 			return reject(command.NotReady)
 		}
 	}
+
 	next, refused := advanceCounter(old, c)
 	if refused != command.Accepted {
 		return reject(refused)
@@ -229,6 +237,7 @@ func (s step) useCredential(c *command.UseCredential) command.Result {
 	if r := s.consumeChallenge(c.GetTenant(), c.GetChallenge(), c.GetChallengeEndsAt()); r != command.Accepted {
 		return command.Result{Reject: r}
 	}
+
 	if tried != nil {
 		s.DeleteAttempts(c.GetTenant(), c.GetUser(), c.GetAttempts())
 	}

@@ -27,6 +27,7 @@ func (s step) checkNewRequest(
 	if !validIDs(tenant, client) || len(hash) != 32 || !validTimes {
 		return command.Invalid
 	}
+
 	size := 0
 	for _, text := range texts {
 		size += len(text)
@@ -34,6 +35,7 @@ func (s step) checkNewRequest(
 	if size > maxWaitingText {
 		return command.Invalid
 	}
+
 	t := s.Tenant(tenant)
 	c := s.Client(tenant, client)
 	known := c != nil || generation == 0 && t.AllowsDocument(client) // such a client has no row until a user consents
@@ -62,6 +64,7 @@ func (s step) startDevice(c *command.StartDevice) command.Result {
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
+
 	old := s.DeviceRequest(d.GetTenant(), c.GetHash())
 	if old != nil {
 		if old.GetUserCode() == d.GetUserCode() {
@@ -72,6 +75,7 @@ func (s step) startDevice(c *command.StartDevice) command.Result {
 	if s.DeviceByUserCode(d.GetTenant(), d.GetUserCode()) != "" {
 		return command.Result{Reject: command.Conflict}
 	}
+
 	d.Status = state.StatusPending
 	d.CreatedAt = s.now
 	d.DecidedAt = 0
@@ -166,11 +170,11 @@ func (s step) checkDecision(
 	if a != nil {
 		next = state.StatusApproved
 		matchesRequest := a.GetTenant() == tenant && a.GetClientId() == client
-		hasLogin := a.GetUser() != "" && a.GetSession() != ""
-		if !validAuthorization(a) || !matchesRequest || !hasLogin {
+		if !validAuthorization(a) || !matchesRequest || a.GetUser() == "" || a.GetSession() == "" {
 			return "", command.Invalid
 		}
 	}
+
 	switch {
 	case s.hasExpired(expiresAt):
 		return "", command.AlreadyExpired
@@ -179,10 +183,8 @@ func (s step) checkDecision(
 	case status != state.StatusPending:
 		return "", command.AlreadyUsed
 	}
-	if a != nil {
-		if !s.signedIn(a) {
-			return "", command.Stale
-		}
+	if a != nil && !s.signedIn(a) {
+		return "", command.Stale
 	}
 	return next, command.Accepted
 }
@@ -274,6 +276,7 @@ func (s step) startBackchannel(c *command.StartBackchannel) command.Result {
 	if verdict != command.Accepted {
 		return reject(verdict)
 	}
+
 	user := s.User(r.GetTenant(), r.GetUser())
 	if user == nil || user.GetDisabled() {
 		return command.Result{Reject: command.NotFound}
@@ -285,10 +288,12 @@ func (s step) startBackchannel(c *command.StartBackchannel) command.Result {
 		}
 		return reject(command.Exists)
 	}
+
 	open, ofClient := s.openBackchannels(r.GetTenant(), r.GetUser(), r.GetClientId())
 	if open == maxOpenOfAll || ofClient == maxOpen {
 		return reject(command.NotReady)
 	}
+
 	r.Status = state.StatusPending
 	r.CreatedAt = s.now
 	r.DecidedAt = 0

@@ -33,10 +33,10 @@ func (s step) putUserStore(c *command.PutUserStore) command.Result {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetId(), next.GetDisplayName(), next.GetType()); r != command.Accepted {
 		return reject(r)
 	}
-	isComplete := next.GetType() != "" && next.GetId() != ""
-	if !asciiName(next.GetName()) || !isComplete || proto.Size(next) > maxDirectory {
+	if !asciiName(next.GetName()) || next.GetType() == "" || next.GetId() == "" || proto.Size(next) > maxDirectory {
 		return reject(command.Invalid)
 	}
+
 	old := s.UserStore(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -44,6 +44,7 @@ func (s step) putUserStore(c *command.PutUserStore) command.Result {
 	if old == nil && len(s.UserStores(next.GetTenant())) >= maxDirectories {
 		return reject(command.NotReady)
 	}
+
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
@@ -85,6 +86,7 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) command.Result {
 	if next.GetId() == "" || proto.Size(next) > maxDirectory || !validLists(next.GetServices(), next.GetTrustedRealms()) {
 		return reject(command.Invalid)
 	}
+
 	old := s.KerberosRealm(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -97,6 +99,7 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) command.Result {
 			return reject(command.Conflict)
 		}
 	}
+
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
@@ -105,6 +108,7 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) command.Result {
 		next.CreatedAt = old.GetCreatedAt()
 	}
 	s.PutKerberosRealm(next)
+
 	seq := s.revokeLostTrust(old, next)
 	r := s.providerReplaced(old, next)
 	r.Seq = max(r.Seq, seq)

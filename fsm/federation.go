@@ -26,10 +26,11 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) command.Result
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
 		return reject(r)
 	}
-	isComplete := next.GetId() != "" && next.GetKind() != "" && next.GetIssuer() != ""
-	if !asciiName(next.GetName()) || !isComplete || proto.Size(next) > maxProvider {
+	complete := next.GetId() != "" && next.GetKind() != "" && next.GetIssuer() != ""
+	if !asciiName(next.GetName()) || !complete || proto.Size(next) > maxProvider {
 		return reject(command.Invalid)
 	}
+
 	old := s.IdentityProvider(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -37,6 +38,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) command.Result
 	if old == nil && len(s.IdentityProviders(next.GetTenant())) >= maxProviders {
 		return reject(command.NotReady)
 	}
+
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
@@ -47,6 +49,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) command.Result
 			next.Id = old.GetId()
 		}
 	}
+
 	s.revokeTokensOfOldNames(next)
 	s.PutIdentityProvider(next)
 	return s.providerReplaced(old, next)

@@ -81,11 +81,13 @@ func Open(cfg Config) (*FSM, error) {
 	if cfg.Observe == nil {
 		cfg.Observe = func(*state.View) {}
 	}
+
 	f := &FSM{cfg: cfg, swap: setCurrent}
 	f.cfg.Storage.CachedTables = state.CachedTables()
 	if f.cfg.Storage.Latch == nil {
 		f.cfg.Storage.Latch = storage.NewLatch(f.haltOnce)
 	}
+
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create the state folder: %w", err)
 	}
@@ -96,6 +98,7 @@ func Open(cfg Config) (*FSM, error) {
 	if err := removeStaleStores(cfg.Dir, name); err != nil {
 		return nil, err
 	}
+
 	f.db, err = storage.Open(filepath.Join(cfg.Dir, name), f.cfg.Storage)
 	if err != nil {
 		return nil, fmt.Errorf("open the state: %w", err)
@@ -108,6 +111,7 @@ func Open(cfg Config) (*FSM, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.db.CloseDirty())
 	}
+
 	f.view.Store(v)
 	f.replayed = v.Index()
 	return f, nil
@@ -239,7 +243,8 @@ func apply(v *state.View, index, term uint64, entry []byte) (_ *state.View, _ []
 	s := step{Batch: b, index: index}
 	results := make([]command.Result, len(commands))
 	for i, c := range commands {
-		s.key, s.now = envelopes[i].Key, b.Clock() // ClockAdvance takes effect at once
+		s.key = envelopes[i].Key
+		s.now = b.Clock() // ClockAdvance takes effect at once
 		head := b.Head()
 		results[i] = s.applyCommand(header, envelopes[i], c)
 		b.EndCommand(head)

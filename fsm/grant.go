@@ -20,12 +20,14 @@ func (s step) checkGenerations(a *state.Authorization, d *command.Decided) (*sta
 	if client == nil {
 		return nil, nil, command.NotFound
 	}
+
 	if tenant.GetDisabled() || client.GetDisabled() {
 		return nil, nil, command.Disabled
 	}
 	if tenant.GetGeneration() != d.GetTenant() || client.GetGeneration() != d.GetClient() {
 		return nil, nil, command.Stale
 	}
+
 	if d.GetUser() != 0 {
 		user := s.User(a.GetTenant(), a.GetUser())
 		if user.GetDisabled() || user.GetGeneration() != d.GetUser() {
@@ -86,6 +88,7 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 	if f != nil && !validFamily {
 		return reject(command.Invalid)
 	}
+
 	if c.GetValueKind() != "" {
 		if s.hasExpired(c.GetValueExpiresAt()) {
 			return reject(command.AlreadyExpired)
@@ -95,6 +98,7 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 			return s.handleReuse(c, old)
 		}
 	}
+
 	tenant, client, verdict := s.checkGenerations(a, c.GetDecided())
 	if verdict != command.Accepted {
 		return command.Result{Reject: verdict}
@@ -108,6 +112,7 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 			return reject(command.Stale)
 		}
 	}
+
 	if f != nil && s.wasEndedSince(c.GetDecided().GetHead(), a, client) {
 		return reject(command.Stale)
 	}
@@ -120,6 +125,7 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 	if !s.extendProviderLogin(a, f) {
 		return command.Result{Reject: command.Stale}
 	}
+
 	if c.GetValueKind() != "" {
 		s.PutConsumed(a.GetTenant(), c.GetValueKind(), c.GetValueId(), &state.Consumed{
 			ExpiresAt: c.GetValueExpiresAt(), Proposal: s.key[:],
@@ -129,6 +135,7 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 	if a.GetSector() != "" {
 		s.PutSector(a.GetTenant(), a.GetUser(), a.GetSector(), a.GetSubject())
 	}
+
 	if f != nil {
 		old := s.RefreshFamily(a.GetTenant(), f.GetId())
 		if old != nil && bytes.Equal(old.GetHash(), f.GetHash()) {
@@ -137,6 +144,7 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 		if old != nil {
 			return reject(command.Exists)
 		}
+
 		f.Authorization = a
 		f.Number = 1
 		f.CreatedAt = s.now
@@ -151,27 +159,29 @@ func (s step) redeemGrant(c *command.Redeem) command.Result {
 // wasEndedSince reports whether a revocation after the event number head covers a grant. That could not know of the grant's
 // refresh token, which may outlive it.
 func (s step) wasEndedSince(head uint64, a *state.Authorization, client *state.Client) bool {
-	isRevoked := func(kind, target string) bool {
+	revoked := func(kind, target string) bool {
 		if target == "" || !fitsKey(target) {
 			return false
 		}
-		_, isRevoked := s.IsRevoked(a.GetTenant(), "", kind, target, head, s.now/1000)
-		return isRevoked
+		_, found := s.IsRevoked(a.GetTenant(), "", kind, target, head, s.now/1000)
+		return found
 	}
+
 	user := s.User(a.GetTenant(), a.GetUser())
 	origin := state.Origin{
 		Store: s.IdentitySourceOf(user), Provider: a.GetProvider(), Consent: state.ConsentMarker(a.GetUser(), a.GetClientId()),
 		Markers: []string{a.GetGrant()},
 	}
 	for kind, target := range origin.Targets {
-		if isRevoked(kind, target) {
+		if revoked(kind, target) {
 			return true
 		}
 	}
+
 	return slices.ContainsFunc([][2]string{
 		{"client", a.GetClientId()}, {"subject", a.GetSubject()}, {"application", client.GetApplication()},
 		{"root", a.GetRoot()}, {"keymanager", state.ResidentKeyManager},
-	}, func(target [2]string) bool { return isRevoked(target[0], target[1]) })
+	}, func(target [2]string) bool { return revoked(target[0], target[1]) })
 }
 
 // handleReuse handles an attempt to redeem a one-time value, such as an authorization code, that was already
@@ -210,6 +220,7 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetFamily()) || !validHashes || !validTimes {
 		return reject(command.Invalid)
 	}
+
 	f := s.RefreshFamily(c.GetTenant(), c.GetFamily())
 	if f == nil {
 		return reject(command.NotFound)
@@ -217,6 +228,7 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	if s.hasExpired(f.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
+
 	a := f.GetAuthorization()
 	switch {
 	case bytes.Equal(f.GetHash(), c.GetPresented()):
@@ -230,6 +242,7 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 		seq := s.endGrant(a.GetTenant(), a.GetClientId(), f.GetId())
 		return command.Result{Reject: command.AlreadyUsed, Seq: seq}
 	}
+
 	_, _, verdict := s.checkGenerations(a, c.GetDecided())
 	if verdict != command.Accepted {
 		return command.Result{Reject: verdict}
@@ -238,6 +251,7 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	if !s.hasLiveSession(a, offline) {
 		return command.Result{Reject: command.Stale}
 	}
+
 	next := cloneOf(f)
 	next.Offline = offline
 	next.Number++
@@ -254,6 +268,7 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	default:
 		next.Successor = nil
 	}
+
 	next.ExpiresAt = c.GetExpiresAt()
 	next.Generation = s.index
 	if f.GetEndsAt() != 0 {
@@ -262,6 +277,7 @@ func (s step) rotateRefresh(c *command.RotateRefresh) command.Result {
 	if s.hasExpired(next.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
+
 	if c.GetProvisional() && s.now < f.GetGraceUntil() {
 		s.KeepPreviousToken(f)
 	}

@@ -38,6 +38,7 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) command.Result {
 	if !validBoundClaims(next.GetBoundClaims()) || !validClientMapping(next) {
 		return reject(command.Invalid)
 	}
+
 	old := s.TrustedIssuer(next.GetTenant(), next.RecordName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -48,13 +49,15 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) command.Result {
 	if old == nil && len(s.TrustedIssuers(next.GetTenant())) >= maxIssuers {
 		return reject(command.NotReady)
 	}
+
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
+
 	m := s.KeyManagerOf(next.GetTenant(), next.GetIssuer())
 	wasTrusted := old != nil && !old.GetDisabled()
-	if wasTrusted && cmp.Or(admitsLess(old, next), takesRolesAway(old, next), replacesKeys(old, next)) {
+	if wasTrusted && (admitsLess(old, next) || takesRolesAway(old, next) || replacesKeys(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
 	if old == nil && m.AllowsExchange() && len(s.TrustedIssuersOf(next.GetTenant(), next.GetIssuer())) == 1 {
@@ -74,22 +77,27 @@ func replacesKeys(old, next *state.TrustedIssuer) bool {
 
 // admitsLess reports whether next may refuse a workload, a client, a scope or a claim that old has admitted.
 func admitsLess(old, next *state.TrustedIssuer) bool {
-	isDropped := func(rule *state.ClientRule) bool {
+	dropped := func(rule *state.ClientRule) bool {
 		return !slices.ContainsFunc(next.GetClientMapping(), func(kept *state.ClientRule) bool {
 			return kept.GetClientId() == rule.GetClientId() && !asksMore(rule.GetBoundClaims(), kept.GetBoundClaims())
 		})
 	}
 	life := func(i *state.TrustedIssuer) int64 { return cmp.Or(i.GetMaxLife(), state.DefaultAssertionLifetime) }
-	return cmp.Or(
-		next.GetDisabled(), old.GetTokenExchange() && !next.GetTokenExchange(),
-		asksMore(old.GetBoundClaims(), next.GetBoundClaims()), len(without(old.GetAudiences(), next.GetAudiences())) > 0,
-		state.AllowsLess(old.GetClients(), next.GetClients()), state.AllowsLess(old.GetScopes(), next.GetScopes()),
-		old.GetSubjectClaim() != next.GetSubjectClaim(), old.GetMapToUser() != next.GetMapToUser(),
-		old.GetSharesSubjectsWith() != next.GetSharesSubjectsWith(), life(next) < life(old),
-		dropsMapping(old.GetClaimMapping(), next.GetClaimMapping()),
-		old.GetClientId() != "" && old.GetClientId() != next.GetClientId(), slices.ContainsFunc(old.GetClientMapping(), isDropped),
-		!old.HasRuleFor(old.GetClientId()) && next.HasRuleFor(old.GetClientId()),
-	)
+
+	return next.GetDisabled() ||
+		old.GetTokenExchange() && !next.GetTokenExchange() ||
+		asksMore(old.GetBoundClaims(), next.GetBoundClaims()) ||
+		len(without(old.GetAudiences(), next.GetAudiences())) > 0 ||
+		state.AllowsLess(old.GetClients(), next.GetClients()) ||
+		state.AllowsLess(old.GetScopes(), next.GetScopes()) ||
+		old.GetSubjectClaim() != next.GetSubjectClaim() ||
+		old.GetMapToUser() != next.GetMapToUser() ||
+		old.GetSharesSubjectsWith() != next.GetSharesSubjectsWith() ||
+		life(next) < life(old) ||
+		dropsMapping(old.GetClaimMapping(), next.GetClaimMapping()) ||
+		old.GetClientId() != "" && old.GetClientId() != next.GetClientId() ||
+		slices.ContainsFunc(old.GetClientMapping(), dropped) ||
+		!old.HasRuleFor(old.GetClientId()) && next.HasRuleFor(old.GetClientId())
 }
 
 // dropsMapping reports whether next lacks a rule of old.
@@ -110,8 +118,8 @@ func asksMore(old, next []*state.BoundClaim) bool {
 
 // takesRolesAway reports whether an assertion may give fewer roles by next than by old. Nothing tells who has got them.
 func takesRolesAway(old, next *state.TrustedIssuer) bool {
-	isSame := func(a, b *state.ClaimMapping) bool { return proto.Equal(a, b) }
-	keepsRules := slices.EqualFunc(old.GetRoleMapping(), next.GetRoleMapping(), isSame) // even a new one can displace another
+	equal := func(a, b *state.ClaimMapping) bool { return proto.Equal(a, b) }
+	keepsRules := slices.EqualFunc(old.GetRoleMapping(), next.GetRoleMapping(), equal) // even a new one can displace another
 	return old.GetRolesClaim() != "" && (!keepsRules || old.GetRolesClaim() != next.GetRolesClaim())
 }
 
@@ -183,10 +191,10 @@ func validBoundClaims(all []*state.BoundClaim) bool {
 // validClientMapping validates the rules that map a trusted issuer's tokens to OAuth clients. Each rule must
 // name a client and have valid claim conditions, and size limits apply.
 func validClientMapping(i *state.TrustedIssuer) bool {
-	isInvalid := func(r *state.ClientRule) bool {
+	invalid := func(r *state.ClientRule) bool {
 		return !validIDs(r.GetClientId()) || !validBoundClaims(r.GetBoundClaims())
 	}
-	return fitsKey(i.GetClientId()) && len(i.GetClientMapping()) <= maxNames && !slices.ContainsFunc(i.GetClientMapping(), isInvalid)
+	return fitsKey(i.GetClientId()) && len(i.GetClientMapping()) <= maxNames && !slices.ContainsFunc(i.GetClientMapping(), invalid)
 }
 
 // keysFit reports whether a trusted issuer's keys, certificates and mappings are within the size limits.

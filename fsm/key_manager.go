@@ -57,6 +57,7 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) command.Resul
 	if next.GetMaxTokenLifetime() < 0 || next.GetMaxTokenLifetime() > state.KeptForGood {
 		return reject(command.Invalid)
 	}
+
 	old := s.ownKeyManager(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -70,12 +71,14 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) command.Resul
 	if s.HasRival(next) {
 		return reject(command.Conflict)
 	}
+
 	s.revokeUntrustedIssuers(old, next)
 	s.revokeGainedIssuers(old, next)
 	s.stopLeftIssuers(old, next)
 	if old != nil && !hasSameNamingClaims(old, next) { // first, so that no gateway has the new claims without it
 		s.revokeKeyManager(old, 0)
 	}
+
 	seq := s.keyManagerChanged(next)
 	next.Id = cmp.Or(id, seq)
 	next.Generation = s.index
@@ -91,6 +94,7 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) command.Resul
 	if next.GetName() == state.ResidentKeyManager {
 		next.Id = 0 // the built-in key manager has ID 0, with or without a row
 	}
+
 	if old != nil && !keepsKeySource(old, next) {
 		s.DeleteKeyManagerKeys(old) // keys from the old source are no longer trusted
 	}
@@ -101,8 +105,9 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) command.Resul
 // hasSameNamingClaims reports whether two versions of a key manager look for a token's client and user in the same claims.
 // Otherwise a token that was revoked under one name could pass under another.
 func hasSameNamingClaims(a, b *state.KeyManager) bool {
-	hasSameLists := slices.Equal(a.GetClientClaims(), b.GetClientClaims()) && slices.Equal(a.GetUserClaims(), b.GetUserClaims())
-	return hasSameLists && cmp.Or(a.GetSubjectClaim(), "sub") == cmp.Or(b.GetSubjectClaim(), "sub")
+	return slices.Equal(a.GetClientClaims(), b.GetClientClaims()) &&
+		slices.Equal(a.GetUserClaims(), b.GetUserClaims()) &&
+		cmp.Or(a.GetSubjectClaim(), "sub") == cmp.Or(b.GetSubjectClaim(), "sub")
 }
 
 // keepsKeySource reports whether next would accept the signing keys that were fetched with the settings of old.
@@ -141,6 +146,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
+
 	old := s.ownKeyManager(c.GetTenant(), c.GetName())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -148,6 +154,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) command.Result {
 	if s.KeyManagerUsed(old.GetId()) && !c.GetForce() {
 		return reject(command.Conflict)
 	}
+
 	s.revokeUntrustedIssuers(old, nil)
 	for _, change := range s.PendingChanges("") {
 		if k := change.GetKey(); k.GetKeyManagerId() == old.GetId() {
@@ -156,6 +163,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) command.Result {
 	}
 	s.stopLeftIssuers(old, nil)
 	s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName()) // first, or gateways would admit the clients whose blocks go
+
 	if c.GetPurge() {
 		s.forgetKeyManager(old)
 	} else { // it takes the place of any of that name in the bin

@@ -51,32 +51,33 @@ func (s step) stopLeftAddresses(old, next *state.Tenant) {
 
 // disableTrustIn disables all trusted issuers and identity providers at these issuers, which may pass to somebody else.
 func (s step) disableTrustIn(issuers []string) {
-	isLeft := func(trusted string) bool { // a SAML entity ID lies below the issuer
-		isAt := func(issuer string) bool {
+	left := func(trusted string) bool { // a SAML entity ID lies below the issuer
+		return slices.ContainsFunc(issuers, func(issuer string) bool {
 			return strings.HasPrefix(trusted+"/", strings.TrimSuffix(issuer, oauth.TokenIssuer)+"/")
-		}
-		return slices.ContainsFunc(issuers, isAt)
+		})
 	}
+
 	var changes []command.Command
 	for _, t := range s.Tenants() {
 		if t.GetDeletion() != nil {
 			continue
 		}
 		for _, i := range s.TrustedIssuers(t.GetId()) {
-			if !i.GetDisabled() && isLeft(i.GetIssuer()) {
+			if !i.GetDisabled() && left(i.GetIssuer()) {
 				i = cloneOf(i)
 				i.Disabled = true
 				changes = append(changes, &command.PutTrustedIssuer{Issuer: i, Expect: i.GetGeneration()})
 			}
 		}
 		for _, p := range s.IdentityProviders(t.GetId()) {
-			if !p.GetDisabled() && isLeft(p.GetIssuer()) {
+			if !p.GetDisabled() && left(p.GetIssuer()) {
 				p = cloneOf(p)
 				p.Disabled = true
 				changes = append(changes, &command.PutIdentityProvider{Provider: p, Expect: p.GetGeneration()})
 			}
 		}
 	}
+
 	for _, c := range changes {
 		s.runSteps(c)
 	}

@@ -179,8 +179,7 @@ func (s step) revokeGainedIssuers(old, next *state.KeyManager) {
 
 func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer {
 	return slices.DeleteFunc(s.TrustedIssuers(tenant), func(i *state.TrustedIssuer) bool {
-		hasManager := s.KeyManagerOf(tenant, i.GetIssuer()) != nil
-		return hasManager
+		return s.KeyManagerOf(tenant, i.GetIssuer()) != nil
 	})
 }
 

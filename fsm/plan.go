@@ -14,13 +14,13 @@ func (s step) putPlan(c *command.PutPlan) command.Result {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
 	}
-	isQuota := func(l *state.Limit) bool { return l == nil || l.Rule().IsQuota() }
-	isRate := next.GetRate() == nil || next.GetRate().Rule().IsRate()
-	if !isRate || !isQuota(next.GetQuota()) || !isQuota(next.GetModelTokens()) {
+	validQuota := func(l *state.Limit) bool { return l == nil || l.Rule().IsQuota() }
+	validRate := next.GetRate() == nil || next.GetRate().Rule().IsRate()
+	if !validRate || !validQuota(next.GetQuota()) || !validQuota(next.GetModelTokens()) {
 		return reject(command.Invalid)
 	}
-	isTokenRate := next.GetModelTokenRate() == nil || next.GetModelTokenRate().Rule().IsTokenRate()
-	if !isTokenRate || !plans.AreModels(next.GetModels()) {
+	validTokenRate := next.GetModelTokenRate() == nil || next.GetModelTokenRate().Rule().IsTokenRate()
+	if !validTokenRate || !plans.AreModels(next.GetModels()) {
 		return reject(command.Invalid)
 	}
 
@@ -33,9 +33,11 @@ func (s step) putPlan(c *command.PutPlan) command.Result {
 	if old == nil && count >= state.MaxPlans {
 		return reject(command.NotReady)
 	}
+
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	s.PutPlan(next)
+
 	result := command.Result{Generation: s.index}
 	for _, api := range apis {
 		result.Seq = s.emitChanged(next.GetTenant(), eventAPI, api)
@@ -63,8 +65,8 @@ func (s step) deletePlan(c *command.DeletePlan) command.Result {
 // checkOfferedPlans rejects an API unless its plans exist, and one of them is its default.
 func (s step) checkOfferedPlans(api *state.API) command.Reject {
 	offered := api.GetPlans()
-	hasDefault := slices.Contains(offered, api.GetDefaultPlan()) || len(offered)+len(api.GetDefaultPlan()) == 0
-	if len(offered) > state.MaxOfferedPlans || !validNames(offered) || !hasDefault {
+	validDefault := slices.Contains(offered, api.GetDefaultPlan()) || len(offered)+len(api.GetDefaultPlan()) == 0
+	if len(offered) > state.MaxOfferedPlans || !validNames(offered) || !validDefault {
 		return command.Invalid
 	}
 	if slices.ContainsFunc(offered, s.lacksPlan(api.GetTenant())) {

@@ -50,6 +50,7 @@ func (s step) registerClient(c *command.RegisterClient) command.Result {
 	if !fitsKey(next.GetTenant(), c.GetToken()) || !next.GetSelfRegistered() || next.GetDisabled() {
 		return reject(command.Invalid)
 	}
+
 	tenant := s.Tenant(next.GetTenant())
 	token := s.InitialAccessToken(next.GetTenant(), c.GetToken())
 	switch open := tenant.GetSettings().GetRegistration().GetOpen(); {
@@ -66,11 +67,13 @@ func (s step) registerClient(c *command.RegisterClient) command.Result {
 	if s.RegistrationCount(next.GetTenant()) >= c.GetLimit() {
 		return reject(command.NotReady)
 	}
+
 	r := s.putClient(&command.PutClient{Client: next})
 	if r.Reject != command.Accepted {
 		return r
 	}
 	s.countRegistered(next.GetTenant(), 1)
+
 	if token.GetUnlimited() {
 		return r
 	}

@@ -19,17 +19,21 @@ func (s step) resetClock(c *command.ResetClock) command.Result {
 	if to >= s.now-maxStep {
 		return reject(command.Stale)
 	}
+
 	s.SetClockBack(to)
 	// Assertions and tickets from before this time are rejected, as they are after a restore.
 	cluster = cloneOf(cluster)
 	cluster.RestoredAt = to
 	s.PutCluster(cluster)
+
 	var r command.Result
 	for _, t := range s.Tenants() {
 		t = cloneOf(t)
-		t.SessionsAfter, t.IdleBefore = min(t.GetSessionsAfter(), to), 0 // all sessions end anyway
+		t.SessionsAfter = min(t.GetSessionsAfter(), to)
+		t.IdleBefore = 0 // all sessions end anyway
 		t.SessionsHead = s.sessionsHead(t.GetSessionsHead(), 0)
 		s.PutTenant(t)
+
 		// s.now is still the wrong time, so the revocations outlive tokens that are dated in the future.
 		s.recordRevocation(&state.Event{
 			Tenant: t.GetId(), Kind: state.MarkerKind, Target: state.StopAllMarker,
@@ -39,11 +43,13 @@ func (s step) resetClock(c *command.ResetClock) command.Result {
 			Tenant: t.GetId(), Kind: "keymanager", Target: state.ResidentKeyManager,
 			ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),
 		})
+
 		s.startReview(t.GetId()) // API keys would outlast that revocation
 		for _, token := range s.InitialAccessTokens(t.GetId()) {
 			s.DeleteInitialAccessToken(t.GetId(), token.GetId())
 		}
 	}
+
 	for _, t := range s.Tenants() {
 		for _, m := range s.KeyManagers(t.GetId()) {
 			if m.GetTenant() == t.GetId() && m.GetName() != state.ResidentKeyManager {
@@ -52,6 +58,7 @@ func (s step) resetClock(c *command.ResetClock) command.Result {
 			}
 		}
 	}
+
 	s.redateSigningKeys(to)
 	s.endExpiringAdminTokens()
 	s.DeleteJoinTokens()

@@ -47,6 +47,7 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	if err != nil {
 		return RestoreReport{}, err
 	}
+
 	cluster := p.Now.Cluster()
 	if in.Header.Cluster != cluster.GetId() && !p.Foreign {
 		return RestoreReport{}, fmt.Errorf("%w: it says %q, this is %q; if that is meant, restore it with the option foreign", ErrForeign, in.Header.Cluster, cluster.GetId())
@@ -57,6 +58,7 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	if err := checkNoAPIChange(p.Now); err != nil {
 		return RestoreReport{}, err
 	}
+
 	path := filepath.Join(dir, "scratch")
 	db, backup, err := buildStore(path, o, in)
 	if err != nil {
@@ -66,11 +68,13 @@ func PrepareRestore(r io.Reader, w io.Writer, dir string, o storage.Options, p R
 	if backup, err = finishAPIChanges(backup); err != nil {
 		return RestoreReport{}, err
 	}
+
 	job := newRestore(backup, in.Header, p)
 	defer job.Close()
-	if err = job.run(); err == nil {
-		job.report.Size, err = job.writeSnapshot(w, db)
+	if err := job.run(); err != nil {
+		return job.report, err
 	}
+	job.report.Size, err = job.writeSnapshot(w, db)
 	return job.report, err
 }
 
@@ -133,12 +137,13 @@ type restore struct {
 func newRestore(backup *state.View, header Header, p RestorePlan) *restore {
 	older := backup.Cluster()
 	newer := p.Now.Cluster()
-	hasSameSource := older.GetSourceId() == newer.GetSourceId() && older.GetSourceIndex() == newer.GetSourceIndex()
-	isSource := header.Cluster == newer.GetSourceId() && header.Index <= newer.GetSourceIndex()
+	sameSource := older.GetSourceId() == newer.GetSourceId() && older.GetSourceIndex() == newer.GetSourceIndex()
+	fromSource := header.Cluster == newer.GetSourceId() && header.Index <= newer.GetSourceIndex()
+
 	r := &restore{
 		step: step{Batch: state.NewBatch(backup), index: p.Index, now: max(p.Clock, backup.Clock(), p.Now.Clock())},
 		plan: p, header: header, backup: backup, running: p.Now,
-		isOwnPast: header.Cluster == newer.GetId() && hasSameSource || isSource,
+		isOwnPast: header.Cluster == newer.GetId() && sameSource || fromSource,
 		isKnown:   header.Cluster == newer.GetId() || header.Cluster == newer.GetSourceId(),
 	}
 	r.isRelated = r.isOwnPast || r.isKnown && !r.isEarlierTenant(r.running, state.GlobalTenant)
@@ -160,8 +165,8 @@ func (r *restore) continues(tenant string) bool {
 func (r *restore) hasDiverged() bool {
 	backed := r.backup.Cluster()
 	running := r.running.Cluster()
-	isCommon := func(id string) bool { return slices.Contains(lineageOf(running), id) }
-	return !r.isOwnPast && backed.GetId() != running.GetId() && slices.ContainsFunc(lineageOf(backed), isCommon)
+	common := func(id string) bool { return slices.Contains(lineageOf(running), id) }
+	return !r.isOwnPast && backed.GetId() != running.GetId() && slices.ContainsFunc(lineageOf(backed), common)
 }
 
 func lineageOf(c *state.Cluster) []string { return append([]string{c.GetId()}, c.GetAncestors()...) }

@@ -23,15 +23,15 @@ func (r *restore) copyTables() {
 
 func (r *restore) copyRow(table *state.Table, pair state.RowPair) {
 	tenant := table.TenantOf(pair.Key)
-	isNewer := tenant == "" && r.isRelated || r.continues(tenant)
+	newer := tenant == "" && r.isRelated || r.continues(tenant)
 	switch {
 	case table.Restore == state.RestoreNone:
 		r.CopyRow(table, pair.Key, nil)
 		return
-	case !pair.Differs(), tenant != "" && !r.HasTenant(tenant), table.Restore == state.RestoreRunning && !isNewer:
+	case !pair.Differs(), tenant != "" && !r.HasTenant(tenant), table.Restore == state.RestoreRunning && !newer:
 		return
 	case table.Restore == state.RestoreBoth:
-		if pair.Running == nil || pair.Backup != nil && !isNewer {
+		if pair.Running == nil || pair.Backup != nil && !newer {
 			return
 		}
 	}
@@ -48,6 +48,7 @@ func (r *restore) keepCluster() error {
 	if backed.GetIssuer() != c.GetIssuer() {
 		r.warn("the backup has the issuer %s, but this cluster keeps its issuer %s; clients and APIs must use the issuer of this cluster", backed.GetIssuer(), c.GetIssuer())
 	}
+
 	c = cloneOf(c)
 	c.RestoredAt = r.now
 	if !r.isOwnPast {
@@ -62,6 +63,7 @@ func (r *restore) keepCluster() error {
 	c.Departures = append(c.Departures, r.departuresOfBackup()...)
 	r.PutCluster(c)
 	r.keepRemovedTenants()
+
 	ofMembers := []string{"ca", "gossip", "gateway-gossip"}
 	for _, name := range ofMembers {
 		for _, k := range r.ClusterKeys(name) {
@@ -71,15 +73,18 @@ func (r *restore) keepCluster() error {
 			r.PutClusterKey(k)
 		}
 	}
+
 	for _, k := range now.AllClusterKeys() {
-		isOfAnotherTenant := strings.HasPrefix(k.GetName(), state.SAMLKeyPrefix) && !r.isKnown // although it has the same ID
-		if isOfAnotherTenant || slices.Contains(ofMembers, k.GetName()) {
+		ofAnotherTenant := strings.HasPrefix(k.GetName(), state.SAMLKeyPrefix) && !r.isKnown // although it has the same ID
+		if ofAnotherTenant || slices.Contains(ofMembers, k.GetName()) {
 			continue
 		}
-		hasLeaked := k.GetStatus() == state.ClusterKeyRetired || k.GetStatus() == statusRevoked
-		if hasLeaked && r.isKnown && !r.isOwnPast { // the other history has not seen the emergency
+
+		leaked := k.GetStatus() == state.ClusterKeyRetired || k.GetStatus() == statusRevoked
+		if leaked && r.isKnown && !r.isOwnPast { // the other history has not seen the emergency
 			r.setStatus(r.backup.ClusterKeys(k.GetName()), k.GetStatus())
 		}
+
 		if !r.isOwnPast {
 			// Version numbers of two clusters collide. Renumber this cluster's keys as the newest, because
 			// admin tokens are hashed with them.
@@ -94,6 +99,7 @@ func (r *restore) keepCluster() error {
 		}
 		r.PutClusterKey(k)
 	}
+
 	r.DeleteAdminTokens()
 	now.AdminTokens(func(hash [32]byte, t *state.AdminToken) {
 		if t.GetTenant() == "" {
@@ -161,8 +167,7 @@ func (s step) isEarlierTenant(now *state.View, id string) bool {
 // their newer tokens and settings, which may be an intruder's.
 func (r *restore) suspectSources() {
 	eachChanged(r, func(tenant string, _, source *state.ScimSource) {
-		isEnabled := source != nil && !source.GetDisabled()
-		if r.plan.Exact && r.continues(tenant) && isEnabled {
+		if r.plan.Exact && r.continues(tenant) && source != nil && !source.GetDisabled() {
 			source.Disabled = true
 			source.Generation = r.index
 			r.PutScimSource(source)

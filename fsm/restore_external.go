@@ -48,8 +48,8 @@ func (r *restore) cannotReturn(backup *state.ApplicationKey) bool {
 	if backup == nil || backup.GetMapped() {
 		return false
 	}
-	isQueued := r.running.PendingChange(backup.GetTenant(), backup.GetApplication(), backup.GetId()) != nil
-	return isQueued || !backup.HasClient()
+	queued := r.running.PendingChange(backup.GetTenant(), backup.GetApplication(), backup.GetId()) != nil
+	return queued || !backup.HasClient()
 }
 
 // followExternalClients corrects the keys that were taken from the backup by what has happened to their clients since.
@@ -90,11 +90,12 @@ func partAtServer(k *state.ApplicationKey) *state.ApplicationKey {
 // still apply, and names the deletions that the restored cluster cannot send.
 func (r *restore) followQueue() {
 	for _, change := range r.backup.PendingChanges("") {
-		isQueued := r.running.PendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId()) != nil
-		if !isQueued && r.isOwnPast && r.continues(change.GetTenant()) {
+		queued := r.running.PendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId()) != nil
+		if !queued && r.isOwnPast && r.continues(change.GetTenant()) {
 			r.DeletePendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId())
 		}
 	}
+
 	for _, change := range r.running.PendingChanges("") {
 		continues := r.continues(change.GetTenant())
 		if continues {

@@ -74,7 +74,9 @@ func diffMessages(prefix string, from, to protoreflect.Message) (all []RestoreFi
 			change.Secret = true
 		case f.IsList():
 			a, b := formatItems(f, from), formatItems(f, to)
-			if change.Added, change.Removed = without(b, a), without(a, b); len(change.Added)+len(change.Removed) == 0 {
+			change.Added = without(b, a)
+			change.Removed = without(a, b)
+			if len(change.Added)+len(change.Removed) == 0 {
 				change.Secret = slices.Equal(a, b) // or else they differ in their order
 				if !change.Secret {
 					change.From = strings.Join(a, ", ")

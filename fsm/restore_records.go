@@ -21,6 +21,7 @@ func (r *restore) mergeRecords() {
 	if !r.isRelated {
 		return
 	}
+
 	merge(r, r.DeleteTenant, func(t *state.Tenant) {
 		r.PutTenant(t)
 		r.PutHosts(nil, t)
@@ -38,12 +39,14 @@ func (r *restore) mergeRecords() {
 		}
 		r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
 	})
+
 	merge(r, nil, r.PutTrustedIssuer)
 	merge(r, nil, r.PutIdentityProvider)
 	merge(r, nil, r.PutUserStore)
 	merge(r, nil, r.PutKerberosRealm)
 	merge(r, nil, r.PutServiceProvider)
 	merge(r, r.DeleteCrossAppRule, func(c *state.CrossAppRule) { r.PutCrossAppRule(nil, c) })
+
 	merge(r, r.UnindexUser, func(u *state.User) { r.PutUser(nil, u) })
 	r.mergeCredentials()
 	merge(r, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) })
@@ -83,29 +86,32 @@ func (r *restore) mergeVersions(tenant string, backup, running proto.Message) pr
 	if !r.continues(tenant) && !isTenant && client.GetSharedBy() == "" {
 		return nil // the tenant as a whole comes back suspended
 	}
+
 	next, newest := proto.Clone(backup), running
-	isDeleted := !r.continues(tenant) || !isSameRecord(backup, running)
-	if isDeleted {
+	deleted := !r.continues(tenant) || !isSameRecord(backup, running)
+	if deleted {
 		newest = r.takeFromBin(tenant, backup)
 	}
 	if exists(newest) {
 		keepBookkeeping(next.ProtoReflect(), newest.ProtoReflect())
 	}
-	if u, isUser := next.(*state.User); isUser && isDeleted {
+	if u, ok := next.(*state.User); ok && deleted {
 		r.reconnectUser(u)
 	}
+
 	switch {
 	case r.plan.Exact:
-	case isDeleted && client.GetSharedBy() != "": // a copy has the secrets and the state of its original
+	case deleted && client.GetSharedBy() != "": // a copy has the secrets and the state of its original
 		r.followOriginal(next.(*state.Client))
 	default:
-		if isDeleted && !r.returnsEnabled(client) || isDisabled(newest) {
-			r.disable(next, newest, isDeleted)
+		if deleted && !r.returnsEnabled(client) || isDisabled(newest) {
+			r.disable(next, newest, deleted)
 		}
 		r.keepSecrets(next, newest)
 		switch m := newest.(type) {
 		case *state.User:
-			if dropLostRights(next.(*state.User), m); isDeleted {
+			dropLostRights(next.(*state.User), m)
+			if deleted {
 				r.leaveSource(next.(*state.User))
 			}
 		case *state.Client: // it may have a newer key that stays
@@ -122,8 +128,8 @@ func (r *restore) mergeVersions(tenant string, backup, running proto.Message) pr
 // the disabled application with which a key comes back stops it.
 func (r *restore) returnsEnabled(c *state.Client) bool {
 	_, key := r.findKeyOf(state.ClientRef{Tenant: c.GetTenant(), ID: c.GetId()}, c)
-	isWithApplication := key != nil && !key.GetMapped() && must(r.running.Application(c.GetTenant(), c.GetApplication())) == nil
-	return isWithApplication || c.HasDocument() && c.GetUnusedUntil() != 0
+	withApplication := key != nil && !key.GetMapped() && must(r.running.Application(c.GetTenant(), c.GetApplication())) == nil
+	return withApplication || c.HasDocument() && c.GetUnusedUntil() != 0
 }
 
 func isDisabled(record proto.Message) bool {
@@ -162,10 +168,10 @@ func (r *restore) keepSecrets(record, newest proto.Message) {
 		km := newest.(*state.KeyManager)
 		m.NotifyCredential = km.GetNotifyCredential()
 		for _, setting := range m.GetConnection() {
-			isNewer := func(s *state.ConnectorSetting) bool {
+			newer := func(s *state.ConnectorSetting) bool {
 				return s.GetName() == setting.GetName() && !bytes.Equal(s.GetSealed(), setting.GetSealed())
 			}
-			if m.GetIssuer() == km.GetIssuer() && slices.ContainsFunc(km.GetConnection(), isNewer) {
+			if m.GetIssuer() == km.GetIssuer() && slices.ContainsFunc(km.GetConnection(), newer) {
 				m.Connection = km.GetConnection() // the secret with its account
 			}
 		}
@@ -279,11 +285,13 @@ func (r *restore) mergeCredentials() {
 		if backup == nil || !r.continues(tenant) {
 			return
 		}
+
 		r.DeleteCredential(backup)
 		binned, parts := r.findInBinOf(r.running, tenant, &state.User{Id: backup.GetUser()})
 		if i := slices.IndexFunc(parts, func(p *state.BinPart) bool { return isSameRecord(backup, p.GetCredential()) }); i >= 0 {
 			running = parts[i].GetCredential()
 		}
+
 		if backup.GetKind() == state.KindRecovery { // a bit for each code
 			backup.Counter |= running.GetCounter()
 		}
@@ -292,14 +300,16 @@ func (r *restore) mergeCredentials() {
 			older = append(older, backup)
 		}
 	})
+
 	for _, part := range r.binParts {
 		if part.GetCredential() != nil && !r.plan.Exact {
 			newest = append(newest, part.GetCredential())
 		}
 	}
+
 	for _, c := range slices.Concat(newest, older) { // in this order, because a passkey or an account may have passed to another user
-		isTaken := c.HasUniqueID() && r.UserByPasskey(c.GetTenant(), c.GetId()) != ""
-		if !isTaken && r.User(c.GetTenant(), c.GetUser()) != nil {
+		taken := c.HasUniqueID() && r.UserByPasskey(c.GetTenant(), c.GetId()) != ""
+		if !taken && r.User(c.GetTenant(), c.GetUser()) != nil {
 			r.PutCredential(c)
 		}
 	}
@@ -310,8 +320,8 @@ func (r *restore) mergeCredentials() {
 func (r *restore) carriesRestriction(record proto.Message) bool {
 	switch m := record.(type) {
 	case *state.Client:
-		isOwn := m.GetSharedBy() == "" && m.GetAgent() == nil // the others cannot be without their original or their owner
-		return isOwn && (m.GetDisabled() || r.hasBlock(m.GetTenant(), "", subscription.OfClient(0, m.GetId())))
+		standalone := m.GetSharedBy() == "" && m.GetAgent() == nil // the others cannot be without their original or their owner
+		return standalone && (m.GetDisabled() || r.hasBlock(m.GetTenant(), "", subscription.OfClient(0, m.GetId())))
 	case *state.API:
 		return m.GetDisabled() || r.hasBlock(m.GetTenant(), m.GetName(), "")
 	case *state.Application:
@@ -358,7 +368,9 @@ func (r *restore) fitIn(record proto.Message) proto.Message {
 	case *state.User:
 		if r.UserIDByName(m.GetTenant(), m.GetKey()) != "" {
 			suffix := fmt.Sprintf(".newer-%d", r.index)
-			m.Username, m.Key, m.Scim = m.GetUsername()+suffix, m.GetKey()+suffix, nil
+			m.Username += suffix
+			m.Key += suffix
+			m.Scim = nil
 		}
 	case *state.Application:
 		m.Shares = nil
@@ -368,7 +380,8 @@ func (r *restore) fitIn(record proto.Message) proto.Message {
 			r.countRegistered(m.GetTenant(), 1)
 		}
 		if m.GetApplication() != "" && r.Application(m.GetTenant(), m.GetApplication()) == nil {
-			m.Application, m.Disabled = "", true // neither a sandbox nor an owner limits it any more
+			m.Application = ""
+			m.Disabled = true // neither a sandbox nor an owner limits it any more
 		}
 	}
 	return record
@@ -461,9 +474,8 @@ func isSameRecord(a, b proto.Message) bool {
 		return (m.GetDeletion() == nil) == (b.(*state.Tenant).GetDeletion() == nil)
 	case *state.Client: // one by document comes and goes under the same ID
 		other := b.(*state.Client)
-		isSameID := m.GetId() == other.GetId() && m.GetTenant() == other.GetTenant()
-		areDocuments := m.HasDocument() && other.HasDocument()
-		return isSameID && (areDocuments || m.GetCreatedAt() == other.GetCreatedAt())
+		sameID := m.GetId() == other.GetId() && m.GetTenant() == other.GetTenant()
+		return sameID && (m.HasDocument() && other.HasDocument() || m.GetCreatedAt() == other.GetCreatedAt())
 	case *state.API:
 		return m.GetCreatedAt() == b.(*state.API).GetCreatedAt()
 	case *state.KeyManager:

@@ -55,19 +55,20 @@ func (r *restore) warn(format string, args ...any) {
 // listDifferences compares the finished state with the running one, so the report cannot miss what any step has done.
 func (r *restore) listDifferences() {
 	for _, table := range state.Tables() {
-		isClusters := false // so only a loss is news
+		ofCluster := false // so only a loss is news
 		switch table.Record.(type) {
 		case *state.APIKey:
 		case *state.SigningKey, *state.Gateway, *state.AdminToken, *state.InitialAccessToken, *state.JoinToken, *state.ScimSource:
-			isClusters = true
+			ofCluster = true
 		default:
 			if table.Restore != state.RestoreMerged && table.Restore != state.RestoreListed {
 				continue
 			}
 		}
+
 		abortOn(table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
 			row := r.Row(pair.Key)
-			if isClusters {
+			if ofCluster {
 				pair.Backup = row
 			}
 			if pair.Differs() || (state.RowPair{Backup: row, Running: pair.Running}).Differs() {
@@ -76,6 +77,7 @@ func (r *restore) listDifferences() {
 			return nil
 		}))
 	}
+
 	slices.SortStableFunc(r.report.Changes, func(a, b RestoreChange) int {
 		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Tenant, b.Tenant))
 	})
@@ -92,6 +94,7 @@ func (r *restore) listRecord(kind string, backup, running, restored proto.Messag
 			r.report.Changes = append(r.report.Changes, change)
 		}
 	}
+
 	if !isSameRecord(running, restored) {
 		if exists(running) {
 			add(running, outcomeRemoved, restrictsAccess(running), nil)
@@ -106,6 +109,7 @@ func (r *restore) listRecord(kind string, backup, running, restored proto.Messag
 		}
 		return
 	}
+
 	reverted := diffRecords(r.spellOutScopes(running, restored))
 	if reverted != nil {
 		block, _ := restored.(*state.Subscription)
@@ -116,6 +120,7 @@ func (r *restore) listRecord(kind string, backup, running, restored proto.Messag
 		add(restored, outcomeKept, false, nil)
 		return
 	}
+
 	changedSince := diffRecords(backup, running)
 	kept := slices.DeleteFunc(diffRecords(backup, restored), func(f RestoreField) bool { // the others follow from the restore
 		return !slices.ContainsFunc(changedSince, func(other RestoreField) bool { return other.Name == f.Name })
@@ -136,18 +141,17 @@ func restrictsAccess(record proto.Message) bool {
 	case *state.Scope: // its name may be free for all
 		return m.IsRestricted()
 	case *state.Subscription:
-		isNarrow := m.Terms().GetSandboxOnly() || m.Terms().GetLimited()
-		return m.IsBlock() || m.GetByApprover() && isNarrow
+		narrow := m.Terms().GetSandboxOnly() || m.Terms().GetLimited()
+		return m.IsBlock() || m.GetByApprover() && narrow
 	case *state.ApplicationKey: // its client goes on without the application's limits
 		return m.GetMapped()
 	case *state.Credential:
 		return m.IsFactor()
 	case *state.User: // her next login elsewhere creates an account without them
-		isHeldToRules := m.GetSecondFactor() || m.GetScim() != nil
-		return m.GetDisabled() || m.HasIdentitySource() && isHeldToRules
+		return m.GetDisabled() || m.HasIdentitySource() && (m.GetSecondFactor() || m.GetScim() != nil)
 	case *state.Client: // the next request creates it with the defaults
-		isEdited := state.DocumentHost(m.GetId()) != "" && m.GetUnusedUntil() == 0
-		return m.GetDisabled() || isEdited || oauth.IsOwnClient(m.GetId())
+		edited := state.DocumentHost(m.GetId()) != "" && m.GetUnusedUntil() == 0
+		return m.GetDisabled() || edited || oauth.IsOwnClient(m.GetId())
 	}
 	return isDisabled(record)
 }
@@ -180,6 +184,7 @@ func (r *restore) describe(kind string, record proto.Message) (change RestoreCha
 		ID:   firstText(record, "id", "name", "issuer", "entity_id", "client_id"),
 		Name: firstText(record, "username", "name", "client_name", "consumer_key", "display_name"),
 	}
+
 	switch m := record.(type) {
 	case *state.Tenant:
 		change.Tenant = m.GetId()

@@ -17,17 +17,18 @@ func isRevocationKind(kind string) bool {
 // revokeTarget records a revocation with the next sequence number (I5). A repeated revocation of a target
 // extends the earlier one and also covers tokens issued in between.
 func (s step) revokeTarget(c *command.Revoke) command.Result {
-	isSignalled := c.GetSignalled() && c.GetKeyManager() != ""
+	signalled := c.GetSignalled() && c.GetKeyManager() != ""
 	// A session of ours ends by EndSession, which also deletes its row.
-	validKind := isRevocationKind(c.GetTargetKind()) && (isSignalled || c.GetTargetKind() != state.SessionKind)
+	validKind := isRevocationKind(c.GetTargetKind()) && (signalled || c.GetTargetKind() != state.SessionKind)
 	validTarget := validIDs(c.GetTenant(), c.GetTarget()) && fitsKey(c.GetKeyManager())
 	if !validKind || !validTarget || c.GetIssuedBefore() < 0 {
 		return reject(command.Invalid)
 	}
-	isOpenEnded := c.GetKeyManager() != "" && c.GetExpiresAt() == 0
-	if s.hasExpired(c.GetExpiresAt()) && !isOpenEnded {
+	openEnded := c.GetKeyManager() != "" && c.GetExpiresAt() == 0
+	if s.hasExpired(c.GetExpiresAt()) && !openEnded {
 		return reject(command.AlreadyExpired)
 	}
+
 	before := c.GetIssuedBefore()
 	if c.GetSignalled() {
 		before = min(before, s.now/1000+state.MaxSignalLead)
@@ -37,17 +38,21 @@ func (s step) revokeTarget(c *command.Revoke) command.Result {
 	if c.GetKeyManager() != "" {
 		return s.revokeAtManager(c, before)
 	}
+
 	if c.GetTargetKind() == "key" {
 		if k := s.SigningKey(c.GetTenant(), c.GetTarget()); k != nil && k.GetStatus() != statusRevoked {
 			if k.GetStatus() == statusActive {
 				return reject(command.NotReady) // the active key must be rotated first
 			}
 			k = cloneOf(k)
-			k.Status, k.GoneAt, k.Generation = statusRevoked, max(k.GetGoneAt(), toMillis(c.GetExpiresAt())), s.index
+			k.Status = statusRevoked
+			k.GoneAt = max(k.GetGoneAt(), toMillis(c.GetExpiresAt()))
+			k.Generation = s.index
 			s.PutSigningKey(k)
 			s.keysChanged(c.GetTenant())
 		}
 	}
+
 	seq := s.revokeAll(&state.Event{
 		Tenant: c.GetTenant(), Kind: c.GetTargetKind(), Target: c.GetTarget(), IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
 	})

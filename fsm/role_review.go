@@ -61,18 +61,22 @@ func (s step) revokeLostScopes(c command.Command, r command.Result, before *stat
 	if len(changes) == 0 && ruled == "" {
 		return r
 	}
+
 	head := s.Head()
 	byOwner := func(a, b state.OwnerChange) int {
 		return cmp.Or(strings.Compare(a.Tenant, b.Tenant), strings.Compare(a.Owner, b.Owner))
 	}
+
 	slices.SortStableFunc(changes, byOwner)
 	changes = slices.CompactFunc(changes, func(a, b state.OwnerChange) bool { return byOwner(a, b) == 0 })
+
 	var tenants []string
 	for _, change := range changes {
 		tenants = append(tenants, change.Tenant)
 	}
 	tenants = append(tenants, ruled)
 	slices.Sort(tenants)
+
 	for _, tenant := range slices.Compact(tenants) {
 		if t := s.Tenant(tenant); t == nil || t.GetDeletion() != nil {
 			continue
@@ -84,6 +88,7 @@ func (s step) revokeLostScopes(c command.Command, r command.Result, before *stat
 		review.compareOwners(changes)
 		review.revokeMarkers()
 	}
+
 	if s.Head() > head {
 		r.Seq = s.Head()
 	}
@@ -155,6 +160,7 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) {
 		r.eachApplication(r.tenant, "", r.compareUnchanged)
 		return
 	}
+
 	r.compareChangedScopes()
 	roles := slices.Concat(r.roles, r.dropped)
 	r.compareHolders(roles, r.groupsGiving(roles), maxRoleHolders)
@@ -206,13 +212,14 @@ func (r *roleReview) compareRestrictions(name string) {
 	old := r.before.Scope(r.tenant, name)
 	next := r.Scope(r.tenant, name)
 	tenant := r.Tenant(r.tenant)
-	isClosed := next.GetAssignedOnly() && !old.GetAssignedOnly()
-	isGone := next == nil && (len(old.GetRoles()) > 0 || !r.KnowsScope(tenant, name))
-	if old != nil && (isClosed || isGone) {
+	closed := next.GetAssignedOnly() && !old.GetAssignedOnly()
+	gone := next == nil && (len(old.GetRoles()) > 0 || !r.KnowsScope(tenant, name))
+	if old != nil && (closed || gone) {
 		r.otherMarkers = append(r.otherMarkers, r.markersOfScope(name)...)
 	}
+
 	keepsLists := slices.Equal(old.GetRoles(), next.GetRoles()) && slices.Equal(old.GetIncludes(), next.GetIncludes())
-	if isClosed || (old != nil) != (next != nil) || !keepsLists {
+	if closed || (old != nil) != (next != nil) || !keepsLists {
 		r.changed = append(r.changed, name)
 	}
 }
@@ -238,8 +245,8 @@ func (r *roleReview) appendUserMarkers(markers []string, holder string, needs []
 	if r.api == "" {
 		return appendMarkers(markers, holder, needs)
 	}
-	isAny := func(need state.Need) bool { return need == state.AnyNeed }
-	return appendMarkers(markers, holder, slices.DeleteFunc(slices.Clone(needs), isAny))
+	anyNeed := func(need state.Need) bool { return need == state.AnyNeed }
+	return appendMarkers(markers, holder, slices.DeleteFunc(slices.Clone(needs), anyNeed))
 }
 
 // compareIncludes ends the tokens that have a scope only because another included it, until the scope name was changed.
@@ -293,22 +300,24 @@ func (r *roleReview) compareMappings() {
 			}
 		}
 	}
+
 	for _, p := range r.before.UserStores(r.tenant) {
 		stores = append(stores, p.GetId())
 	}
 	for _, p := range r.before.KerberosRealms(r.tenant) {
 		stores = append(stores, p.GetId())
 	}
+
 	for _, store := range stores {
 		if !r.IsActive(&state.User{Tenant: r.tenant, Store: store}) { // all tokens of its users have ended
 			continue
 		}
 		rules := r.RoleMappingOf(r.tenant, store)
 		for _, old := range r.before.RoleMappingOf(r.tenant, store) {
-			isSame := func(m *state.ClaimMapping) bool {
+			same := func(m *state.ClaimMapping) bool {
 				return m.GetLocal() == old.GetLocal() && m.GetRemote() == old.GetRemote()
 			}
-			if !slices.ContainsFunc(rules, isSame) {
+			if !slices.ContainsFunc(rules, same) {
 				r.roles = append(r.roles, old.GetLocal())
 			}
 		}
@@ -378,24 +387,27 @@ func (r *roleReview) findLostNeeds(old, next *state.User) []state.Need {
 	if !r.before.IsActive(old) || !r.IsActive(next) {
 		return nil
 	}
+
 	var roles []string
-	isWeaker := len(r.narrowed) > 0
+	weaker := len(r.narrowed) > 0
 	for _, role := range r.before.RolesOf(old) {
-		isLost := r.before.HasRole(r.tenant, old, role) && !r.HasRole(r.tenant, next, role)
-		if isLost && !slices.Contains(roles, role) {
+		lost := r.before.HasRole(r.tenant, old, role) && !r.HasRole(r.tenant, next, role)
+		if lost && !slices.Contains(roles, role) {
 			roles = append(roles, role)
 		}
-		if isLost || isGranted(r.before, old, role) && !isGranted(&r.View, next, role) {
-			isWeaker = true
+		if lost || isGranted(r.before, old, role) && !isGranted(&r.View, next, role) {
+			weaker = true
 			r.roles = append(r.roles, without([]string{role}, r.roles)...)
 		}
 	}
+
 	var scopes []string
-	if isWeaker {
+	if weaker {
 		scopes = slices.DeleteFunc(r.scopesGivenBy(r.before.RolesOf(old)), func(scope string) bool {
 			return !r.before.HasRoleForScope(r.tenant, old, scope) || r.HasRoleForScope(r.tenant, next, scope)
 		})
 	}
+
 	lists := r.findShortenedLists(old, next)
 	r.hasLostAny = r.hasLostAny || len(lists) > 0
 	return needsOf(roles, scopes, lists...)
@@ -403,11 +415,11 @@ func (r *roleReview) findLostNeeds(old, next *state.User) []state.Need {
 
 // findShortenedLists returns the needs for the groups and the entitlements, if one of them is lost.
 func (r *roleReview) findShortenedLists(old, next *state.User) (needs []state.Need) {
-	isLost := func(group string) bool {
+	lost := func(group string) bool {
 		existed := r.before.Group(r.tenant, group) != nil
 		return existed && (slices.Contains(r.groups, group) || !slices.Contains(next.GetGroups(), group))
 	}
-	if slices.ContainsFunc(old.GetGroups(), isLost) {
+	if slices.ContainsFunc(old.GetGroups(), lost) {
 		needs = append(needs, state.NeedOfAll(state.ListOfGroups))
 	}
 	if len(without(old.GetEntitlements(), next.GetEntitlements())) > 0 {
@@ -426,11 +438,12 @@ func (r *roleReview) compareClient(old, next *state.Client) {
 		has.Roles = next.GetRoles()
 		has.Groups = next.GetGroups()
 	}
+
 	needs := r.findShortenedLists(had, has)
-	isLost := func(role string) bool {
+	lost := func(role string) bool {
 		return r.before.HasRole(r.tenant, had, role) && !r.HasRole(r.tenant, has, role)
 	}
-	if slices.ContainsFunc(r.before.RolesOf(had), isLost) {
+	if slices.ContainsFunc(r.before.RolesOf(had), lost) {
 		needs = append(needs, state.NeedOfAll(state.ListOfRoles))
 	}
 	r.otherMarkers = appendMarkers(r.otherMarkers, old.GetId(), needs)
@@ -507,11 +520,12 @@ func (r *roleReview) compareWritten(old *state.Application, id string) {
 // compareApplication suspends or resumes the stored application next, and notes the scopes that it has lost. old and
 // oldOwner are the records from before the command, and may be nil.
 func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *state.User) {
-	isSuspended := r.updateSuspension(next)
+	suspended := r.updateSuspension(next)
 	hadTokens := old != nil && !old.GetSuspended()
-	if isSuspended || !hadTokens {
+	if suspended || !hadTokens {
 		return
 	}
+
 	owner := r.User(r.tenant, next.GetOwner())
 	var lost []string
 	for _, scope := range r.listScopesAtStake(old, next, oldOwner) {
@@ -522,6 +536,7 @@ func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *
 	if len(lost) == 0 {
 		return
 	}
+
 	r.losses = append(r.losses, applicationLoss{next.GetId(), lost})
 	if len(r.listAPIKeys(r.tenant, next.GetId())) > 0 {
 		r.otherMarkers = appendMarkers(r.otherMarkers, state.APIKeySubject(next.GetId()), needsOf(nil, lost))
@@ -553,11 +568,13 @@ func (r *roleReview) revokeMarkers() {
 			r.userMarkers = append(r.userMarkers, state.ScopeMarker(scope))
 		}
 	}
+
 	r.passLossesOn()
 	markers := slices.Concat(r.userMarkers, r.otherMarkers)
 	if len(markers) == 0 {
 		return
 	}
+
 	end := r.accessTokensEnd(r.tenant)
 	slices.Sort(markers)
 	for _, marker := range slices.Compact(markers) {

@@ -84,11 +84,13 @@ func (s step) markDeleted(old *state.User) {
 	if old.GetScim() == nil {
 		return
 	}
+
 	leaver := cloneOf(old)
-	isOthers := func(author string) bool { return author != state.ByScim+old.GetId() }
-	if old.GetScim().GetAdopted() && (s.IsAdministrator(old) || slices.ContainsFunc(old.GetDisabledBy(), isOthers)) {
+	byOther := func(author string) bool { return author != state.ByScim+old.GetId() }
+	if old.GetScim().GetAdopted() && (s.IsAdministrator(old) || slices.ContainsFunc(old.GetDisabledBy(), byOther)) {
 		leaver.SetDisabledBy(state.ByAdministrator, true)
 	}
+
 	credentials := s.CredentialsOf(old.GetTenant(), old.GetId())
 	subjects := []string{old.GetStoreUser()}
 	for _, c := range credentials {
@@ -100,6 +102,7 @@ func (s step) markDeleted(old *state.User) {
 			s.SetScimLeaver(old, leaver, state.ScimExternalID(subject), ofSubject)
 		}
 	}
+
 	for _, term := range old.GetScim().KeyTerms() {
 		s.SetScimLeaver(old, leaver, term, &state.ScimLeaver{Held: leaver.IsHeld()})
 	}
@@ -111,12 +114,14 @@ func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 	if r := s.checkScimGroup(c); r != command.Accepted {
 		return reject(r)
 	}
+
 	leaving, joining := c.GetRemove(), c.GetAdd()
 	if name != c.GetName() || c.GetRelease() {
 		members := s.ScimUserIDs(tenant, source, state.ScimMemberOf(c.GetName()))
 		removed := slices.Sorted(slices.Values(leaving))
-		isRemoved := func(id string) bool { _, found := slices.BinarySearch(removed, id); return found || c.GetRelease() }
-		leaving, joining = members, slices.DeleteFunc(slices.Concat(members, joining), isRemoved)
+		leaves := func(id string) bool { _, found := slices.BinarySearch(removed, id); return found || c.GetRelease() }
+		leaving = members
+		joining = slices.DeleteFunc(slices.Concat(members, joining), leaves)
 	}
 	for _, id := range c.GetAdd() {
 		u := s.User(tenant, id)
@@ -124,6 +129,7 @@ func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 			return reject(command.NotReady)
 		}
 	}
+
 	next := &state.Group{Tenant: tenant, CreatedAt: s.now}
 	if old := s.Group(tenant, c.GetName()); old != nil {
 		next = cloneOf(old)
@@ -138,6 +144,7 @@ func (s step) putScimGroup(c *command.PutScimGroup) command.Result {
 		next.Scim = nil
 	}
 	s.PutGroup(next)
+
 	s.setMembership(tenant, source, c.GetName(), leaving, false)
 	s.setMembership(tenant, source, name, joining, true)
 	return command.Result{Generation: s.index}
@@ -151,13 +158,13 @@ func (s step) checkScimGroup(c *command.PutScimGroup) command.Reject {
 	if !validIDs(scim.GetSource(), scim.GetId()) || !fitsKey(c.GetNewName()) || !fitsKey(slices.Concat(c.GetAdd(), c.GetRemove())...) {
 		return command.Invalid
 	}
+
 	old := s.Group(tenant, c.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return r
 	}
-	isTaken := s.Group(tenant, c.GetNewName()) != nil
 	switch {
-	case isTaken, old.GetScim() != nil && old.GetScim().GetSource() != scim.GetSource():
+	case s.Group(tenant, c.GetNewName()) != nil, old.GetScim() != nil && old.GetScim().GetSource() != scim.GetSource():
 		return command.Conflict
 	case old == nil && len(s.Groups(tenant)) >= maxRegistered:
 		return command.NotReady

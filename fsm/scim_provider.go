@@ -16,6 +16,7 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool) {
 	if next.GetScim() == nil {
 		return false
 	}
+
 	source := s.ScimSource(next.GetTenant(), next.GetScim().GetSource())
 	links := s.CredentialsOf(next.GetTenant(), next.GetId())
 	links = slices.DeleteFunc(links, func(c *state.Credential) bool { return c.GetKind() != state.KindExternal })
@@ -24,19 +25,21 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool) {
 	if source != nil && next.GetStore() == "" {
 		scim.Provider = source.GetIdentityProvider()
 	}
+
 	provider := s.IdentityProvider(next.GetTenant(), scim.GetProvider())
-	isHerSubject := func(c *state.Credential) bool {
+	ofHerSubject := func(c *state.Credential) bool {
 		return c.GetId() == state.LinkedAccountID(provider.GetId(), scim.GetExternalId())
 	}
 	// A source must not get an administrator's account by adopting it with a subject of its choice.
 	keepsHerOwn := scim.GetAdopted() && before.GetProvider() == "" && s.IsAdministrator(next)
-	hasHerSubject := slices.ContainsFunc(links, isHerSubject)
-	if keepsHerOwn && !hasHerSubject {
+	linked := slices.ContainsFunc(links, ofHerSubject)
+	if keepsHerOwn && !linked {
 		scim.Provider = ""
 	}
 	if scim.GetProvider() == "" {
 		return false
 	}
+
 	next.Password = ""
 	next.PasswordChangedAt = 0
 	next.MustChangePassword = false
@@ -45,10 +48,11 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool) {
 	if scim.GetProvider() == before.GetProvider() {
 		return false
 	}
+
 	for _, c := range links {
-		isAtProvider := provider != nil && c.LinkedAccount().Provider == provider.GetId()
-		standsIn := !hasHerSubject && scim.GetAdopted() && isAtProvider
-		if !isHerSubject(c) && !standsIn {
+		atProvider := provider != nil && c.LinkedAccount().Provider == provider.GetId()
+		standsIn := !linked && scim.GetAdopted() && atProvider
+		if !ofHerSubject(c) && !standsIn {
 			s.DeleteCredential(c)
 		}
 	}

@@ -14,6 +14,7 @@ func (s step) putRole(c *command.PutRole) command.Result {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetDescription()); r != command.Accepted {
 		return reject(r)
 	}
+
 	old := s.Role(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -21,7 +22,9 @@ func (s step) putRole(c *command.PutRole) command.Result {
 	if old == nil && len(s.Roles(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old.GetGeneration() != 0)
+
+	next.Generation = s.index
+	next.CreatedAt = s.creationTime(old, old.GetGeneration() != 0)
 	s.PutRole(next)
 	return command.Result{Generation: s.index}
 }
@@ -90,8 +93,7 @@ func (s step) putScope(c *command.PutScope) command.Result {
 	if r := s.checkCommonFields(tenant, name, texts...); r != command.Accepted {
 		return reject(r)
 	}
-	hasValidNames := validLists(next.GetRoles(), next.GetIncludes(), next.GetClaims()) && fitsKey(next.GetApi())
-	if !hasValidNames || !s.rolesExist(tenant, next.GetRoles()) {
+	if !validLists(next.GetRoles(), next.GetIncludes(), next.GetClaims()) || !fitsKey(next.GetApi()) || !s.rolesExist(tenant, next.GetRoles()) {
 		return reject(command.Invalid)
 	}
 	for _, other := range next.GetIncludes() {
@@ -99,6 +101,7 @@ func (s step) putScope(c *command.PutScope) command.Result {
 			return reject(command.Invalid)
 		}
 	}
+
 	old := s.Scope(tenant, name)
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -106,9 +109,11 @@ func (s step) putScope(c *command.PutScope) command.Result {
 	if old == nil && len(s.Scopes(tenant)) >= maxRegistered {
 		return reject(command.NotReady)
 	}
+
 	next.Generation = s.index
 	next.CreatedAt = s.creationTime(old, old != nil)
 	s.PutScope(next)
+
 	if old.GetApi() != next.GetApi() {
 		s.reserveAPIName(tenant, next.GetApi(), c.GetApiOwner())
 	}

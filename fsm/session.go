@@ -40,11 +40,13 @@ func (s step) putSession(c *command.PutSession) command.Result {
 	if s.hasExpired(next.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
+
 	user := s.User(next.GetTenant(), next.GetUser())
 	old := s.Session(next.GetTenant(), next.GetId())
 	if old != nil && bytes.Equal(old.GetSecret(), next.GetSecret()) && old.GetUser() == next.GetUser() {
 		return command.Result{Generation: old.GetGeneration()} // a retry of the same proposal
 	}
+
 	tenant := s.Tenant(next.GetTenant())
 	switch {
 	case tenant == nil, user == nil, c.GetExpect() != 0 && old == nil:
@@ -64,6 +66,7 @@ func (s step) putSession(c *command.PutSession) command.Result {
 	if !s.joinProviderLogin(next) {
 		return command.Result{Reject: command.Stale}
 	}
+
 	next.CreatedAt = max(s.now, s.SessionsAfter(user)+1)
 	next.Generation = s.index
 	next.Head = s.Head()
@@ -105,11 +108,13 @@ func (s step) hasLoginEnded(c command.Command) bool {
 	if !fitsKey(l.GetTenant(), l.GetUser(), l.GetSession(), l.GetProviderLogin()) {
 		return true
 	}
+
 	tenant := s.Tenant(l.GetTenant())
 	user := s.User(l.GetTenant(), l.GetUser())
 	if user == nil || user.GetDisabled() || tenant.GetDisabled() {
 		return true
 	}
+
 	if l.GetSession() != "" {
 		session := s.Session(l.GetTenant(), l.GetSession())
 		return session == nil || s.HasSessionEnded(session, user)
@@ -119,9 +124,11 @@ func (s step) hasLoginEnded(c command.Command) bool {
 			return true
 		}
 	}
+
 	origin := &state.Origin{Store: s.IdentitySourceOf(user), Provider: l.GetProvider()}
-	hasEndedAtSource := s.HasEnded(l.GetTenant(), origin, l.GetHead()) || s.HasSignedOut(l.GetTenant(), l.GetPending())
-	return hasEndedAtSource || s.HaveLoginsEnded(user, l.GetHead())
+	return s.HasEnded(l.GetTenant(), origin, l.GetHead()) ||
+		s.HasSignedOut(l.GetTenant(), l.GetPending()) ||
+		s.HaveLoginsEnded(user, l.GetHead())
 }
 
 // joinSession records that a session has signed in to a SAML service provider with a NameID. The provider may keep a

@@ -26,6 +26,7 @@ func (s step) putProviderLogin(c *command.PutProviderLogin) command.Result {
 	if !validIDs(l.GetTenant(), l.GetUser(), l.GetId(), l.GetProvider(), l.GetSubject()) || proto.Size(c) > maxSignalRecord {
 		return reject(command.Invalid)
 	}
+
 	user := s.User(l.GetTenant(), l.GetUser())
 	existing := s.ProviderLogin(l.GetTenant(), l.GetUser(), l.GetId())
 	old := s.ProviderAccount(l.GetTenant(), l.GetUser(), l.GetProvider(), l.GetSubject())
@@ -37,11 +38,13 @@ func (s step) putProviderLogin(c *command.PutProviderLogin) command.Result {
 	case old.Outdates(c.GetAnswer(), c.GetBegan(), s.index):
 		return reject(command.Stale)
 	}
+
 	s.ReplaceProviderAccount(old, &state.ProviderAccount{
 		Tenant: l.GetTenant(), User: l.GetUser(), Provider: l.GetProvider(), Subject: l.GetSubject(),
 		ExternalId: c.GetExternalId(), Email: c.GetEmail(), KnownAt: max(old.GetKnownAt(), l.GetIssuedAt()),
 		Answer: c.GetAnswer(), AnsweredAt: s.index,
 	})
+
 	l.Sessions = nil
 	l.Clients = nil
 	tenant := s.Tenant(l.GetTenant())
@@ -154,31 +157,35 @@ func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command
 	if !validIDs(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject()) {
 		return reject(command.Invalid)
 	}
+
 	user := s.User(c.GetTenant(), c.GetUser())
 	old := s.ProviderAccount(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject())
 	all := s.ProviderAccounts(c.GetTenant(), c.GetUser(), c.GetProvider())
 	if user == nil || c.GetAt() < old.GetKnownAt() {
 		return r
 	}
+
 	author := state.ByProvider + c.GetProvider()
-	isOwn := user.IsDisabledBy(author)
-	if c.GetUntilLogin() && isOwn && !old.GetUntilLogin() {
+	wasDisabled := user.IsDisabledBy(author)
+	if c.GetUntilLogin() && wasDisabled && !old.GetUntilLogin() {
 		return r // only an event undoes an event
 	}
+
 	account := &state.ProviderAccount{
 		Tenant: c.GetTenant(), User: c.GetUser(), Provider: c.GetProvider(), Subject: c.GetSubject(),
 		ExternalId: cmp.Or(old.GetExternalId(), c.GetSubject()), Email: old.GetEmail(), KnownAt: c.GetAt(), Disabled: c.GetDisabled(),
 		Answer: old.GetAnswer(), AnsweredAt: old.GetAnsweredAt(),
 	}
-	isOtherDisabled := func(a *state.ProviderAccount) bool { return a.GetDisabled() && a.GetSubject() != c.GetSubject() }
-	if isDisabled := c.GetDisabled() || isOwn && slices.ContainsFunc(all, isOtherDisabled); isDisabled != isOwn {
+	otherDisabled := func(a *state.ProviderAccount) bool { return a.GetDisabled() && a.GetSubject() != c.GetSubject() }
+	if disabled := c.GetDisabled() || wasDisabled && slices.ContainsFunc(all, otherDisabled); disabled != wasDisabled {
 		next := cloneOf(user)
-		next.SetDisabledBy(author, isDisabled)
+		next.SetDisabledBy(author, disabled)
 		r = s.runSteps(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
 		if r.Reject != command.Accepted {
 			return r
 		}
 	}
+
 	account.UntilLogin = c.GetDisabled() && c.GetUntilLogin()
 	s.ReplaceProviderAccount(old, account)
 	return r

@@ -43,8 +43,8 @@ func (s step) noteKeySetUse(c *command.NoteKeySetUse) command.Result {
 // forgetClientAlg removes alg from the tenant's client_algs once its last key has left the set.
 func (s step) forgetClientAlg(t *state.Tenant, alg string) {
 	i := slices.Index(t.GetKeySet().GetClientAlgs(), alg)
-	isLeft := func(k *state.SigningKey) bool { return k.GetAlg() == alg && k.GetStatus() != statusExpired }
-	if i >= 0 && !slices.ContainsFunc(s.SigningKeys(t.GetId()), isLeft) {
+	remains := func(k *state.SigningKey) bool { return k.GetAlg() == alg && k.GetStatus() != statusExpired }
+	if i >= 0 && !slices.ContainsFunc(s.SigningKeys(t.GetId()), remains) {
 		t = withOwnKeySet(t)
 		t.KeySet.ClientAlgs = slices.Delete(t.KeySet.ClientAlgs, i, i+1)
 		s.PutTenant(t)
@@ -61,16 +61,18 @@ func (s step) trackTenantAlg(old, next *state.Tenant) {
 
 // trackClientAlgs is trackTenantAlg for a client of the tenant t.
 func (s step) trackClientAlgs(t *state.Tenant, old, next *state.Client) {
-	if next.AlgChanges = nil; old == nil {
+	next.AlgChanges = nil
+	if old == nil {
 		return
 	}
+
 	states := s.algStates(t)
 	for use := range state.KeyUses {
 		from, to := old.ChooseAlg(use).InForce(t, states), next.ChooseAlg(use).Wanted(t)
 		hadIDTokens := old.GetsIDTokens() || old.GetIdTokenAlg() != ""
-		isNewUse := from == "" || use == state.ForIDToken && !hadIDTokens
+		newUse := from == "" || use == state.ForIDToken && !hadIDTokens
 		mustWait := to != "" && to != from && !states.IsReady(to)
-		if mustWait && !isNewUse {
+		if mustWait && !newUse {
 			next.AlgChanges = append(next.AlgChanges, &state.AlgChange{Use: uint32(use), From: from, To: to})
 		}
 	}

@@ -37,6 +37,7 @@ func (s step) putSigningKey(c *command.PutSigningKey) command.Result {
 	if !validSigningKey(k) {
 		return reject(command.Invalid)
 	}
+
 	tenant := s.Tenant(k.GetTenant())
 	if tenant == nil {
 		return reject(command.NotFound)
@@ -47,6 +48,7 @@ func (s step) putSigningKey(c *command.PutSigningKey) command.Result {
 	if c.GetReadIndex() != 0 && s.hasRevokedKeySince(k.GetTenant(), c.GetReadIndex()) {
 		return reject(command.Exists) // the key is older than the answer to a leak
 	}
+
 	next, active := s.keyWith(k.GetTenant(), k.GetAlg(), statusNext), s.keyWith(k.GetTenant(), k.GetAlg(), statusActive)
 	if c.GetFirst() && active != nil {
 		return reject(command.Exists) // as the next key, it would start a rotation
@@ -56,23 +58,26 @@ func (s step) putSigningKey(c *command.PutSigningKey) command.Result {
 	if mustFollow && c.GetFollows() != cmp.Or(next, active).GetId() {
 		return reject(command.Exists)
 	}
-	isReady := s.algStates(tenant).IsReady(k.GetAlg())
+
+	ready := s.algStates(tenant).IsReady(k.GetAlg())
 	if next != nil {
 		s.DeleteSigningKey(next.GetTenant(), next.GetId()) // it has signed nothing
 	}
+
 	k.Status = statusNext
 	k.CreatedAt = s.now
 	k.RetiredAt = 0
 	k.GoneAt = 0
 	k.KnownAt = 0
 	k.Generation = s.index
-	if active == nil && (isReady || c.GetAtOnce()) {
-		if !isReady {
+	if active == nil && (ready || c.GetAtOnce()) {
+		if !ready {
 			k.KnownAt = k.GetSignsFrom()
 		}
 		k.Status = statusActive
 		k.SignsFrom = s.now
 	}
+
 	s.PutSigningKey(k)
 	s.keysChanged(k.GetTenant())
 	return command.Result{Generation: s.index}
@@ -85,6 +90,7 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetTo()) || !validLifetimes(c.GetLongestLifetime()) {
 		return reject(command.Invalid)
 	}
+
 	next := s.SigningKey(c.GetTenant(), c.GetTo())
 	if next.GetStatus() == statusActive && next.GetKnownAt() != 0 && !c.GetRevokeOld() {
 		return s.markKnown(next)
@@ -93,10 +99,11 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) command.Result {
 		return reject(command.NotFound)
 	}
 	old := s.keyWith(c.GetTenant(), c.GetAlg(), statusActive)
-	isEarly := !c.GetRevokeOld() && next.GetSignsFrom() > s.now
-	if isEarly && (old != nil || !c.GetAtOnce()) {
+	early := !c.GetRevokeOld() && next.GetSignsFrom() > s.now
+	if early && (old != nil || !c.GetAtOnce()) {
 		return reject(command.NotReady)
 	}
+
 	if old != nil {
 		lastExpiry := s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
 		old = cloneOf(old)
@@ -110,8 +117,9 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) command.Result {
 		}
 		s.PutSigningKey(old)
 	}
+
 	next = cloneOf(next)
-	if isEarly {
+	if early {
 		next.KnownAt = next.GetSignsFrom()
 	}
 	next.Status = statusActive
@@ -152,6 +160,7 @@ func (s step) replaceKeys(c *command.ReplaceKeys) command.Result {
 	if !validReplacement(c) {
 		return reject(command.Invalid)
 	}
+
 	tenant := c.GetTenant()
 	for _, k := range c.GetKeys() {
 		if s.SigningKey(tenant, k.GetId()) != nil {
@@ -162,6 +171,7 @@ func (s step) replaceKeys(c *command.ReplaceKeys) command.Result {
 			return reject(command.Stale) // an outdated proposal must not undo a change of the signer
 		}
 	}
+
 	// The rows stay, so that no version is used again and a restore cannot bring a key back.
 	s.setStatus(s.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
 	if k := c.GetSamlKey(); k != nil {
@@ -172,6 +182,7 @@ func (s step) replaceKeys(c *command.ReplaceKeys) command.Result {
 	if len(c.GetKeys()) == 0 {
 		return command.Result{Generation: s.index}
 	}
+
 	s.revokeSigningKeys(tenant, s.lastTokenExpiry(tenant, c.GetLongestLifetime()))
 	for _, k := range c.GetKeys() {
 		k.Status = statusActive
@@ -228,6 +239,7 @@ func (s step) dropSigningKey(c *command.DropSigningKey) command.Result {
 	if !fitsKey(c.GetTenant(), c.GetId()) || !validLifetimes(c.GetLongestLifetime()) {
 		return reject(command.Invalid)
 	}
+
 	k := s.SigningKey(c.GetTenant(), c.GetId())
 	if k == nil {
 		return reject(command.NotFound)
@@ -240,6 +252,7 @@ func (s step) dropSigningKey(c *command.DropSigningKey) command.Result {
 	if maySign && k.GetAlg() == tenant.WantedAlg() {
 		return reject(command.NotReady) // the tenant has chosen it meanwhile
 	}
+
 	k = cloneOf(k)
 	k.RetiredAt = cmp.Or(k.GetRetiredAt(), s.now)
 	k.Generation = s.index
@@ -254,6 +267,7 @@ func (s step) dropSigningKey(c *command.DropSigningKey) command.Result {
 	default:
 		s.DeleteSigningKey(c.GetTenant(), c.GetId())
 	}
+
 	s.forgetClientAlg(tenant, k.GetAlg())
 	s.keysChanged(c.GetTenant())
 	return command.Result{}

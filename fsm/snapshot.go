@@ -122,6 +122,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	if _, err := out.Write(s.Header.appendTo(nil)); err != nil {
 		return out.n, err
 	}
+
 	var count uint64
 	var buf []byte
 	err := s.rows.Scan([]byte{0}, []byte{0xff}, func(key, value []byte) error {
@@ -136,6 +137,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	if err := out.writeTrailer(count); err != nil {
 		return out.n, err
 	}
+
 	select {
 	case <-s.flushed:
 		return out.n, nil
@@ -205,6 +207,7 @@ func newReader(r io.Reader) (*reader, error) {
 		return nil, err
 	}
 	s := &reader{r: bufio.NewReaderSize(r, snapshotBuffer), sum: sum}
+
 	head, err := s.readBytes(nil, len(snapMagic)+4)
 	if err != nil {
 		return nil, err
@@ -218,6 +221,7 @@ func newReader(r io.Reader) (*reader, error) {
 	if string(head[:8]) != snapMagic {
 		return nil, fmt.Errorf("%w: form %d is unknown to this binary: start a newer one", ErrSnapshot, head[6])
 	}
+
 	size := binary.BigEndian.Uint32(head[8:])
 	if size < headerNumbers*8 || size > headerNumbers*8+maxClusterID {
 		return nil, fmt.Errorf("%w: a header of %d bytes", ErrSnapshot, size)
@@ -226,6 +230,7 @@ func newReader(r io.Reader) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := func(i int) uint64 { return binary.BigEndian.Uint64(raw[8*i:]) }
 	s.Header = Header{
 		Generation: n(0), Index: n(1), Term: n(2), Epoch: n(3), Head: n(4), FeatureLevel: n(5), Clock: int64(n(6)), TakenAt: int64(n(7)),
@@ -260,12 +265,14 @@ func (s *reader) eachRow(fn func(key, value []byte) error) error {
 		if n == 0 {
 			return s.verifyTrailer(count)
 		}
+
 		if n > maxKey {
 			return fmt.Errorf("%w: a key of %d bytes", ErrSnapshot, n)
 		}
 		if s.key, err = s.readBytes(s.key, int(n)); err != nil {
 			return err
 		}
+
 		if head, err = s.readBytes(size[:0], 4); err != nil {
 			return err
 		}
@@ -275,6 +282,7 @@ func (s *reader) eachRow(fn func(key, value []byte) error) error {
 		if s.value, err = s.readBytes(s.value, int(n)); err != nil {
 			return err
 		}
+
 		count++
 		if err := fn(s.key, s.value); err != nil {
 			return err

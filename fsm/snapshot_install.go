@@ -100,11 +100,13 @@ func (f *FSM) Restore(r io.Reader) error {
 	if s.Header.FeatureLevel > command.Level {
 		return fmt.Errorf("the snapshot has feature level %d, this binary understands %d: %w", s.Header.FeatureLevel, command.Level, command.ErrNewer)
 	}
+
 	f.lifecycleMu.Lock()
 	defer f.lifecycleMu.Unlock()
 	if f.halted.Load() {
 		return errHalted
 	}
+
 	old, err := currentStore(f.cfg.Dir)
 	if err != nil {
 		return err
@@ -116,11 +118,13 @@ func (f *FSM) Restore(r io.Reader) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("restore: %w", err), remove(path, f.cfg.Storage))
 	}
+
 	if err := f.swap(f.cfg.Dir, name); err != nil {
 		// The rename may or may not be on disk: only a fresh start can tell.
 		f.haltOnce(errors.Join(fmt.Errorf("restore: %w", err), db.CloseDirty()))
 		return nil
 	}
+
 	f.mu.Lock()
 	before := f.db
 	f.db = db
@@ -128,6 +132,7 @@ func (f *FSM) Restore(r io.Reader) error {
 	f.replayed = 0 // after a restore, a repeated index must halt rather than be skipped
 	f.view.Store(v)
 	f.cfg.Observe(v)
+
 	if err := errors.Join(before.CloseDirty(), remove(filepath.Join(f.cfg.Dir, old), f.cfg.Storage)); err != nil {
 		f.cfg.Logger.Warn("cannot remove the old store after the restore; the next start will remove it", "error", err)
 	}
@@ -150,19 +155,20 @@ func buildStore(path string, o storage.Options, s *reader) (*storage.DB, *state.
 	if err := storage.BuildStore(path, o, s.eachRow); err != nil {
 		return nil, nil, err
 	}
+
 	db, err := storage.Open(path, o)
 	if err != nil {
 		return nil, nil, err
 	}
 	v, err := state.Load(db)
-	if err == nil {
-		rows := headerOf(v)
-		rows.TakenAt = s.Header.TakenAt // the only header field that is not stored in a row
-		if rows != s.Header {
-			err = fmt.Errorf("%w: its header says %+v, its rows say %+v", ErrSnapshot, s.Header, rows)
-		}
-	}
 	if err != nil {
+		return nil, nil, errors.Join(err, db.CloseDirty())
+	}
+
+	rows := headerOf(v)
+	rows.TakenAt = s.Header.TakenAt // the only header field that is not stored in a row
+	if rows != s.Header {
+		err := fmt.Errorf("%w: its header says %+v, its rows say %+v", ErrSnapshot, s.Header, rows)
 		return nil, nil, errors.Join(err, db.CloseDirty())
 	}
 	return db, v, nil

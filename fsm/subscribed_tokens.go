@@ -22,11 +22,11 @@ func (s step) revokeUncovered(old, next *state.Subscription) {
 	// The tokens may be from before the API's last change, so its present rule tells only who keeps them.
 	for _, isSandbox := range [...]bool{false, true} {
 		wasCovered := old.Access().Covers(isSandbox)
-		isCovered := next.Access().Covers(isSandbox) && !losesScopes(api, old, next)
+		covered := next.Access().Covers(isSandbox) && !losesScopes(api, old, next)
 		switch {
 		case next.IsBlock() && !old.IsBlock():
 			s.revokeAudiences(changed, api.AudiencesInForce(), isSandbox)
-		case !wasCovered, isCovered, api.Rule().Decide(subscription.None, isSandbox) == subscription.Admitted:
+		case !wasCovered, covered, api.Rule().Decide(subscription.None, isSandbox) == subscription.Admitted:
 		case next.Access() == subscription.None:
 			s.revokeEnded(api, api.AudiencesInForce(), old, isSandbox)
 		default:

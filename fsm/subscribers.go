@@ -45,12 +45,14 @@ func (s step) findMoved(c command.Command, before *state.View) (roles, scopes []
 		}
 		return nil, []string{name}, state.MakesAdminRoles(name)
 	}
+
 	ofGroup := func(name string) (roles, _ []string, _ bool) {
 		old := before.Group(tenantOf(c), name)
 		next := s.Group(tenantOf(c), name)
 		had, has := before.RolesGivenBy(old), s.RolesGivenBy(next)
 		return append(without(had, has), without(has, had)...), nil, false
 	}
+
 	switch c := c.(type) {
 	case *command.PutScope:
 		return ofScope(c.GetScope().GetName())
@@ -65,7 +67,8 @@ func (s step) findMoved(c command.Command, before *state.View) (roles, scopes []
 	case *command.PutAPI:
 		for _, scope := range c.GetNewScopes() {
 			_, moved, movesAll := ofScope(scope.GetName())
-			scopes, isAll = append(scopes, moved...), isAll || movesAll
+			scopes = append(scopes, moved...)
+			isAll = isAll || movesAll
 		}
 		return c.GetNewRoles(), scopes, isAll
 	case *command.PutRole:
@@ -121,14 +124,16 @@ func (s step) isLive(tenant string) bool {
 // command, because nodes group commands into batches differently.
 func (s step) publishChanges() {
 	changes := s.TakeSubscriberChanges()
-	isBack := func(c *state.Client) bool { return s.isClient(c.GetTenant(), c.GetId()) } // a restore deletes what it rewrites
-	s.detachClients(slices.DeleteFunc(changes.DeletedClients, isBack))
+	back := func(c *state.Client) bool { return s.isClient(c.GetTenant(), c.GetId()) } // a restore deletes what it rewrites
+	s.detachClients(slices.DeleteFunc(changes.DeletedClients, back))
+
 	for _, client := range slices.Compact(changes.Clients) {
 		if s.isLive(client.Tenant) {
 			s.publishClient(client, true)
 			s.reviewSubscriptionsOf(client.Tenant, client.Holder())
 		}
 	}
+
 	for _, app := range changes.Applications {
 		keys := s.ApplicationKeys(app.GetTenant(), app.GetId())
 		s.publishOwner(app.GetTenant(), app.GetId())
@@ -144,6 +149,7 @@ func (s step) publishChanges() {
 			}
 		}
 	}
+
 	for _, k := range changes.Keys {
 		app := s.Application(k.GetTenant(), k.GetApplication())
 		s.publishKeys(k.GetTenant(), app.ActiveShares(), k)
@@ -194,6 +200,7 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) {
 	if proto.Equal(old, next) {
 		return
 	}
+
 	left := old.GetHolder()
 	if old == nil && next.GetHolder() == next.GetName() { // it begins in a suspended application, as when that is shared again
 		own := s.Client(ref.Tenant, ref.ID)
@@ -208,6 +215,7 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) {
 		s.endSubscribedTokens(all, ref)
 		s.passBlocksOn(all, ref)
 	}
+
 	if next == nil {
 		s.DeleteSubscriber(old)
 		s.emitDeleted(ref.Tenant, state.KindSubscriber, old.GetName())
@@ -216,6 +224,7 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) {
 	s.PutSubscriber(next)
 	s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
 	s.endLostScopes(old, next)
+
 	if _, joined := subscription.ApplicationIn(next.GetHolder()); joined != "" && next.GetHolder() != old.GetHolder() {
 		all := s.SubscriptionsOf(ref.Tenant, next.GetHolder())
 		s.endBlockedTokens(all, ref)
@@ -257,15 +266,16 @@ func (s step) describeClient(ref state.ClientRef) *state.Subscriber {
 		row.Holder = subscription.OfClient(0, ancestors[0])
 		return row
 	}
+
 	app, key := s.findKeyOf(ref, client)
-	isAssigned := client.BelongsToApplication() && client.GetSharedBy() == ""
-	if isAssigned && key == nil { // by an administrator, without a key
+	if key == nil && client.BelongsToApplication() && client.GetSharedBy() == "" { // assigned by an administrator, without a key
 		row.Holder = subscription.OfApplication("", client.GetApplication())
 		return row
 	}
 	if key == nil {
 		return nil
 	}
+
 	if owner := s.Tenant(app.GetTenant()); owner.GetDisabled() && app.GetTenant() != ref.Tenant {
 		app = cloneOf(app)
 		app.Suspended = true
@@ -275,6 +285,7 @@ func (s step) describeClient(ref state.ClientRef) *state.Subscriber {
 	if key.GoesOnWithout(app) { // with its limits, but without the application's subscriptions
 		row.Holder = row.GetName()
 	}
+
 	if ref.KeyManager == 0 {
 		return row
 	}
@@ -292,10 +303,11 @@ func (s step) findKeyOf(ref state.ClientRef, own *state.Client) (*state.Applicat
 	if len(parts) < 3 || own != nil && own.GetApplication() != parts[1] {
 		return nil, nil
 	}
+
 	app := s.Application(parts[0], parts[1])
 	key := s.ApplicationKey(parts[0], parts[1], parts[2])
-	isShared := ref.KeyManager == 0 && slices.Contains(app.ActiveShares(), ref.Tenant)
-	if app.GetTenant() != ref.Tenant && !isShared {
+	shared := ref.KeyManager == 0 && slices.Contains(app.ActiveShares(), ref.Tenant)
+	if app.GetTenant() != ref.Tenant && !shared {
 		return nil, nil
 	}
 	return app, key
@@ -307,43 +319,50 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	tenant := s.Tenant(row.GetTenant())
 	owner, _ := s.findOwner(app)
 	names := key.GetCheckedScopes()
-	isLimited := state.NarrowsKey(names)
+	limited := state.NarrowsKey(names)
 	// An administrator who creates a key for a developer approves only what it names. A mapped client had its scopes before.
-	isLeftToDeveloper := !isLimited && !key.GetMapped() && app.GetOwner() != ""
+	leftToDeveloper := !limited && !key.GetMapped() && app.GetOwner() != ""
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: names, IsSandbox: row.GetSandbox(),
 		Manager:    key.GetKeyManagerId(),
-		IsApproved: key.GetApprovedBy() != "" && !isLeftToDeveloper,
+		IsApproved: key.GetApprovedBy() != "" && !leftToDeveloper,
 	})
-	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
-	hasUsers := key.HasUsers()
-	if row.Limited = isLimited; isLimited {
+
+	row.Limited = limited
+	if limited {
 		names = s.WithIncluded(row.GetTenant(), names)
 	}
 	checked := slices.Clone(names)
+
 	for _, scope := range s.Scopes(row.GetTenant()) {
-		comesUnasked := !isLimited || oauth.IsStandardScope(scope.GetName())
+		comesUnasked := !limited || oauth.IsStandardScope(scope.GetName())
 		if comesUnasked && !slices.Contains(names, scope.GetName()) {
 			checked = append(checked, scope.GetName())
 		}
 	}
-	isNotStandard := func(name string) bool { return !oauth.IsStandardScope(name) }
+
+	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
+	forUsers := key.HasUsers()
 	for _, name := range checked {
 		switch denial := holder.CheckScope(name); {
-		case errors.Is(denial, policy.ErrNeedsRole) && hasUsers:
+		case errors.Is(denial, policy.ErrNeedsRole) && forUsers:
+
 			row.ForUsers = append(row.ForUsers, name)
 		case errors.Is(denial, policy.ErrNeedsRole), errors.Is(denial, policy.ErrNeedsApproval):
 			row.Withheld = append(row.Withheld, name)
 		}
 	}
+
+	nonStandard := func(name string) bool { return !oauth.IsStandardScope(name) }
 	if row.GetLimited() {
 		row.Scopes = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(row.GetWithheld(), name) })
-		row.Withheld = slices.DeleteFunc(row.Withheld, isNotStandard)
+		row.Withheld = slices.DeleteFunc(row.Withheld, nonStandard)
 	} else if len(row.GetWithheld())+len(row.GetForUsers()) > maxWithheld {
-		row.Limited, row.Scopes = true, without(holder.AppendScopes(nil), row.GetWithheld())
+		row.Limited = true
+		row.Scopes = without(holder.AppendScopes(nil), row.GetWithheld())
 		row.Scopes = row.Scopes[:min(len(row.GetScopes()), state.MaxSubscribedScopes)]
-		row.Withheld = slices.DeleteFunc(row.Withheld, isNotStandard)
-		isLeftOut := func(name string) bool { return isNotStandard(name) && !slices.Contains(row.GetScopes(), name) }
-		row.ForUsers = slices.DeleteFunc(row.ForUsers, isLeftOut)
+		row.Withheld = slices.DeleteFunc(row.Withheld, nonStandard)
+		leftOut := func(name string) bool { return nonStandard(name) && !slices.Contains(row.GetScopes(), name) }
+		row.ForUsers = slices.DeleteFunc(row.ForUsers, leftOut)
 	}
 }

@@ -175,16 +175,17 @@ func (s step) mappedClients(tenant, holder string) (clients []state.ClientRef) {
 	if id == "" {
 		return nil
 	}
+
 	keys := s.ApplicationKeys(cmp.Or(owner, tenant), id)
 	for _, k := range keys {
-		isHere := owner == "" || k.GetKeyManagerId() == 0
-		if k.GetMapped() && k.GetConsumerKey() != "" && isHere {
+		if k.GetMapped() && k.GetConsumerKey() != "" && (owner == "" || k.GetKeyManagerId() == 0) {
 			clients = append(clients, k.ClientIn(tenant))
 		}
 	}
 	if owner != "" {
 		return clients
 	}
+
 	for _, client := range s.ClientsAssignedTo(tenant, id) {
 		if !slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool { return k.IsOwnClient(client) }) {
 			clients = append(clients, state.ClientRef{Tenant: tenant, ID: client})
@@ -199,11 +200,13 @@ func (s step) updateMappedClients(old, next *state.Subscription) {
 	if !old.IsBlock() && !next.IsBlock() {
 		return
 	}
+
 	changed := cmp.Or(next, old)
-	isHere := s.hasHolder(changed.GetTenant(), changed.GetHolder())
-	if !isHere && next.IsBlock() { // a share has ended, so the application's keys are no longer this tenant's business
+	if !s.hasHolder(changed.GetTenant(), changed.GetHolder()) && next.IsBlock() {
+		// A share has ended, so the application's keys are no longer this tenant's business.
 		return
 	}
+
 	for _, client := range s.mappedClients(changed.GetTenant(), changed.GetHolder()) {
 		row := s.Subscriber(client.Tenant, client.Holder())
 		own := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())

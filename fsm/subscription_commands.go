@@ -148,8 +148,7 @@ func (s step) putSubscription(c *command.PutSubscription) command.Result {
 
 	api := s.API(next.GetTenant(), next.GetApi())
 	old := s.Subscription(next.GetTenant(), next.GetApi(), next.GetHolder())
-	hasHolder := s.hasHolder(next.GetTenant(), next.GetHolder())
-	if api == nil || old == nil && !hasHolder {
+	if api == nil || old == nil && !s.hasHolder(next.GetTenant(), next.GetHolder()) {
 		return reject(command.NotFound)
 	}
 	if old == nil && !next.IsBlock() && s.isMovingSubscriptions(api) {
@@ -157,8 +156,7 @@ func (s step) putSubscription(c *command.PutSubscription) command.Result {
 	}
 
 	// A block needs no generation, because its holder can withdraw and repeat a request at will.
-	isNewBlock := c.GetExpect() == 0 && next.IsBlock() && !old.IsBlock()
-	if isNewBlock && old != nil {
+	if c.GetExpect() == 0 && next.IsBlock() && old != nil && !old.IsBlock() {
 		next = cloneOf(old)
 		next.Blocked = true
 	} else if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {

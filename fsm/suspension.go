@@ -19,18 +19,20 @@ func (s step) updateSuspension(app *state.Application) bool {
 		client := s.Client(app.GetTenant(), id)
 		hasOwner = !s.isSuspendedWithOther(client, app)
 	}
-	isSuspended := app.GetDisabled() || !hasOwner && len(app.GetGroups()) == 0
-	if isSuspended == app.GetSuspended() {
-		return isSuspended
+	suspended := app.GetDisabled() || !hasOwner && len(app.GetGroups()) == 0
+	if suspended == app.GetSuspended() {
+		return suspended
 	}
+
 	next := cloneOf(app)
-	next.Suspended = isSuspended
+	next.Suspended = suspended
 	next.Generation = s.index
 	s.PutApplication(app, next)
 	keys := s.ApplicationKeys(app.GetTenant(), app.GetId())
 	s.updateOwnedByClientsOf(app.GetTenant(), app.GetId())
+
 	p, apiKeys := app.AsSuspended(keys), s.listLiveAPIKeys(app.GetTenant(), app.GetId())
-	if !isSuspended { // other key managers have gone on issuing tokens
+	if !suspended { // other key managers have gone on issuing tokens
 		p.ByAdmin = false // so the revocation lasts only as long as those tokens
 		for i, k := range p.Keys {
 			p.Keys[i] = cloneOf(k)
@@ -40,6 +42,7 @@ func (s step) updateSuspension(app *state.Application) bool {
 		s.renewAll(apiKeys)
 		return false
 	}
+
 	// A developer can delete a client that owns an application, and can take its last group away.
 	p.ByAdmin = app.GetDisabled() || !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
 	end := s.tokensEnd(app.GetTenant()) + state.RevocationGrace

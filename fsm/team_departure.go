@@ -36,8 +36,8 @@ func (s step) noteTeamDeparturesFrom(old, next *state.Application, oldOwner *sta
 	for _, group := range without(old.GetGroups(), next.GetGroups()) {
 		s.noteTeamDeparture(&state.TeamDeparture{Tenant: next.GetTenant(), Application: next.GetId(), Group: group})
 	}
-	hasLeftBefore := oldOwner == nil || oldOwner.GetDisabled()
-	if !hasLeftBefore && !next.BelongsTo(oldOwner.GetId(), oldOwner.GetGroups()) {
+	leftBefore := oldOwner == nil || oldOwner.GetDisabled()
+	if !leftBefore && !next.BelongsTo(oldOwner.GetId(), oldOwner.GetGroups()) {
 		s.noteTeamDeparture(&state.TeamDeparture{Tenant: next.GetTenant(), Application: next.GetId(), User: oldOwner.GetId()})
 	}
 }

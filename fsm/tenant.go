@@ -28,12 +28,12 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	validTimes := validLifetimes(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(),
 		set.GetRefreshTokenLifetime(), set.GetRefreshIdleLifetime(), set.GetIdTokenLifetime(), set.GetRefreshGrace(),
 		set.GetSessionLifetime(), set.GetSessionIdleLifetime())
-	isWellFormed := validIDs(t.GetId()) && validTimes && len(t.GetHosts()) <= maxHosts
 	validBound := set.GetOutageBound() >= 0 && set.GetOutageBound() <= state.MaxOutageBound
 	validFormer := validTime(set.GetFormerKeysUntil()) && len(set.GetFormerKeys()) <= maxFormerKeys
-	if isWellFormed = isWellFormed && validFormer; !isWellFormed || !validBound || t.GetDeletion() != nil {
+	if !validIDs(t.GetId()) || !validTimes || !validBound || !validFormer || len(t.GetHosts()) > maxHosts || t.GetDeletion() != nil {
 		return reject(command.Invalid)
 	}
+
 	old := s.Tenant(t.GetId())
 	switch {
 	case c.GetExpect() == 0 && old != nil:
@@ -45,6 +45,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	case old.GetDeletion() != nil:
 		return reject(command.Disabled)
 	}
+
 	for i, host := range t.GetHosts() {
 		if host == "" || !fitsKey(host) || slices.Contains(t.GetHosts()[:i], host) {
 			return reject(command.Invalid)
@@ -53,6 +54,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 			return reject(command.Conflict)
 		}
 	}
+
 	t.Generation = s.index
 	t.SessionsAfter = old.GetSessionsAfter()
 	t.SessionsHead = old.GetSessionsHead()
@@ -60,16 +62,20 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	// An ID token can be exchanged, so revocations must outlast it too.
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
 	t.LongestSession = max(old.GetLongestSession(), old.GetSettings().GetSessionLifetime(), set.GetSessionLifetime())
-	if t.IdleBefore = old.GetIdleBefore(); old != nil && t.SessionIdle() > old.SessionIdle() {
+	t.IdleBefore = old.GetIdleBefore()
+	if old != nil && t.SessionIdle() > old.SessionIdle() {
 		t.IdleBefore = max(old.GetIdleBefore(), s.now/1000-old.SessionIdle())
 	}
-	if t.LinkVersion = old.GetLinkVersion(); set.GetDisableForgotPassword() && !old.GetSettings().GetDisableForgotPassword() {
+	t.LinkVersion = old.GetLinkVersion()
+	if set.GetDisableForgotPassword() && !old.GetSettings().GetDisableForgotPassword() {
 		t.LinkVersion++
 	}
+
 	s.trackOutageBound(old, t)
 	s.trackTenantAlg(old, t)
 	s.trackSwitchOver(old, t)
 	s.PutTenant(t)
+
 	if old == nil { // an earlier tenant with this ID may have left some
 		s.setStatus(s.ClusterKeys(state.SAMLKeyPrefix+t.GetId()), statusRevoked)
 	}
@@ -79,6 +85,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 		s.PutHosts(old, t)
 		s.stopLeftAddresses(old, t)
 	}
+
 	r := command.Result{Generation: s.index}
 	was := old.GetSettings()
 	concernsGateways := set.GetDefaultAudience() != was.GetDefaultAudience() || set.GetOutageBound() != was.GetOutageBound() ||
@@ -90,6 +97,7 @@ func (s step) putTenant(c *command.PutTenant) command.Result {
 	} else if old != nil && (concernsGateways || !sameFormerKeys) {
 		r.Seq = s.keysChanged(t.GetId()) // gateways receive these settings together with the keys
 	}
+
 	if old.OperatesCluster() && !t.OperatesCluster() { // or they would come back with the setting
 		for _, marker := range []string{state.ScopeMarker(oauth.ScopeCluster), state.ManyScopesMarker} {
 			r.Seq = s.recordRevocation(&state.Event{
@@ -115,6 +123,7 @@ func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 	if c.GetId() == state.GlobalTenant || !fitsKey(c.GetId()) || !validTime(c.GetTokensEnd()) {
 		return reject(command.Invalid)
 	}
+
 	old := s.Tenant(c.GetId())
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -129,11 +138,11 @@ func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 		}
 		return command.Result{Generation: old.GetGeneration()}
 	}
-	if !c.GetForce() {
-		if s.HasResources(c.GetId()) {
-			return command.Result{Reject: command.Conflict}
-		}
+
+	if !c.GetForce() && s.HasResources(c.GetId()) {
+		return command.Result{Reject: command.Conflict}
 	}
+
 	if s.UsesOutageMode() {
 		s.noteRemovedTenant(old)
 	}
@@ -144,6 +153,7 @@ func (s step) deleteTenant(c *command.DeleteTenant) command.Result {
 		BeganAt: s.now, TokensEnd: max(c.GetTokensEnd(), state.RevocationExpiry(s.now/1000, state.DefaultLifetime)), Abandoned: c.GetAbandon(),
 	}
 	s.PutTenant(next)
+
 	s.stopLeftAddresses(old, nil)
 	s.followSuspension(old, next)
 	seq := s.tenantChanged(c.GetId())
@@ -165,6 +175,7 @@ func (s step) eraseTenant(c *command.EraseTenant) command.Result {
 	case len(c.GetRows()) > eraseLimit:
 		return reject(command.Invalid)
 	}
+
 	removed := s.endShares(c.GetId(), c.GetSettle())
 	if removed == 0 {
 		removed = s.EraseTenant(c.GetId(), int(min(c.GetLimit(), eraseLimit)), c.GetSettle())
@@ -177,6 +188,7 @@ func (s step) eraseTenant(c *command.EraseTenant) command.Result {
 	if removed == 0 && c.GetLast() {
 		return command.Result{Seq: s.removeTenant(t)}
 	}
+
 	next := cloneOf(t)
 	next.Deletion.Removed += uint64(removed)
 	next.Deletion.Settling = next.GetDeletion().GetSettling() || c.GetSettle() && removed == 0
@@ -197,6 +209,7 @@ func (s step) endShares(tenant string, settle bool) (n int) {
 	for _, id := range s.ApplicationsOf(tenant, sharesAtOnce) {
 		applications = append(applications, state.SharedApplication{Owner: tenant, ID: id})
 	}
+
 	for _, application := range applications {
 		old := s.Application(application.Owner, application.ID)
 		if old == nil {
@@ -208,6 +221,7 @@ func (s step) endShares(tenant string, settle bool) (n int) {
 				return n
 			}
 		}
+
 		next := cloneOf(old)
 		next.Shares = slices.DeleteFunc(next.GetShares(), func(share *state.ApplicationShare) bool {
 			return application.Owner == tenant || share.GetTenant() == tenant

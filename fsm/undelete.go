@@ -73,26 +73,27 @@ func (u undeletion) presentOwner() string {
 func (u undeletion) undeleteApplication(app *state.Application, limit uint32) command.Reject {
 	keys := slices.DeleteFunc(slices.Clone(u.parts), func(p *state.BinPart) bool { return p.GetClient() == nil })
 	for _, p := range keys {
-		isSubject := u.IsSubject(app.GetTenant(), p.GetClient().GetId())
-		verdict := u.checkReferences(&command.PutClient{Client: p.GetClient()})
-		if isSubject || u.isClient(app.GetTenant(), p.GetClient().GetId()) {
+		if u.IsSubject(app.GetTenant(), p.GetClient().GetId()) || u.isClient(app.GetTenant(), p.GetClient().GetId()) {
 			return command.Conflict
 		}
-		if verdict != command.Accepted {
+		if verdict := u.checkReferences(&command.PutClient{Client: p.GetClient()}); verdict != command.Accepted {
 			return verdict
 		}
 	}
+
 	next := cloneOf(app)
 	next.Owner = u.presentOwner()
 	next.Groups = u.withoutDeleted(state.RefGroup, app.GetGroups())
 	next.Shares = nil
-	next.Disabled, next.Undeleted = true, app.GetUndeleted() || !app.GetDisabled()
+	next.Disabled = true
+	next.Undeleted = app.GetUndeleted() || !app.GetDisabled()
 	if verdict := u.create(&command.PutApplication{Application: next, Limit: limit}); verdict != command.Accepted {
 		return verdict
 	}
 	stored := u.Application(app.GetTenant(), app.GetId())
 	stored.CreatedAt = app.GetCreatedAt()
 	u.PutApplication(stored, stored)
+
 	for _, p := range keys {
 		k := p.GetKey()
 		k.Until = 0                       // no write to its client is under way
@@ -109,15 +110,14 @@ func (u undeletion) undeleteApplication(app *state.Application, limit uint32) co
 
 // returnAPIKey stores an API key again, unless it has expired or was revoked while it was in the bin.
 func (u undeletion) returnAPIKey(k *state.APIKey) {
-	isFull := u.hasNoRoomFor(k)
-	tenant := u.Tenant(k.GetTenant())
-	hasExpired := k.GetExpiresAt() != 0 && u.hasExpired(k.GetExpiresAt())
-	isRevoked := u.deletedAt(k.GetTenant(), revokedAPIKey, k.GetId()) != 0 || tenant.GetSessionsHead() > u.entry.GetHead()
-	twin := u.APIKey(k.GetTenant(), k.GetId()) // it may have been imported again
-	if twin != nil {
+	if u.APIKey(k.GetTenant(), k.GetId()) != nil { // it may have been imported again
 		return
 	}
-	if !hasExpired && !isRevoked && !isFull {
+
+	tenant := u.Tenant(k.GetTenant())
+	expired := k.GetExpiresAt() != 0 && u.hasExpired(k.GetExpiresAt())
+	revoked := u.deletedAt(k.GetTenant(), revokedAPIKey, k.GetId()) != 0 || tenant.GetSessionsHead() > u.entry.GetHead()
+	if !expired && !revoked && !u.hasNoRoomFor(k) {
 		u.renewAPIKey(nil, k)
 	}
 }
@@ -169,20 +169,23 @@ func (u undeletion) undeleteUser(user *state.User) command.Reject {
 		g := u.Group(user.GetTenant(), name)
 		return g.GetScim() != nil && g.GetGeneration() > u.entry.GetGeneration()
 	})
-	next.ResetHash, next.ResetUntil, next.LinkVersion = nil, 0, user.GetLinkVersion()+1 // the links in earlier mails stay dead
+	next.ResetHash = nil
+	next.ResetUntil = 0
+	next.LinkVersion = user.GetLinkVersion() + 1 // the links in earlier mails stay dead
 	if verdict := u.create(&command.PutUser{User: next, EndLogins: true}); verdict != command.Accepted {
 		return verdict
 	}
+
 	for _, p := range u.parts {
 		if account := p.GetProviderAccount(); account != nil {
 			u.ReplaceProviderAccount(nil, account)
 			continue
 		}
-		isTaken := u.isCredentialTaken(p.GetCredential()) // her linked account may have led to a new user meanwhile
-		if !isTaken {
+		if !u.isCredentialTaken(p.GetCredential()) { // her linked account may have led to a new user meanwhile
 			u.PutCredential(p.GetCredential())
 		}
 	}
+
 	stored := cloneOf(next)
 	stored.CreatedAt = user.GetCreatedAt()
 	u.joinSourceProvider(user, stored) // again, now that she has her linked accounts
@@ -258,23 +261,23 @@ func (s step) returnSubscription(p *state.BinPart) {
 	tenant := next.GetTenant()
 	api := s.API(tenant, next.GetApi())
 	old := s.Subscription(tenant, next.GetApi(), next.GetHolder())
-	hasHolder := s.hasHolder(tenant, next.GetHolder())
 	manager, client := subscription.ClientIn(next.GetHolder())
 	_, application := subscription.ApplicationIn(next.GetHolder())
-	isSameAPI := api != nil && api.GetCreatedAt() == p.GetApiCreatedAt()
-	isSameHolder := hasHolder && s.holderCreatedAt(next) == p.GetHolderCreatedAt()
+
+	sameAPI := api != nil && api.GetCreatedAt() == p.GetApiCreatedAt()
+	sameHolder := s.hasHolder(tenant, next.GetHolder()) && s.holderCreatedAt(next) == p.GetHolderCreatedAt()
 	switch {
-	case !isSameAPI:
+	case !sameAPI:
 		s.passToBin(state.BinAPI, next.GetApi(), p)
-	case !isSameHolder && application != "":
+	case !sameHolder && application != "":
 		s.passToBin(state.BinApplication, application, p)
-	case !isSameHolder:
+	case !sameHolder:
 		s.passToBin(state.BinClient, client, p)
 	}
 
-	isFree := old == nil || old.IsBlock() && old.Terms() == nil
+	free := old == nil || old.IsBlock() && old.Terms() == nil
 	switch {
-	case isSameAPI && isSameHolder && isFree:
+	case sameAPI && sameHolder && free:
 		s.storeReturned(api, old, cloneOf(next))
 	case next.IsBlock():
 		s.addBlock(next)

@@ -19,6 +19,7 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	if s.Tenant(next.GetTenant()) == nil {
 		return reject(command.NotFound)
 	}
+
 	old := s.User(next.GetTenant(), next.GetId())
 	switch {
 	case c.GetExpect() == 0 && old != nil:
@@ -28,9 +29,9 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	case old != nil && old.GetGeneration() != c.GetExpect():
 		return reject(command.Stale)
 	}
+
 	owner := s.UserIDByName(next.GetTenant(), next.GetKey())
-	isNameTaken := owner != "" && owner != next.GetId()
-	if isNameTaken || old == nil && s.isClient(next.GetTenant(), next.GetId()) {
+	if owner != "" && owner != next.GetId() || old == nil && s.isClient(next.GetTenant(), next.GetId()) {
 		return reject(command.Conflict)
 	}
 	if verdict := s.checkScimUser(next); verdict != command.Accepted {
@@ -39,6 +40,7 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	if verdict := s.checkFirstCredentials(c); verdict != command.Accepted {
 		return command.Result{Reject: verdict}
 	}
+
 	subjects := s.subjectsOf(next.GetTenant(), next.GetId())
 	next.Generation = s.index
 	next.CreatedAt = s.now
@@ -48,14 +50,17 @@ func (s step) putUser(c *command.PutUser) command.Result {
 		next.SessionsAfter = old.GetSessionsAfter()
 		next.SessionsHead = old.GetSessionsHead()
 	} else { // a deleted user of a directory or provider comes back with the same ID
-		next.SessionsHead, next.SessionsAfter = s.Head(), s.deletedAt(next.GetTenant(), state.DeletedUser, next.GetId())
+		next.SessionsHead = s.Head()
+		next.SessionsAfter = s.deletedAt(next.GetTenant(), state.DeletedUser, next.GetId())
 	}
+
 	r := command.Result{Generation: s.index}
 	settleAuthors(next)
 	changesSource := s.joinSourceProvider(old, next)
 	if s.IsActive(old) && !s.IsActive(next) {
 		s.stopAgentsOf(next.GetTenant(), next.GetId())
 	}
+
 	until := c.GetRevokeUntil()
 	if changesSource && until == 0 { // the caller could not know
 		until = s.tokensEnd(next.GetTenant())
@@ -66,6 +71,7 @@ func (s step) putUser(c *command.PutUser) command.Result {
 	if old != nil && old.GetUsername() != next.GetUsername() {
 		s.stopMappedNames(old, state.AssertedName.StopMarker, 0)
 	}
+
 	disables := next.GetDisabled() && !old.GetDisabled()
 	if disables && old != nil {
 		s.endAccountsElsewhere(old)
@@ -78,6 +84,7 @@ func (s step) putUser(c *command.PutUser) command.Result {
 		s.stopMappedNames(cmp.Or(old, next), state.AssertedName.StopIDJAGMarker, 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
+
 	s.markHeld(old, next)
 	s.PutUser(old, next)
 	for _, m := range c.GetCredentials() {

@@ -65,6 +65,7 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 	if opaque == nil {
 		capacity = proto.Size(c)
 	}
+
 	out := make([]byte, envelopeSize, envelopeSize+capacity)
 	binary.BigEndian.PutUint16(out[0:], uint16(c.Kind()))
 	out[2] = Version
@@ -73,6 +74,7 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 	}
 	copy(out[4:], key[:])
 	copy(out[20:], body[:])
+
 	written := false
 	if opaque != nil {
 		out, written = appendIssueOpaque(out, opaque)
@@ -83,6 +85,7 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 			return nil, fmt.Errorf("encode command kind %d: %w", c.Kind(), err)
 		}
 	}
+
 	size := len(out) - envelopeSize
 	kind := c.Kind()
 	if audited, ok := c.(*Audited); ok {
@@ -125,6 +128,7 @@ func ParseEntry(data []byte) (Header, []Envelope, error) {
 	if data[0] != entryVersion || data[1] != 0 {
 		return Header{}, nil, fmt.Errorf("%w: form %d.%d is unknown to this binary (feature level %d): %w", ErrEntry, data[0], data[1], Level, ErrNewer)
 	}
+
 	count := int(binary.BigEndian.Uint16(data[2:]))
 	h := Header{
 		Stamp:   int64(binary.BigEndian.Uint64(data[4:])),
@@ -134,6 +138,7 @@ func ParseEntry(data []byte) (Header, []Envelope, error) {
 	if count == 0 || count > MaxCommands {
 		return Header{}, nil, fmt.Errorf("%w: %d commands", ErrEntry, count)
 	}
+
 	rest := data[headerSize:]
 	out := make([]Envelope, 0, count)
 	for range count {
@@ -141,7 +146,8 @@ func ParseEntry(data []byte) (Header, []Envelope, error) {
 		if err != nil {
 			return Header{}, nil, err
 		}
-		out, rest = append(out, e), after
+		out = append(out, e)
+		rest = after
 	}
 	if len(rest) != 0 {
 		return Header{}, nil, fmt.Errorf("%w: %d bytes after the last command", ErrEntry, len(rest))

@@ -53,12 +53,14 @@ func parseIssueOpaque(raw []byte) *IssueOpaque {
 		token   state.OpaqueToken
 	}{}
 	c := &both.command
+
 	for len(raw) > 0 {
 		number, wire, n := protowire.ConsumeTag(raw)
 		if n < 0 {
 			return nil
 		}
 		raw = raw[n:]
+
 		switch wire {
 		case protowire.VarintType:
 			v, n := protowire.ConsumeVarint(raw)

@@ -14,6 +14,7 @@ func (h *Holder) CheckChoice(name string) (err error) {
 	if slices.ContainsFunc(h.v.WithIncluded(tenant, []string{name}), isOwn) {
 		return ErrNeedsApproval
 	}
+
 	best := noAPI
 	h.v.EachAPIWithScope(tenant, name, func(rule *state.AudienceRule) bool {
 		var api *state.API
@@ -22,15 +23,16 @@ func (h *Holder) CheckChoice(name string) (err error) {
 		}
 		return err == nil && best < open
 	})
+
 	scope := h.v.Scope(tenant, name)
-	isLeftToRoles := scope.GetApi() == "" && h.v.RolesProtect(tenant, name)
+	leftToRoles := scope.GetApi() == "" && h.v.RolesProtect(tenant, name)
 	needsNoRecord := scope == nil && h.manager == 0 && h.v.AllowsUnregistered(h.tenant, name) // elsewhere it could mean anything
 	switch {
 	case err != nil, best >= open:
 		return err
 	case scope.GetAssignedOnly():
 		return ErrNeedsApproval
-	case h.isForEverybody(name), best == noAPI && (isLeftToRoles || needsNoRecord):
+	case h.isForEverybody(name), best == noAPI && (leftToRoles || needsNoRecord):
 		return nil
 	}
 	return ErrNotSubscribed
@@ -104,10 +106,10 @@ func CheckAPIScopes(v *state.View, old, next *state.API, created []*state.Scope,
 
 	missing := &state.MissingError{Field: "operations", API: next.GetName()}
 	for _, name := range next.AllScopes() {
-		_, isKept := slices.BinarySearch(kept, name)
-		isCreated := slices.ContainsFunc(created, func(s *state.Scope) bool { return s.GetName() == name })
+		_, wasNamed := slices.BinarySearch(kept, name)
+		creates := slices.ContainsFunc(created, func(s *state.Scope) bool { return s.GetName() == name })
 		switch scope := v.Scope(tenant, name); {
-		case isKept, isCreated, oauth.IsStandardScope(name), scope.GetApi() == next.GetName():
+		case wasNamed, creates, oauth.IsStandardScope(name), scope.GetApi() == next.GetName():
 		case scope.GetApi() != "":
 			owner, _, err := v.OwnerOfAPI(tenant, scope.GetApi())
 			if err != nil {
@@ -123,6 +125,7 @@ func CheckAPIScopes(v *state.View, old, next *state.API, created []*state.Scope,
 			missing.Missing = append(missing.Missing, state.Ref{Kind: state.RefScope, Name: name})
 		}
 	}
+
 	if len(missing.Missing) == 0 {
 		return nil
 	}

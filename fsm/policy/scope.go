@@ -35,17 +35,18 @@ func (h *Holder) CheckScope(name string) error {
 		return ErrUnknown
 	}
 
-	isRegistered := h.isRegisteredFor(name)
+	registered := h.isRegisteredFor(name)
 	switch {
-	case !isRegistered && !h.isSubscribedTo(name):
+	case !registered && !h.isSubscribedTo(name):
 		return ErrNotRegistered
-	case !isRegistered && h.lacksOwnerFor(name):
+	case !registered && h.lacksOwnerFor(name):
 		return ErrNeedsRole
 	case h.lacksApproval(name):
 		return ErrNeedsApproval
 	case !h.forUser && NeedsUser(name):
 		return ErrNeedsUser
 	}
+
 	if err := h.checkRoles(name); err != nil {
 		return err
 	}
@@ -92,9 +93,10 @@ func (h *Holder) takesAsWSO2(name string) bool {
 	if !h.tenant.GetSettings().GetWso2Compatibility() || h.client.GetSelfRegistered() || h.isShared() {
 		return false
 	}
-	isRegistered := h.v.Scope(h.tenant.GetId(), name) != nil
-	isBuiltIn := oauth.IsStandardScope(name) || isOwn(name)
-	return !isRegistered && !isBuiltIn && h.v.MatchesScopePattern(h.tenant, name)
+	if h.v.Scope(h.tenant.GetId(), name) != nil || oauth.IsStandardScope(name) || isOwn(name) {
+		return false
+	}
+	return h.v.MatchesScopePattern(h.tenant, name)
 }
 
 func isOwn(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
@@ -143,6 +145,7 @@ func (h *Holder) hasRoleFor(name string) (bool, error) {
 	if h.isShared() || lacksOwner {
 		return false, nil
 	}
+
 	if !h.hasOwner {
 		var err error
 		if h.app, h.owner, err = h.v.ApplicationAndOwner(h.tenant.GetId(), h.client.GetApplication()); err != nil {
@@ -150,17 +153,17 @@ func (h *Holder) hasRoleFor(name string) (bool, error) {
 		}
 		h.hasOwner = true
 	}
-	isAdministrators := h.app.GetOwner() == "" && h.isApproved // a member of its group is no administrator
-	return isAdministrators || h.v.IsActive(h.owner) && h.v.HasRoleForScope(h.tenant.GetId(), h.owner, name), nil
+	byAdmin := h.app.GetOwner() == "" && h.isApproved // a member of its group is no administrator
+	return byAdmin || h.v.IsActive(h.owner) && h.v.HasRoleForScope(h.tenant.GetId(), h.owner, name), nil
 }
 
 func (h *Holder) hasUserRoleFor(name string) bool {
 	scope := h.v.Scope(h.tenant.GetId(), name)
-	isGivenToClient := h.isApproved && !oauth.IsOwnClient(h.client.GetId())
+	givenToClient := h.isApproved && !oauth.IsOwnClient(h.client.GetId())
 	switch {
 	case name == oauth.ScopeCluster && !h.tenant.OperatesCluster():
 		return false
-	case name == oauth.ScopeApplications && len(scope.GetRoles()) == 0 && isGivenToClient: // its only_roles says for whom
+	case name == oauth.ScopeApplications && len(scope.GetRoles()) == 0 && givenToClient: // its only_roles says for whom
 		return true
 	}
 	return h.v.HasRoleForScope(h.tenant.GetId(), h.user, name)

@@ -94,13 +94,13 @@ func (h *Holder) findSourceIn(s *state.Subscription, api *state.AudienceRule, na
 	}
 
 	scope := h.v.Scope(h.tenant.GetId(), name)
-	isForScope := s != nil && s.ScopeRule().Has(name, scope.GetAssignedOnly())
+	givesScope := s != nil && s.ScopeRule().Has(name, scope.GetAssignedOnly())
 	switch {
-	case isForScope && h.isCoveredBy(s.Access()):
+	case givesScope && h.isCoveredBy(s.Access()):
 		return subscribed
 	case !api.GetOpen(), scope.GetAssignedOnly(), s.IsBlock():
 		return refused
-	case isForScope:
+	case givesScope:
 		return subscribed
 	}
 	return open
@@ -129,8 +129,8 @@ func (h *Holder) lacksSubscription(name string) bool {
 func (h *Holder) isForEverybody(name string) bool {
 	scope := h.v.Scope(h.tenant.GetId(), name)
 	givesMore := len(scope.GetIncludes())+len(scope.GetClaimRules())+len(scope.GetAudiences()) > 0
-	isAboutUser := len(scope.GetClaims()) > 0 && !givesMore && scope.GetApi() == ""
-	return oauth.IsStandardScope(name) || isAboutUser || slices.Contains(h.tenant.GetSettings().GetRegistration().GetScopes(), name)
+	aboutUser := len(scope.GetClaims()) > 0 && !givesMore && scope.GetApi() == ""
+	return oauth.IsStandardScope(name) || aboutUser || slices.Contains(h.tenant.GetSettings().GetRegistration().GetScopes(), name)
 }
 
 // AppendScopes appends the scopes that the holder names, those of its own subscriptions and, unless the first narrow it, those of its
@@ -225,8 +225,8 @@ func (c *Caller) NarrowScope(audience, scope string) string {
 // hasScopeFor reports whether an API with the audience takes our tokens, admits the caller, and counts the scope for it.
 func (c *Caller) hasScopeFor(audience, name string) (has bool) {
 	c.v.EachAudienceRule(c.tenant, audience, func(api *state.AudienceRule) bool {
-		isNamed := !api.GetDormant() && c.v.ScopesOfAPI(c.tenant, api.GetApi()).HasScope(name)
-		has = isNamed && c.CountsScope(api.GetApi(), name) && c.CheckAPI(api.GetApi(), api.Rule()) == nil
+		has = !api.GetDormant() && c.v.ScopesOfAPI(c.tenant, api.GetApi()).HasScope(name) &&
+			c.CountsScope(api.GetApi(), name) && c.CheckAPI(api.GetApi(), api.Rule()) == nil
 		return !has
 	})
 	return has

@@ -43,8 +43,8 @@ func (c *Client) MayStartAgents() bool {
 	if a == nil || a.GetChildless() || len(a.GetAncestors()) >= MaxAgentDepth {
 		return false
 	}
-	isFromAdmin := c.IsApproved() && !c.GetSelfRegistered() && !c.BelongsToApplication()
-	return c.GetAuthMethod() != "none" && isFromAdmin
+	fromAdmin := c.IsApproved() && !c.GetSelfRegistered() && !c.BelongsToApplication()
+	return c.GetAuthMethod() != "none" && fromAdmin
 }
 
 // ExceedsParent returns the API name of a setting in which the child agent c has more rights than parent. It
@@ -53,6 +53,7 @@ func (c *Client) ExceedsParent(parent *Client) string {
 	adds := func(child, parent []string) bool {
 		return slices.ContainsFunc(child, func(item string) bool { return !slices.Contains(parent, item) })
 	}
+
 	for _, m := range [...]struct {
 		field string
 		wider bool

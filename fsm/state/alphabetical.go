@@ -28,11 +28,13 @@ func findInNameOrder[T any, P recordPointer[T]](v *View, o nameOrder, tenant str
 	if test == nil {
 		batch = q.Limit + 1
 	}
+
 	for after := q.After; !first.hasMore; {
 		names, err := sortedNames(v.db.Scan, storage.Key(o.index, tenant), after, batch)
 		if err != nil {
 			return nil, "", err
 		}
+
 		before := len(first.rows)
 		for _, after = range names {
 			record, err := o.read(v, tenant, after)
@@ -43,6 +45,7 @@ func findInNameOrder[T any, P recordPointer[T]](v *View, o nameOrder, tenant str
 				first.add(after, record)
 			}
 		}
+
 		if len(names) < batch {
 			break
 		}
@@ -53,6 +56,7 @@ func findInNameOrder[T any, P recordPointer[T]](v *View, o nameOrder, tenant str
 			break
 		}
 	}
+
 	found := make([]P, len(first.rows))
 	for i, record := range first.rows {
 		var err error
@@ -142,6 +146,7 @@ func sortedNames(scan scanner, prefix []byte, after string, limit int) ([]string
 		lower = append(lower, after[:min(len(after), length)]...)
 		before := len(names)
 		next := math.MaxUint16 + 1 // the length to continue with
+
 		err := scan(lower, storage.PrefixEnd(prefix), func(key, _ []byte) error {
 			name, _, ok := storage.CutString(key[len(prefix):])
 			switch {
@@ -160,6 +165,7 @@ func sortedNames(scan scanner, prefix []byte, after string, limit int) ([]string
 		if err != nil {
 			return nil, err
 		}
+
 		slices.Sort(names)
 		names = names[:min(len(names), limit)]
 		length = next

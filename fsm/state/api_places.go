@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"math"
 	"net/url"
 	"strings"
@@ -72,9 +71,14 @@ func pathsAbove(path string) (above []string) {
 // idsNear returns the IDs in these places that may be in the way of the API like.
 func (v *View) idsNear(tenant string, in places, like *API) (ids []string, err error) {
 	find := func(by Lookup, names ...string) {
-		found, errFound := lookUp(v.db.Scan, tenant, by, math.MaxInt, names...)
-		ids, err = append(ids, found...), cmp.Or(err, errFound)
+		if err != nil {
+			return
+		}
+		var found []string
+		found, err = lookUp(v.db.Scan, tenant, by, math.MaxInt, names...)
+		ids = append(ids, found...)
 	}
+
 	find(in.name, ifSet(foldRoughly(like.GetName()))...)
 	find(in.audience, like.GetNormalAudience()...)
 	find(in.scope, like.AllScopes()...)

@@ -38,8 +38,7 @@ func (k *ApplicationKey) HasClient() bool { return k.GetState() == KeyCreated }
 // IsKeyOf reports whether c is the key's client at the built-in key manager, and names its application in turn. A client that only
 // has the same ID, because it was created after the key's was deleted, is not.
 func (k *ApplicationKey) IsKeyOf(c *Client) bool {
-	isNamed := c != nil && k.GetKeyManagerId() == 0 && c.GetId() == k.GetConsumerKey()
-	return isNamed && c.GetApplication() == k.GetApplication()
+	return c != nil && k.GetKeyManagerId() == 0 && c.GetId() == k.GetConsumerKey() && c.GetApplication() == k.GetApplication()
 }
 
 // LateWriteMargin is how long a key stays locked after a write without an answer, which the key manager may still apply.
@@ -76,8 +75,8 @@ func (a *Application) HolderKeys() []string {
 
 // BelongsTo reports whether somebody with this ID and these groups is the application's owner, or a member of one of its groups.
 func (a *Application) BelongsTo(id string, groups []string) bool {
-	isMember := slices.ContainsFunc(a.GetGroups(), func(group string) bool { return slices.Contains(groups, group) })
-	return isMember || id != "" && id == a.GetOwner()
+	member := slices.ContainsFunc(a.GetGroups(), func(group string) bool { return slices.Contains(groups, group) })
+	return member || id != "" && id == a.GetOwner()
 }
 
 // ActiveShares returns the tenants that have accepted a share of the application.
@@ -120,8 +119,8 @@ func (c *Client) NeedsRolesForItself() bool {
 
 // HasRolesOfOwner reports whether the client acts for itself with the roles of its application's owner.
 func (c *Client) HasRolesOfOwner() bool {
-	isUnreviewed := c.GetSelfRegistered() && !c.IsApproved()
-	return c.GetSharedBy() == "" && c.GetApplication() != "" && !isUnreviewed
+	unreviewed := c.GetSelfRegistered() && !c.IsApproved()
+	return c.GetSharedBy() == "" && c.GetApplication() != "" && !unreviewed
 }
 
 // IsSuspended reports whether the client belongs to a suspended application, in this tenant or in the one that shares it, or

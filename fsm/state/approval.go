@@ -31,8 +31,7 @@ func (c *Client) SkipsConsent() bool { return c.GetSkipConsent() && c.IsApproved
 // the ID, and could have picked the audience of one of this tenant's APIs. A client by document also
 // chose its ID, so it is never an audience.
 func (c *Client) IsAudience(audience string) bool {
-	isOwnID := audience == c.GetId() && !c.HasDocument()
-	return isOwnID && (c.GetSharedBy() == "" || c.IsApproved())
+	return audience == c.GetId() && !c.HasDocument() && (c.GetSharedBy() == "" || c.IsApproved())
 }
 
 // FieldKind is the category of a Client field, such as one that grants access or a privilege. It determines

@@ -77,11 +77,14 @@ func (b *Batch) DropFromAuditFeed(isDropped func(tenant string) bool) {
 func eachAuditSpan(scan scanner, from uint64, fn func(last uint64, span *AuditSpan) bool) error {
 	return scan(auditSpanKey(from), []byte{tableAuditFeed + 1}, func(key, value []byte) error {
 		span, err := decodeRow[AuditSpan](tableAuditFeed, value)
+		if err != nil {
+			return err
+		}
 		last, _, _ := storage.CutUint64(key[1:])
-		if err == nil && !fn(last, span) {
+		if !fn(last, span) {
 			return storage.ErrStop
 		}
-		return err
+		return nil
 	})
 }
 

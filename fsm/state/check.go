@@ -43,6 +43,7 @@ func (v *View) CheckMemory() error {
 func (t rows) checkEqual(want rows) error {
 	var all []string
 	want.scanFrom(nil, func(row string) bool { all = append(all, row); return true })
+
 	var err error
 	t.scanFrom(nil, func(row string) bool {
 		switch {
@@ -55,10 +56,14 @@ func (t rows) checkEqual(want rows) error {
 		}
 		return err == nil
 	})
-	if err == nil && len(all) > 0 {
-		err = fmt.Errorf("memory has ended, the store goes on with key %q", rowKey(all[0]))
+	if err != nil {
+		return err
 	}
-	return err
+
+	if len(all) > 0 {
+		return fmt.Errorf("memory has ended, the store goes on with key %q", rowKey(all[0]))
+	}
+	return nil
 }
 
 func sameRow(a, b any) bool {
@@ -79,7 +84,8 @@ func (v *View) CheckLookups() error {
 		}
 		err := v.db.Scan([]byte{t.Number}, []byte{t.Number + 1}, func(key, value []byte) error {
 			record, err := t.DecodeRecord(value)
-			want, counted = append(want, lookupKeys(key, record)...), append(counted, lifetimeKeys(key, record)...)
+			want = append(want, lookupKeys(key, record)...)
+			counted = append(counted, lifetimeKeys(key, record)...)
 			return err
 		})
 		if err != nil {
@@ -88,6 +94,7 @@ func (v *View) CheckLookups() error {
 	}
 	want = slices.Concat(counted, want)
 	slices.Sort(want)
+
 	for _, table := range []byte{tableLifetimes, tableLookups} {
 		err := v.db.Scan([]byte{table}, []byte{table + 1}, func(key, value []byte) error {
 			count, _ := strconv.Atoi(string(value)) // a lookup has no value
@@ -106,6 +113,7 @@ func (v *View) CheckLookups() error {
 			return err
 		}
 	}
+
 	if len(want) > 0 {
 		return fmt.Errorf("a record is missing from the index row %q", want[0])
 	}

@@ -64,7 +64,8 @@ func (b *Batch) redateCredentials(ms int64) {
 		if max(c.GetCreatedAt(), c.GetUsedAt()) <= ms {
 			continue
 		}
-		c.CreatedAt, c.UsedAt = min(c.GetCreatedAt(), ms), min(c.GetUsedAt(), ms)
+		c.CreatedAt = min(c.GetCreatedAt(), ms)
+		c.UsedAt = min(c.GetUsedAt(), ms)
 		if c.GetKind() == KindTOTP {
 			c.Counter = min(c.GetCounter(), uint64(ms/1000/TOTPStep))
 		}
@@ -78,7 +79,8 @@ func (b *Batch) redateProviderRows(ms int64) {
 	accounts := must(scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts))
 	for _, l := range logins {
 		if l.GetCheckedAt() > ms || l.GetIssuedAt() > ms/1000 {
-			l.CheckedAt, l.IssuedAt = min(l.GetCheckedAt(), ms), min(l.GetIssuedAt(), ms/1000)
+			l.CheckedAt = min(l.GetCheckedAt(), ms)
+			l.IssuedAt = min(l.GetIssuedAt(), ms/1000)
 			b.PutProviderLogin(l)
 		}
 	}

@@ -27,8 +27,7 @@ func (a *API) AwaitsSubscribers() bool {
 
 // Accepts reports whether the API takes the tokens of the key manager with this ID, which is 0 for the built-in one.
 func (a *API) Accepts(manager uint64) bool {
-	isManager := func(ref *KeyManagerRef) bool { return ref.GetId() == manager }
-	return a.GetEveryKeyManager() || slices.ContainsFunc(a.GetKeyManagers(), isManager)
+	return a.GetEveryKeyManager() || slices.ContainsFunc(a.GetKeyManagers(), func(ref *KeyManagerRef) bool { return ref.GetId() == manager })
 }
 
 // IsConfirmedFor reports whether Keyraft may give the API's audiences and scopes to clients at another server. All tenants share
@@ -42,8 +41,8 @@ func (a *API) IsConfirmedFor(m *KeyManager) bool {
 
 // HasNamesBeyond reports whether the API has an audience or a scope that other, which may be nil, lacks.
 func (a *API) HasNamesBeyond(other *API) bool {
-	isNew := func(audience string) bool { return !slices.Contains(other.GetAudience(), audience) }
-	return slices.ContainsFunc(a.GetAudience(), isNew) || hasScopeBeyond(a.AllScopes(), other.AllScopes())
+	added := func(audience string) bool { return !slices.Contains(other.GetAudience(), audience) }
+	return slices.ContainsFunc(a.GetAudience(), added) || hasScopeBeyond(a.AllScopes(), other.AllScopes())
 }
 
 // hasScopeBeyond reports whether one of the scopes is not in known, which must be sorted.

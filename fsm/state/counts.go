@@ -26,8 +26,8 @@ func (v *View) EachCount(fn func(plans.Key, *Count) error, start ...string) erro
 		if err != nil {
 			return err
 		}
-		isSandbox := keyPart(key, 3) == subscription.Sandbox
-		return fn(plans.Key{Tenant: keyPart(key, 0), API: keyPart(key, 1), Caller: keyPart(key, 2), Sandbox: isSandbox}, c)
+		sandbox := keyPart(key, 3) == subscription.Sandbox
+		return fn(plans.Key{Tenant: keyPart(key, 0), API: keyPart(key, 1), Caller: keyPart(key, 2), Sandbox: sandbox}, c)
 	})
 }
 

@@ -15,14 +15,14 @@ func (a *API) freeOperations(written []*Operation) []*Operation {
 	scopes := a.AllScopes()
 	before := indexOperations(a.GetOperations())
 	guards := newPatternSet(a.GetOperations(), func(o *Operation) bool { return !o.GetPublic() })
-	isPublicAlready := func(o *Operation) bool {
+	alreadyPublic := func(o *Operation) bool {
 		wider := before.findNearest(o)
 		return wider.GetPublic() && (wider.Key() == o.Key() || !guards.hasGuardOf(o, wider))
 	}
 
 	var free, added []*Operation
 	for _, o := range written {
-		becomesPublic := o.GetPublic() && !isPublicAlready(o)
+		becomesPublic := o.GetPublic() && !alreadyPublic(o)
 		if !becomesPublic && !hasScopeBeyond(o.allScopes(), scopes) {
 			free = append(free, o)
 		} else if present := before.find(o.Key()); present != nil {
@@ -36,7 +36,7 @@ func (a *API) freeOperations(written []*Operation) []*Operation {
 	after := indexOperations(free)
 	for _, o := range added {
 		rule := before.ruleFor(o)
-		if proto.Equal(rule, after.ruleFor(o)) || rule.GetPublic() && !isPublicAlready(o) {
+		if proto.Equal(rule, after.ruleFor(o)) || rule.GetPublic() && !alreadyPublic(o) {
 			continue
 		}
 		rule.Method = o.GetMethod()

@@ -49,18 +49,21 @@ func (v *View) OpenLog() (*Log, error) {
 		return nil, err
 	}
 	l := &Log{rows: now}
+
 	raw, err := now.Get(keyCounters)
 	if errors.Is(err, storage.ErrNotFound) {
 		return l, nil
-	}
-	var c Counters
-	if err == nil {
-		c, err = decodeCounters(raw)
 	}
 	if err != nil {
 		l.Close()
 		return nil, fmt.Errorf("read the counters: %w", err)
 	}
+	c, err := decodeCounters(raw)
+	if err != nil {
+		l.Close()
+		return nil, fmt.Errorf("read the counters: %w", err)
+	}
+
 	l.Epoch = c.Epoch
 	l.Head = c.Head
 	l.Floor = c.Floor

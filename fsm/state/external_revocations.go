@@ -137,11 +137,12 @@ func revocationAt(m *KeyManager, kind, target string) ExternalRevocation {
 
 // addRevocationOfKey ends a key's client at another key manager. Sharing an application does not share such a client.
 func (v *View) addRevocationOfKey(p *Principal, k *ApplicationKey, add func(ExternalRevocation)) {
-	isElsewhere := k.GetKeyManagerId() != 0 && k.GetConsumerKey() != ""
+	elsewhere := k.GetKeyManagerId() != 0 && k.GetConsumerKey() != ""
 	mayEnd := p.ByAdmin || !k.GetMapped() || k.GetManaged() // anybody who knows a client's secret can map it
-	if !isElsewhere || !mayEnd || k.GetTenant() != p.Tenant {
+	if !elsewhere || !mayEnd || k.GetTenant() != p.Tenant {
 		return
 	}
+
 	m := v.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
 	e := ExternalRevocation{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey()}
 	e.Everywhere = m.GetGlobal() && !k.GetMapped()

@@ -44,6 +44,7 @@ func findSpan(get func([]byte) ([]byte, error), scan scanner, seq uint64) (found
 	if !errors.Is(err, storage.ErrNotFound) {
 		return nil, err
 	}
+
 	err = eachSpan(scan, seq, func(span *EventSpan) bool {
 		if span.GetFirst() <= seq {
 			found = span
@@ -57,10 +58,13 @@ func findSpan(get func([]byte) ([]byte, error), scan scanner, seq uint64) (found
 func eachSpan(scan scanner, seq uint64, fn func(*EventSpan) bool) error {
 	return scan(spanKey(seq), []byte{tableEventSpans + 1}, func(_, value []byte) error {
 		span, err := decodeSpan(value)
-		if err == nil && !fn(span) {
+		if err != nil {
+			return err
+		}
+		if !fn(span) {
 			return storage.ErrStop
 		}
-		return err
+		return nil
 	})
 }
 

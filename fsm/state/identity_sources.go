@@ -30,8 +30,8 @@ func (u *User) HasIdentitySource() bool { return u.GetStore() != "" || u.GetScim
 
 // IsActive reports whether the user exists, and neither she nor her identity source is disabled.
 func (v *View) IsActive(u *User) bool {
-	hasLostSource := u.HasIdentitySource() && !v.isProviderEnabled(u.GetTenant(), v.IdentitySourceOf(u))
-	return u != nil && !u.GetDisabled() && !hasLostSource
+	lostSource := u.HasIdentitySource() && !v.isProviderEnabled(u.GetTenant(), v.IdentitySourceOf(u))
+	return u != nil && !u.GetDisabled() && !lostSource
 }
 
 // LinkedAccountID returns the ID of the credential that links a provider's subject to a user. The same account always

@@ -26,9 +26,8 @@ func (m *KeyManager) NamingClaims() (claims []string) {
 func (v *View) KeyManagerBehind(p *IdentityProvider) *KeyManager {
 	m := v.KeyManagerOf(p.GetTenant(), p.GetIssuer())
 	claim := cmp.Or(p.GetSubjectClaim(), "sub")
-	isPairwise := claim == "sub" && m.GetType() == "entra" // it gives each application and API another one
-	isNamedAlike := !isPairwise && slices.Contains(m.NamingClaims(), claim)
-	if p.GetKind() != "oidc" || m.GetId() == 0 || !isNamedAlike {
+	pairwise := claim == "sub" && m.GetType() == "entra" // it gives each application and API another one
+	if p.GetKind() != "oidc" || m.GetId() == 0 || pairwise || !slices.Contains(m.NamingClaims(), claim) {
 		return nil
 	}
 	return m
@@ -43,6 +42,7 @@ func (v *View) AccountsElsewhere(u *User, credentials []*Credential, source *Sci
 			links = append(links, link)
 		}
 	}
+
 	home := v.IdentitySourceOf(u)
 	if !slices.ContainsFunc(links, func(link LinkedAccount) bool { return link.Provider == home }) { // she has not signed in here yet
 		link := LinkedAccount{Provider: home, Subject: u.GetScim().GetExternalId()}
@@ -51,6 +51,7 @@ func (v *View) AccountsElsewhere(u *User, credentials []*Credential, source *Sci
 		}
 		links = append(links, link)
 	}
+
 	for _, link := range links {
 		if link.Subject == "" {
 			continue

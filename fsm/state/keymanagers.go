@@ -138,8 +138,8 @@ func (v *View) RivalForName(m *KeyManager) *KeyManager {
 
 // HasRival reports whether a tenant would use another key manager beside m that has its name or one of its issuers.
 func (v *View) HasRival(m *KeyManager) bool {
-	isTaken := func(issuer string) bool { return v.RivalForIssuer(m, issuer) != nil }
-	return v.RivalForName(m) != nil || slices.ContainsFunc(m.ClaimedIssuers(), isTaken)
+	taken := func(issuer string) bool { return v.RivalForIssuer(m, issuer) != nil }
+	return v.RivalForName(m) != nil || slices.ContainsFunc(m.ClaimedIssuers(), taken)
 }
 
 // standsBeside reports whether other is another record than m, and some tenant uses both.
@@ -313,10 +313,10 @@ func rowIn[T proto.Message](l *Log, into T, table byte, parts ...string) (T, err
 	if errors.Is(err, storage.ErrNotFound) {
 		return none, nil
 	}
-	if err == nil {
-		err = proto.Unmarshal(raw, into)
-	}
 	if err != nil {
+		return none, fmt.Errorf("row of table %#x: %w", table, err)
+	}
+	if err := proto.Unmarshal(raw, into); err != nil {
 		return none, fmt.Errorf("row of table %#x: %w", table, err)
 	}
 	return into, nil

@@ -77,6 +77,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 			keys = append(keys, string(storage.Key(tableLookups, tenant, string(by), shortName(name), id)))
 		}
 	}
+
 	for _, r := range references {
 		add(rulesNaming(self.Kind, r.kind), r.names...)
 	}
@@ -122,6 +123,7 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 			r.GetApi().listPlaces(placesOfDeletions(keyPart(key, 1)), add)
 		}
 	}
+
 	slices.Sort(keys)
 	return slices.Compact(keys)
 }

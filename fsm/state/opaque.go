@@ -123,6 +123,7 @@ func ParseOpaque(raw []byte, t *OpaqueToken) bool {
 			return false
 		}
 		at += n
+
 		switch wire {
 		case protowire.VarintType:
 			v, n := protowire.ConsumeVarint(raw[at:])
@@ -184,6 +185,7 @@ func (t *OpaqueToken) setText(n protowire.Number, s string) bool {
 	if !utf8.ValidString(s) {
 		return false
 	}
+
 	switch n {
 	case opaqueTenant:
 		t.Tenant = s

@@ -57,10 +57,10 @@ func patternOf(o *Operation) operationPattern {
 
 // overlaps reports whether some request may fit both patterns.
 func (p operationPattern) overlaps(other operationPattern) bool {
-	isRead := func(method string) bool { return method == "GET" || method == "HEAD" }
+	reads := func(method string) bool { return method == "GET" || method == "HEAD" }
 	mine, theirs := p.operation.GetMethod(), other.operation.GetMethod()
-	isAlike := mine == theirs || isRead(mine) && isRead(theirs)
-	if !isAlike && mine != "" && theirs != "" {
+	alike := mine == theirs || reads(mine) && reads(theirs)
+	if !alike && mine != "" && theirs != "" {
 		return false
 	}
 

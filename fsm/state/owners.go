@@ -50,8 +50,7 @@ func (b *Batch) isOwner(tenant, user string) bool {
 // LoginToRecheck returns the latest of a user's logins at a provider that has a refresh token, or nil.
 func LoginToRecheck(logins []*ProviderLogin, provider string) (latest *ProviderLogin) {
 	for _, l := range logins {
-		isUsable := l.GetProvider() == provider && l.GetRefreshToken() != ""
-		if isUsable && l.GetIssuedAt() >= latest.GetIssuedAt() {
+		if l.GetProvider() == provider && l.GetRefreshToken() != "" && l.GetIssuedAt() >= latest.GetIssuedAt() {
 			latest = l
 		}
 	}
@@ -60,14 +59,12 @@ func LoginToRecheck(logins []*ProviderLogin, provider string) (latest *ProviderL
 
 // expireProviderLogin deletes a login, unless the rechecks of an owner need it. now is in Unix seconds.
 func (b *Batch) expireProviderLogin(l *ProviderLogin, now int64) {
-	isNeeded := b.isNeededForRechecks(l)
-	switch {
-	case isNeeded:
-		l.ExpiresAt = now + keptLoginTime
-		b.PutProviderLogin(l)
-	default:
+	if !b.isNeededForRechecks(l) {
 		b.DeleteProviderLogin(l)
+		return
 	}
+	l.ExpiresAt = now + keptLoginTime
+	b.PutProviderLogin(l)
 }
 
 func (b *Batch) isNeededForRechecks(l *ProviderLogin) bool {

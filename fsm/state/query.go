@@ -101,12 +101,13 @@ func keyAfter(prefix []byte, after string) []byte {
 func (v *View) scanQuery(prefix []byte, q Query, take func(id, value []byte) (bool, error)) (next string, err error) {
 	var taken, skipped int
 	var last string
-	isOver := q.Limit == 0
+	done := q.Limit == 0
 	err = v.db.Scan(keyAfter(prefix, q.After), storage.PrefixEnd(prefix), func(key, value []byte) error {
-		if isOver {
+		if done {
 			next = last
 			return storage.ErrStop
 		}
+
 		id := key[min(len(prefix)+2, len(key)):] // 2 bytes hold the length
 		isTaken, err := take(id, value)
 		if isTaken {
@@ -114,7 +115,7 @@ func (v *View) scanQuery(prefix []byte, q Query, take func(id, value []byte) (bo
 		} else {
 			skipped++
 		}
-		if isOver = taken == q.Limit || skipped == maxSkippedRows; isOver {
+		if done = taken == q.Limit || skipped == maxSkippedRows; done {
 			last = string(id)
 		}
 		return err
@@ -258,8 +259,9 @@ func (v *View) FindAPIKeys(tenant, api, application string, q Query) (found []*A
 	if err != nil {
 		return nil, "", err
 	}
+
 	applicationField, apisField := fieldNumber(&APIKey{}, "application"), fieldNumber(&APIKey{}, "apis")
-	isForAPI := func(row []byte) bool {
+	forAPI := func(row []byte) bool {
 		owner, rest := cutField(row, applicationField)
 		name, rest := cutField(rest, apisField)
 		if name == nil {
@@ -270,15 +272,17 @@ func (v *View) FindAPIKeys(tenant, api, application string, q Query) (found []*A
 		}
 		return name != nil
 	}
+
 	test := q.Search.inFields(&APIKey{}, "id", "name")
 	add := func(_, value []byte) (bool, error) {
-		if !test.accepts(value) || api != "" && !isForAPI(value) {
+		if !test.accepts(value) || api != "" && !forAPI(value) {
 			return false, nil
 		}
 		key, err := decodeRow[APIKey](tableAPIKeys, value)
 		found = append(found, key)
 		return true, err
 	}
+
 	if application == "" {
 		next, err = v.scanQuery(storage.Key(tableAPIKeys, tenant), q, add)
 		return found, next, err

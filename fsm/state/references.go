@@ -250,6 +250,7 @@ func (r Rules) findMissing(tenant *Tenant, self Ref, references, created []refer
 			if !needsRecord || refersTo(created, ref) {
 				continue
 			}
+
 			isKept, err := r.isNamedBy(self, ref)
 			if err != nil {
 				return err
@@ -262,6 +263,7 @@ func (r Rules) findMissing(tenant *Tenant, self Ref, references, created []refer
 			}
 		}
 	}
+
 	if found.Missing == nil {
 		return nil
 	}
@@ -309,11 +311,15 @@ func (r Rules) usersOf(target Ref, limit int) (users []Ref, err error) {
 	if self, references := describeRule(tenant); refersTo(references, target) {
 		users = append(users, self)
 	}
+
 	for _, kind := range ruleKinds {
-		found, errFound := r.find(kind, rulesNaming(kind, target.Kind), limit, target.Name)
-		users, err = append(users, found...), cmp.Or(err, errFound)
+		found, err := r.find(kind, rulesNaming(kind, target.Kind), limit, target.Name)
+		if err != nil {
+			return nil, err
+		}
+		users = append(users, found...)
 	}
-	return users, err
+	return users, nil
 }
 
 // CheckDeletion returns an *InUseError if a rule names the record, or if somebody would gain access without it.
@@ -351,8 +357,8 @@ func (a *API) encloses(inner *API) bool {
 }
 
 func (m *KeyManager) deniesMembersOf(group *Group) bool {
-	isGiven := func(role string) bool { return slices.Contains(group.GetRoles(), role) }
-	return m.GetPermission() == "deny" && slices.ContainsFunc(m.GetRoles(), isGiven)
+	given := func(role string) bool { return slices.Contains(group.GetRoles(), role) }
+	return m.GetPermission() == "deny" && slices.ContainsFunc(m.GetRoles(), given)
 }
 
 // wouldOpen reports whether target is a restricted scope that is also available without its record.
@@ -417,8 +423,8 @@ func (r Rules) CheckAudiences(next, drafted *API) error {
 
 // AudiencesBeyond returns the normalized audiences of a that other lacks. Both may be nil.
 func (a *API) AudiencesBeyond(other *API) []string {
-	isCommon := func(audience string) bool { return slices.Contains(other.AudiencesInForce(), audience) }
-	return slices.DeleteFunc(slices.Clone(a.AudiencesInForce()), isCommon)
+	common := func(audience string) bool { return slices.Contains(other.AudiencesInForce(), audience) }
+	return slices.DeleteFunc(slices.Clone(a.AudiencesInForce()), common)
 }
 
 // undoTime is how long, in milliseconds, a new API without subscribers and blocks holds nothing back. Taking it away then only

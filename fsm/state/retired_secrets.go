@@ -46,10 +46,11 @@ func (s *SecretHash) IsSameAs(other *SecretHash) bool {
 // retireSecrets records each secret of a client that is not its current one any more. old may be nil. The secrets of
 // a copy are those of its original.
 func (b *Batch) retireSecrets(old, next *Client) {
-	isEqual := func(a, b *SecretHash) bool { return proto.Equal(a, b) }
-	if next.GetSharedBy() != "" || slices.EqualFunc(old.GetSecrets(), next.GetSecrets(), isEqual) {
+	equal := func(a, b *SecretHash) bool { return proto.Equal(a, b) }
+	if next.GetSharedBy() != "" || slices.EqualFunc(old.GetSecrets(), next.GetSecrets(), equal) {
 		return
 	}
+
 	for _, s := range slices.Concat(old.GetSecrets(), next.GetSecrets()) {
 		if len(next.GetSecrets()) == 0 || !s.IsSameAs(next.GetSecrets()[0]) {
 			hash := &SecretHash{Id: s.GetId(), Hash: s.GetHash(), KeyVersion: s.GetKeyVersion(), Phc: s.GetPhc()}

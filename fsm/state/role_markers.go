@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -72,8 +71,8 @@ func AdmissionMarker(client string) string { return SourceMarker("", "admission"
 
 // AllowsLess reports whether the list next refuses something that old has allowed. An empty list allows everything.
 func AllowsLess(old, next []string) bool {
-	isDropped := func(item string) bool { return !slices.Contains(next, item) }
-	return len(next) > 0 && (len(old) == 0 || slices.ContainsFunc(old, isDropped))
+	dropped := func(item string) bool { return !slices.Contains(next, item) }
+	return len(next) > 0 && (len(old) == 0 || slices.ContainsFunc(old, dropped))
 }
 
 // RolesForScope returns the roles of which a user needs one to get a scope, unless another scope includes it. The caller
@@ -140,13 +139,16 @@ func (b *Batch) noteOwner(tenant, owner string, before *User) {
 // noteClientAsOwner notes a client that is replaced, if its status changes or it may lose a role, a group, a scope or users.
 func (b *Batch) noteClientAsOwner(old, c *Client) {
 	keepsLists := slices.Equal(old.GetRoles(), c.GetRoles()) && slices.Equal(old.GetGroups(), c.GetGroups())
-	mayLose := old.HasMemberships() && (!keepsLists || !c.IsApproved())
-	isDropped := func(scope string) bool { return !slices.Contains(c.GetScopes(), scope) }
+	losesMemberships := old.HasMemberships() && (!keepsLists || !c.IsApproved())
+
 	keepsKind := (old.GetAgent() == nil) == (c.GetAgent() == nil)
 	keepsStanding := keepsKind && old.GetApplication() == c.GetApplication() && old.IsApproved() == c.IsApproved()
-	isNarrowed := old.TakesSubscribedScopes() && !c.TakesSubscribedScopes()
-	dropsScope := isNarrowed || old.NeedsRolesForItself() && slices.ContainsFunc(old.GetScopes(), isDropped)
-	mayLose = cmp.Or(mayLose, !keepsStanding, dropsScope, AllowsLess(old.GetOnlyRoles(), c.GetOnlyRoles()))
+
+	dropped := func(scope string) bool { return !slices.Contains(c.GetScopes(), scope) }
+	narrowed := old.TakesSubscribedScopes() && !c.TakesSubscribedScopes()
+	dropsScope := narrowed || old.NeedsRolesForItself() && slices.ContainsFunc(old.GetScopes(), dropped)
+
+	mayLose := losesMemberships || !keepsStanding || dropsScope || AllowsLess(old.GetOnlyRoles(), c.GetOnlyRoles())
 	if old != nil && (mayLose || old.GetDisabled() != c.GetDisabled()) {
 		b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: c.GetTenant(), Owner: ClientOwner + c.GetId(), ClientBefore: old})
 	}

@@ -352,6 +352,7 @@ func (n *node) remove(o *owner, key []byte) (*node, bool) {
 		n.rows = slices.Delete(n.rows, i, i+1)
 		return n, true
 	}
+
 	i := n.childIndex(key)
 	kid, ok := n.children[i].remove(o, key)
 	if !ok {
@@ -360,6 +361,7 @@ func (n *node) remove(o *owner, key []byte) (*node, bool) {
 	if kid == nil && len(n.children) == 1 {
 		return nil, true
 	}
+
 	n = n.mutableFor(o)
 	if kid == nil {
 		n.dropChild(i)

@@ -151,8 +151,7 @@ func (c *Client) ChooseAlg(use KeyUse) AlgChoice {
 func (c *Client) AlgChoices() (choices []AlgChoice) {
 	for use := range KeyUses {
 		choice := c.ChooseAlg(use)
-		isChosen := choice.Named != "" || choice.from != ""
-		if isChosen || use == ForIDToken && c.GetsIDTokens() {
+		if choice.Named != "" || choice.from != "" || use == ForIDToken && c.GetsIDTokens() {
 			choices = append(choices, choice)
 		}
 	}
@@ -161,9 +160,9 @@ func (c *Client) AlgChoices() (choices []AlgChoice) {
 
 // GetsIDTokens reports whether the client's registration allows ID tokens or logout tokens.
 func (c *Client) GetsIDTokens() bool {
-	hasUsers := slices.ContainsFunc(c.GetGrantTypes(), func(grant string) bool { return grant != "client_credentials" })
-	hasOpenID := len(c.GetScopes()) == 0 || slices.Contains(c.GetScopes(), "openid")
-	return hasUsers && hasOpenID || c.GetBackchannelLogoutUri() != ""
+	forUsers := slices.ContainsFunc(c.GetGrantTypes(), func(grant string) bool { return grant != "client_credentials" })
+	openID := len(c.GetScopes()) == 0 || slices.Contains(c.GetScopes(), "openid")
+	return forUsers && openID || c.GetBackchannelLogoutUri() != ""
 }
 
 // Wanted returns the algorithm that signs in the tenant t once its key is ready, or "" for unsigned userinfo.

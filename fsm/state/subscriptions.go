@@ -149,17 +149,18 @@ func (v *View) FindSubscriptions(
 	if err != nil {
 		return nil, "", err
 	}
+
 	add := func(s *Subscription) error {
 		if len(found) == q.Limit {
 			next = found[len(found)-1].Name()
 			return storage.ErrStop
 		}
-		isAtAPI := s != nil && (api == "" || s.GetApi() == api)
-		if isAtAPI && s.Name() != q.After && keep(s) {
+		if s != nil && (api == "" || s.GetApi() == api) && s.Name() != q.After && keep(s) {
 			found = append(found, s)
 		}
 		return nil
 	}
+
 	if holder != "" {
 		prefix := storage.Key(tableSubscriptionsByHolder, tenant, holder)
 		err = v.db.Scan(storage.AppendString(slices.Clone(prefix), q.After), storage.PrefixEnd(prefix), func(key, _ []byte) error {
@@ -175,6 +176,7 @@ func (v *View) FindSubscriptions(
 		})
 		return found, next, err
 	}
+
 	prefix := storage.Key(tableSubscriptions, tenant)
 	if api != "" {
 		prefix = storage.AppendString(prefix, api)
@@ -183,6 +185,7 @@ func (v *View) FindSubscriptions(
 	if lastAPI, lastHolder := subscription.SplitName(q.After); q.After != "" && (api == "" || api == lastAPI) {
 		from = storage.Key(tableSubscriptions, tenant, lastAPI, lastHolder)
 	}
+
 	err = v.db.Scan(from, storage.PrefixEnd(prefix), func(key, value []byte) error {
 		if q.Search != nil && !matches(keyPart(key, 1), keyPart(key, 2)) {
 			return nil
@@ -199,18 +202,19 @@ func (v *View) FindSubscriptions(
 // searchSubscriptions returns a test that needs only a subscription's key, and its application's name. isWide says that it will be
 // asked about most of the tenant's applications, for which one scan is cheaper.
 func (v *View) searchSubscriptions(tenant string, search *Search, isWide bool) (matches func(api, holder string) bool, err error) {
-	hasName := search.inFields(&Application{}, "name")
+	matchesName := search.inFields(&Application{}, "name")
 	var named []string
 	if isWide = isWide && search != nil; isWide {
 		prefix := storage.Key(tableApplications, tenant)
 		err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(key, row []byte) error {
-			if hasName(row) {
+			if matchesName(row) {
 				named = append(named, keyPart(key, 1))
 			}
 			return nil
 		})
 		slices.Sort(named)
 	}
+
 	return func(api, holder string) bool {
 		owner, id := subscription.ApplicationIn(holder)
 		switch {
@@ -224,7 +228,7 @@ func (v *View) searchSubscriptions(tenant string, search *Search, isWide bool) (
 			return found
 		}
 		row, _ := v.valueAt(storage.Key(tableApplications, cmp.Or(owner, tenant), id)) // after an error, the ID must do
-		return hasName(row)
+		return matchesName(row)
 	}, err
 }
 

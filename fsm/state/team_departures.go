@@ -35,9 +35,17 @@ func (v *View) FindKnownSecrets(app *Application, now int64) (*KnownSecrets, err
 	if err != nil || len(departures) == 0 {
 		return nil, err
 	}
+
+	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
+	if err != nil {
+		return nil, err
+	}
+	apiKeys, err := v.APIKeysOf(app.GetTenant(), app.GetId())
+	if err != nil {
+		return nil, err
+	}
+
 	leftAt := departures[0].GetLeftAt()
-	keys, errKeys := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	apiKeys, errAPIKeys := v.APIKeysOf(app.GetTenant(), app.GetId())
 	found := &KnownSecrets{
 		Keys: slices.DeleteFunc(keys, func(k *ApplicationKey) bool { return !v.hasSecretFrom(k, leftAt, now) }),
 		APIKeys: slices.DeleteFunc(apiKeys, func(k *APIKey) bool {
@@ -45,8 +53,8 @@ func (v *View) FindKnownSecrets(app *Application, now int64) (*KnownSecrets, err
 		}),
 		Departures: departures,
 	}
-	if err := cmp.Or(errKeys, errAPIKeys); err != nil || len(found.Keys)+len(found.APIKeys) == 0 {
-		return nil, err
+	if len(found.Keys)+len(found.APIKeys) == 0 {
+		return nil, nil
 	}
 	return found, nil
 }
@@ -69,20 +77,38 @@ func (v *View) hasSecretFrom(k *ApplicationKey, then, now int64) bool {
 // again or still, and what happened before the application was created.
 func (v *View) listTeamDepartures(app *Application) ([]*TeamDeparture, error) {
 	all, err := scanRecords[TeamDeparture](v.db.Scan, tableTeamDepartures, app.GetTenant(), app.GetId())
-	for _, group := range app.GetGroups() {
-		found, errGroup := scanRecords[TeamDeparture](v.db.Scan, tableTeamDepartures, app.GetTenant(), HeldByGroup(group))
-		all, err = append(all, found...), cmp.Or(err, errGroup)
+	if err != nil {
+		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(d *TeamDeparture) bool {
-		if d.GetUser() == "" {
-			return slices.Contains(app.GetGroups(), d.GetGroup())
+	for _, group := range app.GetGroups() {
+		found, err := scanRecords[TeamDeparture](v.db.Scan, tableTeamDepartures, app.GetTenant(), HeldByGroup(group))
+		if err != nil {
+			return nil, err
 		}
-		user, errUser := v.User(app.GetTenant(), d.GetUser())
-		err = cmp.Or(err, errUser)
-		return d.GetLeftAt() < app.GetCreatedAt() || v.IsActive(user) && app.BelongsTo(user.GetId(), user.GetGroups())
-	})
-	slices.SortStableFunc(all, func(a, b *TeamDeparture) int { return cmp.Compare(b.GetLeftAt(), a.GetLeftAt()) })
-	return all, err
+		all = append(all, found...)
+	}
+
+	var departures []*TeamDeparture
+	for _, d := range all {
+		if d.GetUser() == "" {
+			if !slices.Contains(app.GetGroups(), d.GetGroup()) {
+				departures = append(departures, d)
+			}
+			continue
+		}
+
+		user, err := v.User(app.GetTenant(), d.GetUser())
+		if err != nil {
+			return nil, err
+		}
+		member := v.IsActive(user) && app.BelongsTo(user.GetId(), user.GetGroups())
+		if d.GetLeftAt() >= app.GetCreatedAt() && !member {
+			departures = append(departures, d)
+		}
+	}
+
+	slices.SortStableFunc(departures, func(a, b *TeamDeparture) int { return cmp.Compare(b.GetLeftAt(), a.GetLeftAt()) })
+	return departures, nil
 }
 
 // TeamDepartures returns the departures of all tenants. It reads from disk.

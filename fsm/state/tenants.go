@@ -28,6 +28,7 @@ func ownerOf(key, value []byte, get func(key []byte) ([]byte, error)) (string, e
 			return t.GetTenant(), nil
 		}
 	}
+
 	m, err := TableByNumber(key[0]).DecodeRecord(value)
 	if err != nil {
 		return "", err
@@ -85,8 +86,10 @@ func (v *View) SharedTableRows(tenant string, after []byte, limit int) (found []
 			if after[0] != table {
 				continue
 			}
-			lower, after = append(bytes.Clone(after), 0), nil
+			lower = append(bytes.Clone(after), 0)
+			after = nil
 		}
+
 		err = v.db.Scan(lower, []byte{table + 1}, func(key, value []byte) error {
 			owner, err := ownerOf(key, value, v.db.Get)
 			if err != nil {
@@ -336,8 +339,7 @@ func slugLabel(s []byte) bool {
 		return false
 	}
 	for _, b := range s {
-		isLetter, isDigit := b >= 'a' && b <= 'z', b >= '0' && b <= '9'
-		if !isLetter && !isDigit && b != '-' {
+		if (b < 'a' || b > 'z') && (b < '0' || b > '9') && b != '-' {
 			return false
 		}
 	}

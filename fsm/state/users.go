@@ -123,6 +123,7 @@ func (v *View) LockedAccounts(tenant, class string, now int64, fn func(account s
 		if rowClass, _, _ := storage.CutString(rest); rowClass != class {
 			return nil
 		}
+
 		a := &Attempts{}
 		if err := proto.Unmarshal(value, a); err != nil {
 			return fmt.Errorf("count of wrong passwords: %w: the store is damaged", err)
@@ -130,11 +131,15 @@ func (v *View) LockedAccounts(tenant, class string, now int64, fn func(account s
 		if a.GetLockedUntil() <= now {
 			return nil
 		}
+
 		more, err := fn(account)
-		if err == nil && !more {
-			err = storage.ErrStop
+		if err != nil {
+			return err
 		}
-		return err
+		if !more {
+			return storage.ErrStop
+		}
+		return nil
 	})
 }
 

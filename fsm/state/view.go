@@ -429,20 +429,24 @@ type Position struct {
 
 // ReadPosition reads the last applied log index, the counters and the cluster record from a snapshot.
 func ReadPosition(s *storage.Snapshot) (p Position, err error) {
-	read := func(key []byte, into func(raw []byte) error) {
+	read := func(key []byte, into func(raw []byte) error) error {
+		raw, err := s.Get(key)
+		if errors.Is(err, storage.ErrNotFound) {
+			return nil
+		}
 		if err != nil {
-			return
+			return err
 		}
-		var raw []byte
-		if raw, err = s.Get(key); errors.Is(err, storage.ErrNotFound) {
-			err = nil
-		} else if err == nil {
-			err = into(raw)
-		}
+		return into(raw)
 	}
-	read(keyApplied, func(raw []byte) (err error) { p.Applied, err = decodeApplied(raw); return err })
-	read(keyCounters, func(raw []byte) (err error) { p.Counters, err = decodeCounters(raw); return err })
-	read([]byte{tableCluster}, func(raw []byte) error { p.Cluster = &Cluster{}; return proto.Unmarshal(raw, p.Cluster) })
+
+	if err := read(keyApplied, func(raw []byte) (err error) { p.Applied, err = decodeApplied(raw); return err }); err != nil {
+		return p, err
+	}
+	if err := read(keyCounters, func(raw []byte) (err error) { p.Counters, err = decodeCounters(raw); return err }); err != nil {
+		return p, err
+	}
+	err = read([]byte{tableCluster}, func(raw []byte) error { p.Cluster = &Cluster{}; return proto.Unmarshal(raw, p.Cluster) })
 	return p, err
 }
 

@@ -61,8 +61,8 @@ func checkMessage(raw []byte, fields wireFields) error {
 // shortText returns the size of the first field of raw if its tag and its length have one byte each, as in
 // most fields. Otherwise it returns 0.
 func shortText(raw []byte) int {
-	hasShortTag := len(raw) >= 2 && raw[0]&0x87 == byte(protowire.BytesType) && raw[0] >= 1<<3
-	if !hasShortTag || raw[1] >= 0x80 || int(raw[1])+2 > len(raw) {
+	shortTag := len(raw) >= 2 && raw[0]&0x87 == byte(protowire.BytesType) && raw[0] >= 1<<3
+	if !shortTag || raw[1] >= 0x80 || int(raw[1])+2 > len(raw) {
 		return 0
 	}
 	return int(raw[1]) + 2
@@ -95,10 +95,11 @@ func shortNumber(raw []byte) int {
 	if raw[0] >= 0x80 {
 		tag = 2
 	}
-	hasShortTag := len(raw) > tag && raw[tag-1] != 0 && raw[tag-1] < 0x80
-	if raw[0]&7 != byte(protowire.VarintType) || !hasShortTag {
+	shortTag := len(raw) > tag && raw[tag-1] != 0 && raw[tag-1] < 0x80
+	if raw[0]&7 != byte(protowire.VarintType) || !shortTag {
 		return 0
 	}
+
 	for i, b := range raw[tag:min(len(raw), 10)] {
 		if b < 0x80 {
 			return tag + i + 1
