@@ -93,7 +93,8 @@ func (s step) putScope(c *command.PutScope) command.Result {
 	if r := s.checkCommonFields(tenant, name, texts...); r != command.Accepted {
 		return reject(r)
 	}
-	if !validLists(next.GetRoles(), next.GetIncludes(), next.GetClaims()) || !fitsKey(next.GetApi()) || !s.rolesExist(tenant, next.GetRoles()) {
+	if !validLists(next.GetRoles(), next.GetIncludes(), next.GetClaims()) || !fitsKey(next.GetApi()) ||
+		!s.rolesExist(tenant, next.GetRoles()) {
 		return reject(command.Invalid)
 	}
 	for _, other := range next.GetIncludes() {

@@ -556,11 +556,7 @@ func (p *apiPair) compareAudiences(ref state.ClientRef) (loss, gain *change, err
 			continue
 		}
 
-		who, err := policy.CallerOfClient(guarded.v, ref)
-		if err == nil {
-			_, err = who.CheckAudience(audience)
-		}
-		switch {
+		switch err := guarded.checkAudience(ref, audience); {
 		case err == nil:
 		case !errors.As(err, new(*policy.APIRefusal)):
 			return nil, nil, err
@@ -571,6 +567,16 @@ func (p *apiPair) compareAudiences(ref state.ClientRef) (loss, gain *change, err
 		}
 	}
 	return loss, gain, nil
+}
+
+// checkAudience returns a *policy.APIRefusal if an API keeps the client from having audience.
+func (s *side) checkAudience(ref state.ClientRef, audience string) error {
+	who, err := policy.CallerOfClient(s.v, ref)
+	if err != nil {
+		return err
+	}
+	_, err = who.CheckAudience(audience)
+	return err
 }
 
 // assigns reports whether one of our clients has an audience without an API: by its resources, a default, or one of its scopes.

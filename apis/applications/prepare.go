@@ -109,13 +109,17 @@ func (s *Service) logUnprepared(k *state.ApplicationKey, err error) {
 // PrepareAPI creates the scopes of an API at the key managers for which it was just confirmed, and prepares its subscribers' keys
 // until ctx ends. v must include the confirmation. The result has a warning for each failure.
 func (s *Service) PrepareAPI(ctx context.Context, v *state.View, api *state.API, managers []*state.KeyManager) (warnings []string) {
+	warn := func(m *state.KeyManager, err error) {
+		warnings = append(warnings, truncateError((&KeyError{KeyManager: m.GetName(), Err: err}).Error()))
+	}
 	for _, m := range managers {
 		connector, err := s.cfg.Registry.ConnectorFor(v, m)
-		if err == nil {
-			_, err = createScopes(ctx, v, api.GetTenant(), connector, api.SubscribableScopes(), true)
-		}
 		if err != nil {
-			warnings = append(warnings, truncateError((&KeyError{KeyManager: m.GetName(), Err: err}).Error()))
+			warn(m, err)
+			continue
+		}
+		if _, err := createScopes(ctx, v, api.GetTenant(), connector, api.SubscribableScopes(), true); err != nil {
+			warn(m, err)
 		}
 	}
 

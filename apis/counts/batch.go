@@ -178,8 +178,8 @@ func (l *lane) hasOwnUsage(v *state.View, api *state.API, c *wire.Count) (bool, 
 		return true, nil
 	}
 
-	hasUsage := func(change *state.CountChange) bool { return change.GetHour().Figures() != plans.Figures{} }
-	if slices.ContainsFunc(l.changes[c.CountKey], hasUsage) {
+	used := func(change *state.CountChange) bool { return change.GetHour().Figures() != plans.Figures{} }
+	if slices.ContainsFunc(l.changes[c.CountKey], used) {
 		return true, nil
 	}
 	earlier, err := v.RunningUsage(c.CountKey)

@@ -34,10 +34,11 @@ func (p Propose) Seed(ctx context.Context) (seed []byte, ok bool, err error) {
 	}
 	own := sha256.Sum256(append([]byte("first use\x00"), idem.Key[:]...))
 	first, err := p(WithKey(ctx, Key(own[:len(idem.Key)]), [8]byte{}), &ReserveKey{})
-	if err == nil {
-		err = first.Err()
+	seed = binary.BigEndian.AppendUint64(idem.Key[:], first.Generation)
+	if err != nil {
+		return seed, true, err
 	}
-	return binary.BigEndian.AppendUint64(idem.Key[:], first.Generation), true, err
+	return seed, true, first.Err()
 }
 
 // Idempotency identifies a request that the caller may repeat.

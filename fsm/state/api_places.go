@@ -94,23 +94,43 @@ func (v *View) idsNear(tenant string, in places, like *API) (ids []string, err e
 // spelling at, above or below its context. It may find a few more. It reads from disk, and stops at the first error.
 func (v *View) EachAPINear(tenant string, like *API, fn func(*API) error) error {
 	names, err := v.idsNear(tenant, livePlaces, like)
-	for i := 0; i < len(names) && err == nil; i++ {
-		var api *API
-		if api, err = v.API(tenant, names[i]); api != nil {
-			err = fn(api)
+	if err != nil {
+		return err
+	}
+
+	for _, name := range names {
+		api, err := v.API(tenant, name)
+		if err != nil {
+			return err
+		}
+		if api == nil {
+			continue
+		}
+		if err := fn(api); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // EachDeletedAPINear is EachAPINear for the APIs in the Deletions of the kind RefAPI or LeftByAPI.
 func (v *View) EachDeletedAPINear(tenant, kind string, like *API, fn func(*API) error) error {
 	ids, err := v.idsNear(tenant, placesOfDeletions(kind), like)
-	for i := 0; i < len(ids) && err == nil; i++ {
-		var left *Deletion
-		if left, err = v.Deletion(tenant, kind, ids[i]); left != nil {
-			err = fn(left.GetApi())
+	if err != nil {
+		return err
+	}
+
+	for _, id := range ids {
+		left, err := v.Deletion(tenant, kind, id)
+		if err != nil {
+			return err
+		}
+		if left == nil {
+			continue
+		}
+		if err := fn(left.GetApi()); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

@@ -81,21 +81,25 @@ func (v *View) HostIssuer(tenant string) string {
 func Load(db *storage.DB) (*View, error) {
 	v := &View{db: db, decoded: newClientCache(), onRead: db.OnRead()}
 	raw, err := db.Get(keyApplied)
-	switch {
-	case errors.Is(err, storage.ErrNotFound):
-	case err != nil:
+	if errors.Is(err, storage.ErrNotFound) {
+		return v, v.load()
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read the applied index: %w", err)
-	default:
-		if v.applied, err = decodeApplied(raw); err != nil {
-			return nil, err
-		}
-		raw, err = db.Get(keyCounters)
-		if err == nil {
-			v.counters, err = decodeCounters(raw)
-		}
-		if err != nil && !errors.Is(err, storage.ErrNotFound) { // none yet: all are zero
-			return nil, fmt.Errorf("read the counters: %w", err)
-		}
+	}
+	if v.applied, err = decodeApplied(raw); err != nil {
+		return nil, err
+	}
+
+	raw, err = db.Get(keyCounters)
+	if errors.Is(err, storage.ErrNotFound) { // none yet: all are zero
+		return v, v.load()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the counters: %w", err)
+	}
+	if v.counters, err = decodeCounters(raw); err != nil {
+		return nil, fmt.Errorf("read the counters: %w", err)
 	}
 	return v, v.load()
 }

@@ -207,12 +207,7 @@ func (w *worker) deliverNext(ctx context.Context, v *state.View) (pause time.Dur
 
 	p.Seq = next.first - 1
 	w.waiting.Store(&waitingEvent{next.Time, p.GetFailingSince() != 0})
-	if w.client == nil {
-		w.client, err = w.Dial(v, w.hook.GetTls())
-	}
-	if err == nil {
-		err = w.send(ctx, v, w.client, w.hook, next)
-	}
+	err = w.dialAndSend(ctx, v, next)
 	switch {
 	case ctx.Err() != nil:
 		return 0, ctx.Err()
@@ -229,6 +224,16 @@ func (w *worker) deliverNext(ctx context.Context, v *state.View) (pause time.Dur
 	p.FailingSince = 0
 	p.RetryAt = 0
 	return 0, nil
+}
+
+// dialAndSend sends e to the receiver, and first creates the worker's client if it has none.
+func (w *worker) dialAndSend(ctx context.Context, v *state.View, e *event) (err error) {
+	if w.client == nil {
+		if w.client, err = w.Dial(v, w.hook.GetTls()); err != nil {
+			return err
+		}
+	}
+	return w.send(ctx, v, w.client, w.hook, e)
 }
 
 // noteFailure returns the pause before the next attempt. It is about as long as the receiver has been failing, which
