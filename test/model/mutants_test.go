@@ -24,7 +24,7 @@ var mutants = []mutant{
 	{"all-means-our-own", "fsm/revoke_all.go",
 		"e.Target = state.ResidentKeyManager", "e.Target = state.ResidentKeyManager; if FAULT { s.endTenantSessions(e); break }"},
 	{"deletion-spares-linked-clients", "fsm/application.go",
-		"p.ByAdmin = true, !c.GetByDeveloper()", "p.ByAdmin = true, !c.GetByDeveloper() && !FAULT"},
+		"p.ByAdmin = !c.GetByDeveloper()", "p.ByAdmin = !c.GetByDeveloper() && !FAULT"},
 	{"revocation-lasts-30-days", "fsm/revoke_external.go",
 		"s.externalCutoff(&e, issuedBefore)", "s.externalCutoff(&e, issuedBefore); if FAULT { end = s.now/1000 + 30*86_400 }"},
 	{"new-claims-keep-earlier-tokens", "fsm/key_manager.go", "!hasSameNamingClaims(old, next)", "!FAULT && !hasSameNamingClaims(old, next)"},
