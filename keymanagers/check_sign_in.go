@@ -15,7 +15,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
-	"github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/validation"
 )
@@ -328,10 +327,11 @@ func (l *life) adviseOnRefresh(ctx context.Context, refusal Verdict) {
 	maps.Copy(form, TokenParameters(l.draft))
 	form.Set("resource", resource)
 	remedy := Settings{TokenParametersField: {strings.NewReplacer("%3A", ":", "%2F", "/").Replace(form.Encode())}}
-	mayHelp := refusal.Reason == gateway.WrongAudience && resource != "" && l.draft.GetType() == genericType
+	// Without resource, some servers leave out the audience, and oidc-provider issues an opaque token in place of a JWT.
+	mayHelp := resource != "" && l.draft.GetType() == genericType
 
 	if mayHelp && len(l.in.Audience) == 0 {
-		f := l.fail(step, "let applications repeat resource in each refresh; name the audience, and the check tries that", format,
+		f := l.fail(step, "let applications repeat resource in each token request; name the audience, and the check tries that", format,
 			describeRefusal(refusal))
 		f.Command = l.checkAgain(audienceFlag)
 		return
@@ -342,7 +342,7 @@ func (l *life) adviseOnRefresh(ctx context.Context, refusal Verdict) {
 			return verdict.Accepted
 		})
 		if change != nil {
-			l.propose(step, change, format+"; applications must repeat resource in each refresh", describeRefusal(refusal))
+			l.propose(step, change, format+"; applications must repeat resource in each token request", describeRefusal(refusal))
 			return
 		}
 	}

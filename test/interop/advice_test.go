@@ -23,7 +23,7 @@ import (
 // commands than those that the check prints.
 func TestFollowingOnlyTheChecksAdvice(t *testing.T) {
 	testsuite.Join(t, "key-managers")
-	requirePrograms(t, "python3")
+	requirePrograms(t, "python3", "node", "npm")
 	const ready = "Machines and users can call your APIs"
 	for _, tt := range []struct {
 		server   realServer
@@ -33,9 +33,10 @@ func TestFollowingOnlyTheChecksAdvice(t *testing.T) {
 	}{
 		{toolkit, "REGISTRATION=off", ready, []string{"user_marks=auth_time,amr,sid,username"}},
 		{allauth, "FORMAT=opaque", ready, []string{"her name ann does not reach her token", "user_claims=sub"}},
-		{allauth, "FORMAT=jwt", ready, []string{"applications must repeat resource in each refresh"}},
+		{allauth, "FORMAT=jwt", ready, []string{"applications must repeat resource in each token request"}},
 		{allauth, "REGISTRATION=open", ready, []string{"token_endpoint_auth_method=client_secret_post"}},
 		{allauth, "INTROSPECTION=own", "This key manager is not ready", []string{"it may show a client only its own tokens"}},
+		{oidcProvider, "FORMAT=jwt", ready, []string{"applications must repeat resource in each token request"}},
 		{canaille, "", ready, []string{"the token is RS512, but its key counts as RS256", "initial_access_token"}},
 	} {
 		t.Run(tt.server.name+" "+tt.variable, func(t *testing.T) {

@@ -158,9 +158,14 @@ func (s *scenario) signInAt(c candidate, k appKey, endpoints map[string]any, sco
 	})
 	back, err := url.Parse(c.login.signIn(t, endpoints["authorize"].(string)+"?"+ask.Encode()))
 	require.NoError(t, err)
-	require.NoError(t, s.tokenEndpoint(endpoints["token"].(string), k).Call(t.Context(), http.MethodPost, "", url.Values{
+
+	form := url.Values{
 		"grant_type": {"authorization_code"}, "code": {back.Query().Get("code")}, "redirect_uri": {callback}, "code_verifier": {verifier},
-	}, &got), "%s", back)
+	}
+	if resource := s.tokenParameters(nil).Get("resource"); resource != "" { // the check has told her to repeat it
+		form.Set("resource", resource)
+	}
+	require.NoError(t, s.tokenEndpoint(endpoints["token"].(string), k).Call(t.Context(), http.MethodPost, "", form, &got), "%s", back)
 	return got
 }
 

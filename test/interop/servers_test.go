@@ -55,6 +55,15 @@ var (
 	}
 )
 
+var oidcProvider = realServer{
+	name: "node-oidc-provider 9.16.1", install: npm + "oidc-provider@9.16.1", takesInitialToken: true,
+	command: `env -C "$ROOT" node --input-type=module < "$FILES/oidc-provider.mjs"`,
+	prepare: func(_ *testing.T, c *candidate, _ string) {
+		c.login = &login{"ann", url.Values{"login": {"ann"}, "password": {"any"}}}
+		c.userScopes = []string{"openid", "offline_access"}
+	},
+}
+
 func addLogin(_ *testing.T, c *candidate, password string) {
 	c.login = &login{"ann", url.Values{
 		"username": {"ann"}, "login": {"ann"}, "password": {password}, "allow": {"Authorize"}, "answer": {"accept"}, "action": {"grant"},
@@ -86,14 +95,7 @@ func realServers(t *testing.T) []realServer {
 				librhonabwy1.1 libmicrohttpd12 libulfius2.7 libiddawc1.1 liboath0 libcbor0.8
 				for package in *.deb; do dpkg -x "$package" .; done`,
 		},
-		{
-			name: "node-oidc-provider 9.16.1", install: npm + "oidc-provider@9.16.1", takesInitialToken: true,
-			command: `env -C "$ROOT" node --input-type=module < "$FILES/oidc-provider.mjs"`,
-			prepare: func(_ *testing.T, c *candidate, _ string) {
-				c.login = &login{"ann", url.Values{"login": {"ann"}, "password": {"any"}}}
-				c.userScopes = []string{"openid", "offline_access"}
-			},
-		},
+		oidcProvider,
 		newHydra(t, "Ory Hydra 2.3.0", "opaque"),
 		newHydra(t, "Ory Hydra 2.3.0 with JWTs", "jwt"),
 		{

@@ -289,7 +289,7 @@ func offerSettings(ctx context.Context, c console, api *api, name string, patch 
 	call := admin.PatchKeyManager(name, nil, patch)
 	c.warn(explainKeyManagerChange(name, requestOf(call)))
 	if !save && !agrees(c, "They can be saved now.") {
-		_, _ = fmt.Fprintln(c.Err, "nothing was saved; run these commands, or the check with --save")
+		_, _ = fmt.Fprintln(c.Err, "nothing was saved; run these commands, or the check with --save; a script may also need --yes")
 		return false, nil
 	}
 	if err := api.reviewAccess(ctx, call, ""); err != nil {
