@@ -522,7 +522,7 @@ func (r *Registration) applyRegistrationPolicy(old *state.Client, policy *state.
 
 	names, err := oauth.SplitScope(r.Scope)
 	if err != nil {
-		return nil //nolint:nilerr // toClient reports a malformed scope
+		return nil // toClient reports a malformed scope
 	}
 	kept, dropped = splitAllowed(names, scopes, old.GetScopes())
 	for _, s := range dropped {

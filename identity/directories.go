@@ -293,7 +293,7 @@ func (r *directoryStore) isRenamed(ctx context.Context, d *directory.Directory, 
 		return false, err
 	}
 	key, err := FoldName(r.row.GetName() + "/" + entry.Name)
-	return err != nil || key != owner.GetKey(), nil //nolint:nilerr // what can't be a name is not this one
+	return err != nil || key != owner.GetKey(), nil // what can't be a name is not this one
 }
 
 // PasswordChangeError means that the password is right, but the user's directory demands a new password

@@ -194,7 +194,7 @@ func (s *Resets) OpenToken(v *state.View, tenant, value, browser string) (string
 
 	var p resetPage
 	if json.Unmarshal(plain, &p) != nil || p.Tenant != tenant || p.Browser != browser {
-		return "", nil //nolint:nilerr // a page that is not ours holds no token
+		return "", nil // a page that is not ours holds no token
 	}
 	return p.Token, nil
 }

@@ -108,7 +108,7 @@ func (r *request) findUser(idOrName string) (*state.User, error) {
 
 	key, err := identity.FoldName(idOrName)
 	if err != nil {
-		return nil, nil //nolint:nilerr // nobody has such a name
+		return nil, nil // nobody has such a name
 	}
 	return r.view.UserByName(r.tenant, key)
 }

@@ -187,7 +187,7 @@ func (a *api) listUsers(r *request) error {
 func (a *api) userByName(r *request, name string) (*state.User, error) {
 	key, err := identity.FoldName(name)
 	if err != nil {
-		return nil, nil //nolint:nilerr // what can't be a name is nobody's
+		return nil, nil // what can't be a name is nobody's
 	}
 	return r.view.UserByName(r.tenant, key)
 }

@@ -182,7 +182,7 @@ func (p *Portal) flowOf(c *fasthttp.RequestCtx, v *state.View, tenant, issuer st
 	}
 	f := &flow{}
 	if json.Unmarshal(plain, f) != nil || f.Ends <= p.Now().Unix() {
-		return nil, nil //nolint:nilerr // a malformed cookie means no login
+		return nil, nil // a malformed cookie means no login
 	}
 	return f, nil
 }

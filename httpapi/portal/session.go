@@ -101,7 +101,7 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 	}
 	s := &session{}
 	if json.Unmarshal(plain, s) != nil || p.Now().Unix() >= s.Until {
-		return nil, nil //nolint:nilerr // a malformed cookie means no session
+		return nil, nil // a malformed cookie means no session
 	}
 	if s.Operator != "" {
 		if hasEnded, err := v.IsConsumed(state.GlobalTenant, httpapi.EndedSessionKind, s.Operator); hasEnded || err != nil {

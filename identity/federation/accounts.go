@@ -121,7 +121,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 
 	key, err := identity.FoldName(person.Email)
 	if err != nil {
-		return nil, nil //nolint:nilerr // nobody has such a name
+		return nil, nil // nobody has such a name
 	}
 	user, err := v.UserByName(p.GetTenant(), key)
 	switch {

@@ -256,7 +256,7 @@ func (c Call) Count(n int) error {
 func (g *Gateway) CheckPlan(ctx context.Context, r Request) error {
 	e, refusal := g.recheck(ctx, &r)
 	if refusal != nil {
-		return nil //nolint:nilerr // Check reports it
+		return nil // Check reports it
 	}
 
 	a, now := r.account, g.cfg.Clock.Now()

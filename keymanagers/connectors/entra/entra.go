@@ -322,7 +322,7 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
 	at, err := c.applicationPath(client.ID)
 	if err != nil {
-		return nil //nolint:nilerr // no application has such an id, so it is gone
+		return nil // no application has such an id, so it is gone
 	}
 	if err := c.write(ctx, http.MethodDelete, at, nil, nil); err != nil {
 		if errors.Is(err, keymanagers.ErrNoClient) {
