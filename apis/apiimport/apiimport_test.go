@@ -93,6 +93,7 @@ func TestSecurityRequirementsKeepTheirMeaning(t *testing.T) {
 		assert.Equal(t, "GET /a: "+tt.want, got.summarize(), tt.operation)
 		assert.Equal(t, tt.isNoted, len(got.Notes) > 0, tt.operation)
 	}
+
 	elsewhere := strings.Replace(head, "'#/", "'other.yaml#/", 1)
 	assert.Equal(t, "GET /a: closed to all", mustConvert(t, elsewhere+"paths: {/a: {get: {security: [near: []]}}}").summarize())
 }

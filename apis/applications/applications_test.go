@@ -253,9 +253,11 @@ func (d *simulation) doRandomAction() string {
 	kind := []string{applications.Production, applications.Sandbox}[d.rng.IntN(2)]
 	keys, err := d.testEnv.apps.ListKeys(v, d.dev, app)
 	require.NoError(d.t, err)
+
 	if d.rng.IntN(10) < 4 || len(keys) == 0 {
 		return traceLine("generate", kind, d.recordSecret(d.testEnv.apps.GenerateKey(ctx, v, d.dev, app, d.randomKeyInput(kind))))
 	}
+
 	k := keys[d.rng.IntN(len(keys))]
 	switch d.rng.IntN(8) {
 	case 0, 1:
@@ -276,6 +278,7 @@ func (d *simulation) doRandomAction() string {
 		}
 		return traceLine("delete", app, err)
 	}
+
 	d.node.AdvanceClock(time.Duration(d.rng.IntN(60)) * time.Minute)
 	return traceLine("pending-changes", d.testEnv.apps.RunPendingChanges(ctx))
 }
@@ -322,6 +325,7 @@ func (d *simulation) recoverAndCompare() {
 		require.NoError(d.t, d.testEnv.apps.RunPendingChanges(ctx))
 	}
 	assert.Empty(d.t, d.view().PendingChanges(""), "owed after all is well")
+
 	var keys []string
 	for _, app := range d.apps {
 		all, err := d.testEnv.apps.ListKeys(d.view(), d.dev, app)
@@ -331,6 +335,7 @@ func (d *simulation) recoverAndCompare() {
 			if c := d.clients[k.GetConsumerKey()]; isSettled && !slices.Equal(c.GrantTypes, k.GetGrantTypes()) {
 				d.t.Errorf("key %s has %v, its client %v", k.GetId(), k.GetGrantTypes(), c.GrantTypes)
 			}
+
 			ask := &applications.KeyInput{KeyManager: "corp", KeyType: k.GetKeyType(), GrantTypes: []string{"password"}}
 			if k.GetState() == state.KeyFailed && k.GetStep() == "register" {
 				err = d.recordSecret(d.testEnv.apps.GenerateKey(ctx, d.view(), d.dev, app, ask))
@@ -341,12 +346,14 @@ func (d *simulation) recoverAndCompare() {
 				d.t.Errorf("%s %s can't be repeated: %v", k.GetState(), k.GetStep(), err)
 				continue
 			}
+
 			k, err = teststate.Required(d.view().ApplicationKey("default", app, k.GetId()))
 			require.NoError(d.t, err)
 			c := d.clients[k.GetConsumerKey()]
 			if !slices.Equal(c.GrantTypes, ask.GrantTypes) {
 				d.t.Errorf("key %s asks for %v, its client has %v", k.GetId(), ask.GrantTypes, c.GrantTypes)
 			}
+
 			if d.secrets[c.ID] != c.Secret.Reveal() { // a response was lost; the next call returns the secret or creates a new one
 				if err := d.recordSecret(d.testEnv.apps.GenerateKey(ctx, d.view(), d.dev, app, ask)); err != nil {
 					err = d.recordSecret(d.testEnv.apps.RegenerateSecret(ctx, d.view(), d.dev, app, k.GetId()))
@@ -358,9 +365,11 @@ func (d *simulation) recoverAndCompare() {
 			if d.secrets[c.ID] != d.clients[c.ID].Secret.Reveal() {
 				d.t.Errorf("the developer of %s has %q, its client %q", k.GetId(), d.secrets[c.ID], d.clients[c.ID].Secret.Reveal())
 			}
+
 			keys = append(keys, k.GetConsumerKey())
 		}
 	}
+
 	assert.Len(d.t, keys, len(d.clients), "%v", d.clients)
 }
 
@@ -378,6 +387,7 @@ func TestKeysStayConsistentUnderRandomFaults(t *testing.T) {
 			s.nextFault = func() string {
 				return []string{"", "", "", "", "", "", "refused", "down", "lost", "killed"}[d.rng.IntN(10)]
 			}
+
 			var story []string
 			for range 50 {
 				story = append(story, d.doRandomAction())
@@ -392,6 +402,7 @@ func TestKeysStayConsistentUnderRandomFaults(t *testing.T) {
 					return
 				}
 			}
+
 			d.recoverAndCompare()
 			if t.Failed() {
 				t.Log(strings.Join(story, ""))

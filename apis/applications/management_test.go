@@ -58,12 +58,14 @@ func TestRotatedRegistrationTokenIsStored(t *testing.T) {
 			s, ctx := newTestEnv(t), t.Context()
 			server := &rotatingConnector{updateErr: tt.updateErr}
 			s.connector = server
+
 			admin := &applications.Developer{Tenant: "default", Admin: true}
 			app, err := s.apps.Create(ctx, s.view(), admin, &applications.Input{Name: "Orders"})
 			require.NoError(t, err)
 			in := &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production, Settings: tt.settings}
 			key, err := s.apps.MapKey(ctx, s.view(), admin, app, in, "orders", "")
 			require.NoError(t, err)
+
 			server.onUpdate = func() {
 				if k, err := teststate.Required(s.view().ApplicationKey("default", app, key.GetId())); err == nil && tt.concurrent {
 					s.node.MustPropose(t, &command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
@@ -72,6 +74,7 @@ func TestRotatedRegistrationTokenIsStored(t *testing.T) {
 			if _, err := s.apps.UpdateKey(ctx, s.view(), admin, app, key.GetId(), in); !tt.concurrent && !errors.Is(err, tt.updateErr) {
 				require.NoError(t, err)
 			}
+
 			tt.concurrent = false
 			for range 2 { // the first retry meets the same error
 				if _, err := s.apps.RetryPending(ctx, s.view(), "default", app, key.GetId()); !errors.Is(err, command.NotFound) {
@@ -79,9 +82,11 @@ func TestRotatedRegistrationTokenIsStored(t *testing.T) {
 				}
 				server.updateErr = nil
 			}
+
 			storedKey, err := s.apps.Key(s.view(), admin, app, key.GetId())
 			require.NoError(t, err)
 			require.Equal(t, state.KeyCreated, storedKey.GetState(), storedKey.GetError())
+
 			for i := range 2 {
 				found, _, err := s.apps.ReconcileKeys(ctx, s.view(), "default", "corp", false)
 				require.NoError(t, err, "%d", i)
