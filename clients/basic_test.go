@@ -48,6 +48,7 @@ func TestParseBasic(t *testing.T) {
 		{name: "overlong UTF-8 is a raw secret", header: basicHeader("a:%c0%ae"), id: "a", secret: "%c0%ae"},
 		{name: "a raw byte that is no UTF-8", header: basicHeader("a:\x80"), refused: true},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

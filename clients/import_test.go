@@ -29,6 +29,7 @@ func TestImportedClientKeepsItsSecret(t *testing.T) {
 		made, err := k.registry.ImportClient(t.Context(), k.view(), "default", &clients.Registration{ClientID: id}, has)
 		require.NoError(t, err)
 		assert.Equal(t, has.Text, made.Secret(), "%s: the answer holds another secret", id)
+
 		for secret, want := range map[string]bool{wso2Secret: true, wso2Digest: false, wso2Secret + "x": false, "": false} {
 			c := k.view().Client("default", id)
 			ok, err := k.registry.VerifySecret(k.view(), c, secret)
@@ -37,6 +38,7 @@ func TestImportedClientKeepsItsSecret(t *testing.T) {
 		}
 		assert.NotContains(t, has.String(), wso2Secret, "a secret prints itself")
 	}
+
 	for name, bad := range map[string]struct {
 		reg   clients.Registration
 		has   clients.Secret

@@ -69,6 +69,7 @@ func TestOpenIDRegistrationRules(t *testing.T) {
 			t.Parallel()
 			var r Registration
 			require.NoError(t, json.Unmarshal([]byte(`{`+tt.json+`,"client_id":"a"}`), &r))
+
 			_, err := r.toClient("default", nil, served)
 			var field *validation.FieldError
 			if tt.field == "" {
@@ -115,6 +116,7 @@ func TestDistinguishedNamesAreParsedStrictly(t *testing.T) {
 		y, ok2 := parseDN(b)
 		return ok && ok2 && sameDN(x, y)
 	}
+
 	for _, tt := range []struct {
 		a, b string
 		want bool
@@ -135,6 +137,7 @@ func TestDistinguishedNamesAreParsedStrictly(t *testing.T) {
 			t.Errorf("%q and %q: want %t", tt.a, tt.b, tt.want)
 		}
 	}
+
 	for _, s := range []string{
 		"", "a", "CN=", "CN=a,", "=a", "CN=#0401", `CN=a\`, `CN=a\2`, `CN="a"`, "CN=a;O=b", "X=a", "01.2=a", "CN=a\x00", "CN=\xff",
 		"=CN=a", `C\4e=a`, "CN=#0c0161", "CN= #0c0161", "CN= ,O=b", `CN=\ff`, " ", // ldap.ParseDN accepts these

@@ -30,6 +30,7 @@ func TestPreviewListsEveryProblem(t *testing.T) {
 		_, err := k.registry.Create(t.Context(), view(), "default", &clients.Registration{ClientID: id})
 		require.NoError(t, err)
 	}
+
 	old := view().Client("default", "web")
 	service := []string{"client_credentials"}
 	for _, tt := range []struct {
@@ -85,6 +86,7 @@ func TestPreviewAgreesWithTheWrite(t *testing.T) {
 	}
 	secrets := []clients.Secret{{}, {}, {Text: "short"}, {Text: strings.Repeat("a", 30)}, {SHA256: "zz"}, {SHA256: strings.Repeat("ab", 32)}}
 	members := slices.Sorted(maps.Keys(choices))
+
 	for range 1000 {
 		in := map[string]json.RawMessage{}
 		for range random.IntN(5) {
@@ -93,10 +95,12 @@ func TestPreviewAgreesWithTheWrite(t *testing.T) {
 		}
 		reg, err := clients.RegistrationOf(in)
 		require.NoError(t, err)
+
 		has, old := secrets[random.IntN(len(secrets))], (*state.Client)(nil)
 		if all := k.view().ListClients("default", "", 1000); len(all) > 0 && random.IntN(2) == 0 {
 			old, has = all[random.IntN(len(all))], clients.Secret{}
 		}
+
 		p, err := k.registry.PreviewRegistration(k.view(), "default", old, reg, has)
 		require.NoError(t, err)
 		if old != nil {
@@ -104,6 +108,7 @@ func TestPreviewAgreesWithTheWrite(t *testing.T) {
 		} else {
 			_, err = k.registry.ImportClient(t.Context(), k.view(), "default", reg, has)
 		}
+
 		var first *validation.FieldError
 		switch {
 		case errors.Is(err, command.Exists):
@@ -111,6 +116,7 @@ func TestPreviewAgreesWithTheWrite(t *testing.T) {
 		case err != nil && !errors.As(err, &first):
 			t.Fatal(err)
 		}
+
 		assert.Equal(t, err == nil, len(p.Problems) == 0, "%s of %q: %v, but the preview says %q", in, old.GetId(), err, fieldNames(p.Problems))
 		if first != nil {
 			assert.Contains(t, fieldNames(p.Problems), first.Field, "%s of %q", in, old.GetId())

@@ -27,6 +27,7 @@ func TestAssertionsOfKeysWithoutAlg(t *testing.T) {
 	require.NoError(t, err)
 	set, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "k1", Use: "sig"}}})
 	require.NoError(t, err)
+
 	algs := []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512}
 	for _, registered := range append([]jose.SignatureAlgorithm{""}, algs...) {
 		id := fmt.Sprintf("app-%sx", registered)
@@ -35,6 +36,7 @@ func TestAssertionsOfKeysWithoutAlg(t *testing.T) {
 		if want == "" {
 			want = jose.RS256
 		}
+
 		for _, alg := range algs {
 			signer, err := jose.NewSigner(jose.SigningKey{Algorithm: alg, Key: key}, (&jose.SignerOptions{}).WithHeader("kid", "k1"))
 			require.NoError(t, err)
@@ -42,6 +44,7 @@ func TestAssertionsOfKeysWithoutAlg(t *testing.T) {
 				"iss": id, "sub": id, "aud": testnode.Issuer, "jti": string(alg), "iat": k.now().Unix(), "exp": k.now().Add(time.Minute).Unix(),
 			}).Serialize()
 			require.NoError(t, err)
+
 			err = k.authenticate(clients.Request{Assertion: text, AssertionType: oauth.ClientAssertionJWT})
 			if alg == want {
 				assert.NoError(t, err, "registered %q, signed with %s", registered, alg)

@@ -82,11 +82,13 @@ func TestRegistrationRules(t *testing.T) {
 		{"a logo that is no URL", `{"client_id":"a","logo_uri":"data:image/png,x"}`, "logo_uri"},
 		{"an empty contact", `{"client_id":"a","contacts":[""]}`, "contacts"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var r Registration
 			require.NoError(t, json.Unmarshal([]byte(tt.json), &r))
+
 			_, err := r.toClient("default", nil, served)
 			var field *validation.FieldError
 			if tt.field == "" {

@@ -47,6 +47,7 @@ func newRegistryEnv(t testing.TB) *registryEnv {
 	boxes := tokens.NewSealer(shared, tokens.KeyCode)
 	keys.Seal = boxes.Seal
 	keys.Open = boxes.Open
+
 	cas := new(atomic.Pointer[x509.CertPool])
 	signing := tokens.NewSigningKeys(w.ring)
 	keysAt := new(sync.Map)
@@ -55,6 +56,7 @@ func newRegistryEnv(t testing.TB) *registryEnv {
 		OutboundURL: func(string) error { return nil },
 	})
 	require.NoError(t, err)
+
 	auth, err := clients.NewAuthenticator(clients.AuthenticatorConfig{
 		Propose: w.Propose, View: w.View, Keys: keys, Now: w.now, Issuer: signing.Issuer, TokenPath: "/oauth2/token",
 		ClientCAs: cas.Load,
@@ -66,6 +68,7 @@ func newRegistryEnv(t testing.TB) *registryEnv {
 		}},
 	})
 	require.NoError(t, err)
+
 	return &registryEnv{w, registry, auth, cas, keysAt}
 }
 
@@ -97,19 +100,24 @@ func TestTwoSecretsAreLive(t *testing.T) {
 		require.NoError(t, err)
 		return r.Secret()
 	}
+
 	second := rotate(clients.UntilNext)
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", first), "one of two live secrets is refused")
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", second), "one of two live secrets is refused")
+
 	third := rotate(time.Minute)
 	assert.False(t, k.acceptsSecret(t, k.view(), "orders", first), "after two rotations the last two secrets are good, the first is not")
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", second), "after two rotations the last two secrets are good, the first is not")
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", third), "after two rotations the last two secrets are good, the first is not")
+
 	k.advanceClock(61 * time.Second)
 	assert.False(t, k.acceptsSecret(t, k.view(), "orders", second), "a secret with an end outlived it, or took the other one along")
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", third), "a secret with an end outlived it, or took the other one along")
+
 	fourth := rotate(0)
 	assert.False(t, k.acceptsSecret(t, k.view(), "orders", third), "a secret that was to end at once is still taken")
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", fourth), "a secret that was to end at once is still taken")
+
 	third = fourth
 	for _, wrong := range []string{"", third[:len(third)-1], third + "A", strings.Repeat("a", 5000)} {
 		if k.acceptsSecret(t, k.view(), "orders", wrong) {
@@ -168,6 +176,7 @@ func TestUpdate(t *testing.T) {
 	k := newRegistryEnv(t)
 	made := k.create(t, post)
 	ctx := context.Background()
+
 	next := made.Registration
 	next.Scope = "read write"
 	got, err := k.registry.Update(ctx, k.view(), "default", "orders", &next, made.Generation)
@@ -176,18 +185,22 @@ func TestUpdate(t *testing.T) {
 	require.Empty(t, got.Secret())
 	require.Greater(t, got.Generation, made.Generation)
 	assert.True(t, k.acceptsSecret(t, k.view(), "orders", made.Secret()), "an update lost the secret")
+
 	_, err = k.registry.Update(ctx, k.view(), "default", "orders", &next, made.Generation)
 	assert.ErrorIs(t, err, command.Stale, "an old generation")
 	_, err = k.registry.Update(ctx, k.view(), "default", "nobody", &next, 0)
 	assert.ErrorIs(t, err, command.NotFound, "an unknown client")
+
 	var field *validation.FieldError
 	renamed := next
 	renamed.ClientID = "other"
 	_, err = k.registry.Update(ctx, k.view(), "default", "orders", &renamed, 0)
 	require.ErrorAs(t, err, &field, "another id")
 	assert.Equal(t, "client_id", field.Field, "another id")
+
 	_, err = k.registry.Create(ctx, k.view(), "default", &post)
 	assert.ErrorIs(t, err, command.Exists, "the same id again")
+
 	public := next
 	public.AuthMethod = "none"
 	public.GrantTypes = []string{}
@@ -195,11 +208,13 @@ func TestUpdate(t *testing.T) {
 	require.NoError(t, err)
 	_, err = k.registry.RotateSecret(ctx, k.view(), "default", "orders", clients.UntilNext, 0)
 	assert.ErrorAs(t, err, &field, "a secret for a public client")
+
 	back, err := k.registry.Update(ctx, k.view(), "default", "orders", &next, 0)
 	require.NoError(t, err, "confidential again")
 	assert.NotEmpty(t, back.Secret(), "confidential again")
 	assert.NotEqual(t, made.Secret(), back.Secret(), "confidential again")
 	assert.False(t, k.acceptsSecret(t, k.view(), "orders", made.Secret()), "confidential again")
+
 	seq, err := k.registry.Delete(ctx, "default", "orders", 0)
 	require.NoError(t, err, "delete")
 	assert.NotZero(t, seq, "delete")

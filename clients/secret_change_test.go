@@ -61,8 +61,10 @@ func TestAnExpiredSecretStaysExpired(t *testing.T) {
 			k := newRegistryEnv(t)
 			secret := k.create(t, post).Secret()
 			backup := k.Backup(t)
+
 			k.updateSecrets(t, clients.SecretChange{ExpiresAt: new(k.now().Unix() + 600)})
 			require.True(t, k.acceptsSecret(t, k.view(), "orders", secret))
+
 			k.advanceClock(10 * time.Minute)
 			attempt(t, k, secret, func() { k.Restore(t, backup) })
 			assert.ErrorContains(t, k.authenticate(clients.Request{Tenant: "default", ID: "orders", Secret: secret}), "has expired")

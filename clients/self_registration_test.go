@@ -18,6 +18,7 @@ func TestARegistrationKeepsWhatThePolicyAllows(t *testing.T) {
 	const device, plain = "urn:ietf:params:oauth:grant-type:device_code", "[authorization_code] [code] openid"
 	withDevice := &state.RegistrationPolicy{GrantTypes: []string{device, "refresh_token"}}
 	earlier := &state.Client{GrantTypes: []string{"password"}, Scopes: []string{"orders"}}
+
 	for _, tt := range []struct {
 		name, members string
 		policy        *state.RegistrationPolicy
@@ -40,6 +41,7 @@ func TestARegistrationKeepsWhatThePolicyAllows(t *testing.T) {
 	} {
 		r := Registration{RedirectURIs: []string{"com.example.app:/cb"}, Scope: "openid"}
 		require.NoError(t, json.Unmarshal([]byte("{"+tt.members+"}"), &r), tt.name)
+
 		err := r.applyRegistrationPolicy(tt.old, tt.policy, openIDScopes())
 		r = r.withDefaults()
 		got := fmt.Sprint(r.GrantTypes, r.ResponseTypes) + " " + r.Scope

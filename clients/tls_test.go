@@ -76,6 +76,7 @@ func TestTLSClientAuth(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.cert)
 	k.cas.Store(roots)
+
 	uri := &url.URL{Scheme: "spiffe", Host: "example", Path: "/orders"}
 	all := func(c *x509.Certificate) {
 		c.DNSNames = []string{"orders.example"}
@@ -97,6 +98,7 @@ func TestTLSClientAuth(t *testing.T) {
 		err := k.authenticate(clients.Request{ID: name, Certificate: ca.issueClientCert(t, now, all)})
 		assert.Equal(t, name != "cn", err == nil, "%s: %v", name, err)
 	}
+
 	good := ca.issueClientCert(t, now, nil)
 	for name, cert := range map[string]*x509.Certificate{
 		"another authority, the same name": other.issueClientCert(t, now, nil),
@@ -120,14 +122,17 @@ func TestTLSClientAuth(t *testing.T) {
 	} {
 		assert.ErrorIs(t, k.authenticate(clients.Request{ID: "dn", Certificate: cert}), oauth.InvalidClient, name)
 	}
+
 	wildcard := ca.issueClientCert(t, now, func(c *x509.Certificate) { c.DNSNames = []string{"*.example"} })
 	err := k.authenticate(clients.Request{ID: "dns", Certificate: wildcard})
 	assert.ErrorIs(t, err, oauth.InvalidClient, "a wildcard")
+
 	utf8 := ca.issueClientCert(t, now, func(c *x509.Certificate) {
 		c.RawSubject = rawDN(t, pkix.RDNSequence{{{Type: asn1.ObjectIdentifier{2, 5, 4, 10}, Value: "Example"}},
 			{{Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: asn1.RawValue{Tag: asn1.TagUTF8String, Bytes: []byte("orders")}}}})
 	})
 	assert.NoError(t, k.authenticate(clients.Request{ID: "dn", Certificate: utf8}), "the same name as UTF8String")
+
 	require.NoError(t, k.authenticate(clients.Request{ID: "dn", Certificate: good}))
 	k.cas.Store(x509.NewCertPool()) // remove the CA without a new handshake
 	assert.ErrorIs(t, k.authenticate(clients.Request{ID: "dn", Certificate: good}), oauth.InvalidClient)
@@ -172,8 +177,10 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 		require.NoError(t, err)
 		return out
 	}
+
 	k.create(t, clients.Registration{ClientID: "self", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, true)})
 	assert.NoError(t, k.authenticate(clients.Request{ID: "self", Certificate: self.cert}))
+
 	template := *self.cert
 	template.SerialNumber = big.NewInt(3)
 	again := self.issue(t, &template, self.key)
@@ -182,14 +189,17 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 	} {
 		assert.ErrorIs(t, k.authenticate(clients.Request{ID: "self", Certificate: cert}), oauth.InvalidClient, name)
 	}
+
 	_, err := k.registry.Create(t.Context(), k.view(), "default",
 		&clients.Registration{ClientID: "x", AuthMethod: "self_signed_tls_client_auth", JWKS: set(self.cert, false)})
 	assert.Error(t, err, "keys without x5c are taken")
+
 	const at = "https://self.example/jwks"
 	k.create(t, clients.Registration{ClientID: "fetched", AuthMethod: "self_signed_tls_client_auth", JWKSURI: at})
 	asks := func(cert *x509.Certificate) error {
 		return k.authenticate(clients.Request{ID: "fetched", Certificate: cert})
 	}
+
 	for _, step := range []struct {
 		name      string
 		published []byte // nil: nobody answers
@@ -217,6 +227,7 @@ func TestSelfSignedTLSClientAuth(t *testing.T) {
 			assert.ErrorIs(t, err, oauth.InvalidClient, step.name)
 		}
 	}
+
 	k.advanceClock(366 * 24 * time.Hour)
 	err = k.authenticate(clients.Request{ID: "self", Certificate: self.cert})
 	assert.ErrorIs(t, err, oauth.InvalidClient, "after its end")
