@@ -84,6 +84,7 @@ func TestAgentChangesReachDescendants(t *testing.T) {
 	always := func(c command.Command) func(*testNode) command.Command {
 		return func(*testNode) command.Command { return c }
 	}
+
 	for _, tt := range []struct {
 		name string
 		make func(*testNode) command.Command
@@ -108,6 +109,7 @@ func TestAgentChangesReachDescendants(t *testing.T) {
 	} {
 		n := newAgentNode(t)
 		r := n.must(tt.make(n))
+
 		assert.Equal(t, tt.want, n.describeAgents(t), tt.name)
 		if r.Seq != 0 && r.Seq != r.Head {
 			t.Errorf("%s: the receipt would wait for event %d, but the last is %d", tt.name, r.Seq, r.Head)

@@ -111,12 +111,14 @@ func TestAPIKeysAreSuspendedWithTheClientThatOwnsThem(t *testing.T) {
 			owned.Owner = state.ClientOwner + "robot"
 			owned.Groups = nil
 			n.must(&command.PutApplication{Application: owned})
+
 			put := func(id string) *command.PutAPIKey {
 				c := putAPIKeyCommand(id)
 				c.Key.Application = "a2"
 				return c
 			}
 			n.must(put("k1"))
+
 			end(n)
 			assert.True(t, n.apiKey("k1").GetSuspended())
 			n.mustReject(put("k2"), command.Disabled)

@@ -16,6 +16,7 @@ func BenchmarkApplyIssueOpaque(b *testing.B) {
 	n := openNodeIn(b, b.TempDir(), storage.Options{})
 	n.must(bootstrap())
 	n.must(&command.PutClient{Client: client("app")})
+
 	var serial uint64
 	data := entry(n.header())
 	size := 0
@@ -34,11 +35,13 @@ func BenchmarkApplyIssueOpaque(b *testing.B) {
 		}
 		size = len(data)
 		n.index++
+
 		b.StartTimer()
 		if r := n.Apply(n.index, 1, data); len(r) != commands || r[commands-1].Reject != command.Accepted {
 			b.Fatalf("%v, halt %v", r, n.haltedBy())
 		}
 	}
+
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*commands), "ns/command")
 	b.ReportMetric(float64(size)/commands, "B/command")
 }

@@ -64,6 +64,7 @@ func TestAPurgedUserLeavesNothingInTheBin(t *testing.T) {
 		n.putPerson()
 		n.must(&command.DeleteUser{Tenant: "default", Id: "u"})
 		require.Equal(t, 2, n.countRowsWith("Montgomery"), name)
+
 		purge(n)
 		assert.Zero(t, n.countRowsWith("Montgomery"), name)
 	}

@@ -219,12 +219,16 @@ func TestARemovedURIGetsNoNotifications(t *testing.T) {
 		assert.Equal(t, logout, c.GetInitiateLoginUri())
 		assert.Empty(t, c.GetSubjectType())
 	}
+
 	change("https://shop.example/out", "")
 	holds("before it accepts the address", "")
+
 	accept()
 	holds("after it accepts the address", "https://shop.example/out")
+
 	change("https://new.example/out", "pairwise")
 	holds("after the owner has left the address", "")
+
 	accept()
 	holds("after it accepts the new address", "https://new.example/out")
 }

@@ -99,6 +99,7 @@ func TestSubscriptionsDoNotPassFromARegisteredClientToADocument(t *testing.T) {
 			n.must(&command.PutSubscription{Subscription: &state.Subscription{
 				Tenant: "open", Api: "orders", Holder: holder, Granted: &state.Terms{}, Blocked: c.had == state.SubscriptionBlocked,
 			}})
+
 			if c.deletesAPI {
 				n.must(&command.DeleteAPI{Tenant: "open", Name: "orders"})
 			}
@@ -106,6 +107,7 @@ func TestSubscriptionsDoNotPassFromARegisteredClientToADocument(t *testing.T) {
 			if c.deletesAPI {
 				n.undelete("open", state.BinAPI, "orders")
 			}
+
 			assert.Equal(t, c.want, recordOnly(n.View().Subscription("open", "orders", holder)).State())
 		})
 	}

@@ -50,11 +50,13 @@ func TestClusterClockAdvancesInBoundedSteps(t *testing.T) {
 		assert.Equal(t, step.want, got, "%s: the clock", step.name)
 		assert.Equal(t, step.clamped, n.View().Counters().Clamped, "%s: the clamps", step.name)
 	}
+
 	now := n.View().Clock()
 	n.now = now
 	n.mustReject(&command.ClockAdvance{To: now}, command.Stale)
 	n.mustReject(&command.ClockAdvance{To: now - 1}, command.Stale)
 	n.mustReject(&command.ClockAdvance{To: math.MaxInt64}, command.Invalid)
+
 	if got := n.applyAt(now, 0, &command.ClockAdvance{To: now + year}); got != now+year {
 		t.Errorf("ClockAdvance: %+d ms", got-now)
 	}

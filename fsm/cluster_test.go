@@ -29,8 +29,10 @@ func TestBootstrapSucceedsOnlyOnce(t *testing.T) {
 		n.mustReject(b, command.Invalid)
 	}
 	assert.Zero(t, n.View().Epoch(), "a refused bootstrap began an epoch")
+
 	n.must(bootstrap())
 	n.mustReject(bootstrap(), command.Exists)
+
 	v := n.View()
 	assert.EqualValues(t, 1, v.Epoch())
 	assert.EqualValues(t, 1, v.Counters().Level)

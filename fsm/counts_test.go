@@ -166,6 +166,7 @@ func TestAuditLogIsToldOnceThatAQuotaIsNearlyAndWhollyUsed(t *testing.T) {
 		n.must(recordCalls(number-1, number, callsAt(at, calls)))
 		after, err := n.View().AuditHead("default")
 		require.NoError(t, err)
+
 		b := state.NewBatch(n.View())
 		defer b.Close()
 		for seq := before.GetSeq() + 1; seq <= after.GetSeq(); seq++ {
@@ -179,14 +180,18 @@ func TestAuditLogIsToldOnceThatAQuotaIsNearlyAndWhollyUsed(t *testing.T) {
 			told = append(told, row.Action)
 		}
 	}
+
 	record(1, t0/1000, 7)
 	assert.Empty(t, told)
+
 	record(2, t0/1000, 1)
 	record(3, t0/1000, 1)
 	assert.Equal(t, []string{"nearly_used"}, told)
+
 	record(4, t0/1000, 1)
 	record(5, t0/1000, 1)
 	assert.Equal(t, []string{"nearly_used", "used_up"}, told)
+
 	record(6, plans.Day.End(t0/1000), 10)
 	assert.Equal(t, []string{"nearly_used", "used_up", "nearly_used", "used_up"}, told, "the next day")
 }
@@ -216,6 +221,7 @@ func TestCountsLastAsLongAsTheirAPICanComeBack(t *testing.T) {
 		entry := n.binEntry("default", state.BinAPI, "metered")
 		n.must(&command.Purge{Tenant: "default", RecordKind: state.BinAPI, Id: "metered", Expect: entry.GetGeneration()})
 	}
+
 	for name, c := range map[string]struct {
 		afterDeletion func(*testNode)
 		accepted      int64
@@ -237,6 +243,7 @@ func TestCountsLastAsLongAsTheirAPICanComeBack(t *testing.T) {
 		n.must(recordCalls(0, 1, callsAt(t0/1000, 2)))
 		remove(n, false)
 		n.must(recordCalls(1, 2, callsAt(t0/1000, 7))) // nothing is counted for a deleted API
+
 		c.afterDeletion(n)
 		assert.Equal(t, c.accepted, n.meteredUsage().GetHour().GetAccepted(), name)
 	}

@@ -37,6 +37,7 @@ func TestEachProofCountsOnce(t *testing.T) {
 	for _, c := range [][2]string{{"t", "totp"}, {"r", "recovery"}, {"p", "passkey"}, {"p0", "passkey"}} {
 		n.must(&command.PutCredential{Credential: testCredential("u1", c[0], c[1])})
 	}
+
 	for _, tt := range []struct {
 		name    string
 		id      string
@@ -66,6 +67,7 @@ func TestEachProofCountsOnce(t *testing.T) {
 		}
 		n.mustReject(use(tt.id, tt.counter), tt.want)
 	}
+
 	disabled := testUser("u1", "alice")
 	disabled.Disabled = true
 	n.must(&command.PutUser{User: disabled, Expect: generation})
@@ -157,14 +159,17 @@ func TestCredentialsAreBounded(t *testing.T) {
 		t.Log(name)
 		n.mustReject(&command.PutCredential{Credential: c}, command.Invalid)
 	}
+
 	for i := range maxCredentials - 1 {
 		n.must(&command.PutCredential{Credential: testCredential("u1", fmt.Sprint(i), "passkey")})
 	}
 	n.must(&command.PutCredential{Credential: testCredential("u1", "codes", "recovery")})
+
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "more", "passkey")}, command.NotReady)
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "more", "recovery")}, command.Stale) // one set of codes
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "more", "recovery"), Replaces: "none"}, command.Stale)
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "more", "totp"), Replaces: "0"}, command.Conflict)
+
 	n.must(&command.PutCredential{Credential: testCredential("u1", "more", "recovery"), Replaces: "codes"})
 	n.mustReject(&command.UseCredential{Tenant: "default", User: "u1", Id: "codes"}, command.NotFound) // a code of the old set
 	have, err := n.View().CredentialsOf("default", "u1")

@@ -288,6 +288,7 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	if d.flag("resident") {
 		manager, managerID = state.ResidentKeyManager, 0
 	}
+
 	switch rapid.IntRange(0, 15).Draw(d.T, "application command") {
 	case 11, 12, 13:
 		return d.subscription(tenant, id)
@@ -352,6 +353,7 @@ func (d commandGen) provider(tenant string) command.Command {
 	if d.flag("scim") {
 		return d.scim(tenant, name)
 	}
+
 	switch rapid.IntRange(0, 12).Draw(d.T, "provider command") {
 	case 11, 12:
 		return d.webhook(tenant, name)
@@ -388,6 +390,7 @@ func (d commandGen) grant(tenant, id string) command.Command {
 	}
 	family := d.pick("family", "g1", "g2")
 	token := func() []byte { return digest(d.pick("refresh token", "1", "2", "3")) }
+
 	switch rapid.IntRange(0, 4).Draw(d.T, "grant command") {
 	case 0:
 		return &command.EndGrant{Tenant: tenant, ClientId: id, Grant: family}
@@ -445,6 +448,7 @@ func (d commandGen) pendingRequest(tenant, id string) command.Command {
 	if d.flag("deny") {
 		a = nil
 	}
+
 	switch rapid.IntRange(0, 5).Draw(d.T, "waiting command") {
 	case 0:
 		c := startDevice(hash, d.pick("user code", "B", "C", ""))
@@ -591,15 +595,18 @@ func TestEqualEntriesGiveEqualStates(t *testing.T) {
 		a, b := newMemoryNode(rt, t), newMemoryNode(rt, t)
 		a.applyRaw(bootstrapEntry(t))
 		b.applyRaw(bootstrapEntry(t))
+
 		for range rapid.IntRange(1, 12).Draw(rt, "entries") {
 			before := a.View()
 			data := commandGen{T: rt}.entry(t, before.Epoch())
 			ra, rb := a.applyRaw(data), b.applyRaw(bytes.Clone(data))
+
 			require.True(rt, slices.Equal(ra, rb), "results %v and %v", ra, rb)
 			require.Equal(rt, b.View().Applied(), a.View().Applied(), "the nodes part at entry %d", a.index)
 			require.Equal(rt, b.View().Counters(), a.View().Counters())
 			require.NoError(rt, a.View().CheckMemory())
 			require.NoError(rt, a.View().CheckLookups())
+
 			after := a.View()
 			require.GreaterOrEqual(rt, after.Clock(), before.Clock(), "the clock")
 			require.GreaterOrEqual(rt, after.Head(), before.Head(), "the head")
@@ -607,8 +614,10 @@ func TestEqualEntriesGiveEqualStates(t *testing.T) {
 			require.LessOrEqual(rt, after.Counters().Floor, after.Head(), "the floor")
 			checkSeqs(rt, ra, before.Head())
 		}
+
 		require.Equal(rt, b.mustChecksum(), a.mustChecksum(), "the checksums differ")
 		checkKeys(rt, a.View())
+
 		c := newMemoryNode(rt, t)
 		c.mustRestore(bytes.NewReader(a.snapshot()))
 		require.Equal(rt, a.mustChecksum(), c.mustChecksum(), "the restored state is another")
@@ -648,11 +657,13 @@ func TestReplayAfterACrashGivesTheSameState(t *testing.T) {
 		log := [][]byte{bootstrapEntry(t)}
 		steady.applyRaw(log[0])
 		falling.applyRaw(log[0])
+
 		for range rapid.IntRange(1, 12).Draw(rt, "entries") {
 			data := commandGen{T: rt}.entry(t, steady.View().Epoch())
 			log = append(log, data)
 			steady.applyRaw(data)
 			falling.applyRaw(data)
+
 			switch rapid.IntRange(0, 5).Draw(rt, "what happens") {
 			case 0:
 				require.NoError(rt, falling.Flush())
@@ -664,11 +675,13 @@ func TestReplayAfterACrashGivesTheSameState(t *testing.T) {
 				}
 				falling.index = uint64(len(log))
 			}
+
 			require.NoError(rt, falling.haltedBy())
 			if falling.View().Applied() != steady.View().Applied() {
 				rt.Fatalf("entry %d: position %+v after the replay, want %+v", len(log), falling.View().Applied(), steady.View().Applied())
 			}
 		}
+
 		require.NoError(rt, falling.View().CheckMemory())
 		require.Equal(rt, steady.mustChecksum(), falling.mustChecksum(), "the checksums differ")
 	})
@@ -684,6 +697,7 @@ func TestReplayAfterAPowerLossGivesTheSameChain(t *testing.T) {
 	n := openNodeIn(t, t.TempDir(), o)
 	log := [][]byte{bootstrapEntry(t)}
 	n.applyRaw(log[0])
+
 	flushed := uint64(0)
 	for i := range 40 {
 		data := entry(n.header(),
@@ -691,16 +705,19 @@ func TestReplayAfterAPowerLossGivesTheSameChain(t *testing.T) {
 				key(fmt.Sprint(i)), [8]byte{}, false))
 		log = append(log, data)
 		n.applyRaw(data)
+
 		if i%7 == 3 {
 			require.NoError(t, n.Flush())
 			flushed = n.index
 		}
+
 		if i%5 != 3 {
 			continue
 		}
 		o.FS = disk.CrashClone(vfs.CrashCloneCfg{})
 		again := openNodeIn(t, n.dir, o) // CURRENT is on the real disk and stays
 		require.GreaterOrEqual(t, again.index, flushed, "opens at entry %d, though %d was flushed", again.index, flushed)
+
 		for j, data := range log {
 			again.Apply(uint64(j+1), 1, data)
 		}

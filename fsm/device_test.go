@@ -170,24 +170,30 @@ func TestPollsSlowDown(t *testing.T) {
 	poll := func(node string, quick bool) command.Reject {
 		return n.applyOne(&command.PollDevice{Tenant: "default", Hash: digest("d1"), Node: node, Quick: quick}).Reject
 	}
+
 	require.Equal(t, command.Accepted, poll("n1", false), "first poll")
 	n.now += 999
 	require.Equal(t, command.Accepted, poll("n2", false), "its repeat")
+
 	n.now += 3_000
 	r := poll("n2", false)
 	assert.Equal(t, command.NotReady, r, "a poll after less than the interval, at another node")
 	assert.EqualValues(t, 10, n.mustGetDevice(t).GetInterval(), "a poll after less than the interval, at another node")
 	assert.Equal(t, "n2", n.mustGetDevice(t).GetPolledBy(), "a poll after less than the interval, at another node")
+
 	n.now += 9_000
 	assert.Equal(t, command.Accepted, poll("n1", false), "a poll in time")
+
 	for range 20 {
 		assert.Equal(t, command.NotReady, poll("n1", true))
 	}
 	d := n.mustGetDevice(t)
 	assert.EqualValues(t, maxInterval, d.GetInterval(), "after twenty quick polls")
 	assert.NotEqual(t, n.index, d.GetGeneration(), "after twenty quick polls")
+
 	n.must(&command.DecideDevice{Tenant: "default", Hash: digest("d1")})
 	assert.Equal(t, command.Accepted, poll("n1", true), "a poll of a decided request")
+
 	if r := n.applyOne(&command.PollBackchannel{Tenant: "default", Hash: digest("b1"), Node: "n1"}); r.Reject != command.Accepted {
 		t.Errorf("%v", r.Reject)
 	}
@@ -195,6 +201,7 @@ func TestPollsSlowDown(t *testing.T) {
 	if r := n.applyOne(&command.PollBackchannel{Tenant: "default", Hash: digest("b1"), Node: "n1"}); r.Reject != command.NotReady {
 		t.Errorf("%v", r.Reject)
 	}
+
 	n.now += 600_000
 	assert.Equal(t, command.AlreadyExpired, poll("n1", false))
 }

@@ -32,6 +32,7 @@ func TestUserStoresAndRealmsKeepTheirIdentityWhenChanged(t *testing.T) {
 	n.must(&command.PutUserStore{Store: userStore("CORP")})
 	again := userStore("corp")
 	n.mustReject(&command.PutUserStore{Store: again}, command.Exists)
+
 	first := n.View().UserStore("default", "Corp")
 	again.Id = "another"
 	again.Order = 7
@@ -42,23 +43,27 @@ func TestUserStoresAndRealmsKeepTheirIdentityWhenChanged(t *testing.T) {
 	assert.EqualValues(t, 7, got.GetOrder(), "a change makes it another one")
 	assert.Equal(t, first.GetCreatedAt(), got.GetCreatedAt(), "a change makes it another one")
 	n.mustReject(&command.PutUserStore{Store: userStore("CORP"), Expect: first.GetGeneration()}, command.Stale)
+
 	lab := userStore("lab")
 	lab.Order = 3
 	n.must(&command.PutUserStore{Store: lab})
 	list := n.View().UserStores("default")
 	require.Len(t, list, 2, "the order is not theirs")
 	assert.Equal(t, "lab", list[0].GetName(), "the order is not theirs")
+
 	for name, bad := range map[string]*state.UserStore{
 		"a slash in its name": userStore("a/b"), "no id": {Tenant: "default", Name: "x", Type: "ldap"},
 		"no type": {Tenant: "default", Name: "x", Id: "i"},
 	} {
 		assert.Equal(t, command.Invalid, n.applyOne(&command.PutUserStore{Store: bad}).Reject, name)
 	}
+
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
 	assert.Nil(t, n.View().KerberosRealm("default", "example.com"), "a realm in small letters is another realm (RFC 4120 §6.1)")
 	nowhere := kerberosRealm("LAB")
 	nowhere.UserStore = "gone"
 	n.mustReject(&command.PutKerberosRealm{Realm: nowhere}, command.Conflict)
+
 	n.mustReject(&command.DeleteUserStore{Tenant: "default", Name: "CORP"}, command.Conflict)
 	n.must(&command.DeleteKerberosRealm{Tenant: "default", Name: "EXAMPLE.COM"})
 	n.must(&command.DeleteUserStore{Tenant: "default", Name: "Corp"})

@@ -43,6 +43,7 @@ func TestExpireTakesNothingEarly(t *testing.T) {
 			return "join token "
 		},
 	}
+
 	for name, put := range rows {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,6 +54,7 @@ func TestExpireTakesNothingEarly(t *testing.T) {
 				if name == "join token" {
 					end--
 				}
+
 				for _, now := range []int64{t0, end - 1} {
 					n.now = now
 					n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 100})
@@ -60,9 +62,11 @@ func TestExpireTakesNothingEarly(t *testing.T) {
 						t.Fatalf("life %d s: gone %d ms before its end", life, end-now)
 					}
 				}
+
 				n.now = end + 60_000
 				n.must(&command.Expire{UpTo: end - 60_000, Limit: 100})
 				require.Contains(t, n.dump(), line, "life %d s: gone though the job asked for less", life)
+
 				n.must(&command.Expire{UpTo: n.now, Limit: 100})
 				d := n.dump()
 				require.NotContains(t, d, line, "life %d s", life)
@@ -84,19 +88,23 @@ func TestExpireIsBounded(t *testing.T) {
 	}
 	n.do(cmds...)
 	n.must(revocation("subject", "later", 0, seconds(600)))
+
 	minute, found, err := n.View().DueMinute()
 	require.NoError(t, err)
 	require.True(t, found)
 	assert.Equal(t, state.ExpiryMinute(seconds(60)), minute)
+
 	n.now += 120_000
 	assert.EqualValues(t, 7, n.must(&command.Expire{UpTo: n.now, Limit: 7}).Generation)
 	assert.EqualValues(t, 13, n.must(&command.Expire{UpTo: n.now, Limit: 1000}).Generation)
+
 	c := n.View().Counters()
 	assert.EqualValues(t, 10, c.Floor)
 	assert.EqualValues(t, 11, c.Head)
 	e := n.events()
 	require.Len(t, e, 1, "events left")
 	assert.Equal(t, "later", e[0].GetTarget(), "events left")
+
 	many := make([]command.Command, 1000)
 	for range 5 {
 		for i := range many {
@@ -104,6 +112,7 @@ func TestExpireIsBounded(t *testing.T) {
 		}
 		n.do(many...)
 	}
+
 	n.now += 600_000
 	assert.EqualValues(t, expireLimit, n.must(&command.Expire{UpTo: n.now, Limit: math.MaxUint32}).Generation)
 }

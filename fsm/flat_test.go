@@ -83,16 +83,20 @@ func (p tenantPart) commands(manager uint64) []command.Command {
 	service.Resources = p.names("resource")
 	service.OnlyRoles = p.names("clerk")
 	service.AccessTokenLifetime = 7200 + int64(p)
+
 	key.Application = p.application()
 	key.Scopes = nil
+
 	agent := agentCommand(p.name("agent"))
 	agent.Client.Agent.ExpiresAt = seconds(1_000_000)
 	agent.Client.Agent.Owner = p.name("owner")
 	agent.Client.Scopes = p.names("read")
+
 	apiKey := putAPIKeyCommand(p.name("api-key"), p.name("read"))
 	apiKey.Key.Application = p.application()
 	apiKey.Key.Apis = p.names("orders")
 	rule := crossAppRule(p.name("rule"), p.name("service"))
+
 	return []command.Command{
 		&command.PutRole{Role: &state.Role{Tenant: tenant, Name: p.name("clerk")}},
 		&command.PutRole{Role: &state.Role{Tenant: tenant, Name: p.name("boss")}},
@@ -151,6 +155,7 @@ func actsOnFirstPart() map[string]command.Command {
 	scope := func(name string, expect uint64, roles ...string) *command.PutScope {
 		return &command.PutScope{Scope: &state.Scope{Tenant: tenant, Name: p.name(name), Roles: roles, Api: p.name("orders")}, Expect: expect}
 	}
+
 	moved, disabled, narrowed := p.api("orders"), p.user("owner", p.names("clerk"), nil), client(p.name("service"))
 	moved.Audience = p.names("new")
 	moved.NormalAudience = p.names("new")
@@ -160,6 +165,7 @@ func actsOnFirstPart() map[string]command.Command {
 	withScope.Scopes = p.names("new")
 	blocked := &state.Subscription{Tenant: tenant, Api: p.name("orders"), Holder: p.holder(), Blocked: true}
 	handedOver := &state.Application{Tenant: tenant, Id: p.application(), Owner: p.name("member")}
+
 	return map[string]command.Command{
 		"delete an API":             &command.DeleteAPI{Tenant: tenant, Name: p.name("orders")},
 		"undelete an API":           &command.Undelete{Tenant: tenant, RecordKind: state.BinAPI, Id: p.name("deleted"), Expect: filled},
@@ -239,11 +245,13 @@ func TestCommandsReadNoMoreInALargerTenant(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			small, verdict := countReads(t, c, 1)
 			large, _ := countReads(t, c, 3)
+
 			kind := c.make.Kind()
 			accepted[kind] = accepted[kind] || verdict == command.Accepted
 			if acts[c.name] != nil {
 				assert.Equal(t, command.Accepted, verdict)
 			}
+
 			deletesAllAPIKeys := c.name == "revoke_tenant_whole"
 			if growsWithTenant[kind] == "" && !deletesAllAPIKeys {
 				assert.Equal(t, small, large, "the rows that %T reads, by table", c.make)
@@ -251,9 +259,11 @@ func TestCommandsReadNoMoreInALargerTenant(t *testing.T) {
 			grown[kind] = grown[kind] || !maps.Equal(small, large)
 		})
 	}
+
 	if len(grown) < 2 { // -run has selected one case
 		return
 	}
+
 	for kind := range command.Kind(1 << 12) {
 		c, err := command.New(kind, command.Version)
 		if err == nil && kind != command.KindIndexAudit { // that needs a full block of audit rows, and reads only the log's end
@@ -277,8 +287,10 @@ func TestOneRevocationReplacesThoseOfManyRoleHolders(t *testing.T) {
 				users = append(users, &command.PutUser{User: p.user(fmt.Sprint(i), p.names("clerk"), nil)})
 			}
 			n.do(users...)
+
 			head := n.View().Head()
 			n.must(acts[name])
+
 			isRevoked := func(marker string) bool {
 				_, ok := n.View().IsRevoked("default", "", state.MarkerKind, marker, head, 0)
 				return ok

@@ -93,6 +93,7 @@ func TestUnknownEntriesHaltTheNode(t *testing.T) {
 		e[28], e[29], e[30], e[31] = 0, 0, 0, byte(len(raw))
 		return append(e, raw...)
 	}
+
 	nested := protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), appendUnknownField(nil))
 	deeper := protowire.AppendBytes(protowire.AppendTag(nil, 13, protowire.BytesType), appendUnknownField(nil)) // a secret of a client
 	for name, bad := range map[string][]byte{
@@ -114,6 +115,7 @@ func TestUnknownEntriesHaltTheNode(t *testing.T) {
 			t.Parallel()
 			n := newBootedNode(t)
 			before, sum := n.View(), n.dump()
+
 			assert.Nil(t, n.Apply(n.index+1, 1, entry(n.header(), good, bad, good)))
 			require.Error(t, n.haltedBy(), "the node goes on")
 			if !strings.Contains(n.haltedBy().Error(), "level") && !errors.Is(n.haltedBy(), command.ErrEntry) {

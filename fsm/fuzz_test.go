@@ -23,6 +23,7 @@ func FuzzSnapshotReader(f *testing.F) {
 	f.Add(good[:70])
 	f.Add([]byte(snapMagic + "\xff\xff\xff\xff"))
 	f.Add(append(append([]byte{}, good[:90]...), 0xff, 0xff, 0xff, 0xff))
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -31,9 +32,11 @@ func FuzzSnapshotReader(f *testing.F) {
 		if used := after.TotalAlloc - before.TotalAlloc; used > 4<<20 {
 			t.Errorf("%d bytes of input took %d bytes of memory", len(data), used)
 		}
+
 		if err != nil {
 			return
 		}
+
 		s, err := newReader(bytes.NewReader(data))
 		require.NoError(t, err)
 		var again bytes.Buffer
@@ -56,6 +59,7 @@ func FuzzApply(f *testing.F) {
 	for _, c := range longNames("x") {
 		f.Add(entry(h, mustEncode(f, c, key("k"), [8]byte{}, false), mustEncode(f, c, key("k"), [8]byte{}, true)))
 	}
+
 	dir := f.TempDir()
 	f.Fuzz(func(t *testing.T, data []byte) {
 		halted := false
@@ -64,6 +68,7 @@ func FuzzApply(f *testing.F) {
 		n, err := Open(Config{Dir: dir, Storage: o, Halt: func(error) { halted = true }, Logger: slog.New(slog.DiscardHandler)})
 		require.NoError(t, err)
 		defer func() { _ = n.Kill() }()
+
 		n.Apply(1, 1, bootstrapEntry(t))
 		view := n.View()
 		r := n.Apply(2, 1, data)
@@ -72,6 +77,7 @@ func FuzzApply(f *testing.F) {
 			t.Error("a halted node changed its state")
 		}
 		assert.NoError(t, n.View().CheckMemory())
+
 		s, err := n.Snapshot(0)
 		require.Equal(t, err != nil, halted, "%v", err)
 		if err == nil {

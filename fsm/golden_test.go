@@ -40,6 +40,7 @@ func goldenCases() []goldenCase {
 	const sharing = "bootstrap put_tenant put_mapped_client put_shared_application put_resident_application_key"
 	elsewhere := identityProvider("corp")
 	elsewhere.Id, elsewhere.Issuer = "another id", "https://elsewhere.example"
+
 	return []goldenCase{
 		{name: "bootstrap", make: bootstrap()},
 		{name: "term_start", after: "bootstrap", make: &command.TermStart{Node: "n1", Term: 3, Clock: t0, FeatureLevel: 1}},
@@ -650,6 +651,7 @@ func TestGolden(t *testing.T) {
 			writeNew(t, goldenFile(g, "entry"), hexLines(entryOf(t, g)))
 		}
 	}
+
 	for _, g := range cases {
 		t.Run(g.name, func(t *testing.T) {
 			t.Parallel()
@@ -659,15 +661,18 @@ func TestGolden(t *testing.T) {
 				r := n.applyRaw(readHex(t, goldenFile(cases[b], "entry")))
 				require.Equal(t, command.Accepted, r[0].Reject, "%s, which must come first", before)
 			}
+
 			data := readHex(t, goldenFile(g, "entry"))
 			if !bytes.Equal(data, entryOf(t, g)) {
 				t.Errorf("this binary writes the entry otherwise:\n%x\nwant:\n%x", entryOf(t, g), data)
 			}
+
 			r := n.applyRaw(data)
 			got := fmt.Sprintf("result %x\n%s", r[0].AppendTo(nil), n.dump())
 			if *write {
 				writeNew(t, goldenFile(g, "state"), []byte(got))
 			}
+
 			want, err := os.ReadFile(goldenFile(g, "state"))
 			require.NoError(t, err)
 			assert.Equal(t, string(want), got, "state after replay: %s", want)

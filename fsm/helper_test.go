@@ -299,6 +299,7 @@ func dumpRow(k, v []byte) (string, error) {
 	if l == nil {
 		return "", fmt.Errorf("table %#x is unknown", k[0])
 	}
+
 	line, rest := l.Name, k[1:]
 	for part := range strings.FieldsFuncSeq(l.Key, func(r rune) bool { return r == '|' }) {
 		var s string
@@ -322,9 +323,11 @@ func dumpRow(k, v []byte) (string, error) {
 		}
 		line += " " + s
 	}
+
 	if len(rest) != 0 {
 		return "", fmt.Errorf("key %x of table %s goes on behind its parts", k, l.Name)
 	}
+
 	if l.Record == nil {
 		return line + " = " + hex.EncodeToString(v), nil
 	}

@@ -76,9 +76,11 @@ func TestInvalidTrustedIssuersAreRejected(t *testing.T) {
 		change(i)
 		t.Run(name, func(t *testing.T) { n.mustReject(&command.PutTrustedIssuer{Issuer: i}, command.Invalid) })
 	}
+
 	elsewhere := testIssuer("https://idp.example", 0)
 	elsewhere.Tenant = "nobody"
 	n.mustReject(&command.PutTrustedIssuer{Issuer: elsewhere}, command.NotFound)
+
 	var all []command.Command
 	for i := range maxIssuers {
 		all = append(all, &command.PutTrustedIssuer{Issuer: testIssuer(fmt.Sprintf("https://%d.example", i), 0)})
@@ -109,6 +111,7 @@ func TestAGrantFailsIfItsIssuerChanged(t *testing.T) {
 			t.Parallel()
 			n := newBootedNode(t)
 			n.must(&command.PutTrustedIssuer{Issuer: testIssuer(iss, 0)})
+
 			c := n.View().Client("default", "app")
 			i := n.View().TrustedIssuer("default", iss)
 			tenant := n.View().Tenant("default")
@@ -119,8 +122,10 @@ func TestAGrantFailsIfItsIssuerChanged(t *testing.T) {
 					Decided:       &command.Decided{Client: c.GetGeneration(), Tenant: tenant.GetGeneration(), Issuer: i.GetGeneration()},
 				}
 			}
+
 			n.must(redeem("1"))
 			n.mustReject(redeem("1"), command.AlreadyUsed)
+
 			change(n, i.GetGeneration())
 			n.mustReject(redeem("2"), command.Stale)
 		})

@@ -36,9 +36,11 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 				require.NotNil(t, k)
 				return k.GetUntil()
 			}
+
 			generation := link(0, 0)
 			backup, until := n.snapshot(), n.View().Clock()+50_000
 			link(until, generation)
+
 			if c.unlinks {
 				n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
 			}
@@ -58,6 +60,7 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 			default:
 				link(0, 0)
 			}
+
 			assert.InDelta(t, until+500, lockOf("k3"), 500)
 			assert.Zero(t, lockOf("k2"), "another client")
 		})

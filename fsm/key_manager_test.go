@@ -61,27 +61,33 @@ func TestIssuerBelongsToOneKeyManagerPerTenant(t *testing.T) {
 	putManager := func(tenant, name, issuer string, global bool) *command.PutKeyManager {
 		return &command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: tenant, Name: name, Type: "oidc", Issuer: issuer, Global: global}}
 	}
+
 	n.must(putManager("default", "a", "https://a", false))
 	n.mustReject(putManager("default", "b", "https://a", false), command.Conflict)
 	second := putManager("default", "b", "https://b", false)
 	second.KeyManager.FurtherIssuers = []string{"https://a"}
 	n.mustReject(second, command.Conflict)
+
 	n.must(putManager("acme", "a", "https://a", false))
 	n.mustReject(putManager("default", "everyone", "https://a", true), command.Conflict)
 	n.must(putManager("default", "everyone", "https://g", true))
 	n.mustReject(putManager("acme", "g", "https://g", false), command.Conflict)
 	n.mustReject(putManager("acme", "g", "https://h", true), command.Invalid) // only the default tenant can have global key managers
+
 	n.must(putManager("acme", "c", "", false))
 	n.must(putManager("acme", "d", "", false)) // an empty issuer never conflicts
+
 	m := n.View().KeyManager("acme", "everyone")
 	require.NotNil(t, m)
 	assert.Equal(t, "https://g", m.GetIssuer())
 	assert.Nil(t, n.View().KeyManager("acme", "b"), "acme has a key manager of the default tenant that is not global")
+
 	var names []string
 	for _, m := range n.View().KeyManagers("acme") {
 		names = append(names, m.GetName())
 	}
 	assert.Empty(t, cmp.Diff([]string{"a", "c", "d", "everyone"}, names, cmpopts.EquateEmpty()))
+
 	// Deleting the key manager or changing its issuer frees the issuer.
 	old := n.View().KeyManager("default", "a")
 	moved := putManager("default", "a", "https://moved", false)
@@ -151,21 +157,25 @@ func TestDeletionEventsLastAWeek(t *testing.T) {
 	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutAPI{Api: api("orders", "okta", m.GetId())})
 	n.must(&command.PutAPI{Api: api("again", "okta", m.GetId())})
+
 	for _, name := range []string{"orders", "again"} {
 		n.must(&command.DeleteAPI{Tenant: "default", Name: name})
 	}
 	deletionSeq := n.View().Head()
 	n.must(&command.PutAPI{Api: api("again", "okta", m.GetId())})
+
 	eventNames := func() (names []string) {
 		err := n.View().EachEvent(0, func(e *state.Event) bool { names = append(names, e.GetTarget()); return true })
 		require.NoError(t, err)
 		return names
 	}
+
 	n.now = n.View().Clock() + (deletionEventTTL-60)*1000
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
 	got := eventNames()
 	assert.Equal(t, []string{"okta", "orders", "again"}, got, "within a week")
 	assert.Zero(t, n.View().Counters().Floor, "within a week")
+
 	n.now += 120_000
 	n.must(&command.Expire{UpTo: n.now, Limit: 1000})
 	got = eventNames()

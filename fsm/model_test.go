@@ -147,10 +147,12 @@ func (w *revocationModel) mint(id string) {
 	if len(w.views) > 0 {
 		v = rapid.SampledFrom(w.views).Draw(w.T, "view")
 	}
+
 	c := v.Client("default", id)
 	if c == nil || c.GetDisabled() {
 		return
 	}
+
 	tenant := v.Tenant("default")
 	life := c.GetAccessTokenLifetime()
 	if life == 0 {
@@ -159,6 +161,7 @@ func (w *revocationModel) mint(id string) {
 	if life == 0 {
 		life = state.DefaultLifetime
 	}
+
 	m := &modelToken{head: v.Head(), iat: w.n.now/1000 + rapid.Int64Range(-2, 2).Draw(w.T, "clock"), targets: map[string]string{
 		"token": fmt.Sprint("j", len(w.tokens)), "client": id, "subject": w.pick("subject", "u", "v"),
 	}}
@@ -193,10 +196,12 @@ func (w *revocationModel) revoke() {
 	default:
 		target, lasts = w.pick("subject to revoke", "u", "v"), w.n.View().LongestTenantLifetime("default")
 	}
+
 	c := revocation(kind, target, 0, w.n.now/1000+lasts+state.RevocationGrace)
 	if rapid.Bool().Draw(w.T, "with a moment") {
 		c.IssuedBefore = w.n.now/1000 + rapid.Int64Range(-100, 10).Draw(w.T, "moment")
 	}
+
 	if r := w.n.applyOne(c); r.Reject == command.Accepted {
 		w.recordRevocation(r.Seq, kind, target, min(c.IssuedBefore, w.n.View().Clock()/1000))
 	} else if r.Reject != command.AlreadyExpired {
@@ -242,6 +247,7 @@ func (w *revocationModel) check() {
 		if m.expires+state.RevocationGrace/2 <= v.Clock()/1000 {
 			continue // rejected everywhere as expired
 		}
+
 		revokedBy, mayBeRevoked := uint64(0), false
 		for _, r := range w.revocations {
 			if r.matches(m) && covers(r.kind, r.seq, m.head, 0, m.iat) {
@@ -251,11 +257,13 @@ func (w *revocationModel) check() {
 				}
 			}
 		}
+
 		got := w.isRevoked(m)
 		isMissed := revokedBy > 0 && !got
 		if isMissed || got && !mayBeRevoked {
 			w.Fatalf("token %d %+v: revoked by %d, may be %v, the state says %v\n%+v", i, m, revokedBy, mayBeRevoked, got, w.revocations)
 		}
+
 		for _, g := range w.gateways {
 			got := g.isRevoked(m)
 			isMissed := revokedBy > 0 && revokedBy <= g.since && !got
@@ -264,6 +272,7 @@ func (w *revocationModel) check() {
 			}
 		}
 	}
+
 	if err := v.CheckMemory(); err != nil {
 		w.Fatal(err)
 	}
@@ -303,6 +312,7 @@ func TestGroupingChangesNothing(t *testing.T) {
 		together, apart := newMemoryNode(rt, t), newMemoryNode(rt, t)
 		together.applyRaw(bootstrapEntry(t))
 		apart.applyRaw(bootstrapEntry(t))
+
 		for e := range rapid.IntRange(1, 8).Draw(rt, "entries") {
 			together.now += rapid.Int64Range(0, 90_000).Draw(rt, "time passes")
 			var envelopes [][]byte
@@ -316,6 +326,7 @@ func TestGroupingChangesNothing(t *testing.T) {
 			if len(envelopes) == 0 {
 				continue
 			}
+
 			var singleResults []command.Result
 			for _, x := range envelopes {
 				singleResults = append(singleResults, apart.applyRaw(entry(together.header(), x))...)
@@ -325,6 +336,7 @@ func TestGroupingChangesNothing(t *testing.T) {
 				require.Equal(rt, singleResults[i].Seq, r.Seq, "command %d: %+v", i, r)
 				require.Equal(rt, singleResults[i].Head, r.Head, "command %d: %+v", i, r)
 			}
+
 			require.Equal(rt, withoutIndexes(apart.dump()), withoutIndexes(together.dump()), "together")
 			require.Equal(rt, apart.View().Counters(), together.View().Counters())
 		}

@@ -48,11 +48,13 @@ func TestNoRefreshTokenIsStoredAfterAnEndingThatItsNodeHasMissed(t *testing.T) {
 		}
 		n.must(&command.PutUser{User: testUser("u1", "alice")})
 		n.must(&command.PutConsent{Consent: testConsent("read")})
+
 		head, want := n.View().Head(), command.Accepted
 		if revocation != nil {
 			n.must(revocation)
 			want = command.Stale
 		}
+
 		tenant := n.View().Tenant("default")
 		assert.Equal(t, want, n.do(&command.Redeem{
 			Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Grant: "g1"},
@@ -222,21 +224,26 @@ func TestAProvidersEndOutlivesSessionsOfAnEarlierLifetime(t *testing.T) {
 		next := &state.Tenant{Id: "default", Settings: &state.TenantSettings{SessionLifetime: lifetime}}
 		n.must(&command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
 	}
+
 	n.addRole("b")
 	provider := identityProvider("corp")
 	generation := n.must(&command.PutIdentityProvider{Provider: provider}).Generation
+
 	setLifetime(month)
 	session := testSession("s1", "cookie")
 	session.IdentityProvider = provider.GetId()
 	session.ExpiresAt = seconds(month)
 	n.must(&command.PutSession{Session: session, UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation})
+
 	setLifetime(60)
 	setLifetime(0)
 	for _, provider.Disabled = range []bool{true, false} {
 		generation = n.must(&command.PutIdentityProvider{Provider: provider, Expect: generation}).Generation
 	}
+
 	n.must(&command.ClockAdvance{To: seconds(month-1) * 1000})
 	n.must(&command.Expire{UpTo: n.View().Clock(), Limit: expireLimit})
+
 	user, _ := n.View().User("default", "u1")
 	stored, err := n.View().Session("default", "s1")
 	require.NoError(t, err)

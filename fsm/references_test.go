@@ -102,6 +102,7 @@ func TestAnAPIAndItsNewScopesAreStoredTogether(t *testing.T) {
 		change(c)
 		return n.do(c)[0].Reject
 	}
+
 	text := strings.Repeat("a", command.MaxAPI-1000)
 	for name, change := range map[string]func(*command.PutAPI){
 		"a missing scope":   func(c *command.PutAPI) { c.NewScopes = nil },
@@ -114,6 +115,7 @@ func TestAnAPIAndItsNewScopesAreStoredTogether(t *testing.T) {
 		assert.Len(t, n.View().Scopes("default"), 1, name)
 		assert.Empty(t, n.View().Roles("default"), name)
 	}
+
 	require.Equal(t, command.Accepted, put(func(c *command.PutAPI) { c.Api.Description = text }))
 	n.restoreWith(t, n.snapshot(), nil)
 	assert.Equal(t, command.Conflict, n.do(&command.DeleteScope{Tenant: "default", Name: "pay"})[0].Reject)

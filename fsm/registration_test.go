@@ -147,22 +147,28 @@ func TestAnUnusedClientGoes(t *testing.T) {
 	for _, id := range []string{"unused", "used", "adopted", "changed"} {
 		n.must(&command.RegisterClient{Token: "t1", Hash: digest("initial"), Client: unusedFor(id, 600), Limit: 100})
 	}
+
 	n.must(&command.UseClient{Tenant: "default", Id: "used", Until: seconds(86_400)})
 	n.must(&command.UseClient{Tenant: "default", Id: "used", Until: seconds(86_400)})
 	n.mustReject(&command.UseClient{Tenant: "default", Id: "nobody", Until: seconds(86_400)}, command.NotFound)
+
 	row := func(id string) *state.Client {
 		c := n.View().Client("default", id)
 		return c
 	}
+
 	stale := unusedFor("used", 600) // as it was read before its use
 	n.must(&command.PutClient{Client: stale, Expect: row("used").GetGeneration()})
+
 	adopted := cloneOf(row("adopted"))
 	adopted.UnusedUntil = 0
 	n.must(&command.PutClient{Client: adopted, Expect: adopted.GetGeneration()})
 	n.must(&command.PutClient{Client: cloneOf(row("changed")), Expect: row("changed").GetGeneration()}) // by itself
+
 	n.must(&command.ClockAdvance{To: t0 + 700_000})
 	n.must(&command.Expire{UpTo: t0 + 500_000, Limit: 100})
 	require.NotNil(t, row("unused"), "it went before its time")
+
 	n.must(&command.Expire{UpTo: t0 + 700_000, Limit: 100})
 	for id, stays := range map[string]bool{"unused": false, "changed": false, "used": true, "adopted": true, "app": true} {
 		if (row(id) != nil) != stays {
@@ -171,6 +177,7 @@ func TestAnUnusedClientGoes(t *testing.T) {
 	}
 	assert.EqualValues(t, 2, n.View().RegistrationCount("default"))
 	n.mustReject(&command.UseClient{Tenant: "default", Id: "unused", Until: seconds(86_400)}, command.NotFound)
+
 	bad := unusedFor("x", 600)
 	bad.UnusedUntil = -1
 	n.mustReject(&command.PutClient{Client: bad}, command.Invalid)

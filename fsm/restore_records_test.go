@@ -94,6 +94,7 @@ func TestDeletedRecordsComeBackDisabledIfTheyCan(t *testing.T) {
 	n := newFilledNode(t)
 	n.refuseUnknownScopes()
 	backup := n.snapshot()
+
 	for _, c := range []command.Command{
 		&command.DeleteClient{Tenant: tenant, Id: "app"}, &command.DeleteClient{Tenant: tenant, Id: "own"},
 		&command.DeleteUser{Tenant: tenant, Id: "u1"}, &command.DeleteClient{Tenant: tenant, Id: "native"},
@@ -108,9 +109,11 @@ func TestDeletedRecordsComeBackDisabledIfTheyCan(t *testing.T) {
 		n.must(c)
 	}
 	withdrawn := n.snapshot()
+
 	for _, exact := range []bool{false, true} {
 		n.mustRestore(bytes.NewReader(withdrawn))
 		report := n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = exact })
+
 		v := n.View()
 		for _, record := range []interface {
 			proto.Message
@@ -126,14 +129,17 @@ func TestDeletedRecordsComeBackDisabledIfTheyCan(t *testing.T) {
 			assert.True(t, exists(record), "exact %v: the %T is missing", exact, record)
 			assert.Equal(t, !exact, record.GetDisabled(), "exact %v: whether the %T is disabled", exact, record)
 		}
+
 		for _, record := range []proto.Message{
 			v.Role(tenant, "clerk"), v.Group(tenant, "staff"), v.Scope(tenant, "read"),
 			recordOnly(v.Consent(tenant, "u1", "app")),
 		} {
 			assert.True(t, exists(record), "exact %v: the %T is missing", exact, record)
 		}
+
 		assert.Nil(t, recordOnly(v.ApplicationKey(tenant, "a1", "k2")), "exact %v: its client is waiting to be deleted", exact)
 		assert.Equal(t, "u1", recordOnly(v.UserByPasskey(tenant, "p1")), "exact %v", exact)
+
 		assertListed(t, report, "role clerk returned!", "api key key1 deleted")
 		assert.False(t, exists(v.Gateway("g")))
 		if exact {
@@ -150,6 +156,7 @@ func TestOnlySecretsOutlastARestoreInAChangedRecord(t *testing.T) {
 	setting := func(text string) []*state.ConnectorSetting {
 		return []*state.ConnectorSetting{{Name: "id", Values: list(text)}, {Name: "secret", Sealed: []byte(text)}}
 	}
+
 	for _, c := range []struct{ backup, running, want proto.Message }{
 		{&state.Client{Scopes: list("a"), SkipConsent: true}, &state.Client{Scopes: list("b"), Secrets: secret},
 			&state.Client{Scopes: list("a"), SkipConsent: true, Secrets: secret}},
@@ -224,14 +231,17 @@ func TestNewerRestrictionsOutlastARestore(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)
 	backup := n.snapshot()
+
 	banned := testUser("u2", "corp/eve")
 	banned.Store = identityProvider("corp").GetId()
 	banned.Disabled = true
 	n.must(&command.PutUser{User: banned})
 	n.must(&command.PutUser{User: testUser("u3", "carol")})
+
 	n.must(&command.PutClient{Client: client("blocked")})
 	n.must(&command.PutClient{Client: client("free")})
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay", Roles: []string{"clerk"}}})
+
 	n.must(&command.PutAPI{
 		Api:           &state.API{Tenant: "default", Name: "strict", NormalAudience: []string{"open"}},
 		Documentation: &state.APIDocumentation{Document: []byte("newer")},
@@ -240,15 +250,19 @@ func TestNewerRestrictionsOutlastARestore(t *testing.T) {
 	holder := subscription.OfClient(0, "blocked")
 	block := &state.Subscription{Tenant: "default", Api: "strict", Holder: holder, Blocked: true}
 	n.must(&command.PutSubscription{Subscription: block})
+
 	n.must(&command.PutCredential{Credential: testCredential("u1", "p2", "passkey")})
 	n.must(&command.DeleteCredential{Tenant: "default", User: "u1", Id: "p1"})
+
 	const subjects = 300 // more than a page of the comparison
 	for i := range subjects {
 		n.must(&command.ClaimSubject{Tenant: "default", Subject: fmt.Sprint(i), Issuer: "https://other.example"})
 	}
+
 	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "user u3 removed", "scope pay removed!",
 		"client blocked kept", "client free removed", "block blocked kept",
 		"api strict kept", "api apart removed!", "credential p1 deleted", "credential p2 kept")
+
 	v := n.View()
 	assert.Equal(t, "newer", string(recordOnly(v.APIDocumentation("default", "strict")).GetDocument()))
 	u := recordOnly(v.UserByName("default", banned.GetKey()))
@@ -256,6 +270,7 @@ func TestNewerRestrictionsOutlastARestore(t *testing.T) {
 	got := recordOnly(v.CredentialsOf("default", "u1"))
 	require.Len(t, got, 1)
 	assert.Equal(t, "p2", got[0].GetId())
+
 	for i := range subjects {
 		require.Equal(t, "https://other.example", recordOnly(v.IssuerOfSubject("default", fmt.Sprint(i))), "%d", i)
 	}

@@ -71,6 +71,7 @@ func TestABackupRestoresIntoItsOwnCluster(t *testing.T) {
 	old, p := n.View(), n.plan()
 	taken, err := ReadHeader(bytes.NewReader(backup))
 	require.NoError(t, err)
+
 	n.mustRestore(bytes.NewReader(mustPrepare(t, backup, p)))
 	v := n.View()
 	assert.NoError(t, v.CheckMemory())
@@ -78,29 +79,34 @@ func TestABackupRestoresIntoItsOwnCluster(t *testing.T) {
 	assert.Equal(t, p.Index, v.Index())
 	assert.Equal(t, p.Clock+1, v.Clock())
 	assert.False(t, v.PredatesRestore(v.Clock()), "a login right after the restore")
+
 	// Every reassigned sequence number is above all earlier ones (I5).
 	for _, e := range n.events() {
 		if e.GetSeq() > taken.Head && e.GetSeq() <= p.Head+HeadMargin {
 			t.Errorf("event %v lies within the seqs that were known before", e)
 		}
 	}
+
 	assert.Nil(t, v.Client("default", "long"), "a client of after the backup is there")
 	c := v.Cluster()
 	assert.Equal(t, p.Clock, c.GetRestoredAt())
 	assert.Equal(t, "https://new.example", c.GetIssuer())
 	assert.Equal(t, "c1", c.GetId())
+
 	m := v.Node("n1")
 	require.Len(t, v.Nodes(), 2)
 	assert.Equal(t, "new", m.GetClusterAddr())
 	ca, hashes := v.ClusterKeys("ca"), v.ClusterKeys("hash")
 	require.Len(t, ca, 2)
 	assert.Len(t, hashes, 2)
+
 	for _, name := range []string{"j", "j2", "j3"} {
 		assert.Nil(t, v.JoinToken(digest32(name)), "join token %q came back", name)
 	}
 	for _, name := range []string{"admin", "op", "newer"} {
 		assert.NotNil(t, v.AdminToken(digest32(name)), "operator's token %q is gone", name)
 	}
+
 	// Union of the revocations.
 	for _, user := range []string{"bob", "alice"} {
 		_, ok := v.IsRevoked("default", "", "subject", user, old.Head(), seconds(10))
@@ -108,6 +114,7 @@ func TestABackupRestoresIntoItsOwnCluster(t *testing.T) {
 	}
 	_, ok := v.IsRevoked("default", "", "token", "j1", 0, 0)
 	assert.True(t, ok, "a revocation of the backup is forgotten")
+
 	n.now = p.Clock
 	r := n.must(revocation("subject", "next", 0, seconds(9000)))
 	assert.Greater(t, r.Seq, p.Head+HeadMargin, "the next seq %d was given before", r.Seq)
@@ -123,6 +130,7 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 		gateway := func(id string) *command.PutGateway {
 			return &command.PutGateway{Gateway: &state.Gateway{Id: id, Credential: digest(id)}}
 		}
+
 		for _, k := range []string{"leaked", "second"} {
 			n.must(&command.PutSigningKey{Key: signingKey(k, "ES256")})
 		}
@@ -130,6 +138,7 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 		n.must(gateway("stolen"))
 		n.must(gateway("kept"))
 		backup := n.snapshot()
+
 		n.must(&command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: "second", RevokeOld: true})
 		n.must(&command.PutSigningKey{Key: signingKey("calmer", "EdDSA")})
 		n.must(&command.RotateSigningKey{Tenant: "default", Alg: "EdDSA", To: "calmer"})
@@ -142,10 +151,12 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 			n.must(first)
 			n.must(gateway("new"))
 		}
+
 		p := n.plan()
 		p.Foreign = true // the flag alone must revive nothing
 		p.Reseal = fakeReseal
 		n.mustRestore(bytes.NewReader(mustPrepare(t, backup, p)))
+
 		v, status := n.View(), map[string]string{}
 		for _, k := range v.SigningKeys("default") {
 			status[k.GetId()] = k.GetStatus()
@@ -156,6 +167,7 @@ func TestARestoreBringsNoLeakedKeyBack(t *testing.T) {
 			want = map[string]string{"leaked": statusActive, "second": statusNext, "calm": statusActive}
 			gateways = map[string]bool{"stolen": true, "kept": true, "new": false}
 		}
+
 		if !maps.Equal(status, want) {
 			t.Errorf("foreign %v: keys %v, want %v", foreign, status, want)
 		}
@@ -292,11 +304,13 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 	record := func(name string) command.Command {
 		return &command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: name, Name: name, Gateway: "edge", Status: state.InstanceActive}}
 	}
+
 	for place, want := range map[string]string{"running cluster": "newer", "new machines": "newer older unknown"} {
 		n := newBootedNode(t)
 		n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "idle", Credential: digest("idle")}})
 		n.must(record("older"))
 		backup := n.snapshot()
+
 		n.must(&command.WriteOffGatewayInstance{Records: []string{"older"}})
 		if place == "new machines" {
 			n = newEmptyNode(t)
@@ -305,11 +319,13 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 			n.must(first)
 		}
 		n.must(record("newer"))
+
 		plan := n.plan()
 		plan.Foreign = true
 		plan.Exact = true
 		plan.Reseal = fakeReseal
 		n.mustRestore(bytes.NewReader(mustPrepare(t, backup, plan)))
+
 		instances, err := n.View().GatewayInstances()
 		var names []string
 		for _, instance := range instances {

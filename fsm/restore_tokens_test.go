@@ -97,21 +97,25 @@ func TestTheSafetyBackupReturnsOnlyKeysThatTheRestoreRemoved(t *testing.T) {
 		n := newNodeForAPIKeys(t)
 		n.must(putAPIKeyCommand("older"))
 		backup := n.snapshot()
+
 		n.must(putAPIKeyCommand("newer"))
 		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 		key := signingKey("k1", "ES256")
 		key.Tenant = "acme"
 		n.must(&command.PutSigningKey{Key: key})
 		safety := n.snapshot()
+
 		n.restoreWith(t, backup, exactly)
 		n.must(revocation(c.kind, c.target, 0, seconds(600)))
 		n.passDays(c.days)
 		report := n.restoreWith(t, safety, exactly)
+
 		assert.Empty(t, n.View().SigningKeys("acme"), "no rotation could reach them meanwhile")
 		if !c.returns {
 			assertListed(t, report, "api key newer deleted")
 			continue
 		}
+
 		assertListed(t, report, "api key newer returned!", "api key older deleted")
 		for range 2 {
 			k := n.apiKey("newer")
@@ -146,8 +150,10 @@ func TestAPIKeysGoOnUnlessTheyWereEnded(t *testing.T) {
 			n := newNodeForAPIKeys(t)
 			n.must(putAPIKeyCommand("older"))
 			backup := n.snapshot()
+
 			n.must(c.since)
 			since := n.snapshot()
+
 			for _, days := range []int64{0, 9} { // by then the revocations have expired
 				n.mustRestore(bytes.NewReader(since))
 				n.passDays(days)

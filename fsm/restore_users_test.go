@@ -25,17 +25,20 @@ func TestAUserKeepsHerPasswordAndFactorsButGetsNoLostRoleBack(t *testing.T) {
 			n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: name}})
 		}
 		n.must(&command.PutUser{User: testUser("u", "ann")})
+
 		set := func(text string, names ...string) {
 			n.editUser("u", func(u *state.User) { u.Name, u.Password, u.Roles, u.Groups = text, text, names, names })
 			n.must(&command.PutCredential{Credential: testCredential("u", text, state.KindPasskey)})
 		}
 		set("older", "lost", "held")
 		backup := n.snapshot()
+
 		set("newer", "held", "gained")
 		n.must(&command.DeleteCredential{Tenant: "default", User: "u", Id: "older"})
 		if isDeleted {
 			n.must(&command.DeleteUser{Tenant: "default", Id: "u"})
 		}
+
 		check := func(want string, names []string, isDisabled bool) {
 			t.Helper()
 			u := recordOnly(n.View().User("default", "u"))
@@ -48,8 +51,10 @@ func TestAUserKeepsHerPasswordAndFactorsButGetsNoLostRoleBack(t *testing.T) {
 			assert.Equal(t, "u", recordOnly(n.View().UserByPasskey("default", want)))
 			assert.Nil(t, recordOnly(n.View().BinEntry("default", state.BinUser, "u")))
 		}
+
 		n.restoreWith(t, backup, nil)
 		check("newer", []string{"held"}, isDeleted)
+
 		n.restoreWith(t, backup, exactly)
 		check("older", []string{"lost", "held"}, false)
 	}

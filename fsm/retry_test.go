@@ -19,24 +19,29 @@ func TestARetryGetsTheSameAnswer(t *testing.T) {
 	for _, g := range goldenCases() {
 		byName[g.name] = g
 	}
+
 	// These commands write a new event or continue their work. Their callers allow for that.
 	repeats := map[command.Kind]bool{command.KindRevoke: true, command.KindEndGrant: true, command.KindExpire: true}
 	for _, g := range goldenCases() {
 		if command.StoresResult(g.make) || g.make.Kind() == command.KindClockAdvance { // the latter is never retried
 			continue
 		}
+
 		t.Run(g.name, func(t *testing.T) {
 			t.Parallel()
 			n := newEmptyNode(t)
 			for _, before := range strings.Fields(g.after) {
 				n.applyRaw(entryOf(t, byName[before]))
 			}
+
 			envelope, err := command.EncodeProposal(g.make, command.Idempotency{Key: key("retried")}, false)
 			require.NoError(t, err)
 			data := entry(command.Header{Stamp: t0, Epoch: 1}, envelope)
+
 			first := n.applyRaw(data)[0]
 			rows := rowsOnly(n.dump())
 			again := n.applyRaw(data)[0]
+
 			assert.Equal(t, first.Reject, again.Reject, "the first try gets %q, the retry %q", first.Reject, again.Reject)
 			if !repeats[g.make.Kind()] {
 				assert.Equal(t, rows, rowsOnly(n.dump()), "the rows after the retry")

@@ -61,6 +61,7 @@ func TestNoTenantUsesTwoKeyManagersWithOneNameOrIssuer(t *testing.T) {
 		change(m)
 		return &command.PutKeyManager{KeyManager: m}
 	}
+
 	for name, share := range map[string]func(*state.KeyManager){
 		"name":             func(m *state.KeyManager) { m.Name = "corp" },
 		"issuer":           func(m *state.KeyManager) { m.FurtherIssuers = []string{"https://corp.example"} },
@@ -72,6 +73,7 @@ func TestNoTenantUsesTwoKeyManagersWithOneNameOrIssuer(t *testing.T) {
 				n := newBootedNode(t)
 				n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 				n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "beta"}})
+
 				n.must(put(order[0], "first", share))
 				if second := put(order[1], "second", share); order[1] == "beta" {
 					n.must(second)
@@ -171,8 +173,10 @@ func TestAClientThatCouldNotBeDeletedStaysRevoked(t *testing.T) {
 		world := n.changeWorld(func(*state.KeyManager) {})
 		n.must(&command.PutApplication{Application: testApplication("a1")})
 		n.must(&command.PutApplicationKey{Key: applicationKey("shop", "world", world.GetId())})
+
 		n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "shop"})
 		n.must(tt.end(cloneOf(n.View().PendingChanges("default")[0])))
+
 		revoked := n.View().Revocation("default", outside.InTenant("default", world.GetId()).Issuer, "client", "shop", 0)
 		require.NotZero(t, revoked.Seq, name)
 		assert.Equal(t, tt.forGood, revoked.ExpiresAt == state.KeptForGood, name)

@@ -73,6 +73,7 @@ func TestACutoffNeverNarrowsARevocation(t *testing.T) {
 		if order[0] != 0 {
 			plain = seq[1]
 		}
+
 		v := n.View()
 		for _, c := range []struct {
 			head uint64
@@ -89,11 +90,13 @@ func TestACutoffNeverNarrowsARevocation(t *testing.T) {
 			}
 		}
 	}
+
 	n := newBootedNode(t)
 	n.must(revocation("subject", "bob", seconds(1e6), seconds(1e7)))
 	if e := n.events(); e[0].GetIssuedBefore() != seconds(0) {
 		t.Errorf("issued_before %d lies beyond the cluster clock %d", e[0].GetIssuedBefore(), seconds(0))
 	}
+
 	n.must(revocation("subject", "bob", seconds(-5), seconds(60)))
 	e := n.events()
 	require.Len(t, e, 1, "an earlier moment narrowed the first")
@@ -108,18 +111,21 @@ func TestRevocationsOnlyGrow(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		n := newMemoryNode(rt, t)
 		n.applyRaw(bootstrapEntry(t))
+
 		type token struct {
 			head uint64
 			iat  int64
 		}
 		covered := map[token]int64{} // until when
 		last := uint64(0)
+
 		for range rapid.IntRange(1, 8).Draw(rt, "revocations") {
 			c := revocation("subject", "x", rapid.SampledFrom([]int64{0, seconds(-20), seconds(-10), seconds(9000)}).Draw(rt, "before"),
 				n.now/1000+rapid.Int64Range(1, 300).Draw(rt, "life"))
 			r := n.must(c)
 			require.Equal(rt, last+1, r.Seq, "%d", last)
 			last = r.Seq
+
 			for head := range last + 1 {
 				for _, iat := range []int64{seconds(-20), seconds(-15), seconds(-10), seconds(0)} {
 					at := token{head, iat}
@@ -132,6 +138,7 @@ func TestRevocationsOnlyGrow(t *testing.T) {
 					}
 				}
 			}
+
 			n.now += rapid.Int64Range(0, 40_000).Draw(rt, "time passes")
 			n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 100})
 		}

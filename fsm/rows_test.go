@@ -37,6 +37,7 @@ func TestRowCountsReturnAfterExpiry(t *testing.T) {
 	app := n.View().Client("default", "app")
 	decided := &command.Decided{Client: app.GetGeneration(), Tenant: 1}
 	before, idle := rowsOnly(n.dump()), n.tableSizes()
+
 	const limit = 16
 	for round := range 2 {
 		now := n.now / 1000
@@ -50,6 +51,7 @@ func TestRowCountsReturnAfterExpiry(t *testing.T) {
 			device, backchannel := startDevice("d"+id, "BCD"+id), startBackchannel("b"+id)
 			device.Request.ExpiresAt = now + 600
 			backchannel.Request.ExpiresAt = now + 300
+
 			n.must(issue)
 			n.must(&command.Consume{Tenant: "default", ValueKind: "jti", Id: id, ExpiresAt: now + 90})
 			n.must(&command.PutSession{Session: login, UserGeneration: generation})
@@ -62,6 +64,7 @@ func TestRowCountsReturnAfterExpiry(t *testing.T) {
 			n.must(backchannel)
 			n.must(revocation("subject", id, 0, now+120))
 			n.must(&command.PutJoinToken{Hash: digest("j" + id), Token: &state.JoinToken{ExpiresAt: (now + 600) * 1000}})
+
 			initial := initialToken(1)
 			initial.Token.Id = "t" + id
 			initial.Token.ExpiresAt = now + 600
@@ -69,15 +72,18 @@ func TestRowCountsReturnAfterExpiry(t *testing.T) {
 			n.applyWithKey(&command.Consume{Tenant: "default", ValueKind: "jti", Id: "k" + id, ExpiresAt: now + 90}, id, "body")
 		}
 		n.must(attemptCommand("u1", false))
+
 		for name, rows := range n.tableSizes() {
 			assert.Greater(t, rows, idle[name], "round %d: nothing is in %s", round, name)
 		}
+
 		n.now += 90_000_000 // 25 hours, longer than all lifetimes and stored results
 		commands := 0
 		for took := uint64(limit); took == limit; commands++ {
 			took = n.must(&command.Expire{UpTo: math.MaxInt64, Limit: limit}).Generation
 			require.LessOrEqual(t, took, uint64(limit), "one command took %d rows, of at most %d", took, limit)
 		}
+
 		assert.GreaterOrEqual(t, commands, 6, "round %d", round)
 		got := n.tableSizes()
 		assert.True(t, maps.Equal(got, idle), "round %d: rows are %v, were %v", round, got, idle)

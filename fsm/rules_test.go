@@ -79,25 +79,31 @@ func TestIdempotencyKeysReturnTheFirstResult(t *testing.T) {
 	put := func(name string) command.Command {
 		return &command.PutClient{Client: client(name)}
 	}
+
 	first := n.applyWithKey(put("x"), "key", "body")
 	require.Equal(t, command.Accepted, first.Reject, "first")
 	require.NotZero(t, first.Generation, "first")
+
 	again := n.applyWithKey(put("x"), "key", "body")
 	assert.Equal(t, command.Accepted, again.Reject, "retry")
 	assert.Equal(t, first.Generation, again.Generation, "retry")
 	assert.Equal(t, command.KeyReused, n.applyWithKey(put("x"), "key", "other").Reject, "another body")
+
 	revoke := &command.Revoke{Tenant: "default", TargetKind: "subject", Target: "a", ExpiresAt: seconds(9e5)}
 	seq := n.applyWithKey(revoke, "revoke", "r").Seq
 	r := n.applyWithKey(revoke, "revoke", "r")
 	assert.Equal(t, seq, r.Seq)
 	assert.Equal(t, seq, r.Head)
+
 	early := &command.PutClient{Client: client("y"), Expect: 7}
 	require.Equal(t, command.NotFound, n.applyWithKey(early, "early", "e").Reject, "early")
 	assert.Equal(t, command.Accepted, n.applyWithKey(put("y"), "early", "e").Reject, "a refusal was kept")
+
 	n.now += command.ResultTTL.Milliseconds() - 1
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 4096})
 	r = n.applyWithKey(put("x"), "key", "body")
 	assert.Equal(t, first.Generation, r.Generation, "the answer was forgotten within its life")
+
 	n.now += 60_001
 	n.must(&command.Expire{UpTo: math.MaxInt64, Limit: 4096})
 	assert.NotContains(t, n.dump(), "answered", "answers stay for ever")
@@ -168,31 +174,37 @@ func TestDisablingAndDeletingRevoke(t *testing.T) {
 			n := newBootedNode(t)
 			n.must(&command.PutTenant{Expect: 1, Tenant: &state.Tenant{Id: "default", Settings: &state.TenantSettings{AccessTokenLifetime: 90_000}}})
 			n.must(&command.PutTenant{Expect: 3, Tenant: &state.Tenant{Id: "default"}})
+
 			r := change(n)
 			require.NotZero(t, r.Seq, "no event")
 			require.Equal(t, r.Head, r.Seq, "no event")
+
 			v := n.View()
 			seq, ok := v.IsRevoked("default", "", "client", "app", r.Seq-1, 0)
 			require.True(t, ok, "a token decided before is not revoked")
 			assert.Equal(t, r.Seq, seq, "a token decided before is not revoked")
 			_, ok = v.IsRevoked("default", "", "client", "app", r.Seq, 0)
 			assert.False(t, ok, "a token decided after it is revoked")
+
 			n.now += 90_000_000
 			n.must(&command.Expire{UpTo: n.now, Limit: 100})
 			_, ok = n.View().IsRevoked("default", "", "client", "app", 0, 0)
 			assert.True(t, ok, "the revocation ended before the last token")
+
 			n.now += (state.RevocationGrace + 60) * 1000
 			n.must(&command.Expire{UpTo: n.now, Limit: 100})
 			_, ok = n.View().IsRevoked("default", "", "client", "app", 0, 0)
 			assert.False(t, ok, "the revocation stays for ever")
 		})
 	}
+
 	t.Run("disabled again, no second event", func(t *testing.T) {
 		t.Parallel()
 		n := newBootedNode(t)
 		c := client("app")
 		c.Disabled = true
 		n.must(&command.PutClient{Client: c, Expect: 2})
+
 		c = client("app")
 		c.Disabled = true
 		c.Name = "other"
@@ -247,6 +259,7 @@ func TestAnOversizedNameHaltsNoNode(t *testing.T) {
 			if proto.Size(c) > command.MaxCommand {
 				continue // rejected before it is proposed; its names are also tested one by one
 			}
+
 			before := n.dump()
 			r := n.applyOne(c)
 			if size > maxPart && r.Reject == command.Accepted {
@@ -257,10 +270,12 @@ func TestAnOversizedNameHaltsNoNode(t *testing.T) {
 			}
 		}
 		require.NoError(t, n.haltedBy())
+
 		o := newEmptyNode(t)
 		o.mustRestore(strings.NewReader(string(n.snapshot())))
 		assert.Equal(t, n.mustChecksum(), o.mustChecksum(), "the snapshot holds another state")
 	}
+
 	n := newEmptyNode(t)
 	b := bootstrap()
 	b.Cluster.Id = strings.Repeat("c", maxClusterID+1)
@@ -271,6 +286,7 @@ func longNames(long string) []command.Command {
 	c, k, g := client(long), &state.SigningKey{Tenant: "default", Id: long, Alg: "ES256", Sealed: []byte("s"),
 		PublicKey: []byte("p")}, &state.Gateway{Id: long, Credential: digest("g")}
 	c.Name = ""
+
 	return []command.Command{
 		&command.PutTenant{Tenant: &state.Tenant{Id: long}},
 		&command.PutClient{Client: &state.Client{Tenant: long, Id: "x"}},

@@ -32,6 +32,7 @@ func TestScopesCannotIncludeEachOther(t *testing.T) {
 	n := newNodeWithScopes(t)
 	n.must(&command.PutScope{Scope: testScope("write", "read")})
 	n.must(&command.PutScope{Scope: testScope("all", "write")})
+
 	read := n.View().Scope("default", "read")
 	for _, includes := range []string{"read", "write", "all"} {
 		n.mustReject(&command.PutScope{Scope: testScope("read", includes), Expect: read.GetGeneration()}, command.Invalid)
@@ -40,6 +41,7 @@ func TestScopesCannotIncludeEachOther(t *testing.T) {
 	n.mustReject(&command.PutScope{Scope: testScope("other", "no such")}, command.Invalid)
 	n.mustReject(&command.PutScope{Scope: testScope("twice", "read", "read")}, command.Invalid)
 	n.mustReject(&command.DeleteScope{Tenant: "default", Name: "read"}, command.Conflict)
+
 	v := n.View()
 	for _, tt := range []struct {
 		wide, narrow string
@@ -51,6 +53,7 @@ func TestScopesCannotIncludeEachOther(t *testing.T) {
 		assert.Equal(t, tt.want, v.ScopeImplies("default", tt.wide, tt.narrow), "%s implies %s", tt.wide, tt.narrow)
 	}
 	assert.False(t, v.ScopeImplies("acme", "all", "read"), "another tenant's scope implies something here")
+
 	n.must(&command.DeleteClient{Tenant: "default", Id: "app"}) // it names two of the scopes
 	n.refuseUnknownScopes()
 	n.must(&command.DeleteScope{Tenant: "default", Name: "all"})
@@ -107,12 +110,14 @@ func TestRegistryWritesCheckTheGeneration(t *testing.T) {
 			&command.PutScope{Scope: testScope("read"), Expect: expect[2]},
 		}
 	}
+
 	for _, c := range put([3]uint64{}) {
 		n.mustReject(c, command.Exists)
 	}
 	for _, c := range put([3]uint64{99, 99, 99}) {
 		n.mustReject(c, command.Stale)
 	}
+
 	now := [3]uint64{r.GetGeneration(), g.GetGeneration(), s.GetGeneration()}
 	n.now += 5000
 	for _, c := range put(now) {
@@ -121,6 +126,7 @@ func TestRegistryWritesCheckTheGeneration(t *testing.T) {
 	again := n.View().Scope("default", "read")
 	assert.Equal(t, s.GetCreatedAt(), again.GetCreatedAt(), "replaced")
 	assert.Empty(t, again.GetRoles(), "replaced")
+
 	for _, c := range []command.Command{
 		&command.DeleteRole{Tenant: "default", Name: "clerk", Expect: now[0]},
 		&command.DeleteGroup{Tenant: "default", Name: "staff", Expect: now[1]},
@@ -128,6 +134,7 @@ func TestRegistryWritesCheckTheGeneration(t *testing.T) {
 	} {
 		n.mustReject(c, command.Stale)
 	}
+
 	n.mustReject(&command.PutScope{Scope: testScope("new"), Expect: 4}, command.NotFound)
 	n.mustReject(&command.PutScope{Scope: &state.Scope{Tenant: "nobody", Name: "x"}}, command.NotFound)
 	n.mustReject(&command.PutRole{Role: &state.Role{Tenant: "default"}}, command.Invalid)

@@ -236,6 +236,7 @@ func TestASessionRecordsEachApplicationOnce(t *testing.T) {
 	t.Parallel()
 	n, generation := newNodeWithUser(t)
 	n.mustReject(joinSession("s1", "urn:a"), command.NotFound)
+
 	first := n.must(&command.PutSession{Session: testSession("s1", "a"), UserGeneration: generation}).Generation
 	n.mustReject(joinSession("s1", ""), command.Invalid)
 	n.must(joinSession("s1", "urn:a"))
@@ -244,6 +245,7 @@ func TestASessionRecordsEachApplicationOnce(t *testing.T) {
 	renamed.Application.Name = "ada"
 	n.must(renamed)
 	n.must(&command.PutSession{Session: testSession("s1", "b"), Expect: first, UserGeneration: generation})
+
 	have := func() (out []string) {
 		t.Helper()
 		s, err := n.View().Session("default", "s1")
@@ -256,12 +258,14 @@ func TestASessionRecordsEachApplicationOnce(t *testing.T) {
 	}
 	n.must(joinSession("s1", "urn:b"))
 	assert.Equal(t, "[urn:a alice urn:b alice urn:a ada]", fmt.Sprint(have()))
+
 	for i := range state.MaxSessionApplications - 3 {
 		n.must(joinSession("s1", fmt.Sprint("urn:", i)))
 	}
 	n.mustReject(joinSession("s1", "urn:c"), command.NotReady)
 	n.must(joinSession("s1", "urn:a"))
 	require.Len(t, have(), state.MaxSessionApplications)
+
 	n.now += 7200 * 1000
 	n.mustReject(joinSession("s1", "urn:a"), command.NotFound)
 }

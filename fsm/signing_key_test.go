@@ -30,6 +30,7 @@ func TestExactlyOneSigningKeyIsActive(t *testing.T) {
 	rotate := func(to string) *command.RotateSigningKey {
 		return &command.RotateSigningKey{Tenant: "default", Alg: "ES256", To: to}
 	}
+
 	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
 	n.must(&command.PutSigningKey{Key: signingKey("e1", "EdDSA")})
 	next := signingKey("k2", "ES256")
@@ -38,16 +39,19 @@ func TestExactlyOneSigningKeyIsActive(t *testing.T) {
 	want("e1=active k1=active k2=next ")
 	n.mustReject(&command.PutSigningKey{Key: signingKey("k3", "ES256")}, command.Exists)
 	n.mustReject(&command.PutSigningKey{Key: signingKey("k1", "ES256")}, command.Exists)
+
 	n.now += 59_999
 	n.mustReject(rotate("k2"), command.NotReady)
 	n.mustReject(rotate("k1"), command.NotFound)
 	n.mustReject(rotate("e1"), command.NotFound)
+
 	n.now++
 	got := n.do(rotate("k2"), rotate("k2"))
 	assert.Equal(t, command.Accepted, got[0].Reject, "the first of two rotations")
 	assert.Equal(t, command.NotFound, got[1].Reject, "the second of two rotations")
 	want("e1=active k1=retired k2=active ")
 	assert.Equal(t, got[0].Head, got[0].Seq, "no event tells gateways of the rotation")
+
 	k1 := n.View().SigningKey("default", "k1")
 	if k1.GetGoneAt() < n.now+(state.DefaultLifetime+state.RevocationGrace)*1000 {
 		t.Errorf("k1 goes %d ms after the rotation: before its last token", k1.GetGoneAt()-n.now)
@@ -55,6 +59,7 @@ func TestExactlyOneSigningKeyIsActive(t *testing.T) {
 	n.mustReject(&command.DropSigningKey{Tenant: "default", Id: "k2"}, command.NotReady)
 	n.now = k1.GetGoneAt() - 1
 	n.mustReject(&command.DropSigningKey{Tenant: "default", Id: "k1"}, command.NotReady)
+
 	n.now++
 	n.must(&command.DropSigningKey{Tenant: "default", Id: "k1"})
 	want("e1=active k2=active ")

@@ -151,10 +151,12 @@ func benchmarkApply(b *testing.B, beside func(n *testNode, done <-chan struct{})
 	var other sync.WaitGroup
 	var otherErr error
 	other.Go(func() { otherErr = beside(n, done) })
+
 	serial := uint64(*benchRows)
 	var took []time.Duration
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
+
 	for b.Loop() {
 		data := n.tokenEntry(serial, 64)
 		serial += 64
@@ -163,11 +165,13 @@ func benchmarkApply(b *testing.B, beside func(n *testNode, done <-chan struct{})
 		n.applyRaw(data)
 		took = append(took, time.Since(begun))
 	}
+
 	close(done)
 	other.Wait()
 	if otherErr != nil {
 		b.Fatal(otherErr)
 	}
+
 	slices.Sort(took)
 	b.ReportMetric(float64(took[len(took)/2].Nanoseconds())/1e3, "p50-us")
 	b.ReportMetric(float64(took[len(took)*99/100].Nanoseconds())/1e3, "p99-us")

@@ -30,6 +30,7 @@ func fillTables(n *testNode) {
 	n.must(issueOpaqueCommand("o"))
 	n.must(consumeCode("used"))
 	n.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "long-lived", AccessTokenLifetime: 7200}})
+
 	user := testUser("u1", "alice")
 	user.EmailKey = "alice@example.com"
 	alice := n.must(&command.PutUser{User: user}).Generation
@@ -39,6 +40,7 @@ func fillTables(n *testNode) {
 	n.must(&command.PutConsent{Consent: testConsent("read")})
 	n.must(&command.PutCredential{Credential: testCredential("u1", "p1", "passkey")})
 	n.must(attemptCommand("u1", false))
+
 	app := n.View().Client("default", "app")
 	n.must(&command.Redeem{
 		Authorization: &state.Authorization{
@@ -47,12 +49,14 @@ func fillTables(n *testNode) {
 		Family:  &state.RefreshFamily{Id: "g1", Hash: digest("r1"), ExpiresAt: seconds(600), Offline: true},
 		Decided: &command.Decided{Client: app.GetGeneration(), Tenant: 1},
 	})
+
 	device, backchannel := startDevice("d1", "BCDF"), startBackchannel("b1")
 	app = n.View().Client("default", "app")
 	device.Request.ClientGeneration = app.GetGeneration()
 	backchannel.Request.ClientGeneration = app.GetGeneration()
 	n.must(device)
 	n.must(backchannel)
+
 	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
 	n.must(&command.PutSigningKey{Key: signingKey("k2", "ES256")})
 	n.must(&command.PutJoinToken{Hash: digest("j"), Token: &state.JoinToken{ExpiresAt: t0 + 60_000}})
@@ -60,12 +64,14 @@ func fillTables(n *testNode) {
 	n.must(&command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: "i", Gateway: "g", Status: state.InstanceActive}})
 	n.must(revocation("subject", "alice", seconds(-1), seconds(600)))
 	n.must(revocation("token", "j1", 0, seconds(600)))
+
 	n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}})
 	n.must(&command.AppendAudit{Tenant: "default", Rows: [][]byte{[]byte(`{"actor":"a"}`)}})
 	n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "staff", Roles: []string{"clerk"}}})
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "read", Roles: []string{"clerk"}}})
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://idp.example", 0)})
 	n.must(&command.ClaimSubject{Tenant: "default", Subject: "job", Issuer: "https://idp.example"})
+
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
 	m := n.View().KeyManager("default", "okta")
 	n.must(&command.PutKeyManagerKeys{Keys: &state.KeyManagerKeys{Tenant: "default", Name: "okta", Id: m.GetId(), Jwks: []byte("{}")}})
@@ -76,6 +82,7 @@ func fillTables(n *testNode) {
 			Subscription: state.Open,
 		},
 	})
+
 	n.must(&command.PutUserStore{Store: userStore("CORP")})
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 	n.must(&command.PutServiceProvider{Provider: serviceProvider("urn:wiki")})
@@ -84,18 +91,21 @@ func fillTables(n *testNode) {
 	leaver.Store = "p1"
 	leaver.StoreUser = "subject"
 	n.must(&command.PutUser{User: leaver})
+
 	n.must(&command.PutCrossAppRule{Rule: crossAppRule("chat", "app")})
 	n.must(useOf("app", app.GetCreatedAt(), "", t0))
 	n.must(providerLogin("default", "u1", "l1"))
 	n.must(signalStream("default"))
 	n.must(putWebhook("default", "crm", 0))
 	n.must(&command.PutOwnership{Ownership: ownership("Client/app")})
+
 	n.must(&command.PutApplication{Application: testApplication("deleted")})
 	n.must(&command.RequestSubscription{Tenant: "default", Api: "orders", Application: "deleted"})
 	n.must(&command.DeleteApplication{Tenant: "default", Id: "deleted"})
 	n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: "deleted"}})
 	n.must(&command.DeleteRole{Tenant: "default", Name: "deleted"})
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
+
 	n.must(&command.PutApplication{Application: testApplication("a1")})
 	n.changeApplication("a1", func(app *state.Application) { app.Groups = append(app.Groups, "leaving") })
 	n.changeApplication("a1", func(app *state.Application) { app.Groups = app.GetGroups()[:len(app.GetGroups())-1] })
@@ -105,22 +115,26 @@ func fillTables(n *testNode) {
 	n.must(&command.PutApplicationKey{Key: applicationKey("k1", "okta", m.GetId())})
 	n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k1"})
 	n.must(&command.PutApplicationKey{Key: applicationKey("k2", "okta", m.GetId())})
+
 	n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: "closed", EveryKeyManager: true,
 		Audience: []string{"closed"}, NormalAudience: []string{"closed"}}})
 	n.must(&command.RequestSubscription{Tenant: "default", Api: "closed", Application: "a1"})
 	n.must(&command.PutPlan{Plan: testPlan("gold")})
 	n.must(&command.PutAPI{Api: apiWithPlans("gold")})
 	n.must(recordCalls(0, 1, callsAt(t0/1000-3600, 1), callsAt(t0/1000, 1)))
+
 	n.applyWithKey(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"}}}, "k", "b")
 	n.must(tenantToken("acme", "ops"))
 	n.must(idJAGRouteCommand())
 	n.must(revocation("client", "gone", 0, seconds(600)))
 	edge := n.View().Gateway("g")
 	n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "g", Credential: digest("g2")}, Expect: edge.GetGeneration()})
+
 	n.must(initialToken(2))
 	n.must(registerCommand("own"))
 	n.must(documentTenant(0, "a.example"))
 	n.must(documentCommand("https://a.example/c", 0))
+
 	native := client("native")
 	native.RedirectUris = []string{"com.example.app:/cb"}
 	n.must(&command.PutClient{Client: native})
@@ -172,6 +186,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	b.must(&command.PutGateway{Gateway: &state.Gateway{Id: "g2", Credential: digest("g2")}})
 	stale := b.View()
 	a.must(&command.DeleteGateway{Id: "g"})
+
 	stream := a.snapshot()
 	h, rows, err := InspectSnapshot(bytes.NewReader(stream))
 	want := (Header{
@@ -182,9 +197,11 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	if want := int64(strings.Count(a.dump(), "\n")); rows != want {
 		t.Errorf("%d rows in the stream, %d in the store", rows, want)
 	}
+
 	p, err := ReadHeader(bytes.NewReader(stream[:200]))
 	require.NoError(t, err, "peek")
 	assert.Equal(t, h, p, "peek")
+
 	b.mustRestore(bytes.NewReader(stream))
 	assert.Equal(t, b.dump(), a.dump(), "restored")
 	assert.Equal(t, b.mustChecksum(), a.mustChecksum(), "restored")
@@ -192,12 +209,15 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	assert.NotSame(t, stale, b.View(), "the observer was not told of the restored state")
 	assert.Same(t, b.View(), b.seen[len(b.seen)-1], "the observer was not told of the restored state")
 	assert.NotNil(t, stale.Client("default", "only here"), "a view that a request still holds has changed under it")
+
 	for _, n := range []*testNode{a, b} {
 		n.must(&command.PutClient{Client: client("after")})
 	}
 	assert.Equal(t, b.View().Applied(), a.View().Applied(), "the nodes part after the restore")
+
 	left, _ := filepath.Glob(filepath.Join(b.dir, "db-*"))
 	assert.Equal(t, []string{filepath.Join(b.dir, storeName(2))}, left, "stores after the restore")
+
 	require.NoError(t, b.Close())
 	err = b.open()
 	require.NoError(t, err)
@@ -215,16 +235,19 @@ func TestDamagedSnapshotsChangeNothing(t *testing.T) {
 		_, _, err := InspectSnapshot(buffer)
 		return err
 	}
+
 	for i := range stream {
 		if err := inspect(stream[:i]); !errors.Is(err, ErrSnapshot) {
 			t.Fatalf("cut at %d of %d: %v", i, len(stream), err)
 		}
+
 		bad := bytes.Clone(stream)
 		bad[i] ^= 0x10
 		if err := inspect(bad); !errors.Is(err, ErrSnapshot) {
 			t.Fatalf("flipped at %d of %d: %v", i, len(stream), err)
 		}
 	}
+
 	n := newEmptyNode(t)
 	n.must(bootstrap())
 	view, dump := n.View(), n.dump()
@@ -238,6 +261,7 @@ func TestDamagedSnapshotsChangeNothing(t *testing.T) {
 		require.NoError(t, err, "%s %d", what, at)
 		require.Equal(t, []string{storeName(1)}, names)
 	}
+
 	ends, _ := blockBoundaries(t, stream)
 	for _, at := range ends {
 		refuse("cut", at, stream[:at])
@@ -245,6 +269,7 @@ func TestDamagedSnapshotsChangeNothing(t *testing.T) {
 		bad[at] ^= 1
 		refuse("flipped", at, bad)
 	}
+
 	refuse("two streams", 0, append(bytes.Clone(stream), stream...))
 	n.mustRestore(bytes.NewReader(stream))
 }
@@ -280,6 +305,7 @@ func TestForgedSnapshotsAreRejected(t *testing.T) {
 	n := newEmptyNode(t)
 	n.must(bootstrap())
 	before := n.dump()
+
 	for name, change := range map[string]func(h *Header, rows [][2][]byte) [][2][]byte{
 		"another index":     func(h *Header, r [][2][]byte) [][2][]byte { h.Index++; return r },
 		"another term":      func(h *Header, r [][2][]byte) [][2][]byte { h.Term++; return r },
@@ -304,11 +330,13 @@ func TestForgedSnapshotsAreRejected(t *testing.T) {
 	} {
 		h := good
 		changed := change(&h, slices.Clone(rows))
+
 		err := n.Restore(bytes.NewReader(forgeSnapshot(t, h, changed)))
 		require.Error(t, err, name)
 		assert.NotContains(t, err.Error(), "not empty", name)
 		require.Equal(t, before, n.dump(), "%s: the node changed", name)
 	}
+
 	n.mustRestore(bytes.NewReader(forgeSnapshot(t, good, rows)))
 }
 
@@ -343,17 +371,21 @@ func TestFailureAtTheSwapHaltsTheNode(t *testing.T) {
 				want = a.mustChecksum()
 			}
 			stream := a.snapshot()
+
 			n.swap = swap
 			err := n.Restore(bytes.NewReader(stream))
 			assert.NoError(t, err, "Restore returned %v: raft would go on with the old state", err)
 			require.ErrorIs(t, n.haltedBy(), failed, "halt")
+
 			r := n.Apply(n.index+1, 1, entry(n.header(), mustEncode(t, consumeCode("x"), key("k"), [8]byte{}, false)))
 			assert.Nil(t, r, "a halted node goes on")
 			assert.Same(t, view, n.View(), "a halted node goes on")
 			assert.Error(t, n.Restore(bytes.NewReader(stream)), "a halted node restores once more")
+
 			require.NoError(t, n.Close())
 			require.NoError(t, n.open())
 			assert.Equal(t, want, n.mustChecksum(), "after the restart the state is neither the old nor the new one")
+
 			n.mu.Lock()
 			n.halts = nil // another process
 			n.mu.Unlock()

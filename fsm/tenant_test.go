@@ -143,6 +143,7 @@ func forTenantAcme(c command.Command) command.Command {
 			return true
 		})
 	}
+
 	walk(out.ProtoReflect())
 	return out
 }
@@ -175,10 +176,12 @@ func TestNothingIsLeftOfATenant(t *testing.T) {
 	for _, g := range goldenCases() {
 		byName[g.name] = g
 	}
+
 	for _, g := range goldenCases() {
 		if strings.Contains(g.after+g.name, "tenant") {
 			continue // needs a second tenant, which this test lacks
 		}
+
 		t.Run(g.name, func(t *testing.T) {
 			t.Parallel()
 			n := newEmptyNode(t)
@@ -187,7 +190,9 @@ func TestNothingIsLeftOfATenant(t *testing.T) {
 			}
 			n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "other"}})
 			n.must(tenantToken("acme", "ops"))
+
 			n.mustDeleteTenant("acme")
+
 			err := n.db.Scan(nil, nil, func(key, value []byte) error {
 				line, err := dumpRow(key, value)
 				last := bytes.Contains(key, []byte("keys")) || strings.Contains(line, `kind:"keys"`) // for gateways that were away
@@ -198,6 +203,7 @@ func TestNothingIsLeftOfATenant(t *testing.T) {
 			})
 			require.NoError(t, err)
 			assert.NoError(t, n.View().CheckMemory())
+
 			n.now = max(n.now, n.View().Clock()) + 8_000_000
 			n.must(&command.Expire{UpTo: n.now, Limit: 1000})
 			assert.NotContains(t, n.dump(), "acme", "left when its last token has expired")
@@ -214,6 +220,7 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 		if id := tenantOf(c); id != "acme" || strings.Contains(g.name, "tenant") {
 			continue
 		}
+
 		for _, isErased := range []bool{false, true} {
 			n := newEmptyNode(t)
 			n.must(bootstrap())
@@ -222,21 +229,25 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 			if isErased {
 				n.must(&command.EraseTenant{Id: "acme", Last: true})
 			}
+
 			t.Log(g.name, "gone:", isErased)
 			n.mustReject(c, command.NotFound)
 			require.NoError(t, n.Kill())
 		}
 	}
+
 	n := newBootedNode(t)
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	owner := client("app")
 	owner.Tenant = "acme"
 	result := n.must(&command.PutClient{Client: owner})
 	tenant := n.View().Tenant("acme")
+
 	n.mustReject(&command.DeleteTenant{Id: "acme"}, command.Conflict)
 	n.mustReject(&command.DeleteTenant{Id: "acme", Expect: 1, Force: true}, command.Stale)
 	n.mustReject(&command.DeleteTenant{Id: "default", Force: true}, command.Invalid)
 	n.mustReject(&command.EraseTenant{Id: "acme"}, command.NotReady)
+
 	n.must(&command.DeleteTenant{Id: "acme", Expect: tenant.GetGeneration(), Force: true})
 	n.mustReject(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}}, command.Exists)
 	now := n.View().Tenant("acme")

@@ -52,6 +52,7 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 	redeem.Authorization.Sector = "app.example"
 	redeem.Authorization.Subject = "pairwise"
 	n.must(redeem)
+
 	off := testUser("u1", "alice")
 	off.Disabled = true
 	n.must(&command.PutUser{User: off, Expect: generation, RevokeUntil: seconds(9000)})
@@ -59,10 +60,12 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 		_, isRevoked := n.View().IsRevoked("default", "", "subject", subject, 0, 0)
 		assert.True(t, isRevoked, "subject %s is not revoked", subject)
 	}
+
 	u, err := n.View().User("default", "u1")
 	require.NoError(t, err)
 	require.NotNil(t, u)
 	assert.Equal(t, n.now, u.GetSessionsAfter())
+
 	for _, subject := range []string{"u1", "pairwise"} { // both subjects identify the user (OpenID Connect Core §8)
 		same, err := n.View().UserBySubject("default", subject)
 		require.NoError(t, err, subject)
@@ -71,9 +74,11 @@ func TestADisabledUsersTokensEnd(t *testing.T) {
 	}
 	_, err = teststate.Required(n.View().UserBySubject("acme", "pairwise"))
 	assert.Error(t, err, "another tenant knows the subject")
+
 	next := rotateCommand(redeem.Decided, "r1", "r2", 0)
 	next.Decided = &command.Decided{Client: next.Decided.Client, Tenant: 1, User: u.GetGeneration()}
 	n.mustReject(next, command.Stale) // a disabled user cannot refresh, whatever view was used
+
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
 	_, err = teststate.Required(n.View().UserBySubject("default", "pairwise"))
 	assert.Error(t, err, "the subject of a deleted user stands for somebody")

@@ -75,6 +75,7 @@ func TestMalformedEntriesAreRefused(t *testing.T) {
 		d[at] = to
 		return d
 	}
+
 	for name, data := range map[string][]byte{
 		"nothing":              nil,
 		"a cut header":         good[:headerSize-1],

@@ -36,6 +36,7 @@ func TestIssueOpaqueIsEncodedAsByTheLibrary(t *testing.T) {
 	t.Parallel()
 	n := (&IssueOpaque{}).ProtoReflect().Descriptor().Fields().Len()
 	require.Equal(t, 4, n, "IssueOpaque has %d fields; its codec knows 4", n)
+
 	extended := opaqueCommand("s")
 	extended.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1))
 	for name, c := range map[string]*IssueOpaque{
@@ -51,6 +52,7 @@ func TestIssueOpaqueIsEncodedAsByTheLibrary(t *testing.T) {
 		got, err := Encode(c, Key{1}, [8]byte{}, false)
 		require.NoError(t, err, name)
 		assert.Equal(t, string(mustMarshalProto(t, c)), string(got[envelopeSize:]), name)
+
 		e, rest, err := CutEnvelope(got)
 		require.NoError(t, err, name)
 		require.Empty(t, rest, name)
@@ -62,6 +64,7 @@ func TestIssueOpaqueIsEncodedAsByTheLibrary(t *testing.T) {
 		require.NoError(t, err, name)
 		assert.Empty(t, cmp.Diff(c, decoded, protocmp.Transform()), name)
 	}
+
 	_, err := Encode(opaqueCommand("\xff"), Key{}, [8]byte{}, false)
 	assert.Error(t, err, "a string that is not UTF-8 was encoded")
 }

@@ -21,6 +21,7 @@ func TestWhoGetsATokenForAnAudience(t *testing.T) {
 	blocked := []*state.Subscription{{Blocked: true}, {Api: "news", Blocked: true}}
 	notSubscribed := &APIRefusal{API: "orders", Verdict: subscription.NotSubscribed}
 	blockedAt := func(api string) error { return &APIRefusal{API: api, Verdict: subscription.IsBlocked} }
+
 	for _, tt := range []struct {
 		name           string
 		subscriptions  []*state.Subscription

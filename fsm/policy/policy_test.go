@@ -49,6 +49,7 @@ func (w world) fill(b *state.Batch, subscriptions []*state.Subscription) {
 		name := subscription.OfClient(0, id)
 		b.PutSubscriber(&state.Subscriber{Tenant: tenantID, Name: name, Holder: w.shop.HolderIn(tenantID), Sandbox: isSandbox})
 	}
+
 	for _, scope := range []*state.Scope{
 		{Name: "read", Api: "orders"}, {Name: "write", Api: "orders"}, {Name: "refund", Api: "orders", AssignedOnly: true},
 		{Name: "audit", Api: "orders", Roles: []string{"boss"}},
@@ -59,6 +60,7 @@ func (w world) fill(b *state.Batch, subscriptions []*state.Subscription) {
 		scope.Tenant = tenantID
 		b.PutScope(scope)
 	}
+
 	b.PutAPI(nil, &state.API{
 		Tenant: tenantID, Name: "orders", Owner: "kim", EveryKeyManager: true, Sandbox: true,
 		Audience: []string{audience}, NormalAudience: []string{audience}, Scopes: []string{"read", "write", "refund", "audit", "openid"},
@@ -70,9 +72,11 @@ func (w world) fill(b *state.Batch, subscriptions []*state.Subscription) {
 		Tenant: tenantID, Name: "news", Subscription: state.Open, EveryKeyManager: true,
 		Audience: []string{openAudience}, NormalAudience: []string{openAudience},
 	})
+
 	b.PutKeyManager(nil, &state.KeyManager{Tenant: tenantID, Name: "corp", Id: corpID, Global: true})
 	b.PutClient(key())
 	b.PutClient(&state.Client{Tenant: tenantID, Id: "parent", Agent: &state.Agent{}, Resources: []string{audience}})
+
 	for _, s := range subscriptions {
 		if s.Tenant, s.Holder = tenantID, w.shop.HolderIn(tenantID); s.GetApi() == "" {
 			s.Api = "orders"
@@ -97,6 +101,7 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 	sandboxOnly := func() []*state.Subscription {
 		return []*state.Subscription{{Granted: &state.Terms{SandboxOnly: true}}}
 	}
+
 	for name, c := range map[string]struct {
 		subscriptions []*state.Subscription
 		client        *state.Client
@@ -121,6 +126,7 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 	} {
 		w := newWorld(t, c.subscriptions...)
 		holder := ForClient(w.View, w.tenant, c.client)
+
 		var got []string
 		for _, scope := range []string{"read", "write", "refund", "audit", "tiles", "edit", "shared"} {
 			if err := holder.CheckScope(scope); err == nil {
@@ -129,6 +135,7 @@ func TestWhichScopesAKeyHas(t *testing.T) {
 				require.True(t, IsDenial(err), "%s: %v", name, err)
 			}
 		}
+
 		assert.Equal(t, c.want, got, name)
 		assert.Subset(t, holder.AppendScopes(nil), c.want, name)
 	}

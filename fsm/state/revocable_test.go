@@ -26,6 +26,7 @@ func TestEveryTableIsLivingOrNot(t *testing.T) {
 			living[k.Table] = k.Name
 		}
 	}
+
 	file, err := parser.ParseFile(token.NewFileSet(), "tables.go", nil, 0)
 	require.NoError(t, err)
 	seen := map[byte]bool{}
@@ -38,6 +39,7 @@ func TestEveryTableIsLivingOrNot(t *testing.T) {
 		if !ok {
 			return true
 		}
+
 		table, err := strconv.ParseUint(number.Value, 0, 8)
 		require.NoError(t, err)
 		switch entry := TableByNumber(byte(table)); {
@@ -51,6 +53,7 @@ func TestEveryTableIsLivingOrNot(t *testing.T) {
 		seen[byte(table)] = true
 		return true
 	})
+
 	require.Len(t, seen, len(tables))
 	assert.GreaterOrEqual(t, len(seen), 50)
 }

@@ -88,12 +88,14 @@ func TestRowsFollowAModel(t *testing.T) {
 		tree rows
 		m    model
 	}
+
 	for seed := range uint64(3) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var tree rows
 		var m model
 		var kept []version
 		next := 0
+
 		for step := range 600 {
 			change := &owner{}
 			for range 1 + r.IntN(1+r.IntN(60)) {
@@ -108,6 +110,7 @@ func TestRowsFollowAModel(t *testing.T) {
 				case mode == 2: // in order
 					key, next = fmt.Sprintf("%05d", next), next+1
 				}
+
 				value := strings.Repeat("v", r.IntN(20))
 				tree, m = tree.put(change, []byte(key), makeRow([]byte(key), []byte(value))), m.put(key, value)
 			}
@@ -115,10 +118,12 @@ func TestRowsFollowAModel(t *testing.T) {
 				kept = append(kept, version{tree, m})
 			}
 		}
+
 		kept = append(kept, version{tree, m})
 		for i, v := range kept {
 			checkTree(t, fmt.Sprintf("seed %d, version %d", seed, i), v.tree, v.m)
 		}
+
 		for _, row := range m {
 			tree = tree.remove(&owner{}, []byte(rowKey(row)))
 		}
@@ -275,6 +280,7 @@ func TestADiffReportsEveryChangedRow(t *testing.T) {
 			}
 			return tree
 		}
+
 		o, full := &owner{}, rows{}
 		for n := range rapid.IntRange(0, 900).Draw(rt, "rows") {
 			full = full.put(o, key(n), makeRow(key(n), nil))
@@ -284,8 +290,10 @@ func TestADiffReportsEveryChangedRow(t *testing.T) {
 			full.scanFrom(nil, func(row string) bool { return builder.add([]byte(rowKey(row)), nil) == nil })
 			full = builder.finish()
 		}
+
 		old := change(full, rapid.IntRange(0, 20).Draw(rt, "before"), "before")
 		now := change(old, rapid.IntRange(0, 20).Draw(rt, "after"), "after")
+
 		for _, prefix := range []string{"a", "b", "c", "d", ""} {
 			reported := map[string]bool{}
 			now.scanChanged(old, []byte(prefix), func(row string) { reported[row] = true })
@@ -302,11 +310,13 @@ func TestADiffReportsEveryChangedRow(t *testing.T) {
 			}
 		}
 	})
+
 	o, full := &owner{}, rows{}
 	for n := range 100_000 {
 		k := fmt.Appendf(nil, "a%06d", n)
 		full = full.put(o, k, makeRow(k, nil))
 	}
+
 	next := full.put(&owner{}, []byte("a050000"), makeRow([]byte("a050000"), []byte("x")))
 	looked := 0
 	next.scanChanged(full, []byte("a"), func(string) { looked++ })

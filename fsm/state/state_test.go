@@ -73,6 +73,7 @@ func TestTheChainTellsChangesApart(t *testing.T) {
 			}
 		}
 	}
+
 	seen := map[[32]byte]string{}
 	for _, changes := range [][]func(*Batch){
 		{put("a", "b")}, {put("b", "a")}, {put("a"), put("b")}, {put("a")}, {put("a"), put()},
@@ -87,6 +88,7 @@ func TestTheChainTellsChangesApart(t *testing.T) {
 			}
 			sums[i] = v.Applied().Chain
 		}
+
 		assert.Equal(t, sums[1], sums[0], "equal changes give different chains")
 		if other, ok := seen[sums[0]]; ok {
 			t.Errorf("changes %d have the chain of %s", len(seen), other)
@@ -178,20 +180,24 @@ func FuzzLoad(f *testing.F) {
 	f.Add([]byte{tableGatewaysByCred}, []byte("x"))
 	f.Add(keyApplied, Applied{Index: 3}.encode())
 	f.Add(keyApplied, []byte{})
+
 	db := open(f)
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if len(key) == 0 {
 			t.Skip("the store takes no row without a key")
 		}
+
 		b := db.NewBatch()
 		b.DeleteRange([]byte{0}, []byte{0xff})
 		b.Set(key, value)
 		require.NoError(t, b.Commit())
 		b.Close()
+
 		v, err := Load(db)
 		if err != nil {
 			return
 		}
+
 		_ = v.ListClients("a", "", 5)
 		_ = v.SigningKeys("")
 		_ = v.EachRevocation("", func(*Event) {})
