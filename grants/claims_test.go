@@ -29,6 +29,7 @@ func TestAccessClaims(t *testing.T) {
 		}
 		return out
 	}
+
 	for _, tt := range []struct {
 		name, tenant, client string
 		self                 bool
@@ -55,9 +56,11 @@ func TestAccessClaims(t *testing.T) {
 			if !tt.self {
 				client.Approval = &state.Approval{By: "ops"}
 			}
+
 			token := claims.Token{View: v, Tenant: tenant, Client: client, Principal: verify.PrincipalUser, User: user, Consented: []string{"x"}}
 			members, err := token.AccessToken(nil)
 			assert.NoError(t, err)
+
 			for _, m := range members {
 				got = append(got, m.Name+"="+string(m.JSON))
 			}

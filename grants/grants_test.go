@@ -43,6 +43,7 @@ func TestNarrow(t *testing.T) {
 		{name: "openid is left out of the default", allowed: "openid read offline_access", want: "read"},
 		{name: "300 scopes are too many", asked: strings.Repeat("read ", 299) + "read", allowed: "read", err: oauth.InvalidScope},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -71,6 +72,7 @@ func TestRequestedTargetsAreValidated(t *testing.T) {
 	registered := []string{"https://a.example", "https://b.example/x", "orders-api"}
 	v := testnode.New(t, testnode.Options{}).LocalView()
 	many := slices.Repeat([]string{"https://a.example"}, 17)
+
 	tests := []struct {
 		name string
 		form form
@@ -92,6 +94,7 @@ func TestRequestedTargetsAreValidated(t *testing.T) {
 		{name: "another tenant's API", form: form{"audience": {"acme-api"}}, err: oauth.InvalidTarget},
 		{name: "too many", form: form{"resource": many}, err: oauth.InvalidTarget},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -123,6 +126,7 @@ func TestEveryGrantPassesTheGate(t *testing.T) {
 		client := &state.Client{Tenant: "default", Id: "a", GrantTypes: []string{string(g.Type())}}
 		others := &state.Client{Tenant: "default", Id: "a", GrantTypes: []string{"another"}}
 		disabled := &state.Client{Tenant: "default", Id: "a", GrantTypes: client.GrantTypes, Disabled: true}
+
 		tests := []struct {
 			name   string
 			tenant *state.Tenant
@@ -135,6 +139,7 @@ func TestEveryGrantPassesTheGate(t *testing.T) {
 			{"a tenant that is gone", nil, client, oauth.InvalidClient},
 			{"a client that is not registered for it", tenant, others, oauth.UnauthorizedClient},
 		}
+
 		for _, tt := range tests {
 			asked := false
 			p := &Pipeline{}
@@ -143,6 +148,7 @@ func TestEveryGrantPassesTheGate(t *testing.T) {
 			assert.ErrorIs(t, err, tt.want, "%s, %s", g.Type(), tt.name)
 			assert.False(t, asked, "%s, %s: the grant was called", g.Type(), tt.name)
 		}
+
 		if err := checkAllowed(tenant, client, g.Type()); err != nil {
 			t.Errorf("%s: the gate refuses a client that may: %v", g.Type(), err)
 		}

@@ -45,9 +45,11 @@ func TestRefreshRotationDependsOnClientAndTenant(t *testing.T) {
 			binding.JKT = "thumb"
 		}
 		tenant := &state.Tenant{Settings: &state.TenantSettings{RefreshRotation: tt.tenant}}
+
 		if got := rotatesRefreshTokens(tenant, client, binding); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}
+
 	assert.True(t, rotatesRefreshTokens(&state.Tenant{}, &state.Client{}, Binding{}), "a tenant without settings does not rotate")
 }

@@ -44,6 +44,7 @@ func TestScopeIsNarrowedForTheUser(t *testing.T) {
 	nobody := &state.User{Tenant: "default"}
 	strict := &state.TenantSettings{RefuseUnknownScopes: true, ScopePatterns: []string{"device_.*", "misc"}}
 	drop := &state.TenantSettings{NarrowScopes: true}
+
 	for _, tt := range []struct {
 		name     string
 		user     *state.User
@@ -129,6 +130,7 @@ func TestScopePatternWaivesOnlyClientRegistration(t *testing.T) {
 			}
 			forUser := scopesForUser(v, tenant, tt.client, &state.User{Tenant: "default", Roles: []string{"admin"}})
 			forItself := scopesForClient(&Input{View: v, Tenant: tenant, Client: tt.client})
+
 			_, ofUser := forUser.decide(tt.asked)
 			_, own := forItself.decide(tt.asked)
 			assert.Equal(t, tt.free, ofUser == nil, "for a user: %v, for itself: %v", ofUser, own)

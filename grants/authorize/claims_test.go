@@ -52,5 +52,6 @@ func TestClaimsParameter(t *testing.T) {
 			assert.Equal(t, tt.claims, string(r.GetClaims()), tt.name)
 		}
 	}
+
 	assert.Equal(t, []string{"1"}, defaults)
 }

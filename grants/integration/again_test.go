@@ -35,6 +35,7 @@ func TestRecreatedClientInheritsNothing(t *testing.T) {
 	}
 	consent("read")
 	old := w.login("app", "read offline_access")
+
 	for _, id := range []string{"app", "asks"} {
 		w.AdvanceClock(time.Second)
 		w.MustPropose(t, &command.DeleteClient{Tenant: "default", Id: id})
@@ -42,10 +43,12 @@ func TestRecreatedClientInheritsNothing(t *testing.T) {
 	}
 	w.createClient("app", func(*clients.Registration) {})
 	w.createClient("asks", func(r *clients.Registration) { r.SkipConsent = false })
+
 	out, err := w.requestToken("app", "refresh_token", "refresh_token", string(old.Refresh))
 	w.expectError("a refresh token of the client before", out, err, oauth.InvalidGrant)
 	out, err = w.requestToken("asks", "authorization_code", "code", w.newCode("asks", "read"), "redirect_uri", "https://app.example/cb")
 	w.expectError("a consent to the client before", out, err, oauth.InvalidGrant)
+
 	consent("write")
 	out, err = w.requestToken("asks", "authorization_code", "code", w.newCode("asks", "read write"), "redirect_uri", "https://app.example/cb")
 	w.expectError("a consent that adds up with one to the client before", out, err, oauth.InvalidGrant)
@@ -109,11 +112,14 @@ func TestARevocationReachesIDTokens(t *testing.T) {
 			out, err := w.requestToken("app", "authorization_code", "code", code, "redirect_uri", "https://app.example/cb")
 			w.expectClaims(out, err)
 			w.expectClaims(w.requestToken("app", exchange, "subject_token", string(out.ID), "subject_token_type", idToken))
+
 			require.NoError(t, revoke(w, &loginResult{code, string(out.Refresh)}))
 			require.False(t, w.isActive(out.Token), "the access token is active")
+
 			w.AdvanceClock(time.Second)
 			got, err := w.requestToken("app", exchange, "subject_token", string(out.ID), "subject_token_type", idToken)
 			w.expectError("the ID token", got, err, oauth.InvalidRequest)
+
 			after, err := w.requestToken("app", "authorization_code", "code", w.newCode("app", "openid read"),
 				"redirect_uri", "https://app.example/cb")
 			w.expectClaims(after, err)
@@ -140,17 +146,20 @@ func TestAssertionCannotBeReplayedDuringRestore(t *testing.T) {
 			w.Restore(t, backup)
 		}
 	})
+
 	key := testproof.New(t)
 	w.createClient("app", func(r *clients.Registration) {
 		r.AuthMethod = "private_key_jwt"
 		r.JWKS = key.JWKS(t, "k1")
 		r.GrantTypes = []string{"client_credentials"}
 	})
+
 	backup = w.Backup(t)
 	w.AdvanceClock(time.Minute)
 	assertion := key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, map[string]any{
 		"iss": "app", "sub": "app", "aud": testnode.Issuer, "iat": w.Now().Unix(), "exp": w.Now().Unix() + 600, "jti": "one",
 	})
+
 	ask = func() (*grants.Response, error) {
 		out := new(grants.Response)
 		return out, w.svc.Pipeline.Token(t.Context(), w.FSM.View(), &grants.Request{
@@ -158,12 +167,14 @@ func TestAssertionCannotBeReplayedDuringRestore(t *testing.T) {
 			GrantType:   "client_credentials", Form: form{},
 		}, out)
 	}
+
 	restore = true
 	out, err := ask()
 	require.False(t, restore, "nothing was restored")
 	if err == nil && w.isActive(out.Token) {
 		t.Errorf("it gave %v", decodePayload(t, string(out.Token)))
 	}
+
 	w.AdvanceClock(time.Minute)
 	out, err = ask()
 	w.expectError("an assertion of before the restore", out, err, oauth.InvalidClient)
@@ -183,10 +194,12 @@ func TestTicketCannotBeReplayedAfterRestore(t *testing.T) {
 				useAndRestore()
 			}
 		})
+
 		w.createClient("app", func(*clients.Registration) {})
 		svc := w.createRealm()
 		backup := w.Backup(t)
 		w.AdvanceClock(time.Minute)
+
 		ask := func(ticket string) (*grants.Response, error) {
 			return w.requestToken("app", string(oauth.GrantKerberos), "kerberos_realm", svc.Realm, "kerberos_token", ticket, "scope", "read")
 		}
@@ -195,6 +208,7 @@ func TestTicketCannotBeReplayedAfterRestore(t *testing.T) {
 			w.expectClaims(ask(ticket))
 			w.Restore(t, backup)
 		}
+
 		if restore = during; !during {
 			useAndRestore()
 		}
@@ -203,8 +217,10 @@ func TestTicketCannotBeReplayedAfterRestore(t *testing.T) {
 		if err == nil && w.isActive(out.Token) { // a token based on the old state must already be revoked
 			t.Errorf("during the restore it gives %v", decodePayload(t, string(out.Token)))
 		}
+
 		out, err = ask(ticket)
 		w.expectError("a ticket of before the restore", out, err, oauth.InvalidGrant)
+
 		w.AdvanceClock(12 * time.Minute) // more than the allowed clock skew
 		w.expectClaims(ask(svc.Token(t, "carol", w.Now())))
 	}

@@ -15,6 +15,7 @@ func TestBoundClaimsAreEnforcedEverywhere(t *testing.T) {
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) {
 		i.BoundClaims = []*state.BoundClaim{{Name: "/job/team", Patterns: []string{"acme/*"}}, {Name: "protected", Patterns: []string{"true"}}}
 	})
+
 	good := []any{"job", map[string]any{"team": "acme/web"}, "protected", true}
 	stranger := []any{"job", map[string]any{"team": "acme-evil/web"}, "protected", true}
 	half := []any{"job", map[string]any{"team": "acme/web"}}
@@ -25,9 +26,11 @@ func TestBoundClaimsAreEnforcedEverywhere(t *testing.T) {
 	foreign := func(pairs ...any) []string {
 		return []string{"subject_token", w.signAssertion(pairs...), "subject_token_type", plainJWT}
 	}
+
 	w.expectClaims(w.requestJWTBearer(w.signAssertion(good...)))
 	w.expectClaims(w.requestToken("front", exchange, foreign(good...)...))
 	w.expectClaims(w.requestExchange("front", string(login.Token), actor(good...)...))
+
 	for name, claims := range map[string][]any{"a stranger": stranger, "one condition of two": half, "none": nil} {
 		out, err := w.requestJWTBearer(w.signAssertion(claims...))
 		w.expectError("jwt-bearer: "+name, out, err, oauth.InvalidGrant)
@@ -82,6 +85,7 @@ func TestKindsOfForeignTokens(t *testing.T) {
 				t.Errorf("%s as %s: %v", tt.name, place, err)
 			}
 		}
+
 		check("an assertion", tt.grant, jwtBearer, oauth.InvalidGrant, "assertion", w.signAssertion(tt.claims...))
 		check("a JWT to exchange", tt.jwt, exchange, oauth.InvalidRequest, "subject_token",
 			w.signAssertion(tt.claims...), "subject_token_type", plainJWT)

@@ -43,6 +43,7 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 			{Claim: "roles", Source: "roles"}, {Claim: "mail", Source: "email"}, {Claim: "exp", Source: "email"}, {Claim: "Active", Source: "email"},
 		}}
 	})
+
 	want := map[string]string{"roles": `["clerk"]`, "ent": `["gold"]`, "office": `{"floor":3}`, "mail": `"alice"`}
 	holds := func(what string, got map[string]any) {
 		t.Helper()
@@ -55,6 +56,7 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 		assert.Greater(t, int64(exp), w.Now().Unix(), what)
 		assert.Nil(t, got["Active"], what)
 	}
+
 	for _, format := range []string{"jwt", "opaque"} {
 		w.createClient(format, func(r *clients.Registration) {
 			r.AccessTokenFormat = format
@@ -62,14 +64,17 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 				{Claim: "ent", Source: "entitlements"}, {Claim: "office", Source: "attribute:office"}, {Claim: "mail", Source: "username"},
 			}
 		})
+
 		login := w.login(format, "openid offline_access read")
 		if format == "jwt" {
 			holds("the token", decodePayload(t, string(login.Token)))
 		}
 		holds(format, w.mustIntrospect(login.Token))
 		holds(format+", asked again", w.mustIntrospect(login.Token))
+
 		next := must(w.requestToken(format, "refresh_token", "refresh_token", string(login.Refresh)))(t)
 		holds(format+" after a refresh", w.mustIntrospect(next.Token))
+
 		own := must(w.requestToken(format, "client_credentials"))(t)
 		got := w.mustIntrospect(own.Token)
 		assert.Nil(t, got["roles"], format)

@@ -144,6 +144,7 @@ func gateConditions() []condition {
 		w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{GrantTypes: keep} })
 	}
 	person := []oauth.Code{oauth.InvalidGrant, oauth.InvalidRequest} // token exchange returns invalid_request
+
 	return []condition{
 		{"a suspended tenant", anyGrantCase, func(w *testEnv) { w.updateTenant(func(t *state.Tenant) { t.Disabled = true }) },
 			[]oauth.Code{oauth.InvalidClient}},
@@ -193,6 +194,7 @@ func TestEveryGrantPassesTheWholeGate(t *testing.T) {
 	all := grantCases()
 	for _, g := range grants.SupportedTypes() {
 		assert.NotEmpty(t, all[g], "no way of using the grant %s is known to this test: add one to grantCases", g)
+
 		for name, how := range all[g] {
 			t.Run(string(g)+" by "+name, func(t *testing.T) {
 				t.Parallel()
@@ -203,13 +205,16 @@ func TestEveryGrantPassesTheWholeGate(t *testing.T) {
 					w.putDefaultConsent("app")
 					return w, how.make(w)
 				}
+
 				w, pairs := ready()
 				_, err := w.requestToken("app", string(g), pairs...)
 				require.NoError(t, err, "a good request")
+
 				for _, c := range gateConditions() {
 					if !c.appliesTo(how) {
 						continue
 					}
+
 					w, pairs := ready()
 					c.apply(w)
 					_, err := w.requestToken("app", string(g), pairs...)

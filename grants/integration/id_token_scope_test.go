@@ -24,6 +24,7 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 	ask := func(token []byte, pairs ...string) (*grants.Response, error) {
 		return w.requestToken("app", exchange, append([]string{"subject_token", string(token), "subject_token_type", idToken}, pairs...)...)
 	}
+
 	granted := w.login("app", "openid read offline_access")
 	for name, id := range map[string][]byte{
 		"the login's":   granted.ID,
@@ -35,8 +36,10 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 		out, err := ask(id, "scope", "read write")
 		w.expectError("more than "+name, out, err, oauth.InvalidScope)
 	}
+
 	c := w.expectClaims(ask(w.login("app", "openid write").ID, "scope", "read"))
 	assert.Equal(t, "read", c["scope"], "what the granted scope includes")
+
 	u := must(teststate.Required(w.FSM.View().User("default", "u1")))(t)
 	for name, extra := range map[string][]tokens.Claim{
 		"that does not tell":          nil,
@@ -52,6 +55,7 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 		out, err := ask(id, "scope", "read")
 		w.expectError("one "+name, out, err, oauth.InvalidScope)
 	}
+
 	assert.False(t, w.isActive(granted.ID), "an ID token is active as an access token")
 }
 
@@ -174,8 +178,10 @@ func TestAnIDTokenEndsWithAllThatWasExchangedFromIt(t *testing.T) {
 	byTarget := func(target tokens.Target) {
 		must(w.svc.Revoker.RevokeTarget(t.Context(), w.FSM.View(), "default", &target))(t)
 	}
+
 	other := w.login("app", "openid read")
 	assert.ErrorIs(t, byClient("front", other.ID), oauth.UnauthorizedClient)
+
 	for name, end := range map[string]func(token []byte, jti string){
 		"by its client": func(token []byte, _ string) { assert.NoError(t, byClient("app", token)) },
 		"as a token":    func(token []byte, _ string) { byTarget(tokens.Target{Token: string(token)}) },
@@ -188,13 +194,16 @@ func TestAnIDTokenEndsWithAllThatWasExchangedFromIt(t *testing.T) {
 		first := must(w.exchangeIDToken(login))(t)
 		second := must(w.requestExchange("app", string(first.Token)))(t)
 		claims := decodePayload(t, string(login.ID))
+
 		end(login.ID, claims["jti"].(string))
 		assert.False(t, w.isActive(first.Token), name)
 		assert.False(t, w.isActive(second.Token), name)
 		assert.True(t, w.isActive(login.Token), "%s: the access token of the login", name)
+
 		out, err := w.exchangeIDToken(login)
 		w.expectError(name, out, err, oauth.InvalidRequest)
 	}
+
 	w.expectClaims(w.exchangeIDToken(other))
 }
 

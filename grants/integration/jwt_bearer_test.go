@@ -58,6 +58,7 @@ func TestAssertionOfAUser(t *testing.T) {
 		i.Scopes = []string{"read", "openid"}
 		i.ClaimMapping = []*state.ClaimMapping{{Remote: "dept", Local: "department"}, {Remote: "absent", Local: "x"}}
 	})
+
 	said := w.signAssertion("dept", map[string]any{"id": 7})
 	before := len(w.writes)
 	out, err := w.requestJWTBearer(said, "resource", api)
@@ -69,13 +70,17 @@ func TestAssertionOfAUser(t *testing.T) {
 	assert.Nil(t, c["x"])
 	assert.Empty(t, out.Refresh, "RFC 7521 §4.1: an assertion gave a refresh token")
 	assert.Equal(t, 1, len(w.writes)-before)
+
 	for _, aud := range []any{testnode.Issuer, testnode.Issuer + "/oauth2/token", []string{"https://other.example", testnode.Issuer}} {
 		w.expectClaims(w.requestJWTBearer(w.signAssertion("aud", aud)))
 	}
+
 	_, err = w.requestJWTBearer(w.signAssertion(), "scope", "read write")
 	w.expectError("more than the issuer may give", nil, err, oauth.InvalidScope)
+
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Audiences = []string{"keyraft"} })
 	w.expectClaims(w.requestJWTBearer(w.signAssertion("aud", "keyraft")))
+
 	out, err = w.requestJWTBearer(w.signAssertion(), "scope", "openid read")
 	require.NoError(t, err, "no ID token for the scope openid")
 	assert.NotEmpty(t, out.ID, "no ID token for the scope openid")
@@ -109,12 +114,14 @@ func TestForgedJWTAssertionsAreRefused(t *testing.T) {
 	w.MustPropose(t, &command.PutTrustedIssuer{
 		Issuer: &state.TrustedIssuer{Tenant: "acme", Issuer: acme.issuer, Kind: "jwt", Jwks: acme.jwks(), MapToUser: true},
 	})
+
 	head := map[string]any{"alg": "ES256", "kid": "k1"}
 	with := func(name string, value any) map[string]any {
 		h := map[string]any{"alg": "ES256", "kid": "k1"}
 		h[name] = value
 		return h
 	}
+
 	claims := string(must(json.Marshal(w.assertionClaims()))(t))
 	good := w.signAssertion()
 	parts := strings.Split(good, ".")
@@ -122,6 +129,7 @@ func TestForgedJWTAssertionsAreRefused(t *testing.T) {
 	hs := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"HS256","kid":"k1"}`)) + "." + parts[1]
 	mac.Write([]byte(hs))
 	none := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + parts[1] + "."
+
 	rows := map[string]string{
 		"none":                       none,
 		"an empty signature":         parts[0] + "." + parts[1] + ".",
@@ -173,6 +181,7 @@ func TestForgedJWTAssertionsAreRefused(t *testing.T) {
 	} {
 		rows["typ "+typ] = w.idp.sign(t, with("typ", typ), w.assertionClaims())
 	}
+
 	writes := len(w.writes)
 	for name, text := range rows {
 		out, err := w.requestJWTBearer(text)
@@ -182,12 +191,15 @@ func TestForgedJWTAssertionsAreRefused(t *testing.T) {
 			assert.NotContains(t, err.Error(), "alice", name)
 		}
 	}
+
 	_, err := w.requestJWTBearer("")
 	w.expectError("no assertion", nil, err, oauth.InvalidRequest)
 	if len(w.writes) != writes {
 		t.Errorf("refused assertions cost %d writes", len(w.writes)-writes)
 	}
+
 	w.expectClaims(w.requestJWTBearer(w.idp.sign(t, with("typ", "application/Authorization-Grant+JWT"), w.assertionClaims())))
+
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Clients = []string{"other"} })
 	_, err = w.requestJWTBearer(w.signAssertion())
 	w.expectError("a client for which the issuer is not trusted", nil, err, oauth.InvalidGrant)
@@ -219,6 +231,7 @@ func TestAnAssertionIsGoodOnce(t *testing.T) {
 	head, claims := map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims()
 	first, second := w.idp.sign(t, head, claims), w.idp.sign(t, head, claims)
 	require.NotEqual(t, second, first, "two signatures are one")
+
 	w.expectClaims(w.requestJWTBearer(first))
 	for _, again := range []string{first, second} {
 		_, err := w.requestJWTBearer(again)
@@ -226,6 +239,7 @@ func TestAnAssertionIsGoodOnce(t *testing.T) {
 		_, err = w.requestToken("other", jwtBearer, "assertion", again)
 		w.expectError("a replay by another client", nil, err, oauth.InvalidGrant)
 	}
+
 	said := w.signAssertion()
 	var won atomic.Int64
 	var all sync.WaitGroup
@@ -240,9 +254,11 @@ func TestAnAssertionIsGoodOnce(t *testing.T) {
 	}
 	all.Wait()
 	assert.EqualValues(t, 1, won.Load())
+
 	// The use is recorded for as long as the assertion is valid.
 	late := w.signAssertion("exp", w.Now().Unix()+300)
 	w.expectClaims(w.requestJWTBearer(late))
+
 	w.AdvanceClock(299 * time.Second)
 	w.MustPropose(t, &command.Expire{UpTo: w.Now().UnixMilli(), Limit: 1000})
 	_, err := w.requestJWTBearer(late)
@@ -272,6 +288,7 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	w := newAssertionEnv(t)
 	const at = "https://idp.example/jwks"
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Jwks, i.JwksUri = nil, at })
+
 	var fetches atomic.Int64
 	var down atomic.Bool
 	var set atomic.Pointer[[]byte]
@@ -284,6 +301,7 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 		}
 		return *set.Load(), nil
 	}
+
 	var all sync.WaitGroup
 	for range 10 {
 		text := w.signAssertion()
@@ -293,11 +311,13 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	want := func(n int64) {
 		t.Helper()
 		assert.Equal(t, n, fetches.Load())
 	}
 	want(1)
+
 	unknown := func() string {
 		return w.idp.sign(t, map[string]any{"alg": "ES256", "kid": "random"}, w.assertionClaims())
 	}
@@ -306,11 +326,13 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 		w.expectError("random kids", nil, err, oauth.InvalidGrant)
 	}
 	want(1)
+
 	w.AdvanceClock(31 * time.Second)
 	for range 50 {
 		_, _ = w.requestJWTBearer(unknown())
 	}
 	want(2)
+
 	// A new key is found after the cool-down, and the old one is gone with it.
 	old := *w.idp
 	w.idp.key = newIDP(t, w.idp.issuer).key
@@ -321,17 +343,20 @@ func TestKeysOfAnIssuerAtAURL(t *testing.T) {
 	want(3)
 	_, err := w.requestJWTBearer(old.sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims()))
 	w.expectError("a key that was taken out", nil, err, oauth.InvalidGrant)
+
 	// While the server is down, the key set stays valid for an hour.
 	down.Store(true)
 	w.AdvanceClock(50 * time.Minute)
 	w.expectClaims(w.requestJWTBearer(w.signAssertion()))
 	want(4)
+
 	w.AdvanceClock(11 * time.Minute)
 	_, err = w.requestJWTBearer(w.signAssertion())
 	w.expectError("stale keys", nil, err, oauth.TemporarilyUnavailable)
 	assert.EqualValues(t, 2, w.keysFailed.Load())
 	assert.NotContains(t, err.Error(), "idp.example", "the client is told why")
 	assert.NotContains(t, err.Error(), "unreachable", "the client is told why")
+
 	for _, bad := range []string{`<html>`, `{"keys":[]}`, `{"keys":[{"kty":"oct","kid":"k2","k":"c2VjcmV0"}]}`, `{"keys":[{"kty":"EC","crv":"P-256","kid":"k2","x":"a","y":"b","d":"c"}]}`} {
 		down.Store(false)
 		serve([]byte(bad))
@@ -372,7 +397,9 @@ func TestCheckIssuer(t *testing.T) {
 	good := func() *state.TrustedIssuer {
 		return &state.TrustedIssuer{Tenant: "default", Issuer: "https://idp.example", Kind: "jwt", Jwks: keys}
 	}
+
 	assert.NoError(t, issuers.Check(good(), testnode.Issuer, url))
+
 	for field, change := range map[string]func(i *state.TrustedIssuer){
 		"issuer":        func(i *state.TrustedIssuer) { i.Issuer = "https://idp example" },
 		"kind":          func(i *state.TrustedIssuer) { i.Kind = "none" },
@@ -390,11 +417,13 @@ func TestCheckIssuer(t *testing.T) {
 	} {
 		i := good()
 		change(i)
+
 		var refusal *validation.FieldError
 		err := issuers.Check(i, testnode.Issuer, url)
 		require.ErrorAs(t, err, &refusal, field)
 		assert.Equal(t, field, refusal.Field, field)
 	}
+
 	both := good()
 	both.JwksUri = "https://idp.example/jwks"
 	assert.Error(t, issuers.Check(both, testnode.Issuer, url), "keys by two ways were taken")

@@ -78,6 +78,7 @@ func TestUnlimitedLifetimeNeedsTenantPermission(t *testing.T) {
 			AccessTokenLifetime: &never, RefreshLifetime: &never,
 		}
 	}
+
 	for field, set := range map[string]func(*clients.Registration){
 		"access_token_lifetime":      func(r *clients.Registration) { r.AccessTokenLifetime = &never },
 		"user_access_token_lifetime": func(r *clients.Registration) { r.UserTokenLifetime = &never },
@@ -90,25 +91,30 @@ func TestUnlimitedLifetimeNeedsTenantPermission(t *testing.T) {
 		require.ErrorAs(t, err, &refused, "%s without permission", field)
 		assert.Equal(t, field, refused.Field, "%s without permission", field)
 	}
+
 	w.setTenantSettings(&state.TenantSettings{AllowNeverExpires: true})
 	made := must(w.svc.Clients.Create(t.Context(), w.FSM.View(), "default", endless("endless")))(t)
 	assert.EqualValues(t, clients.NeverExpires, *made.AccessTokenLifetime,
 		"the client reads back as %v, %v", made.AccessTokenLifetime, made.RefreshLifetime)
 	assert.EqualValues(t, clients.NeverExpires, *made.RefreshLifetime)
+
 	w.secrets["endless"] = made.Secret()
 	login := w.login("endless", "openid offline_access read")
 	own := must(w.requestToken("endless", "client_credentials"))(t)
 	assert.Equal(t, state.Never, login.ExpiresIn)
 	assert.Equal(t, state.Never, own.ExpiresIn)
+
 	// Three years later, the data needed to revoke it still exists.
 	w.AdvanceClock(3 * 365 * 24 * time.Hour)
 	assert.Equal(t, true, w.mustIntrospect(own.Token)["active"], "a token without an end has ended")
 	assert.Equal(t, true, w.mustIntrospect(login.Token)["active"], "a token without an end has ended")
 	next := must(w.requestToken("endless", "refresh_token", "refresh_token", string(login.Refresh)))(t)
+
 	client := w.FSM.View().Client("default", "endless")
 	require.NoError(t, w.svc.Revoker.RevokeToken(t.Context(), w.FSM.View(), client, string(own.Token)))
 	w.AdvanceClock(40 * 365 * 24 * time.Hour)
 	assert.Equal(t, false, w.mustIntrospect(own.Token)["active"], "a revocation has been forgotten before its token")
+
 	// The operator removes the permission.
 	w.setTenantSettings(&state.TenantSettings{})
 	again := must(w.requestToken("endless", "refresh_token", "refresh_token", string(next.Refresh)))(t)
@@ -117,6 +123,7 @@ func TestUnlimitedLifetimeNeedsTenantPermission(t *testing.T) {
 	w.AdvanceClock(31 * 24 * time.Hour)
 	out, err := w.requestToken("endless", "refresh_token", "refresh_token", string(late.Refresh))
 	w.expectError("a refresh token of afterwards", out, err, oauth.InvalidGrant)
+
 	off := false
 	r := endless("endless")
 	r.Enabled = &off

@@ -24,9 +24,12 @@ func TestPasswordGrant(t *testing.T) {
 		_, err := w.requestToken(client, "password", append([]string{"username", name, "password", secret}, pairs...)...)
 		return err
 	}
+
 	w.expectError("a tenant that does not allow it", nil, signIn("app", "alice", phrase), oauth.UnauthorizedClient)
+
 	w.allowPassword()
 	w.expectError("a client that is not registered for it", nil, signIn("other", "alice", phrase), oauth.UnauthorizedClient)
+
 	out, err := w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "openid read")
 	claims := w.expectClaims(out, err)
 	assert.Equal(t, "u1", claims["sub"])
@@ -34,13 +37,16 @@ func TestPasswordGrant(t *testing.T) {
 	require.NotEmpty(t, out.Refresh)
 	assert.NotEmpty(t, out.ID)
 	w.expectClaims(w.requestToken("app", "refresh_token", "refresh_token", string(out.Refresh)))
+
 	w.expectError("no password", nil, signIn("app", "alice", ""), oauth.InvalidRequest)
 	w.expectError("no name", nil, signIn("app", "", phrase), oauth.InvalidRequest)
 	w.expectError("a scope that it may not have", nil, signIn("app", "alice", phrase, "scope", "admin"), oauth.InvalidScope)
+
 	wrongPasswordErr, unknownUserErr := signIn("app", "alice", "wrong"), signIn("app", "mallory", phrase)
 	require.Error(t, wrongPasswordErr)
 	require.Error(t, unknownUserErr)
 	assert.Equal(t, unknownUserErr.Error(), wrongPasswordErr.Error())
+
 	for range 2 {
 		w.expectError("a wrong password", nil, signIn("app", "alice", "wrong"), oauth.InvalidGrant)
 	}

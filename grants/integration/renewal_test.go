@@ -31,6 +31,7 @@ func TestExchangingItsOwnTokenGivesAClientAFreshOne(t *testing.T) {
 			w := newTestEnv(t)
 			w.createClient("app", change)
 			first := must(w.requestToken("app", "client_credentials", "scope", "read", "resource", api))(t)
+
 			newest := first
 			for range 3 {
 				w.AdvanceClock(time.Duration(first.ExpiresIn-5) * time.Second)
@@ -38,10 +39,12 @@ func TestExchangingItsOwnTokenGivesAClientAFreshOne(t *testing.T) {
 				assert.Equal(t, first.ExpiresIn, newest.ExpiresIn)
 				assert.Equal(t, oauth.TypeAccessToken, newest.IssuedTokenType)
 			}
+
 			info := must(w.svc.Introspector.AccessToken(w.FSM.View(), string(newest.Token)))(t)
 			assert.Equal(t, "read", info.Scope)
 			assert.Equal(t, []string{api}, info.Audience)
 			assert.Equal(t, "app", info.Subject)
+
 			out, err := w.requestExchange("app", string(newest.Token), "scope", "write")
 			w.expectError("a wider scope", out, err, oauth.InvalidScope)
 		})

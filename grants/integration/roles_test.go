@@ -87,12 +87,15 @@ func TestAClientsOwnScopeThatGetsRolesLater(t *testing.T) {
 			if tt.application {
 				w.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: "default", Id: "shop", Name: "Shop", Owner: tt.owner}})
 			}
+
 			require.True(t, w.grantsReadScope("client_credentials", itself), "a scope without roles is not given")
 			before := string(must(w.requestToken("app", "client_credentials", "scope", "read write"))(t).Token)
+
 			if tt.role {
 				w.putUser(func(u *state.User) { u.Roles = []string{"clerk"} })
 			}
 			w.requireRoleForRead()
+
 			if got := w.grantsReadScope("client_credentials", itself); got != tt.want {
 				t.Errorf("it gets the scope: %v, want %v", got, tt.want)
 			}

@@ -112,6 +112,7 @@ func TestAFailedRefreshCanBeRetriedLongAfterTheGrace(t *testing.T) {
 			if grace > 0 && name == "confirmation refused" {
 				continue // the response does not wait for it
 			}
+
 			t.Run(fmt.Sprint(name, ", grace ", grace), func(t *testing.T) {
 				t.Parallel()
 				w, first := newRefreshEnv(t, grace)
@@ -121,15 +122,18 @@ func TestAFailedRefreshCanBeRetriedLongAfterTheGrace(t *testing.T) {
 					"rotation unknown":     failWrites(command.KindRotateRefresh, command.ErrOutcomeUnknown, commit),
 					"confirmation refused": failWrites(command.KindConfirmRefresh, command.ErrUnavailable, func(command.Command) {}),
 				}
+
 				w.atFaultyNode(faults[name], func() {
 					_, err := w.tryRefresh(first)
 					require.Error(t, err)
 				})
+
 				w.AdvanceClock(time.Hour)
 				second := w.mustRefresh(first)
 				if grace > 0 {
 					assert.Equal(t, second, w.mustRefresh(first), "another process that has waited")
 				}
+
 				w.AdvanceClock(time.Duration(grace) * time.Second)
 				w.expectReuseToRevoke(first, second)
 			})

@@ -128,20 +128,25 @@ func TestSAMLRolesGrantScopesButNeverAdmin(t *testing.T) {
 	requestScope := func(scope string) (*grants.Response, error) {
 		return w.requestSAMLBearer(w.samlAssertion(asOutsider), "scope", scope)
 	}
+
 	w.trustSAML(func(i *state.TrustedIssuer) { i.MapToUser = false })
 	_, err := requestScope("buy")
 	w.expectError("without roles_claim", nil, err, oauth.InvalidScope)
+
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RolesClaim = "http://wso2.org/claims/role" })
 	c := w.expectClaims(requestScope("buy"))
 	assert.Equal(t, "buy", c["scope"])
 	assert.Equal(t, "somebody@idp", c["sub"])
 	_, err = requestScope("keyraft:admin")
 	w.expectError("an administrator by name", nil, err, oauth.InvalidScope)
+
 	binding := w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin", Roles: []string{"buyer"}}})
 	_, err = requestScope("keyraft:admin")
 	w.expectError("an administrator by a role that the issuer gives by itself", nil, err, oauth.InvalidScope)
+
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RoleMapping = []*state.ClaimMapping{{Remote: "buyer", Local: "buyer"}} })
 	w.expectClaims(requestScope("keyraft:admin"))
+
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "keyraft:admin"}, Expect: binding.Generation})
 	w.MustPropose(t, &command.DeleteScope{Tenant: "default", Name: "keyraft:admin"})
 	w.trustSAML(func(i *state.TrustedIssuer) { i.RoleMapping = []*state.ClaimMapping{{Remote: "buyer", Local: "admin"}} })
@@ -184,6 +189,7 @@ func TestBothSAMLCertificatesWorkDuringRollover(t *testing.T) {
 		}
 		return []byte(`<EntityDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata" entityID="` + w.idp.issuer + `"><IDPSSODescriptor protocolSupportEnumeration="urn:oasis:names:tc:SAML:2.0:protocol">` + keys + `</IDPSSODescriptor></EntityDescriptor>`)
 	}
+
 	var published atomic.Pointer[[]byte]
 	publish := func(signers ...*saml.Signer) { m := metadata(signers...); published.Store(&m) }
 	w.fetched = func(string) ([]byte, error) {
@@ -195,17 +201,22 @@ func TestBothSAMLCertificatesWorkDuringRollover(t *testing.T) {
 	requestSignedBy := func(s *saml.Signer) (*grants.Response, error) {
 		return w.requestSAMLBearer(base64.RawURLEncoding.EncodeToString(must(s.SignAssertion(w.samlGrant()))(t)))
 	}
+
 	_, err := requestSignedBy(samlKeys())
 	w.expectError("before the metadata was fetched", nil, err, oauth.TemporarilyUnavailable)
+
 	publish(samlKeys())
 	w.AdvanceClock(time.Minute)
 	w.expectClaims(requestSignedBy(samlKeys()))
+
 	publish(samlKeys(), otherKeys())
 	_, err = requestSignedBy(otherKeys())
 	w.expectError("the next certificate, too soon after the last fetch", nil, err, oauth.InvalidGrant)
+
 	w.AdvanceClock(time.Minute)
 	w.expectClaims(requestSignedBy(otherKeys()))
 	w.expectClaims(requestSignedBy(samlKeys()))
+
 	publish(otherKeys())
 	w.AdvanceClock(11 * time.Minute)
 	_, err = requestSignedBy(samlKeys())
@@ -298,6 +309,7 @@ func TestForgedSAMLAssertionsAreRefused(t *testing.T) {
 	w.trustSAML(func(*state.TrustedIssuer) {})
 	validAssertion := w.samlAssertion()
 	raw := must(base64.RawURLEncoding.DecodeString(validAssertion))(t)
+
 	rows := map[string]string{
 		"another key":       base64.RawURLEncoding.EncodeToString(must(otherKeys().SignAssertion(w.samlGrant()))(t)),
 		"expired":           w.samlAssertion(func(g *saml.Grant) { g.Now -= 1000 }),
@@ -313,13 +325,16 @@ func TestForgedSAMLAssertionsAreRefused(t *testing.T) {
 		"not XML":           "aGVsbG8",
 		"not base64":        "!",
 	}
+
 	for name, assertion := range rows {
 		_, err := w.requestSAMLBearer(assertion)
 		w.expectError(name, nil, err, oauth.InvalidGrant)
 	}
+
 	_, err := w.requestSAMLBearer("")
 	w.expectError("no assertion", nil, err, oauth.InvalidRequest)
 	w.expectClaims(w.requestSAMLBearer(validAssertion)) // nothing used it up
+
 	w.trustSAML(func(i *state.TrustedIssuer) { i.Clients = []string{"other"} })
 	_, err = w.requestSAMLBearer(w.samlAssertion())
 	w.expectError("an issuer for other clients", nil, err, oauth.InvalidGrant)

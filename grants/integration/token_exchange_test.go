@@ -59,6 +59,7 @@ func TestDelegationRecordsTheActorChain(t *testing.T) {
 	w := newExchangeEnv(t)
 	login := w.login("app", "read write", "resource", api)
 	root := decodePayload(t, string(login.Token))
+
 	before := len(w.writes)
 	first, err := w.requestExchange("front", string(login.Token), "audience", orders, "scope", "read")
 	c := w.expectClaims(first, err)
@@ -74,15 +75,18 @@ func TestDelegationRecordsTheActorChain(t *testing.T) {
 	assert.Equal(t, access, string(first.IssuedTokenType), "%s", first.IssuedTokenType)
 	assert.Empty(t, first.Refresh)
 	assert.Empty(t, first.ID)
+
 	second, err := w.requestExchange("back", string(first.Token), "requested_token_type", plainJWT)
 	c = w.expectClaims(second, err)
 	assert.Equal(t, `{"act":{"sub":"front"},"sub":"back"}`, actOf(c))
 	assert.Equal(t, root["jti"], c["root"])
 	assert.Equal(t, orders, c["aud"])
 	assert.Equal(t, plainJWT, string(second.IssuedTokenType))
+
 	if len(w.writes) != before {
 		t.Errorf("exchanges cost %d writes", len(w.writes)-before)
 	}
+
 	a := must(w.svc.Introspector.Introspect(w.FSM.View(), &tokens.Caller{}, string(second.Token)))(t)
 	assert.Equal(t, `{"sub":"back","act":{"sub":"front"}}`, string(a.Act), "%s", a.Act)
 	assert.Equal(t, root["jti"], a.Root)
@@ -96,11 +100,14 @@ func TestActorTokenSubjectBecomesTheActor(t *testing.T) {
 	login := w.login("app", "read", "resource", api)
 	own := must(w.requestToken("support", "client_credentials", "scope", "read"))(t)
 	with := func(text, kind string) []string { return []string{"actor_token", text, "actor_token_type", kind} }
+
 	c := w.expectClaims(w.requestExchange("support", string(login.Token), with(string(own.Token), access)...))
 	assert.Equal(t, `{"sub":"support"}`, actOf(c))
+
 	c = w.expectClaims(w.requestExchange("support", string(login.Token), with(w.signAssertion("exp", w.Now().Unix()+90), plainJWT)...))
 	assert.Equal(t, `{"iss":"https://idp.example","sub":"alice"}`, actOf(c))
 	assert.LessOrEqual(t, c["exp"].(float64), float64(w.Now().Unix()+90))
+
 	delegated := must(w.requestExchange("front", string(login.Token)))(t)
 	for name, pairs := range map[string][]string{
 		"without its type":   {"actor_token", string(own.Token)},
@@ -116,6 +123,7 @@ func TestActorTokenSubjectBecomesTheActor(t *testing.T) {
 		out, err := w.requestExchange("support", string(login.Token), pairs...)
 		w.expectError(name, out, err, oauth.InvalidRequest)
 	}
+
 	w.putUser(func(u *state.User) { u.Disabled = true })
 	mine := must(w.requestToken("support", "client_credentials", "scope", "read"))(t)
 	out, err := w.requestExchange("support", string(mine.Token), with(w.signAssertion(), plainJWT)...)
@@ -157,6 +165,7 @@ func TestInvalidSubjectTokensAreRefused(t *testing.T) {
 	evil := newIDP(t, "https://evil.example")
 	typed := func(text, kind string) []string { return []string{"subject_token", text, "subject_token_type", kind} }
 	good := string(login.Token)
+
 	for name, pairs := range map[string][]string{
 		"missing":                {},
 		"empty":                  typed("", access),
@@ -182,19 +191,23 @@ func TestInvalidSubjectTokensAreRefused(t *testing.T) {
 		out, err := w.requestToken("front", exchange, pairs...)
 		w.expectError(name, out, err, oauth.InvalidRequest)
 	}
+
 	// A token that was issued to somebody else, for somebody else.
 	back := must(w.requestExchange("front", good, "audience", orders))(t)
 	out, err := w.requestExchange("front", string(must(w.requestExchange("back", string(back.Token)))(t).Token))
 	w.expectError("a token that is none of its business", out, err, oauth.InvalidRequest)
 	out, err = w.requestToken("front", exchange, typed(string(login.ID), idToken)...)
 	w.expectError("an ID token of another client", out, err, oauth.InvalidRequest)
+
 	for _, kind := range []string{idToken, "urn:ietf:params:oauth:token-type:refresh_token", "x"} {
 		out, err = w.requestExchange("front", good, "requested_token_type", kind)
 		w.expectError("a type that is not made: "+kind, out, err, oauth.InvalidRequest)
 	}
+
 	w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.TokenExchange = false })
 	out, err = w.requestToken("front", exchange, typed(w.signAssertion(), plainJWT)...)
 	w.expectError("an issuer that is not trusted for it", out, err, oauth.InvalidRequest)
+
 	w.AdvanceClock(2 * time.Hour)
 	out, err = w.requestExchange("front", good)
 	w.expectError("expired", out, err, oauth.InvalidRequest)
@@ -228,6 +241,7 @@ func TestExchangeNeverWidensTheSubjectToken(t *testing.T) {
 	login := w.login("app", "openid read", "resource", api)
 	root := decodePayload(t, string(login.Token))
 	w.AdvanceClock(40 * time.Second)
+
 	out, err := w.requestExchange("front", string(login.Token))
 	c := w.expectClaims(out, err)
 	assert.Equal(t, root["exp"], c["exp"], "a longer life")
@@ -235,6 +249,7 @@ func TestExchangeNeverWidensTheSubjectToken(t *testing.T) {
 	assert.Equal(t, "read", c["scope"], "what was not asked for is more than the token's")
 	assert.Equal(t, api, c["aud"], "what was not asked for is more than the token's")
 	assert.Equal(t, root["sub"], c["sub"], "what was not asked for is more than the token's")
+
 	for name, tt := range map[string]struct {
 		pairs []string
 		want  oauth.Code
@@ -249,9 +264,11 @@ func TestExchangeNeverWidensTheSubjectToken(t *testing.T) {
 		out, err := w.requestExchange("front", string(login.Token), tt.pairs...)
 		w.expectError(name, out, err, tt.want)
 	}
+
 	// An audience that is the client's resource, but not one to exchange for.
 	out, err = w.requestExchange("app", string(login.Token), "audience", orders)
 	w.expectError("another audience", out, err, oauth.InvalidTarget)
+
 	// A token with a wider scope also has the included scope, but not the reverse.
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "read"}})
 	w.MustPropose(t, &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "write", Includes: []string{"read"}}})
@@ -297,6 +314,7 @@ func TestActorChainDepthIsLimited(t *testing.T) {
 	w := newExchangeEnv(t)
 	w.createClient("odd", func(r *clients.Registration) { r.ExchangeSubjects = []string{api} })
 	token := string(w.login("app", "read", "resource", api).Token)
+
 	links := 0
 	for ; links < 20; links++ {
 		out, err := w.requestExchange([]string{"front", "odd"}[links%2], token)
@@ -307,8 +325,10 @@ func TestActorChainDepthIsLimited(t *testing.T) {
 		token = string(out.Token)
 	}
 	assert.Equal(t, 8, links)
+
 	w.expectClaims(w.requestToken("front", exchange,
 		"subject_token", w.signAssertion("act", json.RawMessage("null")), "subject_token_type", plainJWT))
+
 	nested := strings.Repeat(`{"sub":"x","act":`, 1000) + `{}` + strings.Repeat("}", 1000)
 	for name, act := range map[string]any{
 		"deep": json.RawMessage(nested), "a text": "x", "a list": []string{}, "nobody": map[string]any{},
@@ -317,6 +337,7 @@ func TestActorChainDepthIsLimited(t *testing.T) {
 		out, err := w.requestToken("front", exchange, "subject_token", w.signAssertion("act", act), "subject_token_type", plainJWT)
 		w.expectError("an act claim that is "+name, out, err, oauth.InvalidRequest)
 	}
+
 	c := w.expectClaims(w.requestToken("front", exchange, "subject_token",
 		w.signAssertion("act", map[string]any{"sub": "robot", "email": "x"}), "subject_token_type", plainJWT))
 	assert.Equal(t, `{"act":{"iss":"https://idp.example","sub":"robot"},"sub":"front"}`, actOf(c))
@@ -405,19 +426,23 @@ func TestRevokingRootTokenRevokesExchangedTokens(t *testing.T) {
 			root := w.login("app", "read", "resource", api)
 			other := w.login("app", "read", "resource", api)
 			kept := must(w.requestToken("app", "client_credentials", "scope", "read"))(t)
+
 			first := must(w.requestExchange("front", string(root.Token), "audience", orders))(t)
 			second := must(w.requestExchange("back", string(first.Token)))(t)
 			for _, token := range [][]byte{root.Token, first.Token, second.Token} {
 				require.True(t, w.isActive(token), "a token is not active yet")
 			}
+
 			require.NoError(t, revoke(w, root, decodePayload(t, string(root.Token))))
 			for i, token := range [][]byte{root.Token, first.Token, second.Token} {
 				assert.False(t, w.isActive(token), "token %d of the tree is still active", i)
 			}
+
 			out, err := w.requestExchange("front", string(root.Token))
 			w.expectError("the root", out, err, oauth.InvalidRequest)
 			out, err = w.requestExchange("back", string(first.Token))
 			w.expectError("its child", out, err, oauth.InvalidRequest)
+
 			all := strings.Contains(name, "disabled") || strings.HasSuffix(name, "client's") // that is revoked
 			if !all {
 				assert.True(t, w.isActive(other.Token), "a token of another tree was revoked too")
@@ -501,6 +526,7 @@ func checkExchangeOfASession(t *testing.T, omitSID bool) {
 		Tenant: "default", Id: "s1", User: "u1", Secret: make([]byte, 32), AuthTime: w.Now().Unix(),
 		Amr: []string{"pwd"}, Acr: grants.ACRPassword, ExpiresAt: w.Now().Unix() + 7200,
 	}})
+
 	v := w.FSM.View()
 	app := v.Client("default", "app")
 	code := must(grants.SealCode(w.svc.Sealer, v, &state.AuthorizationCode{
@@ -513,12 +539,15 @@ func checkExchangeOfASession(t *testing.T, omitSID bool) {
 	login := must(w.requestToken("app", "authorization_code", "code", code))(t)
 	id := must(verify.Parse(string(login.ID)))(t)
 	assert.NotEqual(t, omitSID, strings.Contains(id.Claims.Raw, `"sid"`), "the ID token is %s", id.Claims.Raw)
+
 	ask := func() (*grants.Response, error) {
 		return w.requestToken("app", exchange, "subject_token", string(login.ID), "subject_token_type", idToken, "scope", "read")
 	}
+
 	before := len(w.writes)
 	w.expectClaims(ask())
 	assert.Equal(t, 1, len(w.writes)-before)
+
 	w.MustPropose(t, &command.EndSession{Tenant: "default", Id: "s1"})
 	out, err := ask()
 	w.expectError("an ID token of a session that has ended", out, err, oauth.InvalidRequest)
@@ -593,24 +622,30 @@ func TestAnExchangeKeepsTheLimitsOfDetails(t *testing.T) {
 	for _, id := range []string{"app", "front"} {
 		w.updateClient(id, func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
 	}
+
 	const pay = `[{"type":"pay","max":5}]`
 	own := must(w.requestToken("app", "client_credentials", "scope", "read", "audience", api, "authorization_details", pay))(t)
 	c := w.expectClaims(w.requestExchange("app", string(own.Token)))
 	assert.NotNil(t, c["authorization_details"], "its own details are gone")
+
 	details := c["authorization_details"]
 	outside, err := w.requestToken("app", exchange, "subject_token", w.signAssertion("authorization_details", details),
 		"subject_token_type", "urn:ietf:params:oauth:token-type:jwt")
 	assert.Equal(t, details, w.expectClaims(w.requestExchange("front", string(own.Token)))["authorization_details"])
 	assert.Equal(t, details, w.expectClaims(outside, err)["authorization_details"])
+
 	for _, client := range []string{"front", "app"} {
 		out, err := w.requestExchange(client, string(own.Token), "authorization_details", `[{"type":"pay","max":6}]`)
 		w.expectError("details of "+client, out, err, oauth.InvalidAuthorizationDetails)
 	}
+
 	empty := w.signAssertion("authorization_details", []any{})
 	w.expectClaims(w.requestToken("app", exchange, "subject_token", empty, "subject_token_type", "urn:ietf:params:oauth:token-type:jwt"))
+
 	w.updateClient("front", func(c *state.Client) { c.DetailsTypes = nil })
 	out, err := w.requestExchange("front", string(own.Token))
 	w.expectError("a client that lacks the type", out, err, oauth.InvalidGrant)
+
 	_, err = w.requestToken("app", jwtBearer, "assertion", w.signAssertion(), "authorization_details", pay)
 	w.expectError("details that nobody has seen", nil, err, oauth.InvalidAuthorizationDetails)
 }
@@ -651,6 +686,7 @@ func TestExchangeAtAKeyManager(t *testing.T) {
 		}
 		return partner.jwks(), nil
 	}
+
 	put := func(change func(*state.KeyManager)) {
 		t.Helper()
 		old := w.FSM.View().KeyManager("default", "partner")
@@ -666,13 +702,16 @@ func TestExchangeAtAKeyManager(t *testing.T) {
 			w.assertionClaims("iss", partner.issuer, "sub", "build-17", "azp", "ci", "aud", audience, "scope", "read", "dept", "sales"))
 		return w.requestToken("front", exchange, "subject_token", text, "subject_token_type", plainJWT, "audience", orders)
 	}
+
 	put(func(*state.KeyManager) {})
 	c := w.expectClaims(ask("https://partner.example/api"))
 	assert.Equal(t, "build-17", c["sub"])
 	assert.Equal(t, "read", c["scope"])
 	assert.Equal(t, "sales", c["department"])
+
 	out, err := ask("https://partner.example/other")
 	w.expectError("another audience", out, err, oauth.InvalidRequest)
+
 	for name, change := range map[string]func(*state.KeyManager){
 		"used at APIs alone": func(m *state.KeyManager) { m.TokenType = "direct" },
 		"disabled":           func(m *state.KeyManager) { m.Disabled = true },
@@ -681,8 +720,10 @@ func TestExchangeAtAKeyManager(t *testing.T) {
 		out, err = ask("https://partner.example/api")
 		w.expectError(name, out, err, oauth.InvalidRequest)
 	}
+
 	put(func(m *state.KeyManager) { m.TokenType = "both" })
 	w.expectClaims(ask("https://partner.example/api"))
+
 	text := partner.sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, w.assertionClaims("iss", partner.issuer))
 	_, err = w.requestToken("app", jwtBearer, "assertion", text)
 	w.expectError("as an assertion", nil, err, oauth.InvalidGrant)

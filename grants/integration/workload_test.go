@@ -118,12 +118,14 @@ func TestTheRulesOfAnIssuerHoldInEveryWay(t *testing.T) {
 			i.Scopes = []string{"read"}
 			i.BoundClaims = []*state.BoundClaim{{Name: "sub", Patterns: []string{"job"}}}
 		})
+
 		good := w.signAssertion("sub", "job")
 		assert.Equal(t, "read", w.expectClaims(way.send(w, good))["scope"])
 		out, err := way.send(w, good, "scope", "write")
 		w.expectError("a scope beyond the issuer's", out, err, oauth.InvalidScope)
 		out, err = way.send(w, good, "client_id", "other")
 		w.expectError("another client's id", out, err, oauth.InvalidClient)
+
 		for name, jwt := range map[string]string{
 			"a stranger's job": w.signAssertion("sub", "stranger"),
 			"another audience": w.signAssertion("sub", "job", "aud", "https://vault.example"),
@@ -134,9 +136,11 @@ func TestTheRulesOfAnIssuerHoldInEveryWay(t *testing.T) {
 			out, err := way.send(w, jwt)
 			w.expectError(name, out, err, way.refused)
 		}
+
 		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Disabled = true })
 		out, err = way.send(w, good)
 		w.expectError("a disabled issuer", out, err, way.refused)
+
 		no := false
 		w.createClient("unapproved", func(r *clients.Registration) { r.Approved = &no })
 		w.createClient("disabled", func(r *clients.Registration) { r.Enabled = &no })
@@ -351,9 +355,11 @@ func TestAStoppedJWTAuthenticatesNoClient(t *testing.T) {
 				_, err := w.svc.Pipeline.StartDevice(w.requestContext(), w.FSM.View(), &grants.StartRequest{Credentials: credentials, Form: form{}})
 				return err
 			}
+
 			jwt := w.signAssertion("sub", "job", "jti", "j1")
 			w.expectClaims(workloadWays["as a grant"].send(w, jwt))
 			require.NoError(t, authenticate(jwt))
+
 			w.MustPropose(t, stop(w.Now().Unix()+3600))
 			assert.ErrorIs(t, authenticate(jwt), oauth.InvalidClient)
 			assert.NoError(t, authenticate(w.signAssertion("sub", "another job")))

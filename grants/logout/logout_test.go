@@ -99,11 +99,13 @@ func TestEachSubscribedClientGetsALogoutToken(t *testing.T) {
 		n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: id, BackchannelLogoutUri: uri}})
 	}
 	notifier, keys, stop := startNotifier(t, n, post)
+
 	notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: "s1", User: "u1"}, []string{"web", "silent", "gone"})
 	token := testwait.Receive(t, "the logout token", app.received)
 	stop()
 	counts := notifier.DeliveryCounts()
 	assert.Zero(t, counts[1]+counts[2])
+
 	read, err := verify.Parse(token)
 	require.NoError(t, err)
 	var said struct {
@@ -111,6 +113,7 @@ func TestEachSubscribedClientGetsALogoutToken(t *testing.T) {
 		Events          map[string]map[string]any
 	}
 	require.NoError(t, json.Unmarshal([]byte(read.Claims.Raw), &said))
+
 	c := &read.Claims
 	assert.Equal(t, "logout+jwt", c.Type)
 	assert.Equal(t, testnode.Issuer, c.Issuer)
@@ -121,6 +124,7 @@ func TestEachSubscribedClientGetsALogoutToken(t *testing.T) {
 	assert.LessOrEqual(t, c.Expires-c.IssuedAt, int64(120))
 	assert.NotEmpty(t, c.JTI)
 	assert.NotNil(t, said.Events["http://schemas.openid.net/event/backchannel-logout"])
+
 	hint, err := keys.ParseHint(n.FSM.View(), "default", token)
 	assert.Nil(t, hint, "a logout token passes for an ID token")
 	assert.NoError(t, err, "a logout token passes for an ID token")
@@ -137,6 +141,7 @@ func TestASlowApplicationHoldsUpNobody(t *testing.T) {
 				Client: &state.Client{Tenant: "default", Id: id, BackchannelLogoutUri: "https://" + id + ".example/"},
 			})
 		}
+
 		told := make(chan struct{}, 1)
 		hold := make(chan struct{})
 		notifier, _, stop := startNotifier(t, n, func(ctx context.Context, at string, _ url.Values) error {
@@ -152,10 +157,12 @@ func TestASlowApplicationHoldsUpNobody(t *testing.T) {
 		})
 		defer stop()
 		defer close(hold)
+
 		for i := range 200 {
 			notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: strconv.Itoa(i), User: "u1"}, []string{"dead"})
 		}
 		notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: "s1", User: "u1"}, []string{"good"})
+
 		select {
 		case <-told:
 		case <-time.After(8 * time.Second): // less than the delivery timeout

@@ -32,6 +32,7 @@ func TestUserCodesIgnoreCaseAndPunctuation(t *testing.T) {
 		{"", "", false},
 		{strings.Repeat("-", 100) + "BCDFGHJKLM", "", false},
 	}
+
 	for _, tt := range tests {
 		got, ok := NormalizeUserCode(tt.typed)
 		assert.Equal(t, tt.ok, ok, "whether %q is accepted", tt.typed)
@@ -39,6 +40,7 @@ func TestUserCodesIgnoreCaseAndPunctuation(t *testing.T) {
 			assert.Equal(t, tt.want, got, tt.typed)
 		}
 	}
+
 	assert.Equal(t, "BCDFG-HJKLM", FormatUserCode("BCDFGHJKLM"))
 }
 

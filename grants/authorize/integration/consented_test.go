@@ -75,22 +75,26 @@ func TestAPasswordThatMustBeChangedAtTheGate(t *testing.T) {
 		require.NoError(t, err)
 		require.NotNil(t, w.who.User)
 	}
+
 	must(true)
 	_, err := w.redeem("spa", begun)
 	w.assertError("a code from before", err, oauth.InvalidGrant)
 	_, err = w.refresh("spa", string(before.Refresh))
 	assert.NoError(t, err, "a refresh token from before")
+
 	parse := func(pairs ...string) *state.AuthorizationRequest {
 		t.Helper()
 		r, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest(pairs...))
 		require.NoError(t, err)
 		return r
 	}
+
 	assert.Equal(t, authorize.Login, w.mustNextStep(parse(), w.who), "a session by that password is enough")
 	assert.Equal(t, authorize.Login, w.mustNextStep(w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1), w.who),
 		"a session by that password is enough")
 	_, err = w.svc.Engine.Next(w.FSM.View(), parse("prompt", "none"), w.who)
 	w.assertError("prompt=none", err, oauth.LoginRequired)
+
 	w.who = w.signInWith("pop", "mfa")
 	assert.Equal(t, authorize.Done, w.mustNextStep(parse(), w.who), "a passkey alone is not enough")
 }

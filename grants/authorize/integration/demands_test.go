@@ -34,6 +34,7 @@ func TestTenantRequirementsApplyToEveryClient(t *testing.T) {
 		RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true,
 		Approval: &state.Approval{By: "ops"},
 	}})
+
 	request := func(more ...string) form {
 		return validRequest(append([]string{
 			"client_id", "web", "scope", "openid", "code_challenge", "", "code_challenge_method", "",
@@ -47,10 +48,13 @@ func TestTenantRequirementsApplyToEveryClient(t *testing.T) {
 		client := w.FSM.View().Client("default", "web")
 		return w.svc.Engine.Push(t.Context(), w.FSM.View(), client, f)
 	}
+
 	require.NoError(t, parse(request()), "without demands")
+
 	w.setTenantSettings(&state.TenantSettings{RequirePkce: true})
 	w.assertError("no proof key", parse(request()), oauth.InvalidRequest)
 	assert.NoError(t, parse(validRequest("client_id", "web", "scope", "openid")), "with a proof key")
+
 	w.setTenantSettings(&state.TenantSettings{RequirePar: true})
 	w.assertError("a request that was not pushed", parse(request()), oauth.InvalidRequest)
 	r := must(push(request()))(t)
@@ -58,10 +62,12 @@ func TestTenantRequirementsApplyToEveryClient(t *testing.T) {
 	assert.NoError(t, err, "a pushed request")
 	_, err = push(validRequest("client_id", "web", "scope", "read", "redirect_uri", ""))
 	w.assertError("FAPI 2.0 §5.3.2.2 a pushed request without redirect URI", err, oauth.InvalidRequest)
+
 	w.setTenantSettings(&state.TenantSettings{RequireRequestObject: true})
 	w.assertError("a request that is not signed", parse(request()), oauth.InvalidRequest)
 	_, err = push(request())
 	w.assertError("a pushed one that is not signed", err, oauth.InvalidRequest)
+
 	s := newSigner(t)
 	w.putSigningClient(t, s, func(*state.Client) {})
 	err = parse(form{"client_id": {"signed"}, "request": {s.signJWT(t, map[string]any{"typ": "oauth-authz-req+jwt"}, w.requestObject(nil))}})
@@ -83,17 +89,21 @@ func TestPlainPKCENeedsClientAndTenantPermission(t *testing.T) {
 			validRequest("client_id", client, "scope", "openid", "code_challenge", value, "code_challenge_method", method))
 		return err
 	}
+
 	w.assertError("where the tenant has it off", parse("old", verifier, "plain"), oauth.InvalidRequest)
+
 	w.setTenantSettings(&state.TenantSettings{Wso2Compatibility: true})
 	w.assertError("of another client", parse("spa", verifier, "plain"), oauth.InvalidRequest)
 	w.assertError("no challenge", parse("old", "", "plain"), oauth.InvalidRequest)
 	for _, bad := range []string{"x", verifier[:42], strings.Repeat("v", 129), verifier + "*", verifier + " ", verifier + "é"} {
 		w.assertError(bad, parse("old", bad, "plain"), oauth.InvalidRequest)
 	}
+
 	code := w.mustGetCode("client_id", "old", "scope", "openid", "code_challenge", verifier, "code_challenge_method", "")
 	_, err := w.redeem("old", code, "code_verifier", verifier+"x")
 	w.assertError("another verifier", err, oauth.InvalidGrant)
 	must(w.redeem("old", code))(t)
+
 	code = w.mustGetCode("client_id", "old", "scope", "openid")
 	_, err = w.redeem("old", code, "code_verifier", pkceChallenge())
 	w.assertError("the challenge of S256 as if it were plain", err, oauth.InvalidGrant)
@@ -128,6 +138,7 @@ func TestALoginUnderWayMeetsTightenedRules(t *testing.T) {
 				RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true, PkcePlainAllowed: true,
 				Approval: &state.Approval{By: "ops"},
 			}})
+
 			client := w.FSM.View().Client("default", "web")
 			f := validRequest(append([]string{"client_id", "web", "scope", "openid"}, tt.params...)...)
 			if tt.isPushed {
@@ -136,6 +147,7 @@ func TestALoginUnderWayMeetsTightenedRules(t *testing.T) {
 			}
 			r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", f))(t)
 			require.Equal(t, authorize.Done, must(w.svc.Engine.Next(w.FSM.View(), r, w.who))(t))
+
 			if tt.change == nil {
 				w.setTenantSettings(tt.after)
 			} else {
@@ -143,6 +155,7 @@ func TestALoginUnderWayMeetsTightenedRules(t *testing.T) {
 				tt.change(client)
 				w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
 			}
+
 			_, err := w.svc.Engine.Next(w.FSM.View(), r, w.who)
 			assert.ErrorIs(t, err, cmp.Or(tt.code, oauth.InvalidRequest))
 		})

@@ -95,18 +95,23 @@ func TestChangingLoginMethodsNeedsRecentLogin(t *testing.T) {
 		t.Helper()
 		assert.Equal(t, want, got, what)
 	}
+
 	wants("nobody", own(-1, authorize.CurrentLogin{}), authorize.Login)
 	wants("a login", own(300, w.who), authorize.Done)
+
 	w.AdvanceClock(6 * time.Minute)
 	wants("a login from before", own(300, w.who), authorize.Login)
 	wants("a page that changes nothing", own(-1, w.who), authorize.Done)
+
 	w.enrollTOTP()
 	wants("one factor of two", own(-1, w.who), authorize.Factor)
 	who := w.signInWith("pwd", "otp", "mfa")
 	wants("two factors", own(300, who), authorize.Done)
+
 	w.AdvanceClock(6 * time.Minute)
 	wants("two factors from before", own(300, who), authorize.Factor)
 	wants("a fresh password in place of the second factor", own(-1, w.signInWith("pwd")), authorize.Factor)
+
 	r := w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1)
 	w.AdvanceClock(2 * time.Hour)
 	_, err := w.svc.Engine.Next(w.FSM.View(), r, who)
@@ -124,24 +129,30 @@ func TestFirstFactorIsValidForTenMinutes(t *testing.T) {
 		u := must(w.svc.Engine.FirstFactorUser(w.FSM.View(), r))(t)
 		return u.GetId() == "u1"
 	}
+
 	assert.False(t, first(), "nobody has proved anything")
+
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"pwd"})
 	assert.True(t, first(), "the first proof is not there, or counts for a login")
 	assert.Equal(t, authorize.Login, w.mustNextStep(r, authorize.CurrentLogin{}), "the first proof is not there, or counts for a login")
+
 	w.AdvanceClock(6 * time.Minute)
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"pwd", "otp"})
 	w.AdvanceClock(5 * time.Minute)
 	assert.False(t, first(), "it waits for ever, or a later step has renewed it")
+
 	authorize.ForgetFirstFactor(r)
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"pwd"})
 	w.AdvanceClock(time.Second)
 	user := proto.CloneOf(must(teststate.Required(w.FSM.View().User("default", "u1")))(t))
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration(), EndLogins: true, RevokeUntil: w.Now().Unix() + 3600})
 	assert.False(t, first(), "it outlives what ended the user's logins")
+
 	user = proto.CloneOf(must(teststate.Required(w.FSM.View().User("default", "u1")))(t))
 	authorize.ForgetFirstFactor(r)
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, user, []string{"pwd"})
 	assert.True(t, first(), "a proof after that, within the same second, is none")
+
 	user.Disabled = true
 	w.MustPropose(t, &command.PutUser{User: user, Expect: user.GetGeneration()})
 	assert.False(t, first(), "a disabled user goes on")

@@ -160,6 +160,7 @@ func (w *testEnv) assertError(what string, err error, code oauth.Code) {
 func TestRequestParametersAreValidated(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
+
 	tests := []struct {
 		name   string
 		form   form
@@ -206,6 +207,7 @@ func TestRequestParametersAreValidated(t *testing.T) {
 		},
 		{name: "a request_uri of nobody's", form: validRequest("request_uri", "urn:ietf:params:oauth:request_uri:x"), code: oauth.InvalidRequestURI},
 	}
+
 	for _, tt := range tests {
 		r, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form)
 		var failure *authorize.Failure
@@ -231,6 +233,7 @@ func TestNextChoosesTheLoginStep(t *testing.T) {
 		},
 	})
 	w.AdvanceClock(10 * time.Minute)
+
 	next := func(who authorize.CurrentLogin, pairs ...string) (authorize.Step, error) {
 		v := w.FSM.View()
 		r := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest(pairs...)))(t)
@@ -239,6 +242,7 @@ func TestNextChoosesTheLoginStep(t *testing.T) {
 	young := w.who
 	young.Session = proto.CloneOf(w.who.Session)
 	young.Session.AuthTime = w.Now().Unix()
+
 	tests := []struct {
 		name  string
 		who   authorize.CurrentLogin
@@ -262,6 +266,7 @@ func TestNextChoosesTheLoginStep(t *testing.T) {
 			code: oauth.ConsentRequired,
 		},
 	}
+
 	for _, tt := range tests {
 		step, err := next(tt.who, tt.pairs...)
 		assert.Equal(t, tt.step, step, tt.name)
@@ -326,6 +331,7 @@ func TestCodeWorksOnceAndReuseRevokes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
+
 	_, err := w.redeem("other", code)
 	w.assertError("another client", err, oauth.InvalidGrant)
 	_, err = w.redeem("spa", code, "redirect_uri", callback+"/")
@@ -340,21 +346,25 @@ func TestCodeWorksOnceAndReuseRevokes(t *testing.T) {
 	w.assertError("the challenge itself", err, oauth.InvalidGrant)
 	_, err = w.redeem("spa", code, "code_verifier", "")
 	w.assertError("no verifier", err, oauth.InvalidGrant)
+
 	for name, other := range map[string]string{
 		"cut": code[:len(code)-1], "longer": code + "A", "with a line end": code + "\n", "empty inside": code[:10] + code[11:],
 	} {
 		_, err = w.redeem("spa", other)
 		w.assertError("a code "+name, err, oauth.InvalidGrant)
 	}
+
 	got := must(w.redeem("spa", code))(t)
 	require.NotEmpty(t, got.Token, "%q", got.ID)
 	require.NotEmpty(t, got.Refresh)
 	assert.Equal(t, 2, strings.Count(string(got.ID), "."))
 	assert.Equal(t, "openid offline_access read", got.Scope)
+
 	_, err = w.redeem("spa", code)
 	w.assertError("a second use", err, oauth.InvalidGrant)
 	_, err = w.refresh("spa", string(got.Refresh))
 	w.assertError("the family of a code that was used twice", err, oauth.InvalidGrant)
+
 	late := w.mustGetCode()
 	w.AdvanceClock(60 * time.Second) // exactly the lifetime
 	_, err = w.redeem("spa", late)

@@ -25,10 +25,12 @@ func FuzzRequestObject(f *testing.F) {
 		Tenant: "default", Id: "signed", AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback},
 		Scopes: []string{"openid", "read"}, Jwks: key.JWKS(f, "k1"), RequestObjectAlg: "ES256",
 	}})
+
 	const header = `{"alg":"ES256","kid":"k1","typ":"oauth-authz-req+jwt"}`
 	add := func(change map[string]any) {
 		f.Add(header, string(must(json.Marshal(w.requestObject(change)))(f)), true)
 	}
+
 	add(nil)
 	f.Add(header, string(must(json.Marshal(w.requestObject(nil)))(f)), false)
 	for name, values := range map[string][]any{
@@ -42,6 +44,7 @@ func FuzzRequestObject(f *testing.F) {
 		}
 	}
 	f.Add(`{"alg":"none"}`, `{}`, false)
+
 	f.Fuzz(func(t *testing.T, header, payload string, signed bool) {
 		text := key.SignRaw(t, header, payload)
 		if !signed {
@@ -51,6 +54,7 @@ func FuzzRequestObject(f *testing.F) {
 			}
 			text = text[:len(text)-5] + string(last) + text[len(text)-4:]
 		}
+
 		outside := form{
 			"client_id": {"signed"}, "request": {text}, "scope": {"read"}, "redirect_uri": {callback}, "state": {"outside"}, "prompt": {"none"},
 		}
@@ -60,6 +64,7 @@ func FuzzRequestObject(f *testing.F) {
 			assert.ErrorAs(t, err, &failure, payload)
 			return
 		}
+
 		var said map[string]any
 		require.NoError(t, json.Unmarshal([]byte(payload), &said), "%s %s is taken (signed", header, payload)
 		require.True(t, signed, "%s %s is taken (signed", header, payload)
@@ -72,6 +77,7 @@ func FuzzRequestObject(f *testing.F) {
 			}
 			return false
 		}
+
 		end, _ := said["exp"].(float64)
 		now := float64(w.Now().Unix())
 		assert.Equal(t, "signed", said["iss"], "%s is taken", payload)
@@ -82,6 +88,7 @@ func FuzzRequestObject(f *testing.F) {
 		assert.LessOrEqual(t, end, now+3700)
 		assert.False(t, has("request", "x"))
 		assert.False(t, has("request_uri", "urn:x"))
+
 		if r.GetState() == "outside" {
 			assert.Equal(t, "outside", said["state"], "state was taken from outside %s", payload)
 		}

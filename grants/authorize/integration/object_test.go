@@ -102,6 +102,7 @@ func TestOnlySignedParametersOfRequestObjectCount(t *testing.T) {
 		}
 		return f
 	}
+
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
 		outside(good(nil), "scope", "admin", "redirect_uri", "https://evil.example", "state", "outside", "prompt", "none")))(t)
 	assert.Equal(t, "openid read", r.GetScope())
@@ -110,6 +111,7 @@ func TestOnlySignedParametersOfRequestObjectCount(t *testing.T) {
 	assert.Empty(t, r.GetPrompt())
 	assert.EqualValues(t, 600, r.GetMaxAge())
 	assert.NotEmpty(t, r.GetClaims())
+
 	tests := []struct {
 		name string
 		form form
@@ -154,6 +156,7 @@ func TestOnlySignedParametersOfRequestObjectCount(t *testing.T) {
 			code: oauth.InvalidRequest,
 		},
 	}
+
 	for _, tt := range tests {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form)
 		var failure *authorize.Failure
@@ -162,9 +165,11 @@ func TestOnlySignedParametersOfRequestObjectCount(t *testing.T) {
 			assert.Equal(t, tt.told, failure.Request != nil, "%s: whether the error goes to the client", tt.name)
 		}
 	}
+
 	r = must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",
 		outside(key.signJWT(t, map[string]any{"typ": nil}, w.requestObject(nil)))))(t)
 	assert.Equal(t, "inside", r.GetState(), "without typ")
+
 	client := w.FSM.View().Client("default", "signed")
 	r = must(w.svc.Engine.Push(t.Context(), w.FSM.View(), client, form{"request": {good(nil)}}))(t)
 	assert.Equal(t, "inside", r.GetState(), "a pushed object")
@@ -189,6 +194,7 @@ func TestSignedResponsesHaveIssuerAudienceAndExpiry(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	v := w.FSM.View()
+
 	read := func(text string) map[string]any {
 		t.Helper()
 		token := must(verify.Parse(text))(t)
@@ -196,6 +202,7 @@ func TestSignedResponsesHaveIssuerAudienceAndExpiry(t *testing.T) {
 		key, ok := must(verify.NewKeySet(keys))(t).Lookup(token.Header.KeyID)
 		require.True(t, ok, "the answer is not signed: %s", text)
 		require.NoError(t, token.Verify(key), "the answer is not signed")
+
 		var said map[string]any
 		require.NoError(t, json.Unmarshal([]byte(token.Claims.Raw), &said))
 		end, _ := said["exp"].(float64)
@@ -205,6 +212,7 @@ func TestSignedResponsesHaveIssuerAudienceAndExpiry(t *testing.T) {
 		assert.Equal(t, "s&t", said["state"])
 		return said
 	}
+
 	for mode, begins := range map[string]string{
 		"jwt": callback + "?response=", "query.jwt": callback + "?response=", "fragment.jwt": callback + "#response=",
 	} {
@@ -212,10 +220,12 @@ func TestSignedResponsesHaveIssuerAudienceAndExpiry(t *testing.T) {
 		answer := must(w.svc.Engine.FinishRequest(t.Context(), v, r, w.who))(t)
 		assert.Regexp(t, "^"+regexp.QuoteMeta(begins), answer.RedirectURL(), mode)
 		assert.Len(t, answer.Params, 1, mode)
+
 		code, _ := read(answer.Params[0][1])["code"].(string)
 		_, err := w.redeem("spa", code)
 		assert.NoError(t, err, mode)
 	}
+
 	_, err := w.svc.Engine.Parse(t.Context(), v, "default", validRequest("response_mode", "form_post.jwt", "scope", "admin"))
 	var failure *authorize.Failure
 	require.ErrorAs(t, err, &failure)
@@ -239,6 +249,7 @@ func TestFrontChannelTokensNeedPermissionAndAreBound(t *testing.T) {
 		Approval: &state.Approval{By: "ops"},
 	}
 	w.MustPropose(t, &command.PutClient{Client: front})
+
 	ask := func(pairs ...string) (url.Values, error) {
 		v := w.FSM.View()
 		r, err := w.svc.Engine.Parse(t.Context(), v, "default",
@@ -246,16 +257,20 @@ func TestFrontChannelTokensNeedPermissionAndAreBound(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
+
 		answer, err := w.svc.Engine.FinishRequest(t.Context(), v, r, w.who)
 		if err != nil {
 			return nil, err
 		}
+
 		at := must(url.Parse(answer.RedirectURL()))(t)
 		assert.Empty(t, at.RawQuery, "%v", pairs)
 		return must(url.ParseQuery(at.Fragment))(t), nil
 	}
+
 	_, err := ask("response_type", "id_token")
 	w.assertError("a tenant that does not allow it", err, oauth.UnsupportedResponseType)
+
 	tenant := w.FSM.View().Tenant("default")
 	w.MustPropose(t, &command.PutTenant{Expect: tenant.GetGeneration(), Tenant: &state.Tenant{
 		Id: "default", Settings: &state.TenantSettings{GrantTypes: []string{"authorization_code", "implicit"}},
@@ -277,10 +292,12 @@ func TestFrontChannelTokensNeedPermissionAndAreBound(t *testing.T) {
 		_, err := ask(bad.pairs...)
 		w.assertError(strings.Join(bad.pairs, " "), err, bad.code)
 	}
+
 	got := must(ask("response_type", "id_token"))(t)
 	assert.NotEmpty(t, got.Get("id_token"), "id_token")
 	assert.False(t, got.Has("access_token"), "id_token: %v", got)
 	assert.False(t, got.Has("code"), "id_token: %v", got)
+
 	got = must(ask("response_type", "code id_token token"))(t)
 	said := must(verify.Parse(got.Get("id_token")))(t).Claims.Raw
 	for _, member := range []string{`"at_hash":`, `"c_hash":`, `"s_hash":`, `"nonce":"n1"`} {
@@ -289,6 +306,7 @@ func TestFrontChannelTokensNeedPermissionAndAreBound(t *testing.T) {
 	assert.Equal(t, "Bearer", got.Get("token_type"))
 	assert.NotEmpty(t, got.Get("expires_in"))
 	assert.NotEmpty(t, got.Get("access_token"))
+
 	_, err = w.redeem("front", got.Get("code"))
 	assert.NoError(t, err)
 }

@@ -36,16 +36,20 @@ func TestOldRefreshTokensStayOldWhateverTheClockSays(t *testing.T) {
 			first := string(must(w.redeem("spa", w.mustGetCode()))(t).Refresh)
 			other := string(must(w.redeem("spa", w.mustGetCode()))(t).Refresh)
 			backup := w.Backup(t)
+
 			w.AdvanceClock(time.Second)
 			second := string(must(w.refresh("spa", first))(t).Refresh)
 			change(w, backup)
+
 			_, err := w.refresh("spa", first)
 			w.assertError("the token that was replaced", err, oauth.InvalidGrant)
 			_, err = w.refresh("spa", second)
 			w.assertError("the newest of a family that was reused, or forgotten", err, oauth.InvalidGrant)
+
 			_, err = w.refresh("spa", other)
 			restored := w.FSM.View().Epoch() > 1
 			assert.Equal(t, restored, err != nil, "a token that was not replaced: %v", err)
+
 			if w.FSM.View().Epoch() > 1 { // grants created after a restore work
 				w.AdvanceClock(time.Second)
 				w.signInAgain()

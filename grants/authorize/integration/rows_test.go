@@ -81,12 +81,14 @@ func TestRedemptionMustMatchTheRequest(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	code := w.mustGetCode()
+
 	for _, other := range []string{
 		"https://app.example/CB", "https://app.example/c%62", "HTTPS://app.example/cb", callback + "?", callback + "#", "http://127.0.0.1/cb",
 	} {
 		_, err := w.redeem("spa", code, "redirect_uri", other)
 		w.assertError(other, err, oauth.InvalidGrant)
 	}
+
 	for _, bad := range []string{
 		verifier[:42], strings.Repeat("v", 129), verifier + "*", verifier + "\n", verifier + " ",
 		verifier[:50] + " " + verifier[51:], verifier[:50] + "é",
@@ -94,11 +96,13 @@ func TestRedemptionMustMatchTheRequest(t *testing.T) {
 		_, err := w.redeem("spa", code, "code_verifier", bad)
 		w.assertError(bad, err, oauth.InvalidRequest)
 	}
+
 	for _, wrong := range []string{pkceChallenge(), strings.ToUpper(verifier), verifier + "x", verifier + "=", verifier[1:]} {
 		_, err := w.redeem("spa", code, "code_verifier", wrong)
 		w.assertError(wrong, err, oauth.InvalidGrant)
 	}
 	must(w.redeem("spa", code))(t) // nothing was used up
+
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
 		Tenant: "default", Id: "one", AuthMethod: "none", GrantTypes: []string{"authorization_code"},
 		RedirectUris: []string{callback}, Scopes: []string{"read"}, SkipConsent: true,
@@ -108,6 +112,7 @@ func TestRedemptionMustMatchTheRequest(t *testing.T) {
 	_, err := w.redeem("one", without)
 	w.assertError("the request had none, the redemption has one", err, oauth.InvalidGrant)
 	must(w.redeem("one", without, "redirect_uri", ""))(t)
+
 	for _, method := range []string{"none", "S256 ", "sha256", "plain"} {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", validRequest("code_challenge_method", method))
 		w.assertError(method, err, oauth.InvalidRequest)
@@ -188,14 +193,17 @@ func TestEveryAnswerNamesItsIssuer(t *testing.T) {
 		}
 		return value, count
 	}
+
 	for _, mode := range authorize.ResponseModes() {
 		r := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest("response_mode", mode)))(t)
 		good := must(w.svc.Engine.FinishRequest(t.Context(), v, r, w.who))(t)
+
 		_, err := w.svc.Engine.Parse(t.Context(), v, "default", validRequest("response_mode", mode, "scope", "admin"))
 		var failure *authorize.Failure
 		require.ErrorAs(t, err, &failure)
 		require.NotNil(t, failure.Request)
 		bad := must(w.svc.Engine.ErrorResponse(t.Context(), v, failure.Request, failure.Err))(t)
+
 		for what, a := range map[string]*authorize.Response{"code": good, "error": bad} {
 			iss, times := of(a, "iss")
 			state, _ := of(a, "state")
@@ -239,16 +247,19 @@ func TestPushedRequestEndsWithItsClient(t *testing.T) {
 	} {
 		w := newTestEnv(t)
 		backup := w.Backup(t)
+
 		v := w.FSM.View()
 		client := v.Client("default", "spa")
 		uri := must(w.svc.Engine.SealPushed(v, must(w.svc.Engine.Push(t.Context(), v, client, validRequest()))(t)))(t)
 		flow := must(w.svc.Engine.Parse(t.Context(), v, "default", validRequest()))(t)
 		must(w.svc.Engine.Parse(t.Context(), v, "default", form{"client_id": {"spa"}, "request_uri": {uri}}))(t)
+
 		happens(w, backup)
 		params := form{"client_id": {"spa"}, "request_uri": {uri}}
 		if _, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", params); !errors.Is(err, oauth.InvalidRequest) {
 			assert.ErrorIs(t, err, oauth.InvalidRequestURI, name)
 		}
+
 		if name == "its address is gone" { // a flow that has started may finish
 			continue
 		}
@@ -271,10 +282,12 @@ func TestAnObjectIsSignedAsRegistered(t *testing.T) {
 		})
 		c.RequestUris = []string{at}
 	})
+
 	parse := func(f form) error {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", f)
 		return err
 	}
+
 	object := w.requestObject(nil)
 	other := encodeSegment(t, map[string]any{"alg": "EdDSA", "kid": "k2", "typ": "oauth-authz-req+jwt"}) + "." + encodeSegment(t, object)
 	other += "." + base64.RawURLEncoding.EncodeToString(ed25519.Sign(private, []byte(other)))
@@ -283,17 +296,21 @@ func TestAnObjectIsSignedAsRegistered(t *testing.T) {
 	mac.Write([]byte(bySecret))
 	bySecret += "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 	unsigned := encodeSegment(t, map[string]any{"alg": "none"}) + "." + encodeSegment(t, object) + "."
+
 	for name, text := range map[string]string{"by another key of the client": other, "by its secret": bySecret, "unsigned": unsigned} {
 		w.assertError(name, parse(form{"client_id": {"signed"}, "request": {text}}), oauth.InvalidRequestObject)
 		w.fetched = text
 		w.assertError(name+", fetched", parse(form{"client_id": {"signed"}, "request_uri": {at}}), oauth.InvalidRequestObject)
 	}
+
 	w.updateClient("signed", func(c *state.Client) { c.RequestObjectAlg, c.RequireRequestObject = "", true })
 	w.fetched = other
 	err = parse(form{"client_id": {"signed"}, "request_uri": {at}})
 	assert.NoError(t, err, "any key of the client, where none is named")
+
 	w.fetched = unsigned
 	w.assertError("unsigned and fetched, of a client that must sign", parse(form{"client_id": {"signed"}, "request_uri": {at}}), oauth.RequestNotSupported)
+
 	w.updateClient("signed", func(c *state.Client) { c.RequireRequestObject = false })
 	assert.NoError(t, parse(form{"client_id": {"signed"}, "request_uri": {at}}), "unsigned and fetched")
 }
@@ -312,6 +329,7 @@ func TestConsentCoversWhatIsAsked(t *testing.T) {
 	w.MustPropose(t, &command.PutConsent{
 		Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"}},
 	})
+
 	for _, tt := range []struct {
 		name  string
 		pairs []string
@@ -336,6 +354,7 @@ func TestClientRequirementsAreEnforced(t *testing.T) {
 	w, key := newTestEnv(t), newSigner(t)
 	w.putSigningClient(t, key, nil)
 	object := key.signJWT(t, nil, w.requestObject(nil))
+
 	for _, tt := range []struct {
 		name   string
 		change func(*state.Client)
@@ -358,6 +377,7 @@ func TestClientRequirementsAreEnforced(t *testing.T) {
 		if _, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form); err != nil && !strings.HasPrefix(tt.name, "a disabled") {
 			t.Errorf("%s: without it: %v", tt.name, err)
 		}
+
 		w.updateClient("signed", tt.change)
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default", tt.form)
 		var failure *authorize.Failure
@@ -365,6 +385,7 @@ func TestClientRequirementsAreEnforced(t *testing.T) {
 		assert.ErrorIs(t, err, oauth.InvalidRequest, tt.name)
 		assert.Equal(t, tt.told, failure.Request != nil, tt.name)
 	}
+
 	tenant := w.FSM.View().Tenant("default")
 	suspended := proto.CloneOf(tenant)
 	suspended.Disabled = true
