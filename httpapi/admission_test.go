@@ -161,14 +161,17 @@ func TestFloodDoesNotStarveOtherRequests(t *testing.T) {
 			s := startBusyServer(t, 0)
 			s.overload("orders")
 			s.queue(admission.Protocol, 100, flood)
+
 			got := s.read(s.send(rawPost("/health", "")))
 			assert.Equal(t, 200, got.status, "health: %+v", got)
+
 			others := map[pendingRequest]string{
 				s.queueOne(admission.Protocol, "/oauth2/token", "client_id=orders&client_secret=right"):   "orders",
 				s.queueOne(admission.Protocol, "/oauth2/token", "client_id=new&client_secret=right"):      "new",
 				s.queueOne(admission.Revocation, "/oauth2/revoke", "client_id=flood&client_secret=right"): "flood",
 				s.queueOne(admission.Admin, "/admin", ""):                                                 "network 127.0.0.1",
 			}
+
 			s.proceed <- struct{}{}
 			for p, caller := range others {
 				if caller == "new" && name == "a stranger names orders" {
@@ -200,8 +203,10 @@ func TestRefusalsSayWhenToComeBack(t *testing.T) {
 			s := startBusyServer(t, time.Millisecond)
 			s.overload()
 			oldest := s.queue(c.lane, admission.SafeLength+1, func(int) string { return rawPost(c.path, "a=b") })[0]
+
 			s.clock.Add(int64(time.Second))
 			s.proceed <- struct{}{}
+
 			got := s.read(oldest)
 			assert.Equal(t, c.status, got.status, "%+v", got)
 			assert.Equal(t, "1", got.header.Get("Retry-After"))

@@ -61,6 +61,7 @@ func TestChunkedBodiesAreDecodedStrictly(t *testing.T) {
 		{"many chunks of a usual size", strings.Repeat("10\r\n0123456789abcdef\r\n", 10_000) + "0\r\n\r\n",
 			strings.Repeat("0123456789abcdef", 10_000), nil},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -69,6 +70,7 @@ func TestChunkedBodiesAreDecodedStrictly(t *testing.T) {
 				readers["byte by byte"] = iotest.OneByteReader(strings.NewReader(tt.raw))
 				readers["with its end"] = iotest.DataErrReader(strings.NewReader(tt.raw))
 			}
+
 			for how, raw := range readers {
 				d := &chunkedReader{raw: raw}
 				body, err := io.ReadAll(d)
@@ -76,6 +78,7 @@ func TestChunkedBodiesAreDecodedStrictly(t *testing.T) {
 				if string(body) != tt.body {
 					t.Errorf("%s: %d bytes %.40q, want %d bytes %.40q", how, len(body), body, len(tt.body), tt.body)
 				}
+
 				n, nextErr := d.Read(make([]byte, 8))
 				assert.Zero(t, n, "%s: bytes after the end", how)
 				if err != nil {

@@ -65,6 +65,7 @@ func TestOnlyTrustedProxiesPassACertificate(t *testing.T) {
 	others := httpapi.Proxies{netip.MustParsePrefix("192.0.2.0/24")}
 	client := &http.Client{Timeout: testwait.Patience}
 	defer client.CloseIdleConnections()
+
 	for _, tt := range []struct {
 		name    string
 		proxies httpapi.Proxies
@@ -102,6 +103,7 @@ func TestCertificateComesFromTheHandshake(t *testing.T) {
 	t.Parallel()
 	pair, pool := selfSigned(t)
 	loopback := httpapi.Proxies{netip.MustParsePrefix("127.0.0.0/8")}
+
 	for _, tt := range []struct {
 		name    string
 		proxies httpapi.Proxies
@@ -123,6 +125,7 @@ func TestCertificateComesFromTheHandshake(t *testing.T) {
 				Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequestClientCert, MinVersion: tls.VersionTLS12,
 			},
 		})
+
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: tt.shows, MinVersion: tls.VersionTLS12}}
 		got := fetch(t, &http.Client{Timeout: testwait.Patience, Transport: transport}, "https://"+s.addr+"/cert", tt.headers...)
 		assert.Equal(t, tt.want, got, tt.name)

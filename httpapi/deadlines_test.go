@@ -67,6 +67,7 @@ func TestLazyDeadlineExpiresOnTime(t *testing.T) {
 			c := &lazyConn{Conn: pipe}
 			c.read.arm = pipe.SetReadDeadline
 			moved := countTimerResets(&c.read)
+
 			_ = c.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
 			until := time.Now().Add(200 * time.Millisecond)
 			_ = c.SetReadDeadline(until)
@@ -74,10 +75,12 @@ func TestLazyDeadlineExpiresOnTime(t *testing.T) {
 			assert.LessOrEqual(t, time.Until(until), time.Duration(0), "time left until the deadline")
 			assert.ErrorIs(t, err, os.ErrDeadlineExceeded)
 			assert.EqualValues(t, 2, *moved, "moves of the timer")
+
 			_, err = c.Read(buf)
 			assert.ErrorIs(t, err, os.ErrDeadlineExceeded, "the next read")
 		})
 	})
+
 	t.Run("brought forward while somebody waits", func(t *testing.T) {
 		t.Parallel()
 		buf := make([]byte, 1)
@@ -89,6 +92,7 @@ func TestLazyDeadlineExpiresOnTime(t *testing.T) {
 		err := <-got
 		assert.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	})
+
 	t.Run("taken away", func(t *testing.T) {
 		t.Parallel()
 		buf := make([]byte, 1)
@@ -100,6 +104,7 @@ func TestLazyDeadlineExpiresOnTime(t *testing.T) {
 		_, err := c.Read(buf)
 		assert.NoError(t, err)
 	})
+
 	t.Run("of a past that is over", func(t *testing.T) {
 		t.Parallel()
 		buf := make([]byte, 1)
@@ -107,12 +112,14 @@ func TestLazyDeadlineExpiresOnTime(t *testing.T) {
 		_ = c.SetDeadline(time.Unix(1, 0))
 		_, err := c.Read(buf)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+
 		_ = c.SetDeadline(time.Now().Add(time.Hour))
 		_, err = peer.Write([]byte("x"))
 		require.NoError(t, err)
 		_, err = c.Read(buf)
 		assert.NoError(t, err)
 	})
+
 	t.Run("the peer has gone", func(t *testing.T) {
 		t.Parallel()
 		buf := make([]byte, 1)
@@ -134,9 +141,11 @@ func TestWriteResumesAfterAnEarlyTimer(t *testing.T) {
 	for i := range sent {
 		sent[i] = byte(i >> 3)
 	}
+
 	armed := time.Now().Add(50 * time.Millisecond)
 	_ = c.SetWriteDeadline(armed)
 	_ = c.SetWriteDeadline(time.Now().Add(time.Hour))
+
 	done := make(chan error)
 	go func() {
 		n, err := c.Write(sent)
@@ -146,9 +155,11 @@ func TestWriteResumesAfterAnEarlyTimer(t *testing.T) {
 		c.Close()
 		done <- err
 	}()
+
 	timer := time.NewTimer(time.Until(armed) + 50*time.Millisecond) // the peer reads nothing until then
 	defer timer.Stop()
 	<-timer.C
+
 	got, err := io.ReadAll(peer)
 	require.NoError(t, errors.Join(err, <-done))
 	if !bytes.Equal(got, sent) {

@@ -46,6 +46,7 @@ func TestValidFormsAreParsed(t *testing.T) {
 			map[string]string{"subject_token": "a", "assertion": "b", "client_assertion": "c", "actor_token": ""}},
 		{"no body", urlencoded, "", nil},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -91,6 +92,7 @@ func TestMalformedFormsAreRefused(t *testing.T) {
 		{"no name", urlencoded, "", "=a"},
 		{"10 000 parameters", urlencoded, "", strings.Repeat("a=b&", 10_000)},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -218,6 +220,7 @@ func TestBearerTokenIsParsedStrictly(t *testing.T) {
 		{name: "a comma", header: "Bearer a,b", fails: true},
 		{name: "padding inside", header: "Bearer a=b", fails: true},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -225,6 +228,7 @@ func TestBearerTokenIsParsedStrictly(t *testing.T) {
 			if tt.header != "" {
 				c.Request.Header.Set("Authorization", tt.header)
 			}
+
 			got, err := BearerToken(c)
 			require.Equal(t, tt.want, got, "%v", err)
 			require.Equal(t, errors.Is(err, oauth.InvalidToken), tt.fails, "%v", err)

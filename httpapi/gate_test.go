@@ -26,6 +26,7 @@ func TestMalformedRequestsCloseTheConnection(t *testing.T) {
 	get := func(lines ...string) string {
 		return rawRequest(append(append([]string{"GET /plain HTTP/1.1"}, lines...), "", next)...)
 	}
+
 	tests := []struct {
 		name, raw string
 		status    []int
@@ -121,6 +122,7 @@ func TestMalformedRequestsCloseTheConnection(t *testing.T) {
 		{"measured: two DPoP headers", rawTokenRequest("a=b", "Content-Length: 3", "DPoP: a", "dpop: b"), []int{400}},
 		{"two Content-Type headers", rawTokenRequest("a=b", "Content-Length: 3", "Content-Type: application/json"), []int{400}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -128,6 +130,7 @@ func TestMalformedRequestsCloseTheConnection(t *testing.T) {
 			if slices.Contains(tt.status, 408) { // the request never ends
 				addr = impatient.addr
 			}
+
 			got := sendRaw(t, addr, tt.raw, 0)
 			require.Len(t, got, 1)
 			if !slices.Contains(tt.status, got[0].status) {
@@ -146,6 +149,7 @@ func TestMalformedRequestsCloseTheConnection(t *testing.T) {
 func TestLegitimateRequestsPassTheGate(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
+
 	tests := []struct {
 		name, raw string
 		status    int
@@ -163,6 +167,7 @@ func TestLegitimateRequestsPassTheGate(t *testing.T) {
 		{"a body on GET is read, not left as the next request", rawRequest("GET /plain HTTP/1.1", "Host: a", "Content-Length: 3", "", "abc"), 200},
 		{"a query on a GET", rawRequest("GET /plain?a=b&c=%20 HTTP/1.1", "Host: a", "", ""), 200},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

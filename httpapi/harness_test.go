@@ -109,16 +109,19 @@ func startOn(t testing.TB, ln net.Listener, cfg httpapi.Config) *testServer {
 	if cfg.View == nil {
 		cfg.View = nilView
 	}
+
 	cfg.Logger = slog.New(slog.NewTextHandler(s.log, nil))
 	cfg.Access = s.seen.add
 	// Only a timeout that the test sets can end a connection.
 	cfg.Limits.ReadTimeout = cmp.Or(cfg.Limits.ReadTimeout, time.Hour)
 	cfg.Limits.WriteTimeout = cmp.Or(cfg.Limits.WriteTimeout, time.Hour)
 	cfg.Limits.IdleTimeout = cmp.Or(cfg.Limits.IdleTimeout, time.Hour)
+
 	srv, err := httpapi.New(cfg)
 	require.NoError(t, err)
 	s.Server = srv
 	s.addr = ln.Addr().String()
+
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(ln) }()
 	t.Cleanup(func() {
@@ -128,6 +131,7 @@ func startOn(t testing.TB, ln net.Listener, cfg httpapi.Config) *testServer {
 		err := <-done
 		assert.NoError(t, err, "Serve")
 	})
+
 	return s
 }
 
@@ -138,6 +142,7 @@ func routes() []httpapi.Route {
 		c.SetBodyString(httpapi.TenantID(c) + " " + httpapi.PathParam(c, "id"))
 		return nil
 	}
+
 	return []httpapi.Route{
 		{Method: "POST", Path: "/oauth2/token", Class: httpapi.OAuth, Tenanted: true, Serve: echoForm},
 		{Method: "GET", Path: "/plain", Class: httpapi.OAuth, Serve: plain},

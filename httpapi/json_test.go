@@ -86,6 +86,7 @@ func TestDecodeJSON(t *testing.T) {
 		{name: "a member's name of 1 kB", body: `{"any":{"` + strings.Repeat("a", 1000) + `":1}}`, field: "any", detail: "too long"},
 		{name: "cut short", body: `{"client_name":"a`, field: "client_name", detail: "well-formed"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -95,6 +96,7 @@ func TestDecodeJSON(t *testing.T) {
 				require.NoError(t, err, "refused")
 				return
 			}
+
 			var p *problem
 			require.ErrorAs(t, err, &p)
 			assert.Equal(t, 400, p.status, "%q", p.detail)

@@ -32,6 +32,7 @@ func TestLargeBodiesAreReadOnlyOnDemand(t *testing.T) {
 			return httpapi.WriteJSON(c, 200, len(c.PostBody()))
 		},
 	}}})
+
 	for _, tt := range []struct {
 		host         string
 		size, status int
@@ -81,6 +82,7 @@ func TestHeldBackBodiesDelayNoOtherRoute(t *testing.T) {
 		})
 	}
 	s := start(t, httpapi.Config{Routes: routes})
+
 	send := func(route int, body string) net.Conn {
 		conn, err := net.Dial("tcp", s.addr)
 		require.NoError(t, err)
@@ -90,9 +92,11 @@ func TestHeldBackBodiesDelayNoOtherRoute(t *testing.T) {
 		testwait.Receive(t, "the request", arrived)
 		return conn
 	}
+
 	for range 4 {
 		send(0, "1\r\n{\r\n")
 	}
+
 	answers := make(chan int, len(routes))
 	for route := 1; route < len(routes); route++ { // any one of them may share the lane
 		conn := send(route, "2\r\n{}\r\n0\r\n\r\n")

@@ -16,6 +16,7 @@ import (
 func TestRouterUsesOnlyTheRawPath(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{})
+
 	tests := []struct {
 		name, method, path string
 		status             int
@@ -71,6 +72,7 @@ func TestRouterUsesOnlyTheRawPath(t *testing.T) {
 		{"nothing there", "GET", "/nothing", 404, ""},
 		{"a path that a tenant does not have", "GET", "/t/acme/plain", 404, ""},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -148,6 +150,7 @@ func TestGateUsesTheErrorFormatOfThePath(t *testing.T) {
 		assert.Equal(t, tt.status, got.status, "%.60s", tt.line)
 		assert.Equal(t, tt.form, got.header.Get("Content-Type"), "%.60s", tt.line)
 	}
+
 	for _, header := range []string{"Content_Length: 1", " folded: 1", "Expect: x"} {
 		got := sendOne(t, s.addr, rawRequest("GET /admin/v1/clients/a HTTP/1.1", "Host: a", header, "", ""))
 		assert.GreaterOrEqual(t, got.status, 400, "%q", header)
@@ -158,6 +161,7 @@ func TestGateUsesTheErrorFormatOfThePath(t *testing.T) {
 func TestNewRefusesBadTables(t *testing.T) {
 	t.Parallel()
 	ok := func(*fasthttp.RequestCtx, *state.View) error { return nil }
+
 	tests := []struct {
 		name   string
 		routes []httpapi.Route
@@ -174,6 +178,7 @@ func TestNewRefusesBadTables(t *testing.T) {
 		{"a path in the tenants' space", []httpapi.Route{{Method: "GET", Path: "/t/a", Serve: ok}}, "Tenanted"},
 		{"a segment name twice", []httpapi.Route{{Method: "GET", Path: "/{a}/{a}", Serve: ok}}, "twice"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -181,6 +186,7 @@ func TestNewRefusesBadTables(t *testing.T) {
 			assert.ErrorContains(t, err, tt.detail)
 		})
 	}
+
 	_, err := httpapi.New(httpapi.Config{})
 	assert.Error(t, err, "a configuration without View is accepted")
 	_, err = httpapi.New(httpapi.Config{View: nilView, Limits: httpapi.Limits{Body: -1}})

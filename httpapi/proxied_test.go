@@ -65,6 +65,7 @@ func TestBasePathIsOptional(t *testing.T) {
 		{Method: "GET", Path: "/oauth2/jwks", Tenanted: true, Serve: echo},
 		{Method: "GET", Path: metadata, Aliases: []string{metadata + "/t/{tenant}"}, Tenanted: true, Serve: echo},
 	}
+
 	for issuer, paths := range map[string]map[string]string{
 		"https://a/id/v1": {
 			"/oauth2/jwks": "default /id/v1", "/id/v1/oauth2/jwks": "default /id/v1",

@@ -22,6 +22,7 @@ func TestClientAddressIsTheLastUntrustedHop(t *testing.T) {
 		c.SetBodyString(httpapi.ClientIP(c))
 		return nil
 	}}}
+
 	client := &http.Client{Timeout: testwait.Patience}
 	defer client.CloseIdleConnections()
 	ask := func(s *testServer, lines []string) string {
@@ -38,6 +39,7 @@ func TestClientAddressIsTheLastUntrustedHop(t *testing.T) {
 		}
 		return out
 	}
+
 	believed := start(t, httpapi.Config{Routes: routes, Proxies: networks("127.0.0.0/8", "10.0.0.0/8", "fd00::/8")})
 	for _, tt := range []struct {
 		name  string
@@ -64,6 +66,7 @@ func TestClientAddressIsTheLastUntrustedHop(t *testing.T) {
 	} {
 		assert.Equal(t, tt.want, ask(believed, tt.lines), tt.name)
 	}
+
 	for name, proxies := range map[string]httpapi.Proxies{"no proxies": nil, "others": networks("192.0.2.0/24")} {
 		got := ask(start(t, httpapi.Config{Routes: routes, Proxies: proxies}), []string{"192.0.2.7"})
 		assert.Equal(t, "127.0.0.1", got, name)

@@ -28,6 +28,7 @@ import (
 func TestRouteClassSelectsTheErrorFormat(t *testing.T) {
 	t.Parallel()
 	s := start(t, httpapi.Config{Limits: httpapi.Limits{RequestTimeout: 100 * time.Millisecond}})
+
 	tests := []struct {
 		name, path, auth string
 		status           int
@@ -48,6 +49,7 @@ func TestRouteClassSelectsTheErrorFormat(t *testing.T) {
 		{"a problem names its field and members", "/admin/v1/fails/field", "", 409, "", "", `{"code":"epoch","detail":"start again from the snapshot","epoch":3,"field":"since","request_id":"ID","status":409,"title":"Conflict","type":"urn:keyraft:error:epoch"}`},
 		{"a problem at an OAuth route is RFC 6749 JSON", "/fails/field", "", 409, "", "", `{"error":"epoch","error_description":"since: start again from the snapshot"}`},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -55,6 +57,7 @@ func TestRouteClassSelectsTheErrorFormat(t *testing.T) {
 			if tt.auth != "" {
 				lines = append(lines, "Authorization: "+tt.auth)
 			}
+
 			got := sendOne(t, s.addr, rawRequest(append(lines, "", "")...))
 			id := got.header.Get("X-Request-Id")
 			body := strings.ReplaceAll(got.body, id, "ID")
@@ -63,6 +66,7 @@ func TestRouteClassSelectsTheErrorFormat(t *testing.T) {
 			assert.Equal(t, tt.challenge, got.header.Get("WWW-Authenticate"))
 			assert.Equal(t, tt.retry, got.header.Get("Retry-After"))
 			assert.Equal(t, "no-store", got.header.Get("Cache-Control"), "an error without no-store")
+
 			wantType := "application/json"
 			if strings.HasPrefix(tt.path, "/admin") {
 				wantType = "application/problem+json"
@@ -97,6 +101,7 @@ func TestViewErrorsBecomeResponses(t *testing.T) {
 	t.Parallel()
 	behind := errors.New("behind the leader")
 	errNoLeader := errors.New("no leader")
+
 	tests := []struct {
 		name      string
 		err       error
@@ -110,6 +115,7 @@ func TestViewErrorsBecomeResponses(t *testing.T) {
 		{"an answer of the protocol is kept", oauth.TemporarilyUnavailable.With("x").WithRetryAfter(9), 503, "9", "temporarily_unavailable"},
 		{"Translate comes first", fmt.Errorf("propose: %w", errNoLeader), 503, "4", "outcome_unknown"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -122,6 +128,7 @@ func TestViewErrorsBecomeResponses(t *testing.T) {
 					return nil
 				},
 			})
+
 			got := sendOne(t, s.addr, rawRequest("GET /admin/v1/clients/c1 HTTP/1.1", "Host: a", "", ""))
 			assert.Equal(t, tt.status, got.status, got.body)
 			assert.Equal(t, tt.retry, got.header.Get("Retry-After"))
@@ -160,6 +167,7 @@ func TestViewHasTheFreshnessOfTheRoute(t *testing.T) {
 			}},
 		},
 	})
+
 	status := func(path string) int {
 		return sendOne(t, s.addr, rawRequest("GET "+path+" HTTP/1.1", "Host: a", "", "")).status
 	}
@@ -169,6 +177,7 @@ func TestViewHasTheFreshnessOfTheRoute(t *testing.T) {
 	for _, path := range []string{"/local", "/lin", "/from?consistency=stale"} {
 		assert.Equal(t, 200, status(path), path)
 	}
+
 	mu.Lock()
 	defer mu.Unlock()
 	want := []state.Freshness{state.Local, state.Linearizable, state.Stale}
@@ -297,6 +306,7 @@ func TestRetainedValuesSurviveContextReuse(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		mu.Lock()
 		kept[strings.Clone(form.Get("canary"))] = [3]string{form.Get("canary"), httpapi.PathParam(c, "id"), httpapi.RequestID(c)}
 		mu.Unlock()
@@ -305,6 +315,7 @@ func TestRetainedValuesSurviveContextReuse(t *testing.T) {
 		})
 	}
 	s := start(t, httpapi.Config{Routes: []httpapi.Route{{Method: "POST", Path: "/keep/{id}", Tenanted: true, Serve: keep}}})
+
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: testwait.Patience}
 	defer client.CloseIdleConnections()
 	var wg sync.WaitGroup
@@ -320,11 +331,13 @@ func TestRetainedValuesSurviveContextReuse(t *testing.T) {
 				}
 				hr.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 				hr.Header.Set("X-Request-Id", fmt.Sprintf("w%d-%d", worker, i))
+
 				resp, err := client.Do(hr)
 				if err != nil {
 					t.Error(err)
 					return
 				}
+
 				var out struct{ Canary, ID, Tenant string }
 				err = json.NewDecoder(resp.Body).Decode(&out)
 				_ = resp.Body.Close()
@@ -336,6 +349,7 @@ func TestRetainedValuesSurviveContextReuse(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	mu.Lock()
 	defer mu.Unlock()
 	assert.Len(t, kept, 800)
@@ -370,6 +384,7 @@ func TestShutdownLetsRequestsFinish(t *testing.T) {
 			}
 		}},
 	}})
+
 	answers := make(chan testResponse, 2)
 	var wg sync.WaitGroup
 	for _, path := range []string{"/poll", "/work"} {
@@ -377,6 +392,7 @@ func TestShutdownLetsRequestsFinish(t *testing.T) {
 	}
 	<-began
 	<-began
+
 	done := make(chan error, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
@@ -387,10 +403,12 @@ func TestShutdownLetsRequestsFinish(t *testing.T) {
 	assert.Equal(t, 200, got.status, "the long-poll got %+v", got)
 	assert.Equal(t, "[]", got.body)
 	assert.True(t, got.close)
+
 	close(release)
 	got = <-answers
 	assert.Equal(t, 200, got.status, "the other request got %+v", got)
 	assert.Equal(t, "true", got.body)
+
 	wg.Wait()
 	err := <-done
 	assert.NoError(t, err, "Shutdown")

@@ -38,6 +38,7 @@ func TestMalformedHeaderErrorSuitsEveryClass(t *testing.T) {
 			t.Errorf("%s: %q: %v", name, got.body, err)
 			continue
 		}
+
 		assert.Equal(t, "application/problem+json", got.header.Get("Content-Type"), name)
 		assert.Equal(t, got.status, doc.Status, "%s: not a problem document: %s", name, got.body)
 		assert.Equal(t, "invalid_request", doc.Code, "%s: not a problem document: %s", name, got.body)
@@ -83,6 +84,7 @@ func TestRequestDurationExcludesIdleTime(t *testing.T) {
 		defer func() { _ = conn.Close() }()
 		_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
 		in := bufio.NewReader(conn)
+
 		good := rawRequest("GET /plain HTTP/1.1", "Host: a", "", "")
 		before := len(s.seen.all())
 		startTime := time.Now()
@@ -90,12 +92,14 @@ func TestRequestDurationExcludesIdleTime(t *testing.T) {
 		require.NoError(t, err)
 		_, err = readResponse(in, good)
 		require.NoError(t, err)
+
 		const idle = 300 * time.Millisecond
 		<-time.After(idle) // the time that the connection is idle is what is tested
 		_, err = io.WriteString(conn, input)
 		require.NoError(t, err)
 		_, err = readResponse(in, input)
 		require.NoError(t, err)
+
 		// The hook runs before the response is written.
 		for _, a := range s.seen.all()[before:] {
 			if a.Status != 200 && a.Duration > time.Since(startTime)-idle {

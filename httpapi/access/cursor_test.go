@@ -21,10 +21,12 @@ func FuzzCursor(f *testing.F) {
 		require.NoError(f, err)
 		return base64.RawURLEncoding.EncodeToString(sealed)
 	}
+
 	good := newCursor(label, now-10)
 	id, ok := openCursor(&key, label, good, now)
 	require.True(f, ok)
 	require.Equal(f, "orders", id)
+
 	for _, input := range []string{
 		newCursor("admin cursor/clients/acme", now), newCursor(label, now-cursorLifetime-1), good + "A", good[1:], "", "=", "a\nb",
 	} {
@@ -33,6 +35,7 @@ func FuzzCursor(f *testing.F) {
 		f.Add(input)
 	}
 	f.Add(good)
+
 	f.Fuzz(func(t *testing.T, text string) {
 		if id, ok := openCursor(&key, label, text, now); ok && text != good {
 			t.Errorf("a cursor that nobody made is read as %q", id)

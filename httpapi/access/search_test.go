@@ -37,6 +37,7 @@ func TestListingPagesWithCursors(t *testing.T) {
 		Names:  func(i int) []string { return []string{fmt.Sprint("Row ", i)} },
 		Lookup: func(text string) (int, bool, error) { return rows - 1, text == "last", nil },
 	}
+
 	for _, tt := range []struct {
 		name, search string
 		limit, calls int
@@ -63,10 +64,12 @@ func TestListingPagesWithCursors(t *testing.T) {
 				}
 				after = next
 			}
+
 			assert.Empty(t, cmp.Diff(tt.want, got, cmpopts.EquateEmpty()))
 			assert.LessOrEqual(t, calls, tt.calls)
 		})
 	}
+
 	odd := list
 	odd.Filter = func(i int) bool { return i%2 == 1 }
 	page, err := odd.ReadPage("040000", 3, "")
@@ -75,10 +78,12 @@ func TestListingPagesWithCursors(t *testing.T) {
 	page, err = odd.ReadPage("", 5, "last")
 	require.NoError(t, err, "an odd row that is named outright")
 	assert.Equal(t, []int{rows - 1}, page.Items, "an odd row that is named outright")
+
 	odd.Filter = func(i int) bool { return i%2 == 0 }
 	page, err = odd.ReadPage("", 5, "last")
 	require.NoError(t, err, "a row that is named outright and not shown")
 	assert.Empty(t, page.Items, "a row that is named outright and not shown")
+
 	all := 0
 	for after := ""; ; {
 		page, err := list.ReadPage(after, 1000, "")

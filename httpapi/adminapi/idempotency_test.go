@@ -75,6 +75,7 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 	for _, id := range []string{"alice", "bob"} {
 		k.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: id}})
 	}
+
 	shared, signing := tokens.NewClusterKeys(k.Ring), tokens.NewSigningKeys(k.Ring)
 	introspector, err := tokens.NewIntrospector(tokens.IntrospectorConfig{
 		Signing: signing, Shared: shared, Now: k.Now,
@@ -84,6 +85,7 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 	require.NoError(t, err)
 	job, err := tokens.NewKeyJob(tokens.KeyJobConfig{View: k.View, Propose: access.WithKeyPerKind(k.Propose), Ring: k.Ring, Now: k.Now})
 	require.NoError(t, err)
+
 	a := &api{keys: job, Deps: Deps{
 		View: k.View, Propose: k.Propose, Revoker: revoker, Introspector: introspector, Signing: signing,
 		Shared: shared, Now: k.Now, WriteTimeout: 5 * time.Second,
@@ -92,12 +94,14 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 			return nil, true
 		}},
 	}}
+
 	var routes []httpapi.Route
 	for _, e := range append(a.revocationEndpoints(), a.clusterEndpoints()...) {
 		routes = append(routes, a.buildRoute(e))
 	}
 	ln := fasthttputil.NewInmemoryListener()
 	client := testnode.Serve(t, ln, ln.Dial, httpapi.Config{Routes: routes, View: k.View})
+
 	k.send = func(path, body, key string) (int, string) {
 		t.Helper()
 		header := []string{"Authorization", "Bearer " + testnode.AdminToken, "Content-Type", "application/json"}
@@ -108,6 +112,7 @@ func newIdempotencyEnv(t *testing.T) *idempotencyEnv {
 		require.NoError(t, err)
 		return got.Status, string(got.Body)
 	}
+
 	return k
 }
 
@@ -133,14 +138,17 @@ func TestRevocationsAndJoinTokensAreIdempotent(t *testing.T) {
 				require.NotNil(t, members[tt.answer], "%s %s under %q", path, body, key)
 				return string(members[tt.answer])
 			}
+
 			first := send(tt.path, tt.body, "k") // one character is enough
 			assert.Equal(t, first, send(tt.path, tt.body, "k"), "again")
+
 			before := k.FSM.View()
 			status, text := k.send(tt.path, tt.other, "k")
 			assert.Equal(t, 422, status, "another body")
 			assert.Contains(t, text, access.KeyReused, "another body")
 			assert.Contains(t, text, `"field":"Idempotency-Key"`, "another body")
 			assert.Equal(t, before.Head(), k.FSM.View().Head(), "a refused request has revoked something")
+
 			assert.NotEqual(t, first, send(tt.path, tt.body, "k2"), "another key got the same")
 			assert.NotEqual(t, first, send(tt.path, tt.body, ""), "without a key it is the same")
 		})

@@ -170,6 +170,7 @@ func startServer(w *testEnv, o options) *testServer {
 	if o.nodes == nil {
 		o.nodes = newFakeNetwork()
 	}
+
 	pollers, err := gatewayapi.NewPollers(gatewayapi.PollersConfig{
 		View: w.View, Propose: w.Propose, Nodes: o.nodes.ids, Ask: o.nodes.callerFor(o.id), Clock: o.clock,
 		HeadMoved: w.HeadMoved, Reached: o.reached,
@@ -178,6 +179,7 @@ func startServer(w *testEnv, o options) *testServer {
 	o.nodes.mu.Lock()
 	o.nodes.all[o.id] = pollers
 	o.nodes.mu.Unlock()
+
 	d := gatewayapi.Deps{
 		View: w.View, HeadMoved: w.HeadMoved, Shared: tokens.NewClusterKeys(w.ring), Signing: tokens.NewSigningKeys(w.ring),
 		Pollers: pollers, Counts: newLeaderlessCounts(), Now: time.Now, Operators: true,
@@ -188,14 +190,17 @@ func startServer(w *testEnv, o options) *testServer {
 	}
 	routes, err := gatewayapi.Routes(d)
 	require.NoError(w.t, err)
+
 	ln := fasthttputil.NewInmemoryListener()
 	client := testnode.Serve(w.t, ln, ln.Dial, httpapi.Config{Routes: routes, View: w.View})
+
 	if !o.skipRun {
 		ctx, cancel := context.WithCancel(context.Background())
 		var wg sync.WaitGroup
 		wg.Go(func() { pollers.Run(ctx) })
 		w.t.Cleanup(func() { cancel(); wg.Wait() })
 	}
+
 	return &testServer{w, pollers, client}
 }
 

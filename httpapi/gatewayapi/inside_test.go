@@ -125,20 +125,25 @@ func TestDeltasAreBounded(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, body, size)
 	}
+
 	for i := range uint64(3 * maxCachedDeltas) {
 		get(i, 100)
 	}
 	require.Len(t, d.byKey, maxCachedDeltas)
 	assert.Equal(t, 100*maxCachedDeltas, d.bytes)
+
 	before := creations
 	get(3*maxCachedDeltas-1, 100)
 	assert.Equal(t, before, creations, "the newest delta was made twice")
+
 	for i := range uint64(10) {
 		get(1000+i, maxCachedBytes/4)
 	}
 	assert.LessOrEqual(t, d.bytes, maxCachedBytes)
+
 	get(2000, maxCachedBytes)
 	assert.Nil(t, d.byKey[deltaKey{since: 2000}], "a delta larger than its share is kept")
+
 	func() {
 		defer func() { _ = recover() }()
 		_, _ = d.get(t.Context(), deltaKey{since: 1 << 40}, func() ([]byte, error) { panic("inside") })

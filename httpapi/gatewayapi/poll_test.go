@@ -133,6 +133,7 @@ func TestSinceIsStrict(t *testing.T) {
 	n := startServer(newTestEnv(t), options{})
 	cred := n.mustCreateGateway("g1")
 	n.mustRevokeClient("default", "c1")
+
 	for _, tt := range []struct {
 		query, code string
 		status      int
@@ -154,6 +155,7 @@ func TestSinceIsStrict(t *testing.T) {
 		assert.Equal(t, tt.status, resp.status, "%q: %s", tt.query, resp.body)
 		assert.Equal(t, tt.code, p["code"], "%q: %s", tt.query, resp.body)
 		assert.Equal(t, "application/problem+json", resp.header.Get("Content-Type"), "%q", tt.query)
+
 		if tt.status == 409 {
 			assert.Subset(t, p, map[string]any{"epoch": 1.0, "head": float64(n.fsm.View().Head())}, tt.query)
 		}
@@ -260,6 +262,7 @@ func TestPositionBelowTheFloorIsGone(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
 		cred := n.mustCreateGateway("g1")
+
 		// A revocation that ends in the next second would be rejected if that second began before it was applied.
 		short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 60}).Seq
 		last := n.mustRevokeClient("default", "c1")
@@ -269,19 +272,23 @@ func TestPositionBelowTheFloorIsGone(t *testing.T) {
 			_ = n.must(&command.ClockAdvance{To: n.fsm.View().Clock() + 60_000})
 			return n.fsm.View().Counters().Floor >= short
 		})
+
 		floor := n.fsm.View().Counters().Floor
 		resp := n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
 		p := resp.object(t)
 		assert.Equal(t, 410, resp.status, "below the floor: %s", resp.body)
 		assert.Equal(t, "compacted", p["code"], "below the floor")
 		assert.Equal(t, "/gateway/v1/revocations/snapshot", p["snapshot"], "below the floor")
+
 		n.lagging.Store(before)
 		resp = n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor-1))
 		assert.Equal(t, 410, resp.status, "below a floor that has moved since the view was taken: %s", resp.body)
 		n.lagging.Store(nil)
+
 		d := mustParseDelta(t, n.get(cred, fmt.Sprintf("%s?since=%d", pollPath, floor)))
 		require.Len(t, d.Items, 1, "at the floor")
 		assert.Equal(t, last, d.Items[0].Seq, "at the floor")
+
 		backup := n.backup()
 		n.restore(backup)
 		resp = n.get(cred, fmt.Sprintf("%s?since=%d&epoch=1", pollPath, last))
@@ -504,6 +511,7 @@ func TestPollsPerCredentialAreLimited(t *testing.T) {
 		n := startServer(newTestEnv(t), options{deps: func(d *gatewayapi.Deps) { d.MaxPolls = 3 }})
 		cred, other := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
 		head := n.fsm.View().Head()
+
 		got := make(chan testResponse, 3)
 		for i, wait := range []string{"30h", "99999999999999999999", "60"} {
 			go func() {
@@ -515,15 +523,18 @@ func TestPollsPerCredentialAreLimited(t *testing.T) {
 				}
 			}()
 		}
+
 		testwait.Until(t, "one poll too many to be refused", func() bool {
 			resp := n.get(cred, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head))
 			return resp.status == 429 && resp.header.Get("Retry-After") != "" && resp.object(t)["code"] == "too_many_requests"
 		})
+
 		for _, wait := range []string{"-1", "-30h", "0", "0s"} {
 			resp := n.get(cred, fmt.Sprintf("%s?since=%d&wait=%s", pollPath, head, wait))
 			assert.Equal(t, 200, resp.status, "wait=%s: %s", wait, resp.body)
 		}
 		assert.Equal(t, 200, n.get(other, fmt.Sprintf("%s?since=%d&wait=1ms", pollPath, head)).status, "another credential")
+
 		n.mustRevokeClient("default", "c1")
 		for range 3 {
 			resp := <-got

@@ -30,6 +30,7 @@ func startFakeGateway(n *testServer, credential, instance string, headers ...str
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &fakeGateway{}
 	p.node.Store(n)
+
 	var wg sync.WaitGroup
 	since := n.fsm.View().Head()
 	wg.Go(func() {
@@ -46,6 +47,7 @@ func startFakeGateway(n *testServer, credential, instance string, headers ...str
 	})
 	p.stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
 	n.t.Cleanup(p.stop)
+
 	testwait.Until(n.t, instance+" to poll", func() bool {
 		for _, i := range n.instances() {
 			if i.Instance == instance && i.Epoch != 0 {

@@ -43,6 +43,7 @@ type validatorPair struct {
 func newValidatorPair(t testing.TB) *validatorPair {
 	t.Helper()
 	j := &validatorPair{testEnv: newTestEnv(t)}
+
 	row, err := tokens.NewSigningKey(j.ring, "default", "ES256")
 	require.NoError(t, err)
 	der, err := j.ring.Open("signing-key/7:default/ES256/"+row.GetId(), row.GetSealed())
@@ -52,9 +53,11 @@ func newValidatorPair(t testing.TB) *validatorPair {
 	j.key = private.(*ecdsa.PrivateKey)
 	j.kid = row.GetId()
 	j.must(&command.PutSigningKey{Key: row})
+
 	j.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "app", AuthMethod: "none"}})
 	j.mustCreateTenant("acme")
 	j.must(&command.PutClient{Client: &state.Client{Tenant: "acme", Id: "app", AuthMethod: "none"}})
+
 	for kind, target := range map[string]string{
 		"token": "gone", "subject": "mallory", "grant": "ended", "root": "cut", "application": "closed",
 	} {
@@ -62,6 +65,7 @@ func newValidatorPair(t testing.TB) *validatorPair {
 			Tenant: "default", TargetKind: kind, Target: target, IssuedBefore: time.Now().Unix() - 30, ExpiresAt: time.Now().Unix() + 7200,
 		})
 	}
+
 	j.node, err = tokens.NewIntrospector(tokens.IntrospectorConfig{
 		Signing: tokens.NewSigningKeys(j.ring), Shared: tokens.NewClusterKeys(j.ring), Now: time.Now,
 	})
@@ -83,10 +87,12 @@ func (j *validatorPair) startGateway(t testing.TB) {
 		Propose: j.Propose, TokensEnd: func(*state.View, string) int64 { return time.Now().Unix() + 3600 },
 	})
 	require.NoError(t, err)
+
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	testnode.Serve(t, ln, func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) },
 		httpapi.Config{Routes: routes, View: j.View})
+
 	credential := j.testEnv.mustCreateGateway("edge")
 	head := j.fsm.View().Head()
 	j.gateway, err = gateway.New(gateway.Config{
@@ -95,6 +101,7 @@ func (j *validatorPair) startGateway(t testing.TB) {
 		Credential: func(context.Context) (string, error) { return credential, nil }, MaxStaleness: time.Hour,
 	})
 	require.NoError(t, err)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { pollers.Run(ctx) })
@@ -104,6 +111,7 @@ func (j *validatorPair) startGateway(t testing.TB) {
 		}
 	})
 	t.Cleanup(func() { cancel(); running.Wait(); http.DefaultClient.CloseIdleConnections() })
+
 	testwait.Until(t, "the gateway to catch up", func() bool { return j.gateway.IsFresh() && j.gateway.Status().Head >= head })
 }
 
@@ -238,6 +246,7 @@ func TestTheNodeAndTheGatewayAgree(t *testing.T) {
 	j := newValidatorPair(t)
 	good := j.sign(t, j.header(), j.payload())
 	require.True(t, j.assertAgreement(t, good), "a good token is refused by both")
+
 	random := mathrand.New(mathrand.NewPCG(28, 28))
 	active := 0
 	for i := range 5000 {
@@ -258,6 +267,7 @@ func TestTheNodeAndTheGatewayAgree(t *testing.T) {
 			active++
 		}
 	}
+
 	assert.GreaterOrEqual(t, active, 100)
 	assert.LessOrEqual(t, active, 4900)
 }

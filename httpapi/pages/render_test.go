@@ -29,6 +29,7 @@ func testPageModels() map[string]any {
 	}
 	line := factorLine{ID: hostile, Name: hostile, Added: 1, Used: 1}
 	links := pageLinks{First: "/account", Next: "/account?" + hostile}
+
 	return map[string]any{
 		"factor": &factorPage{
 			Action: "/factor", Flow: hostile, Client: hostile, User: hostile, Wrong: "factor.wrong", Code: true, Recovery: true, Passkey: form,
@@ -153,6 +154,7 @@ func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 	t.Parallel()
 	r, err := loadRenderer()
 	require.NoError(t, err)
+
 	var used []string
 	err = fs.WalkDir(files, "templates", func(at string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -166,6 +168,7 @@ func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 	})
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, len(used), 10)
+
 	sources, err := filepath.Glob("*.go")
 	require.NoError(t, err)
 	for _, source := range sources { // message keys used in Go code, including errors
@@ -175,6 +178,7 @@ func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 			used = append(used, m[1])
 		}
 	}
+
 	for _, lang := range i18n.Languages() {
 		for _, key := range used {
 			assert.NotEmpty(t, r.catalogues[lang][key], "%s has no text for %q", lang, key)
@@ -187,6 +191,7 @@ func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 			}
 		}
 		assert.Len(t, r.catalogues[lang], len(r.catalogues["en"]), lang)
+
 		for name, model := range testPageModels() {
 			body, _ := renderTestPage(t, lang, name, model)
 			assert.Contains(t, body, `lang="`+lang+`"`, "%s in %s does not say so", name, lang)

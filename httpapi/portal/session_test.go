@@ -25,6 +25,7 @@ func TestSessionsEnd(t *testing.T) {
 	p := &Portal{
 		Deps: Deps{Keys: tokens.NewSigningKeys(n.Ring), Sealer: tokens.NewSealer(shared, tokens.KeyCode), Now: func() time.Time { return now }},
 	}
+
 	c := &fasthttp.RequestCtx{}
 	use := func(s *session) {
 		t.Helper()
@@ -39,6 +40,7 @@ func TestSessionsEnd(t *testing.T) {
 		require.NoError(t, err)
 		return s
 	}
+
 	use(&session{Access: "x"})
 	for range 24 { // half a day, always in use
 		now = now.Add(29 * time.Minute)
@@ -48,10 +50,12 @@ func TestSessionsEnd(t *testing.T) {
 		}
 		use(s)
 	}
+
 	now = now.Add(25 * time.Minute)
 	if storedSession() != nil {
 		t.Errorf("it is good %s after the sign-in", now.Sub(time.Unix(1_800_000_000, 0)))
 	}
+
 	use(&session{Access: "x"})
 	now = now.Add(30 * time.Minute)
 	assert.Nil(t, storedSession(), "it is good though nobody used it")

@@ -60,6 +60,7 @@ func TestATenantsTokenStaysInItsTenant(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
+
 	before := w.fsm.View().Index()
 	w.forEachRoute(func(r httpapi.Route, path string) {
 		auth := []string{"Authorization", "Bearer " + acmeToken}
@@ -72,6 +73,7 @@ func TestATenantsTokenStaysInItsTenant(t *testing.T) {
 			assert.Equal(t, 404, w.call(r.Method, "/t/acme"+path, "", auth...).status, "%s /t/acme%s", r.Method, path)
 			return
 		}
+
 		for _, prefix := range []string{"", "/t/nobodys"} {
 			w.expectProblem(404, "not_found", "", r.Method, prefix+path, "", auth...)
 		}
@@ -79,9 +81,11 @@ func TestATenantsTokenStaysInItsTenant(t *testing.T) {
 	})
 	assert.Equal(t, before, w.fsm.View().Index(), "something was written")
 	assert.Empty(t, w.nextClusterCall(), "something was written")
+
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"ours"}`, "Authorization", "Bearer "+acmeToken)
 	w.expectJSON(200, "GET", "/t/acme/admin/v1/clients/ours", "", "Authorization", "Bearer "+adminToken)
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/clients/app", "", "Authorization", "Bearer "+acmeToken)
+
 	a := w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"app"}`, "Authorization", "Bearer "+acmeToken)
 	require.NotNil(t, w.fsm.View().Client("acme", "app"), "the same id in another tenant")
 	assert.Equal(t, "app", a["client_id"], "the same id in another tenant")
@@ -165,6 +169,7 @@ func TestClusterErrorsBecomeProblems(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
+
 	for _, tt := range []struct {
 		err    error
 		status int
@@ -186,6 +191,7 @@ func TestClusterErrorsBecomeProblems(t *testing.T) {
 			}
 		}
 	}
+
 	w.proposeErr.Store(nil)
 	refusal := error(&member.RefusedError{Kind: member.Conflict, Code: "quorum", Reason: "removing it would leave no majority"})
 	w.clusterErr.Store(&refusal)
@@ -223,6 +229,7 @@ func TestCursorsAreBoundToListAndTenant(t *testing.T) {
 		w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"`+id+`"}`)
 		w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"`+id+`"}`)
 	}
+
 	var got []string
 	cursor := ""
 	for page := 0; page == 0 || cursor != ""; page++ {
@@ -237,6 +244,7 @@ func TestCursorsAreBoundToListAndTenant(t *testing.T) {
 		cursor, _ = p["next_cursor"].(string)
 	}
 	assert.Equal(t, strings.Join(want, " "), strings.Join(got, " "), "all pages together: %v", got)
+
 	next := w.expectJSON(200, "GET", "/admin/v1/clients?limit=2", "")["next_cursor"].(string)
 	flipped := []byte(next)
 	flipped[len(flipped)/2] ^= 1
@@ -250,6 +258,7 @@ func TestCursorsAreBoundToListAndTenant(t *testing.T) {
 			w.expectProblem(400, "invalid_request", "cursor", "GET", tt.path, "")
 		})
 	}
+
 	for limit, items := range map[string]int{"-1": 1, "0": 1, "1000000000": 7, "99999999999999999999": 7} {
 		p := w.expectJSON(200, "GET", "/admin/v1/clients?limit="+limit, "")
 		assert.Len(t, p["items"].([]any), items, "limit=%s", limit)
@@ -285,6 +294,7 @@ func TestBodiesAreStrict(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	before, _ := json.Marshal(w.expectJSON(200, "GET", "/admin/v1/clients/app", ""))
+
 	for _, call := range [][2]string{
 		{"POST", "/admin/v1/clients"}, {"PUT", "/admin/v1/clients/app"}, {"PATCH", "/admin/v1/clients/app"},
 		{"POST", "/admin/v1/clients/app/secret"},
@@ -298,18 +308,22 @@ func TestBodiesAreStrict(t *testing.T) {
 		} {
 			w.expectProblem(400, "", field, call[0], call[1], `{"`+field+`":1}`)
 		}
+
 		for _, body := range []string{`[]`, `"x"`, `null`, `{`, `{} {}`, "\xff"} {
 			if resp := w.call(call[0], call[1], body); resp.status != 400 {
 				t.Errorf("%s %s %q: %d %s", call[0], call[1], body, resp.status, resp.body)
 			}
 		}
+
 		if resp := w.call(call[0], call[1], `x=1`, "Content-Type", "application/x-www-form-urlencoded"); resp.status != 415 {
 			t.Errorf("%s %s: a form got %d", call[0], call[1], resp.status)
 		}
 	}
+
 	w.expectProblem(400, "invalid_request", "scope", "PATCH", "/admin/v1/clients/app", `{"scope":"a","scope":"b"}`)
 	w.expectProblem(400, "invalid_request", "scope", "POST", "/admin/v1/clients", `{"scope":1}`)
 	w.expectProblem(400, "invalid_request", "grant_types", "PATCH", "/admin/v1/clients/app", `{"grant_types":"client_credentials"}`)
+
 	after, _ := json.Marshal(w.expectJSON(200, "GET", "/admin/v1/clients/app", ""))
 	assert.Equal(t, string(before), string(after), "the client changed: %s", after)
 }

@@ -21,16 +21,20 @@ func TestAPIsAreStoredAndValidated(t *testing.T) {
 	w.MustPropose(t, &command.PutKeyManager{
 		KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Disabled: true},
 	})
+
 	resp := w.expectJSON(201, "POST", "/admin/v1/apis", `{"name":"orders","key_managers":["resident","okta"],"operations":[{"method":"*","path":"/a","scopes":["read"]}]}`)
 	got, _ := json.Marshal(resp["key_managers"])
 	assert.Equal(t, `["resident","okta"]`, string(got), "a disabled key manager may be named")
 	assert.Equal(t, true, resp["enabled"], "a disabled key manager may be named")
+
 	afterPatch := w.expectJSON(200, "PATCH", "/admin/v1/apis/orders", `{"key_managers":"all"}`)
 	assert.Equal(t, "all", afterPatch["key_managers"])
 	assert.NotNil(t, afterPatch["operations"], "PATCH keeps omitted fields")
+
 	afterPut := w.expectJSON(200, "PUT", "/admin/v1/apis/orders", `{"version":"2"}`)
 	assert.Equal(t, "all", afterPut["key_managers"])
 	assert.Nil(t, afterPut["operations"], "PUT resets omitted fields")
+
 	for _, tt := range []struct{ field, body string }{
 		{"name", `{}`},
 		{"key_managers", `{"name":"x","key_managers":["nobody"]}`},
@@ -38,6 +42,7 @@ func TestAPIsAreStoredAndValidated(t *testing.T) {
 	} {
 		w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/apis", tt.body)
 	}
+
 	refusal := w.expectJSON(400, "POST", "/admin/v1/apis", `{"name":"x","key_managers":["nobody"]}`)
 	assert.Contains(t, refusal["detail"], "resident, okta")
 	// another tenant's

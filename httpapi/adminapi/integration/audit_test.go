@@ -32,11 +32,13 @@ func TestAuditTellsWhoChangedWhat(t *testing.T) {
 	w.expectJSON(200, "PATCH", "/admin/v1/roles/clerk", `{"description":"Takes \u202e\u001b[31m orders"}`)
 	w.expectProblem(409, "exists", "name", "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	require.Equal(t, 204, w.call("DELETE", "/admin/v1/roles/clerk", "").status)
+
 	rows := w.queryAuditLog("?kind=role")
 	require.Len(t, rows, 3)
 	require.Equal(t, "delete", rows[0]["action"])
 	require.Equal(t, "update", rows[1]["action"])
 	require.Equal(t, "create", rows[2]["action"])
+
 	first := rows[2]
 	assert.Equal(t, "clerk", first["target"])
 	assert.Equal(t, "r-1", first["request"])
@@ -45,8 +47,10 @@ func TestAuditTellsWhoChangedWhat(t *testing.T) {
 	assert.Equal(t, "default", first["tenant"])
 	assert.Equal(t, "map[description:Takes orders]", fmt.Sprint(rows[1]["before"]))
 	assert.Equal(t, "map[description:Takes \u202e\u001b[31m orders]", fmt.Sprint(rows[1]["after"]))
+
 	raw := w.call("GET", "/admin/v1/audit", "").body
 	assert.False(t, bytes.ContainsAny(raw, "\u202e\u001b"), "%q", raw)
+
 	for query, want := range map[string]int{
 		"?action=delete&kind=role": 1, "?target=clerk": 3, "?actor=nobody": 0, "?until=1": 0, "?since=4000000000": 0,
 		"?since=2020-01-01T00:00:00Z&target=clerk": 3,
@@ -123,6 +127,7 @@ func TestTamperedAuditExportIsDetected(t *testing.T) {
 	for i := range 5 {
 		w.expectJSON(201, "POST", "/admin/v1/roles", fmt.Sprintf(`{"name":"r%d"}`, i))
 	}
+
 	resp := w.call("GET", "/admin/v1/audit/export", "")
 	v, err := audit.Verify(bytes.NewReader(resp.body))
 	require.NoError(t, err, "%+v %v: %s", v, err, resp.body)
@@ -130,6 +135,7 @@ func TestTamperedAuditExportIsDetected(t *testing.T) {
 	require.EqualValues(t, 1, v.First, "%+v %v", v, err)
 	require.EqualValues(t, 5, v.Last, "%+v %v", v, err)
 	require.Len(t, v.Hash, 64, "%+v %v", v, err)
+
 	lines := strings.SplitAfter(strings.TrimSpace(string(resp.body)), "\n")
 	for name, tt := range map[string]struct {
 		text string

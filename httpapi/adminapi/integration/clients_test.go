@@ -23,6 +23,7 @@ func TestClientLifeCycle(t *testing.T) {
 	require.NotEmpty(t, resp.header.Get("Etag"))
 	assert.Contains(t, string(resp.body), `"client_secret":"`, "no secret in the answer that makes it")
 	assert.Contains(t, string(resp.body), `"client_secret_expires_at":0`, "no secret in the answer that makes it")
+
 	got := w.call("GET", "/admin/v1/clients/app", "")
 	for _, want := range []string{`"client_id":"app"`, `"client_name":"The app"`, `"scope":"read write"`,
 		`"access_token_format":"opaque"`, `"access_token_lifetime":300`,
@@ -31,6 +32,7 @@ func TestClientLifeCycle(t *testing.T) {
 	}
 	assert.NotContains(t, string(got.body), "client_secret\"")
 	assert.Equal(t, resp.header.Get("Etag"), got.header.Get("Etag"))
+
 	patched := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"read","client_name":null,"enabled":false}`,
 		"Content-Type", "application/merge-patch+json")
 	assert.Equal(t, "read", patched["scope"], "patched")
@@ -38,28 +40,34 @@ func TestClientLifeCycle(t *testing.T) {
 	assert.Equal(t, false, patched["enabled"], "patched")
 	assert.Equal(t, 300.0, patched["access_token_lifetime"], "patched")
 	assert.Nil(t, patched["client_secret"], "patched")
+
 	put := w.expectJSON(200, "PUT", "/admin/v1/clients/app", `{"client_id":"app","scope":"write"}`)
 	assert.Equal(t, "write", put["scope"], "put")
 	assert.Nil(t, put["access_token_lifetime"], "put")
 	assert.Equal(t, false, put["enabled"], "put")
+
 	lived := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"access_token_lifetime":"10m","refresh_token_lifetime":"24h"}`)
 	assert.Equal(t, 600.0, lived["access_token_lifetime"], "lives as Go writes them")
 	assert.Equal(t, 86400.0, lived["refresh_token_lifetime"], "lives as Go writes them")
+
 	graced := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"refresh_grace":0,"user_access_token_lifetime":900}`)
 	grace, ok := graced["refresh_grace"]
 	require.True(t, ok, "no grace is not the default")
 	assert.Equal(t, 0.0, grace, "no grace is not the default")
 	assert.Equal(t, 900.0, graced["user_access_token_lifetime"], "no grace is not the default")
 	assert.Equal(t, 86400.0, graced["refresh_token_lifetime"], "no grace is not the default")
+
 	graced = w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"refresh_grace":null}`)
 	grace, ok = graced["refresh_grace"]
 	assert.False(t, ok, "null is the default, not %v", grace)
+
 	w.expectProblem(400, "invalid_client_metadata", "refresh_grace", "PATCH", "/admin/v1/clients/app", `{"refresh_grace":-1}`)
 	w.expectProblem(400, "invalid_client_metadata", "jwks_uri", "PATCH", "/admin/v1/clients/app", `{"jwks_uri":"http://app.example/jwks"}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_lifetime", "PATCH", "/admin/v1/clients/app", `{"access_token_lifetime":"soon"}`)
 	w.expectProblem(400, "invalid_client_metadata", "client_id", "PUT", "/admin/v1/clients/app", `{"client_id":"other"}`)
 	w.expectProblem(400, "invalid_client_metadata", "access_token_format", "PATCH", "/admin/v1/clients/app", `{"access_token_format":"xml"}`)
 	w.expectProblem(409, "exists", "client_id", "POST", "/admin/v1/clients", `{"client_id":"app"}`)
+
 	resp = w.call("DELETE", "/admin/v1/clients/app", "")
 	assert.Equal(t, 204, resp.status, "delete: %s", resp.body)
 	assert.Empty(t, resp.body, "delete")
@@ -126,12 +134,14 @@ func TestConcurrentClientUpdatesAreNotLost(t *testing.T) {
 	w := newTestEnv(t)
 	tag := w.call("POST", "/admin/v1/clients", `{"client_id":"app","scope":"a"}`).header.Get("Etag")
 	w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"b"}`, "If-Match", tag)
+
 	for _, call := range [][3]string{{"PUT", "", `{}`}, {"PATCH", "", `{"scope":"c"}`}, {"DELETE", "", ""}, {"POST", "/secret", ""}} {
 		w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1], call[2], "If-Match", tag)
 		w.expectProblem(412, "precondition_failed", "If-Match", call[0], "/admin/v1/clients/app"+call[1],
 			call[2], "If-Match", "W/"+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag"))
 		w.expectProblem(400, "invalid_request", "If-Match", call[0], "/admin/v1/clients/app"+call[1], call[2], "If-Match", "17")
 	}
+
 	other := func(command.Command) { // a concurrent update commits first
 		c := w.fsm.View().Client("default", "app")
 		w.mustApply(&command.PutClient{Client: cloneWithName(c, "theirs"), Expect: c.GetGeneration()})
@@ -139,14 +149,17 @@ func TestConcurrentClientUpdatesAreNotLost(t *testing.T) {
 	w.mu.Lock()
 	w.before = other
 	w.mu.Unlock()
+
 	got := w.expectJSON(200, "PATCH", "/admin/v1/clients/app", `{"scope":"mine"}`)
 	assert.Equal(t, "mine", got["scope"], "one of two changes at the same moment is lost")
 	assert.Equal(t, "theirs", got["client_name"], "one of two changes at the same moment is lost")
+
 	current := w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag")
 	w.mu.Lock()
 	w.before = other
 	w.mu.Unlock()
 	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", "/admin/v1/clients/app", `{}`, "If-Match", current)
+
 	resp := w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", "*")
 	assert.Equal(t, 200, resp.status, "If-Match: %s", resp.body)
 	resp = w.call("PUT", "/admin/v1/clients/app", `{}`, "If-Match", `"1", `+w.call("GET", "/admin/v1/clients/app", "").header.Get("Etag"))
@@ -194,26 +207,32 @@ func TestRetryGetsTheFirstResponse(t *testing.T) {
 		assert.Equal(t, call.status, first.status, "%s: %s %s", call.path, first.body, secondResp.body)
 		assert.Equal(t, string(secondResp.body), string(first.body), call.path)
 		assert.Equal(t, first.status, secondResp.status, "%s: %s %s", call.path, first.body, secondResp.body)
+
 		w.expectProblem(422, "idempotency_key_reused", "Idempotency-Key", "POST", call.path,
 			strings.Replace(call.body, `"name":"`, `"name":"x`, 1)+" ", "Idempotency-Key", someKey)
 		other := w.call("POST", call.path, strings.Replace(call.body, "edge", "edge2", 1), "Idempotency-Key", someKey+"2")
 		assert.Equal(t, call.status, other.status, "%s under another key: %s", call.path, other.body)
 		assert.NotEqual(t, string(first.body), string(other.body), "%s under another key", call.path)
 	}
+
 	assert.Equal(t, 2, len(w.fsm.View().ListClients("default", "", 100)))
+
 	acme := w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_name":"orders"}`, "Idempotency-Key", someKey)
 	here := w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_name":"orders"}`, "Idempotency-Key", someKey)
 	assert.NotEqual(t, here["client_id"], acme["client_id"], "the same key in two tenants made the same secret")
 	assert.NotEqual(t, here["client_secret"], acme["client_secret"], "the same key in two tenants made the same secret")
+
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	item := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
 	retryResp := w.expectJSON(200, "POST", "/admin/v1/clients/app/secret", "", "Idempotency-Key", someKey)
 	assert.Equal(t, retryResp["client_secret"], item["client_secret"], "rotation again")
 	assert.NotNil(t, item["client_secret"], "rotation again")
+
 	for range 2 {
 		resp := w.call("DELETE", "/admin/v1/clients/app", "", "Idempotency-Key", someKey)
 		assert.Equal(t, 204, resp.status, "delete: %s", resp.body)
 	}
+
 	w.call("DELETE", "/admin/v1/gateways/edge", "")
 	w.expectProblem(409, "gone", "Idempotency-Key", "POST", "/admin/v1/gateways", `{"name":"edge"}`, "Idempotency-Key", someKey)
 }

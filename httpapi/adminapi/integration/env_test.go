@@ -201,6 +201,7 @@ func (w *testEnv) serve() {
 	var err error
 	w.svc, err = testserver.Assemble(w.Node, cfg)
 	require.NoError(w.t, err)
+
 	deps := w.svc.AdminDeps(w.fakeCluster(), func(*state.View) []string { return []string{"http://node2:9763"} })
 	deps.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockOffset.Load())) }
 	deps.Gateways = adminapi.Gateways{
@@ -215,12 +216,14 @@ func (w *testEnv) serve() {
 			return lines, complete
 		},
 	}
+
 	w.routes, err = adminapi.Routes(deps)
 	require.NoError(w.t, err)
 	w.dryRuns = deps.DryRuns
 	w.dryRuns.Callers.Now = deps.Now
 	w.dryRuns.Divert(w.routes)
 	w.t.Cleanup(func() { deps.DryRuns.Run(w.t.Context()) }) // the context has ended by then
+
 	ln := fasthttputil.NewInmemoryListener()
 	w.http = testnode.Serve(w.t, ln, ln.Dial, httpapi.Config{Routes: w.routes, View: w.View})
 }

@@ -41,10 +41,12 @@ func TestTrustedIssuersAreStoredAndValidated(t *testing.T) {
 	jwks, text, private := issuerKeys(t)
 	const path, iss = "/admin/v1/trusted-issuers", "https://idp.example"
 	at := path + "/~" + base64.RawURLEncoding.EncodeToString([]byte(iss))
+
 	resp := w.call("POST", path, `{"issuer":"`+iss+`","jwks":`+jwks+`,"map_to_user":true,"clients":["app"],"scopes":["read"],"claim_mapping":[{"remote":"dept","local":"department"}],"max_lifetime":"10m"}`)
 	require.Equal(t, 201, resp.status, "%v %s", resp.header, resp.body)
 	require.Equal(t, at, resp.header.Get("Location"))
 	require.NotEmpty(t, resp.header.Get("Etag"))
+
 	got := w.expectJSON(200, "GET", at, "")
 	assert.Equal(t, iss, got["issuer"])
 	assert.Equal(t, "https://idp.example", got["name"])
@@ -52,17 +54,20 @@ func TestTrustedIssuersAreStoredAndValidated(t *testing.T) {
 	assert.Equal(t, 600.0, got["max_lifetime"])
 	assert.NotNil(t, got["jwks"])
 	w.expectProblem(409, "exists", "issuer", "POST", path, `{"issuer":"`+iss+`","jwks":`+jwks+`}`)
+
 	off := w.expectJSON(200, "PATCH", at, `{"enabled":false}`, "If-Match", resp.header.Get("Etag"))
 	assert.Equal(t, false, off["enabled"], "disabled")
 	assert.Equal(t, true, off["map_to_user"], "disabled")
 	w.expectProblem(412, "precondition_failed", "If-Match", "PUT", at, `{"jwks":`+jwks+`}`, "If-Match", resp.header.Get("Etag"))
 	w.expectProblem(412, "precondition_failed", "If-Match", "DELETE", at, "", "If-Match", resp.header.Get("Etag"))
 	w.expectProblem(400, "invalid_request", "issuer", "PATCH", at, `{"issuer":"https://other.example"}`)
+
 	got = w.expectJSON(200, "PATCH", at, `{"jwks":null,"pem":`+text+`}`)
 	assert.Nil(t, got["jwks"], "with PEM")
 	assert.NotNil(t, got["pem"], "with PEM")
 	got = w.expectJSON(200, "PATCH", at, `{"pem":null,"jwks_uri":"https://idp.example/jwks"}`)
 	assert.Equal(t, "https://idp.example/jwks", got["jwks_uri"], "with a URL")
+
 	for name, tt := range map[string]struct{ field, body string }{
 		"a protected claim":            {"claim_mapping", `"jwks":` + jwks + `,"claim_mapping":[{"remote":"x","local":"scope"}]`},
 		"a private address":            {"jwks_uri", `"jwks_uri":"https://169.254.169.254/latest"`},
@@ -84,10 +89,12 @@ func TestTrustedIssuersAreStoredAndValidated(t *testing.T) {
 			w.expectProblem(400, "invalid_request", tt.field, "POST", path, `{"issuer":"https://x.example",`+tt.body+`}`)
 		})
 	}
+
 	w.expectProblem(400, "invalid_request", "jwks_uri", "POST", path, `{"issuer":"urn:example:without-discovery"}`)
 	w.expectProblem(400, "invalid_request", "issuer", "POST", path, `{"issuer":"`+testnode.Issuer+`","jwks":`+jwks+`}`)
 	resp = w.expectProblem(400, "invalid_request", "issuer", "POST", path, `{"issuer":"https://login.microsoftonline.com/{tenantid}/v2.0"}`)
 	assert.Contains(t, string(resp.body), "placeholder")
+
 	resp = w.call("DELETE", at, "")
 	assert.Equal(t, 204, resp.status, "%s", resp.body)
 	w.expectProblem(404, "not_found", "", "GET", at, "")

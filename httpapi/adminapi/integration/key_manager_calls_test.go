@@ -156,6 +156,7 @@ func TestRemovingOwnAccessNeedsConfirmation(t *testing.T) {
 		w.mustApply(&command.PutUser{User: user})
 	}
 	w.mustApply(putConsoleClient())
+
 	as := func(name string) []string {
 		return []string{
 			"Authorization", "Bearer " + w.mintToken(&tokens.Claims{
@@ -164,6 +165,7 @@ func TestRemovingOwnAccessNeedsConfirmation(t *testing.T) {
 			}),
 		}
 	}
+
 	const ann, bob = "/admin/v1/users/id-ann", "/admin/v1/users/id-bob"
 	for _, tt := range []struct{ caller, method, path, body string }{
 		{"ann", "PATCH", ann, `{"roles":["clerk"]}`}, {"ann", "PATCH", ann, `{"enabled":false}`}, {"ann",
@@ -171,14 +173,17 @@ func TestRemovingOwnAccessNeedsConfirmation(t *testing.T) {
 	} {
 		w.expectProblem(409, "locks_you_out", "roles", tt.method, tt.path, tt.body, as(tt.caller)...)
 	}
+
 	const heads = "/admin/v1/groups/heads"
 	for method, body := range map[string]string{"PATCH": `{"roles":null}`, "PUT": `{}`, "DELETE": ""} {
 		w.expectProblem(409, "locks_you_out", "roles", method, heads, body, as("bob")...)
 	}
 	w.expectJSON(200, "PATCH", heads, `{"description":"They lead"}`, as("bob")...)
+
 	w.expectJSON(200, "PATCH", ann, `{"name":"Ann","roles":["admin","clerk"]}`, as("ann")...)
 	w.expectJSON(200, "PATCH", ann, `{"groups":["heads"],"roles":null}`, as("ann")...) // still an administrator through the group
 	w.expectJSON(200, "PATCH", ann, `{"groups":null}`, as("bob")...)
+
 	for _, end := range [][2]string{{"bob", bob}, {"cat", heads}} {
 		if resp := w.call("DELETE", end[1]+"?confirm_lockout=true", "", as(end[0])...); resp.status != 204 {
 			t.Errorf("%s ends their own rights: %d %s", end[0], resp.status, resp.body)

@@ -202,6 +202,7 @@ func TestOverlappingTokenHandlingIsRefused(t *testing.T) {
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", acme)
+
 	other := strings.NewReplacer(`"name":"acme"`, `"name":"other"`, "idp.acme", "idp.other").Replace(acme)
 	for _, tt := range []struct{ handling, field, detail string }{
 		{`{"kind":"reference","value":"acme_x"}`, "token_handling", "acme_x"},
@@ -214,8 +215,10 @@ func TestOverlappingTokenHandlingIsRefused(t *testing.T) {
 		assert.Contains(t, []int{400, 409}, resp.status, tt.handling)
 		assert.Contains(t, strings.ReplaceAll(string(resp.body), `\"`, `"`), tt.detail, tt.handling)
 	}
+
 	w.expectJSON(201, "POST", "/admin/v1/key-managers",
 		strings.NewReplacer(`"value":"acme_"`, `"value":"other_"`).Replace(other))
+
 	third := strings.NewReplacer(`"name":"acme"`, `"name":"third"`, "idp.acme", "idp.third", `"value":"acme_"`,
 		`"value":"third_"`).Replace(acme)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/key-managers", third)

@@ -95,6 +95,7 @@ func TestMetricsStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
 	const token = "another-operators-token-0123456789"
 	w.mustApply(&command.PutAdminToken{Hash: w.Hash(token), Token: &state.AdminToken{Id: "another"}})
 	pass := w.expectJSON(201, "POST", "/admin/v1/cluster/passes", "", "Authorization", "Bearer "+token)["pass"].(string)
+
 	var streams []*bufio.Reader
 	for _, ask := range []struct{ method, path, body string }{{"GET", "metrics", ""}, {"POST", "watch", url.Values{"pass": {pass}}.Encode()}} {
 		req, err := http.NewRequestWithContext(t.Context(), ask.method, "http://node/admin/v1/cluster/"+ask.path, strings.NewReader(ask.body))
@@ -106,6 +107,7 @@ func TestMetricsStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
 		defer func() { _ = resp.Body.Close() }()
 		streams = append(streams, bufio.NewReader(resp.Body))
 	}
+
 	next := func(stream *bufio.Reader) bool {
 		for {
 			line, err := stream.ReadString('\n')
@@ -114,9 +116,11 @@ func TestMetricsStreamEndsWhenItsTokenIsRevoked(t *testing.T) {
 			}
 		}
 	}
+
 	for _, stream := range streams {
 		assert.True(t, next(stream), "nothing is told")
 	}
+
 	w.mustApply(&command.DeleteTenantToken{Id: "another"})
 	for i, stream := range streams {
 		reports := 0
@@ -160,6 +164,7 @@ func TestMetricsStreamReportsBackups(t *testing.T) {
 	var running error = &member.RefusedError{Kind: member.Conflict, Code: "restore_running", Reason: "another restore is running; wait for it"}
 	w.clusterErr.Store(&running)
 	w.expectJSON(409, "POST", "/admin/v1/cluster/snapshot", "123", "Content-Type", "application/octet-stream")
+
 	reports := w.svc.Backups.List()
 	require.Len(t, reports, 3)
 	for i, want := range []struct {
@@ -180,8 +185,10 @@ func TestMetricsStreamReportsBackups(t *testing.T) {
 		assert.NotZero(t, got.BeganAt, "start of report %d", i)
 		assert.NotZero(t, got.EndedAt, "end of report %d", i)
 	}
+
 	resp := w.call("GET", "/admin/v1/cluster/metrics?events=1", "")
 	assert.Contains(t, string(resp.body), `"backups":[{"node_id":"n1","id":1,"kind":"save"`)
+
 	for range 9 {
 		w.expectJSON(409, "POST", "/admin/v1/cluster/snapshot", "123", "Content-Type", "application/octet-stream")
 	}

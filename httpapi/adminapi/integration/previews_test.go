@@ -75,15 +75,18 @@ func TestReceiptIsStreamedAsEvents(t *testing.T) {
 		return []adminapi.Confirmation{{Gateway: "g1", Head: 9, MS: 12, OK: true}, {Gateway: "g2", MS: -1}}, false
 	}
 	w.mustCreateUser(`{"username":"alice"}`)
+
 	resp := w.call("POST", "/admin/v1/revocations?wait=gateways", `{"subject":"alice"}`, "Accept", "text/event-stream")
 	require.Equal(t, 200, resp.status, "%v %s", resp.header, resp.body)
 	require.Equal(t, "text/event-stream", resp.header.Get("Content-Type"))
+
 	var lines []string
 	for line := range strings.Lines(string(resp.body)) {
 		data, ok := strings.CutPrefix(line, "data: ")
 		if !ok {
 			continue
 		}
+
 		var e struct {
 			Seq      uint64 `json:"seq"`
 			Complete *bool  `json:"complete"`
@@ -98,5 +101,6 @@ func TestReceiptIsStreamedAsEvents(t *testing.T) {
 		lines = append(lines, fmt.Sprint(len(e.Receipt)))
 	}
 	assert.Equal(t, "0 2 2", strings.Join(lines, " "), "gateways in the events")
+
 	w.expectProblem(400, "", "", "POST", "/admin/v1/revocations?wait=gateways", `{}`, "Accept", "text/event-stream")
 }

@@ -59,6 +59,7 @@ func TestInvalidRevocationsWriteNothing(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"app"}`)
 	otherToken := w.mintClientToken("acme", "theirs", "read", "api")
 	head := w.fsm.View().Head()
+
 	for _, tt := range []struct {
 		name, body string
 		status     int
@@ -81,6 +82,7 @@ func TestInvalidRevocationsWriteNothing(t *testing.T) {
 			w.expectProblem(tt.status, "", tt.field, "POST", "/admin/v1/revocations", tt.body)
 		})
 	}
+
 	w.expectProblem(400, "invalid_request", "wait", "POST", "/admin/v1/revocations?wait=nodes", `{"subject":"alice"}`)
 	w.expectProblem(400, "invalid_request", "timeout", "POST", "/admin/v1/revocations?wait=gateways&timeout=soon", `{"subject":"alice"}`)
 	assert.Equal(t, head, w.fsm.View().Head(), "something was written")
@@ -106,6 +108,7 @@ func TestRevocationResponseHoldsTheReceipt(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/users", `{"username":"alice"}`)
 	w.mustCreateUser(`{"username":"alice"}`)
+
 	var asked adminapi.Revocation
 	var timeout time.Duration
 	lines, complete := []adminapi.Confirmation{
@@ -115,10 +118,12 @@ func TestRevocationResponseHoldsTheReceipt(t *testing.T) {
 		asked, timeout = r, d
 		return lines, complete
 	}
+
 	got := w.expectJSON(200, "POST", "/t/acme/admin/v1/revocations?wait=gateways&timeout=7s", `{"subject":"alice"}`)
 	receipt := got["receipt"].([]any)
 	require.Equal(t, false, got["complete"])
 	require.Len(t, receipt, 3)
+
 	first, second, third := receipt[0].(map[string]any), receipt[1].(map[string]any), receipt[2].(map[string]any)
 	assert.Equal(t, "g1", first["gateway"])
 	assert.Equal(t, 9.0, first["head"])
@@ -128,11 +133,13 @@ func TestRevocationResponseHoldsTheReceipt(t *testing.T) {
 	assert.Nil(t, second["ms"])
 	assert.Equal(t, "dev", third["gateway"])
 	assert.Equal(t, 0.0, third["ms"])
+
 	assert.Equal(t, "acme", asked.Tenant)
 	assert.Equal(t, got["seq"], float64(asked.Seq))
 	assert.EqualValues(t, 1, asked.Epoch)
 	assert.Equal(t, 7*time.Second, timeout)
 	assert.False(t, asked.At.IsZero())
+
 	lines, complete = nil, true
 	got = w.expectJSON(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=1h", `{"subject":"alice"}`)
 	r, ok := got["receipt"].([]any)
@@ -140,6 +147,7 @@ func TestRevocationResponseHoldsTheReceipt(t *testing.T) {
 	assert.Empty(t, r, "without gateways")
 	assert.Equal(t, true, got["complete"], "without gateways")
 	assert.Equal(t, time.Minute, timeout, "without gateways")
+
 	w.expectJSON(200, "POST", "/admin/v1/revocations?wait=gateways", `{"subject":"alice"}`)
 	assert.Equal(t, 5*time.Second, timeout)
 }
@@ -154,12 +162,14 @@ func TestExplainGivesTheReasonForAVerdict(t *testing.T) {
 		t.Helper()
 		return w.expectJSON(200, "POST", "/admin/v1/explain", fmt.Sprintf(`{"token":%q,"api":%q}`, token, api))
 	}
+
 	got := explain(good, "")
 	assert.Equal(t, true, got["accepted"])
 	assert.Equal(t, "resident", got["key_manager"])
 	assert.Equal(t, "", got["reason"])
 	assert.Equal(t, "issuer", got["rule"])
 	assert.Equal(t, float64(w.fsm.View().Index()), got["applied_index"])
+
 	forged := good[:len(good)-8] + "AAAAAAAA"
 	for _, tt := range []struct{ name, token, api, reason, rule string }{
 		{"no token of anybody", "nonsense", "", "malformed", "form"},
@@ -172,21 +182,26 @@ func TestExplainGivesTheReasonForAVerdict(t *testing.T) {
 		assert.Equal(t, tt.reason, got["reason"], tt.name)
 		assert.Equal(t, tt.rule, got["rule"], tt.name)
 	}
+
 	got = w.expectJSON(200, "POST", "/t/acme/admin/v1/explain", `{"token":"`+good+`"}`)
 	assert.Equal(t, "unknown_issuer", got["reason"], "asked of another tenant")
 	assert.Equal(t, "", got["key_manager"], "asked of another tenant")
 	assert.True(t, strings.HasSuffix(got["detail"].(string), "the tenant default; repeat the request there"), "asked of another tenant: %v", got)
+
 	seq := w.expectJSON(200, "POST", "/admin/v1/revocations", `{"client_id":"app"}`)["seq"]
 	got = explain(good, "")
 	assert.Equal(t, "revoked", got["reason"], "revoked")
 	assert.Equal(t, "revocation", got["rule"], "revoked")
 	assert.True(t, strings.HasSuffix(got["detail"].(string), "the client was revoked"), "revoked: %v", got)
 	assert.Equal(t, seq, got["seq"], "revoked")
+
 	got = explain(w.mintClientToken("default", "app", "read", issuer), "")
 	assert.Equal(t, true, got["accepted"], "minted after the revocation")
+
 	w.expectJSON(200, "POST", "/admin/v1/keys/rotate", `{"emergency":true}`)
 	got = explain(good, "")
 	assert.Equal(t, "revoked", got["reason"], "of a revoked key")
 	assert.Equal(t, "signing_key", got["rule"], "of a revoked key")
+
 	w.expectProblem(400, "invalid_request", "token", "POST", "/admin/v1/explain", `{"token":""}`)
 }

@@ -46,6 +46,7 @@ func TestInvalidTenantsAreRefused(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/admin/v1/tenants", globex)
 	before := w.fsm.View().Index()
+
 	for _, id := range []string{
 		"", "default", "Default", "t", "admin", "well-known", ".well-known", "аcme", "acme\u200b", "caf\u00e9", "cafe\u0301",
 		strings.Repeat("a", 300), "xn--80ak6aa92e", "a..b", ".b", "a.", "a.xn--b", "a/b", "-a", "a-", "carbon.super", "api", "oauth2",
@@ -54,6 +55,7 @@ func TestInvalidTenantsAreRefused(t *testing.T) {
 		require.NoError(t, err)
 		w.expectProblem(400, "invalid_request", "id", "POST", "/admin/v1/tenants", string(body))
 	}
+
 	for _, tt := range []struct{ field, members string }{
 		{"id", ``}, {"id", `"id":7`},
 		{"hosts", `"id":"new","hosts":["sts.example"]`}, {"hosts", `"id":"new","hosts":["127.0.0.1"]`}, {"hosts", `"id":"new","hosts":["localhost"]`},
@@ -71,6 +73,7 @@ func TestInvalidTenantsAreRefused(t *testing.T) {
 	} {
 		w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/tenants", `{`+tt.members+`}`)
 	}
+
 	assert.Equal(t, before, w.fsm.View().Index(), "something was written")
 	w.expectProblem(409, "taken", "hosts", "POST", "/admin/v1/tenants", `{"id":"new","hosts":["login.globex.example"]}`)
 }
@@ -199,27 +202,34 @@ func TestTenantsAreDeleted(t *testing.T) {
 	w := newTestEnv(t)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"app"}`)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/users", `{"username":"alice","password":"correct horse battery"}`)
+
 	const path = "/admin/v1/tenants/acme"
 	resp := w.expectProblem(409, "in_use", "", "DELETE", path, "")
 	assert.Contains(t, string(resp.body), `"holds":{"clients":1,"users":1}`)
 	w.expectProblem(409, "conflict", "", "DELETE", "/admin/v1/tenants/default?force=true", "")
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/tenants/nobodys", "")
+
 	for range 2 { // repeating the request is allowed
 		got := w.expectJSON(202, "DELETE", path+"?force=true", "")
 		assert.Equal(t, "deleting", got["state"])
 		assert.Equal(t, "map[clients:1 users:1]", fmt.Sprint(got["deletion"].(map[string]any)["remaining"]))
 	}
+
 	w.expectProblem(403, "access_denied", "", "GET", "/t/acme/admin/v1/clients", "", "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(409, "deleting", "", "POST", path+"/resume", "")
 	w.expectProblem(409, "exists", "id", "POST", "/admin/v1/tenants", `{"id":"acme"}`)
+
 	_, err := w.Propose(t.Context(), &command.EraseTenant{Id: "acme", Limit: 1})
 	require.NoError(t, err)
 	assert.Equal(t, 1.0, w.expectJSON(200, "GET", path, "")["deletion"].(map[string]any)["removed"], "progress")
+
 	require.NoError(t, (&tenants.Eraser{View: w.View, Propose: w.Propose}).Run(t.Context()))
 	w.expectProblem(404, "not_found", "", "GET", path, "")
 	w.expectProblem(401, "invalid_token", "", "GET", "/t/acme/admin/v1/clients", "", "Authorization", "Bearer "+acmeToken)
+
 	w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/clients/app", "")
+
 	w.mustApply(&command.PutTenant{Tenant: &state.Tenant{Id: "empty"}})
 	w.expectJSON(202, "DELETE", "/admin/v1/tenants/empty", "")
 }

@@ -23,9 +23,11 @@ func TestKeyManagerUsageIsListedPerTenant(t *testing.T) {
 		KeyManager: &state.KeyManager{Tenant: "default", Name: "okta", Type: "oidc", Issuer: "https://okta.example", Global: true},
 	})
 	m := w.fsm.View().KeyManager("default", "okta")
+
 	const path = "/admin/v1/key-managers/okta"
 	got := w.expectJSON(200, "GET", path+"/usage", "")
 	assert.Equal(t, `{"counts":{},"used_by":[],"whole":true}`, toJSON(got), "unused")
+
 	for i := range 12 {
 		w.expectJSON(201, "POST", "/admin/v1/apis", fmt.Sprintf(`{"name":"api-%d","key_managers":["okta"]}`, i))
 	}
@@ -37,14 +39,18 @@ func TestKeyManagerUsageIsListedPerTenant(t *testing.T) {
 			KeyType: "PRODUCTION", State: state.KeyFailed,
 		},
 	})
+
 	got = w.expectJSON(200, "GET", path+"/usage", "")
 	assert.Equal(t, `{"api":13,"key":1}`, toJSON(got["counts"]))
 	require.Len(t, got["used_by"].([]any), 11)
 	assert.Contains(t, toJSON(got), `"name":"a1/k1"`)
+
 	resp := w.expectProblem(409, "in_use", "", "DELETE", path, "")
 	assert.Contains(t, string(resp.body), `"name":"a1/k1"`)
+
 	acmeResp := w.expectJSON(200, "GET", "/t/acme"+path+"/usage", "", "Authorization", "Bearer "+acmeToken)
 	assert.Equal(t, `{"counts":{"api":1},"used_by":[{"kind":"api","name":"theirs","tenant":"acme"}],"whole":true}`, toJSON(acmeResp))
+
 	w.expectProblem(404, "not_found", "", "GET", "/admin/v1/key-managers/nobody/usage", "")
 	w.expectJSON(200, "GET", "/admin/v1/key-managers/resident/usage", "")
 }

@@ -34,6 +34,7 @@ func TestUserSessionsAreListedAndEnded(t *testing.T) {
 	w := newTestEnv(t)
 	id, other := w.mustCreateUser(alice), w.mustCreateUser(`{"username":"bob"}`)
 	at := "/admin/v1/users/" + id + "/sessions"
+
 	var cookie string
 	for i := range 3 {
 		started, err := w.svc.Sessions.Start(context.Background(), w.fsm.View(), "default", w.mustGetUser(id), identity.Authentication{
@@ -42,6 +43,7 @@ func TestUserSessionsAreListedAndEnded(t *testing.T) {
 		require.NoError(t, err)
 		cookie = started.Cookie
 	}
+
 	first := w.expectJSON(200, "GET", at+"?limit=2", "")
 	next, _ := first["next_cursor"].(string)
 	require.Len(t, items(first), 2, "%v", first)
@@ -49,20 +51,24 @@ func TestUserSessionsAreListedAndEnded(t *testing.T) {
 	last := items(w.expectJSON(200, "GET", at+"?limit=2&cursor="+next, ""))
 	require.Len(t, last, 1)
 	w.expectProblem(400, "invalid_request", "cursor", "GET", "/admin/v1/users/"+other+"/sessions?cursor="+next, "")
+
 	item := last[0].(map[string]any)
 	sid, _ := item["id"].(string)
 	assert.Equal(t, "192.0.2.7", item["address"])
 	assert.Equal(t, "1", item["acr"])
 	assert.Equal(t, "[pwd]", fmt.Sprint(item["amr"]))
+
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/users/"+other+"/sessions/"+sid, "")
 	w.expectProblem(404, "not_found", "", "GET", "/t/acme"+at, "", "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(404, "not_found", "", "DELETE", "/t/acme"+at+"/"+sid, "", "Authorization", "Bearer "+acmeToken)
+
 	resp := w.call("DELETE", at+"/"+sid, "")
 	require.Equal(t, 204, resp.status, "%s", resp.body)
 	w.expectProblem(404, "not_found", "", "DELETE", at+"/"+sid, "")
 	left := items(w.expectJSON(200, "GET", at, ""))
 	require.Len(t, left, 2)
 	assert.NotContains(t, fmt.Sprint(left), sid)
+
 	require.Equal(t, 204, w.call("DELETE", "/admin/v1/users/"+id+"/logins", "").status)
 	left = items(w.expectJSON(200, "GET", at, ""))
 	assert.Empty(t, left, "after all logins were ended %v stand", left)
@@ -106,14 +112,17 @@ func TestListedCredentialsHoldNoSecrets(t *testing.T) {
 	})
 	_, err := w.svc.Factors.NewRecoveryCodes(t.Context(), w.fsm.View(), w.mustGetUser(id))
 	require.NoError(t, err)
+
 	at := "/admin/v1/users/" + id + "/credentials"
 	resp := w.call("GET", at, "")
 	assert.Equal(t, 200, resp.status, "%s", resp.body)
 	assert.NotContains(t, string(resp.body), "sealed")
 	assert.NotContains(t, string(resp.body), "public")
 	assert.Len(t, items(w.expectJSON(200, "GET", at, "")), 3)
+
 	w.expectProblem(404, "not_found", "", "DELETE", "/admin/v1/users/"+other+"/credentials/k1", "")
 	w.expectProblem(405, "method_not_allowed", "", "POST", at, `{"kind":"totp"}`) // nobody but the user adds one
+
 	for _, item := range []string{"k1", "t1"} {
 		resp := w.call("DELETE", at+"/"+item, "")
 		assert.Equal(t, 204, resp.status, "%s: %s", item, resp.body)

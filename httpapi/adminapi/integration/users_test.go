@@ -28,23 +28,27 @@ func TestUserLifeCycle(t *testing.T) {
 	require.Equal(t, 201, resp.status, "%s", resp.body)
 	require.NotContains(t, string(resp.body), "phrase")
 	require.NotContains(t, string(resp.body), "argon2")
+
 	at := resp.header.Get("Location")
 	firstResp := w.call("GET", at, "")
 	assert.Equal(t, 200, firstResp.status, "%s: %s %s", at, firstResp.body, resp.body)
 	assert.Equal(t, resp.header.Get("ETag"), firstResp.header.Get("ETag"), at)
 	assert.Equal(t, string(resp.body), string(firstResp.body), at)
 	assert.NotContains(t, string(firstResp.body), "argon2", at)
+
 	changed := w.expectJSON(200, "PATCH", at, `{"email":null,"claims":{"department":null,"floor":3},"second_factor":true}`)
 	_, mail := changed["email"]
 	assert.False(t, mail)
 	assert.Equal(t, true, changed["second_factor"])
 	assert.Equal(t, "map[floor:3]", fmt.Sprint(changed["claims"]))
 	assert.Equal(t, true, changed["has_password"])
+
 	put := w.expectJSON(200, "PUT", at, `{"username":"alice"}`)
 	_, roles := put["roles"]
 	assert.False(t, roles)
 	assert.Equal(t, "alice", put["username"])
 	assert.Equal(t, true, put["has_password"])
+
 	w.expectJSON(200, "POST", at+"/password", `{"password":"another phrase of mine"}`)
 	for _, sub := range []string{"/logins", "/lockout", ""} {
 		resp := w.call("DELETE", at+sub, "")
@@ -86,6 +90,7 @@ func TestInvalidUsersAreRefused(t *testing.T) {
 	w := newTestEnv(t)
 	id := w.mustCreateUser(alice)
 	at := "/admin/v1/users/" + id
+
 	for _, tt := range []struct {
 		name, method, path, body, field string
 		status                          int
@@ -107,6 +112,7 @@ func TestInvalidUsersAreRefused(t *testing.T) {
 			w.expectProblem(tt.status, "", tt.field, tt.method, tt.path, tt.body)
 		})
 	}
+
 	t.Run("another tenant's user is not found", func(t *testing.T) {
 		w.expectProblem(404, "not_found", "", "GET", "/t/acme/admin/v1/users/"+id, "", "Authorization", "Bearer "+acmeToken)
 		w.expectProblem(404, "not_found", "", "POST", "/t/acme/admin/v1/users/"+id+"/password",
@@ -239,6 +245,7 @@ func TestUsersAreListed(t *testing.T) {
 	for i := range 5 {
 		want[w.mustCreateUser(fmt.Sprintf(`{"username":"user-%d"}`, i))] = true
 	}
+
 	got, path := map[string]bool{}, "/admin/v1/users?limit=2"
 	for pages := 0; ; pages++ {
 		require.LessOrEqual(t, pages, 5, "the list has no end")
@@ -249,6 +256,7 @@ func TestUsersAreListed(t *testing.T) {
 			assert.False(t, got[id], "%s came twice", id)
 			got[id] = true
 		}
+
 		next, _ := page["next_cursor"].(string)
 		if next == "" {
 			break
@@ -256,6 +264,7 @@ func TestUsersAreListed(t *testing.T) {
 		path = "/admin/v1/users?limit=2&cursor=" + next
 	}
 	assert.Equal(t, fmt.Sprint(want), fmt.Sprint(got), "listed %v, made %v", got, want)
+
 	for name, found := range map[string]int{"USER-1": 1, "nobody": 0, "a%20b": 0} {
 		items, _ := w.expectJSON(200, "GET", "/admin/v1/users?username="+name, "")["items"].([]any)
 		assert.Len(t, items, found, "%q", name)

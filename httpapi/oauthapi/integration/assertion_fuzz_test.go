@@ -22,6 +22,7 @@ import (
 func FuzzClientAssertion(f *testing.F) {
 	n, key := start(f), testproof.New(f)
 	n.createClient(f, clients.Registration{ClientID: "signer", AuthMethod: "private_key_jwt", JWKS: json.RawMessage(key.JWKS(f, "k1"))})
+
 	const header = `{"alg":"ES256","kid":"k1"}`
 	now := n.now().Unix()
 	good := fmt.Sprintf(`{"iss":"signer","sub":"signer","aud":"%s","jti":"j","iat":%d,"exp":%d}`, issuer, now, now+60)
@@ -39,11 +40,13 @@ func FuzzClientAssertion(f *testing.F) {
 	}
 	f.Add(`{"alg":"ES256","kid":"k1","typ":"client-authentication+jwt"}`, good, true)
 	f.Add(`{"alg":"ES256","kid":"k1","typ":"dpop+jwt"}`, good, true)
+
 	f.Fuzz(func(t *testing.T, header, payload string, signed bool) {
 		text := key.SignRaw(t, header, payload)
 		if !signed {
 			text = text[:len(text)-4] + strings.Map(func(r rune) rune { return map[bool]rune{true: 'B', false: 'A'}[r == 'A'] }, text[len(text)-4:])
 		}
+
 		form := "token=x&client_assertion=" + url.QueryEscape(text) + "&client_assertion_type=" + url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
 		resp := n.do(t, "POST", oauthapi.RevokePath, form)
 		if resp.status != 200 {
@@ -52,9 +55,11 @@ func FuzzClientAssertion(f *testing.F) {
 			}
 			return
 		}
+
 		var claims map[string]any
 		require.NoError(t, json.Unmarshal([]byte(payload), &claims), "%s %s is taken (signed", header, payload)
 		require.True(t, signed, "%s %s is taken (signed", header, payload)
+
 		aud, _ := claims["aud"].(string)
 		if list, ok := claims["aud"].([]any); ok && len(list) == 1 {
 			aud, _ = list[0].(string)
@@ -62,16 +67,19 @@ func FuzzClientAssertion(f *testing.F) {
 		jti, _ := claims["jti"].(string)
 		end, _ := claims["exp"].(float64)
 		at := float64(n.now().Unix())
+
 		assert.Equal(t, "signer", claims["iss"], "%s is taken", payload)
 		assert.Equal(t, "signer", claims["sub"])
 		assert.Equal(t, issuer, aud)
 		assert.NotEmpty(t, jti)
 		assert.GreaterOrEqual(t, end, at-120)
 		assert.LessOrEqual(t, end, at+4000)
+
 		var head map[string]any
 		require.NoError(t, json.Unmarshal([]byte(header), &head), "%s is taken", header)
 		assert.Equal(t, "ES256", head["alg"])
 		assert.True(t, slices.Contains([]any{nil, "", "k1"}, head["kid"]))
+
 		assert.NotEqual(t, 200, n.do(t, "POST", oauthapi.RevokePath, form).status, "%s is taken twice", payload)
 	})
 }

@@ -28,6 +28,7 @@ func TestARefusedRequestUsesNoAssertionUp(t *testing.T) {
 	keys := newKeyPair(t)
 	n.createClient(t, clients.Registration{ClientID: "signer", AuthMethod: "private_key_jwt", JWKS: keys.jwks, Scope: "read"})
 	n.createClient(t, clients.Registration{ClientID: "idle", AuthMethod: "private_key_jwt", JWKS: keys.jwks, GrantTypes: []string{}})
+
 	for i, tt := range []struct {
 		name, path, bad, code, good string
 	}{
@@ -43,6 +44,7 @@ func TestARefusedRequestUsesNoAssertionUp(t *testing.T) {
 			assert.Equal(t, 400, resp.status, "%s: %s", tt.name, resp.text)
 			assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", tt.name, resp.text)
 		}
+
 		resp := n.do(t, "POST", tt.path, tt.good+once)
 		assert.Equal(t, 200, resp.status, "%s, corrected: %s", tt.name, resp.text)
 		for _, at := range []*node{n, second} {
@@ -50,6 +52,7 @@ func TestARefusedRequestUsesNoAssertionUp(t *testing.T) {
 			at.do(t, "POST", oauthapi.TokenPath, tokenForm+once).expectStatus(t, 401, "invalid_client")
 		}
 	}
+
 	idle := n.assertionParams(t, keys, "idle", "gated")
 	n.do(t, "POST", oauthapi.TokenPath, tokenForm+idle).expectStatus(t, 400, "unauthorized_client")
 	n.do(t, "POST", oauthapi.RevokePath, "token=x"+idle).expectStatus(t, 200, "")

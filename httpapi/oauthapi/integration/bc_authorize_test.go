@@ -64,10 +64,12 @@ func TestBackchannelRequestsAreValidated(t *testing.T) {
 	t.Parallel()
 	h := newDeviceEnv(t)
 	h.must(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u2", Username: "bob", Key: "bob", Disabled: true}})
+
 	resp := h.postBackchannel("requested_expiry", "120")
 	resp.expectStatus(t, 200, "")
 	assert.Subset(t, resp.json, map[string]any{"expires_in": 120.0, "interval": 5.0})
 	assert.NotNil(t, resp.json["auth_req_id"])
+
 	for name, tt := range map[string]struct {
 		pairs  []string
 		code   string
@@ -95,8 +97,10 @@ func TestBackchannelRequestsAreValidated(t *testing.T) {
 		t.Log(name)
 		h.postBackchannel(tt.pairs...).expectStatus(t, tt.status, tt.code)
 	}
+
 	resp = h.postBackchannel("requested_expiry", "1000000")
 	assert.Equal(t, 600.0, resp.json["expires_in"], "answer %s", resp.text)
+
 	// CIBA rejects public clients and clients that omit their secret.
 	h.must(t, &command.PutClient{
 		Client: &state.Client{Tenant: "default", Id: "pub", AuthMethod: "none", GrantTypes: []string{cibaGrant}, Scopes: []string{"openid"}},

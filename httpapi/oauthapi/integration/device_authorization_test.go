@@ -159,11 +159,13 @@ func TestDeviceAuthorizationReturnsCodes(t *testing.T) {
 	assert.Equal(t, 5.0, resp.json["interval"])
 	require.Len(t, code, 11)
 	assert.EqualValues(t, '-', code[5])
+
 	metadata := h.do(t, "GET", oauthapi.MetadataPath, "").json
 	assert.Equal(t, issuer+oauthapi.DeviceAuthorizationPath, metadata["device_authorization_endpoint"])
 	assert.Equal(t, issuer+oauthapi.BackchannelPath, metadata["backchannel_authentication_endpoint"])
 	assert.Equal(t, false, metadata["backchannel_user_code_parameter_supported"])
 	assert.NotNil(t, metadata["backchannel_token_delivery_modes_supported"])
+
 	for name, tt := range map[string]struct {
 		form, code string
 		status     int
@@ -419,12 +421,14 @@ func TestDeviceCodeIsNoOtherCredential(t *testing.T) {
 		ResponseTypes: []string{"code"},
 		RedirectURIs:  []string{"https://a.example/cb"}, Scope: "openid read", IDTokenAlg: "ES256",
 	})
+
 	device, user := h.mustStartDevice("all")
 	h.decideDevice(user, true)
 	another, code := h.mustStartDevice("all")
 	h.decideDevice(code, true)
 	refresh, _ := h.pollAt(h.node, "all", another).json["refresh_token"].(string)
 	require.NotEmpty(t, refresh, "no refresh token")
+
 	for _, form := range []string{
 		"grant_type=refresh_token&client_id=all&refresh_token=" + device,
 		"grant_type=authorization_code&client_id=all&redirect_uri=https%3A%2F%2Fa.example%2Fcb&code=" + device,
@@ -436,11 +440,13 @@ func TestDeviceCodeIsNoOtherCredential(t *testing.T) {
 	} {
 		h.do(t, "POST", oauthapi.TokenPath, form).expectStatus(t, 400, "invalid_grant")
 	}
+
 	h.do(t, "GET", oauthapi.UserinfoPath, "", "Authorization", "Bearer "+device).expectStatus(t, 401, "invalid_token")
 	resp := h.do(t, "POST", oauthapi.RevokePath, "client_id=all&token="+device)
 	if resp.status != 200 && resp.errorCode() != "unsupported_token_type" {
 		t.Errorf("revocation of a device code: %d %s", resp.status, resp.text)
 	}
+
 	h.pollAt(h.node, "all", device).expectStatus(t, 200, "")
 }
 
@@ -453,6 +459,7 @@ func TestRedemptionRechecksUserClientAndConsent(t *testing.T) {
 		change(u)
 		h.must(h.t, &command.PutUser{User: u, Expect: u.GetGeneration()})
 	}
+
 	tests := map[string]struct {
 		change func(h *deviceEnv)
 		status int
@@ -480,6 +487,7 @@ func TestRedemptionRechecksUserClientAndConsent(t *testing.T) {
 			h.must(h.t, &command.PutUser{User: u, Expect: u.GetGeneration(), EndLogins: true})
 		}, 400, "invalid_grant"},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

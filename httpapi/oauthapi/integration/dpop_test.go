@@ -70,6 +70,7 @@ func TestTokenEndpointValidatesProofs(t *testing.T) {
 	n := start(t)
 	secret := n.createClient(t, orders)
 	key := testproof.New(t)
+
 	tests := []struct {
 		name, proof, code string
 	}{
@@ -84,6 +85,7 @@ func TestTokenEndpointValidatesProofs(t *testing.T) {
 		{"no nonce", n.newProof(t, key, map[string]any{"nonce": nil}), "use_dpop_nonce"},
 		{"a nonce that is forged", n.newProof(t, key, map[string]any{"nonce": "AAAA"}), "use_dpop_nonce"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			a := n.requestDPoPToken(t, secret, tt.proof)
@@ -93,6 +95,7 @@ func TestTokenEndpointValidatesProofs(t *testing.T) {
 			n.requestDPoPToken(t, secret, n.newProof(t, key, map[string]any{"nonce": nonce})).expectStatus(t, 200, "")
 		})
 	}
+
 	t.Run("two headers", func(t *testing.T) {
 		req, err := http.NewRequestWithContext(context.Background(), "POST", "http://sts.example"+oauthapi.TokenPath,
 			strings.NewReader(tokenForm))
@@ -100,6 +103,7 @@ func TestTokenEndpointValidatesProofs(t *testing.T) {
 		req.Header.Set("Authorization", basicAuth("orders", secret))
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		req.Header["DPoP"] = []string{n.newProof(t, key, nil), n.newProof(t, key, nil)}
+
 		resp, err := n.http.Do(req)
 		require.NoError(t, err)
 		defer func() { _ = resp.Body.Close() }()
@@ -109,10 +113,12 @@ func TestTokenEndpointValidatesProofs(t *testing.T) {
 		assert.Equal(t, 400, resp.StatusCode, "%q", body.Error)
 		assert.Equal(t, "invalid_dpop_proof", body.Error)
 	})
+
 	t.Run("a proof in the query is not looked at", func(t *testing.T) {
 		a := n.do(t, "POST", oauthapi.TokenPath+"?dpop="+n.newProof(t, key, nil), tokenForm, "Authorization", basicAuth("orders", secret))
 		assert.NotEqual(t, "DPoP", a.json["token_type"], "answer %s", a.text)
 	})
+
 	t.Run("a refused client uses no proof up", func(t *testing.T) {
 		proof := n.newProof(t, key, nil)
 		n.requestDPoPToken(t, "wrong", proof).expectStatus(t, 401, "invalid_client")

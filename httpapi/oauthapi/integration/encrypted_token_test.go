@@ -41,6 +41,7 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	key, jwks := encryptionKey(t)
 	p := newUserEnv(t, func(r *clients.Registration) { r.Resources = []string{resource, "https://other.example"} })
 	secret := p.createClient(t, clients.Registration{ClientID: "api", JWKS: jwks, Resources: []string{resource}, Introspection: "audience"})
+
 	patch := func(change func(*clients.Registration)) error {
 		client := p.view().Client("default", "web")
 		r := clients.FromClient(client).Registration
@@ -55,6 +56,7 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 		r.ClaimRules = []clients.ClaimRule{{Claim: "department", Source: "attribute:department"}}
 	})
 	require.NoError(t, err)
+
 	auth := basicAuth("web", p.secret)
 	for name, extra := range map[string]string{"no resource: the one that can read it": "", "its resource": "&resource=" + url.QueryEscape(resource)} {
 		token := p.token(t, "web", p.secret, extra)
@@ -65,16 +67,19 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 		assert.Equal(t, "at+jwt", typ, name)
 		assert.Equal(t, "web", claims["client_id"], name)
 		assert.Contains(t, []any{resource, "api"}, claims["aud"], name)
+
 		resp := p.introspect(t, "api", secret, inner)
 		assert.Equal(t, true, resp.json["active"], "%s: the token inside is %s", name, resp.text)
 		assert.Equal(t, "web", resp.json["client_id"], name)
 		got := p.introspect(t, "api", secret, token)
 		assert.Equal(t, "invalid_request", got.errorCode(), "%s: %s", name, got.text)
 		assert.Equal(t, 400, got.status, "%s: %s", name, got.text)
+
 		p.do(t, "POST", oauthapi.RevokePath, "token="+token, "Authorization", auth).expectStatus(t, 400, "unsupported_token_type")
 		p.do(t, "POST", oauthapi.RevokePath, "token="+inner, "Authorization", auth).expectStatus(t, 200, "")
 		p.introspect(t, "api", secret, inner).wantInactive(t)
 	}
+
 	// A user's token, with claims that the client must not read.
 	token := p.mustGetAccessToken("read", "")
 	inner, _ := mustDecrypt(t, token, key)
@@ -82,12 +87,15 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	assert.Equal(t, "sales", claims["department"])
 	assert.Equal(t, "u1", claims["sub"])
 	assertEncrypted(t, token)
+
 	resp := p.userinfo(token)
 	assert.Equal(t, 401, resp.status, "userinfo: %s", resp.text)
 	assert.Equal(t, "invalid_token", resp.errorCode(), "userinfo")
+
 	// No token is issued unencrypted, or encrypted so that no recipient can read it.
 	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials&resource="+url.QueryEscape("https://other.example"),
 		"Authorization", auth).expectStatus(t, 400, "invalid_target")
+
 	rotated, next := encryptionKey(t)
 	server := clients.Registration{ClientID: "api", JWKS: next, Resources: []string{resource}, Introspection: "audience"}
 	update := func() {
@@ -97,17 +105,21 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	}
 	update()
 	mustDecrypt(t, p.token(t, "web", p.secret, ""), rotated) // the new key, with no change of the client
+
 	server.JWKS = nil
 	update()
 	code := p.newCode("read", "", "")
 	p.do(t, "POST", oauthapi.TokenPath, codeForm+code, "Authorization", auth).expectStatus(t, 400, "invalid_target")
+
 	server.JWKS = next
 	update()
 	p.do(t, "POST", oauthapi.TokenPath, codeForm+code, "Authorization", auth).expectStatus(t, 200, "") // the refusal used nothing up
+
 	off := false
 	server.Enabled = &off
 	update()
 	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials", "Authorization", auth).expectStatus(t, 400, "invalid_target")
+
 	api := p.view().Client("default", "api")
 	p.must(t, &command.DeleteClient{Tenant: "default", Id: "api", Expect: api.GetGeneration()})
 	p.do(t, "POST", oauthapi.TokenPath, "grant_type=client_credentials", "Authorization", auth).expectStatus(t, 400, "invalid_target")
@@ -141,6 +153,7 @@ func TestEncryptionNeedsARecipientKey(t *testing.T) {
 	n.createClient(t, clients.Registration{ClientID: "keyless"})
 	n.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	n.createTenantClient(t, "acme", clients.Registration{ClientID: "foreign", JWKS: jwks})
+
 	for _, tt := range []struct {
 		name, field string
 		r           clients.Registration

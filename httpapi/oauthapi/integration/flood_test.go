@@ -38,6 +38,7 @@ func TestScanningFindsNothingAndWritesNothing(t *testing.T) {
 	r.AccessTokenFormat = "opaque"
 	secret := n.createClient(t, r)
 	real := n.token(t, "orders", secret, "")
+
 	index := n.view().Index()
 	n.propose = func(c command.Command) error { return fmt.Errorf("%T was proposed", c) }
 	for i := range 600 {
@@ -56,6 +57,7 @@ func TestScanningFindsNothingAndWritesNothing(t *testing.T) {
 			n.introspect(t, "orders", secret, token).wantInactive(t)
 		}
 	}
+
 	if n.view().Index() != index {
 		t.Errorf("scanning has written %d entries", n.view().Index()-index)
 	}
@@ -76,22 +78,26 @@ func TestGuessesAreLimited(t *testing.T) {
 	opaque.AccessTokenFormat = "opaque"
 	other := n.createClient(t, opaque)
 	jwt, row := n.token(t, "orders", secret, ""), n.token(t, "opaque", other, "")
+
 	guesses := []string{"x", testproof.Tamper(row), jwt[:len(jwt)-6] + "AAAAAA", row + "x", "kr1_"}
 	for _, guess := range guesses {
 		n.introspect(t, "orders", secret, guess).wantInactive(t)
 	}
+
 	for _, guess := range guesses {
 		resp := n.introspect(t, "orders", secret, guess)
 		assert.Equal(t, 429, resp.status, "%v %s", resp.header, resp.text)
 		assert.Equal(t, "slow_down", resp.errorCode())
 		assert.Equal(t, "60", resp.header.Get("Retry-After"))
 	}
+
 	resp := n.introspect(t, "orders", secret, jwt)
 	assert.Equal(t, true, resp.json["active"], "its own token: %d %s", resp.status, resp.text)
 	n.introspect(t, "orders", secret, row).wantInactive(t) // a real token of another client
 	n.introspect(t, "opaque", other, "x").wantInactive(t)
 	// gateways only forward the tokens they receive
 	n.do(t, "POST", oauthapi.IntrospectPath, "token=x", "Authorization", "Bearer "+gatewayKey).expectStatus(t, 200, "")
+
 	n.advanceClock(2 * time.Hour)
 	for range 7 { // expired tokens do not count as guesses
 		n.introspect(t, "orders", secret, jwt).wantInactive(t)

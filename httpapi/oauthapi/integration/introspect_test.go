@@ -73,6 +73,7 @@ func TestInvalidIntrospectionRequestsAreRefused(t *testing.T) {
 	token := n.token(t, "orders", secret, "")
 	body := "token=" + token
 	auth := []string{"Authorization", basicAuth("orders", secret)}
+
 	tests := []struct {
 		name, method, path, body string
 		header                   []string
@@ -97,10 +98,12 @@ func TestInvalidIntrospectionRequestsAreRefused(t *testing.T) {
 		{"revoke without a token", "POST", oauthapi.RevokePath, "", auth, 400, "invalid_request"},
 		{"two credentials", "POST", oauthapi.RevokePath, body + "&client_secret=x", auth, 400, "invalid_request"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			resp := n.do(t, tt.method, tt.path, tt.body, tt.header...)
 			resp.expectStatus(t, tt.status, tt.code)
+
 			challenge := resp.header.Get("WWW-Authenticate")
 			basic, bearer := strings.HasPrefix(challenge, `Basic realm="keyraft"`), strings.Contains(challenge, `Bearer realm="keyraft"`)
 			usedBasic := len(tt.header) > 1 && strings.HasPrefix(tt.header[1], "Basic ")
@@ -153,6 +156,7 @@ func TestRevokingARefreshTokenEndsItsGrant(t *testing.T) {
 		return p.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&refresh_token="+token, "Authorization", auth)
 	}
 	stranger := p.createClient(t, clients.Registration{ClientID: "stranger"})
+
 	for _, replaced := range []bool{false, true} {
 		first, other := p.redeem("openid", ""), p.redeem("openid", "")
 		shown := first.json["refresh_token"].(string)
@@ -162,11 +166,13 @@ func TestRevokingARefreshTokenEndsItsGrant(t *testing.T) {
 		if !replaced {
 			shown = last
 		}
+
 		revoke(basicAuth("stranger", stranger), shown).expectStatus(t, 400, "unauthorized_client")
 		forged := shown[:len(shown)-6] + "AAAAAA"
 		revoke(auth, forged).expectStatus(t, 200, "")
 		assert.Equal(t, true, p.introspect(t, "web", p.secret, second.json["access_token"].(string)).json["active"],
 			"a stranger's or a forged token ended the grant")
+
 		revoke(auth, shown).expectStatus(t, 200, "")
 		for _, resp := range []*response{first, second} {
 			p.introspect(t, "web", p.secret, resp.json["access_token"].(string)).wantInactive(t)
@@ -201,6 +207,7 @@ func TestKeysAndMetadataArePublished(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, keys, 2)
 	assert.NotContains(t, jwks.text, `"d"`, "a private member is published")
+
 	root := n.do(t, "GET", oauthapi.MetadataPath, "")
 	openid := n.do(t, "GET", oauthapi.OpenIDPath, "")
 	assert.Equal(t, openid.text, root.text)
@@ -211,6 +218,7 @@ func TestKeysAndMetadataArePublished(t *testing.T) {
 	} {
 		assert.Equal(t, want, root.json[name], name)
 	}
+
 	var doc struct {
 		Grants  []string `json:"grant_types_supported"`
 		Methods []string `json:"token_endpoint_auth_methods_supported"`
@@ -233,6 +241,7 @@ func TestDiscoveryDescribesItsTenant(t *testing.T) {
 	} {
 		assert.Equal(t, 404, n.do(t, "GET", path, "").status, "%s before there is such a tenant", path)
 	}
+
 	n.lagging.Store(n.view())
 	addTenant(t, n, "acme")
 	for _, path := range []string{"/t/acme" + oauthapi.MetadataPath, oauthapi.MetadataPath + "/t/acme", "/t/acme" + oauthapi.OpenIDPath} {
@@ -241,6 +250,7 @@ func TestDiscoveryDescribesItsTenant(t *testing.T) {
 		assert.Equal(t, issuer+"/t/acme", resp.json["issuer"], path)
 		assert.Equal(t, issuer+"/t/acme/oauth2/jwks", resp.json["jwks_uri"], path)
 	}
+
 	// Tenant-wide requirements appear only in that tenant's metadata.
 	demands := []string{"require_pushed_authorization_requests", "require_signed_request_object"}
 	acme := n.view().Tenant("acme")

@@ -160,6 +160,7 @@ func TestInvalidMetadataIsRefused(t *testing.T) {
 		ClientID: "first", AuthMethod: "none", RedirectURIs: []string{"com.example.app:/cb"}, GrantTypes: []string{"authorization_code"},
 	})
 	token := n.mustCreateInitialToken(t, "default", 0)
+
 	const cb = `"redirect_uris":["https://app.example/cb"]`
 	for name, tt := range map[string]struct{ body, code string }{
 		"no redirect URI":           {`{"grant_types":["authorization_code"]}`, "invalid_redirect_uri"},
@@ -199,6 +200,7 @@ func TestInvalidMetadataIsRefused(t *testing.T) {
 		assert.Equal(t, 400, resp.status, "%s: %s", name, resp.text)
 		assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", name, resp.text)
 	}
+
 	n.mustRegister(t, token, `{`+cb+`,"scope":"openid orders"}`) // which the policy names
 }
 
@@ -214,6 +216,7 @@ func TestRegistrationIgnoresPrivilegedFields(t *testing.T) {
 	n := start(t)
 	const grab = `,"client_secret":"x","skip_consent":true,"introspection":"any","enabled":true,"access_token_lifetime":99999,"resources":["https://api.example"],"self_registered":false,"generation":9`
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), `{"client_id":"chosen","redirect_uris":["https://app.example/cb"]`+grab+`}`)
+
 	check := func() {
 		t.Helper()
 		row := n.view().Client("default", c.id)
@@ -226,16 +229,19 @@ func TestRegistrationIgnoresPrivilegedFields(t *testing.T) {
 		assert.True(t, row.GetSelfRegistered())
 	}
 	check()
+
 	resp := n.sendMetadata(t, "PUT", c.path, c.token,
 		`{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb"]`+strings.Replace(grab, `"client_secret":"x",`, "", 1)+`}`)
 	resp.expectStatus(t, 200, "")
 	check()
+
 	// The operator's settings survive the client's own update.
 	stored := n.view().Client("default", c.id)
 	settings := clients.FromClient(stored).Registration
 	settings.Resources, settings.SkipConsent = []string{"https://api.example"}, true
 	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &settings, 0)
 	require.NoError(t, err)
+
 	token, _ := resp.json["registration_access_token"].(string)
 	n.sendMetadata(t, "PUT", c.path, token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb2"]}`).expectStatus(t, 200, "")
 	row := n.view().Client("default", c.id)
@@ -279,11 +285,13 @@ func TestTheClientManagesItself(t *testing.T) {
 	n := start(t)
 	initial := n.mustCreateInitialToken(t, "default", 0)
 	c, other := n.mustRegister(t, initial, webApp), n.mustRegister(t, initial, webApp)
+
 	got := n.sendMetadata(t, "GET", c.path, c.token, "")
 	got.expectStatus(t, 200, "")
 	assert.Equal(t, c.id, got.json["client_id"])
 	assert.Equal(t, c.token, got.json["registration_access_token"])
 	assert.Nil(t, got.json["client_secret"])
+
 	put := func(extra string) string {
 		return `{"client_id":"` + c.id + `","redirect_uris":["https://app.example/new"]` + extra + `}`
 	}
@@ -299,6 +307,7 @@ func TestTheClientManagesItself(t *testing.T) {
 			assert.Equal(t, "invalid_token", resp.errorCode(), "%s: %s", name, method)
 		}
 	}
+
 	for name, body := range map[string]string{
 		"another id": `{"client_id":"other","redirect_uris":["https://app.example/new"]}`, "no id": `{"redirect_uris":["https://app.example/new"]}`,
 		"another secret": put(`,"client_secret":"guess"`), "a token": put(`,"registration_access_token":"` + c.token + `"`),
@@ -309,6 +318,7 @@ func TestTheClientManagesItself(t *testing.T) {
 		assert.Equal(t, 400, resp.status, "%s: %s", name, resp.text)
 		assert.Equal(t, "invalid_client_metadata", resp.errorCode(), name)
 	}
+
 	changed := n.sendMetadata(t, "PUT", c.path, c.token, put(`,"client_secret":"`+c.secret+`"`))
 	changed.expectStatus(t, 200, "")
 	next, _ := changed.json["registration_access_token"].(string)
@@ -317,10 +327,12 @@ func TestTheClientManagesItself(t *testing.T) {
 	assert.Nil(t, changed.json["client_secret"])
 	assert.Nil(t, changed.json["client_name"])
 	n.sendMetadata(t, "GET", c.path, c.token, "").expectStatus(t, 401, "invalid_token") // it has rotated
+
 	_, err := n.svc.Clients.RotateSecret(context.Background(), n.view(), "default", c.id, time.Nanosecond, 0)
 	require.NoError(t, err)
 	n.sendMetadata(t, "GET", c.path, next, "").expectStatus(t, 200, "") // only a rotation without any overlap ends it
 	n.sendMetadata(t, "PUT", c.path, next, put(`,"client_secret":"`+c.secret+`"`)).expectStatus(t, 400, "invalid_client_metadata")
+
 	before := n.view().Head()
 	resp := n.sendMetadata(t, "DELETE", c.path, next, "")
 	assert.Equal(t, 204, resp.status, "delete: %s", resp.text)
@@ -359,6 +371,7 @@ func TestSectorListIsFetchedAgainAfterAChange(t *testing.T) {
 	}
 	c := n.mustRegister(t, n.mustCreateInitialToken(t, "default", 1), body(""))
 	id := `"client_id":"` + c.id + `",`
+
 	put := func(body string) *response {
 		t.Helper()
 		resp := n.sendMetadata(t, "PUT", c.path, c.token, body)
@@ -367,6 +380,7 @@ func TestSectorListIsFetchedAgainAfterAChange(t *testing.T) {
 		}
 		return resp
 	}
+
 	for name, list := range map[string]string{
 		"one is missing": `["https://a.example/cb"]`, "prefixes": `["https://a.example/","https://b.example/"]`, "no list": `{"a":1}`, "no JSON": `<html>`,
 	} {
@@ -377,13 +391,16 @@ func TestSectorListIsFetchedAgainAfterAChange(t *testing.T) {
 		assert.Equal(t, "invalid_client_metadata", resp.errorCode(), "%s: %s %s", name, resp.text, b.text)
 		assert.Equal(t, 400, b.status, "%s: %s %s", name, resp.text, b.text)
 		assert.Equal(t, "invalid_client_metadata", b.errorCode(), name)
+
 		resp = put(strings.Replace(body(id), "b.example/cb", "b.example/other", 1))
 		assert.Equal(t, 400, resp.status, "%s, another redirect URI: %s", name, resp.text)
 		assert.Equal(t, "invalid_client_metadata", resp.errorCode(), "%s, another redirect URI", name)
 	}
+
 	put(body(id)).expectStatus(t, 200, "") // nothing of it has changed
 	n.published.Store(at, []byte(`["https://a.example/cb","https://b.example/other"]`))
 	put(strings.Replace(body(id), "b.example/cb", "b.example/other", 1)).expectStatus(t, 200, "")
+
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, n.mustCreateInitialToken(t, "default", 1),
 		strings.Replace(body(""), "https://sector", "http://sector", 1)).expectStatus(t, 400, "invalid_client_metadata")
 }

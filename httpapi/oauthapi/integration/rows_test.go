@@ -25,6 +25,7 @@ func TestClientCredentialsGiveNoRefreshOrIDToken(t *testing.T) {
 	ask := func(scope string) *response {
 		return n.do(t, "POST", oauthapi.TokenPath, tokenForm+scope, "Authorization", basicAuth("both", secret))
 	}
+
 	for _, scope := range []string{
 		"", "&scope=", "&scope=read", "&scope=openid", "&scope=openid+offline_access+read", "&scope=" + strings.Repeat("read+", 200) + "read",
 	} {
@@ -39,6 +40,7 @@ func TestClientCredentialsGiveNoRefreshOrIDToken(t *testing.T) {
 		assert.NotContains(t, grantedScope, "offline", "%.60s", scope)
 		assert.LessOrEqual(t, strings.Count(grantedScope, "read"), 1, "%.60s", scope)
 	}
+
 	for _, input := range []string{
 		"*", "read++read", "+read", "read+", "re%22ad", "re%5Cad", "read%2A", "READ", "read,openid", "r%C3%A9ad", ".*", "(a%2B)%2B%24",
 	} {
@@ -47,6 +49,7 @@ func TestClientCredentialsGiveNoRefreshOrIDToken(t *testing.T) {
 	for _, input := range []string{"re%00ad", "re%0Aad", "re%0D%0Aad", "re%7Fad"} {
 		ask("&scope="+input).expectStatus(t, 400, "invalid_request")
 	}
+
 	assert.Equal(t, 413, ask("&scope="+strings.Repeat("a", 1<<20)).status, "1 MiB of scope")
 }
 
@@ -60,6 +63,7 @@ func TestPushedRequestsProofBindsTheCode(t *testing.T) {
 		ClientID: "pushes", AuthMethod: "private_key_jwt", JWKS: keys.jwks, Scope: "openid", GrantTypes: []string{"authorization_code"},
 		RedirectURIs: []string{"https://app.example/cb"}, ResponseTypes: []string{"code"},
 	})
+
 	serial := 0
 	push := func(assertion, extra, proof string) *response {
 		if assertion == "" {
@@ -71,10 +75,12 @@ func TestPushedRequestsProofBindsTheCode(t *testing.T) {
 	proof := func(by *testproof.Key, change map[string]any) string {
 		return n.newProof(t, by, testproof.WithChanges(map[string]any{"htu": issuer + oauthapi.PARPath}, change))
 	}
+
 	push("", "", "").expectStatus(t, 201, "")
 	push("", "&dpop_jkt="+key.Thumbprint, proof(key, nil)).expectStatus(t, 201, "")
 	push("", "&dpop_jkt="+key.Thumbprint, proof(other, nil)).expectStatus(t, 400, "invalid_dpop_proof")
 	push("", "&dpop_jkt=short", "").expectStatus(t, 400, "invalid_request")
+
 	for name, input := range map[string]string{
 		"for the token endpoint": n.newProof(t, key, nil), "of another method": proof(key,
 			map[string]any{"htm": "GET"}), "of an hour ago": proof(key, map[string]any{"iat": n.now().Unix() - 3600}), "no JWT": "x",
@@ -83,12 +89,15 @@ func TestPushedRequestsProofBindsTheCode(t *testing.T) {
 		assert.Equal(t, 400, resp.status, "a proof %s: %s", name, resp.text)
 		assert.Equal(t, "invalid_dpop_proof", resp.errorCode(), "a proof %s", name)
 	}
+
 	used := proof(key, nil)
 	push("", "", used).expectStatus(t, 201, "")
 	push("", "", used).expectStatus(t, 400, "invalid_dpop_proof")
+
 	once := n.assertionParams(t, keys, "pushes", "once")
 	push(once, "", "").expectStatus(t, 201, "")
 	push(once, "", "").expectStatus(t, 401, "invalid_client")
+
 	// A request too long for a URL is rejected before anything is consumed.
 	var long []string
 	for i := range 70 {

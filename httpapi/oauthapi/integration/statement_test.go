@@ -55,6 +55,7 @@ func TestSoftwareStatementsAreValidated(t *testing.T) {
 	sign := func(header, change map[string]any) string {
 		return key.Sign(t, testproof.WithChanges(map[string]any{"alg": "ES256", "kid": "k"}, header), statementClaims(change))
 	}
+
 	now := n.now().Unix()
 	for name, tt := range map[string]struct{ statement, code string }{
 		"unsigned":                  {"eyJhbGciOiJub25lIn0.eyJpc3MiOiJodHRwczovL2RpcmVjdG9yeS5leGFtcGxlIn0.", "invalid_software_statement"},
@@ -91,8 +92,10 @@ func TestSoftwareStatementsAreValidated(t *testing.T) {
 		assert.Equal(t, 400, resp.status, "%s: %s", name, resp.text)
 		assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", name, resp.text)
 	}
+
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, `{"redirect_uris":["https://app.example/cb"],"software_statement":7}`).expectStatus(t, 400, "invalid_software_statement")
 	assert.Empty(t, n.view().ListClients("default", "", 100))
+
 	for name, statement := range map[string]string{
 		"without end": sign(nil, nil), "with its type": sign(map[string]any{"typ": "JWT"}, nil),
 		"for this server": sign(nil, map[string]any{"aud": issuer, "exp": now + 100}),
@@ -146,7 +149,9 @@ func TestStatementOverridesTheRequest(t *testing.T) {
 	sign := func(change map[string]any) string {
 		return key.Sign(t, map[string]any{"alg": "ES256", "kid": "k"}, statementClaims(change))
 	}
+
 	n.sendMetadata(t, "POST", oauthapi.RegisterPath, token, webApp).expectStatus(t, 400, "invalid_client_metadata") // none is there
+
 	first := sign(map[string]any{
 		"exp": n.now().Unix() + 60, "jwks": json.RawMessage(another.JWKS(t, "c")), "skip_consent": true, "introspection": "any",
 	})
@@ -156,6 +161,7 @@ func TestStatementOverridesTheRequest(t *testing.T) {
 		"token_endpoint_auth_method": "private_key_jwt", "software_id": "s9",
 	}))
 	resp.expectStatus(t, 201, "")
+
 	holds := func(resp *response, statement, name string) {
 		t.Helper()
 		uris, _ := resp.json["redirect_uris"].([]any)
@@ -166,6 +172,7 @@ func TestStatementOverridesTheRequest(t *testing.T) {
 		assert.Equal(t, "s1", resp.json["software_id"])
 	}
 	holds(resp, first, "As Stated")
+
 	id := resp.json["client_id"].(string)
 	row := n.view().Client("default", id)
 	assert.Empty(t, row.GetJwksUri())
@@ -173,8 +180,10 @@ func TestStatementOverridesTheRequest(t *testing.T) {
 	assert.False(t, row.GetSkipConsent())
 	assert.False(t, row.GetIntrospectAny())
 	assert.Len(t, row.GetContacts(), 1)
+
 	path, own := oauthapi.RegisterPath+"/"+id, resp.json["registration_access_token"].(string)
 	holds(n.sendMetadata(t, "GET", path, own, ""), first, "As Stated")
+
 	n.advanceClock(time.Hour) // the statement has expired, but its values remain
 	put := func(extra map[string]any) *response {
 		t.Helper()
@@ -189,9 +198,11 @@ func TestStatementOverridesTheRequest(t *testing.T) {
 		}
 		return resp
 	}
+
 	holds(put(nil), first, "As Stated")
 	put(map[string]any{"software_statement": first}).expectStatus(t, 400, "invalid_software_statement")
 	put(map[string]any{"software_statement": sign(map[string]any{"software_id": "s2"})}).expectStatus(t, 400, "unapproved_software_statement")
+
 	second := sign(map[string]any{"client_name": "Stated Anew", "jwks": json.RawMessage(another.JWKS(t, "c"))})
 	holds(put(map[string]any{"software_statement": second}), second, "Stated Anew")
 }

@@ -32,6 +32,7 @@ func TestTimingRevealsNoClientOrSecret(t *testing.T) {
 	const samples, limit = 10_000, 0.025
 	n := serveRecordingRefusals(t)
 	secret := n.createClient(t, orders)
+
 	flip := func(at int) string {
 		b := []byte(secret)
 		b[at] = 'A' + (b[at]-'A'+1)%26
@@ -47,11 +48,13 @@ func TestTimingRevealsNoClientOrSecret(t *testing.T) {
 		{name: "wrong at the last byte", authorization: basicAuth("orders", flip(last))},
 		{name: "wrong at the last byte, again", authorization: basicAuth("orders", flip(last))},
 	}
+
 	var order []int
 	for i := range classes {
 		order = append(order, slices.Repeat([]int{i}, samples+500)...)
 	}
 	rand.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+
 	for k, i := range order {
 		c := &classes[i]
 		startTime := time.Now()
@@ -65,11 +68,13 @@ func TestTimingRevealsNoClientOrSecret(t *testing.T) {
 			c.took = append(c.took, took)
 		}
 	}
+
 	for i := range classes {
 		slices.Sort(classes[i].took)
 		d := classes[i].took
 		t.Logf("%-30s %d samples: median %v, 90%% below %v", classes[i].name, len(d), d[len(d)/2], d[len(d)*9/10])
 	}
+
 	for i := range classes {
 		for j := range i {
 			chance := probabilitySlower(classes[i].took, classes[j].took)

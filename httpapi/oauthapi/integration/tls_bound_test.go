@@ -38,6 +38,7 @@ func TestCertificateBoundTokensNeedTheirCertificate(t *testing.T) {
 		c.Proxies = httpapi.Proxies{netip.MustParsePrefix("0.0.0.0/0")}
 		c.ClientCerts = &httpapi.ClientCerts{Header: "Client-Cert"}
 	})
+
 	x5t, cert := newClientCert(t)
 	_, other := newClientCert(t)
 	post := func(form, cert string) *response {
@@ -46,23 +47,27 @@ func TestCertificateBoundTokensNeedTheirCertificate(t *testing.T) {
 		}
 		return p.do(t, "POST", oauthapi.TokenPath, form+"&client_id=web", "Client-Cert", cert)
 	}
+
 	code := codeForm + p.newCode("openid read", "", "")
 	post(code, "").expectStatus(t, 400, "invalid_request") // the code stays valid
 	a := post(code, cert)
 	a.expectStatus(t, 200, "")
 	require.Equal(t, "Bearer", a.json["token_type"], "answer %s", a.text)
 	require.False(t, t.Failed())
+
 	token, refresh := a.json["access_token"].(string), "grant_type=refresh_token&refresh_token="+a.json["refresh_token"].(string)
 	resp := p.do(t, "POST", oauthapi.IntrospectPath, "token="+token, "Authorization", "Bearer "+gatewayKey)
 	cnf, _ := resp.json["cnf"].(map[string]any)
 	assert.Equal(t, x5t, cnf["x5t#S256"], "introspection: %s", resp.text)
 	assert.Equal(t, "Bearer", resp.json["token_type"], "introspection")
+
 	userinfo := func(header ...string) *response {
 		return p.do(t, "GET", oauthapi.UserinfoPath, "", append(header, "Authorization", "Bearer "+token)...)
 	}
 	userinfo("Client-Cert", cert).expectStatus(t, 200, "")
 	userinfo().expectStatus(t, 401, "invalid_token")
 	userinfo("Client-Cert", other).expectStatus(t, 401, "invalid_token")
+
 	post(refresh, other).expectStatus(t, 400, "invalid_grant")
 	post(refresh, "").expectStatus(t, 400, "invalid_request")
 	post(refresh, cert).expectStatus(t, 200, "")

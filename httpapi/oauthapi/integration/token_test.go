@@ -69,10 +69,12 @@ func TestInvalidTokenRequestsAreRefused(t *testing.T) {
 	n.createClient(t, clients.Registration{ClientID: "signer", AuthMethod: "private_key_jwt", JWKS: keys.jwks})
 	n.createClient(t, clients.Registration{ClientID: "spa", AuthMethod: "none"})
 	n.createClient(t, clients.Registration{ClientID: "idle", GrantTypes: []string{}, AuthMethod: "client_secret_post"})
+
 	auth := []string{"Authorization", basicAuth("orders", secret)}
 	good := "client_id=poster&client_secret=" + posted
 	form := func(extra string) string { return tokenForm + "&" + extra }
 	assertion := "&client_assertion_type=" + url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer") + "&client_assertion=a.b.c"
+
 	tests := []struct {
 		name, method, path, body string
 		header                   []string
@@ -128,6 +130,7 @@ func TestInvalidTokenRequestsAreRefused(t *testing.T) {
 		{"an assertion of another type", "POST", oauthapi.TokenPath, form("client_assertion=a.b.c&client_assertion_type=saml"), nil, 400, "invalid_request"},
 		{"a body over 64 KiB", "POST", oauthapi.TokenPath, form("x=" + strings.Repeat("a", 70_000)), nil, 413, "invalid_request"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			resp := n.do(t, tt.method, tt.path, tt.body, tt.header...)
@@ -140,8 +143,10 @@ func TestInvalidTokenRequestsAreRefused(t *testing.T) {
 			}
 		})
 	}
+
 	assert.NotContains(t, n.log.String(), secret, "a secret stands in the log")
 	assert.NotContains(t, n.log.String(), posted, "a secret stands in the log")
+
 	firstResp := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("orders", "."+secret[1:]))
 	two := n.do(t, "POST", oauthapi.TokenPath, tokenForm, "Authorization", basicAuth("nobody", secret))
 	assert.Equal(t, two.text, firstResp.text, "%s for a wrong secret, %s for an unknown client", firstResp.text, two.text)
@@ -355,6 +360,7 @@ func TestClientAssertionsAreValidated(t *testing.T) {
 	n.createClient(t, clients.Registration{ClientID: "signer", AuthMethod: "private_key_jwt", JWKS: keys.jwks})
 	n.createClient(t, clients.Registration{ClientID: "old", AuthMethod: "private_key_jwt", JWKS: keys.jwks, AudienceIsEndpoint: true})
 	n.createClient(t, clients.Registration{ClientID: "strict", AuthMethod: "private_key_jwt", JWKS: keys.jwks, AuthSigningAlg: "ES256"})
+
 	now, serial := n.now().Unix(), 0
 	claims := func(change map[string]any) map[string]any {
 		serial++
@@ -366,6 +372,7 @@ func TestClientAssertionsAreValidated(t *testing.T) {
 		}
 		return out
 	}
+
 	type m = map[string]any
 	old := m{"iss": "old", "sub": "old"}
 	with := func(base m, extra m) m {
@@ -377,6 +384,7 @@ func TestClientAssertionsAreValidated(t *testing.T) {
 		}
 		return out
 	}
+
 	tests := []struct {
 		name, typ string
 		change    m
@@ -418,6 +426,7 @@ func TestClientAssertionsAreValidated(t *testing.T) {
 		{name: "typ of an access token", typ: "at+jwt"},
 		{name: "typ of a DPoP proof", typ: "dpop+jwt"},
 	}
+
 	send := func(assertion, extra string) *response {
 		return n.do(t, "POST", oauthapi.TokenPath, tokenForm+extra+"&client_assertion="+assertion+
 			"&client_assertion_type="+url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer"))
@@ -436,12 +445,14 @@ func TestClientAssertionsAreValidated(t *testing.T) {
 			}
 		})
 	}
+
 	once := keys.sign(t, "", claims(nil))
 	send(once, "").expectStatus(t, 200, "")
 	send(once, "").expectStatus(t, 401, "invalid_client")
 	second := serve(t, n.testEnv) // another node of the same cluster, and the same node after a restart
 	second.do(t, "POST", oauthapi.TokenPath, tokenForm+"&client_assertion="+once+
 		"&client_assertion_type="+url.QueryEscape("urn:ietf:params:oauth:client-assertion-type:jwt-bearer")).expectStatus(t, 401, "invalid_client")
+
 	// The jti is stored while the assertion is valid. At exp + skew it has expired and its row is deleted.
 	n.advanceClock(119 * time.Second)
 	n.must(t, &command.Expire{UpTo: n.clock.Load(), Limit: 100})
@@ -449,6 +460,7 @@ func TestClientAssertionsAreValidated(t *testing.T) {
 	n.advanceClock(2 * time.Minute)
 	n.must(t, &command.Expire{UpTo: n.clock.Load(), Limit: 100})
 	send(once, "").expectStatus(t, 401, "invalid_client")
+
 	// An access token is not accepted as an assertion.
 	secret := n.createClient(t, orders)
 	send(n.token(t, "orders", secret, ""), "").expectStatus(t, 401, "invalid_client")
@@ -533,6 +545,7 @@ func BenchmarkTokenHandler(b *testing.B) {
 			}
 		})
 	}
+
 	b.Run("opaque", func(b *testing.B) {
 		r := orders
 		r.ClientID = "opaque"

@@ -172,6 +172,7 @@ func TestInvalidUserinfoRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	p := newUserEnv(t, nil)
 	token := p.mustGetAccessToken("openid", "")
+
 	for _, tt := range []struct {
 		name, method, path, body string
 		header                   []string
@@ -193,6 +194,7 @@ func TestInvalidUserinfoRequestsAreRefused(t *testing.T) {
 	} {
 		resp := p.do(t, tt.method, oauthapi.UserinfoPath+tt.path, tt.body, tt.header...)
 		resp.expectStatus(t, tt.status, tt.code)
+
 		challenge := resp.header.Get("WWW-Authenticate")
 		if tt.challenge == "-" {
 			assert.NotContains(t, challenge, "error", tt.name)
@@ -203,6 +205,7 @@ func TestInvalidUserinfoRequestsAreRefused(t *testing.T) {
 			assert.NotEmpty(t, challenge, tt.name)
 		}
 	}
+
 	// An ID token is no access token.
 	id, _ := p.redeem("openid", "").json["id_token"].(string)
 	p.userinfo(id).expectStatus(t, 401, "invalid_token")
@@ -230,6 +233,7 @@ func TestUserinfoRefusesDisabledAndDeletedUsers(t *testing.T) {
 			p := newUserEnv(t, func(r *clients.Registration) { r.SubjectType = subject })
 			token := p.mustGetAccessToken("openid", "")
 			p.userinfo(token).expectStatus(t, 200, "")
+
 			end(p)
 			resp := p.userinfo(token)
 			assert.Equal(t, 401, resp.status, "%s, %s: %s", name, subject, resp.text)
@@ -290,11 +294,13 @@ func TestRequestedClaimsNeedConsent(t *testing.T) {
 					Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "web", Scopes: []string{"openid", "email"}, Claims: tt.consent},
 				})
 			}
+
 			resp := p.redeem(tt.scope, tt.claims)
 			resp.expectStatus(t, 200, "")
 			token, _ := resp.json["access_token"].(string)
 			info := p.userinfo(token)
 			assert.Equal(t, tt.info, claimNames(info.json), "userinfo: %s", info.text)
+
 			check := func(resp *response, nonce any) {
 				id, _ := resp.json["id_token"].(string)
 				claims, typ := p.mustVerify(id, "ES256")
@@ -309,6 +315,7 @@ func TestRequestedClaimsNeedConsent(t *testing.T) {
 				assert.Equal(t, tt.id, claimNames(claims), "ID token: %v", claims)
 			}
 			check(resp, "n1")
+
 			refresh, _ := resp.json["refresh_token"].(string)
 			secondResp := p.do(t, "POST", oauthapi.TokenPath, "grant_type=refresh_token&refresh_token="+refresh, "Authorization", basicAuth("web", p.secret))
 			secondResp.expectStatus(t, 200, "")
@@ -328,6 +335,7 @@ func TestResponsesAreEncryptedAsRegistered(t *testing.T) {
 	// no "use", so the key serves for signing and encryption
 	jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1"}}})
 	require.NoError(t, err)
+
 	for _, signs := range []string{"", "EdDSA"} {
 		p := newUserEnv(t, func(r *clients.Registration) {
 			r.JWKS = jwks
@@ -336,6 +344,7 @@ func TestResponsesAreEncryptedAsRegistered(t *testing.T) {
 			r.UserinfoAlg = signs
 			r.UserinfoEncryptedAlg = "ECDH-ES+A128KW"
 		})
+
 		resp := p.redeem("openid email", "")
 		resp.expectStatus(t, 200, "")
 		text, _ := resp.json["id_token"].(string)
@@ -343,6 +352,7 @@ func TestResponsesAreEncryptedAsRegistered(t *testing.T) {
 		claims, _ := p.mustVerify(id, "ES256")
 		assert.Equal(t, "u1", claims["sub"], "ID token")
 		assert.Equal(t, "JWT", cty, "ID token")
+
 		token, _ := resp.json["access_token"].(string)
 		info := p.userinfo(token)
 		require.Equal(t, 200, info.status, "userinfo")
@@ -353,6 +363,7 @@ func TestResponsesAreEncryptedAsRegistered(t *testing.T) {
 			assert.Nil(t, cty, "userinfo")
 			continue
 		}
+
 		claims, _ = p.mustVerify(plain, "EdDSA")
 		assert.Equal(t, "JWT", cty, "userinfo")
 		assert.Equal(t, issuer, claims["iss"], "userinfo")
@@ -360,6 +371,7 @@ func TestResponsesAreEncryptedAsRegistered(t *testing.T) {
 		assert.Equal(t, "u1", claims["sub"], "userinfo")
 		assert.Equal(t, "a@x.example", claims["email"], "userinfo")
 	}
+
 	// Encryption does not authenticate, so a JWE is not accepted as a token.
 	p := newUserEnv(t, nil)
 	jwe, err := tokens.EncryptJWE(nil, jwks, "ECDH-ES", "", "JWT", []byte(p.mustGetAccessToken("openid", "")))
@@ -381,12 +393,14 @@ func TestFailedEncryptionKeyFetchConsumesNoCode(t *testing.T) {
 		r.IDTokenEncryptedEnc = "A256GCM"
 		r.UserinfoEncryptedAlg = "ECDH-ES+A128KW"
 	})
+
 	publish := func(use string) {
 		jwks, err := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "e1", Use: use}}})
 		require.NoError(t, err)
 		p.published.Store(uri, jwks)
 		p.advanceClock(31 * time.Second)
 	}
+
 	code := p.newCode("openid email", "", "")
 	redeem := func() *response {
 		return p.do(t, "POST", oauthapi.TokenPath, codeForm+code, "Authorization", basicAuth("web", p.secret))
@@ -397,21 +411,26 @@ func TestFailedEncryptionKeyFetchConsumesNoCode(t *testing.T) {
 		assert.Equal(t, "temporarily_unavailable", resp.errorCode())
 		assert.NotEmpty(t, resp.header.Get("Retry-After"))
 	}
+
 	expectRefusal(redeem())
+
 	publish("enc")
 	resp := redeem()
 	resp.expectStatus(t, 200, "")
 	id, _ := mustDecrypt(t, resp.json["id_token"].(string), key)
 	claims, _ := p.mustVerify(id, "ES256")
 	assert.Equal(t, "u1", claims["sub"])
+
 	token := resp.json["access_token"].(string)
 	plain, _ := mustDecrypt(t, p.userinfo(token).text, key)
 	assert.Contains(t, plain, `"email":"a@x.example"`)
+
 	p.published.Delete(uri)
 	p.advanceClock(11 * time.Minute)
 	// cached keys stay valid for an hour
 	info := p.userinfo(token)
 	assert.Equal(t, 200, info.status, info.text)
+
 	publish("sig")
 	expectRefusal(p.userinfo(token))
 	fresh := p.do(t, "POST", oauthapi.TokenPath,
@@ -442,6 +461,7 @@ func TestIntrospectionIsSignedOnRequest(t *testing.T) {
 	}
 	ownAuth := basicAuth("web", p.secret)
 	token := p.mustGetAccessToken("openid", "")
+
 	for accept, signed := range map[string]bool{
 		"":                                      false,
 		"*/*":                                   false,
@@ -459,6 +479,7 @@ func TestIntrospectionIsSignedOnRequest(t *testing.T) {
 		assert.Equal(t, 200, resp.status, "Accept %q", accept)
 		assert.Equal(t, want, resp.header.Get("Content-Type"), "Accept %q", accept)
 	}
+
 	for name, tt := range map[string]struct {
 		token  string
 		active bool
@@ -477,9 +498,11 @@ func TestIntrospectionIsSignedOnRequest(t *testing.T) {
 		}
 		p.userinfo(resp.text).expectStatus(t, 401, "invalid_token") // it opens nothing
 	}
+
 	resp := ask(token, "Authorization", "Bearer "+gatewayKey, "Accept", media)
 	assert.Equal(t, "application/json", resp.header.Get("Content-Type"))
 	assert.Equal(t, true, resp.json["active"])
+
 	resp = ask(token, "Accept", media)
 	assert.Equal(t, 401, resp.status, "without credentials")
 	assert.NotContains(t, resp.header.Get("Content-Type"), "jwt", "without credentials")
@@ -500,6 +523,7 @@ func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 		assert.NotEmpty(t, out, "%s is empty or missing", name)
 		return out
 	}
+
 	assert.Equal(t, issuer+oauthapi.UserinfoPath, doc.json["userinfo_endpoint"], doc.text)
 	assert.Equal(t, true, doc.json["claims_parameter_supported"])
 	for name, some := range map[string]string{
@@ -508,6 +532,7 @@ func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 	} {
 		assert.Contains(t, list(name), some, name)
 	}
+
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -516,6 +541,7 @@ func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 		Keys: []jose.JSONWebKey{{Key: &ec.PublicKey, Use: "enc", KeyID: "e1"}, {Key: &rsaKey.PublicKey, Use: "enc", KeyID: "r1"}},
 	})
 	require.NoError(t, err)
+
 	serial := 0
 	register := func(customize func(*clients.Registration)) {
 		t.Helper()
@@ -524,12 +550,14 @@ func TestAdvertisedValuesCanBeRegistered(t *testing.T) {
 		r.ClientID = fmt.Sprint("c", serial)
 		p.createClient(t, r)
 	}
+
 	for _, alg := range list("id_token_signing_alg_values_supported") {
 		register(func(r *clients.Registration) { r.IDTokenAlg = alg })
 	}
 	for _, alg := range list("userinfo_signing_alg_values_supported") {
 		register(func(r *clients.Registration) { r.UserinfoAlg = alg })
 	}
+
 	for _, kind := range []string{"id_token", "userinfo"} {
 		for _, alg := range list(kind + "_encryption_alg_values_supported") {
 			for _, enc := range list(kind + "_encryption_enc_values_supported") {

@@ -46,6 +46,7 @@ func TestWSO2RegistrationV017IsServed(t *testing.T) {
 	resp := n.sendWithBasicAuth(t, "POST", registrationPath, token,
 		`{"callbackUrl":"https://app.example/cb","clientName":"rest_api_admin","owner":"admin","grantType":"client_credentials refresh_token authorization_code","saasApp":true,"tokenType":"JWT"}`)
 	resp.expectStatus(t, 200, "")
+
 	got := slices.Sorted(maps.Keys(resp.json))
 	assert.Equal(t, "appOwner callBackURL clientId clientName clientSecret isSaasApplication jsonAppAttribute jsonString tokenType", strings.Join(got, " "), "%s", got)
 	id, _ := resp.json["clientId"].(string)
@@ -54,16 +55,19 @@ func TestWSO2RegistrationV017IsServed(t *testing.T) {
 	assert.Equal(t, "rest_api_admin", resp.json["clientName"])
 	assert.Equal(t, "JWT", resp.json["tokenType"])
 	assert.Equal(t, false, resp.json["isSaasApplication"])
+
 	text, _ := resp.json["jsonString"].(string)
 	var inner map[string]string
 	require.NoError(t, json.Unmarshal([]byte(text), &inner), "jsonString is %s", text)
 	assert.Equal(t, "client_credentials refresh_token authorization_code", inner["grant_types"])
 	assert.Equal(t, "https://app.example/cb", inner["redirect_uris"])
 	assert.Equal(t, "rest_api_admin", inner["client_name"])
+
 	n.token(t, id, secret, "")
 	row := n.view().Client("default", id)
 	require.NotNil(t, row)
 	assert.True(t, row.GetSelfRegistered())
+
 	several := n.sendMetadata(t, "POST", registrationPath, token, `{"callbackUrl":"regexp=(https://app.example/a|https://app.example/b)","clientName":"x","grantType":"authorization_code"}`)
 	several.expectStatus(t, 200, "")
 	row = n.view().Client("default", several.json["clientId"].(string))
@@ -76,6 +80,7 @@ func TestWSO2FieldsBypassNoValidation(t *testing.T) {
 	t.Parallel()
 	n := start(t)
 	token := n.enableRegistration(t)
+
 	for name, tt := range map[string]struct {
 		path, token, body, code string
 	}{
@@ -99,6 +104,7 @@ func TestWSO2FieldsBypassNoValidation(t *testing.T) {
 		assert.Equal(t, want, resp.status, "%s: %s", name, resp.text)
 		assert.Equal(t, tt.code, resp.errorCode(), "%s: %s", name, resp.text)
 	}
+
 	assert.Empty(t, n.view().ListClients("default", "", 10))
 }
 
@@ -110,6 +116,7 @@ func TestWSO2DCRV11IsServed(t *testing.T) {
 	resp := n.sendWithBasicAuth(t, "POST", dcrPath, token, `{"redirect_uris":[""],"client_name":"application_1","grant_types":["client_credentials","device_code"],
 		"ext_application_owner":"admin","ext_application_token_lifetime":999999,"ext_token_type":"JWT","ext_pkce_mandatory":true,"ext_pkce_support_plain":true,"url":"https://app.example/"}`)
 	resp.expectStatus(t, 201, "")
+
 	for name, want := range map[string]any{
 		"client_name": "application_1", "ext_application_display_name": "application_1", "ext_token_type": "JWT",
 		"ext_pkce_mandatory": true, "ext_pkce_support_plain": false,
@@ -123,10 +130,12 @@ func TestWSO2DCRV11IsServed(t *testing.T) {
 	grantTypes, _ := resp.json["grant_types"].([]any)
 	require.Len(t, grantTypes, 2)
 	assert.Equal(t, "urn:ietf:params:oauth:grant-type:device_code", grantTypes[1])
+
 	id, own := resp.json["client_id"].(string), resp.json["registration_access_token"].(string)
 	n.token(t, id, resp.json["client_secret"].(string), "")
 	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, own, "").expectStatus(t, 200, "")
 	n.sendWithBasicAuth(t, "GET", dcrPath+"/"+id, token, "").expectStatus(t, 401, "invalid_token")
+
 	changed := n.sendWithBasicAuth(t, "PUT", dcrPath+"/"+id, own, `{"redirect_uris":["https://client.example/callback"],"grant_types":["authorization_code"],"ext_public_client":true,"ext_application_display_name":"Two"}`)
 	changed.expectStatus(t, 200, "")
 	assert.Equal(t, "none", changed.json["token_endpoint_auth_method"], changed.text)
@@ -135,6 +144,7 @@ func TestWSO2DCRV11IsServed(t *testing.T) {
 	assert.Equal(t, id, changed.json["client_id"])
 	own = changed.json["registration_access_token"].(string)
 	n.sendWithBasicAuth(t, "PUT", dcrPath+"/"+id, own, `{"client_id":"other","redirect_uris":["https://client.example/callback"]}`).expectStatus(t, 400, "invalid_client_metadata")
+
 	n.sendMetadata(t, "DELETE", dcrPath+"/"+id, own, "").expectStatus(t, 204, "")
 	n.sendMetadata(t, "GET", dcrPath+"/"+id, own, "").expectStatus(t, 401, "invalid_token")
 	// names are not secret, so lookup by name is not allowed

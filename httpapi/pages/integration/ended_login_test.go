@@ -138,6 +138,7 @@ func TestAnAccountDoesNotChangeAfterItsLoginHasEnded(t *testing.T) {
 		}},
 		{name: "first passkey", isDuringLogin: true, submit: func(s *site) { s.addPasskey(s.first, "/factor/setup") }},
 	}
+
 	revocations := map[string]func(*site){
 		"nothing": func(*site) {},
 		"session": (*site).endSessions,
@@ -145,6 +146,7 @@ func TestAnAccountDoesNotChangeAfterItsLoginHasEnded(t *testing.T) {
 		"all":     func(s *site) { s.revoke("keymanager", state.ResidentKeyManager) },
 		"tenant":  (*site).suspendTenant,
 	}
+
 	for _, change := range changes {
 		for revocation, end := range revocations {
 			if change.isDuringLogin && revocation == "session" {
@@ -156,9 +158,11 @@ func TestAnAccountDoesNotChangeAfterItsLoginHasEnded(t *testing.T) {
 				if change.prepare != nil {
 					change.prepare(s)
 				}
+
 				before := s.account()
 				s.meanwhile.Store(new(func() { end(s) }))
 				change.submit(s)
+
 				require.Nil(t, s.meanwhile.Load(), "the page has proposed nothing")
 				if revocation == "nothing" {
 					assert.NotEqual(t, before, s.account())
@@ -326,7 +330,9 @@ func TestASessionCountsOnlyTheFactorsThatItHasPassed(t *testing.T) {
 				Credential: &state.Credential{Tenant: "default", User: s.user, Id: "hers", Kind: state.KindPasskey, Public: []byte(`{"id":"AQ=="}`)},
 				Challenge:  "hers", ChallengeEndsAt: s.Now().Unix() + 60,
 			})
+
 			pass(s, regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(page.Text)[1])
+
 			all, err := s.FSM.View().CredentialsOf("default", s.user)
 			require.NoError(t, err)
 			for _, c := range all {
