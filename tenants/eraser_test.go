@@ -31,6 +31,7 @@ func newTestEnv(t *testing.T, applications, managers int) *testEnv {
 		}
 		return nil
 	}})
+
 	e.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	for m := range managers {
 		name := fmt.Sprintf("m%d", m)
@@ -38,6 +39,7 @@ func newTestEnv(t *testing.T, applications, managers int) *testEnv {
 			KeyManager: &state.KeyManager{Tenant: "acme", Name: name, Type: "oidc", Issuer: "https://" + name + ".example"},
 		})
 	}
+
 	for a := range applications {
 		id := fmt.Sprintf("a%d", a)
 		e.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: "acme", Id: id, Name: id}})
@@ -51,6 +53,7 @@ func newTestEnv(t *testing.T, applications, managers int) *testEnv {
 			}
 		}
 	}
+
 	return e
 }
 

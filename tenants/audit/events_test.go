@@ -30,9 +30,11 @@ func TestCountedEventsAreWrittenSoon(t *testing.T) {
 			}
 			return command.Result{}, nil
 		}, slog.New(slog.DiscardHandler))
+
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		go func() { defer close(done); events.Run(ctx) }()
+
 		after := func(d time.Duration) int64 {
 			before := rows.Load()
 			<-time.After(d)
@@ -42,8 +44,10 @@ func TestCountedEventsAreWrittenSoon(t *testing.T) {
 		refused := func(address string) {
 			events.Count(audit.Event{Tenant: "default", Action: "refuse", Kind: "login", Target: "alice", Address: address})
 		}
+
 		n := after(10 * time.Minute)
 		assert.Zero(t, n, "nothing has happened, and %d rows tell of it", n)
+
 		for range 5 { // a person who has forgotten a password
 			refused("192.0.2.7")
 			refused("192.0.2.7")
@@ -52,6 +56,7 @@ func TestCountedEventsAreWrittenSoon(t *testing.T) {
 			assert.Contains(t, last.Load().(string), `"count":2`)
 		}
 		after(2 * time.Minute)
+
 		for i := range 600 { // ten minutes of many addresses
 			for j := range 30 {
 				refused(fmt.Sprintf("192.0.%d.%d", i%250, j))
@@ -62,6 +67,7 @@ func TestCountedEventsAreWrittenSoon(t *testing.T) {
 		flood := rows.Load() - 5
 		assert.GreaterOrEqual(t, flood, int64(100))
 		assert.LessOrEqual(t, flood, int64(20+11*11))
+
 		stop()
 		<-done
 	})

@@ -124,15 +124,20 @@ func TestTheIndexNeverChangesAResult(t *testing.T) {
 		{}, target, {Actor: "<ä>30"}, {Actor: "id5"}, {Actor: "c9", Action: "update"}, {Kind: "login", Target: "t8"},
 		{HideLogins: true}, {Since: start + 11_000, Until: start + 21_000},
 	}
+
 	n.write("acme", 2200)
 	n.assertSameAsScan("without an index", filters...)
+
 	older := n.backUp()
 	n.index()
 	n.assertSameAsScan("indexed", filters...)
+
 	n.MustPropose(t, &command.TrimAudit{Tenant: "acme", UpTo: 300})
 	n.assertSameAsScan("trimmed", target)
+
 	n.restore(older)
 	n.assertSameAsScan("restored", target)
+
 	newer := n.backUp()
 	n.deleteAcme()
 	n.createAcme()
@@ -140,6 +145,7 @@ func TestTheIndexNeverChangesAResult(t *testing.T) {
 	n.MustPropose(t, &command.TrimAudit{Tenant: "acme", UpTo: 5})
 	n.index()
 	n.assertSameAsScan("created again", target)
+
 	n.restore(newer)
 	n.write("acme", 1000)
 	n.index()

@@ -31,6 +31,7 @@ func TestSignInsCannotFloodTheLog(t *testing.T) {
 			if len(batch.GetRows()) > 100 {
 				t.Errorf("the state machine would reject %d rows", len(batch.GetRows()))
 			}
+
 			for _, line := range batch.GetRows() {
 				var row struct {
 					Actor string
@@ -43,12 +44,14 @@ func TestSignInsCannotFloodTheLog(t *testing.T) {
 			}
 			return command.Result{}, nil
 		}, slog.New(slog.DiscardHandler))
+
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { events.Run(ctx) })
 		signIn := func(tenant, name string) {
 			events.QueueSignIn(audit.SignInOf(&state.User{Tenant: tenant, Id: name, Username: name}, "192.0.2.7", "password"))
 		}
+
 		for range 1000 {
 			signIn("acme", "script")
 		}
@@ -59,12 +62,15 @@ func TestSignInsCannotFloodTheLog(t *testing.T) {
 				<-time.After(120 * time.Millisecond)
 			}
 		}
+
 		signIn("globex", "bob")
 		<-time.After(time.Hour)
 		signIn("acme", "carol")
 		<-time.After(3 * time.Second)
+
 		stop()
 		running.Wait()
+
 		assert.LessOrEqual(t, rows["acme"], 601+11)
 		assert.Equal(t, 20, rows["acme user script"])
 		assert.Equal(t, 7003, signIns)
