@@ -187,6 +187,7 @@ func TestUnsavedEventsAreEnforcedButNotConfirmed(t *testing.T) {
 		seq := c.revoke("token", "other")
 		w := startWitness(t, c)
 		w.fileAt(seq)
+
 		folder := filepath.Dir(w.cfg.CacheFile)
 		require.NoError(t, os.Rename(folder, folder+".away"))
 		seq = c.revoke("client", "orders")
@@ -194,12 +195,14 @@ func TestUnsavedEventsAreEnforcedButNotConfirmed(t *testing.T) {
 		c.restore()
 		last := c.revoke("client", "second")
 		time.Sleep(time.Minute)
+
 		assertReason(t, w.g, first, gateway.Revoked)
 		assertReason(t, w.g, second, gateway.Revoked)
 		s := w.g.Status()
 		assert.False(t, w.hasConfirmed(seq), "%+v", s)
 		assert.Equal(t, gateway.Synced, s.State)
 		assert.Contains(t, s.Problem, "cache file")
+
 		require.NoError(t, os.Rename(folder+".away", folder))
 		g := w.restartWith(w.fileAt(last))
 		assertReason(t, g, first, gateway.Revoked)

@@ -117,6 +117,7 @@ func TestDecisionAgreesWithCoversToken(t *testing.T) {
 		for range 6 {
 			tokens = append(tokens, drawToken(rt, t, keys))
 		}
+
 		same := func(when string, events []wire.Event) {
 			for i := range tokens {
 				tok, want := &tokens[i], Reason("")
@@ -138,7 +139,9 @@ func TestDecisionAgreesWithCoversToken(t *testing.T) {
 				}
 			}
 		}
+
 		same("before all", nil)
+
 		var events []wire.Event
 		since, seq := uint64(0), uint64(0)
 		for range rapid.IntRange(1, 4).Draw(rt, "pages") {
@@ -149,6 +152,7 @@ func TestDecisionAgreesWithCoversToken(t *testing.T) {
 			}
 			d.Head = seq
 			events = append(events, d.Items...)
+
 			if rapid.Bool().Draw(rt, "snapshot") {
 				lost := rapid.IntRange(0, len(events)-len(d.Items)).Draw(rt, "seen and forgotten by a restore")
 				installAll(rt, g, seq, events[lost:])
@@ -158,6 +162,7 @@ func TestDecisionAgreesWithCoversToken(t *testing.T) {
 			}
 			same("after a page", events)
 		}
+
 		again, _ := newSyncedGateway(t, nil)
 		c, err := readCache(bytes.NewReader(appendCacheSum(g.encodeCache(g.view.Load()))), 1000)
 		require.NoError(rt, err)

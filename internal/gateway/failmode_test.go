@@ -167,13 +167,16 @@ func TestFailModeAppliesWhileStale(t *testing.T) {
 				c.revoke("client", "bad")
 				bad, good := c.mint(map[string]any{"client_id": "bad", "ev": "1.0"}), c.mint(nil)
 				waitForSync(t, g, c)
+
 				n.stop()
 				k.suspend(15 * time.Second)
 				assertReason(t, g, good, "") // within the bound
+
 				k.suspend(6 * time.Second)
 				s := g.Status()
 				assert.Equal(t, gateway.StaleNow, s.State)
 				assert.GreaterOrEqual(t, s.HeadAgeMS, int64(20000))
+
 				if mode == gateway.FailClosed {
 					for range 100 {
 						assertReason(t, g, good, gateway.Stale)

@@ -36,6 +36,7 @@ func TestForgedHeadOnlyTriggersPolls(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer func() { _ = forger.Close() }()
+
 	cfg := c.config(n)
 	cfg.Gossip, err = gossip.New(gossip.Config{BindAddr: "127.0.0.1:0", Key: key, Join: []string{forger.Addr()}})
 	require.NoError(t, err)
@@ -45,6 +46,7 @@ func TestForgedHeadOnlyTriggersPolls(t *testing.T) {
 	testwait.Until(t, "the node that gossip names", func() bool { return len(g.Status().Nodes) == 2 })
 	token := c.mint(nil)
 	assertReason(t, g, token, "")
+
 	start, hints := time.Now(), g.Status().Counts.GossipPolls
 	head.Store(math.MaxUint64)
 	forger.AnnounceInfo()
@@ -52,9 +54,11 @@ func TestForgedHeadOnlyTriggersPolls(t *testing.T) {
 	s := g.Status()
 	assert.Zero(t, s.Head, "a forged head was taken")
 	assert.EqualValues(t, 1, s.Epoch, "a forged head was taken")
+
 	c.revoke("client", "orders")
 	waitForSync(t, g, c)
 	assertReason(t, g, token, gateway.Revoked)
+
 	if got, most := g.Status().Counts.GossipPolls-hints, uint64(time.Since(start)/(200*time.Millisecond))+1; got > most {
 		t.Errorf("%d polls for gossip in %v, want %d at most", got, time.Since(start), most)
 	}

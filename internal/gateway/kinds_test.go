@@ -24,6 +24,7 @@ func TestKindsGoByTheKeyManagersClaims(t *testing.T) {
 		Reading: verify.Reading{ScopeClaims: []string{"rights"}, ClientClaims: []string{"app"}},
 	}
 	rules := in.BuildRules().Match
+
 	for name, tt := range map[string]struct {
 		claims map[string]any
 		want   Reason

@@ -25,12 +25,14 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 	jwks := verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &key.PublicKey}})
 	own := wire.Issuer{Tenant: "acme", Issuer: "https://sts.example/t/acme", JWKS: jwks}
 	require.NoError(t, g.setKeys(&wire.Keys{Cluster: "c1", Epoch: 1, Head: 1, Issuers: []wire.Issuer{own}}))
+
 	var events []*wire.Event
 	tell := func(kind, name string, form any) {
 		data, ok := wire.EncodeData(form)
 		require.True(t, ok, "%s %s is too large", kind, name)
 		events = append(events, &wire.Event{Seq: uint64(len(events) + 2), Tenant: "acme", Kind: kind, Target: name, Data: data})
 	}
+
 	for i := range managers {
 		m := wire.Manager{
 			Tenant: "acme", Name: fmt.Sprint("m", i), ID: uint64(i + 1), Enabled: true,
@@ -42,6 +44,7 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 		}
 		tell(wire.KindManager, m.Name, m)
 	}
+
 	for i := range apis {
 		name := fmt.Sprint("api-", i)
 		tell(wire.KindAPI, name, wire.API{
@@ -54,6 +57,7 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 		tell(wire.KindSubscription, subscription.Name(name, holder), match.Subscription{Access: subscription.AllKeys})
 	}
 	tell(wire.KindSubscriber, subscription.OfClient(uint64(managers/2+1), "orders"), match.Subscriber{Holder: "app/shop"})
+
 	next := *g.view.Load()
 	var err error
 	next.keys, err = next.keys.withRegistry(events, slog.New(slog.DiscardHandler))

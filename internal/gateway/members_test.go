@@ -37,16 +37,19 @@ func TestMembersAreLearned(t *testing.T) {
 		cfg.UseShortTimeouts()
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
+
 		testwait.Until(t, "the second node to be known", func() bool { return len(g.Status().Nodes) == 2 })
 		for _, n := range g.Status().Nodes {
 			assert.Contains(t, []string{first.srv.URL, second.srv.URL}, n.URL)
 			assert.Equal(t, n.URL == second.srv.URL, n.FromMembers, "FromMembers of %s", n.URL)
 		}
+
 		c.mu.Lock()
 		c.members.Items = c.members.Items[1:2] // the first one has left
 		c.mu.Unlock()
 		first.stop()
 		testwait.Until(t, "the second node to be followed", func() bool { return g.Status().Node == second.srv.URL })
+
 		token := c.mint(nil)
 		c.revoke("client", "orders")
 		waitForSync(t, g, c)

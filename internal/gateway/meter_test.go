@@ -169,6 +169,7 @@ func TestHoursOfALongOutageFitTheirReports(t *testing.T) {
 func TestCallsWithoutAPlanAreReportedOnceWhateverRunsBeside(t *testing.T) {
 	c := newMeteredCaller(t, match.Plan{})
 	c.plan = nil
+
 	var callers sync.WaitGroup
 	for range 4 {
 		callers.Go(func() {
@@ -179,6 +180,7 @@ func TestCallsWithoutAPlanAreReportedOnceWhateverRunsBeside(t *testing.T) {
 	}
 	done := make(chan struct{})
 	go func() { callers.Wait(); close(done) }()
+
 	var reported int64
 	for isDone := false; !isDone; {
 		select {
@@ -192,5 +194,6 @@ func TestCallsWithoutAPlanAreReportedOnceWhateverRunsBeside(t *testing.T) {
 		}
 		c.sweep(c.table, lastMinuteOfJanuary.AddDate(1, 0, 0))
 	}
+
 	assert.EqualValues(t, 80_000, reported)
 }

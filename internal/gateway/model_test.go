@@ -126,6 +126,7 @@ func (m *model) step(step int) {
 			n.limit.Store(1 << 63)
 		}
 	}
+
 	if m.rng.IntN(8) == 0 {
 		m.settle()
 	}

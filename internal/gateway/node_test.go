@@ -233,10 +233,12 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+
 	n.c.mu.Lock()
 	credential, roundTrip := n.c.credential, n.roundTrip
 	n.c.mu.Unlock()
 	time.Sleep(roundTrip)
+
 	if r.Header.Get("Authorization") != "Bearer "+credential {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
@@ -245,9 +247,11 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest) // a receipt could not evaluate this gateway
 		return
 	}
+
 	if fn := n.interceptor.Load(); fn != nil && (*fn)(w, r) {
 		return
 	}
+
 	switch r.URL.Path {
 	case "/gateway/v1/jwks":
 		n.jwks.Add(1)
@@ -292,6 +296,7 @@ func (n *fakeNode) serveDelta(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
+
 	deadline := time.NewTimer(wait)
 	defer deadline.Stop()
 	for {
@@ -324,6 +329,7 @@ func (n *fakeNode) buildDelta(since uint64, epoch string) (*wire.Delta, *wire.Re
 	refuse := func(status int, code string) (*wire.Delta, *wire.Refusal, chan struct{}) {
 		return nil, &wire.Refusal{Status: status, Code: code, Epoch: c.epoch, Head: head}, nil
 	}
+
 	switch {
 	case epoch != "" && epoch != strconv.FormatUint(c.epoch, 10):
 		return refuse(409, wire.Epoch)
@@ -334,6 +340,7 @@ func (n *fakeNode) buildDelta(since uint64, epoch string) (*wire.Delta, *wire.Re
 	case since < c.floor:
 		return refuse(410, wire.Compacted)
 	}
+
 	d := &wire.Delta{Cluster: c.id, Epoch: c.epoch, Head: head}
 	for _, e := range c.events {
 		if e.Seq <= since || e.Seq > head {

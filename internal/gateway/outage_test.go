@@ -33,11 +33,13 @@ func TestARestartGoesOnWithinTheOutageBound(t *testing.T) {
 				token := c.mint(nil)
 				g, stop := startGateway(t, cfg)
 				waitForSync(t, g, c)
+
 				n.stop()
 				time.Sleep(time.Minute)
 				assertReason(t, g, token, "")
 				assert.Equal(t, 1, g.Status().OutageTenants)
 				stop()
+
 				switch change {
 				case "the bound has ended":
 					time.Sleep(61 * time.Second)
@@ -50,6 +52,7 @@ func TestARestartGoesOnWithinTheOutageBound(t *testing.T) {
 					require.NoError(t, os.CopyFS(elsewhere, os.DirFS(filepath.Dir(cfg.CacheFile))))
 					cfg.CacheFile = filepath.Join(elsewhere, "cache")
 				}
+
 				successor, err := gateway.New(cfg)
 				require.NoError(t, err)
 				assertReason(t, successor, token, want)

@@ -32,6 +32,7 @@ func TestBoundTokensNeedProofOfPossession(t *testing.T) {
 	cfg.APIs = []match.API{{Name: "admin", Scopes: []string{"admin"}}}
 	g, _ := startGateway(t, cfg)
 	waitForSync(t, g, c)
+
 	key, other, cert := testproof.New(t), testproof.New(t), []byte("a certificate")
 	cnf := func(keys map[string]any) string { return c.mint(map[string]any{"cnf": keys}) }
 	bearer := c.mint(nil)
@@ -40,6 +41,7 @@ func TestBoundTokensNeedProofOfPossession(t *testing.T) {
 	both := cnf(map[string]any{"jkt": key.Thumbprint, "x5t#S256": clientcert.Thumbprint(cert)})
 	again := newDPoPProof(t, key, jkt, nil)
 	refused := newDPoPProof(t, key, jkt, nil)
+
 	tests := []struct {
 		name string
 		r    gateway.Request
@@ -85,6 +87,7 @@ func TestBoundTokensNeedProofOfPossession(t *testing.T) {
 		{"a token of both, without the certificate", gateway.Request{Token: both, Scheme: "DPoP", DPoP: newDPoPProof(t, key, both, nil)}, gateway.Bound},
 		{"a token of both, without the proof", gateway.Request{Token: both, ClientCert: cert}, gateway.Bound},
 	}
+
 	for _, tt := range tests { // order matters, because some cases are replays
 		if tt.r.URL == "" {
 			tt.r.URL = ordersURL
@@ -98,6 +101,7 @@ func TestBoundTokensNeedProofOfPossession(t *testing.T) {
 			assert.Regexp(t, "^DPoP ", refusal.Challenge(), tt.name)
 		}
 	}
+
 	assert.Equal(t, "checked", g.Status().BoundTokens)
 }
 
@@ -110,6 +114,7 @@ func TestProofIsTakenOnceByAGateway(t *testing.T) {
 	key := testproof.New(t)
 	token := c.mint(map[string]any{"cnf": map[string]any{"jkt": key.Thumbprint}})
 	r := gateway.Request{Token: token, Scheme: "DPoP", Method: "GET", URL: ordersURL, DPoP: newDPoPProof(t, key, token, nil)}
+
 	var all sync.WaitGroup
 	reasons := make(chan gateway.Reason, 50)
 	for range cap(reasons) {
@@ -124,6 +129,7 @@ func TestProofIsTakenOnceByAGateway(t *testing.T) {
 	}
 	all.Wait()
 	close(reasons)
+
 	taken := 0
 	for reason := range reasons {
 		if reason == "" {
@@ -164,6 +170,7 @@ func TestOpaqueBoundTokensNeedProofOfPossession(t *testing.T) {
 	c := newFakeCluster(t, "c1")
 	g, _ := startGateway(t, c.config(c.start()))
 	waitForSync(t, g, c)
+
 	key, cert := testproof.New(t), []byte("a certificate")
 	answer := func(cnf any) map[string]any {
 		return map[string]any{
@@ -175,6 +182,7 @@ func TestOpaqueBoundTokensNeedProofOfPossession(t *testing.T) {
 	c.opaque["kr1_x5t"] = answer(map[string]any{"x5t#S256": clientcert.Thumbprint(cert)})
 	c.opaque["kr1_odd"] = answer([]string{"jkt"})
 	c.mu.Unlock()
+
 	for _, tt := range []struct {
 		r    gateway.Request
 		want gateway.Reason

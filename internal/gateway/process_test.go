@@ -43,9 +43,11 @@ func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 				if before != "failed closed" {
 					cfg.FailMode = gateway.FailOpen
 				}
+
 				token := c.mint(nil)
 				g, stop := startGateway(t, cfg)
 				waitForSync(t, g, c)
+
 				if before == "was refused" {
 					c.mu.Lock()
 					c.credential = "another"
@@ -55,6 +57,7 @@ func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 				if before != "still runs" {
 					stop()
 				}
+
 				switch before {
 				case "signed off":
 					require.NoError(t, g.Deregister(t.Context()))
@@ -74,6 +77,7 @@ func TestARestartAcceptsTokensOnlyUnderAFailOpenRecord(t *testing.T) {
 					require.NoError(t, os.CopyFS(elsewhere, os.DirFS(filepath.Dir(cfg.CacheFile))))
 					cfg.CacheFile = filepath.Join(elsewhere, "cache")
 				}
+
 				cfg.FailMode = gateway.FailOpen
 				successor, err := gateway.New(cfg)
 				require.NoError(t, err)

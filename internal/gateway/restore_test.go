@@ -54,6 +54,7 @@ func TestRevokedKeyRejectsItsTokens(t *testing.T) {
 	c := newFakeCluster(t, "c1")
 	g, _ := startGateway(t, c.config(c.start()))
 	waitForSync(t, g, c)
+
 	forged := map[string]any{"ev": "9.9223372036854775807", "iat": time.Now().Unix() + 30}
 	cached, forgedCached, forgedNew := c.mint(nil), c.mint(forged), c.mint(forged)
 	noKid := *c.keys[0]
@@ -63,16 +64,19 @@ func TestRevokedKeyRejectsItsTokens(t *testing.T) {
 			"iss": issuer, "sub": "eve", "aud": "api", "exp": time.Now().Unix() + 60, "ev": "9.9223372036854775807",
 		})
 	}
+
 	for _, token := range []string{cached, forgedCached} {
 		assertReason(t, g, token, "")
 	}
 	assertReason(t, g, nameless(), gateway.UnknownKey) // nodes neither issue nor accept tokens without kid
+
 	c.revoke(verify.KindKey, "k1")
 	waitForSync(t, g, c)
 	for _, token := range []string{cached, forgedCached, forgedNew, c.mint(nil)} {
 		assertReason(t, g, token, gateway.Revoked)
 	}
 	assertReason(t, g, nameless(), gateway.UnknownKey)
+
 	c.mu.Lock()
 	c.addKey("k2")
 	c.keys = c.keys[1:]
@@ -80,6 +84,7 @@ func TestRevokedKeyRejectsItsTokens(t *testing.T) {
 	c.mu.Unlock()
 	c.append(wire.Event{Tenant: "default", Kind: wire.KindKeys, Target: "default"}) // as a node writes it: no issuer, no keys
 	waitForSync(t, g, c)
+
 	for _, token := range []string{cached, forgedCached} {
 		if got := rejectionReason(g, token); got != gateway.Revoked && got != gateway.UnknownKey {
 			t.Errorf("after the key has left: %q", got)
@@ -120,14 +125,17 @@ func TestFormerIssuerStaysValidAndRevocable(t *testing.T) {
 	cfg.CacheFile = filepath.Join(t.TempDir(), "cache")
 	g, stop := startGateway(t, cfg)
 	waitForSync(t, g, c)
+
 	token := c.mint(map[string]any{"iss": before})
 	assertReason(t, g, token, "")
 	assertReason(t, g, c.mint(map[string]any{"iss": "https://older.example"}), gateway.UnknownIssuer)
 	assert.Equal(t, 1, g.Status().Counts.Keys)
+
 	stop()
 	g, _ = startGateway(t, cfg)
 	waitForSync(t, g, c)
 	assertReason(t, g, token, "")
+
 	c.mu.Lock()
 	c.addKey("k2")
 	c.published = 2
@@ -140,9 +148,11 @@ func TestFormerIssuerStaysValidAndRevocable(t *testing.T) {
 	waitForSync(t, g, c)
 	assertReason(t, g, c.mint(map[string]any{"iss": before}), "")
 	assert.Zero(t, g.Status().Counts.KeyRefreshes, "the new key was not known under the former name")
+
 	c.append(wire.Event{Tenant: "default", Kind: verify.KindClient, Target: "orders", ExpiresAt: time.Now().Unix() + 3600})
 	waitForSync(t, g, c)
 	assertReason(t, g, token, gateway.Revoked)
+
 	c.mu.Lock()
 	c.former = nil
 	c.mu.Unlock()

@@ -38,12 +38,14 @@ func TestRevsetIsTheUnion(t *testing.T) {
 				set.sweepExpired(now)
 				continue
 			}
+
 			id := h.hashTarget("t", "", "token", fmt.Sprint(rapid.IntRange(0, 40).Draw(t, "target")))
 			r := newRecord(id, rapid.Uint64Range(1, 50).Draw(t, "seq"), rapid.Int64Range(0, 5).Draw(t, "before"),
 				now+rapid.Int64Range(60, 900).Draw(t, "life"))
 			set.insertRecord(r)
 			model = append(model, r)
 		}
+
 		for n := range 40 {
 			id := h.hashTarget("t", "", "token", fmt.Sprint(n))
 			for head := uint64(0); head < 50; head += 7 {
@@ -121,6 +123,7 @@ func TestRevocationSetIsReadableDuringWrites(t *testing.T) {
 	for i := range ids {
 		ids[i] = h.hashTarget("t", "", "token", fmt.Sprint(i))
 	}
+
 	var wg sync.WaitGroup
 	for reader := range 4 {
 		wg.Go(func() {
@@ -143,6 +146,7 @@ func TestRevocationSetIsReadableDuringWrites(t *testing.T) {
 			}
 		})
 	}
+
 	for i, id := range ids {
 		set.insertRecord(newRecord(id, uint64(i+1), 0, 0))
 		if i%3 == 0 {
@@ -154,6 +158,7 @@ func TestRevocationSetIsReadableDuringWrites(t *testing.T) {
 		head.Store(uint64(i + 1))
 	}
 	wg.Wait()
+
 	set.sweepExpired(100_000)
 	got := set.len()
 	assert.GreaterOrEqual(t, got, len(ids))

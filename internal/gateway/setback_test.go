@@ -91,6 +91,7 @@ func TestRevocationInJSONReachesFormerIssuers(t *testing.T) {
 	})
 	g, _ := startGateway(t, c.config(n))
 	waitForSync(t, g, c)
+
 	var tokens []string
 	for _, iss := range []string{issuer, before, first} {
 		for _, jti := range []string{"j1", "j2"} {
@@ -100,6 +101,7 @@ func TestRevocationInJSONReachesFormerIssuers(t *testing.T) {
 	for _, token := range tokens {
 		assertReason(t, g, token, "")
 	}
+
 	ends := time.Now().Unix() + 3600
 	c.append(wire.Event{Tenant: "default", Issuer: issuer, Kind: "token", Target: "j1", ExpiresAt: ends})
 	c.append(wire.Event{Tenant: "default", Issuer: before, Kind: "keymanager", Target: "resident", ExpiresAt: ends})

@@ -84,17 +84,20 @@ func TestHeadNeverFalls(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return true
 		})
+
 		cfg := c.config(a, b)
 		g, _ := startGateway(t, cfg)
 		c.revoke("client", "orders")
 		waitForSync(t, g, c)
 		head := g.Status().Head
+
 		b.interceptor.Store(nil)
 		a.stop()
 		asked := b.jwks.Load()
 		testwait.Until(t, "the node behind to be asked twice", func() bool { return b.jwks.Load() > asked+1 })
 		assert.Equal(t, head, g.Status().Head)
 		assertReason(t, g, token, gateway.Revoked)
+
 		b.limit.Store(1 << 62)
 		testwait.Until(t, "the node that caught up to be followed", func() bool { return g.Status().Node == b.srv.URL && g.Status().HeadAgeMS < 1000 })
 		assertReason(t, g, token, gateway.Revoked)
@@ -214,6 +217,7 @@ func TestHostileNodeIsLeft(t *testing.T) {
 	event := func(seq uint64) wire.Event {
 		return wire.Event{Seq: seq, Tenant: "default", Kind: "client", Target: "orders"}
 	}
+
 	tests := []struct {
 		name, media string
 		status      int
@@ -232,6 +236,7 @@ func TestHostileNodeIsLeft(t *testing.T) {
 		{"a refusal of no known name", "application/problem+json", 409, []byte(`{"code":"tired"}`)},
 		{"a refusal that is empty", "application/problem+json", 410, nil},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -240,6 +245,7 @@ func TestHostileNodeIsLeft(t *testing.T) {
 					t.Error("the gateway followed a redirect")
 				})
 				defer elsewhere.Close()
+
 				c := newFakeCluster(t, "c1")
 				bad := c.start()
 				c.revoke("token", "a")
@@ -248,6 +254,7 @@ func TestHostileNodeIsLeft(t *testing.T) {
 				waitForSync(t, g, c)
 				token := c.mint(nil)
 				assertReason(t, g, token, "")
+
 				bad.intercept(func(w http.ResponseWriter, r *http.Request) bool {
 					if r.URL.Path != "/gateway/v1/revocations" {
 						return false
@@ -260,10 +267,12 @@ func TestHostileNodeIsLeft(t *testing.T) {
 				})
 				c.revoke("token", "c") // wakes the long poll, so no valid response is in flight
 				testwait.Until(t, "the answer to be dropped", func() bool { return countFailures(g) > 1 })
+
 				if h := g.Status().Head; h != 2 && h != 3 {
 					t.Errorf("head %d", h)
 				}
 				assertReason(t, g, token, "")
+
 				bad.interceptor.Store(nil)
 				c.revoke("client", "orders")
 				waitForSync(t, g, c)
@@ -320,6 +329,7 @@ func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 			_, _ = w.Write(rec.Body.Bytes()[:rec.Body.Len()-3])
 			return true
 		})
+
 		g, _ := startGateway(t, c.config(n))
 		testwait.Until(t, "the damaged snapshot to be dropped", func() bool { return g.Status().Counts.BadAnswers > 1 })
 		s := g.Status()
@@ -328,6 +338,7 @@ func TestDamagedSnapshotIsNotTaken(t *testing.T) {
 		assert.Equal(t, gateway.Starting, s.State, "something of it was taken")
 		assert.True(t, s.Refusing, "something of it was taken")
 		assertReason(t, g, c.mint(nil), gateway.NotSynced)
+
 		n.interceptor.Store(nil)
 		waitForSync(t, g, c)
 		assertReason(t, g, c.mint(nil), "")
@@ -430,8 +441,10 @@ func TestKeysEventUpdatesSigningKeys(t *testing.T) {
 			require.NoError(t, err)
 			stop := runGateway(t, g)
 			waitForSync(t, g, c)
+
 			old := c.mint(nil)
 			assertReason(t, g, old, "")
+
 			c.mu.Lock()
 			c.addKey("k2")
 			c.published = 2
@@ -445,6 +458,7 @@ func TestKeysEventUpdatesSigningKeys(t *testing.T) {
 			assertReason(t, g, c.mint(nil), "")
 			assertReason(t, g, old, "")
 			assert.Zero(t, g.Status().Counts.KeyRefreshes)
+
 			c.mu.Lock()
 			c.keys, c.published = c.keys[1:], 1 // emergency: the first one is gone
 			if with {
@@ -474,6 +488,7 @@ func TestHeadWaitsForItsKeys(t *testing.T) {
 		waitForSync(t, g, c)
 		token := c.mint(nil)
 		assertReason(t, g, token, "")
+
 		c.mu.Lock()
 		old := wire.Keys{Cluster: c.id, Epoch: c.epoch, Head: c.head, Issuers: []wire.Issuer{{Tenant: "default", Issuer: issuer, JWKS: c.jwks()}}}
 		c.addKey("k2")
@@ -489,10 +504,12 @@ func TestHeadWaitsForItsKeys(t *testing.T) {
 			served.Add(1)
 			return true
 		})
+
 		c.append(wire.Event{Tenant: "default", Kind: wire.KindKeys, Target: "default"})
 		testwait.Until(t, "the old document to be refused twice", func() bool { return served.Load() > 2 })
 		got := g.Status().Head
 		assert.Zero(t, got, "the head moved to %d past a change of keys that is not in", got)
+
 		n.interceptor.Store(nil)
 		waitForSync(t, g, c)
 		assertReason(t, g, token, gateway.UnknownKey)
@@ -555,13 +572,16 @@ func TestImmediateEmptyPollsCauseNoBusyLoop(t *testing.T) {
 			}
 			return false
 		})
+
 		cfg := c.config(n)
 		cfg.UseShortTimeouts()
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
+
 		testwait.Until(t, "twenty long polls", func() bool { return long.Load() >= 20 })
 		l, s := long.Load(), short.Load()
 		assert.LessOrEqual(t, l, s+2, "%d", s)
+
 		c.revoke("client", "orders")
 		waitForSync(t, g, c)
 	})

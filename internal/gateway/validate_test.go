@@ -33,6 +33,7 @@ func TestValidate(t *testing.T) {
 	}
 	g, _ := startGateway(t, cfg)
 	waitForSync(t, g, c)
+
 	now := time.Now().Unix()
 	good := c.mint(nil)
 	foreign := newFakeCluster(t, "c1")
@@ -44,6 +45,7 @@ func TestValidate(t *testing.T) {
 		}
 		return token[:i] + string(other) + token[i+1:]
 	}
+
 	tests := []struct {
 		name string
 		r    gateway.Request
@@ -77,6 +79,7 @@ func TestValidate(t *testing.T) {
 		{"a token bound by DPoP sent as bearer", gateway.Request{Token: c.mint(map[string]any{"cnf": map[string]any{"jkt": "x"}})}, gateway.Bound},
 		{"a token bound to something unknown", gateway.Request{Token: c.mint(map[string]any{"cnf": map[string]any{"zzz": "x"}})}, gateway.Bound},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, what := range []string{"first", "again, cached"} {
@@ -89,6 +92,7 @@ func TestValidate(t *testing.T) {
 			}
 		})
 	}
+
 	who, err := g.Validate(context.Background(), gateway.Request{Token: good})
 	require.NoError(t, err)
 	assert.Equal(t, "alice", who.Subject)
@@ -113,6 +117,7 @@ func TestEncryptedTokenIsRefusedUntilDecrypted(t *testing.T) {
 		cfg.Audience = []string{"api"}
 		g, _ := startGateway(t, cfg)
 		waitForSync(t, g, c)
+
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		require.NoError(t, err)
 		signed := c.mint(nil)
@@ -123,14 +128,17 @@ func TestEncryptedTokenIsRefusedUntilDecrypted(t *testing.T) {
 		require.NoError(t, err)
 		encrypted, err := object.CompactSerialize()
 		require.NoError(t, err)
+
 		who, err := g.Validate(t.Context(), gateway.Request{Token: encrypted})
 		assert.Nil(t, who, "a gateway without the key: %v", err)
 		assert.Equal(t, gateway.Malformed, gateway.ReasonOf(err), "a gateway without the key")
+
 		object, err = jose.ParseEncryptedCompact(encrypted, []jose.KeyAlgorithm{jose.ECDH_ES}, []jose.ContentEncryption{jose.A128GCM})
 		require.NoError(t, err)
 		inner, err := object.Decrypt(key)
 		require.NoError(t, err, "its owner")
 		require.Equal(t, signed, string(inner), "its owner")
+
 		who, err = g.Validate(t.Context(), gateway.Request{Token: string(inner)})
 		require.NoError(t, err, "the token inside")
 		assert.Equal(t, "alice", who.Subject, "the token inside")
@@ -307,6 +315,7 @@ func TestTenantRestrictsRequestsWithoutAPI(t *testing.T) {
 				cfg.APIs = []match.API{{Name: "local"}}
 				g, _ := startGateway(t, cfg)
 				waitForSync(t, g, c)
+
 				for iss, reason := range map[string]gateway.Reason{issuer: tt.own, issuer + "/t/acme": tt.acme} {
 					token := c.mint(map[string]any{"iss": iss})
 					for _, api := range []string{"", "", "local"} { // uncached, cached, and at an API of the gateway's own
@@ -333,6 +342,7 @@ func TestConcurrentValidationSeesPublishedRevocations(t *testing.T) {
 	for i := range tokens {
 		tokens[i] = c.mint(map[string]any{"jti": fmt.Sprint("j", i), "ev": "1.0"})
 	}
+
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for range 4 {
@@ -352,12 +362,14 @@ func TestConcurrentValidationSeesPublishedRevocations(t *testing.T) {
 			}
 		})
 	}
+
 	for i := range tokens {
 		c.revoke("token", fmt.Sprint("j", i))
 	}
 	waitForSync(t, g, c)
 	close(done)
 	wg.Wait()
+
 	for _, token := range tokens {
 		assertReason(t, g, token, gateway.Revoked)
 	}
@@ -367,6 +379,7 @@ func TestNewRefusesInvalidConfig(t *testing.T) {
 	t.Parallel()
 	c := newFakeCluster(t, "c1")
 	good := c.config(c.start())
+
 	tests := []struct {
 		name   string
 		change func(*gateway.Config)
@@ -382,6 +395,7 @@ func TestNewRefusesInvalidConfig(t *testing.T) {
 		{"an instance that would need escapes", func(c *gateway.Config) { c.Instance = "a&b" }},
 		{"an API twice", func(c *gateway.Config) { c.APIs = []match.API{{Name: "a"}, {Name: "a"}} }},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

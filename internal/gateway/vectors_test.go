@@ -63,6 +63,7 @@ func runVectorSteps(t *testing.T, now time.Time, steps []vectorStep) {
 	verdicts := map[Reason]string{
 		"": "ok", NotSynced: "stale", UnknownIssuer: "untrusted", UnknownKey: "untrusted", WrongType: "malformed",
 	}
+
 	public, private, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
 	g, err := New(Config{
@@ -75,6 +76,7 @@ func runVectorSteps(t *testing.T, now time.Time, steps []vectorStep) {
 		require.NoError(t, err)
 		return base64.RawURLEncoding.EncodeToString(text)
 	}
+
 	for _, step := range steps {
 		if step.Response != nil {
 			step.Response.applyTo(t, g, public)
@@ -83,6 +85,7 @@ func runVectorSteps(t *testing.T, now time.Time, steps []vectorStep) {
 			check.Header["alg"], check.Claims["aud"] = "EdDSA", "api"
 			text := encode(check.Header) + "." + encode(check.Claims)
 			token := text + "." + base64.RawURLEncoding.EncodeToString(ed25519.Sign(private, []byte(text)))
+
 			refusal := &Refusal{}
 			if _, err := g.Validate(t.Context(), Request{Token: token}); err != nil {
 				require.ErrorAs(t, err, &refusal)
@@ -106,12 +109,14 @@ func (r *vectorResponse) applyTo(t *testing.T, g *Gateway, public ed25519.Public
 		}
 		require.NoError(t, g.setKeys(&wire.Keys{Issuers: slices.Collect(maps.Values(byTenant))}))
 	}
+
 	d, err := wire.ParseJSON(fmt.Appendf(nil, `{"epoch":1,"head":%d,"items":%s}`, uint64(1)<<50, r.Revocations))
 	require.NoError(t, err)
 	require.NoError(t, g.apply(d, new(uint64)))
 	if r.FreshMS == nil {
 		return
 	}
+
 	var at snapshotInfo
 	at.Epoch = d.Epoch
 	at.Head = d.Head

@@ -86,6 +86,7 @@ func TestStallDelaysEveryOperationDueDuringIt(t *testing.T) {
 		}
 		return usual
 	}
+
 	want, free, backlog := NewHistogram(), time.Duration(0), uint64(0)
 	for n := range uint64(100) {
 		due := time.Duration(n) * 10 * time.Millisecond
@@ -95,6 +96,7 @@ func TestStallDelaysEveryOperationDueDuringIt(t *testing.T) {
 		free = max(due, free) + latencyOf(n)
 		want.Record(free - due)
 	}
+
 	c := new(fakeClock)
 	open := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{newSlowWorker(c, latencyOf)}, Rate: 100, Duration: time.Second, clock: c})
 	if !equal(open.Ops[0].Latency, want) {
@@ -108,6 +110,7 @@ func TestStallDelaysEveryOperationDueDuringIt(t *testing.T) {
 	assert.EqualValues(t, 100, open.OK())
 	assert.EqualValues(t, 100, open.Rate)
 	assert.Empty(t, open.Partial)
+
 	// The same server under a closed-loop load gives misleading latencies.
 	c = new(fakeClock)
 	closed := mustRun(t, Load{Ops: []string{"x"}, Workers: []Worker{newSlowWorker(c, latencyOf)}, Duration: time.Second, clock: c})
@@ -206,14 +209,17 @@ func TestAllWorkersShareOneSchedule(t *testing.T) {
 			return Outcome{}
 		})
 	}
+
 	progress := 0
 	r := mustRun(t, Load{Ops: []string{"x"}, Workers: workers, Rate: 2000, Warmup: 50 * time.Millisecond, Duration: 250 * time.Millisecond,
 		every: 10 * time.Millisecond, Progress: func(Point) { progress++ }})
+
 	assert.Contains(t, []int{600, 600 - int(r.Unsent)}, len(seen), "operations handed out")
 	assert.EqualValues(t, 500, r.OK()+r.Unsent, "operations due after the warm-up")
 	for n, times := range seen {
 		assert.Equal(t, 1, times, "%d", n)
 	}
+
 	var ok uint64
 	for _, p := range r.Points {
 		ok += p.OK
@@ -222,6 +228,7 @@ func TestAllWorkersShareOneSchedule(t *testing.T) {
 	assert.NotZero(t, ok)
 	assert.LessOrEqual(t, ok, uint64(len(seen)))
 	assert.GreaterOrEqual(t, r.Late.Count()+int64(r.Queued), int64(r.OK()), "each operation is either timed or queued")
+
 	for _, w := range workers {
 		<-w.(*fakeWorker).closed
 	}
@@ -307,6 +314,7 @@ func TestHistogramMerge(t *testing.T) {
 			odd.Record(d)
 		}
 	}
+
 	odd.Merge(even)
 	assert.True(t, equal(odd, total), "the merged histogram differs: p50 %s, want %s", odd.At(50), total.At(50))
 	assert.EqualValues(t, 10_000, odd.Count())
@@ -314,11 +322,13 @@ func TestHistogramMerge(t *testing.T) {
 		i := math.Ceil(percent/100*10_000) - 1
 		assert.InEpsilon(t, i*i*1000, float64(total.At(percent)), 1.0/500, "p%v", percent)
 	}
+
 	total.Record(-time.Second)
 	total.Record(100 * time.Hour)
 	assert.EqualValues(t, 10_002, total.Count(), "what lies outside is not counted at the ends")
 	assert.GreaterOrEqual(t, total.Max(), longest, "what lies outside is not counted at the ends")
 	assert.LessOrEqual(t, total.Max(), longest+longest/500, "what lies outside is not counted at the ends")
+
 	empty := NewHistogram()
 	assert.Zero(t, empty.At(50), "an empty histogram has figures")
 	assert.Zero(t, empty.Max(), "an empty histogram has figures")

@@ -66,6 +66,7 @@ func TestLoginReportsTheStepThatFailed(t *testing.T) {
 			d := &fakeLoginServer{page: tt.page, code: tt.code, rotates: tt.rotates}
 			s := httptest.NewServer(d)
 			defer s.Close()
+
 			workers, err := Login{
 				Server: s.URL, Client: Credentials{ID: "c", Secret: "s"}, Redirect: "https://app.example/cb", Scope: "openid",
 				Username: "u", Password: tt.password, Timeout: 10 * time.Second, Refresh: tt.refresh,
@@ -77,6 +78,7 @@ func TestLoginReportsTheStepThatFailed(t *testing.T) {
 			}
 			require.NoError(t, err)
 			defer closeAll(workers)
+
 			for n := range uint64(4) {
 				assert.Equal(t, Outcome{0, tt.kind}, workers[n%2].Do(n), "operation %d", n)
 			}

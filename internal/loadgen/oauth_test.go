@@ -25,6 +25,7 @@ func startRawServer(t *testing.T, serve func(c net.Conn, r *http.Request)) strin
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
+
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	var open []net.Conn
@@ -34,9 +35,11 @@ func startRawServer(t *testing.T, serve func(c net.Conn, r *http.Request)) strin
 			if err != nil {
 				return
 			}
+
 			mu.Lock()
 			open = append(open, c)
 			mu.Unlock()
+
 			all.Go(func() {
 				defer c.Close()
 				in := bufio.NewReader(c)
@@ -53,6 +56,7 @@ func startRawServer(t *testing.T, serve func(c net.Conn, r *http.Request)) strin
 			})
 		}
 	})
+
 	t.Cleanup(func() {
 		_ = ln.Close()
 		mu.Lock()
@@ -62,6 +66,7 @@ func startRawServer(t *testing.T, serve func(c net.Conn, r *http.Request)) strin
 		mu.Unlock()
 		all.Wait()
 	})
+
 	return "http://" + ln.Addr().String()
 }
 

@@ -28,6 +28,7 @@ func TestUsageOfAProcess(t *testing.T) {
 	assert.Equal(t, u.CPU/10, u.PerOp())
 	assert.GreaterOrEqual(t, u.RSS, int64(1<<20))
 	assert.GreaterOrEqual(t, u.Peak, u.RSS)
+
 	w := newFakeWorker(func(uint64) Outcome { return Outcome{} })
 	r := mustRun(t, Load{
 		Ops: []string{"x"}, Workers: []Worker{w}, Warmup: 10 * time.Millisecond, Duration: 100 * time.Millisecond, Server: self,
@@ -39,6 +40,7 @@ func TestUsageOfAProcess(t *testing.T) {
 	assert.Equal(t, toMicros(r.Usage.PerOp()), f["cpu_us"])
 	assert.Equal(t, float64(r.Usage.RSS), f["rss_bytes"])
 	assert.Equal(t, r.Rate, f["rate"])
+
 	cpu, err := self.CPUTime()
 	require.NoError(t, err)
 	assert.GreaterOrEqual(t, cpu, ended.cpu)
@@ -46,12 +48,15 @@ func TestUsageOfAProcess(t *testing.T) {
 	require.NoError(t, err)
 	assert.GreaterOrEqual(t, rss, int64(1<<20))
 	assert.GreaterOrEqual(t, peak, rss)
+
 	// User plus system time must match the total CPU time.
 	s := ended
 	assert.LessOrEqual(t, s.user+s.system, s.cpu+time.Second, "the clock says %s, /proc %s and %s", s.cpu, s.user, s.system)
 	assert.GreaterOrEqual(t, s.user+s.system, s.cpu-time.Second)
+
 	_, err = (&Process{PID: 1 << 22}).read()
 	assert.Error(t, err, "a process that is not there was read")
+
 	// With lists other processes whose usage is added.
 	twice := &Process{PID: os.Getpid(), With: []int{os.Getpid()}}
 	both, err := twice.readAll()
@@ -60,9 +65,11 @@ func TestUsageOfAProcess(t *testing.T) {
 	assert.GreaterOrEqual(t, both.rss, ended.rss)
 	assert.GreaterOrEqual(t, both.own, ended.cpu)
 	assert.LessOrEqual(t, both.own, both.cpu-ended.cpu)
+
 	u = (sample{cpu: 9, own: 5}).usageSince(sample{cpu: 2, own: 1}, 1)
 	assert.EqualValues(t, 7, u.CPU)
 	assert.EqualValues(t, 4, u.Own)
+
 	for _, deadProcess := range []*Process{{PID: os.Getpid(), With: []int{1 << 22, os.Getpid()}}, {PID: 1 << 22, With: []int{os.Getpid()}}} {
 		_, err := deadProcess.readAll()
 		assert.Error(t, err, "%+v was read, and one of them is not there", deadProcess)

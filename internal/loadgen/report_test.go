@@ -68,6 +68,7 @@ func TestReportIsSelfContainedAndEscaped(t *testing.T) {
 	r.Result.Ops[0].Name = `<img src=x onerror="x">`
 	require.NoError(t, r.Write(&page))
 	assertWellFormed(t, page.Bytes())
+
 	root, err := html.Parse(bytes.NewReader(page.Bytes()))
 	require.NoError(t, err)
 	seen := map[string]int{}
@@ -80,11 +81,13 @@ func TestReportIsSelfContainedAndEscaped(t *testing.T) {
 			assert.NotRegexp(t, `^(src$|href$|on)`, a.Key, "attribute of <%s>", n.Data)
 		}
 	}
+
 	assert.Equal(t, 3, seen["svg"])
 	assert.Equal(t, 2, seen["table"])
 	assert.Zero(t, seen["script"])
 	assert.Zero(t, seen["img"])
 	assert.Equal(t, 4, seen["title"])
+
 	for _, want := range []string{
 		"Partial run:", "interrupted", "988 per second (target: 1000)", "<td>10000</td>", "<td>50</td>",
 		"<td>" + FormatDuration(r.Result.Ops[0].Latency.At(50)) + "</td>", "503 temporarily_unavailable", "<td>12</td>", "0.12 %",

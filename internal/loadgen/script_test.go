@@ -22,6 +22,7 @@ func TestScriptSendsItsRequestsAndChecksTheAnswers(t *testing.T) {
 		fmt.Fprintf(w, "%s %s %s %s", r.Method, r.URL, r.Header["Content-Type"], body)
 	}))
 	defer s.Close()
+
 	is := func(want string) func([]byte) bool {
 		return func(got []byte) bool { return string(got) == want }
 	}
@@ -35,6 +36,7 @@ func TestScriptSendsItsRequestsAndChecksTheAnswers(t *testing.T) {
 		{Request{Path: "/other", Check: HasToken}, KindWrong},
 		{Request{Path: "/refused", Check: HasToken}, "400 invalid_request"},
 	}
+
 	workers, err := Script{Server: s.URL, Request: func(n uint64) Request { return cases[n].Request }}.NewWorkers(t.Context(), 1)
 	require.NoError(t, err)
 	defer closeAll(workers)

@@ -44,6 +44,7 @@ func TestIssuerAndAPIDecideAccess(t *testing.T) {
 		{Tenant: "acme", Name: "again", KeyManagers: []string{"okta"}, IDs: []uint64{9}},
 		{Tenant: "acme", Name: "off", Disabled: true}, {Tenant: "default", Name: "open"},
 	})
+
 	tests := []struct {
 		name, tenant, issuer, api, manager string
 		want                               match.Verdict
@@ -66,6 +67,7 @@ func TestIssuerAndAPIDecideAccess(t *testing.T) {
 		{"case makes another issuer", "default", "https://STS.example", "", "", match.UnknownIssuer},
 		{"no issuer is an unknown one", "default", "", "", "", match.UnknownIssuer},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -73,11 +75,13 @@ func TestIssuerAndAPIDecideAccess(t *testing.T) {
 			if m != nil {
 				name = m.Tenant + "/" + m.Name
 			}
+
 			var a *match.API
 			if tt.api != "" {
 				a = table.API(tt.tenant, tt.api)
 				require.NotNil(t, a, "the API is not found")
 			}
+
 			got := table.CheckAccess(m, a)
 			assert.Equal(t, tt.manager, name)
 			assert.Equal(t, tt.want, got)
@@ -131,6 +135,7 @@ func TestHandlingRulesMatchTokens(t *testing.T) {
 		{name: "an empty prefix", kind: match.Reference, refused: true},
 		{name: "another kind", kind: "regex", value: "a", refused: true},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -173,12 +178,14 @@ func TestOpaqueGoesByOrder(t *testing.T) {
 			}
 			managers = append(managers, m)
 		}
+
 		slices.SortFunc(all, func(x, y option) int {
 			if x.order != y.order {
 				return x.order - y.order
 			}
 			return strings.Compare(x.name, y.name)
 		})
+
 		token := rapid.SampledFrom([]string{"abc", "bcd", "aaa", "zzz"}).Draw(t, "token")
 		want := ""
 		for _, o := range all {
@@ -187,6 +194,7 @@ func TestOpaqueGoesByOrder(t *testing.T) {
 				break
 			}
 		}
+
 		table, err := match.New(managers, nil)
 		require.NoError(t, err)
 		got := ""
@@ -231,12 +239,14 @@ func TestWithChangeDerivesNewTable(t *testing.T) {
 				now[name] = m
 				c.Managers = append(c.Managers, &m)
 			}
+
 			before := table
 			next, err := table.WithChange(c)
 			require.NoError(t, err)
 			table = next
 			require.NotSame(t, table, before, "the table was changed")
 		}
+
 		for _, name := range []string{"x", "y", "z"} {
 			m, ok := now[name]
 			if got := table.Manager("acme", name); (got != nil) != ok {
@@ -269,6 +279,7 @@ func BenchmarkDecide(b *testing.B) {
 			}
 			table := mustBuildTable(b, managers, apis)
 			issuer, api := managers[n.managers/2].Issuers[0], apis[n.apis/2].Name
+
 			b.ReportAllocs()
 			for b.Loop() {
 				a := table.API("acme", api)

@@ -58,6 +58,7 @@ func TestMCPHeadersSelectTheRule(t *testing.T) {
 	t.Parallel()
 	const call, read = "Mcp-Method: tools/call|Mcp-Name: ", "Mcp-Method: resources/read|Mcp-Name: "
 	api := newMCPServer(t)
+
 	for want, requests := range map[string][]string{
 		"use": {"", "MCP-Protocol-Version: 2025-11-25", "Mcp-Param-Region: a|Mcp-Param-Region: b",
 			"mcp-method: tools/list", call + "search", read + "file:///open/a"},
@@ -83,8 +84,10 @@ func TestMCPHeadersSelectTheRule(t *testing.T) {
 			assert.Equal(t, want, askScopes(api, withHeaders(headers)), "%q", headers)
 		}
 	}
+
 	_, v := api.CheckScopes("use", Request{Method: "GET", MCP: withHeaders("MCP-Protocol-Version: 2026-07-28")})
 	assert.Equal(t, Allowed, v, "a GET needs no Mcp-Method")
+
 	needs, v := api.CheckScopes("foreign read admin use", Request{MCP: NewMCPRequest(ToolsCall, "delete")})
 	assert.Equal(t, InsufficientScope, v, "a token with one of two scopes")
 	assert.Equal(t, []string{"use", "admin", "audit", "read"}, needs, "a token with one of two scopes")
@@ -96,6 +99,7 @@ func TestMCPBodiesSelectTheRule(t *testing.T) {
 	t.Parallel()
 	const modern = "MCP-Protocol-Version: 2026-07-28"
 	api := newMCPServer(t)
+
 	for _, tt := range []struct{ headers, body, want string }{
 		{"", deleteBody, "use admin audit"},
 		{"", `{"m\u0065thod":"tools\/call","params":{"name":"d\u0065lete"}}`, "use admin audit"},
@@ -134,6 +138,7 @@ func TestMCPBodiesSelectTheRule(t *testing.T) {
 		got := askScopes(api, withHeaders(tt.headers).WithBody([]byte(tt.body), "application/json; charset=UTF-8", ""))
 		assert.Equal(t, tt.want, got, "%q %.100s", tt.headers, tt.body)
 	}
+
 	for _, form := range [][2]string{
 		{"application/json; charset=utf-7", ""}, {"application/x-www-form-urlencoded", ""}, {"", ""}, {"application/json", "br"},
 	} {
@@ -146,6 +151,7 @@ func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
 	t.Parallel()
 	const all, modern = "use write admin audit read secret logs", "MCP-Protocol-Version: 2026-07-28|Mcp-Method: "
 	api := newMCPServer(t)
+
 	for _, tt := range []struct{ method, override, headers, want string }{
 		{"POST", "", "", all}, {"", "", "", all}, {"PUT", "", "", all}, {"GET", "POST", "", all}, {"GET", "",
 			"", "use"}, {"DELETE", "", "", "use"},
@@ -163,11 +169,13 @@ func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
 		_, verdict := api.CheckScopes(tt.want, request)
 		assert.Equal(t, Allowed, verdict, "%+v", tt)
 	}
+
 	for method, want := range map[string]bool{"GET": true, "POST": false} {
 		if got := api.IsPublic(Request{Method: method, URL: "/health"}); got != want {
 			t.Errorf("%s at a public path passes: got %v, want %v", method, got, want)
 		}
 	}
+
 	assert.False(t, api.IsPublic(Request{Method: "POST", URL: "/health", MCP: withHeaders(modern + "resources/list")}))
 	assert.False(t, api.IsPublic(Request{Method: "POST", URL: "/health", TrustMCPHeaders: true}))
 	assert.False(t, api.IsPublic(Request{Method: "GET", URL: "/health", MCP: withHeaders("Mcp-Session-Id: 1")}))
@@ -176,6 +184,7 @@ func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
 func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {
 	t.Parallel()
 	api := newMCPServer(t)
+
 	const complete = `{"method":"completion/complete","params":{"ref":{%s}}}`
 	bodies := map[string]string{
 		fmt.Sprintf(complete, `"name":"review"`):                 "use audit",
@@ -203,6 +212,7 @@ func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {
 			bodies[fmt.Sprintf(`{"method":"subscriptions/listen","params":{"notifications":{"resourceSubscriptions":["a:b",%q]}}}`, uri)] = want
 		}
 	}
+
 	for body, want := range bodies {
 		assert.Equal(t, want, askScopes(api, withHeaders("").WithBody([]byte(body), "application/json", "")), body)
 	}

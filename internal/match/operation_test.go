@@ -21,6 +21,7 @@ func TestRequestSelectsRequiredScopes(t *testing.T) {
 		{Method: "POST", Path: "/pay", Scopes: []string{"pay"}},
 	}}, {Name: "whole"}})
 	api := table.API("default", "orders")
+
 	tests := []struct {
 		name, scope, method, url string
 		want                     match.Verdict
@@ -56,6 +57,7 @@ func TestRequestSelectsRequiredScopes(t *testing.T) {
 		{"who tells no URL must be good for all", "read export admin pay", "", "", ""},
 		{"or is refused", "read export admin", "", "", match.InsufficientScope},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -64,6 +66,7 @@ func TestRequestSelectsRequiredScopes(t *testing.T) {
 			assert.Equal(t, got == match.InsufficientScope, len(needs) > 0, "%q %q", got, needs)
 		})
 	}
+
 	_, v := table.API("default", "whole").CheckScopes("", match.Request{Method: "GET", URL: "/a//b%2Fc"})
 	assert.Empty(t, v, "an API without operations asks for its paths")
 }
@@ -81,6 +84,7 @@ func TestPathsAreReadBelowTheContext(t *testing.T) {
 		{Name: "root", Context: "/", Operations: guarded}, {Name: "none", Operations: guarded},
 		{Name: "coded", Context: "/caf%C3%A9", Operations: guarded}, {Name: "version", Context: "/users/1.0", Operations: guarded},
 	})
+
 	tests := []struct {
 		api  string
 		r    match.Request
@@ -117,6 +121,7 @@ func TestPathsAreReadBelowTheContext(t *testing.T) {
 		{"version", match.Request{URL: "/users/1.0/users/admin"}, match.InsufficientScope},
 		{"version", match.Request{URL: "/users/users/admin"}, match.UnknownOperation},
 	}
+
 	for _, tt := range tests {
 		if tt.r.Method == "" {
 			tt.r.Method = "GET"

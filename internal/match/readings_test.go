@@ -119,6 +119,7 @@ func TestPublicOperationsNeedNoToken(t *testing.T) {
 		assert.Equal(t, tt.public, api.IsPublic(tt.r), "%+v", tt.r)
 		assert.Equal(t, tt.preflight, api.AllowsPreflight(tt.r), "%+v", tt.r)
 	}
+
 	api.Disabled = true
 	r := (match.Request{Method: "GET", URL: "/v1/health"})
 	assert.False(t, api.IsPublic(r), "a disabled API has a public operation")

@@ -120,17 +120,20 @@ func FuzzRoute(f *testing.F) {
 	} {
 		f.Add("root.example", seed)
 	}
+
 	table, err := New(nil, []API{{Name: "root", Operations: []Operation{{Path: "/*", Public: true}, {Path: "/private/*"}}}})
 	require.NoError(f, err)
 	mounts := []Mount{
 		newMount("root", "/", "http://backend/", "https://root.example"), newMount("root", "/alias", "http://backend/"),
 		newMount("mcp", "/mcp", "http://backend/mcp", "https://mcp.example/mcp"), newMount("shop", "/shop", "http://backend/inner/shop"),
 	}
+
 	owners := map[string]string{"/": "root", "/private/": "root", "/mcp": "mcp", "/mcp/": "mcp", "/inner/shop": "shop", "/inner/shop/": "shop"}
 	router := http.NewServeMux()
 	for pattern := range owners {
 		router.Handle(pattern, http.NotFoundHandler())
 	}
+
 	f.Fuzz(func(t *testing.T, host, target string) {
 		received, err := url.ParseRequestURI(target)
 		if err != nil {
@@ -140,6 +143,7 @@ func FuzzRoute(f *testing.F) {
 		if verdict != Allowed {
 			return
 		}
+
 		sent := route.RequestURL(&url.URL{}).RequestURI()
 		byGo, goErr := url.ParseRequestURI(sent)
 		byStandard, err := whatwg.ParseRef("http://backend", sent)
@@ -147,6 +151,7 @@ func FuzzRoute(f *testing.F) {
 		require.NoError(t, err, "%q is sent as %q", target, sent)
 		require.Equal(t, route.BackendPath, sent, "%q", target)
 		require.Equal(t, "backend", byStandard.Host(), "%q", target)
+
 		isPublic := route.API == mounts[0].API && table.API("", "root").IsPublic(Request{Method: "GET", URL: route.Path})
 		for _, reading := range []*url.URL{byGo, {Path: byStandard.Pathname()}, {Path: path.Clean(byGo.Path)}} {
 			_, pattern := router.Handler(&http.Request{Method: "GET", URL: reading})
@@ -169,6 +174,7 @@ func FuzzResourceURI(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
+
 	guarded := []string{"file:///hr/", "file:///l%C3%B6hne/", "https://a.example/hr/", "http://127.0.0.1/", "http://[::1]/", "docs://hr/"}
 	server := &MCPServer{Rules: []MCPRule{{resourcesRead, "file:///hr/open/*", nil}}}
 	for _, prefix := range guarded {
@@ -176,10 +182,12 @@ func FuzzResourceURI(f *testing.F) {
 	}
 	table, err := New(nil, []API{{Name: "files", Audience: []string{"https://mcp.example"}, MCP: server}})
 	require.NoError(f, err)
+
 	f.Fuzz(func(t *testing.T, uri string) {
 		if _, verdict := table.API("", "files").CheckScopes("", Request{MCP: NewMCPRequest(resourcesRead, uri)}); verdict != Allowed {
 			return
 		}
+
 		var readings []string
 		if parsed, err := whatwg.Parse(uri); err == nil {
 			readings = append(readings, parsed.Href(true))
@@ -190,6 +198,7 @@ func FuzzResourceURI(f *testing.F) {
 			}
 			readings = append(readings, (&url.URL{Scheme: parsed.Scheme, Host: parsed.Host, Path: path.Clean("/" + parsed.Path)}).String())
 		}
+
 		for _, reading := range readings {
 			for _, prefix := range guarded {
 				if strings.HasPrefix(reading, prefix) && !IsBelow(reading, "file:///hr/open") {

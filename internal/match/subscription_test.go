@@ -38,6 +38,7 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 	closed := &API{Tenant: "t", Name: "ledger", Subscription: SubscriptionRule{Required: true}}
 	withSandbox := &API{Tenant: "t", Name: "ledger", Subscription: SubscriptionRule{Required: true, HasSandbox: true}}
 	open := &API{Tenant: "t", Name: "ledger"}
+
 	for _, c := range []struct {
 		api     *API
 		manager *Manager

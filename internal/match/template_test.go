@@ -26,6 +26,7 @@ func TestPartialSegmentsSelectTheirRule(t *testing.T) {
 		operations = append(operations, match.Operation{Path: path, Scopes: []string{scope}})
 	}
 	api := apiWith(t, operations...)
+
 	for _, tt := range []struct {
 		url, scope string
 		want       match.Verdict

@@ -20,6 +20,7 @@ func TestClaimFits(t *testing.T) {
 		"kubernetes.io": {"namespace": "prod", "serviceaccount": {"name": "web"}}, "https://acme.example/role": "admin", "a~b": {"c/d": "x"}
 	}`), &claims)
 	require.NoError(t, err)
+
 	for _, tt := range []struct {
 		name, pattern string
 		want          bool
@@ -149,6 +150,7 @@ func TestSharedIssuersNeedAnOwnerClaim(t *testing.T) {
 			t.Errorf("%s %s: an alternative of * limits", tt.issuer, tt.name)
 		}
 	}
+
 	for issuer, want := range map[string]bool{
 		github + "/": true, "HTTPS://Token.Actions.githubusercontent.com": true, "https://login.microsoftonline.com/common/v2.0": true,
 		"https://oidc.circleci.com/org/1": true, "https://api.bitbucket.org/2.0/workspaces/acme/pipelines-config/identity/oidc": true, "https://app.terraform.io": true,

@@ -36,6 +36,7 @@ func TestErrorCodeSelectsStatus(t *testing.T) {
 		{"quotes, backslashes and line ends cannot leave the description",
 			oauth.InvalidScope.Withf("%s", "a\"b\\c\r\nd\x00é"), oauth.InvalidScope, 400, "invalid_scope: a'b'c??d??"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -76,6 +77,7 @@ func TestSplitScope(t *testing.T) {
 	for i := range many {
 		many[i] = fmt.Sprintf("s%d", i)
 	}
+
 	tests := []struct {
 		name, in string
 		want     []string
@@ -96,6 +98,7 @@ func TestSplitScope(t *testing.T) {
 		{name: "more than 256 scopes are refused", in: strings.Join(many, " "), fails: true},
 		{name: "256 scopes pass", in: strings.Join(many[:256], " "), want: many[:256]},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -38,6 +38,7 @@ func TestCheck(t *testing.T) {
 		{name: "nothing demanded but time", change: func(e *verify.Expect) { *e = verify.Expect{Now: testNow} }},
 		{name: "nothing demanded and expired", change: func(e *verify.Expect) { *e = verify.Expect{Now: 2 * testNow} }, want: verify.ErrExpired},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -47,6 +48,7 @@ func TestCheck(t *testing.T) {
 			}
 			token, err := verify.Parse(mint(t, verify.EdDSA, header(verify.EdDSA), payload))
 			require.NoError(t, err)
+
 			e := expect()
 			if tt.change != nil {
 				tt.change(&e)

@@ -75,6 +75,7 @@ func TestProofIsRefused(t *testing.T) {
 	good := signProof(t, es, nil, nil)
 	parts := strings.Split(good, ".")
 	hs, none := b64.EncodeToString([]byte(`{"typ":"dpop+jwt","alg":"HS256"}`)), b64.EncodeToString([]byte(`{"typ":"dpop+jwt","alg":"none"}`))
+
 	tests := []struct{ name, proof string }{
 		{"without typ", signProof(t, es, with("typ", ""), nil)},
 		{"with the typ of an access token", signProof(t, es, with("typ", "at+jwt"), nil)},
@@ -123,6 +124,7 @@ func TestProofIsRefused(t *testing.T) {
 		{"exp has passed", signProof(t, es, nil, with("exp", testNow-60))},
 		{"nbf lies ahead", signProof(t, es, nil, with("nbf", testNow+61))},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -198,6 +200,7 @@ func TestProofIDIsOfKeyJTIAndURL(t *testing.T) {
 func TestReplayCacheRefusesUsedProofs(t *testing.T) {
 	t.Parallel()
 	id := func(n int) verify.ProofID { return verify.ProofID{byte(n), byte(n >> 8), byte(n >> 16)} }
+
 	t.Run("a second use is refused until its time is over", func(t *testing.T) {
 		r := verify.NewReplayCache(8)
 		require.NoError(t, r.MarkUsed(id(1), 120, 0))
@@ -205,19 +208,23 @@ func TestReplayCacheRefusesUsedProofs(t *testing.T) {
 			assert.ErrorIs(t, r.MarkUsed(id(1), 120, now), verify.ErrReplayed, "at %d", now)
 		}
 	})
+
 	t.Run("a full memory refuses new ones and forgets no old one", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		for n := range 100 {
 			require.NoError(t, r.MarkUsed(id(n), 100+int64(n%7), 0))
 		}
+
 		err := r.MarkUsed(id(100), 100, 0)
 		assert.ErrorIs(t, err, verify.ErrFull)
 		assert.NotErrorIs(t, err, verify.ErrProof)
+
 		for n := range 100 {
 			require.ErrorIs(t, r.MarkUsed(id(n), 100+int64(n%7), 99), verify.ErrReplayed, "proof %d was forgotten", n)
 		}
 		assert.Equal(t, 100, r.Len())
 	})
+
 	t.Run("what has ended makes room", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		for n := range 1000 {
@@ -225,11 +232,13 @@ func TestReplayCacheRefusesUsedProofs(t *testing.T) {
 		}
 		assert.LessOrEqual(t, r.Len(), 61)
 	})
+
 	t.Run("a clock that goes back brings no proof back", func(t *testing.T) {
 		r := verify.NewReplayCache(100)
 		require.NoError(t, errors.Join(r.MarkUsed(id(1), 120, 0), r.MarkUsed(id(2), 5000, 4900)))
 		assert.ErrorIs(t, r.MarkUsed(id(1), 120, 0), verify.ErrReplayed)
 	})
+
 	t.Run("an end that is earlier than others is swept too", func(t *testing.T) {
 		r := verify.NewReplayCache(2)
 		require.NoError(t, errors.Join(r.MarkUsed(id(1), 200, 0), r.MarkUsed(id(2), 100, 0), r.MarkUsed(id(3), 300, 150)))
@@ -325,12 +334,14 @@ func FuzzProofMembers(f *testing.F) {
 	} {
 		f.Add(strings.Replace(header, change[0], change[1], 1), payload)
 	}
+
 	f.Fuzz(func(t *testing.T, header, payload string) {
 		text := mint(t, verify.ES256, header, payload)
 		p, err := verify.ParseProof(text)
 		if err != nil {
 			return
 		}
+
 		var head struct {
 			Typ, Alg string
 			JWK      map[string]any
@@ -343,6 +354,7 @@ func FuzzProofMembers(f *testing.F) {
 		}
 		require.NoError(t, json.Unmarshal([]byte(header), &head), "%s %s is taken", header, payload)
 		require.NoError(t, json.Unmarshal([]byte(payload), &claims))
+
 		assert.True(t, strings.EqualFold(strings.TrimPrefix(strings.ToLower(head.Typ), "application/"), "dpop+jwt"),
 			"%s %s is taken as %+v", header, payload, p)
 		assert.Equal(t, "ES256", head.Alg)
@@ -352,11 +364,13 @@ func FuzzProofMembers(f *testing.F) {
 		assert.Equal(t, p.Method, claims.HTM)
 		assert.NotEmpty(t, p.Method)
 		assert.Equal(t, p.IssuedAt, claims.IAT)
+
 		if p.Check(verify.ProofExpect{Method: "POST", URL: tokenURL, Now: testNow}) == nil {
 			assert.Equal(t, "POST", claims.HTM)
 			assert.InDelta(t, testNow, claims.IAT, 120)
 			assert.Regexp(t, "(?i)^https://", claims.HTU)
 		}
+
 		for _, e := range []verify.ProofExpect{
 			{Method: "POST", URL: tokenURL + "/x", Now: p.IssuedAt}, {Method: "GET", URL: tokenURL, Now: p.IssuedAt},
 			{Method: "POST", URL: tokenURL, Now: testNow, Token: "t"},

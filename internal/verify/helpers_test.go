@@ -81,11 +81,13 @@ func signature(t testing.TB, alg, signed string) []byte {
 	if alg[0] == 'P' {
 		opts = &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash, Hash: opts.HashFunc()}
 	}
+
 	if k, ok := signers()[alg].(*ecdsa.PrivateKey); ok {
 		r, s, err := ecdsa.Sign(rand.Reader, k, digest)
 		require.NoError(t, err)
 		return rawSignature(r, s, (k.Params().BitSize+7)/8)
 	}
+
 	sig, err := signers()[alg].Sign(rand.Reader, digest, opts)
 	require.NoError(t, err)
 	return sig

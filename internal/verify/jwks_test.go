@@ -83,6 +83,7 @@ func TestImportJWKSRefusesInvalidSets(t *testing.T) {
 	for i := range many {
 		many[i] = fmt.Sprintf(`{"kty":"EC","kid":"%d","use":"enc"}`, i)
 	}
+
 	tests := map[string][]byte{
 		"a point off the curve":         ec(map[string]any{"y": x(5)}),
 		"the point (0,0)":               ec(map[string]any{"x": x(0), "y": x(0)}),
@@ -134,6 +135,7 @@ func TestImportJWKSRefusesInvalidSets(t *testing.T) {
 		"kty missing":                   ec(map[string]any{"kty": ""}),
 		"nothing but a curve that is not offered": jwksJSON(`{"kty":"EC","crv":"secp256k1","x":"AA","y":"AA"}`),
 	}
+
 	for name, text := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -159,6 +161,7 @@ func TestParseJWKSAccepts(t *testing.T) {
 		{"key_ops with verify, x5c, x5t and unknown members",
 			jwkOf(t, verify.ES256, map[string]any{"key_ops": []string{"verify"}, "x5c": []string{"MIIB"}, "x5t": "AA", "exp": 1}), verify.ES256},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -198,6 +201,7 @@ func TestKeySet(t *testing.T) {
 	s, err := verify.NewKeySet(keys)
 	require.NoError(t, err)
 	keys[0].Alg = "changed by the caller"
+
 	k, ok := s.Lookup("k1")
 	require.True(t, ok)
 	assert.Equal(t, verify.ES256, k.Alg)
@@ -206,6 +210,7 @@ func TestKeySet(t *testing.T) {
 		k, ok := s.Lookup(kid)
 		assert.False(t, ok, "kid %q finds %+v", kid, k)
 	}
+
 	one, err := verify.NewKeySet(keys[1:])
 	require.NoError(t, err)
 	k, ok = one.Lookup("")
@@ -213,6 +218,7 @@ func TestKeySet(t *testing.T) {
 	assert.Equal(t, "k2", k.ID)
 	_, ok = one.Lookup("k1")
 	assert.False(t, ok, "a wrong kid finds the only key")
+
 	off := &ecdsa.PublicKey{Curve: elliptic.P256(), X: big.NewInt(1), Y: big.NewInt(1)}
 	_, err = verify.NewKeySet([]verify.Key{{ID: "x", Alg: verify.ES256, Public: off}})
 	assert.ErrorIs(t, err, verify.ErrKey, "a point off the curve")
@@ -246,12 +252,14 @@ func TestAKeyWithoutAlgIsForWhatIsRegistered(t *testing.T) {
 	for _, alg := range all {
 		signed[alg] = validToken(t, alg)
 	}
+
 	for _, named := range append([]string{""}, all...) {
 		keys, err := verify.ParseJWKS(jwksJSON(jwkOf(t, verify.RS256, map[string]any{"alg": named})))
 		require.NoError(t, err)
 		require.Len(t, keys, 1)
 		again, err := verify.ParseJWKS(verify.AppendJWKS(nil, keys)) // as it is stored
 		require.NoError(t, err)
+
 		for _, registered := range append([]string{"", verify.ES256, verify.EdDSA, "none", "HS256"}, all...) {
 			want := cmp.Or(named, verify.RS256)
 			if named == "" && slices.Contains(all, registered) {

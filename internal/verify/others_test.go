@@ -69,10 +69,12 @@ func TestUnusableKeysAreSkipped(t *testing.T) {
 		assert.Equal(t, 1, set.Skipped[0].Position, reason)
 		assert.Contains(t, set.Skipped[0].Message(), reason, reason)
 	}
+
 	// A key is no good if the set publishes its private part under another kid.
 	set, err := verify.ReadJWKS(jwksJSON(good, jwkOf(t, verify.ES256, map[string]any{"kid": "copy", "d": "AAAA"})))
 	assert.ErrorIs(t, err, verify.ErrNoKey, "an exposed key")
 	assert.Len(t, set.Skipped, 2, "an exposed key")
+
 	forEncryption := jwksJSON(weakRSAKey(t, map[string]any{"use": "enc", "alg": ""}),
 		jwkOf(t, verify.RS256, map[string]any{"use": "enc", "alg": "", "kid": "new"}))
 	key, err := verify.FindEncryptionKey(forEncryption, "RSA-OAEP-256")

@@ -31,6 +31,7 @@ func TestRemoteSets(t *testing.T) {
 		Now:    func() time.Time { return now },
 		Failed: func(string, error) { failed++ },
 	}
+
 	step := func(name string, ahead time.Duration, kid string, has bool, times int) {
 		t.Helper()
 		now = now.Add(ahead)
@@ -45,17 +46,21 @@ func TestRemoteSets(t *testing.T) {
 		assert.Equal(t, has, found, name)
 		assert.Equal(t, times, fetched, name)
 	}
+
 	step("the first use", 0, "one", true, 1)
 	step("a second", time.Second, "one", true, 1)
+
 	body = testproof.New(t).JWKS(t, "two")
 	step("a new kid, too soon", time.Second, "two", false, 1)
 	step("a new kid", 30*time.Second, "two", true, 2)
 	step("the old one, too soon", time.Second, "one", false, 2)
+
 	down = errors.New("gone")
 	step("an old set that can't be had", 11*time.Minute, "two", true, 3)
 	step("within the cool-down", time.Second, "two", true, 3)
 	step("after an hour", time.Hour, "two", false, 4)
 	assert.Equal(t, 2, failed)
+
 	// A set of encryption keys is returned in full for encryption, and has no signing keys.
 	down, body = nil, []byte(`{"keys":[{"kty":"EC","crv":"P-256","use":"enc","x":"AA","y":"AA"}]}`)
 	has := func(word string) func([]byte) bool {
@@ -70,12 +75,15 @@ func TestRemoteSets(t *testing.T) {
 		assert.Equal(t, times, fetched, name)
 		assert.Equal(t, failures, failed, name)
 	}
+
 	document("one for encryption", time.Hour, "enc", 5, 2)
 	document("once more", time.Second, "enc", 5, 2)
 	document("what is not there, too soon", time.Second, "x5c", 5, 2)
 	document("what is not there", time.Minute, "x5c", 6, 2)
+
 	step("no key of it verifies", time.Minute, "two", false, 7)
 	assert.Equal(t, 3, failed)
+
 	_, err := new(verify.RemoteSets).GetDocument(t.Context(), "a", url, has("enc"))
 	assert.ErrorIs(t, err, verify.ErrNoSet, "no way to fetch")
 	_, err = new(verify.RemoteSets).GetKeySet(t.Context(), "a", url, "one")
@@ -97,6 +105,7 @@ func TestRemoteSetsAreSharedFairly(t *testing.T) {
 			<-hang
 			return nil, errors.New("down")
 		}}
+
 		flood := func(i int) { _, _ = sets.GetKeySet(t.Context(), "a", strconv.Itoa(i), "k") }
 		expectFetches := func(want int32) {
 			t.Helper()
@@ -104,11 +113,13 @@ func TestRemoteSetsAreSharedFairly(t *testing.T) {
 			require.NoError(t, err)
 			assert.Equal(t, want, fetches.Load())
 		}
+
 		for i := range 400 {
 			go flood(i)
 		}
 		synctest.Wait()
 		expectFetches(32 + 1)
+
 		close(hang)
 		synctest.Wait()
 		for i := range 6000 {

@@ -35,6 +35,7 @@ func TestCoversTokenAgreesWithModel(t *testing.T) {
 			Issuer: id.Draw(t, "issuer"), Kind: rapid.SampledFrom(kinds).Draw(t, "kind"),
 			Target: rapid.SampledFrom([]string{"", "a", "b", "resident"}).Draw(t, "target"),
 		}
+
 		claim := map[string]string{
 			"token": c.JTI, "grant": c.Grant, "root": c.Root, "client": c.ClientID, "subject": c.Subject,
 			"application": c.Application, "keymanager": c.KeyManager, "key": c.KeyID,
@@ -54,6 +55,7 @@ func TestCoversTokenAgreesWithModel(t *testing.T) {
 			before = before && c.Head < r.Seq
 		}
 		require.Equal(t, meant && before, verify.CoversToken(r, &c), "%+v %+v", r, c)
+
 		found := map[[2]string]bool{}
 		verify.ForEachTarget(&c, func(kind, target string) bool {
 			require.False(t, found[[2]string{kind, target}], "%q", kind)
@@ -61,6 +63,7 @@ func TestCoversTokenAgreesWithModel(t *testing.T) {
 			found[[2]string{kind, target}] = true
 			return true
 		})
+
 		want := map[[2]string]bool{{"token", c.Root}: true, {"client", c.RootClient}: true}
 		for kind, target := range claim {
 			want[[2]string{kind, target}] = true
@@ -97,6 +100,7 @@ func TestRevocationRacesWithIssue(t *testing.T) {
 	named := verify.Revocation{Seq: 100, Kind: verify.KindSubject, Target: "alice", IssuedBefore: second}
 	whole := named
 	whole.IssuedBefore = 0
+
 	tests := []struct {
 		name  string
 		r     verify.Revocation
@@ -117,6 +121,7 @@ func TestRevocationRacesWithIssue(t *testing.T) {
 		{"a third party's token without iat", named, false, 0, 0, true},
 		{"a third party's token with a head of its own making", whole, false, 1 << 63, second + 1, true},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := verify.Claims{Subject: "alice", Own: tt.own, Head: tt.head, IssuedAt: tt.iat}

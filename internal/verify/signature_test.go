@@ -36,6 +36,7 @@ func TestDegenerateECDSASignaturesAreRefused(t *testing.T) {
 		max := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*size)), big.NewInt(1))
 		der, err := asn1.Marshal(struct{ R, S *big.Int }{r, s})
 		require.NoError(t, err)
+
 		for name, bad := range map[string][]byte{
 			"r and s zero":           rawSignature(zero, zero, size),
 			"r zero":                 rawSignature(zero, s, size),
@@ -111,6 +112,7 @@ func TestKeyOfAnotherAlgorithmIsRefused(t *testing.T) {
 			assert.Equal(t, err == nil, verify.SameAlg(signedAs, registered), "signed as %s, key of %s: error %v", signedAs, registered, err)
 		}
 	}
+
 	// A header that claims the key's algorithm over another's signature.
 	for _, pair := range [][2]string{
 		{verify.RS256, verify.PS256}, {verify.PS256, verify.RS256}, {verify.ES384, verify.ES256}, {verify.EdDSA, verify.ES256},
@@ -119,6 +121,7 @@ func TestKeyOfAnotherAlgorithmIsRefused(t *testing.T) {
 			t.Errorf("%s signature under a header of %s: %v", pair[0], pair[1], err)
 		}
 	}
+
 	for _, k := range []verify.Key{
 		{ID: "k1", Alg: verify.ES384, Public: signers()[verify.ES256].Public()},
 		{ID: "k1", Alg: verify.ES384, Public: nil},
@@ -128,6 +131,7 @@ func TestKeyOfAnotherAlgorithmIsRefused(t *testing.T) {
 		_, err := validateToken(validToken(t, verify.ES384), k)
 		assert.ErrorIs(t, err, verify.ErrKey, "ES384 with a key of %T", k.Public)
 	}
+
 	_, err := validateToken(validToken(t, verify.ES256), verify.Key{ID: "k2", Alg: verify.ES256, Public: key(verify.ES256).Public})
 	assert.ErrorIs(t, err, verify.ErrUnknownKey, "another kid")
 }

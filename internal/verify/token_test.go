@@ -58,6 +58,7 @@ func TestMalformedTokensAreRefused(t *testing.T) {
 	head := func(member string) string { return strings.TrimSuffix(h, "}") + "," + member + "}" }
 	deep := func(n int) string { return `"x":` + strings.Repeat("[", n) + strings.Repeat("]", n) }
 	many := func(n int, one string) string { return strings.TrimSuffix(strings.Repeat(one+",", n), ",") }
+
 	tests := []struct{ name, header, payload string }{
 		{"alg none", header("none"), testPayload},
 		{"alg None", header("None"), testPayload},
@@ -153,6 +154,7 @@ func TestMalformedTokensAreRefused(t *testing.T) {
 		{"our own issuer without ev", h, without(`"ev":"3.41",`, ``)},
 		{"our own issuer with a bad ev", h, without(`"3.41"`, `"3.041"`)},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -178,6 +180,7 @@ func TestUnusualValidTokensAreAccepted(t *testing.T) {
 	t.Parallel()
 	more := func(member string) string { return strings.TrimSuffix(testPayload, "}") + "," + member + "}" }
 	h := header(verify.ES256)
+
 	tests := []struct {
 		name, header, payload string
 		want                  func(c *verify.Claims) bool
@@ -205,6 +208,7 @@ func TestUnusualValidTokensAreAccepted(t *testing.T) {
 		{"bound to something unknown stays bound", h, more(`"cnf":{"kid":"x"}`),
 			func(c *verify.Claims) bool { return c.Bound && c.JKT == "" && c.X5T == "" }},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -231,6 +235,7 @@ func TestNonCanonicalEncodingsAreRefused(t *testing.T) {
 	flattened := fmt.Sprintf(`{"protected":%q,"payload":%q,"signature":%q}`, part[0], part[1], part[2])
 	general := fmt.Sprintf(`{"payload":%q,"signatures":[{"protected":%q,"signature":%q},{"protected":%q,"signature":"AA"}]}`, part[1], part[0], part[2], part[0])
 	std := strings.NewReplacer("-", "+", "_", "/")
+
 	tests := []struct {
 		name, token string
 		joseTakes   bool // go-jose 4.1.9 verifies this spelling
@@ -258,6 +263,7 @@ func TestNonCanonicalEncodingsAreRefused(t *testing.T) {
 		{"a non-ASCII letter", token + "é", false},
 		{"a length that base64 cannot have", token[:len(token)-1], false},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -325,6 +331,7 @@ func TestMutationsNeverVerify(t *testing.T) {
 						b = []byte{c}
 					}
 				}
+
 				if string(b) == token {
 					continue
 				}
@@ -345,16 +352,19 @@ func FuzzParse(f *testing.F) {
 	f.Add(enc(`{"alg":"ES256"}`, `{"aud":["a","b"],"cnf":{"jkt":"x"},"x":[{"y":"\ud83d\ude00"},-1.5e3]}`))
 	f.Add(enc(`{"alg":"ES256","crit":[]}`, `{"s\u0075b":"a","sub":"b"}`))
 	f.Add("..")
+
 	f.Fuzz(func(t *testing.T, token string) {
 		got, err := verify.Parse(token)
 		if err != nil {
 			require.ErrorIs(t, err, verify.ErrMalformed)
 			return
 		}
+
 		// An accepted token has a canonical encoding and is valid JSON for other parsers.
 		part := strings.Split(token, ".")
 		raw := got.Claims.Raw
 		require.Equal(t, part[1], b64.EncodeToString([]byte(raw)), "the payload has another spelling")
+
 		var seen struct {
 			Issuer  string  `json:"iss"`
 			Subject string  `json:"sub"`

@@ -66,6 +66,7 @@ func TestParseHeaderReadsEachProxysFormat(t *testing.T) {
 	leaf := newCert(t, "client", ca)
 	cert := `Cert="` + escapeAll(leaf.pem()) + `"`
 	chain := `Chain="` + escapeAll(leaf.pem()+ca.pem()) + `"`
+
 	for name, tt := range map[string]struct {
 		value string
 		count int
@@ -100,6 +101,7 @@ func TestParseHeaderRefusesForgeries(t *testing.T) {
 	attacker := newCert(t, "ca", nil) // has the name of the victim's issuer
 	forged := `Cert="` + escapeAll(victim.pem()) + `"`
 	own := attacker.hash() + `;Cert="` + escapeAll(attacker.pem()) + `"`
+
 	for name, tt := range map[string]struct {
 		value string
 		want  error

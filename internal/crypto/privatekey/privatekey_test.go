@@ -44,11 +44,13 @@ func FuzzParse(f *testing.F) {
 		assert.Equal(f, isValid, err == nil, text)
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		k, err := Parse(text)
 		if err != nil {
 			return
 		}
+
 		form := url.Values{}
 		require.NoError(t, k.SignAssertion(form, "client", "https://server.example/token", time.Now()))
 		signed, err := jose.ParseSigned(form.Get("client_assertion"), []jose.SignatureAlgorithm{jose.SignatureAlgorithm(k.Alg)})

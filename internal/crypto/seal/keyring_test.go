@@ -104,6 +104,7 @@ func TestParseKeyring(t *testing.T) {
 	k := Key(bytes.Repeat([]byte{0xfb}, 32)) // its base64 differs between the alphabets
 	std, url := base64.StdEncoding.EncodeToString(k[:]), base64.RawURLEncoding.EncodeToString(k[:])
 	other := GenerateKey()
+
 	tests := []struct {
 		name, text string
 		keys       int // 0: refused
@@ -124,6 +125,7 @@ func TestParseKeyring(t *testing.T) {
 		{name: "too much text", text: strings.Repeat("#\n", maxKeyText), says: "larger"},
 		{name: "too many keys", text: strings.Repeat(std+"\n", maxKeys+1), says: "at most"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			r, err := ParseKeyring([]byte(tt.text))
@@ -133,6 +135,7 @@ func TestParseKeyring(t *testing.T) {
 				assert.NotContains(t, err.Error(), "hunter2", "the error shows key text")
 				return
 			}
+
 			require.NoError(t, err)
 			assert.Len(t, r.KeyIDs(), tt.keys)
 			if tt.keys == 1 {

@@ -30,15 +30,18 @@ func TestPasswordsVerifyOldHashes(t *testing.T) {
 		err := CheckPasswordHash(v.stored)
 		require.NoError(t, err, v.stored)
 		assert.True(t, p.NeedsRehash(v.stored), v.stored)
+
 		right, fresh, err := p.Verify(t.Context(), "a", v.stored, v.password)
 		require.NoError(t, err, v.stored)
 		require.True(t, right, v.stored)
 		require.NotEmpty(t, fresh, v.stored)
 		require.False(t, p.NeedsRehash(fresh), "%s: %q", v.stored, fresh)
+
 		right, again, err := p.Verify(t.Context(), "a", fresh, v.password)
 		require.NoError(t, err, "the fresh hash of %s", v.stored)
 		require.True(t, right, "the fresh hash of %s", v.stored)
 		assert.Empty(t, again, "the fresh hash of %s", v.stored)
+
 		for _, wrong := range []string{
 			"", "wso2carbo", "wso2carbonq", v.password + "q8vJ0sTzKp2gN5yXw1aBcA==", strings.Repeat("x", maxPassword+1),
 		} {

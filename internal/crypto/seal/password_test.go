@@ -79,6 +79,7 @@ func TestPasswordsRefuseUnusableHashes(t *testing.T) {
 	const good = "$argon2id$v=19$m=64,t=1,p=1$MDEyMzQ1Njc4OWFiY2RlZg$MDEyMzQ1Njc4OWFiY2RlZg"
 	_, _, err := p.Verify(t.Context(), "a", good, "x")
 	require.NoError(t, err, "the good form is refused")
+
 	for name, change := range map[string][2]string{
 		"argon2i":              {"argon2id", "argon2i"},
 		"an older version":     {"v=19", "v=16"},
@@ -114,6 +115,7 @@ func TestPasswordsAreBounded(t *testing.T) {
 	p := mustPasswordPool(t, 1, 1)
 	leave, err := p.acquireSlot(t.Context(), "a", 1) // occupies the only slot
 	require.NoError(t, err)
+
 	ctx, cancel := context.WithCancel(t.Context())
 	waiting := make(chan error)
 	go func() {
@@ -131,13 +133,16 @@ func TestPasswordsAreBounded(t *testing.T) {
 			runtime.Gosched()
 		}
 	}
+
 	_, err = p.Hash(t.Context(), "a", "x")
 	assert.ErrorIs(t, err, ErrBusy, "a third caller")
 	_, err = p.Hash(t.Context(), "b", "x")
 	assert.NoError(t, err, "another tenant")
+
 	cancel()
 	err = <-waiting
 	assert.ErrorIs(t, err, context.Canceled, "the waiting caller")
+
 	leave()
 	assert.Zero(t, poolLoad(p), "places are not given back")
 	_, err = p.Hash(ctx, "a", "x")

@@ -39,6 +39,7 @@ func TestLoadReadsKeyFromFile(t *testing.T) {
 		{name: "world-writable file is refused", text: key.Encode(), mode: 0o602, says: "chmod 600"},
 		{name: "rubbish is named by line", text: "hunter2", mode: 0o600, says: "line 1"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			warned := ""
@@ -48,6 +49,7 @@ func TestLoadReadsKeyFromFile(t *testing.T) {
 				assert.NotContains(t, err.Error(), "hunter2")
 				return
 			}
+
 			require.NoError(t, err)
 			require.Equal(t, key.id().String(), r.KeyID())
 			assert.Equal(t, tt.warns, warned != "")

@@ -56,12 +56,14 @@ func TestOpenSSLSignsLikeGo(t *testing.T) {
 	h := StartOpenSSL(Options{Program: testsuite.Signer(t), Timeout: patience, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	t.Cleanup(h.Close)
 	h.AwaitStart(t.Context())
+
 	var wg sync.WaitGroup
 	for tenant := range 2 {
 		private, err := rsa.GenerateKey(rand.Reader, 2048)
 		require.NoError(t, err)
 		der, err := x509.MarshalPKCS8PrivateKey(private)
 		require.NoError(t, err)
+
 		for i := range 24 {
 			wg.Go(func() {
 				key := &Key{Tenant: fmt.Sprint(tenant), Alg: []string{"RS256", "PS256"}[i%2], Private: der, Public: private.Public()}
@@ -78,6 +80,7 @@ func TestOpenSSLSignsLikeGo(t *testing.T) {
 		}
 	}
 	wg.Wait()
+
 	err := CheckKey(t.Context(), h, &Key{Alg: "RS256", Private: []byte("damaged")})
 	require.Error(t, err)
 	assert.NoError(t, h.Describe().Err)
@@ -91,22 +94,26 @@ func TestDeviceKeepsKeysApart(t *testing.T) {
 	d := testsigner.New(t)
 	h := startHelper(t, d, d.URI+"&sessions=2", patience)
 	key, other := generateKey(t, h, "ES256"), generateKey(t, h, "ES256")
+
 	wrongLabel, wrongPublic := *key, *key
 	wrongLabel.Label = "test/b"
 	wrongPublic.Public = other.Public
 	require.NoError(t, h.DestroyKey(t.Context(), &wrongLabel))
 	require.NoError(t, h.DestroyKey(t.Context(), other))
+
 	for name, bad := range map[string]*Key{"another label": &wrongLabel, "another public key": &wrongPublic, "destroyed": other} {
 		for range 2 { // in each session
 			assert.Error(t, CheckKey(t.Context(), h, bad), "%s: it signs", name)
 		}
 	}
 	require.NoError(t, CheckKey(t.Context(), h, key))
+
 	for prefix, want := range map[string]int{"test/": 1, "other/": 0} {
 		keys, err := h.ListKeys(t.Context(), prefix)
 		require.NoError(t, err, prefix)
 		assert.Len(t, keys, want, prefix)
 	}
+
 	made := 1
 	for made < 100 && h.GenerateKey(t.Context(), &Key{Alg: "ES256", Label: key.Label}) == nil {
 		made++

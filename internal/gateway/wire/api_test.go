@@ -17,6 +17,7 @@ func TestAnAPINamesTheFeaturesThatItUses(t *testing.T) {
 	t.Parallel()
 	mcp := &wire.MCP{Scopes: []string{"a"}, Rules: []wire.MCPRule{{Method: "tools/call", Name: "delete", Scopes: []string{"b"}}}}
 	everyPath := []wire.Operation{{Method: "*", Path: "/*"}}
+
 	for name, c := range map[string]struct {
 		api  wire.API
 		want []string
@@ -37,6 +38,7 @@ func TestAnAPINamesTheFeaturesThatItUses(t *testing.T) {
 			api := c.api
 			api.Enabled, api.Requires = enabled, api.UsedFeatures()
 			assert.Equal(t, c.want, api.Requires, name)
+
 			data, fits := wire.EncodeAPI(api)
 			require.True(t, fits, name)
 			got, err := wire.ParseAPI(data)

@@ -103,6 +103,7 @@ func TestParseJSONRefusesHostileInput(t *testing.T) {
 		{"more items than allowed", `{"epoch":1,"head":1,"items":[` + strings.Repeat("0,", wire.MaxItems+1) + `0]}`},
 		{"more bytes than allowed", `{"epoch":1,"head":1,"items":[]}` + strings.Repeat(" ", wire.MaxDeltaBytes)},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -171,6 +172,7 @@ func TestParseProtoRefusesHostileInput(t *testing.T) {
 	event := func(seq uint64) []byte {
 		return text(text(varint(nil, 1, seq), 4, []byte("token")), 5, []byte("x"))
 	}
+
 	tests := []struct {
 		name string
 		in   []byte
@@ -193,6 +195,7 @@ func TestParseProtoRefusesHostileInput(t *testing.T) {
 		{"data that is not JSON", text(start(), 4, text(event(1), 8, []byte("{")))},
 		{"truncated neither true nor false", varint(text(start(), 4, event(1)), 3, 2)},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -200,6 +203,7 @@ func TestParseProtoRefusesHostileInput(t *testing.T) {
 			assert.ErrorIs(t, err, wire.ErrInvalid, "%+v", d)
 		})
 	}
+
 	_, err := wire.ParseProto(text(start(), 4, event(1)))
 	assert.NoError(t, err, "the form that the table breaks is not sound itself")
 }
@@ -253,6 +257,7 @@ func TestParseMembersAcceptsOnlyCompleteLists(t *testing.T) {
 	t.Parallel()
 	want := &wire.Members{Cluster: "c1", Items: []wire.Member{{ID: "n1", APIAddr: "10.0.0.1:9443", GossipAddr: "10.0.0.1:7947"}, {ID: "n2"}}}
 	withItems := func(items string) string { return `{"cluster":"c1","items":` + items + `}` }
+
 	tests := []struct {
 		name, in string
 		want     *wire.Members // nil: refused
@@ -271,6 +276,7 @@ func TestParseMembersAcceptsOnlyCompleteLists(t *testing.T) {
 		{"too many", withItems(`[` + strings.Repeat(`{"id":"a"},`, wire.MaxMembers) + `{"id":"a"}]`), nil},
 		{"too long", withItems(`[]`) + strings.Repeat(" ", wire.MaxMembersDoc), nil},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -178,6 +178,7 @@ func TestThroughputHoldsAtTenTimesTheCapacity(t *testing.T) {
 	c := New(Config{})
 	l := &c.lanes[Protocol]
 	neighbours := map[*waiter]bool{}
+
 	step := func(flood int) (started int, longest time.Duration) {
 		for i := range flood + 1 {
 			w := &waiter{since: c.clock}
@@ -188,6 +189,7 @@ func TestThroughputHoldsAtTenTimesTheCapacity(t *testing.T) {
 				neighbours[w] = true
 			}
 		}
+
 		c.takeOverdue(nil, 10*capacity, round)
 		batch, _ := c.takeBatch(nil, capacity, false)
 		for _, w := range batch {
@@ -202,6 +204,7 @@ func TestThroughputHoldsAtTenTimesTheCapacity(t *testing.T) {
 		}
 		return started, longest
 	}
+
 	for range floodRounds {
 		started, longest := step(10 * capacity)
 		require.EqualValues(t, capacity, started, "requests started at %s", c.clock)
@@ -212,6 +215,7 @@ func TestThroughputHoldsAtTenTimesTheCapacity(t *testing.T) {
 		require.LessOrEqual(t, l.byAge.Len(), most)
 	}
 	assert.GreaterOrEqual(t, l.refused, uint64(8*capacity*floodRounds))
+
 	for end := c.clock + 2*time.Second; c.clock < end; {
 		step(1)
 	}

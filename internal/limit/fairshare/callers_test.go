@@ -26,6 +26,7 @@ func TestAFloodDelaysOnlyItsOwnCaller(t *testing.T) {
 		b.saveRelease("a", leave)
 		b.admitted <- caller
 	}
+
 	for i := range 4 {
 		go ask("flood")
 		for b.waiting() == i {
@@ -34,6 +35,7 @@ func TestAFloodDelaysOnlyItsOwnCaller(t *testing.T) {
 	}
 	_, err := b.queue.AcquireSlotFor(t.Context(), "a", "flood", 1)
 	assert.ErrorIs(t, err, ErrFull, "one more of the flood")
+
 	go ask("alice")
 	b.assertAdmitted("flood: " + ErrFull.Error())
 	for _, next := range []string{"flood", "alice", "flood", "flood"} {

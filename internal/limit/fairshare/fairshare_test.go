@@ -211,6 +211,7 @@ func TestConcurrentCallersLoseNoSlot(t *testing.T) {
 	t.Parallel()
 	const alone = 2
 	l := New(alone, 20)
+
 	var all sync.WaitGroup
 	for i := range 400 {
 		all.Go(func() {
@@ -223,6 +224,7 @@ func TestConcurrentCallersLoseNoSlot(t *testing.T) {
 			if err != nil {
 				return
 			}
+
 			l.mu.Lock()
 			assert.LessOrEqual(t, l.taken, 2*alone)
 			l.mu.Unlock()
@@ -231,6 +233,7 @@ func TestConcurrentCallersLoseNoSlot(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	present, _ := l.Load()
 	assert.Zero(t, present, "places that were never released")
 	assert.Empty(t, tenantNames(l))

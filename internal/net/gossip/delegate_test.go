@@ -42,10 +42,12 @@ func TestEachHeadIsReportedOnce(t *testing.T) {
 		Info:   func() member.Info { return member.Info{} },
 		OnHead: func(_, head uint64) { told <- head },
 	}}
+
 	var wg sync.WaitGroup
 	wg.Go(p.headLoop)
 	defer wg.Wait()
 	defer close(p.done)
+
 	says := func(name string, head uint64) {
 		meta, err := member.Info{ID: name, Kind: member.KindNode, Head: head}.Encode()
 		require.NoError(t, err)
@@ -56,6 +58,7 @@ func TestEachHeadIsReportedOnce(t *testing.T) {
 			return p.delegate.best == position{}
 		})
 	}
+
 	says("n2", 9)
 	says("n3", 9)
 	says("n3", 10)
@@ -113,11 +116,13 @@ func TestMemberlistLogLinesGetALevel(t *testing.T) {
 		require.NoError(t, err, "%q", tt.line)
 		assert.Contains(t, out.String(), tt.want, "%q", tt.line)
 	}
+
 	out.Reset()
 	_, _ = b.Write([]byte("[DEBUG] memberlist: detail\n"))
 	if out.Len() != 0 {
 		t.Errorf("a debug line was written at level info: %q", out.String())
 	}
+
 	for range 1000 {
 		_, _ = b.Write([]byte("[ERR] memberlist: flood\n"))
 	}

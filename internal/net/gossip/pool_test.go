@@ -322,18 +322,22 @@ func TestPoolSurvivesKeyRotation(t *testing.T) {
 		b.set(head)
 		waitForHead(t, a, head)
 	}
+
 	assert.Error(t, a.UseKey(key(2)), "a key that is not installed is used")
 	step("install", func(p *testPeer) error { return p.InstallKey(key(2)) }, 1)
 	step("use", func(p *testPeer) error { return p.UseKey(key(2)) }, 2)
 	assert.Error(t, a.RemoveKey(key(2)), "the key in use is removed")
 	step("remove", func(p *testPeer) error { return p.RemoveKey(key(1)) }, 3)
 	step("remove again", func(p *testPeer) error { return p.RemoveKey(key(1)) }, 4)
+
 	ids := a.KeyIDs()
 	require.Len(t, ids, 1)
 	assert.Equal(t, b.KeyIDs()[0], ids[0])
+
 	old := start(t, "n3", nil) // has the old key only
 	_, err := old.Join([]string{a.Addr()})
 	assert.Error(t, err, "the removed key still opens the pool")
+
 	assert.Error(t, a.InstallKey(key(3)[:16]), "a short key is installed")
 	for _, err := range []error{a.UseKey(key('K')), a.RemoveKey(key(2))} {
 		require.Error(t, err)

@@ -184,9 +184,11 @@ func TestStrangersAreLimited(t *testing.T) {
 				return fmt.Sprintf(format, i)
 			}
 			nth := func(i int) Request { return Request{Tenant: "a", URL: fill(tt.url, i), Address: fill(tt.address, i)} }
+
 			for i := range tt.want {
 				o.expect(t, nth(i+1), ErrRefused, i+1)
 			}
+
 			r := nth(tt.want + 1)
 			o.expect(t, r, ErrBusy, tt.want)
 			o.expect(t, Request{Tenant: "b", URL: r.URL, Address: "other"}, ErrRefused, tt.want+1)
@@ -194,6 +196,7 @@ func TestStrangersAreLimited(t *testing.T) {
 			o.expect(t, r, ErrRefused, tt.want+2)
 		})
 	}
+
 	o := newOrigin("Cache-Control: no-store")
 	for i := range maxPerURL + 5 {
 		o.expect(t, Request{URL: "https://app.example/c", Known: true}, "one", min(i+1, maxPerURL))
@@ -224,16 +227,19 @@ func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
 			}
 			return &outbound.Response{Status: 200, Header: http.Header{}}, nil
 		}, rejectInvalid, time.Now)
+
 		var callers sync.WaitGroup
 		get := func(r Request) {
 			_, err := c.Get(t.Context(), r)
 			assert.NoError(t, err, "%+v", r)
 		}
+
 		for range 50 {
 			callers.Go(func() { get(Request{Tenant: "a", URL: "https://slow.example/c"}) })
 		}
 		synctest.Wait()
 		assert.EqualValues(t, 1, running.Load())
+
 		for i := range 100 {
 			callers.Go(func() { get(Request{Tenant: "a", URL: fmt.Sprint("https://slow.example/", i)}) })
 		}
@@ -241,6 +247,7 @@ func TestSlowDocumentsShareAFetchAndDelayNoOtherTenant(t *testing.T) {
 		assert.EqualValues(t, maxRunning, running.Load())
 		get(Request{Tenant: "b", URL: "https://app.example/c"})
 		get(Request{Tenant: "a", URL: "https://app.example/c", Known: true})
+
 		close(answer)
 		callers.Wait()
 	})

@@ -59,6 +59,7 @@ func TestEncodeRefusesInvalidRecords(t *testing.T) {
 		{"a kind that nobody knows", func(i *member.Info) { i.Kind = "voter" }},
 		{"a line end in an address", func(i *member.Info) { i.ClusterAddr = "a\nb" }},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -69,6 +70,7 @@ func TestEncodeRefusesInvalidRecords(t *testing.T) {
 			}
 		})
 	}
+
 	longest := sampleInfo()
 	longest.APIAddr = strings.Repeat("a", 199-33-len(longest.ID)-len(longest.ClusterAddr))
 	b, err := longest.Encode()

@@ -72,6 +72,7 @@ func TestCheckRefusesUnsafeURLs(t *testing.T) {
 	} {
 		assert.ErrorIs(t, closed.Check(u), want, "%.60s", u)
 	}
+
 	for u, want := range map[string]error{
 		"http://127.0.0.1:1/jwks": nil, "http://idp.example/": ErrURL, "http://10.0.0.1/": ErrURL, "https://169.254.169.254/": ErrAddress,
 	} {
@@ -120,11 +121,13 @@ func TestFetchEnforcesItsRestrictions(t *testing.T) {
 			}
 		}
 	})
+
 	s := httptest.NewTLSServer(mux)
 	t.Cleanup(s.Close)
 	pool := x509.NewCertPool()
 	pool.AddCert(s.Certificate())
 	c := New(Config{Loopback: true, RootCAs: pool})
+
 	for path, want := range map[string]error{
 		"/good": nil, "/redirect": ErrResponse, "/missing": ErrResponse, "/html": ErrResponse, "/bomb": ErrResponse, "/endless": ErrTooLarge,
 	} {
@@ -134,6 +137,7 @@ func TestFetchEnforcesItsRestrictions(t *testing.T) {
 			assert.Equal(t, `{"keys":[]}`, string(body), path)
 		}
 	}
+
 	body, err := c.GetJWT(t.Context(), s.URL+"/object", 1000)
 	require.NoError(t, err, "a request object: %q", body)
 	assert.Equal(t, "x.y.z", string(body), "a request object")
@@ -143,6 +147,7 @@ func TestFetchEnforcesItsRestrictions(t *testing.T) {
 	}
 	_, err = c.Get(t.Context(), s.URL+"/object", 1000)
 	assert.ErrorIs(t, err, ErrResponse, "a JWT as JSON")
+
 	for path, want := range map[string]error{
 		"/taken": nil, "/empty": nil, "/redirect": ErrNotAccepted, "/missing": ErrNotAccepted, "/endless": nil,
 	} {
@@ -151,8 +156,10 @@ func TestFetchEnforcesItsRestrictions(t *testing.T) {
 	err = c.PostForm(t.Context(), "https://169.254.169.254/", nil)
 	assert.ErrorIs(t, err, ErrAddress, "a form was sent to an address of a cloud's own")
 	assert.Zero(t, inside.Load(), "a redirect was followed")
+
 	_, err = New(Config{Loopback: true}).Get(t.Context(), s.URL+"/good", 1000)
 	assert.ErrorIs(t, err, ErrUnreachable, "a certificate of nobody was taken")
+
 	// The resolved address is checked when connecting.
 	closed := New(Config{RootCAs: pool})
 	resp, err := closed.http.Get(s.URL + "/good") // bypasses the URL check

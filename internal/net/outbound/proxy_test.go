@@ -29,17 +29,20 @@ func newProxied(t *testing.T, start func(http.Handler) *httptest.Server, passwor
 		io.WriteString(w, "{}")
 	}))
 	t.Cleanup(site.Close)
+
 	targets := make(chan string, 16)
 	server := start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Proxy-Authorization") != "Basic dTpwQHNz" { // u:p@ss
 			w.WriteHeader(http.StatusProxyAuthRequired)
 			return
 		}
+
 		targets <- r.Host
 		far, err := net.Dial("tcp", site.Listener.Addr().String())
 		if !assert.NoError(t, err) {
 			return
 		}
+
 		near, _, _ := http.NewResponseController(w).Hijack()
 		defer near.Close()
 		io.WriteString(near, "HTTP/1.1 200 OK\r\n\r\n")
@@ -47,6 +50,7 @@ func newProxied(t *testing.T, start func(http.Handler) *httptest.Server, passwor
 		io.Copy(near, far)
 	}))
 	t.Cleanup(server.Close)
+
 	proxy, err := ParseProxy(strings.Replace(server.URL, "://", "://u:"+password+"@", 1), nil)
 	require.NoError(t, err)
 	roots := x509.NewCertPool()
@@ -62,6 +66,7 @@ func newProxied(t *testing.T, start func(http.Handler) *httptest.Server, passwor
 		}
 		return all, err
 	}
+
 	return proxied{c, targets}
 }
 

@@ -34,6 +34,7 @@ func exportSpan(t *testing.T, variables string, header http.Header) (exported, l
 func TestUsualVariablesApply(t *testing.T) {
 	const nothing = "^$"
 	b3 := http.Header{"B3": {strings.Repeat("61", 16) + "-" + strings.Repeat("62", 8) + "-1"}}
+
 	for _, tt := range []struct{ variables, exported, logged string }{
 		{"", "(?s)^/v1/traces .*own-name", "tracing is on"},
 		{"EXPORTER_OTLP_ENDPOINT=", nothing, nothing},
