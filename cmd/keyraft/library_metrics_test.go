@@ -21,6 +21,7 @@ func TestLibraryMetricsAreExported(t *testing.T) {
 	}
 	sink.AddSampleWithLabels([]string{"raft", "rpc.time"}, 4, []metrics.Label{{Name: "peer_id", Value: "c"}})
 	sink.EmitKey([]string{"nothing"}, 1)
+
 	want := `
 # HELP raft_apply Metric reported by raft, raft-boltdb or memberlist.
 # TYPE raft_apply counter

@@ -48,6 +48,7 @@ func TestEveryResourceIsAKind(t *testing.T) {
 	api := readOpenAPI()
 	page, err := os.ReadFile("../../../../docs/reference/apply.md")
 	require.NoError(t, err)
+
 	for path, methods := range api.Paths {
 		isReplaced := methods["put"] != nil || methods["patch"] != nil
 		isManagement := strings.HasPrefix(path, "/admin/") || strings.HasPrefix(path, "/devportal/")
@@ -61,11 +62,13 @@ func TestEveryResourceIsAKind(t *testing.T) {
 			t.Errorf("keyraft apply does not know %s. Add a kind to cmd/keyraft/internal/apply/kinds.go, or add the path to leftOut and give the reason in docs/reference/apply.md", path)
 		}
 	}
+
 	for _, path := range leftOut {
 		if last := path[strings.LastIndex(path, "/")+1:]; last[0] != '{' && !strings.Contains(string(page), last+"`") {
 			t.Errorf("docs/reference/apply.md does not say why %s is left out", path)
 		}
 	}
+
 	for i, k := range kinds {
 		create, update := api.Paths[k.path]["post"], api.Paths[k.path+"/{id}"]["patch"]
 		if k.key == "" {
@@ -75,6 +78,7 @@ func TestEveryResourceIsAKind(t *testing.T) {
 		assert.Contains(t, string(create), "/"+k.schema+`"`, "%s: the API must create it from the schema %s, and accept If-Match for updates", k.name, k.schema)
 		assert.Contains(t, string(update), "/IfMatch", "%s: the API must create it from the schema %s, and accept If-Match for updates", k.name, k.schema)
 		assert.Contains(t, string(page), "| `"+k.name+"` |", "docs/reference/apply.md does not list the kind %s", k.name)
+
 		members := slices.Concat(slices.Collect(maps.Keys(k.omitted)), k.zeroCounts)
 		for _, path := range k.addresses {
 			members = append(members, strings.Split(path, ".")[0])
@@ -200,6 +204,7 @@ func TestNumbersAreNotRounded(t *testing.T) {
 		all.checkDocument(d, all[d.kind.schema], &problems)
 		return d.spec, problems.orNil()
 	}
+
 	for _, c := range []struct{ written, text, number string }{ // number is "" if it is too large
 		{"9007199254740991", "9007199254740991", "9007199254740991"},
 		{"9007199254740993", "9007199254740993", ""},
@@ -216,6 +221,7 @@ func TestNumbersAreNotRounded(t *testing.T) {
 		got := valueAt(spec, "bound_claims.id")
 		require.NoError(t, err, "%s as a text", c.written)
 		assert.Equal(t, c.text, got, "%s as a text", c.written)
+
 		spec, err = check("{kind: Client, name: a, spec: {jwks: {id: " + c.written + "}}}")
 		if c.number == "" {
 			assert.ErrorContains(t, err, "stdin:1: jwks.id: the number is too large", "%s as a number", c.written)
@@ -224,6 +230,7 @@ func TestNumbersAreNotRounded(t *testing.T) {
 			assert.Contains(t, formatValue(spec), `{"id":`+c.number+"}", "%s as a number", c.written)
 		}
 	}
+
 	_, err := check("{kind: TrustedIssuer, name: a, spec: {bound_claims: {id: +123456789012345678901234567890}}}")
 	assert.Error(t, err, "a large number with a sign was rounded")
 }

@@ -25,6 +25,7 @@ func TestExportLeavesOutWhatNeedsAMissingClient(t *testing.T) {
 			{"name":"sso","client_id":"c","sso_client_id":"shared"}]}`,
 		ownershipsPath: `{"items":[{"name":"Client/stopped"},{"name":"Client/c"},{"name":"CrossAppRule/sso"}]}`,
 	})
+
 	for _, c := range []struct {
 		kinds      []string
 		want       string
@@ -38,6 +39,7 @@ func TestExportLeavesOutWhatNeedsAMissingClient(t *testing.T) {
 	} {
 		export, err := NewExport(t.Context(), call, ExportOptions{Tenant: defaultTenant, Kinds: c.kinds})
 		require.NoError(t, err)
+
 		var names []string
 		for _, doc := range export.Documents {
 			names = append(names, doc.Kind+" "+doc.Name)
@@ -46,9 +48,11 @@ func TestExportLeavesOutWhatNeedsAMissingClient(t *testing.T) {
 			}
 		}
 		assert.Equal(t, c.want, strings.Join(names, ", "), "%v", c.kinds)
+
 		const chain = `cross-app rule "chain", because it names the client "a", which is left out or deleted`
 		require.Len(t, export.Dependents, c.dependents, "%v", c.kinds)
 		assert.Contains(t, export.Dependents, chain, "%v", c.kinds)
+
 		text, err := json.Marshal(export)
 		require.NoError(t, err)
 		f, err := loadText(string(text))

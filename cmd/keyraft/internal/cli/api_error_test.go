@@ -49,6 +49,7 @@ func TestErrorResponsesAreExplained(t *testing.T) {
 		{name: "something else answers", answer: fakeResponse{status: 200, body: `hello`}, want: "answered with something that is not JSON; is it a Keyraft node?"},
 		{name: "control characters are taken out", answer: fakeResponse{status: 400, body: `{"detail":"a\u001b[2J\nb"}`}, want: "keyraft: a [2J b\n"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -57,6 +58,7 @@ func TestErrorResponsesAreExplained(t *testing.T) {
 			if tt.noAuth {
 				env["KEYRAFT_TOKEN"] = ""
 			}
+
 			got := n.runCLI(t, cliCall{args: []string{"client", "get", "x"}, env: env})
 			assert.Equal(t, 1, got.code)
 			assert.Contains(t, got.err, tt.want)
@@ -90,6 +92,7 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 	require.NoError(t, err)
 	addr := closed.Addr().String()
 	require.NoError(t, closed.Close())
+
 	plain := newFakeNode(t, nil)
 	tlsNode := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(clientResponse))
@@ -99,6 +102,7 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 	t.Cleanup(tlsNode.Close)
 	cacert := filepath.Join(t.TempDir(), "ca.pem")
 	require.NoError(t, os.WriteFile(cacert, pemOf(tlsNode.Certificate()), 0o600))
+
 	for _, tt := range []struct {
 		name string
 		args []string

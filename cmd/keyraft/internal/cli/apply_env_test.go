@@ -46,23 +46,27 @@ func watchNode(t *testing.T, node *apitest.Node) *watchedNode {
 	w := &watchedNode{node: node}
 	to, err := url.Parse(w.node.URL)
 	require.NoError(t, err)
+
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to) }}
 	w.proxy = httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		request := r.Method + " " + r.URL.Path
 		body, _ := io.ReadAll(r.Body) // the node refuses a body that is cut short
 		r.Body = io.NopCloser(bytes.NewReader(body))
+
 		isTried := r.URL.Query().Has("dry_run") || bytes.Contains(body, []byte(`"dry_run":true`))
 		isDry := isTried || strings.Contains(request, "/dry-runs") || r.URL.Query().Has("dry_run_id")
 		if isDry && w.lacksRoom {
 			out.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
+
 		w.mu.Lock()
 		if !isDry && r.Method != http.MethodGet && !strings.HasSuffix(request, "/preview") {
 			w.writes = append(w.writes, request+" "+string(body))
 		}
 		drop := !isDry && w.before != nil && w.before(request)
 		w.mu.Unlock()
+
 		if drop {
 			out.WriteHeader(http.StatusBadGateway)
 			return
@@ -71,8 +75,10 @@ func watchNode(t *testing.T, node *apitest.Node) *watchedNode {
 			_, _ = out.Write(w.schemas)
 			return
 		}
+
 		forward.ServeHTTP(out, r)
 	}))
+
 	t.Cleanup(w.proxy.Close)
 	return w
 }

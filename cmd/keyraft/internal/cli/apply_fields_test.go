@@ -60,6 +60,7 @@ func newFieldBench(t *testing.T) *fieldBench {
 	b := &fieldBench{applyEnv: watchNode(t, apitest.Start(t, fieldNodeFlags)).newEnv(t)}
 	b.api = b.Expect(200, "GET", "/openapi.json", nil).JSON
 	b.shortenOpenAPI(t)
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
@@ -71,8 +72,10 @@ func newFieldBench(t *testing.T) *fieldBench {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
 	b.key = encode("PRIVATE KEY", private)
+
 	service, wiki := testpeer.NewService(t, "HTTP/localhost"), testsaml.New(t, "https://wiki.example")
 	b.env["KEYTAB"] = base64.StdEncoding.EncodeToString(service.Keytab)
+
 	text, err := os.ReadFile("testdata/apply_fields.yaml")
 	require.NoError(t, err)
 	filled := strings.NewReplacer(
@@ -82,6 +85,7 @@ func newFieldBench(t *testing.T) *fieldBench {
 		"$IDP_METADATA", apitest.ToJSON(wiki.MetadataAsIDP(t)), "$NEXT_YEAR", time.Now().AddDate(1, 0, 0).Format(time.DateOnly),
 	).Replace(string(text))
 	require.NoError(t, yaml.Unmarshal([]byte(filled), &b.fieldTrials))
+
 	for _, name := range []string{"alice", "other"} {
 		b.Expect(201, "POST", "/admin/v1/users", members{"username": "user-" + name})
 	}
@@ -143,10 +147,12 @@ func (b *fieldBench) guessValues(schema any) (values []any) {
 	if listed, isEnum := s["enum"].([]any); isEnum {
 		return listed
 	}
+
 	alternatives, _ := s["oneOf"].([]any)
 	for _, alternative := range alternatives {
 		values = append(values, b.guessValues(alternative)...)
 	}
+
 	switch s["type"] {
 	case "boolean":
 		values = []any{true, false}
@@ -247,6 +253,7 @@ func (b *fieldBench) checkUndone(o managed, field string, fields map[string]memb
 	} else {
 		assert.Contains(b.t, plan, path[0], "the plan does not show %s", what)
 	}
+
 	if stays {
 		assert.Equal(b.t, dig(changed, path...), dig(b.Expect(200, "GET", o.path, nil).JSON, path...), "%s must stay", what)
 		named := maps.Clone(o.document)
@@ -263,11 +270,13 @@ func (b *fieldBench) checkUndone(o managed, field string, fields map[string]memb
 		named["spec"] = spec
 		b.applyDocuments(named)
 	}
+
 	after := b.Expect(200, "GET", o.path, nil).JSON
 	for other := range fields {
 		at := strings.Split(other, ".")
 		assert.Equal(b.t, dig(o.before, at...), dig(after, at...), "%s was changed by hand, and now %s differs:\n%s", what, other, plan)
 	}
+
 	clear(o.before) // so that one fault does not fail all later fields
 	maps.Copy(o.before, after)
 }

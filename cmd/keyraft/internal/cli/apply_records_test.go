@@ -77,6 +77,7 @@ func TestPruneFindsObjectsWhoseNamesHaveChanged(t *testing.T) {
 	node.shortenOpenAPI(t)
 	const api, app = "{kind: API, name: orders}", "{kind: Application, name: Shop}"
 	const subscription = "{kind: Subscription, spec: {api: orders, application: Shop}}"
+
 	for name, patch := range map[string]string{"owned": `{"owner":"USER"}`, "renamed": `{"name":"Store"}`} {
 		start := func(t *testing.T, tenant string) (e *applyEnv, path string) {
 			e = node.inTenant(t, tenant)
@@ -87,17 +88,22 @@ func TestPruneFindsObjectsWhoseNamesHaveChanged(t *testing.T) {
 			e.Expect(200, "PATCH", path, strings.Replace(patch, "USER", user, 1))
 			return e, path
 		}
+
 		t.Run(name, func(t *testing.T) {
 			e, path := start(t, name)
+
 			e.apply(3, joinDocuments(ownerA, api, app, subscription), "--dry-run").says("no longer belongs to this folder")
 			byID := strings.Replace(subscription, "Shop", "'"+path[strings.LastIndex(path, "/")+1:]+"'", 1)
 			e.apply(2, joinDocuments(ownerA, api, byID), "--prune").says("--prune would delete")
+
 			kept := joinDocuments(ownerA, api, "{kind: Keep, name: Application/Shop}")
 			e.apply(0, kept, "--prune", "--yes").says("done: delete the subscription")
 			e.line(0, "subscription list").says("no such subscriptions")
+
 			e.apply(0, joinDocuments(ownerA, api), "--prune").says("done: delete application")
 			e.Expect(404, "GET", path, nil)
 		})
+
 		t.Run(name+" and exported", func(t *testing.T) {
 			e, path := start(t, name+"-exported")
 			e.apply(0, e.run(0, "export", "--owner", "team-a").out, "--prune").says("No changes")

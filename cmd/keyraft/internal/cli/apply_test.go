@@ -136,6 +136,7 @@ func checkApplyMistakes(e *applyEnv) {
 	} {
 		e.apply(2, joinDocuments(good, file)).says(want).wroteNothing()
 	}
+
 	e.apply(2, good, "--prune").says("kind: Owner").wroteNothing()
 }
 

@@ -48,6 +48,7 @@ func TestBenchAgainstANode(t *testing.T) {
 	l := apitest.StartDev(t)
 	opaqueID, opaqueSecret := registerClient(t, l, "--name", "opaque", "--token-format", "opaque")
 	jwtID, jwtSecret := registerClient(t, l, "--name", "jwt", "--auth-method", "client_secret_post")
+
 	for _, tt := range []struct {
 		name       string
 		args       []string
@@ -71,12 +72,15 @@ func TestBenchAgainstANode(t *testing.T) {
 			} else {
 				args = append(args, "--auth-method", "post")
 			}
+
 			got := cliCall{args: args, env: env}.run(t)
 			require.Zero(t, got.code, got.err)
+
 			var doc benchDocument
 			var shown struct{ Operations []struct{ Name string } }
 			require.NoError(t, json.Unmarshal([]byte(got.out), &shown), "not JSON: %s", got.out)
 			require.NoError(t, json.Unmarshal([]byte(got.out), &doc), "not JSON")
+
 			var names []string
 			for _, o := range doc.Operations {
 				names = append(names, o.Name)
@@ -85,6 +89,7 @@ func TestBenchAgainstANode(t *testing.T) {
 					assert.Equal(t, loadgen.KindUnsent, kind, "%s: %d", o.Name, n)
 				}
 			}
+
 			assert.Equal(t, tt.operations, strings.Join(names, " "), "%v", names)
 			assert.NotZero(t, doc.OK)
 			assert.False(t, doc.Partial)
@@ -93,6 +98,7 @@ func TestBenchAgainstANode(t *testing.T) {
 			assert.NotContains(t, got.out+got.err, opaqueSecret, "a secret is shown")
 		})
 	}
+
 	// Errors are reported before the measurement starts.
 	for _, tt := range []struct {
 		name, want string
@@ -156,6 +162,7 @@ func TestBenchRejectsInvalidFlags(t *testing.T) {
 		assert.Equal(t, 1, strings.Count(got.err, "\n"), "keyraft bench %s", tt.args)
 		assert.Empty(t, got.out, "keyraft bench %s", tt.args)
 	}
+
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	assert.Empty(t, left)
@@ -206,6 +213,7 @@ func TestBenchReportsWhenInterrupted(t *testing.T) {
 	defer cancel()
 	page := filepath.Join(t.TempDir(), "bench.html")
 	url := startOtherServer(t, 100, func(*http.Server) { cancel() })
+
 	got := runWithContext(ctx, t, []string{
 		"bench", "jwt", "--addr", url + "/realms/x/", "--duration", "1h", "--warmup", "0", "--connections", "2", "--report", page,
 	},
@@ -217,11 +225,13 @@ func TestBenchReportsWhenInterrupted(t *testing.T) {
 	} {
 		assert.Contains(t, got.out, want)
 	}
+
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
 	info, err := os.Stat(page)
 	require.NoError(t, err)
 	assert.EqualValues(t, 0o644, info.Mode().Perm())
+
 	root, err := html.Parse(bytes.NewReader(text))
 	require.NoError(t, err)
 	plots := 0
@@ -234,9 +244,11 @@ func TestBenchReportsWhenInterrupted(t *testing.T) {
 		}
 	}
 	assert.Equal(t, 3, plots)
+
 	assert.Contains(t, string(text), "<strong>Partial run:</strong> interrupted")
 	assert.Contains(t, string(text), url)
 	assert.NotContains(t, string(text), "hunter2")
+
 	left, err := os.ReadDir(filepath.Dir(page))
 	require.NoError(t, err)
 	assert.Len(t, left, 1)
@@ -288,6 +300,7 @@ func TestBenchFailsWhenRefused(t *testing.T) {
 		assert.Equal(t, 1, strings.Count(got.err, "\n"), tt.name)
 		assert.NotContains(t, got.err, "hunter2", tt.name)
 	}
+
 	// Errors during the run are counted. The run fails if nothing succeeds.
 	n := newFakeNode(t, map[string][]fakeResponse{
 		"POST /oauth2/token": {{200, `{"access_token":"a.b.c"}`, nil}, {500, `{"error":"server_error"}`, nil}},
@@ -298,6 +311,7 @@ func TestBenchFailsWhenRefused(t *testing.T) {
 	assert.Equal(t, 1, got.code, got.err)
 	assert.Contains(t, got.err, "nothing succeeded")
 	assert.Contains(t, got.out, "500 server_error")
+
 	// The admin token must not be sent.
 	for _, r := range n.requests() {
 		assert.NotContains(t, r.Header.Get("Authorization"), adminSecret, "%s got the admin token", r.Target)

@@ -17,6 +17,7 @@ func TestRegistrationCommands(t *testing.T) {
 	file, secret := filepath.Join(dir, "policy.json"), filepath.Join(dir, "initial.token")
 	require.NoError(t, os.WriteFile(file, []byte(`{"scopes":["orders"],"open":true}`), 0o600))
 	const tokensAt, policyAt = "/admin/v1/initial-access-tokens", "/admin/v1/registration-policy"
+
 	for _, tt := range []struct {
 		name  string
 		args  string
@@ -56,9 +57,11 @@ func TestRegistrationCommands(t *testing.T) {
 				"DELETE " + tokensAt + "/t1": {{204, "", nil}},
 				"GET " + policyAt:            {{200, `{"open":false,"scopes":["read"],"max_clients":7}`, nil}}, "PUT " + policyAt: {{200, `{"open":true}`, nil}},
 			})
+
 			got := n.runCLI(t, cliCall{args: append([]string{"client"}, strings.Fields(tt.args)...), stdin: tt.in, terminal: tt.in != ""})
 			require.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s%s", got.code, tt.code, tt.says, got.out, got.err)
 			require.Contains(t, got.out+got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
+
 			requests := n.requests()
 			var targets []string
 			for _, r := range requests {
@@ -68,6 +71,7 @@ func TestRegistrationCommands(t *testing.T) {
 			if tt.sends != "" {
 				assert.JSONEq(t, tt.sends, requests[len(requests)-1].Body)
 			}
+
 			if strings.Contains(tt.args, secret) {
 				text, err := os.ReadFile(secret)
 				require.NoError(t, err, "%q", text)

@@ -711,6 +711,7 @@ func TestListFetchesAllPages(t *testing.T) {
 		"GET /t/loop/admin/v1/clients?cursor=x": {{200, `{"items":[],"next_cursor":"x"}`, nil}},
 		"GET /t/none/admin/v1/clients":          {{200, `{"items":[]}`, nil}},
 	})
+
 	for _, tt := range []struct {
 		name, args, want string
 		code             int
@@ -768,11 +769,13 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 					"GET /admin/v1/cluster/members": {{200, membersResponse, nil}},
 					tt.target:                       {{200, "{}", nil}},
 				})
+
 				got := n.runCLI(t, cliCall{args: strings.Fields(tt.args + how.more), stdin: how.says, terminal: how.terminal})
 				done := false
 				for _, r := range n.requests() {
 					done = done || r.Method+" "+r.Target == tt.target
 				}
+
 				assert.Equal(t, how.done, done, "exit code %d, done %v:\n%s", got.code, done, got.err)
 				assert.Equal(t, how.done, got.code == 0, "exit code %d, done %v", got.code, done)
 				assert.Equal(t, how.asked, strings.Contains(got.err, tt.shows), "exit code %d, done %v:\n%s", got.code, done, got.err)
@@ -799,6 +802,7 @@ func TestRemoveAsks(t *testing.T) {
 		{name: "the end of the input removes nothing", id: "n3", terminal: true, code: 1, shows: "not confirmed"},
 		{name: "a typing error is refused with the ids", id: "n33", says: "y\n", terminal: true, code: 1, shows: "there is no node n33; the members are i1, n1, n2, n3"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -806,11 +810,13 @@ func TestRemoveAsks(t *testing.T) {
 				"GET /admin/v1/cluster/members":             {{200, membersResponse, nil}},
 				"DELETE /admin/v1/cluster/members/" + tt.id: {{204, "", nil}},
 			})
+
 			got := n.runCLI(t, cliCall{args: []string{"operator", "remove", tt.id}, stdin: tt.says, terminal: tt.terminal})
 			removed := false
 			for _, r := range n.requests() {
 				removed = removed || r.Method == "DELETE"
 			}
+
 			assert.Equal(t, tt.code, got.code, got.err)
 			assert.Equal(t, tt.removed, removed)
 			assert.Contains(t, got.err, tt.shows)

@@ -125,6 +125,7 @@ func checkEmptyValues(e *applyEnv, documents []apply.Exported) {
 		path := strings.TrimPrefix("/t/"+probe.tenant, "/t/default") + "/admin/v1/" + probe.path
 		before := e.Expect(200, "GET", path, nil).JSON
 		shown := documents[slices.IndexFunc(documents, func(d apply.Exported) bool { return d.Kind == probe.kind && d.Name == probe.name })].Spec
+
 		for member, schema := range schemas[probe.schema].(map[string]any)["properties"].(map[string]any) {
 			value, ok := map[any]string{"boolean": "false", "array": "[]", "integer": "0", nil: "0"}[schema.(map[string]any)["type"]]
 			if !ok || shown[member] != nil || before[member] != nil {
@@ -134,6 +135,7 @@ func checkEmptyValues(e *applyEnv, documents []apply.Exported) {
 				continue
 			}
 			e.Expect(200, "PATCH", path, `{"`+member+`":null}`)
+
 			file := fmt.Sprintf("{kind: %s, name: %s, tenant: %s, spec: {%s: %s}}", probe.kind, probe.name, probe.tenant, member, value)
 			got := (cliCall{args: []string{"apply", "-f", "-", "--dry-run"}, env: e.env, stdin: file}).run(e.t)
 			assert.Equal(e.t, exitDrift, got.code, "%s: %s", file, got.err)

@@ -114,6 +114,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 	e.line(0, "user create alice --no-password")
 	dir, _ := writeEveryKind(t)
 	e.run(0, "apply", "-f", dir)
+
 	for _, create := range []string{
 		"scope create #", "role create #", "group create #", "plan create #",
 		"tenant create #", "client create --id #", "kerberos-realm create #",
@@ -126,16 +127,19 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 			e.line(0, strings.ReplaceAll(create, "#", name))
 		}
 	}
+
 	e.line(0, "api create tools --kind mcp --audience https://mcp.example/mcp")
 	e.line(0, "api create marked --operation GET|/one= --operation GET|/two=")
 	e.line(0, "cross-app-rule update chat --all-users=false --role own")
 	e.line(0, "identity-provider update public --roles-claim roles")
 	e.line(0, "trusted-issuer update east --roles-claim roles")
+
 	const keytabHeader = 2 // bytes
 	keytab := filepath.Join(dir, "two.keytab")
 	writeTestFile(t, keytab, string(testpeer.NewService(t, "HTTP/one").Keytab)+
 		string(testpeer.NewService(t, "HTTP/two").Keytab[keytabHeader:]))
 	e.line(0, "kerberos-realm update "+testpeer.Realm+" --replace-service HTTP/one --keytab-file "+keytab)
+
 	// The keys are a command with a flag, or either of them. # becomes "one" and "two".
 	targets := map[string]string{
 		"user": "alice", "agent": "Helper", "application key": "own production", "trusted-issuer": "east", "cross-app-rule": "chat",
@@ -151,10 +155,12 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 		"application key set": "pkceMandatory=true pkceSupportPlain=true", "trusted-issuer role": "#=#", "identity-provider role": "#=#",
 		"user-store role": "#=#", "users-only": "GET|/#", "event": "#.*", "allowed-origin": "https://#.example",
 	}
+
 	walkCommands(newRootCommand(console{}, deps{}), func(cmd *cobra.Command) {
 		if cmd.Name() != "update" {
 			return
 		}
+
 		noun := pathOf(cmd.Parent())
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			_, isList := f.Value.(pflag.SliceValue)
@@ -166,6 +172,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 			if key == "subscription scope" { // it names all that the subscription gives
 				return
 			}
+
 			t.Run(key, func(t *testing.T) {
 				values := strings.Fields(cmp.Or(samples[key], samples[f.Name], "#"))
 				first, second := strings.ReplaceAll(values[0], "#", "one"), strings.ReplaceAll(values[len(values)-1], "#", "two")
@@ -241,16 +248,19 @@ func TestNamesStandForIDs(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
 	secret := filepath.Join(t.TempDir(), "secret")
+
 	bob := e.object("user create bob --no-password")["id"]
 	client := e.object("client create --name Orders --secret-out " + secret)["client_id"].(string)
 	shop := e.object("application create Shop --owner bob")
 	assert.Equal(t, bob, shop["owner"])
+
 	e.line(0, "api create orders --audience urn:orders --owner bob").says(" bob\n")
 	e.line(0, "subscription create orders --application Shop").says(shop["id"].(string))
 	e.line(0, "subscription create orders --client-id Orders").says(client)
 	e.line(0, "trusted-issuer create https://ci.example --jwks-uri https://ci.example/k --client-rule Orders:sub=a").says(client)
 	e.line(1, "api-key create Shpo --api orders").says(`no application with the name or ID "Shpo"`)
 	e.line(0, "audit list --kind client --target Orders").says(client)
+
 	for _, text := range []string{
 		"user get bob", "user get @bob", "user unlock bob", "user sessions list bob", "client get Orders", "refusals --client Orders",
 		"token issue --client-id Orders --client-secret-file " + secret, "token revoke --client-id Orders",

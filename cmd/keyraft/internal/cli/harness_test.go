@@ -52,6 +52,7 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
+
 	n.mu.Lock()
 	n.received = append(n.received, recordedRequest{r.Method, r.RequestURI, string(body), r.Header.Clone()})
 	key := r.Method + " " + r.RequestURI
@@ -67,12 +68,14 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		n.responses[key] = list[1:]
 	}
 	n.mu.Unlock()
+
 	if len(list) == 0 {
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusNotFound)
 		_, _ = io.WriteString(w, `{"title":"Not Found","status":404,"code":"not_found","detail":"there is no such path: `+key+`"}`)
 		return
 	}
+
 	a := list[0]
 	w.Header().Set("Content-Type", "application/json")
 	for name, value := range a.header {

@@ -24,6 +24,7 @@ func TestDryRunNamesWhatIsLost(t *testing.T) {
 	  {"protocolMapper":"oidc-audience-mapper","config":{"included.client.audience":"orders","access.token.claim":true}}]},
 	 {"clientId":"none","publicClient":true,"redirectUris":["https://a.example/cb"],"protocolMappers":[
 	  {"protocolMapper":"oidc-audience-mapper","config":{"included.client.audience":"My API","access.token.claim":true}}]}]}`
+
 	o := apitest.StartDev(t).Admin(t)
 	for _, c := range []struct {
 		server, export string

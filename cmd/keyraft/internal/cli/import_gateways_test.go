@@ -285,6 +285,7 @@ services:
     url: http://stock.internal:8080/
     routes: [paths: [/stock/]]
     plugins: [{name: key-auth, config: {key_names: [X-Stock-Key]}}]`))
+
 	const session = "Bearer eyJhbGciOiJIUzI1NiJ9.eyJyb2xlIjoiYXV0aGVudGljYXRlZCJ9.c2lnbmF0dXJl"
 	for path, answer := range map[string]string{"/rest/v1/todos": "orders /todos", "/storage/v1/object": "site /object"} {
 		for _, own := range []string{session, "Bearer opaque", "Basic dTpw", `Digest username="u", realm="r"`} {
@@ -295,6 +296,7 @@ services:
 		}
 		assert.Equal(t, answer+"?a=1", s.proxy.Send("GET", path+"?a=1&apikey="+url.QueryEscape(key), nil).Body)
 	}
+
 	assert.Equal(t, "site /object"+session, s.proxy.Send("GET", "/storage/v1/object", nil, "Authorization", session).Body)
 	assert.Equal(t, "site /object", s.proxy.Send("GET", "/storage/v1/object", nil, "Authorization", "Bearer "+key, "X-Stock-Key", key).Body)
 	assert.Equal(t, 401, s.proxy.Send("GET", "/rest/v1/todos", nil, "Authorization", session).Status)
@@ -341,8 +343,10 @@ services:
 		{"GET /orders/7", "", ""}, {"GET /stock/7", "shop", "stock /7"}, {"GET /site/about", everybody, "site /site/about"},
 		{"GET /site/pages/7/draft", "shop", "site /site/pages/7/draft"}, {"GET /site/root", "", ""},
 	}
+
 	expectGaps(t, s.migrate(1, "kong", file), map[string][]string{"orders": {"--host"}, "stock": {"headers"}})
 	s.expectDoors(doors, gatewayKeys, s.inHeader("apikey"))
+
 	s.migrate(0, "kong", file, "--host", "api.shop.example")
 	doors[0] = door{"GET /orders/7", "shop", "orders /7"}
 	s.expectDoors(doors, gatewayKeys, s.inHeader("apikey"))

@@ -37,6 +37,7 @@ func TestImportsReportEveryUnknownMember(t *testing.T) {
 		for i := range count {
 			export = strings.Replace(export, "@", fmt.Sprintf(form, i), 1)
 		}
+
 		got := cliCall{args: append(strings.Fields("import "+command), writeTempCSV(t, export), "--dry-run"), env: o.Env()}.run(t)
 		require.Zero(t, got.code, "%s: %s %s", command, got.out, got.err)
 		for i := range count {

@@ -106,6 +106,7 @@ func (s *site) writeWSO2Export() []string {
 		archive := zip.NewWriter(f)
 		entry, err := archive.Create(p[0] + "-" + p[1] + "/api.yaml")
 		require.NoError(t, err)
+
 		project := wso2Project
 		if p[1] == "1.0.0" { // its subscribers must come along all the same
 			project = strings.Replace(project, "PUBLISHED", "DEPRECATED", 1)
@@ -114,10 +115,12 @@ func (s *site) writeWSO2Export() []string {
 		require.NoError(t, archive.Close())
 		require.NoError(t, f.Close())
 	}
+
 	clients := wso2Apps
 	for id, name := range wso2Keys {
 		clients += id + "," + wso2Secret + "," + name + ",,client_credentials,0,0,ACTIVE," + commonTimes + ",,JWT\n"
 	}
+
 	user := "," + wso2Digest + "," + wso2Salt + ",false,-1234,,,"
 	return []string{
 		"wso2", "--users", s.write(wso2Users + "ann" + user + "manager\nbob" + user + "Internal/subscriber\n"), "--clients", s.write(clients),

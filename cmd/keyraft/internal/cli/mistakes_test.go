@@ -77,10 +77,12 @@ func (r *randomTenant) configure(pick func(...string) string) {
 	r.Expect(201, "POST", "roles", `{"name":"boss"}`)
 	r.Expect(201, "POST", "roles", `{"name":"clerk"}`)
 	r.Expect(201, "POST", "groups", `{"name":"staff","roles":`+pick(`["clerk"]`, `["boss"]`)+`}`)
+
 	r.Expect(201, "POST", "scopes", `{"name":"see"}`)
 	for _, scope := range []string{"buy", "pay", "email"} {
 		r.Expect(201, "POST", "scopes", `{"name":"`+scope+`","roles":`+pick(`[]`, `["clerk"]`, `["boss"]`)+`}`)
 	}
+
 	r.Expect(201, "POST", "clients", `{"client_id":"regular"}`)
 	for _, api := range []string{"shop", "bank"} {
 		r.Expect(201, "POST", "apis", fmt.Sprintf(`{"name":%q,"address":"https://%[1]s.example/v1","context":"/v1","audience":%q,"subscription":%q,%s}`,
@@ -88,6 +90,7 @@ func (r *randomTenant) configure(pick func(...string) string) {
 		// Deleting a new API without subscribers is no mistake, but takes one back.
 		r.Expect(201, "POST", "subscriptions", map[string]string{"api": api, "client_id": "regular"})
 	}
+
 	for _, client := range [][2]string{
 		{"clients", `"client_id":"app","grant_types":["password"],"skip_consent":true`},
 		{"clients", `"client_id":"job"`},
@@ -113,6 +116,7 @@ func (r *randomTenant) listAccess() (access []string) {
 		if r.secrets[client] == "" {
 			continue
 		}
+
 		for _, audience := range []string{"shop", "bank"} {
 			form.Set("audience", audience)
 			token := apitest.NewClient(r.t, r.node.URL, apitest.BasicAuth(client, r.secrets[client])).Send("POST",
@@ -123,6 +127,7 @@ func (r *randomTenant) listAccess() (access []string) {
 			if token.Status != 200 {
 				continue
 			}
+
 			for _, item := range append(strings.Fields(token.Field("scope")), "a token") {
 				access = append(access, fmt.Sprintf("%s gets %s for %s", user, item, audience))
 			}

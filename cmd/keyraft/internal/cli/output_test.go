@@ -27,6 +27,7 @@ func TestSecretsGoToFiles(t *testing.T) {
 		"POST /admin/v1/gateways":              {{201, `{"id":"edge1","credential":"krg_x","gossip_key":"Z2s="}`, nil}},
 	})
 	path := func(name string) string { return filepath.Join(dir, name) }
+
 	for _, c := range []struct {
 		args  []string
 		files map[string]string
@@ -48,7 +49,9 @@ func TestSecretsGoToFiles(t *testing.T) {
 			assert.NotContains(t, got.out+got.err, strings.TrimSpace(want), "the secret is shown: %s%s", got.out, got.err)
 		}
 	}
+
 	assert.NotContains(t, n.runCLI(t, cliCall{args: []string{"gateway", "register", "edge1", "--credential-out", path("c2")}}).out, "Z2s=")
+
 	got := n.runCLI(t, cliCall{args: []string{"client", "rotate-secret", "orders", "--secret-out", path("none")}})
 	assert.Equal(t, 1, got.code, got.err)
 	assert.Contains(t, got.err, "has no client_secret")
@@ -115,24 +118,29 @@ func TestProgressAppearsAfterDelay(t *testing.T) {
 		slowPace := progress.Pace{Delay: time.Hour, Redraw: time.Hour, Repeat: time.Hour}
 		console{Err: &quiet, Redraw: true, Progress: slowPace}.startProgress("saving", 0).Stop()
 		assert.Empty(t, quiet.String())
+
 		for _, redraw := range []bool{true, false} {
 			var shown syncBuffer
 			fastPace := progress.Pace{Delay: time.Millisecond, Redraw: time.Millisecond, Repeat: time.Millisecond}
 			c := console{Err: &shown, Redraw: redraw, Progress: fastPace}
 			pr := c.startProgress("saving a.snap", 4096)
+
 			moved := 0
 			r := pr.WrapReader(strings.NewReader(strings.Repeat("x", 2048)), func() { moved++ })
 			n, err := r.Read(make([]byte, 4096))
 			require.Equal(t, 2048, n)
 			require.NoError(t, err)
 			require.Equal(t, 1, moved)
+
 			const want = "keyraft: saving a.snap, 0s, 2.0 KiB of 4.0 KiB (50 %)"
 			testwait.Until(t, want, func() bool { return strings.Contains(shown.String(), want) })
+
 			pr.Stop()
 			if end := map[bool]string{true: "\r\x1b[K", false: "\n"}[redraw]; !strings.HasSuffix(shown.String(), end) {
 				t.Errorf("got %q, want it to end with %q", shown.String(), end)
 			}
 		}
+
 		for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1536: "1.5 KiB", 5 << 30: "5.0 GiB"} {
 			assert.Equal(t, want, progress.FormatBytes(n), "%d", n)
 		}

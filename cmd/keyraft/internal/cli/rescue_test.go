@@ -40,10 +40,12 @@ func TestSnapshotRescue(t *testing.T) {
 				}
 				return map[string]int{"last_index": 7}, tt.err
 			}}
+
 			path := filepath.Join(out, "r.snap")
 			got := cliCall{args: []string{"operator", "snapshot", "rescue", tt.dir, path}, deps: d}.run(t)
 			assert.Equal(t, tt.code, got.code, "%s %s", got.out, got.err)
 			assert.Contains(t, got.out+got.err, tt.want)
+
 			left, err := os.ReadDir(out)
 			require.NoError(t, err, "left behind: %v", left)
 			assert.Equal(t, tt.code == 0, len(left) == 1, "left behind: %v", left)

@@ -138,6 +138,7 @@ func TestServerConfigErrors(t *testing.T) {
 			return errors.New("started all the same")
 		},
 	}
+
 	for _, tt := range []struct {
 		name string
 		call cliCall
@@ -190,6 +191,7 @@ func TestConfigCommands(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	secretEnv := map[string]string{"KEYRAFT_JOIN": "a:1", "KEYRAFT_JOIN_TOKEN": "krj1_hidden_secret"}
+
 	for _, tt := range []struct {
 		args  string
 		env   map[string]string

@@ -57,6 +57,7 @@ func TestNoRequestFailsDuringTheGuidesRotation(t *testing.T) {
 	t.Parallel()
 	node := startWatchedNode(t)
 	node.newEnv(t).line(0, "application create Shop")
+
 	for _, c := range []struct{ guide, create, idField, file string }{
 		{"clients.md", "client create --id orders", "client_id", "orders.secret"},
 		{"applications.md", "application key create Shop", "consumer_key", "shop.secret"},
@@ -68,6 +69,7 @@ func TestNoRequestFailsDuringTheGuidesRotation(t *testing.T) {
 			first, err := os.ReadFile(file)
 			require.NoError(t, err)
 			e.AsClient(id, strings.TrimSpace(string(first))).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+
 			awaitNextCall := e.keepCalling(id, file)
 			for _, line := range readRotationRecipe(t, c.guide) {
 				line = regexp.MustCompile(`\w+\.(new|secret)\b`).ReplaceAllString(line, dir+"/$0")
@@ -78,6 +80,7 @@ func TestNoRequestFailsDuringTheGuidesRotation(t *testing.T) {
 				}
 				awaitNextCall()
 			}
+
 			assert.Equal(t, 401, e.requestToken(id, string(first)), "the first secret")
 		})
 	}

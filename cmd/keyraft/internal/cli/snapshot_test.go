@@ -60,6 +60,7 @@ func TestSnapshotRestore(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	}
 	done := fakeResponse{200, `{"epoch":2}`, nil}
+
 	for _, tt := range []struct {
 		name   string
 		call   cliCall
@@ -80,6 +81,7 @@ func TestSnapshotRestore(t *testing.T) {
 			got := n.runCLI(t, tt.call)
 			assert.Equal(t, tt.code, got.code, "%s %s", got.out, got.err)
 			assert.Contains(t, got.out+got.err, tt.want)
+
 			all := n.requests()
 			require.Equal(t, tt.sent, len(all) == 1, "%d requests", len(all))
 			if tt.sent {

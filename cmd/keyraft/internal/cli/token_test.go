@@ -30,6 +30,7 @@ func TestTokenIssue(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(file, []byte("p:ss w/rd\n"), 0o600))
 	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("or+ders:p%3Ass+w%2Frd"))
+
 	for _, tt := range []struct {
 		name          string
 		args          []string
@@ -59,16 +60,19 @@ func TestTokenIssue(t *testing.T) {
 			require.Zero(t, got.code, "%q", got.err)
 			require.Equal(t, "t0k3n\n", got.out)
 			require.Equal(t, "Bearer, expires in 1h0m0s, scope read\n", got.err)
+
 			r := n.requestsAfterLookups()[0]
 			// The request uses the client's credentials, so it must not include the admin token.
 			assert.Equal(t, tt.authorization, r.Header.Get("Authorization"))
 			assert.Equal(t, tt.form.Encode(), r.Body)
 		})
 	}
+
 	n := newFakeNode(t, map[string][]fakeResponse{"POST /oauth2/token": {{401, `{"error":"invalid_client","error_description":"unknown client or secret"}`, nil}}})
 	got := n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "a", "--client-secret", "hunter2"}})
 	assert.Equal(t, 1, got.code, "%q", got.err)
 	assert.Equal(t, "keyraft: unknown client or secret (invalid_client); check --client-id and --client-secret\n", got.err)
+
 	got = n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "a", "--client-secret", "b", "--auth-method", "digest"}})
 	assert.Equal(t, 2, got.code, "an unknown method: %q", got.err)
 }
@@ -83,6 +87,7 @@ func TestTokenIssueSignsClientAssertion(t *testing.T) {
 	require.NoError(t, err)
 	rs, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
+
 	sec1, err := x509.MarshalECPrivateKey(ec)
 	require.NoError(t, err)
 	pkcs8 := func(key any) []byte {
@@ -90,6 +95,7 @@ func TestTokenIssueSignsClientAssertion(t *testing.T) {
 		require.NoError(t, err)
 		return der
 	}
+
 	for _, tt := range []struct {
 		kind   string
 		der    []byte
@@ -108,14 +114,17 @@ func TestTokenIssueSignsClientAssertion(t *testing.T) {
 				"GET /.well-known/oauth-authorization-server": {{200, `{"issuer":"https://login.example.com"}`, nil}},
 				"POST /oauth2/token":                          {{200, tokenResponseJSON, nil}},
 			})
+
 			got := n.runCLI(t, cliCall{args: []string{"token", "issue", "--client-id", "orders", "--private-key", file, "--key-id", "k1"}})
 			require.Zero(t, got.code, got.err)
+
 			form, err := url.ParseQuery(n.requestsAfterLookups()[0].Body)
 			require.NoError(t, err)
 			signed, err := jose.ParseSigned(form.Get("client_assertion"), []jose.SignatureAlgorithm{tt.alg})
 			require.NoError(t, err)
 			payload, err := signed.Verify(tt.public)
 			require.NoError(t, err)
+
 			var claims struct {
 				Iss, Sub, Aud, JTI string
 				Exp                int64
@@ -130,6 +139,7 @@ func TestTokenIssueSignsClientAssertion(t *testing.T) {
 			assert.Equal(t, "orders", form.Get("client_id"))
 		})
 	}
+
 	bad := filepath.Join(t.TempDir(), "bad.pem")
 	err = os.WriteFile(bad, []byte("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"), 0o600)
 	require.NoError(t, err)
@@ -166,6 +176,7 @@ func TestTokenInspect(t *testing.T) {
 	})
 	old, oldKeys := signTestJWT(t, map[string]any{"iss": "https://a", "sub": "orders", "iat": now - 7200, "exp": now - 3600})
 	_, otherKeys := signTestJWT(t, map[string]any{})
+
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -173,8 +184,10 @@ func TestTokenInspect(t *testing.T) {
 		return path
 	}
 	keys, otherFile, oldFile := write("jwks.json", jwks), write("other.json", otherKeys), write("old.json", oldKeys)
+
 	n := newFakeNode(t, map[string][]fakeResponse{"GET /oauth2/jwks": {{200, jwks, nil}}, "GET /keys?x=1": {{200, jwks, nil}}})
 	forged := token[:strings.IndexByte(token, '.')+1] + base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"\u001b[31mroot","exp":1}`)) + ".AAAA"
+
 	for _, tt := range []struct {
 		name  string
 		args  []string
@@ -214,6 +227,7 @@ func TestTokenInspect(t *testing.T) {
 				assert.Contains(t, got.out+got.err, text, "%q is not shown:\n%s%s", text, got.out, got.err)
 			}
 			assert.False(t, strings.ContainsRune(got.out+got.err, '\x1b'), "an escape sequence of the token reached the terminal")
+
 			requests := n.requests()[before:]
 			assert.Equal(t, tt.asks, len(requests) > 0, "asked %+v", requests)
 			for _, r := range requests {
@@ -222,6 +236,7 @@ func TestTokenInspect(t *testing.T) {
 			}
 		})
 	}
+
 	got := n.runCLI(t, cliCall{args: []string{"token", "inspect", token, "--jwks", keys, "-o", "json"}})
 	var shown struct {
 		Verified bool

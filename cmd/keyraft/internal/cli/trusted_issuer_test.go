@@ -18,6 +18,7 @@ func TestTrustedIssuerFlagsSetFields(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
 	}
 	const at = "/admin/v1/trusted-issuers/~aHR0cHM6Ly9pZHAuZXhhbXBsZQ"
+
 	for _, tt := range []struct {
 		name  string
 		args  []string
@@ -74,9 +75,11 @@ func TestTrustedIssuerFlagsSetFields(t *testing.T) {
 				"POST /admin/v1/trusted-issuers": one, "POST " + at + "/subjects": one, "PATCH " + at: one,
 				"GET " + at: one, "DELETE " + at: {{204, "", nil}},
 			})
+
 			got := n.runCLI(t, cliCall{args: append([]string{"trusted-issuer"}, tt.args...)})
 			require.Equal(t, tt.code, got.code, "exit code %d, want %d with %q:\n%s", got.code, tt.code, tt.says, got.err)
 			require.Contains(t, got.err, tt.says, "exit code %d, want %d with %q", got.code, tt.code, tt.says)
+
 			requests := n.requestsAfterLookups()
 			if tt.asked == "" {
 				assert.Empty(t, requests)

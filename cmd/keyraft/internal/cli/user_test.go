@@ -36,6 +36,7 @@ func TestUserPassword(t *testing.T) {
 	dir := t.TempDir()
 	good := filepath.Join(dir, "password")
 	require.NoError(t, os.WriteFile(good, []byte("a long phrase\n"), 0o600))
+
 	for _, tt := range []struct {
 		name, stdin string
 		args        []string

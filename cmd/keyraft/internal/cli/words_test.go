@@ -128,11 +128,13 @@ func TestACommandMovesOnToANodeThatWorks(t *testing.T) {
 	t.Parallel()
 	node := startWatchedNode(t)
 	e := node.newEnv(t)
+
 	serve := func(handler http.HandlerFunc) string {
 		s := httptest.NewServer(handler)
 		t.Cleanup(s.Close)
 		return s.URL
 	}
+
 	const down = "http://127.0.0.1:1"
 	hangs := serve(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	leaderless := serve(func(w http.ResponseWriter, r *http.Request) {
@@ -147,10 +149,12 @@ func TestACommandMovesOnToANodeThatWorks(t *testing.T) {
 		}
 	})
 	list := func(first ...string) string { return " --addr " + strings.Join(append(first, node.proxy.URL), ",") }
+
 	e.line(0, "client create --id web --name Shop"+list(down, hangs))
 	e.line(0, "client update Shop --scope read"+list(leaderless, down))
 	e.line(0, "client update Shop --scope write --dry-run"+list(down))
 	e.line(0, "client list"+list(dies)).says("web")
+
 	e.line(1, "role create clerk"+list(dies)).says("may have made the change").wroteNothing()
 	e.line(1, "client list --addr "+down+",http://127.0.0.1:2").says("nothing listens")
 }

@@ -38,6 +38,7 @@ routes:
     upstream: {nodes: {"orders.internal:80": 1}}
     plugins: `
 	restrict := func(config string) string { return "key-auth: {}, consumer-restriction: {" + config + "}" }
+
 	for _, tt := range []struct{ name, plugins, want string }{
 		{"without a plugin it is public", "", "public"},
 		{"key-auth admits every consumer", "key-auth: {}", "ann bob"},
@@ -69,6 +70,7 @@ consumer_groups: [{id: gold, GROUP}]
 consumers: [{username: ann, group_id: gold, CONSUMER}, {username: bob}]
 routes: [{uri: /*, plugin_config_id: 1, upstream: {nodes: {orders.internal: 1}, BACKEND}, ROUTE}]
 FILE`
+
 	for _, tt := range []struct{ place, text, want string }{
 		{"FILE", "guards: [a]", "closed"},
 		{"FILE", "ssls: [client: {ca: a}]", "closed"},

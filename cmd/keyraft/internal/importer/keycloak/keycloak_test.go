@@ -68,6 +68,7 @@ func TestKeycloakRestrictionsStay(t *testing.T) {
 		user := &realm.Users[slices.IndexFunc(realm.Users, func(u realmUser) bool { return u.Username == "cat" })]
 		client := &realm.Clients[slices.IndexFunc(realm.Clients, func(c realmClient) bool { return c.ClientID == "web" })]
 		c.change(realm, user, client)
+
 		k := newConverter(importer.NewMigration(&importer.Importer{}, false), realm)
 		k.checkRealm()
 		for want, r := range map[*string]*importer.Row{&c.user: k.convertUser(user), &c.client: k.convertClient(client)} {

@@ -57,6 +57,7 @@ consumers: [{username: ann, acls: [group: staff]}, {username: bob, groups: [name
 services: [{name: orders, url: "http://orders.internal", routes: [name: list]}, {name: other, url: "http://other.internal"}]
 plugins: `
 	acl := func(config string) string { return "name: key-auth, {name: acl, config: {" + config + "}}" }
+
 	for _, tt := range []struct{ name, plugins, want string }{
 		{"without a plugin it is public", "", "public"},
 		{"key-auth admits every consumer", "name: key-auth", "ann bob"},
@@ -90,6 +91,7 @@ consumers: [{username: ann, groups: [name: gold], CONSUMER}, {username: bob}]
 services: [{url: "http://orders.internal", routes: [{name: list, ROUTE}], SERVICE}]
 FILE`
 	transform := func(config string) string { return "{name: request-transformer, config: {" + config + "}}" }
+
 	for _, tt := range []struct{ place, text, want string }{
 		{"FILE", "filter_chains: [route: list]", "closed"},
 		{"FILE", "certificates: [cert: a]", "ann bob"},

@@ -70,6 +70,7 @@ func TestClientRowsAreConvertedOrRefused(t *testing.T) {
 		rows, err := readImportRows(t, head+tt.columns+"\nshop,"+tt.row+"\n", new(Converter).ReadClients)
 		require.NoError(t, err, name)
 		require.Len(t, rows, 1, name)
+
 		sent, _ := json.Marshal(rows[0].Body)
 		assert.Equal(t, tt.refused, rows[0].Result == importer.ResultRefused, "%s: %q", name, rows[0].Details)
 		details := strings.Join(rows[0].Details, " ")
