@@ -40,6 +40,7 @@ func TestScopeClaims(t *testing.T) {
 			{Name: "acr", Json: []byte(`"forged"`)}, {Name: "sub", Json: []byte(`"u2"`)}, {Name: "website", Json: []byte(`"https://a.example"`)},
 		},
 	}
+
 	for _, tt := range []struct{ scope, want string }{
 		{"", ""},
 		{"openid offline_access unknown", ""},
@@ -51,6 +52,7 @@ func TestScopeClaims(t *testing.T) {
 		got := claimsText(identity.UserClaims(v, user, identity.ScopeClaims(v, "default", tt.scope)))
 		assert.Equal(t, tt.want, got, "%q", tt.scope)
 	}
+
 	assert.Nil(t, identity.ScopeClaims(v, "acme", "staff"))
 	scopes, claims := identity.StandardScopes()
 	assert.Contains(t, scopes, "phone")
@@ -69,18 +71,22 @@ func TestClaimsRequest(t *testing.T) {
 	require.Len(t, r.IDToken, 4)
 	require.True(t, r.Userinfo[0].Essential)
 	require.False(t, r.Userinfo[1].Essential)
+
 	acr, sub := r.StringValues("acr"), r.StringValues("sub")
 	assert.Equal(t, []string{"2", "3"}, acr)
 	assert.Equal(t, []string{"u1"}, sub)
 	assert.Nil(t, r.StringValues("none"))
+
 	user := &state.User{Tenant: "default", Name: "Alice", GivenName: "Ali", Email: "a@x.example"}
 	v := testnode.New(t, testnode.Options{}).FSM.View()
 	may := func(name string) bool { return name != "given_name" }
 	got := claimsText(identity.PickClaims(v, user, append(r.IDToken, r.Userinfo...), may))
 	assert.Equal(t, `name="Alice"`, got, "a claim of another value, or one that may not be told")
+
 	r, err = identity.ParseClaimsRequest(nil)
 	require.NoError(t, err)
 	assert.Nil(t, r.Userinfo)
+
 	many := strings.TrimSuffix(strings.Repeat(`"c",`, 101), ",")
 	for i := range 101 {
 		many = strings.Replace(many, `"c"`, `"k`+strings.Repeat("x", i)+`":null`, 1)
@@ -108,6 +114,7 @@ func TestClaimsRequest(t *testing.T) {
 		r, err := identity.ParseClaimsRequest([]byte(text))
 		assert.Error(t, err, "%s is taken: %+v", name, r)
 	}
+
 	// Field names are case-sensitive.
 	r, err = identity.ParseClaimsRequest([]byte(`{"UserInfo":{"a":null},"id_token":{"a":{"Essential":true}}}`))
 	require.NoError(t, err)

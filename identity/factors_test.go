@@ -175,16 +175,19 @@ func TestEachRecoveryCodeWorksOnce(t *testing.T) {
 	first, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user)
 	require.NoError(t, err)
 	require.Len(t, first, 10)
+
 	f.assertCodeAccepted(strings.ToLower(first[3]))
 	f.assertCodeRejected("the same code", first[3])
 	f.assertCodeAccepted(strings.ReplaceAll(first[9], "-", ""))
 	have, err := f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, err)
 	assert.Equal(t, 8, have.Codes)
+
 	second, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user)
 	require.NoError(t, err)
 	f.assertCodeRejected("a code of the old set", first[0])
 	f.assertCodeAccepted(second[0])
+
 	rows, err := f.view().CredentialsOf(tenant, f.user.GetId())
 	require.NoError(t, err)
 	require.Len(t, rows, 2)
@@ -192,6 +195,7 @@ func TestEachRecoveryCodeWorksOnce(t *testing.T) {
 		assert.NotContains(t, string(row.GetSealed()), string(secret), row.GetKind())
 		assert.NotContains(t, string(row.GetSealed()), second[1][:5], row.GetKind())
 	}
+
 	have, _ = f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, f.Remove(t.Context(), f.user, have.TOTP.GetId()))
 	have, err = f.ListEnrolled(f.view(), f.user)
@@ -208,9 +212,11 @@ func TestEnrolmentIsBoundToItsBrowser(t *testing.T) {
 	f := newFactorEnv(t)
 	bob := f.mustCreateUser("bob")
 	f.proposed = nil
+
 	e, err := f.BeginTOTP(f.view(), f.user, testBrowser)
 	require.NoError(t, err)
 	secret, _ := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(e.Secret())
+
 	u, err := url.Parse(e.URI())
 	require.NoError(t, err)
 	assert.Equal(t, "otpauth", u.Scheme)
@@ -218,6 +224,7 @@ func TestEnrolmentIsBoundToItsBrowser(t *testing.T) {
 	assert.Equal(t, "/id.example:alice", u.Path)
 	assert.Equal(t, e.Secret(), u.Query().Get("secret"))
 	assert.Equal(t, "id.example", u.Query().Get("issuer"))
+
 	confirm := func(user *state.User, browser, value, code string) error {
 		return errorOf(f.ConfirmTOTP(t.Context(), f.view(), user, browser, value, code, false))
 	}
@@ -226,6 +233,7 @@ func TestEnrolmentIsBoundToItsBrowser(t *testing.T) {
 	require.NoError(t, err, "the page again")
 	assert.Equal(t, e.Secret(), again.Secret(), "the page again")
 	assert.Equal(t, e.URI(), again.URI(), "the page again")
+
 	for why, err := range map[string]error{
 		"another browser": confirm(f.user, "another", e.Value, f.totpCode(secret, 0)), "another user": confirm(bob,
 			testBrowser, e.Value, f.totpCode(secret, 0)),
@@ -236,10 +244,12 @@ func TestEnrolmentIsBoundToItsBrowser(t *testing.T) {
 	if len(f.proposed) != 0 {
 		t.Errorf("%d writes before an authenticator is confirmed", len(f.proposed))
 	}
+
 	old := f.enrollTOTP(f.user)
 	f.AdvanceClock(15 * time.Minute) // exactly the lifetime
 	err = confirm(f.user, testBrowser, e.Value, f.totpCode(secret, 0))
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "after its time")
+
 	f.enrollTOTP(f.user)
 	f.assertCodeRejected("a code of the authenticator of before", f.totpCode(old, 1))
 	have, _ := f.ListEnrolled(f.view(), f.user)
@@ -290,6 +300,7 @@ func TestStepUpReplacesSecretAndKeepsSessionID(t *testing.T) {
 		identity.Authentication{AMR: []string{"pwd"}, ACR: "1", UserAgent: "a browser"})
 	old, session := started.Cookie, started.Session
 	require.NoError(t, err)
+
 	w.AdvanceClock(time.Hour)
 	stepped, err := s.StepUp(t.Context(), w.view(), session, user,
 		identity.Authentication{AMR: []string{"pwd", "otp", "mfa"}, ACR: "2", UserAgent: "a browser"})
@@ -300,14 +311,17 @@ func TestStepUpReplacesSecretAndKeepsSessionID(t *testing.T) {
 	require.Equal(t, "2", up.GetAcr())
 	require.Equal(t, "a browser", up.GetUserAgent())
 	assert.Equal(t, session.GetExpiresAt(), up.GetExpiresAt(), "a further proof moved the absolute end")
+
 	found, err := s.FromCookie(w.view(), tenant, old)
 	assert.Nil(t, found.Session, "the cookie of before is good")
 	assert.NoError(t, err, "the cookie of before is good")
 	found, err = s.FromCookie(w.view(), tenant, renewed)
 	require.NoError(t, err, "the new cookie is not")
 	assert.Equal(t, []string{"pwd", "otp"}, found.Session.GetAmr(), "the account has no second factor")
+
 	_, err = s.StepUp(t.Context(), w.view(), session, user, identity.Authentication{})
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a proof for the session of before")
+
 	require.NoError(t, s.EndSession(t.Context(), tenant, up.GetId()))
 	_, err = s.StepUp(t.Context(), w.view(), up, user, identity.Authentication{})
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a proof for a session that has ended")
@@ -351,6 +365,7 @@ func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 		})
 		require.NoError(t, err)
 	}
+
 	family := func(user *state.User, client, id string) {
 		t.Helper()
 		v := w.view()
@@ -369,6 +384,7 @@ func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 		}
 		require.NoError(t, err, "family %s", id)
 	}
+
 	for _, u := range []*state.User{alice, bob} {
 		for _, client := range []string{"app", "other"} {
 			err := consents.AddConsent(t.Context(), &state.Consent{Tenant: tenant, User: u.GetId(), ClientId: client, Scopes: []string{"openid"}})
@@ -380,6 +396,7 @@ func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 	}
 	family(alice, "other", "b")
 	family(bob, "app", "c")
+
 	require.NoError(t, consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "app"))
 	ids, err := w.view().FamiliesOf(tenant, alice.GetId(), "", 10)
 	require.NoError(t, err)
@@ -388,12 +405,14 @@ func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 	ids, _ = w.view().FamiliesOf(tenant, bob.GetId(), "", 10)
 	assert.Len(t, ids, 1)
 	assert.GreaterOrEqual(t, w.view().Head(), uint64(300))
+
 	ids, err = w.view().ConsentsOf(tenant, alice.GetId(), "", 10)
 	require.NoError(t, err)
 	require.Len(t, ids, 1)
 	assert.Equal(t, "other", ids[0])
 	ids, _ = w.view().ConsentsOf(tenant, bob.GetId(), "", 10)
 	assert.Len(t, ids, 2)
+
 	assert.ErrorIs(t, consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "unknown"), command.NotFound)
 }
 

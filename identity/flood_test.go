@@ -22,8 +22,10 @@ func TestAFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:parallelte
 	const flood, pool = 2000, 2 + 16            // slots and queue size set by newTestEnv
 	w := newTestEnvWith(t, seal.PasswordCost{}) // real hashes
 	w.mustCreateUser("alice")
+
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
+
 	var refused, busy atomic.Int64
 	gate := make(chan struct{})
 	var all sync.WaitGroup
@@ -44,6 +46,7 @@ func TestAFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:parallelte
 	close(gate)
 	all.Wait()
 	runtime.ReadMemStats(&after)
+
 	assert.NotZero(t, refused.Load())
 	assert.NotZero(t, busy.Load())
 	// Each hash takes 19 MiB; the rest costs little.
@@ -51,6 +54,7 @@ func TestAFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:parallelte
 		t.Errorf("%d MiB were allocated for %d hashes", grown>>20, refused.Load())
 	}
 	assert.LessOrEqual(t, refused.Load(), int64(flood/2), "%d %d", flood, pool)
+
 	_, err := w.users.Check(t.Context(), w.FSM.View(), "default", "alice", testPassword, "")
 	assert.NoError(t, err, "after the flood its owner")
 }

@@ -35,6 +35,7 @@ func TestMailLinksEnd(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	r := w.newResets()
+
 	for name, end := range map[string]func(*state.User){
 		"time":     func(*state.User) { w.AdvanceClock(time.Hour) },
 		"password": func(u *state.User) { w.changeProfile(u, func(p *identity.Profile) { p.PasswordHash = importedHash }) },
@@ -63,9 +64,11 @@ func TestMailLinksEnd(t *testing.T) {
 		user, err = w.view().User(tenant, user.GetId())
 		require.NoError(t, err)
 		require.NotNil(t, user)
+
 		link, err := r.NewMailLink(w.view(), user, identity.LinkPasswordReset, user.GetEmail())
 		require.NoError(t, err)
 		w.changeProfile(user, func(p *identity.Profile) { p.Name = "Another Name" })
+
 		_, err = r.UserForToken(w.view(), tenant, link.Token)
 		assert.NoError(t, err, name)
 		_, err = r.UserForToken(w.view(), "acme", link.Token)
@@ -74,6 +77,7 @@ func TestMailLinksEnd(t *testing.T) {
 		assert.ErrorIs(t, err, oauth.InvalidGrant, name)
 		_, err = r.UserForToken(w.view(), tenant, admins)
 		assert.NoError(t, err, name)
+
 		end(user)
 		_, err = r.UserForToken(w.view(), tenant, link.Token)
 		assert.ErrorIs(t, err, oauth.InvalidGrant, name)

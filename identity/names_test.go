@@ -46,6 +46,7 @@ func TestFoldName(t *testing.T) {
 		{"a very long name is refused", strings.Repeat("a", 257), ""},
 		{"no name is refused", "", ""},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -42,27 +42,32 @@ func TestPasskeyAloneAndAsAFactor(t *testing.T) {
 	f := newFactorEnv(t)
 	a := &testfactor.Authenticator{Origin: origin}
 	f.mustRegisterPasskey(f.user, a, "my phone")
+
 	for range 3 { // an authenticator without a signature counter
 		user, err := f.loginWithPasskey(a)
 		require.NoError(t, err)
 		require.Equal(t, f.user.GetId(), user.GetId())
 	}
+
 	c, err := f.BeginFactor(f.view(), f.user, testBrowser)
 	require.NoError(t, err)
 	unverified := func(w *testfactor.Response) { w.Verified = false } // a touch, after a password
 	_, err = f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options, unverified))
 	assert.NoError(t, err)
+
 	have, err := f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, err)
 	require.Len(t, have.Passkeys, 1)
 	require.Equal(t, "my phone", have.Passkeys[0].GetName())
 	require.NotZero(t, have.Passkeys[0].GetUsedAt())
+
 	second := &testfactor.Authenticator{Origin: origin, Counts: true}
 	f.mustRegisterPasskey(f.user, second, "my key")
 	for range 3 {
 		_, err := f.loginWithPasskey(second)
 		assert.NoError(t, err)
 	}
+
 	require.NoError(t, f.Remove(t.Context(), f.user, have.Passkeys[0].GetId()))
 	_, err = f.loginWithPasskey(a)
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a passkey that was removed")
@@ -89,6 +94,7 @@ func TestForgedPasskeyLoginsAreRefusedAlike(t *testing.T) {
 	a := &testfactor.Authenticator{Origin: origin, Counts: true}
 	f.mustRegisterPasskey(f.user, a, "")
 	bob := f.mustCreateUser("bob")
+
 	forged := map[string]func(*testfactor.Response){
 		"another origin":                 func(w *testfactor.Response) { w.Origin = "https://evil.example" },
 		"another port":                   func(w *testfactor.Response) { w.Origin = "https://id.example" },
@@ -106,10 +112,12 @@ func TestForgedPasskeyLoginsAreRefusedAlike(t *testing.T) {
 		"a signature count that is back": func(w *testfactor.Response) { w.Count = 1 },
 		"a count of none":                func(w *testfactor.Response) { w.Count = 0 },
 	}
+
 	for range 3 {
 		_, err := f.loginWithPasskey(a)
 		require.NoError(t, err)
 	}
+
 	var text string
 	for why, forge := range forged {
 		user, err := f.loginWithPasskey(a, forge)
@@ -121,6 +129,7 @@ func TestForgedPasskeyLoginsAreRefusedAlike(t *testing.T) {
 		}
 		assert.Equal(t, text, err.Error(), why)
 	}
+
 	for why, answer := range map[string]string{
 		"no JSON": "{", "none": "", "an array": "[]", "very long": `{"id":"` + strings.Repeat("A", 70_000) + `"}`,
 	} {
@@ -128,8 +137,10 @@ func TestForgedPasskeyLoginsAreRefusedAlike(t *testing.T) {
 		_, _, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, answer)
 		assert.ErrorIs(t, err, oauth.InvalidGrant, why)
 	}
+
 	_, err := f.loginWithPasskey(a)
 	assert.NoError(t, err, "after all that the right one")
+
 	disabled := false
 	_, err = f.users.Update(t.Context(), f.view(), tenant, f.user.GetId(), &identity.Profile{Username: "alice", Enabled: &disabled}, 0)
 	require.NoError(t, err)
@@ -177,6 +188,7 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 	taken, err := f.ListEnrolled(f.view(), bob)
 	require.NoError(t, err)
 	bobs := taken.Passkeys[0].GetId()
+
 	for why, forge := range map[string]func(*testfactor.Response){
 		"another origin":            func(w *testfactor.Response) { w.Origin = "https://evil.example" },
 		"a frame of another origin": func(w *testfactor.Response) { w.CrossOrigin = true },
@@ -194,9 +206,11 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 		_, err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, forger.Create(t, c.Options, forge), "", false)
 		assert.ErrorIs(t, err, oauth.InvalidGrant, why)
 	}
+
 	have, err := f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, err, "a forged passkey is stored")
 	assert.False(t, have.HasAny(), "a forged passkey is stored")
+
 	c, _ := f.BeginRegistration(f.view(), f.user, testBrowser)
 	answer := a.Create(t, c.Options)
 	_, err = f.Register(t.Context(), f.view(), bob, testBrowser, c.Value, answer, "", false)
@@ -206,11 +220,13 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 	var field *validation.FieldError
 	_, err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "a\u202ename", false)
 	assert.ErrorAs(t, err, &field, "a name that turns round")
+
 	require.NoError(t, errorOf(f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "mine", false)))
 	have, _ = f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, f.Remove(t.Context(), f.user, have.Passkeys[0].GetId()))
 	_, err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "again", false)
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "an answer of before brings a removed passkey back")
+
 	assert.ErrorIs(t, f.Remove(t.Context(), f.user, bobs), command.NotFound, "removing another user's")
 }
 

@@ -49,12 +49,14 @@ func TestPasswordCheckFoldsNamesAndFailsUniformly(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.mustCreateUser("Bob")
+
 	for _, name := range []string{"bob", "BOB", "ｂｏｂ"} {
 		w.assertLoginSucceeds(name, testPassword, "")
 	}
 	w.assertLoginSucceeds("bob", "a long\u00a0phrase of mine", "") // OpaqueString: a space is a space
 	n := w.countAttempts()
 	assert.Zero(t, n, "good logins without failures before made %d writes", n)
+
 	disabled := w.mustCreateUser("disabled")
 	off := identity.ProfileOf(disabled)
 	enabled := false
@@ -68,6 +70,7 @@ func TestPasswordCheckFoldsNamesAndFailsUniformly(t *testing.T) {
 		w.assertLoginFails("locked", "another phrase", "")
 	}
 	w.countAttempts()
+
 	want := w.assertLoginFails("bob", "another phrase", "")
 	w.countAttempts()
 	for _, tt := range []struct{ cause, name, password string }{
@@ -103,6 +106,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		}
 		w.assertLoginFails("bob", testPassword, "")
 	})
+
 	t.Run("strangers can't lock out a browser that its owner is known at", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -113,6 +117,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		w.assertLoginSucceeds("bob", testPassword, "home")
 		w.assertLoginFails("bob", testPassword, "")
 	})
+
 	t.Run("a known browser is locked by its own guesses", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -123,6 +128,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		w.assertLoginFails("bob", testPassword, "home")
 		w.assertLoginSucceeds("bob", testPassword, "")
 	})
+
 	t.Run("guesses while it is locked prolong nothing, and its end is the end", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -130,6 +136,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		for range 3 {
 			w.assertLoginFails("bob", "another phrase", "")
 		}
+
 		w.AdvanceClock(4 * time.Minute)
 		w.assertLoginFails("bob", "another phrase", "")
 		w.AdvanceClock(59 * time.Second)
@@ -137,6 +144,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		w.AdvanceClock(2 * time.Second)
 		w.assertLoginSucceeds("bob", testPassword, "")
 	})
+
 	t.Run("the right password clears the count", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -147,6 +155,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 			w.assertLoginSucceeds("bob", testPassword, "")
 		}
 	})
+
 	t.Run("a known browser is not locked by another one", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -154,6 +163,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		for range 3 {
 			w.assertLoginFails("bob", "another phrase", "cafe")
 		}
+
 		w.assertLoginFails("bob", testPassword, "cafe")
 		w.assertLoginSucceeds("bob", testPassword, "home")
 		w.assertLoginSucceeds("bob", testPassword, "")
@@ -161,6 +171,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		require.NoError(t, err, "the account as such is locked by one browser")
 		assert.False(t, locked, "the account as such is locked by one browser")
 	})
+
 	t.Run("locked names that nobody has don't push a locked user out of the list", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -169,11 +180,13 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 			w.assertLoginFails("nobody", testPassword, "")
 			w.assertLoginFails("bob", "another phrase", "")
 		}
+
 		all, err := w.users.AllLocked(w.view(), tenant, 1)
 		require.NoError(t, err)
 		require.Len(t, all, 1)
 		assert.Equal(t, id, all[0].GetId())
 	})
+
 	t.Run("unlocking ends every lock, of many browsers too", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -189,10 +202,12 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 				})
 			}
 		}
+
 		locked, err := w.users.IsLocked(w.view(), tenant, id)
 		require.NoError(t, err, "locked by strangers")
 		assert.True(t, locked, "locked by strangers")
 		w.assertLoginFails("bob", testPassword, "home")
+
 		require.NoError(t, w.users.Unlock(context.Background(), tenant, id))
 		w.assertLoginSucceeds("bob", testPassword, "")
 		w.assertLoginSucceeds("bob", testPassword, "home")
@@ -200,6 +215,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		require.NoError(t, err, "left of the counters")
 		assert.Empty(t, left, "left of the counters")
 	})
+
 	t.Run("a wrong password that can't be counted is no answer", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -208,6 +224,7 @@ func TestWrongPasswordsLockTheAccount(t *testing.T) {
 		_, err := w.check("bob", "another phrase", "")
 		assert.ErrorIs(t, err, command.ErrUnavailable)
 	})
+
 	t.Run("without a leader even the right password waits", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)

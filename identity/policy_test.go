@@ -36,6 +36,7 @@ func TestTenantPolicyOfPasswords(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	w.setPasswordPolicy(&state.PasswordPolicy{MinLength: 14, MaxLength: 64, Refused: []string{"Correct Horse Battery", "ｋｅｙｒａｆｔ is ours"}})
+
 	tests := []struct {
 		name, password string
 		rule           validation.Rule
@@ -51,6 +52,7 @@ func TestTenantPolicyOfPasswords(t *testing.T) {
 		{name: "what can't be typed", password: "fourteen \x00 characters", rule: identity.RuleTyped},
 		{name: "a good one", password: "fourteen chars and more"},
 	}
+
 	for i, tt := range tests {
 		user := "alice.in.wonderland"
 		if tt.rule == "" {
@@ -60,6 +62,7 @@ func TestTenantPolicyOfPasswords(t *testing.T) {
 		if tt.password == "" { // unusable for login, and not a new password
 			_, err = w.users.ChangePassword(t.Context(), w.view(), w.mustCreateUser("empty"), "")
 		}
+
 		var field *validation.FieldError
 		errors.As(err, &field)
 		assert.Equal(t, tt.rule == "", err == nil, "%s: got %v, want the rule %q", tt.name, err, tt.rule)
@@ -121,12 +124,14 @@ func TestUnsafePasswordPoliciesAreRefused(t *testing.T) {
 		{name: "all at their edges", policy: &state.PasswordPolicy{MinLength: 8, MaxLength: 1024, Failures: 3, Window: 60, Lock: 86_400}},
 		{name: "none"},
 	}
+
 	for _, tt := range tests {
 		p := tt.policy
 		if p == nil {
 			p = &state.PasswordPolicy{}
 		}
 		err := identity.FoldPolicy(p)
+
 		var field *validation.FieldError
 		errors.As(err, &field)
 		assert.Equal(t, tt.field == "", err == nil, "%s: got %v, want an error of %q", tt.name, err, tt.field)
@@ -146,15 +151,18 @@ func TestChangePasswordIsOneWrite(t *testing.T) {
 	require.NoError(t, err, "%v", made)
 	require.True(t, identity.MustChange(made, []string{identity.AMRPassword}), "%v", made)
 	require.False(t, identity.MustChange(made, []string{"pop", identity.AMRFactors}), "%v", made)
+
 	_, err = r.New(t.Context(), w.view(), tenant, made.GetId())
 	require.NoError(t, err)
 	user, err := w.view().User(tenant, made.GetId())
 	require.NoError(t, err)
 	require.NotNil(t, user)
+
 	var field *validation.FieldError
 	_, err = w.users.ChangePassword(t.Context(), w.view(), user, testPassword)
 	require.ErrorAs(t, err, &field, "the password of before")
 	assert.Equal(t, identity.RuleSame, field.Rule, "the password of before")
+
 	w.proposed = nil
 	changed, err := w.users.ChangePassword(t.Context(), w.view(), user, "a newer phrase of mine")
 	require.NoError(t, err)
@@ -162,6 +170,7 @@ func TestChangePasswordIsOneWrite(t *testing.T) {
 	assert.False(t, changed.GetMustChangePassword())
 	assert.Empty(t, changed.GetResetHash())
 	assert.NotZero(t, changed.GetSessionsAfter())
+
 	_, err = w.users.ChangePassword(t.Context(), w.view(), user, "another phrase of mine")
 	assert.ErrorIs(t, err, command.Stale, "a change of a user of before")
 	w.assertLoginFails("alice", testPassword, "")

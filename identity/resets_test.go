@@ -257,6 +257,7 @@ func TestPagingListsEachSessionOnce(t *testing.T) {
 			theirs = started.Session.GetId()
 		}
 	}
+
 	seen := map[string]int{}
 	after, pages := "", 0
 	for {
@@ -272,9 +273,11 @@ func TestPagingListsEachSessionOnce(t *testing.T) {
 		}
 		after = next
 	}
+
 	require.Len(t, seen, 5)
 	assert.Equal(t, 3, pages)
 	assert.Zero(t, seen[theirs])
+
 	for id := range seen {
 		has, err := s.HasActive(w.view(), alice, id)
 		require.True(t, has, "a session of hers is none")

@@ -36,6 +36,7 @@ func TestSessionIsValidInItsTenantUntilItEnds(t *testing.T) {
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)
 	user := w.mustCreateUser("alice")
+
 	start := func() string {
 		started, err := s.Start(t.Context(), w.FSM.View(), "default", user, identity.Authentication{AMR: []string{"pwd"}, ACR: "1"})
 		value, made := started.Cookie, started.Session
@@ -49,20 +50,24 @@ func TestSessionIsValidInItsTenantUntilItEnds(t *testing.T) {
 		require.NoError(t, err)
 		return found.Session != nil && found.User.GetId() == user.GetId()
 	}
+
 	value := start()
 	require.True(t, signedIn("default", value), "a fresh session is none")
 	assert.False(t, signedIn("acme", value), "a cookie of another tenant, a changed one or none is good")
 	assert.False(t, signedIn("default", value[:len(value)-1]), "a cookie of another tenant, a changed one or none is good")
 	assert.False(t, signedIn("default", value+"A"), "a cookie of another tenant, a changed one or none is good")
 	assert.False(t, signedIn("default", ""), "a cookie of another tenant, a changed one or none is good")
+
 	w.AdvanceClock(90 * time.Minute)
 	used, err := s.FromCookie(w.FSM.View(), "default", value)
 	renewed := used.Cookie
 	require.NoError(t, err, "a session that is used is not renewed")
 	require.NotEmpty(t, renewed, "a session that is used is not renewed")
+
 	w.AdvanceClock(time.Hour)
 	assert.False(t, signedIn("default", value), "the idle time is not that of the last use")
 	assert.True(t, signedIn("default", renewed), "the idle time is not that of the last use")
+
 	for range 20 { // it expires despite activity
 		w.AdvanceClock(time.Hour)
 		if again, _ := s.FromCookie(w.FSM.View(), "default", renewed); again.Cookie != "" {
@@ -70,12 +75,14 @@ func TestSessionIsValidInItsTenantUntilItEnds(t *testing.T) {
 		}
 	}
 	assert.False(t, signedIn("default", renewed), "a session outlives its lifetime")
+
 	value = start()
 	found, _ := s.FromCookie(w.FSM.View(), "default", value)
 	for range 2 { // the second time is no error
 		require.NoError(t, s.EndSession(t.Context(), "default", found.Session.GetId()))
 	}
 	assert.False(t, signedIn("default", value), "an ended session is good")
+
 	value = start()
 	require.NoError(t, w.users.EndLogins(t.Context(), w.FSM.View(), "default", user.GetId()))
 	assert.False(t, signedIn("default", value), "a session outlives the end of all logins")
@@ -88,6 +95,7 @@ func TestLoginsEndWithARestore(t *testing.T) {
 	w := newTestEnv(t)
 	s := newTestSessions(t, w.Node)
 	user := w.mustCreateUser("alice")
+
 	start := func() (string, *state.Session) {
 		started, err := s.Start(t.Context(), w.FSM.View(), "default", user, identity.Authentication{AMR: []string{"pwd"}, ACR: "1"})
 		value, made := started.Cookie, started.Session
@@ -99,14 +107,17 @@ func TestLoginsEndWithARestore(t *testing.T) {
 		require.NoError(t, err)
 		return found.Session != nil
 	}
+
 	ended, made := start()
 	backup := w.Backup(t)
 	err := s.EndSession(t.Context(), "default", made.GetId())
 	require.NoError(t, err, "it has not ended")
 	require.False(t, signedIn(ended), "it has not ended")
+
 	w.AdvanceClock(time.Second)
 	w.Restore(t, backup)
 	assert.False(t, signedIn(ended), "a session that was ended is good again")
+
 	w.AdvanceClock(time.Second)
 	fresh, _ := start()
 	assert.True(t, signedIn(fresh), "after a restore nobody can sign in")

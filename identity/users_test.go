@@ -26,12 +26,14 @@ func TestCreate(t *testing.T) {
 		Roles: []string{"staff"}, Groups: []string{"all"}, Entitlements: []string{"beta"}, SecondFactor: true,
 		Claims: map[string]json.RawMessage{"department": []byte(`"sales"`), "age": []byte(`7`)},
 	}
+
 	u, err := w.users.Create(ctx, tenant, full)
 	require.NoError(t, err)
 	assert.Len(t, u.GetId(), 22)
 	assert.Equal(t, "alice", u.GetKey())
 	assert.Regexp(t, `^\$argon2id\$`, u.GetPassword())
 	assert.NotContains(t, u.GetPassword(), testPassword)
+
 	back, err := json.Marshal(identity.ProfileOf(u))
 	require.NoError(t, err)
 	assert.False(t, bytes.Contains(back, []byte("argon2")), "the profile shows the password: %s", back)
@@ -42,6 +44,7 @@ func TestCreate(t *testing.T) {
 	assert.Equal(t, `"sales"`, string(again.Claims["department"]), "the profile is not what was given")
 	assert.True(t, again.SecondFactor, "the profile is not what was given")
 	assert.True(t, again.EmailVerified, "the profile is not what was given")
+
 	_, err = w.users.Create(ctx, tenant, &identity.Profile{Username: "ＡＬＩＣＥ"})
 	assert.ErrorIs(t, err, command.Conflict, "a second account of one name")
 	_, err = w.users.Create(ctx, tenant, &identity.Profile{Username: "alice2", Email: "alice@example.com"})
@@ -68,6 +71,7 @@ func TestProfileRules(t *testing.T) {
 	for i := range many {
 		many[i] = "x"
 	}
+
 	for _, tt := range []struct {
 		name, field string
 		p           identity.Profile
@@ -108,21 +112,25 @@ func TestUpdate(t *testing.T) {
 		{"a new password ends all logins", identity.Profile{Username: "alice", Password: "a newer phrase of mine"}, true},
 		{"disabling ends all logins", identity.Profile{Username: "alice", Enabled: &off}, true},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
 			old := w.mustCreateUser("alice")
 			head := w.view().Head()
+
 			u, err := w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration())
 			require.NoError(t, err)
 			assert.Equal(t, tt.ends, u.GetSessionsAfter() != 0, "whether the sessions end")
 			assert.Equal(t, tt.ends, w.view().Head() > head, "whether the tokens are revoked")
 			assert.Equal(t, tt.p.Password != "", u.GetPassword() != old.GetPassword(), "the password changed")
+
 			_, err = w.users.Update(ctx, w.view(), tenant, old.GetId(), &tt.p, old.GetGeneration())
 			assert.ErrorIs(t, err, command.Stale, "a change of what has changed")
 		})
 	}
+
 	t.Run("a name that another has is refused, one's own in another case is not", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -133,6 +141,7 @@ func TestUpdate(t *testing.T) {
 		_, err = w.users.Update(ctx, w.view(), tenant, id, &identity.Profile{Username: "Alice"}, 0)
 		assert.NoError(t, err)
 	})
+
 	t.Run("logins end and the user goes", func(t *testing.T) {
 		t.Parallel()
 		w := newTestEnv(t)
@@ -147,6 +156,7 @@ func TestUpdate(t *testing.T) {
 				t.Errorf("head %d after %d: no revocation of the subject", w.view().Head(), head)
 			}
 		}
+
 		err := w.users.EndLogins(ctx, w.view(), tenant, id)
 		assert.ErrorIs(t, err, command.NotFound, "error %v for a user who is gone", err)
 		w.mustCreateUser("alice") // the name is free again

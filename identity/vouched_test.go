@@ -93,6 +93,7 @@ func TestGrantedRolesAreToldFromExternalOnes(t *testing.T) {
 	for _, role := range []string{"ops", "clerk"} {
 		w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: tenant, Name: role}})
 	}
+
 	ada := identity.ExternalUser{Store: "p1", ID: "1", Username: "corp/ada", Roles: []string{"ops"}}
 	want := func(what string, u *state.User, has, granted bool) {
 		t.Helper()
@@ -100,8 +101,10 @@ func TestGrantedRolesAreToldFromExternalOnes(t *testing.T) {
 		assert.Equal(t, has, v.HasRole(tenant, u, "ops"), what)
 		assert.Equal(t, granted, v.HasGrantedRole(tenant, u, "ops"), what)
 	}
+
 	u := w.mustProvision(ada)
 	want("said by the provider", u, true, false)
+
 	edit := func(roles ...string) *state.User {
 		t.Helper()
 		p := identity.ProfileOf(u)
@@ -111,13 +114,17 @@ func TestGrantedRolesAreToldFromExternalOnes(t *testing.T) {
 		return changed
 	}
 	want("after another change", edit("ops", "clerk"), true, false)
+
 	edit("clerk")
 	want("given by an administrator", edit("clerk", "ops"), true, true)
+
 	u = w.mustProvision(ada)
 	assert.Contains(t, u.GetRoles(), "clerk", "what was given here is gone")
 	want("both say so", u, true, true)
+
 	ada.Roles = nil
 	want("the provider says it no more", w.mustProvision(ada), true, true)
+
 	edit()
 	ada.Roles = []string{"ops"}
 	ada.Mapped = true
@@ -137,16 +144,19 @@ func TestUnstorableClaimsDoNotBlockLogin(t *testing.T) {
 	require.Len(t, u.GetAttributes(), 1)
 	assert.Equal(t, "dept", u.GetAttributes()[0].GetName())
 	assert.Empty(t, u.GetRoles())
+
 	for i := range 300 {
 		p.Claims["claim"+strconv.Itoa(i)] = json.RawMessage(`"` + strings.Repeat("x", 200) + `"`)
 	}
 	if u := w.mustProvision(p); len(u.GetAttributes()) < 10 {
 		t.Errorf("of many claims the record holds %d", len(u.GetAttributes()))
 	}
+
 	p.Claims = map[string]json.RawMessage{"dept": json.RawMessage("null")}
 	u = w.mustProvision(p)
 	assert.False(t, slices.ContainsFunc(u.GetAttributes(), func(a *state.Attribute) bool { return a.GetName() == "dept" }),
 		"a claim that is taken away is still there")
+
 	for i := range 200 {
 		p.Roles = append(p.Roles, "of the provider "+strconv.Itoa(i))
 	}
@@ -158,6 +168,7 @@ func TestUnstorableClaimsDoNotBlockLogin(t *testing.T) {
 	}
 	_, err := w.users.Update(t.Context(), w.view(), tenant, u.GetId(), own, 0)
 	require.NoError(t, err)
+
 	u = w.mustProvision(p)
 	assert.Contains(t, u.GetRoles(), "given here 199", "a role that was given here is gone")
 }

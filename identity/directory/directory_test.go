@@ -139,16 +139,21 @@ func TestFailsOverAndReturnsToRecoveredServer(t *testing.T) {
 		_, err := both.VerifyPassword(t.Context(), "alice", testPassword)
 		assert.NoError(t, err, what)
 	}
+
 	login("both are there")
+
 	one.Kill()
 	login("the first was killed")
+
 	one.Start(t)
 	two.Kill()
 	pass(time.Minute)
 	login("the first is back, the second was killed")
+
 	one.Kill()
 	_, err := both.VerifyPassword(t.Context(), "alice", testPassword)
 	assert.ErrorIs(t, err, directory.ErrUnavailable, "with no server")
+
 	one.Start(t)
 	pass(time.Minute)
 	login("one is back")
@@ -206,10 +211,12 @@ func TestCallsToHostileServerReturnInTime(t *testing.T) {
 					serving.Go(func() { defer func() { _ = c.Close() }(); serve(c) })
 				}
 			})
+
 			d, err := directory.New(directory.Config{
 				URLs: []string{"ldap://" + ln.Addr().String()}, UserBase: testpeer.BaseDN, Dial: dial, Timeout: 200 * time.Millisecond, Connections: 1,
 			})
 			require.NoError(t, err)
+
 			var callers sync.WaitGroup
 			for range 40 {
 				callers.Go(func() {
@@ -219,6 +226,7 @@ func TestCallsToHostileServerReturnInTime(t *testing.T) {
 				})
 			}
 			callers.Wait()
+
 			d.Close()
 			_ = ln.Close()
 			serving.Wait()

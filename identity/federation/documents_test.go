@@ -26,17 +26,20 @@ func TestMetadataIsRefetchedAndOutlastsAnOutage(t *testing.T) {
 		assert.Equal(t, wantReads, reads, "%v", err)
 		assert.Equal(t, wantGood, err == nil, "%v", err)
 	}
+
 	get(0, freshDocument, 1, true)
 	get(9*time.Minute, freshDocument, 1, true)
 	get(0, againDocument, 2, true) // it may have changed its certificate
 	get(20*time.Second, againDocument, 2, true)
 	get(10*time.Minute, freshDocument, 3, true)
+
 	down = true
 	get(11*time.Minute, freshDocument, 4, true)
 	get(time.Second, freshDocument, 4, true) // not fetched at each login
 	get(23*time.Hour, freshDocument, 5, true)
 	get(time.Hour, freshDocument, 6, false)
 	get(time.Second, freshDocument, 6, false)
+
 	down = false
 	get(retryDocument, freshDocument, 7, true)
 }

@@ -25,6 +25,7 @@ func alice(isVerified bool) *state.User {
 func TestWhichNameIDAnApplicationGets(t *testing.T) {
 	t.Parallel()
 	const refused = "refused"
+
 	for _, tt := range []struct {
 		name        string
 		application *samlApplication

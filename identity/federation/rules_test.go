@@ -29,6 +29,7 @@ func TestProviderSettingsAreChecked(t *testing.T) {
 	const own, document = "https://sts.example", "https://corp.example/metadata"
 	const entra = "https://login.microsoftonline.com/{tenantid}/v2.0"
 	broker := &Broker{cfg: Config{Outbound: outbound.New(outbound.Config{})}}
+
 	for _, tt := range []struct {
 		name   string
 		change *provider
@@ -58,6 +59,7 @@ func TestProviderSettingsAreChecked(t *testing.T) {
 		proto.Merge(p, tt.change)
 		assert.Equal(t, tt.want, refusedField(t, broker.CheckProvider(p, own)), tt.name)
 	}
+
 	assert.ErrorContains(t, broker.CheckProvider(&provider{Name: "corp", Kind: KindOIDC, Issuer: entra}, own), "your tenant's ID")
 }
 

@@ -13,6 +13,7 @@ import (
 func TestProviderAuthTimeMapsToLocalClock(t *testing.T) {
 	t.Parallel()
 	const now, left = 1_800_000_000, 1_800_000_000 - 30
+
 	for name, c := range map[string]struct {
 		at, made int64
 		trust    bool

@@ -49,18 +49,22 @@ func TestForeignUserNeedsEveryRealmTrusted(t *testing.T) {
 	guest := mustDecodeToken(t, svc.TokenOf(t, "SALES.COM", "bob", now))
 	_, err := s.Accept(guest, now)
 	assertErrorContains(t, "a realm that is not named", "from another realm", err)
+
 	s.Trusted = map[string]string{"SALES.COM": "", "MID.COM": ""}
 	got, err := s.Accept(guest, now)
 	require.NoError(t, err, "a realm that is named")
 	assert.Equal(t, "bob", got.Name, "a realm that is named")
 	assert.Equal(t, "SALES.COM", got.Realm, "a realm that is named")
+
 	got, err = s.Accept(mustDecodeToken(t, svc.Token(t, "bob", now)), now)
 	require.NoError(t, err, "one of our own")
 	assert.Equal(t, svc.Realm, got.Realm, "one of our own")
+
 	for _, realm := range []string{"sales.com", "SALES.COM.", "A.SALES.COM", ""} {
 		_, err := s.Accept(mustDecodeToken(t, svc.TokenOf(t, realm, "bob", now)), now)
 		assertErrorContains(t, realm, "from another realm", err)
 	}
+
 	for _, c := range []struct{ client, transited, want string }{
 		{"SALES.COM", "", ""},
 		{"SALES.COM", "MID.COM", ""},
@@ -77,6 +81,7 @@ func TestForeignUserNeedsEveryRealmTrusted(t *testing.T) {
 			t.Errorf("%s through %q: %v", c.client, c.transited, err)
 		}
 	}
+
 	s.Trusted["SALES.COM"] = "S-1-5-21-1-2-3"
 	_, err = s.Accept(guest, now)
 	assertErrorContains(t, "a domain whose ticket has no PAC", "compare them", err)
@@ -146,6 +151,7 @@ func TestSPNEGOMustListKerberosFirst(t *testing.T) {
 	t.Parallel()
 	s, svc, now := newTestService(t)
 	good := mustDecodeToken(t, svc.Token(t, "alice", now)) // Kerberos alone
+
 	krb, old, ntlm := asn1.ObjectIdentifier{1, 2, 840, 113554, 1, 2, 2}, asn1.ObjectIdentifier{1, 2, 840,
 		48018, 1, 2, 2}, asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 311, 2, 2, 10}
 	tag := func(n uint8) casn1.Tag { return casn1.Tag(n).ContextSpecific().Constructed() }
@@ -171,6 +177,7 @@ func TestSPNEGOMustListKerberosFirst(t *testing.T) {
 		})
 		return b.BytesOrPanic()
 	}
+
 	for name, token := range map[string][]byte{
 		"Kerberos": negotiate(good, nil, krb, ntlm), "as Windows writes it": negotiate(good, nil, old, krb, ntlm), "no SPNEGO": good,
 	} {
@@ -178,6 +185,7 @@ func TestSPNEGOMustListKerberosFirst(t *testing.T) {
 		require.NoError(t, err, name)
 		assert.Equal(t, "alice", got.Name, name)
 	}
+
 	for name, c := range map[string]struct {
 		token []byte
 		want  string

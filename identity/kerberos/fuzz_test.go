@@ -20,19 +20,23 @@ func FuzzTokens(f *testing.F) {
 	keys, err := kerberos.ReadKeytab(svc.Keytab)
 	require.NoError(f, err)
 	s := &kerberos.Service{Realm: svc.Realm, Names: []string{svc.Name}, Keys: keys}
+
 	good, err := base64.StdEncoding.DecodeString(svc.Token(f, "alice", now))
 	require.NoError(f, err)
 	got, err := s.Accept(good, now)
 	require.NoError(f, err)
 	require.Equal(f, "alice", got.Name)
+
 	inner, err := kerberos.Unwrap(good)
 	require.NoError(f, err)
 	f.Add(good, inner)
 	f.Add([]byte("NTLMSSP\x00\x01\x00\x00\x00"), []byte{0x6e, 0x80})
 	f.Add([]byte{0x60, 0x84, 0xff, 0xff, 0xff, 0xff, 6, 6, 0x2b, 6, 1, 5, 5, 2}, []byte{0x6e, 0x03, 0x30, 0x01, 0x00})
+
 	f.Fuzz(func(t *testing.T, token, message []byte) {
 		one, err1 := s.Accept(token, now)
 		two, err2 := s.Open(message, now)
+
 		var refusal *kerberos.Refusal
 		for _, err := range []error{err1, err2} {
 			if err != nil && !errors.As(err, &refusal) {

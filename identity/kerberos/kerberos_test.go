@@ -38,6 +38,7 @@ func TestTicketsOfMIT(t *testing.T) {
 	s := &kerberos.Service{Realm: testpeer.Realm, Names: []string{"HTTP/localhost"}, Keys: mustReadKeytab(t, keytab)}
 	k.SignIn(t, "alice", "10m")
 	token := mustDecodeToken(t, k.Token(t))
+
 	now := time.Now()
 	got, err := s.Accept(token, now)
 	require.NoError(t, err)
@@ -46,9 +47,11 @@ func TestTicketsOfMIT(t *testing.T) {
 	require.NotEmpty(t, got.ID)
 	assert.Nil(t, got.PAC)
 	assert.Equal(t, "its PAC names no groups", got.NoPAC)
+
 	next, err := s.Accept(mustDecodeToken(t, k.Token(t)), now)
 	require.NoError(t, err, "another authenticator")
 	assert.NotEqual(t, got.ID, next.ID, "another authenticator")
+
 	refuses := func(name, want string, s kerberos.Service, now time.Time) {
 		t.Helper()
 		_, err := s.Accept(token, now)
@@ -56,12 +59,14 @@ func TestTicketsOfMIT(t *testing.T) {
 		require.ErrorAs(t, err, &refusal, name)
 		assert.Contains(t, refusal.Why, want, name)
 	}
+
 	other := *s
 	other.Names = []string{"cifs/localhost"}
 	refuses("another service", "settings don't name", other, now)
 	other = *s
 	other.Realm = "OTHER.COM"
 	refuses("another realm", "is from the realm", other, now)
+
 	refuses("a clock behind", "clock", *s, got.Made.Add(-kerberos.DefaultSkew-time.Second))
 	refuses("a clock ahead", "clock", *s, got.Made.Add(kerberos.DefaultSkew+time.Second))
 	refuses("an expired ticket", "expired", *s, now.Add(15*time.Minute+time.Minute))
@@ -69,6 +74,7 @@ func TestTicketsOfMIT(t *testing.T) {
 		_, err := s.Accept(token, got.Made.Add(at))
 		assert.NoError(t, err, "just within the skew, %s", at)
 	}
+
 	// After a key change, older tickets need the old keys.
 	other = *s
 	other.Keys = mustReadKeytab(t, k.ExportKeytab(t, "HTTP/localhost"))
@@ -77,6 +83,7 @@ func TestTicketsOfMIT(t *testing.T) {
 	both.Keys = slices.Concat(other.Keys, s.Keys)
 	_, err = both.Accept(token, now)
 	assert.NoError(t, err, "with both versions")
+
 	for i := range token { // a modified ticket is rejected or identifies the same user
 		changed := slices.Clone(token)
 		changed[i] ^= 0x41

@@ -29,6 +29,7 @@ func forgePAC(t *testing.T, message []byte, k kerberos.Key, sign bool, change fu
 		t.Helper()
 		require.NoError(t, err)
 	}
+
 	var req messages.APReq
 	check(req.Unmarshal(message))
 	key := types.EncryptionKey{KeyType: k.Type, KeyValue: k.Value}
@@ -38,9 +39,11 @@ func forgePAC(t *testing.T, message []byte, k kerberos.Key, sign bool, change fu
 	check(part.Unmarshal(plain))
 	var inner types.AuthorizationData
 	check(inner.Unmarshal(part.AuthorizationData[0].ADData))
+
 	at := bytes.Index(plain, inner[0].ADData)
 	pac := plain[at : at+len(inner[0].ADData)]
 	change(pac)
+
 	if sign {
 		server := pacBuffer(pac, 6)
 		sum := server[4:min(len(server), 16)]
@@ -52,6 +55,7 @@ func forgePAC(t *testing.T, message []byte, k kerberos.Key, sign bool, change fu
 		check(err)
 		copy(sum, made)
 	}
+
 	req.Ticket.EncPart, err = crypto.GetEncryptedData(plain, key, usageTicket, req.Ticket.EncPart.KVNO)
 	check(err)
 	out, err := req.Marshal()
@@ -79,10 +83,12 @@ func testForgedPACs(t *testing.T, s *kerberos.Service, message []byte) {
 			version = k
 		}
 	}
+
 	nothing := func([]byte) {}
 	got, err := s.Open(forgePAC(t, message, version, true, nothing), time.Now())
 	require.NoError(t, err, "what is signed again is not taken, so nothing is shown")
 	require.NotNil(t, got.PAC, "what is signed again is not taken, so nothing is shown")
+
 	for _, c := range []struct {
 		name, want string
 		sign       bool

@@ -65,6 +65,7 @@ func TestFaultyHelperAuthenticatesNobody(t *testing.T) {
 	c, answer := runSambaHandshake(t)
 	a, err := ntlm.ReadResponse(answer)
 	require.NoError(t, err)
+
 	for name, tt := range map[string]struct {
 		script string
 		down   bool
@@ -84,6 +85,7 @@ func TestFaultyHelperAuthenticatesNobody(t *testing.T) {
 			d := ntlm.NewDomain([]string{"/bin/sh", "-c", tt.script})
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
+
 			var all sync.WaitGroup
 			for range 10 {
 				all.Go(func() {

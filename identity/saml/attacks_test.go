@@ -56,11 +56,13 @@ func TestSignatureWrappingIsRefused(t *testing.T) {
 	p := splitResponse(t)
 	_, err := verifyMessage([]byte(p.response), expect())
 	require.NoError(t, err, "the response that is taken apart")
+
 	// A valid response, signed as a whole, for the attacks that wrap it.
 	signed := string(must(trustedSigner().SignResponse(testGrant(), nil))(t))
 	outer := signaturePart.FindString(signed)
 	bare := strings.Replace(signed, outer, "", 1)
 	forged := withNewRootID(strings.Replace(strings.Replace(bare, p.signature, "", 1), ">alice<", ">admin<", 1))
+
 	inSignature := func(inner string) string {
 		return strings.Replace(p.signature, "</ds:Signature>", "<ds:Object>"+inner+"</ds:Object></ds:Signature>", 1)
 	}
@@ -71,6 +73,7 @@ func TestSignatureWrappingIsRefused(t *testing.T) {
 		at := strings.LastIndex(xml, "</")
 		return xml[:at] + add + xml[at:]
 	}
+
 	rows := map[string]string{
 		"XSW1 the honest response in the signature of an evil one":     after(forged, strings.Replace(outer, "</ds:Signature>", bare+"</ds:Signature>", 1)),
 		"XSW2 the honest response beside its signature in an evil one": after(forged, outer+bare),
@@ -97,6 +100,7 @@ func TestSignatureWrappingIsRefused(t *testing.T) {
 		"a response of another issuer":             strings.Replace(p.response, ">"+idp+"<", ">https://other.example<", 1),
 		"SAML 1.1":                                 strings.ReplaceAll(p.assertion, `Version="2.0"`, `MajorVersion="1"`),
 	}
+
 	for name, xml := range rows {
 		if a, err := verifyMessage([]byte(xml), expect()); err == nil {
 			t.Errorf("%s: taken, about %s", name, a.Subject.Value)
@@ -114,6 +118,7 @@ func TestMalformedSignaturesAreRefused(t *testing.T) {
 	p := splitResponse(t)
 	const enveloped = `<ds:Transform Algorithm="http://www.w3.org/2000/09/xmldsig#enveloped-signature"></ds:Transform>`
 	reference := regexp.MustCompile(`<ds:Reference .*</ds:Reference>`).FindString(p.signature)
+
 	for _, row := range []struct{ name, from, to, says string }{
 		{"no URI", regexp.MustCompile(` URI="[^"]*"`).FindString(reference), ``, "does not reference the element"},
 		{"the whole document", regexp.MustCompile(`URI="[^"]*"`).FindString(reference), `URI=""`, "does not reference the element"},
@@ -134,6 +139,7 @@ func TestMalformedSignaturesAreRefused(t *testing.T) {
 		_, err := verifyMessage([]byte(xml), expect())
 		assert.ErrorContains(t, err, row.says, row.name)
 	}
+
 	// The sender's own certificate in KeyInfo counts for nothing.
 	_, err := verifyMessage(must(attackerSigner().SignResponse(testGrant(), nil))(t), expect())
 	assert.Error(t, err, "a response is good by the certificate that it brings")
@@ -152,6 +158,7 @@ func TestAmbiguousXMLIsRefused(t *testing.T) {
 		}
 		return s
 	}
+
 	for _, row := range []struct{ name, xml, says string }{
 		{"a comment in a name", strings.Replace(good, ">alice<", ">ali<!-- -->ce<", 1), "comment"},
 		{"an instruction in a name", strings.Replace(good, ">alice<", ">ali<?x?>ce<", 1), "processing instruction"},
@@ -182,6 +189,7 @@ func TestAmbiguousXMLIsRefused(t *testing.T) {
 		_, err := saml.Read([]byte(row.xml), nil)
 		assert.ErrorContains(t, err, row.says, row.name)
 	}
+
 	// CDATA is ordinary text: the complete canonical form is read.
 	a, err := verifyMessage([]byte(strings.Replace(good, ">alice<", "><![CDATA[ali]]>ce<", 1)), expect())
 	require.NoError(t, err, "a name with CDATA")
@@ -196,10 +204,12 @@ func TestAttacksOnEncryptedAssertionsFail(t *testing.T) {
 	bare := strings.Replace(sealed, outer, "", 1)
 	_, err := verifyMessage([]byte(bare), expect())
 	assert.NoError(t, err, "a signed assertion, encrypted, in a response that is not signed")
+
 	forged := string(must(attackerSigner().SignResponse(testGrant(), &trustedSigner().Key.PublicKey))(t))
 	forged = strings.Replace(forged, signaturePart.FindString(forged), "", 1)
 	_, err = verifyMessage([]byte(forged), expect())
 	assert.Error(t, err, "who encrypts to us is believed")
+
 	values := regexp.MustCompile(`<xenc:CipherValue>([^<]*)`).FindAllStringSubmatch(bare, -1)
 	key, data := values[0][1], values[1][1]
 	other := base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{1}, 256))
@@ -218,6 +228,7 @@ func TestAttacksOnEncryptedAssertionsFail(t *testing.T) {
 	for _, s := range said {
 		assert.Equal(t, said[0], s)
 	}
+
 	for name, change := range map[string][2]string{
 		"CBC": {"http://www.w3.org/2009/xmlenc11#aes256-gcm", "http://www.w3.org/2001/04/xmlenc#aes256-cbc"}, "PKCS#1 v1.5": {"rsa-oaep-mgf1p", "rsa-1_5"},
 	} {

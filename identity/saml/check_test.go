@@ -24,6 +24,7 @@ func TestWrongRecipientTimeOrSubjectIsRefused(t *testing.T) {
 		ours        = `<saml:AudienceRestriction><saml:Audience>https://id.example</saml:Audience></saml:AudienceRestriction>`
 		said        = `<saml:SubjectConfirmationData ` + ends + ` Recipient="` + endpoint + `"></saml:SubjectConfirmationData>`
 	)
+
 	for _, row := range []struct{ name, from, to, says string }{
 		{"as it is", "", "", ""},
 		{"fractions of a second", ends, `NotOnOrAfter="2027-01-15T08:05:00.123Z"`, ""},
@@ -52,6 +53,7 @@ func TestWrongRecipientTimeOrSubjectIsRefused(t *testing.T) {
 		} else if xml == good {
 			t.Errorf("%s: nothing was changed in\n%s", row.name, good)
 		}
+
 		a, err := verifyMessage(must(trustedSigner().SignXML(xml))(t), expect())
 		switch {
 		case row.says == "" && (err != nil || a.Subject.Value != "alice"):
@@ -86,20 +88,25 @@ func TestOnlySignedLogoutContentIsTrusted(t *testing.T) {
 		}
 		return c.Open(keys)
 	}
+
 	c, err := read(trustedSigner(), &saml.LogoutResponse{})
 	require.NoError(t, err, "a good one")
 	assert.True(t, c.Ended, "a good one")
 	assert.Equal(t, idp, c.Issuer, "a good one")
+
 	c, err = read(trustedSigner(), &saml.LogoutResponse{Partial: true})
 	require.NoError(t, err, "not everybody there has heard of it")
 	assert.False(t, c.Ended, "not everybody there has heard of it")
+
 	_, err = read(attackerSigner(), &saml.LogoutResponse{})
 	assert.Error(t, err, "another's signature counts")
+
 	failed := strings.ReplaceAll(string(must(trustedSigner().Sign(&saml.LogoutResponse{Issuer: idp, Now: now}))(t)),
 		"status:Success", "status:Responder")
 	c, err = saml.ReadLogoutAnswer([]byte(failed))
 	require.NoError(t, err, "one that says that it has failed")
 	assert.False(t, c.Ended, "one that says that it has failed")
+
 	_, err = saml.ReadLogoutAnswer(must(trustedSigner().SignResponse(testGrant(), nil))(t))
 	assert.Error(t, err, "an answer to a login passes for one")
 }

@@ -23,6 +23,7 @@ func TestProviderMetadataIsValidated(t *testing.T) {
 	t.Parallel()
 	good := string(must(saml.WriteMetadata(testEntity(idp)))(t))
 	two := `<EntitiesDescriptor xmlns="urn:oasis:names:tc:SAML:2.0:metadata">` + good + strings.ReplaceAll(good, idp, "https://other.example") + `</EntitiesDescriptor>`
+
 	for _, row := range []struct{ name, xml, id, says string }{
 		{"as it is", good, idp, ""},
 		{"whoever it is", good, "", ""},
@@ -47,10 +48,12 @@ func TestProviderMetadataIsValidated(t *testing.T) {
 			assert.Len(t, e.IDP.SSO, 1, row.name)
 		}
 	}
+
 	e, err := saml.ReadMetadata([]byte(strings.ReplaceAll(good, ` use="encryption"`, "")), idp, now)
 	require.NoError(t, err, "a key without a use is for both")
 	require.Len(t, e.IDP.Signing, 2, "a key without a use is for both")
 	assert.Len(t, e.IDP.Encryption, 1, "a key without a use is for both")
+
 	e, err = saml.ReadMetadata([]byte(strings.Replace(good, idp+"/sso", "javascript:alert(1)", 1)), idp, now)
 	require.NoError(t, err)
 	assert.Empty(t, e.IDP.SSO)

@@ -32,6 +32,7 @@ func TestRedirectSignatureCoversReceivedBytes(t *testing.T) {
 	_, other, _ := strings.Cut(must(trustedSigner().RedirectURL(endpoint, "SAMLRequest",
 		&saml.AuthnRequest{ID: "_2", Issuer: "https://app.example", Now: now}, ""))(t), "?")
 	without := func(name string) string { return strings.ReplaceAll("&"+raw, "&"+part[name], "")[1:] }
+
 	for _, row := range []struct {
 		name, raw string
 		good      bool
@@ -57,8 +58,10 @@ func TestRedirectSignatureCoversReceivedBytes(t *testing.T) {
 		err := saml.VerifyQuery(row.raw, "SAMLRequest", []crypto.PublicKey{trustedSigner().Key.Public()})
 		assert.Equal(t, row.good, err == nil, "%s: %v", row.name, err)
 	}
+
 	err := saml.VerifyQuery(raw, "SAMLRequest", []crypto.PublicKey{attackerSigner().Key.Public()})
 	assert.Error(t, err, "it is good by another's key")
+
 	var bomb bytes.Buffer
 	w, err := flate.NewWriter(&bomb, flate.BestCompression)
 	require.NoError(t, err)
@@ -68,6 +71,7 @@ func TestRedirectSignatureCoversReceivedBytes(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, w.Close())
+
 	if _, err := saml.DecodeRedirect(base64.StdEncoding.EncodeToString(bomb.Bytes())); err == nil {
 		t.Errorf("%d bytes become 64 MiB", bomb.Len())
 	}
@@ -90,6 +94,7 @@ func FuzzRequest(f *testing.F) {
 		require.NoError(f, err)
 		f.Add(data)
 	}
+
 	keys := []crypto.PublicKey{trustedSigner().Key.Public()}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if c, err := saml.ReadLogoutAnswer(data); err == nil {
@@ -98,6 +103,7 @@ func FuzzRequest(f *testing.F) {
 				assert.False(t, signed.Ended, "a forged status was believed")
 			}
 		}
+
 		r, err := saml.ReadRequest(data)
 		if err != nil {
 			return

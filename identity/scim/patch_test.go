@@ -131,6 +131,7 @@ func TestARefusedPatchStillRemovesMembers(t *testing.T) {
 	members := func(op, list string) string { return `{"op":"` + op + `","path":"members","value":[` + list + `]}` }
 	group := func() Object { return decode(t, `{"displayName":"Sales","members":[{"value":"ann"},{"value":"bob"}]}`) }
 	const annAndNobody = `{"value":"ann"},{"value":""}`
+
 	for _, tt := range []struct {
 		name, operations string
 		refusal          error
@@ -151,6 +152,7 @@ func TestARefusedPatchStillRemovesMembers(t *testing.T) {
 	} {
 		_, endAccess, err := Groups.patch(t.Context(), "g1", group(), patchOf(t, tt.operations))
 		assert.ErrorIs(t, err, tt.refusal, tt.name)
+
 		doc, err := endAccess(group())
 		require.NoError(t, err)
 		var remaining []string
