@@ -14,6 +14,7 @@ func TestChainsDifferOnlyAtComparablePoints(t *testing.T) {
 	point := func(epoch, index uint64, chain byte) chainPoint {
 		return chainPoint{Epoch: epoch, Index: index, Chain: [32]byte{chain}}
 	}
+
 	for name, test := range map[string]struct {
 		leaders  chainPoint
 		snapshot bool         // a snapshot is installed after the leader's point has arrived
@@ -35,6 +36,7 @@ func TestChainsDifferOnlyAtComparablePoints(t *testing.T) {
 		var h chainHistory
 		h.record(point(1, 10, 1))
 		h.record(point(1, 12, 2))
+
 		err := h.expect(test.leaders)
 		if test.snapshot {
 			h.forget()
@@ -42,6 +44,7 @@ func TestChainsDifferOnlyAtComparablePoints(t *testing.T) {
 		for _, p := range test.then {
 			h.record(p)
 		}
+
 		assert.ErrorIs(t, err, test.err, name)
 		assert.Equal(t, test.differs, errors.Is(h.Err(), ErrStale), "%s: whether the node is stale", name)
 		assert.Empty(t, h.expected, name)

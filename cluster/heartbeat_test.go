@@ -61,15 +61,18 @@ func deposeDuringWrite(t *testing.T, round int) {
 	config.HeartbeatTimeout = 100 * time.Millisecond
 	config.ElectionTimeout = 100 * time.Millisecond
 	config.LeaderLeaseTimeout = 100 * time.Millisecond
+
 	store, snaps, trans, other := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), openTestTransport(t), openTestTransport(t)
 	defer func() { _ = other.Close() }()
 	err := raft.BootstrapCluster(config, store, store, snaps, trans,
 		raft.Configuration{Servers: []raft.Server{{ID: "a", Address: trans.LocalAddr()}}})
 	require.NoError(t, err)
+
 	a, err := raft.NewRaft(config, noopFSM{}, store, store, snaps, trans)
 	require.NoError(t, err)
 	defer func() { _ = a.Shutdown().Error() }()
 	testwait.Until(t, "a leader", func() bool { return a.State() == raft.Leader && a.Barrier(0).Error() == nil })
+
 	term := a.CurrentTerm()
 	before := a.LastIndex()
 	heartbeat := &raft.AppendEntriesRequest{
@@ -78,6 +81,7 @@ func deposeDuringWrite(t *testing.T, round int) {
 	}
 	require.NoError(t, other.AppendEntries("a", trans.LocalAddr(), heartbeat, &raft.AppendEntriesResponse{}))
 	_ = a.Apply([]byte(fmt.Sprint(round)), 50*time.Millisecond).Error() // lost or refused
+
 	last, err := store.LastIndex()
 	require.NoError(t, err)
 	for i := before + 1; i <= last; i++ {

@@ -33,21 +33,25 @@ func TestTinyWritesOfOneClientKeepNobodyOut(t *testing.T) {
 	if q.queuedCommands() != maxQueued {
 		t.Fatalf("the flood was refused at %d commands", q.queuedCommands())
 	}
+
 	audited, err := command.WithAudit("a", []byte("{}"), &command.Revoke{Tenant: "a"})
 	require.NoError(t, err)
 	assert.Equal(t, callerOf(&command.Revoke{}), callerOf(audited), "an administrator's revocation does not wait with the other revocations")
+
 	others := map[*unit]bool{}
 	for _, c := range []command.Command{issueFor("orders"), audited, &command.Consume{Tenant: "a"}, &command.Revoke{Tenant: "b"}} {
 		u := unitOf(c, begun.Add(2*maxAge))
 		others[u] = true
 		assert.True(t, q.push(u), "%T was refused", c)
 	}
+
 	batch := q.popBatch(5, command.MaxEntry)
 	for _, u := range batch {
 		delete(others, u)
 	}
 	require.Len(t, batch, 5)
 	assert.Empty(t, others)
+
 	q.rejectAll(errNotDone)
 	assert.Zero(t, q.queuedCommands())
 	assert.Zero(t, q.bytes)

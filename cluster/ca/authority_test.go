@@ -85,10 +85,12 @@ func TestIssueTakesNothingButTheKey(t *testing.T) {
 		},
 	}, key)
 	require.NoError(t, err)
+
 	der, err := a.IssueCertificate(csr, ca.Identity{ClusterID: "c1", NodeID: "n9"}, now())
 	require.NoError(t, err)
 	cert, err := x509.ParseCertificate(der)
 	require.NoError(t, err)
+
 	id, err := ca.IdentityOf(cert)
 	require.NoError(t, err)
 	assert.Equal(t, "n9", id.NodeID)
@@ -105,11 +107,13 @@ func TestIssueRefusesBadRequests(t *testing.T) {
 	a := mustCreateCA(t, "c1")
 	_, good, err := ca.NewRequest("n1")
 	require.NoError(t, err)
+
 	request := func(key any) []byte {
 		der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 		require.NoError(t, err)
 		return der
 	}
+
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, err)
 	_, edKey, err := ed25519.GenerateKey(rand.Reader)
@@ -118,9 +122,11 @@ func TestIssueRefusesBadRequests(t *testing.T) {
 	require.NoError(t, err)
 	authorityKey, err := x509.ParsePKCS8PrivateKey(a.KeyDER())
 	require.NoError(t, err)
+
 	forged := append([]byte(nil), good...)
 	forged[len(forged)-1] ^= 1
 	id := ca.Identity{ClusterID: "c1", NodeID: "n1"}
+
 	tests := []struct {
 		name string
 		csr  []byte
@@ -144,6 +150,7 @@ func TestIssueRefusesBadRequests(t *testing.T) {
 		{"a time after the authority's end", good, id, now().Add(ca.AuthorityLifetime), "valid from"},
 		{"a time before the authority's beginning", good, id, now().Add(-2 * ca.Backdate), "valid from"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -151,6 +158,7 @@ func TestIssueRefusesBadRequests(t *testing.T) {
 			assert.ErrorContains(t, err, tt.want)
 		})
 	}
+
 	_, err = a.IssueCertificate(good, id, now())
 	assert.NoError(t, err, "the good request")
 }

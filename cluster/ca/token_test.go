@@ -32,12 +32,14 @@ func TestParseJoinTokenRefuses(t *testing.T) {
 	token, err := ca.NewJoinToken([32]byte{9}, "10.0.0.1:8444")
 	require.NoError(t, err)
 	good := token.Encode()
+
 	swapped := []byte(good)
 	i := 20
 	for swapped[i] == swapped[i+1] {
 		i++
 	}
 	swapped[i], swapped[i+1] = swapped[i+1], swapped[i]
+
 	for name, text := range map[string]string{
 		"nothing":                   "",
 		"another prefix":            "krj2_" + good[5:],

@@ -31,6 +31,7 @@ func TestAClockIsWrongIfItLeavesTheMajority(t *testing.T) {
 	t.Parallel()
 	type offsets = map[string]int64
 	three := []string{"n1", "n2", "n3"}
+
 	for _, c := range []struct {
 		name               string
 		voters             []string
@@ -51,9 +52,11 @@ func TestAClockIsWrongIfItLeavesTheMajority(t *testing.T) {
 	} {
 		var votes clockVotes
 		judgeRound(&votes, 0, c.voters, offsets{"n1": 0, "n2": 0, "n3": 0})
+
 		later := int64(sampleLife + 1)
 		got := judgeRound(&votes, later, c.voters, c.offsets)
 		assert.Equal(t, c.running, got.IsWrong(), "%s: %+v", c.name, got)
+
 		got = judgeRound(new(clockVotes), later, c.voters, c.offsets)
 		assert.Equal(t, c.restarted, got.IsWrong(), "%s, after a start: %+v", c.name, got)
 	}

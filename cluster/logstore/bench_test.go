@@ -52,6 +52,7 @@ func startBare(b *testing.B, voters int) *raft.Raft {
 		transports = append(transports, trans)
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint(i)), Address: trans.LocalAddr()})
 	}
+
 	leads := make(chan *raft.Raft, voters)
 	for i, trans := range transports {
 		r := startVoter(b, raft.ServerID(fmt.Sprint(i)), trans, members)
@@ -63,6 +64,7 @@ func startBare(b *testing.B, voters int) *raft.Raft {
 			}
 		}()
 	}
+
 	leader := <-leads
 	if err := leader.Barrier(0).Error(); err != nil {
 		b.Fatal(err)
@@ -78,16 +80,19 @@ func startVoter(b *testing.B, id raft.ServerID, trans raft.Transport, members ra
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = store.Close() })
+
 	files, err := NewSnapshots(dir, 1, Options{Fatal: func(err error) { b.Error(err) }})
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	c := raft.DefaultConfig()
 	c.LocalID = id
 	c.Logger = hclog.NewNullLogger()
 	c.NoLegacyTelemetry = true
 	c.SnapshotThreshold, c.SnapshotInterval = 1<<62, 24*time.Hour // Keyraft triggers snapshots itself, by size
 	c.CommitTimeout = 10 * time.Millisecond
+
 	if err := raft.BootstrapCluster(c, store.LogStore(), store.StableStore(), files, trans, members); err != nil {
 		b.Fatal(err)
 	}
@@ -113,6 +118,7 @@ func BenchmarkStore(b *testing.B) {
 		b.Cleanup(func() { _ = store.Close() })
 		return store
 	}
+
 	b.Run("append", func(b *testing.B) {
 		entries := open(b).LogStore()
 		var took []time.Duration
@@ -123,9 +129,11 @@ func BenchmarkStore(b *testing.B) {
 			}
 			took = append(took, time.Since(begun))
 		}
+
 		slices.Sort(took)
 		b.ReportMetric(float64(took[len(took)/2])/float64(time.Microsecond), "p50-us")
 	})
+
 	b.Run("verify", func(b *testing.B) {
 		store := open(b)
 		entries := newLogEntries(1, 20_000, 1)
@@ -133,6 +141,7 @@ func BenchmarkStore(b *testing.B) {
 			entry.Data = make([]byte, 200)
 		}
 		require.NoError(b, store.LogStore().StoreLogs(entries))
+
 		for b.Loop() {
 			if err := store.Verify(); err != nil {
 				b.Fatal(err)

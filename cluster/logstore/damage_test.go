@@ -92,9 +92,11 @@ func TestACrashInsideAnAppendKeepsOlderEntries(t *testing.T) {
 	s := openStore(t, path, Options{})
 	appendEach(t, s, 1, 5, 1)
 	require.NoError(t, s.LogStore().DeleteRange(1, 2))
+
 	oldStamp := readFile(t, path+StampSuffix)
 	oldMeta := readFile(t, path)[:2*os.Getpagesize()] // bbolt writes a meta page only after it has synced the data
 	require.NoError(t, s.LogStore().StoreLogs(newLogEntries(6, 100, 1)))
+
 	for name, test := range map[string]struct {
 		tear func(file []byte)
 		last uint64
@@ -117,6 +119,7 @@ func TestACrashInsideAnAppendKeepsOlderEntries(t *testing.T) {
 		test.tear(file)
 		overwrite(t, crashed+StampSuffix, oldStamp)
 		require.NoError(t, os.WriteFile(crashed, file, 0o600))
+
 		again := openStore(t, crashed, Options{})
 		assertLog(t, again.LogStore(), 3, test.last)
 		appendEach(t, again, test.last+1, test.last+1, 2)
@@ -166,12 +169,15 @@ func TestTheLogFollowsAModel(t *testing.T) {
 	path := logPath(t)
 	terms := map[uint64]uint64{}
 	first, next := uint64(1), uint64(1)
+
 	for round := range uint64(12) {
 		s := openStore(t, path, Options{CacheEntries: 1})
 		l := s.LogStore()
+
 		stop := make(chan struct{})
 		var reader sync.WaitGroup
 		reader.Go(func() { readUntil(t, s, stop) })
+
 		for step := range uint64(20) {
 			within := first + random.Uint64N(max(next-first, 1))
 			switch random.IntN(8) {
@@ -193,6 +199,7 @@ func TestTheLogFollowsAModel(t *testing.T) {
 					next++
 				}
 			}
+
 			for index := max(first, 3) - 2; index <= next+1; index++ {
 				var got raft.Log
 				err := l.GetLog(index, &got)
@@ -203,6 +210,7 @@ func TestTheLogFollowsAModel(t *testing.T) {
 				}
 			}
 		}
+
 		close(stop)
 		reader.Wait()
 		require.NoError(t, s.Close())

@@ -83,15 +83,18 @@ func startCluster(t *testing.T, n int) []*testNode {
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(addr), Address: addr})
 		nodes = append(nodes, &testNode{trans: trans, fsm: new(recordingFSM), fatal: newFatalRecorder()})
 	}
+
 	for i, nd := range nodes {
 		for _, other := range nodes {
 			nd.trans.Connect(other.trans.LocalAddr(), other.trans)
 		}
+
 		dir := t.TempDir()
 		o := Options{Fatal: nd.fatal.call, Stall: 2 * time.Second, CacheEntries: 8}
 		nd.store, nd.fault = openFaulty(t, dir+"/log.db", o)
 		snapshots, err := NewSnapshots(dir, 1, o)
 		require.NoError(t, err)
+
 		c := raft.DefaultConfig()
 		c.LocalID = members.Servers[i].ID
 		c.Logger = hclog.NewNullLogger()
@@ -100,10 +103,12 @@ func startCluster(t *testing.T, n int) []*testNode {
 		c.LeaderLeaseTimeout = 3 * time.Second
 		c.CommitTimeout = 5 * time.Millisecond
 		c.TrailingLogs = 10
+
 		require.NoError(t, raft.BootstrapCluster(c, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans, members))
 		nd.raft, err = raft.NewRaft(c, nd.fsm, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans)
 		require.NoError(t, err)
 		nd.store.halt = haltWait
+
 		t.Cleanup(func() {
 			ended := make(chan struct{})
 			go func() {
@@ -144,17 +149,20 @@ func TestRaftRunsOnTheLogStore(t *testing.T) {
 	faketime.RunInProcess(t, func(t *testing.T) {
 		nodes := startCluster(t, 3)
 		lead := waitForLeader(t, nodes)
+
 		for i := range 60 {
 			require.NoError(t, lead.raft.Apply(fmt.Appendf(nil, "line %d", i), 5*time.Second).Error())
 		}
 		for _, n := range nodes {
 			testwait.Until(t, "all lines everywhere", func() bool { return n.fsm.count() == 60 })
 		}
+
 		snap := lead.raft.Snapshot()
 		require.NoError(t, snap.Error())
 		first, err := lead.store.LogStore().FirstIndex()
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, first, uint64(40))
+
 		state := []byte("one\ntwo\nthree")
 		meta := &raft.SnapshotMeta{Version: 1, Size: int64(len(state)), Index: 500, Term: 1}
 		require.NoError(t, lead.raft.Restore(meta, bytes.NewReader(state), 10*time.Second))
@@ -212,10 +220,12 @@ func TestALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 			}
 			return nil
 		}, nil)
+
 		err := lead.raft.Apply([]byte("lost"), 5*time.Second).Error()
 		assert.Error(t, err, "a write that could not be stored was acknowledged")
 		lead.fatal.wait(t)
 		writes := lead.fault.writes.Load()
+
 		var rest []*testNode
 		for _, n := range nodes {
 			if n != lead {
@@ -224,6 +234,7 @@ func TestALeaderWithEIOIsNotElectedAgain(t *testing.T) {
 		}
 		next := waitForLeader(t, rest)
 		assert.NoError(t, next.raft.Apply([]byte("after"), 5*time.Second).Error(), "write at the new leader")
+
 		if n := lead.fault.writes.Load(); n != writes {
 			t.Errorf("%d writes reached the broken disk", n-writes)
 		}

@@ -64,6 +64,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	seen := map[string]int{}
 	s, err := NewSnapshots(t.TempDir(), 2, Options{Observe: func(op string, _ time.Duration) { seen[op]++ }})
 	require.NoError(t, err)
+
 	large := strings.Repeat("0123456789abcdef", 1<<16) // 1 MiB
 	for index := range uint64(3) {
 		sink, err := create(t, s, 10+index)
@@ -76,14 +77,17 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		if index == 0 {
 			continue
 		}
+
 		cancelled, err := create(t, s, 100)
 		require.NoError(t, err)
 		require.NoError(t, cancelled.Cancel())
 	}
+
 	list, err := s.List()
 	require.NoError(t, err)
 	require.Len(t, list, 2)
 	require.EqualValues(t, 12, list[0].Index)
+
 	meta, r, err := s.Open(list[0].ID)
 	require.NoError(t, err)
 	got, err := io.ReadAll(r)
@@ -91,6 +95,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, got, 33<<20)
 	assert.EqualValues(t, 3, meta.Term)
+
 	assert.NotZero(t, seen["snapshot_write"])
 	assert.NotZero(t, seen["snapshot_close"])
 }
@@ -109,10 +114,12 @@ func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 				if op == "hang" {
 					o.Stall = 100 * time.Millisecond
 				}
+
 				logs := openStore(t, logPath(t), Options{Latch: latch})
 				snapshots, err := NewSnapshots(t.TempDir(), 1, o)
 				require.NoError(t, err)
 				store := snapshots.(*snapshotStore)
+
 				release := make(chan struct{})
 				f := &faultySnapshots{SnapshotStore: store.files, fault: func(at string) error {
 					if op == "hang" && at == "write" {
@@ -127,14 +134,18 @@ func TestSnapshotFaultsCloseTheLatch(t *testing.T) {
 					f.create = syscall.EIO
 				}
 				store.files = f
+
 				result := make(chan error, 1)
 				go func() { result <- snapshotOnce(t, store, op) }()
 				fatal.wait(t)
+
 				err = logs.LogStore().StoreLogs(newLogEntries(1, 1, 1))
 				assert.ErrorIs(t, err, storage.ErrBroken, "the log under the same latch")
+
 				close(release)
 				err = <-result
 				assert.ErrorIs(t, err, storage.ErrBroken, "the snapshot")
+
 				_, err = store.List()
 				assert.ErrorIs(t, err, storage.ErrBroken, "list")
 				_, err = create(t, store, 9)

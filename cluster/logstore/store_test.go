@@ -87,6 +87,7 @@ func TestAHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
 		s, f := openFaulty(t, logPath(t), Options{Fatal: fatal.call, Stall: 100 * time.Millisecond})
 		l := s.LogStore()
 		require.NoError(t, l.StoreLogs(newLogEntries(1, 3, 1)))
+
 		release, result := make(chan struct{}), make(chan error, 1)
 		f.set(func(string) error { <-release; return nil }, nil)
 		go func() { result <- l.StoreLogs(newLogEntries(4, 4, 1)) }()
@@ -96,11 +97,13 @@ func TestAHungWriteClosesTheLatchWhileItHangs(t *testing.T) {
 			t.Errorf("the hung write returned early with %v; it may still land", err)
 		default:
 		}
+
 		writes := f.writes.Load()
 		assertRefused(t, s, l)
 		if n := f.writes.Load(); n != writes {
 			t.Errorf("%d calls reached the hung disk", n-writes)
 		}
+
 		assert.ErrorIs(t, s.Close(), storage.ErrBroken, "close")
 		close(release)
 		err := <-result
@@ -141,6 +144,7 @@ func TestTheFirstWriteErrorClosesTheLatch(t *testing.T) {
 		{"a damaged page makes bbolt panic", func(string) error { panic("assertion failed: Page expected to be: 9") }, nil, -1,
 			func(s *Store) error { return s.LogStore().StoreLogs(newLogEntries(4, 6, 1)) }},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -148,10 +152,12 @@ func TestTheFirstWriteErrorClosesTheLatch(t *testing.T) {
 			path := logPath(t)
 			s, f := openFaulty(t, path, Options{Fatal: fatal.call})
 			require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 3, 1)))
+
 			f.torn = tt.torn
 			f.set(tt.before, tt.after)
 			assert.ErrorIs(t, tt.write(s), storage.ErrBroken, "the failed write")
 			fatal.wait(t)
+
 			f.set(nil, nil)
 			f.torn = -1
 			writes := f.writes.Load()
@@ -159,8 +165,10 @@ func TestTheFirstWriteErrorClosesTheLatch(t *testing.T) {
 			if n := f.writes.Load(); n != writes {
 				t.Errorf("%d calls reached the disk after the first error", n-writes)
 			}
+
 			assert.ErrorIs(t, s.Close(), storage.ErrBroken, "close")
 			assert.EqualValues(t, 1, fatal.calls.Load())
+
 			again := openStore(t, path, Options{})
 			last, err := again.LogStore().LastIndex()
 			require.NoError(t, err)
@@ -244,12 +252,14 @@ func TestDeletesAreChunkedAndACrashBetweenThemLeavesNoHole(t *testing.T) {
 		{"more than there is", 0, 9999, 0, 0, 0, [][2]uint64{{1, 1000}, {1001, 2000}, {2001, 3000}, {3001, 3200}}},
 		{"above the end is nothing", 3201, 9000, 0, 1, 3200, nil},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			path := logPath(t)
 			s, f := openFaulty(t, path, Options{})
 			require.NoError(t, s.LogStore().StoreLogs(newLogEntries(1, 3200, 1)))
+
 			done := 0
 			f.set(func(op string) error {
 				if done++; op == "delete" && done == tt.crashAt {
@@ -257,11 +267,13 @@ func TestDeletesAreChunkedAndACrashBetweenThemLeavesNoHole(t *testing.T) {
 				}
 				return nil
 			}, nil)
+
 			err := s.LogStore().DeleteRange(tt.low, tt.high)
 			require.Equal(t, tt.crashAt > 0, err != nil, "delete: %v", err)
 			if !slices.Equal(f.deletes, tt.chunks) {
 				t.Errorf("transactions %v, want %v", f.deletes, tt.chunks)
 			}
+
 			_ = s.Close()
 			assertLog(t, openStore(t, path, Options{}).LogStore(), tt.first, tt.last)
 		})
@@ -398,6 +410,7 @@ func TestADamagedFileIsAnErrorNotACrash(t *testing.T) {
 			return b
 		}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -407,14 +420,17 @@ func TestADamagedFileIsAnErrorNotACrash(t *testing.T) {
 				require.NoError(t, s.LogStore().StoreLogs(newLogEntries(i*100+1, i*100+100, 1)))
 			}
 			require.NoError(t, s.Close())
+
 			file, err := os.ReadFile(path)
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(path, tt.damage(file), 0o600))
+
 			again, err := Open(path, Options{})
 			if err != nil {
 				return // reported when the store opens
 			}
 			defer func() { _ = again.Close() }()
+
 			for i := uint64(1); i <= 2000; i++ {
 				if again.LogStore().GetLog(i, &raft.Log{}) != nil {
 					return // reported by the read

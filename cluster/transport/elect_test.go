@@ -26,12 +26,14 @@ func TestRaftRunsOnTheTransport(t *testing.T) {
 		trans = append(trans, tr)
 		servers = append(servers, raft.Server{ID: raft.ServerID(node), Address: tr.LocalAddr()})
 	}
+
 	var nodes []*raft.Raft
 	for i, tr := range trans {
 		cfg := raft.DefaultConfig()
 		cfg.LocalID = servers[i].ID
 		cfg.Logger = hclog.NewNullLogger()
 		cfg.NoLegacyTelemetry = true
+
 		store := raft.NewInmemStore()
 		r, err := raft.NewRaft(cfg, &raft.MockFSM{}, store, store, raft.NewInmemSnapshotStore(), tr)
 		require.NoError(t, err)
@@ -41,6 +43,7 @@ func TestRaftRunsOnTheTransport(t *testing.T) {
 		require.NoError(t, r.BootstrapCluster(raft.Configuration{Servers: servers}).Error())
 		nodes = append(nodes, r)
 	}
+
 	leader := func() *raft.Raft {
 		for _, r := range nodes {
 			if r.State() == raft.Leader {
@@ -49,17 +52,20 @@ func TestRaftRunsOnTheTransport(t *testing.T) {
 		}
 		return nil
 	}
+
 	testwait.Until(t, "a leader", func() bool { return leader() != nil })
 	testwait.Until(t, "a write", func() bool {
 		r := leader() // look up again: a slow machine may elect twice
 		return r != nil && r.Apply([]byte("x"), wait).Error() == nil
 	})
+
 	for _, r := range nodes {
 		testwait.Until(t, "the write at every node", func() bool {
 			l := leader()
 			return l != nil && r.AppliedIndex() >= l.CommitIndex() && l.CommitIndex() > 1
 		})
 	}
+
 	// Without a write followers hear of their leader by heartbeats alone.
 	quiet := time.Now()
 	for _, r := range nodes {

@@ -116,10 +116,12 @@ func serveEcho(t testing.TB, l net.Listener) {
 			if err != nil {
 				return
 			}
+
 			wg.Add(1)
 			go func() {
 				defer wg.Done()
 				defer func() { _ = c.Close() }()
+
 				b := make([]byte, 1)
 				for {
 					if _, err := c.Read(b); err != nil {
@@ -132,6 +134,7 @@ func serveEcho(t testing.TB, l net.Listener) {
 			}()
 		}
 	}()
+
 	t.Cleanup(wg.Wait) // must be registered before the Mux's cleanup to run after it; see newEchoMux
 }
 

@@ -393,11 +393,13 @@ func TestMembersDontCountAgainstTheConnectionLimit(t *testing.T) {
 	cfg.MaxConnsPerIP = 2
 	m := newEchoMux(t, cfg)
 	peer := listen(t, cluster.config(t, "n2"))
+
 	for i := range 6 {
 		c, err := peer.RaftLayer().Dial(raft.ServerAddress(m.Addr().String()), wait)
 		require.NoError(t, err, "connection %d", i)
 		require.NoError(t, checkEcho(c), "connection %d", i)
 	}
+
 	join := func() (net.Conn, error) {
 		c, err := transport.DialJoin(t.Context(), m.Addr().String(), cluster.authority.Fingerprint())
 		if err != nil {
@@ -405,6 +407,7 @@ func TestMembersDontCountAgainstTheConnectionLimit(t *testing.T) {
 		}
 		return c, checkEcho(c)
 	}
+
 	var joiners []net.Conn
 	for i := range 2 {
 		c, err := join()
@@ -413,6 +416,7 @@ func TestMembersDontCountAgainstTheConnectionLimit(t *testing.T) {
 	}
 	_, err := join()
 	assert.Error(t, err, "a third joiner of one address is let in")
+
 	for _, c := range joiners {
 		_ = c.Close()
 	}
@@ -476,9 +480,11 @@ func TestListenRefusesABadConfig(t *testing.T) {
 			t.Errorf("%s is accepted", name)
 		}
 	}
+
 	cfg := cluster.config(t, "n1")
 	cfg.AdvertiseAddr = "node-1.example:0"
 	m := listen(t, cfg)
+
 	host, port, err := net.SplitHostPort(m.Addr().String())
 	require.NoError(t, err)
 	assert.Equal(t, "node-1.example", host)

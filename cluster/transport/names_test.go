@@ -30,19 +30,24 @@ func TestResolveKeepsTheLastGoodAnswer(t *testing.T) {
 		}
 	})
 	defer s.stop()
+
 	expect := func(stage string, want ...string) {
 		t.Helper()
 		got, err := s.resolve(t.Context(), "n2.example:9764")
 		require.Empty(t, cmp.Diff(want, got, cmpopts.EquateEmpty()), "%s: %v", stage, err)
 		require.Equal(t, want == nil, err != nil, "%s: %v", stage, err)
 	}
+
 	answers <- nil
 	expect("before any good answer")
+
 	answers <- []string{"192.0.2.1", "2001:db8::1"}
 	expect("with an answer", "192.0.2.1:9764", "[2001:db8::1]:9764")
 	expect("while DNS is silent", "192.0.2.1:9764", "[2001:db8::1]:9764")
+
 	answers <- nil
 	expect("after a failure", "192.0.2.1:9764", "[2001:db8::1]:9764")
+
 	testwait.Until(t, "the new address", func() bool {
 		select {
 		case answers <- []string{"192.0.2.2"}:

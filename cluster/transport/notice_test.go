@@ -42,6 +42,7 @@ func startBareNodes(t *testing.T, changes ...func(*transport.Config)) (leader, v
 		for _, change := range changes {
 			change(&cfg)
 		}
+
 		var err error
 		n.trans, err = transport.NewRaft(listen(t, cfg).RaftLayer(), transport.RaftConfig{
 			Room: func(size uint64) error {
@@ -55,6 +56,7 @@ func startBareNodes(t *testing.T, changes ...func(*transport.Config)) (leader, v
 		members.Servers = append(members.Servers, raft.Server{ID: n.id, Address: n.trans.LocalAddr()})
 	}
 	members.Servers[2].Suffrage = raft.Nonvoter
+
 	for _, n := range nodes {
 		c := raft.DefaultConfig()
 		c.LocalID = n.id
@@ -63,6 +65,7 @@ func startBareNodes(t *testing.T, changes ...func(*transport.Config)) (leader, v
 		c.ElectionTimeout = time.Hour
 		c.LeaderLeaseTimeout = time.Hour
 		c.CommitTimeout = time.Hour
+
 		store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 		require.NoError(t, raft.BootstrapCluster(c, store, store, snapshots, n.trans, members))
 		var err error
@@ -70,9 +73,11 @@ func startBareNodes(t *testing.T, changes ...func(*transport.Config)) (leader, v
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = n.Shutdown().Error() })
 	}
+
 	leader, voter, nonVoter = nodes[0], nodes[1], nodes[2]
 	leader.trans.Attach(leader.Raft)
 	nonVoter.trans.Attach(nonVoter.Raft)
+
 	elect := &raft.TimeoutNowRequest{RPCHeader: newHeartbeatRequest("").RPCHeader}
 	require.NoError(t, voter.trans.TimeoutNow(leader.id, leader.trans.LocalAddr(), elect, &raft.TimeoutNowResponse{}))
 	testwait.Until(t, "a leader", func() bool { return leader.State() == raft.Leader })

@@ -56,6 +56,7 @@ func TestHeartbeatsWaitLikeEveryMessage(t *testing.T) {
 			}
 			answered <- err
 		}()
+
 		select {
 		case rpc := <-to.Consumer():
 			got, ok := rpc.Command.(*raft.AppendEntriesRequest)
@@ -67,6 +68,7 @@ func TestHeartbeatsWaitLikeEveryMessage(t *testing.T) {
 		case <-time.After(wait):
 			t.Fatal("the heartbeat did not arrive")
 		}
+
 		err := <-answered
 		assert.NoError(t, err)
 	}
@@ -157,6 +159,7 @@ func TestMalformedRaftFramesCloseOnlyTheirConnection(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = trans.Close() })
 	peer := listen(t, cluster.config(t, "n2"))
+
 	for name, frame := range map[string][]byte{
 		"an unknown kind of message":   {99, 1, 2, 3},
 		"a 4 GiB string":               {0, 0xdb, 0xff, 0xff, 0xff, 0xff, 'a'},
@@ -169,12 +172,14 @@ func TestMalformedRaftFramesCloseOnlyTheirConnection(t *testing.T) {
 		c, err := peer.RaftLayer().Dial(raft.ServerAddress(server.Addr().String()), wait)
 		require.NoError(t, err, name)
 		require.NoError(t, c.SetDeadline(time.Now().Add(wait)))
+
 		if _, err := c.Write(frame); err != nil && name != "a bomb of nested lists" {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if half, ok := c.(interface{ CloseWrite() error }); ok {
 			_ = half.CloseWrite()
 		}
+
 		if b, err := io.ReadAll(c); len(b) != 0 {
 			t.Errorf("%s: answered with %d bytes (%v)", name, len(b), err)
 		} else if err != nil && errors.Is(err, io.ErrNoProgress) {
@@ -182,6 +187,7 @@ func TestMalformedRaftFramesCloseOnlyTheirConnection(t *testing.T) {
 		}
 		_ = c.Close()
 	}
+
 	select {
 	case rpc := <-trans.Consumer():
 		t.Errorf("rubbish reached raft as %#v", rpc.Command)
@@ -211,6 +217,7 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 		go func() { done <- sender.AppendEntries("x", to.LocalAddr(), req, &raft.AppendEntriesResponse{}) }()
 		return done
 	}
+
 	installed := make(chan error, 1)
 	go func() {
 		req := &raft.InstallSnapshotRequest{RPCHeader: newHeartbeatRequest(from.LocalAddr()).RPCHeader, Term: 7, Size: 3}
@@ -219,12 +226,14 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 	snapshot := mustReceiveRPC(t, to)
 	_, ok := snapshot.Command.(*raft.InstallSnapshotRequest)
 	require.True(t, ok, "received %T", snapshot.Command)
+
 	select {
 	case err := <-beat(from.NetworkTransport, newHeartbeatRequest(from.LocalAddr())):
 		assert.NoError(t, err, "the leader's heartbeat")
 	case <-time.After(wait):
 		t.Fatal("the leader's heartbeat waits for the snapshot")
 	}
+
 	later := newHeartbeatRequest(from.LocalAddr())
 	later.Term = 8
 	foreignBeats := []<-chan error{beat(from.NetworkTransport, later), beat(other.NetworkTransport, newHeartbeatRequest(other.LocalAddr()))}
@@ -238,11 +247,13 @@ func TestHeartbeatsWhileASnapshotIsInstalled(t *testing.T) {
 		err := <-s
 		assert.NoError(t, err)
 	}
+
 	_, err := io.Copy(io.Discard, snapshot.Reader)
 	assert.NoError(t, err)
 	snapshot.Respond(&raft.InstallSnapshotResponse{Term: 7, Success: true}, nil)
 	err = <-installed
 	assert.NoError(t, err, "the snapshot")
+
 	after := beat(from.NetworkTransport, newHeartbeatRequest(from.LocalAddr()))
 	rpc := mustReceiveRPC(t, to) // as before: through the main loop
 	rpc.Respond(&raft.AppendEntriesResponse{Term: 7, Success: true}, nil)

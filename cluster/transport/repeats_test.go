@@ -20,6 +20,7 @@ func TestOnlyARepeatToAHealthyFollowerIsLeftOut(t *testing.T) {
 			r.note("n2", "here", heartbeat, accepted)
 		}
 	}
+
 	for name, c := range map[string]struct {
 		leftOut bool
 		change  func(*repeats, *request)
