@@ -23,6 +23,7 @@ func BenchmarkValidateHandler(b *testing.B) {
 	})
 	require.NoError(b, err)
 	defer s.Shutdown(context.Background())
+
 	raw := "GET /validate?api=orders HTTP/1.1\r\nHost: gw\r\nUser-Agent: curl\r\nAccept-Encoding: gzip\r\nAuthorization: Bearer " + strings.Repeat("a", 550) +
 		"\r\nX-Forwarded-For: 127.0.0.1\r\nX-Forwarded-Host: api.example\r\nX-Forwarded-Method: GET\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Uri: /orders/5\r\n\r\n"
 	for name, handle := range map[string]fasthttp.RequestHandler{
@@ -34,6 +35,7 @@ func BenchmarkValidateHandler(b *testing.B) {
 			text := strings.NewReader(raw)
 			in := bufio.NewReader(text)
 			out := bufio.NewWriter(io.Discard)
+
 			b.ReportAllocs()
 			for b.Loop() {
 				text.Reset(raw)

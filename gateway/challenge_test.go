@@ -23,6 +23,7 @@ func TestAChallengeIsOneHeader(t *testing.T) {
 		{Reason: core.Bound, Status: 401, Code: `in"valid`, Scheme: "DPoP", Message: "\\"},
 	} {
 		c := r.Challenge()
+
 		inside, escaped := false, false
 		for i := range len(c) {
 			switch {
@@ -37,6 +38,7 @@ func TestAChallengeIsOneHeader(t *testing.T) {
 				inside = !inside
 			}
 		}
+
 		assert.False(t, inside, "%q", c)
 		assert.Zero(t, strings.Count(c, `error="x`))
 	}

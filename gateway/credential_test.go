@@ -44,6 +44,7 @@ func TestEarlyHintsAndTrailersHideTheCredential(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("hidden"), 0o600))
 	credential, err := LoadCredential(file, "X-Key", nil)
 	require.NoError(t, err)
+
 	for _, status := range []int{http.StatusOK, http.StatusTooManyRequests} {
 		backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Early", r.Header.Get("X-Key"))
@@ -53,6 +54,7 @@ func TestEarlyHintsAndTrailersHideTheCredential(t *testing.T) {
 			w.Header().Set(http.TrailerPrefix+"X-Late", r.Header.Get("X-Key"))
 		}))
 		t.Cleanup(backend.Close)
+
 		var hint string
 		trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
 			hint = header.Get("X-Early")
@@ -60,10 +62,12 @@ func TestEarlyHintsAndTrailersHideTheCredential(t *testing.T) {
 		}}
 		request, err := http.NewRequestWithContext(httptrace.WithClientTrace(t.Context(), trace), http.MethodGet, backend.URL, nil)
 		require.NoError(t, err)
+
 		response, err := credentialTransport{backend.Client().Transport, credential}.RoundTrip(request)
 		require.NoError(t, err)
 		_, err = io.ReadAll(response.Body)
 		require.NoError(t, errors.Join(err, response.Body.Close()))
+
 		assert.Empty(t, hint, status)
 		assert.Empty(t, response.Trailer, status)
 	}
@@ -92,6 +96,7 @@ func TestNoEncodingCarriesTheCredentialInAnError(t *testing.T) {
 				header.Set(name, echo)
 			}
 			body := `{"error":{"type":"` + echo + `","code":"` + echo + `","message":"` + echo + `"}}`
+
 			for _, status := range []int{http.StatusFound, http.StatusForbidden} {
 				passed, text := filterAnswer(t, key, status, header, body)
 				assert.ElementsMatch(t, []string{"Content-Type", "Content-Length"}, slices.Collect(maps.Keys(passed)), echo)
@@ -99,6 +104,7 @@ func TestNoEncodingCarriesTheCredentialInAnError(t *testing.T) {
 				_, plain := filterAnswer(t, key, status, nil, "")
 				assert.Equal(t, plain, text)
 			}
+
 			for _, status := range []int{http.StatusBadRequest, http.StatusInternalServerError} {
 				quoted, _ := json.Marshal("the key '" + echo + "' has no credit")
 				_, text := filterAnswer(t, key, status, nil, `{"error":{"message":`+string(quoted)+`}}`)

@@ -31,10 +31,12 @@ func TestProofHeadersReachTheGateway(t *testing.T) {
 		{"without the host", []string{"X-Forwarded-Uri: /a", "X-Forwarded-Proto: https"}, "/a"},
 		{"nothing", nil, ""},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			f.sendRaw(t, get("/validate", append(tt.headers, "Authorization: DPoP good", "DPoP: a.b.c",
 				"X-Forwarded-Method: PUT", "Client-Cert: :AAAA:")...))
+
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			got := f.requests[len(f.requests)-1]
@@ -78,9 +80,11 @@ func TestTheProxyNamesTheCertificate(t *testing.T) {
 	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	require.NoError(t, err)
+
 	rfc9440 := ":" + base64.StdEncoding.EncodeToString(der) + ":"
 	escaped := url.PathEscape(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
 	f := startWith(t, &testServer{header: "Client-Cert"}, nil, nil)
+
 	tests := []struct {
 		name    string
 		headers []string
@@ -95,6 +99,7 @@ func TestTheProxyNamesTheCertificate(t *testing.T) {
 		{"garbled", []string{"Client-Cert: :AAAA:"}, 401, false},
 		{"under a name with an underscore", []string{"client_cert: " + rfc9440}, 401, false},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			resp, _ := f.sendRaw(t, get("/validate", append(tt.headers, "Authorization: Bearer good")...))
@@ -102,6 +107,7 @@ func TestTheProxyNamesTheCertificate(t *testing.T) {
 			if tt.status != 204 {
 				return
 			}
+
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			if got := f.requests[len(f.requests)-1].ClientCert; tt.cert {

@@ -15,6 +15,7 @@ func TestRefusalsGetTheCodesOfWSO2(t *testing.T) {
 	t.Parallel()
 	s := &Server{cfg: Config{ErrorProfile: ProfileWSO2}}
 	perSecond, perMonth := &core.Limit{Reason: core.RateLimited, Per: "second"}, &core.Limit{Per: "month"}
+
 	for _, tt := range []struct {
 		name    string
 		refusal core.Refusal
@@ -37,6 +38,7 @@ func TestRefusalsGetTheCodesOfWSO2(t *testing.T) {
 	} {
 		out := refusalResponse{status: tt.refusal.Status}
 		s.addBody(&out, &tt.refusal)
+
 		var body struct{ Code string }
 		require.NoError(t, json.Unmarshal(out.body, &body), tt.name)
 		assert.Equal(t, tt.status, out.status, tt.name)

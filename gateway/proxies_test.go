@@ -139,6 +139,7 @@ func TestExtAuthzByHTTP(t *testing.T) {
 		resp, _ := f.sendRaw(t, line+" HTTP/1.1\r\n"+strings.Join(headers, "\r\n")+"\r\n\r\n")
 		return resp.StatusCode, resp.Header.Get("X-Keyraft-Subject")
 	}
+
 	for line, want := range map[string]string{
 		"DELETE /validate/orders/5":       "/orders/5",
 		"POST /validate/orders?api=open":  "/orders?api=open",
@@ -160,10 +161,12 @@ func TestExtAuthzByHTTP(t *testing.T) {
 		assert.Equal(t, 200, status, line)
 		assert.Equal(t, "alice", subject, line)
 		assert.Equal(t, asked, got, line)
+
 		status, subject = send(line, "bad")
 		assert.Equal(t, 401, status, "%s with a revoked token", line)
 		assert.Empty(t, subject, "%s with a revoked token", line)
 	}
+
 	status, _ := send("POST /validate/files", "good", "Content-Type: multipart/form-data; boundary=x")
 	assert.Equal(t, 200, status, "an upload without its body")
 }

@@ -13,6 +13,7 @@ import (
 func TestWhichIDsARunningCallTakes(t *testing.T) {
 	t.Parallel()
 	s1 := []string{"s1"}
+
 	for _, tt := range []struct {
 		name, server string
 		sessions     []string
@@ -37,6 +38,7 @@ func TestWhichIDsARunningCallTakes(t *testing.T) {
 			_, err := calls.claim(server, http.Header{"Mcp-Session-Id": sessions}, ids)
 			return err
 		}
+
 		require.NoError(t, claim("shop", s1, `[0,7]`))
 		assert.Equal(t, tt.isFree, claim(tt.server, tt.sessions, tt.ids) == nil, tt.name)
 		assert.Equal(t, tt.ids == `[8]`, claim("shop", s1, `[8]`) != nil, "%s: a refused request keeps no ID", tt.name)

@@ -61,6 +61,7 @@ func startWith(
 	if status == nil {
 		status = func() core.Status { return core.Status{} }
 	}
+
 	f.ln = fasthttputil.NewInmemoryListener()
 	further := prometheus.NewGauge(prometheus.GaugeOpts{Name: "further_series", Help: "One that the program adds."})
 	further.Set(1)
@@ -69,6 +70,7 @@ func startWith(
 		Collectors: []prometheus.Collector{further},
 	})
 	require.NoError(t, err)
+
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(f.ln) }()
 	t.Cleanup(func() {
@@ -85,9 +87,11 @@ func (f *testServer) validate(ctx context.Context, r core.Request) (*core.Identi
 	f.mu.Lock()
 	f.requests = append(f.requests, r)
 	f.mu.Unlock()
+
 	if _, bounded := ctx.Deadline(); !bounded {
 		return nil, errors.New("the wait has no bound")
 	}
+
 	switch r.Token {
 	case "good":
 		return &core.Identity{Subject: "alice", ClientID: "orders", Scope: "read write"}, nil
@@ -140,6 +144,7 @@ func TestValidate(t *testing.T) {
 	t.Parallel()
 	bearer := func(token string) string { return "Authorization: Bearer " + token }
 	forged := []string{"X-Keyraft-Subject: admin", "x-keyraft-CLIENT: admin", "X-KEYRAFT-scope : all", "Connection: X-Keyraft-Subject"}
+
 	tests := []struct {
 		name    string
 		headers []string
@@ -170,6 +175,7 @@ func TestValidate(t *testing.T) {
 		{"the name of a CGI variable", []string{bearer("good"), "Server_Software: a"}, 401, "bad_request", "", ""},
 		{"names that only resemble one", []string{bearer("good"), "session_id: a", "request_id: a", "Remote-User: a"}, 204, "", "alice", ""},
 	}
+
 	f := start(t)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -178,6 +184,7 @@ func TestValidate(t *testing.T) {
 			if tt.reason != "" {
 				assert.Contains(t, body, `"code":"`+tt.reason+`"`)
 			}
+
 			h := resp.Header
 			assert.Equal(t, tt.reason, h.Get("X-Keyraft-Reason"))
 			for _, name := range []string{
@@ -186,12 +193,14 @@ func TestValidate(t *testing.T) {
 				assert.Len(t, h.Values(name), 1, name)
 			}
 			assert.Equal(t, tt.subject, h.Get("X-Keyraft-Subject"))
+
 			challenge := h.Get("WWW-Authenticate")
 			assert.Equal(t, challenge == "", tt.status == 204, "%q", challenge)
 			assert.Contains(t, challenge, tt.auth)
 			if tt.reason == "no_token" && strings.Contains(challenge, "error") {
 				t.Errorf("challenge %q names an error though no token came (RFC 6750 §3.1)", challenge)
 			}
+
 			assert.Equal(t, "no-store", h.Get("Cache-Control"))
 			assert.Empty(t, h.Get("X"))
 		})
@@ -313,14 +322,17 @@ func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 		assert.Equal(t, status, resp.StatusCode, "%.40q", raw)
 		assert.Contains(t, body, holds, "%.40q", raw)
 	}
+
 	expect(get("/livez"), 200, "ok")
 	expect(get("/readyz"), 200, "ready")
+
 	set(func(s *core.Status) { s.State, s.Refusing, s.HeadAgeMS = core.StaleNow, true, 60000 })
 	expect(get("/readyz"), 503, "60000 ms")
 	set(func(s *core.Status) { s.Refusing = false }) // failing open
 	expect(get("/readyz"), 200, "ready")
 	set(func(s *core.Status) { s.State = core.Starting })
 	expect(get("/readyz"), 503, "no contact")
+
 	expect(get("/metrics"), 200, "keyraft_gateway_head 77\n")
 	expect(get("/metrics"), 200, `keyraft_gateway_refused_total{reason="revoked"} 3`)
 	set(func(s *core.Status) {
@@ -331,6 +343,7 @@ func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 	expect(get("/metrics"), 200, "keyraft_gateway_nodes 3\n")
 	expect(get("/metrics"), 200, "keyraft_gateway_nodes_failing 2\n")
 	expect(get("/metrics"), 200, "further_series 1\n")
+
 	expect(get("/nowhere"), 404, "/validate")
 	expect(get("/%76alidate", "Authorization: Bearer good"), 404, "")
 	expect(get("/x/../validate", "Authorization: Bearer good"), 404, "")
@@ -338,6 +351,7 @@ func TestHealthAndMetricsFollowGatewayStatus(t *testing.T) {
 	expect("POST /livez HTTP/1.1\r\nHost: gw\r\nContent-Length: 0\r\n\r\n", 405, "")
 	expect("GET /validate HTTP/1.1\r\nHost: gw\r\nno colon\r\n\r\n", 401, "")
 	expect(get("/validate", "X-Long: "+strings.Repeat("a", 64<<10)), 401, "")
+
 	_, body := f.sendRaw(t, get("/status"))
 	var st core.Status
 	err := json.Unmarshal([]byte(body), &st)
