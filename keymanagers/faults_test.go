@@ -35,6 +35,7 @@ func TestFaultyServerGivesADescriptiveError(t *testing.T) {
 		return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
 	}
 	const short = 100 * time.Millisecond
+
 	for _, tt := range []struct {
 		name    string
 		fault   http.HandlerFunc
@@ -77,8 +78,10 @@ func TestFaultyServerGivesADescriptiveError(t *testing.T) {
 			// The client counts the calls. On a busy machine, a short attempt can end before the handler runs.
 			ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GetConn: func(string) { calls.Add(1) }})
 			_, at := serve(t, tt.fault)
+
 			into := map[string]any{}
 			err := client(t, tt.attempt).Do(ctx, keymanagers.Call{Method: http.MethodGet, URL: at}, &into)
+
 			assert.ErrorIs(t, err, tt.want)
 			if tt.want != nil {
 				assert.ErrorContains(t, err, tt.text)
@@ -86,6 +89,7 @@ func TestFaultyServerGivesADescriptiveError(t *testing.T) {
 			assert.Equal(t, tt.calls, calls.Load())
 		})
 	}
+
 	t.Cleanup(func() {
 		assert.Zero(t, inside.Load(), "a redirect was followed")
 	})
@@ -133,16 +137,19 @@ func TestExpiredCertificateIsReported(t *testing.T) {
 		require.NoError(t, err)
 		leaf, err := x509.ParseCertificate(der)
 		require.NoError(t, err)
+
 		var calls atomic.Int64
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
 		s.TLS = &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
 		s.Config.ErrorLog = log.New(io.Discard, "", 0)
 		s.StartTLS()
 		t.Cleanup(s.Close)
+
 		roots := x509.NewCertPool()
 		roots.AddCert(leaf)
 		out := outbound.New(outbound.Config{Loopback: true, RootCAs: roots})
 		t.Cleanup(out.Close)
+
 		err = keymanagers.NewHTTP(keymanagers.HTTPConfig{Name: "corp", Outbound: out}).Do(t.Context(),
 			keymanagers.Call{Method: http.MethodGet, URL: s.URL}, nil)
 		assert.ErrorIs(t, err, tt.want, tt.name)

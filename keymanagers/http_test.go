@@ -65,8 +65,10 @@ func TestOnlySafeCallsAreRetried(t *testing.T) {
 				}
 				w.WriteHeader(tt.status)
 			})
+
 			tt.call.URL = at
 			err := h.Do(t.Context(), tt.call, nil)
+
 			e := new(keymanagers.Error)
 			require.ErrorAs(t, err, &e)
 			assert.Equal(t, tt.status, e.Status)
@@ -110,6 +112,7 @@ func TestBreakerClosesAfterATrialCall(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
+
 	faketime.RunInProcess(t, func(t *testing.T) {
 		h := client(t, 0)
 		ask := func() (reached, ok bool) {
@@ -118,18 +121,22 @@ func TestBreakerClosesAfterATrialCall(t *testing.T) {
 			return calls.Load() > before, err == nil
 		}
 		const longer = 13 * time.Second // longer than the breaker's delay plus jitter
+
 		down.Store(true)
 		for reached := true; reached; {
 			reached, _ = ask()
 		}
+
 		<-time.After(longer)
 		reached, _ := ask()
 		assert.True(t, reached, "after the pause it is not tried")
 		reached, _ = ask()
 		assert.False(t, reached, "it failed again, and there is no pause")
+
 		down.Store(false)
 		reached, _ = ask()
 		assert.False(t, reached, "the pause ends before its time")
+
 		<-time.After(longer)
 		for range 20 {
 			reached, ok := ask()
@@ -148,6 +155,7 @@ func TestHangingServerExhaustsOnlyItsOwnSlots(t *testing.T) {
 		arrived <- struct{}{}
 		<-leave
 	})
+
 	done := make(chan error)
 	const room = 16
 	for range room {
@@ -156,8 +164,10 @@ func TestHangingServerExhaustsOnlyItsOwnSlots(t *testing.T) {
 	for range room {
 		<-arrived
 	}
+
 	err := h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at}, nil)
 	assert.ErrorIs(t, err, keymanagers.ErrBusy, "one more call")
+
 	other := authz.WithPrincipal(t.Context(), authz.Principal{Tenant: "other"})
 	go func() { done <- h.Do(other, keymanagers.Call{Method: http.MethodGet, URL: at}, nil) }()
 	select {
@@ -165,6 +175,7 @@ func TestHangingServerExhaustsOnlyItsOwnSlots(t *testing.T) {
 	case err := <-done:
 		t.Fatalf("a call of another tenant: %v", err)
 	}
+
 	close(leave)
 	for range room + 1 {
 		err := <-done
@@ -197,6 +208,7 @@ func TestVendorErrorsBecomeOneLineWithoutSecrets(t *testing.T) {
 			w.WriteHeader(tt.status)
 			_, _ = w.Write([]byte(tt.body))
 		})
+
 		for _, call := range []keymanagers.Call{
 			{Method: http.MethodPost, Form: url.Values{"client_secret": {hidden}}},
 			{Method: http.MethodPut, JSON: map[string]any{"client": []any{map[string]any{"secret": hidden}}}},
@@ -205,6 +217,7 @@ func TestVendorErrorsBecomeOneLineWithoutSecrets(t *testing.T) {
 		} {
 			call.URL = at + "/clients?secret=" + hidden
 			err := h.Do(t.Context(), call, nil)
+
 			e := new(keymanagers.Error)
 			require.ErrorAs(t, err, &e, tt.body)
 			assert.Equal(t, tt.want, e.Detail, tt.body)
@@ -280,6 +293,7 @@ func TestPagingStaysOnTheServerAndEnds(t *testing.T) {
 		}
 		_ = json.NewEncoder(w).Encode(map[string]string{"page": page, "next": next})
 	})
+
 	for path, want := range map[string]int{"/link": 3, "/body": 3, "/elsewhere": 0, "/round": 0} {
 		pages := 0
 		err := h.ReadPages(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at + path}, func(body []byte) (string, error) {
@@ -297,6 +311,7 @@ func TestPagingStaysOnTheServerAndEnds(t *testing.T) {
 			assert.Equal(t, want, pages, path)
 		}
 	}
+
 	stop := errors.New("enough")
 	err := h.ReadPages(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at + "/link"},
 		func([]byte) (string, error) { return "", stop })

@@ -32,17 +32,20 @@ func FuzzOverlap(f *testing.F) {
 	f.Add("custom", "(a+)+$", "custom", "a{1,50}b?", "aaa")
 	f.Add("custom", "^(?i)kr1_.*", "reference", "KR1_", "KR1_x")
 	f.Add("custom", "a|b|", "custom", "[^a]", "b")
+
 	f.Fuzz(func(t *testing.T, kindA, a, kindB, b, token string) {
 		x, errX := compileRule(&state.TokenHandling{Kind: kindA, Value: a})
 		y, errY := compileRule(&state.TokenHandling{Kind: kindB, Value: b})
 		if errors.Join(errX, errY) != nil {
 			return
 		}
+
 		atGateway := [2]match.Handling{{Kind: kindA, Value: a}, {Kind: kindB, Value: b}}
 		for _, h := range atGateway {
 			require.NoError(t, h.Check(), "%s %q is saved, and a gateway refuses it", h.Kind, h.Value)
 		}
 		both := func(token string) bool { return atGateway[0].MatchesToken(token) && atGateway[1].MatchesToken(token) }
+
 		budget := maxSteps
 		example, err := x.findOverlap(y, &budget)
 		if err != nil {
@@ -93,6 +96,7 @@ func FuzzDiscovery(f *testing.F) {
 	f.Add([]byte(`{"issuer":"` + strings.Repeat("x", 5000) + `","token_endpoint":"//evil","revocation_endpoint":"\u0000","grant_types_supported":[""]}`))
 	f.Add([]byte(`{"issuer":1}`))
 	f.Add([]byte(`[]`))
+
 	var body []byte
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -101,6 +105,7 @@ func FuzzDiscovery(f *testing.F) {
 	f.Cleanup(s.Close)
 	calls := outbound.New(outbound.Config{Loopback: true})
 	r := &Registry{cfg: RegistryConfig{Outbound: calls, Vendors: []Vendor{{Type: genericType}}}}
+
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		body = answer
 		found, err := r.Discover(context.Background(), nil, s.URL+"/.well-known/openid-configuration", "", servertls.Settings{})
@@ -109,6 +114,7 @@ func FuzzDiscovery(f *testing.F) {
 			require.ErrorAs(t, err, &target)
 			return
 		}
+
 		m := found.KeyManager
 		require.NotEmpty(t, m.GetIssuer(), "no issuer")
 		e := m.GetEndpoints()
@@ -117,6 +123,7 @@ func FuzzDiscovery(f *testing.F) {
 				t.Errorf("%q was filled in", url)
 			}
 		}
+
 		for _, check := range []func(*state.View, *state.KeyManager, *state.KeyManager) error{r.checkNames,
 			r.checkEndpoints, r.checkKeys, r.checkClaims} {
 			var field *validation.FieldError
@@ -133,6 +140,7 @@ func FuzzClaimMapping(f *testing.F) {
 	f.Add("x", "ISS", "iss", "x", `{"iss":"a","x":"b","exp":1}`)
 	f.Add("x", "y", "iss", "x", `{"iss":"a","x":"b","exp":1}`)
 	f.Add("aud", "groups", "groups", "aud", `{"aud":["b"],"groups":["c"],"exp":1}`)
+
 	f.Fuzz(func(t *testing.T, fromA, toA, fromB, toB, payload string) {
 		m := &state.KeyManager{
 			TokenType: TokensDirect, ClaimMappings: []*state.ClaimMapping{{Remote: fromA, Local: toA}, {Remote: fromB, Local: toB}},
@@ -140,8 +148,10 @@ func FuzzClaimMapping(f *testing.F) {
 		if (&Registry{}).checkClaims(nil, nil, m) != nil {
 			return
 		}
+
 		rules := verify.ClaimMapping{Renamed: []verify.Rename{{Remote: fromA, Local: toA}, {Remote: fromB, Local: toB}}}
 		require.NoError(t, rules.Check(), "%q to %q, %q to %q is saved, and a gateway refuses it", fromA, toA, fromB, toB)
+
 		before, err := verify.ParseClaims(payload)
 		if err != nil {
 			return
@@ -150,6 +160,7 @@ func FuzzClaimMapping(f *testing.F) {
 		if _, err := rules.Apply(&after); err != nil {
 			return
 		}
+
 		assert.Equal(t, before.Issuer, after.Issuer)
 		assert.Empty(t, cmp.Diff(before.Audience, after.Audience, cmpopts.EquateEmpty()))
 		assert.Equal(t, before.Expires, after.Expires)

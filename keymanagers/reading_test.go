@@ -176,6 +176,7 @@ func (h habit) read(t *testing.T) (*verify.Claims, error) {
 	SetReading(m, h.settings)
 	form, token := PublishedManager(m, nil, nil), "opaque"
 	rules := form.BuildRules()
+
 	if encode := base64.RawURLEncoding.EncodeToString; h.jwt != "" {
 		header := map[string]string{"alg": "RS256"}
 		if h.typ != "" {
@@ -183,6 +184,7 @@ func (h habit) read(t *testing.T) (*verify.Claims, error) {
 		}
 		token = encode([]byte(toJSON(header))) + "." + encode([]byte(h.jwt)) + ".c2ln"
 	}
+
 	if h.answer != "" {
 		var response map[string]any
 		require.NoError(t, json.Unmarshal([]byte(h.answer), &response))
@@ -193,6 +195,7 @@ func (h habit) read(t *testing.T) (*verify.Claims, error) {
 		}
 		return claims, rules.Lifetime.Check(claims, 1000)
 	}
+
 	jwt, err := verify.Parse(token)
 	require.NoError(t, err)
 	if _, err := rules.Claims.ReadAccessToken(&jwt.Claims); err != nil {
@@ -221,6 +224,7 @@ func TestTokensAreReadAsTheRecordSays(t *testing.T) {
 func TestOnlyAccessTokensPassAmongAServersJWTs(t *testing.T) {
 	t.Parallel()
 	const access, client = `"azp":"web","scp":["read"]`, `"azp":"shop"`
+
 	for _, tt := range []struct {
 		name, typ, claims string
 		isAccessToken     bool

@@ -22,6 +22,7 @@ func countUnanswered(ctx context.Context, h *keymanagers.HTTP, call keymanagers.
 func TestUnansweredWriteIsReportedThoughItsRepetitionSucceeds(t *testing.T) {
 	t.Parallel()
 	write := keymanagers.Call{Method: http.MethodPut}
+
 	for name, c := range map[string]struct {
 		call  keymanagers.Call
 		first http.Handler
@@ -44,6 +45,7 @@ func TestUnansweredWriteIsReportedThoughItsRepetitionSucceeds(t *testing.T) {
 				}
 			})
 			c.call.URL = at
+
 			got, err := countUnanswered(t.Context(), h, c.call)
 			require.NoError(t, err)
 			assert.Equal(t, c.want, got)

@@ -44,6 +44,7 @@ func startAuth0(t *testing.T) (*fakeAuth0, string) {
 		id := "app" + strconv.Itoa(100+i)
 		a.clients.Set(id, map[string]any{"client_id": id, "name": "Application " + strconv.Itoa(i), "global": false})
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /oauth/token", a.token)
 	mux.HandleFunc("GET /api/v2/clients", a.requireAdmin(a.list))
@@ -59,6 +60,7 @@ func startAuth0(t *testing.T) (*fakeAuth0, string) {
 		w.WriteHeader(http.StatusNoContent) // for an unknown one too
 	}))
 	mux.HandleFunc("POST /api/v2/clients/{id}/rotate-secret", a.requireAdmin(a.rotateSecret))
+
 	mux.HandleFunc("GET /api/v2/client-grants", a.requireAdmin(a.listGrants))
 	mux.HandleFunc("POST /api/v2/client-grants", a.requireAdmin(a.createGrant))
 	mux.HandleFunc("PATCH /api/v2/client-grants/{id}", a.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
@@ -69,8 +71,10 @@ func startAuth0(t *testing.T) (*fakeAuth0, string) {
 		a.grants.Delete(r.PathValue("id"))
 		w.WriteHeader(http.StatusNoContent)
 	}))
+
 	a.serveUser(mux)
 	mux.Handle("/", contract.FailUnexpected(t))
+
 	h := httptest.NewServer(mux)
 	t.Cleanup(h.Close)
 	return a, h.URL

@@ -60,21 +60,25 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 		e.token(w, r)
 		return
 	}
+
 	client, scope, ok := e.LookupBearer(r)
 	isGraphScope := strings.HasSuffix(scope, "/.default") && !strings.HasPrefix(scope, "api:")
 	if !ok || client != entraClient || !isGraphScope {
 		writeEntraError(w, http.StatusUnauthorized, "InvalidAuthenticationToken", "Access token is empty or of another audience.")
 		return
 	}
+
 	if name, ok := strings.CutPrefix(r.URL.Path, "/v1.0/users/"); ok {
 		e.serveUser(w, r.Method, name)
 		return
 	}
+
 	at := graphPath.FindStringSubmatch(r.URL.Path)
 	if at == nil {
 		contract.FailUnexpected(e.t)(w, r)
 		return
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	call := r.Method + " " + at[1] + " " + at[2] + " " + at[4]
@@ -200,6 +204,7 @@ func (e *fakeGraph) changeSecret(w http.ResponseWriter, r *http.Request, id stri
 		writeEntraNotFound(w, id)
 		return
 	}
+
 	current := app["passwordCredentials"].([]any)
 	if add {
 		body := contract.ReadBody(e.t, r, "passwordCredential!")["passwordCredential"].(map[string]any)
@@ -207,12 +212,14 @@ func (e *fakeGraph) changeSecret(w http.ResponseWriter, r *http.Request, id stri
 			writeEntraError(w, http.StatusBadRequest, "CredentialLimitExceeded", "The credential limit has been reached.")
 			return
 		}
+
 		text := seal.NewSecret().Reveal()
 		item := map[string]any{
 			"keyId": "key-" + text[:8], "displayName": body["displayName"], "hint": text[:3],
 			"startDateTime": time.Now().UTC(), "endDateTime": time.Now().UTC().AddDate(2, 0, 0), "text": text,
 		}
 		app["passwordCredentials"] = append(slices.Clone(current), item)
+
 		resp := maps.Clone(item)
 		delete(resp, "text")
 		resp["secretText"] = text
@@ -222,6 +229,7 @@ func (e *fakeGraph) changeSecret(w http.ResponseWriter, r *http.Request, id stri
 		app["passwordCredentials"] = slices.DeleteFunc(slices.Clone(current), func(p any) bool { return p.(map[string]any)["keyId"] == key })
 		w.WriteHeader(http.StatusNoContent)
 	}
+
 	var live []string
 	for _, p := range app["passwordCredentials"].([]any) {
 		live = append(live, p.(map[string]any)["text"].(string))

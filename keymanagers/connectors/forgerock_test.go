@@ -77,6 +77,7 @@ func TestForgeRockContract(t *testing.T) {
 	t.Parallel()
 	p := &fakePingAM{t: t}
 	p.Put("keyraft", "secret-of-keyraft")
+
 	const realm = "/am/oauth2/realms/root/realms/alpha"
 	mux := http.NewServeMux()
 	mux.HandleFunc(realm+"/access_token", p.HandleToken)
@@ -87,6 +88,7 @@ func TestForgeRockContract(t *testing.T) {
 	mux.Handle("/", contract.FailUnexpected(t))
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)
+
 	contract.Run(t, contract.Subject{
 		Vendor: forgerock.Vendor(), Server: s.URL, Nameless: true, Scopes: []string{"read"},
 		Config: func(base string) keymanagers.Config {

@@ -42,6 +42,7 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 	r := &fakeKeycloak{t: t, roles: []string{"buyer", "seller"}, bound: map[string][]string{}}
 	r.Put("keyraft", "wrench")
 	r.scopes.Set("s-profile", map[string]any{"id": "s-profile", "name": "profile"})
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("/realms/main/protocol/openid-connect/token", r.HandleToken)
 	mux.HandleFunc("GET "+keycloakBase+"/client-scopes", func(w http.ResponseWriter, _ *http.Request) {
@@ -67,6 +68,7 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 		}
 		contract.WriteJSON(w, http.StatusOK, all)
 	})
+
 	mux.HandleFunc("GET "+keycloakBase+"/clients", func(w http.ResponseWriter, _ *http.Request) {
 		contract.WriteJSON(w, http.StatusOK, r.clients.All())
 	})
@@ -74,6 +76,7 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 	mux.HandleFunc("PUT "+keycloakBase+"/clients/{id}", r.changeClient)
 	mux.HandleFunc(keycloakBase+"/clients/{id}/optional-client-scopes/{scope}", r.changeOptionalScope)
 	mux.Handle("/", contract.FailUnexpected(t))
+
 	h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r.mu.Lock()
 		refused := r.refuse != "" && strings.HasPrefix(req.Method+" "+req.URL.Path, r.refuse)
@@ -82,6 +85,7 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 			contract.WriteJSON(w, http.StatusForbidden, map[string]any{"error": "unknown_error"})
 			return
 		}
+
 		mux.ServeHTTP(w, req)
 		r.detectUnguardedScope()
 		r.mu.Lock()
@@ -89,6 +93,7 @@ func startKeycloak(t *testing.T) (*fakeKeycloak, *keycloak.Connector) {
 		r.states = append(r.states, r.clients.All()...)
 	}))
 	t.Cleanup(h.Close)
+
 	c, err := keycloak.New(keymanagers.Config{
 		Name: "corp", Issuer: h.URL + "/realms/main", HTTP: contract.NewHTTP(t),
 		Settings: keymanagers.Settings{"client_id": {"keyraft"}, "client_secret": {"wrench"}},
@@ -295,20 +300,24 @@ func TestKeycloakClientsAskForConsentAndGetNoRoles(t *testing.T) {
 			assert.Equal(t, asks, row["consentRequired"], grant)
 			assert.Equal(t, false, row["fullScopeAllowed"], grant)
 		}
+
 		client.GrantTypes = []string{"client_credentials"}
 		_, err = c.Update(t.Context(), client)
 		require.NoError(t, err)
 		narrowed, _ := r.clients.Get(client.ID)
 		assert.Equal(t, asks, narrowed["consentRequired"], "after %s", grant)
+
 		client.GrantTypes = []string{"authorization_code", "password"}
 		_, err = c.Update(t.Context(), client)
 		assert.ErrorAs(t, err, new(*validation.FieldError), grant)
+
 		client.Settings = keymanagers.Settings{"skip_consent": {"true"}}
 		_, err = c.Update(t.Context(), client)
 		require.NoError(t, err)
 		row, _ := r.clients.Get(client.ID)
 		assert.Equal(t, false, row["consentRequired"], grant)
 		assert.Equal(t, false, row["fullScopeAllowed"], grant)
+
 		client.GrantTypes = []string{"client_credentials", "refresh_token"}
 		client.Settings = nil
 		_, err = c.Update(t.Context(), client)
@@ -352,13 +361,16 @@ func TestMappedKeycloakClientsKeepTheirSettingsUntilWidened(t *testing.T) {
 			"id": "1", "clientId": "shop", "standardFlowEnabled": true, "serviceAccountsEnabled": true,
 			"redirectUris": []string{"https://shop.example/cb"}, "consentRequired": tt.asked, "fullScopeAllowed": true,
 		})
+
 		want, err := c.Read(t.Context(), client{ID: "shop"})
 		require.NoError(t, err)
 		require.NoError(t, keycloak.Vendor().CheckUnprivileged(nil, nil, want.Settings), "a developer can send back what was read")
+
 		want.Mapped = true
 		tt.change(&want)
 		_, err = c.Update(t.Context(), want)
 		require.NoError(t, err, name)
+
 		row, _ := r.clients.Get("1")
 		assert.Equal(t, tt.asks, row["consentRequired"], name)
 		assert.Equal(t, tt.full, row["fullScopeAllowed"], name)

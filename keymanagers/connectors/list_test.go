@@ -31,6 +31,7 @@ func TestConnectorFieldsAreDocumented(t *testing.T) {
 		require.NotNil(t, reflect.TypeOf(v.Prototype), v.Type) // the prototype itself is a nil pointer
 		assert.NotNil(t, v.New)
 		types[v.Type] = true
+
 		for _, form := range [][]keymanagers.Field{v.Connection, v.Application} {
 			names := map[string]bool{}
 			for _, f := range form {
@@ -39,6 +40,7 @@ func TestConnectorFieldsAreDocumented(t *testing.T) {
 				assert.NotEmpty(t, f.Label, v.Type)
 				assert.Contains(t, kinds, f.Kind, v.Type)
 				names[f.Name] = true
+
 				hidden := strings.HasSuffix(strings.ToLower(f.Name), "secret") || strings.HasSuffix(strings.ToLower(f.Name), "password") ||
 					strings.HasSuffix(f.Name, "_token") || slices.Contains([]string{"apiKey", "private_key"}, f.Name)
 				assert.Equal(t, hidden, f.Secret, "%s: %q", v.Type, f.Name)
@@ -53,6 +55,7 @@ func TestConnectorFieldsAreDocumented(t *testing.T) {
 			}
 		}
 	}
+
 	for _, want := range []string{
 		"oidc", "keycloak", "wso2is", "wso2is7", "okta", "entra", "forgerock", "openam", "auth0", "pingfederate", "plugin",
 	} {

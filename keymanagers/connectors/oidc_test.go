@@ -78,6 +78,7 @@ func (s *fakeOIDC) manageClient(w http.ResponseWriter, r *http.Request) {
 		contract.WriteError(w, http.StatusUnauthorized, "invalid_token", "")
 		return
 	}
+
 	switch r.Method {
 	case http.MethodGet:
 	case http.MethodDelete:
@@ -95,6 +96,7 @@ func (s *fakeOIDC) manageClient(w http.ResponseWriter, r *http.Request) {
 			contract.WriteError(w, http.StatusBadRequest, "invalid_client_metadata", "not the values of this client")
 			return
 		}
+
 		next["client_secret"] = old["client_secret"]
 		s.mu.Lock()
 		s.clients[id] = next
@@ -103,6 +105,7 @@ func (s *fakeOIDC) manageClient(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusMethodNotAllowed)
 		return
 	}
+
 	s.writeClient(w, r, http.StatusOK, id)
 }
 

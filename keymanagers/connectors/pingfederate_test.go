@@ -28,6 +28,7 @@ const pingFederatePassword = "2FederateM0re"
 func startPingFederate(t *testing.T, unknown int) (*fakePingFederate, string) {
 	s := &fakePingFederate{t: t, unknown: unknown}
 	s.Put("keyraft", "the-secret-of-keyraft")
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("/as/token.oauth2", s.HandleToken)
 	mux.HandleFunc("/as/introspect.oauth2", s.HandleIntrospect)
@@ -51,6 +52,7 @@ func startPingFederate(t *testing.T, unknown int) (*fakePingFederate, string) {
 		}
 	}))
 	mux.Handle("/", contract.FailUnexpected(t))
+
 	h := httptest.NewServer(mux)
 	t.Cleanup(h.Close)
 	return s, h.URL
@@ -73,6 +75,7 @@ func (s *fakePingFederate) put(w http.ResponseWriter, r *http.Request) {
 		contract.WriteJSON(w, http.StatusBadRequest, map[string]any{"message": "client: one is expected"})
 		return
 	}
+
 	c := list[0].(map[string]any)
 	id, _ := c["clientId"].(string)
 	_, exists := s.clients.Get(id)

@@ -47,6 +47,7 @@ func TestConnectorsTellUsersFromMachines(t *testing.T) {
 			require.NoError(t, err, payload)
 			assert.Equal(t, "shop", c.ClientID, payload)
 			assert.Equal(t, payload == tt.user, c.ForUser, payload)
+
 			revocation := verify.Revocation{Kind: verify.KindSubject, Target: "erin"}
 			assert.Equal(t, payload == tt.user, verify.CoversToken(revocation, c), payload)
 		}

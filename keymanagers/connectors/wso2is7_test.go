@@ -32,6 +32,7 @@ const wso2is7Password = "admin-of-wso2"
 func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
 	s := &fakeWSO2IS7{t: t}
 	s.role.Set("r1", map[string]any{"id": "r1", "displayName": "buyer", "permissions": []any{map[string]any{"value": "internal_login"}}})
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("/oauth2/token", s.HandleToken)
 	mux.HandleFunc("/oauth2/revoke", s.HandleRevoke)
@@ -40,11 +41,13 @@ func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
 		r.SetBasicAuth("user", "user")
 		s.HandleIntrospect(w, r)
 	}))
+
 	const dcr = "/api/identity/oauth2/dcr/v1.1/register"
 	mux.HandleFunc("POST "+dcr, s.requireAdmin(s.register))
 	mux.HandleFunc("GET "+dcr+"/{id}", s.requireAdmin(s.getClient))
 	mux.HandleFunc("PUT "+dcr+"/{id}", s.requireAdmin(s.update))
 	mux.HandleFunc("DELETE "+dcr+"/{id}", s.requireAdmin(s.remove))
+
 	const api = "/api/server/v1"
 	mux.HandleFunc("GET "+api+"/applications", s.requireAdmin(s.listApplications))
 	mux.HandleFunc("POST "+api+"/applications/{id}/inbound-protocols/oidc/regenerate-secret", s.requireAdmin(s.rotateSecret))
@@ -69,6 +72,7 @@ func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
 		s.scopes.Delete(r.PathValue("name"))
 		w.WriteHeader(http.StatusNoContent)
 	}))
+
 	mux.HandleFunc("GET /scim2/v2/Roles", s.requireAdmin(s.listRoles))
 	mux.HandleFunc("GET /scim2/v2/Roles/{id}", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
 		item, _ := s.role.Get(r.PathValue("id"))
@@ -76,6 +80,7 @@ func startWSO2IS7(t *testing.T) (*fakeWSO2IS7, string) {
 	}))
 	mux.HandleFunc("PATCH /scim2/v2/Roles/{id}", s.requireAdmin(s.patchRole))
 	mux.Handle("/", contract.FailUnexpected(t))
+
 	h := httptest.NewServer(mux)
 	t.Cleanup(h.Close)
 	return s, h.URL

@@ -43,6 +43,7 @@ func startWSO2IS(t *testing.T, s *fakeWSO2IS) string {
 		r.SetBasicAuth("user", "user")
 		s.HandleIntrospect(w, r)
 	}))
+
 	const dcr = "/keymanager-operations/dcr/register"
 	mux.HandleFunc("POST "+dcr, s.requireAdmin(s.register))
 	mux.HandleFunc("GET "+dcr+"/{id}", s.requireAdmin(s.getClient))
@@ -61,6 +62,7 @@ func startWSO2IS(t *testing.T, s *fakeWSO2IS) string {
 		s.acceptSecrets(r.PathValue("id"))
 		w.WriteHeader(http.StatusNoContent)
 	}))
+
 	const scopes = "/api/identity/oauth2/v1.0/scopes"
 	mux.HandleFunc("GET "+scopes, s.requireAdmin(func(w http.ResponseWriter, _ *http.Request) {
 		contract.WriteJSON(w, http.StatusOK, s.scopes.All())
@@ -75,6 +77,7 @@ func startWSO2IS(t *testing.T, s *fakeWSO2IS) string {
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	mux.Handle("/", contract.FailUnexpected(t))
+
 	h := httptest.NewServer(mux)
 	t.Cleanup(h.Close)
 	return h.URL
