@@ -85,15 +85,18 @@ func startInMemory(b *testing.B) (open func(*memoryConn)) {
 		"dev": "true", "data-dir": b.TempDir(), "log-level": "error", "limits-concurrency": "1000000", "limits-conns-per-ip": "1000000",
 	})
 	require.NoError(b, err)
+
 	l := &memoryListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	out := make(firstLine, 1)
 	cfg.Stdout = out
 	cfg.Stderr = io.Discard
 	cfg.Hooks.Listen = func(string) (net.Listener, error) { return l, nil }
+
 	s, err := New(b.Context(), cfg)
 	require.NoError(b, err)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(b.Context()) }()
+
 	var ready map[string]string
 	select {
 	case line := <-out:
@@ -102,6 +105,7 @@ func startInMemory(b *testing.B) (open func(*memoryConn)) {
 		b.Fatalf("the node ended: %v", err)
 	}
 	b.Cleanup(func() { require.NoError(b, <-ended) })
+
 	const form = "grant_type=client_credentials"
 	request := fmt.Appendf(nil, "POST /oauth2/token HTTP/1.1\r\nHost: %s\r\nAuthorization: Basic %s\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: %d\r\n\r\n%s",
 		l.Addr(), base64.StdEncoding.EncodeToString([]byte(ready["client_id"]+":"+ready["client_secret"])), len(form), form)
@@ -150,6 +154,7 @@ func BenchmarkTwoCores(b *testing.B) {
 		<-done
 		return count.n
 	}
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(b, err)
 	sign := func(stop *atomic.Bool) (n int) {
@@ -161,6 +166,7 @@ func BenchmarkTwoCores(b *testing.B) {
 		}
 		return n
 	}
+
 	measureRate(2, requestTokens)     // warm-up
 	var tokens, signatures [3]float64 // sums of rates, by the number of cores
 	for b.Loop() {
@@ -169,6 +175,7 @@ func BenchmarkTwoCores(b *testing.B) {
 			signatures[cores] += measureRate(cores, sign)
 		}
 	}
+
 	b.ReportMetric(tokens[2]/float64(b.N), "jwt/s")
 	b.ReportMetric(tokens[2]/tokens[1], "jwt-gain")
 	b.ReportMetric(signatures[2]/signatures[1], "sig-gain")
@@ -187,6 +194,7 @@ func BenchmarkOpenConnections(b *testing.B) {
 		underWay <- struct{}{}
 		turns[i%len(turns)] <- struct{}{}
 	}
+
 	for i := range turns {
 		turn := make(chan struct{})
 		turns[i] = turn
@@ -206,6 +214,7 @@ func BenchmarkOpenConnections(b *testing.B) {
 		})
 		request(i) // the first request allocates the connection's buffers
 	}
+
 	end := gobench.MeasureCPU(b)
 	// Each iteration uses every connection, so the garbage collector's work on all of them is measured.
 	perTurn := max(len(turns), 1000)
@@ -215,6 +224,7 @@ func BenchmarkOpenConnections(b *testing.B) {
 		}
 	}
 	end(perTurn)
+
 	held, _, err := (&loadgen.Process{PID: os.Getpid()}).ReadMemory()
 	if err == nil {
 		b.ReportMetric(float64(held), "rss-bytes")

@@ -21,6 +21,7 @@ func TestDamagedSmallFilesNeverCreateANewCluster(t *testing.T) {
 	cfg := nodeConfig(t, map[string]string{"data-dir": dir})
 	var first map[string]any
 	runUntilReady(t, cfg, func(ready map[string]any) { first = ready })
+
 	cut := func(path string) error { return os.Truncate(path, 9) }
 	for _, test := range []struct {
 		file   string
@@ -38,6 +39,7 @@ func TestDamagedSmallFilesNeverCreateANewCluster(t *testing.T) {
 		require.ErrorContains(t, runServer(t.Context(), cfg, brokenWriter{}), test.want, test.file)
 		require.NoError(t, os.WriteFile(path, good, 0o600))
 	}
+
 	require.NoError(t, cut(filepath.Join(dir, savedAddrsFile)))
 	runUntilReady(t, cfg, func(ready map[string]any) {
 		assert.Equal(t, first["cluster_id"], ready["cluster_id"])

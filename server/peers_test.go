@@ -185,6 +185,7 @@ func TestPeersDistrustAnImpostor(t *testing.T) {
 	t.Parallel()
 	m := startImpostor(t)
 	genuine := newPeerKeys(t, peerSealKey, peerJoinSecret)
+
 	// answerWith is stronger than a real impostor, because it even knows the nonce.
 	answerWith := func(keys peerproof.Keys, a peerproof.Answer) func([]byte) []byte {
 		return func(question []byte) []byte {
@@ -196,12 +197,14 @@ func TestPeersDistrustAnImpostor(t *testing.T) {
 			return reply
 		}
 	}
+
 	for _, claim := range []peerproof.Answer{
 		{Addr: m.addr, Empty: true, FirstPeer: selfPeer},
 		{Addr: m.addr, Challenge: "challenge", JoinToken: "a token of a foreign cluster"},
 	} {
 		m.setReply(answerWith(genuine, claim))
 		assert.NoError(t, askOnce(t, newPeerConfig(t, selfPeer, selfPeer, m.addr)), "a peer with both secrets")
+
 		recorded := answerWith(genuine, claim)(m.lastQuestion())
 		for name, reply := range map[string]func([]byte) []byte{
 			"has only the join secret": answerWith(newPeerKeys(t, strings.Repeat("1", 64), peerJoinSecret), claim),
@@ -216,6 +219,7 @@ func TestPeersDistrustAnImpostor(t *testing.T) {
 			})
 		}
 	}
+
 	m.wantNoSecrets(t)
 }
 
@@ -350,10 +354,12 @@ func TestAPeerAsksAgainIfItsJoinTokenHasEnded(t *testing.T) {
 		addresses[i] = l.Addr().String()
 		require.NoError(t, l.Close())
 	}
+
 	first, second := newPeerConfig(t, addresses[0], addresses...), newPeerConfig(t, addresses[1], addresses...)
 	first.APIAddr = addresses[0]
 	second.APIAddr = addresses[1]
 	first.Bootstrap = true
+
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -366,11 +372,13 @@ func TestAPeerAsksAgainIfItsJoinTokenHasEnded(t *testing.T) {
 		running.Go(func() { assert.NoError(t, s.Run(ctx)) })
 		testwait.Receive(t, "the node to be ready", out)
 	}
+
 	start(first)
 	require.NoError(t, second.chooseFirstStart(ctx))
 	token, err := ca.ParseJoinToken(second.JoinToken.Reveal())
 	require.NoError(t, err)
 	token.Secret[0]++ // the cluster does not know it, as after its expiry
 	second.JoinToken = config.Secret(token.Encode())
+
 	start(second)
 }

@@ -90,15 +90,18 @@ func TestAdminTokenOutlivesAStartThatFailed(t *testing.T) {
 	cfg := nodeConfig(t, map[string]string{"data-dir": dir})
 	ctx, cancel := context.WithTimeout(t.Context(), testwait.Patience)
 	defer cancel()
+
 	require.ErrorIs(t, runServer(ctx, cfg, brokenWriter{}), io.ErrClosedPipe, "a start whose ready line nobody reads")
 	_, err := os.Stat(filepath.Join(dir, adminFile))
 	require.NoError(t, err, "the token is not kept")
+
 	runUntilReady(t, cfg, func(ready map[string]any) {
 		token, _ := ready["admin_token"].(string)
 		require.NotEmpty(t, token, "the second start shows no admin token: %v", ready)
 		if raw, err := os.ReadFile(filepath.Join(dir, adminFile)); err == nil && bytes.Contains(raw, []byte(token)) {
 			t.Error("I6: the token lies in clear text in the data folder")
 		}
+
 		url, _ := ready["url"].(string)
 		q, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+"/admin/v1/clients", nil)
 		require.NoError(t, err)
@@ -108,6 +111,7 @@ func TestAdminTokenOutlivesAStartThatFailed(t *testing.T) {
 		_ = a.Body.Close()
 		assert.Equal(t, http.StatusOK, a.StatusCode, "the cluster answers %s to its admin token", a.Status)
 	})
+
 	_, err = os.Stat(filepath.Join(dir, adminFile))
 	assert.ErrorIs(t, err, os.ErrNotExist, "a token that was shown is still kept")
 	runUntilReady(t, cfg, func(ready map[string]any) {

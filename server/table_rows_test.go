@@ -34,13 +34,17 @@ func TestTableRowsAreCounted(t *testing.T) {
 		}
 		return out
 	}
+
 	got := shown()["consumed"]
 	assert.True(t, math.IsNaN(got), "before the first count: %v", got)
+
 	r.count(t.Context(), 3, func(time.Duration) {})
 	idle := shown()
+
 	for i := range 7 {
 		n.MustPropose(t, &command.Consume{Tenant: "default", ValueKind: "jti", Id: fmt.Sprint(i), ExpiresAt: n.Now().Unix() + 90})
 	}
+
 	chunks := 0
 	r.count(t.Context(), 3, func(time.Duration) { chunks++ })
 	rows := shown()
@@ -50,6 +54,7 @@ func TestTableRowsAreCounted(t *testing.T) {
 	assert.Len(t, rows, len(state.ExpiringTables()))
 	least := len(state.ExpiringTables()) + 4
 	assert.GreaterOrEqual(t, chunks, least)
+
 	n.AdvanceClock(3 * time.Minute)
 	n.MustPropose(t, &command.Expire{UpTo: n.Now().UnixMilli(), Limit: 100})
 	r.count(t.Context(), 3, func(time.Duration) {})

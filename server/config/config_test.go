@@ -48,6 +48,7 @@ func TestFlagOverridesEnvironmentOverridesFile(t *testing.T) {
 		Flags: map[string]string{"log-level": "debug"},
 	})
 	require.NoError(t, err)
+
 	for _, tt := range []struct {
 		key, value string
 		origin     config.Origin
@@ -68,6 +69,7 @@ func TestFlagOverridesEnvironmentOverridesFile(t *testing.T) {
 		assert.Equal(t, tt.origin, got.Origin, tt.key)
 		assert.Equal(t, tt.where, got.Where, tt.key)
 	}
+
 	assert.Equal(t, "debug", c.LogLevel, "the struct differs from the settings")
 	assert.Equal(t, 2*time.Second, c.Raft.HeartbeatTimeout, "the struct differs from the settings")
 	assert.Equal(t, 4*time.Second, c.Raft.ElectionTimeout, "the struct differs from the settings")
@@ -134,11 +136,13 @@ func TestFileErrorsSayWhereAndWhy(t *testing.T) {
 		{"every interface given to be dialled", "api_addr: 10.0.0.1:9763\napi_advertise_addr: 0.0.0.0:9763\n", `:2: api_advertise_addr: "0.0.0.0:9763" is every interface, which nobody can dial; set the host:port under which other machines reach this one`},
 		{"broken YAML", "a: b\n c: [d\n", `is not valid YAML`},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			file := write(t, tt.text)
 			_, _, err := config.Load(config.Sources{File: file})
 			require.Error(t, err, "accepted")
+
 			var all config.Errors
 			require.ErrorAs(t, err, &all)
 			got := all[0].Error()
@@ -234,6 +238,7 @@ func TestInvalidServerSettingsAreRefused(t *testing.T) {
 		{"client certificates", map[string]string{"tls-cert-file": "a", "tls-key-file": "b", "tls-request-client-cert": "true"}, ""},
 		{"an empty data folder", map[string]string{"data-dir": ""}, "data_dir"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			_, _, err := config.Load(config.Sources{Flags: tt.flags})
@@ -427,6 +432,7 @@ func TestValuesAreParsedWithUnits(t *testing.T) {
 		assert.Equal(t, tt.bad, err != nil, "%q %v", tt.text, err)
 		assert.Equal(t, tt.want, got, "%q", tt.text)
 	}
+
 	for _, tt := range []struct {
 		text string
 		want time.Duration
@@ -440,6 +446,7 @@ func TestValuesAreParsedWithUnits(t *testing.T) {
 		assert.Equal(t, tt.bad, err != nil, "%q %v", tt.text, err)
 		assert.Equal(t, tt.want, got, "%q", tt.text)
 	}
+
 	assert.Equal(t, "1536", config.Bytes(1536).String())
 }
 

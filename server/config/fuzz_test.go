@@ -20,6 +20,7 @@ func FuzzYAML(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		s := serverSchema()
 		values, errs := parseYAML("f.yaml", text, s)
@@ -28,6 +29,7 @@ func FuzzYAML(f *testing.F) {
 			assert.True(t, strings.HasPrefix(line, "f.yaml"), "error %q", line)
 			assert.False(t, strings.ContainsAny(line, "\n\r\x1b"), "error %q", line)
 		}
+
 		for _, st := range s.settings {
 			v, ok := values[st.Key]
 			if !ok || st.Type == "secret" || st.Type == "list" {

@@ -30,6 +30,7 @@ func TestTimingProfiles(t *testing.T) {
 		shown := setting(t, settings, "raft.heartbeat_timeout").Value
 		assert.Equal(t, c.heartbeat.String(), shown, "%q", c.file)
 	}
+
 	for file, want := range map[string]string{
 		"timing: far\n": "lan",
 		"timing: lan\nraft: {heartbeat_timeout: 300ms}\n": "200ms is shorter than raft.heartbeat_timeout 300ms",
