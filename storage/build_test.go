@@ -32,6 +32,7 @@ func TestABuiltStoreHoldsItsRows(t *testing.T) {
 				return nil
 			})
 			require.NoError(t, err, "build")
+
 			// Simulate a power loss right after Build returns.
 			db := open(t, "parent/db", Options{FS: disk.CrashClone(vfs.CrashCloneCfg{})})
 			next := 0
@@ -44,9 +45,11 @@ func TestABuiltStoreHoldsItsRows(t *testing.T) {
 			})
 			assert.NoError(t, err)
 			assert.Equal(t, n, next)
+
 			if tables := pebbleOf(db).Metrics().Levels[6].TablesCount; n > 1 && tables < 2 {
 				t.Errorf("%d tables at the bottom; a large store must be split", tables)
 			}
+
 			put(t, db, "more", "1") // it is a store like any other
 			assert.NoError(t, db.Flush())
 		})
@@ -64,6 +67,7 @@ func TestBuildRefusesAndLeavesNothing(t *testing.T) {
 			return nil
 		}
 	}
+
 	tests := []struct {
 		name string
 		rows func(func(k, v []byte) error) error
@@ -75,6 +79,7 @@ func TestBuildRefusesAndLeavesNothing(t *testing.T) {
 		{"an error of the source", func(put func(k, v []byte) error) error { _ = put([]byte("a"), nil); return boom }, "boom"},
 		{"a panic", func(func(k, v []byte) error) error { panic("rows") }, "panicked"},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -119,6 +124,7 @@ func TestNothingElseIngests(t *testing.T) {
 	t.Parallel()
 	files, err := os.ReadDir(".")
 	require.NoError(t, err)
+
 	calls := map[string]int{}
 	for _, f := range files {
 		if !strings.HasSuffix(f.Name(), ".go") || strings.HasSuffix(f.Name(), "_test.go") {
@@ -142,6 +148,7 @@ func TestNothingElseIngests(t *testing.T) {
 			})
 		}
 	}
+
 	require.Len(t, calls, 2, "ingestion outside Build")
 	assert.Equal(t, 1, calls["ingestTables uses Ingest"], "ingestion outside Build")
 	assert.Equal(t, 1, calls["buildIn uses ingestTables"], "ingestion outside Build")

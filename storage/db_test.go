@@ -56,6 +56,7 @@ func TestBatchIsSeenByItselfAndThenByAll(t *testing.T) {
 	put(t, db, "a", "1", "b", "2", "c", "3")
 	before, err := db.Snapshot()
 	require.NoError(t, err)
+
 	b := db.NewBatch()
 	defer b.Close()
 	assert.True(t, b.IsEmpty(), "a new batch is not empty")
@@ -65,12 +66,14 @@ func TestBatchIsSeenByItselfAndThenByAll(t *testing.T) {
 	b.DeleteRange([]byte("x"), []byte("y"))
 	b.Set([]byte("d"), nil)
 	assert.False(t, b.IsEmpty(), "a written batch is empty")
+
 	got, want := dump(t, b), "a=one c=3 d="
 	assert.Equal(t, want, got)
 	_, err = b.Get([]byte("b"))
 	assert.ErrorIs(t, err, ErrNotFound, "a row that the batch deleted")
 	got, want = dump(t, db), "a=1 b=2 c=3"
 	assert.Equal(t, want, got)
+
 	require.NoError(t, b.Commit())
 	assert.Error(t, b.Commit(), "a batch was committed twice")
 	got, want = dump(t, db), "a=one c=3 d="
@@ -80,6 +83,7 @@ func TestBatchIsSeenByItselfAndThenByAll(t *testing.T) {
 	v, err := before.Get([]byte("a"))
 	require.NoError(t, err, "%q", v)
 	assert.Equal(t, "1", string(v))
+
 	assert.NoError(t, errors.Join(before.Close(), before.Close()), "close the snapshot")
 	_, err = before.Get([]byte("a"))
 	assert.ErrorIs(t, err, ErrClosed, "read a closed snapshot")
@@ -89,6 +93,7 @@ func TestScanBoundsAndEnds(t *testing.T) {
 	t.Parallel()
 	db := open(t, "db", Options{FS: vfs.NewMem()})
 	put(t, db, "a", "", "b", "", "c", "", "d", "")
+
 	boom := errors.New("boom")
 	tests := []struct {
 		name         string
@@ -104,6 +109,7 @@ func TestScanBoundsAndEnds(t *testing.T) {
 		{name: "a range whose end lies before its beginning calls nothing", lower: "c", upper: "b", want: ""},
 		{name: "an empty range calls nothing", lower: "x", want: ""},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			var got bytes.Buffer
@@ -111,6 +117,7 @@ func TestScanBoundsAndEnds(t *testing.T) {
 			if tt.upper != "" {
 				upper = []byte(tt.upper)
 			}
+
 			err := db.Scan([]byte(tt.lower), upper, func(k, _ []byte) error {
 				got.Write(k)
 				if string(k) == tt.stopAt {
@@ -118,6 +125,7 @@ func TestScanBoundsAndEnds(t *testing.T) {
 				}
 				return nil
 			})
+
 			assert.ErrorIs(t, err, tt.err)
 			assert.Equal(t, tt.err == nil, err == nil, "%v %v", err, tt.err)
 			assert.Equal(t, tt.want, got.String())
@@ -134,12 +142,15 @@ func TestCloseMakesAllDurableAndEverythingAfterItIsRefused(t *testing.T) {
 	b.Set([]byte("z"), nil)
 	snap, err := db.Snapshot()
 	require.NoError(t, err)
+
 	s := db.Stats()
 	assert.NotZero(t, s.DiskBytes, "stats of an open store")
 	assert.NotZero(t, s.MemTableBytes, "stats of an open store")
 	assert.Equal(t, 1, s.OpenSnapshots, "stats of an open store")
+
 	require.NoError(t, db.Close(), "close")
 	assert.NoError(t, db.Close(), "close again")
+
 	none := func([]byte, []byte) error { return nil }
 	late := db.NewBatch()
 	late.Set([]byte("a"), nil)
@@ -156,10 +167,12 @@ func TestCloseMakesAllDurableAndEverythingAfterItIsRefused(t *testing.T) {
 	} {
 		assert.ErrorIs(t, err, ErrClosed, "%s after close", what)
 	}
+
 	b.Close()
 	late.Close()
 	assert.NoError(t, snap.Close(), "close a snapshot after its store")
 	assert.Equal(t, Stats{}, db.Stats(), "stats of a closed store")
+
 	again := open(t, dir, Options{})
 	assert.Equal(t, "a=1", dump(t, again), "after close and open")
 }
@@ -172,6 +185,7 @@ func TestCloseUnderLoad(t *testing.T) {
 	for i := range 100 {
 		put(t, db, strconv.Itoa(i), "v")
 	}
+
 	var group sync.WaitGroup
 	started := make(chan struct{}, 8)
 	for range 8 {
@@ -199,6 +213,7 @@ func TestCloseUnderLoad(t *testing.T) {
 			}
 		})
 	}
+
 	for range 8 {
 		<-started
 	}

@@ -47,6 +47,7 @@ func TestBatchIsAtomicAcrossACrash(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			disk := vfs.NewCrashableMem()
 			db := open(t, "db", Options{FS: disk, MemTableBytes: 64 << 10})
+
 			flushed, written := uint64(0), uint64(600)
 			value := make([]byte, 256)
 			for i := uint64(1); i <= written; i++ {
@@ -60,6 +61,7 @@ func TestBatchIsAtomicAcrossACrash(t *testing.T) {
 					flushed = i
 				}
 			}
+
 			crashed := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})
 			after := open(t, "db", Options{FS: crashed})
 			index := uint64(0)
@@ -69,6 +71,7 @@ func TestBatchIsAtomicAcrossACrash(t *testing.T) {
 				t.Fatal(err)
 			}
 			assert.GreaterOrEqual(t, index, flushed, "index %d after the crash, though %d was flushed", index, flushed)
+
 			next := uint64(1)
 			err := after.Scan([]byte("row"), []byte("rox"), func(k, _ []byte) error {
 				if got := binary.BigEndian.Uint64(k[3:]); got != next {
@@ -120,6 +123,7 @@ func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 		{"write of the manifest", "MANIFEST", errorfs.OpFileWrite},
 		{"sync of the manifest", "MANIFEST", errorfs.OpFileSync},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -135,19 +139,23 @@ func TestFirstWriteErrorBreaksTheStore(t *testing.T) {
 				}
 				return nil
 			})}
+
 			fatal := newFatalRecorder()
 			db := open(t, "db", Options{FS: errorfs.Wrap(vfs.NewMem(), inject), Fatal: fatal.call, Stall: 5 * time.Second})
 			put(t, db, "a", "1")
+
 			inject.On()
 			err := db.Flush()
 			assert.ErrorIs(t, err, ErrBroken, "flush")
 			assert.ErrorIs(t, err, syscall.EIO, "flush")
 			testwait.Receive(t, "Fatal", fatal.first)
+
 			inject.Off()
 			assertBroken(t, db)
 			if n := hits.Load(); n != 1 {
 				t.Errorf("%d writes reached the disk after the first failed one; a failed write must not be tried again", n-1)
 			}
+
 			assert.ErrorIs(t, db.Close(), ErrBroken, "close")
 			assert.EqualValues(t, 1, fatal.calls.Load())
 		})

@@ -11,6 +11,7 @@ func TestForkBehavesLikeAStoreAndLeavesItsBaseAlone(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	newKey := func() []byte { return []byte{byte(random.IntN(6)), byte(random.IntN(3)), 0}[:1+random.IntN(3)] }
+
 	write := func(stores ...*DB) {
 		key, other, action := newKey(), newKey(), random.IntN(12)
 		for _, db := range stores {
@@ -29,6 +30,7 @@ func TestForkBehavesLikeAStoreAndLeavesItsBaseAlone(t *testing.T) {
 			b.Close()
 		}
 	}
+
 	read := func(db *DB, lower, upper []byte, limit int) []any {
 		value, err := db.Get(lower)
 		seen := []any{value, err}
@@ -40,6 +42,7 @@ func TestForkBehavesLikeAStoreAndLeavesItsBaseAlone(t *testing.T) {
 		}))
 		return seen
 	}
+
 	var stores [2]*DB
 	for i := range stores {
 		db, err := Open(t.TempDir(), Options{})
@@ -48,10 +51,12 @@ func TestForkBehavesLikeAStoreAndLeavesItsBaseAlone(t *testing.T) {
 		stores[i] = db
 	}
 	base, model := stores[0], stores[1]
+
 	for range 60 {
 		write(base, model)
 	}
 	before := read(base, nil, nil, 100)
+
 	snapshot, err := base.Snapshot()
 	require.NoError(t, err)
 	forked := snapshot.Fork()
@@ -61,5 +66,6 @@ func TestForkBehavesLikeAStoreAndLeavesItsBaseAlone(t *testing.T) {
 		require.Equal(t, read(model, lower, upper, limit), read(forked, lower, upper, limit))
 		require.Equal(t, read(model, nil, nil, 100), read(forked, nil, nil, 100))
 	}
+
 	require.Equal(t, before, read(base, nil, nil, 100))
 }

@@ -54,6 +54,7 @@ func TestTheCacheChangesNoResult(t *testing.T) {
 			batches = []*Batch{stores[0].NewBatch(), stores[1].NewBatch()}
 		}
 		defer func() { inBoth((*Batch).Close) }()
+
 		t.Repeat(map[string]func(*rapid.T){
 			"set": func(t *rapid.T) {
 				key, value := keys.Draw(t, "key"), values.Draw(t, "value")
@@ -89,6 +90,7 @@ func TestTheCacheNeverGoesBack(t *testing.T) {
 	t.Parallel()
 	db := openCached(t, 1, 3)
 	keys := [][]byte{{1, 1}, {2, 1}, {3, 1}}
+
 	var known atomic.Uint64
 	var stop atomic.Bool
 	var readers sync.WaitGroup
@@ -112,6 +114,7 @@ func TestTheCacheNeverGoesBack(t *testing.T) {
 			}
 		})
 	}
+
 	for n := uint64(1); n <= 3000; n++ {
 		b := db.NewBatch()
 		for _, key := range keys {
@@ -121,6 +124,7 @@ func TestTheCacheNeverGoesBack(t *testing.T) {
 		b.Close()
 		known.Store(n)
 	}
+
 	stop.Store(true)
 	readers.Wait()
 }

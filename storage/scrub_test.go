@@ -48,11 +48,13 @@ func TestScrubFindsEveryFlip(t *testing.T) {
 	require.NoError(t, db.Scan(nil, nil, func(_, _ []byte) error { return nil }))
 	good, err := os.ReadFile(path)
 	require.NoError(t, err)
+
 	read := 0
 	require.NoError(t, db.Scrub(t.Context(), func(bytes int) { read += bytes }))
 	if read < len(good) {
 		t.Errorf("the scrub has read %d of %d bytes", read, len(good))
 	}
+
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	require.NoError(t, err)
 	defer file.Close()
@@ -68,6 +70,7 @@ func TestScrubFindsEveryFlip(t *testing.T) {
 		_, err = file.WriteAt(good[at:at+1], int64(at))
 		require.NoError(t, err)
 	}
+
 	require.NoError(t, file.Truncate(int64(len(good)/2)))
 	assert.ErrorIs(t, db.Scrub(t.Context(), func(int) {}), ErrDamaged, "a table that is cut short")
 	require.NoError(t, db.Err())

@@ -26,6 +26,7 @@ func TestAFailedWriteEndsTheStart(t *testing.T) {
 		require.NoError(t, err, "%s", out)
 		return
 	}
+
 	starts := map[string]func(vfs.FS) error{
 		"open": func(fs vfs.FS) error {
 			db, err := Open("db", Options{FS: fs, MemTableBytes: 64 << 10})
@@ -40,6 +41,7 @@ func TestAFailedWriteEndsTheStart(t *testing.T) {
 			})
 		},
 	}
+
 	for name, start := range starts {
 		for _, fault := range []syscall.Errno{syscall.EIO, syscall.ENOSPC} {
 			if err := failEachWrite(t, start, fault); err != nil {
@@ -61,6 +63,7 @@ func failEachWrite(t *testing.T, start func(vfs.FS) error, fault syscall.Errno) 
 		if err := db.Close(); err != nil {
 			return err
 		}
+
 		var writes atomic.Int32
 		ended := make(chan error, 1)
 		go func() {
@@ -74,6 +77,7 @@ func failEachWrite(t *testing.T, start func(vfs.FS) error, fault syscall.Errno) 
 				return nil
 			})))
 		}()
+
 		select {
 		case err := <-ended:
 			if err != nil && !errors.Is(err, fault) {
@@ -85,6 +89,7 @@ func failEachWrite(t *testing.T, start func(vfs.FS) error, fault syscall.Errno) 
 		case <-time.After(time.Minute):
 			return fmt.Errorf("write %d: the start never ends", nth)
 		}
+
 		if writes.Load() < nth && refused == 0 {
 			return errors.New("no start failed")
 		}
