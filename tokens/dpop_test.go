@@ -211,6 +211,7 @@ func TestNonce(t *testing.T) {
 			return h.useProof("n2", p.SignProof(t, h.claims("one more", h.nonce(t, "n1", "default"))))
 		}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -266,17 +267,20 @@ func TestHeld(t *testing.T) {
 	h := newProofCluster(t, "n1")
 	p, other := testproof.New(t), testproof.New(t)
 	const token, url = "the-access-token", "https://sts.example/userinfo"
+
 	proof := func(by *testproof.Key, change map[string]any) string {
 		c := testproof.WithChanges(testproof.NewClaims("GET", url, h.now().Unix()), map[string]any{
 			"nonce": h.nonce(t, "n1", "default"), "ath": testproof.Hash(token),
 		})
 		return by.SignProof(t, testproof.WithChanges(c, change))
 	}
+
 	jkt := tokens.Subject{Tenant: "default", Bound: true, JKT: p.Thumbprint}
 	x5t := tokens.Subject{Tenant: "default", Bound: true, X5T: "cert"}
 	both := tokens.Subject{Tenant: "default", Bound: true, X5T: "cert", JKT: p.Thumbprint}
 	bearer := tokens.Subject{Tenant: "default"}
 	used := proof(p, nil)
+
 	tests := []struct {
 		name  string
 		s     tokens.Subject
@@ -309,6 +313,7 @@ func TestHeld(t *testing.T) {
 		{"a token that is bound in an unknown way", tokens.Subject{Tenant: "default", Bound: true},
 			tokens.Presented{Scheme: "Bearer", X5T: "cert"}, oauth.InvalidToken},
 	}
+
 	for _, tt := range tests { // order matters, because one case is a replay
 		t.Run(tt.name, func(t *testing.T) {
 			tt.shown.Token = token
@@ -320,6 +325,7 @@ func TestHeld(t *testing.T) {
 				assert.NoError(t, err)
 				return
 			}
+
 			var refusal *oauth.Error
 			require.ErrorAs(t, err, &refusal)
 			require.Equal(t, tt.err, refusal.Code())

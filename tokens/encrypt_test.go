@@ -41,13 +41,16 @@ func TestEncrypt(t *testing.T) {
 					require.NoError(t, err)
 					private, public = ec, &ec.PublicKey
 				}
+
 				out, err := tokens.EncryptJWE([]byte("before "), jwksOf(t, "enc", alg, public), alg, enc, "JWT", []byte("inner"))
 				require.NoError(t, err, "%s %s", alg, enc)
+
 				text, found := strings.CutPrefix(string(out), "before ")
 				object, err := jose.ParseEncryptedCompact(text, []jose.KeyAlgorithm{jose.KeyAlgorithm(alg)},
 					[]jose.ContentEncryption{jose.ContentEncryption(enc)})
 				require.NoError(t, err, "%s %s", alg, enc)
 				require.True(t, found, "%s %s", alg, enc)
+
 				plain, err := object.Decrypt(private)
 				require.NoError(t, err, "%s %s: %q", alg, enc, plain)
 				assert.Equal(t, "inner", string(plain), "%s %s", alg, enc)
@@ -67,6 +70,7 @@ func TestEncryptTo(t *testing.T) {
 	small, err := rsa.GenerateKey(rand.Reader, 1024)
 	require.NoError(t, err)
 	good := jwksOf(t, "enc", "", &key.PublicKey)
+
 	for _, tt := range []struct {
 		name     string
 		jwks     []byte
@@ -91,6 +95,7 @@ func TestEncryptTo(t *testing.T) {
 		assert.Equal(t, tt.key, errors.Is(err, verify.ErrKey), "%s: %v", tt.name, err)
 		assert.Empty(t, out, tt.name)
 	}
+
 	for _, set := range [][]byte{
 		good, jwksOf(t, "", "", &key.PublicKey), []byte(strings.Replace(string(good), `"use":"enc"`, `"key_ops":["deriveKey"]`, 1)),
 		[]byte(strings.Replace(string(good), `"use":"enc"`, `"use":"enc","key_ops":[]`, 1)), // as WebCrypto exports it

@@ -27,18 +27,21 @@ func TestIDToken(t *testing.T) {
 			Alg: alg, Extra: []tokens.Claim{{Name: "email", JSON: []byte(`"a@b"`)}},
 		})
 		require.NoError(t, err, alg)
+
 		want := alg
 		if want == "" {
 			want = "RS256"
 		}
 		jws, err := jose.ParseSignedCompact(string(raw), []jose.SignatureAlgorithm{jose.SignatureAlgorithm(want)})
 		require.NoError(t, err, alg)
+
 		set, err := w.keys.JWKS(w.view(), "default")
 		require.NoError(t, err)
 		var keys jose.JSONWebKeySet
 		require.NoError(t, json.Unmarshal(set, &keys))
 		payload, err := jws.Verify(keys.Key(jws.Signatures[0].Header.KeyID)[0])
 		require.NoError(t, err, alg)
+
 		var c struct {
 			Sub, Aud, Nonce, Acr, Sid, Email string
 			AtHash                           string `json:"at_hash"`
@@ -50,12 +53,14 @@ func TestIDToken(t *testing.T) {
 			Amr                              []string
 		}
 		require.NoError(t, json.Unmarshal(payload, &c), "%s: %s", alg, payload)
+
 		sum := sha256.Sum256([]byte("at"))
 		half := base64.RawURLEncoding.EncodeToString(sum[:16])
 		if alg == "EdDSA" {
 			sum := sha512.Sum512([]byte("at"))
 			half = base64.RawURLEncoding.EncodeToString(sum[:32])
 		}
+
 		assert.Equal(t, "u1", c.Sub, "%s: %s", alg, payload)
 		assert.Equal(t, "web", c.Aud, alg)
 		assert.Equal(t, `n"1`, c.Nonce, alg)

@@ -26,6 +26,7 @@ func forEachTokenFormat(t *testing.T, run func(t *testing.T, k *tokenEnv, token 
 			k := newTokenEnv(t, tokens.KeyJobConfig{})
 			k.addKeys(t, "ES256")
 			client := k.addClient(t, &state.Client{Id: "orders", Application: "shop"})
+
 			run(t, k, func() string {
 				remembered := func(token string) string {
 					if strings.HasSuffix(form, "remembered") && !k.isActive(t, token) {
@@ -33,11 +34,13 @@ func forEachTokenFormat(t *testing.T, run func(t *testing.T, k *tokenEnv, token 
 					}
 					return token
 				}
+
 				if strings.HasPrefix(form, "jwt") {
 					c := k.claims("orders")
 					c.Application = "shop"
 					return remembered(k.mustMintJWT(t, c))
 				}
+
 				c := k.view().Client("default", "orders")
 				if c == nil {
 					c = client
@@ -84,6 +87,7 @@ func TestUnauthorizedCallerSeesInactiveToken(t *testing.T) {
 			{"a gateway of this tenant", tokens.Caller{Tenants: []string{"default"}}, true},
 			{"a gateway of another tenant", tokens.Caller{Tenants: []string{"acme"}}, false},
 		}
+
 		text := token()
 		for _, tt := range tests {
 			a, err := k.intro.Introspect(k.view(), &tt.caller, text)
@@ -202,9 +206,11 @@ func TestKeysAreLookedUpByIssuerThenKid(t *testing.T) {
 	k.addKeys(t, "ES256")
 	k.addClient(t, &state.Client{Id: "orders"})
 	token := k.mustMintJWT(t, k.claims("orders"))
+
 	other := newTokenEnv(t, tokens.KeyJobConfig{})
 	other.addKeys(t, "ES256")
 	assert.False(t, k.isActive(t, other.mustMintJWT(t, other.claims("orders"))), "a token of another cluster's key is active")
+
 	k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	k.addClient(t, &state.Client{Tenant: "acme", Id: "orders"})
 	row, err := tokens.NewSigningKey(k.ring, "acme", "ES256")
@@ -212,10 +218,12 @@ func TestKeysAreLookedUpByIssuerThenKid(t *testing.T) {
 	k.must(t, &command.PutSigningKey{Key: row})
 	acme := k.claims("orders")
 	acme.Tenant = "acme"
+
 	a, err := k.intro.Introspect(k.view(), &tokens.Caller{}, k.mustMintJWT(t, acme))
 	require.NoError(t, err, "a token of the tenant acme")
 	assert.True(t, a.Active, "a token of the tenant acme")
 	assert.Equal(t, "https://sts.example/t/acme", a.Issuer, "a token of the tenant acme")
+
 	k.must(t, &command.SetIssuer{Issuer: "https://new.example"})
 	assert.True(t, k.isActive(t, token), "a token of the former issuer is inactive")
 	got, err := k.keys.Issuer(k.view(), "acme")

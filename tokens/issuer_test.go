@@ -18,9 +18,11 @@ func TestIssuerURLsMapToTenantsExactly(t *testing.T) {
 	n := testnode.New(t, testnode.Options{})
 	_, ok := tokens.TenantOf(n.FSM.View(), "")
 	assert.False(t, ok, "an empty issuer is of a tenant")
+
 	n.MustPropose(t, &command.SetIssuer{Issuer: "https://a.example:9443"})
 	n.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"}}})
 	v := n.FSM.View()
+
 	for issuer, want := range map[string]string{
 		"https://a.example:9443": "default", "https://a.example:9443/t/acme": "acme", testnode.Issuer: "default",
 		testnode.Issuer + "/t/acme":       "acme",
@@ -36,6 +38,7 @@ func TestIssuerURLsMapToTenantsExactly(t *testing.T) {
 			assert.Equal(t, want, got, issuer)
 		}
 	}
+
 	for host, want := range map[string]string{
 		"login.acme.example": "acme", "LOGIN.acme.example:1": "acme",
 		// A trailing dot resolves to the same server, so it selects the same tenant. The issuer stays as

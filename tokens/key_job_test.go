@@ -56,15 +56,18 @@ func TestKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	const day = 24 * time.Hour
 	k := newTokenEnv(t, tokens.KeyJobConfig{Rotation: 30 * day, Lead: 2 * day})
 	k.addClient(t, &state.Client{Id: "orders"})
+
 	k.runKeyJob(t)
 	first := k.keyIDs("ES256", "active")[0]
 	planned := k.job.NextRotation(k.view().SigningKeys("default"), "ES256")
 	want := k.Now().Add(30 * day).UnixMilli()
 	assert.GreaterOrEqual(t, planned, want-1000)
 	assert.LessOrEqual(t, planned, want)
+
 	k.advanceClock(27 * day)
 	k.runKeyJob(t)
 	require.Empty(t, k.keyIDs("ES256", "next"), "a successor three days early")
+
 	k.advanceClock(day)
 	k.runKeyJob(t)
 	next := k.keyIDs("ES256", "next")
@@ -72,9 +75,11 @@ func TestKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	require.Contains(t, k.publishedKeyIDs(t), next[0])
 	again := k.job.NextRotation(k.view().SigningKeys("default"), "ES256")
 	assert.Equal(t, planned, again, "with its successor published, the rotation moved from %d to %d", planned, again)
+
 	k.advanceClock(day)
 	k.runKeyJob(t)
 	require.Equal(t, first, k.keyIDs("ES256", "active")[0], "rotated before its time")
+
 	k.advanceClock(day - time.Minute)
 	old := k.mustMintJWT(t, k.claims("orders"))
 	k.advanceClock(2 * time.Minute)
@@ -85,6 +90,7 @@ func TestKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	assert.True(t, k.isActive(t, old), "a token of the retired key is refused before its end")
 	assert.Contains(t, k.publishedKeyIDs(t), first, "a token of the retired key is refused before its end")
 	assert.True(t, k.isActive(t, k.mustMintJWT(t, k.claims("orders"))), "the new key does not sign")
+
 	k.advanceClock(2 * time.Hour)
 	k.must(t, &command.ClockAdvance{To: k.clock.Load() + 1})
 	k.runKeyJob(t)
@@ -200,6 +206,7 @@ func TestFirstKeyWhenItIsNeeded(t *testing.T) {
 	k.keys.EnsureKey = k.job.EnsureKey
 	minter, err := tokens.NewMinter(k.keys, "n9")
 	require.NoError(t, err)
+
 	v := k.view()
 	var all sync.WaitGroup
 	for range 8 {
@@ -209,12 +216,14 @@ func TestFirstKeyWhenItIsNeeded(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	var algs []string
 	for _, key := range k.view().SigningKeys("acme") {
 		algs = append(algs, key.GetAlg()+" "+key.GetStatus())
 	}
 	slices.Sort(algs)
 	assert.Equal(t, []string{"ES256 active", "EdDSA active"}, algs)
+
 	for _, tenant := range []string{"nobodys", "suspended"} {
 		if tenant == "suspended" {
 			k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: tenant, Disabled: true}})

@@ -20,28 +20,34 @@ func TestKeyFiguresTellWhenTheJobIsBehind(t *testing.T) {
 	const day = 24 * time.Hour
 	k := newTokenEnv(t, tokens.KeyJobConfig{Rotation: 10 * day, Lead: 2 * day})
 	es := func() tokens.KeyMetrics { return k.job.CollectMetrics(k.view())["ES256"] }
+
 	k.runKeyJob(t)
 	f := es()
 	require.Equal(t, 1, f.Active)
 	require.Zero(t, f.Next)
 	require.Zero(t, f.Overdue)
 	require.Less(t, f.Age, day)
+
 	k.advanceClock(7 * day)
 	f = es()
 	assert.Zero(t, f.Overdue)
 	assert.GreaterOrEqual(t, f.Age, 7*day)
+
 	k.advanceClock(day + time.Hour)
 	f = es()
 	assert.GreaterOrEqual(t, f.Overdue, time.Hour)
 	assert.LessOrEqual(t, f.Overdue, time.Hour+time.Minute)
+
 	k.runKeyJob(t)
 	f = es()
 	assert.Zero(t, f.Overdue)
 	assert.Equal(t, 1, f.Next)
+
 	k.advanceClock(2 * day)
 	f = es()
 	assert.GreaterOrEqual(t, f.Overdue, time.Hour)
 	assert.LessOrEqual(t, f.Overdue, time.Hour+time.Minute)
+
 	k.runKeyJob(t)
 	f = es()
 	assert.Zero(t, f.Overdue)
@@ -49,6 +55,7 @@ func TestKeyFiguresTellWhenTheJobIsBehind(t *testing.T) {
 	assert.Zero(t, f.Next)
 	assert.Equal(t, 1, f.Retired)
 	assert.LessOrEqual(t, f.Age, 3*day)
+
 	_, err := k.job.RotateKey(context.Background(), "default", "ES256", true)
 	require.NoError(t, err)
 	f = es()

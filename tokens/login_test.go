@@ -21,6 +21,7 @@ func TestIntrospectionReturnsLoginClaims(t *testing.T) {
 	client := k.addClient(t, &state.Client{Id: "web"})
 	k.must(t, &command.PutUser{User: &state.User{Tenant: "default", Id: "u1", Username: "Alice", Key: "alice"}})
 	tenant := k.view().Tenant("default")
+
 	const clientNamedAsUser = "a client's own token under the name of a user"
 	const login = `,"auth_time":1700000000,"acr":"2","amr":["pwd","otp"],"act":{"sub":"svc"},"authorization_details":[{"type":"pay"}]`
 	for _, tt := range []struct {
@@ -47,8 +48,10 @@ func TestIntrospectionReturnsLoginClaims(t *testing.T) {
 		c.Act = []byte(`{"sub":"svc"}`)
 		c.Details = []byte(`[{"type":"pay"}]`)
 		c.Userinfo = []string{"email"}
+
 		opaque, err := k.opaque.AppendToken(t.Context(), nil, k.view(), tenant, client, c)
 		require.NoError(t, err)
+
 		for form, token := range map[string]string{"jwt": k.mustMintJWT(t, c), "opaque": string(opaque)} {
 			answer, err := k.intro.Introspect(k.view(), &tokens.Caller{Client: client}, token)
 			require.NoError(t, err)
@@ -65,6 +68,7 @@ func TestIntrospectionReturnsLoginClaims(t *testing.T) {
 				assert.Equal(t, string(b), string(a), "%s, %s: %s is %s, want %s", tt.name, form, name, a, b)
 			}
 			assert.Nil(t, got["userinfo_claims"], "%s, %s: what userinfo is asked for is told", tt.name, form)
+
 			s, err := k.intro.SubjectOf(k.view(), token)
 			bearer := s != nil && !s.Bound
 			bound := tt.jkt != "" || tt.x5t != ""

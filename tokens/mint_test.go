@@ -102,6 +102,7 @@ func TestMintedTokensVerifyWithAnotherLibrary(t *testing.T) {
 	err = json.Unmarshal(published, &set)
 	require.NoError(t, err, "published keys")
 	require.Len(t, set.Keys, 4, "published keys")
+
 	for _, alg := range classicAlgs {
 		t.Run(alg, func(t *testing.T) {
 			t.Parallel()
@@ -109,16 +110,19 @@ func TestMintedTokensVerifyWithAnotherLibrary(t *testing.T) {
 			c.Alg = alg
 			c.Application = "shop"
 			c.Subject = "a\"b\\c\n\u00e9\x01</x>"
+
 			for range 20 { // the width of an ECDSA signature's parts varies
 				token := k.mustMintJWT(t, c)
 				parsed, err := jwt.ParseSigned(token, []jose.SignatureAlgorithm{jose.SignatureAlgorithm(alg)})
 				require.NoError(t, err)
 				assert.Equal(t, "at+jwt", parsed.Headers[0].ExtraHeaders[jose.HeaderType])
+
 				keys := set.Key(parsed.Headers[0].KeyID)
 				require.Len(t, keys, 1)
 				var std jwt.Claims
 				var own map[string]any
 				require.NoError(t, parsed.Claims(keys[0].Key, &std, &own))
+
 				err = std.Validate(jwt.Expected{Issuer: "https://sts.example", Subject: c.Subject, AnyAudience: c.Audience, Time: k.now()})
 				assert.NoError(t, err)
 				for name, want := range map[string]any{
@@ -181,6 +185,7 @@ func TestRSALaneIsBounded(t *testing.T) {
 	ps := k.claims("orders")
 	ps.Alg = "PS256"
 	k.mustMintJWT(t, ps) // opened
+
 	ctx, cancel := context.WithTimeout(context.Background(), testwait.Patience)
 	defer cancel()
 	const callers = 2000
@@ -193,6 +198,7 @@ func TestRSALaneIsBounded(t *testing.T) {
 			results <- err
 		}()
 	}
+
 	close(start)
 	k.mustMintJWT(t, k.claims("orders"))
 	served, refused := 0, 0
@@ -205,6 +211,7 @@ func TestRSALaneIsBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	assert.NotZero(t, served)
 	assert.NotZero(t, refused)
 	queued, counted := k.keys.RSALoad()

@@ -37,10 +37,12 @@ func TestOpaqueTokenVariantsAreRefused(t *testing.T) {
 	token := k.mustIssueOpaque(t, k.addClient(t, &state.Client{Id: "orders"}))
 	require.True(t, k.isActive(t, token), "a new token is inactive")
 	uncached := k.mustIssueOpaque(t, k.addClient(t, &state.Client{Id: "billing"}))
+
 	// With the store closed, every lookup returns an error.
 	require.NoError(t, k.FSM.Close())
 	_, err := k.intro.Introspect(k.view(), &tokens.Caller{}, uncached)
 	require.Error(t, err, "a lookup in the closed store succeeded")
+
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	forged := []string{
 		"", "kr1_", token[:len(token)-1], token + "A", token + "=", " " + token, token + "\n", token[:20] + "\n" + token[21:],
@@ -53,6 +55,7 @@ func TestOpaqueTokenVariantsAreRefused(t *testing.T) {
 			}
 		}
 	}
+
 	for _, f := range forged {
 		if f == token {
 			continue

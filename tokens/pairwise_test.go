@@ -17,6 +17,7 @@ func TestPairwiseSubjectsDifferBySector(t *testing.T) {
 	w := newTestEnv(t)
 	subjects, err := tokens.NewSubjects(tokens.NewClusterKeys(w.ring))
 	require.NoError(t, err)
+
 	pairwise := func(id, sector string, redirects ...string) *state.Client {
 		return &state.Client{Tenant: "default", Id: id, SubjectType: "pairwise", SectorIdentifierUri: sector, RedirectUris: redirects}
 	}
@@ -28,12 +29,15 @@ func TestPairwiseSubjectsDifferBySector(t *testing.T) {
 		}
 		return sub.Subject, sub.Sector
 	}
+
 	sub, sector := of(&state.Client{Tenant: "default", Id: "plain"}, "u1")
 	assert.Equal(t, "u1", sub)
 	assert.Empty(t, sector)
+
 	first, sector := of(pairwise("a", "", "https://App.example/cb", "https://app.example:8443/other"), "u1")
 	require.Len(t, first, 43)
 	assert.Equal(t, "app.example", sector)
+
 	for name, tt := range map[string]struct {
 		client *state.Client
 		user   string
@@ -54,16 +58,19 @@ func TestPairwiseSubjectsDifferBySector(t *testing.T) {
 			assert.Equal(t, tt.sector, sector)
 		})
 	}
+
 	other := pairwise("a", "", "https://app.example/cb")
 	other.Tenant = "acme"
 	sub, _ = of(other, "u1")
 	assert.NotEqual(t, first, sub, "two tenants know a user by one name")
+
 	for name, c := range map[string]*state.Client{
 		"two hosts": pairwise("f", "", "https://a.example/cb", "https://b.example/cb"), "no host": pairwise("g", "", "com.example:/cb"),
 	} {
 		_, err := subjects.ForClient(w.view(), c, "u1")
 		assert.ErrorContains(t, err, "sector_identifier_uri", name)
 	}
+
 	_, err = tokens.NewSubjects(nil)
 	assert.Error(t, err, "subjects without keys are made")
 }

@@ -25,6 +25,7 @@ func TestLifetimeRaisedWhileRevoking(t *testing.T) {
 				k := newTokenEnv(t, tokens.KeyJobConfig{})
 				k.addKeys(t, "ES256")
 				client := k.addClient(t, &state.Client{Id: "orders"})
+
 				var token string
 				lost := keyed
 				revoker, err := tokens.NewRevoker(k.intro, k.View, func(ctx context.Context, c command.Command) (command.Result, error) {
@@ -44,6 +45,7 @@ func TestLifetimeRaisedWhileRevoking(t *testing.T) {
 					return result, err
 				})
 				require.NoError(t, err)
+
 				ctx := context.Background()
 				if keyed {
 					ctx = command.WithKey(ctx, command.Key{1, 2, 3}, [8]byte{4})
@@ -54,6 +56,7 @@ func TestLifetimeRaisedWhileRevoking(t *testing.T) {
 					_, err = revoker.RevokeTarget(ctx, k.view(), "default", &target)
 				}
 				require.NoError(t, err)
+
 				for range 23 {
 					k.advanceClock(time.Hour)
 					k.must(t, &command.Expire{UpTo: math.MaxInt64, Limit: 100})

@@ -59,6 +59,7 @@ func TestRawECDSA(t *testing.T) {
 		out[1] = byte(len(out) - 2)
 		return out
 	}
+
 	long := make([]byte, 32)
 	long[0], long[31] = 0xff, 7
 	for _, tt := range []struct{ r, s []byte }{{long, long}, {[]byte{1}, long}, {long, []byte{0x80, 1}}, {[]byte{0x7f}, []byte{0xff}}} {
@@ -67,6 +68,7 @@ func TestRawECDSA(t *testing.T) {
 		assert.Zero(t, new(big.Int).SetBytes(raw[:32]).Cmp(new(big.Int).SetBytes(tt.r)), "%x %x", tt.r, tt.s)
 		assert.Zero(t, new(big.Int).SetBytes(raw[32:]).Cmp(new(big.Int).SetBytes(tt.s)), "%x %x", tt.r, tt.s)
 	}
+
 	good := der(long, long)
 	for name, broken := range map[string][]byte{
 		"empty": nil, "cut": good[:len(good)-1], "longer": append(good[:len(good):len(good)], 0),
