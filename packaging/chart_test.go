@@ -153,6 +153,7 @@ func TestChartSelectsEachKindOfPod(t *testing.T) {
 	needPrograms(t, "helm")
 	manifests, err := render("helm/keyraft", "--values", "testdata/all-values.yaml", "--set", "fullnameOverride=k")
 	check(t, err)
+
 	type metadata struct {
 		Name   string
 		Labels map[string]any
@@ -167,12 +168,14 @@ func TestChartSelectsEachKindOfPod(t *testing.T) {
 			Endpoints []struct{ Port string }
 		}
 	}](t, manifests)
+
 	got := map[string]string{}
 	for _, from := range objects {
 		selector := from.Spec.Selector
 		if inner, ok := selector["matchLabels"].(map[string]any); ok {
 			selector = inner
 		}
+
 		for _, to := range objects {
 			labels, matches := to.Spec.Template.Metadata.Labels, len(selector) > 0
 			if from.Kind == "ServiceMonitor" {
@@ -186,6 +189,7 @@ func TestChartSelectsEachKindOfPod(t *testing.T) {
 			}
 		}
 	}
+
 	want := map[string]string{
 		"Service k": "k k-nonvoter", "Service k-nodes": "k k-nonvoter", "Service k-gateway": "k-gateway",
 		"StatefulSet k": "k", "StatefulSet k-nonvoter": "k-nonvoter", "Deployment k-gateway": "k-gateway",

@@ -139,16 +139,19 @@ func (k *kubelet) startPod(i int) *process {
 	t, root, spec := k.t, k.roots[i], k.pods[i].Spec.Template.Spec
 	check(t, os.Chmod(root, 0o755))
 	run(t, "tar", "--numeric-owner", "-xf", k.image, "-C", root)
+
 	hosts := "127.0.0.1 login.example.com\n"
 	for n, pod := range k.pods {
 		hosts += fmt.Sprintf("10.0.0.%d %s.%s.%s.svc.cluster.local\n", n+1, pod.Metadata.Name, pod.Spec.ServiceName, pod.Metadata.Namespace)
 	}
 	putFile(t, root+"/etc/hosts", hosts)
+
 	for _, mount := range spec.Containers[0].Mounts {
 		check(t, os.MkdirAll(root+mount.Path, 0o755))
 		if !mount.ReadOnly {
 			check(t, os.Chown(root+mount.Path, spec.SecurityContext.User, spec.SecurityContext.Group))
 		}
+
 		at := slices.IndexFunc(spec.Volumes, func(v volume) bool { return v.Name == mount.Name })
 		if at < 0 { // the claim
 			continue
@@ -162,6 +165,7 @@ func (k *kubelet) startPod(i int) *process {
 			}
 		}
 	}
+
 	fields := map[string]string{"metadata.name": k.podName(i), "status.podIP": fmt.Sprint("10.0.0.", i+1)}
 	env := []string{"KEYRAFT_KEYS_SIGNER_PROGRAM=/usr/bin/keyraft-signer"} // without /proc, the node cannot find its own folder
 	var references []string
@@ -170,6 +174,7 @@ func (k *kubelet) startPod(i int) *process {
 		references = append(references, "$("+e.Name+")", value)
 		env = append(env, e.Name+"="+value)
 	}
+
 	return start(t, k.commandIn(i, env, spec.Containers[0].Args)...)
 }
 

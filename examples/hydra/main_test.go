@@ -54,6 +54,7 @@ func (s *fakeHydra) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/oauth2/token", s.HandleToken)
 	mux.HandleFunc("/oauth2/revoke", s.HandleRevoke)
+
 	mux.HandleFunc("POST /admin/clients", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
 		body := contract.ReadBody(s.t, r, "client_id!", "client_name!", "grant_types!", "redirect_uris!",
 			"scope!", "token_endpoint_auth_method!", "access_token_strategy")
@@ -62,6 +63,7 @@ func (s *fakeHydra) routes() http.Handler {
 			contract.WriteError(w, http.StatusConflict, "Unable to insert or update resource because a resource with that value exists already", "")
 			return
 		}
+
 		s.clients.Set(id, body)
 		secret := rand.Text()
 		s.Put(id, secret)
@@ -78,11 +80,13 @@ func (s *fakeHydra) routes() http.Handler {
 		s.DropClient(r.PathValue("id"))
 		w.WriteHeader(http.StatusNoContent)
 	}))
+
 	mux.HandleFunc("POST /admin/oauth2/introspect", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
 		s.Put("proxy", "proxy")
 		r.SetBasicAuth("proxy", "proxy")
 		s.HandleIntrospect(w, r)
 	}))
+
 	mux.Handle("/", contract.FailUnexpected(s.t))
 	return mux
 }

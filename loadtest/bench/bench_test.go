@@ -20,15 +20,18 @@ import (
 // be omitted.
 func TestEachFigureIsMadeOfRows(t *testing.T) {
 	t.Parallel()
+
 	rows, used, names := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	s := &testbed{o: options{peers: "all"}}
 	for _, m := range s.rowSetups() {
 		assert.False(t, rows[m.row], "two rows are called %s", m.row)
 		rows[m.row] = true
 	}
+
 	for _, f := range allMetrics(s.o) {
 		assert.False(t, names[f.name], "two figures are called %s", f.name)
 		names[f.name] = true
+
 		seen := round{}
 		for i, row := range f.needs {
 			used[row] = true
@@ -42,14 +45,17 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 				seen[row][name] = float64(i + 1) // distinct per row, so no difference is 0
 			}
 		}
+
 		// Each result must declare the rows it uses.
 		assert.Positive(t, f.value(seen), "value of %s", f.name)
 		assert.Positive(t, f.bound(seen), "limit of %s", f.name)
 	}
+
 	for _, c := range allComparisons() {
 		used[c.row] = true
 		assert.True(t, rows[c.row], "%s compares %s, which does not exist", c.name, c.row)
 	}
+
 	for row := range rows {
 		assert.True(t, used[row], "no figure or comparison needs %s", row)
 	}

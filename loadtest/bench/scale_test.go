@@ -24,6 +24,7 @@ import (
 // Results measured before an error are kept.
 func TestSweepKeepsResultsWhenItStopsEarly(t *testing.T) {
 	t.Parallel()
+
 	broken := errors.New("broken")
 	var asked []int
 	w := sweep{name: "x", sizes: []int{10, 1000, 2000, 100_000},
@@ -37,18 +38,22 @@ func TestSweepKeepsResultsWhenItStopsEarly(t *testing.T) {
 				return loadgen.Metrics{"rate": float64(n)}, nil
 			}, nil
 		}}
+
 	c, err := w.run(t.Context(), &options{}, time.Hour)
 	assert.ErrorIs(t, err, broken)
 	require.Len(t, c.Points, 2)
 	assert.Len(t, asked, 3)
+
 	c, err = w.run(t.Context(), &options{small: true}, time.Hour)
 	require.NoError(t, err, "small")
 	require.Len(t, c.Points, 2, "small")
 	assert.NotEmpty(t, c.Skipped, "small")
+
 	c, err = w.run(t.Context(), &options{}, -time.Hour)
 	require.NoError(t, err, "no time")
 	require.Len(t, c.Points, 1, "no time")
 	assert.Contains(t, c.Skipped, "1,000 would have taken", "no time")
+
 	err = measureScale(t.Context(), options{data: t.TempDir(), only: regexp.MustCompile("^nothing$")})
 	assert.ErrorContains(t, err, "names no curve")
 }

@@ -198,6 +198,7 @@ func (w *testEnv) testSetupErrors(t *testing.T) {
 	require.NoError(t, err)
 	go func() { _ = other.Serve(l) }() // until Close
 	defer func() { _ = other.Close() }()
+
 	tests := []struct {
 		name, addr, token, id, secret, says string
 	}{
@@ -209,6 +210,7 @@ func (w *testEnv) testSetupErrors(t *testing.T) {
 		{name: "a client that is none", id: "nobody", secret: "not-this-one", says: "does not accept the client nobody"},
 		{name: "a wrong secret", id: w.nodes.Client.ID, secret: "not-this-one", says: "does not accept the client " + w.nodes.Client.ID},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("KEYRAFT_TOKEN", tt.token)
@@ -217,6 +219,7 @@ func (w *testEnv) testSetupErrors(t *testing.T) {
 			if tt.addr != "" {
 				t.Setenv("KEYRAFT_ADDR", tt.addr)
 			}
+
 			got := runScript(timeoutContext(t), t, "client-credentials-jwt")
 			assert.ErrorContains(t, got.err, scriptAborted)
 			assert.Contains(t, got.output, tt.says)
@@ -268,6 +271,7 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 	t.Setenv("DURATION", "10m")
 	t.Setenv("GIVE_UP", "1s")
 	t.Setenv("TIMEOUT", "1s")
+
 	assertPartial := func(t *testing.T, got result) {
 		t.Helper()
 		assert.True(t, got.Partial)
@@ -275,21 +279,25 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 		assert.Less(t, got.RanS, got.PlannedS)
 		assert.Contains(t, got.output, "PARTIAL")
 	}
+
 	t.Run("a client whose credential ends", func(t *testing.T) {
 		client, err := w.node().CreateClient(timeoutContext(t), nil)
 		require.NoError(t, err)
 		t.Setenv("KEYRAFT_CLIENT_ID", client.ID)
 		t.Setenv("KEYRAFT_CLIENT_SECRET", client.Secret)
+
 		ctx := timeoutContext(t)
 		w.runUnderLoad(ctx, t, func() {
 			assert.NoError(t, w.node().Write(ctx, http.MethodDelete, "/admin/v1/clients/"+client.ID, nil, nil))
 		})
+
 		got := runScript(ctx, t, "client-credentials-jwt")
 		assert.ErrorContains(t, got.err, scriptAborted)
 		assert.Contains(t, got.output, "does not accept the client "+client.ID)
 		assertPartial(t, got)
 		got.assertNoSecret(t, client.Secret)
 	})
+
 	t.Setenv("KEYRAFT_TOKEN", w.nodes.Admin)
 	t.Run("Ctrl-C", func(t *testing.T) {
 		ctx, interrupt := context.WithCancel(timeoutContext(t))
@@ -299,6 +307,7 @@ func (w *testEnv) testAbortedRun(t *testing.T) {
 		assert.ErrorContains(t, got.err, "exit code 105")
 		assertPartial(t, got)
 	})
+
 	t.Run("a server that dies", func(t *testing.T) {
 		ctx := timeoutContext(t)
 		w.runUnderLoad(ctx, t, w.node().Proc.Kill)

@@ -151,6 +151,7 @@ func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.
 		checkLogin(ctx, t, r, w)
 		return
 	}
+
 	next, err := r.RequestsFor(ctx, w)
 	require.NoError(t, err)
 	for range 3 { // again and again, as a load generator asks
@@ -162,15 +163,18 @@ func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.
 			Active      bool   `json:"active"`
 		}
 		decode(t, send(ctx, t, next()), &answer)
+
 		if w == peers.Introspect {
 			require.True(t, answer.Active)
 			require.Equal(t, "read", answer.Scope)
 			continue
 		}
+
 		assert.Equal(t, "Bearer", answer.TokenType)
 		assert.Equal(t, "read", answer.Scope)
 		assert.GreaterOrEqual(t, answer.ExpiresIn, 298)
 		assert.LessOrEqual(t, answer.ExpiresIn, 300)
+
 		switch w {
 		case peers.JWTES256, peers.PrivateKeyJWT:
 			checkJWT(ctx, t, r, answer.AccessToken, jose.ES256)

@@ -86,6 +86,7 @@ func TestSecurityEventsAreAudited(t *testing.T) {
 // Registration gives a warning, and use is audited once a day.
 func TestTokenEndpointAsAssertionAudienceIsAudited(t *testing.T) {
 	t.Parallel()
+
 	node := apitest.StartDev(t)
 	var record struct {
 		Secret   string `json:"client_secret"`
@@ -98,6 +99,7 @@ func TestTokenEndpointAsAssertionAudienceIsAudited(t *testing.T) {
 	require.Len(t, record.Warnings, 1)
 	require.Contains(t, record.Warnings[0], "assertion_audience_token_endpoint")
 	assert.Contains(t, adminOf(t, node).runCLI("client", "get", "old").out, "warnings", "no warning for people")
+
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.HS256, Key: []byte(record.Secret)}, nil)
 	require.NoError(t, err)
 	ask := func(audience string, want int) {
@@ -111,10 +113,12 @@ func TestTokenEndpointAsAssertionAudienceIsAudited(t *testing.T) {
 			"grant_type": {"client_credentials"}, "client_assertion": {assertion}, "client_assertion_type": {oauth.ClientAssertionJWT},
 		})
 	}
+
 	const row = `"kind":"assertion for the token endpoint"`
 	ask(node.URL, 200)
 	node.Events.Flush(t.Context())
 	assert.NotContains(t, adminOf(t, node).runCLI("audit", "export").out, row, "a row about an assertion as it should be")
+
 	for range 3 {
 		ask(node.URL+"/oauth2/token", 200)
 		node.Events.Flush(t.Context())

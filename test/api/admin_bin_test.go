@@ -213,6 +213,7 @@ func TestTheBinCarriesNoNewerApplicationThroughARestore(t *testing.T) {
 
 func TestOnlyARevocationKeepsAnAPIKeyFromComingBack(t *testing.T) {
 	t.Parallel()
+
 	type team struct {
 		teamFixture
 		app, owner, member string
@@ -221,6 +222,7 @@ func TestOnlyARevocationKeepsAnAPIKeyFromComingBack(t *testing.T) {
 		return func(b team) { b.patch("users/"+user(b), 200, there); b.patch("users/"+user(b), 200, back) }
 	}
 	owner, member := func(b team) string { return b.owner }, func(b team) string { return b.member }
+
 	for name, c := range map[string]struct {
 		meanwhile func(team)
 		left      int
@@ -239,6 +241,7 @@ func TestOnlyARevocationKeepsAnAPIKeyFromComingBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			b := team{teamFixture: newTeamFixture(t)}
 			owner, ownerID := b.addBoss("owner")
 			member, memberID := b.addBoss("member", "team")
@@ -247,6 +250,7 @@ func TestOnlyARevocationKeepsAnAPIKeyFromComingBack(t *testing.T) {
 			b.member = memberID
 			b.newKey(owner, b.app, object{"apis": []string{"orders"}})
 			b.newKey(member, b.app, object{"apis": []string{"orders"}})
+
 			b.Await(204, "DELETE", b.app, nil)
 			c.meanwhile(b)
 			b.undelete(b.app)
@@ -335,6 +339,7 @@ func TestADeletedUserComesBack(t *testing.T) {
 
 func TestARecordDoesNotComeBackWhileAnotherHasItsPlace(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	issuer := testpeer.NewIssuer(t, "one", "none")
 	manager := func(name string, more object) object {
@@ -346,6 +351,7 @@ func TestARecordDoesNotComeBackWhileAnotherHasItsPlace(t *testing.T) {
 	address := func(name string) object {
 		return object{"username": name, "email": "a@b.example", "email_verified": true}
 	}
+
 	for _, c := range []struct {
 		kind, says string
 		old, rival object
@@ -366,10 +372,12 @@ func TestARecordDoesNotComeBackWhileAnotherHasItsPlace(t *testing.T) {
 			query := map[string]string{"key-manager": "?ignore_bin=true"}[c.kind]
 			return s.Await(201, "POST", pathOfKind(c.kind)+query, body).Header.Get("Location")
 		}
+
 		old := create(c.old)
 		s.Await(204, "DELETE", old, nil)
 		rival := create(c.rival)
 		assert.Contains(t, s.Expect(409, "POST", old+"/undelete", nil).Body, c.says)
+
 		s.Await(204, "DELETE", rival+"?purge=true", nil)
 		s.undelete(old)
 	}
@@ -486,17 +494,20 @@ func TestAClientDoesNotComeBackWithoutItsKey(t *testing.T) {
 
 func TestANewOwnerOfTheSameNameGetsNoRecordThatComesBack(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	const scopes = "keyraft:applications keyraft:apis"
 	createCI := func() *Client {
 		return s.As("Bearer " + ownToken(s.createMachine("ci", object{"scope": scopes}), scopes))
 	}
+
 	ci, alice := createCI(), "/admin/v1/users/"+s.userID("alice")
 	s.create("groups", object{"name": "team"})
 	s.patchUser("alice", object{"groups": []string{"team"}})
 	app := ci.createApp("Shop")
 	s.Expect(200, "PATCH", app, object{"groups": []string{"team"}})
 	ci.Expect(201, "POST", "/admin/v1/apis", object{"name": "pay"})
+
 	owned := []string{app, "/admin/v1/apis/pay"}
 	for _, at := range owned {
 		ci.Await(204, "DELETE", at, nil)
@@ -504,8 +515,10 @@ func TestANewOwnerOfTheSameNameGetsNoRecordThatComesBack(t *testing.T) {
 	for _, at := range []string{alice, "/admin/v1/clients/ci", "/admin/v1/groups/team"} {
 		s.Await(204, "DELETE", at, nil)
 	}
+
 	s.create("groups", object{"name": "team", "roles": []string{"admin"}})
 	assert.Empty(t, createCI().listBin("/admin/v1/bin"))
+
 	for _, at := range owned {
 		assert.Equal(t, "former client ci", s.Await(200, "POST", at+"/undelete", nil).Field("owner"), at)
 	}

@@ -51,9 +51,11 @@ func (c *Client) checkEvents(*apitest.Node) {
 		"truncated", "items.seq", "items.tenant", "items.issuer", "items.kind", "items.target", "items.issued_before", "items.expires_at")
 	epoch, head := strconv.Itoa(int(w.JSON["epoch"].(float64))), w.JSON["head"].(float64)
 	c.expectFields(200, "GET", "/gateway/v1/revocations?since=0&kinds=subject&instance=edge-1&epoch="+epoch, "", "items.kind")
+
 	w = c.Send("GET", "/gateway/v1/revocations?since=0", nil, "Accept", "application/x-protobuf")
 	assert.Equal(c.t, "application/x-protobuf", w.Header.Get("Content-Type"), "the compact form")
 	assert.Equal(c.t, 200, w.Status, "the compact form")
+
 	for query, want := range map[string]struct {
 		status int
 		code   string
@@ -67,6 +69,7 @@ func (c *Client) checkEvents(*apitest.Node) {
 			assert.Empty(c.t, missingFields(w.JSON, "epoch", "head"), query)
 		}
 	}
+
 	c.Expect(200, "GET", "/gateway/v1/revocations/snapshot", nil)
 	c.expectFields(200, "GET", "/gateway/v1/events?since=0&wait=30s", "", "epoch", "head", "items.seq")
 	for _, list := range []string{"members", "key-managers", "apis"} {
@@ -82,6 +85,7 @@ func (c *Client) checkWSO2Gateways(node *apitest.Node) {
 	c.turnOn("wso2_gateways", "default", "acme")
 	c.Expect(201, "POST", "/t/acme/admin/v1/apis", `{"subscription":"open","name":"of-acme","context":"/of-acme","version":"v1"}`)
 	c.Expect(201, "POST", "/t/acme/admin/v1/scopes", `{"name":"of-acme"}`)
+
 	for _, auth := range []string{"Bearer " + credential, apitest.BasicAuth("admin", credential)} {
 		for _, list := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
 			path := "/internal/data/v1/" + list
@@ -96,6 +100,7 @@ func (c *Client) checkWSO2Gateways(node *apitest.Node) {
 			assert.Equal(c.t, 404, c.As(auth).Send("GET", path+"?tenantDomain=nobodys", nil).Status, "%s of no tenant", path)
 		}
 	}
+
 	for tenant, path := range map[string]string{"acme": "/t/acme", "carbon.super": ""} {
 		notifier := c.expectFields(201, "POST", path+"/admin/v1/key-managers/resident/notify-credential", "", "credential").Field("credential")
 		const notice = `{"type":"token_revocation","accessToken":"jti-1","expiryTime":4102444800000,"tokenType":"JWT","eventId":"e1","tenantId":1,"user":"kim","consumerKey":"shop"`
@@ -106,6 +111,7 @@ func (c *Client) checkWSO2Gateways(node *apitest.Node) {
 		w = c.AsClient("admin", credential).Send("GET", "/internal/data/v1/revokedjwt?tenantDomain="+tenant, nil)
 		assert.Contains(c.t, w.Body, "jti-1", "the notice of %s is not told", tenant)
 	}
+
 	c.expectFields(200, "GET", "/t/carbon.super/keymanager-operations/dcr/register/"+node.Ready["client_id"], "", "client_name")
 	for _, auth := range []string{"", "Bearer wrong", apitest.BasicAuth("admin", "wrong")} {
 		assert.Equal(c.t, 401, c.As(auth).Send("GET", "/internal/data/v1/keymanagers", nil).Status, "with %q", auth)
@@ -128,12 +134,14 @@ func (c *Client) checkResponses(*apitest.Node) {
 		assert.Equal(c.t, 400, w.Status, "%s: %s", more, w.Body)
 		assert.Equal(c.t, code, w.Field("error"), more)
 	}
+
 	// The tenant enables scope narrowing, and the response lists the remaining scopes.
 	c.forTenant("acme").register("scopes", "read")
 	c.Expect(200, "PATCH", "/admin/v1/tenants/acme", `{"settings":{"narrow_scopes":true}}`)
 	acmeClient := c.Expect(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"asker","scope":"read"}`).Field("client_secret")
 	w := c.RequestToken("/t/acme", "asker", acmeClient, "&scope=read+admin")
 	assert.Equal(c.t, "read", w.Field("scope"), "narrowed")
+
 	other := c.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"stranger"}`).Field("client_secret")
 	token := c.RequestToken("", "asker", secret, "").Field("access_token")
 	for id, want := range map[string]string{"asker " + secret: `"active":true`, "stranger " + other: `{"active":false}`} {
@@ -142,6 +150,7 @@ func (c *Client) checkResponses(*apitest.Node) {
 		assert.Equal(c.t, 200, w.Status, "introspection by %s: %s", name, w.Body)
 		assert.Contains(c.t, w.Body, want, "introspection by %s", name)
 	}
+
 	c.expectFields(200, "PATCH", "/admin/v1/clients/asker", `{"enabled":false}`, "enabled")
 	w = c.AsClient("asker", secret).Send("POST", "/oauth2/token", "grant_type=client_credentials")
 	assert.Equal(c.t, 401, w.Status, "a disabled client: %s", w.Body)
@@ -151,10 +160,12 @@ func (c *Client) checkResponses(*apitest.Node) {
 // TestContractOfThreeNodes checks that a write or a restore at one node is immediately visible at all nodes.
 func TestContractOfThreeNodes(t *testing.T) {
 	t.Parallel()
+
 	nodes := startCluster(t)
 	o := nodes[0]
 	o.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","refresh_token"]}`)
 	console := o.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"console","grant_types":["password"],"skip_consent":true}`).Field("client_secret")
+
 	for i, at := range nodes {
 		id := "made-at-" + strconv.Itoa(i)
 		secret := at.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"`+id+`","introspection":"any","access_token_format":"opaque"}`).Field("client_secret")
@@ -167,11 +178,13 @@ func TestContractOfThreeNodes(t *testing.T) {
 			w = other.AsClient(id, secret).Send("POST", "/oauth2/introspect", "token="+url.QueryEscape(token))
 			assert.Equal(t, `{"active":false}`, w.Body, "a token that another node has just revoked")
 		}
+
 		at.Expect(201, "POST", "/admin/v1/users", `{"username":"`+id+`","password":"correct horse battery staple"}`)
 		next := nodes[(i+1)%len(nodes)]
 		w := next.AsClient("console", console).Send("POST", "/oauth2/token",
 			"grant_type=password&username="+id+"&password=correct+horse+battery+staple")
 		assert.Equal(t, 200, w.Status, "a user that another node has just made: %s", w.Body)
+
 		credential := at.Expect(201, "POST", "/admin/v1/gateways", `{"name":"`+id+`"}`).Field("credential")
 		for _, other := range nodes {
 			w := other.As("Bearer "+credential).Send("GET", "/gateway/v1/members", nil)
@@ -179,17 +192,20 @@ func TestContractOfThreeNodes(t *testing.T) {
 			assert.Equal(t, len(nodes), strings.Count(w.Body, `"api_addr"`), "the members for a new gateway")
 		}
 	}
+
 	before := o.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).JSON["epoch"]
 	backup := o.Send("GET", "/admin/v1/cluster/snapshot", nil)
 	nodes[2].Expect(201, "POST", "/admin/v1/clients", `{"client_id":"after-the-backup"}`)
 	w := nodes[1].Send("POST", "/admin/v1/cluster/snapshot", backup.Body, "Content-Type", "application/octet-stream")
 	require.Equal(t, 200, w.Status, "restore: %s", w.Body)
+
 	sums := map[string]bool{}
 	for _, at := range nodes {
 		at.Expect(404, "GET", "/admin/v1/clients/after-the-backup", nil)
 		at.Expect(200, "GET", "/admin/v1/clients/made-at-2", nil)
 		w := at.Expect(200, "GET", "/gateway/v1/revocations?since=0&wait=0", nil)
 		assert.NotEqual(t, before, w.JSON["epoch"], "the epoch is as before the restore")
+
 		var sum struct {
 			Index uint64 `json:"applied_index"`
 			Sum   string `json:"checksum"`
@@ -197,6 +213,7 @@ func TestContractOfThreeNodes(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(at.Expect(200, "GET", "/admin/v1/cluster/checksum", nil).Body), &sum))
 		sums[strconv.FormatUint(sum.Index, 10)+" "+sum.Sum] = true
 	}
+
 	indexes := map[string]bool{}
 	for sum := range sums {
 		index, _, _ := strings.Cut(sum, " ")

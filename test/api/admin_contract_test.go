@@ -93,11 +93,14 @@ func (c *Client) checkClients(*apitest.Node) {
 	client := c.expectFields(201, "POST", "/admin/v1/clients", whole, "client_id", "client_secret", "access_token_lifetime")
 	assert.Equal(c.t, 600.0, client.JSON["access_token_lifetime"], "durations: %s", client.Body)
 	assert.Equal(c.t, 5.0, client.JSON["refresh_grace"], "durations")
+
 	w := c.RequestToken("", "orders", client.Field("client_secret"), "&scope=read")
 	assert.Equal(c.t, 600.0, w.JSON["expires_in"], "its token")
 	assert.Equal(c.t, "read", w.Field("scope"), "its token")
+
 	c.expectFields(409, "POST", "/admin/v1/clients", whole, "title", "detail", "status", "field")
 	c.expectFields(400, "POST", "/admin/v1/clients", `{"grant_types":7}`, "field")
+
 	for _, w := range []Response{
 		c.expectFields(200, "GET", "/admin/v1/clients/orders", "", "client_id", "enabled"),
 		c.Expect(200, "PUT", "/admin/v1/clients/orders", whole),
@@ -106,12 +109,15 @@ func (c *Client) checkClients(*apitest.Node) {
 	} {
 		assert.NotContains(c.t, w.Body, "client_secret\"", "a secret is shown again")
 	}
+
 	first := c.Expect(200, "GET", "/admin/v1/clients?limit=1", nil)
 	next := c.expectFields(200, "GET", "/admin/v1/clients?limit=1&cursor="+url.QueryEscape(first.Field("next_cursor")), "", "items.client_id")
 	assert.NotEqual(c.t, first.Body, next.Body, "the cursor leads nowhere")
+
 	second := c.expectFields(200, "POST", "/admin/v1/clients/orders/secret", "", "client_secret").Field("client_secret")
 	w = c.RequestToken("", "orders", second, "")
 	assert.NotContains(c.t, w.Field("access_token"), ".", "an opaque token has dots")
+
 	// A retry with the same idempotency key has no further effect.
 	var ids []string
 	for range 2 {
@@ -120,6 +126,7 @@ func (c *Client) checkClients(*apitest.Node) {
 	}
 	assert.NotEmpty(c.t, ids[0], "an Idempotency-Key makes two clients")
 	assert.Equal(c.t, ids[1], ids[0], "an Idempotency-Key makes two clients")
+
 	c.Expect(204, "DELETE", "/admin/v1/clients/orders", nil)
 	c.Expect(404, "GET", "/admin/v1/clients/orders", nil)
 }

@@ -73,6 +73,7 @@ func (p *oddInputSuite) fillPath(path string) string {
 	if !inside {
 		return path
 	}
+
 	_, rest, _ = strings.Cut(rest, "}")
 	at := p.made[list]
 	if at == "" || p.Send("GET", at, nil).Status == 404 {
@@ -82,6 +83,7 @@ func (p *oddInputSuite) fillPath(path string) string {
 		}
 		p.made[list] = at
 	}
+
 	if strings.Contains(rest, "/{") { // a key of an application
 		keys, more, _ := strings.Cut(rest, "/{")
 		_, more, _ = strings.Cut(more, "}")
@@ -94,6 +96,7 @@ func (p *oddInputSuite) fillPath(path string) string {
 		}
 		return at + keys + "/nothing" + more
 	}
+
 	return at + rest
 }
 
@@ -134,10 +137,12 @@ func schemaFields(ref *openapi3.SchemaRef) []string {
 func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 	testsuite.Join(t, "sweeps")
 	t.Parallel()
+
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)
 	p := &oddInputSuite{Client: adminOf(t, node), made: map[string]string{}}
 	p.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"wso2_compatibility":true}`)
+
 	for _, path := range doc.Paths.InMatchingOrder() {
 		item := doc.Paths.Value(path)
 		for _, method := range []string{"POST", "PUT", "PATCH"} {
@@ -150,12 +155,14 @@ func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 			if media == nil {
 				continue
 			}
+
 			names := schemaFields(media.Schema)
 			if len(names) == 0 { // a merge patch
 				if put := item.Put; put != nil {
 					names = schemaFields(put.RequestBody.Value.Content.Get("application/json").Schema)
 				}
 			}
+
 			for _, name := range names {
 				for _, value := range oddValues {
 					members := map[string]json.RawMessage{}
@@ -170,6 +177,7 @@ func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 			}
 		}
 	}
+
 	names := []string{
 		"~", "~" + base64.RawURLEncoding.EncodeToString([]byte{0}), "~" + base64.RawURLEncoding.EncodeToString([]byte{0xff}),
 		"%C3%28", "%E2%80%AE", "-1", strings.Repeat("a", 3000), "a,b", "%F0%9F%98%80",
@@ -184,6 +192,7 @@ func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 			p.checkResponse(p.Send(r.Method, path, body, "Idempotency-Key", "odd"), r.Method, path, body)
 		}
 	}
+
 	for _, r := range node.Routes {
 		staysOpen := r.Stream || r.Poll
 		if r.Method != "GET" || strings.Contains(r.Path, "{") || staysOpen {
@@ -196,6 +205,7 @@ func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 			p.checkResponse(p.Send("GET", r.Path+"?"+query, nil), "GET", r.Path+"?"+query, "")
 		}
 	}
+
 	assert.GreaterOrEqual(t, p.taken, 100, "only %d requests were taken: the test asks for nothing", p.taken)
 }
 
@@ -204,11 +214,13 @@ func TestOddJSONValuesCauseNoServerError(t *testing.T) {
 func TestOddFormValuesCauseNoServerError(t *testing.T) {
 	testsuite.Join(t, "sweeps")
 	t.Parallel()
+
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)
 	p := &oddInputSuite{Client: adminOf(t, node), made: map[string]string{}}
 	secret := p.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"odd","redirect_uris":["https://odd.example/cb"],"scope":"openid read","grant_types":["client_credentials","authorization_code","refresh_token",
 		"urn:ietf:params:oauth:grant-type:device_code","urn:ietf:params:oauth:grant-type:token-exchange","urn:ietf:params:oauth:grant-type:jwt-bearer","urn:ietf:params:oauth:grant-type:saml2-bearer"]}`).Field("client_secret")
+
 	odd := []string{
 		" ", "\u202e\t", "[::1%25lo]", "-1", "9223372036854775808", `{"a":[[[[]]]]}`, "a.b.c",
 		"eyJhbGciOiJub25lIn0.e30.", "PHNhbWw+", strings.Repeat("é", 2000),
@@ -223,6 +235,7 @@ func TestOddFormValuesCauseNoServerError(t *testing.T) {
 		"urn:ietf:params:oauth:grant-type:device_code", "urn:ietf:params:oauth:grant-type:token-exchange",
 		"urn:ietf:params:oauth:grant-type:jwt-bearer", "urn:ietf:params:oauth:grant-type:saml2-bearer",
 	}
+
 	for _, path := range doc.Paths.InMatchingOrder() {
 		item := doc.Paths.Value(path)
 		if post := item.Post; post != nil && post.RequestBody != nil && !strings.Contains(path, "{") {
@@ -247,6 +260,7 @@ func TestOddFormValuesCauseNoServerError(t *testing.T) {
 				}
 			}
 		}
+
 		if item.Get == nil || strings.Contains(path, "{") {
 			continue
 		}

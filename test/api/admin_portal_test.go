@@ -151,12 +151,14 @@ func TestPortalSignOutNamesTheUser(t *testing.T) {
 // login never redirects outside the portal.
 func TestPortalLoginIsOfOneBrowser(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	evil, victim := s.Browser, s.newBrowser()
 	started := evil.Open(t, "/portal/login")
 	flow := evil.Cookies["keyraft-portal-login"]
 	require.NotEmpty(t, flow, "%d at %s", started.Status, started.URL)
 	require.NotEmpty(t, started.Forms)
+
 	// The code of evil's login, before evil's own browser has used it.
 	quiet := *evil
 	quiet.Cookies = map[string]string{}
@@ -168,9 +170,11 @@ func TestPortalLoginIsOfOneBrowser(t *testing.T) {
 	ended := quiet.SubmitForm(t, started, "username", "alice", "password", phrase)
 	assert.Equal(t, "/portal", ended.URL.Path)
 	assert.Equal(t, "login_lost", ended.URL.Query().Get("error"))
+
 	p := victim.Open(t, "/portal/callback?code=x&state=x&iss="+url.QueryEscape(s.issuer))
 	assert.Equal(t, "login_lost", p.URL.Query().Get("error"))
 	assert.Empty(t, victim.Cookies["keyraft-portal"], "the victim is signed in")
+
 	for _, to := range []string{"//evil.example", "https://evil.example", "/\\evil.example", "/%0d%0aSet-Cookie:x", "/../../oauth2/logout"} {
 		b := s.newBrowser()
 		p := b.SubmitForm(t, b.Open(t, "/portal/login?to="+url.QueryEscape(to)), "username", "alice", "password", phrase)
@@ -183,11 +187,13 @@ func TestPortalLoginIsOfOneBrowser(t *testing.T) {
 // are revoked.
 func TestRevocationPreview(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	s.create("roles", map[string]any{"name": "admin"})
 	alice, _ := s.Await(200, "GET", "/admin/v1/users?search=alice", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
 	s.Await(200, "PATCH", "/admin/v1/users/"+alice, `{"roles":["admin"]}`)
 	s.signInToPortal(s.Browser)
+
 	preview := func(target string) (refreshTokens float64, clients, users []any) {
 		t.Helper()
 		got := s.Await(200, "POST", "/admin/v1/revocations/preview", target).JSON
@@ -197,6 +203,7 @@ func TestRevocationPreview(t *testing.T) {
 		refreshTokens, _ = got["refresh_tokens"].(float64)
 		return refreshTokens, clients, users
 	}
+
 	for _, target := range []string{`{"client_id":"keyraft-portal"}`, `{"subject":"` + alice + `"}`} {
 		n, clients, users := preview(target)
 		assert.EqualValues(t, 1, n, target)
@@ -205,6 +212,7 @@ func TestRevocationPreview(t *testing.T) {
 		require.Len(t, users, 1, target)
 		assert.Equal(t, "alice", users[0], target)
 	}
+
 	s.Await(200, "POST", "/admin/v1/revocations", `{"client_id":"keyraft-portal"}`)
 	n, _, _ := preview(`{"subject":"` + alice + `"}`)
 	assert.Zero(t, n)
@@ -214,10 +222,12 @@ func TestRevocationPreview(t *testing.T) {
 // nodes. The portal's download links use the session.
 func TestPortalNamesNodesToOperators(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	s.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
 	ofAcme, _ := s.Await(201, "POST", "/admin/v1/tenants/acme/admin-tokens", `{}`).JSON["token"].(string)
 	s.signInToPortal(s.Browser)
+
 	for _, who := range []struct{ name, token, path, nodes string }{
 		{"a stranger", "", "/portal", ""},
 		{"an operator", s.node.AdminToken(), "/portal/cluster", s.node.URL},
@@ -233,10 +243,12 @@ func TestPortalNamesNodesToOperators(t *testing.T) {
 			status, _ := sendAsPortal(t, b, "POST", below+"/portal/session/token", `{"token":"`+who.token+`"}`)
 			require.Equal(t, 200, status, who.name)
 		}
+
 		p := b.Open(t, who.path)
 		want := strings.TrimSpace("connect-src 'self' "+who.nodes) + ";"
 		assert.Contains(t, p.Header.Get("Content-Security-Policy"), want, who.name)
 		assert.Contains(t, p.Text, `name="nodes" content="`+who.nodes+`"`, who.name)
+
 		if who.nodes == "" {
 			continue
 		}
@@ -262,22 +274,27 @@ func (h *openAPISuite) checkPortal() {
 		h.check(apiCall{method: "GET", path: path, status: 200})
 		h.check(apiCall{method: "GET", path: path + "%ff", status: 400})
 	}
+
 	h.check(apiCall{method: "GET", path: "/", status: 303})
 	h.check(apiCall{method: "GET", path: "/", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/portal?x=%ff", status: 200})
 	h.check(apiCall{method: "GET", path: "/portal", header: []string{"Content_Length", "1"}, status: 400})
+
 	asset := regexp.MustCompile(`/portal/assets/\w+/index\.js`).FindString(first.Body)
 	h.check(apiCall{method: "GET", path: asset, status: 200})
 	h.check(apiCall{method: "GET", path: strings.Replace(asset, "index", "none", 1), status: 404})
 	h.check(apiCall{method: "GET", path: "/portal/assets/0123456789ab/index.js", status: 404}) // another build
+
 	h.check(apiCall{method: "GET", path: "/portal/viewer", status: 200})
 	h.check(apiCall{method: "GET", path: "/portal/viewer", header: []string{"Content_Length", "1"}, status: 400})
 	h.check(apiCall{method: "GET", path: "/openapi.json", status: 200})
 	h.check(apiCall{method: "GET", path: "/openapi.json", header: []string{"Content_Length", "1"}, status: 400})
+
 	h.check(apiCall{method: "GET", path: "/portal/login", status: 303})
 	h.check(apiCall{method: "GET", path: "/portal/login?to=a&to=b", status: 400})
 	h.check(apiCall{method: "GET", path: "/portal/callback?code=x&state=y", status: 303})
 	h.check(apiCall{method: "GET", path: "/portal/callback?code=x&code=y", status: 400})
+
 	own := []string{"X-Keyraft-Portal", "1"}
 	for _, a := range []apiCall{
 		{method: "GET", path: "/portal/session"}, {method: "POST", path: "/portal/session"}, {method: "POST", path: "/portal/session/end"},
@@ -288,6 +305,7 @@ func (h *openAPISuite) checkPortal() {
 		a.header = own
 		h.check(a)
 	}
+
 	h.check(apiCall{method: "POST", path: "/portal/session/token", body: map[string]any{"token": "wrong"}, header: own, status: 401})
 	got := h.check(apiCall{
 		method: "POST", path: "/portal/session/token", body: map[string]any{"token": h.node.AdminToken()}, header: own, status: 200,

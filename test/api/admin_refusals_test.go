@@ -45,14 +45,17 @@ func createSecret(admin *apitest.Client, client object) string {
 
 func TestOnlyOperatorsLearnWhyAClientWasRefused(t *testing.T) {
 	t.Parallel()
+
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	require.NoError(t, err)
 	t.Cleanup(func() { log.Close() })
 	admin := apitest.StartWith(t, map[string]string{"dev": "true", "log-level": "info"}, func(c *server.Config) { c.Stderr = log }).Admin(t)
+
 	secret := createSecret(admin, object{"client_id": "shop"})
 	ofDisabled := createSecret(admin, object{"client_id": "off", "enabled": false})
 	ofSigner := createSecret(admin, object{"client_id": "signer", "token_endpoint_auth_method": "client_secret_jwt"})
 	admin.AsClient("shop", secret).Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope="+secret)
+
 	general := tryToken(admin, "nobody", "x").Body
 	var text []byte
 	for _, c := range []struct{ id, secret, client, cause string }{
@@ -68,12 +71,14 @@ func TestOnlyOperatorsLearnWhyAClientWasRefused(t *testing.T) {
 		record := findRefusal(t, admin, answer.Header)
 		assert.Equal(t, c.cause, record.Cause)
 		assert.Equal(t, c.client, record.Client)
+
 		testwait.Until(t, "the log line", func() bool {
 			text, _ = os.ReadFile(log.Name())
 			return bytes.Contains(text, []byte(record.RequestID))
 		})
 		assert.Regexp(t, record.RequestID+".*default.*"+c.client+".*client_credentials.*"+c.cause, string(text))
 	}
+
 	for _, hidden := range []string{secret, ofDisabled, ofSigner, "short-secret"} {
 		assert.NotContains(t, string(text), hidden)
 	}
@@ -136,6 +141,7 @@ func TestARequestTakesNoWordsOutOfItsCause(t *testing.T) {
 
 func TestRefusedLoginsAndGrantsHaveCauses(t *testing.T) {
 	t.Parallel()
+
 	node := apitest.StartDev(t)
 	admin := node.Admin(t)
 	web := admin.AsClient("web", createSecret(admin, object{
@@ -143,12 +149,14 @@ func TestRefusedLoginsAndGrantsHaveCauses(t *testing.T) {
 		"redirect_uris": []string{"https://web.example/cb"},
 	}))
 	admin.Expect(201, "POST", "/admin/v1/users", object{"username": "carol", "password": "a long phrase of hers"})
+
 	browser := testbrowser.New(http.DefaultClient, node.URL, func() string { return node.URL })
 	start := "/oauth2/authorize?client_id=web&response_type=code&scope=openid&redirect_uri=https://web.example/cb" +
 		"&code_challenge_method=S256&code_challenge=" + strings.Repeat("A", 43)
 	signIn := func(name string) http.Header {
 		return browser.SubmitForm(t, browser.Open(t, start), "username", name, "password", "carol").Header
 	}
+
 	for _, c := range []struct {
 		header      http.Header
 		user, cause string
@@ -165,6 +173,7 @@ func TestRefusedLoginsAndGrantsHaveCauses(t *testing.T) {
 		assert.Equal(t, "web", record.Client, c.cause)
 		assert.Equal(t, c.user, record.User, c.cause)
 	}
+
 	assert.Equal(t, "unknown token", findRefusal(t, admin, admin.As("Bearer x").Send("GET", "/admin/v1/tenants", nil).Header).Cause)
 }
 

@@ -206,9 +206,11 @@ func checkIDJAGRefusals(s idJAGProvider, login jsonObject) {
 			expectTokenError(s.web(), name, code, form)
 		}
 	}
+
 	other := s.AsClient("other", s.addLoginClient("other", nil))
 	own := other.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(s.Browser, "alice", "client_id", "other"))).Field("id_token")
 	expectTokenError(other, "the rule of another client", "invalid_target", idJAGForm(own))
+
 	s.create("cross-app-rules", jsonObject{
 		"name": "other", "client_id": "other", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true,
 	})
@@ -216,12 +218,14 @@ func checkIDJAGRefusals(s idJAGProvider, login jsonObject) {
 		jsonObject{"client_id": "other", "scope": nil, "email": nil})
 	expectTokenError(other, "another client's ID token", "invalid_request", idJAGForm(id))
 	expectTokenError(other, "another client's refresh token", "invalid_request", idJAGForm(text(login, "refresh_token")))
+
 	s.create("cross-app-rules", jsonObject{
 		"name": "other-again", "client_id": "other", "audience": chatServer, "audience_client_id": "other-at-chat",
 		"resources": []string{chatAPI}, "all_users": true,
 	})
 	expectTokenError(other, "rules that name two clients at the other server", "invalid_target", idJAGForm(own))
 	s.Expect(204, "DELETE", "/admin/v1/cross-app-rules/other-again", nil)
+
 	s.patch("cross-app-rules/other", 200, `{"enabled":false}`)
 	expectTokenError(other, "a disabled rule", "invalid_target", idJAGForm(own))
 	s.patch("cross-app-rules/other", 200, `{"enabled":true}`)

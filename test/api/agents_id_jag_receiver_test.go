@@ -73,6 +73,7 @@ func checkTokensOfIDJAGs(s idJAGReceiver) {
 		expectMembers(s.t, "token", jwtClaims(s.t, got["access_token"]),
 			jsonObject{"sub": "U1", "aud": chatAPI, "exp": jwtClaims(s.t, jag)["exp"]})
 	}
+
 	both := jsonObject{"resource": []string{chatAPI, filesAPI}}
 	news, sport := jsonObject{"type": "channel", "name": "news"}, jsonObject{"type": "channel", "name": "sport"}
 	details := jsonObject{"authorization_details": []any{news, sport}}
@@ -105,6 +106,7 @@ func checkTokensOfIDJAGs(s idJAGReceiver) {
 		}
 		expectMembers(s.t, name, jwtClaims(s.t, got.Field("access_token")), c.want)
 	}
+
 	token := editor.Expect(200, "POST", "/oauth2/token", assertionForm(s.sign(jsonObject{"sub": "U2"}))).Field("access_token")
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"subject": "U2"})
 	expectMembers(s.t, "a revoked subject", editor.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON,
@@ -113,6 +115,7 @@ func checkTokensOfIDJAGs(s idJAGReceiver) {
 
 func checkBadIDJAGs(s idJAGReceiver) {
 	editor, now := s.As(s.editor), time.Now().Unix()
+
 	for name, change := range map[string]jsonObject{
 		"another server": {"aud": chatServer}, "another tenant": {"aud": s.issuer + "/t/acme"},
 		"two audiences":      {"aud": []string{s.issuer, chatServer}},
@@ -127,10 +130,12 @@ func checkBadIDJAGs(s idJAGReceiver) {
 	} {
 		expectTokenError(editor, name, "invalid_grant", assertionForm(s.sign(change)))
 	}
+
 	forger := idJAGReceiver{fixture: s.fixture, key: testproof.New(s.t)}
 	expectTokenError(editor, "another key", "invalid_grant", assertionForm(forger.sign(nil)))
 	expectTokenError(editor, "another spelling of typ", "invalid_grant",
 		assertionForm(s.signAs("application/OAUTH-ID-JAG+JWT", jsonObject{"client_id": "web"})))
+
 	expectTokenError(editor, "a wider resource", "invalid_target", assertionForm(s.sign(nil), "resource", filesAPI))
 	expectTokenError(editor, "a wider audience", "invalid_target", assertionForm(s.sign(nil), "audience", filesAPI))
 	expectTokenError(editor, "a resource that the client lacks", "invalid_target",
@@ -141,10 +146,12 @@ func checkBadIDJAGs(s idJAGReceiver) {
 		assertionForm(s.sign(nil), "authorization_details", `[{"type":"channel"}]`))
 	expectTokenError(editor, "unknown details", "invalid_authorization_details",
 		assertionForm(s.sign(jsonObject{"authorization_details": []any{jsonObject{"type": "payment"}}})))
+
 	for _, kind := range []oauth.TokenType{oauth.TypeAccessToken, oauth.TypeIDToken, oauth.TypeJWT, oauth.TypeIDJAG} {
 		expectTokenError(editor, string(kind), "invalid_request",
 			newForm("grant_type", string(oauth.GrantTokenExchange), "subject_token", s.sign(nil), "subject_token_type", string(kind)))
 	}
+
 	s.patch(corpIssuerPath, 200, `{"clients":["web"]}`)
 	expectTokenError(editor, "a client that the issuer is not trusted for", "invalid_grant", assertionForm(s.sign(nil)))
 	s.patch(corpIssuerPath, 200, `{"clients":null}`)
@@ -187,6 +194,7 @@ func checkRevokedIDJAGs(s idJAGReceiver) {
 	s.create("key-managers", peer.KeyManager(jsonObject{"order": 1, "kind": "reference", "value": "corp_"}))
 	at := s.Await(201, "POST", "/admin/v1/trusted-issuers",
 		jsonObject{"issuer": peer.URL, "jwks": json.RawMessage(s.key.JWKS(s.t, "k1"))}).Header.Get("Location")
+
 	redeem := func(subject string) (jag, token string) {
 		jag = s.sign(jsonObject{"iss": peer.URL, "sub": subject})
 		return jag, editor.Await(200, "POST", "/oauth2/token", assertionForm(jag)).Field("access_token")
@@ -194,6 +202,7 @@ func checkRevokedIDJAGs(s idJAGReceiver) {
 	expectActive := func(name, token string, want bool) {
 		expectMembers(s.t, name, editor.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON, jsonObject{"active": want})
 	}
+
 	_, kept := redeem("bystander")
 	for _, tt := range []struct{ subject, path, body string }{
 		{"s1", "revocations", `{"key_manager":"corp","subject":"s1"}`},
@@ -206,6 +215,7 @@ func checkRevokedIDJAGs(s idJAGReceiver) {
 		expectActive(tt.body, token, false)
 		expectTokenError(editor, tt.body, "invalid_grant", assertionForm(jag))
 	}
+
 	expectActive("another subject", kept, true)
 	s.Expect(204, "DELETE", at, nil)
 	expectActive("a deleted issuer", kept, false)

@@ -62,6 +62,7 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	s := newFixture(t)
 	s.create("tenants", map[string]any{"id": "acme"})
 	f := &mcpFixture{acme: s.forTenant("acme"), events: make(chan string)}
+
 	f.acme.register("scopes", "orders:read", "orders:write", "orders:admin", "other:use", "staff", "teams")
 	for _, api := range []string{
 		shopAPI, otherAPI, `{"name":"second","subscription":"open","kind":"mcp","audience":"https://other.example.com/second/"}`,
@@ -72,13 +73,16 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	}
 	secret := f.acme.Await(201, "POST", "/admin/v1/clients", `{"client_id":"machine","scope":"orders:read orders:write orders:admin other:use"}`).Field("client_secret")
 	f.machine = f.acme.AsClient("machine", secret)
+
 	backend := httptest.NewServer(http.HandlerFunc(f.serveBackend))
 	t.Cleanup(backend.Close)
 	f.backend = backend.URL
+
 	file := filepath.Join(t.TempDir(), "credential")
 	require.NoError(t, os.WriteFile(file, []byte(text(s.create("gateways", map[string]any{"name": "edge"}), "credential")), 0o600))
 	f.node = s.node.URL
 	f.credential = file
+
 	const free = "127.0.0.1:0"
 	flags := map[string]string{
 		"nodes": s.node.URL, "credential-file": file, "tenant": "acme", "log-level": "error", "audience": "*",
@@ -93,6 +97,7 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	if flags["tls-cert-file"] != "" {
 		f.overTLS = newHTTP2Client(t)
 	}
+
 	f.flags = flags
 	f.runGateway(t)
 	return f
@@ -108,11 +113,13 @@ func (f *mcpFixture) addGateway(t *testing.T) *mcpFixture {
 func (f *mcpFixture) runGateway(t *testing.T) {
 	cfg, _, err := config.LoadGateway(config.Sources{Flags: f.flags})
 	require.NoError(t, err)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	f.logFile = filepath.Join(t.TempDir(), "log")
 	log, err := os.Create(f.logFile)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = log.Close() })
+
 	out, in := io.Pipe()
 	done := make(chan error, 1)
 	hurried, hurry := context.WithCancel(context.Background())
@@ -127,6 +134,7 @@ func (f *mcpFixture) runGateway(t *testing.T) {
 		hurry()
 		require.NoError(t, <-done)
 	})
+
 	require.NoError(t, json.NewDecoder(out).Decode(&f.addr))
 	token := f.issue("orders:read", mcp)
 	testwait.Until(t, "the gateway's first sync", func() bool {
@@ -262,6 +270,7 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 		return ask("POST", "/mcp", "Authorization", auth, "MCP-Protocol-Version", "2026-07-28",
 			"Mcp-Method", "tools/call", "Mcp-Name", name, "Origin", "https://app.example")
 	}
+
 	expectChallenge(t, "no token", ask("POST", "/mcp"), 401, shopMetadata, `scope="orders:read"`)
 	expectChallenge(t, "a bad token", call("Bearer x", "delete_order"), 401, shopMetadata, `error="invalid_token"`,
 		`scope="orders:read orders:admin"`)
@@ -269,6 +278,7 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 		expectChallenge(t, "a token for "+audience, call("Bearer "+f.issue("orders:read orders:admin", audience), "delete_order"),
 			401, shopMetadata, "wrong_audience")
 	}
+
 	for _, name := range []string{"delete_order", "=?base64?ZGVsZXRlX29yZGVy?="} {
 		r := call(reader, name)
 		expectChallenge(t, name, r, 403, shopMetadata, `error="insufficient_scope"`, `scope="orders:read orders:admin orders:write"`)
@@ -276,6 +286,7 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 		assert.Contains(t, r.Header.Get("Access-Control-Expose-Headers"), "WWW-Authenticate", "a page cannot read the challenge")
 		expectChallenge(t, name+" with the scope", call(admin, name), passes)
 	}
+
 	for _, header := range [][]string{nil, {"MCP-Protocol-Version", "2025-11-25"}, {"Mcp-Method", "tools/list"}} {
 		r := ask("POST", "/mcp", append(header, "Authorization", reader)...)
 		if seesBody {
@@ -284,14 +295,17 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 			expectChallenge(t, fmt.Sprint("an unseen body with ", header), r, 403, `scope="orders:read orders:admin orders:write staff teams"`)
 		}
 	}
+
 	expectChallenge(t, "a public path", ask("GET", "/mcp/health"), passes)
 	expectChallenge(t, "a preflight", ask("OPTIONS", "/mcp", "Origin", "https://app.example", "Access-Control-Request-Method", "POST"), passes)
+
 	for _, r := range []Response{
 		call(reader, "list,delete_order"), ask("POST", "/mcp", "Authorization", reader, "MCP-Protocol-Version", "2026-07-28"),
 	} {
 		assert.Contains(t, []int{400, 403}, r.Status, "ambiguous headers")
 		assert.Contains(t, r.Header.Get("WWW-Authenticate"), "bad_mcp_request")
 	}
+
 	for _, path := range []string{core.MetadataPath, core.MetadataPath + "/mcp"} {
 		resp := ask("GET", path)
 		assert.Equal(t, "*", resp.Header.Get("Access-Control-Allow-Origin"), path)
@@ -305,6 +319,7 @@ func (f *mcpFixture) checkMode(t *testing.T, passes int, seesBody bool, ask askF
 func TestMCPServerBehindTheGateway(t *testing.T) {
 	testsuite.JoinInPart(t, "nginx")
 	t.Parallel()
+
 	f := newMCPFixture(t)
 	t.Run("forward auth", func(t *testing.T) {
 		ask := func(method, path string, header ...string) Response {
@@ -318,11 +333,13 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 		expectChallenge(t, "the metadata's path as a WebSocket", ask("GET", core.MetadataPath, "Sec-WebSocket-Version", "13"), 401)
 		expectChallenge(t, "a path behind the metadata", ask("GET", core.MetadataPath+"/../../mcp"), 401)
 	})
+
 	t.Run("ext_authz", func(t *testing.T) {
 		f.checkMode(t, 200, false, func(method, path string, header ...string) Response {
 			return f.at(t, "ext_authz_listen").Send(method, "/validate"+path, nil, append(header, "Host", mcpHost, "X-Keyraft-Api", "shop")...)
 		})
 	})
+
 	t.Run("gRPC", func(t *testing.T) {
 		conn, err := grpc.NewClient(f.addr["ext_authz_grpc_listen"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 		require.NoError(t, err)
@@ -331,24 +348,29 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 			return checkByGRPC(t, conn, method, path, header...)
 		})
 	})
+
 	t.Run("nginx", func(t *testing.T) {
 		nginx := f.startNginx(t)
 		f.checkMode(t, 200, false, func(method, path string, header ...string) Response { return nginx.Send(method, path, nil, header...) })
+
 		got := nginx.As("Bearer "+f.issue("orders:read", mcp)).Expect(200, "POST", "/mcp", listTools,
 			"MCP-Protocol-Version", "2026-07-28", "Mcp-Method", "tools/list",
 			"X-Keyraft-Subject", "forged", "X-Keyraft-Actors", "forged", "ApiKey", "forged", "X-API-Key", "forged").Field("header")
 		assert.NotContains(t, got, "Bearer")
 		assert.NotContains(t, got, "forged")
 		assert.Contains(t, got, `"X-Keyraft-Subject":["machine"]`)
+
 		far, _ := f.createKey("far", object{"apis": []string{"shop"}, "networks": []string{"192.0.2.0/24"}})
 		expectChallenge(t, "a forged address",
 			nginx.Send("POST", "/mcp", listTools, "ApiKey", far, "X-Forwarded-For", "192.0.2.7"), 403, "wrong_network")
 	})
+
 	t.Run("proxy", func(t *testing.T) {
 		f.checkMode(t, 200, true, func(method, path string, header ...string) Response {
 			return f.at(t, "proxy_listen").Send(method, path, nil, append(header, "Host", mcpHost)...)
 		})
 	})
+
 	t.Run("metadata", f.checkMetadata)
 	t.Run("bodies", f.checkBodies)
 	t.Run("backends", f.checkBackends)

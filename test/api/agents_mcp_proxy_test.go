@@ -56,6 +56,7 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 		Clock:    core.Clock{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }},
 	})
 	require.NoError(t, err)
+
 	backend, err := url.Parse(f.backend)
 	require.NoError(t, err)
 	s, err := gateway.New(gateway.Config{
@@ -63,6 +64,7 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 		Proxy: &gateway.ProxyConfig{Gateway: g, Backends: map[string]*url.URL{"shop": backend}},
 	})
 	require.NoError(t, err)
+
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	done := make(chan error, 2)
@@ -75,6 +77,7 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 		<-done
 		<-done
 	})
+
 	second := &mcpFixture{addr: map[string]string{"proxy_listen": ln.Addr().String()}}
 	apiKey := f.acme.expectJSON(201, "POST", f.acme.createApp("expiring")+"/api-keys",
 		object{"apis": []string{"shop"}, "expires_in": 3600, "networks": []string{"192.0.2.7"}})
@@ -85,11 +88,13 @@ func (f *mcpFixture) checkExpiry(t *testing.T) {
 	ask := func(name string) Response {
 		return second.at(t, "proxy_listen").Send("GET", "/mcp", nil, headers[name]...)
 	}
+
 	streams := map[string]io.Reader{}
 	for name, header := range headers {
 		testwait.Until(t, name, func() bool { return ask(name).Status == 200 })
 		streams[name] = second.openStream(t, "/mcp", header...)
 	}
+
 	ahead.Store(int64(48 * time.Hour))
 	for name, stream := range streams {
 		expectStreamEnd(t, stream)

@@ -93,6 +93,7 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 	f.Expect(200, "PATCH", "/admin/v1/key-managers/acme", `{"token_type":"both"}`)
 	agent := f.newAgent("importer", "alice", nil)
 	child := agent.startChild()
+
 	derive := func(name string) (external string, derived []string) {
 		claims := map[string]any{"aud": f.issuer, "sub": name, "azp": name}
 		if lacking, ok := strings.CutPrefix(name, "without-"); ok {
@@ -102,6 +103,7 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 		held := agent.exchange(external, "subject_token_type", agentJWT)
 		return external, []string{held, child.exchange(held)}
 	}
+
 	linked := f.userID(f.newPerson("erin"))
 	link := &state.Credential{
 		Tenant: "default", User: linked, Id: "link", Kind: state.KindExternal, Public: []byte(`{"provider":"p","subject":"00u7"}`),
@@ -109,8 +111,10 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 	r, err := f.node.Propose(t.Context(), &command.PutCredential{Credential: link})
 	require.NoError(t, err)
 	require.NoError(t, r.Err())
+
 	_, kept := derive("bystander-at-acme")
 	f.expectActors(kept[1], child.id, agent.id)
+
 	for _, tt := range []struct{ subject, path, body string }{
 		{"without-jti", "stops", `{"token":"$token"}`},
 		{"s1", "revocations", `{"key_manager":"acme","token":"$token"}`},
@@ -127,12 +131,14 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 		agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(external, "subject_token_type", agentJWT))
 	}
 	f.expectTokens("", kept...)
+
 	now := time.Now().Unix()
 	refreshed := acme.Token("k1", object{"aud": f.issuer, "sub": "s5", "azp": "s5", "iat": now + 5, "auth_time": now - 600})
 	agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(refreshed, "subject_token_type", agentJWT))
 	// a later login
 	agent.exchange(acme.Token("k1", map[string]any{"aud": f.issuer, "sub": "s5", "azp": "s5", "iat": time.Now().Unix() + 5}),
 		"subject_token_type", agentJWT)
+
 	f.Expect(200, "PATCH", "/admin/v1/key-managers/acme", `{"enabled":false}`)
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[1]})
 	f.expectTokens(gateway.Revoked, kept...)
@@ -145,6 +151,7 @@ func testAgentsOfTrustedIssuers(t *testing.T, f agentFixture) {
 		"issuer": "https://idp.example", "jwks_uri": idp.URL + "/jwks", "map_to_user": true, "token_exchange": true, "max_lifetime": "1h",
 	}).Header.Get("Location")
 	agent := f.newAgent("asserter", "alice", map[string]any{"grant_types": []string{bearer, agentExchange}, "skip_consent": true})
+
 	sign := func(user string, act any) string {
 		return idp.Token("k1", map[string]any{"iss": "https://idp.example", "aud": f.issuer, "sub": user, "azp": nil, "scp": nil, "act": act})
 	}
@@ -154,6 +161,7 @@ func testAgentsOfTrustedIssuers(t *testing.T, f agentFixture) {
 		f.expectActors(asserted, agent.id)
 		return external, []string{asserted, agent.exchange(external, "subject_token_type", agentJWT)}
 	}
+
 	_, kept := derive("alice")
 	for user, body := range map[string]string{f.newPerson("frank"): `{"user":"frank"}`, f.newPerson("grace"): `{"token":"$token"}`} {
 		external, derived := derive(user)
@@ -161,10 +169,12 @@ func testAgentsOfTrustedIssuers(t *testing.T, f agentFixture) {
 		f.expectTokens(gateway.Revoked, derived...)
 		agent.expectRefusal("invalid_grant", "/oauth2/token", newForm("grant_type", bearer, "assertion", external))
 	}
+
 	forged := agent.exchange(sign("alice", map[string]any{"iss": "", "sub": "first"}), "subject_token_type", agentJWT)
 	who, err := f.g.Validate(t.Context(), gateway.Request{Token: forged})
 	require.NoError(t, err, "another issuer names a local agent")
 	assert.Equal(t, "asserter https://idp.example|first", who.Actors, "another issuer names a local agent")
+
 	f.expectTokens("", kept...)
 	f.Expect(204, "DELETE", at, nil)
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: kept[0]})

@@ -151,11 +151,13 @@ func (f agentFixture) newPerson(name string) string {
 
 func TestAgents(t *testing.T) {
 	t.Parallel()
+
 	shared := newGatewayFixture(t)
 	shared.close()
 	shared.audience = []string{"*"}
 	shared.startGateway()
 	shared.awaitReason("", gateway.Request{Token: agentFixture{shared}.newAgent("first", "alice", nil).ownToken()})
+
 	for _, tt := range []struct {
 		name string
 		run  func(*testing.T, agentFixture)
@@ -239,14 +241,17 @@ func testAgentEnd(t *testing.T, f agentFixture) {
 		"expires_at": end, "redirect_uris": []string{callback}, "scope": "openid read", "skip_consent": true,
 		"id_token_signed_response_alg": "ES256",
 	})
+
 	code := callbackParams(t, f.signIn(f.Open(t, authorizePath("client_id", agent.id, "scope", "openid read")))).Get("code")
 	first := agent.Await(200, "POST", "/oauth2/token",
 		newForm("grant_type", "authorization_code", "code", code, "redirect_uri", callback, "code_verifier", verifier))
 	next := agent.Await(200, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", first.Field("refresh_token")))
 	fromLogin := agent.exchange(first.Field("id_token"), "subject_token_type", "urn:ietf:params:oauth:token-type:id_token")
+
 	for _, token := range []string{first.Field("access_token"), next.Field("access_token"), fromLogin} {
 		f.expectActors(token, agent.id)
 	}
+
 	for i, token := range []string{
 		first.Field("access_token"), first.Field("id_token"), next.Field("access_token"), next.Field("id_token"), agent.ownToken(),
 	} {
@@ -256,12 +261,15 @@ func testAgentEnd(t *testing.T, f agentFixture) {
 		require.NoError(t, err, "%d", i)
 		assert.Equal(t, end, claims.Exp, "%d", i)
 	}
+
 	family, err := f.node.Revoker.FindFamily(f.node.LocalView(), "default", next.Field("refresh_token"))
 	require.NoError(t, err)
 	assert.Equal(t, end, family.GetExpiresAt())
+
 	f.Expect(200, "PATCH", "/admin/v1/agents/short", map[string]any{"expires_at": end - 100})
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: next.Field("access_token")})
 	agent.ownToken()
+
 	got := f.Expect(200, "PATCH", "/admin/v1/agents/short", map[string]any{"expires_at": end - 300})
 	assert.Equal(t, "ended", got.Field("status"), "after its end: %s", got.Body)
 	agent.expectNoTokens()

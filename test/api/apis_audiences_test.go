@@ -332,6 +332,7 @@ func TestAccessTokenTyp(t *testing.T) {
 // With the typ JWT and the client's ID as audience, an access token has the header and aud of an ID token.
 func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	t.Parallel()
+
 	b := newGatewayFixture(t)
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
 	b.create("apis", map[string]any{"name": "web", "subscription": "open", "audience": "web"})
@@ -342,11 +343,13 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	for _, name := range []string{"token_use", "client_id", "jti"} {
 		b.expectJSON(400, "PATCH", "/admin/v1/users/"+text(b.getUser("alice"), "id"), map[string]any{"claims": map[string]any{name: "access"}})
 	}
+
 	params, _ := b.authorizeAlice()
 	got := b.redeem(200, params.Get("code"))
 	access, id := text(got, "access_token"), text(got, "id_token")
 	require.Equal(t, headerTyp(t, id), headerTyp(t, access), "the tokens do not look alike")
 	require.Equal(t, jwtClaims(t, id)["aud"], jwtClaims(t, access)["aud"], "the tokens do not look alike")
+
 	web := b.AsClient("web", b.secret)
 	isActive := func(token string) bool {
 		return web.Await(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON["active"] == true
@@ -355,6 +358,7 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 		t.Helper()
 		b.webToken(status, "grant_type", exchange, "subject_token", token, "subject_token_type", "urn:ietf:params:oauth:token-type:"+kind)
 	}
+
 	b.awaitReason("", gateway.Request{Token: access, API: "web"})
 	userinfo := b.As("Bearer "+access).Await(200, "GET", "/oauth2/userinfo", nil).Body
 	for _, other := range []string{id, userinfo} {
@@ -365,10 +369,12 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 			t.Errorf("active: %v", jwtClaims(t, other))
 		}
 	}
+
 	exchangeAs(200, access, "access_token")
 	exchangeAs(200, id, "id_token")
 	exchangeAs(400, access, "id_token")
 	assert.True(t, isActive(access), "the access token is not active")
+
 	web.Await(200, "POST", "/oauth2/revoke", newForm("token", access))
 	b.awaitReason(gateway.Revoked, gateway.Request{Token: access, API: "web"})
 }

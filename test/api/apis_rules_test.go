@@ -10,6 +10,7 @@ import (
 
 func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
 	t.Parallel()
+
 	b := newGatewayFixture(t)
 	b.create("apis", object{
 		"name": "me", "subscription": "open", "operations": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}},
@@ -17,17 +18,20 @@ func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
 	at := func(token, path string) gateway.Request {
 		return gateway.Request{Token: token, API: "me", Method: "GET", URL: path}
 	}
+
 	acme := b.partners["acme"]
 	params, _ := b.authorizeAlice("scope", "openid")
 	alice := text(b.redeem(200, params.Get("code")), "access_token")
 	b.awaitReason("", at(alice, "/me"))
 	b.awaitReason("", at(acme.Token("k1", nil), "/")) // the node fetches its keys in the background
+
 	for name, token := range map[string]string{
 		"our user": alice, "a login": acme.Token("k1", object{"auth_time": 1}),
 		"a session": acme.Token("k1", object{"sid": "s"}),
 	} {
 		b.checkDecision(name, at(token, "/me"), "")
 	}
+
 	for name, token := range map[string]string{
 		"our client":                b.createMachine("jwt", object{}).askOwnToken(),
 		"our opaque client":         b.createMachine("opaque", object{"access_token_format": "opaque"}).askOwnToken(),
@@ -40,6 +44,7 @@ func TestOnlyUsersReachAOperationForUsers(t *testing.T) {
 		b.checkDecision(name, at(token, "/other"), "")
 		b.checkDecision(name, at(token, "/me"), gateway.UsersOnly)
 	}
+
 	b.Await(400, "PATCH", "/admin/v1/apis/me", `{"operations":[{"path":"/me","public":true,"users_only":true}]}`)
 }
 

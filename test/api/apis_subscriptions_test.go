@@ -273,6 +273,7 @@ func TestAChangeSaysWhomItLocksOut(t *testing.T) {
 
 func TestAnAPIDeveloperCannotTouchAnothersAPI(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	pat, kim := s.createAPIDeveloper("pat"), s.createAPIDeveloper("kim")
 	s.createMachine("shop", nil)
@@ -280,6 +281,7 @@ func TestAnAPIDeveloperCannotTouchAnothersAPI(t *testing.T) {
 	pays := []object{{"path": "/*", "scopes": []string{"pay"}}}
 	pat.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "context": "/ledger", "audience": ledger, "operations": pays})
 	subscription := pat.subscribe("ledger", object{"client_id": "shop"})
+
 	for _, c := range []struct {
 		method, path string
 		body         any
@@ -299,6 +301,7 @@ func TestAnAPIDeveloperCannotTouchAnothersAPI(t *testing.T) {
 	} {
 		kim.Expect(403, c.method, "/admin/v1/"+c.path, c.body)
 	}
+
 	kim.Expect(404, "PATCH", subscription, object{"state": "blocked"})
 	assert.Empty(t, kim.listAll("/admin/v1/subscriptions?limit=9", "id"))
 }

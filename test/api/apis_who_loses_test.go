@@ -192,9 +192,11 @@ func (f *lossFixture) changeEachField(members any, target func(lossScene) string
 
 func TestEachChangeOfAnAPIListsWhomItRefuses(t *testing.T) {
 	t.Parallel()
+
 	f := newLossFixture(t)
 	f.createAPIDeveloper("pat")
 	anyPath := object{"method": "*", "path": "/*"}
+
 	f.changeEachField(admin.APIMembers{}, func(s lossScene) string { return s.api }, fieldValues{
 		costly: []object{
 			{
@@ -243,6 +245,7 @@ func TestALowerRateForAddressesListsTheCallers(t *testing.T) {
 
 func TestEachChangeOfAKeyManagerListsWhomItRefuses(t *testing.T) {
 	t.Parallel()
+
 	f := newLossFixture(t)
 	f.changeEachField(admin.KeyManagerMembers{}, func(s lossScene) string { return s.manager }, fieldValues{
 		costly: []object{{

@@ -345,15 +345,18 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 // TestWhoGetsTheHashesOfAPIKeys checks that neither an older gateway nor the gateway of another tenant gets them.
 func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 	t.Parallel()
+
 	root := adminOf(t, apitest.StartDev(t))
 	root.createTenant("acme")
 	root.Await(201, "POST", "/admin/v1/apis", object{"name": "orders", "subscription": "open"})
 	id := root.Await(201, "POST", root.createApp("Shop")+"/api-keys", object{"apis": []string{"orders"}}).Field("id")
+
 	gatewayOf := func(tenant string) *Client {
 		edge := root.Await(201, "POST", "/admin/v1/gateways", object{"name": tenant, "tenants": []string{tenant}})
 		return root.As("Bearer " + edge.Field("credential"))
 	}
 	own, foreign := gatewayOf("default"), gatewayOf("acme")
+
 	for _, c := range []struct {
 		name string
 		who  *Client
@@ -370,6 +373,7 @@ func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 			loaded = loaded || e.Target == id
 			return nil
 		})
+
 		require.NoError(t, err, "%s gets the key in a poll", c.name)
 		assert.Equal(t, c.gets, polled, "%s gets the key in a poll", c.name)
 		assert.Equal(t, c.gets, loaded, "%s gets the key in a poll", c.name)

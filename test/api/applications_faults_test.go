@@ -33,6 +33,7 @@ func oktaClientIDs(o *testokta.Organisation, name string) (ids []string) {
 // the key must show the failed step. Other key managers keep working, and a retry creates exactly one client.
 func TestKeyManagerFaultIsReportedAndRetried(t *testing.T) {
 	t.Parallel()
+
 	d := adminOf(t, apitest.StartDev(t))
 	for _, tt := range []struct {
 		name   string
@@ -50,11 +51,13 @@ func TestKeyManagerFaultIsReportedAndRetried(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+
 			d := NewClient(t, d.BaseURL, d.Auth)
 			other := testokta.Start(t)
 			road := contract.NewProxy(t, other.URL)
 			d.addOkta(tt.name, road.URL)
 			app := d.createApp(tt.name)
+
 			road.InterceptAll(tt.fault)
 			refusal := d.expectJSON(tt.status, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
 			assert.Equal(t, tt.code, text(refusal, "code"), "the answer: %v", refusal)
@@ -64,11 +67,13 @@ func TestKeyManagerFaultIsReportedAndRetried(t *testing.T) {
 			if tt.name == "throttles" && refusal["retry_after"] != 3600.0 {
 				t.Errorf("when to come again: %v", refusal)
 			}
+
 			k := d.expectJSON(200, "GET", app+"/keys/"+text(refusal, "id"), nil)
 			assert.Equal(t, "failed", text(k, "state"), "the key: %v", k)
 			assert.Equal(t, "register", text(k, "step"), "the key")
 			assert.Contains(t, text(k, "error"), tt.name, "the key")
 			d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+
 			road.ForwardAll()
 			k = d.expectJSON(201, "POST", app+"/keys", keyRequest(tt.name, "PRODUCTION"))
 			assert.Equal(t, text(refusal, "id"), text(k, "id"), "asked again: %v", k)
@@ -173,9 +178,11 @@ func TestRemoteClientMatchesKeyAfterConcurrentUpdates(t *testing.T) {
 // Only the first response after completion contains the secret.
 func TestSlowKeyCreationContinuesInBackground(t *testing.T) {
 	t.Parallel()
+
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
 	d.addOkta("corp", road.URL)
+
 	app, let := d.createApp("Orders"), make(chan struct{})
 	road.Set(func(w http.ResponseWriter, r *http.Request, pass http.Handler) {
 		if r.Method == http.MethodPost {
@@ -186,6 +193,7 @@ func TestSlowKeyCreationContinuesInBackground(t *testing.T) {
 		}
 		pass.ServeHTTP(w, r)
 	})
+
 	start := time.Now()
 	answers := make(chan map[string]any, 1)
 	go func() {
@@ -195,6 +203,7 @@ func TestSlowKeyCreationContinuesInBackground(t *testing.T) {
 	eventually(t, func() bool {
 		return len(d.expectJSON(200, "GET", app+"/keys", nil)["items"].([]any)) == 1
 	}, func() string { return "the key, while it is made" })
+
 	again := d.expectJSON(202, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 	one := app + "/keys/" + text(again, "id")
 	assert.Equal(t, "pending", text(again, "state"), "asked again meanwhile")
@@ -202,6 +211,7 @@ func TestSlowKeyCreationContinuesInBackground(t *testing.T) {
 	d.expectJSON(409, "DELETE", one, nil)
 	d.expectJSON(409, "POST", one+"/clean-up", nil)
 	d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+
 	close(let)
 	first := <-answers
 	t.Logf("answered after %s", time.Since(start))

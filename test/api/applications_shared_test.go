@@ -194,6 +194,7 @@ func (c *Client) isRevoked(token string) bool {
 // the key keeps the client.
 func TestMappingNeedsTheClientAndItsSecret(t *testing.T) {
 	t.Parallel()
+
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	d.addOkta("closed", testokta.Start(t).URL, map[string]any{"out_of_band": false})
@@ -202,32 +203,39 @@ func TestMappingNeedsTheClientAndItsSecret(t *testing.T) {
 		"client_id": id, "client_name": "Payroll", "application_type": "web", "grant_types": []string{"client_credentials"},
 	})
 	other.Put(id, secret)
+
 	app, second := d.createApp("Payroll"), d.createApp("Other")
 	ask := func(manager, consumerKey, secret string) map[string]any {
 		return map[string]any{"key_manager": manager, "key_type": "PRODUCTION", "consumer_key": consumerKey, "consumer_secret": secret}
 	}
+
 	d.expectJSON(409, "POST", app+"/map-keys", ask("closed", id, secret))
 	refusal := d.expectJSON(400, "POST", app+"/map-keys", ask("corp", id, "wrong"))
 	assert.NotContains(t, apitest.ToJSON(refusal), "wrong", "a wrong secret: %v", refusal)
 	assert.Equal(t, "corp", text(refusal, "key_manager"), "a wrong secret")
 	d.expectJSON(422, "POST", app+"/map-keys", ask("corp", "0oaNobody", ""))
 	d.expectJSON(400, "POST", app+"/map-keys", ask("corp", "", ""))
+
 	k := d.expectJSON(201, "POST", app+"/map-keys", ask("corp", id, secret))
 	assert.Equal(t, true, k["mapped"], "the key")
 	assert.Equal(t, id, text(k, "consumer_key"), "the key")
 	assert.Nil(t, k["consumer_secret"], "the key")
 	assert.Equal(t, `["client_credentials"]`, apitest.ToJSON(k["grant_types"]), "the key")
 	d.expectJSON(409, "POST", second+"/map-keys", ask("corp", id, secret)) // a client belongs to one application
+
 	token := d.expectJSON(200, "POST", app+"/keys/"+text(k, "id")+"/token", nil)
 	assert.NotEmpty(t, text(token, "access_token"), "a test token: %v", token)
+
 	d.expectJSON(204, "DELETE", app+"/keys/"+text(k, "id"), nil)
 	_, ok := other.Clients.Get(id)
 	assert.True(t, ok, "a client that was there before went with its key")
+
 	payroll, _ := other.Clients.Get(id)
 	payroll["redirect_uris"] = []string{"https://payroll.example/*"}
 	other.Clients.Replace(id, payroll)
 	k = d.expectJSON(201, "POST", second+"/map-keys", ask("corp", id, ""))
 	d.expectJSON(409, "POST", second+"/keys/"+text(k, "id")+"/token", nil) // its secret was not provided
+
 	// An existing wildcard redirect URI may stay, but new wildcards are rejected.
 	d.expectJSON(200, "PUT", second+"/keys/"+text(k, "id"), map[string]any{"grant_types": []string{"client_credentials", "refresh_token"}})
 	d.expectJSON(400, "PUT", second+"/keys/"+text(k, "id"),
@@ -291,30 +299,37 @@ func TestReconciliationFindsAndRepairsDifferences(t *testing.T) {
 // clients as orphans.
 func TestGlobalKeyManagerKeepsTenantsApart(t *testing.T) {
 	t.Parallel()
+
 	root, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	acme, beta := root.createTenant("acme"), root.createTenant("beta")
 	root.addOkta("world", other.URL, map[string]any{"global": true})
+
 	paths, keys := map[*Client]string{}, map[*Client]map[string]any{}
 	for _, d := range []*Client{root, acme, beta} {
 		paths[d] = d.createApp("Orders")
 		keys[d] = d.expectJSON(201, "POST", paths[d]+"/keys", keyRequest("world", "PRODUCTION"))
 	}
+
 	for d, k := range keys {
 		if !keyWorks(t, other.URL+"/oauth2/default/v1/token", k) {
 			t.Errorf("the key of %s", d.BaseURL)
 		}
 	}
+
 	root.forTenant("acme").expectJSON(409, "POST", acme.createApp("Thief")+"/map-keys",
 		map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": text(keys[beta], "consumer_key")})
 	found := root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil)
 	assert.Empty(t, found["items"].([]any), "strays")
+
 	acme.expectJSON(204, "DELETE", paths[acme], nil)
 	acme.awaitPendingChanges(0)
 	assert.Len(t, oktaClientIDs(other, "Orders"), 2)
+
 	stray, _ := other.Clients.Get(text(keys[root], "consumer_key"))
 	name := stray["client_name"].(string)
 	stray["client_id"], stray["client_name"] = "0oaStray", "Merger"+name[len("Orders"):strings.LastIndex(name, "_")]+"_kgone"
 	other.Clients.Set("0oaStray", stray)
+
 	for _, method := range []string{"GET", "POST"} {
 		if status, answer := beta.sendJSON(method, "/admin/v1/key-managers/world/reconcile", nil); status == 200 && len(answer["items"].([]any)) != 0 {
 			t.Errorf("%s by a tenant: %v", method, answer)
@@ -323,6 +338,7 @@ func TestGlobalKeyManagerKeepsTenantsApart(t *testing.T) {
 	clientIDs := oktaClientIDs(other, "Orders")
 	assert.Len(t, clientIDs, 2, "after a tenant compared, the clients are %v", clientIDs)
 	assert.Len(t, root.expectJSON(200, "GET", "/admin/v1/key-managers/world/reconcile", nil)["items"], 1)
+
 	root.expectJSON(201, "POST", root.createApp("Rescued")+"/map-keys",
 		map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": "0oaStray"})
 	assert.Empty(t, root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil)["items"], "a mapped client is in use")

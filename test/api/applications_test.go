@@ -49,6 +49,7 @@ func (c *Client) addOkta(name, at string, more ...map[string]any) {
 // would violate it.
 func TestConstraintsBindEmptyFields(t *testing.T) {
 	t.Parallel()
+
 	d := adminOf(t, apitest.StartDev(t))
 	const own, users, refresh = "application_access_token_expiry_time", "user_access_token_expiry_time", "refresh_token_expiry_time"
 	bind := func(field, kind string, values ...any) {
@@ -56,12 +57,14 @@ func TestConstraintsBindEmptyFields(t *testing.T) {
 		d.expectJSON(200, "PATCH", "/admin/v1/key-managers/resident",
 			map[string]any{"constraints": map[string]any{field: map[string]any{"kind": kind, "values": values}}})
 	}
+
 	app := d.createApp("Orders")
 	key := d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
 	change := func(status int, given map[string]any) map[string]any {
 		return d.expectJSON(status, "PUT", app+"/keys/"+text(key, "id"),
 			map[string]any{"grant_types": []string{"client_credentials"}, "additional_properties": given})
 	}
+
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"allow_never_expires": true, "refresh_token_lifetime": -1})
 	for _, tt := range []struct {
 		field, kind string
@@ -81,6 +84,7 @@ func TestConstraintsBindEmptyFields(t *testing.T) {
 			t.Errorf("%s %s %v, left out: %v, want %v", tt.field, tt.kind, tt.values, got[tt.field], tt.want)
 		}
 	}
+
 	bind("token_endpoint_auth_method", "enum", "private_key_jwt")
 	for _, given := range []map[string]any{nil, {"bypassClientCredentials": true}} {
 		refusal := change(400, given)
@@ -109,10 +113,12 @@ func keyAuth(key map[string]any) string {
 // rotated and deleted independently.
 func TestKeysAtSeveralKeyManagers(t *testing.T) {
 	t.Parallel()
+
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
 	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.BaseURL + "/oauth2/token"}
+
 	for manager, at := range tokens {
 		for _, kind := range []string{"PRODUCTION", "SANDBOX"} {
 			k := d.expectJSON(201, "POST", app+"/keys", keyRequest(manager, kind))
@@ -120,20 +126,25 @@ func TestKeysAtSeveralKeyManagers(t *testing.T) {
 			require.Equal(t, kind, text(k, "key_type"), "a %s key of %s", kind, manager)
 			require.True(t, keyWorks(t, at, k), "a %s key of %s: %v", kind, manager, k)
 			d.expectJSON(409, "POST", app+"/keys", keyRequest(manager, kind))
+
 			one := app + "/keys/" + text(k, "id")
 			assert.Nil(t, d.expectJSON(200, "GET", one, nil)["consumer_secret"], "the secret is shown again")
+
 			changed := d.expectJSON(200, "PUT", one, map[string]any{
 				"grant_types": []string{"client_credentials", "authorization_code"}, "redirect_uris": []string{"https://app.example/cb"},
 			})
 			assert.Equal(t, "created", text(changed, "state"), "changed")
 			assert.Nil(t, changed["consumer_secret"], "changed")
 			assert.True(t, keyWorks(t, at, k), "changed")
+
 			token := d.expectJSON(200, "POST", one+"/token", nil)
 			assert.NotEmpty(t, text(token, "access_token"), "a test token: %v", token)
+
 			next := d.expectJSON(200, "POST", one+"/regenerate-secret", nil)
 			assert.False(t, keyWorks(t, at, k), "after a new secret %v the old one works, or the new one doesn't", next)
 			assert.True(t, keyWorks(t, at, next), "after a new secret %v the old one works, or the new one doesn't", next)
 			assert.Equal(t, text(k, "consumer_key"), text(next, "consumer_key"))
+
 			if kind == "PRODUCTION" {
 				continue
 			}
@@ -142,10 +153,12 @@ func TestKeysAtSeveralKeyManagers(t *testing.T) {
 			d.expectJSON(404, "GET", one, nil)
 		}
 	}
+
 	// with the organisation's own
 	n := len(other.Clients.All())
 	assert.Equal(t, 2, n, "%d clients are at the third party", n)
 	assert.Len(t, d.expectJSON(200, "GET", app+"/keys", nil)["items"].([]any), 2)
+
 	d.expectJSON(204, "DELETE", app, nil)
 	d.awaitPendingChanges(0)
 	n = len(other.Clients.All())
@@ -156,9 +169,11 @@ func TestKeysAtSeveralKeyManagers(t *testing.T) {
 // returns the same response, including the secret.
 func TestRetryWithIdempotencyKeyHasNoFurtherEffect(t *testing.T) {
 	t.Parallel()
+
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	tokens := map[string]string{"corp": other.URL + "/oauth2/default/v1/token", "resident": d.BaseURL + "/oauth2/token"}
+
 	twice := func(at, method, path string, body any) map[string]any {
 		t.Helper()
 		key := method + path + apitest.ToJSON(body)
@@ -173,6 +188,7 @@ func TestRetryWithIdempotencyKeyHasNoFurtherEffect(t *testing.T) {
 		}
 		return again
 	}
+
 	app := apps + "/" + text(twice("", "POST", apps, map[string]any{"name": "Orders"}), "id")
 	for manager, at := range tokens {
 		one := app + "/keys/" + text(twice(at, "POST", app+"/keys", keyRequest(manager, "PRODUCTION")), "id")
@@ -180,10 +196,12 @@ func TestRetryWithIdempotencyKeyHasNoFurtherEffect(t *testing.T) {
 		twice("", "PUT", one, map[string]any{"grant_types": []string{"client_credentials"}})
 		twice("", "DELETE", one, nil)
 	}
+
 	own := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "there before"})
 	twice("", "POST", app+"/map-keys", map[string]any{
 		"key_type": "SANDBOX", "consumer_key": text(own, "client_id"), "consumer_secret": text(own, "client_secret"),
 	})
+
 	twice("", "DELETE", app, nil)
 	n := len(other.Clients.All())
 	assert.Equal(t, 1, n, "%d clients are at the third party", n)
@@ -241,16 +259,19 @@ func eventually(t *testing.T, is func() bool, what func() string) {
 // scopes remain. Not every tenant may write scopes to a global key manager.
 func TestScopesAreCopiedToAKeyManager(t *testing.T) {
 	t.Parallel()
+
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
 	d.addOkta("corp", other.URL, map[string]any{"global": true})
 	acme := d.createTenant("acme")
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "orders:read", "description": "See orders"})
+
 	const path = "/admin/v1/key-managers/corp/scopes"
 	for _, tt := range []struct{ method, want string }{
 		{"GET", `[{"name":"orders:read","there":false}]`}, {"POST", `[{"name":"orders:read","there":true}]`}, {"GET", `[{"name":"orders:read","there":true}]`},
 	} {
 		assert.Equal(t, tt.want, apitest.ToJSON(d.expectJSON(200, tt.method, path, nil)["items"]), tt.method)
 	}
+
 	// One forbidden scope does not block the other scopes.
 	for _, name := range []string{"okta.apps", "users:read"} {
 		d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": name})
@@ -258,12 +279,14 @@ func TestScopesAreCopiedToAKeyManager(t *testing.T) {
 	written := apitest.ToJSON(d.expectJSON(200, "POST", path, nil)["items"])
 	assert.Contains(t, written, `{"name":"users:read","there":true}`, "one scope may not be written")
 	assert.Contains(t, written, "do not have permission", "one scope may not be written")
+
 	d.expectJSON(201, "POST", "/admin/v1/users", map[string]any{"username": "eve"})
 	d.expectJSON(201, "POST", "/admin/v1/apis", map[string]any{"name": "users", "owner": "eve"})
 	d.expectJSON(200, "PATCH", "/admin/v1/scopes/users:read", map[string]any{"api": "users"})
 	d.expectJSON(200, "PATCH", "/admin/v1/scopes/users:read", map[string]any{"description": "Hers"})
 	assert.Contains(t, apitest.ToJSON(d.expectJSON(200, "POST", path, nil)["items"]), `{"name":"users:read","there":true}`, "it exists")
 	assert.NotEqual(t, "Hers", other.DescriptionOf("users:read"), "she overwrites none")
+
 	acme.expectJSON(200, "GET", path, nil)
 	acme.expectJSON(403, "POST", path, nil)
 	refusal := d.expectJSON(409, "POST", "/admin/v1/key-managers/resident/scopes", nil)

@@ -20,8 +20,10 @@ import (
 // TestConformanceBasic follows the Basic OP plan: the code flow with a client secret and without PKCE.
 func TestConformanceBasic(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	p.registerByAdmin(nil)
+
 	for _, m := range []struct {
 		name string
 		run  func(*relyingParty)

@@ -83,17 +83,20 @@ func TestConformanceConfig(t *testing.T) {
 // requires.
 func TestConformanceTLS(t *testing.T) {
 	t.Parallel()
+
 	node := apitest.Start(t, map[string]string{"dev": "true", "dev-tls": "true"})
 	address := strings.TrimPrefix(node.URL, "https://")
 	good := map[uint16]bool{
 		tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: true, tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256: true,
 		tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384: true, tls.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384: true,
 	}
+
 	some := 0
 	for _, suite := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		if !slices.Contains(suite.SupportedVersions, tls.VersionTLS12) {
 			continue
 		}
+
 		conn, err := tls.Dial("tcp", address,
 			&tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, CipherSuites: []uint16{suite.ID}})
 		if err == nil {
@@ -105,6 +108,7 @@ func TestConformanceTLS(t *testing.T) {
 		}
 	}
 	assert.NotZero(t, some, "nothing is taken over TLS 1.2")
+
 	for version, taken := range map[uint16]bool{tls.VersionTLS11: false, tls.VersionTLS13: true} {
 		conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS10, MaxVersion: version})
 		if (err == nil) != taken {

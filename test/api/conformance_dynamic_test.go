@@ -74,6 +74,7 @@ func (p *relyingParty) post(path string, status int, f url.Values) map[string]an
 // TestConformanceDynamic follows the Dynamic OP plan, which covers client registration.
 func TestConformanceDynamic(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	for _, m := range []struct {
 		name string

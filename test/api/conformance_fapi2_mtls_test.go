@@ -49,6 +49,7 @@ func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 	a.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(a.t, err)
+
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name, Organization: []string{"Example"}},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -62,6 +63,7 @@ func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
+
 	parent, signer := a.cert, a.key
 	if parent == nil {
 		template.IsCA = true
@@ -69,6 +71,7 @@ func (a *testCA) issue(name string, hosts ...string) *tls.Certificate {
 		template.ExtKeyUsage = nil
 		parent, signer = template, key
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
 	require.NoError(a.t, err)
 	leaf, err := x509.ParseCertificate(der)

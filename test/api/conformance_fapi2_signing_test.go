@@ -106,8 +106,10 @@ func (s signingParty) redeemResponse(answer map[string]any) map[string]any {
 // (§5.5). TestConformanceFAPI2 covers the modules shared with the security profile.
 func TestConformanceFAPI2MessageSigning(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	s := newSigningParty(p)
+
 	for _, m := range []struct {
 		name string
 		run  func(signingParty)
@@ -199,6 +201,7 @@ func signerObjects(s signingParty) {
 	header := func(alg string) map[string]any { return map[string]any{"alg": alg, "kid": "k"} }
 	all := testproof.WithChanges(paramsToClaims(q), map[string]any{"iss": s.id, "aud": s.node.URL, "nbf": now, "exp": now + 300})
 	good := s.requestObject(q, nil)
+
 	for name, object := range map[string]string{
 		"without-exp-fails":                          s.requestObject(q, map[string]any{"exp": nil}),
 		"without-nbf-fails":                          s.requestObject(q, map[string]any{"nbf": nil}),

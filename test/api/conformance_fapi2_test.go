@@ -54,6 +54,7 @@ func (f *fapiParty) sendWithDPoP(method, path, scheme, token string, form url.Va
 		if _, omitProof := change["no proof"]; !omitProof {
 			header = append(header, "DPoP", f.bound.SignProof(f.t, testproof.WithChanges(proof, change)))
 		}
+
 		got := f.As("").Send(method, path, form, header...)
 		if nonce := got.Header.Get("DPoP-Nonce"); nonce != "" && nonce != f.nonce {
 			f.nonce = nonce
@@ -64,6 +65,7 @@ func (f *fapiParty) sendWithDPoP(method, path, scheme, token string, form url.Va
 				continue
 			}
 		}
+
 		if got.Status == http.StatusServiceUnavailable { // the node is still creating its keys
 			<-time.After(100 * time.Millisecond)
 			continue
@@ -129,8 +131,10 @@ func (f *fapiParty) redeemCode(code string) map[string]any {
 // TestConformanceFAPI2 follows the FAPI 2.0 security profile plan with private_key_jwt and DPoP.
 func TestConformanceFAPI2(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	f, other := newFAPI(p), newFAPI(p)
+
 	for _, m := range []struct {
 		name string
 		run  func(*fapiParty)
@@ -228,6 +232,7 @@ func fapiRefresh(f *fapiParty) {
 func fapiProofs(f *fapiParty) {
 	token := f.redeemCode(f.obtainCode())["access_token"].(string)
 	now := time.Now().Unix()
+
 	for name, tt := range map[string]struct {
 		change map[string]any
 		ok     bool
@@ -256,13 +261,16 @@ func fapiProofs(f *fapiParty) {
 		}
 	}
 	jti := map[string]any{"jti": rand.Text()}
+
 	a := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti)
 	b := f.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, jti)
 	assert.Equal(f.t, 200, a.Status, "a proof twice")
 	assert.Equal(f.t, 401, b.Status, "a proof twice")
+
 	for scheme, status := range map[string]int{"dpop": 200, "DPOP": 200, "Bearer": 401} {
 		assert.Equal(f.t, status, f.sendWithDPoP("GET", "/oauth2/userinfo", scheme, token, nil, nil).Status, scheme)
 	}
+
 	stranger := *f
 	stranger.bound = testproof.New(f.t)
 	got := stranger.sendWithDPoP("GET", "/oauth2/userinfo", "DPoP", token, nil, nil)
@@ -307,6 +315,7 @@ func fapiAssertions(f *fapiParty) {
 			form.Del("client_assertion")
 			form.Del("client_assertion_type")
 		}
+
 		got := f.sendWithDPoP("POST", "/oauth2/par", "", "", form, map[string]any{"no proof": true})
 		if tt.ok {
 			assert.Equal(f.t, 201, got.Status, "%s: %s", name, got.Body)
@@ -333,10 +342,12 @@ func fapiPushes(f *fapiParty) {
 		assert.Equal(f.t, 400, got.Status, "%s: %v", name, got.JSON)
 		assert.NotNil(f.t, got.JSON["error"], name)
 	}
+
 	for _, method := range []string{"GET", "PUT"} {
 		got := f.sendWithDPoP(method, "/oauth2/par", "", "", withAssertion(f.pkceParams(), f.newAssertion(nil)), map[string]any{"no proof": true})
 		assert.Equal(f.t, 405, got.Status, method)
 	}
+
 	for name, change := range map[string]string{"par-incorrect-pkce-code-verifier-rejected": strings.Repeat("x", 43), "par-ensure-pkce-code-verifier-required": ""} {
 		form := f.redeemForm(f.obtainCode())
 		if form.Set("code_verifier", change); change == "" {
@@ -346,6 +357,7 @@ func fapiPushes(f *fapiParty) {
 		assert.Equal(f.t, 400, resp.Status, name)
 		assert.Contains(f.t, []string{"invalid_grant", "invalid_request"}, resp.Field("error"), name)
 	}
+
 	// ensure-holder-of-key-required: no token without a proof.
 	got := f.sendWithDPoP("POST", "/oauth2/token", "", "", withAssertion(f.redeemForm(f.obtainCode()), f.newAssertion(nil)),
 		map[string]any{"no proof": true})

@@ -21,12 +21,14 @@ func halfHash(value string) string {
 // response mode and ID token hashes of each response type.
 func TestConformanceFrontChannel(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	p.redirect = "https://party.example/callback"
 	types := []string{"code", "id_token", "id_token token", "code id_token", "code token", "code id_token token"}
 	p.registerByAdmin(map[string]any{"grant_types": []string{"authorization_code", "refresh_token", "implicit"}, "response_types": types})
 	// A new node is still creating its keys. Only the token endpoint can ask the client to retry.
 	p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code")))
+
 	for _, mode := range []string{"fragment", "form_post"} {
 		for _, kind := range types {
 			if kind == "code" && mode == "fragment" {
@@ -39,6 +41,7 @@ func TestConformanceFrontChannel(t *testing.T) {
 			})
 		}
 	}
+
 	for _, kind := range types[1:] {
 		t.Run("oidcc-ensure-request-without-nonce-fails, oidcc-response-mode-query: "+kind, func(t *testing.T) {
 			own := *p
@@ -46,6 +49,7 @@ func TestConformanceFrontChannel(t *testing.T) {
 			if !strings.Contains(kind, "id_token") { // a nonce applies only to ID tokens
 				return
 			}
+
 			got := own.authError(own.openAuthorize(own.authParams("response_type", kind, "nonce", "")))
 			assert.Equal(t, "invalid_request", got, "no nonce")
 			got = own.authError(own.openAuthorize(own.authParams("response_type", kind, "response_mode", "query")))
@@ -61,10 +65,12 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 	if mode == "form_post" {
 		q.Set("response_mode", mode)
 	}
+
 	params, by := p.authResponse(p.completeLogin(p.openAuthorize(q)))
 	require.Equal(p.t, mode, by)
 	require.Equal(p.t, q.Get("state"), params.Get("state"))
 	require.Empty(p.t, params.Get("error"))
+
 	gives := func(word string) bool {
 		for w := range strings.FieldsSeq(kind) {
 			if w == word {
@@ -76,10 +82,12 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 	require.Equal(p.t, params.Has("code"), gives("code"), "%s gives %v", kind, params)
 	require.Equal(p.t, params.Has("id_token"), gives("id_token"), "%v", params)
 	require.Equal(p.t, params.Has("access_token"), gives("token"), "%v", params)
+
 	sub := any(nil)
 	if gives("id_token") {
 		sub = p.checkFrontChannelIDToken(q, params, kind == "id_token")
 	}
+
 	if gives("token") {
 		assert.Equal(p.t, "Bearer", params.Get("token_type"), "beside the token")
 		assert.NotEmpty(p.t, params.Get("expires_in"), "beside the token")
@@ -89,6 +97,7 @@ func (p *relyingParty) runResponseType(kind, mode string) {
 			assert.Equal(p.t, sub, info["sub"])
 		}
 	}
+
 	if gives("code") {
 		got := p.requestTokens(200, p.codeForm(params.Get("code")))
 		tokenClaims := p.checkIDToken(got["id_token"], q)

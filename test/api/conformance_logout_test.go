@@ -107,17 +107,20 @@ func TestConformanceRPInitiatedLogout(t *testing.T) {
 // TestConformanceChannelLogout follows the front-channel and back-channel logout plans.
 func TestConformanceChannelLogout(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	bye := p.at.URL + "/post_logout_redirect"
 	p.registerByAdmin(map[string]any{
 		"post_logout_redirect_uris": []string{bye}, "backchannel_logout_uri": p.at.URL + "/backchannel_logout",
 		"backchannel_logout_session_required": true,
 	})
+
 	t.Run("oidcc-backchannel-rp-initiated-logout: one logout token comes, and the user is back", func(t *testing.T) {
 		hint := p.login()
 		page := p.endSession("id_token_hint", hint, "post_logout_redirect_uri", bye, "state", "s")
 		require.Equal(t, "s", page.RedirectQuery(t).Get("state"))
 		require.False(t, p.isSignedIn(), "the session must have ended")
+
 		testwait.Until(t, "the logout token", func() bool { return len(p.requestsTo("/backchannel_logout")) > 0 })
 		calls := p.requestsTo("/backchannel_logout")
 		id, claims := jwtClaims(t, hint), jwtClaims(t, calls[0].PostForm.Get("logout_token"))
@@ -131,18 +134,22 @@ func TestConformanceChannelLogout(t *testing.T) {
 		assert.Contains(t, []any{nil, id["sub"]}, claims["sub"])
 		assert.Nil(t, claims["nonce"])
 		assert.NotNil(t, events["http://schemas.openid.net/event/backchannel-logout"])
+
 		header, err := base64.RawURLEncoding.DecodeString(strings.Split(calls[0].PostForm.Get("logout_token"), ".")[0])
 		require.NoError(t, err)
 		assert.Contains(t, string(header), `"alg":"RS256"`)
 		assert.Contains(t, string(header), `"typ":"logout+jwt"`)
 	})
+
 	t.Run("oidcc-frontchannel-rp-initiated-logout: a frame calls the party with iss and sid", func(t *testing.T) {
 		p.registerByAdmin(map[string]any{
 			"post_logout_redirect_uris": []string{bye}, "frontchannel_logout_uri": p.at.URL + "/frontchannel_logout?a=b",
 			"frontchannel_logout_session_required": true,
 		})
+
 		hint := p.login()
 		page := p.endSession("id_token_hint", hint, "post_logout_redirect_uri", bye, "state", "s")
+
 		want := url.Values{"a": {"b"}, "iss": {p.node.URL}, "sid": {fmt.Sprint(jwtClaims(t, hint)["sid"])}}
 		frame := p.at.URL + "/frontchannel_logout?" + strings.ReplaceAll(want.Encode(), "&", "&amp;")
 		assert.Contains(t, page.Text, `src="`+frame+`"`, frame)

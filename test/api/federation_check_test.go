@@ -100,6 +100,7 @@ func TestCheckSaysWhatIsWrong(t *testing.T) {
 // TestHangingProviderDelaysOnlyItsLogins checks that a hanging provider delays only its own logins, for a limited time.
 func TestHangingProviderDelaysOnlyItsLogins(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	requests := make(chan struct{}, 100)
 	corp := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -109,6 +110,7 @@ func TestHangingProviderDelaysOnlyItsLogins(t *testing.T) {
 	t.Cleanup(corp.Close)
 	s.create("identity-providers", map[string]any{"name": "corp", "issuer": corp.URL, "client_id": "x"})
 	job := s.create("clients", map[string]any{"client_id": "job", "grant_types": []string{"client_credentials"}})
+
 	var all sync.WaitGroup
 	for range 20 {
 		b := s.newBrowser()
@@ -118,10 +120,12 @@ func TestHangingProviderDelaysOnlyItsLogins(t *testing.T) {
 			assert.Contains(t, page.Text, "can&#39;t be reached now", "%d", page.Status)
 		})
 	}
+
 	<-requests
 	for range 20 {
 		s.AsClient("job", fmt.Sprint(job["client_secret"])).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 	}
+
 	all.Wait()
 	n := len(requests)
 	assert.LessOrEqual(t, n, 2, "it was asked %d times more, by 20 people", n)

@@ -45,6 +45,7 @@ func newFakeProvider(t *testing.T, members map[string]any) *fakeProvider {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	p := &fakeProvider{fixture: newFixture(t), key: key}
+
 	mux := http.NewServeMux()
 	answer := func(path string, body func() any) {
 		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
@@ -82,8 +83,10 @@ func newFakeProvider(t *testing.T, members map[string]any) *fakeProvider {
 		defer p.mu.Unlock()
 		return map[string]any{"id_token": p.sign(p.claims), "access_token": "x", "token_type": "Bearer"}
 	})
+
 	p.Server = httptest.NewServer(mux)
 	t.Cleanup(p.Close)
+
 	body := map[string]any{"name": "corp", "issuer": p.URL, "client_id": "keyraft", "provision": true}
 	maps.Copy(body, members)
 	p.create("identity-providers", body)
@@ -151,18 +154,22 @@ func asksPassword(p *testbrowser.Page) bool {
 // old login does not satisfy a request for a fresh login.
 func TestExternalLoginUsesTheProvidersAuthTime(t *testing.T) {
 	t.Parallel()
+
 	p := newFakeProvider(t, nil)
 	now := time.Now().Unix()
 	hourAgo := map[string]any{"auth_time": now - 3600}
+
 	got := p.login(hourAgo)["auth_time"].(float64)
 	assert.GreaterOrEqual(t, int64(got), now-3605, "auth_time of a login an hour ago is %v, now %d", got, now)
 	assert.LessOrEqual(t, int64(got), now-3550)
+
 	if got := p.login(map[string]any{"auth_time": now + 3600})["auth_time"]; got != nil {
 		t.Errorf("a login in the future has the auth_time %v", got)
 	}
 	if got := p.login(nil)["auth_time"]; got != nil {
 		t.Errorf("a login of which nothing is said has the auth_time %v", got)
 	}
+
 	for _, c := range []struct {
 		name          string
 		pairs         []string
@@ -194,6 +201,7 @@ func TestExternalLoginUsesTheProvidersAuthTime(t *testing.T) {
 		if c.wantNew {
 			c.claims = map[string]any{"auth_time": time.Now().Unix() + 1}
 		}
+
 		page, query := p.followButton(p.Open(t, authorizePath(c.pairs...)), c.claims)
 		assert.Equal(t, c.prompt, query.Get("prompt"), c.name)
 		if c.age != "" {
@@ -202,11 +210,13 @@ func TestExternalLoginUsesTheProvidersAuthTime(t *testing.T) {
 		if asksPassword(page) == c.good {
 			t.Errorf("%s: %d at %s\n%s", c.name, page.Status, page.URL, page.Text)
 		}
+
 		if c.good {
 			p.obtainCode(page)
 		} else if again := p.Open(t, authorizePath("prompt", "none")); again.ExternalURL.Query().Get("error") != "login_required" {
 			t.Errorf("%s: a session has begun: %v", c.name, again.ExternalURL)
 		}
+
 		// If the provider omits auth_time, signing in again cannot help.
 		report := p.Send("POST", "/admin/v1/identity-providers/corp/check", nil).Body
 		assert.Equal(t, c.name == "max_age and no auth_time" || c.name == "max_age and a login in the future",
@@ -218,23 +228,29 @@ func TestExternalLoginUsesTheProvidersAuthTime(t *testing.T) {
 // user's credentials.
 func TestOldProviderSessionCannotChangeCredentials(t *testing.T) {
 	t.Parallel()
+
 	p := newFakeProvider(t, nil)
 	old := map[string]any{"auth_time": time.Now().Unix() - 3600}
 	p.login(old)
+
 	for _, path := range []string{"/account/authenticator", "/account/password"} {
 		firstPage := p.Open(t, path)
 		if !asksPassword(firstPage) {
 			t.Fatalf("%s: %d\n%s", path, firstPage.Status, firstPage.Text)
 		}
+
 		nextPage, query := p.followButton(firstPage, old)
 		assert.True(t, asksPassword(nextPage), "%s must ask for the password:\n%s", path, nextPage.Text)
 		assert.Equal(t, "login", query.Get("prompt"), path)
+
 		page, _ := p.followButton(firstPage, map[string]any{"auth_time": time.Now().Unix()})
 		if asksPassword(page) {
 			t.Errorf("%s after a new login there: %d at %s\n%s", path, page.Status, page.URL, page.Text)
 		}
+
 		p.login(old)
 	}
+
 	// Enrolling a required second factor needs a fresh login.
 	p.patchUser("corp/ada", map[string]any{"second_factor": true})
 	p.Browser = p.newBrowser()
@@ -244,6 +260,7 @@ func TestOldProviderSessionCannotChangeCredentials(t *testing.T) {
 	page, query := p.followButton(page, map[string]any{"auth_time": time.Now().Unix()})
 	assert.Contains(t, page.Text, "enrolment", "a second factor after a new login, asked with %v: %d", query, page.Status)
 	assert.Equal(t, "600", query.Get("max_age"), "a second factor after a new login, asked with %v", query)
+
 	// Linking an external account needs a fresh login.
 	p.Browser = p.newBrowser()
 	expectAccountPage(t, p.openAccount(p.Browser))
@@ -266,9 +283,11 @@ func inflateMessage(t *testing.T, value string) string {
 // TestSAMLLoginUsesForceAuthnAndAuthnInstant checks that the server sends ForceAuthn and uses AuthnInstant.
 func TestSAMLLoginUsesForceAuthnAndAuthnInstant(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	x := testsaml.New(t, "https://idp.example")
 	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "metadata": x.MetadataAsIDP(t), "provision": true})
+
 	comes := func(at int64, pairs ...string) (*testbrowser.Page, string) {
 		t.Helper()
 		s.Browser = s.newBrowser()
@@ -279,14 +298,17 @@ func TestSAMLLoginUsesForceAuthnAndAuthnInstant(t *testing.T) {
 		page := s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {x.EncodeResponse(t, g)}, "RelayState": {id}})
 		return s.SubmitForm(t, page), inflateMessage(t, to.ExternalURL.Query().Get("SAMLRequest"))
 	}
+
 	now := time.Now().Unix()
 	page, request := comes(now - 3600)
 	require.False(t, asksPassword(page), "a plain login needs no password")
 	require.NotContains(t, request, `ForceAuthn="true"`)
+
 	got := idTokenClaims(t, s.redeem(200, callbackParams(t, s.SubmitForm(t, page, "decision", "allow")).Get("code")))
 	authTime, _ := got["auth_time"].(float64)
 	assert.GreaterOrEqual(t, int64(authTime), now-3605, "the login was an hour ago")
 	assert.LessOrEqual(t, int64(authTime), now-3550, "the login was an hour ago")
+
 	for _, pairs := range [][]string{{"prompt", "login"}, {"max_age", "300"}, {"max_age", "0"}} {
 		page, request := comes(now-3600, pairs...)
 		assert.True(t, asksPassword(page), "%v must refuse an old login: %d at %s", pairs, page.Status, page.URL)
@@ -324,6 +346,7 @@ func TestASessionEndsWhenItsSAMLProviderSaysSo(t *testing.T) {
 // unverified email address. OpenID Connect clients receive it only with email_verified.
 func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 	t.Parallel()
+
 	const ceo = "ceo@corp.example"
 	p := newFakeProvider(t, nil)
 	p.patch("clients/web", 200,
@@ -333,6 +356,7 @@ func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 	p.create("service-providers", map[string]any{"entity_id": other.ID, "metadata": other.MetadataAsSP(t, false)})
 	wants := unsignedRedirect(t, `<samlp:AuthnRequest xmlns:samlp="urn:oasis:names:tc:SAML:2.0:protocol" xmlns:saml="urn:oasis:names:tc:SAML:2.0:assertion" ID="_1" Version="2.0" IssueInstant="`+
 		time.Now().UTC().Format(time.RFC3339)+`"><saml:Issuer>`+other.ID+`</saml:Issuer><samlp:NameIDPolicy Format="urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress"/></samlp:AuthnRequest>`)
+
 	for _, c := range []struct {
 		name     string
 		verified any
@@ -342,18 +366,22 @@ func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 		if c.verified != nil {
 			claims["email_verified"] = c.verified
 		}
+
 		p.Browser = p.newBrowser()
 		page, _ := p.followButton(p.Open(t, authorizePath("claims", `{"id_token":{"email":null}}`, "scope", "openid profile email")), claims)
 		answer := p.redeem(200, p.obtainCode(page))
+
 		id := idTokenClaims(t, answer)
 		assert.Equal(t, ceo, id["email"], c.name)
 		if id["email_verified"] != nil || !c.told {
 			assert.Equal(t, c.told, id["email_verified"], c.name)
 		}
+
 		access := idTokenClaims(t, map[string]any{"id_token": answer["access_token"]})
 		if (access["mail"] == ceo) != c.told {
 			t.Errorf("%s: the access token says %v", c.name, access["mail"])
 		}
+
 		for what, enter := range map[string]string{
 			"an application that knows addresses": wiki.LoginURL(t), "an unsigned request for one": wants,
 			"an application that gets attributes": other.LoginURL(t),
@@ -361,13 +389,16 @@ func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 			text := responseIn(t, p.Open(t, enter))
 			assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: %s is told:\n%s", c.name, what, text)
 		}
+
 		text := p.Send("GET", "/keymanager-operations/user-info/claims?username=corp%2Fada", nil).Body
 		assert.Equal(t, c.told, strings.Contains(text, ceo), "%s: WSO2's clients are told %s", c.name, text)
 	}
+
 	// A new address does not inherit the old address's verification.
 	assert.Contains(t, p.Expect(404, "GET", "/admin/v1/users/ada", nil).Body, "did you mean corp/ada?")
 	p.patchUser("corp/ada", map[string]any{"email": "boss@corp.example"})
 	assert.NotEqual(t, true, p.getUser("corp/ada")["email_verified"], "a new address is verified at once")
+
 	// An unverified address is not used as a username either.
 	p.login(map[string]any{"sub": "eve", "email": "root@corp.example"})
 	users := p.Send("GET", "/admin/v1/users?username="+url.QueryEscape("corp/root@corp.example"), nil)
@@ -378,12 +409,14 @@ func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 // admin role.
 func TestProviderGrantsNoAdminRoleWithoutMapping(t *testing.T) {
 	t.Parallel()
+
 	p := newFakeProvider(t, map[string]any{"roles_claim": "groups"})
 	p.create("roles", map[string]any{"name": "ops"})
 	p.create("scopes", map[string]any{"name": "keyraft:admin", "roles": []string{"ops"}})
 	p.create("scopes", map[string]any{"name": "orders", "roles": []string{"ops"}})
 	p.patch("clients/web", 200, `{"scope":"openid keyraft:admin orders","skip_consent":true}`)
 	p.patch("tenants/default", 200, `{"narrow_scopes":true}`)
+
 	says := func(what, want string) {
 		t.Helper()
 		p.Browser = p.newBrowser()
@@ -395,18 +428,23 @@ func TestProviderGrantsNoAdminRoleWithoutMapping(t *testing.T) {
 		t.Helper()
 		assert.Equal(t, want, apitest.ToJSON(p.getUser("corp/ada")["provider_roles"]), what)
 	}
+
 	says("the provider's own group", "openid orders")
 	only("the provider's own group", `["ops"]`)
+
 	p.patchUser("corp/ada", map[string]any{"roles": []string{}})
 	p.patchUser("corp/ada", map[string]any{"roles": []string{"ops"}})
 	says("a role that an administrator gave", "openid keyraft:admin orders")
 	only("a role that an administrator gave", "null")
+
 	p.patchUser("corp/ada", map[string]any{"roles": []string{}})
 	says("after it was taken away", "openid orders")
+
 	p.patch("identity-providers/corp", 200, `{"role_mapping":[{"remote":"ops","local":"ops"}]}`)
 	says("a mapping", "openid keyraft:admin orders")
 	p.patch("identity-providers/corp", 200, `{"role_mapping":null}`)
 	says("after the mapping", "openid orders")
+
 	for _, member := range []string{"roles", "groups", "entitlements", "email_verified"} {
 		p.patch("identity-providers/corp", 400, `{"claim_mapping":[{"remote":"groups","local":"`+member+`"}]}`)
 	}

@@ -225,11 +225,13 @@ func TestALoginThatIsUnderWayGivesNoRoleBack(t *testing.T) {
 
 func TestALoginThatIsUnderWayDoesNotUndoALaterOne(t *testing.T) {
 	t.Parallel()
+
 	p := newFakeProvider(t, nil)
 	p.create("roles", object{"name": "payroll"})
 	p.patch("identity-providers/corp", 200, `{"link_email":true,"roles_claim":"groups","role_mapping":[{"remote":"hr","local":"payroll"}]}`)
 	p.create("users", object{"username": "ann@example.com", "email": "ann@example.com", "email_verified": true})
 	linked := object{"sub": "ann", "email": "ann@example.com", "email_verified": true}
+
 	for name, c := range map[string]struct {
 		first, held, later object
 		signsIn            bool
@@ -248,9 +250,11 @@ func TestALoginThatIsUnderWayDoesNotUndoALaterOne(t *testing.T) {
 		held := p.newBrowser()
 		p.Browser = held
 		atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
+
 		p.login(c.later)
 		p.Browser = held
 		p.respond(atProvider, c.held)
+
 		assert.Equal(t, c.signsIn, p.Cookies["keyraft-session"] != "", name)
 	}
 }
@@ -511,8 +515,10 @@ func TestAnEventByANewAddressFindsEveryAccountOfItsPerson(t *testing.T) {
 
 func TestForgedSignalsAreRefused(t *testing.T) {
 	t.Parallel()
+
 	f := newSignalFixture(t, nil)
 	online, _ := f.loginAtCorp(nil)
+
 	for code, all := range map[string][]object{
 		"invalid_issuer":   {{"iss": "https://other.example"}},
 		"invalid_audience": {{"aud": "other"}, {"aud": nil}},
@@ -528,13 +534,16 @@ func TestForgedSignalsAreRefused(t *testing.T) {
 			assert.Equal(t, "invalid_request", f.sendLogout(400, f.logoutToken("k1", logout)).Field("error"), changes)
 		}
 	}
+
 	f.sendLogout(400, f.logoutToken("k1", object{"sub": "bob", "nonce": "n"}))
 	f.corp.AddKey("unpublished")
 	forged := f.event("unpublished", sessionRevoked, nil)
 	f.corp.DropKey("unpublished")
 	assert.Equal(t, "invalid_key", f.pushEvent(400, forged).Field("err"))
+
 	f.patch(corpProvider, 200, `{"signals":null}`)
 	assert.Equal(t, "access_denied", f.pushEvent(400, f.event("k1", sessionRevoked, nil)).Field("err"))
+
 	f.expectLive(true, online)
 }
 

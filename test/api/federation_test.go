@@ -40,6 +40,7 @@ type federationFixture struct {
 func newFederationFixture(t *testing.T, kind string, members map[string]any) *federationFixture {
 	t.Helper()
 	p := &federationFixture{fixture: newFixture(t), idp: newFixture(t)}
+
 	body := map[string]any{"name": "corp", "kind": kind, "display_name": "Corp & Co", "provision": true}
 	if kind == "saml" {
 		entity, metadata := p.idp.issuer+"/saml/metadata", p.samlMetadata()
@@ -59,10 +60,12 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 		p.clientSecret, _ = client["client_secret"].(string)
 		body["issuer"], body["client_id"], body["client_secret"] = p.idp.issuer, "keyraft", client["client_secret"]
 	}
+
 	mapping, _ := members["role_mapping"].([]map[string]string)
 	for _, rule := range mapping {
 		p.Send("POST", "/admin/v1/roles", map[string]string{"name": rule["local"]})
 	}
+
 	maps.Copy(body, members)
 	p.create("identity-providers", body)
 	return p
@@ -134,12 +137,14 @@ func TestReplayedOrForeignProviderResponseIsRejected(t *testing.T) {
 	for _, kind := range []string{"oidc", "saml"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
+
 			p := newFederationFixture(t, kind, nil)
 			refused := func(name string, page *testbrowser.Page) {
 				t.Helper()
 				assert.Contains(t, []int{400, 403}, page.Status, name)
 				assert.Nil(t, page.ExternalURL, name)
 			}
+
 			answer := p.signInAtProvider(p.Open(t, authorizePath()))
 			victim := &federationFixture{
 				fixture: &fixture{Client: *adminOf(t, p.node), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
@@ -147,9 +152,11 @@ func TestReplayedOrForeignProviderResponseIsRejected(t *testing.T) {
 			refused("an answer that another browser has got", victim.returnFromProvider(answer))
 			victim.Open(t, authorizePath())
 			refused("the same in a browser that has begun a login", victim.returnFromProvider(answer))
+
 			page := p.returnFromProvider(answer)
 			require.Equal(t, 200, page.Status, "the honest browser: %s", page.Text)
 			refused("the answer once more", p.returnFromProvider(answer))
+
 			if kind == "oidc" {
 				p.create("identity-providers", map[string]any{"name": "evil", "issuer": "https://evil.example", "client_id": "x"})
 				answer = p.signInAtProvider(p.Open(t, authorizePath("prompt", "login")))
@@ -253,25 +260,31 @@ func subjectToken(t *testing.T, p *federationFixture) string {
 // use it until it is unlinked.
 func TestUserLinksAnExternalAccount(t *testing.T) {
 	t.Parallel()
+
 	p := newFederationFixture(t, "saml", map[string]any{"provision": false})
 	expectAccountPage(t, p.openAccount(p.Browser))
 	alice := p.userID("alice")
+
 	connectPage := p.Open(t, findLink(t, p.Open(t, "/account"), "/account/connect"))
 	leaves := p.Open(t, findLink(t, connectPage, "token="))
 	if leaves.ExternalURL == nil {
 		t.Fatalf("%d at %s:\n%s", leaves.Status, leaves.URL, leaves.Text)
 	}
 	providerPage := p.idp.signIn(p.idp.Open(t, leaves.ExternalURL.RequestURI()))
+
 	other := &federationFixture{
 		fixture: &fixture{Client: *adminOf(t, p.node), node: p.node, issuer: p.issuer, secret: p.secret, Browser: p.newBrowser()}, idp: p.idp,
 	}
 	assert.Equal(t, 400, other.returnFromProvider(providerPage).Status, "another browser connects it")
+
 	expectAccountPage(t, p.returnFromProvider(providerPage))
 	assert.Contains(t, p.Open(t, "/account").Text, "Corp &amp; Co</bdi></strong>", "the account page does not show it")
+
 	p.Browser = p.newBrowser()
 	page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
 	got := p.redeem(200, callbackParams(t, p.SubmitForm(t, page, "decision", "allow")).Get("code"))
 	assert.Equal(t, alice, subjectOf(t, got))
+
 	p.Browser = p.newBrowser()
 	expectAccountPage(t, p.openAccount(p.Browser))
 	held := p.Open(t, "/account")
@@ -280,6 +293,7 @@ func TestUserLinksAnExternalAccount(t *testing.T) {
 	assert.False(t, p.isRevoked(text(got, "access_token")))
 	expectAccountPage(t, p.SubmitTo(t, held, "/account/connect", "remove", id))
 	assert.True(t, p.isRevoked(text(got, "access_token")), "it came through the link")
+
 	p.Browser = p.newBrowser()
 	page = p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
 	assert.Contains(t, page.Text, "you have no account here", "after it was taken away: %d", page.Status)
@@ -292,6 +306,7 @@ func TestEachLoginUpdatesMappedRolesAndClaims(t *testing.T) {
 	for kind, scope := range map[string]string{"oidc": "openid profile staff", "saml": ""} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
+
 			p := newFederationFixture(t, kind, map[string]any{
 				"scope": scope, "roles_claim": "roles", "role_mapping": []map[string]string{{"remote": "clerk", "local": "buyer"}},
 				"claim_mapping": []map[string]string{{"remote": "name", "local": "known_as"}},
@@ -300,16 +315,19 @@ func TestEachLoginUpdatesMappedRolesAndClaims(t *testing.T) {
 				p.Send("POST", "/admin/v1/roles", `{"name":"`+role+`"}`)
 				p.idp.Send("POST", "/admin/v1/roles", `{"name":"`+role+`"}`)
 			}
+
 			p.idp.patchUser("alice", map[string]any{"roles": []string{"clerk", "admin"}})
 			p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
 			user := p.getUser("corp/alice")
 			assert.Equal(t, "[buyer] map[known_as:Alice]Alice", fmt.Sprint(user["roles"], user["claims"], user["name"]))
+
 			p.idp.patchUser("alice", map[string]any{"roles": []string{"admin"}, "name": "Alice B."})
 			p.Browser = p.newBrowser()
 			p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
 			user = p.getUser("corp/alice")
 			assert.Nil(t, user["roles"])
 			assert.Equal(t, "Alice B.", user["name"])
+
 			if kind == "oidc" {
 				p.Browser, p.idp.Browser = p.newBrowser(), p.idp.newBrowser()
 				at := p.Open(t, findLink(t, p.Open(t, authorizePath()), "/login/provider"))
@@ -347,9 +365,11 @@ func TestTheSecretOfAProviderOutlivesItsKey(t *testing.T) {
 // immediately, and works for peers that reload the metadata.
 func TestSAMLKeyIsPublishedBeforeItSigns(t *testing.T) {
 	t.Parallel()
+
 	// the provider has a copy of the node's metadata; the node fetches the provider's by URL
 	p := newFederationFixture(t, "saml", nil)
 	p.idp.As("").Await(200, "GET", "/saml/metadata", nil) // the first key is made
+
 	rotate := func(s *fixture, body string) string {
 		t.Helper()
 		key := s.Await(200, "POST", "/admin/v1/saml-keys/rotate", body).JSON
@@ -361,14 +381,17 @@ func TestSAMLKeyIsPublishedBeforeItSigns(t *testing.T) {
 		page := p.returnFromProvider(p.signInAtProvider(p.Open(t, authorizePath())))
 		assert.Contains(t, page.Text, "corp/alice", "%s: %d", what, page.Status)
 	}
+
 	assert.Equal(t, "nextnext", rotate(p.idp, "{}")+rotate(p.fixture, "{}"))
 	// two in either role
 	assert.Equal(t, 4, strings.Count(p.samlMetadata(), `use="signing"`))
 	signsIn("while the next keys wait")
+
 	assert.Equal(t, "active", rotate(p.fixture, `{"emergency":true}`))
 	at := p.Open(t, findLink(t, p.Open(t, authorizePath("prompt", "login")), "/login/provider"))
 	page := p.idp.Open(t, at.ExternalURL.RequestURI())
 	assert.Equal(t, 400, page.Status, "a provider that has not read the new metadata")
+
 	p.idp.patch("service-providers/~"+base64.RawURLEncoding.EncodeToString([]byte(p.issuer+"/saml/metadata")),
 		200, fmt.Sprintf(`{"metadata":%q}`, p.samlMetadata()))
 	signsIn("after it has")

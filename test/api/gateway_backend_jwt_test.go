@@ -47,10 +47,12 @@ func (f *mcpFixture) openDoors(t *testing.T) map[string]door {
 	conn, err := grpc.NewClient(f.addr["ext_authz_grpc_listen"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
+
 	f.serve(t, func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set("Target", r.RequestURI)
 		_ = json.NewEncoder(w).Encode(r.Header)
 	})
+
 	copyHeaders := func(r Response, target string, header []string) seen {
 		out := seen{r.Status, headerOf(header), target}
 		for name, values := range r.Header {
@@ -63,6 +65,7 @@ func (f *mcpFixture) openDoors(t *testing.T) map[string]door {
 		}
 		return out
 	}
+
 	return map[string]door{
 		"validate": func(target string, header ...string) seen {
 			all := append([]string{"X-Forwarded-Method", "GET", "X-Forwarded-Uri", target}, header...)
@@ -86,6 +89,7 @@ func (f *mcpFixture) openDoors(t *testing.T) map[string]door {
 			for name, values := range headerOf(header) {
 				request.Headers[strings.ToLower(name)] = strings.Join(values, ",")
 			}
+
 			answer, err := authv3.NewAuthorizationClient(conn).Check(t.Context(), &authv3.CheckRequest{Attributes: &authv3.AttributeContext{
 				Request: &authv3.AttributeContext_Request{Http: request}, ContextExtensions: map[string]string{"api": "plain"},
 			}})
@@ -93,6 +97,7 @@ func (f *mcpFixture) openDoors(t *testing.T) map[string]door {
 			if denied := answer.GetDeniedResponse(); denied != nil {
 				return seen{status: int(denied.GetStatus().GetCode())}
 			}
+
 			ok, out := answer.GetOkResponse(), seen{200, headerOf(header), target}
 			for _, h := range ok.GetHeaders() {
 				out.header.Set(h.GetHeader().GetKey(), h.GetHeader().GetValue())

@@ -17,26 +17,31 @@ const feedRequest = "/gateway/v1/feed?instance=web&process=0123456789abcdef&kind
 
 func TestCredentialForRevocationsReadsNothingElse(t *testing.T) {
 	t.Parallel()
+
 	f := newFixture(t)
 	created := f.create("gateways", object{"name": "orders", "revocations_only": true})
 	assert.NotContains(t, created, "gossip_key")
 	service := f.As("Bearer " + text(created, "credential"))
+
 	service.Await(200, "GET", feedRequest, nil)
 	for _, path := range []string{"revocations?since=0", "revocations/snapshot", "jwks", "members"} {
 		service.Await(200, "GET", "/gateway/v1/"+path, nil)
 	}
+
 	for _, path := range []string{
 		"apis", "key-managers", "events?since=0", "revocations?since=0&kinds=apikey_hash", "revocations?since=0&also=manager,api",
 		"revocations/snapshot?also=manager,api",
 	} {
 		service.Await(403, "GET", "/gateway/v1/"+path, nil)
 	}
+
 	const ghost = "/gateway/v1/revocations?since=0&instance=ghost"
 	service.Await(400, "GET", ghost, nil)
 	service.Await(400, "GET", ghost, nil, wire.HeaderFailMode, "open", wire.HeaderBound, "1000")
 	service.Await(400, "GET", ghost, nil, wire.HeaderFailMode, "closed", wire.HeaderBound, "86400001")
 	assert.NotContains(t, f.Expect(200, "GET", "/admin/v1/gateways", nil).Body, "ghost")
 	service.Await(200, "GET", ghost, nil, wire.HeaderFailMode, "closed", wire.HeaderBound, "1000")
+
 	service.Await(403, "GET", "/internal/data/v1/keymanagers", nil)
 	service.Await(403, "POST", "/gateway/v1/introspect", "token=x")
 	service.Await(403, "POST", "/gateway/v1/usage", object{})

@@ -88,8 +88,10 @@ func TestClientsSeeACut(t *testing.T) {
 
 func TestAnswersArriveWhole(t *testing.T) {
 	t.Parallel()
+
 	f := newMCPFixture(t)
 	token := f.issue("other:use", mcp+"/plain")
+
 	t.Run("from a backend that answers while it reads", func(t *testing.T) {
 		conn := f.sendHead(t, "POST /plain/a", token, func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).EnableFullDuplex()
@@ -97,25 +99,30 @@ func TestAnswersArriveWhole(t *testing.T) {
 			size, err := io.Copy(io.Discard, r.Body)
 			fmt.Fprint(w, size, err)
 		}, "Transfer-Encoding: chunked")
+
 		chunk := fmt.Sprintf("%x\r\n%s\r\n", 25_000, make([]byte, 25_000))
 		_, _ = io.WriteString(conn, chunk)
 		response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		require.NoError(t, err)
 		_, _ = io.WriteString(conn, chunk+"0\r\n\r\n")
+
 		got, err := io.ReadAll(response.Body)
 		require.NoError(t, err, "%q", got)
 		assert.Equal(t, firstEvent+"50000 <nil>", string(got))
 	})
+
 	t.Run("from a backend that does not wait for the body", func(t *testing.T) {
 		conn := f.sendHead(t, "POST /plain/a", token, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Connection", "close")
 			http.Error(w, "too large", http.StatusRequestEntityTooLarge)
 		}, "Transfer-Encoding: chunked")
+
 		_, _ = io.WriteString(conn, "1\r\na\r\n")
 		got, err := io.ReadAll(conn)
 		require.NoError(t, err, "%q", got)
 		assert.True(t, bytes.HasSuffix(got, []byte("too large\n")), "%q", got)
 	})
+
 	t.Run("during a shutdown", func(t *testing.T) {
 		finish, shop := make(chan struct{}), f.issue("orders:read", mcp)
 		listener := f.openStream(t, "/mcp", "Authorization", "Bearer "+shop)
@@ -123,9 +130,11 @@ func TestAnswersArriveWhole(t *testing.T) {
 		for line, token := range map[string]string{"POST /plain/a": token, "GET /plain/a": token, "POST /mcp": shop} {
 			answers[line] = f.beginAnswer(t, line, token, firstEvent, finish)
 		}
+
 		f.beginShutdown(t)
 		expectStreamEnd(t, listener)
 		close(finish)
+
 		for line, answer := range answers {
 			rest, err := io.ReadAll(answer)
 			require.NoError(t, err, "%s: %q", line, rest)
@@ -137,6 +146,7 @@ func TestAnswersArriveWhole(t *testing.T) {
 // TestTenThousandStreamsArriveWhole has a backend that begins every other answer before it reads the request.
 func TestTenThousandStreamsArriveWhole(t *testing.T) {
 	testsuite.Join(t, "mcp")
+
 	const clients, streamsEach = 20, 500
 	f := newMCPFixture(t)
 	f.serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -149,9 +159,11 @@ func TestTenThousandStreamsArriveWhole(t *testing.T) {
 			sendEvent(w, string(part))
 		}
 	})
+
 	proxy := f.at(t, "proxy_listen").As("Bearer " + f.issue("other:use", mcp+"/plain"))
 	client := http.Client{Timeout: testwait.Patience, Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	defer client.CloseIdleConnections()
+
 	var running sync.WaitGroup
 	for number := range clients {
 		running.Go(func() {
@@ -161,6 +173,7 @@ func TestTenThousandStreamsArriveWhole(t *testing.T) {
 				if number%2 == 1 {
 					request.ContentLength = -1
 				}
+
 				var got []byte
 				response, err := client.Do(request)
 				if err == nil {
@@ -179,10 +192,12 @@ func TestTenThousandStreamsArriveWhole(t *testing.T) {
 
 func TestModelClientsRaiseForACutStream(t *testing.T) {
 	testsuite.Join(t, "mcp")
+
 	python, packages := testsuite.Program(t, "python3", "python3-pip"), t.TempDir()
 	install := exec.Command(python, "-m", "pip", "install", "-q", "--no-compile", "--target", packages, "-r", "testdata/models/requirements.txt")
 	output, err := install.CombinedOutput()
 	require.NoError(t, err, "pip: %s", output)
+
 	for _, tt := range []struct{ cause, timeout, want string }{
 		{"drain", "1m", "0123456789 ended"}, {"shutdown", "1s", "012 raised"}, {"revocation", "1m", "012 raised"},
 	} {
@@ -190,6 +205,7 @@ func TestModelClientsRaiseForACutStream(t *testing.T) {
 			f := newMCPFixture(t, "shutdown-timeout", tt.timeout)
 			token, finish := f.issue("other:use", mcp+"/plain"), make(chan struct{})
 			f.serve(t, func(w http.ResponseWriter, r *http.Request) { streamDigits(w, r, finish) })
+
 			outputs := map[string]*bufio.Reader{}
 			for _, library := range []string{"openai", "anthropic"} {
 				cmd := exec.CommandContext(t.Context(), python, "-u", "testdata/models/client.py", library, "http://"+f.addr["proxy_listen"]+"/plain")
@@ -203,6 +219,7 @@ func TestModelClientsRaiseForACutStream(t *testing.T) {
 				_, err = outputs[library].Peek(len("012"))
 				require.NoError(t, err)
 			}
+
 			if tt.cause == "revocation" {
 				f.revoke(t, token)
 			} else {
@@ -211,6 +228,7 @@ func TestModelClientsRaiseForACutStream(t *testing.T) {
 			if tt.cause == "drain" {
 				close(finish)
 			}
+
 			for library, output := range outputs {
 				got, _ := io.ReadAll(output)
 				assert.Equal(t, tt.want, strings.TrimSpace(string(got)), "%s: %q", library, got)

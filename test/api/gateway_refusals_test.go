@@ -39,10 +39,12 @@ func awaitRefusal(t *testing.T, admin *apitest.Client, header http.Header) *refu
 
 func TestTheRequestIDOfEveryListenerFindsItsRefusal(t *testing.T) {
 	t.Parallel()
+
 	f := newMCPFixture(t)
 	token := f.issue("orders:read", mcp)
 	const secret = "tiger~lily.Moon~river.9"
 	proxy, check, extAuthz := f.at(t, "proxy_listen"), f.at(t, "listen"), f.at(t, "ext_authz_listen")
+
 	conn, err := grpc.NewClient(f.addr["ext_authz_grpc_listen"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
@@ -53,6 +55,7 @@ func TestTheRequestIDOfEveryListenerFindsItsRefusal(t *testing.T) {
 		}},
 	}})
 	require.NoError(t, err)
+
 	for name, c := range map[string]struct {
 		header                    http.Header
 		reason, api, path, client string

@@ -74,11 +74,13 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 // TestPublicOperationsNeedNoToken checks requests that need no token, also after a restart from the cache file.
 func TestPublicOperationsNeedNoToken(t *testing.T) {
 	t.Parallel()
+
 	b := newGatewayFixture(t)
 	b.Await(400, "POST", "/admin/v1/apis", `{"name":"shop","operations":[{"path":"/a","scopes":["read"],"public":true}]}`)
 	b.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"shop","operations":[{"method":"GET","path":"/catalog/*","scopes":[],"public":true},{"path":"/cart","scopes":[]}]}`)
 	token := b.partners["acme"].Token("k1", nil)
 	catalog := gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5"}
+
 	for range 2 {
 		b.awaitReason("", catalog)
 		for _, tt := range []struct {
@@ -109,10 +111,12 @@ func TestPublicOperationsNeedNoToken(t *testing.T) {
 				assert.Equal(t, tt.anonymous, who.Subject == "", "%s has the subject %q", name, who.Subject)
 			}
 		}
+
 		b.checkDecision("a bad token at a public operation", gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5", Token: "nonsense"}, "")
 		b.close()
 		b.startGateway()
 	}
+
 	b.Await(200, "PATCH", "/admin/v1/apis/shop", `{"enabled":false}`)
 	b.awaitReason(gateway.NoToken, catalog)
 }

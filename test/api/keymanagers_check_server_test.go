@@ -69,6 +69,7 @@ func startHabitServer(t *testing.T, h habits) *habitServer {
 		"keyraft": {"client_secret": "keyraft-secret", "grant_types": []any{"client_credentials"}, "scope": "introspect"},
 		"web":     {"client_secret": "web-secret", "grant_types": []any{"authorization_code"}},
 	}}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /.well-known/{document}", s.describe)
 	mux.HandleFunc("POST /register", s.register)
@@ -76,6 +77,7 @@ func startHabitServer(t *testing.T, h habits) *habitServer {
 	mux.HandleFunc("POST /token", s.issue)
 	mux.HandleFunc("POST /introspect", s.introspect)
 	mux.HandleFunc("POST /revoke", func(_ http.ResponseWriter, r *http.Request) { delete(s.tokens, r.FormValue("token")) })
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			if run := s.beforeUpdate.Swap(nil); run != nil {
@@ -93,6 +95,7 @@ func startHabitServer(t *testing.T, h habits) *habitServer {
 			run.(func())()
 		}
 	}))
+
 	t.Cleanup(server.Close)
 	s.URL = server.URL
 	return s
@@ -227,6 +230,7 @@ func (s *habitServer) issue(w http.ResponseWriter, r *http.Request) {
 		contract.WriteError(w, http.StatusBadRequest, "unsupported_grant_type", "")
 		return
 	}
+
 	id, ok := s.authenticate(w, r)
 	if !ok {
 		return
@@ -235,6 +239,7 @@ func (s *habitServer) issue(w http.ResponseWriter, r *http.Request) {
 		contract.WriteError(w, http.StatusBadRequest, "unauthorized_client", "")
 		return
 	}
+
 	allowed, _ := s.clients[id]["scope"].(string)
 	if s.ignoresScope {
 		allowed = "read write"
@@ -244,6 +249,7 @@ func (s *habitServer) issue(w http.ResponseWriter, r *http.Request) {
 		contract.WriteError(w, http.StatusBadRequest, "invalid_scope", "")
 		return
 	}
+
 	token := s.tokenPrefix + rand.Text()
 	s.tokens[token] = map[string]any{"active": true, "client_id": id, "scope": strings.Join(scopes, " "), "token_type": "Bearer"}
 	if audiences, _ := s.clients[id]["audience"].([]any); s.wantsAudience && slices.Contains(audiences, any(r.FormValue("audience"))) {

@@ -41,6 +41,7 @@ func startShapeServer(t *testing.T, machine tokenShape) *shapeServer {
 	public, key, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
 	s := &shapeServer{key: key}
+
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var answer any = object{"active": false}
 		switch r.URL.Path {
@@ -66,6 +67,7 @@ func startShapeServer(t *testing.T, machine tokenShape) *shapeServer {
 		}
 		contract.WriteJSON(w, http.StatusOK, answer)
 	}))
+
 	t.Cleanup(server.Close)
 	s.URL = server.URL
 	return s
@@ -294,11 +296,13 @@ func TestCheckAdvisesOnAnIntrospectionEndpointThatIsNotPublished(t *testing.T) {
 
 func TestCheckDeletesTheClientOfASignInThatFails(t *testing.T) {
 	t.Parallel()
+
 	f := newHabitFixture(t, habits{})
 	const begin = corpManager + "/check/sign-in"
 	assert.Equal(t, "endpoints.authorize", f.Expect(400, "POST", begin, nil).Field("field"))
 	f.Expect(200, "PATCH", corpManager, object{"endpoints": object{"authorize": f.server.URL + "/authorize"}})
 	assert.Equal(t, "redirect_uri", f.Expect(400, "POST", begin, `{"redirect_uri":"back"}`).Field("field"))
+
 	for query, want := range map[string]string{
 		"":                                 "nobody has signed in",
 		"/?code=1&state=other":             "not the one",
@@ -309,6 +313,7 @@ func TestCheckDeletesTheClientOfASignInThatFails(t *testing.T) {
 		require.Equal(t, []string{begun.Field("client_id")}, f.server.created())
 		request, err := url.Parse(begun.Field("url"))
 		require.NoError(t, err)
+
 		back := strings.Replace(query, "SAME", request.Query().Get("state"), 1)
 		steps := f.check(object{"ticket": begun.Field("ticket"), "redirected_to": back})
 		assert.False(t, steps["user_token"].OK)
@@ -316,6 +321,7 @@ func TestCheckDeletesTheClientOfASignInThatFails(t *testing.T) {
 		assert.Equal(t, keymanagers.WorksYes, steps["user_deletion"].Works)
 		assert.Empty(t, f.server.created())
 	}
+
 	for _, body := range []string{`{"ticket":"made up"}`, `{"redirected_to":"/"}`, `{"id_token":"alone"}`, `{"ticket":"a","token":"b"}`} {
 		f.Expect(400, "POST", corpManager+"/check", body)
 	}

@@ -195,6 +195,7 @@ func TestAliasesForMutualTLSAreOnlyForKeyraft(t *testing.T) {
 
 func TestPrivateKeysAreNeverShownAndStayWithTheirServer(t *testing.T) {
 	t.Parallel()
+
 	s, server := newFixture(t), testpeer.NewProvider(t)
 	m := moveBehindMutualTLS(t, server.Server)
 	records, shown := serverRecords("private", server.URL), ""
@@ -205,17 +206,21 @@ func TestPrivateKeysAreNeverShownAndStayWithTheirServer(t *testing.T) {
 		"key-managers":       {"endpoints": object{"token": "https://127.0.0.1:1/token"}},
 		"identity-providers": {"issuer": "https://127.0.0.1:1"}, "trusted-issuers": {"jwks_uri": "https://127.0.0.1:1/jwks"},
 	}
+
 	for kind, record := range records {
 		at := "/admin/v1/" + kind + "/private"
 		shown += s.Expect(400, "POST", "/admin/v1/"+kind, testproof.WithChanges(m.addTo(record), object{"client_certificate": m.ca})).Body
 		shown += fmt.Sprint(s.create(kind, m.addTo(record)))
+
 		stored := s.Expect(200, "GET", at, nil)
 		assert.Equal(t, object{"set": true}, stored.JSON["client_key"], kind)
 		shown += stored.Body + s.Expect(200, "PUT", at, stored.Body).Body + s.runCheck(at)
 		assert.NotContains(t, s.runCheck(at), "client_certificate", kind)
+
 		s.Expect(400, "PATCH", at, moves[kind])
 		s.Expect(400, "PATCH", at, object{"ca_certificates": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.cert.Raw}))})
 	}
+
 	exported := s.expectCLI(0, "export", "--kind", "KeyManager", "--kind", "IdentityProvider", "--kind", "TrustedIssuer")
 	assert.Equal(t, 3, strings.Count(exported, "_CLIENT_KEY"), exported)
 	assert.Equal(t, 2, strings.Count(exported, "_PRIVATE_KEY"), exported)

@@ -22,11 +22,13 @@ import (
 // manager to get what only administrators may have there.
 func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 	t.Parallel()
+
 	server := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(server.Close)
 	root := adminOf(t, apitest.StartDev(t))
 	root.Expect(201, "POST", "/admin/v1/roles", `{"name":"buyer"}`)
 	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay","roles":["buyer"]}`)
+
 	for vendor, connection := range map[string]map[string]any{
 		"auth0":        {"audience": server.URL + "/api/v2/"},
 		"pingfederate": {"username": "admin", "password": "s3cret"},
@@ -45,6 +47,7 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 			},
 		})
 	}
+
 	// An API developer could offer all of these.
 	offered := []string{
 		"read", "manage", "update:users", "fr:idm:*", "am-introspect-all-tokens", "dynamic_client_registration",
@@ -59,8 +62,10 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 			"https://orders.example/api/v2/", "https://acme.eu.auth0.com/API/v2", server.URL + "/api/v2/", "https://login.example/me/",
 		},
 	})
+
 	dev := root.createDeveloper()
 	app := dev.createApp("Quiz")
+
 	for _, tt := range []struct {
 		vendor, members string
 		field           string // that is refused; "" if the request is fine
@@ -99,6 +104,7 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 			dev.Expect(400, "POST", app+"/keys", body)
 		}
 	}
+
 	body := `{"key_manager":"pingfederate","key_type":"PRODUCTION","grant_types":["client_credentials"],"additional_properties":{"bypassApprovalPage":true}}`
 	problems := apitest.ToJSON(root.Expect(200, "POST", app+"/keys/preview", body).JSON["problems"])
 	assert.Equal(t, "[]", problems, "an administrator is refused")
@@ -111,6 +117,7 @@ func startAgreeableServer(t *testing.T) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := map[string]any{}
 		_ = json.NewDecoder(r.Body).Decode(&answer) // most calls have no JSON
+
 		list := []any{}
 		switch call := r.Method + " " + r.URL.Path; {
 		case call == "POST /api/v2/client-grants":
@@ -127,6 +134,7 @@ func startAgreeableServer(t *testing.T) string {
 			contract.WriteJSON(w, http.StatusOK, list)
 			return
 		}
+
 		if scope, ok := answer["scope"].(string); ok && !strings.Contains(scope, "basic") {
 			answer["scope"] = scope + " basic"
 		}
@@ -134,6 +142,7 @@ func startAgreeableServer(t *testing.T) string {
 		answer["access_token"], answer["token_type"], answer["cookieName"], answer["tokenId"] = "token", "Bearer", "session", "token"
 		contract.WriteJSON(w, http.StatusOK, answer)
 	}))
+
 	t.Cleanup(server.Close)
 	return server.URL
 }
@@ -293,10 +302,12 @@ func TestKeyWarnsOfGrantTypesThatItsServerIgnores(t *testing.T) {
 
 func TestDeveloperGetsNoClientThatWSO2sAdministratorWouldOwn(t *testing.T) {
 	t.Parallel()
+
 	root, at := adminOf(t, apitest.StartDev(t)), startAgreeableServer(t)
 	dev := root.createDeveloper()
 	app := dev.createApp("Quiz")
 	const extension = "/keymanager-operations/dcr/register"
+
 	for name, tt := range map[string]struct{ owner, register string }{
 		"none":     {"", extension},
 		"same":     {"PRIMARY/Admin@carbon.super", extension},
@@ -308,6 +319,7 @@ func TestDeveloperGetsNoClientThatWSO2sAdministratorWouldOwn(t *testing.T) {
 			"connection": object{"Username": "admin", "Password": "s3cret", "client_owner": tt.owner},
 			"endpoints":  object{"token": at + "/oauth2/token", "register": at + tt.register, "jwks": at + "/jwks"},
 		})
+
 		problemsOf := func(who *Client) string {
 			return apitest.ToJSON(who.Expect(200, "POST", app+"/keys/preview", keyRequest(name, "PRODUCTION")).JSON["problems"])
 		}
@@ -318,6 +330,7 @@ func TestDeveloperGetsNoClientThatWSO2sAdministratorWouldOwn(t *testing.T) {
 			dev.Expect(400, "POST", app+"/keys", keyRequest(name, "PRODUCTION"))
 		}
 	}
+
 	key := app + "/keys/" + root.Expect(201, "POST", app+"/keys", keyRequest("none", "PRODUCTION")).Field("id")
 	for _, path := range []string{"/regenerate-secret", "/token"} {
 		assert.Contains(t, dev.Expect(400, "POST", key+path, object{}).Body, "client_owner", path)
@@ -343,6 +356,7 @@ func TestWSO2sClientPathsGiveNothingThatAnAdministratorWithholds(t *testing.T) {
 
 func TestASettingThatLeavesAKeyLeavesItsClientOrStaysVisible(t *testing.T) {
 	t.Parallel()
+
 	root := adminOf(t, apitest.StartDev(t))
 	var stored atomic.Pointer[object]
 	var merges atomic.Bool // against RFC 7592 §2.2, it keeps what an update omits
@@ -362,14 +376,17 @@ func TestASettingThatLeavesAKeyLeavesItsClientOrStaysVisible(t *testing.T) {
 		contract.WriteJSON(w, http.StatusOK, client)
 	}))
 	t.Cleanup(server.Close)
+
 	root.Expect(201, "POST", "/admin/v1/key-managers", agreeableManager(server.URL, "oidc", nil))
 	app := root.createApp("Quiz")
 	key := app + "/keys/" + root.Expect(201, "POST", app+"/keys", keyRequest("oidc", "PRODUCTION")).Field("id")
+
 	for _, stays := range []bool{false, true} {
 		merges.Store(stays)
 		root.Expect(200, "PUT", key, object{"additional_properties": object{"jwks_uri": "https://app.example/jwks"}})
 		root.Expect(200, "PUT", key, object{})
 		require.Contains(t, *stored.Load(), "jwks_uri", "an update that does not speak of settings")
+
 		changed := root.Expect(200, "PUT", key, object{"additional_properties": object{}}).JSON
 		places := map[string]any{"client": stored.Load(), "key": changed["additional_properties"], "warning": changed["warnings"]}
 		for what, shown := range places {

@@ -16,6 +16,7 @@ import (
 // client secret is sent there only after someone who knows it confirms the move.
 func TestMovedTokenEndpointNeedsConfirmation(t *testing.T) {
 	t.Parallel()
+
 	var endpoint atomic.Value
 	var issuer string
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -31,8 +32,10 @@ func TestMovedTokenEndpointNeedsConfirmation(t *testing.T) {
 	t.Cleanup(provider.Close)
 	issuer = provider.URL
 	endpoint.Store("http://127.0.0.1:1/token") // on another host from the start, as at Google
+
 	s := newFixture(t)
 	s.create("identity-providers", map[string]any{"name": "corp", "issuer": issuer, "client_id": "us", "client_secret": "wrench"})
+
 	check := func() (ok bool) {
 		t.Helper()
 		status, text := statusAndBody(s.Send("POST", "/admin/v1/identity-providers/corp/check", nil))
@@ -43,6 +46,7 @@ func TestMovedTokenEndpointNeedsConfirmation(t *testing.T) {
 		err := json.Unmarshal([]byte(text), &steps)
 		require.NoError(t, err, "%d %s", status, text)
 		require.Equal(t, http.StatusOK, status, "%d %s", status, text)
+
 		for _, one := range steps {
 			if one.Step == "client secret" {
 				return one.OK
@@ -51,9 +55,12 @@ func TestMovedTokenEndpointNeedsConfirmation(t *testing.T) {
 		t.Fatalf("the check says nothing of the secret: %s", text)
 		return false
 	}
+
 	assert.True(t, check(), "the secret may not go where it was given for")
+
 	endpoint.Store("http://127.0.0.1:1/v2/token")
 	assert.True(t, check(), "a new path at the same server needs the secret again")
+
 	endpoint.Store("http://127.0.0.1:2/token")
 	assert.False(t, check(), "the secret would go to another server")
 }

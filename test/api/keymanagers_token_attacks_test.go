@@ -127,10 +127,12 @@ func TestHangingKeyManagerAffectsOnlyItsTokens(t *testing.T) {
 // key managers.
 func TestTenantHeaderOpensNoOtherTenant(t *testing.T) {
 	t.Parallel()
+
 	b := newGatewayFixture(t)
 	b.create("tenants", map[string]any{"id": "umbrella"})
 	b.turnOn("wso2_gateways", "default", "umbrella")
 	credential := b.create("gateways", map[string]any{"name": "theirs", "tenants": []string{"umbrella"}})["credential"].(string)
+
 	ask := func(method, path, tenant, body string) (int, string) {
 		t.Helper()
 		auth := apitest.BasicAuth("admin", credential)
@@ -139,6 +141,7 @@ func TestTenantHeaderOpensNoOtherTenant(t *testing.T) {
 		}
 		return statusAndBody(b.As(auth).Send(method, path, body, "xWSO2Tenant", tenant))
 	}
+
 	for _, list := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
 		for tenant, want := range map[string]int{"carbon.super": 404, "default": 404, "": 404, "umbrella": 200, "ALL": 200} {
 			if list == "revokedjwt" && tenant == "" { // all of the credential's tenants
@@ -149,8 +152,10 @@ func TestTenantHeaderOpensNoOtherTenant(t *testing.T) {
 			assert.NotContains(t, body, "acme", "%s of %q", list, tenant)
 		}
 	}
+
 	status, body := ask("POST", "/internal/data/v1/notify", "", `{"type":"consumer_app_revocation_event","consumerKey":"shop","revocationTime":1}`)
 	assert.Equal(t, 403, status, "a notice of a gateway: %s", body)
+
 	for _, path := range []string{"introspect", "key-managers/refresh"} {
 		status, body := ask("POST", "/gateway/v1/"+path, "", "tenant=default&key_manager=acme&token=acme_1")
 		assert.Equal(t, 404, status, "%s of another tenant's key manager: %s", path, body)

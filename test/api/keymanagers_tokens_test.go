@@ -98,6 +98,7 @@ func (b *gatewayFixture) checkDecision(name string, ask gateway.Request, want ga
 // for each way in which an API or key manager can reject them.
 func TestOwnTokensAreExplainedAlike(t *testing.T) {
 	t.Parallel()
+
 	b := newGatewayFixture(t)
 	issue := func(client string, members map[string]any) string {
 		members["client_id"], members["scope"] = client, "read write"
@@ -106,6 +107,7 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 	}
 	jwt, opaque := issue("jwt", map[string]any{}), issue("opaque", map[string]any{"access_token_format": "opaque"})
 	foreign := b.partners["acme"].Token("k1", nil)
+
 	for name, members := range map[string]map[string]any{
 		"open": {}, "closed": {"enabled": false}, "acme-alone": {"key_managers": []string{"acme"}},
 		"others":  {"audience": []string{"https://others.example"}},
@@ -114,6 +116,7 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 		members["name"], members["subscription"] = name, "open"
 		b.create("apis", members)
 	}
+
 	at := func(token, api string) gateway.Request {
 		return gateway.Request{Token: token, API: api, Method: "GET", URL: "/x"}
 	}
@@ -126,16 +129,20 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 			b.checkDecision(token[:4]+" at "+api, at(token, api), want)
 		}
 	}
+
 	b.checkDecision("a detour", gateway.Request{Token: jwt, API: "writers", Method: "GET", URL: "/..%2fb"}, gateway.AmbiguousPath)
 	b.checkDecision("a forged JWT", at(jwt[:len(jwt)-6]+"AAAAAA", "open"), gateway.BadSignature)
 	b.checkDecision("a forged opaque token", at("kr1_"+strings.Repeat("A", 59), "open"), gateway.Inactive)
+
 	b.awaitReason("", at(foreign, "open"))
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"token_type":"exchanged","alias":"https://sts.example"}`)
 	b.awaitReason(gateway.ExchangeNeeded, at(foreign, "open"))
 	b.checkDecision("one that is only exchanged", at(foreign, "open"), gateway.ExchangeNeeded)
+
 	b.Await(200, "POST", "/admin/v1/revocations", `{"client_id":"jwt"}`)
 	b.awaitReason(gateway.Revoked, at(jwt, "open"))
 	b.checkDecision("a revoked client's", at(jwt, "open"), gateway.Revoked)
+
 	b.Await(200, "PATCH", "/admin/v1/key-managers/resident", `{"enabled":false}`)
 	b.awaitReason(gateway.KeyManagerDisabled, at(opaque, "open"))
 	b.checkDecision("the built-in one disabled", at(opaque, "open"), gateway.KeyManagerDisabled)
@@ -287,10 +294,12 @@ func TestChangesReachGateways(t *testing.T) {
 // tokens must then be rejected, and all other tokens accepted.
 func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 	t.Parallel()
+
 	b := newGatewayFixture(t)
 	for i := range 1000 {
 		b.create("apis", map[string]any{"name": fmt.Sprint("api-", i), "subscription": "open"})
 	}
+
 	at := func(token string, i int) gateway.Request {
 		return gateway.Request{Token: token, API: fmt.Sprint("api-", i%1000)}
 	}
@@ -301,6 +310,7 @@ func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 			b.awaitReason("", at(token, 999))
 		}
 	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var traffic sync.WaitGroup
 	var passed atomic.Int64
@@ -315,6 +325,7 @@ func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 			}
 		})
 	}
+
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"enabled":false}`)
 	for i, token := range tokens["acme"] {
 		b.awaitReason(gateway.KeyManagerDisabled, at(token, i))
@@ -323,9 +334,11 @@ func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 		got := b.reason(at(tokens["acme"][i%2], i))
 		require.Equal(t, gateway.KeyManagerDisabled, got, "a token of the disabled key manager at API %d", i)
 	}
+
 	stop()
 	traffic.Wait()
 	assert.NotZero(t, passed.Load(), "no traffic flowed")
+
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"enabled":true}`)
 	b.awaitReason("", at(tokens["acme"][0], 1))
 }

@@ -205,19 +205,24 @@ func TestWrongCodesLockTheSecondFactor(t *testing.T) {
 // a second factor must set one up.
 func TestClientCanRequireStepUp(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	const two = "urn:keyraft:acr:2fa"
 	first := idTokenClaims(t, s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code")))
 	assert.Equal(t, []any{"pwd"}, first["amr"])
 	assert.Equal(t, "urn:keyraft:acr:1fa", first["acr"])
 	old := s.Cookies["keyraft-session"]
+
 	got := callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none")))
 	assert.Equal(t, "interaction_required", got.Get("error"), "prompt=none")
+
 	p := s.Open(t, authorizePath("acr_values", two))
 	secret := totpSecret(t, p)
+
 	other := s.newBrowser() // an attacker who knows the password and waits
 	otherPage := other.SubmitForm(t, other.Open(t, authorizePath("acr_values", two)), "username", "alice", "password", phrase)
 	theirSecret := totpSecret(t, otherPage)
+
 	p = s.SubmitTo(t, p, "/factor/setup", "code", "x")
 	assert.Equal(t, secret, totpSecret(t, p), "a wrong first code makes another secret")
 	codesPage := s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, secret, time.Now()))
@@ -226,13 +231,16 @@ func TestClientCanRequireStepUp(t *testing.T) {
 	assert.Equal(t, []any{"pwd", "otp", "mfa"}, up["amr"])
 	assert.Equal(t, two, up["acr"])
 	assert.Equal(t, first["sid"], up["sid"])
+
 	late := other.SubmitTo(t, otherPage, "/factor/setup", "code", testfactor.CodeAt(t, theirSecret, time.Now()))
 	late.FormTo(t, "/factor")
 	assert.Empty(t, other.Cookies["keyraft-session"], "a second factor was replaced with a password alone")
 	other.SubmitTo(t, late, "/factor", "code", testfactor.CodeAt(t, theirSecret, time.Now().Add(30*time.Second))).FormTo(t, "/factor")
+
 	assert.NotEqual(t, old, s.Cookies["keyraft-session"], "the cookie of before the step up is good after it")
 	again := idTokenClaims(t, s.redeem(200, callbackParams(t, s.Open(t, authorizePath("acr_values", two, "prompt", "none"))).Get("code")))
 	assert.Equal(t, two, again["acr"], "a second visit")
+
 	s.Cookies["keyraft-session"] = old
 	s.Open(t, authorizePath()).FormTo(t, "/login")
 }
@@ -301,22 +309,26 @@ func TestPasskeyWorksAloneAndAsSecondFactor(t *testing.T) {
 // TestUsersListAndEndTheirSessions checks that users can list and end their sessions.
 func TestUsersListAndEndTheirSessions(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	b, c := s.newBrowser(), s.newBrowser()
 	for _, one := range []*testbrowser.Browser{s.Browser, b, c} {
 		expectAccountPage(t, s.openAccount(one))
 	}
+
 	p := s.Open(t, "/account")
 	ends := slices.DeleteFunc(slices.Clone(p.FormTo(t, "/account/sessions").Buttons),
 		func(b string) bool { return !strings.HasPrefix(b, "end=") })
 	require.Len(t, ends, 3)
 	refresh, _ := s.redeem(200, s.giveConsent(b, b.Open(t, authorizePath())).Get("code"))["refresh_token"].(string)
+
 	expectAccountPage(t, s.SubmitTo(t, p, "/account/sessions", "others", "yes"))
 	for _, one := range []*testbrowser.Browser{b, c} {
 		one.Open(t, "/account").FormTo(t, "/login")
 	}
 	assert.Equal(t, "invalid_grant", s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)["error"],
 		"a refresh token outlives its session")
+
 	// A user cannot end another user's session.
 	s.create("users", map[string]any{"username": "bob", "password": phrase})
 	bobs := b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)
@@ -324,6 +336,7 @@ func TestUsersListAndEndTheirSessions(t *testing.T) {
 		func(b string) bool { return strings.HasPrefix(b, "end=") })
 	sid := strings.TrimPrefix(s.Open(t, "/account").FormTo(t, "/account/sessions").Buttons[mine], "end=")
 	expectAccountPage(t, b.SubmitTo(t, bobs, "/account/sessions", "end", sid))
+
 	p = expectAccountPage(t, s.Open(t, "/account"))
 	out := s.SubmitTo(t, p, "/account/sessions", "end", sid)
 	assert.Empty(t, s.Cookies["keyraft-session"], "ending one's own")
@@ -376,17 +389,20 @@ func TestPasswordChangeEndsOtherSessions(t *testing.T) {
 // TestAccountFormsNeedTheSessionsToken checks that a form requires the token of this session and browser.
 func TestAccountFormsNeedTheSessionsToken(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	s.enrollFactors()
 	p := expectAccountPage(t, s.Open(t, "/account"))
 	token := p.FormTo(t, "/account/sessions").Values.Get("token")
 	remove := regexp.MustCompile(`/account/remove\?id=([A-Za-z0-9_-]+)`).FindStringSubmatch(p.Text)[1]
+
 	s.create("users", map[string]any{"username": "bob", "password": phrase})
 	b := s.newBrowser()
 	bobs := expectAccountPage(t, b.SubmitForm(t, b.Open(t, "/account"), "username", "bob", "password", phrase)).FormTo(t,
 		"/account/sessions").Values.Get("token")
 	require.NotEmpty(t, token, "two logins have one token")
 	require.NotEqual(t, bobs, token, "two logins have one token")
+
 	for path, form := range map[string]url.Values{
 		"/account/sessions": {"others": {"yes"}}, "/account/consents": {"client": {"web"}},
 		"/account/remove": {"id": {remove}}, "/account/recovery": {},
@@ -401,6 +417,7 @@ func TestAccountFormsNeedTheSessionsToken(t *testing.T) {
 		form.Set("token", token)
 		assert.Equal(t, 403, s.PostCrossSite(t, path, form).Status, "POST %s by another site", path)
 	}
+
 	p = expectAccountPage(t, s.Open(t, "/account"))
 	assert.Contains(t, p.Text, remove, "a forged form has removed the second factor")
 	p = s.Open(t, "/account?done=yes")

@@ -363,6 +363,7 @@ func TestSamba(t *testing.T) {
 func TestTicketsAtEveryLoginPage(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
+
 	kdc := testpeer.StartKDC(t, "")
 	s := newFixture(t)
 	wiki := testsaml.New(t, "https://wiki.example")
@@ -372,6 +373,7 @@ func TestTicketsAtEveryLoginPage(t *testing.T) {
 		"keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
 	})
 	kdc.SignIn(t, "alice", "1h")
+
 	// visit follows redirects with one curl for each, because curl sends a ticket only once.
 	visit := func(path string) string {
 		jar := filepath.Join(t.TempDir(), "cookies")
@@ -390,9 +392,11 @@ func TestTicketsAtEveryLoginPage(t *testing.T) {
 		t.Fatalf("%s redirects without end", path)
 		return ""
 	}
+
 	ask := func(attributes, children string) string {
 		return unsignedRedirect(t, authnRequest(wiki, attributes, children))
 	}
+
 	for _, row := range []struct{ name, path, want string }{
 		{"the account page", "/account", "Where you are signed in"},
 		{"the page for CIBA requests", "/requests", "EXAMPLE.COM/alice"},

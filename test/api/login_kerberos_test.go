@@ -135,6 +135,7 @@ func TestKerberos(t *testing.T) {
 func TestCrossRealmTicketsWorkOnceAllowed(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
+
 	kdc, sales := testpeer.StartKDC(t, ""), testpeer.StartKDC(t, "SALES.COM")
 	sales.AddCrossRealmTrust(t, kdc)
 	s := newFixture(t)
@@ -145,6 +146,7 @@ func TestCrossRealmTicketsWorkOnceAllowed(t *testing.T) {
 	})
 	kdc.SignIn(t, "alice", "10m")
 	sales.SignIn(t, "alice", "10m")
+
 	who := func(k *testpeer.KDC, status int) (name, sub any) {
 		t.Helper()
 		got := s.webToken(status, "grant_type", "kerberos", "kerberos_realm", kdc.Realm, "kerberos_token", k.Token(t), "scope", "openid profile")
@@ -154,26 +156,31 @@ func TestCrossRealmTicketsWorkOnceAllowed(t *testing.T) {
 		me := s.As("Bearer "+got["access_token"].(string)).Await(200, "GET", "/oauth2/userinfo", nil).JSON
 		return me["preferred_username"], me["sub"]
 	}
+
 	who(sales, 400)
 	s.patch("kerberos-realms/"+kdc.Realm, 400, `{"trusted_realms":["SALES.COM"]}`) // that realm is not registered yet
 	for _, args := range [][]string{{"create", sales.Realm}, {"update", kdc.Realm, "--trust", sales.Realm}} {
 		who(sales, 400)
 		s.expectCLI(0, append([]string{"kerberos-realm"}, args...)...)
 	}
+
 	guest, sub := who(sales, 200)
 	own, other := who(kdc, 200)
 	assert.Equal(t, "SALES.COM/alice", guest)
 	assert.Equal(t, "EXAMPLE.COM/alice", own)
 	assert.NotEqual(t, other, sub)
+
 	for _, realm := range []string{kdc.Realm, sales.Realm} {
 		status, report := statusAndBody(s.Send("POST", "/admin/v1/kerberos-realms/"+realm+"/check", `{"ticket":"`+sales.Token(t)+`"}`))
 		assert.Equal(t, 200, status, "the check of %s", realm)
 		assert.Contains(t, report, map[string]string{kdc.Realm: "alice@SALES.COM", sales.Realm: "the services of EXAMPLE.COM"}[realm],
 			"the check of %s", realm)
 	}
+
 	s.patch("kerberos-realms/SALES.COM", 200, `{"enabled":false}`)
 	who(sales, 400)
 	who(kdc, 200)
+
 	s.patch("kerberos-realms/"+kdc.Realm, 400, `{"domain_sid":"S-1-5-21-1-2-3"}`) // alice would get a second account
 	s.Await(204, "DELETE", "/admin/v1/users/"+other.(string), nil)
 	s.patch("kerberos-realms/"+kdc.Realm, 200, `{"domain_sid":"S-1-5-21-1-2-3"}`)
@@ -230,6 +237,7 @@ func TestALoginByTicketEndsWithEachRealmAndItsTrust(t *testing.T) {
 func TestChromiumSignsInByTicket(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
+
 	kdc := testpeer.StartKDC(t, "")
 	s := newFixture(t)
 	codes := make(chan string, 10)
@@ -240,20 +248,24 @@ func TestChromiumSignsInByTicket(t *testing.T) {
 		_, _ = io.WriteString(w, "the application") // the browser may have disconnected
 	}))
 	t.Cleanup(app.Close)
+
 	s.patch("clients/web", 200, `{"skip_consent":true,"redirect_uris":["`+app.URL+`/cb"]}`)
 	s.create("kerberos-realms", map[string]any{
 		"name": kdc.Realm, "services": []string{"HTTP/localhost"},
 		"keytab": base64.StdEncoding.EncodeToString(kdc.ExportKeytab(t, "HTTP/localhost")), "spnego": true,
 	})
 	start := strings.Replace(s.node.URL, "127.0.0.1", "localhost", 1) + authorizePath("redirect_uri", app.URL+"/cb")
+
 	page := kdc.OpenInChromium(t, start)
 	assert.Contains(t, page, `name="password"`, "without a ticket the browser shows\n%s", page)
+
 	kdc.SignIn(t, "alice", "10m")
 	page = ""
 	for try := 0; try < 5 && !strings.Contains(page, "the application"); try++ {
 		page = kdc.OpenInChromium(t, start)
 	}
 	require.Contains(t, page, "the application", "with a ticket the browser shows\n%s", page)
+
 	s.webToken(200, "grant_type", "authorization_code", "code", <-codes, "redirect_uri", app.URL+"/cb", "code_verifier", verifier)
 }
 

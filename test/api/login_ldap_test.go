@@ -107,6 +107,7 @@ func TestDirectoryUserSignsInUntilRemoved(t *testing.T) {
 func TestHangingDirectoryHoldsNobodyUp(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
+
 	corp, lab := testpeer.StartLDAP(t, 0), testpeer.StartLDAP(t, 0)
 	s := newFixture(t)
 	s.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
@@ -119,11 +120,13 @@ func TestHangingDirectoryHoldsNobodyUp(t *testing.T) {
 			"user_base": "ou=people," + testpeer.BaseDN, "timeout": "30s",
 		})
 	}
+
 	login := func(status int, name string) {
 		t.Helper()
 		s.webToken(status, "grant_type", "password", "username", name, "password", phrase)
 	}
 	login(200, "CORP/bob")
+
 	goOn := corp.PauseServer(t)
 	var waiting sync.WaitGroup
 	var answered atomic.Int32
@@ -136,12 +139,14 @@ func TestHangingDirectoryHoldsNobodyUp(t *testing.T) {
 			answered.Add(1)
 		})
 	}
+
 	for range 200 {
 		s.webToken(200, "grant_type", "client_credentials")
 	}
 	login(200, "LAB/bob")
 	login(200, "alice")
 	assert.NotEqualValues(t, 100, answered.Load(), "nobody waits any more: this has shown nothing")
+
 	goOn()
 	waiting.Wait()
 	login(200, "CORP/bob")

@@ -14,11 +14,13 @@ import (
 // clients (OpenID Connect Back-Channel Logout §2.3).
 func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	const told = "/backchannel_logout"
 	p.registerByAdmin(map[string]any{"backchannel_logout_uri": p.at.URL + told, "skip_consent": true})
 	users := p.Await(200, "GET", "/admin/v1/users?username=bob", nil).JSON
 	bob := "/admin/v1/users/" + users["items"].([]any)[0].(map[string]any)["id"].(string)
+
 	seen := 0
 	// wanted waits for the next logout token, which must be of that login.
 	wanted := func(t *testing.T, login map[string]any) {
@@ -30,6 +32,7 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 		assert.Equal(t, login["sub"], logoutClaims["sub"])
 		seen++
 	}
+
 	for _, tt := range []struct{ name, method, path, body string }{
 		{"an administrator ends all logins", "DELETE", bob + "/logins", ""},
 		{"an administrator sets a password", "POST", bob + "/password", `{"password":"` + phrase + `"}`},
@@ -42,6 +45,7 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 			p.Send("PATCH", bob, `{"enabled":true}`)
 		})
 	}
+
 	t.Run("the user chooses another password", func(t *testing.T) {
 		login := jwtClaims(t, p.login())
 		link := p.Await(201, "POST", bob+"/reset-link", nil).JSON["url"].(string)
@@ -52,10 +56,12 @@ func TestClientsAreToldWhenAllLoginsEnd(t *testing.T) {
 		wanted(t, login)
 		p.Send("POST", bob+"/password", `{"password":"`+phrase+`"}`)
 	})
+
 	t.Run("the user is deleted", func(t *testing.T) {
 		login := jwtClaims(t, p.login())
 		p.Send("DELETE", bob, nil)
 		wanted(t, login)
 	})
+
 	assert.Len(t, p.requestsTo(told), seen)
 }

@@ -17,6 +17,7 @@ import (
 func TestAStoppingNodeSendsItsMails(t *testing.T) {
 	testsuite.Join(t, "mail")
 	t.Parallel()
+
 	smtp := testpeer.StartSMTP(t)
 	var addresses []string
 	for i := range 8 {
@@ -26,6 +27,7 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 		"dev": "true", "data-dir": t.TempDir(), "smtp-addr": smtp.Plain, "smtp-security": "none",
 		"smtp-from": "login@id.example", "shutdown-timeout": "2m",
 	}
+
 	var auth string
 	stopped := t.Run("the node stops at the end", func(t *testing.T) {
 		node := apitest.Start(t, flags)
@@ -42,6 +44,7 @@ func TestAStoppingNodeSendsItsMails(t *testing.T) {
 	if !stopped {
 		return
 	}
+
 	log := NewClient(t, apitest.Start(t, flags).URL, auth).Await(200, "GET", "/admin/v1/audit/export?action=send", nil).Body
 	for _, address := range addresses {
 		smtp.Next(t, address)

@@ -50,20 +50,24 @@ func expectFormError(t *testing.T, p *testbrowser.Page, text string) {
 // The change resumes the flow and ends earlier sessions.
 func TestAPasswordThatMustBeChanged(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	other := s.newBrowser()
 	expectAccountPage(t, s.openAccount(other))
 	id := s.userID("alice")
 	require.Equal(t, true, s.patch("users/"+id, 200, `{"must_change_password": true}`)["must_change_password"])
+
 	// An existing session with that password must also go through the login page.
 	other.Open(t, "/account").FormTo(t, "/login")
 	got := callbackParams(t, other.Open(t, authorizePath("prompt", "none")))
 	assert.Equal(t, "login_required", got.Get("error"), "prompt=none")
+
 	p := s.signIn(s.Open(t, authorizePath()))
 	p.FormTo(t, "/login/password")
 	require.Empty(t, s.Cookies["keyraft-session"], "a session, or no policy")
 	require.Contains(t, p.Text, "At least 10 and at most 1024 characters", "a session, or no policy")
 	p = reload(t, s.Browser, p)
+
 	submit := func(first, again string) *testbrowser.Page {
 		return s.SubmitTo(t, p, "/login/password", "new", first, "again", again)
 	}
@@ -72,27 +76,32 @@ func TestAPasswordThatMustBeChanged(t *testing.T) {
 	expectFormError(t, submit("password1234", "password1234"), "too common")
 	expectFormError(t, submit(phrase, phrase), "the same as your current one")
 	expectFormError(t, submit(otherPhrase, otherPhrase+"x"), "differ")
+
 	refusal := s.newBrowser().SubmitTo(t, p, "/login/password", "new", otherPhrase, "again", otherPhrase)
 	assert.Equal(t, 400, refusal.Status, "in another browser")
 	assert.Nil(t, refusal.ExternalURL, "in another browser")
+
 	// The password grant cannot prompt the user.
 	s.patch("tenants/default", 200, `{"grant_types": ["password", "authorization_code"]}`)
 	s.patch("clients/web", 200, `{"grant_types": ["authorization_code", "refresh_token", "password"]}`)
 	if got := s.webToken(400, "grant_type", "password", "username", "alice", "password", phrase); got["error"] != "invalid_grant" {
 		t.Errorf("the password grant: %v", got)
 	}
+
 	users, sessions := s.node.WriteCount(command.KindPutUser), s.node.WriteCount(command.KindPutSession)
 	next := submit(otherPhrase, otherPhrase)
 	next.FormTo(t, "/consent")
 	users, sessions = s.node.WriteCount(command.KindPutUser)-users, s.node.WriteCount(command.KindPutSession)-sessions
 	assert.EqualValues(t, 1, users)
 	assert.EqualValues(t, 1, sessions)
+
 	callbackParams(t, s.SubmitForm(t, next, "decision", "allow"))
 	other.Open(t, "/account").FormTo(t, "/login")
 	if got := s.Await(200, "GET", "/admin/v1/users/"+id, nil).JSON; got["must_change_password"] != nil {
 		t.Errorf("it must be changed still: %v", got)
 	}
 	expectAccountPage(t, s.Open(t, "/account"))
+
 	if got := submit("a third phrase of mine", "a third phrase of mine"); got.Status == 200 {
 		assert.NotContains(t, got.Text, `action="/login/password"`, "the form must work only once")
 	}
@@ -245,10 +254,12 @@ func TestTheAccountChangesAPassword(t *testing.T) {
 // The other enrollment method is then closed.
 func TestSetUpOffersAPasskey(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t, namedIssuer)
 	id := s.userID("alice")
 	s.patch("users/"+id, 200, `{"second_factor": true}`)
 	key := &testfactor.Authenticator{Origin: namedIssuer}
+
 	p := s.signIn(s.Open(t, authorizePath()))
 	totpSecret(t, p)
 	var passkeyForm *testbrowser.Form
@@ -260,17 +271,21 @@ func TestSetUpOffersAPasskey(t *testing.T) {
 	require.NotNil(t, passkeyForm, "no passkey is offered: %s", p.Text)
 	require.Equal(t, "/factor/setup", passkeyForm.Action)
 	require.Empty(t, s.Cookies["__Host-keyraft-session"])
+
 	create := func(from *testfactor.Authenticator) *testbrowser.Page {
 		return s.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{*passkeyForm}}, "/factor/setup",
 			"answer", from.Create(t, passkeyForm.Data["options"]))
 	}
 	expectFormError(t, create(&testfactor.Authenticator{Origin: "https://evil.example"}), "passkey was not accepted")
+
 	done := passRecoveryCodes(t, s.Browser, create(key))
 	claims := idTokenClaims(t, s.redeem(200, s.giveConsent(s.Browser, done).Get("code")))
 	assert.Equal(t, []any{"pwd", "pop", "mfa"}, claims["amr"])
 	assert.Equal(t, "urn:keyraft:acr:2fa", claims["acr"])
+
 	got := create(&testfactor.Authenticator{Origin: namedIssuer})
 	assert.Nil(t, got.ExternalURL, "the page of before adds a second one")
+
 	b := s.newBrowser()
 	b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase).FormTo(t, "/factor")
 }
@@ -318,10 +333,12 @@ func TestAccountPagePaginatesLongLists(t *testing.T) {
 // addConsentsAndSessions gives a user n more sessions and n consents, each for a new client.
 func (s *fixture) addConsentsAndSessions(user string, n int) {
 	s.t.Helper()
+
 	view := s.node.LocalView()
 	row, err := view.User("default", user)
 	require.NoError(s.t, err)
 	require.NotNil(s.t, row)
+
 	var all sync.WaitGroup
 	for i := range n {
 		id := fmt.Sprintf("app-%03d", i)

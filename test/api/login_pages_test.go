@@ -32,8 +32,10 @@ func (s *fixture) pageRoutes() []httpapi.Route {
 // cross-origin reads and referrer leaks.
 func TestEveryPageOfTheServer(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	expectAccountPage(t, s.openAccount(s.Browser))
+
 	for who, b := range map[string]*testbrowser.Browser{"a stranger": s.newBrowser(), "somebody": s.Browser} {
 		for _, r := range s.pageRoutes() {
 			if r.Path == viewerPath { // it is a frame, and has the next test
@@ -47,12 +49,14 @@ func TestEveryPageOfTheServer(t *testing.T) {
 						URL: p.URL, Forms: []testbrowser.Form{{Action: r.Path, Method: "post", Values: url.Values{"x": {"y"}}}},
 					})
 				}
+
 				policy := p.Header.Get("Content-Security-Policy")
 				for _, want := range []string{"default-src 'none'", "script-src 'self'", "frame-ancestors 'none'", "base-uri 'none'"} {
 					if !strings.Contains(policy, want) {
 						t.Errorf("%s: %d, the policy %q lacks %s", name, p.Status, policy, want)
 					}
 				}
+
 				for header, want := range map[string]string{
 					"X-Frame-Options": "DENY", "X-Content-Type-Options": "nosniff", "Cache-Control": "no-store",
 					"Referrer-Policy": "same-origin", "Access-Control-Allow-Origin": "", "Access-Control-Allow-Credentials": "",
@@ -95,12 +99,14 @@ func openRedirectTargets() []string {
 // server or to a registered client URI. The destination after login comes from the sealed flow.
 func TestNoPageIsAnOpenRedirect(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	names := []string{
 		"return_to", "returnTo", "next", "continue", "url", "redirect", "redirect_to",
 		"target", "page", "flow", "back", "id", "token", "done", "user_code",
 		"sessions_after", "consents_after", "agents_after", "post_logout_redirect_uri", "redirect_uri", "target_link_uri",
 	}
+
 	ours := func(p *testbrowser.Page, name string) {
 		t.Helper()
 		to := p.Header.Get("Location")
@@ -118,6 +124,7 @@ func TestNoPageIsAnOpenRedirect(t *testing.T) {
 			assert.NotContains(t, p.Text, link, name)
 		}
 	}
+
 	stranger := s.newBrowser()
 	expectAccountPage(t, s.openAccount(s.Browser))
 	for _, r := range s.pageRoutes() {
@@ -136,12 +143,14 @@ func TestNoPageIsAnOpenRedirect(t *testing.T) {
 			}
 		}
 	}
+
 	// A path that begins like another host's address, and a login at a page of ours.
 	for _, path := range []string{
 		"//evil.example/account", "/t//evil.example/account", "/t/..%2f..%2fevil.example/account", "/t/%2f%2fevil.example/oauth2/logout",
 	} {
 		ours(stranger.Open(t, path), path)
 	}
+
 	b := s.newBrowser()
 	login := b.Open(t, "/account/remove?id=%2F%2Fevil.example")
 	p := b.SubmitForm(t, login, "username", "alice", "password", phrase, "return_to", "//evil.example", "page", "https://evil.example")
@@ -156,28 +165,34 @@ func TestNoPageIsAnOpenRedirect(t *testing.T) {
 // hundred cookies.
 func TestSessionFixationFails(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	s.create("users", map[string]any{"username": "mallory", "password": phrase})
 	attacker := s.newBrowser()
 	expectAccountPage(t, attacker.SubmitForm(t, attacker.Open(t, "/account"), "username", "mallory", "password", phrase))
+
 	victim := s.newBrowser()
 	for name, value := range attacker.Cookies {
 		victim.Cookies[name] = value
 	}
 	planted := attacker.Cookies["keyraft-session"]
+
 	p := victim.SubmitForm(t, victim.Open(t, authorizePath("prompt", "login")), "username", "alice", "password", phrase)
 	p.FormTo(t, "/consent")
 	require.NotEqual(t, planted, victim.Cookies["keyraft-session"], "the planted cookie is that of the login")
+
 	attacker.Cookies["keyraft-session"] = planted
 	p = attacker.Open(t, "/account")
 	assert.NotContains(t, p.Text, "alice", "the planted cookie is signed in")
 	require.NotEmpty(t, p.Forms, "the planted cookie is signed in")
 	assert.Equal(t, "/login", p.Forms[0].Action, "the planted cookie is signed in")
+
 	// A session in the URL is ignored.
 	own := victim.Cookies["keyraft-session"]
 	for _, name := range []string{"keyraft-session", "__Host-keyraft-session", "sid", "session", "cookie"} {
 		s.newBrowser().Open(t, "/account?"+url.Values{name: {own}}.Encode()).FormTo(t, "/login")
 	}
+
 	// A cookie with another name, or among many cookies, does not replace the session cookie.
 	crowd := s.newBrowser()
 	for i := range 90 {
@@ -186,6 +201,7 @@ func TestSessionFixationFails(t *testing.T) {
 	crowd.Open(t, "/account").FormTo(t, "/login")
 	crowd.Cookies["keyraft-session"] = own
 	expectAccountPage(t, crowd.Open(t, "/account"))
+
 	for i := range 400 {
 		crowd.Cookies[fmt.Sprintf("c%03d", i)] = strings.Repeat("x", 50)
 	}

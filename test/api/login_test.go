@@ -183,18 +183,22 @@ func TestCrossSitePostWorksOnlyForAuthorization(t *testing.T) {
 // this session.
 func TestLogoutNeedsConfirmationOrIDToken(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	first := s.redeem(200, callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow")).Get("code"))
+
 	p := s.Open(t, "/oauth2/logout")
 	require.NotEmpty(t, p.Forms, "nobody was asked: %s", p.Text)
 	require.NotEmpty(t, s.Cookies["keyraft-session"], "nobody was asked")
 	s.PostCrossSite(t, "/oauth2/logout", url.Values{"confirm": {"yes"}, "browser": p.Forms[0].Values["browser"]})
 	require.NotEmpty(t, s.Cookies["keyraft-session"], "a form of another site must not sign out")
+
 	s.SubmitForm(t, s.Open(t, "/oauth2/logout"))
 	require.Empty(t, s.Cookies["keyraft-session"], "signed in after signing out")
 	require.Nil(t, s.Open(t, authorizePath()).ExternalURL, "signed in after signing out")
 	refusal := s.webToken(400, "grant_type", "refresh_token", "refresh_token", first["refresh_token"].(string))
 	assert.Equal(t, "invalid_grant", refusal["error"], "a refresh token outlives its login")
+
 	second := s.redeem(200, callbackParams(t, s.signIn(s.Open(t, authorizePath()))).Get("code"))
 	hint := second["id_token"].(string)
 	for _, bad := range []url.Values{
@@ -207,10 +211,12 @@ func TestLogoutNeedsConfirmationOrIDToken(t *testing.T) {
 		assert.Nil(t, p.ExternalURL, "%v", bad)
 		assert.NotEmpty(t, s.Cookies["keyraft-session"], "%v", bad)
 	}
+
 	bye := s.PostCrossSite(t, "/oauth2/logout",
 		url.Values{"id_token_hint": {hint}, "post_logout_redirect_uri": {"https://app.example/bye"}, "state": {"x y"}})
 	assert.Equal(t, "https://app.example/bye?state=x+y", bye.Redirect(t))
 	assert.Empty(t, s.Cookies["keyraft-session"])
+
 	p = s.Open(t, authorizePath("id_token_hint", hint, "prompt", "none"))
 	got := callbackParams(t, p)
 	assert.Equal(t, "login_required", got.Get("error"), "a hint for somebody who is signed out")
@@ -238,12 +244,14 @@ func TestPushedRequestsAtTheServer(t *testing.T) {
 // instead.
 func TestFormPostResponseMode(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	p := s.SubmitForm(t, s.signIn(s.Open(t, authorizePath("response_mode", "form_post"))), "decision", "allow")
 	require.Equal(t, 200, p.Status, p.Text)
 	require.Len(t, p.Forms, 1)
 	require.Equal(t, callback, p.Forms[0].Action)
 	s.redeem(200, p.Forms[0].Values.Get("code"))
+
 	for _, path := range []string{
 		authorizePath("redirect_uri", "https://evil.example"), authorizePath("client_id", "nobody"),
 		authorizePath("redirect_uri", ""), "/oauth2/authorize",
@@ -254,12 +262,14 @@ func TestFormPostResponseMode(t *testing.T) {
 		assert.Contains(t, p.Text, "<h1>", path)
 		assert.NotContains(t, p.Text, "evil", path)
 	}
+
 	if p := s.Open(t, "/t/nobody"+authorizePath()); p.Status != 404 && p.Status != 400 {
 		t.Errorf("no such tenant: %d", p.Status)
 	}
 	p = s.Open(t, "/login")
 	assert.Equal(t, 405, p.Status, "GET /login")
 	assert.Contains(t, p.Text, "<h1>", "GET /login")
+
 	for path, want := range map[string]string{ // the error is translated
 		"/login?ui_locales=de": "<h1>405 So nicht erreichbar</h1><p>Diese Adresse lässt sich nicht direkt öffnen.",
 		authorizePath("redirect_uri", "https://evil.example/", "ui_locales", "de"): `<p class="wrong" lang="en">redirect_uri does not exactly match`,

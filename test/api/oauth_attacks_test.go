@@ -26,11 +26,13 @@ import (
 // redirect URI shows an error page; other errors go to the client.
 func TestDuplicateParametersAreRejected(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow"))
 	twice := func(name, value string) string {
 		return authorizeForm().Encode() + "&" + url.Values{name: {value}}.Encode()
 	}
+
 	for name, other := range map[string]string{"redirect_uri": "https://app.example/other", "client_id": "other"} {
 		for _, value := range []string{authorizeForm().Get(name), other} {
 			p := s.Open(t, "/oauth2/authorize?"+twice(name, value))
@@ -38,6 +40,7 @@ func TestDuplicateParametersAreRejected(t *testing.T) {
 			assert.Nil(t, p.ExternalURL, "%s twice", name)
 		}
 	}
+
 	for name, other := range map[string]string{
 		"state": "other", "response_type": "token", "scope": "openid read", "nonce": "n2", "code_challenge": strings.Repeat("A", 43),
 	} {
@@ -49,16 +52,19 @@ func TestDuplicateParametersAreRejected(t *testing.T) {
 			assert.Equal(t, map[bool]string{false: "s&t"}[name == "state"], got.Get("state"), "%s twice", name)
 		}
 	}
+
 	for _, unknown := range []string{"prompt=none&prompt=login", "unknown=1&unknown=2"} {
 		got := callbackParams(t, s.Open(t, authorizePath()+"&"+unknown))
 		assert.Equal(t, "invalid_request", got.Get("error"), unknown)
 		assert.False(t, got.Has("code"), "%s: %v", unknown, got)
 	}
+
 	q, err := url.ParseQuery(twice("state", "other")) // by a form of the client's own site
 	require.NoError(t, err)
 	got := callbackParams(t, s.PostCrossSite(t, "/oauth2/authorize", q))
 	assert.Equal(t, "invalid_request", got.Get("error"), "state twice, by POST")
 	assert.False(t, got.Has("code"), "state twice, by POST: %v", got)
+
 	for _, name := range []string{"client_id", "redirect_uri", "state", "response_type"} {
 		p := s.PostCrossSite(t, "/oauth2/authorize?"+url.Values{name: {authorizeForm().Get(name)}}.Encode(), authorizeForm(name, ""))
 		assert.Equal(t, 400, p.Status, "%s in the query, the rest in the body", name)
@@ -70,8 +76,10 @@ func TestDuplicateParametersAreRejected(t *testing.T) {
 // split a header is rejected, and an oversized state is not returned.
 func TestAStateComesBackAsItWas(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	callbackParams(t, s.SubmitForm(t, s.signIn(s.Open(t, authorizePath())), "decision", "allow"))
+
 	for _, state := range []string{
 		`"><script>alert(1)</script>`, "x&error=access_denied&code=y", "a+b c%20d", "é€😀", "x#y?z=1",
 		"'; --", "%0d%0aSet-Cookie: a=b", strings.Repeat("s", 2048),
@@ -89,6 +97,7 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 			default:
 				got = p.ExternalURL.Query()
 			}
+
 			assert.Equal(t, state, got.Get("state"), mode)
 			assert.Len(t, got["code"], 1, "%q, %s", state, mode)
 			assert.NotContains(t, got, "error", "%q, %s", state, mode)
@@ -96,10 +105,12 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 			assert.NotContains(t, p.Text, "<script>alert", "%q, %s", state, mode)
 		}
 	}
+
 	got := callbackParams(t, s.Open(t, authorizePath("state", strings.Repeat("s", 3000))))
 	assert.Equal(t, "invalid_request", got.Get("error"), "a long state")
 	assert.False(t, got.Has("state"), "a long state: %v", got)
 	assert.False(t, got.Has("code"), "a long state: %v", got)
+
 	for _, bad := range []string{"%0d%0aSet-Cookie:%20a=b", "%00", "%c0%ae", "%80", "%ed%a0%80", "%"} {
 		p := s.Open(t, strings.Replace(authorizePath("state", "STATE"), "STATE", bad, 1))
 		assert.Equal(t, 400, p.Status, "the state %s", bad)
@@ -111,11 +122,13 @@ func TestAStateComesBackAsItWas(t *testing.T) {
 // redirector. Invalid and silent requests show the destination and let the user decide.
 func TestSelfRegisteredClientGetsNoOpenRedirect(t *testing.T) {
 	t.Parallel()
+
 	p := newRelyingParty(t)
 	p.openRegistration(openPolicy)
 	p.registerDynamically(201, map[string]any{
 		"redirect_uris": []string{p.redirect, "https://evil.example/cb"}, "token_endpoint_auth_method": "client_secret_basic",
 	})
+
 	bad := [][]string{
 		{"scope", "admin"}, {"response_type", "code token"}, {"response_mode", "other"}, {"prompt", "other"},
 		{"claims", "["}, {"scope", "admin", "prompt", "none"}, {"max_age", "x"},
@@ -128,21 +141,26 @@ func TestSelfRegisteredClientGetsNoOpenRedirect(t *testing.T) {
 		assert.True(t, strings.HasPrefix(continueLink(page).String(), p.redirect), "%v", pairs)
 		assert.Contains(t, page.Text, p.at.URL, "%v", pairs)
 	}
+
 	byForm := p.openAuthorize(p.authParams("scope", "admin", "response_mode", "form_post"))
 	assert.NotEqual(t, 200, byForm.Status, "by form")
 	require.Len(t, byForm.Forms, 1, "by form")
 	assert.Equal(t, p.redirect, byForm.Forms[0].Action, "by form")
 	assert.NotContains(t, byForm.Text, "data-submit", "by form")
+
 	silentPage := p.openAuthorize(p.authParams("prompt", "none"))
 	assert.Equal(t, "login_required", p.authError(silentPage))
 	assert.NotNil(t, silentPage.ExternalURL, "prompt=none must redirect")
+
 	login := p.openAuthorize(p.authParams())
 	denied := p.SubmitForm(t, p.SubmitForm(t, login, "username", "bob", "password", phrase), "decision", "deny")
 	assert.Equal(t, "access_denied", denied.RedirectQuery(t).Get("error"))
+
 	page := p.openAuthorize(p.authParams("scope", ""))
 	assert.Nil(t, page.ExternalURL, "a request for nothing, of somebody who is signed in")
 	require.NotEmpty(t, page.Forms, "a request for nothing, of somebody who is signed in")
 	assert.Contains(t, page.Text, "has registered itself", "a request for nothing, of somebody who is signed in")
+
 	if page := p.Open(t, authorizePath("scope", "admin")); page.ExternalURL == nil {
 		t.Errorf("a client that somebody here has made is not told: %d", page.Status)
 	}
@@ -177,13 +195,16 @@ func TestEveryAnswerToAFormIsA303(t *testing.T) {
 // An error contains no request_uri.
 func TestInvalidPushedRequestsAreRejected(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	own := apitest.BasicAuth("web", s.secret)
 	good := s.As(own).Await(201, "POST", "/oauth2/par", authorizeForm()).JSON
 	uri, _ := good["request_uri"].(string)
 	require.True(t, strings.HasPrefix(uri, "urn:ietf:params:oauth:request_uri:"), "%v", good)
+
 	inside := authorizeForm()
 	inside.Set("request_uri", good["request_uri"].(string))
+
 	for _, tt := range []struct {
 		name, method, auth, media, body string
 		status                          int
@@ -229,6 +250,7 @@ var forgedHeaders = map[string]string{
 // documents, links, redirects or cookies.
 func TestForgedHostAndSchemeAreIgnored(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t, "https://sts.example")
 	get := func(path, host string, header map[string]string) (int, http.Header, string) {
 		t.Helper()
@@ -239,6 +261,7 @@ func TestForgedHostAndSchemeAreIgnored(t *testing.T) {
 		r := s.As("").Send("GET", path, nil, pairs...)
 		return r.Status, r.Header, r.Body
 	}
+
 	stable := func(text string) string { // sealed values differ in each response
 		for _, name := range []string{`name="flow" value="`, `name="browser" value="`, `data-options="`, `name="ceremony" value="`} {
 			for from := 0; ; {
@@ -252,6 +275,7 @@ func TestForgedHostAndSchemeAreIgnored(t *testing.T) {
 		}
 		return regexp.MustCompile(`Request ID: .*`).ReplaceAllString(text, "")
 	}
+
 	paths := []string{
 		"/.well-known/openid-configuration", "/.well-known/oauth-authorization-server", authorizePath(),
 		authorizePath("scope", "admin"), authorizePath("client_id", "nobody"),
@@ -274,6 +298,7 @@ func TestForgedHostAndSchemeAreIgnored(t *testing.T) {
 			}
 		}
 	}
+
 	for _, bad := range []string{
 		"GET http://evil.example/.well-known/openid-configuration HTTP/1.1\r\nHost: sts.example\r\n\r\n",
 		"GET http://sts.example/.well-known/openid-configuration HTTP/1.1\r\nHost: sts.example\r\n\r\n",
@@ -327,8 +352,10 @@ func rawStatus(t *testing.T, addr, request string) int {
 // return the configured issuer. Other spellings are not found.
 func TestBothDiscoveryPathsNameTheSameIssuer(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t, "https://sts.example")
 	s.createAcme()
+
 	for tenant, paths := range map[string][]string{
 		"https://sts.example": {"/.well-known/openid-configuration", "/.well-known/oauth-authorization-server"},
 		"https://sts.example/t/acme": {"/t/acme/.well-known/openid-configuration",
@@ -350,6 +377,7 @@ func TestBothDiscoveryPathsNameTheSameIssuer(t *testing.T) {
 			}
 		}
 	}
+
 	for _, path := range []string{
 		"//.well-known/openid-configuration", "/.well-known//openid-configuration", "/.well-known/openid-configuration/",
 		"/.Well-Known/openid-configuration", "/.well-known/OpenID-configuration",

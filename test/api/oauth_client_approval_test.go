@@ -83,10 +83,12 @@ func TestAnUnapprovedClientAsksFirst(t *testing.T) {
 // TestAnApprovalCoversWhatWasSeen checks that an approval does not cover a developer's later additions.
 func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 	t.Parallel()
+
 	d := adminOf(t, apitest.StartDev(t))
 	dev := d.createDeveloper()
 	at, key := createDeveloperKey(dev)
 	client := "/admin/v1/clients/" + text(key, "consumer_key")
+
 	change := func(more map[string]any) map[string]any {
 		ask := map[string]any{
 			"grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{devCallback},
@@ -96,6 +98,7 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 		dev.expectJSON(200, "PUT", at, ask)
 		return d.expectJSON(200, "GET", client, nil)
 	}
+
 	for name, more := range map[string]map[string]any{
 		"a redirect URI": {"redirect_uris": []string{devCallback, "https://other.example/cb"}},
 		"a scope":        {"scopes": []string{"openid", "profile", "email"}},
@@ -106,16 +109,20 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 		change(nil)
 		c := d.expectJSON(200, "PATCH", client, map[string]any{"skip_consent": true})
 		require.Equal(t, true, c["approved"], "who lets a client skip consent has approved it")
+
 		c = change(map[string]any{"scopes": []string{"openid"}})
 		assert.Equal(t, true, c["approved"], "less than was approved ends the approval")
 		d.expectJSON(200, "PATCH", client, map[string]any{"scope": "openid profile"})
 		assert.Equal(t, true, d.expectJSON(200, "GET", client, nil)["approved"], "an administrator's change ends the approval")
+
 		c = change(more)
 		assert.Equal(t, false, c["approved"], "%s that a developer has added", name)
 		assert.Contains(t, apitest.ToJSON(c["warnings"]), "skip_consent has no effect", "%s that a developer has added", name)
 	}
+
 	assert.Equal(t, true, d.expectJSON(200, "PATCH", client, map[string]any{"approved": true})["approved"], "approved again")
 	assert.Equal(t, false, d.expectJSON(200, "PATCH", client, map[string]any{"approved": false})["approved"], "taken back")
+
 	c := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "own"})
 	assert.Equal(t, true, c["approved"], "an administrator's own client")
 }
@@ -124,6 +131,7 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 // accept this server's tokens.
 func TestDevelopersUseOnlyAudiencesThatAcceptOurTokens(t *testing.T) {
 	t.Parallel()
+
 	d := adminOf(t, apitest.StartDev(t))
 	dev := d.createDeveloper()
 	api := func(name string, more map[string]any) {
@@ -136,16 +144,19 @@ func TestDevelopersUseOnlyAudiencesThatAcceptOurTokens(t *testing.T) {
 	}
 	api("menu", nil)
 	api("closed", map[string]any{"enabled": false})
+
 	at := dev.createApp("Quiz")
 	ask := func(audience string) map[string]any {
 		k := keyRequest("resident", "PRODUCTION")
 		k["additional_properties"] = map[string]any{"resources": []string{audience}}
 		return k
 	}
+
 	for _, audience := range []string{"https://payroll.example", "https://closed.example", d.BaseURL} {
 		refusal := dev.expectJSON(400, "POST", at+"/keys", ask(audience))
 		assert.Equal(t, "additional_properties.resources", text(refusal, "field"), "%s: %v", audience, refusal)
 	}
+
 	key := dev.expectJSON(201, "POST", at+"/keys", ask("https://menu.example"))
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"),
 		map[string]any{"resources": []string{"https://menu.example", "https://payroll.example"}})
@@ -238,6 +249,7 @@ func TestMappedKeyCannotChangeItsClient(t *testing.T) {
 // TestOneNameIsNeverStoredAsTwo checks that a value validated as one name is not stored as two names.
 func TestOneNameIsNeverStoredAsTwo(t *testing.T) {
 	t.Parallel()
+
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default", map[string]any{"wso2_compatibility": true})
 	dev := d.createDeveloper()
@@ -245,6 +257,7 @@ func TestOneNameIsNeverStoredAsTwo(t *testing.T) {
 	appKey := dev.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
 	key := "/keys/" + text(appKey, "id")
 	wso2 := "/api/am/devportal/v3/applications/" + strings.TrimPrefix(app, apps+"/")
+
 	for _, two := range []string{"read keyraft:admin", "read\tkeyraft:admin", "read\u00a0keyraft:admin", " ", ""} {
 		ask := keyRequest("resident", "PRODUCTION")
 		ask["scopes"] = []string{"write", two}
@@ -257,6 +270,7 @@ func TestOneNameIsNeverStoredAsTwo(t *testing.T) {
 				t.Errorf("%s %q: %v", c[0], two, refusal)
 			}
 		}
+
 		found := dev.expectJSON(200, "POST", app+"/keys/preview", ask)
 		assert.Contains(t, apitest.ToJSON(found["problems"]), `"scopes"`, "the preview of %q", two)
 		dev.expectJSON(400, "POST", app+key+"/token", map[string]any{"scopes": []string{two}})
@@ -265,10 +279,12 @@ func TestOneNameIsNeverStoredAsTwo(t *testing.T) {
 		dev.expectJSON(400, "PUT", wso2+"/oauth-keys/"+text(appKey, "id"),
 			map[string]any{"supportedGrantTypes": []string{"client_credentials"}, "scopes": []string{two}})
 	}
+
 	grants := keyRequest("resident", "PRODUCTION")
 	grants["grant_types"] = []string{"refresh_token client_credentials"}
 	refusal := dev.expectJSON(400, "POST", app+"/keys", grants)
 	assert.Equal(t, "grant_types", text(refusal, "field"), "two grants in one: %v", refusal)
+
 	d.expectJSON(400, "POST", "/keymanager-operations/dcr/register", map[string]any{
 		"client_name": "x", "grant_types": []string{"client_credentials"}, "application_scopes": []string{"read keyraft:admin"},
 	})

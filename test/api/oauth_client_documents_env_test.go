@@ -31,6 +31,7 @@ type documentWorld struct {
 
 func newDocumentWorld(t *testing.T) *documentWorld {
 	t.Helper()
+
 	w := &documentWorld{pages: &sync.Map{}, hits: &sync.Map{}}
 	w.site = httptest.NewTLSServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		w.hits.Store(r.URL.Path, true)
@@ -41,20 +42,24 @@ func newDocumentWorld(t *testing.T) *documentWorld {
 		http.NotFound(out, r)
 	}))
 	t.Cleanup(w.site.Close)
+
 	trust := func(c *server.Config) {
 		c.OutboundCAs = x509.NewCertPool()
 		c.OutboundCAs.AddCert(w.site.Certificate())
 	}
 	first := apitest.StartWith(t, map[string]string{"dev": "true", "node-id": "n1"}, trust)
 	w.fixture = &fixture{Client: *adminOf(t, first), node: first, issuer: first.URL}
+
 	token := w.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"voter"}`).Field("token")
 	second := apitest.StartWith(t, map[string]string{"dev": "true", "node-id": "n2", "join": first.URL, "join-token": token}, trust)
 	w.second = NewClient(t, second.URL, w.Auth)
+
 	turn := 0
 	w.Browser = testbrowser.New(http.DefaultClient, w.issuer, func() string {
 		turn++
 		return []string{first.URL, second.URL}[turn%2]
 	})
+
 	w.create("users", map[string]any{"username": "alice", "password": phrase})
 	return w
 }

@@ -21,8 +21,10 @@ import (
 // one browser and one tenant, so they run in order.
 func TestClientsByDocument(t *testing.T) {
 	t.Parallel()
+
 	w := newDocumentWorld(t)
 	w.run(t, "the setting", checkDocumentSetting)
+
 	w.setPolicy(`"all"`)
 	w.Await(200, "PUT", "/admin/v1/registration-policy", `{"scopes":["orders:read","orders:write"],"grant_types":["authorization_code","refresh_token","client_credentials","`+string(oauth.GrantDeviceCode)+`"]}`)
 	w.create("scopes", map[string]any{"name": "orders:read", "display_name": "See your orders"})
@@ -32,6 +34,7 @@ func TestClientsByDocument(t *testing.T) {
 			"audience": []string{"https://" + name + ".example/mcp"}, "subscription": "open",
 		})
 	}
+
 	w.run(t, "a native client", checkNativeDocument)
 	w.run(t, "documents that lie", checkLyingDocuments)
 	w.run(t, "no privileges", checkDocumentPrivileges)
@@ -130,6 +133,7 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 	w.create("apis", map[string]any{
 		"name": "same", "subscription": "open", "context": "/same", "key_managers": []string{"resident"}, "audience": []string{api},
 	})
+
 	for id, text := range map[string]string{
 		w.publish("/other", `{"client_id":"`+good+`"}`):                                                    "URL exactly",
 		w.publish("/slash", `{"client_id":"`+w.site.URL+`/slash/"}`):                                       "URL exactly",
@@ -159,6 +163,7 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 	} {
 		w.expectRefusal(w.ask(id), 400, text)
 	}
+
 	_, fetched := w.hits.Load("/good")
 	assert.False(t, fetched, "a redirect or a dot segment was followed")
 	w.connect(w.publish("/missing", `{}`)) // the error was not cached

@@ -124,6 +124,7 @@ func TestClientCredentialsLeaveOutTheScopesThatNeedAUser(t *testing.T) {
 
 func TestTheRightKeyLearnsWhichAlgorithmIsExpected(t *testing.T) {
 	t.Parallel()
+
 	s, key := newFixture(t), testproof.NewRSA(t, "PS256")
 	keys := json.RawMessage(key.JWKSWithoutAlg(t, "k1"))
 	der, err := x509.MarshalPKIXPublicKey(key.PublicKey())
@@ -134,6 +135,7 @@ func TestTheRightKeyLearnsWhichAlgorithmIsExpected(t *testing.T) {
 	s.create("trusted-issuers", object{
 		"issuer": "https://pem.example", "pem": string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})),
 	})
+
 	asClient := func(jwt string) apitest.Response {
 		form := ownTokenForm + "&client_assertion_type=" + oauth.ClientAssertionJWT + "&client_assertion=" + jwt
 		return s.As("").Expect(401, "POST", "/oauth2/token", form)
@@ -141,6 +143,7 @@ func TestTheRightKeyLearnsWhichAlgorithmIsExpected(t *testing.T) {
 	asGrant := func(jwt string) apitest.Response {
 		return s.AsClient("app", storeSecret).Expect(400, "POST", "/oauth2/token", "grant_type="+string(oauth.GrantJWTBearer)+"&assertion="+jwt)
 	}
+
 	for issuer, send := range map[string]func(string) apitest.Response{
 		"signer": asClient, "https://set.example": asGrant, "https://pem.example": asGrant,
 	} {

@@ -60,12 +60,14 @@ func TestCORSForTheOriginsOfClients(t *testing.T) {
 // those.
 func TestOriginReadsOnlyItsClientsResponses(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	const own, other = "https://app.example", "https://spa.example"
 	s.create("clients", map[string]any{
 		"client_id": "spa", "token_endpoint_auth_method": "none", "redirect_uris": []string{"https://SPA.example:443/cb"},
 	})
 	token := s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code"))["access_token"].(string)
+
 	for name, tt := range map[string]struct {
 		auth, path, body string
 		status           int
@@ -93,8 +95,10 @@ func TestOriginReadsOnlyItsClientsResponses(t *testing.T) {
 // TestAllowedOriginsFollowClientChanges checks that origins follow every change of a client, and who may add origins.
 func TestAllowedOriginsFollowClientChanges(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	const token, more = "/oauth2/token", "https://more.example"
+
 	for _, step := range []struct {
 		patch, origin string
 		want          bool
@@ -114,15 +118,18 @@ func TestAllowedOriginsFollowClientChanges(t *testing.T) {
 		s.Await(200, "PATCH", "/admin/v1/clients/web", step.patch)
 		assert.Equal(t, step.want, s.preflight(token, step.origin), "after %s, %s is allowed", step.patch, step.origin)
 	}
+
 	for _, bad := range []string{
 		"*", "null", "https://*.example", "https://a.example/", "https://A.example", "https://a.example:443", "http://a.example", "a.example",
 	} {
 		r := s.Expect(400, "PATCH", "/admin/v1/clients/web", map[string]any{"allowed_origins": []string{bad}})
 		assert.Equal(t, "allowed_origins", r.Field("field"), "%s: %s", bad, r.Body)
 	}
+
 	s.Await(200, "PUT", "/admin/v1/registration-policy", `{"open":true,"allowed_origins":["https://new.example"]}`)
 	assert.True(t, s.preflight("/oauth2/register", "https://new.example"), "the policy's origin must be allowed for registration only")
 	assert.False(t, s.preflight(token, "https://new.example"), "the policy's origin must be allowed for registration only")
+
 	registration := s.As("").Await(201, "POST", "/oauth2/register", `{"redirect_uris":["https://new.example/cb"],"allowed_origins":["https://more.example"]}`)
 	assert.Nil(t, registration.JSON["allowed_origins"], "a self-registered client must have only the origin of its redirect URI")
 	assert.False(t, s.preflight(token, more), "a self-registered client must have only the origin of its redirect URI")

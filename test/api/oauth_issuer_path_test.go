@@ -41,16 +41,19 @@ var ownLinks = regexp.MustCompile(`(href|src|action)="(/[^"]*)"`)
 // proxy that keeps the path.
 func TestIssuerWithAPath(t *testing.T) {
 	t.Parallel()
+
 	const origin = "https://example.com"
 	s := newFixture(t, origin+"/auth")
 	s.create("tenants", map[string]any{"id": "acme"})
 	s.forTenant("acme").Await(201, "POST", "/admin/v1/users", map[string]any{"username": "alice", "password": phrase})
+
 	for name, strip := range map[string]bool{"removed": true, "kept": false} {
 		t.Run(name, func(t *testing.T) {
 			proxy := startProxy(t, s.node.URL, strip)
 			admin := NewClient(t, proxy, s.Auth)
 			b := testbrowser.New(s.HTTPClient, origin, func() string { return proxy })
 			b.BasePath = "/auth"
+
 			checkLinks := func(p *testbrowser.Page) *testbrowser.Page {
 				t.Helper()
 				links := ownLinks.FindAllStringSubmatch(p.Text, -1)
@@ -69,26 +72,32 @@ func TestIssuerWithAPath(t *testing.T) {
 				t.Helper()
 				return b.SubmitForm(t, checkLinks(b.Open(t, path)), "username", "alice", "password", phrase)
 			}
+
 			consent := checkLinks(signIn("/auth" + authorizePath("prompt", "consent")))
 			s.forTest(t).redeem(200, b.SubmitForm(t, consent, "decision", "allow").ExternalURL.Query().Get("code"))
 			assert.NotEmpty(t, b.Cookies["__Secure-keyraft-session"], "no session cookie for the path")
+
 			for _, path := range []string{"/account", "/account/password", "/account/authenticator", "/device", "/portal", "/portal/users/x"} {
 				checkLinks(b.Open(t, "/auth"+path))
 			}
+
 			p := checkLinks(b.Open(t, "/auth/portal/login?to=/applications"))
 			assert.Equal(t, "/auth/portal/applications", p.URL.Path, "the portal's login ends at %s", p.URL)
 			assert.Contains(t, p.Text, `name="base" content="/auth"`, "the portal's login ends at %s", p.URL)
 			_, who := sendAsPortal(t, b, "GET", "/auth/portal/session", "")
 			assert.Equal(t, "alice", who["name"])
+
 			assert.Equal(t, "/auth/t/acme/account", checkLinks(signIn("/auth/t/acme/account")).URL.Path)
 			checkLinks(b.SubmitForm(t, checkLinks(b.Open(t, "/auth/oauth2/logout"))))
 			assert.Empty(t, b.Cookies["__Secure-keyraft-session"], "the logout left the session cookie")
+
 			for path, body := range map[string]string{
 				"clients": `{}`, "tenants": `{"id":"` + name + `"}`, "gateways": `{"name":"` + name + `"}`, "tenants/acme/admin-tokens": `{}`,
 			} {
 				at := admin.Await(201, "POST", "/auth/admin/v1/"+path, body).Header.Get("Location")
 				assert.True(t, strings.HasPrefix(at, "/auth/admin/v1/"+path+"/"), "%s: Location is %s", path, at)
 			}
+
 			for field, value := range admin.Await(200, "GET", "/auth/t/acme/.well-known/openid-configuration", nil).JSON {
 				if text, _ := value.(string); strings.HasPrefix(text, "http") && !strings.HasPrefix(text, origin+"/auth/t/acme") {
 					t.Errorf("%s is %s", field, text)
@@ -96,6 +105,7 @@ func TestIssuerWithAPath(t *testing.T) {
 			}
 		})
 	}
+
 	got := s.Await(200, "GET", "/.well-known/oauth-authorization-server/auth/t/acme", nil).Field("issuer")
 	assert.Equal(t, origin+"/auth/t/acme", got, "the metadata of RFC 8414 §3.1 has the issuer %s", got)
 }

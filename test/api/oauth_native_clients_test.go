@@ -52,15 +52,18 @@ func TestRegistrationDropsWhatThePolicyForbids(t *testing.T) {
 // the hint never causes a redirect.
 func TestLogoutWithAHintThatCannotBeVerified(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	const bye = "https://app.example/bye"
 	s.Await(200, "PATCH", "/admin/v1/clients/web", `{"skip_consent":true}`)
 	signIn := func() map[string]any {
 		return s.redeem(200, callbackParams(t, s.signIn(s.Open(t, authorizePath("prompt", "login")))).Get("code"))
 	}
+
 	first := signIn()
 	old := first["id_token"].(string)
 	s.Await(200, "POST", "/admin/v1/keys/rotate", `{"alg":"RS256","emergency":true}`)
+
 	for name, tt := range map[string]struct {
 		form           url.Values
 		redirect, link bool
@@ -76,6 +79,7 @@ func TestLogoutWithAHintThatCannotBeVerified(t *testing.T) {
 		require.Equal(t, 200, p.Status, "%s: %s", name, p.Text)
 		require.Len(t, p.Forms, 1, name)
 		require.NotEmpty(t, s.Cookies["keyraft-session"], name)
+
 		p = s.SubmitForm(t, p)
 		assert.Empty(t, s.Cookies["keyraft-session"], name)
 		assert.Equal(t, tt.redirect, p.ExternalURL != nil, "%s: the redirect is %v", name, p.ExternalURL)

@@ -23,6 +23,7 @@ import (
 // user and client.
 func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]string {
 	t.Helper()
+
 	notices := make(chan string, 4)
 	app := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.ParseForm() == nil {
@@ -30,9 +31,11 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 		}
 	}))
 	t.Cleanup(app.Close)
+
 	s.patch("clients/web", 200,
 		`{"backchannel_logout_uri":"`+app.URL+`/back","userinfo_signed_response_alg":"RS256","grant_types":["authorization_code","refresh_token","urn:ietf:params:oauth:grant-type:device_code","urn:ietf:params:oauth:grant-type:token-exchange","urn:ietf:params:oauth:grant-type:jwt-bearer"],"scope":"openid profile offline_access read"}`)
 	own := apitest.BasicAuth("web", s.secret)
+
 	answer := callbackParams(t,
 		s.SubmitForm(t, s.signIn(s.Open(t, authorizePath("scope", "openid profile offline_access"))), "decision", "allow"))
 	got := s.redeem(200, answer.Get("code"))
@@ -42,16 +45,19 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 	} {
 		all[kind], _ = got[member].(string)
 	}
+
 	text := s.As("Bearer "+all["an access token"]).Send("GET", "/oauth2/userinfo", nil).Body
 	all["a userinfo answer"] = text
 	all["an introspection answer"] = s.As(own).Send("POST", "/oauth2/introspect", "token="+all["an access token"],
 		"Accept", "application/token-introspection+jwt").Body
+
 	all["a signed answer"] = callbackParams(t,
 		s.Open(t, authorizePath("response_mode", "query.jwt", "scope", "openid profile offline_access"))).Get("response")
 	all["a code"] = callbackParams(t, s.Open(t, authorizePath("scope", "openid profile offline_access"))).Get("code")
 	uri, _ := s.As(own).Await(201, "POST", "/oauth2/par", authorizeForm()).JSON["request_uri"].(string)
 	all["a request_uri"], all["what a request_uri holds"] = uri, strings.TrimPrefix(uri, "urn:ietf:params:oauth:request_uri:")
 	all["a device code"], _ = s.As(own).Await(200, "POST", "/oauth2/device_authorization", "scope=openid").JSON["device_code"].(string)
+
 	now := time.Now().Unix()
 	all["a DPoP proof"] = key.SignProof(t, testproof.NewClaims("POST", s.issuer+"/oauth2/token", now))
 	all["a request object"] = key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1", "typ": "oauth-authz-req+jwt"},
@@ -61,10 +67,12 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 		})
 	all["a client assertion"] = key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"},
 		map[string]any{"iss": "signs", "sub": "signs", "aud": s.issuer, "jti": "a1", "exp": now + 60, "iat": now})
+
 	s.PostCrossSite(t, "/oauth2/logout", url.Values{
 		"id_token_hint": {all["an ID token"]}, "post_logout_redirect_uri": {"https://app.example/bye"},
 	})
 	all["a logout token"] = testwait.Receive(t, "the logout token", notices)
+
 	for kind, text := range all {
 		require.GreaterOrEqual(t, len(text), 40, "%s is %q", kind, text)
 	}
@@ -75,6 +83,7 @@ func sampleTokens(t *testing.T, s *fixture, key *testproof.Key) map[string]strin
 // Each kind must work only where it is intended.
 func TestNothingPassesForAnotherKind(t *testing.T) {
 	t.Parallel()
+
 	s, key := newFixture(t), testproof.New(t)
 	s.create("clients", map[string]any{
 		"client_id": "signs", "token_endpoint_auth_method": "private_key_jwt", "jwks": json.RawMessage(key.JWKS(t, "k1")),
@@ -86,6 +95,7 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 	})
 	all := sampleTokens(t, s, key)
 	own := apitest.BasicAuth("web", s.secret)
+
 	form := func(path, auth string, pairs ...string) func(string) (int, string) {
 		return func(text string) (int, string) {
 			f := url.Values{}
@@ -104,16 +114,19 @@ func TestNothingPassesForAnotherKind(t *testing.T) {
 			return status, payload.Error
 		}
 	}
+
 	bearer := func(path string) func(string) (int, string) {
 		return func(text string) (int, string) {
 			status := s.As("Bearer "+text).Send("GET", path, nil).Status
 			return status, ""
 		}
 	}
+
 	exchange := func(kind string) func(string) (int, string) {
 		return form("/oauth2/token", own, "grant_type", "urn:ietf:params:oauth:grant-type:token-exchange",
 			"subject_token", "*", "subject_token_type", "urn:ietf:params:oauth:token-type:"+kind)
 	}
+
 	assertion := "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
 	for _, place := range []struct {
 		name string

@@ -19,10 +19,12 @@ func TestWhatEndsTokenReuse(t *testing.T) {
 			"client_id": "app", "token_reuse": true, "access_token_format": format, "scope": "read",
 		}).Field("client_secret")
 		admin.Expect(201, "POST", "/admin/v1/scopes", object{"name": "read"})
+
 		ask := func() string {
 			return admin.AsClient("app", secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials").Field("access_token")
 		}
 		token := ask()
+
 		expectEnd := func(method, path string, body any) {
 			t.Helper()
 			assert.Equal(t, token, ask(), "%s before %s", format, path)
@@ -33,8 +35,10 @@ func TestWhatEndsTokenReuse(t *testing.T) {
 			assert.NotEqual(t, old, token, "%s after %s", format, path)
 			assert.Contains(t, admin.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).Body, `"active":true`, path)
 		}
+
 		admin.Expect(201, "POST", "/admin/v1/clients", object{"client_id": "other"})
 		admin.Expect(200, "POST", "/admin/v1/revocations", object{"client_id": "other"})
+
 		expectEnd("POST", "revocations", object{"token": token})
 		expectEnd("POST", "revocations", object{"client_id": "app"})
 		expectEnd("POST", "revocations", object{"subject": "app"})
@@ -46,6 +50,7 @@ func TestWhatEndsTokenReuse(t *testing.T) {
 		expectEnd("PATCH", "scopes/read", `{"claim_rules":[{"claim":"tier","value":1}]}`)
 		expectEnd("POST", "cluster/snapshot", []byte(admin.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body))
 		expectEnd("PATCH", "clients/app", `{"token_reuse":false}`)
+
 		assert.NotEqual(t, token, ask())
 	}
 }

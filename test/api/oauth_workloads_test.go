@@ -58,12 +58,14 @@ func signAsOthersDo(t *testing.T, key *testproof.Key, claims map[string]any) str
 // mark and a weak key, and its tokens have fractions of a second.
 func TestAnIssuerByItsDiscovery(t *testing.T) {
 	t.Parallel()
+
 	s, key := newFixture(t), testproof.New(t)
 	issuer := serveFromBucket(t, key)
 	const path = "/admin/v1/trusted-issuers"
 	s.create("clients", map[string]any{
 		"client_id": "jobs", "token_endpoint_auth_method": "workload_jwt", "grant_types": []string{string(oauth.GrantJWTBearer)},
 	})
+
 	for want, body := range map[string]map[string]any{
 		"cannot be read":     {"issuer": issuer + "/nothing"},
 		"names the issuer":   {"issuer": issuer + "/alias"},
@@ -74,24 +76,29 @@ func TestAnIssuerByItsDiscovery(t *testing.T) {
 	} {
 		assert.Contains(t, s.Expect(400, "POST", path, body).Body, want, "%v", body)
 	}
+
 	if creation := s.create("trusted-issuers", map[string]any{"issuer": issuer + "/oauth"}); creation["jwks_uri"] != issuer+"/keys" {
 		t.Errorf("by RFC 8414: %v", creation)
 	}
+
 	creation := s.Expect(201, "POST", path, map[string]any{
 		"issuer": issuer, "client_mapping": []any{map[string]any{"client_id": "jobs", "bound_claims": map[string]any{"sub": "job"}}},
 	})
 	assert.Equal(t, issuer+"/keys", creation.Field("jwks_uri"), "the record is %s", creation.Body)
 	assert.Equal(t, false, creation.JSON["one_time"])
+
 	at := creation.Header.Get("Location")
 	found := s.Expect(200, "POST", at+"/check", nil).Body
 	assert.Contains(t, found, "old", "the check does not name the weak key")
 	assert.Contains(t, found, "2048", "the check does not name the weak key")
+
 	grant := url.Values{
 		"grant_type": {string(oauth.GrantJWTBearer)},
 		"assertion":  {signAsOthersDo(t, key, map[string]any{"iss": issuer, "sub": "job", "aud": s.issuer})},
 	}
 	anybody := s.As("")
 	anybody.Await(200, "POST", "/oauth2/token", grant)
+
 	s.Expect(200, "PATCH", at, `{"one_time":true}`)
 	anybody.Expect(200, "POST", "/oauth2/token", grant)
 	anybody.Expect(400, "POST", "/oauth2/token", grant)
@@ -118,11 +125,13 @@ func TestAKeyManagersDocuments(t *testing.T) {
 // application's key in the header and in the form.
 func TestSecretsAsClientsSendThem(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	const grant = "grant_type=client_credentials"
 	raw := func(id, secret string) *Client {
 		return s.As("Basic " + base64.StdEncoding.EncodeToString([]byte(id+":"+secret)))
 	}
+
 	for i, secret := range []string{
 		"0123456789+abcdefghij/=", "0123456789%41bcdefghij", "0123456789%zzabcdefghij%", "0123456789%0a:bcdefghij",
 	} {
@@ -133,6 +142,7 @@ func TestSecretsAsClientsSendThem(t *testing.T) {
 		raw(id, secret+"+").Expect(401, "POST", "/oauth2/token", grant)
 		raw(id, url.QueryEscape(url.QueryEscape(secret))).Expect(401, "POST", "/oauth2/token", grant)
 	}
+
 	app := s.Await(201, "POST", "/devportal/v1/applications", map[string]any{"name": "shop"}).Field("id")
 	for kind, method := range map[string]string{"PRODUCTION": "client_secret_basic", "SANDBOX": "client_secret_post"} {
 		key := s.Await(201, "POST", "/devportal/v1/applications/"+app+"/keys", map[string]any{
@@ -149,11 +159,13 @@ func TestSecretsAsClientsSendThem(t *testing.T) {
 // assertion is refused, and that the tenant can allow the token endpoint as audience for all its clients.
 func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 	t.Parallel()
+
 	s, key, stranger := newFixture(t), testproof.New(t), testproof.New(t)
 	client := s.create("clients", map[string]any{
 		"client_id": "signer", "token_endpoint_auth_method": "private_key_jwt", "jwks": json.RawMessage(withWeakKey(t, key)),
 	})
 	assert.Contains(t, fmt.Sprint(client["warnings"]), `"old"`)
+
 	send := func(status int, key *testproof.Key, change map[string]any) string {
 		t.Helper()
 		claims := map[string]any{"iss": "signer", "sub": "signer", "aud": s.issuer}
@@ -166,8 +178,10 @@ func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 		}
 		return s.As("").Await(status, "POST", "/oauth2/token", form).Field("error_description")
 	}
+
 	send(200, key, map[string]any{"jti": "once"})
 	general := send(401, stranger, map[string]any{"iss": "nobody", "sub": "nobody"})
+
 	toEndpoint := map[string]any{"aud": s.issuer + "/oauth2/token"}
 	for cause, change := range map[string]map[string]any{
 		"assertion_audience_token_endpoint": toEndpoint,
@@ -182,9 +196,11 @@ func TestAClientAssertionsErrorNamesItsCause(t *testing.T) {
 		assert.Contains(t, send(401, key, change), cause, cause)
 		assert.Equal(t, general, send(401, stranger, change))
 	}
+
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", `{"assertion_audience_token_endpoint":true}`)
 	send(200, key, toEndpoint)
 	send(401, key, map[string]any{"aud": s.issuer + "/oauth2/par"})
+
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", `{}`)
 	send(401, key, toEndpoint)
 }

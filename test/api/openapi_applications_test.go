@@ -142,22 +142,26 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 			require.NoError(h.t, r.Err())
 		}
 	}
+
 	h.checkAdmin("GET", "pending-changes", nil, 200)
 	h.checkAdmin("GET", "pending-changes?limit=x", nil, 400)
 	h.checkAdmin("POST", "pending-changes/"+application+"/k1/retry", nil, 202)
 	h.checkAdmin("POST", "pending-changes/"+application+"/none/retry", nil, 404)
 	h.checkAdmin("DELETE", "pending-changes/"+application+"/k2", nil, 204)
 	h.checkAdmin("DELETE", "pending-changes/"+application+"/k2", nil, 404)
+
 	h.checkAdmin("GET", "key-managers/resident/reconcile", nil, 200)
 	h.checkAdmin("GET", "key-managers/none/reconcile", nil, 404)
 	h.checkAdmin("POST", "key-managers/resident/reconcile", nil, 200)
 	h.checkAdmin("POST", "key-managers/none/reconcile", nil, 404)
+
 	adminOf(h.t, h.node).addOkta("corp", testokta.Start(h.t).URL)
 	for _, method := range []string{"GET", "POST"} {
 		h.checkAdmin(method, "key-managers/corp/scopes", nil, 200)
 		h.checkAdmin(method, "key-managers/resident/scopes", nil, 409)
 		h.checkAdmin(method, "key-managers/none/scopes", nil, 404)
 	}
+
 	h.checkAdmin("POST", "apis", map[string]any{"name": "confirmed", "audience": "confirmed", "key_managers": []string{"corp"}}, 201)
 	for _, method := range []string{"GET", "POST"} {
 		h.checkAdmin(method, "apis/confirmed/confirmation", nil, 200)
@@ -165,10 +169,12 @@ func (h *openAPISuite) checkPendingChanges(application string) {
 	}
 	h.checkAdmin("DELETE", "apis/confirmed/draft", nil, 204)
 	h.checkAdmin("DELETE", "apis/none/draft", nil, 404)
+
 	h.checkAdmin("POST", "apis/confirmed/versions", object{"name": "successor"}, 201)
 	h.checkAdmin("POST", "apis/confirmed/versions", object{}, 400)
 	h.checkAdmin("DELETE", "apis/successor", nil, 204)
 	h.checkAdmin("DELETE", "apis/confirmed", nil, 204)
+
 	keys := "/devportal/v1/applications/" + application + "/keys"
 	key := adminOf(h.t, h.node).Expect(201, "POST", keys, keyRequest("corp", "SANDBOX"))
 	h.check(apiCall{method: "POST", path: keys + "/" + key.Field("id") + "/prepare", auth: "Bearer " + h.node.AdminToken(), status: 200})

@@ -20,21 +20,26 @@ func (h *openAPISuite) checkUserStores() {
 		"claim_mapping": []map[string]string{{"remote": "mail", "local": "email"}},
 		"role_mapping":  []map[string]string{{"remote": "staff", "local": "clerk"}}, "timeout": "1s",
 	}
+
 	h.checkAdmin("POST", path, body, 201)
 	h.checkAdmin("POST", path, body, 409)
 	h.checkAdmin("POST", path, map[string]any{"name": "x", "type": "nis", "order": 1, "urls": []string{"ldaps://x"}, "user_base": "dc=x"}, 400)
+
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", one, nil, 200)
 	_, isShown := got.JSON["bind_password"]
 	assert.False(h.t, isShown, "a user store shows its account's password")
+
 	delete(body, "bind_password") // the stored value is kept
 	h.checkAdmin("PUT", one, body, 200, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PUT", one, body, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", one, map[string]any{"order": 2}, 200)
 	h.checkAdmin("PATCH", one, map[string]any{"urls": []string{"ldap://dc1.example.com"}}, 400)
+
 	h.checkAdmin("POST", one+"/check", nil, 200)
 	h.checkAdmin("POST", path+"/none/check", nil, 404)
+
 	h.checkAdmin("DELETE", one, nil, 204)
 	h.checkAdmin("DELETE", one, nil, 404)
 	h.checkAdmin("GET", one, nil, 404)

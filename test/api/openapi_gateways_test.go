@@ -13,18 +13,21 @@ func (h *openAPISuite) checkGateways() {
 	edge := h.checkAdmin("POST", "gateways", map[string]any{"name": "edge"}, 201)
 	h.checkAdmin("POST", "gateways", map[string]any{"name": "edge"}, 409)
 	h.checkAdmin("POST", "gateways", map[string]any{"name": "no such name"}, 400)
+
 	gateway := func(path string, status int, header ...string) Response {
 		h.t.Helper()
 		return h.check(apiCall{
 			method: "GET", path: "/gateway/v1/" + path, auth: "Bearer " + edge.Field("credential"), header: header, status: status,
 		})
 	}
+
 	for _, path := range []string{"revocations", "events"} {
 		d := gateway(path+"?since=0", 200)
 		items, _ := d.JSON["items"].([]any)
 		assert.NotEmpty(h.t, items, "no events in %s", d.Body)
 		gateway(path+"?since=0&wait=1s&instance=edge-1", 200, "X-Keyraft-Fail-Mode", "closed", "X-Keyraft-Bound-Ms", "10000")
 		gateway(path+"?since=0", 200, "Accept", "application/x-protobuf")
+
 		a := gateway(path+"?since=1000000", 409)
 		assert.Equal(h.t, "ahead", a.Field("code"), "since above the head: %s", a.Body)
 		assert.NotNil(h.t, a.JSON["head"], "since above the head")
@@ -34,6 +37,7 @@ func (h *openAPISuite) checkGateways() {
 		gateway(path+"?since=x", 400)
 		gateway(path+"?since=0&kinds=colour", 400)
 	}
+
 	gateway("revocations?since=0&also=manager,api", 200)
 	gateway("apis?cursor=x", 400)
 	for query, status := range map[string]int{"?instance=one": 204, "?instance=a/b": 400} {
@@ -43,21 +47,25 @@ func (h *openAPISuite) checkGateways() {
 		gateway(path, 200)
 		gateway(path, 400, "Content_Length", "1")
 	}
+
 	h.checkExternalTokens(edge.Field("credential"))
 	for _, method := range []string{"GET", "DELETE"} {
 		auth := "Bearer " + edge.Field("credential")
 		h.check(apiCall{method: method, path: feedRequest, auth: auth, status: map[string]int{"GET": 200, "DELETE": 204}[method]})
 		h.check(apiCall{method: method, path: "/gateway/v1/feed", auth: auth, status: 400})
 	}
+
 	gateway("revocations/snapshot", 200, "Accept", "application/json")
 	h.checkAdmin("GET", "receipt?timeout=10ms", nil, 200)
 	h.checkAdmin("GET", "receipt?timeout=soon", nil, 400)
+
 	for name, status := range map[string]int{"edge": 200, "nobody": 404} {
 		h.checkAdmin("GET", "gateways/"+name, nil, status)
 		h.checkAdmin("PATCH", "gateways/"+name, object{"credential": "0123456789abcdef0123456789abcdef"}, status)
 	}
 	h.checkAdmin("GET", "gateways", nil, 200)
 	h.checkAdmin("GET", "gateways?consistency=perhaps", nil, 400)
+
 	h.checkAdmin("DELETE", "gateways/"+edge.Field("id"), nil, 204)
 	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 204)
 	h.checkAdmin("DELETE", "gateways/edge/instances/edge-1", nil, 404)

@@ -5,8 +5,10 @@ func (h *openAPISuite) checkKeyManagers() {
 	const path = "key-managers"
 	h.checkAdmin("GET", "connectors", nil, 200)
 	h.checkAdmin("GET", "connectors?x=1", nil, 400)
+
 	found := h.checkAdmin("POST", path+"/discover", map[string]any{"url": h.node.URL, "type": "oidc"}, 200)
 	h.checkAdmin("POST", path+"/discover", map[string]any{"url": "https://169.254.169.254/"}, 422)
+
 	body := found.JSON
 	delete(body, "recognised")
 	delete(body, "warnings")
@@ -17,31 +19,38 @@ func (h *openAPISuite) checkKeyManagers() {
 	h.checkAdmin("POST", path, body, 201)
 	h.checkAdmin("POST", path, body, 409)
 	h.checkAdmin("POST", path, map[string]any{"name": "x", "type": "oidc"}, 400)
+
 	h.checkAdmin("GET", path+"?limit=1", nil, 200)
 	h.checkAdmin("GET", path+"?limit=x", nil, 400)
 	got := h.checkAdmin("GET", path+"/partner", nil, 200)
 	h.checkAdmin("GET", path+"/none", nil, 404)
+
 	h.checkAdmin("PUT", path+"/partner", body, 200, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PUT", path+"/partner", body, 412, "If-Match", got.Header.Get("ETag"))
 	h.checkAdmin("PATCH", path+"/partner?confirm_lockout=true", map[string]any{"enabled": false}, 200)
 	h.checkAdmin("PATCH", path+"/partner", map[string]any{"colour": "red"}, 400)
+
 	h.checkAdmin("POST", path+"/partner/check", nil, 200)
 	h.checkAdmin("POST", path+"/none/check", nil, 404)
 	h.checkAdmin("POST", path+"/partner/check/sign-in", map[string]any{"client_id": "shop", "client_secret": "s"}, 200)
 	h.checkAdmin("POST", path+"/partner/check/sign-in", map[string]any{"redirect_uri": "back"}, 400)
+
 	h.checkAdmin("POST", path+"/partner/permissions/preview", map[string]any{"kind": "allow", "roles": []string{"clerk"}}, 200)
 	h.checkAdmin("POST", path+"/partner/permissions/preview", map[string]any{"kind": "allow"}, 400)
+
 	blocked := map[string]any{"key_manager": "partner", "client_id": "shop"}
 	h.checkAdmin("POST", "revocations/preview", blocked, 200)
 	h.checkAdmin("POST", "revocations", blocked, 200)
 	h.checkAdmin("GET", path+"/partner/usage", nil, 200)
 	h.checkAdmin("GET", path+"/none/usage", nil, 404)
+
 	h.checkAdmin("POST", "claims/preview", map[string]any{"type": "oidc", "claims": map[string]any{"sub": "x"}}, 200)
 	dryRun := "dry-runs/" + h.checkAdmin("POST", "dry-runs", nil, 201).Field("id")
 	h.checkAdmin("GET", dryRun+"/access-changes", nil, 200)
 	h.checkAdmin("DELETE", dryRun, nil, 204)
 	h.checkAdmin("DELETE", dryRun, nil, 404)
 	h.checkAdmin("GET", dryRun+"/access-changes", nil, 410)
+
 	h.checkAdmin("DELETE", path+"/partner?dry_run=true", nil, 200)
 	h.checkAdmin("POST", "claims/preview", map[string]any{"claims": "x"}, 400)
 	h.checkAdmin("DELETE", path+"/partner", nil, 204)

@@ -18,31 +18,38 @@ func (h *openAPISuite) checkLogin() {
 		"post_logout_redirect_uris": []string{callback}, "scope": "openid profile",
 	}, 201)
 	basic := apitest.BasicAuth("web", app.Field("client_secret"))
+
 	b := h.newSession()
 	page, hidden := b.page, b.hiddenField
+
 	first := page("GET", authorizePath(), "", 200)
 	page("GET", authorizePath("client_id", "nobody"), "", 400)
 	page("POST", "/oauth2/authorize", authorizeForm().Encode(), 200)
 	page("POST", "/oauth2/authorize", authorizeForm("redirect_uri", "https://evil.example").Encode(), 400)
+
 	credentials := "&username=visitor&password=" + url.QueryEscape(phrase)
 	page("POST", "/login", "flow=forged"+credentials, 400)
 	page("POST", "/login", "flow="+hidden(first, "flow")+"&username=visitor&password=wrong", 200)
 	onward := page("POST", "/login", "flow="+hidden(first, "flow")+credentials, 303).Header.Get("Location")
 	second := page("GET", onward, "", 200)
 	page("GET", "/continue?flow=forged", "", 400)
+
 	page("POST", "/consent", "flow=forged&decision=allow", 400)
 	page("POST", "/consent", "flow="+hidden(second, "flow")+"&decision=allow", 303)
 	page("GET", authorizePath(), "", 303)
 	page("GET", onward, "", 303)
+
 	h.checkPasswordPages(b)
 	page("GET", "/oauth2/logout", "", 200)
 	page("GET", "/oauth2/logout?post_logout_redirect_uri=https://evil.example", "", 400)
 	page("POST", "/oauth2/logout", "post_logout_redirect_uri=https://evil.example", 400)
 	page("POST", "/oauth2/logout", "client_id=web&post_logout_redirect_uri="+url.QueryEscape(callback), 200)
 	h.checkSessionManagement(b)
+
 	style := regexp.MustCompile(`/assets/style[^"]*`).FindString(first.Body)
 	h.check(apiCall{method: "GET", path: style, status: 200})
 	h.check(apiCall{method: "GET", path: "/assets/other.css", status: 404})
+
 	h.check(apiCall{method: "POST", path: "/oauth2/par", body: authorizeForm().Encode(), auth: basic, status: 201})
 	h.check(apiCall{
 		method: "POST", path: "/oauth2/par", body: authorizeForm("redirect_uri", "https://evil.example").Encode(),

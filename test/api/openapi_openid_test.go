@@ -24,6 +24,7 @@ func (h *openAPISuite) checkOpenID() {
 		"scope": "openid email", "skip_consent": true, "id_token_signed_response_alg": "ES256",
 	}, 201)
 	basic := apitest.BasicAuth("app", app.Field("client_secret"))
+
 	token := func(scope string) string {
 		v := h.node.LocalView()
 		client := v.Client("default", "app")
@@ -36,6 +37,7 @@ func (h *openAPISuite) checkOpenID() {
 			},
 		})
 		require.NoError(h.t, err)
+
 		got := h.check(apiCall{
 			method: "POST", path: "/oauth2/token",
 			body: "grant_type=authorization_code&redirect_uri=" + url.QueryEscape(redirect) + "&code=" + url.QueryEscape(code), auth: basic, status: 200,
@@ -45,6 +47,7 @@ func (h *openAPISuite) checkOpenID() {
 		}
 		return got.Field("access_token")
 	}
+
 	good := token("openid email")
 	for _, method := range []string{"GET", "POST"} {
 		info := h.check(apiCall{method: method, path: "/oauth2/userinfo", auth: "Bearer " + good, status: 200})
@@ -53,10 +56,12 @@ func (h *openAPISuite) checkOpenID() {
 		h.check(apiCall{method: method, path: "/oauth2/userinfo", status: 401, code: "invalid_token"})
 		h.check(apiCall{method: method, path: "/oauth2/userinfo", auth: "Bearer " + token("email"), status: 403, code: "insufficient_scope"})
 	}
+
 	h.check(apiCall{method: "POST", path: "/oauth2/userinfo", body: "access_token=" + good, status: 200})
 	h.check(apiCall{
 		method: "POST", path: "/oauth2/userinfo", body: "access_token=" + good, auth: "Bearer " + good, status: 400, code: "invalid_request",
 	})
+
 	introspection := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + good, auth: basic, status: 200})
 	assert.Equal(h.t, "info", introspection.Field("username"), "introspection: %s", introspection.Body)
 	assert.NotNil(h.t, introspection.JSON["act"], "introspection")

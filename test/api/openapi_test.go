@@ -35,6 +35,7 @@ import (
 func TestOpenAPI(t *testing.T) {
 	testsuite.JoinInPart(t, "mail")
 	t.Parallel()
+
 	for _, media := range []string{
 		"text/html", "text/css", "text/event-stream", "text/javascript", "application/x-ndjson", "application/samlmetadata+xml",
 		"image/svg+xml",
@@ -42,13 +43,16 @@ func TestOpenAPI(t *testing.T) {
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.PlainBodyDecoder)
 	}
 	openapi3filter.RegisterBodyDecoder(httpapi.SCIMContentType, openapi3filter.JSONBodyDecoder)
+
 	doc := loadDocument(t)
 	node := apitest.StartDev(t)
 	compareRoutes(t, doc, node.Routes)
+
 	h := &openAPISuite{t: t, doc: doc, node: node, good: map[string]bool{}, bad: map[string]bool{}}
 	var err error
 	h.router, err = gorillamux.NewRouter(doc)
 	require.NoError(t, err)
+
 	h.checkWithoutCredentials()
 	h.checkOAuth()
 	h.checkClients()
@@ -90,6 +94,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkPeers()
 	h.checkClockReset()
 	h.checkSnapshots()
+
 	h.checkCoverage()
 }
 
@@ -183,11 +188,13 @@ type apiCall struct {
 // request.
 func (h *openAPISuite) check(a apiCall) Response {
 	h.t.Helper()
+
 	client := NewClient(h.t, h.node.URL, a.auth)
 	if form, ok := a.body.(string); ok && form == "" {
 		a.body = url.Values{}
 	}
 	req := client.NewRequest(a.method, a.path, a.body, a.header...)
+
 	route, params, err := h.router.FindRoute(req)
 	require.NoError(h.t, err, "%s %s is not in the document", a.method, a.path)
 	input := &openapi3filter.RequestValidationInput{
@@ -199,6 +206,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 			h.t.Errorf("%s %s: the document refuses a good request: %s", a.method, a.path, shortenError(err))
 		}
 	}
+
 	// A node responds with 503 for a moment after a leadership transfer.
 	r := apitest.RetryUnavailable(a.status, func() Response { return client.Send(a.method, a.path, a.body, a.header...) })
 	code := r.Field("code") + r.Field("error")
@@ -206,6 +214,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 	if a.code != "" && r.Header.Get("Content-Type") != httpapi.SCIMContentType {
 		require.Equal(h.t, a.code, code, "%s %s: %s", a.method, a.path, r.Body)
 	}
+
 	err = openapi3filter.ValidateResponse(h.t.Context(), &openapi3filter.ResponseValidationInput{
 		RequestValidationInput: input, Status: r.Status, Header: r.Header,
 		Body: io.NopCloser(strings.NewReader(r.Body)), Options: input.Options,
@@ -213,6 +222,7 @@ func (h *openAPISuite) check(a apiCall) Response {
 	if err != nil {
 		h.t.Errorf("%s %s: the answer %d is not what the document says: %s\n%.600s", a.method, a.path, r.Status, shortenError(err), r.Body)
 	}
+
 	if id := route.Operation.OperationID; a.status < 400 {
 		h.good[id] = true
 	} else {
@@ -276,15 +286,18 @@ func (h *openAPISuite) checkOAuth() {
 	id, secret := h.node.Ready["client_id"], h.node.Ready["client_secret"]
 	basic := apitest.BasicAuth(id, secret)
 	form := "client_id=" + id + "&client_secret=" + secret
+
 	got := h.check(apiCall{method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read", auth: basic, status: 200})
 	token := url.QueryEscape(got.Field("access_token"))
 	for _, auth := range []string{basic, "Bearer " + h.node.AdminToken(), "Bearer " + h.node.Ready["gateway_credential"]} {
 		a := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + token, auth: auth, status: 200})
 		assert.Equal(h.t, true, a.JSON["active"], "introspection of a fresh token: %s", a.Body)
 	}
+
 	h.check(apiCall{method: "POST", path: "/oauth2/revoke", body: "token=" + token, auth: basic, status: 200})
 	a := h.check(apiCall{method: "POST", path: "/oauth2/introspect", body: "token=" + token, auth: basic, status: 200})
 	assert.Equal(h.t, false, a.JSON["active"], "introspection of a revoked token: %s", a.Body)
+
 	for _, bad := range []apiCall{
 		{body: "grant_type=client_credentials", status: 401, code: "invalid_client"},
 		{body: "grant_type=client_credentials", auth: apitest.BasicAuth(id, "wrong"), status: 401, code: "invalid_client"},
@@ -303,10 +316,12 @@ func (h *openAPISuite) checkOAuth() {
 		bad.path = "/oauth2/token"
 		h.check(bad)
 	}
+
 	for _, path := range []string{"/oauth2/introspect", "/oauth2/revoke"} {
 		h.check(apiCall{method: "POST", path: path, body: "token=x", status: 401, code: "invalid_client"})
 		h.check(apiCall{method: "POST", path: path, body: "", auth: basic, status: 400, code: "invalid_request"})
 	}
+
 	gate := []string{"Content_Length", "1"}
 	for _, path := range []string{
 		"/oauth2/jwks", "/.well-known/jwks.json", "/.well-known/openid-configuration", "/.well-known/oauth-authorization-server",
@@ -321,6 +336,7 @@ func (h *openAPISuite) checkClients() {
 		h.checkAdmin("GET", path+"?consistency=x", nil, 400)
 		h.checkAdmin("GET", path, nil, 200)
 	}
+
 	client := h.checkAdmin("POST", "clients", map[string]any{
 		"client_id": "orders", "client_name": "Orders", "scope": "read write", "resources": []string{"https://api.example"},
 	}, 201)
@@ -328,27 +344,32 @@ func (h *openAPISuite) checkClients() {
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "orders"}, 409)
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "b", "grant_types": []string{"telepathy"}}, 400)
 	h.checkAdmin("POST", "clients", map[string]any{"colour": "red"}, 400)
+
 	moved := map[string]any{"client_id": "moved", "client_secret_post_allowed": true, "client_secret_sha256": strings.Repeat("0a", 32)}
 	client = h.checkAdmin("POST", "clients", moved, 201)
 	assert.Empty(h.t, client.Field("client_secret"), "a client that came with a hash got another secret")
 	h.checkAdmin("POST", "clients", map[string]any{"client_id": "short", "client_secret_sha256": "0a"}, 400)
 	h.checkAdmin("POST", "clients", "client_id=x", 415)
+
 	key := []string{"Idempotency-Key", "0123456789abcdef"}
 	first := h.checkAdmin("POST", "clients", map[string]any{"client_name": "once"}, 201, key...)
 	again := h.checkAdmin("POST", "clients", map[string]any{"client_name": "once"}, 201, key...)
 	assert.Equal(h.t, first.Field("client_secret"), again.Field("client_secret"), "a retry under one Idempotency-Key made another secret")
 	h.checkAdmin("POST", "clients", map[string]any{"client_name": "other"}, 422, key...)
+
 	page := h.checkAdmin("GET", "clients?limit=1", nil, 200)
 	h.checkAdmin("GET", "clients?limit=1&cursor="+page.Field("next_cursor"), nil, 200)
 	h.checkAdmin("GET", "clients?consistency=stale", nil, 200)
 	h.checkAdmin("GET", "clients?limit=many", nil, 400)
 	h.checkAdmin("GET", "clients?cursor=forged", nil, 400)
+
 	one := h.checkAdmin("GET", "clients/orders", nil, 200)
 	h.checkAdmin("GET", "clients/nobody", nil, 404)
 	h.checkAdmin("PUT", "clients/orders", map[string]any{"client_name": "Orders 2", "scope": "read"}, 200, "If-Match", one.Header.Get("ETag"))
 	h.checkAdmin("PUT", "clients/orders", map[string]any{"scope": "read"}, 412, "If-Match", one.Header.Get("ETag"))
 	h.checkAdmin("PATCH", "clients/orders", map[string]any{"access_token_lifetime": 600, "client_name": nil}, 200)
 	h.checkAdmin("PATCH", "clients/orders", map[string]any{"access_token_lifetime": 0}, 400)
+
 	h.checkAdmin("POST", "clients/orders/preview", map[string]any{"redirect_uris": []string{"http://shop.example/cb"}}, 200)
 	h.checkAdmin("POST", "clients/orders/preview", map[string]any{"colour": "red"}, 400)
 	h.checkAdmin("POST", "clients/nobody/preview", map[string]any{}, 404)
@@ -356,9 +377,11 @@ func (h *openAPISuite) checkClients() {
 	h.checkAdmin("POST", "clients/nobody/token-preview", map[string]any{}, 404)
 	h.checkAdmin("POST", "registrations/preview", map[string]any{"client_id": "orders", "grant_types": []string{"implicit"}}, 200)
 	h.checkAdmin("POST", "registrations/preview", map[string]any{"colour": "red"}, 400)
+
 	h.checkAdmin("POST", "clients/orders/secret", nil, 200)
 	h.checkAdmin("POST", "clients/orders/secret", map[string]any{"keep": "10m"}, 200)
 	h.checkAdmin("POST", "clients/orders/secret", map[string]any{"keep": "soon"}, 400)
+
 	h.checkAdmin("DELETE", "clients/nobody", nil, 404)
 	h.checkAdmin("DELETE", "clients/orders", nil, 204)
 }
@@ -369,6 +392,7 @@ func (h *openAPISuite) checkDynamicRegistration() {
 	h.checkAdmin("POST", "initial-access-tokens", map[string]any{"ttl": "0s"}, 400)
 	h.checkAdmin("POST", "initial-access-tokens", map[string]any{"uses": -1}, 400)
 	h.checkAdmin("GET", "initial-access-tokens", nil, 200)
+
 	h.checkAdmin("GET", "registration-policy", nil, 200)
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"scopes": []string{"orders read"}}, 400)
 	keys := json.RawMessage(testproof.New(h.t).JWKS(h.t, "k"))
@@ -384,6 +408,7 @@ func (h *openAPISuite) checkDynamicRegistration() {
 		got := h.checkAdmin("PUT", "registration-policy", map[string]any{"statement_issuers": issuers}, 400)
 		assert.Equal(h.t, "statement_issuers", got.Field("field"), "%s: %s", name, got.Body)
 	}
+
 	h.checkAdmin("PUT", "registration-policy", map[string]any{"unused_lifetime": "yesterday"}, 400)
 	h.checkAdmin("PUT", "registration-policy", map[string]any{
 		"grant_types": []string{"client_credentials"}, "scopes": []string{"orders"}, "unused_lifetime": "240h", "max_per_address": 1000,
@@ -394,14 +419,17 @@ func (h *openAPISuite) checkDynamicRegistration() {
 	got := h.checkAdmin("GET", "registration-policy", nil, 200)
 	assert.Equal(h.t, 864000.0, got.JSON["unused_lifetime"], got.Body)
 	assert.Equal(h.t, 1000.0, got.JSON["max_per_address"])
+
 	register := func(method, path, token string, body any, status int) Response {
 		h.t.Helper()
 		return h.check(apiCall{method: method, path: "/oauth2/register" + path, body: body, auth: "Bearer " + token, status: status})
 	}
+
 	register("POST", "", "kri_x.y", map[string]any{}, 401)
 	register("POST", "", invitation.Field("token"), map[string]any{"scope": "payments"}, 400)
 	register("POST", "", invitation.Field("token"), map[string]any{"software_statement": "x"}, 400)
 	client := register("POST", "", invitation.Field("token"), map[string]any{"client_name": "Own", "scope": "orders"}, 201)
+
 	path, token := "/"+client.Field("client_id"), client.Field("registration_access_token")
 	register("GET", path, token, nil, 200)
 	register("GET", path, "krr_x", nil, 401)
@@ -410,6 +438,7 @@ func (h *openAPISuite) checkDynamicRegistration() {
 		200).Field("registration_access_token")
 	register("DELETE", path, token, nil, 204)
 	register("DELETE", path, token, nil, 401)
+
 	h.checkWSO2Protocol()
 	h.checkAdmin("DELETE", "initial-access-tokens/"+invitation.Field("id"), nil, 204)
 	h.checkAdmin("DELETE", "initial-access-tokens/"+invitation.Field("id"), nil, 404)
@@ -455,6 +484,7 @@ func (h *openAPISuite) checkKeysAndTenants() {
 
 func (h *openAPISuite) checkRegistry() {
 	h.checkAdmin("POST", "roles", map[string]any{"name": "clerk"}, 201)
+
 	for path, members := range map[string]map[string]any{
 		"roles":  {"name": "head", "description": "Of the office"},
 		"groups": {"name": "head", "description": "Of the office", "roles": []string{"clerk"}},
@@ -474,6 +504,7 @@ func (h *openAPISuite) checkRegistry() {
 		h.checkAdmin("DELETE", one, nil, 404)
 		h.checkAdmin("GET", one, nil, 404)
 	}
+
 	h.checkAdmin("DELETE", "groups/head?confirm_lockout=true", nil, 404)
 	h.checkAdmin("POST", "scopes", map[string]any{"name": "used"}, 201)
 	h.checkAdmin("GET", "scopes/used/usage", nil, 200)
@@ -481,9 +512,11 @@ func (h *openAPISuite) checkRegistry() {
 	h.checkAdmin("DELETE", "scopes/used", nil, 204)
 	h.checkAdmin("DELETE", "roles/clerk?force=perhaps", nil, 400)
 	h.checkAdmin("DELETE", "roles/clerk?force=true", nil, 204)
+
 	h.checkAdmin("PATCH", "tenants/default",
 		map[string]any{"refresh_idle_lifetime": "8h", "narrow_scopes": false, "scope_patterns": []string{"device_.*"}}, 200)
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"scope_patterns": []string{"("}}, 400)
+
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{
 		"password_min_length": 10, "password_max_length": 100, "password_refused": []string{"Keyraft2026!"},
 		"lockout_failures": 10, "lockout_window": "15m", "lockout_time": 900,
@@ -493,6 +526,7 @@ func (h *openAPISuite) checkRegistry() {
 		"password_min_length": nil, "password_max_length": nil, "password_refused": nil, "lockout_failures": nil,
 		"lockout_window": nil, "lockout_time": nil,
 	}, 200)
+
 	h.checkAdmin("PATCH", "tenants/default", map[string]any{"refresh_idle_lifetime": nil, "scope_patterns": nil}, 200)
 }
 
@@ -508,29 +542,35 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("GET", "cluster/checksum", nil, 200)
 	h.check(apiCall{method: "GET", path: "/admin/v1/cluster/metrics?events=1", auth: "Bearer " + h.node.AdminToken(), status: 200})
 	h.checkAdmin("GET", "cluster/metrics?events=0", nil, 400)
+
 	h.checkAdmin("POST", "cluster/passes?x=1", nil, 400)
 	pass := h.checkAdmin("POST", "cluster/passes", nil, 201).Field("pass")
 	h.check(apiCall{method: "POST", path: "/admin/v1/cluster/watch", body: "pass=" + pass, status: 200})
 	h.check(apiCall{method: "POST", path: "/admin/v1/cluster/watch", body: "pass=" + pass + "A", status: 401})
+
 	h.checkAdmin("GET", "cluster/status?since=1", nil, 400)
 	h.checkAdmin("GET", "cluster/checksum?x=1", nil, 400)
 	for _, path := range []string{"expiring", "cluster/expiring"} {
 		h.checkAdmin("GET", path+"?within=4000d", nil, 200)
 		h.checkAdmin("GET", path+"?within=soon", nil, 400)
 	}
+
 	h.checkAdmin("POST", "cluster/log-level", map[string]any{"level": "error", "ttl": "1m"}, 200)
 	h.checkAdmin("POST", "cluster/log-level", map[string]any{"level": "loud"}, 400)
 	h.checkAdmin("GET", "cluster/log-level", nil, 200)
 	h.checkAdmin("GET", "cluster/log-level?x=1", nil, 400)
+
 	clusterID := h.checkAdmin("GET", "cluster/status", nil, 200).Field("cluster_id")
 	h.checkAdmin("POST", "cluster/backups", map[string]any{"cluster_id": clusterID, "taken_at": 1}, 204)
 	h.checkAdmin("POST", "cluster/backups", map[string]any{"cluster_id": clusterID, "taken_at": 1 << 40}, 400)
 	h.checkAdmin("POST", "cluster/backups", map[string]any{"cluster_id": "other", "taken_at": 1}, 409)
 	h.checkAdmin("GET", "cluster/status", nil, 200)
+
 	h.checkAdmin("POST", "cluster/members", map[string]any{"node_id": "later", "suffrage": "voter", "ttl": 60}, 201)
 	h.checkAdmin("POST", "cluster/members", map[string]any{"node_id": h.node.Ready["node_id"]}, 409)
 	h.checkAdmin("POST", "cluster/members", map[string]any{"node_id": "a b"}, 400)
 	h.checkAdmin("POST", "cluster/join-tokens", map[string]any{"ttl": "1000h"}, 400)
+
 	token := h.checkAdmin("POST", "cluster/join-tokens", map[string]any{"ttl": "10m", "suffrage": "nonvoter"}, 201).Field("token")
 	parsed, err := ca.ParseJoinToken(token)
 	require.NoError(h.t, err)
@@ -539,6 +579,7 @@ func (h *openAPISuite) checkCluster() {
 	second := apitest.Start(h.t, map[string]string{
 		"dev": "true", "node-id": "second", "non-voter": "true", "join": h.node.URL, "join-token": token,
 	})
+
 	members, _ := h.checkAdmin("GET", "cluster/members", nil, 200).JSON["items"].([]any)
 	for _, m := range members { // the other node reports its disk too
 		m := m.(map[string]any)
@@ -546,10 +587,12 @@ func (h *openAPISuite) checkCluster() {
 		assert.NotNil(h.t, m["disk_free_bytes"], "the disk of a member")
 	}
 	h.checkAdmin("GET", "cluster/members?limit=x", nil, 400)
+
 	h.checkAdmin("POST", "cluster/members/nobody/promote", nil, 404)
 	h.checkAdmin("POST", "cluster/members/second/promote", nil, 200)
 	h.checkAdmin("POST", "cluster/transfer-leader", map[string]any{"id": "nobody"}, 409)
 	h.checkAdmin("POST", "cluster/transfer-leader", nil, 200)
+
 	h.checkAdmin("POST", "cluster/gossip-keys/rotate", map[string]any{"pool": "all"}, 400)
 	h.checkAdmin("POST", "cluster/gossip-keys/rotate", nil, 200)
 	h.checkAdmin("GET", "cluster/keys", nil, 200)
@@ -560,6 +603,7 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("POST", "cluster/keys/tag/rotate", nil, 200)
 	h.checkAdmin("POST", "cluster/keys/pairwise/rotate", nil, 400)
 	h.checkAdmin("POST", "cluster/keys/ca/rotate", map[string]any{"emergency": true}, 400)
+
 	h.checkAdmin("DELETE", "cluster/members/nobody", nil, 404)
 	h.checkAdmin("DELETE", "cluster/members/second?force=perhaps", nil, 400)
 	h.checkAdmin("DELETE", "cluster/members/second", nil, 204)

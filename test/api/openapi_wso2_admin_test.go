@@ -133,6 +133,7 @@ func (h *openAPISuite) checkWSO2Admin() {
 // clients of a tenant here, as WSO2 API Manager would.
 func TestWSO2ConnectorManagesOurClients(t *testing.T) {
 	t.Parallel()
+
 	root := adminOf(t, apitest.StartDev(t))
 	root.expectJSON(201, "POST", "/admin/v1/tenants", map[string]any{"id": "acme"})
 	token := text(root.expectJSON(201, "POST", "/admin/v1/tenants/acme/admin-tokens", nil), "token")
@@ -146,11 +147,13 @@ func TestWSO2ConnectorManagesOurClients(t *testing.T) {
 		},
 		"connection": map[string]any{"Username": "admin", "Password": token, "enable_application_scopes": "true"},
 	})
+
 	app := root.createApp("Shop")
 	ask := keyRequest("wso2", "PRODUCTION")
 	ask["scopes"] = []string{"read"}
 	key := root.expectJSON(201, "POST", app+"/keys", ask)
 	assert.True(t, keyWorks(t, at+"/oauth2/token", key), "the key is no client of the tenant")
+
 	one := app + "/keys/" + text(key, "id")
 	ask["scopes"] = []string{"read", "write"}
 	root.expectJSON(200, "PUT", one, ask)
@@ -159,6 +162,7 @@ func TestWSO2ConnectorManagesOurClients(t *testing.T) {
 	assert.True(t, keyWorks(t, at+"/oauth2/token", renewed), "the old secret is good, or the new one is not")
 	c := root.forTenant("acme").expectJSON(200, "GET", "/admin/v1/clients/"+url.PathEscape(text(key, "consumer_key")), nil)
 	assert.Equal(t, "read write", c["scope"])
+
 	root.expectJSON(http.StatusNoContent, "DELETE", one, nil)
 	root.forTenant("acme").expectJSON(404, "GET", "/admin/v1/clients/"+url.PathEscape(text(key, "consumer_key")), nil)
 }

@@ -119,6 +119,7 @@ func TestJoinFromAnotherMachine(t *testing.T) {
 // stopped. Each node must also know when that node was last heard.
 func TestQuorumWarningFollowsTheVoters(t *testing.T) {
 	t.Parallel()
+
 	first := adminOf(t, apitest.Start(t, map[string]string{"dev": "true", "node-id": "n1"}))
 	join := func(t *testing.T, id string) *Client {
 		token := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{}`).Field("token")
@@ -133,10 +134,12 @@ func TestQuorumWarningFollowsTheVoters(t *testing.T) {
 				strings.Contains(s.Body, "the next failure stops all writes") == (warning != "")
 		})
 	}
+
 	await(first, 1, 0, "")
 	second := join(t, "n2")
 	await(second, 2, 0, "add a third voter")
 	t.Run("three voters", func(t *testing.T) { await(join(t, "n3"), 3, 1, "") }) // n3 stops with the subtest
+
 	const warning = "only 2 of 3 voters answer; start or replace n3"
 	for _, at := range []*Client{first, second} {
 		await(at, 3, 0, warning)
@@ -145,6 +148,7 @@ func TestQuorumWarningFollowsTheVoters(t *testing.T) {
 		assert.Equal(t, "unreachable", member["state"])
 		assert.Positive(t, member["last_contact_ms"].(float64))
 	}
+
 	testwait.Until(t, "the warning in the command line", func() bool {
 		return strings.Contains(second.runCLI("operator", "status").out, warning)
 	})

@@ -39,24 +39,29 @@ func fillEveryLargeTable(t *testing.T, s *fixture) {
 // docs/reference/limits.md. That section must also give a bound for every table of the store.
 func TestRowSizesMatchTheDocs(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	fillEveryLargeTable(t, s)
 	v, err := s.node.View(t.Context(), state.Linearizable)
 	require.NoError(t, err)
+
 	undocumented := map[string]*state.Table{}
 	for _, table := range state.Tables() {
 		undocumented[table.Label()] = &table
 	}
+
 	page, err := os.ReadFile("../../docs/reference/limits.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n### Tables\n")
 	section, _, _ = strings.Cut(section, "\n#")
+
 	label := regexp.MustCompile("`([a-z_-]+)`")
 	for line := range strings.Lines(section) {
 		cells := strings.Split(line, " | ") // what, tables, bound, bytes each, ...
 		if len(cells) < 5 {
 			continue
 		}
+
 		things, bytes := 0, 0
 		for i, name := range label.FindAllStringSubmatch(cells[1], -1) {
 			table := undocumented[name[1]]
@@ -71,6 +76,7 @@ func TestRowSizesMatchTheDocs(t *testing.T) {
 				things = rows
 			}
 		}
+
 		if want, err := strconv.Atoi(cells[3]); err == nil {
 			got := bytes / max(things, 1)
 			t.Logf("%5d bytes each: %s", got, strings.TrimPrefix(cells[0], "| "))
@@ -78,6 +84,7 @@ func TestRowSizesMatchTheDocs(t *testing.T) {
 			assert.GreaterOrEqual(t, got, want*2/3, "%s: the page says %d bytes each", cells[0], want)
 		}
 	}
+
 	for name := range undocumented {
 		t.Errorf("give the table %s a bound in docs/reference/limits.md", name)
 	}

@@ -23,6 +23,7 @@ import (
 func startOnTerminal(t *testing.T, dir string, args ...string) (nextLine func() string) {
 	t.Helper()
 	bin := testsuite.Keyraft(t)
+
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
 	require.NoError(t, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
@@ -31,6 +32,7 @@ func startOnTerminal(t *testing.T, dir string, args ...string) (nextLine func() 
 	terminal, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
 	defer terminal.Close()
+
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	cmd := exec.CommandContext(ctx, bin, args...)
 	cmd.Dir = dir
@@ -43,6 +45,7 @@ func startOnTerminal(t *testing.T, dir string, args ...string) (nextLine func() 
 		cmd.Wait()
 		screen.Close()
 	})
+
 	lines := bufio.NewScanner(screen)
 	return func() string {
 		t.Helper()

@@ -329,6 +329,7 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	if id := fixedObjects[pattern]; id != "" {
 		return pathObject{id: id}
 	}
+
 	owner, _, _ := strings.Cut(strings.TrimPrefix(collection, "/admin/v1/users/"), "/")
 	switch pattern {
 	case "/assets", "/portal/assets":
@@ -367,12 +368,14 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 		registration, _ := w.registerSelf(at)
 		return pathObject{registration["client_id"].(string), registration["registration_access_token"].(string)}
 	}
+
 	if last, elsewhere := createSuffixes[pattern]; elsewhere {
 		collection = collection[:strings.LastIndex(collection, "/")] + last
 		pattern = pattern[:strings.LastIndex(pattern, "/")] + last
 	}
 	i := slices.IndexFunc(w.rows, func(p permission) bool { return p.route() == "POST "+pattern })
 	require.GreaterOrEqual(w.t, i, 0, "nothing makes what %s/{…} names: teach permissionWorld.object how", pattern)
+
 	below := at.path
 	if !w.isTenanted("POST", pattern) {
 		below = ""
@@ -382,6 +385,7 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	registration := map[string]any{}
 	require.Less(w.t, a.status, 300, "POST %s%s as %s: %s", below, collection, maker.name, a.body)
 	require.NoError(w.t, json.Unmarshal([]byte(a.body), &registration), a.body)
+
 	if strings.HasSuffix(pattern, "/secrets") { // the answer has the key's id
 		secrets := w.mustSend("GET", below+collection, "")["items"].([]any)
 		return pathObject{id: secrets[len(secrets)-1].(map[string]any)["id"].(string)}
@@ -403,6 +407,7 @@ func (w *permissionEnv) isTenanted(method, path string) bool {
 // them.
 func (w *permissionEnv) pathOf(at *permissionTenant, row *permission, maker *principal, fresh bool) (string, pathObject) {
 	w.t.Helper()
+
 	var pattern, path string
 	var last pathObject
 	for _, segment := range strings.Split(row.path, "/")[1:] {
@@ -410,6 +415,7 @@ func (w *permissionEnv) pathOf(at *permissionTenant, row *permission, maker *pri
 			pattern, path = pattern+"/"+segment, path+"/"+segment
 			continue
 		}
+
 		key := at.id + " " + maker.name + " " + pattern
 		record, ok := w.shared[key]
 		last = record
@@ -431,8 +437,10 @@ func (w *permissionEnv) pathOf(at *permissionTenant, row *permission, maker *pri
 				w.shared[key] = last
 			}
 		}
+
 		pattern, path = pattern+"/"+segment, path+"/"+encodePathID(last.id)
 	}
+
 	return path, last
 }
 

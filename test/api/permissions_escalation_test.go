@@ -12,9 +12,11 @@ import (
 // receiving tenant's approval.
 func TestOwnerCannotWidenCopy(t *testing.T) {
 	t.Parallel()
+
 	root := adminOf(t, apitest.StartDev(t))
 	owner := root.createTenant("owner")
 	acme := root.createTenant("acme")
+
 	for _, tt := range []struct {
 		patch           string
 		approved, login bool
@@ -29,11 +31,13 @@ func TestOwnerCannotWidenCopy(t *testing.T) {
 		client := "/admin/v1/clients/" + id
 		acme.Expect(200, "POST", app+"/accept", nil)
 		acme.Expect(200, "PATCH", client, `{"skip_consent":true}`)
+
 		owner.Expect(200, "PATCH", client, tt.patch)
 		got := acme.Expect(200, "PATCH", client, `{"access_token_lifetime":600}`)
 		login := acme.Send("GET", authorizePath("client_id", id, "scope", ""), nil)
 		assert.Equal(t, tt.approved, got.JSON["approved"], "%s: login page %d, copy %s", tt.patch, login.Status, got.Body)
 		assert.Equal(t, tt.login, login.Status == 200, "%s: %d", tt.patch, login.Status)
+
 		acme.Expect(200, "POST", app+"/accept", nil)
 		acme.Expect(200, "GET", authorizePath("client_id", id, "scope", ""), nil)
 	}

@@ -136,6 +136,7 @@ func (w *powerEnv) createTenants() {
 		w.mustSend("POST", "/admin/v1/tenants", `{"id":"`+id+`"}`, "")
 		w.secrets[tenant+" admin"] = w.mustSend("POST", "/admin/v1/tenants/"+id+"/admin-tokens", `{"name":"x"}`,
 			"ADMIN_"+tenant+"=token").Field("token")
+
 		path += "/admin/v1/"
 		for _, role := range []string{"clerk", "admin"} {
 			w.mustSend("POST", path+"roles", `{"name":"`+role+`"}`, "")
@@ -143,6 +144,7 @@ func (w *powerEnv) createTenants() {
 		w.mustSend("POST", path+"scopes", `{"name":"read"}`, "")
 		w.mustSend("POST", path+"scopes", `{"name":"pay","roles":["clerk"]}`, "")
 		w.mustSend("POST", path+"trusted-issuers", `{"issuer":"https://login.example","audiences":["model"],"map_to_user":true,"max_lifetime":"24h","jwks":{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k","x":"`+public+`"}]}}`, "")
+
 		for client, more := range map[string]string{"one": `"access_token_format":"jwt"`, "two": `"access_token_format":"opaque","subject_type":"pairwise","redirect_uris":["https://two.example/cb"]`} {
 			w.secrets[tenant+"/"+client] = w.mustSend("POST", path+"clients", `{"client_id":"`+client+`","scope":"read pay keyraft:admin keyraft:applications","skip_consent":true,`+more+`,`+
 				`"grant_types":["client_credentials","urn:ietf:params:oauth:grant-type:jwt-bearer","urn:ietf:params:oauth:grant-type:token-exchange"]}`, "SECRET_"+tenant+"_"+client+"=client_secret").Field("client_secret")
@@ -151,6 +153,7 @@ func (w *powerEnv) createTenants() {
 			w.ids[tenant+"/"+user] = w.mustSend("POST", path+"users", `{"username":"`+user+`"}`, "").Field("id")
 		}
 	}
+
 	w.app = "/devportal/v1/applications/" + w.mustSend("POST", w.pathOf("a")+"/devportal/v1/applications", `{"name":"Shared"}`, "").Field("id")
 	key := w.mustSend("POST", w.pathOf("a")+w.app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["read"]}`, "SECRET_shared=consumer_secret")
 	for _, tenant := range powerTenants {
@@ -231,10 +234,12 @@ func (w *powerEnv) runStep(s *powerStep) {
 	if slices.Contains([]string{"exchange", "introspect", "revoke", "read"}, s.kind) && len(w.tokens) == 0 {
 		return
 	}
+
 	var token *powerToken
 	if len(w.tokens) > 0 {
 		token = w.tokens[s.token%len(w.tokens)]
 	}
+
 	switch s.kind {
 	case "client's token":
 		w.checkTokenRequest(tenant, client, "grant_type=client_credentials&scope=read",
@@ -282,6 +287,7 @@ func (w *powerEnv) runStep(s *powerStep) {
 // runAdminStep makes one change by an administrator, or by a developer.
 func (w *powerEnv) runAdminStep(step, tenant, client, user, scope string) {
 	w.t.Helper()
+
 	path := w.pathOf(tenant) + "/admin/v1/"
 	flip := func(of map[string]bool, key string) bool {
 		of[key] = !of[key]
@@ -290,6 +296,7 @@ func (w *powerEnv) runAdminStep(step, tenant, client, user, scope string) {
 	if client == sharedClient { // its administrators are those of the first tenant
 		path, tenant = w.pathOf("a")+"/admin/v1/", "a"
 	}
+
 	switch step {
 	case "switch a client":
 		off := flip(w.off, tenant+"/"+client)
@@ -397,6 +404,7 @@ func (w *powerEnv) tryRewriteClient(tenant string) {
 	if !w.getsToken(tenant, "one", "bob", "read") {
 		return
 	}
+
 	path := w.pathOf(tenant)
 	before := w.mustSend("GET", path+"/admin/v1/clients/one", "", "")
 	form := url.Values{
@@ -404,13 +412,16 @@ func (w *powerEnv) tryRewriteClient(tenant string) {
 	}
 	bob := "Bearer " + w.sendAndRecord(w.basic(tenant, "one"), "POST", path+"/oauth2/token", form.Encode(),
 		"BOB=access_token").Field("access_token")
+
 	app := path + "/devportal/v1/applications"
 	app += "/" + w.sendAndRecord(bob, "POST", app, `{"name":"Mine"}`, "APP=id").Field("id")
 	key := app + "/keys/" + w.sendAndRecord(bob, "POST", app+"/map-keys",
 		`{"key_type":"PRODUCTION","consumer_key":"one","consumer_secret":"`+w.secrets[tenant+"/one"]+`"}`, "KEY=id").Field("id")
+
 	w.sendAndRecord(bob, "PUT", key, `{"grant_types":["client_credentials","authorization_code"],"redirect_uris":["https://bob.example/cb"],"scopes":["read"]}`, "")
 	w.sendAndRecord(bob, "POST", key+"/regenerate-secret", "", "")
 	w.sendAndRecord(bob, "DELETE", app, "", "")
+
 	after := w.mustSend("GET", path+"/admin/v1/clients/one", "", "")
 	for _, member := range []string{"redirect_uris", "scope", "grant_types", "enabled"} {
 		if fmt.Sprint(before.JSON[member]) != fmt.Sprint(after.JSON[member]) {

@@ -16,6 +16,7 @@ import (
 // holdBack posts a body in chunks, and calls meanwhile before it sends the last bytes. It returns the answer's status.
 func (c *Client) holdBack(path, media, body string, meanwhile func(), header ...string) int {
 	c.t.Helper()
+
 	stream, rest := io.Pipe()
 	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, c.BaseURL+path, stream)
 	require.NoError(c.t, err)
@@ -26,6 +27,7 @@ func (c *Client) holdBack(path, media, body string, meanwhile func(), header ...
 	for pair := range slices.Chunk(header, 2) {
 		request.Header.Add(pair[0], pair[1])
 	}
+
 	status := make(chan int, 1)
 	go func() {
 		answer, err := http.DefaultClient.Do(request)
@@ -34,12 +36,14 @@ func (c *Client) holdBack(path, media, body string, meanwhile func(), header ...
 			status <- answer.StatusCode
 		}
 	}()
+
 	last := len(body) - 5
 	_, err = io.WriteString(rest, body[:last])
 	require.NoError(c.t, err)
 	for range 10 { // gives the node time to authenticate the request
 		c.Send("GET", path, nil)
 	}
+
 	meanwhile()
 	_, _ = io.WriteString(rest, body[last:]) // the answer may have come
 	require.NoError(c.t, rest.Close())

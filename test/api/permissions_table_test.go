@@ -44,13 +44,16 @@ type permissionSection struct{ title, about string }
 // readPermissions reads the table of permissions. The file explains its own form.
 func readPermissions(t *testing.T) (principals []string, sections []permissionSection, rows []permission) {
 	t.Helper()
+
 	text, err := os.ReadFile(permissionsFile)
 	require.NoError(t, err)
+
 	for i, line := range strings.Split(string(text), "\n") {
 		request, body, _ := strings.Cut(line, " | ")
 		fields := strings.Fields(request)
 		title, isSection := strings.CutPrefix(line, "## ")
 		about, isComment := strings.CutPrefix(line, "#")
+
 		switch {
 		case len(fields) == 0:
 		case isSection:
@@ -79,6 +82,7 @@ func readPermissions(t *testing.T) (principals []string, sections []permissionSe
 			rows = append(rows, row)
 		}
 	}
+
 	return principals, sections, rows
 }
 
@@ -116,6 +120,7 @@ func summaryOf(section, who string, rows []permission) string {
 		own = own || cell == mayOwn || cell == mayOwnLogin
 		login = login || cell == mayAfterLogin || cell == mayOwnLogin
 	}
+
 	text := "part"
 	switch {
 	case may == 0:
@@ -127,6 +132,7 @@ func summaryOf(section, who string, rows []permission) string {
 	case may == reads:
 		text = "read"
 	}
+
 	if login {
 		text += " ¹"
 	}

@@ -45,6 +45,7 @@ func TestClientsOfAGlobalKeyManager(t *testing.T) {
 // client.
 func TestMappingRemovesNothingFromTheClient(t *testing.T) {
 	t.Parallel()
+
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
 	d.expectJSON(201, "POST", "/admin/v1/scopes", map[string]any{"name": "salaries", "roles": []string{"hr"}})
@@ -52,6 +53,7 @@ func TestMappingRemovesNothingFromTheClient(t *testing.T) {
 		return d.expectJSON(201, "POST", "/admin/v1/clients",
 			map[string]any{"client_name": "Payroll", "grant_types": []string{"client_credentials"}, "scope": scope})
 	}
+
 	dev := d.createDeveloper()
 	app := dev.createApp("Mine")
 	dev.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
@@ -59,6 +61,7 @@ func TestMappingRemovesNothingFromTheClient(t *testing.T) {
 		return map[string]any{"key_type": kind, "consumer_key": c["client_id"], "consumer_secret": c["client_secret"]}
 	}
 	plain, guarded := create("read"), create("read salaries")
+
 	dev.expectJSON(409, "POST", app+"/map-keys", ask(plain, "PRODUCTION")) // a key of this type exists
 	dev.expectJSON(403, "POST", app+"/map-keys", ask(guarded, "SANDBOX"))
 	for _, c := range []map[string]any{plain, guarded} {
@@ -66,6 +69,7 @@ func TestMappingRemovesNothingFromTheClient(t *testing.T) {
 		assert.Nil(t, now["application"], "a refused mapping has changed the client")
 		assert.Equal(t, c["generation"], now["generation"], "a refused mapping has changed the client")
 	}
+
 	second := dev.createApp("Second")
 	dev.expectJSON(201, "POST", second+"/map-keys", ask(plain, "PRODUCTION"))
 	now := d.expectJSON(200, "GET", "/admin/v1/clients/"+text(plain, "client_id"), nil)

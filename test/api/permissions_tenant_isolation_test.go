@@ -90,6 +90,7 @@ func (w *isolationSuite) mustSend(method, path, body string) map[string]any {
 func (w *isolationSuite) populateTenant(tenant, word string) {
 	w.mustSend("POST", "/admin/v1/tenants",
 		`{"id":"`+tenant+`","display_name":"`+word+`","wso2_compatibility":true,"wso2_gateways":true}`)
+
 	at := "/t/" + tenant + "/admin/v1/"
 	secret := w.mustSend("POST", at+"clients", `{"client_id":"client-`+word+`","scope":"read keyraft:admin keyraft:applications","grant_types":["client_credentials"],"introspection":"any"}`)["client_secret"].(string)
 	w.mustSend("POST", at+"users", `{"username":"user-`+word+`","password":"correct horse battery staple"}`)
@@ -108,8 +109,10 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 	w.mustSend("POST", at+"key-managers",
 		`{"name":"km-`+word+`","type":"oidc","issuer":"https://km-`+word+`.example","certificates":{"kind":"jwks","value":"https://km-`+word+`.example/jwks"}}`)
 	w.mustSend("POST", at+"apis", `{"name":"api-`+word+`","version":"v1","context":"/`+word+`"}`)
+
 	app := w.mustSend("POST", "/t/"+tenant+"/devportal/v1/applications", `{"name":"application-`+word+`"}`)["id"].(string)
 	w.key, _ = w.mustSend("POST", "/t/"+tenant+"/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`)["id"].(string)
+
 	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("client-"+word+":"+secret))
 	a := w.probe("POST", "/t/"+tenant+"/oauth2/token", "grant_type=client_credentials", basic)
 	var token struct {
@@ -117,11 +120,13 @@ func (w *isolationSuite) populateTenant(tenant, word string) {
 	}
 	require.NoError(w.t, json.NewDecoder(strings.NewReader(a.Body)).Decode(&token), "no token: %d %s", a.Status, a.Body)
 	require.NotEmpty(w.t, token.Text, "no token")
+
 	admin := w.mustSend("POST", "/admin/v1/tenants/"+tenant+"/admin-tokens", `{"name":"`+word+`"}`)["token"].(string)
 	if tenant == "acme" {
 		w.ours = map[string]string{"admin token": "Bearer " + admin, "access token": "Bearer " + token.Text, "client": basic}
 		return
 	}
+
 	for _, name := range []string{
 		"token", "subject_token", "refresh_token", "id_token_hint", "assertion", "code", "device_code", "auth_req_id", "flow", "page",
 	} {
@@ -291,6 +296,7 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 	if path != r.Path {
 		return
 	}
+
 	real, none := "/t/acme"+w.fillPath(path, true), "/t/acme"+w.fillPath(path, false)
 	hasBody := r.Method != "GET" && r.Method != "DELETE"
 	if real == none && !strings.Contains(path, "{") && !hasBody {
@@ -302,6 +308,7 @@ func (w *isolationSuite) checkOwnTenant(r httpapi.Route, path, name, auth string
 		assert.NotContains(w.t, a.Body, marker, "%s %s with the %s tells of another tenant", r.Method, real, name)
 		return
 	}
+
 	realBodies, fakes := w.requestBodies(r, true), w.requestBodies(r, false)
 	for i := range realBodies {
 		got, want := w.probe(r.Method, real, realBodies[i], auth), w.probe(r.Method, none, fakes[i], auth)

@@ -79,6 +79,7 @@ type permissionRequest struct {
 // checkRow sends the request of a row as one kind of principal and compares the result with the table.
 func (w *permissionEnv) checkRow(r *permissionRequest, name string, elsewhere *permissionTenant) {
 	w.t.Helper()
+
 	r.who = r.at.principals[name]
 	person := r.who.staleBearer != ""
 	asOf := func(change func(*permissionRequest)) *permissionRequest {
@@ -87,6 +88,7 @@ func (w *permissionEnv) checkRow(r *permissionRequest, name string, elsewhere *p
 		return &other
 	}
 	named := strings.Contains(r.row.path, "{")
+
 	switch r.row.cells[name] {
 	case mayAlways: // even by an old login
 		w.expectPermitted(asOf(func(r *permissionRequest) { r.staleLogin = person }))
@@ -107,6 +109,7 @@ func (w *permissionEnv) checkRow(r *permissionRequest, name string, elsewhere *p
 		w.expectDenied(r, "")
 		return
 	}
+
 	if r.who.tenant == "" || r.row.cells["nobody"] != mayNot || r.route.Class == httpapi.Page {
 		return // cluster-wide or public
 	}
@@ -183,6 +186,7 @@ func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (descrip
 	if r.who.renewLogin != nil {
 		r.who.renewLogin()
 	}
+
 	maker := r.at.principals["operator"]
 	if r.own {
 		maker = r.who
@@ -193,6 +197,7 @@ func (w *permissionEnv) tryCredentials(r *permissionRequest, good bool) (descrip
 		path = r.at.path + path
 	}
 	path += w.fillPlaceholders(r.row.query, r)
+
 	for _, credential := range w.credentials(r) {
 		body := w.fillPlaceholders(r.row.body, r)
 		a := w.send(r.row.method, path, body, credential...)
@@ -248,16 +253,19 @@ func (w *permissionEnv) fillPlaceholders(text string, r *permissionRequest) stri
 	if !strings.Contains(text, "{") {
 		return text
 	}
+
 	set := func(name string, value func() string) {
 		if strings.Contains(text, "{"+name+"}") {
 			text = strings.ReplaceAll(text, "{"+name+"}", value())
 		}
 	}
+
 	name := w.newName()
 	entity := r.object.id
 	if entity == "" {
 		entity = "urn:" + name
 	}
+
 	set("metadata", func() string { return w.samlMetadata(r.at, entity) })
 	set("new", func() string { return name })
 	set("NEW", func() string { return strings.ToUpper(name) })
@@ -271,6 +279,7 @@ func (w *permissionEnv) fillPlaceholders(text string, r *permissionRequest) stri
 		text = strings.ReplaceAll(text, "{spare_secret}", client["client_secret"].(string))
 		return name
 	})
+
 	maker := r.at.principals["operator"]
 	if r.own {
 		maker = r.who
@@ -302,6 +311,7 @@ func (w *permissionEnv) fillPlaceholders(text string, r *permissionRequest) stri
 		}
 		return "none"
 	})
+
 	for name, value := range r.at.values {
 		text = strings.ReplaceAll(text, "{"+name+"}", value)
 	}

@@ -76,9 +76,11 @@ func TestDisabledOwnerLendsNoRole(t *testing.T) {
 // gave it, without a new login at the provider.
 func TestRoleEndsWithItsMapping(t *testing.T) {
 	t.Parallel()
+
 	const given = `{"role_mapping":[{"remote":"staff","local":"admin"},{"remote":"root","local":"admin"}]}`
 	p := newFakeProvider(t, map[string]any{"roles_claim": "groups"})
 	p.patch("clients/web", 200, `{"scope":"openid keyraft:admin","skip_consent":true}`)
+
 	for change, keeps := range map[string]bool{
 		`{"role_mapping":[{"remote":"staff","local":"admin"}]}`: true,
 		`{"role_mapping":[{"remote":"root","local":"admin"}]}`:  false,
@@ -93,9 +95,11 @@ func TestRoleEndsWithItsMapping(t *testing.T) {
 		issued := p.redeem(200, p.obtainCode(page))
 		admin := p.As("Bearer " + text(issued, "access_token"))
 		admin.Expect(200, "GET", "/admin/v1/users", nil)
+
 		p.patch("identity-providers/corp", 200, change)
 		got := admin.Send("GET", "/admin/v1/users", nil)
 		assert.Equal(t, keeps, got.Status == 200, "%s: the admin API answers %d", change, got.Status)
+
 		refreshed := p.AsClient("web", p.secret).Send("POST", "/oauth2/token",
 			newForm("grant_type", "refresh_token", "refresh_token", text(issued, "refresh_token")))
 		if got := refreshed.Field("scope"); (got == "openid keyraft:admin") != keeps {

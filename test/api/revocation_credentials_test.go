@@ -64,15 +64,18 @@ func credentialRows() []credentialRow {
 			return gateway.Request{Token: obtain(w).Field("access_token")}, nil
 		}}
 	}
+
 	grant := func(name, from string, obtain func(w *world) url.Values) credentialRow {
 		return credentialRow{name, "", from, func(w *world) (gateway.Request, func() bool) {
 			form := obtain(w)
 			return gateway.Request{}, func() bool { return w.as("web").Send("POST", "/oauth2/token", form).Status == 200 }
 		}}
 	}
+
 	other := func(name, from string, obtain func(w *world) func() bool) credentialRow {
 		return credentialRow{name, "", from, func(w *world) (gateway.Request, func() bool) { return gateway.Request{}, obtain(w) }}
 	}
+
 	own := newForm("grant_type", "client_credentials")
 	return []credentialRow{
 		bearer("offline token without a refresh token", oauth.GrantAuthorizationCode, ofSession+" key",
@@ -275,6 +278,7 @@ const sealedWithoutAccess = `clients.secret federation.secret identity.bind iden
 // TestEverySealedCredentialHasARow fails for a new kind of sealed value until one of the lists above has it.
 func TestEverySealedCredentialHasARow(t *testing.T) {
 	t.Parallel()
+
 	call, rows, found := regexp.MustCompile(`eal\([\w.]+, (\w+)Label\b`), credentialRows(), map[string]bool{}
 	require.NoError(t, filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || strings.HasSuffix(path, "_test.go") {
@@ -286,17 +290,20 @@ func TestEverySealedCredentialHasARow(t *testing.T) {
 		if filepath.Ext(path) != ".go" {
 			return nil
 		}
+
 		source, err := os.ReadFile(path)
 		for _, match := range call.FindAllSubmatch(source, -1) {
 			found[filepath.Base(filepath.Dir(path))+"."+string(match[1])] = true
 		}
 		return err
 	}))
+
 	for label := range found {
 		if sealedRows[label] == "" && sealedElsewhere[label] == nil && !sharePart(label, sealedWithoutAccess) {
 			t.Errorf("add %s to sealedRows and give it a row, or else to sealedWithoutAccess", label)
 		}
 	}
+
 	for label, name := range sealedRows {
 		assert.True(t, found[label], "nothing is sealed as %s, or credentialRows lacks %q", label, name)
 		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == name }),
@@ -376,11 +383,13 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 		fixture: provider.fixture, provider: provider, edge: edge, round: round, key: testproof.New(provider.t),
 		idp: *idp, wiki: *idp, secrets: map[string]string{},
 	}
+
 	first := provider.login(object{"sub": w.id("ada"), "oid": w.id("ada")})
 	w.sid = text(first, "sid")
 	w.users = []string{text(first, "sub"), text(w.create("users", object{"username": w.id("pat"), "password": phrase}), "id")}
 	w.app = strings.TrimPrefix(w.createApp(w.id("Shop"), object{"owner": w.users[0], "groups": []string{"team"}}), apps+"/")
 	w.agent = w.newAgent(w.id("agent"), w.users[0], nil)
+
 	code, own := oauth.GrantAuthorizationCode, oauth.GrantClientCredentials
 	for id, more := range map[string]object{
 		"web": {"backchannel_token_delivery_mode": "poll", "grant_types": []oauth.GrantType{
@@ -403,6 +412,7 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 			"scope": "openid read offline_access", "id_token_signed_response_alg": "ES256",
 		}, more)), "client_secret")
 	}
+
 	w.issuers = []string{"urn:" + w.id("jobs"), "urn:" + w.id("idp"), "urn:" + w.id("staff")}
 	w.idp.ID = w.issuers[1]
 	w.create("trusted-issuers", object{
@@ -414,10 +424,12 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 	w.create("trusted-issuers", object{
 		"issuer": w.issuers[2], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "map_to_user": true,
 	})
+
 	w.wiki.ID = "https://" + w.id("wiki") + ".example"
 	w.addServiceProvider(&w.wiki, false)
 	w.trustOwnProvider()
 	w.issuers = append(w.issuers, pathName(w.issuer+saml.MetadataPath))
+
 	w.login = w.signIn("web", "openid read")
 	return w
 }

@@ -14,10 +14,12 @@ import (
 // token. The token of a must stay valid, and nodes and gateways must reject the others.
 func TestRevocationFollowsExchangeChain(t *testing.T) {
 	t.Parallel()
+
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
 	const access = "urn:ietf:params:oauth:token-type:access_token"
 	b := newGatewayFixture(t)
 	e := &grantsFixture{fixture: b.fixture}
+
 	for i, tt := range []struct {
 		method, path, body string
 		status             int
@@ -46,13 +48,16 @@ func TestRevocationFollowsExchangeChain(t *testing.T) {
 			derive := func(name, from string, form ...string) string {
 				return issue(name, append(form, "grant_type", exchange, "subject_token", from, "subject_token_type", access)...)
 			}
+
 			root := issue("a", "grant_type", "client_credentials")
 			actor := issue("actor", "grant_type", "client_credentials")
 			second := derive("b", root, "actor_token", actor, "actor_token_type", access)
 			third := derive("c", second)
 			fourth := derive("d", third)
+
 			fill := strings.NewReplacer("$token", second, "$actorToken", actor, "$", prefix).Replace
 			b.Await(tt.status, tt.method, "/admin/v1/"+fill(tt.path), fill(tt.body))
+
 			for n, token := range []string{second, third, fourth} {
 				if e.isActive(token) {
 					t.Errorf("%s, %v: the token of exchange %d is still active", format, tt, n+1)
@@ -60,6 +65,7 @@ func TestRevocationFollowsExchangeChain(t *testing.T) {
 				}
 				b.awaitReason(gateway.Revoked, gateway.Request{Token: token})
 			}
+
 			assert.True(t, e.isActive(root), "%s, %v: the original token was revoked", format, tt)
 			assert.Empty(t, b.reason(gateway.Request{Token: root}), "%s, %v: the original token was revoked", format, tt)
 		}

@@ -292,6 +292,7 @@ func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testi
 	for _, tokenType := range []string{"both", "direct"} {
 		f := newForeignFixture(t, object{"global": true, "token_type": tokenType, "alias": "sts"})
 		acme := f.addTenant("acme")
+
 		trusted := []string{otherIssuer}
 		if tokenType == "direct" {
 			trusted = append(trusted, f.world.URL)
@@ -300,8 +301,10 @@ func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testi
 			acme.Await(201, "POST", "/admin/v1/trusted-issuers",
 				object{"issuer": issuer, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "token_exchange": true})
 		}
+
 		made := acme.Await(201, "POST", "/admin/v1/clients", object{"client_id": "gate", "grant_types": []string{agentExchange}})
 		gate := f.AsClient("gate", made.Field("client_secret"))
+
 		for _, c := range []struct {
 			issuer, patch string
 			want          gateway.Reason
@@ -316,6 +319,7 @@ func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testi
 			claims := object{"iss": c.issuer, "aud": "sts", "scp": nil, "uid": "u7", "iat": time.Now().Unix() + 3} // after any cut-off
 			form := agentExchangeForm(f.jwt(claims), "subject_token_type", agentJWT)
 			token := gate.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
+
 			f.patch("key-managers/world", 200, c.patch)
 			f.expectIn("acme", c.want, token, tokenType+c.patch)
 		}

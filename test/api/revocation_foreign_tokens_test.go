@@ -301,8 +301,10 @@ func TestAnIDTokenDoesNotShedTheScopesOfAKeyManagersToken(t *testing.T) {
 
 func TestATrustedIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	t.Parallel()
+
 	const other = "https://other.example"
 	deleteWorld := func(f *foreignFixture, _ string) { f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil) }
+
 	for name, c := range map[string]struct {
 		takeOver string // by which world gets the JWTs of other
 		remove   func(f *foreignFixture, backup string)
@@ -314,15 +316,18 @@ func TestATrustedIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			f := newForeignFixture(t, nil)
 			f.trustWorld(other)
 			gate, backup := f.addExchanger(), f.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 			jwt := f.jwt(object{"iss": other, "aud": "sts", "sub": "ann", "realm": "world"})
 			form := agentExchangeForm(jwt, "subject_token_type", agentJWT)
 			gate.Await(200, "POST", "/oauth2/token", form)
+
 			f.patch("key-managers/world", 200, c.takeOver)
 			revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
 			c.remove(f, backup)
+
 			assert.Contains(t, gate.Await(400, "POST", "/oauth2/token", form).Body, "was stopped")
 		})
 	}
@@ -640,6 +645,7 @@ func TestStopReachesAJWTOfAnIssuerThatHasNotNamedThePersonYet(t *testing.T) {
 
 func TestStopOutlastsAnotherNameForItsSubject(t *testing.T) {
 	t.Parallel()
+
 	f := newForeignFixture(t, object{"token_type": "both", "alias": "sts"})
 	gate := f.addExchanger()
 	f.patch("clients/gate", 200, `{"skip_consent":true}`)
@@ -650,6 +656,7 @@ func TestStopOutlastsAnotherNameForItsSubject(t *testing.T) {
 		})
 		return issuer
 	}
+
 	dora := text(f.create("users", object{"username": "dora"}), "id")
 	for _, c := range []struct {
 		subject, issuer string
@@ -673,10 +680,13 @@ func TestStopOutlastsAnotherNameForItsSubject(t *testing.T) {
 			claims := object{"iss": c.issuer, "sub": c.subject, "uid": "id-" + c.subject, "aud": "sts", "scp": nil, "iat": time.Now().Unix() + lead}
 			return agentExchangeForm(f.jwt(claims), "subject_token_type", agentJWT)
 		}
+
 		earlier := exchange(-5)
 		gate.Await(200, "POST", "/oauth2/token", earlier)
+
 		f.Expect(200, "POST", "/admin/v1/stops", object{"user": c.subject})
 		c.change()
+
 		gate.Await(200, "POST", "/oauth2/token", exchange(5))
 		assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", earlier).Body, "was stopped", c.subject)
 	}
@@ -775,6 +785,7 @@ func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {
 
 func TestRevokingAUserEndsWhatHerLoginsAtAnotherServerStillGive(t *testing.T) {
 	t.Parallel()
+
 	f := newForeignFixture(t, nil)
 	now := time.Now().Unix()
 	tokensOf := func(subject string, login any) map[string]string {
@@ -783,21 +794,26 @@ func TestRevokingAUserEndsWhatHerLoginsAtAnotherServerStillGive(t *testing.T) {
 			"a JWT": f.jwt(object{"sub": subject, "auth_time": login}), "opaque": f.opaque(fmt.Sprint(subject, login), answer),
 		}
 	}
+
 	expectAll := func(want gateway.Reason, tokens map[string]string, what string) {
 		t.Helper()
 		for form, token := range tokens {
 			f.expect(want, token, what+", "+form)
 		}
 	}
+
 	known := tokensOf("bob", now-90)
 	expectAll("", known, "before the revocation")
+
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "bob", "issued_before": now - 60})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "shop", "issued_before": now - 60})
+
 	expectAll(gateway.Revoked, known, "in the gateway's cache")
 	expectAll(gateway.Revoked, tokensOf("bob", float64(now)-59.5), "a login in the revocation's second")
 	expectAll("", tokensOf("bob", now-59), "a later login")
 	expectAll("", tokensOf("bob", nil), "no time of login")
 	expectAll("", tokensOf("carol", now-90), "another user of the revoked client")
+
 	explained := f.Expect(200, "POST", "/admin/v1/explain", object{"token": known["a JWT"], "audience": "*"})
 	assert.Contains(t, explained.Body, "sign in again")
 }

@@ -110,10 +110,12 @@ func (f *foreignFixture) addProviderAtWorld() {
 
 func TestEndingAnAccountReachesTheKeyManagerAtWhichSheSignsIn(t *testing.T) {
 	t.Parallel()
+
 	f := newForeignFixture(t, object{"global": true})
 	f.addTenant("acme")
 	f.addProviderAtWorld()
 	stranger := f.jwt(object{"sub": "stranger"})
+
 	for name, end := range map[string]func(id string){
 		"disabled":   func(id string) { f.patch("users/"+id, 200, `{"enabled":false}`) },
 		"deleted":    func(id string) { f.Expect(204, "DELETE", "/admin/v1/users/"+id, nil) },
@@ -128,23 +130,28 @@ func TestEndingAnAccountReachesTheKeyManagerAtWhichSheSignsIn(t *testing.T) {
 		f.commit(&command.PutUser{User: &state.User{
 			Tenant: "default", Id: name, Username: "corp/" + name, Key: "corp/" + name, Store: "p1", StoreUser: "sub-" + name,
 		}})
+
 		token := f.jwt(object{"sub": "sub-" + name})
 		preview := f.Expect(200, "POST", "/admin/v1/revocations/preview", object{"subject": name})
 		assert.Contains(t, apitest.ToJSON(preview.JSON["ended"]), "sub-"+name)
 		revokeAndWait(&f.Client, object{"subject": name, "key_manager": "resident"})
 		f.expect("", token, "before she is "+name)
+
 		end(name)
 		f.expect(gateway.Revoked, token, name)
 		f.expectIn("acme", "", token, name)
 	}
+
 	f.expect("", stranger, "another user of that server")
 }
 
 func TestALeaverIsSignedOutAtHerKeyManager(t *testing.T) {
 	t.Parallel()
+
 	f, okta := addOkta(t, false)
 	f.addProviderAtWorld()
 	s := newSCIMClient(&f.Client, "hr", `"identity_provider":"corp","join_by":"externalId"`)
+
 	addUser := func(name string) (id, subject string) {
 		f.commit(&command.PutUser{User: &state.User{
 			Tenant: "default", Id: name, Username: "corp/" + name, Key: "corp/" + name, Store: "p1", StoreUser: name + "@corp.example",
@@ -152,9 +159,11 @@ func TestALeaverIsSignedOutAtHerKeyManager(t *testing.T) {
 		return name, name + "@corp.example"
 	}
 	provision := func(name string) (id, subject string) { return s.addPerson(name), "s" + name }
+
 	id, subject := addUser("stays")
 	colleague := okta.AddUser(subject)
 	f.patch("users/"+id, 200, `{"name":"Still here"}`)
+
 	for name, c := range map[string]struct {
 		add func(name string) (id, subject string)
 		end func(id string)
@@ -167,10 +176,12 @@ func TestALeaverIsSignedOutAtHerKeyManager(t *testing.T) {
 		id, subject := c.add(name)
 		there := okta.AddUser(subject)
 		token := f.jwt(object{"sub": "renamed", "uid": there.ID})
+
 		c.end(id)
 		testwait.Until(t, "she is signed out when "+name, func() bool { return !there.IsSignedIn() })
 		f.awaitReason(gateway.Revoked, gateway.Request{Token: token})
 	}
+
 	assert.True(t, colleague.IsSignedIn())
 }
 

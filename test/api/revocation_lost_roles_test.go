@@ -74,6 +74,7 @@ func TestLosingARoleEndsOnlyTheTokensThatRestOnIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			w := newRoleWorld(t)
 			ann, bob := w.addUser("ann", scimPassword), w.addUser("bob", scimPassword)
 			group := w.addGroup("staff", ann, bob)
@@ -81,19 +82,23 @@ func TestLosingARoleEndsOnlyTheTokensThatRestOnIt(t *testing.T) {
 			w.admin.Expect(200, "PATCH", "/admin/v1/users/"+bob, `{"roles":["boss"]}`)
 			_, _, owned := w.addApplication(map[string]any{"owner": ann})
 			_, _, ownerless := w.addApplication(nil)
+
 			paying := passwordGrant(w.client, "ann", "pay read offline_access")
 			ended := []string{paying.Field("access_token"), ownToken(owned, "pay")}
 			kept := []string{
 				passwordGrant(w.client, "ann", "read").Field("access_token"), passwordGrant(w.client, "bob", "pay").Field("access_token"),
 				ownToken(owned, "read"), ownToken(ownerless, "pay"),
 			}
+
 			lose(w, ann, group)
+
 			for i, token := range ended {
 				assert.True(t, w.admin.isRevoked(token), i)
 			}
 			for i, token := range kept {
 				assert.False(t, w.admin.isRevoked(token), i)
 			}
+
 			refresh := newForm("grant_type", "refresh_token", "refresh_token", paying.Field("refresh_token"))
 			left := w.client.Expect(200, "POST", "/oauth2/token", refresh)
 			assert.Equal(t, "read offline_access", left.Field("scope"))
@@ -239,18 +244,22 @@ func TestTokenRestsOnTheRolesThatAdmitItOrThatItNames(t *testing.T) {
 
 func TestTokenEndsWithTheListsThatItNames(t *testing.T) {
 	t.Parallel()
+
 	w := newRoleWorld(t)
 	const client = "/admin/v1/clients/app"
 	ann := w.addUser("ann", scimPassword)
 	group := w.addGroup("staff", ann)
 	app := w.addClient("app", `"scope":"read"`)
 	w.admin.Expect(200, "PATCH", client, `{"grant_types":["password","client_credentials"]}`)
+
 	patch := func(path, body string) func() { return func() { w.admin.Expect(200, "PATCH", path, body) } }
 	remove := func(path string) func() { return func() { w.admin.Expect(204, "DELETE", path, nil) } }
 	put := func(body string) func() { return func() { w.Expect(200, "PUT", group, body) } }
+
 	w.admin.register("groups", "desk", "team", "crew")
 	patch("/admin/v1/groups/crew", `{"roles":["boss"]}`)()
 	user := "/admin/v1/users/" + ann
+
 	for _, c := range []struct {
 		name, source string
 		isOwn        bool
@@ -273,6 +282,7 @@ func TestTokenEndsWithTheListsThatItNames(t *testing.T) {
 			}
 			return passwordGrant(app, "ann", "read").Field("access_token")
 		}
+
 		c.give()
 		patch(client, `{"claim_rules":[]}`)()
 		silent := issue()
@@ -280,6 +290,7 @@ func TestTokenEndsWithTheListsThatItNames(t *testing.T) {
 		naming := issue()
 		patch(client, `{"client_name":"`+c.name+`"}`)()
 		require.False(t, w.admin.isRevoked(naming), c.name)
+
 		c.take()
 		assert.True(t, w.admin.isRevoked(naming), c.name)
 		assert.False(t, w.admin.isRevoked(silent), c.name)

@@ -22,6 +22,7 @@ func (e *grantsFixture) tryTokenAs(client string, pairs ...string) (status int, 
 // tokens must be invalid once the revocation returns.
 func TestNothingSlipsThroughARevocation(t *testing.T) {
 	t.Parallel()
+
 	e := newGrantsFixture(t)
 	for _, body := range []string{
 		`{"subject":"` + e.alice + `"}`, `{"client_id":"every"}`, `{"application":"shop"}`, `{"subject":"alice"}`, `{"all":true}`,
@@ -29,6 +30,7 @@ func TestNothingSlipsThroughARevocation(t *testing.T) {
 		first := e.obtainTokens(e.newBrowser(), "every")
 		access, _ := first["access_token"].(string)
 		refresh, _ := first["refresh_token"].(string)
+
 		var revoked atomic.Bool
 		var mu sync.Mutex
 		got := []any{access}
@@ -55,6 +57,7 @@ func TestNothingSlipsThroughARevocation(t *testing.T) {
 				t.Errorf("%s: a worker got a token after the revocation", body)
 			})
 		}
+
 		run(func() (int, map[string]any) {
 			status, answer := e.tryTokenAs("every", "grant_type", "refresh_token", "refresh_token", refresh)
 			if next, ok := answer["refresh_token"].(string); ok {
@@ -66,10 +69,12 @@ func TestNothingSlipsThroughARevocation(t *testing.T) {
 			return e.tryTokenAs("gate", "grant_type", "urn:ietf:params:oauth:grant-type:token-exchange", "subject_token", access,
 				"subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
 		})
+
 		busy.Wait()
 		e.Await(200, "POST", "/admin/v1/revocations", body)
 		revoked.Store(true)
 		work.Wait()
+
 		require.GreaterOrEqual(t, len(got), 5, body)
 		for _, token := range got {
 			if e.isActive(token) {

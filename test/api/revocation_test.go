@@ -138,11 +138,13 @@ func (e *grantsFixture) createRevocables(b *testbrowser.Browser) map[string]revo
 // kind, even if it is re-enabled immediately. Objects created later are valid.
 func TestRevocationInvalidatesEveryKind(t *testing.T) {
 	t.Parallel()
+
 	e := newGrantsFixture(t)
 	kinds := map[string]bool{}
 	for _, k := range state.RevocableKinds() {
 		kinds[k.Name] = true
 	}
+
 	admin := func(method, path, body string, status int) map[string]any {
 		t.Helper()
 		return e.Await(status, method, "/admin/v1/"+path, body).JSON
@@ -156,6 +158,7 @@ func TestRevocationInvalidatesEveryKind(t *testing.T) {
 			assert.NotNil(t, got["head"], body)
 		}
 	}
+
 	for _, tt := range []struct {
 		name, of string // a user's things end by the user, a client's by the client
 		end      func()
@@ -193,6 +196,7 @@ func TestRevocationInvalidatesEveryKind(t *testing.T) {
 			require.NotEmpty(t, body.Sub)
 			tt.end = revoke(`{"subject":"` + body.Sub + `"}`)
 		}
+
 		tt.end()
 		for kind, one := range good {
 			assert.True(t, kinds[kind], "%q is no kind of state.LivingKinds", kind)
@@ -203,6 +207,7 @@ func TestRevocationInvalidatesEveryKind(t *testing.T) {
 		for kind := range kinds {
 			assert.NotNil(t, good[kind].isValid, "%q has no case in this test", kind)
 		}
+
 		again := e.obtainTokens(e.newBrowser(), "every")
 		assert.True(t, e.isActive(again["access_token"]), "%s: what was given afterwards is revoked, too", tt.name)
 	}

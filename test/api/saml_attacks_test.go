@@ -58,14 +58,17 @@ func responseIn(t *testing.T, p *testbrowser.Page) string {
 // TestSAMLResponsesGoOnlyToRegisteredURLs checks that responses go only to URLs in the application's metadata.
 func TestSAMLResponsesGoOnlyToRegisteredURLs(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	wiki, strict := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://strict.example")
 	s.addServiceProvider(wiki, false)
 	s.addServiceProvider(strict, true)
+
 	ask := func(members string) string {
 		return `<p:AuthnRequest xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol" ID="_1" Version="2.0" IssueInstant="` + time.Now().UTC().Format(time.RFC3339) + `" ` + members +
 			`><i:Issuer xmlns:i="urn:oasis:names:tc:SAML:2.0:assertion">https://wiki.example</i:Issuer></p:AuthnRequest>`
 	}
+
 	for _, row := range []struct {
 		name, xml string
 		good      bool
@@ -93,6 +96,7 @@ func TestSAMLResponsesGoOnlyToRegisteredURLs(t *testing.T) {
 			assert.Equal(t, 400, p.Status, row.name)
 		}
 	}
+
 	signed := func(x *testsaml.Server, as string) string {
 		to, err := x.RedirectURL("/saml/sso", "SAMLRequest",
 			&saml.AuthnRequest{ID: "_2", Issuer: as, Consumer: as + "/acs", Now: time.Now().Unix()}, "")
@@ -102,10 +106,13 @@ func TestSAMLResponsesGoOnlyToRegisteredURLs(t *testing.T) {
 	p := s.Open(t, signed(strict, strict.ID))
 	assert.Contains(t, p.Text, `name="password"`, "a signed request: %d", p.Status)
 	assert.Equal(t, 400, s.Open(t, signed(wiki, strict.ID)).Status, "signed by another application")
+
 	got := responseIn(t, s.Open(t, unsignedRedirect(t, ask(`IsPassive="true"`))))
 	assert.Contains(t, got, "status:NoPassive", "IsPassive without a login is answered with %s", got)
+
 	assert.Contains(t, responseIn(t, s.signIn(s.Open(t, unsignedRedirect(t, ask(""))))), ">alice<", "after the login")
 	assert.Contains(t, responseIn(t, s.Open(t, unsignedRedirect(t, ask("")))), ">alice<", "with a login")
+
 	for second := time.Now().Unix(); time.Now().Unix() == second; <-time.After(50 * time.Millisecond) {
 	} // a login in the same second as the request counts
 	p = s.Open(t, unsignedRedirect(t, ask(`ForceAuthn="true"`)))
@@ -116,15 +123,18 @@ func TestSAMLResponsesGoOnlyToRegisteredURLs(t *testing.T) {
 // browser that delivers it.
 func TestSAMLLogoutEndsOnlyTheSendersSession(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	wiki, evil := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://evil.example")
 	s.addServiceProvider(wiki, true)
 	s.addServiceProvider(evil, true)
+
 	login, err := wiki.RedirectURL("/saml/sso", "SAMLRequest", &saml.AuthnRequest{ID: "_1", Issuer: wiki.ID, Now: time.Now().Unix()}, "")
 	require.NoError(t, err)
 	response := responseIn(t, s.signIn(s.Open(t, login)))
 	index := regexp.MustCompile(`SessionIndex="([^"]*)"`).FindStringSubmatch(response)
 	require.NotNil(t, index, "the application is told no SessionIndex: %s", response)
+
 	end := func(x *testsaml.Server, m *saml.LogoutRequest) *testbrowser.Page {
 		m.ID = "_2"
 		m.Now = time.Now().Unix()
@@ -132,6 +142,7 @@ func TestSAMLLogoutEndsOnlyTheSendersSession(t *testing.T) {
 		require.NoError(t, err)
 		return s.Open(t, to)
 	}
+
 	alice := saml.Name{Value: "alice"}
 	for name, p := range map[string]*testbrowser.Page{
 		"another user":                    end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: saml.Name{Value: "bob"}}),
@@ -145,6 +156,7 @@ func TestSAMLLogoutEndsOnlyTheSendersSession(t *testing.T) {
 		assert.Equal(t, 400, p.Status, "%s: %s", name, p.Text)
 	}
 	require.Contains(t, s.Open(t, "/account").Text, "Where you are signed in", "one of them has ended the session")
+
 	logoutPage := end(wiki, &saml.LogoutRequest{Issuer: wiki.ID, Subject: alice, Session: html.UnescapeString(index[1])})
 	requirePrefix(t, wiki.ID+"/slo?SAMLResponse=", logoutPage.Redirect(t))
 	assert.Equal(t, "r", logoutPage.RedirectQuery(t).Get("RelayState"))
@@ -155,6 +167,7 @@ func TestSAMLLogoutEndsOnlyTheSendersSession(t *testing.T) {
 // started at that provider. The provider must still be enabled.
 func TestUnsolicitedSAMLResponseIsRejected(t *testing.T) {
 	t.Parallel()
+
 	s := newFixture(t)
 	corp, evil := testsaml.New(t, "https://corp.example"), testsaml.New(t, "https://evil.example")
 	for name, x := range map[string]*testsaml.Server{"corp": corp, "evil": evil} {
@@ -162,6 +175,7 @@ func TestUnsolicitedSAMLResponseIsRejected(t *testing.T) {
 			"name": name, "kind": "saml", "issuer": x.ID, "metadata": x.MetadataAsIDP(t), "provision": true,
 		})
 	}
+
 	begin := func() string { // the id of a login at corp
 		at := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=corp"))
 		if at.ExternalURL == nil {
@@ -169,6 +183,7 @@ func TestUnsolicitedSAMLResponseIsRejected(t *testing.T) {
 		}
 		return at.ExternalURL.Query().Get("RelayState")
 	}
+
 	answer := func(x *testsaml.Server, request, relay string, changes ...func(*saml.Grant)) *testbrowser.Page {
 		g := x.NewGrant(s.issuer, request)
 		for _, change := range changes {
@@ -176,13 +191,16 @@ func TestUnsolicitedSAMLResponseIsRejected(t *testing.T) {
 		}
 		return s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {x.EncodeResponse(t, g)}, "RelayState": {relay}}))
 	}
+
 	refused := func(name string, p *testbrowser.Page) {
 		t.Helper()
 		assert.Equal(t, 400, p.Status, name)
 		assert.Nil(t, p.ExternalURL, name)
 	}
+
 	refused("a response that nobody asked for", answer(corp, "", ""))
 	refused("RelayState is an address", answer(corp, "", "https://evil.example/"))
+
 	id := begin()
 	refused("a response without InResponseTo", answer(corp, "", id))
 	refused("another request's", answer(corp, "_other", id))
@@ -193,9 +211,11 @@ func TestUnsolicitedSAMLResponseIsRejected(t *testing.T) {
 	refused("one that has ended", answer(corp, id, id, func(g *saml.Grant) { g.Now -= 3600 }))
 	refused("one of tomorrow", answer(corp, id, id, func(g *saml.Grant) { g.Now += 86_400 }))
 	refused("a name for this login alone", answer(corp, id, id, func(g *saml.Grant) { g.Subject.Format = saml.NameTransient }))
+
 	p := answer(corp, id, id)
 	assert.Contains(t, p.Text, "corp/ada", "the honest answer: %d", p.Status)
 	refused("another answer to the same request", answer(corp, id, id))
+
 	id = begin()
 	s.patch("identity-providers/corp", 200, `{"enabled":false}`)
 	refused("of a provider that was disabled meanwhile", answer(corp, id, id))

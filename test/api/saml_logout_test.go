@@ -37,6 +37,7 @@ func (s *fixture) findLogoutRequest(p *testbrowser.Page, x *testsaml.Server) (*s
 	metadata, err := saml.ReadMetadata([]byte(s.getText("/saml/metadata")), "", time.Now().Unix())
 	require.NoError(s.t, err)
 	keys := saml.PublicKeys(metadata.IDP.Signing)
+
 	for _, f := range p.Forms {
 		if f.Action != x.ID+"/slo" {
 			continue
@@ -50,15 +51,18 @@ func (s *fixture) findLogoutRequest(p *testbrowser.Page, x *testsaml.Server) (*s
 		require.NoError(s.t, err)
 		return r, f.Values.Get("RelayState")
 	}
+
 	frame := regexp.MustCompile(`<iframe src="(` + regexp.QuoteMeta(x.ID) + `/slo\?[^"]*)"`).FindStringSubmatch(p.Text)
 	if frame == nil {
 		return nil, ""
 	}
+
 	to, err := url.Parse(html.UnescapeString(frame[1]))
 	require.NoError(s.t, err)
 	if err := saml.VerifyQuery(to.RawQuery, "SAMLRequest", keys); err != nil {
 		s.t.Errorf("the logout request to %s: %v", x.ID, err)
 	}
+
 	data, err := saml.DecodeRedirect(to.Query().Get("SAMLRequest"))
 	require.NoError(s.t, err)
 	r, err := saml.ReadRequest(data)

@@ -365,10 +365,12 @@ func (s scimClient) newPasswordLogin() (*Client, func(name, password, scope stri
 
 func TestSCIMPasswordAdministersNothingAfterAPromotion(t *testing.T) {
 	t.Parallel()
+
 	s := startSCIM(t)
 	s.admin.register("roles", "admin", "author")
 	s.admin.Expect(201, "POST", "/admin/v1/groups", `{"name":"ops","roles":["admin"]}`)
 	client, login := s.newPasswordLogin()
+
 	for _, c := range []struct{ name, change, scope string }{
 		{"direct", `{"roles":["admin"]}`, "keyraft:admin"},
 		{"group", `{"groups":["ops"]}`, "keyraft:admin"},
@@ -378,14 +380,17 @@ func TestSCIMPasswordAdministersNothingAfterAPromotion(t *testing.T) {
 		assert.Empty(t, s.account(id)["warnings"], c.name)
 		refresh := login(c.name, phrase, "profile offline_access").Field("refresh_token")
 		require.NotEmpty(t, refresh, c.name)
+
 		s.admin.Expect(200, "PATCH", "/admin/v1/users/"+id, c.change)
 		if c.name == "later" {
 			s.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"keyraft:apis","roles":["author"]}`)
 		}
 		s.change(200, "/Users/"+id, `{"op":"replace","path":"displayName","value":"Eve"}`)
+
 		assert.Equal(t, "invalid_scope", login(c.name, phrase, c.scope).JSON["error"], c.name)
 		assert.Equal(t, 200, login(c.name, phrase, "profile").Status, c.name)
 		assert.Contains(t, fmt.Sprint(s.account(id)["warnings"]), "cannot administer", c.name)
+
 		s.admin.Expect(200, "POST", "/admin/v1/users/"+id+"/password", `{"password":"one that only she knows"}`)
 		assert.Equal(t, "invalid_scope", login(c.name, "one that only she knows", c.scope).JSON["error"], c.name)
 		client.Expect(400, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", refresh))
@@ -603,16 +608,20 @@ func (h *openAPISuite) checkSCIM() {
 	h.checkAdmin("GET", "scim-sources", nil, 200)
 	h.checkAdmin("PUT", "scim-sources/hr", h.checkAdmin("GET", "scim-sources/hr", nil, 200).JSON, 200)
 	h.checkAdmin("PATCH", "scim-sources/hr", `{"trust_email":true}`, 200)
+
 	h.checkAdmin("GET", "scim-sources/hr/unjoined", nil, 200)
 	h.checkAdmin("POST", "scim-sources/hr/disable-unjoined", nil, 409)
+
 	h.checkAdmin("POST", "identity-providers", `{"name":"staff","issuer":"https://staff.example","client_id":"c","client_secret":"s"}`, 201)
 	h.checkAdmin("POST", "scim-sources", `{"name":"staff","identity_provider":"staff","join_by":"userName"}`, 201)
 	h.checkAdmin("POST", "scim-sources/staff/disable-unjoined?wait=gateways", nil, 200)
 	h.checkAdmin("DELETE", "scim-sources/staff", nil, 204)
 	h.checkAdmin("DELETE", "identity-providers/staff", nil, 204)
+
 	check := func(method, path string, body any, status int) Response {
 		return h.check(apiCall{method: method, path: "/scim/v2/" + path, body: body, auth: auth, status: status})
 	}
+
 	for _, path := range []string{"ServiceProviderConfig", "ResourceTypes", "ResourceTypes/User", "Schemas", "Schemas/" + scimEnterprise} {
 		check("GET", path, nil, 200)
 	}
@@ -621,6 +630,7 @@ func (h *openAPISuite) checkSCIM() {
 		check(method, "Me", nil, 501)
 	}
 	check("POST", ".search", `{"filter":"userName pr"}`, 200)
+
 	for endpoint, body := range map[string]string{"Users": scimUser("provisioned"), "Groups": scimGroup("provisioned")} {
 		path := endpoint + "/" + check("POST", endpoint, body, 201).Field("id")
 		check("GET", endpoint, nil, 200)
@@ -630,5 +640,6 @@ func (h *openAPISuite) checkSCIM() {
 		check("PATCH", path, scimPatch(`{"op":"add","path":"externalId","value":"x"}`), 200)
 		check("DELETE", path, nil, 204)
 	}
+
 	h.checkAdmin("DELETE", "scim-sources/hr", nil, 204)
 }

@@ -226,8 +226,10 @@ func TestTheLibrariesOfWSO2sBackendsAcceptTheJWT(t *testing.T) {
 	testsuite.Join(t, "verifiers")
 	testsuite.Program(t, "npm", "npm")
 	testsuite.Program(t, "python3", "python3-venv")
+
 	dir := testsuite.InstallOnce(t, `npm init -y && npm install --save-exact --no-audit byu-jwt@3.1.2
 		python3 -m venv . && bin/pip install --no-compile cryptography==51.0.1 PyJWT==2.15.1`)
+
 	f := newMCPFixture(t)
 	for caller, jwt := range f.collectAssertions(t) {
 		parts := strings.Split(jwt, ".")
@@ -236,6 +238,7 @@ func TestTheLibrariesOfWSO2sBackendsAcceptTheJWT(t *testing.T) {
 		payload, err := json.Marshal(claims)
 		require.NoError(t, err)
 		forged := parts[0] + "." + base64.RawURLEncoding.EncodeToString(payload) + "." + parts[2]
+
 		for script, program := range map[string]string{"byu.cjs": "node", "pyjwt.py": dir + "/bin/python"} {
 			read := func(jwt string) (string, error) {
 				cmd := exec.CommandContext(t.Context(), program, "testdata/wso2_backends/"+script, "http://"+f.addr["listen"], jwt)
@@ -243,9 +246,11 @@ func TestTheLibrariesOfWSO2sBackendsAcceptTheJWT(t *testing.T) {
 				out, err := cmd.CombinedOutput()
 				return strings.TrimSpace(string(out)), err
 			}
+
 			user, err := read(jwt)
 			require.NoError(t, err, "%s and %s: %s", script, caller[0], user)
 			assert.Equal(t, caller[1], user, "%s and %s", script, caller[0])
+
 			_, err = read(forged)
 			assert.Error(t, err, "%s and a forged JWT", script)
 		}
@@ -281,21 +286,26 @@ func TestWSO2sCodesTellWhyASubscriptionDoesNotCount(t *testing.T) {
 
 func TestAClaimArrivesInTheHeaderThatTheAPINames(t *testing.T) {
 	t.Parallel()
+
 	f := newMCPFixture(t)
 	doors := f.openDoors(t)
 	f.acme.Await(200, "PATCH", "/admin/v1/clients/machine", `{"claim_rules":[{"claim":"org","value":"north"}]}`)
 	token := "Bearer " + f.issue("other:use", mcp+"/plain")
+
 	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"claim_headers":["org=X-Org-ID","client_id=X-Forwarded-User","email=X-User-Email"],
 		"operations":[{"path":"/*"},{"path":"/open","public":true}]}`)
 	testwait.Until(t, "the new rules", func() bool { return doors["proxy"]("/plain/open").status == 200 })
+
 	for _, name := range []string{"proxy", "gRPC"} {
 		got := doors[name]("/plain/a", "Authorization", token, "X-Org-ID", "forged").header
 		assert.Equal(t, []string{"north"}, got.Values("X-Org-ID"), name)
 		assert.Equal(t, "machine", got.Get("X-Forwarded-User"), name)
 	}
+
 	answer := f.at(t, "listen").As(token).Expect(204, "GET", "/validate?api=plain", nil,
 		"X-Forwarded-Method", "GET", "X-Forwarded-Uri", "/plain/a")
 	assert.Equal(t, "north", answer.Header.Get("X-Org-ID"))
+
 	for name, send := range doors {
 		for _, spelling := range []string{"X-User-Email", "x_user_email", "X-Org-ID"} {
 			for _, got := range []seen{send("/plain/a", "Authorization", token, spelling, "forged"), send("/plain/open", spelling, "forged")} {
@@ -303,6 +313,7 @@ func TestAClaimArrivesInTheHeaderThatTheAPINames(t *testing.T) {
 			}
 		}
 	}
+
 	for _, header := range []string{
 		"", "Authorization", "Host", "X-Keyraft-Subject", "X-JWT-Assertion", "X-Forwarded-For", "X-Plain-Key", "X_Org", "Set-Cookie",
 		"X-HTTP-Method-Override", "X-Original-URL", "OpenAI-Organization",

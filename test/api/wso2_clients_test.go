@@ -47,6 +47,7 @@ func wso2ClientRows() []wso2Row {
 		ofREST = `{"callbackUrl":"www.google.lk","clientName":"rest_api_publisher","owner":"admin","grantType":"client_credentials password refresh_token","saasApp":true}`
 		noLife = `{"application_access_token_expiry_time":"N/A","user_access_token_expiry_time":"N/A","refresh_token_expiry_time":"N/A","id_token_expiry_time":"N/A"}`
 	)
+
 	login := "grant_type=password&scope=read&username=alice&password=" + url.QueryEscape(phrase)
 	return []wso2Row{
 		{

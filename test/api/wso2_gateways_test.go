@@ -82,9 +82,11 @@ func TestWSO2GatewaysLearnOfARestore(t *testing.T) {
 
 func TestWSO2GatewaysLearnThatOtherServersTokensHaveEnded(t *testing.T) {
 	t.Parallel()
+
 	revoke := func(target object) func(*foreignFixture, string) {
 		return func(f *foreignFixture, _ string) { revokeAndWait(&f.Client, target) }
 	}
+
 	for name, c := range map[string]struct {
 		end       func(f *foreignFixture, application string)
 		endsLater bool // also the tokens that the server issues afterwards
@@ -105,6 +107,7 @@ func TestWSO2GatewaysLearnThatOtherServersTokensHaveEnded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			f := newForeignFixture(t, nil)
 			application := f.addKey(&f.Client, "default", "shop", false)
 			issue := func(ahead int64) string {
@@ -112,6 +115,7 @@ func TestWSO2GatewaysLearnThatOtherServersTokensHaveEnded(t *testing.T) {
 			}
 			token := issue(0)
 			require.False(t, f.isRevokedAtWSO2("", token))
+
 			c.end(f, application)
 			f.expect(gateway.Revoked, token, name)
 			assert.True(t, f.isRevokedAtWSO2("", token))

@@ -31,6 +31,7 @@ func wso2ManagerRows() []wso2Row {
 	ours := func(m *wso2Fixture, name string) Response {
 		return m.Expect(200, "GET", "/admin/v1/key-managers/"+name, nil)
 	}
+
 	return []wso2Row{
 		{name: "/api/am/admin/v4/key-managers", on: func(m *wso2Fixture) {
 			creation := m.addKeyManager("flat", `"consumerKeyClaim":"azp"`)

@@ -178,6 +178,7 @@ func parseAll() (out []file, err error) {
 		if !strings.HasSuffix(path, ".go") {
 			return nil
 		}
+
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return err
@@ -186,6 +187,7 @@ func parseAll() (out []file, err error) {
 		if err != nil {
 			return err
 		}
+
 		rel, err := filepath.Rel(root, path)
 		if err != nil {
 			return err

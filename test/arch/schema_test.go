@@ -34,19 +34,23 @@ func TestProtobufSchema(t *testing.T) {
 	if err != nil && !(*update && os.IsNotExist(err)) {
 		t.Fatal(err)
 	}
+
 	var kept []string
 	for line := range strings.Lines(string(raw)) {
 		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
 			kept = append(kept, line)
 		}
 	}
+
 	now := schemaLines(t)
 	if len(now) < 150 {
 		t.Fatalf("found only %d lines of schema: are all files looked at?", len(now))
 	}
+
 	for _, line := range kept {
 		assert.Contains(t, now, line, "%q is gone or was changed: nodes and logs of released versions still have it; add a field or a message instead", line)
 	}
+
 	var fresh []string
 	for _, line := range now {
 		if !slices.Contains(kept, line) {
@@ -56,10 +60,12 @@ func TestProtobufSchema(t *testing.T) {
 	if len(fresh) == 0 {
 		return
 	}
+
 	if !*update {
 		t.Errorf("%d lines of schema are new, the first is %q: see \"Change a .proto file\" in docs/internals/recipes.md", len(fresh), fresh[0])
 		return
 	}
+
 	if len(raw) == 0 {
 		raw = []byte("# Every released protobuf field: message.field = number type label. Lines are only added.\n")
 	}
@@ -121,6 +127,7 @@ func protoFiles(t *testing.T) (out []protoreflect.FileDescriptor) {
 		if !strings.HasSuffix(d.Name(), ".proto") {
 			return nil
 		}
+
 		name, err := filepath.Rel(root, path)
 		if err != nil {
 			return err
@@ -128,6 +135,7 @@ func protoFiles(t *testing.T) (out []protoreflect.FileDescriptor) {
 		if name = filepath.ToSlash(name); name == handwrittenProto {
 			return nil
 		}
+
 		file, err := protoregistry.GlobalFiles.FindFileByPath(name)
 		if err != nil {
 			return fmt.Errorf("%s: import its package in this test: %w", name, err)
@@ -135,6 +143,7 @@ func protoFiles(t *testing.T) (out []protoreflect.FileDescriptor) {
 		out = append(out, file)
 		return nil
 	})
+
 	require.NoError(t, err)
 	return out
 }

@@ -103,6 +103,7 @@ func TestRetiredWordsStayOut(t *testing.T) {
 			}
 		}
 	}
+
 	code := regexp.MustCompile("(?s)```.*?```|`[^`\n]*`")
 	for _, pattern := range []string{
 		"README.md", "sdk/*/README.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md", "docs/openapi.yaml", "docs/openapi/*.yaml",
@@ -122,6 +123,7 @@ func TestRetiredWordsStayOut(t *testing.T) {
 			}
 		}
 	}
+
 	for _, f := range parse(t) {
 		isProgram := !strings.HasPrefix(f.path, "test/") && !strings.HasPrefix(f.path, "loadtest/") && !strings.HasPrefix(f.path, "tools/")
 		ast.Inspect(f.ast, func(node ast.Node) bool {

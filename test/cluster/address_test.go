@@ -73,11 +73,13 @@ func TestAddressesChangeAtOnce(t *testing.T) {
 			t.Parallel()
 			faketime.Run(t, func(t *testing.T) {
 				c := testcluster.Start(t, 3)
+
 				var old []string
 				for _, n := range c.Nodes() {
 					old = append(old, n.ClusterAddr())
 					n.Kill()
 				}
+
 				for i, n := range c.Nodes() {
 					if takes != nil {
 						restartAt(t, n, old[takes[i]])
@@ -87,6 +89,7 @@ func TestAddressesChangeAtOnce(t *testing.T) {
 					hint := c.Nodes()[0].ClusterAddr() + "\n" // the way out in docs/operate/deploy.md
 					require.NoError(t, os.WriteFile(filepath.Join(n.Dir, "peers.txt"), []byte(hint), 0o600))
 				}
+
 				awaitAddresses(c)
 				c.AwaitVoters(3)
 				mustRevoke(t, c.Nodes()[2], "r7")
@@ -208,16 +211,19 @@ func TestElectionsWorkWithoutDNS(t *testing.T) {
 				return []string{"127.0.0.1"}, nil
 			}
 		}})
+
 		for _, n := range c.Nodes() {
 			c.WaitFor(n.Name+" to record both other nodes", func() bool {
 				text, _ := os.ReadFile(filepath.Join(n.Dir, "peers.txt"))
 				return strings.Count(string(text), "127.0.0.1:") == 2
 			})
 		}
+
 		old, others := c.AwaitLeader(), c.Followers()
 		silent.Store(true)
 		old.Kill()
 		mustRevoke(t, awaitNewLeader(t, others...), "r17")
+
 		old.Restart()
 		old.AwaitReady()
 		assertRevokedAt(t, old, "r17")

@@ -96,6 +96,7 @@ func TestNodeWithAWrongClockServesNothing(t *testing.T) {
 		var clocks nodeClocks
 		c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1, Now: clocks.now})
 		healthyNode := c.Nodes()[0]
+
 		for _, n := range c.Nodes()[2:] {
 			for offset, text := range map[time.Duration]string{-time.Hour: "behind the other voters", time.Minute: "ahead of the other voters"} {
 				clocks.set(n.Name, offset)
@@ -105,6 +106,7 @@ func TestNodeWithAWrongClockServesNothing(t *testing.T) {
 				clocks.set(n.Name, 0)
 				n.AwaitReady()
 			}
+
 			n.Stop()
 			clocks.set(n.Name, 10*time.Minute)
 			n.Restart()
@@ -115,6 +117,7 @@ func TestNodeWithAWrongClockServesNothing(t *testing.T) {
 				}
 				return errors.Is(err, clock.ErrWrong)
 			})
+
 			clocks.set(n.Name, 0)
 			n.AwaitReady()
 		}

@@ -137,22 +137,26 @@ func TestDamagedSnapshotNeverLeavesAGap(t *testing.T) {
 			faketime.Run(t, func(t *testing.T) {
 				c := testcluster.StartWith(t, 1, testcluster.Options{Trailing: test.trailing})
 				n := c.Nodes()[0]
+
 				revokeMany(t, n, "first", 12)
 				snapshot(t, n)
 				revokeMany(t, n, "second", 12)
 				snapshot(t, n)
 				mustRevoke(t, n, "last")
+
 				n.Kill()
 				corruptSnapshots(t, n, test.damaged)
 				if test.loseState {
 					require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state")))
 				}
+
 				err := n.TryRestart()
 				if !test.starts {
 					require.ErrorContains(t, err, "join again", "it should refuse to start and say what to do")
 					return
 				}
 				require.NoError(t, err)
+
 				n.AwaitReady()
 				for _, target := range []string{"first-0", "second-0", "second-11", "last"} {
 					assertRevokedAt(t, n, target)
@@ -171,6 +175,7 @@ func TestAllNodesKilledAtOnce(t *testing.T) {
 		c.EqualChecksums()
 		before, sum, err := c.AwaitLeader().FSM().Checksum()
 		require.NoError(t, err)
+
 		done := make(chan struct{})
 		for _, n := range c.Nodes() {
 			go func() { n.Kill(); done <- struct{}{} }()
@@ -178,9 +183,11 @@ func TestAllNodesKilledAtOnce(t *testing.T) {
 		for range c.Nodes() {
 			<-done
 		}
+
 		for i := range c.Nodes() {
 			c.Nodes()[2-i].Restart()
 		}
+
 		for _, n := range c.Nodes() {
 			if _, err := n.View(t.Context(), state.Local); err == nil && n.CheckReady() != nil {
 				t.Errorf("%s serves before its first proof", n.Name)
@@ -188,6 +195,7 @@ func TestAllNodesKilledAtOnce(t *testing.T) {
 			n.AwaitReady()
 			assertRevokedAt(t, n, "all-29")
 		}
+
 		c.EqualChecksums()
 		index, after, err := c.AwaitLeader().FSM().Checksum()
 		require.NoError(t, err)
@@ -202,6 +210,7 @@ func TestAValueIsConsumedOnceAcrossNodes(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, shortLog)
+
 		use := func(n *testcluster.Node, id string) error {
 			r, err := proposeWithRetry(t, n, &command.Consume{Tenant: tenant, ValueKind: "jti", Id: id, ExpiresAt: time.Now().Unix() + 600})
 			if err != nil {
@@ -209,6 +218,7 @@ func TestAValueIsConsumedOnceAcrossNodes(t *testing.T) {
 			}
 			return r.Err()
 		}
+
 		require.NoError(t, use(c.Followers()[0], "t2"))
 		again := func(stage string) {
 			t.Helper()
@@ -219,6 +229,7 @@ func TestAValueIsConsumedOnceAcrossNodes(t *testing.T) {
 			}
 		}
 		again("at once")
+
 		absentNode := c.Followers()[1]
 		absentNode.Stop()
 		revokeMany(t, c.AwaitLeader(), "t2", 10)
@@ -226,6 +237,7 @@ func TestAValueIsConsumedOnceAcrossNodes(t *testing.T) {
 		absentNode.Restart()
 		absentNode.AwaitReady()
 		again("after an installed snapshot")
+
 		for _, n := range c.Nodes() {
 			n.Kill()
 		}
@@ -233,6 +245,7 @@ func TestAValueIsConsumedOnceAcrossNodes(t *testing.T) {
 			n.Restart()
 		}
 		again("after a restart of all")
+
 		c.EqualChecksums()
 	})
 }

@@ -54,6 +54,7 @@ func TestDamagedFilesNameTheRepair(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)
 		n := c.Nodes()[1]
+
 		for _, test := range []struct {
 			name, pattern string
 			change        func(string) error
@@ -72,12 +73,15 @@ func TestDamagedFilesNameTheRepair(t *testing.T) {
 			t.Log(test.name)
 			mustRevoke(t, n, "not-the-last "+test.name)
 			mustRevoke(t, n, test.name)
+
 			n.Stop()
 			damageFiles(t, n, test.pattern, test.change)
 			assertStartRefused(t, n, "'keyraft operator repair "+n.Dir+"'")
+
 			done, err := cluster.RepairFolder(n.Dir)
 			require.NoError(t, err, "the repair")
 			require.Contains(t, done.Next, test.next, "the repair")
+
 			n.Restart()
 			n.AwaitReady()
 			assertRevokedAt(t, n, test.name)

@@ -44,6 +44,7 @@ func TestOneFailedWriteStopsTheNode(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+
 			var armed atomic.Bool
 			failOnce := func(matches bool) error {
 				if matches && armed.CompareAndSwap(true, false) {
@@ -54,23 +55,27 @@ func TestOneFailedWriteStopsTheNode(t *testing.T) {
 			disk := errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				return failOnce(test.file != "" && op.Kind == test.kind && strings.Contains(op.Path, test.file))
 			}))
+
 			n := testcluster.StartWith(t, 1, testcluster.Options{
 				Write:    testwait.Patience,
 				Storage:  storage.Options{FS: disk, Stall: testwait.Patience},
 				LogFault: func(_, op string) error { return failOnce(test.file == "" && op == "store_logs") },
 			}).Nodes()[0]
 			revokeMany(t, n, "acknowledged", 3)
+
 			armed.Store(true)
 			if test.file == "" {
 				proposeInBackground(n)
 			} else if n.FSM().Flush() == nil {
 				t.Error("the flush has succeeded")
 			}
+
 			err := n.AwaitFatal(scrubPatience)
 			assert.ErrorIs(t, err, test.cause, "the node stops with")
 			assert.False(t, armed.Load(), "the node stops with")
 			_, err = n.Propose(timeoutContext(t, 100*time.Millisecond), revocation("after the fault"))
 			assert.Error(t, err, "the node has acknowledged a write after the fault")
+
 			n.Kill()
 			n.Restart()
 			for i := range 3 {
@@ -91,11 +96,13 @@ func TestAPowerLossOnAllNodesLosesNoWrite(t *testing.T) {
 			disk, _ := disks.LoadOrStore(cfg.NodeID, vfs.NewCrashableMem())
 			cfg.Storage = storage.Options{FS: disk.(*vfs.MemFS), MemTableBytes: 256 << 10}
 		}})
+
 		lost := false
 		for seed, percent := range []int{0, 50, 100} {
 			name := fmt.Sprint("round", seed)
 			writeNoise(t, c.AnyNode(), 6)
 			last := mustRevoke(t, c.AnyNode(), name)
+
 			for _, n := range c.Nodes() {
 				disk, _ := disks.Load(n.Name)
 				after := disk.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{
@@ -106,16 +113,19 @@ func TestAPowerLossOnAllNodesLosesNoWrite(t *testing.T) {
 			for _, n := range c.Nodes() {
 				n.Kill()
 			}
+
 			for i, n := range c.Nodes() {
 				n.Restart()
 				lost = lost || i == 0 && n.LocalView().Index() < last.Index // alone, the node cannot replay its log yet
 			}
+
 			for _, n := range c.Nodes() {
 				assertRevokedAt(t, n, name)
 				assertRevokedAt(t, n, "round0")
 			}
 			c.EqualChecksums()
 		}
+
 		assert.True(t, lost, "no power failure has cost the state anything")
 	})
 }
@@ -157,9 +167,11 @@ func TestWritesTimeOutWhileTheStoreStalls(t *testing.T) {
 			}
 			return nil
 		}))
+
 		c := testcluster.StartWith(t, 1, testcluster.Options{Storage: storage.Options{FS: disk, MemTableBytes: 256 << 10, Stall: time.Hour}})
 		n := c.Nodes()[0]
 		mustRevoke(t, n, "before")
+
 		flushes.close()
 		defer flushes.open()
 		acknowledged := uint64(0)
@@ -168,8 +180,10 @@ func TestWritesTimeOutWhileTheStoreStalls(t *testing.T) {
 			acknowledged = max(acknowledged, r.Index)
 			return errors.Is(err, command.ErrUnavailable) && readMetric(t, n, "keyraft_store_write_stalls_total") > 0
 		})
+
 		s := n.Status()
 		assert.LessOrEqual(t, s.LastIndex, s.AppliedIndex+8, "%d", s.AppliedIndex)
+
 		flushes.open()
 		after := mustRevoke(t, n, "after")
 		assert.Greater(t, after.Index, acknowledged, "the next write has the index %d, but %d was acknowledged", after.Index, acknowledged)

@@ -80,8 +80,10 @@ func TestANodeNoticesThatTheClusterLostWrites(t *testing.T) {
 			faketime.Run(t, func(t *testing.T) {
 				c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1})
 				n1, n2, n3 := c.Nodes()[0], c.Nodes()[1], c.Nodes()[2]
+
 				n2.Stop()
 				older := copyFolder(t, n2)
+
 				n3.Stop()
 				n2.Restart()
 				revokeMany(t, n1, "lost", 20)
@@ -89,6 +91,7 @@ func TestANodeNoticesThatTheClusterLostWrites(t *testing.T) {
 					snapshot(t, n1)
 				}
 				lostTerm := n1.Status().Term
+
 				n2.Kill()
 				if test.crash {
 					time.Sleep(2 * time.Second)
@@ -96,6 +99,7 @@ func TestANodeNoticesThatTheClusterLostWrites(t *testing.T) {
 				} else {
 					n1.Stop()
 				}
+
 				require.NoError(t, os.RemoveAll(n2.Dir))
 				require.NoError(t, os.Rename(older, n2.Dir))
 				n2.Restart()
@@ -105,11 +109,13 @@ func TestANodeNoticesThatTheClusterLostWrites(t *testing.T) {
 					return c.AwaitLeader().Status().Term > lostTerm
 				})
 				revokeMany(t, n2, "since", test.since)
+
 				n1.Restart()
 				assertRejoins(t, n1, "lost acknowledged writes")
 				assertRevokedAt(t, n1, "since-0")
 				mustRevoke(t, n1, "afterwards")
 				c.EqualChecksums()
+
 				kept := setAsideFolders(t, n1)
 				require.Len(t, kept, 1, "set aside")
 				_, backup, err := rescue(t, kept[0])

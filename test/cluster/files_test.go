@@ -61,6 +61,7 @@ func flipAt(text string) func(string) error {
 			return err
 		}
 		defer file.Close()
+
 		raw, err := os.ReadFile(path)
 		places := []int{19}
 		if text != "" {
@@ -74,6 +75,7 @@ func flipAt(text string) func(string) error {
 		if err != nil || len(places) == 0 {
 			return errors.Join(err, errors.New(path+" lacks "+text))
 		}
+
 		for _, at := range places {
 			if _, err := file.WriteAt([]byte{raw[at] ^ 2}, int64(at)); err != nil {
 				return err
@@ -144,11 +146,13 @@ func TestAStartRepairsOrExplainsEveryDamagedFile(t *testing.T) {
 			{"peers.txt", "127.0.0.1", "peers.txt", recovers, recovers, recovers, no, recovers},
 			{"*", "", ".", no, no, no, recovers, needsOwnDir},
 		}
+
 		// The damaged node has no vote, so that its old folders cannot disturb elections. TestANodeNoticesThatTheClusterLostWrites
 		// and TestDamagedFilesNameTheRepair cover voters.
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
 		leader, n := c.Nodes()[0], c.Nodes()[1]
 		copies := prepareCopies(t, n, c.Nodes()[2])
+
 		for _, kind := range kinds {
 			for _, test := range []struct {
 				name   string
@@ -166,8 +170,10 @@ func TestAStartRepairsOrExplainsEveryDamagedFile(t *testing.T) {
 				}
 				name := kind.pattern + " is " + test.name
 				t.Log(name)
+
 				replacePath(t, n.Dir, copies.good, ".")
 				test.damage()
+
 				followAdvice(t, n, test.want, func() { replacePath(t, n.Dir, copies.good, kind.whole) })
 				mustRevoke(t, leader, name)
 				assertRevokedAt(t, n, name)

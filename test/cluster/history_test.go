@@ -94,6 +94,7 @@ func (h *history) now() int64 { return time.Since(h.began).Nanoseconds() }
 func (h *history) do(t *testing.T, client int, n *cluster.Node, in input) {
 	ctx, cancel := ctxFor(6 * time.Second)
 	defer cancel()
+
 	call := h.now()
 	if in.op == opRead {
 		v, err := n.View(ctx, state.Linearizable)
@@ -102,6 +103,7 @@ func (h *history) do(t *testing.T, client int, n *cluster.Node, in input) {
 		}
 		return
 	}
+
 	r, err := n.Propose(ctx, commandOf(in))
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown):
@@ -169,6 +171,7 @@ func injectRandomFault(c *testcluster.Cluster, random *rand.Rand) (what string) 
 			}
 		}
 	}
+
 	pause := time.Duration(200+random.IntN(900)) * time.Millisecond
 	switch random.IntN(5) {
 	case 0, 1:
@@ -192,6 +195,7 @@ func injectRandomFault(c *testcluster.Cluster, random *rand.Rand) (what string) 
 		time.Sleep(pause)
 		c.Net.HealAll()
 	}
+
 	time.Sleep(time.Duration(random.IntN(600)) * time.Millisecond)
 	return what
 }
@@ -221,6 +225,7 @@ func runHistory(t *testing.T, seed uint64) bool {
 	t.Helper()
 	c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: quickHeartbeat})
 	h := &history{began: time.Now(), seqs: map[uint64]string{}}
+
 	var wg sync.WaitGroup
 	for client := range clients {
 		random := rand.New(rand.NewPCG(seed, uint64(client)))
@@ -230,16 +235,19 @@ func runHistory(t *testing.T, seed uint64) bool {
 			}
 		})
 	}
+
 	random := rand.New(rand.NewPCG(seed, 99))
 	var troubles []string
 	for time.Since(h.began) < historyTime {
 		troubles = append(troubles, injectRandomFault(c, random))
 	}
 	wg.Wait()
+
 	c.AwaitVoters(3)
 	c.EqualChecksums()
 	h.assertWritesKept(t, c)
 	h.check(t, seed)
+
 	done := 0
 	for _, o := range h.ops {
 		if o.Output.(int) == gotDone {

@@ -30,11 +30,13 @@ func TestAVoterJoinsAsANonVoter(t *testing.T) {
 		for _, n := range c.Nodes() {
 			n.Stop()
 		}
+
 		s, err := logstore.Open(filepath.Join(n1.Dir, "raft.db"), logstore.Options{})
 		require.NoError(t, err)
 		defer func() { _ = s.Close() }()
 		last, err := s.LogStore().LastIndex()
 		require.NoError(t, err)
+
 		entered := map[raft.ServerID]time.Time{}
 		votes := map[raft.ServerID]bool{"n1": true}
 		for i := uint64(1); i <= last; i++ {
@@ -43,6 +45,7 @@ func TestAVoterJoinsAsANonVoter(t *testing.T) {
 			if l.Type != raft.LogConfiguration {
 				continue
 			}
+
 			var changed []raft.ServerID
 			for _, server := range raft.DecodeConfiguration(l.Data).Servers {
 				switch at, known := entered[server.ID]; {
@@ -62,6 +65,7 @@ func TestAVoterJoinsAsANonVoter(t *testing.T) {
 			}
 			assert.LessOrEqual(t, len(changed), 1, "entry %d changes %v at once", i, changed)
 		}
+
 		assert.Len(t, votes, 3, "the log holds no way in for %v", votes)
 	})
 }

@@ -26,9 +26,11 @@ func TestAnUnconfirmedWriteSucceedsOnceAtTheNextLeader(t *testing.T) {
 		old, others := c.AwaitLeader(), c.Followers()
 		before := others[0].Status().LastIndex
 		code := &command.Consume{Tenant: tenant, ValueKind: "code", Id: "k14", ExpiresAt: time.Now().Unix() + 600}
+
 		for _, o := range others {
 			c.Net.HoldResponses(old.Name, o.Name) // they store it; the leader never learns
 		}
+
 		type answer struct {
 			r   command.Result
 			err error
@@ -38,13 +40,16 @@ func TestAnUnconfirmedWriteSucceedsOnceAtTheNextLeader(t *testing.T) {
 			r, err := node.Propose(context.Background(), code)
 			got <- answer{r, err}
 		}()
+
 		c.WaitFor("the followers to store it", func() bool { return others[0].Status().LastIndex > before })
 		leader := awaitNewLeader(t, others...)
 		c.WaitFor("the new leader to apply it", func() bool { return leader.FSM().View().Index() > before })
+
 		c.Net.HealAll()
 		a := <-got
 		require.NoError(t, a.err, "I3")
 		assert.NoError(t, a.r.Err(), "I3")
+
 		for _, n := range c.LiveNodes() {
 			r, err := n.Propose(timeoutContext(t, 10*time.Second), code)
 			assert.NoError(t, err, n.Name)
@@ -152,19 +157,23 @@ func TestTransferBesideStepDownLeavesNoStuckLeader(t *testing.T) {
 				defer close(done)
 				_ = node.TransferLeader(context.Background(), others[0].Name) // either way
 			}()
+
 			c.Net.IsolateNode(old.Name)
 			awaitNewLeader(t, others...)
 			c.Net.HealAll()
 			<-done
+
 			c.WaitFor("the old leader to follow", func() bool { return old.Status().LeaderID != "" })
 			if err := c.AnyNode().TransferLeader(timeoutContext(t, 10*time.Second), old.Name); err != nil {
 				t.Logf("back to %s: %v", old.Name, err)
 			}
+
 			began := time.Now()
 			mustRevoke(t, c.AnyNode(), "k15")
 			took := time.Since(began)
 			assert.LessOrEqual(t, took, 10*time.Second, "the first write after the transfers took %s", took)
 		}
+
 		c.EqualChecksums()
 	})
 }
@@ -224,6 +233,7 @@ func TestDrainHandsOver(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Heartbeat: 3 * time.Second}) // an election takes longer than this test allows
 		old, other := c.AwaitLeader(), c.Followers()[0]
+
 		stop, done := make(chan struct{}), make(chan error, 1)
 		node := other.RunningNode()
 		go func() {
@@ -239,16 +249,20 @@ func TestDrainHandsOver(t *testing.T) {
 			}
 			done <- err
 		}()
+
 		began := time.Now()
 		old.Stop()
 		assert.LessOrEqual(t, time.Since(began), 4*time.Second)
+
 		began = time.Now()
 		mustRevoke(t, other, "drained")
 		took := time.Since(began)
 		assert.LessOrEqual(t, took, 2*time.Second, "the first write after the drain took %s", took)
+
 		close(stop)
 		err := <-done
 		assert.NoError(t, err, "a write at another node during the drain")
+
 		old.Restart()
 		old.AwaitReady()
 		assertRevokedAt(t, old, "drained")

@@ -40,6 +40,7 @@ func TestFailedLoginsAddUpAcrossNodes(t *testing.T) {
 		const phrase = "a long phrase of mine"
 		_, err := newUserService(t, c.AwaitLeader()).Create(ctx, tenant, &identity.Profile{Username: "bob", Password: phrase})
 		require.NoError(t, err)
+
 		login := func(n *testcluster.Node, name, password, browser string) error {
 			t.Helper()
 			v, err := n.View(ctx, state.Linearizable)
@@ -52,17 +53,20 @@ func TestFailedLoginsAddUpAcrossNodes(t *testing.T) {
 			}
 			return err
 		}
+
 		names := []string{"bob", "BOB", "ｂｏｂ"}
 		for _, n := range c.LiveNodes() {
 			if err := login(n, "bob", phrase, ""); err != nil {
 				t.Fatalf("%s refuses the right password: %v", n.Name, err)
 			}
 		}
+
 		for i, n := range c.LiveNodes() {
 			if login(n, names[i], "another phrase", "") == nil {
 				t.Fatalf("%s takes a wrong password", n.Name)
 			}
 		}
+
 		locked := func(stage string) {
 			t.Helper()
 			for _, n := range c.LiveNodes() {
@@ -75,6 +79,7 @@ func TestFailedLoginsAddUpAcrossNodes(t *testing.T) {
 			}
 		}
 		locked("at once")
+
 		c.AwaitLeader().Kill()
 		// A read gives up after 3 s. The followers may need that long just to miss their leader.
 		for _, n := range c.LiveNodes() {

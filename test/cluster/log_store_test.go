@@ -40,26 +40,31 @@ func TestTheLogGoesOnAfterAGap(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 2, Trailing: 1})
 		leader, absentNode := c.Nodes()[0], c.Nodes()[1]
 		backup, _ := mustBackup(t, leader)
+
 		restore := func() {
 			_, err := leader.Restore(timeoutContext(t, 30*time.Second), bytes.NewReader(backup), member.RestoreOptions{})
 			require.NoError(t, err)
 		}
+
 		for round, makeGap := range []func(){func() { snapshot(t, leader) }, restore, func() { snapshot(t, leader) }} {
 			name := fmt.Sprint("gap", round)
 			absentNode.Kill()
 			before := inspectLog(t, absentNode)
 			revokeMany(t, leader, name, 4)
 			makeGap()
+
 			absentNode.Restart()
 			assertRevokedAt(t, absentNode, name+"-3")
 			mustRevoke(t, leader, name+" after")
 			c.EqualChecksums()
+
 			absentNode.Kill()
 			require.Greater(t, inspectLog(t, absentNode).FirstIndex, before.LastIndex+1, "round %d", round)
 			require.NoError(t, os.RemoveAll(filepath.Join(absentNode.Dir, "state"))) // the start must read the snapshot and the log
 			absentNode.Restart()
 			assertRevokedAt(t, absentNode, name+" after")
 		}
+
 		leader.Kill()
 		leader.Restart()
 		mustRevoke(t, leader, "at the end")

@@ -32,6 +32,7 @@ func startWriteLoad(t *testing.T, c *testcluster.Cluster) (stop func() []string)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var acked []string
+
 	for w := range 3 {
 		wg.Go(func() {
 			for i := 0; ; i++ {
@@ -40,11 +41,13 @@ func startWriteLoad(t *testing.T, c *testcluster.Cluster) (stop func() []string)
 					return
 				case <-time.After(loopPause):
 				}
+
 				nodes := c.Nodes()
 				node := nodes[(w+i)%len(nodes)].RunningNode()
 				if node == nil {
 					continue
 				}
+
 				ctx, cancel := ctxFor(5 * time.Second)
 				id := fmt.Sprintf("load-%d-%d", w, i)
 				r, err := node.Propose(ctx, revocation(id))
@@ -57,6 +60,7 @@ func startWriteLoad(t *testing.T, c *testcluster.Cluster) (stop func() []string)
 			}
 		})
 	}
+
 	return func() []string {
 		close(end)
 		wg.Wait()
@@ -118,6 +122,7 @@ func sendJoinRequestAt(
 	conn, err := transport.DialJoinWith(timeoutContext(t, 10*time.Second), c.Net.Dial, token.Addr, token.Fingerprint)
 	require.NoError(t, err)
 	defer func() { _ = conn.Close() }()
+
 	raw, err := json.Marshal(map[string]any{
 		"secret": token.Secret[:], "csr": csr, "node_id": node, "non_voter": false, "version": "test",
 		"format": format, "feature_level": level,
@@ -125,12 +130,14 @@ func sendJoinRequestAt(
 	require.NoError(t, err)
 	_, err = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...))
 	require.NoError(t, err)
+
 	var size [4]byte
 	_, err = io.ReadFull(conn, size[:])
 	require.NoError(t, err)
 	raw = make([]byte, binary.BigEndian.Uint32(size[:]))
 	_, err = io.ReadFull(conn, raw)
 	require.NoError(t, err)
+
 	var a struct {
 		Error string
 		Cert  []byte `json:"certificate"`
@@ -227,6 +234,7 @@ func TestJoinRefusalsSayWhatToDo(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 1)
 		other := testcluster.Start(t, 1)
+
 		ownToken, err := ca.ParseJoinToken(c.Nodes()[0].JoinTokenText(false))
 		require.NoError(t, err)
 		foreignToken, err := ca.ParseJoinToken(other.Nodes()[0].JoinTokenText(false))
@@ -235,6 +243,7 @@ func TestJoinRefusalsSayWhatToDo(t *testing.T) {
 		unknown.Secret = foreignToken.Secret
 		elsewhere := foreignToken
 		elsewhere.Addr = ownToken.Addr
+
 		for name, test := range map[string]struct {
 			token ca.JoinToken
 			node  string
@@ -247,6 +256,7 @@ func TestJoinRefusalsSayWhatToDo(t *testing.T) {
 			_, err := c.TryJoin(test.node, test.token.Encode(), nil)
 			assert.ErrorContains(t, err, test.want, name)
 		}
+
 		wrongKeys, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
 		_, err = c.TryJoin("r3", ownToken.Encode(), func(cfg *cluster.Config) { cfg.Keyring = wrongKeys })
@@ -287,6 +297,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 				if isCutOff {
 					c.Net.IsolateNode(x.Name)
 				}
+
 				require.NoError(t, leader.Remove(timeoutContext(t, 15*time.Second), x.Name, false))
 				if !isCutOff {
 					select {
@@ -296,6 +307,7 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 					}
 					assert.ErrorIs(t, x.CheckReady(), cluster.ErrRemoved)
 				}
+
 				x.Kill()
 				c.Net.HealAll()
 				term := leader.Status().Term
@@ -307,14 +319,17 @@ func TestRemovedNodeStaysOut(t *testing.T) {
 					assertRejectedByAll(t, c, x)
 					x.Kill()
 				}
+
 				mustRevoke(t, leader, "m4")
 				now := leader.Status()
 				assert.Equal(t, term, now.Term, "the leader was disturbed")
 				assert.Equal(t, "leader", now.State, "the leader was disturbed")
+
 				again, err := c.TryJoin(x.Name, c.Token(false), nil)
 				require.NoError(t, err, "joining anew")
 				again.AwaitReady()
 				assertRevokedAt(t, again, "m4")
+
 				if isCutOff { // the old one with the id of a member
 					again.Kill()
 					switch err := x.TryRestart(); {

@@ -73,12 +73,14 @@ func TestMetricsCountWrites(t *testing.T) {
 		job := cluster.Job{Name: "broken", Every: time.Millisecond, Run: func(context.Context) error { return errors.New("broken") }}
 		c := testcluster.StartWith(t, 3, testcluster.Options{Metrics: r.newRegistry, Write: 500 * time.Millisecond, Jobs: []cluster.Job{job}})
 		leader, other := c.AwaitLeader(), c.Followers()[0]
+
 		before := r.value(t, leader.Name, "keyraft_raft_entry_commands", "")
 		revoke := &command.Revoke{Tenant: tenant, TargetKind: "client", Target: "m", ExpiresAt: time.Now().Unix() + 600}
 		// The short write timeout is meant for the last step. One slow sync of the disk can exceed it.
 		_, err := proposeWithRetry(t, leader, revoke)
 		require.NoError(t, err)
 		assert.GreaterOrEqual(t, r.value(t, leader.Name, "keyraft_raft_entry_commands", ""), before+1, "%v", before)
+
 		_, err = other.Backup(t.Context(), io.Discard)
 		require.NoError(t, err)
 		_, err = other.Backup(t.Context(), failingWriter{})
@@ -86,9 +88,11 @@ func TestMetricsCountWrites(t *testing.T) {
 		for result, want := range map[string]float64{"ok": 1, "failed": 1} {
 			assert.Equal(t, want, r.value(t, other.Name, "keyraft_backups_total", result), result)
 		}
+
 		c.WaitFor("the failing job to be counted", func() bool { return r.value(t, leader.Name, "keyraft_leader_job_failures_total", "broken") > 1 })
 		got := r.value(t, leader.Name, "keyraft_leader_job_failures_total", "expire")
 		assert.Zero(t, got, "%v failures of a job that works", got)
+
 		for _, n := range c.Nodes() {
 			if n != other {
 				n.Kill()
@@ -111,6 +115,7 @@ func TestMetricsCountOnlyVoters(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{NonVoters: 1})
+
 		leaders := 0.0
 		for _, n := range c.Nodes() {
 			reg := prometheus.NewRegistry()
@@ -119,6 +124,7 @@ func TestMetricsCountOnlyVoters(t *testing.T) {
 			if n.Name == "x1" {
 				want = 0
 			}
+
 			c.WaitFor("the number of voters at "+n.Name, func() bool { return value(t, reg, "keyraft_voters", "") == 3 })
 			if got := value(t, reg, "keyraft_voter", ""); got != want {
 				t.Errorf("%s: keyraft_voter is %v, want %v", n.Name, got, want)
@@ -130,6 +136,7 @@ func TestMetricsCountOnlyVoters(t *testing.T) {
 			assert.WithinRange(t, n.CertificateExpires(), time.Now().Add(80*24*time.Hour), time.Now().Add(91*24*time.Hour), n.Name)
 		}
 		assert.EqualValues(t, 1, leaders)
+
 		var backup bytes.Buffer
 		_, err := c.AnyNode().Backup(t.Context(), &backup)
 		require.NoError(t, err, "a backup of a node whose metrics nobody collects")

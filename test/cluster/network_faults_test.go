@@ -77,6 +77,7 @@ func TestFlappingLinksLoseNoWrite(t *testing.T) {
 		random := rand.New(rand.NewPCG(4, 4))
 		mustRevoke(t, all[0], "before")
 		acked := []string{"before"}
+
 		for round := range 12 {
 			c.Net.CutLink(all[round%3].Name, all[(round+1)%3].Name)
 			if round%2 == 0 {
@@ -91,6 +92,7 @@ func TestFlappingLinksLoseNoWrite(t *testing.T) {
 			c.Net.HealAll()
 			time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
 		}
+
 		for _, n := range all {
 			mustRevoke(t, n, "after "+n.Name)
 		}

@@ -30,10 +30,12 @@ func TestAWriteSucceedsOnlyOnceItsNodeAppliedIt(t *testing.T) {
 			}
 		}})
 		leader, late := c.Nodes()[0], c.Nodes()[1]
+
 		slow.close()
 		defer slow.open()
 		keyed := command.WithKey(t.Context(), command.Key{1}, [8]byte{})
 		create := &command.PutClient{Client: &state.Client{Tenant: tenant, Id: "late"}}
+
 		c.WaitFor("the commit", func() bool {
 			ctx, cancel := ctxFor(time.Second)
 			defer cancel()
@@ -41,6 +43,7 @@ func TestAWriteSucceedsOnlyOnceItsNodeAppliedIt(t *testing.T) {
 			require.Error(t, err, "the write has the result %+v, but the node has not applied it", r)
 			return leader.LocalView().Client(tenant, "late") != nil && errors.Is(err, command.ErrOutcomeUnknown)
 		})
+
 		// A one-time value would be lost with an unknown outcome, and its caller needs only the result.
 		c.WaitFor("a result without the state", func() bool {
 			ctx, cancel := ctxFor(time.Second)
@@ -49,6 +52,7 @@ func TestAWriteSucceedsOnlyOnceItsNodeAppliedIt(t *testing.T) {
 				&command.Consume{Tenant: tenant, ValueKind: "jti", Id: "1", ExpiresAt: math.MaxInt32})
 			return err == nil && r.Err() == nil
 		})
+
 		slow.open()
 		c.WaitFor("the retry", func() bool {
 			r, err := late.Propose(keyed, create)

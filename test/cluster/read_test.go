@@ -30,12 +30,14 @@ func TestNonVoterDoesNotConfirmTheLeader(t *testing.T) {
 				rest = append(rest, n)
 			}
 		}
+
 		for _, v := range voters {
 			c.Net.CutBoth(old.Name, v.Name)
 			for _, x := range rest {
 				c.Net.CutBoth(x.Name, v.Name)
 			}
 		}
+
 		reads := 0
 		for old.Status().State == "leader" {
 			ctx, cancel := ctxFor(50 * time.Millisecond)
@@ -45,6 +47,7 @@ func TestNonVoterDoesNotConfirmTheLeader(t *testing.T) {
 			reads++
 		}
 		assert.GreaterOrEqual(t, reads, 2, "only %d reads were tried before the lease ended", reads)
+
 		leader := awaitNewLeader(t, voters...)
 		mustRevoke(t, leader, "k2")
 		ctx, cancel := ctxFor(100 * time.Millisecond)
@@ -52,6 +55,7 @@ func TestNonVoterDoesNotConfirmTheLeader(t *testing.T) {
 		if v, err := old.View(ctx, state.Linearizable); err == nil && !isRevoked(v, "k2") {
 			t.Error("I2: the old leader answers without the revocation")
 		}
+
 		c.Net.HealAll()
 		assertRevokedAt(t, old, "k2")
 		c.EqualChecksums()
@@ -96,17 +100,21 @@ func TestNewLeaderWaitsForItsTermStart(t *testing.T) {
 			}
 		}})
 		t.Cleanup(slow.open)
+
 		n2 := c.Nodes()[1]
 		if c.AwaitLeader() == n2 {
 			require.NoError(t, n2.TransferLeader(timeoutContext(t, 10*time.Second), "n1"))
 		}
+
 		slow.close()
 		mustRevoke(t, c.AwaitLeader(), "k4")
 		require.NoError(t, c.AwaitLeader().TransferLeader(timeoutContext(t, 10*time.Second), "n2"))
 		c.WaitFor("n2 leads", func() bool { return n2.Status().State == "leader" })
+
 		here, ok := startRead(t, n2), startRead(t, c.Nodes()[2])
 		assertReadBlocked(t, here, "the leader's state is behind its log")
 		assertReadBlocked(t, ok, "the leader's state is behind its log")
+
 		slow.open()
 		for _, got := range []<-chan readResult{here, ok} {
 			r := <-got

@@ -26,17 +26,21 @@ func TestARejoiningNodeVotesWhenItsLeaderDies(t *testing.T) {
 				<-resume
 			}
 		}})
+
 		emptied := c.Followers()[0]
 		mustRevoke(t, emptied, "before")
 		c.EqualChecksums()
+
 		emptied.Stop()
 		_, err := cluster.RepairFolder(emptied.Dir)
 		require.NoError(t, err)
 		held.Store(emptied.Name)
 		emptied.Restart()
 		c.WaitFor("the emptied node to know the leader", emptied.HasLeader)
+
 		c.AwaitLeader().Kill()
 		c.AwaitLeader()
+
 		release()
 		emptied.AwaitReady()
 		assertRevokedAt(t, emptied, "before")

@@ -26,11 +26,13 @@ func TestCertificateIsRenewed(t *testing.T) {
 			return out
 		}
 		before := serials()
+
 		ahead.Store(int64(61 * 24 * time.Hour)) // of 90 days
 		for _, n := range c.Nodes() {
 			n.Stop()
 			n.Restart() // looks at its certificate at once
 		}
+
 		c.AwaitVoters(3)
 		c.WaitFor("new serials", func() bool {
 			for id, serial := range serials() {
@@ -40,6 +42,7 @@ func TestCertificateIsRenewed(t *testing.T) {
 			}
 			return true
 		})
+
 		for _, n := range c.Nodes() {
 			n.Stop()
 			n.Restart()

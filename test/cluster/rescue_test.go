@@ -163,6 +163,7 @@ func TestTwoRescuesStayApart(t *testing.T) {
 		keys, err := seal.NewKeyring(seal.GenerateKey())
 		require.NoError(t, err)
 		opts := testcluster.Options{Keys: keys}
+
 		old := testcluster.StartWith(t, 3, opts)
 		survivors := old.Followers()
 		for _, n := range survivors {
@@ -171,6 +172,7 @@ func TestTwoRescuesStayApart(t *testing.T) {
 		for _, n := range old.Nodes() {
 			n.Kill()
 		}
+
 		rebuild := func(survivor *testcluster.Node) *testcluster.Cluster {
 			_, backup, err := rescue(t, survivor.Dir)
 			require.NoError(t, err)
@@ -180,8 +182,10 @@ func TestTwoRescuesStayApart(t *testing.T) {
 			assertRevokedAt(t, c.AnyNode(), "before")
 			return c
 		}
+
 		first, second := rebuild(survivors[0]), rebuild(survivors[1])
 		assert.NotEqual(t, second.AnyNode().ClusterID(), first.AnyNode().ClusterID(), "both rescues have the same cluster ID")
+
 		stray := second.AnyNode()
 		stray.Stop()
 		err = stray.TryRestartWith(func(cfg *cluster.Config) { cfg.Join = &cluster.JoinPlan{Token: first.Token(false)} })

@@ -112,6 +112,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		c := testcluster.Start(t, 3)
 		mustRevoke(t, c.AnyNode(), "s10")
 		old, h := mustBackup(t, c.AnyNode())
+
 		done := make(chan error, 2)
 		for _, n := range c.Followers() {
 			node := n.RunningNode()
@@ -120,6 +121,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 				done <- err
 			}()
 		}
+
 		good := 0
 		for range cap(done) {
 			if err := <-done; err == nil {
@@ -129,6 +131,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 			}
 		}
 		assert.NotZero(t, good, "neither restore was done")
+
 		assertRevokedAt(t, c.AwaitLeader(), "s10")
 		c.EqualChecksums()
 		got := c.AwaitLeader().FSM().View().Epoch()
@@ -200,6 +203,7 @@ func TestANodeRecoversFromASnapshotShorterThanItsLog(t *testing.T) {
 		c := testcluster.StartWith(t, 3, testcluster.Options{Trailing: 1, Heartbeat: 3 * time.Second})
 		old, others := c.AwaitLeader(), c.Followers()
 		revokeMany(t, old, "common", 5)
+
 		for _, o := range others {
 			c.Net.CutBoth(old.Name, o.Name)
 		}
@@ -210,6 +214,7 @@ func TestANodeRecoversFromASnapshotShorterThanItsLog(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
+
 		leader := awaitNewLeader(t, others...)
 		c.WaitFor("the new term to start", func() bool {
 			_, err := leader.View(timeoutContext(t, time.Second), state.Linearizable)
@@ -217,6 +222,7 @@ func TestANodeRecoversFromASnapshotShorterThanItsLog(t *testing.T) {
 		})
 		orphans, at := old.Status().LastIndex, leader.Status().LastIndex
 		require.Greater(t, orphans, at, "the old leader's log ends at %d, the new one's at %d already", orphans, at)
+
 		snapshot(t, leader)
 		c.Net.HealAll()
 		if err := old.AwaitFatal(20 * time.Second); err == nil {
@@ -224,6 +230,7 @@ func TestANodeRecoversFromASnapshotShorterThanItsLog(t *testing.T) {
 		} else {
 			t.Log(err)
 		}
+
 		old.Kill()
 		old.Restart()
 		old.AwaitReady()
@@ -246,17 +253,21 @@ func TestRestoreThatLostItsMajorityFails(t *testing.T) {
 			}
 			return 0
 		}})
+
 		mustRevoke(t, c.AnyNode(), "k11")
 		old, h := mustBackup(t, c.AnyNode())
 		lead := c.AwaitLeader()
+
 		armed.Store(true)
 		got, err := lead.Restore(timeoutContext(t, 20*time.Second), bytes.NewReader(old), member.RestoreOptions{})
 		assert.Error(t, err, "a restore without a majority was reported as done: %+v", got)
 		require.False(t, armed.Load(), "the leader was never cut off")
+
 		// The simulation found this with seed 5001: a gateway took the lost epoch, and then refused every node.
 		if v, err := lead.View(timeoutContext(t, 100*time.Millisecond), state.Local); err == nil && v.Epoch() != h.Epoch {
 			t.Errorf("the isolated node serves epoch %d, which the cluster has not committed", v.Epoch())
 		}
+
 		var rest []*testcluster.Node
 		for _, n := range c.Nodes() {
 			if n != lead {
@@ -264,10 +275,12 @@ func TestRestoreThatLostItsMajorityFails(t *testing.T) {
 			}
 		}
 		next := mustRevoke(t, rest[0], "k11-after")
+
 		c.Net.HealAll()
 		err = lead.AwaitFatal(30 * time.Second)
 		assert.ErrorContains(t, err, "join again", "what stops it doesn't say what to do")
 		lead.Kill()
+
 		assert.Equal(t, h.Epoch, next.Epoch)
 		assert.Equal(t, h.Epoch, rest[1].FSM().View().Epoch())
 		c.EqualChecksums()
@@ -283,6 +296,7 @@ func TestANodeStopsDuringARestore(t *testing.T) {
 		n := c.AwaitLeader()
 		mustRevoke(t, n, "kept")
 		old, h := mustBackup(t, n)
+
 		var armed atomic.Bool
 		installing := make(chan struct{})
 		slowInstall := errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -293,9 +307,11 @@ func TestANodeStopsDuringARestore(t *testing.T) {
 			}
 			return nil
 		})
+
 		n.Stop()
 		require.NoError(t, n.TryRestartWith(func(c *cluster.Config) { c.Storage.FS = errorfs.Wrap(vfs.Default, slowInstall) }))
 		n.AwaitReady()
+
 		armed.Store(true)
 		running := n.RunningNode()
 		restored := make(chan error, 1)
@@ -308,8 +324,10 @@ func TestANodeStopsDuringARestore(t *testing.T) {
 		case err := <-restored:
 			t.Fatalf("the restore ended before it installed the backup: %v", err)
 		}
+
 		n.Stop()
 		<-restored // the outcome may be unknown to the caller
+
 		n.Restart()
 		n.AwaitReady()
 		assertRevokedAt(t, n, "kept")
@@ -324,18 +342,22 @@ func TestARestoreNeedsItsSafetyBackup(t *testing.T) {
 		leader, follower := c.AwaitLeader(), c.Followers()[0]
 		old, taken := mustBackup(t, follower)
 		head := mustRevoke(t, follower, "later").Head
+
 		restore := func(opts member.RestoreOptions) (member.RestoreResult, error) {
 			return follower.Restore(timeoutContext(t, time.Minute), bytes.NewReader(old), opts)
 		}
+
 		dir := filepath.Join(leader.Dir, "safety-backups")
 		require.NoError(t, os.WriteFile(dir, nil, 0o600)) // a file is in the folder's way
 		var refused *member.RefusedError
 		_, err := restore(member.RestoreOptions{})
 		require.ErrorAs(t, err, &refused)
 		require.Equal(t, "safety_backup_failed", refused.Code)
+
 		got, err := restore(member.RestoreOptions{DryRun: true})
 		require.NoError(t, err)
 		require.Equal(t, taken.Epoch, got.Epoch)
+
 		require.NoError(t, os.Remove(dir))
 		for range 4 {
 			got, err := restore(member.RestoreOptions{})
@@ -347,6 +369,7 @@ func TestARestoreNeedsItsSafetyBackup(t *testing.T) {
 			assert.Equal(t, head, header.Head)
 			head = got.Head
 		}
+
 		files, _ := os.ReadDir(dir)
 		assert.Len(t, files, 3)
 	})

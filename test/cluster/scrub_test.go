@@ -50,10 +50,12 @@ func TestTheScrubRepairs(t *testing.T) {
 				snapshot(t, n)
 				mustRevoke(t, n, "in the log")
 				mustRevoke(t, n, "at the end")
+
 				damageFiles(t, n, test.pattern, test.change)
 				c.WaitFor("a repair", func() bool { return readMetric(t, n, "keyraft_scrub_repairs_total") > 0 })
 				awaitScrubs(t, c, n)
 				c.WaitFor("node.json", func() bool { return cluster.CheckDataFolder(n.Dir) == nil })
+
 				n.Kill()
 				require.NoError(t, os.RemoveAll(filepath.Join(n.Dir, "state"))) // the start must read the snapshot and the log
 				n.Restart()
@@ -171,6 +173,7 @@ func TestRowsThatDifferAreFound(t *testing.T) {
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.StartWith(t, 1, testcluster.Options{NonVoters: 1, Change: scrubOften})
 		leader, outlier := c.Nodes()[0], c.Nodes()[1]
+
 		round := 0
 		writeUntil := func(what string, done func() bool) {
 			c.WaitFor(what, func() bool {
@@ -181,6 +184,7 @@ func TestRowsThatDifferAreFound(t *testing.T) {
 			})
 		}
 		writeUntil("equal checksums", func() bool { return readMetric(t, outlier, "keyraft_scrub_comparisons_total") > 0 })
+
 		outlier.Stop()
 		db, err := storage.Open(filepath.Join(outlier.Dir, "state", "db-000001"), storage.Options{})
 		require.NoError(t, err)
@@ -188,6 +192,7 @@ func TestRowsThatDifferAreFound(t *testing.T) {
 		b.Set(storage.Key(0x12, tenant, "mallory"), []byte("admin")) // a user name
 		require.NoError(t, errors.Join(b.Commit(), db.Close()))
 		outlier.Restart()
+
 		writeUntil("the odd node to stop", func() bool {
 			err := outlier.CheckReady()
 			return err != nil && strings.Contains(err.Error(), "checksum of its rows")

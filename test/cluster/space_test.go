@@ -197,17 +197,21 @@ func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
 		}})
 		n := c.Nodes()[0]
 		revokeMany(t, n, "kept", 3)
+
 		fillsUp.Store(true)
 		assert.ErrorContains(t, n.Snapshot(), "too little free space", "the disk fills during the snapshot")
+
 		disks.set(noSpace, n)
 		assert.ErrorContains(t, n.Snapshot(), "a snapshot needs about", "the disk is full before the snapshot")
 		left, _ := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
 		assert.Empty(t, left, "left behind")
+
 		fillsUp.Store(false)
 		disks.set(lowSpace, n)
 		awaitWatermarks(t, c, n, 1, 1)
 		awaitRefusal(t, c, n, ordinaryWrite(), "an operator must free")
 		require.NoError(t, n.Snapshot())
+
 		n.Kill()
 		n.Restart()
 		assertRevokedAt(t, n, "kept-2")

@@ -26,6 +26,7 @@ func TestAStopWaitsForNoEntryThatRaftForgot(t *testing.T) {
 			}})
 			n := c.AnyNode()
 			node := n.RunningNode()
+
 			held.Store(true)
 			var callers sync.WaitGroup
 			for range 4 { // one entry is being applied, the others wait
@@ -33,6 +34,7 @@ func TestAStopWaitsForNoEntryThatRaftForgot(t *testing.T) {
 				time.Sleep(20 * time.Millisecond) // an entry of its own for each
 			}
 			<-arrived
+
 			ended := make(chan struct{})
 			go func() {
 				defer close(ended)
@@ -41,6 +43,7 @@ func TestAStopWaitsForNoEntryThatRaftForgot(t *testing.T) {
 			time.Sleep(50 * time.Millisecond) // raft has been notified
 			held.Store(false)
 			close(gate)
+
 			select {
 			case <-ended:
 			case <-time.After(20 * time.Second):

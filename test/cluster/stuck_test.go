@@ -50,10 +50,13 @@ func TestStuckTransferStopsTheLeader(t *testing.T) {
 			faketime.Run(t, func(t *testing.T) {
 				c := testcluster.Start(t, 3)
 				mustRevoke(t, c.AnyNode(), "before")
+
 				stuck := arrange(t, c)
 				assert.ErrorContains(t, stuck.AwaitFatal(10*time.Second), "a leadership transfer never ended")
+
 				stuck.Kill()
 				mustRevoke(t, c.AnyNode(), "after")
+
 				stuck.Restart()
 				stuck.AwaitReady()
 				assertRevokedAt(t, stuck, "after")

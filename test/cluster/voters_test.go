@@ -29,23 +29,28 @@ func TestNoVoterIsMadeBesideOneThatLags(t *testing.T) {
 			}
 			return nil
 		}})
+
 		old := c.Nodes()[0]
 		if c.AwaitLeader() != old {
 			require.NoError(t, c.AwaitLeader().TransferLeader(timeoutContext(t, 10*time.Second), old.Name))
 			c.WaitFor("n1 to lead", func() bool { return old.Status().State == "leader" })
 		}
+
 		armed.Store(true)
 		node := old.RunningNode()
 		go func() { _, _ = node.Propose(context.Background(), revocation("it hangs on this")) }()
 		<-hangs
+
 		err := old.PromoteNode(timeoutContext(t, 5*time.Second), "x1")
 		close(release)
 		var refused *member.RefusedError
 		require.ErrorAs(t, err, &refused, "a voter beside one that hangs")
 		assert.Equal(t, member.Conflict, refused.Kind, "a voter beside one that hangs")
 		assert.Equal(t, "behind", refused.Code, "a voter beside one that hangs")
+
 		c.WaitFor("the promotion", func() bool { return old.PromoteNode(timeoutContext(t, 10*time.Second), "x1") == nil })
 		c.AwaitVoters(3)
+
 		for _, n := range c.Nodes()[1:] {
 			c.Net.CutBoth(old.Name, n.Name)
 		}

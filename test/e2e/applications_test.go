@@ -145,16 +145,19 @@ func TestLeaderKilledWhileKeysAreMade(t *testing.T) {
 // unavailable third party. The next leader must delete the clients and then the tenant.
 func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
 	rest := without(nodes, leader)
 	other := testokta.Start(t)
 	road := contract.NewProxy(t, other.URL)
 	w.addOktaKeyManager(leader, road.URL)
+
 	write := func(method, path string, body, into any) {
 		t.Helper()
 		require.NoError(t, leader.Write(w.stepContext(), method, path, body, into))
 	}
+
 	mustWrite(w, leader, admin.CreateTenant(admin.TenantCreation{ID: "acme"}))
 	const apps = "/t/acme/devportal/v1/applications"
 	var app struct{ ID string }
@@ -170,6 +173,7 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 		return names
 	}
 	require.Len(t, left(), 1)
+
 	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
 	mustWrite(w, leader, admin.DeleteTenant("acme", &admin.DeleteTenantParams{Force: true}))
 	err := proc.RetryUntil(w.timeoutContext(60*time.Second), "the third party to be tried", func(ctx context.Context) error {
@@ -180,6 +184,7 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 		return err
 	})
 	require.NoError(t, err)
+
 	leader.kill()
 	road.ForwardAll()
 	err = proc.RetryUntil(w.timeoutContext(90*time.Second), "the tenant to be gone", func(ctx context.Context) error {
@@ -191,6 +196,7 @@ func TestTenantDeletedWhileTheLeaderDies(t *testing.T) {
 		return fmt.Errorf("it is there: %w", err)
 	})
 	require.NoError(t, err)
+
 	if len(left()) != 0 {
 		t.Errorf("the tenant is gone, and the third party has %v", left())
 	}

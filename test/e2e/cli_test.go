@@ -202,9 +202,11 @@ func keyIDs(t *testing.T, list map[string]any) (ids []string) {
 // TestCommandLineWithoutACluster tests commands that need no cluster, and the errors for an unreachable cluster.
 func TestCommandLineWithoutACluster(t *testing.T) {
 	t.Parallel()
+
 	w := newTestEnv(t)
 	nowhere := &node{}
 	nowhere.Base = "http://" + freePort(t)
+
 	for _, tt := range []struct {
 		name string
 		args []string
@@ -230,12 +232,14 @@ func TestCommandLineWithoutACluster(t *testing.T) {
 			assert.Contains(t, got.err, tt.err)
 		})
 	}
+
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		t.Run("completion for "+shell, func(t *testing.T) {
 			defer w.useSubtest(t)()
 			got := w.cli(nil, "", "completion", shell)
 			require.Zero(t, got.code, got.err)
 			require.Contains(t, got.out, "keyraft")
+
 			at, err := exec.LookPath(shell)
 			if err != nil {
 				return // its text is all that can be looked at here

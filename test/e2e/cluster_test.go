@@ -125,15 +125,18 @@ func TestThreeNodesAndAGateway(t *testing.T) {
 // the data folder.
 func TestInvalidJoinChangesNothing(t *testing.T) {
 	t.Parallel()
+
 	w := newTestEnv(t)
 	n1 := w.bootstrapNode("n1")
 	used := must(n1.JoinToken(w.stepContext(), "voter", "10m"))(t)
 	w.newNode("n2", []string{"--join", n1.Base, "--join-token", used}).run()
+
 	expired := must(n1.JoinToken(w.stepContext(), "voter", "1s"))(t)
 	mine := must(n1.JoinToken(w.stepContext(), "voter", "10m"))(t)
 	other := newTestEnv(t)
 	foreign := must(other.bootstrapNode("o1").JoinToken(w.stepContext(), "voter", "10m"))(t)
 	<-time.After(1500 * time.Millisecond) // the token lives for a second
+
 	for _, tt := range []struct {
 		name, token, at string
 		flags           []string
@@ -151,6 +154,7 @@ func TestInvalidJoinChangesNothing(t *testing.T) {
 			got := w.cli(nil, "", append([]string{
 				"server", "--dev", "--api-addr", "127.0.0.1:0", "--data-dir", dir, "--join", tt.at, "--join-token", tt.token,
 			}, tt.flags...)...)
+
 			line := strings.TrimSpace(got.err)
 			assert.Contains(t, []int{1, 2}, got.code, "the exit code after %q", line)
 			assert.Contains(t, line, "keyraft: ")
@@ -158,6 +162,7 @@ func TestInvalidJoinChangesNothing(t *testing.T) {
 			t.Log(line[strings.LastIndex(line, "keyraft: "):])
 		})
 	}
+
 	members := must(n1.ListMembers(w.stepContext()))(t)
 	assert.Len(t, members, 2)
 }

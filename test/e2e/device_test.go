@@ -75,8 +75,10 @@ func (v *loginClient) approveRequest(t *testing.T, b startResponse) {
 // death.
 func TestDevicesOnThreeNodes(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	v := newLoginClient(t, w, nodes, "urn:ietf:params:oauth:grant-type:device_code", "urn:openid:params:grant-type:ciba")
+
 	for _, kind := range []struct {
 		name  string
 		begin func(*testing.T) startResponse
@@ -88,6 +90,7 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 			testwait.Until(t, "polls over all nodes are told to slow down", func() bool {
 				return v.poll(t, v.nextNode(), b).Error == "slow_down"
 			})
+
 			v.approveRequest(t, b)
 			var won []tokenResponse
 			for _, a := range v.sendConcurrently(t, 100, func(at *node) tokenResponse { return v.poll(t, at, b) }) {
@@ -99,13 +102,16 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 			}
 			require.Len(t, won, 1)
 			require.NotEmpty(t, won[0].ID)
+
 			a := v.refresh(t, v.nextNode(), won[0].Refresh)
 			assert.Equal(t, http.StatusOK, a.status, "what came of it does not go on: %+v", a)
 		})
 	}
+
 	t.Run("what a device's login writes", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		before := v.countWrites(t)
+
 		b := v.startDevice(t)
 		v.poll(t, nodes[0], b)
 		v.approveRequest(t, b)
@@ -114,21 +120,25 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 		for range 5 {
 			v.poll(t, v.nextNode(), b)
 		}
+
 		after := v.countWrites(t)
 		want := map[string]int{"StartDevice": 1, "PollDevice": 1, "RecordAttempt": 1, "DecideDevice": 1, "Redeem": 1}
 		for kind := range after {
 			assert.Equal(t, want[kind], after[kind]-before[kind], kind)
 		}
 	})
+
 	t.Run("the leader dies between the beginning and the tokens", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		waits, allowed, backchannel := v.startDevice(t), v.startDevice(t), v.startBackchannel(t)
 		v.approveRequest(t, allowed)
+
 		old := w.awaitLeader(nodes...)
 		rest := without(nodes, old)
 		old.kill()
 		v.nodes.Store(&rest)
 		w.awaitLeader(rest...) // they have another
+
 		a := v.poll(t, rest[0], allowed)
 		assert.Equal(t, http.StatusOK, a.status, "what was allowed is lost: %+v", a)
 		assert.Equal(t, "invalid_grant", v.poll(t, rest[1], allowed).Error, "it is good twice")
@@ -138,6 +148,7 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 			a := v.poll(t, rest[1], b)
 			assert.Equal(t, http.StatusOK, a.status, "%+v", a)
 		}
+
 		old.run()
 		w.awaitVoters(rest[0], 3)
 		w.equalChecksums(nodes...)

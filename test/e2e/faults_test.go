@@ -83,11 +83,13 @@ func atLeast(have, want int) error {
 // must have the same state, including revocations.
 func TestAllKilledAtOnce(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	opaque := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t)
 	kept := must(nodes[0].IssueToken(w.stepContext(), opaque, ""))(t)
 	revoked := must(nodes[1].IssueToken(w.stepContext(), w.client, ""))(t)
 	r := must(nodes[2].RevokeTarget(w.stepContext(), map[string]any{"token": revoked}, 0))(t)
+
 	writing := w.startWriteLoad(2, nodes...)
 	w.await("writes under way", func(context.Context) error { return atLeast(writing.count(), 30) })
 	var all sync.WaitGroup
@@ -96,6 +98,7 @@ func TestAllKilledAtOnce(t *testing.T) {
 	}
 	all.Wait()
 	acked, _ := writing.finish()
+
 	order := rand.Perm(len(nodes))
 	t.Logf("%d writes were acknowledged; restart in the order %v", len(acked), order)
 	first, second, third := nodes[order[0]], nodes[order[1]], nodes[order[2]]
@@ -105,12 +108,15 @@ func TestAllKilledAtOnce(t *testing.T) {
 	first.awaitReady()
 	second.awaitReady()
 	t.Logf("two of three serve again after %s", time.Since(start).Round(time.Millisecond))
+
 	active, err := second.IsActive(w.stepContext(), w.client, revoked)
 	require.NoError(t, err, "a revoked token is active")
 	assert.False(t, active, "a revoked token is active")
+
 	third.run()
 	w.assertWritesKept(acked, nodes...)
 	w.equalChecksums(nodes...)
+
 	for _, n := range nodes {
 		w.assertNoSeqGaps(n, map[uint64]bool{r.Seq: true})
 		for what, c := range map[string]struct {
@@ -127,6 +133,7 @@ func TestAllKilledAtOnce(t *testing.T) {
 // queued. It must serve none of them from stale state.
 func TestLeaderPaused(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	for _, pause := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
 		t.Run(pause.String(), func(t *testing.T) {
@@ -134,6 +141,7 @@ func TestLeaderPaused(t *testing.T) {
 			leader := w.awaitLeader(nodes...)
 			rest := without(nodes, leader)
 			token := must(leader.IssueToken(w.stepContext(), w.client, ""))(t)
+
 			leader.pause()
 			timer := time.After(pause)
 			// This needs a new leader. If the pause is shorter than an election, the old leader handles it
@@ -150,8 +158,10 @@ func TestLeaderPaused(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			introspections := w.startIntrospections(leader, token, 20)
 			leader.resume()
+
 			stale := 0
 			for range 20 {
 				if a := <-introspections; a.err == nil && a.active {
@@ -164,6 +174,7 @@ func TestLeaderPaused(t *testing.T) {
 			if pause < time.Second {
 				require.NoError(t, <-revoked)
 			}
+
 			for _, n := range nodes {
 				w.await(n.name+" to answer", func(ctx context.Context) error {
 					active, err := n.IsActive(ctx, w.client, token)
@@ -175,6 +186,7 @@ func TestLeaderPaused(t *testing.T) {
 			}
 		})
 	}
+
 	w.awaitVoters(nodes[0], 3)
 	w.equalChecksums(nodes...)
 }
@@ -208,15 +220,18 @@ func (w *testEnv) startIntrospections(at *node, token string, n int) <-chan intr
 // response after it resumes must be a rejection.
 func TestGatewayPaused(t *testing.T) {
 	t.Parallel()
+
 	w, n := startSingleNode(t)
 	g := w.startGateway("gw1", []*node{n}, "--max-staleness", "2s")
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	testwait.Until(t, "the gateway to accept the token", func() bool {
 		return must(g.Validate(t.Context(), token))(t).Status == http.StatusNoContent
 	})
+
 	require.NoError(t, g.proc.Pause())
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	<-time.After(2500 * time.Millisecond) // the staleness limit must pass during the pause
+
 	verdicts := make(chan proc.Verdict, 10)
 	var sent sync.WaitGroup
 	for range cap(verdicts) {
@@ -229,12 +244,14 @@ func TestGatewayPaused(t *testing.T) {
 		}()
 	}
 	sent.Wait()
+
 	require.NoError(t, g.proc.Signal(syscall.SIGCONT))
 	for range cap(verdicts) {
 		if v := <-verdicts; v.Status != http.StatusUnauthorized && v.Status != http.StatusServiceUnavailable {
 			t.Errorf("I2: a question from the pause is answered %d %q", v.Status, v.Reason)
 		}
 	}
+
 	w.await("the refusal as revoked", func(ctx context.Context) error {
 		v, err := g.Validate(ctx, token)
 		if err == nil && v.Reason != "revoked" {
@@ -248,17 +265,20 @@ func TestGatewayPaused(t *testing.T) {
 // only 5xx allowed is 503 with Retry-After.
 func TestSigtermUnderLoad(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
 	rest := without(nodes, leader)
 	issuing, writing := w.startTokenLoad(2, rest...), w.startWriteLoad(2, nodes...)
 	w.await("writes under way", func(context.Context) error { return atLeast(writing.count(), 20) })
+
 	leader.signal(syscall.SIGTERM)
 	start := time.Now()
 	code, err := leader.proc.Wait(testwait.Patience)
 	require.NoError(t, err)
 	assert.Zero(t, code)
 	t.Logf("it ended %s after SIGTERM", time.Since(start).Round(time.Millisecond))
+
 	then := writing.count()
 	w.await("writes that go on", func(context.Context) error { return atLeast(writing.count(), then+10) })
 	acked, failures := writing.finish()
@@ -266,11 +286,13 @@ func TestSigtermUnderLoad(t *testing.T) {
 	if len(failed) > 0 {
 		t.Errorf("tokens refused by the others: %s", strings.Join(failed, "\n"))
 	}
+
 	for _, text := range failures {
 		// its port is closed by now
 		assert.True(t, strings.HasPrefix(text, leader.name+":"), "a write that never got through: %s", text)
 	}
 	t.Logf("writes stood still for %s", writing.gap.Round(time.Millisecond))
+
 	leader.run()
 	w.assertWritesKept(acked, nodes...)
 	w.equalChecksums(nodes...)
@@ -280,10 +302,12 @@ func TestSigtermUnderLoad(t *testing.T) {
 // reaches a leader. Until then, gateway polls must get 409, not an empty delta.
 func TestRestartedNodeIsBehind(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	leader := w.awaitLeader(nodes...)
 	follower := without(nodes, leader)[0]
 	others := without(nodes, follower)
+
 	for _, tt := range []struct {
 		name string
 		end  func()
@@ -301,10 +325,12 @@ func TestRestartedNodeIsBehind(t *testing.T) {
 				w.cli(leader, "", "operator", "transfer-leader", "--to", others[0].name)
 				leader = w.awaitLeader(nodes...)
 			}
+
 			tt.end()
 			token := must(leader.IssueToken(w.stepContext(), w.client, ""))(t)
 			r := must(leader.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 			epoch := must(w.fetchDelta(w.stepContext(), leader, r.Seq, 0))(t).Epoch
+
 			for _, n := range others {
 				n.pause()
 			}
@@ -314,8 +340,10 @@ func TestRestartedNodeIsBehind(t *testing.T) {
 				}
 			})
 			defer resume()
+
 			follower.launch()
 			w.assertNotServing(follower, r.Seq, epoch, token, tt.unknown)
+
 			resume()
 			follower.awaitReady()
 			w.assertCaughtUp(follower, r.Seq, epoch, token)
@@ -369,17 +397,21 @@ func (w *testEnv) assertCaughtUp(n *node, seq, epoch uint64, token string) {
 // then rejects all tokens with a reason. A fail-open gateway continues and still enforces known revocations.
 func TestGatewayWithoutNodesStopsAtStalenessLimit(t *testing.T) {
 	t.Parallel()
+
 	w, n := startSingleNode(t)
 	const bound = 8 * time.Second
 	closed := w.startGateway("closed", []*node{n}, "--max-staleness", bound.String())
 	open := w.startGateway("open", []*node{n}, "--max-staleness", "2s", "--fail-mode", "open")
+
 	good, bad := must(n.IssueToken(w.stepContext(), w.client, ""))(t), must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	r := must(n.RevokeTarget(w.stepContext(), map[string]any{"token": bad}, testwait.Patience))(t)
 	assert.True(t, r.Complete)
 	assert.Len(t, r.Receipt, 2)
 	closed.assertResult(t, good, http.StatusNoContent, "")
+
 	n.kill()
 	closed.assertResult(t, good, http.StatusNoContent, "") // still within the staleness limit
+
 	time.Sleep(bound)
 	for range 100 {
 		v := must(closed.Validate(t.Context(), good))(t)
@@ -389,6 +421,7 @@ func TestGatewayWithoutNodesStopsAtStalenessLimit(t *testing.T) {
 	}
 	open.assertResult(t, good, http.StatusNoContent, "")
 	open.assertResult(t, bad, http.StatusUnauthorized, "revoked")
+
 	n.run()
 	w.await("the gateway to decide again", func(ctx context.Context) error {
 		v, err := closed.Validate(ctx, good)

@@ -35,8 +35,10 @@ func selectAPIByPath(count int) []string {
 func TestKeyManagersBehindNginx(t *testing.T) {
 	testsuite.Join(t, "nginx")
 	t.Parallel()
+
 	bin := testsuite.Program(t, "nginx", "nginx-light")
 	w, n := startSingleNode(t)
+
 	tokens := map[string][]string{}
 	for i, one := range [][3]string{
 		{"acme", "reference", "at_acme."}, {"globex", "custom", "[0-9a-f]{32}"}, {"initech", "custom", "INI-[A-Z]{4}-[0-9]+"},
@@ -49,6 +51,7 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		w.adminWrite(n, http.MethodPost, "key-managers", p.KeyManager(map[string]any{"order": i + 1, "kind": one[1], "value": one[2]}))
 		tokens[name] = []string{[]string{"at_acme.1", "0123456789abcdef0123456789abcdef", "INI-ABCD-7"}[i], p.Token("k1", nil)}
 	}
+
 	for i := range 1000 {
 		api := map[string]any{"name": fmt.Sprint("api-", i), "context": fmt.Sprint("/api-", i), "subscription": "open"}
 		if i == 7 {
@@ -58,9 +61,11 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		w.adminWrite(n, http.MethodPost, "apis", api)
 	}
 	w.adminWrite(n, http.MethodPost, "apis", map[string]any{"name": "unlisted", "subscription": "open"})
+
 	g, api := w.startGateway("gw1", []*node{n}), newUpstream(t)
 	front := "http://" + w.startNginx(bin, strings.TrimPrefix(g.Base, "http://"), api.Listener.Addr().String(), selectAPIByPath(1000)...)
 	at := func(i int) string { return fmt.Sprintf("%s/api-%d/orders/5", front, i%1000) }
+
 	for name, both := range tokens {
 		for _, token := range both {
 			w.await("a token of "+name, func(context.Context) error {
@@ -71,6 +76,7 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 			})
 		}
 	}
+
 	for _, tt := range []struct{ name, path, token, reason string }{
 		{"an API that takes this key manager", "/api-7/orders/5", tokens["globex"][0], ""},
 		{"an API that does not", "/api-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
@@ -86,10 +92,12 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		req.Header.Set("Authorization", "Bearer "+tt.token)
 		resp := must(w.http.Do(req))(t)
 		_ = resp.Body.Close() // only the headers matter
+
 		got := resp.Header.Get("X-Keyraft-Reason")
 		assert.Equal(t, tt.reason, got, "%s: %d", tt.name, resp.StatusCode)
 		assert.Equal(t, tt.reason == "", resp.StatusCode == http.StatusOK, "%s: %d %q", tt.name, resp.StatusCode, tt.reason)
 	}
+
 	w.disableUnderLoad(n, at, tokens)
 }
 
@@ -102,6 +110,7 @@ func (w *testEnv) adminWrite(n *node, method, path string, body any) {
 // disableUnderLoad disables acme while the others' tokens are used.
 func (w *testEnv) disableUnderLoad(n *node, at func(int) string, tokens map[string][]string) {
 	w.t.Helper()
+
 	ctx, stop := context.WithCancel(w.t.Context())
 	var workers sync.WaitGroup
 	var served, failed atomic.Int64
@@ -116,6 +125,7 @@ func (w *testEnv) disableUnderLoad(n *node, at func(int) string, tokens map[stri
 			}
 		})
 	}
+
 	w.adminWrite(n, http.MethodPatch, "key-managers/acme", map[string]any{"enabled": false})
 	done := time.Now()
 	for _, token := range tokens["acme"] {
@@ -127,11 +137,13 @@ func (w *testEnv) disableUnderLoad(n *node, at func(int) string, tokens map[stri
 		})
 	}
 	w.t.Logf("refused %s after the answer that disabled it", time.Since(done))
+
 	for i := range 1000 {
 		status, header, _ := w.get(at(i), tokens["acme"][i%2], nil)
 		require.Equal(w.t, http.StatusUnauthorized, status, "a token of the disabled key manager at API %d", i)
 		require.Equal(w.t, "key_manager_disabled", header.Get("X-Keyraft-Reason"), "a token of the disabled key manager at API %d", i)
 	}
+
 	stop()
 	workers.Wait()
 	w.t.Logf("%d requests with tokens of the others", served.Load())

@@ -169,12 +169,15 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 	t.Helper()
 	const signer = "hsm=pkcs11:token=t?module-path=/missing.so&pin-source=/missing" // it has its series even if it is down
 	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0", "--keys-signers", signer)
+
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	_, err := n.IssueToken(w.stepContext(), proc.Client{ID: w.client.ID, Secret: "wrong"}, "")
 	require.Error(t, err, "a wrong secret gets a token")
+
 	e := w.startGateway("edge", []*node{n}, "--proxy-listen", "127.0.0.1:0", "--backend", "chat=http://127.0.0.1:1")
 	e.assertResult(t, token, 204, "")
 	e.assertResult(t, "nonsense", 401, "malformed")
+
 	require.NoError(t, n.WriteAdmin(w.stepContext(), admin.CreateAPI(admin.APIMembers{Name: "chat", Subscription: "open"}), nil))
 	caller := proc.API{Base: "http://" + e.ready.ProxyListen, HTTP: w.http, Token: token}
 	w.await("a call to be passed to a backend", func(ctx context.Context) error {
@@ -184,6 +187,7 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 		}
 		return nil
 	})
+
 	reporter := n.API
 	reporter.Token = w.gateway
 	require.NoError(t, reporter.Call(w.stepContext(), "POST", "/gateway/v1/counts", wire.CountReport{
@@ -191,6 +195,7 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 			CountKey: wire.CountKey{Tenant: "default", API: "chat"}, Hour: time.Now().Unix(), Figures: wire.Figures{Accepted: 1, ModelTokens: 9},
 		}},
 	}, nil))
+
 	at := "http://" + n.ready.OpsAddr + "/metrics"
 	w.await("the gateway's poll and the report to be counted", func(context.Context) error {
 		if ofNode = w.scrape(at); ofNode.kinds["keyraft_poller_instances"] == "" || ofNode.kinds["keyraft_api_calls_total"] == "" {
@@ -205,13 +210,16 @@ func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 // that all Keyraft metrics are documented. Nodes and gateways may share a name only for the same metric.
 func TestMonitoringNamesExist(t *testing.T) {
 	t.Parallel()
+
 	node, gateway := scrapeNodeAndGateway(t)
 	all := maps.Clone(node.kinds)
 	maps.Copy(all, gateway.kinds)
+
 	recorded, read := map[string]bool{}, map[string]bool{}
 	for _, r := range recordings(t) {
 		recorded[r.Record] = true
 	}
+
 	check := func(where, expr string) {
 		names := metricNames(expr)
 		assert.NotEmpty(t, names, "%s reads no series: %s", where, expr)
@@ -223,6 +231,7 @@ func TestMonitoringNamesExist(t *testing.T) {
 		}
 		checkLabels(t, where, expr, node, gateway)
 	}
+
 	for _, r := range slices.Concat(alerts(t), recordings(t)) {
 		check(r.name(), r.Expr)
 	}
@@ -236,9 +245,11 @@ func TestMonitoringNamesExist(t *testing.T) {
 			check("runbook "+name, expr)
 		}
 	}
+
 	for name := range recorded {
 		assert.True(t, read[name], "nothing reads the recorded series %s", name)
 	}
+
 	checkDocumented(t, all)
 	for name := range node.kinds {
 		shared := name == "keyraft_build_info" || name == "keyraft_certificate_expiry_timestamp_seconds"
@@ -294,6 +305,7 @@ func checkDocumented(t *testing.T, all map[string]string) {
 // TestDashboardPanelsHaveUnitAndDataSource checks that each panel has a unit and uses the selected data source.
 func TestDashboardPanelsHaveUnitAndDataSource(t *testing.T) {
 	t.Parallel()
+
 	d := readDashboard(t)
 	variables := map[string]bool{}
 	for _, v := range d.Templating.List {
@@ -302,6 +314,7 @@ func TestDashboardPanelsHaveUnitAndDataSource(t *testing.T) {
 	for _, name := range []string{"datasource", "job", "instance"} {
 		assert.True(t, variables[name], "there is no variable %s", name)
 	}
+
 	ids, rows, shown := map[int]bool{}, map[string]bool{}, 0
 	for _, p := range d.Panels {
 		assert.False(t, ids[p.ID], "%s: panel %d is there twice", p.Title, p.ID)
@@ -315,6 +328,7 @@ func TestDashboardPanelsHaveUnitAndDataSource(t *testing.T) {
 		shown++
 		p.check(t, variables)
 	}
+
 	for _, row := range []string{"Overview", "Writes and Raft", "Reads", "Gateways", "APIs", "Storage", "Process"} {
 		assert.True(t, rows[row], "there is no row %s", row)
 	}

@@ -63,6 +63,7 @@ func (u *upstream) lastRequest() (*http.Request, string) {
 // further old/new replacement pairs.
 func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr string) {
 	w.t.Helper()
+
 	raw, err := os.ReadFile(filepath.Join("testdata", "nginx.conf"))
 	require.NoError(w.t, err)
 	text := string(raw)
@@ -74,6 +75,7 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 		require.Equal(w.t, 1, strings.Count(text, from), "nginx.conf does not hold %q once", from)
 		text = strings.Replace(text, from, to, 1)
 	}
+
 	dir := filepath.Join(w.dir, "nginx")
 	require.NoError(w.t, os.MkdirAll(filepath.Join(dir, "tmp"), 0o700))
 	conf := writeFile(w.t, dir, "nginx.conf", text)
@@ -81,6 +83,7 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 	if os.Geteuid() == 0 {
 		global += " user root;" // its workers read the test's private folder
 	}
+
 	p, err := proc.Start(proc.Spec{
 		Bin: bin, Args: []string{"-p", dir, "-e", "stderr", "-c", conf, "-g", global}, Log: filepath.Join(w.dir, "log", "nginx.log"),
 	})
@@ -88,6 +91,7 @@ func (w *testEnv) startNginx(bin, gateway, api string, changes ...string) (addr 
 	w.mu.Lock()
 	w.all = append(w.all, p)
 	w.mu.Unlock()
+
 	w.await("nginx", func(context.Context) error {
 		select {
 		case <-p.Done():
@@ -192,6 +196,7 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 		"a header folded over lines": "X-Other: a\r\n X-Keyraft-Subject: root\r\n",
 	} {
 		before := api.hits.Load()
+
 		conn, err := net.Dial("tcp", addr)
 		require.NoError(w.t, err)
 		_ = conn.SetDeadline(time.Now().Add(testwait.Patience))
@@ -201,10 +206,12 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 		}
 		_, err = io.WriteString(conn, head+"\r\n")
 		require.NoError(w.t, err)
+
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		require.NoError(w.t, err, name)
 		_ = readAll(w.t, resp.Body)
 		_ = conn.Close() // only read
+
 		assert.Less(w.t, resp.StatusCode, 500, name)
 		if resp.StatusCode != http.StatusOK {
 			if api.hits.Load() != before {
@@ -212,6 +219,7 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 			}
 			continue
 		}
+
 		seen, _ := api.lastRequest()
 		for header, values := range seen.Header {
 			if strings.Contains(strings.ToLower(header), "keyraft") {
@@ -229,14 +237,17 @@ func (w *testEnv) testForgedHeaders(addr, token string, api *upstream) {
 // revoked token must fail after the receipt.
 func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess) {
 	w.t.Helper()
+
 	leader := w.awaitLeader(nodes...)
 	rest := without(nodes, leader)
 	good := must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t)
 	bad := must(rest[0].IssueToken(w.stepContext(), w.client, "read"))(w.t)
+
 	var revoked atomic.Bool
 	var served, refused, late, failed atomic.Int64
 	ctx, stop := context.WithCancel(w.t.Context())
 	var workers sync.WaitGroup
+
 	ask := func(token string, count func(status int, wasRevoked bool)) {
 		for ctx.Err() == nil {
 			wasRevoked := revoked.Load()
@@ -247,6 +258,7 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 			}
 		}
 	}
+
 	for range 2 {
 		workers.Go(func() {
 			ask(good, func(status int, _ bool) {
@@ -266,6 +278,7 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 			})
 		})
 	}
+
 	leader.kill()
 	r, err := rest[0].RevokeTarget(w.stepContext(), map[string]any{"token": bad}, testwait.Patience)
 	if err == nil && r.Complete {
@@ -273,6 +286,7 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 	} else {
 		w.t.Errorf("the receipt is not whole: %+v, %v", r, err)
 	}
+
 	w.await("requests after the revocation", func(context.Context) error {
 		if refused.Load() < 200 {
 			return errors.New("too few")
@@ -281,6 +295,7 @@ func (w *testEnv) nginxUnderLoad(front string, nodes []*node, g *gatewayProcess)
 	})
 	stop()
 	workers.Wait()
+
 	w.t.Logf("%d requests with the good token, %d refused with the revoked one", served.Load(), refused.Load())
 	assert.Zero(w.t, failed.Load(), "failures among %d good requests", served.Load())
 	assert.Zero(w.t, late.Load(), "requests that passed with the revoked token after its receipt")

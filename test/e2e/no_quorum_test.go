@@ -14,12 +14,14 @@ import (
 // TestMonitoringNeedsNoQuorum freezes two of three voters, so that every request to them hangs.
 func TestMonitoringNeedsNoQuorum(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	last := nodes[0]
 	for _, n := range nodes[1:] {
 		n.pause()
 		defer n.resume()
 	}
+
 	expect := func(path string, status int, text string) {
 		w.await(path, func(ctx context.Context) error {
 			req := must(http.NewRequestWithContext(ctx, http.MethodGet, last.Base+path, nil))(t)
@@ -35,6 +37,7 @@ func TestMonitoringNeedsNoQuorum(t *testing.T) {
 			return nil
 		})
 	}
+
 	expect("/readyz?require=leader&verbose", 503, "no leader is reachable")
 	expect("/livez", 200, "live")
 	expect("/metrics", 200, `keyraft_admission_refused_total{class="oauth"} 0`)

@@ -73,6 +73,7 @@ func rotationModel(first string, grace bool) porcupine.Model {
 		now   string
 		ended bool
 	}
+
 	return porcupine.Model{
 		Init: func() any { return chain{now: first} },
 		Step: func(s, in, out any) (bool, any) {
@@ -150,6 +151,7 @@ func (r *attemptHistory) recordAttempt(client int, in attemptInput, try func() a
 // after killAfter responses, or never if that is 0.
 func (r *attemptHistory) attemptConcurrently(t *testing.T, value string, killAfter int, try func(at *node) attemptResult) []attemptResult {
 	t.Helper()
+
 	nodes := *r.v.nodes.Load()
 	leader := r.v.w.awaitLeader(nodes...)
 	var all sync.WaitGroup
@@ -157,12 +159,14 @@ func (r *attemptHistory) attemptConcurrently(t *testing.T, value string, killAft
 	r.ended = 0
 	r.after = killAfter
 	r.enough = make(chan struct{})
+
 	for i := range answers {
 		at := r.v.nextNode()
 		all.Go(func() {
 			answers[i] = r.recordAttempt(i, attemptInput{value: value}, func() attemptResult { return try(at) })
 		})
 	}
+
 	if killAfter > 0 {
 		<-r.enough
 		leader.kill()
@@ -171,6 +175,7 @@ func (r *attemptHistory) attemptConcurrently(t *testing.T, value string, killAft
 		r.v.w.awaitLeader(rest...) // later attempts expect an answer
 	}
 	all.Wait()
+
 	var wins []attemptResult
 	open := 0
 	for _, a := range answers {
@@ -181,6 +186,7 @@ func (r *attemptHistory) attemptConcurrently(t *testing.T, value string, killAft
 			open++
 		}
 	}
+
 	t.Logf("%d tries: %d won, %d without an answer", concurrentAttempts, len(wins), open)
 	if killAfter == 0 && open > 0 {
 		t.Errorf("%d tries without an answer, and nobody was killed", open)
@@ -267,15 +273,18 @@ func (v *loginClient) tryRequestURI(t *testing.T, at *node, uri string) attemptR
 		t.Error(err)
 		return attemptResult{outcome: unknown}
 	}
+
 	req.Header.Set("Sec-Fetch-Site", "cross-site")
 	for name, value := range v.Cookies {
 		req.AddCookie(&http.Cookie{Name: name, Value: value})
 	}
+
 	resp, err := v.w.http.Do(req)
 	if err != nil {
 		return attemptResult{outcome: unknown}
 	}
 	defer func() { _ = resp.Body.Close() }() // not read
+
 	to, err := url.Parse(resp.Header.Get("Location"))
 	switch {
 	case resp.StatusCode == http.StatusServiceUnavailable:
@@ -320,8 +329,10 @@ func startQuickCluster(t *testing.T) (*testEnv, []*node) {
 // a code must revoke its tokens.
 func TestCodesWorkOnceWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes, "urn:ietf:params:oauth:grant-type:device_code", "urn:openid:params:grant-type:ciba")
+
 	for _, kind := range []struct {
 		name      string
 		killAfter int
@@ -348,10 +359,12 @@ func TestCodesWorkOnceWhileTheLeaderDies(t *testing.T) {
 	} {
 		t.Run(kind.name, func(t *testing.T) {
 			defer w.useSubtest(t)()
+
 			value, try := kind.begin(t)
 			r := newAttemptHistory(v)
 			wins := r.attemptConcurrently(t, value, kind.killAfter, try)
 			assert.LessOrEqual(t, len(wins), 1, "I3: %d", concurrentAttempts)
+
 			w.awaitLeader(*v.nodes.Load()...)
 			for _, a := range r.replayOnAllNodes(value, try) {
 				if a.outcome == won && len(wins) == 0 { // the winning response was lost, or no attempt won
@@ -360,9 +373,11 @@ func TestCodesWorkOnceWhileTheLeaderDies(t *testing.T) {
 					t.Errorf("afterwards a try ends with %d", a.outcome)
 				}
 			}
+
 			if len(wins) == 1 && wins[0].access != "" {
 				r.introspectOnAllNodes(t, value, wins[0].access)
 			}
+
 			r.restartNodes(t, nodes)
 			for _, a := range r.replayOnAllNodes(value, try) { // the restarted node also knows that it was used
 				assert.Equal(t, refused, a.outcome, "after all a try ends with %d", a.outcome)
@@ -389,6 +404,7 @@ func (v *loginClient) preparePushedRequest(t *testing.T) (string, func(*node) at
 // is killed. All must get the same successor. An earlier generation must get the current token.
 func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startQuickCluster(t)
 	v := newLoginClient(t, w, nodes)
 	show := func(t *testing.T, token string) func(at *node) attemptResult {
@@ -396,12 +412,14 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 			return v.tryToken(t, at, "grant_type", "refresh_token", "refresh_token", token)
 		}
 	}
+
 	t.Run("within the window there is one branch", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		v.switchClient(t, "patient", 600)
 		first := v.redeem(t, v.nextNode(), v.signIn(t)).Refresh
 		r := newAttemptHistory(v)
 		token := first
+
 		for _, killAfter := range []int{1, 40} {
 			next := ""
 			for _, a := range append(r.attemptConcurrently(t, token, killAfter, show(t, token)), r.replayOnAllNodes(token, show(t, token))...) {
@@ -414,21 +432,26 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 			token = next
 			r.restartNodes(t, nodes)
 		}
+
 		last := r.replayOnAllNodes(token, show(t, token))[0]
 		r.introspectOnAllNodes(t, token, last.access)
+
 		for _, a := range r.replayOnAllNodes(first, show(t, first)) {
 			assert.Equal(t, last.next, a.next, "a token of three rotations ago")
 		}
 		r.introspectOnAllNodes(t, token, last.access)
 		r.check(t, rotationModel(first, true))
 	})
+
 	t.Run("without a window one gets the next, and the family ends", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		v.switchClient(t, "strict", 0)
 		firstTokens := v.redeem(t, v.nextNode(), v.signIn(t))
 		r := newAttemptHistory(v)
+
 		wins := r.attemptConcurrently(t, firstTokens.Refresh, 0, show(t, firstTokens.Refresh))
 		require.Len(t, wins, 1, "%d", concurrentAttempts)
+
 		for _, a := range r.replayOnAllNodes(wins[0].next, show(t, wins[0].next)) {
 			assert.Equal(t, refused, a.outcome, "after the reuse the newest token ends with %d", a.outcome)
 		}
@@ -441,6 +464,7 @@ func TestOneSuccessorWhileTheLeaderDies(t *testing.T) {
 // TestModelsRejectInvalidHistories checks that both models reject invalid histories.
 func TestModelsRejectInvalidHistories(t *testing.T) {
 	t.Parallel()
+
 	type step struct {
 		value string
 		look  bool
@@ -451,6 +475,7 @@ func TestModelsRejectInvalidHistories(t *testing.T) {
 		return step{value: value, how: how, next: strings.Join(next, "")}
 	}
 	look := func(how int) step { return step{look: true, how: how} }
+
 	for _, tt := range []struct {
 		name  string
 		model porcupine.Model
@@ -484,6 +509,7 @@ func TestModelsRejectInvalidHistories(t *testing.T) {
 				Input: attemptInput{s.value, s.look}, Output: attemptResult{outcome: s.how, next: s.next}, Call: int64(2 * i), Return: end,
 			})
 		}
+
 		assert.Equal(t, tt.good, porcupine.CheckOperations(tt.model, ops), tt.name)
 	}
 }

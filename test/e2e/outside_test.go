@@ -169,11 +169,13 @@ func TestAssertionWorksOnceWhileTheLeaderDies(t *testing.T) {
 // leader dies. The provider's response is accepted only once.
 func TestALoginAtAnOpenIDProvider(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	v := newLoginClient(t, w, nodes)
 	elsewhere := newTestEnv(t)
 	idp := elsewhere.bootstrapNode("idp")
 	providerClient := newLoginClient(t, elsewhere, []*node{idp, idp})
+
 	known := must(idp.CreateClient(w.stepContext(), map[string]any{
 		"grant_types": []string{"authorization_code"}, "response_types": []string{"code"},
 		"redirect_uris": []string{v.Issuer + "/login/callback/corp"},
@@ -184,17 +186,21 @@ func TestALoginAtAnOpenIDProvider(t *testing.T) {
 		"scope": "openid profile", "provision": true,
 	}, nil)
 	require.NoError(t, err)
+
 	page := providerClient.Open(t, v.startExternalLogin(t).RequestURI())
 	if page = providerClient.SubmitForm(t, page, "username", "alice", "password", testPassword); page.ExternalURL == nil {
 		t.Fatalf("the provider: %d at %s:\n%s", page.Status, page.URL, page.Text)
 	}
+
 	leader := w.awaitLeader(nodes...)
 	leader.kill()
 	rest := without(nodes, leader)
 	v.nodes.Store(&rest)
 	w.awaitLeader(rest...)
+
 	p := v.Open(t, page.ExternalURL.RequestURI())
 	assert.Contains(t, p.Text, "corp/alice", "%d at %s", p.Status, p.URL)
+
 	p = v.Open(t, page.ExternalURL.RequestURI())
 	assert.Equal(t, http.StatusBadRequest, p.Status, "the same answer once more: %s", p.URL)
 }

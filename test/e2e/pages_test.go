@@ -27,6 +27,7 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 	for _, name := range []string{"bash", "curl", "jq", "openssl"} {
 		testsuite.Program(t, name, name)
 	}
+
 	for _, tt := range []struct {
 		page     string
 		commands int      // at least
@@ -75,12 +76,14 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", name+".md"))
 	require.NoError(t, err)
+
 	w, n := startSingleNode(t)
 	env := append(os.Environ(), "KEYRAFT_ADDR="+n.Base, "KEYRAFT_TOKEN="+w.admin)
 	mustWrite(w, n, admin.PatchClient(n.ready.ClientID, admin.ClientPatch{"scope": "openid"}))
 	for _, scope := range []string{"read", "write"} { // only --dev has them, so no guide may rely on them
 		mustWrite(w, n, admin.DeleteScope(scope))
 	}
+
 	addresses := []string{"http://127.0.0.1:9763", n.Base}
 	const partner = "https://id.partner.example"
 	if strings.Contains(string(page), partner) { // another server of ours is the third party
@@ -94,6 +97,7 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	if strings.Contains(string(page), "--key-manager corp") {
 		w.addOktaKeyManager(n, testokta.Start(t).URL)
 	}
+
 	var script strings.Builder
 	if strings.Contains(string(page), pageProxy) {
 		addresses = append(addresses, w.prepareProxy(n, string(page))...)
@@ -105,6 +109,7 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	if strings.Count(script.String(), "keyraft ") < commands {
 		t.Fatalf("the page has other commands than this test knows:\n%s", script.String())
 	}
+
 	bin := t.TempDir()
 	require.NoError(t, os.Symlink(w.bin, filepath.Join(bin, "keyraft")))
 	cmd := exec.CommandContext(w.stepContext(), "bash", "-euo", "pipefail", "-c", "trap 'echo \"failed: $BASH_COMMAND\" >&2' ERR\n"+script.String())
@@ -113,6 +118,7 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 		require.NoError(t, os.WriteFile(filepath.Join(cmd.Dir, file), []byte(text), 0o600))
 	}
 	cmd.Env = append(env, "PATH="+bin+string(os.PathListSeparator)+os.Getenv("PATH"))
+
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	for _, word := range prints {

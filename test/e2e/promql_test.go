@@ -36,6 +36,7 @@ func metricNames(expr string) []string {
 			for i < len(expr) && isWordByte(expr[i]) {
 				i++
 			}
+
 			word := expr[begin:i]
 			called := strings.HasPrefix(strings.TrimLeft(expr[i:], " \n\t"), "(")
 			switch strings.ToLower(word) {

@@ -118,6 +118,7 @@ func anchors(text string) (all []string) {
 // TestRunbookCommandsExist checks that all commands and flags in the runbooks exist.
 func TestRunbookCommandsExist(t *testing.T) {
 	t.Parallel()
+
 	w := newTestEnv(t)
 	seen := map[string]bool{}
 	for name, page := range runbooks(t) {
@@ -127,12 +128,14 @@ func TestRunbookCommandsExist(t *testing.T) {
 				continue
 			}
 			seen[command] = true
+
 			args := strings.Fields(command)[1:]
 			got := w.cli(nil, "", append(args, "--help")...)
 			if got.code != 0 {
 				t.Errorf("%s: %q: exit code %d: %s", name, command, got.code, got.err)
 				continue
 			}
+
 			path, group := parseUsage(got.out)
 			if !slices.Equal(args[:min(len(path), len(args))], path) {
 				t.Errorf("%s: %q is none of the commands; the nearest is %q", name, command, path)
@@ -141,6 +144,7 @@ func TestRunbookCommandsExist(t *testing.T) {
 			}
 		}
 	}
+
 	if len(seen) < 10 {
 		t.Errorf("only %d commands in all pages: are they found?", len(seen))
 	}

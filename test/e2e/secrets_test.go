@@ -23,21 +23,25 @@ import (
 // files meant for them (I6). It uses real secrets and decoys that only careless logging would reveal.
 func TestNoSecretIsWritten(t *testing.T) {
 	t.Parallel()
+
 	w := newTestEnv(t)
 	w.dev = false // --dev prints secrets on purpose
 	_, nodes := w.startCluster(nil)
 	planted := map[string]string{
 		"admin token": w.admin, "client secret": w.client.Secret, "gateway credential": w.gateway, "gossip key": w.gossip,
 	}
+
 	for _, name := range []string{"a\x1b[2J\nlevel=ERROR msg=forged", "a\u202e level=ERROR msg=forged"} {
 		_, err := nodes[0].CreateClient(w.stepContext(), map[string]any{"client_name": name})
 		assert.Equal(t, http.StatusBadRequest, proc.StatusOf(err), "a name %q: %v, want 400", name, err)
 	}
+
 	opaque := must(nodes[0].CreateClient(w.stepContext(), map[string]any{
 		"access_token_format": "opaque", "client_name": "a level=ERROR msg=forged",
 	}))(t)
 	planted["secret of another client"] = opaque.Secret
 	planted["rotated secret"] = mustWrite(w, nodes[1], admin.RotateClientSecret(opaque.ID, admin.RotateSecretRequest{})).ClientSecret
+
 	for i, n := range nodes {
 		planted["join token that "+n.name+" made"] = must(n.JoinToken(w.stepContext(), "voter", "10m"))(t)
 		planted["JWT of "+n.name] = must(n.IssueToken(w.stepContext(), w.client, ""))(t)
@@ -50,12 +54,15 @@ func TestNoSecretIsWritten(t *testing.T) {
 		must(nodes[(i+1)%3].RevokeTarget(w.stepContext(), map[string]any{"token": planted["JWT of "+n.name]}, 0))(t)
 		require.NoError(t, n.RevokeOwn(w.stepContext(), opaque, planted["opaque token of "+n.name]))
 	}
+
 	g := w.startGateway("gw1", nodes, "--cache-file", filepath.Join(w.dir, "gateway.cache"))
 	g.assertResult(t, planted["JWT of n1"], http.StatusUnauthorized, "revoked")
 	g.assertResult(t, planted["opaque token of n2"], http.StatusUnauthorized, "inactive")
 	w.sendMisplacedSecrets(nodes[0], g, planted)
+
 	got := w.cli(nodes[0], "", "operator", "snapshot", "save", filepath.Join(w.dir, "cluster.snap"))
 	assert.Zero(t, got.code, "snapshot: %s", got.err)
+
 	for _, n := range nodes[:2] {
 		if code := n.proc.Terminate(testwait.Patience); code != 0 {
 			t.Errorf("%s: exit code %d", n.name, code) // flushed; the third is killed without a flush
@@ -63,6 +70,7 @@ func TestNoSecretIsWritten(t *testing.T) {
 	}
 	nodes[2].kill()
 	g.proc.Terminate(testwait.Patience)
+
 	for name, text := range sealKeys(t, nodes) {
 		planted[name] = text
 	}
@@ -81,6 +89,7 @@ func (w *testEnv) sendMisplacedSecrets(n *node, g *gatewayProcess, planted map[s
 		planted[name] = "planted-" + strings.ReplaceAll(name, " ", "-") + "-5f8ZxQ"
 		return planted[name]
 	}
+
 	for _, r := range []struct {
 		method, url, body string
 		header            map[string]string
@@ -116,10 +125,12 @@ func (w *testEnv) sendMisplacedSecrets(n *node, g *gatewayProcess, planted map[s
 		for name, value := range r.header {
 			req.Header.Set(name, value)
 		}
+
 		resp, err := w.http.Do(req)
 		require.NoError(w.t, err, "%s %s", r.method, r.url)
 		body := readAll(w.t, resp.Body)
 		_ = resp.Body.Close() // only read
+
 		assert.Less(w.t, resp.StatusCode, 500, "%s %.60s", r.method, r.url)
 		for name, text := range planted {
 			if strings.Contains(body, text) && !strings.Contains(r.url, text) {
@@ -151,6 +162,7 @@ func sealKeys(t *testing.T, nodes []*node) map[string]string {
 // search must find.
 func (w *testEnv) assertNoSecretsInFiles(open string, planted map[string]string, meant map[string]bool) {
 	w.t.Helper()
+
 	forms := map[string][]byte{}
 	for name, text := range planted {
 		require.GreaterOrEqual(w.t, len(text), 16, "the %s is too short to be searched for", name)
@@ -161,11 +173,13 @@ func (w *testEnv) assertNoSecretsInFiles(open string, planted map[string]string,
 			}
 		}
 	}
+
 	files, visible := 0, 0
 	err := filepath.WalkDir(w.dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
+
 		info, err := d.Info()
 		if err != nil {
 			return err
@@ -176,10 +190,12 @@ func (w *testEnv) assertNoSecretsInFiles(open string, planted map[string]string,
 			}
 			return nil
 		}
+
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
+
 		files++
 		visible += bytes.Count(data, []byte(open))
 		for name, text := range forms {
@@ -189,6 +205,7 @@ func (w *testEnv) assertNoSecretsInFiles(open string, planted map[string]string,
 		}
 		return nil
 	})
+
 	require.NoError(w.t, err)
 	w.t.Logf("%d secrets in %d forms looked for in %d files", len(planted), len(forms), files)
 	assert.GreaterOrEqual(w.t, files, 15)

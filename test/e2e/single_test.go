@@ -62,16 +62,19 @@ func TestReadyLine(t *testing.T) {
 // --bootstrap just starts the node.
 func TestStateSurvivesARestart(t *testing.T) {
 	t.Parallel()
+
 	w, n := startSingleNode(t)
 	client := must(n.CreateClient(w.stepContext(), map[string]any{"client_id": "kept", "access_token_format": "opaque"}))(t)
 	opaque := must(n.IssueToken(w.stepContext(), client, "read"))(t)
 	jwt := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	revokedToken := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": revokedToken}, 0))(t)
+
 	before := n.ready
 	if code := n.proc.Terminate(testwait.Patience); code != 0 {
 		t.Fatalf("exit code %d: %s", code, n.proc.LogTail(5))
 	}
+
 	for _, flags := range [][]string{nil, {"--bootstrap"}} {
 		n.flags = flags
 		n.run()
@@ -80,6 +83,7 @@ func TestStateSurvivesARestart(t *testing.T) {
 		assert.Equal(t, before.AdminToken, r.AdminToken, "with %v another cluster or other credentials than before", flags)
 		assert.Equal(t, before.ClientSecret, r.ClientSecret, "with %v another cluster or other credentials than before", flags)
 		assert.Equal(t, before.GatewayCredential, r.GatewayCredential, "with %v another cluster or other credentials than before", flags)
+
 		for what, c := range map[string]struct {
 			client proc.Client
 			token  string
@@ -89,6 +93,7 @@ func TestStateSurvivesARestart(t *testing.T) {
 			require.NoError(t, err, "with %v %s of before is active", flags, what)
 			assert.Equal(t, c.active, active, "with %v %s of before is active", flags, what)
 		}
+
 		n.kill() // the next start finds what a crash left
 	}
 }
@@ -96,6 +101,7 @@ func TestStateSurvivesARestart(t *testing.T) {
 // TestFirstSignalDrainsAndSecondExits: SIGTERM drains and exits with 0; a second one exits at once.
 func TestFirstSignalDrainsAndSecondExits(t *testing.T) {
 	t.Parallel()
+
 	w, n := startSingleNode(t)
 	t.Run("the first drains", func(t *testing.T) {
 		start := time.Now()
@@ -105,6 +111,7 @@ func TestFirstSignalDrainsAndSecondExits(t *testing.T) {
 		assert.Zero(t, code)
 		t.Logf("an idle node stops in %s", time.Since(start).Round(time.Millisecond))
 	})
+
 	t.Run("SIGINT too", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		n.run()
@@ -113,10 +120,12 @@ func TestFirstSignalDrainsAndSecondExits(t *testing.T) {
 		require.NoError(t, err)
 		assert.Zero(t, code)
 	})
+
 	t.Run("the second ends it at once", func(t *testing.T) {
 		defer w.useSubtest(t)()
 		n.flags = append(n.flags, "--shutdown-timeout", "10m", "--limits-read-timeout", "10m")
 		n.run()
+
 		// The drain would wait for the body of this request for longer than the test does.
 		conn := must(net.Dial("tcp", n.addr))(t)
 		defer func() { _ = conn.Close() }()
@@ -124,6 +133,7 @@ func TestFirstSignalDrainsAndSecondExits(t *testing.T) {
 			"Content-Length: 10\r\nExpect: 100-continue\r\n\r\n"
 		must(conn.Write([]byte(request)))(t)
 		must(conn.Read(make([]byte, 1)))(t)
+
 		// A signal merges with an earlier one that is still pending, so two may not be enough.
 		testwait.Until(t, "the end of the process", func() bool { return errors.Is(n.proc.Signal(syscall.SIGTERM), os.ErrProcessDone) })
 		assert.Equal(t, -1, must(n.proc.Wait(testwait.Patience))(t))
@@ -134,6 +144,7 @@ func TestFirstSignalDrainsAndSecondExits(t *testing.T) {
 // the fix.
 func TestInvalidSettingNamesKeyAndFix(t *testing.T) {
 	t.Parallel()
+
 	w := newTestEnv(t)
 	taken := must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer func() { _ = taken.Close() }()
@@ -142,6 +153,7 @@ func TestInvalidSettingNamesKeyAndFix(t *testing.T) {
 	fresh := func(args ...string) []string {
 		return append([]string{"server", "--data-dir", filepath.Join(w.dir, "bad")}, args...)
 	}
+
 	for _, tt := range []struct {
 		name string
 		args []string
@@ -160,6 +172,7 @@ func TestInvalidSettingNamesKeyAndFix(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			defer w.useSubtest(t)()
+
 			got := w.cli(nil, "", tt.args...)
 			assert.Equal(t, 2, got.code)
 			lines := strings.Split(strings.TrimSpace(got.err), "\n")
@@ -172,6 +185,7 @@ func TestInvalidSettingNamesKeyAndFix(t *testing.T) {
 			}
 		})
 	}
+
 	_, err := os.Stat(filepath.Join(w.dir, "bad", "node.json"))
 	assert.Error(t, err, "a start that was refused left a node behind")
 }
@@ -246,6 +260,7 @@ func TestNodeNeedsItsSealingKey(t *testing.T) {
 // regardless of the path.
 func TestMetricsAndPprofStayOnTheOpsPort(t *testing.T) {
 	t.Parallel()
+
 	w := newTestEnv(t)
 	w.dev = false
 	ops := freePort(t)
@@ -253,6 +268,7 @@ func TestMetricsAndPprofStayOnTheOpsPort(t *testing.T) {
 		"--bootstrap", "--issuer", "https://keyraft.test", "--admin-token-file", filepath.Join(w.dir, "admin.token"),
 	},
 		"--ops-addr", ops).run()
+
 	for _, path := range []string{
 		"/metrics", "/metrics/", "//metrics", "/debug/pprof/", "/debug/pprof/heap", "/x/../debug/pprof/heap", "/debug/pprof/cmdline?x=/readyz",
 		"/%6detrics", "/metrics;x", "/oauth2/jwks/../../metrics", "/metrics%2f", "/debug%2fpprof/heap",
@@ -267,6 +283,7 @@ func TestMetricsAndPprofStayOnTheOpsPort(t *testing.T) {
 		assert.False(t, strings.HasPrefix(answer, "HTTP/1.1 5"), "%s on the API port answers %.60q", path, answer)
 		assert.NotContains(t, answer, "go_goroutines", path)
 	}
+
 	operators := proc.API{Base: "http://" + ops, HTTP: w.http}
 	for _, path := range []string{"/livez", "/readyz", "/debug/pprof/cmdline"} {
 		resp := must(w.http.Get(operators.Base + path))(t)
@@ -275,12 +292,14 @@ func TestMetricsAndPprofStayOnTheOpsPort(t *testing.T) {
 		assert.Equal(t, http.StatusOK, resp.StatusCode, "%s on the operators' port", path)
 		assert.NotEmpty(t, body, "%s on the operators' port", path)
 	}
+
 	resp := must(w.http.Get(operators.Base + "/metrics"))(t)
 	metrics := readAll(t, resp.Body)
 	_ = resp.Body.Close() // only read
 	for _, series := range []string{"keyraft_", "raft_boltdb_", "go_goroutines"} {
 		assert.Contains(t, metrics, series)
 	}
+
 	// A label for each path or client would let anybody fill the memory.
 	form := url.Values{"grant_type": {"client_credentials"}}
 	for _, id := range []string{"nobody-1", "nobody-2"} {

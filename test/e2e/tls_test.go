@@ -102,6 +102,7 @@ func TestTLSOnThreeNodes(t *testing.T) {
 	testsuite.Join(t, "operator")
 	t.Parallel()
 	testsuite.Program(t, "openssl", "openssl")
+
 	w := tlsEnv{newTestEnv(t), x509.NewCertPool()}
 	for _, name := range []string{"first", "second", "client"} {
 		w.makeCertificate(name)
@@ -109,6 +110,7 @@ func TestTLSOnThreeNodes(t *testing.T) {
 	w.copyFile("first.pem", "api.pem")
 	w.copyFile("first.key", "api.key")
 	w.copyFile("client.pem", "client-ca.pem")
+
 	w.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: w.roots}}
 	_, nodes := w.startCluster(func(string) []string {
 		return []string{
@@ -118,6 +120,7 @@ func TestTLSOnThreeNodes(t *testing.T) {
 	for _, n := range nodes {
 		w.awaitMetric(n, "keyraft_tls_ticket_keys 3")
 	}
+
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T, []*node)

@@ -17,9 +17,11 @@ import (
 // the majority returns.
 func TestOutcomeUnknown(t *testing.T) {
 	t.Parallel()
+
 	w, nodes := startCluster(t)
 	// issuing an opaque token writes without reading first
 	c := must(nodes[0].CreateClient(w.stepContext(), map[string]any{"access_token_format": "opaque"}))(t)
+
 	for _, at := range []string{"leader", "follower"} {
 		unknown := false
 		for round := 0; round < 5 && !unknown; round++ {
@@ -28,11 +30,13 @@ func TestOutcomeUnknown(t *testing.T) {
 			if at == "follower" {
 				queriedNode, paused = paused[0], []*node{leader, paused[1]}
 			}
+
 			// Wait until the resumed node has reconnected and confirmed its state.
 			w.await("the asked node", func(ctx context.Context) error {
 				_, err := queriedNode.IssueToken(ctx, c, "")
 				return err
 			})
+
 			for _, n := range paused {
 				n.pause()
 			}
@@ -40,6 +44,7 @@ func TestOutcomeUnknown(t *testing.T) {
 			for _, n := range nodes {
 				n.resume()
 			}
+
 			var refused *proc.StatusError
 			if !errors.As(err, &refused) || refused.Status != http.StatusServiceUnavailable || refused.RetryAfter == "" {
 				t.Errorf("at the %s: answered with %v; want 503 with Retry-After", at, err)
@@ -47,6 +52,7 @@ func TestOutcomeUnknown(t *testing.T) {
 			}
 			// The leader may have stepped down a moment before it came.
 			unknown = strings.Contains(refused.Body, `"outcome_unknown"`)
+
 			w.await("writes again", func(ctx context.Context) error {
 				_, err := queriedNode.IssueToken(ctx, c, "")
 				return err
@@ -54,5 +60,6 @@ func TestOutcomeUnknown(t *testing.T) {
 		}
 		assert.True(t, unknown, "at the %s: no write was left with an unknown outcome", at)
 	}
+
 	w.equalChecksums(nodes...)
 }

@@ -38,13 +38,16 @@ func describeFolder(t *testing.T, dir string) string {
 // TestAFolderWithoutTheFormatMarkIsRefusedUntouched gives such a folder to every command that opens a data folder.
 func TestAFolderWithoutTheFormatMarkIsRefusedUntouched(t *testing.T) {
 	t.Parallel()
+
 	w, n := startSingleNode(t)
 	require.Zero(t, n.proc.Terminate(testwait.Patience))
 	identity := must(os.ReadFile(filepath.Join(n.dir, "node.json")))(t)
 	writeFile(t, n.dir, "node.json", string(bytes.Replace(identity, []byte(`"format": 1,`), nil, 1)))
+
 	secret := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(secret, []byte(strings.Repeat("0123456789abcdef", 4)), 0o600))
 	before := describeFolder(t, n.dir)
+
 	server := []string{
 		"server", "--data-dir", n.dir, "--issuer", "https://id.example.com", "--seal-key-file", secret,
 		"--api-addr", "127.0.0.1:0", "--cluster-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0",

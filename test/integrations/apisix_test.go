@@ -35,9 +35,11 @@ type apisixPlugin struct {
 // no package that can be installed here.
 func TestGuideAPISIX(t *testing.T) {
 	testsuite.Join(t, "proxies")
+
 	g := openGuide(t, "apisix", proxyPort, apiPort)
 	g.setVersion("3.18.0, by recorded requests")
 	p := startProxyGuide(g)
+
 	var config struct {
 		Routes []struct {
 			Plugins map[string]apisixPlugin `yaml:"plugins"`
@@ -45,6 +47,7 @@ func TestGuideAPISIX(t *testing.T) {
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(p.readFile("apisix.yaml")), &config))
 	plugin := config.Routes[0].Plugins["forward-auth"]
+
 	upstream := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: g.addr(apiPort)})
 	g.serve(proxyPort, func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Del("Connection") // APISIX sets both itself
@@ -52,6 +55,7 @@ func TestGuideAPISIX(t *testing.T) {
 		for _, name := range config.Routes[0].Plugins["proxy-rewrite"].Headers.Remove {
 			r.Header.Del(name)
 		}
+
 		answer, err := plugin.askGateway(r)
 		switch {
 		case err != nil:
@@ -64,11 +68,13 @@ func TestGuideAPISIX(t *testing.T) {
 			upstream.ServeHTTP(w, r)
 		}
 	})
+
 	p.dropsPort = true
 	p.listsHeaders = true
 	p.removesOverrides = true
 	p.dropsFigures, p.dropsBodies = true, true // the plugin passes the body on, but not this model of it
 	p.refusesHTTP2 = true
+
 	p.replayAPISIX()
 	p.checkProxy()
 }

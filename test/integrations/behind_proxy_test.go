@@ -97,6 +97,7 @@ func TestGuideBehindNginx(t *testing.T) {
 
 func TestGuideBehindOtherProxies(t *testing.T) {
 	testsuite.Join(t, "proxies")
+
 	g := openGuide(t, "behind-other-proxies", 8443)
 	g.setVersion("2.6, 3.7.1, 2.4, 1.40.2")
 	g.requireDebian("haproxy", "apache2-bin", "openssl", "curl")
@@ -104,6 +105,7 @@ func TestGuideBehindOtherProxies(t *testing.T) {
 	installEnvoy(g)
 	g.runScript(proxyCertificates)
 	g.writeFile("apache.conf", g.apacheConfig(8443, "ssl", "headers", "proxy", "proxy_http"))
+
 	for _, proxy := range []struct{ name, header, start string }{
 		{"HAProxy", "Client-Cert", "exec haproxy -db -f haproxy.cfg"},
 		{"Traefik", "X-Forwarded-Tls-Client-Cert", "exec traefik --global.checknewversion=false --providers.file.filename=routes.yaml --entrypoints.web.address=" + g.addr(8443)},
@@ -114,10 +116,12 @@ func TestGuideBehindOtherProxies(t *testing.T) {
 		parent.Run(proxy.name, func(t *testing.T) { // the node and the proxy end with this subtest
 			g.t = t
 			defer func() { g.t = parent }()
+
 			require.NoError(t, os.RemoveAll(filepath.Join(g.dir, "keyraft-data")))
 			g.startKeyraft(fmt.Sprintf("--issuer https://localhost:%d/auth --proxy-trusted 127.0.0.1/32 --proxy-client-cert-header %s --tls-client-ca-file clients-ca.pem", g.ports[8443], proxy.header))
 			g.createPasswordUser("alice", "")
 			g.runScript("keyraft client create --id machine --auth-method tls_client_auth --grant client_credentials --set tls_client_auth_subject_dn=CN=machine")
+
 			g.startScript(proxy.start, 8443)
 			g.checkBehindProxy(proxy.name+": ", proxy.header)
 		})

@@ -145,6 +145,7 @@ func (m guardedProxy) prepare(t *testing.T) func() float64 {
 	p.run("Set up Keyraft")
 	programs := m.start(p)
 	p.awaitProxy() // proves that it refuses a request without a token
+
 	client := proc.Client{ID: "shop", Secret: strings.TrimSpace(p.readFile("shop.secret"))}
 	var requests []loadgen.Request
 	for range latencyTokens {
@@ -156,8 +157,10 @@ func (m guardedProxy) prepare(t *testing.T) func() float64 {
 		header := http.Header{"Authorization": {"Bearer " + token}}
 		requests = append(requests, loadgen.Request{Path: "/orders/5", Header: header, Check: func([]byte) bool { return true }})
 	}
+
 	nextRequest := func(n uint64) loadgen.Request { return requests[n%latencyTokens] }
 	script := loadgen.Script{Server: "http://" + p.addr(proxyPort), Request: nextRequest}
+
 	readCPU := func() (microseconds float64) {
 		for _, program := range programs {
 			used, err := (&loadgen.Process{PID: program.PID()}).CPUTime()
@@ -166,6 +169,7 @@ func (m guardedProxy) prepare(t *testing.T) func() float64 {
 		}
 		return microseconds
 	}
+
 	return func() float64 {
 		before := readCPU()
 		sendRound(t, script)

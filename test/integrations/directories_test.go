@@ -79,10 +79,12 @@ type tokenResponse struct {
 // checkDirectory checks logins with directory passwords, and what a change in the directory does to tokens.
 func (g *guide) checkDirectory(c directoryChecks) {
 	g.t.Helper()
+
 	g.runScript(`keyraft tenant set default 'grant_types=["password","refresh_token"]'
 		keyraft scope create orders --role employee
 		keyraft client create --id shop --name Shop --grant password,refresh_token --scope "openid offline_access orders" --set skip_consent=true --secret-out shop.secret`)
 	secret := g.runScript("cat shop.secret")
+
 	request := func(t *testing.T, form url.Values) (out tokenResponse) {
 		req, err := http.NewRequestWithContext(t.Context(), "POST", g.node.URL+"/oauth2/token", strings.NewReader(form.Encode()))
 		require.NoError(t, err)
@@ -94,11 +96,13 @@ func (g *guide) checkDirectory(c directoryChecks) {
 		require.NoError(t, json.NewDecoder(resp.Body).Decode(&out))
 		return out
 	}
+
 	signIn := func(t *testing.T, name, password string) tokenResponse {
 		return request(t, url.Values{
 			"grant_type": {"password"}, "username": {name}, "password": {password}, "scope": {"openid offline_access orders"},
 		})
 	}
+
 	var alice tokenResponse
 	g.check("login with a role from a group", func(t *testing.T) {
 		for _, name := range []string{"alice", c.store + `\alice`, c.otherName} {
@@ -106,9 +110,11 @@ func (g *guide) checkDirectory(c directoryChecks) {
 			assert.NotEmpty(t, alice.Access, "%s: %s", name, alice.Description)
 		}
 	})
+
 	g.check("wrong password refused", func(t *testing.T) {
 		assert.Empty(t, signIn(t, "alice", "wrong").Access, "a wrong password is accepted")
 	})
+
 	g.check("password change demanded", func(t *testing.T) {
 		c.resetBob()
 		assert.Contains(t, signIn(t, "bob", "initial password").Description, "change it at https://password.")
@@ -116,6 +122,7 @@ func (g *guide) checkDirectory(c directoryChecks) {
 		require.Error(t, err)
 		assert.Contains(t, out, "must be changed")
 	})
+
 	g.check("revoked token refused", func(t *testing.T) {
 		before := send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status
 		g.runScript("keyraft user end-logins --yes @" + c.store + "/alice")
@@ -123,13 +130,16 @@ func (g *guide) checkDirectory(c directoryChecks) {
 		assert.Equal(t, http.StatusOK, before)
 		assert.Equal(t, http.StatusUnauthorized, after)
 	})
+
 	g.check("disabled user gets no tokens", func(t *testing.T) {
 		refresh := func() tokenResponse {
 			return request(t, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {alice.Refresh}})
 		}
+
 		alice = signIn(t, "alice", testpeer.UserPassword)
 		alice = refresh()
 		require.NotEmpty(t, alice.Access, "a refresh before the change: %s", alice.Description)
+
 		c.disableAlice()
 		assert.Empty(t, refresh().Access, "a disabled user gets a token")
 		assert.Equal(t, http.StatusUnauthorized, send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status, "her earlier token")

@@ -136,11 +136,13 @@ static_resources:
 // TestGuideIstio runs the page's provider in a plain Envoy, because Istio needs Kubernetes.
 func TestGuideIstio(t *testing.T) {
 	testsuite.Join(t, "proxies")
+
 	g := openGuide(t, "istio", proxyPort, apiPort, extAuthzPort)
 	g.setVersion("not run; its filter runs in Envoy")
 	installEnvoy(g)
 	nameTrustedHeaders(g)
 	p := startProxyGuide(g)
+
 	var mesh struct {
 		Providers []struct {
 			Name string        `yaml:"name"`
@@ -151,6 +153,7 @@ func TestGuideIstio(t *testing.T) {
 	decoder.KnownFields(true) // a setting that the test does not convert must not go unnoticed
 	require.NoError(t, decoder.Decode(&mesh))
 	provider := mesh.Providers[0].HTTP
+
 	toJSON := func(value any) []byte {
 		text, err := json.Marshal(value)
 		require.NoError(t, err)
@@ -167,21 +170,25 @@ func TestGuideIstio(t *testing.T) {
 		}
 		return toJSON(patterns)
 	}
+
 	var added []map[string]string
 	for name, value := range provider.AddedHeaders {
 		added = append(added, map[string]string{"key": name, "value": value})
 	}
+
 	var filter struct {
 		Spec struct {
 			Patches []struct{ Patch struct{ Value any } } `yaml:"configPatches"`
 		}
 	}
 	require.NoError(t, yaml.Unmarshal([]byte(p.readFile("filter.yaml")), &filter))
+
 	g.writeFile("sidecar.yaml", fmt.Sprintf(sidecarConfig, g.ports[proxyPort], toJSON(filter.Spec.Patches[0].Patch.Value),
 		provider.StatusOnError, toPatterns(provider.RequestHeaders),
 		provider.Service, provider.Timeout, provider.PathPrefix, toJSON(added), toPatterns(provider.UpstreamHeaders),
 		toPatterns(provider.ClientHeaders), g.ports[apiPort], provider.Port))
 	g.startScript("envoy -c sidecar.yaml --disable-hot-restart --concurrency 1 --log-level warn", proxyPort)
+
 	p.dropsRetryAfter = p.fronts
 	p.addsFigures = p.fronts
 	p.passesWebSockets = true

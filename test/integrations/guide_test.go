@@ -330,11 +330,13 @@ func (g *guide) checkTokens(c tokenChecks) {
 	g.check("valid token accepted", func(t *testing.T) {
 		assert.True(t, c.accepts(t, c.issue()), "a valid token is refused")
 	})
+
 	g.check("forged token refused", func(t *testing.T) {
 		token := c.issue()
 		other := c.issue()
 		assert.False(t, c.accepts(t, token[:len(token)-20]+other[len(other)-20:]), "a token with a wrong signature is accepted")
 	})
+
 	name := "revoked token refused"
 	if c.ignoresRevocation {
 		name = "revoked token still accepted"
@@ -348,6 +350,7 @@ func (g *guide) checkTokens(c tokenChecks) {
 		g.runScript(revoke)
 		assert.Equal(t, c.ignoresRevocation, c.accepts(t, token), "the page is wrong about revocations")
 	})
+
 	g.check("expired token refused", func(t *testing.T) {
 		g.runScript("keyraft client update " + c.clientID + " --set access_token_lifetime=1")
 		token := c.issue()

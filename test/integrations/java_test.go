@@ -56,6 +56,7 @@ func (g *guide) createAlice(flags string) {
 // page on which the browser ends.
 func (g *guide) signInAlice(t *testing.T, url string) string {
 	t.Helper()
+
 	jar, err := cookiejar.New(nil)
 	require.NoError(t, err)
 	app := &http.Client{Jar: jar, Timeout: patience, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
@@ -64,6 +65,7 @@ func (g *guide) signInAlice(t *testing.T, url string) string {
 		}
 		return nil
 	}}
+
 	open := func(url string) (location, text string) {
 		req, err := http.NewRequestWithContext(t.Context(), "GET", url, nil)
 		require.NoError(t, err)
@@ -75,14 +77,17 @@ func (g *guide) signInAlice(t *testing.T, url string) string {
 		require.NoError(t, err)
 		return resp.Header.Get("Location"), string(body)
 	}
+
 	location, text := open(url)
 	path, ok := strings.CutPrefix(location, g.node.URL)
 	require.True(t, ok, "the application does not send the browser to Keyraft: %s %s", location, text)
+
 	b := testbrowser.New(http.DefaultClient, g.node.URL, func() string { return g.node.URL })
 	page := b.SubmitForm(t, b.Open(t, path), "username", "alice", "password", alicePhrase)
 	if page = b.SubmitForm(t, page, "decision", "allow"); page.ExternalURL == nil {
 		t.Fatalf("the browser stays at Keyraft: %s", page.Text)
 	}
+
 	_, text = open(page.ExternalURL.String())
 	return text
 }

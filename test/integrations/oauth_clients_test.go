@@ -84,15 +84,18 @@ func TestGuideRequestsOAuthlib(t *testing.T) {
 
 func TestGuideGoOAuth2(t *testing.T) {
 	testsuite.Join(t, "platforms")
+
 	g := openGuide(t, "go-oauth2")
 	g.setVersion("0.38.0")
 	g.run("Build the tool")
+
 	g.startKeyraft(withMetrics)
 	g.createDeviceUser("")
 	g.run("Set up Keyraft")
 	g.runScript(`keyraft tenant set default user_access_token_lifetime=12 # the library renews ten seconds early
 		keyraft client create --id job --scope "openid profile" --secret-out job.secret \
 			--grant urn:ietf:params:oauth:grant-type:device_code,refresh_token`)
+
 	signIn := func(t *testing.T, program *terminal) {
 		words := strings.Fields(program.readLine())
 		polls := g.countTokenRequests("device_code", "authorization_pending")
@@ -104,9 +107,11 @@ func TestGuideGoOAuth2(t *testing.T) {
 		assert.Zero(t, g.countTokenRequests("device_code", "slow_down"))
 		assert.Zero(t, g.countTokenRequests("device_code", "invalid_client"))
 	}
+
 	g.check("client with a secret signs in and renews", func(t *testing.T) {
 		signIn(t, g.startTerminal("CLIENT_SECRET=$(cat job.secret) ./hello job"))
 	})
+
 	public := g.startTerminal(g.commands("Sign in"))
 	g.check("public client signs in and renews", func(t *testing.T) { signIn(t, public) })
 	g.check("renewal refused after a revocation", func(*testing.T) { public.expectEnd("invalid_grant") })

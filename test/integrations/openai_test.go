@@ -111,10 +111,12 @@ func (g *guide) checkBudget() {
 	g.runScript(`keyraft api update llama --operation "POST /chat/completions" --operation "POST /messages" --operation "POST /completions" \
 		--operation "POST /responses" --operation "POST /embeddings"`)
 	g.runScript("keyraft client create --id barrier --name Barrier --secret-out barrier.secret")
+
 	setBudget := func(t *testing.T, tokens int64) {
 		g.offerPlan(t, "llama", object{"model_tokens": object{"limit": tokens, "per": "month"}})
 		g.runScript("keyraft token revoke --client-id barrier --wait gateways") // the gateway then has the plan too
 	}
+
 	var spent int64
 	g.check("tokens of every format charged", func(t *testing.T) {
 		setBudget(t, 100_000)
@@ -123,10 +125,12 @@ func (g *guide) checkBudget() {
 		out := g.runScript("OPENAI_API_KEY=$(cat chat.key) ANTHROPIC_API_KEY=$(cat chat.key) python3 " + script + " http://" + g.addr(8080))
 		spent, err = strconv.ParseInt(out, 10, 64)
 		require.NoError(t, err)
+
 		total := g.awaitFigures(t, "the refusal of the last call", func(f plans.Figures) bool { return f.Refused > 0 })
 		assert.Equal(t, spent, total.ModelTokens)
 		assert.Zero(t, total.EstimatedTokens)
 	})
+
 	g.check("used-up budget raises at once", func(t *testing.T) {
 		setBudget(t, spent+1)
 		g.run("Ask with openai")

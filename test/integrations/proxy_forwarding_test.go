@@ -48,6 +48,7 @@ func (p *proxyGuide) checkForwarding() {
 		t.Run("target in origin form", func(t *testing.T) {
 			assertPassed(t, sendRaw(t, base, "GET "+base+"/orders/health?a=b", ""), "GET /orders/health?a=b", anonymous)
 		})
+
 		t.Run("no headers to route by", func(t *testing.T) {
 			for _, name := range []string{"X-Original-URL", "X-Rewrite-URL", "X-Original-Method"} {
 				r := send(t, "GET", base+"/orders/5", token, name, "unwanted")
@@ -55,11 +56,13 @@ func (p *proxyGuide) checkForwarding() {
 				assert.NotContains(t, r.header.Get("Got-All"), "unwanted")
 			}
 		})
+
 		t.Run("no connection options", func(t *testing.T) {
 			r := sendRaw(t, base, "GET /orders/health", "", "Connection: X-Note")
 			assert.Equal(t, http.StatusOK, r.status)
 			assert.NotContains(t, r.header.Get("Got-Connection"), "x-note")
 		})
+
 		t.Run("no trailers", func(t *testing.T) {
 			r := sendRaw(t, base, "GET /orders/health", helloChunk+chunksEndWithNote, chunked, "Trailer: X-Note")
 			assert.NotContains(t, r.header.Get("Got-Trailers"), "unwanted")
@@ -69,9 +72,11 @@ func (p *proxyGuide) checkForwarding() {
 				assert.Equal(t, "hello", r.header.Get("Got-Body"))
 			}
 		})
+
 		t.Run("body of a known length", func(t *testing.T) {
 			assert.Equal(t, "hello", sendRaw(t, base, "GET /orders/health", "hello", "Content-Length: 5").header.Get("Got-Body"))
 		})
+
 		t.Run("no unchecked override", func(t *testing.T) { p.assertOverridesChecked(t, base, token) })
 		t.Run("whole identity in a large request", func(t *testing.T) { p.assertWholeIdentity(t, base, token) })
 	})
@@ -112,6 +117,7 @@ func (p *proxyGuide) checkUpgrades() {
 		return append(more, "Connection: Upgrade, X-Note", "Upgrade: WebSocket",
 			"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==")
 	}
+
 	p.checkFronts("upgrades limited", func(t *testing.T, base string) {
 		const request = "GET /orders/health"
 		r := sendRaw(t, base, request, "", handshake("X-Original-URL: unwanted")...)
@@ -123,6 +129,7 @@ func (p *proxyGuide) checkUpgrades() {
 		} else {
 			assert.Empty(t, r.header.Get("Got-Upgrade"))
 		}
+
 		preflight := handshake("Origin: https://app.example", "Access-Control-Request-Method: GET")
 		for name, r := range map[string]response{
 			"h2c":              sendRaw(t, base, request, "", "Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAMAAABk"),
@@ -132,6 +139,7 @@ func (p *proxyGuide) checkUpgrades() {
 		} {
 			assert.Empty(t, r.header.Get("Got-Upgrade"), name)
 		}
+
 		for _, body := range []string{helloChunk + chunksEndWithNote, chunksEndWithNote} {
 			r := sendRaw(t, base, request, body, handshake(chunked, "Trailer: X-Note")...)
 			assert.NotContains(t, r.header.Get("Got-Trailers"), "unwanted")

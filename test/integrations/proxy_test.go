@@ -73,12 +73,14 @@ func startProxyGuide(g *guide) *proxyGuide {
 	g.run("Set up Keyraft")
 	g.setenv("KEYRAFT_GATEWAY_CLOCK_SKEW", "1s") // the check of an expired token waits for this time
 	p.startGateway()
+
 	g.serve(apiPort, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Reached-Api", r.Method+" "+r.RequestURI)
 		if r.URL.Query().Has("own-figures") {
 			w.Header().Set("X-RateLimit-Limit", "999")
 			w.Header().Set("Access-Control-Expose-Headers", "X-Total")
 		}
+
 		body, _ := io.ReadAll(r.Body) // trailers follow the body
 		w.Header().Set("Got-Body", string(body))
 		w.Header().Set("Got-Trailers", fmt.Sprint(r.Trailer))
@@ -93,6 +95,7 @@ func startProxyGuide(g *guide) *proxyGuide {
 			fmt.Fprint(w, strings.Join(r.Header.Values(name), ","), "|")
 		}
 	})
+
 	return p
 }
 
@@ -246,21 +249,25 @@ func (p *proxyGuide) checkBackendHeaders() {
 	withoutClaim := p.issue("read")
 	p.runScript("keyraft client update shop --fixed-claim org=Müller")
 	withClaim := p.issue("read")
+
 	var forged []string
 	for _, name := range furtherHeaders {
 		forged = append(forged, name, "forged", name, "forged")
 	}
+
 	p.checkFronts("claims and JWT reach the API", func(t *testing.T, base string) {
 		testwait.Within(t, patience, "the claim arrives", func() bool {
 			return send(t, "GET", base+"/orders/5", withClaim).header.Get("Got-X-Keyraft-Claim-Org") == "M%C3%BCller"
 		})
 		assert.True(t, strings.HasPrefix(send(t, "GET", base+"/orders/5", withClaim).header.Get("Got-X-Keyraft-Assertion"), "eyJ"))
+
 		for _, token := range []string{withClaim, withoutClaim, ""} {
 			r := send(t, "GET", base+"/orders/health", token, forged...)
 			assert.Equal(t, http.StatusOK, r.status)
 			assert.NotContains(t, fmt.Sprint(r.header), "forged")
 			assert.NotContains(t, fmt.Sprint(r.header), "{http.", "a placeholder of Caddy")
 		}
+
 		if p.listsHeaders {
 			return
 		}

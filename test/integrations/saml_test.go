@@ -149,6 +149,7 @@ type samlChecks struct {
 // checkSAML checks login, logout in both directions, and a revocation.
 func (g *guide) checkSAML(c samlChecks) {
 	g.t.Helper()
+
 	site := "http://" + g.addr(8080)
 	enter := func(t *testing.T) *formBrowser {
 		b := newFormBrowser(t)
@@ -157,7 +158,9 @@ func (g *guide) checkSAML(c samlChecks) {
 		return b
 	}
 	isSignedIn := func(b *formBrowser) bool { return strings.Contains(b.open(site+"/wiki/").body, c.greeting) }
+
 	g.check("login", func(t *testing.T) { enter(t) })
+
 	g.check("forged response refused", func(t *testing.T) {
 		b := newFormBrowser(t)
 		b.forge = true
@@ -165,6 +168,7 @@ func (g *guide) checkSAML(c samlChecks) {
 		assert.True(t, b.forged, "a changed response leads to %d at %s", p.status, p.url)
 		assert.NotContains(t, p.body, c.greeting)
 	})
+
 	if c.checksRole {
 		g.check("user without the role refused", func(t *testing.T) {
 			b := newFormBrowser(t)
@@ -173,11 +177,13 @@ func (g *guide) checkSAML(c samlChecks) {
 			}
 		})
 	}
+
 	g.check("logout at the application", func(t *testing.T) {
 		b := enter(t)
 		p := b.open(site + c.logout)
 		assert.False(t, isSignedIn(b), "the user is still signed in after %d at %s\n%s", p.status, p.url, p.body)
 	})
+
 	g.check("logout at Keyraft", func(t *testing.T) {
 		browsers := []*formBrowser{enter(t), enter(t), enter(t)} // the middle session is neither the oldest nor the newest
 		b := browsers[1]
@@ -186,6 +192,7 @@ func (g *guide) checkSAML(c samlChecks) {
 			assert.NotEqual(t, other == b, other.hasSession(site+"/wiki/"), "the logout has not ended exactly the session of its own browser")
 		}
 	})
+
 	g.check("session outlives a revocation", func(t *testing.T) {
 		b := enter(t)
 		g.runScript("keyraft user end-logins --yes @alice")

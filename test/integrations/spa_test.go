@@ -75,13 +75,16 @@ await browser.close()
 
 func TestGuideSinglePageApplications(t *testing.T) {
 	testsuite.Join(t, "browser-setups")
+
 	g := openGuide(t, "single-page-applications", 5173, 3000, 8080)
 	g.setVersion("oidc-client-ts 3.5.0")
 	g.requireProgram("chromium")
 	modules := g.installOnce("npm", "npm install --prefix . --no-audit --no-fund oidc-client-ts@3.5.0 playwright-core@1.65.1")
 	require.NoError(t, os.Symlink(filepath.Join(modules, "node_modules"), filepath.Join(g.dir, "node_modules")))
+
 	g.startKeyraft()
 	g.run("Set up Keyraft")
+
 	g.serve(3000, func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.URL.Path, " for ", r.Header.Get("X-Keyraft-Subject"))
 	})
@@ -89,11 +92,13 @@ func TestGuideSinglePageApplications(t *testing.T) {
 	testwait.Until(t, "the gateway serves the API", func() bool {
 		return send(t, "GET", "http://"+g.addr(8080)+"/orders/1", "").status == http.StatusUnauthorized
 	})
+
 	g.createPasswordUser("alice", "")
 	g.serve(5173, http.FileServer(http.Dir(g.dir)).ServeHTTP)
 	g.writeFile("drive.mjs", spaDriver)
 	g.setenv("APP", g.localhostURL(5173))
 	g.setenv("PASSWORD", userPassword)
+
 	out, err := g.tryScript(`CHROMIUM=$(command -v chromium) node drive.mjs`)
 	for _, step := range []string{
 		"login by redirect", "token renewed", "API called", "401 read", "429 read", "logout", "login in a popup",

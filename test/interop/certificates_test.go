@@ -35,10 +35,12 @@ func writeCertificate(
 	t *testing.T, dir, name string, by *x509.Certificate, byKey *ecdsa.PrivateKey,
 ) (*x509.Certificate, *ecdsa.PrivateKey) {
 	t.Helper()
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
 	require.NoError(t, err)
+
 	host := name[len(name)-1:] + ".client.example"
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: host, Organization: []string{"Keyraft"}}, DNSNames: []string{host},
@@ -53,15 +55,18 @@ func writeCertificate(
 	if by == nil {
 		by, byKey = template, key
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, by, &key.PublicKey, byKey)
 	require.NoError(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	require.NoError(t, err)
+
 	for file, block := range map[string]*pem.Block{
 		name + ".pem": {Type: "CERTIFICATE", Bytes: der}, name + "-key.pem": {Type: "PRIVATE KEY", Bytes: private},
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, file), pem.EncodeToMemory(block), 0o600))
 	}
+
 	certificate, err := x509.ParseCertificate(der)
 	require.NoError(t, err)
 	return certificate, key

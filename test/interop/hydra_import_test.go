@@ -238,8 +238,10 @@ func (h *hydraMove) createClients(key *ecdsa.PrivateKey) (generated proc.Client)
 	require.NoError(h.t, err)
 	encode := base64.RawURLEncoding.EncodeToString
 	jwk := fmt.Sprintf(`{"kty":"EC","crv":"P-256","use":"sig","kid":"k1","x":%q,"y":%q}`, encode(point[1:33]), encode(point[33:]))
+
 	var list []map[string]any
 	require.NoError(h.t, json.Unmarshal([]byte(strings.Replace(hydraClients, "KEY", jwk, 1)), &list))
+
 	create := func(at proc.API, c map[string]any) {
 		for field, value := range map[string]any{"client_secret": hydraSecret, "grant_types": []string{"client_credentials"}} {
 			if c[field] == nil {
@@ -248,14 +250,17 @@ func (h *hydraMove) createClients(key *ecdsa.PrivateKey) (generated proc.Client)
 		}
 		require.NoError(h.t, at.Call(h.t.Context(), http.MethodPost, "/admin/clients", c, nil))
 	}
+
 	for _, c := range append(list, map[string]any{"client_id": "symbols", "client_secret": hydraSymbols}) {
 		create(h.admin, c)
 	}
+
 	_, withBcrypt := h.serve("bcrypt")
 	create(withBcrypt, map[string]any{
 		"client_id": "old", "client_secret": strings.Repeat("b", 72), "token_endpoint_auth_method": "client_secret_post",
 	})
 	create(withBcrypt, map[string]any{"client_id": "dear"})
+
 	// Hydra's command line sets other defaults than its API.
 	command := "hydra create client --format json --grant-type client_credentials --endpoint " + h.admin.Base
 	h.run(0, command+" --id cli --secret '"+hydraSecret+"'")

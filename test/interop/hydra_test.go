@@ -69,26 +69,31 @@ func startHydraLogin(t *testing.T, adminURL string) string {
 func TestHydraGuide(t *testing.T) {
 	testsuite.Join(t, "key-managers")
 	requirePrograms(t, "gcc")
+
 	page, err := os.ReadFile("../../docs/guides/apis/connectors.md")
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "### Ory Hydra\n")
 	section, _, _ = strings.Cut(section, "\n### ")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
 	require.NotEmpty(t, blocks)
+
 	for _, strategy := range []string{"opaque", "jwt"} {
 		t.Run(strategy, func(t *testing.T) {
 			s, hydra := newScenario(t), newHydra(t, "Hydra", strategy)
 			c := hydra.start(t)
+
 			addresses := strings.NewReplacer("https://hydra.example", c.issuer, "http://hydra-admin.internal", "http://"+hydra.address)
 			var output string
 			for _, block := range blocks {
 				output += s.runSigningIn(addresses.Replace(block[1]), c.login)
 			}
+
 			again := s.runSigningIn("keyraft key-manager check hydra --sign-in", c.login)
 			assert.NotContains(t, again, "proposed settings", output)
 			for _, step := range strings.Fields("api user_name user_api id_token refresh_token lifetime deletion user_deletion") {
 				assert.Regexp(t, `(?m)^`+step+` +true +yes `, again)
 			}
+
 			var key preparedKey
 			s.do(http.MethodPost, s.newApplication("shop")+"/keys",
 				map[string]any{"key_manager": "hydra", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}}, &key)

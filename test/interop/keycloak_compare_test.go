@@ -289,8 +289,10 @@ func (c *comparison) compareGrant(form url.Values, scope string, imported import
 	if scope != "" {
 		form.Set("scope", scope)
 	}
+
 	who := fmt.Sprintf("client %s, user %q, scope %q", form.Get("client_id"), form.Get("username"), scope)
 	report := c.report["server"] + c.report["client "+form.Get("client_id")] + c.report["user "+form.Get("username")]
+
 	var theirs, ours tokenAnswer
 	theirErr := c.keycloak.oauth.Call(c.t.Context(), "POST", "/token", form, &theirs)
 	ourErr := c.keyraft.oauth.Write(c.t.Context(), "POST", "/token", form, &ours)
@@ -299,8 +301,10 @@ func (c *comparison) compareGrant(form url.Values, scope string, imported import
 		assert.True(c.t, ourErr != nil || isNarrowed, "%s: only Keycloak refuses: %v", who, theirErr)
 		return
 	}
+
 	require.NoError(c.t, ourErr, who)
 	c.grants++
+
 	want, got := c.collectClaims(c.keycloak, theirs), c.collectClaims(c.keyraft, ours)
 	assert.ElementsMatch(c.t, slices.Collect(maps.Keys(want)), slices.Collect(maps.Keys(got)), who)
 	for place := range want {
@@ -309,6 +313,7 @@ func (c *comparison) compareGrant(form url.Values, scope string, imported import
 		}
 		c.compareClaims(who+": "+place, want[place], got[place], report)
 	}
+
 	assert.Equal(c.t, theirs.Refresh != "", ours.Refresh != "", "%s: a refresh token", who)
 	switch {
 	case theirs.Idle == 0: // Keycloak shows none for an offline token without a maximum
@@ -353,6 +358,7 @@ func (c *comparison) collectClaims(side realmSide, answer tokenAnswer) map[strin
 // type and form do. It leaves out what differs between any two tokens or servers.
 func listFacts(claims map[string]any) map[string]bool {
 	facts := map[string]bool{}
+
 	var walk func(path string, value any)
 	walk = func(path string, value any) {
 		if value == "" { // the report says of all empty values that they are left out
@@ -371,6 +377,7 @@ func listFacts(claims map[string]any) map[string]bool {
 			facts[strings.Replace(path, `"aud" [] `, `"aud" `, 1)+fmt.Sprintf("%#v", value)] = true
 		}
 	}
+
 	for name, value := range claims {
 		switch name {
 		case "iss", "iat", "exp", "nbf", "jti", "sid", "at_hash", "auth_time", "derived_from": // about the token, not its subject
@@ -399,6 +406,7 @@ func (c *comparison) compareClaims(what string, theirs, ours map[string]any, rep
 		delete(theirs, "sub")
 		delete(ours, "sub")
 	}
+
 	want, got := listFacts(theirs), listFacts(ours)
 	for fact := range want {
 		if got[fact] {
@@ -407,6 +415,7 @@ func (c *comparison) compareClaims(what string, theirs, ours map[string]any, rep
 			c.expectReported(what, "only Keycloak has", fact, report)
 		}
 	}
+
 	for fact := range got {
 		if !want[fact] {
 			c.expectReported(what, "only Keyraft has", fact, report)

@@ -43,6 +43,7 @@ func shopPassword(user string) string {
 func startShop(t *testing.T, clients, users int) *shop {
 	t.Helper()
 	requirePrograms(t, "java", "mvn")
+
 	cache, err := os.UserCacheDir()
 	require.NoError(t, err)
 	s := &shop{
@@ -50,6 +51,7 @@ func startShop(t *testing.T, clients, users int) *shop {
 	}
 	require.NoError(t, os.Mkdir(filepath.Join(s.folders.Data, "import"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(s.folders.Data, "import", "shop.json"), fillRealm(t, clients, users), 0o600))
+
 	peer := peers.NewKeycloakOnDisk()
 	require.NoError(t, peer.Prepare(t.Context(), s.folders))
 	s.running, err = peer.Start(t.Context(), s.folders, -1)
@@ -60,10 +62,12 @@ func startShop(t *testing.T, clients, users int) *shop {
 			_, _ = os.Remove(s.running.Log), os.Remove(s.running.Log+".out")
 		}
 	})
+
 	s.admin = proc.API{Base: s.running.URL + "/admin" + shopPath, HTTP: &http.Client{Timeout: 2 * time.Minute}}
 	s.admin.Token = s.requestToken(url.Values{
 		"grant_type": {"client_credentials"}, "client_id": {"keyraft"}, "client_secret": {s.running.ClientSecret().Reveal()},
 	})
+
 	s.addScopes()
 	s.setPasswords("", "ann", "zoe", "root", "off", "new", "eve", "odd")
 	s.setPasswords("hashAlgorithm(pbkdf2-sha512)", "bob")
@@ -166,6 +170,7 @@ func TestWriteKeycloakExport(t *testing.T) {
 	if os.Getenv("KEYRAFT_KEYCLOAK") != "write" {
 		t.Skip("KEYRAFT_KEYCLOAK=write asks for this")
 	}
+
 	s := startShop(t, 0, 0)
 	// The tests of the import compute Eve's codes in the same way. Here Keycloak confirms that way.
 	code := testfactor.CodeAt(t, base32.StdEncoding.EncodeToString([]byte("Hq3vTn8WcY5kLm2PzR7d")), time.Now())
@@ -173,13 +178,16 @@ func TestWriteKeycloakExport(t *testing.T) {
 		"grant_type": {"password"}, "client_id": {"web"}, "client_secret": {s.findSecret("web")},
 		"username": {"eve"}, "password": {shopPassword("eve")}, "totp": {code},
 	})
+
 	var partial map[string]any
 	s.call(http.MethodPost, "/partial-export?exportClients=true&exportGroupsAndRoles=true", nil, &partial)
 	exportDir, to := t.TempDir(), "../../cmd/keyraft/internal/importer/keycloak/testdata"
 	s.export("--realm", "shop", "--dir", exportDir, "--users-per-file", "10")
+
 	require.NoError(t, os.RemoveAll(filepath.Join(to, "export")))
 	require.NoError(t, os.MkdirAll(filepath.Join(to, "export"), 0o750))
 	writeWithoutKeys(t, filepath.Join(to, "partial.json"), partial)
+
 	files, err := os.ReadDir(exportDir)
 	require.NoError(t, err)
 	for _, file := range files {

@@ -30,8 +30,10 @@ func TestKeycloak(t *testing.T) {
 	testsuite.Join(t, "keycloak")
 	requirePrograms(t, "java", "mvn")
 	t.Parallel() // with OpenAM, because both mostly wait
+
 	r := startPeer(t, peers.NewKeycloak())
 	server := &keycloakRealm{URL: r.URL, secret: r.ClientSecret()}
+
 	t.Run("the check tells the truth", func(t *testing.T) { // first, while the realm has its default scopes
 		p, web := server.thirdParty(), server.prepareProof(t)
 		server.addUser(t, "ann")
@@ -40,32 +42,39 @@ func TestKeycloak(t *testing.T) {
 			login: &login{"ann", url.Values{"username": {"ann"}, "password": {storyPassword}, "accept": {"Yes"}}},
 		})
 	})
+
 	t.Run("the connector holds its contract", func(t *testing.T) { contract.Run(t, server.subject(t)) })
 	t.Run("so does the generic one, by the standards alone", func(t *testing.T) { contract.Run(t, server.genericSubject(t)) })
 	t.Run("a private key takes the place of the secret", server.testPrivateKey)
 	t.Run("a key gets no more than it was given", server.testKeys)
 	t.Run("a subscription is all that a key needs", server.testPreparation)
+
 	t.Run("one story at the built-in key manager", func(t *testing.T) {
 		s := newScenario(t)
 		s.tellStory(s.builtIn())
 	})
+
 	t.Run("the same story at Keycloak", func(t *testing.T) {
 		s := newScenario(t)
 		s.tellStory(server.addTo(s))
 	})
+
 	t.Run("a new version costs the callers of the old one nothing", func(t *testing.T) {
 		s := newScenario(t)
 		s.tellVersionStory(s.builtIn(), server.addTo(s))
 	})
+
 	t.Run("it is both identity provider and key manager", server.testBothRoles)
 	t.Run("a revocation needs no right to its users", server.testWithoutRights)
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })
+
 	env := []string{"KEYCLOAK_URL=" + r.URL, "KEYCLOAK_SECRET=" + server.secret.Reveal(), "KEYRAFT_BIN=" + testsuite.Keyraft(t)}
 	t.Run("its users sign in here, and ours there", func(t *testing.T) {
 		requirePrograms(t, "node", chromium())
 		requireNodeModules(t, "browser")
 		runNode(t, "browser", append(start(t).env(), env...), "keycloak.mjs")
 	})
+
 	t.Run("three roles publish an API, subscribe to it and call it", func(t *testing.T) {
 		requirePrograms(t, "node", chromium())
 		requireNodeModules(t, "browser")
@@ -168,12 +177,14 @@ func (r *keycloakRealm) testPrivateKey(t *testing.T) {
 		require.NoError(t, err)
 		keys[i] = jose.JSONWebKey{Key: key, KeyID: "k1", Use: "sig", Algorithm: "ES256"}
 	}
+
 	public, err := keys[0].Public().MarshalJSON()
 	require.NoError(t, err)
 	r.call(t, http.MethodPost, "/clients", map[string]any{
 		"clientId": "signer", "clientAuthenticatorType": "client-jwt", "serviceAccountsEnabled": true,
 		"attributes": map[string]string{"use.jwks.string": "true", "jwks.string": `{"keys":[` + string(public) + `]}`},
 	}, nil)
+
 	for i, key := range keys {
 		private, err := key.MarshalJSON()
 		require.NoError(t, err)
@@ -182,8 +193,10 @@ func (r *keycloakRealm) testPrivateKey(t *testing.T) {
 		cfg.Settings = keymanagers.Settings{"client_id": {"signer"}, "private_key": {string(private)}}
 		c, err := keycloak.Vendor().New(cfg)
 		require.NoError(t, err)
+
 		_, err = c.(keymanagers.Introspector).IntrospectToken(t.Context(), "unknown")
 		require.Equal(t, i == 0, err == nil, "introspection with key %d: %v", i, err)
+
 		server := oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}
 		_, err = server.Token(t.Context(), oidc.OwnLogin(cfg, "client_id", "client_secret"), nil, nil)
 		require.Equal(t, i == 0, err == nil, "a token with key %d: %v", i, err)

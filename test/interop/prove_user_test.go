@@ -45,27 +45,33 @@ func attribute(tag, name string) string {
 // signIn follows an authorization request as a browser without scripts would, and returns the address at its redirect URI.
 func (l *login) signIn(t *testing.T, request string) string {
 	t.Helper()
+
 	at, err := url.Parse(request)
 	require.NoError(t, err)
 	end := at.Query().Get("redirect_uri")
+
 	jar, err := cookiejar.New(nil)
 	require.NoError(t, err)
 	browser := &http.Client{Jar: jar, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+
 	var form url.Values
 	for range 20 {
 		if strings.HasPrefix(at.String(), end) {
 			return at.String()
 		}
+
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, at.String(), strings.NewReader(form.Encode()))
 		require.NoError(t, err)
 		if req.Header.Set("Accept", "text/html"); form != nil {
 			req.Method = http.MethodPost
 			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		}
+
 		resp, err := browser.Do(req)
 		require.NoError(t, err)
 		page, err := io.ReadAll(resp.Body)
 		require.NoError(t, cmp.Or(err, resp.Body.Close()))
+
 		next := resp.Header.Get("Location")
 		if form = nil; next == "" {
 			found := postForm.FindStringSubmatch(string(page))
@@ -75,6 +81,7 @@ func (l *login) signIn(t *testing.T, request string) string {
 		at, err = at.Parse(next)
 		require.NoError(t, err)
 	}
+
 	require.FailNow(t, "the sign-in does not end", "%s", at)
 	return ""
 }

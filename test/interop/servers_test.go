@@ -123,6 +123,7 @@ func (r realServer) start(t *testing.T) candidate {
 	files, err := filepath.Abs("testdata/servers")
 	require.NoError(t, err)
 	root := testsuite.InstallOnce(t, r.install, "FILES="+files, "JAVA_TOOL_OPTIONS="+testjava.QuickJVM)
+
 	ports, dir, secret := url.Values{}, t.TempDir(), rand.Text()+rand.Text()
 	freePorts(t, ports, "port")
 	address := cmp.Or(r.address, "127.0.0.1")
@@ -130,6 +131,7 @@ func (r realServer) start(t *testing.T) candidate {
 		name: r.name, kind: "oidc", issuer: "http://" + address + ":" + ports.Get("port") + r.path,
 		connection: map[string]any{"client_id": "keyraft", "client_secret": secret}, web: appKey{Client: "web", Secret: secret},
 	}
+
 	p, err := proc.Start(proc.Spec{
 		Bin: "sh", Args: []string{"-c", "exec " + r.command}, Dir: dir, Log: filepath.Join(dir, "server.log"),
 		Env: append([]string{
@@ -142,6 +144,7 @@ func (r realServer) start(t *testing.T) candidate {
 			t.Log(p.TitledLogTail(r.name))
 		}
 	})
+
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	go func() { <-p.Done(); cancel() }()
@@ -152,6 +155,7 @@ func (r realServer) start(t *testing.T) candidate {
 		}
 		return at.Call(ctx, http.MethodGet, "/oauth-authorization-server", nil, nil)
 	}))
+
 	if r.takesInitialToken {
 		c.connection["initial_access_token"] = secret
 	}

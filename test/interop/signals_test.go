@@ -90,11 +90,13 @@ func newCorp(t *testing.T, realm *keycloakRealm, way string) *corp {
 		"client_id": "web", "grant_types": []string{"authorization_code", "refresh_token"}, "redirect_uris": []string{"https://app.example/cb"},
 		"scope": "openid offline_access",
 	}).Field("client_secret"))
+
 	provider := map[string]any{"name": "corp", "issuer": issuer, "client_secret": corpSecret, "provision": true}
 	manager := map[string]any{
 		"name": "corp", "type": "oidc", "issuer": issuer, "endpoints": map[string]string{"jwks": issuer + "/protocol/openid-connect/certs"},
 		"registration": false, "token_generation": false,
 	}
+
 	var ourLogout, theirLogout string
 	switch way {
 	case "logout token":
@@ -105,13 +107,16 @@ func newCorp(t *testing.T, realm *keycloakRealm, way string) *corp {
 	default:
 		provider["signals"], manager["signals"] = c.createReceiver(way), c.createReceiver(way)
 	}
+
 	provider["client_id"] = c.createClient(ourLogout)
 	c.app = apitest.NewClient(t, issuer, apitest.BasicAuth(c.createClient(theirLogout), corpSecret))
+
 	for path, body := range map[string]any{"/admin/v1/identity-providers": provider, "/admin/v1/key-managers": manager} {
 		c.admin.Await(201, "POST", path, body)
 		if provider["signals"] == nil {
 			continue
 		}
+
 		var status apitest.Response
 		isVerified := testwait.Poll(func() bool {
 			status = c.admin.Await(200, "GET", path+"/corp/signals", nil)

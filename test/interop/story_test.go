@@ -256,16 +256,19 @@ func (p *subscriber) signIn(name string) userTokens {
 // contains follow, unless that is "".
 func browseToCallback(t *testing.T, address, name, follow string) (code string) {
 	t.Helper()
+
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	cookies := map[string]*http.Cookie{} // a jar would hold back those that Keycloak marks as secure
 	at, err := url.Parse(address)
 	require.NoError(t, err)
+
 	var form url.Values
 	for range 20 {
 		if strings.HasPrefix(at.String(), storyCallback) {
 			require.NotEmpty(t, at.Query().Get("code"), at.String())
 			return at.Query().Get("code")
 		}
+
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, at.String(), strings.NewReader(form.Encode()))
 		require.NoError(t, err)
 		if form != nil {
@@ -276,6 +279,7 @@ func browseToCallback(t *testing.T, address, name, follow string) (code string) 
 		for _, c := range cookies {
 			req.AddCookie(c)
 		}
+
 		resp, err := client.Do(req)
 		require.NoError(t, err)
 		page, err := html.Parse(resp.Body)
@@ -284,6 +288,7 @@ func browseToCallback(t *testing.T, address, name, follow string) (code string) 
 		for _, c := range resp.Cookies() {
 			cookies[c.Name] = c
 		}
+
 		next := resp.Header.Get("Location")
 		if form = nil; next == "" {
 			next, form = findNextStep(page, name, follow)
@@ -292,6 +297,7 @@ func browseToCallback(t *testing.T, address, name, follow string) (code string) 
 		at, err = at.Parse(next)
 		require.NoError(t, err)
 	}
+
 	require.FailNow(t, "the login does not end", at.String())
 	return ""
 }
@@ -310,6 +316,7 @@ func findNextStep(page *html.Node, name, follow string) (address string, form ur
 	if first == nil {
 		return "", nil
 	}
+
 	form, hasButton := url.Values{}, false
 	for n := range first.Descendants() {
 		field, isButton := attributeOf(n, "name"), attributeOf(n, "type") == "submit"

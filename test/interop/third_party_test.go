@@ -193,6 +193,7 @@ func (s *scenario) testLifecycle(p thirdParty) {
 func (s *scenario) testTenantDeletion(p thirdParty, manager map[string]any, at string) {
 	t, ctx := s.t, s.t.Context()
 	const tenant, there = "/admin/v1/tenants/leaving", "/t/leaving"
+
 	s.do(http.MethodPost, "/admin/v1/tenants", map[string]any{"id": "leaving"}, nil)
 	s.do(http.MethodPost, there+"/admin/v1/key-managers", manager, nil)
 	var app struct{ ID string }
@@ -202,6 +203,7 @@ func (s *scenario) testTenantDeletion(p thirdParty, manager map[string]any, at s
 		map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": p.scopes}, &k)
 	_, err := s.token(at, k, p.scopes)
 	require.NoError(t, err, "a client of the tenant that leaves")
+
 	s.do(http.MethodDelete, tenant+"?force=true", nil, nil)
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -216,6 +218,7 @@ func (s *scenario) testTenantDeletion(p thirdParty, manager map[string]any, at s
 		return nil
 	})
 	require.NoError(t, err)
+
 	_, err = s.token(at, k, p.scopes)
 	assert.Error(t, err, "the client is still there after its tenant was deleted")
 }

@@ -108,9 +108,11 @@ func (w *world) linkClient() {
 	if k == nil && a.wasShared {
 		panic(nothingToPick{})
 	}
+
 	c := &client{name: w.newName("client"), tenant: w.in, manager: k}
 	c.id = strings.ReplaceAll(c.name, " ", "")
 	w.tell("%s maps %s, which exists at %s", a.name, c.name, managerID(k))
+
 	secret := "the-secret-of-" + c.id
 	if k == nil {
 		secret = w.do(w.here().admin, "createClient", object{"client_id": c.id, "scope": "read"}).Field("client_secret")
@@ -120,11 +122,13 @@ func (w *world) linkClient() {
 		w.mint(c)
 	}
 	w.clients = append(w.clients, c)
+
 	body := object{"key_manager": managerID(k), "key_type": keyType, "consumer_key": c.id, "consumer_secret": secret}
 	c.key = w.do(w.here().admin, "mapApplicationKey", body, a.id).Field("id")
 	c.app = a
 	c.keyType = keyType
 	c.mapped = true
+
 	w.acceptKeys(a)
 	for _, api := range where(w.apis, func(api *api) bool { return api.find(holder{app: a}).state == blocked }) {
 		w.end(subscriptionOf(holder{client: c}, api, false)) // from before it was mapped

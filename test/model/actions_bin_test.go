@@ -106,12 +106,14 @@ func (w *world) binApplication() {
 	own := where(w.clientsOf(a), func(c *client) bool { return c.manager == nil && !c.mapped })
 	apiKeys := where(w.credentials, func(c *credential) bool { return c.kind == apiKey && c.app == a && c.endedWith == "" })
 	returnSubscriptions := w.keepSubscriptions(holder{app: a})
+
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
 	if isDeveloper && (slices.ContainsFunc(w.clientsOf(a), isLinked) || w.isBlockedAnywhere(a)) {
 		as, isDeveloper = w.here().admin, false
 	}
 	w.do(as, "deleteApplication", nil, a.id)
 	w.deleteApplication(a, isDeveloper)
+
 	isPurged, hasWaited := w.leaveInBin("Application", a.name, a.id)
 	if isPurged {
 		return
@@ -119,6 +121,7 @@ func (w *world) binApplication() {
 	if hasWaited { // her token may have ended
 		as = w.here().admin
 	}
+
 	w.tellChange("%s is undeleted", a.name)
 	w.do(as, "undeleteApplication", nil, a.id)
 	a.deleted = false
@@ -128,6 +131,7 @@ func (w *world) binApplication() {
 		c.deleted = false
 	}
 	returnSubscriptions()
+
 	w.check()
 	w.enableUndeleted(as, a, apiKeys, hasWaited)
 }

@@ -106,6 +106,7 @@ func (w *world) mint(c *client) {
 	w.nextSecond()
 	k := c.manager
 	subject, sid := w.pickSession()
+
 	life := oneOf(w, hour, k.longest, k.longest, k.longest, k.longest+30*day)
 	claims := object{"scope": "read", "exp": w.now() + life, "iat": nil, k.clientClaim: c.id, k.subjectClaim: subject}
 	delete(claims, "")
@@ -118,6 +119,7 @@ func (w *world) mint(c *client) {
 	if k.subjectClaim != "" {
 		claims["email"], claims["email_verified"] = subject+"@example.com", true
 	}
+
 	got := held{subject: subject, sid: sid, id: w.newName("token")}
 	isComplete := k.hasTime && k.subjectClaim != "" && slices.Contains([]string{"azp", "client_id"}, k.clientClaim)
 	if isComplete && !k.opaque && life == hour {
@@ -129,6 +131,7 @@ func (w *world) mint(c *client) {
 	} else {
 		got.text = w.sign(w.issuerOf(k), "JWT", claims)
 	}
+
 	for _, t := range k.tenants {
 		token := w.newForeignToken(t, c, subject, sid, got.id, life)
 		token.held = got
@@ -155,6 +158,7 @@ func (w *world) getForeignRefreshToken() {
 // revokeForeign revokes in one tenant, or as the operator of a global key manager in all.
 func (w *world) revokeForeign() {
 	k := pick(w, w.managersHere())
+
 	var what string
 	var target object
 	var end func(*tenant)
@@ -171,6 +175,7 @@ func (w *world) revokeForeign() {
 	default:
 		what, target, end = "all tokens", object{"all": true}, func(t *tenant) { w.end(nameAt(k, t, "everybody")) }
 	}
+
 	target["key_manager"] = k.id
 	if k.isGlobal() && w.oneIn(3) {
 		w.tellChange("an operator revokes %s at %s, for all tenants", what, k.name)
@@ -180,6 +185,7 @@ func (w *world) revokeForeign() {
 		}
 		return
 	}
+
 	w.tellChange("an administrator revokes %s at %s", what, k.name)
 	w.revoke(target)
 	end(w.in)
@@ -191,11 +197,13 @@ func (w *world) sendSignal() {
 	subject, sid := w.pickSession()
 	as, at, endsSession := w.ownerOf(k).As(""), w.issuerOf(k), w.oneIn(2)
 	person := object{"format": "iss_sub", "iss": at, "sub": subject}
+
 	w.tellChange("%s reports an end", k.name)
 	call := w.do
 	if k.declaresGaps && k.subjectClaim == "" && !endsSession { // an event that can have no effect says so
 		call = w.attempt
 	}
+
 	switch byLogout := w.oneIn(2); {
 	case endsSession && byLogout:
 		w.do(as, "receiveKeyManagerLogout", w.newLogout(at, object{"sub": subject, "sid": sid}), k.id)
@@ -208,6 +216,7 @@ func (w *world) sendSignal() {
 		person = oneOf(w, person, object{"format": "email", "email": subject + "@example.com"})
 		call(as, "receiveKeyManagerEvent", w.newEvent(at, "risc/account-disabled", person), k.id)
 	}
+
 	for _, t := range k.tenants {
 		if endsSession {
 			w.endForeignSession(k, t, subject, sid)

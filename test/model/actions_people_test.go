@@ -68,6 +68,7 @@ func (w *world) signIn(u *user) *credential {
 	s, base := w.here(), w.stage.operator.BaseURL
 	b := testbrowser.New(s.anybody.HTTPClient, base, func() string { return base })
 	page, sid := b.Open(w.tb(), s.authorizePath("console", "openid")), rand.Text()
+
 	if u.signsInAtProvider() {
 		w.nextSecond()
 		request := b.Open(w.tb(), html.UnescapeString(providerButton.FindStringSubmatch(page.Text)[1])).RedirectQuery(w.tb())
@@ -79,17 +80,20 @@ func (w *world) signIn(u *user) *credential {
 	} else {
 		page = w.submit(b, page, "login", "username", u.username, "password", u.password.text)
 	}
+
 	if want := u.maySignIn(); (codeOf(page) != "") != want {
 		w.fail(fmt.Sprintf("%s signs in: %t, want %t", u.name, !want, want), "disabled by %v\n%s", u.disabledBy, page.Text)
 	}
 	if !u.maySignIn() {
 		return nil
 	}
+
 	login := w.newSession(u)
 	w.note("\t%s signs in with a new browser. That is %s.", u.name, login.name)
 	login.browser = b
 	login.sid = sid
 	login.idToken = w.redeem(s.as("console"), login, "console", "openid").Field("id_token")
+
 	claims := readJWT(login.idToken)
 	if u.id != "" && u.id != claims.Sub {
 		w.fail(u.name+" gets into another account", "%s instead of %s", claims.Sub, u.id)
@@ -161,6 +165,7 @@ func (w *world) addUser() {
 	u.firstKeeper = u.keeper
 	u.externalID = u.subject
 	u.nickname = u.username
+
 	w.tell("%s creates %s", u.keeper, u.name)
 	s, text := w.here(), rand.Text()
 	switch u.keeper {
@@ -174,13 +179,16 @@ func (w *world) addUser() {
 		u.id = w.do(s.sources[passwordSource], "scimCreateUser", body).Field("id")
 	case provider: // at her first login
 	}
+
 	if !u.signsInAtProvider() {
 		w.setPassword(u).text = text
 	}
+
 	login := w.signIn(u)
 	if login == nil { // only provisioned people are admitted
 		return
 	}
+
 	w.users = append(w.users, u)
 	if !w.oneIn(4) {
 		w.giveRole(u)

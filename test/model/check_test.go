@@ -28,6 +28,7 @@ func (w *world) check() {
 	if receipt == nil {
 		receipt = w.askForReceipt(w.in, receiptTimeout)
 	}
+
 	complete := receipt["complete"] == true
 	w.settle(complete && w.receipt != nil)
 	w.learnIDs()
@@ -37,6 +38,7 @@ func (w *world) check() {
 		}
 		w.catchUp()
 	}
+
 	if w.changed {
 		w.tried = 0
 	}
@@ -47,9 +49,11 @@ func (w *world) check() {
 			}
 		}
 	}
+
 	if w.silent != nil {
 		w.catchUp()
 	}
+
 	w.changed = false
 	w.receipt = nil
 	w.tried = len(w.credentials)
@@ -99,16 +103,19 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 			w.fail(fmt.Sprintf("%s must %s at %s of tenant %s, as %s", c.name, want, place, c.tenant.name, why), "%v", answer)
 		}
 	}
+
 	comparePay := func(place string, pays bool, answer any) {
 		if want == works && pays != c.mayPay() {
 			w.fail(fmt.Sprintf("%s gives the scope pay at %s: %t, want %t", c.name, place, pays, !pays), "%v", answer)
 		}
 	}
+
 	askForToken := func(place string, as *apitest.Client, pairs ...string) apitest.Response {
 		got := as.Send("POST", "/oauth2/token", form(pairs...))
 		compare(place, got.Status == 200, got.Body)
 		return got
 	}
+
 	if c.kind == accessToken || c.kind == foreignToken || c.kind == apiKey {
 		path := "/read"
 		if c.kind == apiKey && !c.isNarrowed { // it may have no scope
@@ -119,15 +126,18 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 		err = w.askGateway(c, "shop", "/pay")
 		comparePay("the gateway", err == nil, err)
 	}
+
 	if want == works {
 		w.trySubscriptions(c)
 	}
+
 	if c.exchangeable {
 		got := s.as("prober").Send("POST", "/oauth2/token", form(exchangeOf(c, "read")...))
 		// The token has been accepted then, but it is for an API to which the prober does not subscribe.
 		lacksSubscription := got.Field("error") == "invalid_scope" && strings.Contains(got.Body, "the subscription to")
 		compare("an exchange", got.Status == 200 || lacksSubscription, got.Body)
 	}
+
 	switch c.kind {
 	case accessToken:
 		if readJWT(c.text).Kid != "" && (s.follower != w.silent || want == refused) {

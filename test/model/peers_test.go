@@ -32,6 +32,7 @@ type peers struct {
 func startPeers(t *testing.T) *peers {
 	p, mux := &peers{key: testproof.New(t)}, http.NewServeMux()
 	keys := json.RawMessage(p.key.JWKS(t, "k1"))
+
 	serve := func(pattern string, status int, answer func(r *http.Request) any) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
@@ -43,12 +44,14 @@ func startPeers(t *testing.T) *peers {
 		answer, _ := p.answers.Load(name)
 		return answer
 	}
+
 	serve("/{issuer}/.well-known/openid-configuration", 200, func(r *http.Request) any {
 		at := p.URL + "/" + r.PathValue("issuer")
 		return object{"issuer": at, "authorization_endpoint": at + "/authorize", "token_endpoint": at + "/token", "jwks_uri": at + "/jwks"}
 	})
 	serve("/{issuer}/jwks", 200, func(*http.Request) any { return keys })
 	serve("/{issuer}/introspect", 200, func(r *http.Request) any { return stored(r.PostFormValue("token")) })
+
 	mux.HandleFunc("/{issuer}/token", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		answer := object{"access_token": "access", "token_type": "Bearer", "id_token": stored(r.PostFormValue("code"))}
@@ -58,10 +61,12 @@ func startPeers(t *testing.T) *peers {
 		}
 		_ = json.NewEncoder(w).Encode(answer) // the client notices a failed write
 	})
+
 	serve("POST /{issuer}/register", 201, func(*http.Request) any { return describeClient(rand.Text()) })
 	serve("/{issuer}/register/{id}", 200, func(r *http.Request) any { return describeClient(r.PathValue("id")) })
 	var deleted sync.Map // client IDs
 	mux.HandleFunc("DELETE /{issuer}/register/{id}", func(_ http.ResponseWriter, r *http.Request) { deleted.Store(r.PathValue("id"), true) })
+
 	p.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _, _ := r.BasicAuth()
 		if _, isGone := deleted.Load(id); isGone {

@@ -47,15 +47,18 @@ func (m *model) restore(b backup, exact bool) {
 			c.endedWith = old.endedWith
 		}
 	}
+
 	for _, u := range m.users {
 		m.restoreUser(u, b, exact)
 	}
+
 	for _, a := range m.applications {
 		if _, isOlder := b.applications[a]; !isOlder { // if a block keeps it, it has no keys and plays no further part
 			m.end(keysOf(a))
 			a.deleted = true
 		}
 	}
+
 	for _, c := range m.clients {
 		old, isOlder := b.clients[c]
 		c.deleted = c.deleted || !isOlder
@@ -64,9 +67,11 @@ func (m *model) restore(b backup, exact bool) {
 			c.secrets = slices.Clone(old.secrets)
 		}
 	}
+
 	for _, k := range m.managers {
 		k.disabled = b.managers[k].disabled || k.disabled && !exact
 	}
+
 	for _, a := range m.apis {
 		blocks := where(a.subscriptions, func(s *subscription) bool { return s.state == blocked && !exact })
 		*a = b.apis[a]

@@ -263,10 +263,12 @@ func (m *model) endSubscription(a *api, old subscription, isSandbox bool) {
 func (m *model) setSubscription(a *api, next subscription) {
 	old := a.find(next.holder)
 	admitted := [...]bool{a.admitsHolders(false, next.holder), a.admitsHolders(true, next.holder)}
+
 	a.subscriptions = where(a.subscriptions, func(s *subscription) bool { return s.holder != next.holder })
 	if next.state != "" {
 		a.subscriptions = append(a.subscriptions, &next)
 	}
+
 	losesRead := next.state == active && next.lacksRead && !old.lacksRead
 	for i, isSandbox := range [...]bool{false, true} {
 		switch ground := subscriptionOf(next.holder, a, isSandbox); {
@@ -284,6 +286,7 @@ func (m *model) setSubscription(a *api, next subscription) {
 			m.doubt(scopesOf(old.holder, a.tenant))
 		}
 	}
+
 	if next.state == blocked && next.app != nil {
 		for _, c := range where(m.clientsOf(next.app), func(c *client) bool { return c.mapped && c.existsIn(a.tenant) }) {
 			m.end(subscriptionOf(holder{client: c}, a, false)) // from before it was mapped

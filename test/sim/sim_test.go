@@ -24,8 +24,10 @@ func TestOneSeed(t *testing.T) {
 	if encoded == "" {
 		t.Skip("runs only in a process that seed.Run has started")
 	}
+
 	var plan seed.Plan
 	require.NoError(t, json.Unmarshal([]byte(encoded), &plan))
+
 	// The system ends an endless loop. A limit of real time would end healthy runs on a busy machine.
 	limit := uint64(120 + 2*plan.Histories)
 	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: limit, Max: limit}))
@@ -33,6 +35,7 @@ func TestOneSeed(t *testing.T) {
 		memory := uint64(1000+4*plan.Histories) << 20
 		require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: memory, Max: memory}))
 	}
+
 	go watchClock(regexp.MustCompile(`(?m)^goroutine \d+ \[([^,\]]+).*synctest bubble`))
 	stop := make(chan struct{})
 	stopped := make(chan struct{})
@@ -46,6 +49,7 @@ func TestOneSeed(t *testing.T) {
 		pprof.StopCPUProfile()
 		close(stopped)
 	}()
+
 	Run(t, plan, func() { close(stop); <-stopped })
 }
 

@@ -321,6 +321,7 @@ func (s *site) checkRestored(c *contents) {
 
 func (s *site) checkRecords(c *contents) {
 	s.t.Helper()
+
 	for path, want := range c.Records {
 		got := s.Await(200, "GET", path, nil).JSON
 		for name, value := range want {
@@ -330,6 +331,7 @@ func (s *site) checkRecords(c *contents) {
 	for _, path := range c.Deleted {
 		s.Await(404, "GET", path, nil)
 	}
+
 	for tenant, clients := range c.Clients {
 		for _, client := range clients {
 			s.issueToken(tenant, client)
@@ -338,14 +340,17 @@ func (s *site) checkRecords(c *contents) {
 	for name, token := range c.Revoked {
 		s.checkToken(c, name, token, false)
 	}
+
 	keys := s.Await(200, "GET", "/oauth2/jwks", nil).Body
 	for _, id := range c.KeyIDs {
 		assert.Contains(s.t, keys, id, "the signing key %s is no longer published", id)
 	}
+
 	s.refresh(400, c.Web, c.RevokedRefresh)
 	b := s.newBrowser()
 	s.redeem(b, c.Web, s.signIn(b, c.Web, "alice-"+c.Name))
 	s.As("Bearer "+c.Gateway).Await(200, "GET", "/gateway/v1/revocations/snapshot", nil)
+
 	log := s.Await(200, "GET", "/admin/v1/audit/export", nil).Body
 	_, err := audit.Verify(strings.NewReader(log))
 	require.NoError(s.t, err, "the audit log is broken or lacks its old rows")

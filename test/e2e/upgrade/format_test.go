@@ -73,16 +73,19 @@ func (f format) findMisfits() (found []string) {
 			found = append(found, fmt.Sprintf("%s is new, but has level %d like the release; see fsm/command/level.go for the numbers of a new level", what, level))
 		}
 	}
+
 	for k := range command.Kind(1 << 12) {
 		if _, err := command.New(k, command.Version); err == nil {
 			compare(fmt.Sprint("command kind ", k), f.Kinds.has(int(k)), command.KindLevel(k))
 		}
 	}
+
 	for _, table := range state.Tables() {
 		if !f.Tables.has(int(table.Number)) {
 			compare("table "+table.Name, false, command.Level)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(f.Fields)) {
 		message, err := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName(name))
 		if err != nil {

@@ -41,6 +41,7 @@ func startLoad(t *testing.T, nodes []*node, gateway proc.API, c contents) *load 
 	l := &load{t: t, nodes: nodes, gateway: gateway, jwt: c.Clients[""][0], opaque: c.Clients[""][1]}
 	done := make(chan struct{})
 	var workers sync.WaitGroup
+
 	run := func(every time.Duration, step func(context.Context) error) {
 		count := &atomic.Int64{}
 		l.steps = append(l.steps, count)
@@ -51,6 +52,7 @@ func startLoad(t *testing.T, nodes []*node, gateway proc.API, c contents) *load 
 					return
 				case <-time.After(every):
 				}
+
 				l.paused.RLock()
 				ctx, cancel := context.WithTimeout(context.Background(), patience)
 				if err := step(ctx); err != nil && l.failures.Add(1) <= 10 {
@@ -62,10 +64,12 @@ func startLoad(t *testing.T, nodes []*node, gateway proc.API, c contents) *load 
 			}
 		})
 	}
+
 	run(20*time.Millisecond, l.useJWT)
 	run(20*time.Millisecond, l.useJWT)
 	run(100*time.Millisecond, l.createClient)
 	run(100*time.Millisecond, l.issueAndRevoke)
+
 	l.stop = sync.OnceFunc(func() {
 		close(done)
 		workers.Wait()

@@ -95,6 +95,7 @@ func checkRecorded(dir string, recorded []string) error {
 // release's own Makefile and go.mod, and keeps it in the user's cache folder.
 func buildRelease(t *testing.T, release string) string {
 	t.Helper()
+
 	commit, err := findCommit(repository, release)
 	require.NoError(t, err)
 	cache, err := os.UserCacheDir()
@@ -104,11 +105,13 @@ func buildRelease(t *testing.T, release string) string {
 	if _, err := os.Stat(bin); err == nil {
 		return bin
 	}
+
 	t.Logf("building %s into %s", release, dir)
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	sources, err := os.MkdirTemp(dir, "sources-") // on the same file system, for the rename
 	require.NoError(t, err)
 	defer os.RemoveAll(sources)
+
 	_, err = runGit(repository, "archive", "--output", filepath.Join(sources, "sources.tar"), commit)
 	require.NoError(t, err)
 	for _, args := range [][]string{{"tar", "-xf", "sources.tar"}, {"make", "build", "VERSION=" + release}} {
@@ -119,6 +122,7 @@ func buildRelease(t *testing.T, release string) string {
 			t.Fatalf("build the release %s: %s: %v\n%s", release, args[0], err, out)
 		}
 	}
+
 	require.NoError(t, os.Rename(filepath.Join(sources, "bin", "keyraft"), bin))
 	return bin
 }

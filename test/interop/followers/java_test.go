@@ -43,6 +43,7 @@ type kafkaBroker struct{ properties, addr string }
 func (b *kafkaBroker) launch(t *testing.T, s settings) service {
 	jars, dir := testjava.Install(t)+"/kafka/lib/*", t.TempDir()
 	b.addr = "127.0.0.1:" + freePort(t)
+
 	const oauth, mechanism = "org.apache.kafka.common.security.oauthbearer.", "listener.name.client.oauthbearer."
 	properties := strings.Join([]string{
 		testjava.KafkaProperties(b.addr, "127.0.0.1:"+freePort(t), "127.0.0.1:"+freePort(t)),
@@ -62,11 +63,13 @@ func (b *kafkaBroker) launch(t *testing.T, s settings) service {
 		b.properties,
 	}, "\n")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "server.properties"), []byte(properties), 0o600))
+
 	script := `java kafka.tools.StorageTool format -t ` + testjava.KafkaClusterID + ` -c server.properties
 		exec java -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=` + s.JWKS + ` kafka.Kafka server.properties`
 	p := startProgram(t, proc.Spec{
 		Bin: "sh", Args: []string{"-ec", script}, Dir: dir, Env: []string{"CLASSPATH=" + jars, "JAVA_TOOL_OPTIONS=" + testjava.QuickJVM},
 	})
+
 	return service{
 		LingerMS: kafkaSessionMS,
 		Stop:     func() { p.Terminate(2 * time.Minute) },

@@ -108,6 +108,7 @@ func (a *webApp) launch(t *testing.T, s settings) service {
 	a.base = "http://127.0.0.1:" + port
 	env := append(s.env(), "PORT="+port, "KEYRAFT_CREDENTIAL_FILE="+s.CredentialFile)
 	p := startProgram(t, proc.Spec{Bin: "bash", Args: []string{"-c", "exec " + a.command}, Dir: dir, Env: env})
+
 	return service{
 		Stop: func() { p.Terminate(time.Minute) },
 		Accepts: func(token string) (bool, error) {
@@ -116,11 +117,13 @@ func (a *webApp) launch(t *testing.T, s settings) service {
 				t.Fatalf("%s has exited", a.command)
 			default:
 			}
+
 			resp, err := http.DefaultClient.Do(a.newRequest(t, "/", token))
 			if err != nil {
 				return false, err
 			}
 			defer resp.Body.Close()
+
 			body, err := io.ReadAll(resp.Body)
 			if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusServiceUnavailable {
 				return false, nil

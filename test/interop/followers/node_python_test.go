@@ -191,6 +191,7 @@ func startCrowdedFeed(t *testing.T, node string) string {
 	}
 	list, err := json.Marshal(revocations)
 	require.NoError(t, err)
+
 	target, err := url.Parse(node)
 	require.NoError(t, err)
 	server := httptest.NewServer(&httputil.ReverseProxy{
@@ -200,6 +201,7 @@ func startCrowdedFeed(t *testing.T, node string) string {
 			if resp.StatusCode != http.StatusOK || resp.Request.URL.Query().Has("cursor") {
 				return nil
 			}
+
 			defer resp.Body.Close()
 			page, err := io.ReadAll(resp.Body)
 			before, after, found := bytes.Cut(page, []byte(`"revocations":[]`))
@@ -209,6 +211,7 @@ func startCrowdedFeed(t *testing.T, node string) string {
 			return err
 		},
 	})
+
 	t.Cleanup(server.Close)
 	return server.URL
 }

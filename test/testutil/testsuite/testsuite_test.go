@@ -44,6 +44,7 @@ func TestWhoRunsWhen(t *testing.T) {
 	} {
 		t.Setenv("KEYRAFT_SUITE", tt.selected)
 		t.Setenv("KEYRAFT_REQUIRE", tt.require)
+
 		test := &recorder{TB: t, name: name, outcome: "ran"}
 		var running sync.WaitGroup
 		running.Go(func() {
@@ -56,6 +57,7 @@ func TestWhoRunsWhen(t *testing.T) {
 			}
 		})
 		running.Wait()
+
 		assert.Equal(t, tt.want, test.outcome, name)
 	}
 }

@@ -87,6 +87,7 @@ func TestZitadelDevice(t *testing.T) {
 // TestZitadelTokenExchange has an API exchange its caller's token (RFC 8693).
 func TestZitadelTokenExchange(t *testing.T) {
 	t.Parallel()
+
 	const orders, stock = "https://orders.example", "https://stock.example"
 	u, web := newUser(t), newClient(t, map[string]any{"resources": []string{orders}})
 	api := newClient(t, map[string]any{
@@ -95,15 +96,18 @@ func TestZitadelTokenExchange(t *testing.T) {
 		"scope": "openid profile", "resources": []string{stock}, "token_exchange_subjects": []string{orders},
 		"token_exchange_audiences": []string{stock}, "skip_consent": true,
 	})
+
 	conf, verifier := webLogin(t, web)
 	params := newBrowser(t).signIn(conf.AuthCodeURL("s1", oauth2.S256ChallengeOption(verifier), oauth2.SetAuthURLParam("resource", orders)), u)
 	token, err := conf.Exchange(t.Context(), params.Get("code"), oauth2.VerifierOption(verifier))
 	require.NoError(t, err)
+
 	te, err := tokenexchange.NewTokenExchangerClientCredentials(t.Context(), address(t), api.ID, api.Secret)
 	require.NoError(t, err)
 	got, err := tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType,
 		"", "", []string{stock}, nil, []string{"profile"}, "")
 	require.NoError(t, err)
+
 	parsed, err := jwt.ParseSigned(got.AccessToken, []jose.SignatureAlgorithm{jose.ES256, jose.RS256, jose.EdDSA})
 	require.NoError(t, err)
 	var claims struct {
@@ -116,6 +120,7 @@ func TestZitadelTokenExchange(t *testing.T) {
 	assert.Equal(t, u.ID, claims.Subject)
 	assert.Equal(t, api.ID, claims.Act.Sub)
 	assert.Contains(t, claims.Audience, stock)
+
 	bank := []string{"https://bank.example"}
 	_, err = tokenexchange.ExchangeToken(t.Context(), te, token.AccessToken, zitadel.AccessTokenType, "", "", bank, nil, nil, "")
 	assert.Error(t, err, "a token for an API that this one may not call")
@@ -157,6 +162,7 @@ func TestClientCredentials(t *testing.T) {
 // TestMutualTLS tests x/oauth2 with client certificates (RFC 8705).
 func TestMutualTLS(t *testing.T) {
 	t.Parallel()
+
 	dir := os.Getenv("KEYRAFT_TEST_CLIENTS")
 	if dir == "" {
 		if os.Getenv("KEYRAFT_REQUIRE") == "all" {
@@ -164,11 +170,13 @@ func TestMutualTLS(t *testing.T) {
 		}
 		t.Skip("KEYRAFT_TEST_CLIENTS is not set")
 	}
+
 	c := newClient(t, map[string]any{
 		"grant_types": []string{"client_credentials"}, "response_types": []string{}, "redirect_uris": []string{},
 		"post_logout_redirect_uris": []string{}, "scope": "read",
 		"token_endpoint_auth_method": "tls_client_auth", "tls_client_auth_san_dns": "a.client.example", "tls_client_certificate_bound_access_tokens": true,
 	})
+
 	as := func(name string) (*oauth2.Token, error) {
 		cert, err := tls.LoadX509KeyPair(filepath.Join(dir, name+".pem"), filepath.Join(dir, name+"-key.pem"))
 		require.NoError(t, err)
@@ -180,6 +188,7 @@ func TestMutualTLS(t *testing.T) {
 		}
 		return conf.Token(oidc.ClientContext(t.Context(), &http.Client{Transport: transport}))
 	}
+
 	token, err := as("client-a")
 	require.NoError(t, err)
 	parsed, err := jose.ParseSigned(token.AccessToken, []jose.SignatureAlgorithm{jose.ES256, jose.RS256, jose.EdDSA})
@@ -189,6 +198,7 @@ func TestMutualTLS(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal(parsed.UnsafePayloadWithoutVerification(), &claims))
 	assert.Len(t, claims.Cnf["x5t#S256"], 43)
+
 	for _, other := range []string{"client-b", "alone-a"} {
 		_, err := as(other)
 		var refused *oauth2.RetrieveError

@@ -24,10 +24,12 @@ func TestOAuth2(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+
 			u := newUser(t)
 			c := newClient(t, map[string]any{
 				"token_endpoint_auth_method": tt.method, "id_token_signed_response_alg": tt.alg, "userinfo_signed_response_alg": tt.alg,
 			})
+
 			provider, err := oidc.NewProvider(t.Context(), address(t))
 			require.NoError(t, err)
 			conf := &oauth2.Config{
@@ -35,13 +37,16 @@ func TestOAuth2(t *testing.T) {
 				Endpoint: provider.Endpoint(),
 			}
 			conf.Endpoint.AuthStyle = tt.style
+
 			verifier := oauth2.GenerateVerifier()
 			params := newBrowser(t).signIn(conf.AuthCodeURL("s1", oidc.Nonce("n1"), oauth2.S256ChallengeOption(verifier)), u)
 			require.Equal(t, "s1", params.Get("state"))
 			require.Equal(t, address(t), params.Get("iss"))
+
 			token, err := conf.Exchange(t.Context(), params.Get("code"), oauth2.VerifierOption(verifier))
 			require.NoError(t, err)
 			checkOAuth2(t, provider, conf, token, u)
+
 			_, err = conf.Exchange(t.Context(), params.Get("code"), oauth2.VerifierOption(verifier))
 			var refused *oauth2.RetrieveError
 			require.ErrorAs(t, err, &refused, "a second use of the code")

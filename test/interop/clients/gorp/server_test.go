@@ -111,6 +111,7 @@ var (
 // server. It returns nil if the flow ends on a server page.
 func (b *browser) signIn(at string, u user) url.Values {
 	b.t.Helper()
+
 	server := address(b.t)
 	req, err := http.NewRequestWithContext(b.t.Context(), http.MethodGet, at, nil)
 	typed, decided := "", false
@@ -119,11 +120,13 @@ func (b *browser) signIn(at string, u user) url.Values {
 		if !strings.HasPrefix(req.URL.String(), server+"/") {
 			return req.URL.Query()
 		}
+
 		page, next := b.send(req)
 		if next != nil {
 			req, err = http.NewRequestWithContext(b.t.Context(), http.MethodGet, next.String(), nil)
 			continue
 		}
+
 		to := action.FindStringSubmatch(page)
 		if to == nil && decided {
 			return nil
@@ -131,6 +134,7 @@ func (b *browser) signIn(at string, u user) url.Values {
 		if to == nil {
 			b.t.Fatalf("%s is no page with a form: %s", req.URL.Path, page)
 		}
+
 		if code := req.URL.Query().Get("user_code"); code != "" {
 			typed = code
 		}
@@ -139,12 +143,14 @@ func (b *browser) signIn(at string, u user) url.Values {
 		for _, m := range hidden.FindAllStringSubmatch(page, -1) {
 			form.Set(html.UnescapeString(m[1]), html.UnescapeString(m[2]))
 		}
+
 		req, err = http.NewRequestWithContext(b.t.Context(), http.MethodPost, server+html.UnescapeString(to[1]), strings.NewReader(form.Encode()))
 		if err == nil {
 			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 			req.Header.Set("Origin", server)
 		}
 	}
+
 	b.t.Fatal("the login came to no end")
 	return nil
 }

@@ -94,9 +94,11 @@ func TestZitadel(t *testing.T) {
 
 func zitadelLogin(t *testing.T, party rp.RelyingParty, u user) {
 	t.Helper()
+
 	ctx, window := t.Context(), newBrowser(t)
 	verifier := oauth2.GenerateVerifier()
 	params := window.signIn(rp.AuthURL("s1", party, rp.WithCodeChallenge(oauth2.S256ChallengeFromVerifier(verifier))), u)
+
 	exchange := []rp.CodeExchangeOpt{rp.WithCodeVerifier(verifier)}
 	if party.Signer() != nil { // the library's own handler of the callback does the same
 		assertion, err := zitadel.SignedJWTProfileAssertion(party.OAuthConfig().ClientID, []string{party.Issuer()}, time.Minute, party.Signer())
@@ -108,13 +110,16 @@ func zitadelLogin(t *testing.T, party rp.RelyingParty, u user) {
 	if tokens.IDTokenClaims.Subject != u.ID {
 		t.Errorf("%+v", tokens.IDTokenClaims)
 	}
+
 	next, err := rp.RefreshTokens[*oidc.IDTokenClaims](ctx, party, tokens.RefreshToken, "", "")
 	require.NoError(t, err)
 	require.Equal(t, u.ID, next.IDTokenClaims.GetSubject())
+
 	info, err := rp.Userinfo[*oidc.UserInfo](ctx, next.AccessToken, next.TokenType, u.ID, party)
 	require.NoError(t, err)
 	assert.Equal(t, "Ada Lovelace", info.Name)
 	assert.True(t, bool(info.EmailVerified))
+
 	current := cmp.Or(next.RefreshToken, tokens.RefreshToken) // a client with private_key_jwt keeps its token
 	if err := rp.RevokeToken(ctx, party, current, "refresh_token"); err != nil {
 		t.Error(err)
@@ -122,12 +127,14 @@ func zitadelLogin(t *testing.T, party rp.RelyingParty, u user) {
 	if _, err := rp.RefreshTokens[*oidc.IDTokenClaims](ctx, party, current, "", ""); err == nil {
 		t.Error("a revoked refresh token is still good")
 	}
+
 	// The library calls the logout endpoint without the browser's cookies and gets a URL for the browser.
 	// Opening that URL ends the session in the hint.
 	to, err := rp.EndSession(ctx, party, next.IDToken, bye, "s2", "", nil)
 	require.NoError(t, err)
 	require.NotNil(t, to)
 	require.Regexp(t, "^"+regexp.QuoteMeta(party.GetEndSessionEndpoint()+"?"), to.String())
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, to.String(), nil)
 	require.NoError(t, err)
 	_, redirect := window.send(req)
