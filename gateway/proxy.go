@@ -26,6 +26,7 @@ import (
 	core "github.com/keyraft/keyraft/internal/gateway"
 	"github.com/keyraft/keyraft/internal/match"
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/tracing"
 )
 
@@ -319,8 +320,8 @@ func (p *proxy) readRequest(r *http.Request, route core.Route) *inputs {
 	if !fitsHTTP1(r) {
 		in.problem = "the method, the host or the URL has a character that HTTP does not allow there; encode it"
 	}
-	if strings.Contains(r.Host, ",") { // a backend would read it as a list
-		in.problem = "the Host header must name one host"
+	if !isPlainHost(r.Host) {
+		in.problem = "the Host header must name one host, with an optional port"
 	}
 
 	if r.ContentLength != 0 { // it is no preflight
@@ -339,6 +340,14 @@ func (p *proxy) readRequest(r *http.Request, route core.Route) *inputs {
 	}
 	p.server.takeOtherKey(in, "?"+r.URL.RawQuery, r.Header.Values)
 	return in
+}
+
+// isPlainHost reports whether a Host header has none of the signs that net/http lets pass, but that are in no name or address.
+// A backend might read such a host as another one than we do, or as a list.
+func isPlainHost(host string) bool {
+	name := oauth.WithoutPort(host)
+	port := strings.TrimPrefix(host[len(name):], ":")
+	return !strings.ContainsAny(name, "!$%&'()*+,;=") && strings.Trim(port, "0123456789") == ""
 }
 
 // forward sends an accepted request to its backend, and streams the response for as long as the token is valid.

@@ -21,7 +21,8 @@ type Routes struct {
 type rivals struct {
 	all       []*Mount
 	byHost    map[string][]*Mount
-	otherwise *Mount // gets the requests for any other host; nil if several have the same claim
+	names     map[string]bool // the hosts without their ports
+	otherwise *Mount          // gets the requests for any other host; nil if several have the same claim
 }
 
 // serverPaths holds the paths at which one server is a backend.
@@ -59,13 +60,14 @@ func (r *Routes) addContext(mount *Mount) {
 
 	group := r.byContext[context]
 	if group == nil {
-		group = &rivals{byHost: map[string][]*Mount{}}
+		group = &rivals{byHost: map[string][]*Mount{}, names: map[string]bool{}}
 		r.byContext[context] = group
 	}
 	group.all = append(group.all, mount)
 	for _, address := range mount.API.addresses() {
 		if host := oauth.HostOf(address); host != "" {
 			group.byHost[host] = append(group.byHost[host], mount)
+			group.names[oauth.WithoutPort(host)] = true
 		}
 	}
 }
@@ -158,11 +160,11 @@ func (g *rivals) pick(host string) *Mount {
 	}
 
 	plain := oauth.NormalizeHost(host)
-	named := slices.Concat(g.byHost[plain], g.byHost[oauth.WithoutPort(plain)])
-	if len(named) == 0 {
+	name := oauth.WithoutPort(plain)
+	if !g.names[name] { // a backend may choose its site by the name alone, so another port does not make it another host
 		return g.otherwise
 	}
-	return pickStrongest(named, host)
+	return pickStrongest(slices.Concat(g.byHost[plain], g.byHost[name]), host)
 }
 
 // pickStrongest returns the mount with the strongest claim to a host, or nil if two have it. The list may repeat a mount.

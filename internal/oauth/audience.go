@@ -137,7 +137,11 @@ func normalizeAuthority(scheme, authority string) string {
 
 // cutPort splits off what follows the host's name or its IPv6 address in brackets.
 func cutPort(host string) (name, port string, found bool) {
-	start := strings.LastIndexByte(host, ']') + 1
+	start := 0
+	if strings.HasPrefix(host, "[") { // an IPv6 address
+		start = strings.IndexByte(host, ']') + 1
+	}
+
 	i := strings.IndexByte(host[start:], ':')
 	if i < 0 {
 		return host, "", false

@@ -191,7 +191,9 @@ func TestTheBackendLearnsWhoCalledWhichAddress(t *testing.T) {
 		want = object{"For": "2001:db8::7", "Proto": c.wantScheme, "Host": c.wantHost, "Port": c.wantPort, "Prefix": "/shop"}
 		assert.Equal(t, want, withoutOwnHost(t, own, ask(f.proxy, c.host, c.scheme)))
 	}
-	f.proxy.Expect(401, "GET", "/shop/a", nil, "Host", "forged,api.example")
+	for _, host := range []string{"forged,api.example", "api.example:x", "api.example;x"} {
+		f.proxy.Expect(401, "GET", "/shop/a", nil, "Host", host)
+	}
 
 	f.change(object{"address": "https://shop.example:8443/shop", "backend": f.backend, "keep_host": true})
 	want = object{"For": "127.0.0.1", "Proto": "https", "Host": "shop.example:8443", "Port": "8443", "Own": "Other.example:81"}
