@@ -167,7 +167,10 @@ func BearerToken(c *fasthttp.RequestCtx) (string, error) {
 }
 
 // Authorization is an access token and the scheme that it was presented with.
-type Authorization struct{ Scheme, Token string }
+type Authorization struct {
+	Scheme, Token string
+	Session       string // the ID of the portal's session that has supplied the token, read together with it; see Session
+}
 
 // AccessToken returns copies of the scheme and token in the Authorization header. The scheme is Bearer or
 // DPoP in any letter case (RFC 6750 §2.1, RFC 9449 §7.1); the caller must check that it suits the token.
@@ -190,10 +193,10 @@ type Session struct {
 // cannot be deleted, because an admin token outlives any other.
 const EndedSessionKind = "portal session"
 
-// SessionOf returns the session by which a request without an Authorization header authenticates, or the zero value.
-func SessionOf(c *fasthttp.RequestCtx) Session {
+// sessionOf returns the session by which a request without an Authorization header authenticates, or the zero value.
+func sessionOf(c *fasthttp.RequestCtx) Session {
 	r := requestOf(c)
-	if r == nil || r.session == nil || len(c.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0 {
+	if r == nil || r.session == nil {
 		return Session{}
 	}
 	return r.session(c)
@@ -202,8 +205,8 @@ func SessionOf(c *fasthttp.RequestCtx) Session {
 func readAccessToken(c *fasthttp.RequestCtx) (Authorization, error) {
 	header := c.Request.Header.Peek(fasthttp.HeaderAuthorization)
 	if len(header) == 0 {
-		if token := SessionOf(c).Token; token != "" {
-			return Authorization{"Bearer", token}, nil
+		if session := sessionOf(c); session.Token != "" {
+			return Authorization{Scheme: "Bearer", Token: session.Token, Session: session.ID}, nil
 		}
 		return Authorization{}, oauth.InvalidToken.With("send the token as: Authorization: Bearer <token>").
 			WithChallenge(BearerChallenge)
@@ -215,7 +218,7 @@ func readAccessToken(c *fasthttp.RequestCtx) (Authorization, error) {
 	if !isB64Token(token) {
 		return Authorization{}, oauth.InvalidToken.With("the access token is malformed")
 	}
-	return Authorization{scheme, token}, nil
+	return Authorization{Scheme: scheme, Token: token}, nil
 }
 
 // DPoP returns a copy of the DPoP header (RFC 9449 §4.1), or "" if there is none. The server has already

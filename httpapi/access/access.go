@@ -181,7 +181,7 @@ func PresentedToken(c *fasthttp.RequestCtx) (*tokens.Presented, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tokens.Presented{Scheme: auth.Scheme, Token: auth.Token, Proof: httpapi.DPoP(c), Session: httpapi.SessionOf(c).ID}, nil
+	return &tokens.Presented{Scheme: auth.Scheme, Token: auth.Token, Proof: httpapi.DPoP(c), Session: auth.Session}, nil
 }
 
 // AuthenticateCaller identifies the caller from an admin token, or from an access token that has one of the

@@ -46,7 +46,7 @@ type watchPass struct {
 // createPass handles POST /admin/v1/cluster/passes. It issues a short-lived credential for streaming the
 // cluster's status from any node.
 func (a *api) createPass(r *request) error {
-	p := watchPass{Of: r.caller.ID, Ends: a.Now().Add(passLifetime).Unix(), Session: httpapi.SessionOf(r.RequestCtx).ID}
+	p := watchPass{Of: r.caller.ID, Ends: a.Now().Add(passLifetime).Unix(), Session: r.presented.Session}
 	if _, err := httpapi.AccessToken(r.RequestCtx); err != nil { // the session has just ended, so the pass would lack its ID
 		return err
 	}

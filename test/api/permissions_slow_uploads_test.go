@@ -78,7 +78,10 @@ func TestAnUploadEndsWithItsCallersSession(t *testing.T) {
 		return s.As("").holdBack("/admin/v1/cluster/snapshot?dry_run=true", "application/octet-stream", s.takeBackup(), meanwhile, header...)
 	}
 	assert.Equal(t, 200, upload(func() {}))
-	assert.Equal(t, 401, upload(func() { sendAsPortal(t, b, "POST", "/portal/session/end", "") }))
+	assert.Equal(t, 401, upload(func() {
+		status, body := sendAsPortal(t, b, "POST", "/portal/session/end", "")
+		require.Equal(t, 200, status, body)
+	}))
 }
 
 func TestALargeBodyCountsOnlyWhileItsCallerDoes(t *testing.T) {
