@@ -127,7 +127,7 @@ func (s *Service) PrepareAPI(ctx context.Context, v *state.View, api *state.API,
 	subscriptions, _, err := v.FindSubscriptions(api.GetTenant(), api.GetName(), "", state.Query{Limit: math.MaxInt}, all)
 	const maxWarnings = 20
 	for _, sub := range subscriptions {
-		if err = ctx.Err(); err != nil || len(warnings) >= maxWarnings {
+		if ctx.Err() != nil || len(warnings) >= maxWarnings {
 			return append(warnings, "the keys of some subscribers are not prepared yet; confirm the API to go on")
 		}
 		warnings = append(warnings, s.prepareSubscriber(ctx, v, sub, requestTimeout)...)
