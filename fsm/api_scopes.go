@@ -20,9 +20,7 @@ func (s step) listAssignedScopes(api *state.API) []string {
 // listAPIsWith returns the APIs that name a scope.
 func (s step) listAPIsWith(tenant, scope string) (apis []*state.API) {
 	s.EachAPIWithScope(tenant, scope, func(rule *state.AudienceRule) bool {
-		var api *state.API
-		api = s.API(tenant, rule.GetApi())
-		apis = append(apis, api)
+		apis = append(apis, s.API(tenant, rule.GetApi()))
 		return true
 	})
 	return apis

@@ -266,7 +266,7 @@ func (l *life) reportCall(ctx context.Context, step string, s sample, call Trial
 	default:
 		l.proposePart(step, change)
 		f = l.fail(step, "", refused, call, verdict.Reason, verdict.Detail)
-		f.Fix, f.Command = l.adviseOnCall(call, verdict)
+		f.Fix, f.Command = l.adviseOnCall(verdict)
 	}
 }
 
@@ -279,7 +279,7 @@ func (l *life) proposePart(step string, change patch) {
 }
 
 // adviseOnCall says what to do about a refusal that no setting of the key manager has cured.
-func (l *life) adviseOnCall(call TrialCall, refusal Verdict) (fix, command string) {
+func (l *life) adviseOnCall(refusal Verdict) (fix, command string) {
 	switch refusal.Reason {
 	case gateway.InsufficientScope:
 		return "let the server give the client this scope and put it into its tokens, or name another one", l.checkAgain(scopeFlag)

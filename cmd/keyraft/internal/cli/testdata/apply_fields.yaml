@@ -129,6 +129,7 @@ kinds:
     ]
     changes:
       connection: {connection: {client_id: other}}
+      signing_alg: {signing_alg: RS512}
       certificates.kind: &pem {certificates: {kind: pem, value: $CERTIFICATE}}
       certificates.value: *pem
       constraints: {constraints: {application_type: {kind: enum, values: [web]}}}
@@ -210,6 +211,7 @@ kinds:
       kind: &saml {kind: saml, metadata: $IDP_METADATA, issuer: null, client_id: null, scope: null, keep_accounts: true}
       metadata: *saml
       scope: {scope: openid}
+      signing_alg: {signing_alg: RS512}
   ServiceProvider:
     path: /admin/v1/service-providers
     objects: [{name: "https://wiki.example", spec: {metadata: $SP_METADATA}}]
