@@ -47,6 +47,8 @@ const (
 	onceIdempotency
 )
 
+func (f *headerInfo) hasHost() bool { return f.seen&onceHost != 0 }
+
 // checkHeaders validates the method, the HTTP version and the raw header bytes, without allocating. It is
 // stricter than RFC 9112 where parsers are known to disagree. It rejects folded lines and bare CR or LF. The
 // only transfer coding is "chunked", and it cannot be combined with Content-Length.
@@ -82,9 +84,6 @@ func checkHeaders(h *fasthttp.RequestHeader, f *headerInfo) rejection {
 		}
 	}
 
-	if f.seen&onceHost == 0 {
-		return rejection{status: 400, detail: "the Host header is missing"}
-	}
 	if f.chunked && f.length {
 		return rejection{status: 400, detail: "Content-Length and Transfer-Encoding in one request"}
 	}

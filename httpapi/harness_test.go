@@ -146,6 +146,7 @@ func routes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "POST", Path: "/oauth2/token", Class: httpapi.OAuth, Tenanted: true, Serve: echoForm},
 		{Method: "GET", Path: "/plain", Class: httpapi.OAuth, Serve: plain},
+		{Method: "GET", Path: "/probe", Class: httpapi.Ops, Probe: true, Serve: plain},
 		{Method: "GET", Path: "/admin/v1/clients/{id}", Class: httpapi.Admin, Tenanted: true, Serve: plain},
 		{Method: "DELETE", Path: "/admin/v1/clients/{id}", Class: httpapi.Admin, Serve: plain},
 		{Method: "POST", Path: "/admin/v1/clients/{id}/secret", Class: httpapi.Admin, Serve: plain},

@@ -88,6 +88,8 @@ type Route struct {
 	Tenanted bool
 	// AnyHost routes belong to no tenant but are also served on the tenants' own hosts.
 	AnyHost bool
+	// Probe routes also answer HTTP/1.0 without a Host header, which is how HAProxy checks a server's health.
+	Probe bool
 	// AnyOrigin lets pages of every origin read the response (CORS). It is for public documents.
 	AnyOrigin bool
 	// AllowOrigin, if set, reports whether a page of the given origin may read the response (CORS). It is

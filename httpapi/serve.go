@@ -114,7 +114,7 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 	framing := checkHeaders(h, &r.headers)
 	path, query, v := splitTarget(h.RequestURI(), s.limits.Target)
 	if v.status == 0 {
-		if s.cfg.Host != nil && framing.status == 0 {
+		if s.cfg.Host != nil && framing.status == 0 && r.headers.hasHost() {
 			r.deadline.tenantHost = s.cfg.Host(h.Host())
 		}
 		s.routeRequest(r, h.Method(), path)
@@ -129,6 +129,8 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 	switch {
 	case framing.status != 0:
 		return framing
+	case !r.headers.hasHost() && !r.mayOmitHost(h):
+		return rejection{status: 400, detail: "the Host header is missing"}
 	case v.status != 0:
 		return v
 	case r.match.endpoint == nil:
@@ -152,6 +154,11 @@ func (s *Server) admitRequest(h *fasthttp.RequestHeader, r *request) rejection {
 		return rejection{status: 413, detail: "the request body is too large"}
 	}
 	return rejection{}
+}
+
+// mayOmitHost reports whether the request is a health check in HTTP/1.0. HTTP/1.1 always needs a Host header (RFC 9112 §3.2).
+func (r *request) mayOmitHost(h *fasthttp.RequestHeader) bool {
+	return r.match.route != nil && r.match.route.Probe && string(h.Protocol()) == "HTTP/1.0"
 }
 
 // callHandler calls the route's handler with a view of the state. If the route reads local state, that state

@@ -94,11 +94,11 @@ func (d *Deps) checkReadiness(requireLeader, allowOutage, verbose bool) (int, re
 // Routes returns the health endpoints for the API address. It includes /metrics if metrics is true.
 func Routes(d Deps, metrics bool) []httpapi.Route {
 	out := []httpapi.Route{
-		{Method: "GET", Path: "/livez", AnyHost: true, Class: httpapi.Ops, NoView: true,
+		{Method: "GET", Path: "/livez", AnyHost: true, Probe: true, Class: httpapi.Ops, NoView: true,
 			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 				return httpapi.WriteJSON(c, http.StatusOK, report{Status: "live"})
 			}},
-		{Method: "GET", Path: "/readyz", AnyHost: true, Class: httpapi.Ops, NoView: true,
+		{Method: "GET", Path: "/readyz", AnyHost: true, Probe: true, Class: httpapi.Ops, NoView: true,
 			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 				q := c.QueryArgs()
 				status, r := d.checkReadiness(string(q.Peek("require")) == "leader", string(q.Peek("allow")) == "outage", q.Has("verbose"))
