@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/server/process"
 )
 
 // lastRequests is the time in which the reverse proxy still reads from the connections that it has accepted last.
@@ -31,17 +32,9 @@ func (s *Server) drainFor(delay time.Duration, hurry <-chan struct{}) {
 	if delay == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), delay)
-	defer cancel()
-	go func() {
-		select {
-		case <-hurry:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 
-	s.cfg.Logger.Info("the gateway is stopping, and serves until balancers have noticed; a second signal skips that", "shutdown_delay", delay)
+	ctx, cancel := process.StartShutdownDelay(delay, hurry, s.cfg.Logger)
+	defer cancel()
 	s.Drain(ctx)
 }
 

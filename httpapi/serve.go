@@ -33,6 +33,9 @@ func (s *Server) handle(c *fasthttp.RequestCtx) {
 	defer s.finishRequest(c, r)
 	s.serve(c, r)
 	setCORSHeaders(c, r)
+	if s.closesConnections.Load() {
+		c.SetConnectionClose()
+	}
 }
 
 func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -166,6 +167,8 @@ type Server struct {
 
 	certWarnings clientcert.Warnings
 
+	closesConnections atomic.Bool // see DisableKeepAlives
+
 	base     context.Context // cancelled when the shutdown times out
 	endBase  context.CancelFunc
 	polls    context.Context // cancelled when the shutdown begins
@@ -255,6 +258,10 @@ func (s *Server) Serve(ln net.Listener) error {
 func (s *Server) ConnectionCounts() (open int, rejected uint64) {
 	return int(s.http.GetOpenConnectionsCount()), uint64(s.http.GetRejectedConnectionsCount())
 }
+
+// DisableKeepAlives makes each further response close its connection, so that clients move to other nodes before Shutdown. Idle
+// connections stay open, since a request may be on its way on any of them.
+func (s *Server) DisableKeepAlives() { s.closesConnections.Store(true) }
 
 // cancelGrace is how long a handler may take to respond after shutdown has cancelled its context.
 const cancelGrace = 2 * time.Second

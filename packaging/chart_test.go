@@ -93,7 +93,10 @@ func TestChart(t *testing.T) {
 	}
 	plain := mustRender()
 	wantText(t, plain, "kind: PodDisruptionBudget", "maxUnavailable: 1", "clusterIP: None", "publishNotReadyAddresses: true",
-		"podManagementPolicy: Parallel", "sleep: { seconds: 5 }", "terminationGracePeriodSeconds: 30", "enableServiceLinks: false")
+		"podManagementPolicy: Parallel", "shutdown_delay: 5s", "terminationGracePeriodSeconds: 30", "enableServiceLinks: false")
+	if strings.Contains(plain, "preStop") {
+		t.Error("a sleep before shutdown_delay would take the time of the running requests")
+	}
 	wantText(t, mustRender("--values", "testdata/all-values.yaml"), "kind: Ingress", "kind: NetworkPolicy", `host: "login.example.com"`,
 		"example.com/keyraft@sha256:", "request_client_cert: true", "key_file: /etc/keyraft/tls/tls.key", "priorityClassName: high")
 

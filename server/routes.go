@@ -220,6 +220,7 @@ func (s *Server) opsDeps() opsapi.Deps {
 		Checks: []opsapi.Check{
 			{Name: "state", Err: s.checkState, Needed: true},
 			{Name: "signing_key", Err: s.checkSigningKey, Needed: true},
+			{Name: "running", Err: s.checkRunning, Needed: true},
 			{Name: "issuer", Err: s.checkIssuer},
 			{Name: "settings", Err: s.settings.Err},
 			{Name: "disk_space", Err: s.node.CheckSpace},
@@ -232,8 +233,16 @@ func (s *Server) opsDeps() opsapi.Deps {
 			return errors.New("no leader is reachable: writes would be refused")
 		},
 		Removed: cluster.ErrRemoved, Metrics: s.reg, IsClusterCA: s.node.MatchesCA, ClusterID: s.node.ClusterID(),
-		ClusterAddr: s.node.ClusterAddr, ServesCutOff: s.servesCutOff,
+		ClusterAddr: s.node.ClusterAddr, ServesCutOff: func() bool { return !s.isStopping.Load() && s.servesCutOff() },
 	}
+}
+
+// checkRunning returns an error once the node has been told to stop.
+func (s *Server) checkRunning() error {
+	if s.isStopping.Load() {
+		return errors.New("this node is stopping")
+	}
+	return nil
 }
 
 // checkState returns an error unless this node may serve its data.

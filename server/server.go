@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -63,6 +64,8 @@ type Server struct {
 	keys    *seal.Keyring
 	fatal   chan error
 	removed chan struct{} // closed when the node was removed
+
+	isStopping atomic.Bool // set when shutdown_delay begins
 
 	api               net.Listener
 	ops               net.Listener // nil if disabled
@@ -403,9 +406,9 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 	return b, nil
 }
 
-// Run serves requests until ctx is canceled, then shuts the node down gracefully. It prints a JSON line to
-// announce when the node can issue tokens. It returns cluster.ErrRemoved if the node was removed from the
-// cluster. Call it only once.
+// Run serves requests until ctx is canceled and shutdown_delay has passed, then shuts the node down gracefully.
+// It prints a JSON line to announce when the node can issue tokens. It returns cluster.ErrRemoved if the node
+// was removed from the cluster. Call it only once.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.releaseResources()
 	defer s.services.refusalLog.Flush()
@@ -446,6 +449,17 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.explainWait(starting) })
 	background.Go(func() { ready <- s.becomeReady(starting) })
 
+	// The delay runs beside the loop, so that a fatal error need not wait for it.
+	delayed := make(chan struct{})
+	background.Go(func() {
+		select {
+		case <-ctx.Done():
+			s.delayShutdown(opsCtx)
+			close(delayed)
+		case <-opsCtx.Done():
+		}
+	})
+
 	for {
 		select {
 		case err := <-ready:
@@ -464,9 +478,23 @@ func (s *Server) Run(ctx context.Context) error {
 			s.log.Warn("this node was removed from the cluster and stops")
 			time.Sleep(removedGrace)
 			return errors.Join(cluster.ErrRemoved, s.drainAndClose())
-		case <-ctx.Done():
+		case <-delayed:
 			return s.drainAndClose()
 		}
+	}
+}
+
+// delayShutdown lets load balancers move their requests elsewhere, and returns after shutdown_delay or when ctx ends. Meanwhile
+// /readyz answers 503, but the node serves every request, and a leader still leads.
+func (s *Server) delayShutdown(ctx context.Context) {
+	s.http.DisableKeepAlives()
+	s.isStopping.Store(true)
+
+	delay, cancel := process.StartShutdownDelay(s.cfg.ShutdownDelay, s.cfg.Hurry, s.log)
+	defer cancel()
+	select {
+	case <-delay.Done():
+	case <-ctx.Done():
 	}
 }
 

@@ -22,7 +22,7 @@ const fatalGrace = 5 * time.Second
 func main() { os.Exit(start()) }
 
 // start runs the command line and returns the exit code. The first SIGINT or SIGTERM cancels the context; a
-// second one terminates the process, except that a gateway first takes it as a request to hurry.
+// second one terminates the process, except during a shutdown_delay, which it only cuts short.
 func start() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()

@@ -55,7 +55,8 @@ type Config struct {
 	AuditRetention  time.Duration `key:"audit_retention" default:"9600h" help:"How long audit log entries are kept. The value 0 keeps audit log entries forever."`
 	StalenessBound  time.Duration `key:"staleness_bound" default:"5s" min:"1s" max:"24h" help:"How long this node may keep issuing tokens after the leader last confirmed that the node's data is current."`
 	WriteTimeout    time.Duration `key:"write_timeout" default:"5s" min:"100ms" max:"1m" help:"How long a write waits for a quorum before it fails with 503."`
-	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that a node has after SIGTERM to finish its requests and transfer leadership."`
+	ShutdownDelay   time.Duration `key:"shutdown_delay" default:"7s" min:"0s" max:"10m" help:"How long the node goes on serving after SIGTERM, while /readyz answers 503. It must be longer than your load balancer needs to notice that. Ctrl-C or a second signal skips the delay. In dev mode, the default is 0s."`
+	ShutdownTimeout time.Duration `key:"shutdown_timeout" default:"15s" min:"1s" max:"10m" help:"Time that a node has after shutdown_delay to finish its requests and transfer leadership."`
 
 	Timing string `key:"timing" default:"safe" oneof:"safe lan wan" help:"Profile for the Raft timeouts. The profile safe tolerates slow disks and busy machines, and replaces a silent leader in about two seconds. The profile lan replaces a silent leader in less than a second, and needs a local network and fast disks. The profile wan is for nodes in several regions: it saves round trips, and doubles the Raft timeouts, write_timeout and staleness_bound. Use the same profile on every node."`
 

@@ -55,6 +55,10 @@ func (c *Config) fillDefaults(settings Settings) {
 				c.Storage.Ballast = 0
 				settings[i].Value = "0"
 			}
+			if settings[i].Key == "shutdown_delay" && settings[i].Origin == FromDefault {
+				c.ShutdownDelay = 0
+				settings[i].Value = "0s"
+			}
 		}
 	}
 

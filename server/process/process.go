@@ -19,7 +19,7 @@ type Process struct {
 	// OnStart, if set, runs in the background once the data is loaded. It must return when ctx is done.
 	OnStart func(ctx context.Context)
 	Reload  Reload
-	// Hurry, once it is closed, makes a stopping gateway skip its shutdown_delay. It may be nil.
+	// Hurry, once it is closed, makes a stopping node or gateway skip its shutdown_delay. It may be nil.
 	Hurry <-chan struct{}
 }
 

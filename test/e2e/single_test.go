@@ -140,6 +140,34 @@ func TestFirstSignalDrainsAndSecondExits(t *testing.T) {
 	})
 }
 
+func TestStoppingNodeServesUntilASecondSignal(t *testing.T) {
+	t.Parallel()
+	w, n := startSingleNode(t, "--shutdown-delay", "10m")
+	status := func(path string) int {
+		resp := must(w.http.Get(n.Base + path))(t)
+		require.NoError(t, resp.Body.Close())
+		return resp.StatusCode
+	}
+
+	n.signal(syscall.SIGTERM)
+	testwait.Until(t, "a 503 at /readyz", func() bool { return status("/readyz") == http.StatusServiceUnavailable })
+	assert.Equal(t, http.StatusServiceUnavailable, status("/readyz?allow=outage"))
+	assert.Equal(t, http.StatusOK, status("/livez"))
+
+	form := url.Values{"grant_type": {"client_credentials"}, "client_id": {n.ready.ClientID}, "client_secret": {n.ready.ClientSecret}}
+	resp := must(w.http.PostForm(n.Base+"/oauth2/token", form))(t)
+	require.NoError(t, resp.Body.Close())
+	assert.Equal(t, http.StatusOK, resp.StatusCode)
+	assert.True(t, resp.Close, "the client must not keep its connection to this node")
+
+	n.signal(syscall.SIGTERM)
+	assert.Zero(t, must(n.proc.Wait(testwait.Patience))(t))
+
+	n.run()
+	n.signal(syscall.SIGINT)
+	assert.Zero(t, must(n.proc.Wait(testwait.Patience))(t), "Ctrl-C skips the delay")
+}
+
 // TestInvalidSettingNamesKeyAndFix checks that invalid settings give exit code 2 and one line that names the key and
 // the fix.
 func TestInvalidSettingNamesKeyAndFix(t *testing.T) {

@@ -23,8 +23,11 @@ import (
 	"time"
 )
 
-// noShutdownDelay spares a stopping gateway the wait for a load balancer. A flag or Spec.Env overrides it.
-const noShutdownDelay = "KEYRAFT_GATEWAY_SHUTDOWN_DELAY=0s"
+// These variables spare a stopping node or gateway the wait for a load balancer. A flag or Spec.Env overrides them.
+const (
+	noNodeDelay    = "KEYRAFT_SHUTDOWN_DELAY=0s"
+	noGatewayDelay = "KEYRAFT_GATEWAY_SHUTDOWN_DELAY=0s"
+)
 
 // Spec describes a process to start.
 type Spec struct {
@@ -93,7 +96,7 @@ func Start(s Spec) (*Process, error) {
 	lines := &readyWriter{file: out, ready: p.ready}
 	p.cmd = exec.Command(s.Bin, s.Args...)
 	p.cmd.Dir = s.Dir
-	p.cmd.Env = slices.Concat(os.Environ(), []string{noShutdownDelay}, s.Env)
+	p.cmd.Env = slices.Concat(os.Environ(), []string{noNodeDelay, noGatewayDelay}, s.Env)
 	p.cmd.Stdout = lines
 	p.cmd.Stderr = logFile
 	if s.PipeLog {

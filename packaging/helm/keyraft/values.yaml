@@ -127,7 +127,7 @@ persistence:
   storageClass: "" # must be block storage; a node refuses a network file system
 
 drain:
-  # A stopping pod keeps serving this long, until the proxies have stopped sending requests to it. It is a gateway's shutdown_delay.
+  # A stopping pod keeps serving this long, until the proxies have stopped sending requests to it. It is the setting shutdown_delay.
   delaySeconds: 5
   # Then it has this long to finish its requests and to transfer leadership.
   timeoutSeconds: 15

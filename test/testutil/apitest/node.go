@@ -24,11 +24,11 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testkey"
 )
 
-// patientFlags keep a slow machine from causing elections, refusals and halts.
+// patientFlags keep a slow machine from causing elections, refusals and halts. No load balancer needs a delay at the stop.
 var patientFlags = map[string]string{
 	"raft-heartbeat-timeout": "10s", "raft-election-timeout": "10s",
 	"write-timeout": "1m", "staleness-bound": "1m", "shutdown-timeout": "1m", "storage-stall-limit": "1m",
-	"limits-queue-time": "1m",
+	"limits-queue-time": "1m", "shutdown-delay": "0s",
 }
 
 // Node is a server that runs in the test process.

@@ -77,7 +77,7 @@ type console struct {
 	RetryTimeout time.Duration   // how long to retry while the cluster returns 503
 	Version      string          // from the linker; if empty, the version of the module applies
 	Reload       process.Reload  // set by the commands that run a node or a gateway
-	Hurry        <-chan struct{} // set by the command that runs a gateway
+	Hurry        <-chan struct{} // set by the commands that run a node or a gateway
 	Node         *nodeChoice     // set by newRootCommand
 
 	OpenBrowser func(address string) // nil if there is no browser

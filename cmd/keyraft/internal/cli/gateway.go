@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"errors"
-	"os"
 	"os/signal"
 	"syscall"
 
@@ -47,7 +46,7 @@ Ctrl-C or a second signal skips that.`,
 		}
 		io.Terminal = io.Terminal && cmd.Flag("output").Value.String() != "json"
 		io.Reload = reloadOnHangup(settings.configSources(io), origins, config.LoadGateway)
-		io.Hurry = watchForHurry()
+		io.Hurry = watchForHurry(cfg.ShutdownDelay)
 		signal.Ignore(syscall.SIGPIPE) // or the gateway would die with the reader of its access log
 		return origins.Locate(d.RunGateway(cmd.Context(), cfg, origins, io))
 	}
@@ -60,22 +59,6 @@ Ctrl-C or a second signal skips that.`,
 		cmd.AddCommand(child)
 	}
 	return cmd
-}
-
-// watchForHurry returns a channel that is closed at Ctrl-C, or at the signal after a SIGTERM. The next one ends the process.
-func watchForHurry() <-chan struct{} {
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-
-	hurry := make(chan struct{})
-	go func() {
-		if <-signals == syscall.SIGTERM {
-			<-signals
-		}
-		signal.Stop(signals)
-		close(hurry)
-	}()
-	return hurry
 }
 
 func newGatewayRegisterCommand(dial dialer) *cobra.Command {

@@ -102,8 +102,9 @@ func newServerCommand(io console, runServer func(context.Context, config.Config,
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a node",
-		Long: `Run a cluster node. On SIGTERM or SIGINT, the node drains requests, transfers leadership and
-exits with code 0. A second signal stops it immediately. SIGHUP reloads log_level.
+		Long: `Run a cluster node. After SIGTERM, it serves for shutdown_delay more; Ctrl-C or a second
+signal skips that. It then finishes its requests, transfers leadership and exits with code 0,
+unless a further signal stops it immediately. SIGHUP reloads log_level.
 
 Every setting is available as a flag, a KEYRAFT_... variable and a key in the YAML file, in
 this order of precedence. Rarely used flags (tokens, keys, limits, storage, raft) are not
@@ -124,6 +125,7 @@ listed here: see 'keyraft config example' or docs/reference/configuration.md.`,
 		}
 		io.Terminal = io.Terminal && cmd.Flag("output").Value.String() != "json"
 		io.Reload = reloadOnHangup(settings.configSources(io), origins, config.Load)
+		io.Hurry = watchForHurry(cfg.ShutdownDelay)
 		return origins.Locate(runServer(cmd.Context(), cfg, origins, io))
 	}
 	return cmd

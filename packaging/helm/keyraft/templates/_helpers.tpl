@@ -47,6 +47,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
   "gossip_addr" "0.0.0.0:9765"
   "gateway_gossip_addr" "0.0.0.0:9766"
   "ops_addr" ":9767"
+  "shutdown_delay" (printf "%ds" (int .Values.drain.delaySeconds))
   "shutdown_timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
   "seal" (dict "key_env" "SEALING_KEY") -}}
 {{- with .Values.seal -}}

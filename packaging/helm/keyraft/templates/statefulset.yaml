@@ -39,9 +39,6 @@ spec:
       containers:
         - name: keyraft
           {{- include "keyraft.container" . | nindent 10 }}
-          lifecycle:
-            preStop:
-              sleep: { seconds: {{ $.Values.drain.delaySeconds }} }
           args: [server, --config, /etc/keyraft/config/keyraft.yaml]
           env:
             - name: POD_NAME
