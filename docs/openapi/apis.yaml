@@ -503,6 +503,8 @@ components:
         succeeds: {type: string, maxLength: 255, description: 'The earlier version, whose subscribers the API gets. A new API also gets the settings that the document lacks, and by default has its version in its name'}
         context: {type: string, description: Replaces the context that the document gives}
         address: {type: string, description: Replaces the document's address}
+        backend: {type: string, description: "As for an API. It replaces the document's, or the earlier version's"}
+        sandbox_backend: {type: string, description: 'Like `backend`, for sandbox keys'}
         audience: {type: array, maxItems: 100, items: {type: string}}
         key_managers: {type: array, maxItems: 100, items: {type: string}}
         schemes:

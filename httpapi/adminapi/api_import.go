@@ -35,6 +35,9 @@ type apiImportBody struct {
 	Overwrite   bool               `json:"overwrite"`
 	DryRun      bool               `json:"dry_run"`
 
+	Backend        string `json:"backend"`
+	SandboxBackend string `json:"sandbox_backend"`
+
 	// A document does not say who may call the API. nil leaves a member as it is.
 	Subscription     *string `json:"subscription"`
 	SubscriptionRole *string `json:"subscription_role"`
@@ -274,7 +277,7 @@ func (x *apiImport) planAPI() error {
 	in := apiimport.Import{
 		Stored: body.toDefinition(), Document: x.document.Definition, Baseline: x.old.GetLastImport().GetBaseline(), Overwrite: x.in.Overwrite,
 		Chosen: map[string]string{
-			"context": x.in.Context, "address": x.in.Address,
+			"context": x.in.Context, "address": x.in.Address, "backend": x.in.Backend, "sandbox_backend": x.in.SandboxBackend,
 			"audience": strings.Join(x.in.Audience, "\n"), "key_managers": strings.Join(x.in.KeyManagers, "\n"),
 		},
 	}
@@ -318,6 +321,8 @@ func (x *apiImport) planAPI() error {
 		}
 	}
 
+	x.noteCopiedBackend("backend", in.Stored.Settings, body.Backend)
+	x.noteCopiedBackend("sandbox_backend", in.Stored.Settings, body.SandboxBackend)
 	x.noteWhatWaits(record)
 	record.CopiedFrom = x.old.GetCopiedFrom()
 	for _, warning := range slices.Concat(warnOfAPI(record), warnOfComingVersion(x.view, record)) {
@@ -354,6 +359,13 @@ func (x *apiImport) startFromPredecessor(body *apiBody) error {
 	body.Address = ""
 	body.Operations = nil
 	return nil
+}
+
+// noteCopiedBackend says so if a new version keeps a backend of the earlier one, since the report lists only what differs.
+func (x *apiImport) noteCopiedBackend(setting string, copied map[string]string, backend string) {
+	if x.old == nil && backend != "" && backend == copied[setting] {
+		x.note(fmt.Sprintf("the new version uses the %s of %s, %s; to give it another, use the option %[1]s", setting, x.in.Succeeds, backend))
+	}
 }
 
 // noteWhatWaits says what an administrator has to confirm once record is stored.

@@ -223,6 +223,9 @@ type APIImport struct {
 	Address  string   `json:"address,omitzero"`
 	Audience []string `json:"audience,omitzero"`
 
+	// Backend As for an API. It replaces the document's, or the earlier version's
+	Backend string `json:"backend,omitzero"`
+
 	// Context Replaces the context that the document gives
 	Context string `json:"context,omitzero"`
 
@@ -246,6 +249,9 @@ type APIImport struct {
 	// PublicDocs Everybody can read it in the catalogue, without an account. It needs the visibility `all`, and `partners` unless the API is open
 	PublicDocs *bool `json:"public_docs,omitzero"`
 	Sandbox    *bool `json:"sandbox,omitzero"`
+
+	// SandboxBackend Like `backend`, for sandbox keys
+	SandboxBackend string `json:"sandbox_backend,omitzero"`
 
 	// Schemes The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null
 	Schemes map[string]*string `json:"schemes,omitzero"`

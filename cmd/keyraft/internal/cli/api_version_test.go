@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestANewVersionIsOneCommand(t *testing.T) {
@@ -17,6 +20,21 @@ func TestANewVersionIsOneCommand(t *testing.T) {
 	ann.line(0, "api new-version orders orders-v2 --version v2").says("urn:orders", "keyraft api confirm orders-v2")
 	root.line(0, "api confirm orders-v2").says("succeeds: orders")
 	ann.line(0, "subscription list --api orders-v2").says("of-ann")
+}
+
+func TestAnImportedVersionSaysWhichBackendItUses(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.line(0, "api create orders --context /v1 --backend http://old.internal")
+	document := filepath.Join(t.TempDir(), "openapi.yaml")
+	text := "{openapi: 3.0.3, info: {title: Orders, version: '2'}, servers: [{url: /v2}], paths: {/a: {get: {}}}}"
+	require.NoError(t, os.WriteFile(document, []byte(text), 0o600))
+	command := "api import " + document + " --name next --succeeds orders"
+
+	root.line(0, command+" --dry-run").says("uses the backend of orders, http://old.internal", "--backend")
+	root.line(0, command+" --backend http://new.internal").says("backend: http://old.internal -> http://new.internal")
+	root.line(0, command)
+	assert.Equal(t, "http://new.internal", root.object("api get next")["backend"], "a later import keeps it")
 }
 
 func TestANewVersionIsOneFieldInAFile(t *testing.T) {
