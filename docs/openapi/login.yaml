@@ -647,6 +647,7 @@ paths:
         - {name: token, in: query, schema: {type: string}, description: Token from the reset link}
         - {name: page, in: query, schema: {type: string}, description: 'The token, sealed and bound to this browser'}
         - {name: done, in: query, schema: {type: string}}
+        - {name: portal, in: query, schema: {type: string}, description: 'With `yes`, the confirmation links to the portal'}
       responses:
         '200':
           description: The form, or a confirmation that the password is set

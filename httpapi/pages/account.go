@@ -204,6 +204,14 @@ func (x *pageRequest) csrfToken(s *state.Session) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
+// mayUsePortal reports whether the portal is on, and the user has a role for it. Its client exists only after its first login.
+func (x *pageRequest) mayUsePortal(user *state.User) bool {
+	if x.view.Client(x.tenant, oauth.PortalClient).GetDisabled() {
+		return false
+	}
+	return x.view.HasRoleForScope(x.tenant, user, oauth.ScopeApplications) || x.view.HasRoleForScope(x.tenant, user, oauth.ScopeAPIs)
+}
+
 // handleAccount handles GET /account, which shows the user's profile, sign-in methods, sessions, consents and agents.
 func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) error {
 	m := &accountPage{
@@ -213,7 +221,7 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 		Name:        cmp.Or(login.User.GetName(), strings.TrimSpace(login.User.GetGivenName()+" "+login.User.GetFamilyName())),
 		Email:       x.describeEmail(login.User), Logout: x.tenantPath(LogoutPath),
 	}
-	if c := x.view.Client(x.tenant, oauth.PortalClient); c != nil && !c.GetDisabled() {
+	if x.mayUsePortal(login.User) {
 		m.Portal = x.tenantPath("/portal")
 	}
 	err := errors.Join(x.listSessions(m, login), x.listConsents(m, login.User), x.listAgents(m, login.User),

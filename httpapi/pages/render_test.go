@@ -60,7 +60,7 @@ func testPageModels() map[string]any {
 		"email":        &emailPage{Action: "/a", Back: "/account", Token: hostile, Address: hostile, Wrong: "email.wrong"},
 		"verify":       &verifyPage{Action: "/a", Back: "/account", Token: hostile, Link: hostile, Address: hostile, User: hostile},
 		"ended_link":   &endedLinkPage{Account: "/account", Forgot: "/forgot"},
-		"password_set": &passwordSetPage{Account: "/account"},
+		"password_set": &passwordSetPage{Account: "/account", Portal: "/portal/login"},
 		"account": &accountPage{
 			Base: "/account", Token: hostile, User: hostile, Done: "yes", HasPassword: true, CanPasskey: true,
 			Factors: true, Codes: 3, Authenticator: &line, Passkeys: []factorLine{line},

@@ -12,7 +12,7 @@ import (
 const ResetPath = "/reset"
 
 // passwordSetPage is the template data for the page that confirms a password reset.
-type passwordSetPage struct{ Account string }
+type passwordSetPage struct{ Account, Portal string }
 
 // handleReset handles GET /reset. It redirects at once to replace the link's token with a value bound to this
 // browser, which keeps the token out of Referer and history. Opening the link changes nothing,
@@ -31,7 +31,11 @@ func (p *pages) handleReset(x *pageRequest) error {
 		return nil
 	}
 	if x.form.Get("done") == "yes" {
-		return x.renderPage(fasthttp.StatusOK, "password_set", "", &passwordSetPage{Account: x.tenantPath(AccountPath)})
+		page := &passwordSetPage{Account: x.tenantPath(AccountPath)}
+		if x.form.Get("portal") == "yes" {
+			page.Portal = x.portalLoginURL()
+		}
+		return x.renderPage(fasthttp.StatusOK, "password_set", "", page)
 	}
 	return x.renderReset("")
 }
@@ -85,6 +89,10 @@ func (p *pages) resetPassword(x *pageRequest) error {
 	}
 	if err := x.rememberBrowser(user); err != nil {
 		return err
+	}
+
+	if x.mayUsePortal(user) {
+		return x.redirectToPage(ResetPath + "?done=yes&portal=yes")
 	}
 	return x.redirectToPage(ResetPath + "?done=yes")
 }

@@ -142,7 +142,9 @@ func checkForgottenPassword(t *testing.T, s *mailFixture) {
 	second := s.nextLink("alice@example.org", "Reset your password")
 
 	s.newBrowser().Open(t, first).FormTo(t, "/reset") // a mail scanner
-	expectTexts(t, b.SubmitTo(t, b.Open(t, first), "/reset", "new", otherPhrase, "again", otherPhrase), "The password is set")
+	set := b.SubmitTo(t, b.Open(t, first), "/reset", "new", otherPhrase, "again", otherPhrase)
+	expectTexts(t, set, "The password is set")
+	assert.NotContains(t, set.Text, "Open the developer portal", "she has no role for it")
 	s.nextLink("alice@example.org", "Your password at id.example was changed")
 	expectDeadLink(t, b, "the used link", first)
 	expectDeadLink(t, b, "the other link", second)
@@ -186,7 +188,7 @@ func checkResetRecipients(t *testing.T, s *mailFixture) {
 func checkInvitation(t *testing.T, s *mailFixture) {
 	const bait = "win.evil.example"
 	s.patch("tenants/default", 200, `{"display_name":"`+bait+`"}`)
-	user := s.addUser(bait, map[string]any{"email": "new@example.com", "name": bait})
+	user := s.addUser(bait, map[string]any{"email": "new@example.com", "name": bait, "roles": []string{"partner"}})
 	got := s.sendMail(200, user, "invitation")
 	assert.Equal(t, "new@example.com", got.Field("to"), "the answer")
 	assert.NotContains(t, got.Body, "token", "the answer")
@@ -200,10 +202,11 @@ func checkInvitation(t *testing.T, s *mailFixture) {
 	expectDeadLink(t, b, "the replaced invitation", replaced)
 	p := b.Open(t, link)
 	assert.NotEqual(t, true, s.Expect(200, "GET", "/admin/v1/"+user, nil).JSON["email_verified"], "opening the link verifies the address")
-	b.SubmitTo(t, p, "/reset", "new", phrase, "again", phrase)
+	set := b.SubmitTo(t, p, "/reset", "new", phrase, "again", phrase)
+	assert.Contains(t, linkNamed(t, set, "Open the developer portal"), "/portal/login")
 	expectDeadLink(t, b, "the used invitation", link)
 	_, p = s.signInAs("new@example.com", phrase)
-	expectTexts(t, expectAccountPage(t, p), ">verified<")
+	expectTexts(t, expectAccountPage(t, p), ">verified<", "Open the developer portal")
 	log := s.Expect(200, "GET", "/admin/v1/audit/export", nil).Body
 	assert.Contains(t, log, `"invitation mail"`, "the audit log lacks the invitation or its use")
 	assert.Contains(t, log, `"password reset link"`, "the audit log lacks the invitation or its use")
