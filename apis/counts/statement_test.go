@@ -72,6 +72,29 @@ func TestStatementHasAnIdleSubscriberWithoutTellingWhoseItIs(t *testing.T) {
 	assert.Equal(t, []string{"Shop,ann,free,PRODUCTION,1,0,0,0,a1,u1,,,"}, f.statement(0)[1:])
 }
 
+func TestOnlyAnAdmittedCallChangesThePlanInAStatement(t *testing.T) {
+	f := newFixture(t)
+	f.node.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: "default", Id: "a1", Name: "Shop"}})
+	f.node.MustPropose(t, &command.PutSubscription{
+		Subscription: &state.Subscription{Tenant: "default", Api: "orders", Holder: "app/a1", Granted: &state.Terms{}},
+	})
+	onGold := f.calls("app/a1", 9)
+	onGold.Plan = "gold"
+	f.report(f.Service, "a", 1, onGold)
+	require.NoError(t, f.Log(t.Context()))
+
+	stopped := f.calls("app/a1", 0)
+	stopped.Figures = plans.Figures{Refused: 1, Throttled: 2}
+	f.report(f.Service, "a", 2, stopped)
+	for range 2 { // from the leader's memory, and then from the store
+		assert.Equal(t, []string{"Shop,,gold,PRODUCTION,9,0,1,2,a1,,,,"}, f.statement(0)[1:])
+		require.NoError(t, f.Log(t.Context()))
+	}
+
+	f.report(f.Service, "a", 3, f.calls("app/a1", 1))
+	assert.Equal(t, []string{"Shop,,free,PRODUCTION,10,0,1,2,a1,,,,"}, f.statement(0)[1:])
+}
+
 func TestCellsHoldNoFormulas(t *testing.T) {
 	for text, want := range map[string]string{
 		"e-mail + shop": "e-mail + shop",

@@ -172,16 +172,16 @@ type Interval struct {
 	Start   int64 // seconds
 	Figures plans.Figures
 	Models  plans.Models
-	Plan    string // of the latest call, or ""
+	Plan    string // of the latest admitted call, or else of the latest other, or ""
 }
 
 // Add adds the figures of later calls, and keeps the start.
 func (in *Interval) Add(more *Interval) {
-	in.Figures = in.Figures.Plus(more.Figures)
-	in.Models.AddAll(more.Models)
-	if more.Plan != "" {
+	if more.Plan != "" && (more.Figures.Accepted > 0 || in.Figures.Accepted == 0) {
 		in.Plan = more.Plan
 	}
+	in.Figures = in.Figures.Plus(more.Figures)
+	in.Models.AddAll(more.Models)
 }
 
 // Record returns the interval in the form in which it is stored.
