@@ -105,6 +105,21 @@ func (f *usageFlags) fetch(ctx context.Context, a *api, name string) (json.RawMe
 	return get(found[0].collection + "/" + url.PathEscape(found[0].ID))
 }
 
+// warnOfStatement says what a deletion means for the bills of an API, if it has been called. The deletion reports any error itself.
+func warnOfStatement(ctx context.Context, a *api, name string) {
+	path := "/admin/v1/apis/" + admin.EscapeName(name) + "/usage"
+	answer, err := a.send(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: url.Values{"by": {"month"}}})
+	if err != nil {
+		return
+	}
+
+	var report struct{ Total json.RawMessage }
+	if json.Unmarshal(answer, &report) != nil || hasNoCalls(report.Total) {
+		return
+	}
+	a.io.warn("This API has usage. Once it is deleted, its statements are gone until you undelete it, and a purge erases them.")
+}
+
 // usageReport is the usage of an API or of a subscription.
 type usageReport struct {
 	Total                                    admin.UsageFigures
