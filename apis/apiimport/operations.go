@@ -86,7 +86,9 @@ func simplify(at value, sets [][]string) (out rule) {
 func (c *converter) requireStandIn(at value, scheme string) rule {
 	scope, found := c.standIns[scheme]
 	if !found {
-		at.note(fmt.Sprintf("gateways cannot check the scheme %.100s, so it admits nobody; to accept tokens and Keyraft's API keys in its place, use the option schemes %.100s=SCOPE", scheme, scheme))
+		at.note(fmt.Sprintf("gateways cannot check the scheme %.100s, so an operation that has no alternative to it is closed; "+
+			"Keyraft's API keys pass where a token with their scopes would; "+
+			"to accept both in place of the scheme, use the option schemes %.100s=SCOPE", scheme, scheme))
 		return rule{}
 	}
 	return allOf(at, strings.Fields(scope)...)
