@@ -33,7 +33,7 @@ export const useStateColumns = (): Column<Subscription>[] => {
       head: t('subs.keys'),
       cell: (s) => (
         <>
-          {s.key_type ? t(`subs.keys.${s.key_type}`) : '–'}
+          {s.key_type ? t(s.key_type === 'SANDBOX' ? 'subs.keys.SANDBOX' : 'subs.production') : '–'}
           {s.production_requested && (
             <Text size="xs" c="dimmed">
               {t('subs.production_requested')}

@@ -16,6 +16,7 @@ export const subscriptions = {
   'subs.since': 'Seit',
   'subs.keys': 'Schlüsseltyp',
   'subs.keys.PRODUCTION': 'Produktion und Sandbox',
+  'subs.production': 'Produktion',
   'subs.keys.SANDBOX': 'nur die Sandbox',
   'subs.gives_nothing': 'nichts: sperren',
   'subs.production_requested': 'Produktion angefragt',

@@ -16,6 +16,7 @@ export const subscriptions = {
   'subs.since': 'Since',
   'subs.keys': 'Key type',
   'subs.keys.PRODUCTION': 'production and sandbox',
+  'subs.production': 'production',
   'subs.keys.SANDBOX': 'sandbox only',
   'subs.gives_nothing': 'nothing: block it',
   'subs.production_requested': 'production requested',
