@@ -138,7 +138,7 @@ test('an API developer publishes an API, and a partner signs up and calls it', a
     await enter(bob.window, bobs)
 
     await heading(bob.window, 'Train Travel API')
-    await bob.window.frameLocator('iframe').getByText('Get available train trips').click()
+    await bob.window.frameLocator('iframe').locator('.nav-bar-path').filter({ hasText: 'Get available train trips' }).click()
     await bob.window.frameLocator('iframe').getByText('The ID of the origin station').first().waitFor()
     await bob.picture('roles-07-catalogue')
     await bob.button('Ask for access')
