@@ -2,7 +2,6 @@ package grants
 
 import (
 	"cmp"
-	"errors"
 	"net/url"
 	"slices"
 	"strings"
@@ -174,7 +173,7 @@ func (x *tokenRequest) listDefaultAudiences(policy *audiencePolicy) (defaults []
 // applyDefaultAudience sets the access token's audience when neither the request nor the grant names one. It
 // uses those that the scopes bring, or the default of the client, its application or the tenant, and checks that the client may have it.
 func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy) error {
-	brought, needsDefault, err := x.findBroughtAudiences(policy)
+	brought, needsDefault, err := x.findAudiencesOfScopes(policy)
 	if err != nil {
 		return err
 	}
@@ -216,25 +215,7 @@ func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy) error {
 	return x.addAudiences(policy, len(brought) == 0 && from != fromClient && audience == policy.issuer)
 }
 
-// findBroughtAudiences is findAudiencesOfScopes for the requests whose scopes bring audiences. Those that name their scopes do. So does
-// a client's request for itself that names none, unless the client has its own default. It keeps the default in any case, so that a
-// further subscription never costs it an API.
-func (x *tokenRequest) findBroughtAudiences(policy *audiencePolicy) (brought []string, needsDefault bool, err error) {
-	if x.in.Scope != "" || x.out.Authorization.GetScopeGiven() {
-		return x.findAudiencesOfScopes(policy)
-	}
-	if x.in.Form.Get("grant_type") != string(oauth.GrantClientCredentials) || policy.client.GetDefaultAudience() != "" {
-		return nil, true, nil
-	}
-
-	brought, _, err = x.findAudiencesOfScopes(policy)
-	if errors.Is(err, errTooManyAudiences) || len(brought) == maxTargets {
-		return nil, true, nil
-	}
-	return brought, true, err
-}
-
-// findAudiencesOfScopes returns the audiences of the APIs that use the token's scopes, as far as the client may
+// findAudiencesOfScopes returns the audiences of the APIs that use the scopes which the request has named, as far as the client may
 // have them (RFC 9068 §3). needsDefault is true if one of these APIs has no audience.
 func (x *tokenRequest) findAudiencesOfScopes(policy *audiencePolicy) (brought []string, needsDefault bool, err error) {
 	offered, err := x.listAudiencesOfScopes(policy)
@@ -264,10 +245,10 @@ func (x *tokenRequest) findAudiencesOfScopes(policy *audiencePolicy) (brought []
 	return brought, needsDefault, nil
 }
 
-// listAudiencesOfScopes returns what policy.Caller.AppendAudiencesOf does for all the token's scopes.
+// listAudiencesOfScopes returns what policy.Caller.AppendAudiencesOf does for all the token's scopes, if the request has named them.
 func (x *tokenRequest) listAudiencesOfScopes(p *audiencePolicy) (offered []string, err error) {
 	d := &x.out
-	if hasOwnScope(d.Scope) {
+	if x.in.Scope == "" && !d.Authorization.GetScopeGiven() || hasOwnScope(d.Scope) {
 		return nil, nil
 	}
 

@@ -107,24 +107,6 @@ func TestWhichAudiencesANamedScopeBrings(t *testing.T) {
 	job.expectAudience("urn:news", "scope", "orders news", "resource", "urn:news")
 }
 
-func TestAProgramThatNamesNoScopeReachesTheAPIsOfItsSubscriptions(t *testing.T) {
-	t.Parallel()
-	b := newGatewayFixture(t)
-	b.createAPIWithScopes(object{"name": "v1", "audience": "urn:v1"}, "read")
-	b.createAPIWithScopes(object{"name": "payroll", "audience": "urn:payroll"}, "read")
-	b.create("apis", object{"name": "wiki"})
-	job := b.createMachine("job", nil)
-	b.subscribe("v1", object{"client_id": "job"})
-	b.subscribe("wiki", object{"client_id": "job"})
-	b.createAPIWithScopes(object{"name": "v2", "audience": "urn:v2", "succeeds": "v1"}, "read")
-
-	token := ownToken(job, "")
-	assert.ElementsMatch(t, []any{b.BaseURL, "urn:v1", "urn:v2"}, jwtClaims(t, token)["aud"])
-	for _, api := range []string{"v1", "v2", "wiki"} {
-		b.awaitReason("", gateway.Request{Token: token, API: api, URL: "/read"})
-	}
-}
-
 func TestARequestOfWhichASubscriptionLeavesNoScopeIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -151,12 +133,10 @@ func TestTooManyAudiencesOfAScopeNeedAResource(t *testing.T) {
 		s.createAPIWithScopes(object{"name": fmt.Sprint("api-", i), "audience": fmt.Sprint("urn:", i), "subscription": "open"}, "read")
 		if i == 15 {
 			assert.Len(t, jwtClaims(t, ownToken(job, "read"))["aud"], 16)
-			job.expectAudience(s.BaseURL)
 		}
 	}
 
 	assert.Contains(t, job.Expect(400, "POST", "/oauth2/token", form).Body, "name a resource")
-	job.expectAudience(s.BaseURL)
 	job.expectAudience("urn:3", "scope", "read", "resource", "urn:3")
 }
 

@@ -182,7 +182,7 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
   await window.getByRole('dialog', { name: 'Client secret' }).waitFor()
   const claimsOf = async (program) => JSON.parse(Buffer.from(tokensIn(await program.output).access_token.split('.')[1], 'base64url'))
   const own = await claimsOf(paste(t, await bob.copy('Get a token now')))
-  assert.deepEqual([own.aud, own.scope], [[own.iss, 'https://bills.example'], 'bills:read'])
+  assert.deepEqual([[own.aud].flat(), own.scope], [['https://bills.example'], 'bills:read'])
   const secret = await bob.copy('Client secret')
   await bob.button('Close')
   await tab(window, 'Examples')

@@ -36,12 +36,9 @@ export const entryPage = (name: string) => `/catalogue?${new URLSearchParams({ a
 export const keyPage = (application: string, api: string, type: 'PRODUCTION' | 'SANDBOX', isAPIKey = false) =>
   `/applications/${encodeURIComponent(application)}?${new URLSearchParams({ api, type })}${isAPIKey ? '&api-key' : ''}`
 
-/**
- * adoptAudience makes an API's audience the default of an application, if the API has no scope that would bring it. It leaves alone an
- * application whose tokens may be in use.
- */
+/** adoptAudience makes an API's audience the default of an application, unless that would change tokens which are in use. */
 export const adoptAudience = async (id: string, api: Entry) => {
-  if (!api.audience?.length || api.scopes.length) return
+  if (!api.audience?.length) return
   const path = { id }
   const [now, keys] = await Promise.all([
     call('get', '/devportal/v1/applications/{id}', { path }),
