@@ -38,7 +38,7 @@ var (
 		es256Row, "peer_oidc_provider_es256", rs256Row, inGoRow,
 		"opaque_issue_1voter", "introspect_linearizable", "refresh_rotate", "validate_uncached", "validate_cached",
 	}
-	pageClusterRows = []string{"propagation_p99", "write_single_p50_3voters", "opaque_issue_3voters", "failover_writes"}
+	pageClusterRows = []string{"propagation_p99", "write_single_p50_3voters", "opaque_issue_3voters", "failover_writes", "failover_silent"}
 	pageStartRows   = []string{"node_idle", "node_crowded"}
 )
 
