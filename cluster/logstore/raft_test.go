@@ -107,7 +107,7 @@ func startCluster(t *testing.T, n int) []*testNode {
 		require.NoError(t, raft.BootstrapCluster(c, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans, members))
 		nd.raft, err = raft.NewRaft(c, nd.fsm, nd.store.LogStore(), nd.store.StableStore(), snapshots, nd.trans)
 		require.NoError(t, err)
-		nd.store.halt = haltWait
+		nd.store.halt = time.Hour // a broken node does not exit here, and the others may need several rounds to elect a leader
 
 		t.Cleanup(func() {
 			ended := make(chan struct{})
