@@ -67,6 +67,7 @@ func TestWhichAPIOfOneContextGetsAHost(t *testing.T) {
 		{"any a", "a", "a"},
 		{"any a", "a.", "a"},
 		{"any a", "a:x", "a"},
+		{"any a", "a:]", "a"},
 		{"any a:8080", "a", ""},
 		{"any a:8080", "a:08080", ""},
 		{"any [::1]", "[::1]:8080", "[::1]"},
