@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -342,13 +343,23 @@ func (p *proxy) readRequest(r *http.Request, route core.Route) *inputs {
 	return in
 }
 
-// isPlainHost reports whether a Host header has none of the signs that net/http lets pass, but that are in no name or address.
-// A backend might read such a host as another one than we do, or as a list.
+// isPlainHost reports whether a Host header is a name or an IP address, with an optional port (RFC 3986, section 3.2.2).
+// net/http lets more pass, which a backend might read as another host than we do, or as a list.
 func isPlainHost(host string) bool {
 	name := oauth.WithoutPort(host)
 	port := strings.TrimPrefix(host[len(name):], ":")
-	return !strings.ContainsAny(name, "!$%&'()*+,;=") && strings.Trim(port, "0123456789") == ""
+	if strings.Trim(port, "0123456789") != "" {
+		return false
+	}
+
+	if strings.HasPrefix(name, "[") && strings.HasSuffix(name, "]") {
+		address, err := netip.ParseAddr(name[1 : len(name)-1])
+		return err == nil && address.Is6() && address.Zone() == ""
+	}
+	return strings.Trim(name, hostNameCharacters) == ""
 }
+
+const hostNameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
 
 // forward sends an accepted request to its backend, and streams the response for as long as the token is valid.
 func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route core.Route, who *core.Identity, in *inputs) {

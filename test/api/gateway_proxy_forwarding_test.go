@@ -186,12 +186,14 @@ func TestTheBackendLearnsWhoCalledWhichAddress(t *testing.T) {
 		{"API.example:443", "wss", "api.example", "https", "443"},
 		{"api.example:8443", "http, https", "api.example:8443", "https", "8443"},
 		{"[2001:db8::1]", "ws", "[2001:db8::1]", "http", "80"},
+		{"[2001:db8::1]:8443", "http", "[2001:db8::1]:8443", "http", "8443"},
+		{"my_gateway-1:8280", "http", "my_gateway-1:8280", "http", "8280"},
 		{"api.example:443", "javascript", "api.example:443", "http", "443"},
 	} {
 		want = object{"For": "2001:db8::7", "Proto": c.wantScheme, "Host": c.wantHost, "Port": c.wantPort, "Prefix": "/shop"}
 		assert.Equal(t, want, withoutOwnHost(t, own, ask(f.proxy, c.host, c.scheme)))
 	}
-	for _, host := range []string{"forged,api.example", "api.example:x", "api.example;x"} {
+	for _, host := range []string{"forged,api.example", "api.example:x", "api.example;x", "api[0].example", "[2001:db8::x]", "[192.0.2.1]"} {
 		f.proxy.Expect(401, "GET", "/shop/a", nil, "Host", host)
 	}
 
