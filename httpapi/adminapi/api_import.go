@@ -321,8 +321,7 @@ func (x *apiImport) planAPI() error {
 		}
 	}
 
-	x.noteCopiedBackend("backend", in.Stored.Settings, body.Backend)
-	x.noteCopiedBackend("sandbox_backend", in.Stored.Settings, body.SandboxBackend)
+	x.noteCopiedBackend(in.Stored.Settings["backend"], body.Backend)
 	x.noteWhatWaits(record)
 	record.CopiedFrom = x.old.GetCopiedFrom()
 	for _, warning := range slices.Concat(warnOfAPI(record), warnOfComingVersion(x.view, record)) {
@@ -362,9 +361,9 @@ func (x *apiImport) startFromPredecessor(body *apiBody) error {
 }
 
 // noteCopiedBackend says so if a new version keeps a backend of the earlier one, since the report lists only what differs.
-func (x *apiImport) noteCopiedBackend(setting string, copied map[string]string, backend string) {
-	if x.old == nil && backend != "" && backend == copied[setting] {
-		x.note(fmt.Sprintf("the new version uses the %s of %s, %s; to give it another, use the option %[1]s", setting, x.in.Succeeds, backend))
+func (x *apiImport) noteCopiedBackend(copied, backend string) {
+	if x.old == nil && backend != "" && backend == copied {
+		x.note(fmt.Sprintf("the new version uses the backend of %s, %s; to give it another, use the option backend", x.in.Succeeds, backend))
 	}
 }
 
