@@ -218,7 +218,7 @@ const One = ({ id }: { id: string }) => {
                 act={() => call('delete', '/admin/v1/apis/{id}', { path })}
                 text={
                   <>
-                    {t('apis.delete_help')}
+                    {t('apis.delete_help')} {t('apis.delete_usage')}
                     <AccessPreview of={['delete', id]} ask={() => tryCall('delete', '/admin/v1/apis/{id}', { path })} />
                   </>
                 }
