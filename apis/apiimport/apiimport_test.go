@@ -354,6 +354,20 @@ func TestTheLossOfADefaultVersionIsReported(t *testing.T) {
 	assert.NotContains(t, fmt.Sprint(mustConvert(t, project+"  isDefaultVersion: false").Notes), "isDefaultVersion")
 }
 
+func TestAnOperationThatItsProjectGuardsIsNotReportedAsPublic(t *testing.T) {
+	t.Parallel()
+	withoutOperations, _, _ := strings.Cut(project, "  operations:")
+
+	for authType, isPublic := range map[string]bool{"None": true, "Application": false} {
+		definition := head + "paths: {/menu: {get: {security: [], x-auth-type: " + authType + "}}}"
+		document, err := AttachDefinition(withoutOperations, func(string) ([]byte, error) { return []byte(definition), nil })
+		require.NoError(t, err)
+
+		notes := fmt.Sprint(mustConvert(t, document).Notes)
+		assert.Equal(t, isPublic, strings.Contains(notes, "needs no token"), "%s: %s", authType, notes)
+	}
+}
+
 func TestALimitToHTTPSIsReported(t *testing.T) {
 	t.Parallel()
 	assert.Contains(t, fmt.Sprint(mustConvert(t, project+"  transport: [https]").Notes), "data.transport")

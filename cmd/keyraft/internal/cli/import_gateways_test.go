@@ -352,6 +352,19 @@ services:
 	s.expectDoors(doors, gatewayKeys, s.inHeader("apikey"))
 }
 
+func TestTheReportSaysHowMuchOfADoubtfulRouteOpens(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	file := writeTempCSV(t, `{_format_version: '3.0', consumers: [{username: shop, keyauth_credentials: [key: `+gatewayKeys["shop"]+`]}],
+		services: [{url: 'http://a.example', plugins: [name: key-auth], routes: [
+			{name: files, paths: [/files, '~/files/\d+/raw'], strip_path: false},
+			{name: drafts, paths: ['~/files/\d+/draft'], strip_path: false}]}]}`)
+
+	report := apitest.ToJSON(runMigration(t, o, 0, "kong", file))
+	assert.Contains(t, report, "the route files opens only a part of what it matches")
+	assert.Contains(t, report, "the route drafts opens nothing")
+}
+
 func TestASecondImportRevivesNoKeyOrSubscription(t *testing.T) {
 	t.Parallel()
 	s := startSite(t)
