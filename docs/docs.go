@@ -30,9 +30,8 @@ func OpenAPI() ([]byte, error) {
 
 type object = map[string]any
 
-// bundler joins the files of a document. The bundlers that exist for Go follow a $ref only where OpenAPI names one,
-// and so not to a set of responses or headers. They also make a named schema of each shared property, which
-// generated clients would show as a type.
+// bundler joins the files of a document. The bundlers that exist for Go make a named schema of each shared
+// property, which generated clients would show as a type.
 type bundler struct {
 	fsys       fs.FS
 	files      map[string]object // parsed, by their path
@@ -77,7 +76,7 @@ func (b *bundler) resolve(v any, file string, trail []string) (any, error) {
 	return v, nil
 }
 
-// resolveObject is resolve for an object. Members beside a $ref are added to what it refers to, and win.
+// resolveObject is resolve for an object. Members beside a $ref, such as a description, stay.
 func (b *bundler) resolveObject(o object, file string, trail []string) (object, error) {
 	out := object{}
 	ref, isRef := o["$ref"].(string) // SCIM has a property of this name

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v4"
@@ -18,7 +19,7 @@ func newFiles(root, area string) fs.FS {
 		rootFile:            {Data: []byte(root)},
 		"openapi/area.yaml": {Data: []byte(area)},
 		"openapi/common.yaml": {Data: []byte(`
-x-errors: {'400': {description: Invalid}, '404': {description: Not found}}
+x-invalid: {description: Invalid}
 components: {schemas: {Name: {type: string}, Unused: {type: string}}}`)},
 	}
 }
@@ -31,8 +32,8 @@ paths:
     get:
       responses:
         '200': {content: {application/json: {schema: {$ref: '#/components/schemas/Tree'}}}}
+        '400': {$ref: 'common.yaml#/x-invalid'}
         '404': {description: No such tree}
-        $ref: 'common.yaml#/x-errors'
 components:
   schemas:
     Tree:
@@ -67,6 +68,16 @@ func TestBundleRejectsBadReferences(t *testing.T) {
 		_, err := bundle(newFiles(`a: {$ref: 'openapi/area.yaml#/a'}`, area))
 		assert.ErrorContains(t, err, want)
 	}
+}
+
+func TestAnotherToolReadsTheFilesAsTheyAre(t *testing.T) {
+	t.Parallel()
+	loader := openapi3.NewLoader()
+	loader.IsExternalRefsAllowed = true
+
+	document, err := loader.LoadFromFile(rootFile)
+	require.NoError(t, err)
+	assert.NoError(t, document.Validate(t.Context(), openapi3.AllowExtraSiblingFields("description")))
 }
 
 // readAreas returns the files in openapi/ by their path.

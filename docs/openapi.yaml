@@ -1,5 +1,5 @@
 # The root of the OpenAPI document. Each area has its paths and schemas in a file in openapi/.
-# Tools need the whole document, which every node serves as /openapi.json and "make openapi" writes to build/.
+# Every node serves the whole document as /openapi.json, and "make openapi" writes it to build/.
 openapi: 3.0.3
 info:
   title: Keyraft

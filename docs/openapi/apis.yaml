@@ -1,4 +1,46 @@
 # APIs, their import and the catalogue.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *etag
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  create-problems: &create-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  delete-problems: &delete-problems
+    <<: *action-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
 paths:
   /admin/v1/apis:
     post:
@@ -23,11 +65,11 @@ paths:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listAPIs
       tags: [APIs]
@@ -44,11 +86,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/api-imports:
     post:
       operationId: importAPI
@@ -71,11 +113,11 @@ paths:
       responses:
         '200':
           description: The differences, and what was not converted
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIImportReport'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/apis/{id}/versions:
     post:
       operationId: createAPIVersion
@@ -101,11 +143,11 @@ paths:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: The new version
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/apis/{id}/confirmation:
     get:
       operationId: getAPIConfirmation
@@ -118,11 +160,11 @@ paths:
       responses:
         '200':
           description: The difference from what is in force, and the key managers
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIConfirmation'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: confirmAPI
       tags: [APIs]
@@ -146,11 +188,11 @@ paths:
       responses:
         '200':
           description: Confirmed
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIConfirmation'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/apis/{id}/document:
     get:
       operationId: getWholeAPIDocument
@@ -167,7 +209,7 @@ paths:
           content:
             application/json:
               schema: {type: object, additionalProperties: true}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/apis/{id}/draft:
     delete:
       operationId: withdrawAPIDraft
@@ -182,7 +224,7 @@ paths:
       responses:
         '204':
           description: The API has no draft
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/apis/{id}:
     get:
       operationId: getAPI
@@ -196,11 +238,11 @@ paths:
       responses:
         '200':
           description: The API
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceAPI
       tags: [APIs]
@@ -224,11 +266,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchAPI
       tags: [APIs]
@@ -254,11 +296,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteAPI
       tags: [APIs]
@@ -275,7 +317,7 @@ paths:
       responses:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/apis/{id}/undelete:
     post:
       operationId: undeleteAPI
@@ -294,11 +336,11 @@ paths:
       responses:
         '200':
           description: Undeleted
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /devportal/v1/apis:
     get:
       operationId: listCatalogue
@@ -314,11 +356,11 @@ paths:
       responses:
         '200':
           description: One page of the list, sorted by name
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Catalogue'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/apis/{id}:
     get:
       operationId: getCataloguePage
@@ -332,11 +374,11 @@ paths:
       responses:
         '200':
           description: The API
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CataloguePage'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/apis/{id}/document:
     get:
       operationId: downloadAPIDocument
@@ -351,14 +393,14 @@ paths:
         '200':
           description: The document, as an attachment
           headers:
-            $ref: 'common.yaml#/x-headers/no-store'
+            <<: *no-store
             Content-Disposition: {schema: {type: string}}
             Content-Security-Policy: {schema: {type: string}}
             X-Content-Type-Options: {schema: {type: string}}
           content:
             application/json:
               schema: {type: object, additionalProperties: true}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
 components:
   schemas:
     APIConfirmationRequest:

@@ -1,4 +1,50 @@
 # Applications, their keys and API keys, and the bin.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *location
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  delete-problems: &delete-problems
+    <<: *action-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
 paths:
   /admin/v1/bin:
     get:
@@ -17,11 +63,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DeletedRecordList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/bin:
     get:
       operationId: listDeletedApplications
@@ -38,11 +84,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DeletedRecordList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/applications:
     post:
       operationId: createApplication
@@ -64,11 +110,11 @@ paths:
       responses:
         '201':
           description: Created
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
     get:
       operationId: listApplications
@@ -87,11 +133,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/applications/{id}:
     get:
       operationId: getApplication
@@ -104,11 +150,11 @@ paths:
       responses:
         '200':
           description: The requested object
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceApplication
       tags: [Applications]
@@ -129,11 +175,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
     patch:
       operationId: changeApplication
@@ -154,11 +200,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
     delete:
       operationId: deleteApplication
@@ -180,7 +226,7 @@ paths:
       responses:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications/{id}/undelete:
     post:
@@ -199,11 +245,11 @@ paths:
       responses:
         '200':
           description: Undeleted
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications/{id}/accept:
     post:
@@ -219,11 +265,11 @@ paths:
       responses:
         '200':
           description: Accepted
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications/{id}/key-managers:
     get:
@@ -240,11 +286,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OfferedKeyManagerList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/applications/{id}/keys:
     get:
       operationId: listApplicationKeys
@@ -257,11 +303,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKeyList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: generateApplicationKey
       tags: [Applications]
@@ -283,17 +329,17 @@ paths:
       responses:
         '201':
           description: Created. The secret is shown only once
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         '202':
           description: The key manager has not finished yet. Repeat the request to get the secret
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/preview:
@@ -317,11 +363,11 @@ paths:
       responses:
         '200':
           description: The problems and warnings
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'clients.yaml#/components/schemas/RegistrationPreview'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /devportal/v1/applications/{id}/map-keys:
     post:
@@ -341,11 +387,11 @@ paths:
       responses:
         '201':
           description: Mapped
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}:
@@ -361,11 +407,11 @@ paths:
       responses:
         '200':
           description: The requested object
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceApplicationKey
       tags: [Applications]
@@ -390,11 +436,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
     delete:
@@ -414,14 +460,14 @@ paths:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204':
           description: Deleted in Keyraft and at the key manager
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
         '202':
           description: Deleted in Keyraft. The client is deleted when the key manager is reachable
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/regenerate-secret:
@@ -453,11 +499,11 @@ paths:
       responses:
         '200':
           description: The new secret, shown only once. It is missing if the key manager has not answered yet; then repeat the request
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/revoke:
@@ -475,11 +521,11 @@ paths:
       responses:
         '200':
           description: Revoked
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyRevocation'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
 
   /devportal/v1/applications/{id}/keys/{key}/prepare:
@@ -498,11 +544,11 @@ paths:
       responses:
         '200':
           description: The key
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications/{id}/keys/{key}/clean-up:
     post:
@@ -518,14 +564,14 @@ paths:
       responses:
         '204':
           description: The cleanup is complete
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
         '202':
           description: The cleanup is pending because the key manager is unreachable
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/token:
@@ -548,11 +594,11 @@ paths:
       responses:
         '200':
           description: A token
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TryKeyToken'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/secrets:
@@ -568,11 +614,11 @@ paths:
       responses:
         '200':
           description: The list, without the secret values
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationSecretList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
     post:
@@ -593,11 +639,11 @@ paths:
       responses:
         '201':
           description: The new secret, shown only once
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/keys/{key}/secrets/{secret}:
@@ -617,8 +663,8 @@ paths:
       responses:
         '204':
           description: Revoked
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+          headers: *no-store
+        <<: *action-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /devportal/v1/applications/{id}/apis:
@@ -636,11 +682,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OfferedAPIList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/applications/{id}/api-keys:
     get:
       operationId: listApplicationAPIKeys
@@ -653,11 +699,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIKeyList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: createAPIKey
       tags: [Applications]
@@ -678,11 +724,11 @@ paths:
       responses:
         '201':
           description: The key
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/NewAPIKey'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications/{id}/api-keys/{key}:
     get:
@@ -697,11 +743,11 @@ paths:
       responses:
         '200':
           description: The key
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIKey'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     delete:
       operationId: revokeAPIKey
       tags: [Applications]
@@ -717,14 +763,14 @@ paths:
       responses:
         '200':
           description: The receipt, if one was requested
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'revocations.yaml#/components/schemas/Revocation'}
         '204':
           description: Revoked
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+          headers: *request-id
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /devportal/v1/applications/{id}/api-keys/{key}/regenerate:
     post:
@@ -742,11 +788,11 @@ paths:
       responses:
         '200':
           description: The new API key, which has a new ID
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/NewAPIKey'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /admin/v1/api-keys:
     get:
@@ -764,11 +810,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIKeyList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
 components:
   parameters:
     SecretId: {name: secret, in: path, required: true, schema: {type: string, minLength: 1}}

@@ -1,4 +1,21 @@
 # The audit log.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  index: &index
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
 paths:
   /admin/v1/audit:
     get:
@@ -25,11 +42,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AuditList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/audit/export:
     get:
       operationId: exportAudit
@@ -51,11 +68,11 @@ paths:
       responses:
         '200':
           description: JSON objects, one per line
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/x-ndjson:
               schema: {type: string}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /admin/v1/audit/feed:
     get:
@@ -79,14 +96,14 @@ paths:
       responses: &audit-feed-responses
         '200':
           description: The rows after the position, if any
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AuditFeed'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '410':
           description: '`position_expired`: rows after the position are past their retention. `position_unknown`: it belongs to another log'
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/problem+json:
               schema: {$ref: 'common.yaml#/components/schemas/Problem'}

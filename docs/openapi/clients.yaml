@@ -1,4 +1,62 @@
 # Clients, agents and dynamic registration.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *location
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  delete-problems: &delete-problems
+    <<: *action-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  oauth-client-errors: &oauth-client-errors
+    '400': {$ref: 'common.yaml#/components/responses/O400'}
+    '401': {$ref: 'common.yaml#/components/responses/O401'}
+    '404': {$ref: 'common.yaml#/components/responses/O404'}
+    '405': {$ref: 'common.yaml#/components/responses/O405'}
+    '500': {$ref: 'common.yaml#/components/responses/O500'}
+    '503': {$ref: 'common.yaml#/components/responses/O503'}
+  oauth-body-errors: &oauth-body-errors
+    <<: *oauth-client-errors
+    '413': {$ref: 'common.yaml#/components/responses/O413'}
+    '415': {$ref: 'common.yaml#/components/responses/O415'}
 paths:
   /oauth2/register:
     post:
@@ -19,11 +77,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SelfRegisteredClient'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
         '413': {$ref: 'common.yaml#/components/responses/O413'}
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /oauth2/register/{client_id}:
@@ -38,11 +96,11 @@ paths:
       responses:
         '200':
           description: The registration
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SelfRegisteredClient'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
     put:
       operationId: updateRegistration
       tags: [OAuth]
@@ -62,11 +120,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SelfRegisteredClient'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
         '413': {$ref: 'common.yaml#/components/responses/O413'}
         '429': {$ref: 'common.yaml#/components/responses/O429'}
     delete:
@@ -79,7 +137,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/ClientId'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
   /admin/v1/agents:
     post:
       operationId: createAgent
@@ -101,11 +159,11 @@ paths:
       responses:
         '201':
           description: Created
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     get:
       operationId: listAgents
       tags: [Agents]
@@ -121,11 +179,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AgentList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/agents/{id}:
     get:
       operationId: getAgent
@@ -139,11 +197,11 @@ paths:
       responses:
         '200':
           description: The agent
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     patch:
       operationId: patchAgent
       tags: [Agents]
@@ -167,11 +225,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteAgent
       tags: [Agents]
@@ -184,7 +242,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/agents/{id}/tree:
     get:
       operationId: getAgentTree
@@ -201,11 +259,11 @@ paths:
       responses:
         '200':
           description: The tree
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AgentTree'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/agents/{id}/stop:
     post:
       operationId: stopAgent
@@ -224,12 +282,12 @@ paths:
       responses:
         '200':
           description: Stopped
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'revocations.yaml#/components/schemas/Revocation'}
             text/event-stream: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/agents/{id}/resume:
     post:
       operationId: resumeAgent
@@ -246,11 +304,11 @@ paths:
       responses:
         '200':
           description: Resumed
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/stops:
     post:
       operationId: createStop
@@ -273,12 +331,12 @@ paths:
       responses:
         '200':
           description: Stopped
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'revocations.yaml#/components/schemas/Revocation'}
             text/event-stream: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /oauth2/agents:
     post:
       operationId: startChildAgent
@@ -309,11 +367,11 @@ paths:
       responses:
         '201':
           description: Started
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ChildAgent'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /oauth2/agents/stop:
     post:
@@ -337,8 +395,8 @@ paths:
       responses:
         '200':
           description: Stopped
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+          headers: *no-store
+        <<: *oauth-body-errors
   /admin/v1/clients:
     post:
       operationId: createClient
@@ -360,11 +418,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listClients
       tags: [Clients]
@@ -379,11 +437,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/clients/{id}:
     get:
       operationId: getClient
@@ -397,11 +455,11 @@ paths:
       responses:
         '200':
           description: The client
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Client'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceClient
       tags: [Clients]
@@ -424,11 +482,11 @@ paths:
       responses:
         '200':
           description: Updated. The response has a secret if the new authentication method requires a secret and the client had none
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchClient
       tags: [Clients]
@@ -453,11 +511,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteClient
       tags: [Clients]
@@ -477,7 +535,7 @@ paths:
       responses:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/clients/{id}/undelete:
     post:
       operationId: undeleteClient
@@ -494,11 +552,11 @@ paths:
       responses:
         '200':
           description: Undeleted
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Client'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /admin/v1/registrations/preview:
     post:
       operationId: previewClient
@@ -517,11 +575,11 @@ paths:
       responses:
         '200':
           description: The problems and warnings
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPreview'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
   /admin/v1/clients/{id}/token-preview:
     post:
       operationId: previewTokens
@@ -541,11 +599,11 @@ paths:
       responses:
         '200':
           description: The claims
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TokenPreview'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
   /admin/v1/clients/{id}/preview:
     post:
       operationId: previewClientChange
@@ -565,11 +623,11 @@ paths:
       responses:
         '200':
           description: The problems and warnings
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPreview'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
   /admin/v1/refusals:
     get:
       operationId: listRefusals
@@ -591,11 +649,11 @@ paths:
       responses:
         '200':
           description: The refusals, newest first
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RefusedRequestList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/clients/{id}/usage:
     get:
       operationId: getClientUsage
@@ -612,11 +670,11 @@ paths:
       responses:
         '200':
           description: The use of the client
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientUsage'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/clients/{id}/secret:
     post:
       operationId: rotateClientSecret
@@ -640,11 +698,11 @@ paths:
       responses:
         '200':
           description: The client with its new secret
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/initial-access-tokens:
     post:
       operationId: createInitialAccessToken
@@ -662,11 +720,11 @@ paths:
       responses:
         '201':
           description: Created. The token is shown only once
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/InitialAccessTokenMade'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listInitialAccessTokens
       tags: [Clients]
@@ -681,11 +739,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/InitialAccessTokenPage'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/initial-access-tokens/{id}:
     delete:
       operationId: deleteInitialAccessToken
@@ -698,7 +756,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /admin/v1/registration-policy:
     get:
       operationId: getRegistrationPolicy
@@ -711,11 +769,11 @@ paths:
       responses:
         '200':
           description: The policy
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPolicy'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: putRegistrationPolicy
       tags: [Clients]
@@ -735,11 +793,11 @@ paths:
       responses:
         '200':
           description: Replaced
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPolicy'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
 components:
   parameters:
     ClientIdOrUrl: {name: id, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}

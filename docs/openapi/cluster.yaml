@@ -1,4 +1,37 @@
 # Health, metrics and the operation of the cluster.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  problems: &problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  read-problems: &read-problems
+    <<: *problems
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
 paths:
   /livez:
     get:
@@ -9,7 +42,7 @@ paths:
       responses:
         '200':
           description: The process is running
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Health'}
@@ -29,7 +62,7 @@ paths:
       responses:
         '200':
           description: Ready
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Health'}
@@ -54,7 +87,7 @@ paths:
       responses:
         '200':
           description: The address
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClusterPort'}
@@ -76,7 +109,7 @@ paths:
       responses:
         '200':
           description: The encrypted answer
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PeerEnvelope'}
@@ -98,7 +131,7 @@ paths:
       responses:
         '200':
           description: Text exposition format
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             text/plain:
               schema: {type: string}
@@ -117,12 +150,12 @@ paths:
       responses:
         '204':
           description: The mail server accepted the mail
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/problems'
+          headers: *no-store
+        <<: *problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '413': {$ref: 'common.yaml#/components/responses/P413'}
         '415': {$ref: 'common.yaml#/components/responses/P415'}
-        '502': {description: The mail server did not accept the mail, headers: {$ref: 'common.yaml#/x-headers/request-id'}, content: {application/problem+json: {schema: {$ref: 'common.yaml#/components/schemas/Problem'}}}}
+        '502': {description: The mail server did not accept the mail, headers: *request-id, content: {application/problem+json: {schema: {$ref: 'common.yaml#/components/schemas/Problem'}}}}
   /admin/v1/cluster/status:
     get:
       operationId: clusterStatus
@@ -134,11 +167,11 @@ paths:
       responses:
         '200':
           description: The node's status
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Status'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/cluster/metrics:
     get:
       operationId: clusterFigures
@@ -154,10 +187,10 @@ paths:
       responses:
         '200':
           description: The events
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             text/event-stream: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /admin/v1/cluster/passes:
     post:
@@ -172,11 +205,11 @@ paths:
       responses:
         '201':
           description: The pass
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Pass'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '413': {$ref: 'common.yaml#/components/responses/P413'}
   /admin/v1/cluster/watch:
     post:
@@ -199,10 +232,10 @@ paths:
       responses:
         '200':
           description: The events
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             text/event-stream: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
         '413': {$ref: 'common.yaml#/components/responses/P413'}
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /admin/v1/cluster/members:
@@ -219,11 +252,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/MemberList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: admitMember
       tags: [Cluster]
@@ -241,11 +274,11 @@ paths:
       responses:
         '201':
           description: The token, shown only once
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/JoinToken'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/cluster/members/{id}:
     delete:
       operationId: removeMember
@@ -262,8 +295,8 @@ paths:
       responses:
         '204':
           description: Removed
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+          headers: *no-store
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/cluster/members/{id}/promote:
     post:
@@ -277,11 +310,11 @@ paths:
       responses:
         '200':
           description: The node is a voter
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Empty'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/cluster/transfer-leader:
     post:
@@ -299,11 +332,11 @@ paths:
       responses:
         '200':
           description: Leadership was transferred
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Empty'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/cluster/reset-clock:
     post:
@@ -326,11 +359,11 @@ paths:
       responses:
         '200':
           description: The cluster time was set back
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Empty'}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '413': {$ref: 'common.yaml#/components/responses/P413'}
         '415': {$ref: 'common.yaml#/components/responses/P415'}
@@ -353,11 +386,11 @@ paths:
       responses:
         '201':
           description: The token, shown only once
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/JoinToken'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/cluster/checksum:
     get:
       operationId: checksum
@@ -369,11 +402,11 @@ paths:
       responses:
         '200':
           description: The checksum
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Checksum'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/cluster/keys:
     get:
       operationId: listClusterKeys
@@ -386,11 +419,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClusterKeyList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/cluster/keys/{name}/rotate:
     post:
       operationId: rotateClusterKey
@@ -419,11 +452,11 @@ paths:
       responses:
         '200':
           description: The new version
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClusterKey'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/cluster/sealing-keys:
     get:
@@ -437,11 +470,11 @@ paths:
       responses:
         '200':
           description: The keys, the active one first
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SealingKeyList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/cluster/sealing-keys/reseal:
     post:
       operationId: resealKeys
@@ -455,11 +488,11 @@ paths:
       responses:
         '200':
           description: The sealing keys afterwards
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SealingKeyList'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/cluster/gossip-keys/rotate:
     post:
@@ -477,11 +510,11 @@ paths:
       responses:
         '200':
           description: The pools whose keys were rotated
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RotatedGossip'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/cluster/expiring:
     get:
@@ -497,11 +530,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: 'keys.yaml#/components/schemas/ExpiringList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/cluster/log-level:
     get:
       operationId: getLogLevel
@@ -511,11 +544,11 @@ paths:
       responses:
         '200':
           description: The levels
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/LogLevels'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: setLogLevel
       tags: [Cluster]
@@ -532,11 +565,11 @@ paths:
       responses:
         '200':
           description: The levels
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/LogLevels'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
   /admin/v1/cluster/backups:
     post:
       operationId: confirmBackup
@@ -554,8 +587,8 @@ paths:
       responses:
         '204':
           description: Recorded
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+          headers: *request-id
+        <<: *body-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/cluster/snapshot:
     get:
@@ -568,11 +601,11 @@ paths:
       responses:
         '200':
           description: The snapshot
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/octet-stream:
               schema: {type: string, format: binary}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
     post:
       operationId: restoreSnapshot
@@ -603,11 +636,11 @@ paths:
       responses:
         '200':
           description: Restored
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Restored'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '415': {$ref: 'common.yaml#/components/responses/P415'}
 components:
   parameters:

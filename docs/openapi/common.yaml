@@ -1,97 +1,10 @@
 # What several areas share.
-# Sets of response headers.
+
+# The headers that the responses below have in common.
 x-headers:
-  request-id: &request-id
-    X-Request-Id: {$ref: '#/components/headers/RequestId'}
-  cacheable:
-    <<: *request-id
-    Cache-Control: {$ref: '#/components/headers/MaxAge'}
   no-store: &no-store
-    <<: *request-id
+    X-Request-Id: {$ref: '#/components/headers/RequestId'}
     Cache-Control: {$ref: '#/components/headers/NoStore'}
-  page:
-    <<: *no-store
-    Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}
-  location:
-    <<: *no-store
-    Location: {$ref: '#/components/headers/Location'}
-  etag: &etag
-    <<: *no-store
-    ETag: {$ref: '#/components/headers/ETag'}
-  etag-and-location:
-    <<: *etag
-    Location: {$ref: '#/components/headers/Location'}
-  index:
-    <<: *no-store
-    X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-  etag-and-index:
-    <<: *etag
-    X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-# Sets of error responses. An operation refers to one beside its other responses.
-x-errors:
-  # Any operation that returns problem documents.
-  problems: &problems
-    '400': {$ref: '#/components/responses/P400'}
-    '401': {$ref: '#/components/responses/P401'}
-    '403': {$ref: '#/components/responses/P403'}
-    '500': {$ref: '#/components/responses/P500'}
-    '503': {$ref: '#/components/responses/P503'}
-  # It names a tenant or a record.
-  read-problems: &read-problems
-    <<: *problems
-    '404': {$ref: '#/components/responses/P404'}
-  # It also has a body.
-  body-problems: &body-problems
-    <<: *read-problems
-    '413': {$ref: '#/components/responses/P413'}
-    '415': {$ref: '#/components/responses/P415'}
-  # It also changes something, and takes an Idempotency-Key.
-  create-problems: &create-problems
-    <<: *body-problems
-    '409': {$ref: '#/components/responses/P409'}
-    '422': {$ref: '#/components/responses/P422'}
-  # It also takes If-Match.
-  update-problems:
-    <<: *create-problems
-    '412': {$ref: '#/components/responses/P412'}
-  # A change without a body.
-  action-problems: &action-problems
-    <<: *read-problems
-    '409': {$ref: '#/components/responses/P409'}
-    '422': {$ref: '#/components/responses/P422'}
-  # A change without a body that takes If-Match.
-  delete-problems:
-    <<: *action-problems
-    '412': {$ref: '#/components/responses/P412'}
-  # A public OAuth endpoint.
-  oauth-errors: &oauth-errors
-    '400': {$ref: '#/components/responses/O400'}
-    '404': {$ref: '#/components/responses/O404'}
-    '500': {$ref: '#/components/responses/O500'}
-    '503': {$ref: '#/components/responses/O503'}
-  # The caller authenticates.
-  oauth-client-errors: &oauth-client-errors
-    <<: *oauth-errors
-    '401': {$ref: '#/components/responses/O401'}
-    '405': {$ref: '#/components/responses/O405'}
-  # It also sends a body.
-  oauth-body-errors:
-    <<: *oauth-client-errors
-    '413': {$ref: '#/components/responses/O413'}
-    '415': {$ref: '#/components/responses/O415'}
-  # A page for browsers.
-  page-errors: &page-errors
-    '400': {$ref: '#/components/responses/H400'}
-    '403': {$ref: '#/components/responses/H403'}
-    '404': {$ref: '#/components/responses/H404'}
-    '405': {$ref: '#/components/responses/H405'}
-    '500': {$ref: '#/components/responses/H500'}
-    '503': {$ref: '#/components/responses/H503'}
-  # The target of a form.
-  form-errors:
-    <<: *page-errors
-    '413': {$ref: '#/components/responses/H413'}
-    '415': {$ref: '#/components/responses/H415'}
 # Properties that records of several areas have.
 x-properties:
   read-only: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -146,16 +59,16 @@ components:
   responses:
     AccessChanged:
       description: Who loses or gains an API, if the request has `dry_run`, or if a deletion has `access_changes`
-      headers: {$ref: '#/x-headers/no-store'}
+      headers: *no-store
       content:
         application/json:
           schema: {$ref: 'apply.yaml#/components/schemas/DryRunResult'}
     Deleted:
       description: Deleted
-      headers: {$ref: '#/x-headers/no-store'}
+      headers: *no-store
     Done:
       description: Success
-      headers: {$ref: '#/x-headers/no-store'}
+      headers: *no-store
     O400: {description: The request is invalid, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, DPoP-Nonce: {$ref: '#/components/headers/DPoPNonce'}}, content: {application/json: {schema: {$ref: '#/components/schemas/OAuthError'}}}}
     O401: {description: 'Client authentication failed, or the bearer token is invalid', headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, DPoP-Nonce: {$ref: '#/components/headers/DPoPNonce'}, WWW-Authenticate: {$ref: '#/components/headers/ClientChallenge'}}, content: {application/json: {schema: {$ref: '#/components/schemas/OAuthError'}}}}
     O403: {description: The token does not permit this operation, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, WWW-Authenticate: {$ref: '#/components/headers/ClientChallenge'}}, content: {application/json: {schema: {$ref: '#/components/schemas/OAuthError'}}}}

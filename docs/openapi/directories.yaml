@@ -1,4 +1,46 @@
 # LDAP directories and Kerberos realms.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *etag
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  delete-problems: &delete-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
 paths:
   /admin/v1/user-stores:
     post:
@@ -20,11 +62,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listUserStores
       tags: [Directories]
@@ -39,11 +81,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStoreList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/user-stores/{id}:
     get:
       operationId: getUserStore
@@ -57,11 +99,11 @@ paths:
       responses:
         '200':
           description: The user store
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceUserStore
       tags: [Directories]
@@ -82,11 +124,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchUserStore
       tags: [Directories]
@@ -109,11 +151,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteUserStore
       tags: [Directories]
@@ -126,7 +168,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/user-stores/{id}/check:
     post:
       operationId: checkUserStore
@@ -150,11 +192,11 @@ paths:
       responses:
         '200':
           description: The report
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: 'common.yaml#/components/schemas/CheckStep'}}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
   /admin/v1/kerberos-realms:
     post:
@@ -176,11 +218,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listKerberosRealms
       tags: [Directories]
@@ -195,11 +237,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealmList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/kerberos-realms/{id}:
     get:
       operationId: getKerberosRealm
@@ -213,11 +255,11 @@ paths:
       responses:
         '200':
           description: The Kerberos realm
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceKerberosRealm
       tags: [Directories]
@@ -238,11 +280,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchKerberosRealm
       tags: [Directories]
@@ -265,11 +307,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteKerberosRealm
       tags: [Directories]
@@ -282,7 +324,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/kerberos-realms/{id}/check:
     post:
       operationId: checkKerberosRealm
@@ -307,11 +349,11 @@ paths:
       responses:
         '200':
           description: The report
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: 'common.yaml#/components/schemas/CheckStep'}}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
 components:
   schemas:

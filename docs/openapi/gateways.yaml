@@ -1,4 +1,46 @@
 # The protocol of gateways, and their credentials.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  problems: &problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  read-problems: &read-problems
+    <<: *problems
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
 paths:
   /gateway/v1/feed:
     get:
@@ -18,7 +60,7 @@ paths:
       responses:
         '200':
           description: The next page
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/FeedPage'}
@@ -39,7 +81,7 @@ paths:
       responses:
         '204':
           description: The process has signed off
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
         '400': {$ref: 'common.yaml#/components/responses/P400'}
         '401': {$ref: 'common.yaml#/components/responses/P401'}
         '429': {$ref: 'common.yaml#/components/responses/P429'}
@@ -84,7 +126,7 @@ paths:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
               schema: {type: string, format: binary, description: The Delta message from internal/gateway/wire/delta.proto}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
         '429': {$ref: 'common.yaml#/components/responses/P429'}
@@ -120,7 +162,7 @@ paths:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
               schema: {type: string, format: binary, description: The Delta message from internal/gateway/wire/delta.proto}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
         '429': {$ref: 'common.yaml#/components/responses/P429'}
@@ -149,7 +191,7 @@ paths:
               schema: {$ref: '#/components/schemas/Delta'}
             application/vnd.keyraft.revocations:
               schema: {type: string, format: binary}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /gateway/v1/jwks:
     get:
@@ -160,7 +202,7 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayKeys'}
@@ -184,7 +226,7 @@ paths:
       responses:
         '204':
           description: The process has signed off
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
         '400': {$ref: 'common.yaml#/components/responses/P400'}
         '401': {$ref: 'common.yaml#/components/responses/P401'}
         '500': {$ref: 'common.yaml#/components/responses/P500'}
@@ -198,7 +240,7 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayMembers'}
@@ -217,11 +259,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayKeyManagers'}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
   /gateway/v1/apis:
     get:
       operationId: gatewayAPIs
@@ -235,11 +277,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayAPIs'}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
   /gateway/v1/introspect:
     post:
       operationId: gatewayIntrospect
@@ -258,11 +300,11 @@ paths:
       responses:
         '200':
           description: The introspection result from the key manager
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ForeignToken'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /gateway/v1/names:
@@ -286,7 +328,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema:
@@ -296,7 +338,7 @@ paths:
                   application: {type: string}
                   owner: {type: string, description: The user name of the application's owner}
                   attributes: {type: object, additionalProperties: {type: string}}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
   /gateway/v1/counts:
     post:
       operationId: gatewayExchangeCounts
@@ -314,11 +356,11 @@ paths:
       responses:
         '200':
           description: The totals
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayTotals'}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
         '413': {$ref: 'common.yaml#/components/responses/P413'}
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /gateway/v1/usage:
@@ -336,8 +378,8 @@ paths:
       responses:
         '204':
           description: Noted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/problems'
+          headers: *request-id
+        <<: *problems
         '413': {$ref: 'common.yaml#/components/responses/P413'}
         '415': {$ref: 'common.yaml#/components/responses/P415'}
         '429': {$ref: 'common.yaml#/components/responses/P429'}
@@ -358,8 +400,8 @@ paths:
       responses:
         '204':
           description: Noted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/problems'
+          headers: *request-id
+        <<: *problems
         '413': {$ref: 'common.yaml#/components/responses/P413'}
         '415': {$ref: 'common.yaml#/components/responses/P415'}
         '429': {$ref: 'common.yaml#/components/responses/P429'}
@@ -380,11 +422,11 @@ paths:
       responses:
         '200':
           description: The key manager as one event
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Delta'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /admin/v1/gateways:
     post:
@@ -404,11 +446,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayCredential'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listGateways
       tags: [Gateways]
@@ -424,11 +466,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/gateways/{id}:
     get:
       operationId: getGateway
@@ -440,11 +482,11 @@ paths:
       responses:
         '200':
           description: The gateway, without its secrets
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayCredential'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     patch:
       operationId: patchGateway
       tags: [Gateways]
@@ -466,11 +508,11 @@ paths:
       responses:
         '200':
           description: Replaced
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayCredential'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteGateway
       tags: [Gateways]
@@ -484,7 +526,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /admin/v1/gateways/{id}/instances/{instance}:
     delete:
       operationId: writeOffGatewayInstance
@@ -501,8 +543,8 @@ paths:
       responses:
         '204':
           description: Written off
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+          headers: *no-store
+        <<: *action-problems
 components:
   parameters:
     Since: {name: since, in: query, required: true, description: Position up to which the gateway has all events. Begin with the head of the snapshot, schema: {type: integer, format: int64, minimum: 0}}

@@ -1,4 +1,48 @@
 # Identity providers and SAML service providers.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *etag
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  delete-problems: &delete-problems
+    <<: *action-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
 paths:
   /admin/v1/identity-providers:
     post:
@@ -21,11 +65,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listIdentityProviders
       tags: [Identity providers]
@@ -40,11 +84,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProviderList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/identity-providers/{id}:
     get:
       operationId: getIdentityProvider
@@ -58,11 +102,11 @@ paths:
       responses:
         '200':
           description: The identity provider
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceIdentityProvider
       tags: [Identity providers]
@@ -83,11 +127,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchIdentityProvider
       tags: [Identity providers]
@@ -110,11 +154,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteIdentityProvider
       tags: [Identity providers]
@@ -129,7 +173,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/identity-providers/{id}/undelete:
     post:
       operationId: undeleteIdentityProvider
@@ -146,11 +190,11 @@ paths:
       responses:
         '200':
           description: Undeleted
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /admin/v1/identity-providers/{id}/signals:
     get:
       operationId: getIdentityProviderSignals
@@ -163,11 +207,11 @@ paths:
       responses:
         '200':
           description: The status
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignalStatus'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/identity-providers/{id}/check:
     post:
       operationId: checkIdentityProvider
@@ -183,11 +227,11 @@ paths:
       responses:
         '200':
           description: The report
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: 'common.yaml#/components/schemas/CheckStep'}}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
   /admin/v1/service-providers:
     post:
@@ -209,11 +253,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listServiceProviders
       tags: [Identity providers]
@@ -228,11 +272,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProviderList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/service-providers/{id}:
     get:
       operationId: getServiceProvider
@@ -246,11 +290,11 @@ paths:
       responses:
         '200':
           description: The service provider
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceServiceProvider
       tags: [Identity providers]
@@ -271,11 +315,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchServiceProvider
       tags: [Identity providers]
@@ -298,11 +342,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteServiceProvider
       tags: [Identity providers]
@@ -315,7 +359,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/service-providers/{id}/check:
     post:
       operationId: checkServiceProvider
@@ -331,11 +375,11 @@ paths:
       responses:
         '200':
           description: The report
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: 'common.yaml#/components/schemas/CheckStep'}}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
 components:
   schemas:

@@ -1,4 +1,48 @@
 # Key managers and their connectors.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *etag
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  delete-problems: &delete-problems
+    <<: *action-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
 paths:
   /admin/v1/key-managers:
     post:
@@ -26,11 +70,11 @@ paths:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: Added
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listKeyManagers
       tags: [Key managers]
@@ -45,11 +89,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManagerList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/key-managers/{id}:
     get:
       operationId: getKeyManager
@@ -63,11 +107,11 @@ paths:
       responses:
         '200':
           description: The key manager
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceKeyManager
       tags: [Key managers]
@@ -91,11 +135,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchKeyManager
       tags: [Key managers]
@@ -121,11 +165,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteKeyManager
       tags: [Key managers]
@@ -146,7 +190,7 @@ paths:
       responses:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/key-managers/{id}/undelete:
     post:
       operationId: undeleteKeyManager
@@ -163,11 +207,11 @@ paths:
       responses:
         '200':
           description: Undeleted
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /admin/v1/key-managers/{id}/usage:
     get:
       operationId: keyManagerUsage
@@ -184,11 +228,11 @@ paths:
       responses:
         '200':
           description: The objects that use this record
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: 'scopes.yaml#/components/schemas/Usage'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/key-managers/{id}/scopes:
     get:
       operationId: scopesAtKeyManager
@@ -203,11 +247,11 @@ paths:
       responses:
         '200':
           description: The scopes of the tenant
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ScopesThere'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
     post:
@@ -224,11 +268,11 @@ paths:
       responses:
         '200':
           description: The scopes of the tenant
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ScopesThere'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /admin/v1/key-managers/discover:
@@ -249,11 +293,11 @@ paths:
       responses:
         '200':
           description: The discovered settings
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DiscoveredKeyManager'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
   /admin/v1/key-managers/{id}/signals:
     get:
@@ -267,11 +311,11 @@ paths:
       responses:
         '200':
           description: The status
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'identity-providers.yaml#/components/schemas/SignalStatus'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/key-managers/{id}/check:
     post:
       operationId: checkKeyManager
@@ -296,11 +340,11 @@ paths:
       responses:
         '200':
           description: The test results
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/Finding'}}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
   /admin/v1/key-managers/{id}/check/sign-in:
     post:
@@ -322,11 +366,11 @@ paths:
       responses:
         '200':
           description: The sign-in that waits for a user
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CheckSignIn'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
   /admin/v1/key-managers/{id}/notify-credential:
     post:
@@ -344,11 +388,11 @@ paths:
       responses:
         '201':
           description: The credential
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/NotifyCredential'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/key-managers/{id}/permissions/preview:
     post:
       operationId: previewPermissions
@@ -368,11 +412,11 @@ paths:
       responses:
         '200':
           description: The users who would lose access
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PermissionPreview'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '422': {$ref: 'common.yaml#/components/responses/P422'}
   /admin/v1/claims/preview:
     post:
@@ -392,11 +436,11 @@ paths:
       responses:
         '200':
           description: The claims as gateways would read them
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClaimsPreview'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
   /admin/v1/connectors:
     get:
       operationId: listConnectors
@@ -410,11 +454,11 @@ paths:
       responses:
         '200':
           description: The key manager types
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/Connector'}}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/pending-changes:
     get:
       operationId: listPendingChanges
@@ -431,11 +475,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PendingChangeList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/pending-changes/{id}/{key}:
     delete:
       operationId: dropPendingChange
@@ -450,8 +494,8 @@ paths:
       responses:
         '204':
           description: Discarded. Nothing changes at the key manager
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+          headers: *no-store
+        <<: *action-problems
   /admin/v1/pending-changes/{id}/{key}/retry:
     post:
       operationId: retryPendingChange
@@ -467,11 +511,11 @@ paths:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
         '202':
           description: The change is still pending. `error` gives the reason
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PendingChange'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '502': {$ref: 'common.yaml#/components/responses/P502'}
   /admin/v1/key-managers/{id}/reconcile:
     get:
@@ -488,11 +532,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DifferenceList'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '502': {$ref: 'common.yaml#/components/responses/P502'}
     post:
       operationId: repairKeyManager
@@ -509,11 +553,11 @@ paths:
       responses:
         '200':
           description: The differences and the result of each repair
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DifferenceList'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
         '502': {$ref: 'common.yaml#/components/responses/P502'}
 components:
   schemas:

@@ -10,6 +10,37 @@ x-properties:
   code: {type: string, description: 'A six-digit authenticator code, or a recovery code'}
   enrolment: {type: string, description: 'The new authenticator, sealed and bound to this browser'}
   token: {type: string, description: Binds the form to the session and browser that displayed it}
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  page: &page
+    <<: *no-store
+    Content-Security-Policy: {$ref: 'common.yaml#/components/headers/PagePolicy'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+x-errors:
+  oauth-errors: &oauth-errors
+    '400': {$ref: 'common.yaml#/components/responses/O400'}
+    '404': {$ref: 'common.yaml#/components/responses/O404'}
+    '500': {$ref: 'common.yaml#/components/responses/O500'}
+    '503': {$ref: 'common.yaml#/components/responses/O503'}
+  page-errors: &page-errors
+    '400': {$ref: 'common.yaml#/components/responses/H400'}
+    '403': {$ref: 'common.yaml#/components/responses/H403'}
+    '404': {$ref: 'common.yaml#/components/responses/H404'}
+    '405': {$ref: 'common.yaml#/components/responses/H405'}
+    '500': {$ref: 'common.yaml#/components/responses/H500'}
+    '503': {$ref: 'common.yaml#/components/responses/H503'}
+  form-errors: &form-errors
+    <<: *page-errors
+    '413': {$ref: 'common.yaml#/components/responses/H413'}
+    '415': {$ref: 'common.yaml#/components/responses/H415'}
 paths:
   /device:
     get:
@@ -24,7 +55,7 @@ paths:
       responses:
         '200':
           description: The form
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: 'common.yaml#/components/responses/H400'}
@@ -51,10 +82,10 @@ paths:
       responses:
         '200':
           description: 'The next page: the form again, the login page, the approval page or a confirmation'
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /oauth2/device:
     get:
       operationId: deviceBesideOAuth
@@ -67,7 +98,7 @@ paths:
       responses:
         '200':
           description: The form
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: 'common.yaml#/components/responses/H400'}
@@ -85,7 +116,7 @@ paths:
       responses:
         '200':
           description: The list of requests, or the login page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: 'common.yaml#/components/responses/H400'}
@@ -112,10 +143,10 @@ paths:
       responses:
         '200':
           description: A confirmation, or the login page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /oauth2/authorize:
     get:
       operationId: authorize
@@ -153,13 +184,13 @@ paths:
       responses:
         '200':
           description: The login page, the consent page, or the authorization response if `response_mode=form_post`
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client with the authorization response
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
     post:
       operationId: authorizeByForm
       tags: [Login]
@@ -197,13 +228,13 @@ paths:
       responses:
         '200':
           description: Same response as for GET
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client. A cross-site form is redirected to the equivalent GET request, so that the browser sends Keyraft's cookies
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /login/provider:
     get:
       operationId: leaveForProvider
@@ -217,7 +248,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /login/callback/{provider}:
     get:
       operationId: returnFromProvider
@@ -237,7 +268,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /login/ended/{provider}:
     post:
       operationId: loginEndedElsewhere
@@ -258,8 +289,8 @@ paths:
       responses:
         '200':
           description: The sessions that came from the external login have ended
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+          headers: *request-id
+        <<: *oauth-errors
         '405': {$ref: 'common.yaml#/components/responses/O405'}
         '413': {$ref: 'common.yaml#/components/responses/O413'}
         '415': {$ref: 'common.yaml#/components/responses/O415'}
@@ -283,8 +314,8 @@ paths:
       responses:
         '200':
           description: The tokens of the session or user are revoked
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+          headers: *request-id
+        <<: *oauth-errors
         '405': {$ref: 'common.yaml#/components/responses/O405'}
         '413': {$ref: 'common.yaml#/components/responses/O413'}
         '415': {$ref: 'common.yaml#/components/responses/O415'}
@@ -305,10 +336,10 @@ paths:
       responses:
         '202':
           description: The event has taken effect
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
         '400':
           description: The event is refused for good. After a 503, send it again
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignalRefusal'}
@@ -334,10 +365,10 @@ paths:
       responses:
         '202':
           description: The event has taken effect
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
         '400':
           description: The event is refused for good. After a 503, send it again
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignalRefusal'}
@@ -358,7 +389,7 @@ paths:
       responses:
         '200':
           description: The next page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToNextStep'}
@@ -380,7 +411,7 @@ paths:
       responses:
         '200':
           description: The next page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToNextStep'}
@@ -407,11 +438,11 @@ paths:
       responses:
         '200':
           description: The next page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /saml/metadata:
     get:
       operationId: samlMetadata
@@ -422,10 +453,10 @@ paths:
       responses:
         '200':
           description: The metadata
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             application/samlmetadata+xml: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /saml/acs:
     post:
       operationId: consumeSamlResponse
@@ -446,7 +477,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /saml/sso:
     get:
       operationId: samlLogin
@@ -462,7 +493,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: samlLoginByPost
       tags: [Login]
@@ -482,7 +513,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /saml/continue:
     get:
       operationId: samlVouch
@@ -495,7 +526,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /saml/slo:
     get:
       operationId: samlLogout
@@ -512,7 +543,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: samlLogoutByPost
       tags: [Login]
@@ -533,7 +564,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/NextPage'}
         '303': {$ref: '#/components/responses/ToNextStep'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /login:
     post:
       operationId: login
@@ -557,7 +588,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/SamePage'}
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /login/password:
     post:
       operationId: newPassword
@@ -583,7 +614,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/SamePage'}
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /login/negotiate:
     get:
       operationId: negotiate
@@ -599,16 +630,16 @@ paths:
       responses:
         '200':
           description: The page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client with the authorization response
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
         '401':
           description: A ticket is required. The body has the login form for browsers without a ticket
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
   /continue:
@@ -626,13 +657,13 @@ paths:
       responses:
         '200':
           description: The page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client with the authorization response
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
   /reset:
     get:
       operationId: resetLink
@@ -651,13 +682,13 @@ paths:
       responses:
         '200':
           description: The form, or a confirmation that the password is set
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: The form
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
     post:
       operationId: setPasswordByLink
       tags: [Login]
@@ -682,8 +713,8 @@ paths:
         '200': {$ref: '#/components/responses/SamePage'}
         '303':
           description: The password is set
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /consent:
     post:
       operationId: consent
@@ -704,11 +735,11 @@ paths:
       responses:
         '200':
           description: A page that the user must complete first
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /passkey:
     post:
       operationId: passkeyLogin
@@ -730,7 +761,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/SamePage'}
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /factor:
     post:
       operationId: secondFactor
@@ -754,7 +785,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/SamePage'}
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /factor/setup:
     post:
       operationId: setUpFactor
@@ -779,7 +810,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/SamePage'}
         '303': {$ref: '#/components/responses/ToClientOrNextPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /account:
     get:
       operationId: account
@@ -795,7 +826,7 @@ paths:
         - {name: agents_after, in: query, schema: {type: string}, description: Cursor for the list of agents}
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /account/sessions:
     post:
       operationId: accountSessions
@@ -816,11 +847,11 @@ paths:
       responses:
         '200':
           description: A confirmation if the current session ended. Otherwise the same response as for GET /account
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /account/consents:
     post:
       operationId: accountConsents
@@ -840,11 +871,11 @@ paths:
       responses:
         '200':
           description: Same response as for GET /account
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /account/authenticator:
     get:
       operationId: accountAuthenticator
@@ -856,7 +887,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: setAuthenticator
       tags: [Login]
@@ -876,13 +907,13 @@ paths:
       responses:
         '200':
           description: The same page, if the code is wrong
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the account page, or to the setup page with a new secret if the setup expired
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /account/passkey:
     get:
       operationId: accountPasskey
@@ -894,7 +925,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: addPasskey
       tags: [Login]
@@ -915,11 +946,11 @@ paths:
       responses:
         '200':
           description: The same page, if the browser's response is invalid
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /account/recovery:
     get:
       operationId: accountRecovery
@@ -932,7 +963,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: makeRecoveryCodes
       tags: [Login]
@@ -950,11 +981,11 @@ paths:
       responses:
         '200':
           description: The codes, shown only once
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /account/remove:
     get:
       operationId: accountRemove
@@ -968,7 +999,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: removeFactor
       tags: [Login]
@@ -987,11 +1018,11 @@ paths:
       responses:
         '200':
           description: Same response as for GET /account/remove
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /forgot:
     get:
       operationId: forgotPassword
@@ -1006,10 +1037,10 @@ paths:
       responses:
         '200':
           description: The requested page
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: requestPasswordReset
       tags: [Login]
@@ -1031,8 +1062,8 @@ paths:
         '200': {$ref: '#/components/responses/SamePage'}
         '303':
           description: The request was accepted
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /sign-up:
     get:
       operationId: signUpPage
@@ -1046,7 +1077,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: requestSignUp
       tags: [Login]
@@ -1068,8 +1099,8 @@ paths:
         '200': {$ref: '#/components/responses/SamePage'}
         '303':
           description: The request was accepted
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /sign-up/account:
     get:
       operationId: newAccountPage
@@ -1084,7 +1115,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: createAccount
       tags: [Login]
@@ -1108,8 +1139,8 @@ paths:
         '200': {$ref: '#/components/responses/SamePage'}
         '303':
           description: The request was accepted
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /account/email:
     get:
       operationId: accountEmail
@@ -1122,7 +1153,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: requestVerification
       tags: [Login]
@@ -1141,7 +1172,7 @@ paths:
       responses:
         '200': {$ref: '#/components/responses/SamePage'}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /account/verify:
     get:
       operationId: openVerificationLink
@@ -1154,7 +1185,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: verifyAddress
       tags: [Login]
@@ -1172,7 +1203,7 @@ paths:
                 link: {type: string}
       responses:
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /account/password:
     get:
       operationId: accountPassword
@@ -1184,7 +1215,7 @@ paths:
         - $ref: '#/components/parameters/UILocales'
       responses:
         '200': {$ref: '#/components/responses/RequestedPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
     post:
       operationId: changePassword
       tags: [Login]
@@ -1206,11 +1237,11 @@ paths:
       responses:
         '200':
           description: The same page, if the password is wrong or weak
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /oauth2/logout:
     get:
       operationId: logout
@@ -1231,13 +1262,13 @@ paths:
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client, with `state`
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
     post:
       operationId: logoutByForm
       tags: [Login]
@@ -1262,13 +1293,13 @@ paths:
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client. A cross-site form, or a client's own POST with a hint, is redirected to the equivalent GET request for the browser
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /oidc/logout:
     get:
       operationId: logoutAlias
@@ -1286,13 +1317,13 @@ paths:
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client, with `state`
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
     post:
       operationId: logoutByFormAlias
       tags: [Login]
@@ -1317,13 +1348,13 @@ paths:
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client. A cross-site form is redirected to the equivalent GET request
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+          headers: *location
+        <<: *form-errors
   /assets/{name}:
     get:
       operationId: asset
@@ -1353,7 +1384,7 @@ paths:
       responses:
         '200':
           description: A page with a script and no content
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: 'common.yaml#/components/responses/H400'}
@@ -1379,10 +1410,10 @@ paths:
       responses:
         '200':
           description: The result for the application
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             text/plain: {schema: {type: string, enum: [unchanged, changed, error]}}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
   /branding.css:
     get:
       operationId: branding
@@ -1442,39 +1473,39 @@ paths:
       responses:
         '200':
           description: Same response as for GET /account
-          headers: {$ref: 'common.yaml#/x-headers/page'}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303': {$ref: '#/components/responses/ToAccountPage'}
-        $ref: 'common.yaml#/x-errors/form-errors'
+        <<: *form-errors
 components:
   parameters:
     UILocales: {name: ui_locales, in: query, schema: {type: string}}
   responses:
     ToAccountPage:
       description: Redirect to the account page
-      headers: {$ref: 'common.yaml#/x-headers/location'}
+      headers: *location
     ToNextStep:
       description: Redirect to the next step
-      headers: {$ref: 'common.yaml#/x-headers/location'}
+      headers: *location
     NextPage:
       description: The next page, or a form that forwards the browser
-      headers: {$ref: 'common.yaml#/x-headers/page'}
+      headers: *page
       content:
         text/html: {schema: {type: string}}
     SamePage:
       description: The same page with an error message
-      headers: {$ref: 'common.yaml#/x-headers/page'}
+      headers: *page
       content:
         text/html: {schema: {type: string}}
     RequestedPage:
       description: The requested page, or the login page if the user must sign in or authenticate again
-      headers: {$ref: 'common.yaml#/x-headers/page'}
+      headers: *page
       content:
         text/html: {schema: {type: string}}
     ToClientOrNextPage:
       description: Redirect to the client or to the next page
-      headers: {$ref: 'common.yaml#/x-headers/location'}
+      headers: *location
   schemas:
     SignalRefusal:
       type: object

@@ -9,6 +9,29 @@ x-properties:
   claims: {type: string, description: 'JSON (OpenID Connect Core §5.5)'}
   authorization_details: {type: string, description: 'JSON array of objects with a type (RFC 9396)'}
   request: {type: string, description: A signed request object (RFC 9101). Parameters outside the object are ignored}
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  cacheable: &cacheable
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/MaxAge'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+x-errors:
+  oauth-errors: &oauth-errors
+    '400': {$ref: 'common.yaml#/components/responses/O400'}
+    '404': {$ref: 'common.yaml#/components/responses/O404'}
+    '500': {$ref: 'common.yaml#/components/responses/O500'}
+    '503': {$ref: 'common.yaml#/components/responses/O503'}
+  oauth-client-errors: &oauth-client-errors
+    <<: *oauth-errors
+    '401': {$ref: 'common.yaml#/components/responses/O401'}
+    '405': {$ref: 'common.yaml#/components/responses/O405'}
+  oauth-body-errors: &oauth-body-errors
+    <<: *oauth-client-errors
+    '413': {$ref: 'common.yaml#/components/responses/O413'}
+    '415': {$ref: 'common.yaml#/components/responses/O415'}
 paths:
   /oauth2/token:
     post:
@@ -45,7 +68,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TokenResponse'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
   /token:
     post:
       operationId: tokenAtOldPath
@@ -71,7 +94,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TokenResponse'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
   /oauth2/introspect:
     post:
       operationId: introspect
@@ -98,13 +121,13 @@ paths:
       responses:
         '200':
           description: The state and claims of the token
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Introspection'}
             application/token-introspection+jwt:
               schema: {type: string}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /oauth2/revoke:
     post:
@@ -131,7 +154,7 @@ paths:
             RevokedAccessToken: {$ref: '#/components/headers/Revoked'}
             RevokedRefreshToken: {$ref: '#/components/headers/Revoked'}
             AuthorizedUser: {$ref: '#/components/headers/AuthorizedUser'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /revoke:
     post:
@@ -155,7 +178,7 @@ paths:
             RevokedAccessToken: {$ref: '#/components/headers/Revoked'}
             RevokedRefreshToken: {$ref: '#/components/headers/Revoked'}
             AuthorizedUser: {$ref: '#/components/headers/AuthorizedUser'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /oauth2/par:
     post:
@@ -210,7 +233,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Pushed'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /oauth2/device_authorization:
     post:
@@ -241,11 +264,11 @@ paths:
       responses:
         '200':
           description: The user code to display and the device code to poll with
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DeviceAuthorization'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /oauth2/device_authorize:
     post:
@@ -272,11 +295,11 @@ paths:
       responses:
         '200':
           description: The user code to display and the device code to poll with
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DeviceAuthorization'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /oauth2/bc-authorize:
     post:
@@ -311,12 +334,12 @@ paths:
       responses:
         '200':
           description: The request ID to poll with
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/BackchannelAuthentication'}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
-        '403': {description: The user has too many pending requests, headers: {$ref: 'common.yaml#/x-headers/no-store'}, content: {application/json: {schema: {$ref: 'common.yaml#/components/schemas/OAuthError'}}}}
+        <<: *oauth-body-errors
+        '403': {description: The user has too many pending requests, headers: *no-store, content: {application/json: {schema: {$ref: 'common.yaml#/components/schemas/OAuthError'}}}}
   /oauth2/userinfo:
     get:
       operationId: userinfo
@@ -342,7 +365,7 @@ paths:
               schema: {$ref: '#/components/schemas/Userinfo'}
             application/jwt:
               schema: {type: string}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
         '403': {$ref: 'common.yaml#/components/responses/O403'}
     post:
       operationId: userinfoByForm
@@ -370,7 +393,7 @@ paths:
               schema: {$ref: '#/components/schemas/Userinfo'}
             application/jwt:
               schema: {type: string}
-        $ref: 'common.yaml#/x-errors/oauth-body-errors'
+        <<: *oauth-body-errors
         '403': {$ref: 'common.yaml#/components/responses/O403'}
   /oauth2/jwks:
     get:
@@ -382,11 +405,11 @@ paths:
       responses:
         '200':
           description: The active, next and retired keys of the algorithms in use, with those for access tokens first
-          headers: {$ref: 'common.yaml#/x-headers/cacheable'}
+          headers: *cacheable
           content:
             application/jwk-set+json:
               schema: {$ref: 'keys.yaml#/components/schemas/JWKSet'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
   /.well-known/jwks.json:
     get:
       operationId: wellKnownJwks
@@ -397,11 +420,11 @@ paths:
       responses:
         '200':
           description: The active, next and retired keys of the algorithms in use, with those for access tokens first
-          headers: {$ref: 'common.yaml#/x-headers/cacheable'}
+          headers: *cacheable
           content:
             application/jwk-set+json:
               schema: {$ref: 'keys.yaml#/components/schemas/JWKSet'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
   /.well-known/oauth-authorization-server:
     get:
       operationId: metadata
@@ -411,7 +434,7 @@ paths:
       security: []
       responses:
         '200': {$ref: '#/components/responses/ServerMetadata'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
   /.well-known/oauth-authorization-server/t/{tenant}:
     get:
       operationId: tenantMetadata
@@ -422,7 +445,7 @@ paths:
         - $ref: '#/components/parameters/Tenant'
       responses:
         '200': {$ref: '#/components/responses/ServerMetadata'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
   /.well-known/openid-configuration:
     get:
       operationId: openidConfiguration
@@ -432,7 +455,7 @@ paths:
       security: []
       responses:
         '200': {$ref: '#/components/responses/ServerMetadata'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
   /.well-known/openid-configuration/t/{tenant}:
     get:
       operationId: tenantOpenIDConfiguration
@@ -443,7 +466,7 @@ paths:
         - $ref: '#/components/parameters/Tenant'
       responses:
         '200': {$ref: '#/components/responses/ServerMetadata'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
   /oauth2/token/.well-known/openid-configuration:
     get:
       operationId: openidConfigurationOfToken
@@ -453,7 +476,7 @@ paths:
       security: []
       responses:
         '200': {$ref: '#/components/responses/ServerMetadata'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
   /oauth2/oidcdiscovery/.well-known/openid-configuration:
     get:
       operationId: openidConfigurationOfDiscovery
@@ -463,7 +486,7 @@ paths:
       security: []
       responses:
         '200': {$ref: '#/components/responses/ServerMetadata'}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
 components:
   parameters:
     Tenant: {name: tenant, in: path, required: true, schema: {type: string, pattern: '^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$'}}
@@ -475,7 +498,7 @@ components:
   responses:
     ServerMetadata:
       description: The metadata. It lists only features that this server supports
-      headers: {$ref: 'common.yaml#/x-headers/cacheable'}
+      headers: *cacheable
       content:
         application/json:
           schema: {$ref: '#/components/schemas/Metadata'}

@@ -1,4 +1,30 @@
 # The page and the session of the web portal.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  page: &page
+    <<: *no-store
+    Content-Security-Policy: {$ref: 'common.yaml#/components/headers/PagePolicy'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+x-errors:
+  problems: &problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  page-errors: &page-errors
+    '400': {$ref: 'common.yaml#/components/responses/H400'}
+    '403': {$ref: 'common.yaml#/components/responses/H403'}
+    '404': {$ref: 'common.yaml#/components/responses/H404'}
+    '405': {$ref: 'common.yaml#/components/responses/H405'}
+    '500': {$ref: 'common.yaml#/components/responses/H500'}
+    '503': {$ref: 'common.yaml#/components/responses/H503'}
 paths:
   /:
     get:
@@ -10,8 +36,8 @@ paths:
       responses:
         '303':
           description: Redirect to the portal
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
   /portal:
     get:
       operationId: portal
@@ -21,7 +47,7 @@ paths:
       security: []
       responses:
         '200': {$ref: '#/components/responses/PortalPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /portal/{a}:
     get:
       operationId: portal1
@@ -33,7 +59,7 @@ paths:
         - {name: a, in: path, required: true, schema: {type: string}}
       responses:
         '200': {$ref: '#/components/responses/PortalPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /portal/{a}/{b}:
     get:
       operationId: portal2
@@ -46,7 +72,7 @@ paths:
         - {name: b, in: path, required: true, schema: {type: string}}
       responses:
         '200': {$ref: '#/components/responses/PortalPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /portal/{a}/{b}/{c}:
     get:
       operationId: portal3
@@ -60,7 +86,7 @@ paths:
         - {name: c, in: path, required: true, schema: {type: string}}
       responses:
         '200': {$ref: '#/components/responses/PortalPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /portal/{a}/{b}/{c}/{d}:
     get:
       operationId: portal4
@@ -75,7 +101,7 @@ paths:
         - {name: d, in: path, required: true, schema: {type: string}}
       responses:
         '200': {$ref: '#/components/responses/PortalPage'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /portal/assets/{build}/{name}:
     get:
       operationId: portalAsset
@@ -94,7 +120,7 @@ paths:
             text/javascript: {schema: {type: string}}
             text/css: {schema: {type: string}}
             image/svg+xml: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /portal/viewer:
     get:
       operationId: portalViewer
@@ -107,7 +133,7 @@ paths:
           description: The frame, which gets the document from the portal's page
           content:
             text/html: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/page-errors'
+        <<: *page-errors
   /openapi.json:
     get:
       operationId: openapi
@@ -141,8 +167,8 @@ paths:
       responses:
         '303':
           description: Redirect to the authorization endpoint
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
   /portal/cli-login:
     get:
       operationId: portalCLILogin
@@ -162,7 +188,7 @@ paths:
                 properties:
                   issuer: {type: string}
                   authorization_endpoint: {type: string}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
   /portal/callback:
     get:
       operationId: portalCallback
@@ -179,8 +205,8 @@ paths:
       responses:
         '303':
           description: Redirect to the portal, with a session or an error
-          headers: {$ref: 'common.yaml#/x-headers/location'}
-        $ref: 'common.yaml#/x-errors/page-errors'
+          headers: *location
+        <<: *page-errors
   /portal/session:
     get:
       operationId: portalSession
@@ -193,10 +219,10 @@ paths:
       responses:
         '200':
           description: The portal session of this browser
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSession'}}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
     post:
       operationId: renewPortalSession
       tags: [Portal]
@@ -208,10 +234,10 @@ paths:
       responses:
         '200':
           description: The portal session of this browser
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSession'}}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
   /portal/session/token:
     post:
       operationId: portalSessionByToken
@@ -228,10 +254,10 @@ paths:
       responses:
         '200':
           description: The portal session of this browser
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSession'}}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
   /portal/session/end:
     post:
       operationId: endPortalSession
@@ -244,17 +270,17 @@ paths:
       responses:
         '200':
           description: The portal session of this browser
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSessionEnd'}}
-        $ref: 'common.yaml#/x-errors/problems'
+        <<: *problems
 components:
   parameters:
     PortalMark: {name: X-Keyraft-Portal, in: header, schema: {type: string, enum: ['1']}, description: Marks a request from the portal. Other sites cannot send this header}
   responses:
     PortalPage:
       description: The portal's HTML page. JavaScript renders its content
-      headers: {$ref: 'common.yaml#/x-headers/page'}
+      headers: *page
       content:
         text/html: {schema: {type: string}}
   schemas:

@@ -1,4 +1,26 @@
 # Revocations, their receipts, and the explanation of a token.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
 paths:
   /admin/v1/revocations:
     post:
@@ -34,12 +56,12 @@ paths:
       responses:
         '200':
           description: Revoked
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
             text/event-stream: {schema: {type: string}}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/receipt:
     get:
       operationId: getReceipt
@@ -55,11 +77,11 @@ paths:
       responses:
         '200':
           description: The receipt, which may be incomplete
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/revocations/preview:
     post:
       operationId: previewRevocation
@@ -78,11 +100,11 @@ paths:
       responses:
         '200':
           description: The holders of the affected tokens
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RevocationPreview'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
   /admin/v1/explain:
     post:
       operationId: explain
@@ -100,11 +122,11 @@ paths:
       responses:
         '200':
           description: The decision and the rule that made it
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Explanation'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
 components:
   schemas:
     RevocationRequest:

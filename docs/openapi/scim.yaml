@@ -1,4 +1,44 @@
 # SCIM 2.0 and its sources.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *etag
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  create-problems: &create-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  delete-problems: &delete-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
 paths:
   /admin/v1/scim-sources:
     post:
@@ -17,11 +57,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listSCIMSources
       tags: [SCIM sources]
@@ -36,11 +76,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSourceList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/scim-sources/{id}:
     get:
       operationId: getSCIMSource
@@ -54,11 +94,11 @@ paths:
       responses:
         '200':
           description: The SCIM source
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceSCIMSource
       tags: [SCIM sources]
@@ -77,11 +117,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchSCIMSource
       tags: [SCIM sources]
@@ -102,11 +142,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteSCIMSource
       tags: [SCIM sources]
@@ -119,7 +159,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/scim-sources/{id}/unjoined:
     get:
       operationId: listUnjoinedAccounts
@@ -137,11 +177,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UnjoinedAccountList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/scim-sources/{id}/disable-unjoined:
     post:
       operationId: disableUnjoinedAccounts
@@ -159,11 +199,11 @@ paths:
       responses:
         '200':
           description: Disabled
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UnjoinedDisabled'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/scim-sources/{id}/token:
     post:
       operationId: createSCIMToken
@@ -177,11 +217,11 @@ paths:
       responses:
         '201':
           description: The credential
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMToken'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /scim/v2/ServiceProviderConfig:
     get:
       operationId: scimGetConfig

@@ -1,4 +1,40 @@
 # Subscriptions, for approvers and for developers.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  create-problems: &create-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  delete-problems: &delete-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
 paths:
   /admin/v1/subscriptions:
     get:
@@ -21,11 +57,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SubscriptionList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: createSubscription
       tags: [Subscriptions]
@@ -49,11 +85,11 @@ paths:
         '200': {$ref: 'common.yaml#/components/responses/AccessChanged'}
         '201':
           description: Created
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
 
   /admin/v1/subscriptions/{id}:
     get:
@@ -67,11 +103,11 @@ paths:
       responses:
         '200':
           description: The subscription
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     patch:
       operationId: decideSubscription
       tags: [Subscriptions]
@@ -97,11 +133,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
     delete:
       operationId: deleteSubscription
@@ -120,14 +156,14 @@ paths:
       responses:
         '200':
           description: The receipt, if one was requested
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'revocations.yaml#/components/schemas/Revocation'}
         '204':
           description: Deleted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+          headers: *request-id
+        <<: *delete-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
 
   /admin/v1/subscriptions/{id}/approve:
@@ -155,11 +191,11 @@ paths:
       responses:
         '200':
           description: Approved
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
 
   /admin/v1/subscriptions/{id}/unblock:
@@ -181,14 +217,14 @@ paths:
       responses:
         '200':
           description: The subscription or, if it is deleted, the receipt that was requested
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, additionalProperties: true}
         '204':
           description: It was only a block, and is deleted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+          headers: *request-id
+        <<: *delete-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
 
   /devportal/v1/subscriptions:
@@ -203,11 +239,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SubscriptionList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: subscribe
       tags: [Applications]
@@ -236,17 +272,17 @@ paths:
       responses:
         '200':
           description: The application had one already
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
         '201':
           description: Created
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
 
   /devportal/v1/subscriptions/{id}/usage:
@@ -264,11 +300,11 @@ paths:
       responses:
         '200':
           description: The usage
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'plans.yaml#/components/schemas/SubscriptionUsage'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /devportal/v1/subscriptions/{id}:
     get:
       operationId: getApplicationSubscription
@@ -281,11 +317,11 @@ paths:
       responses:
         '200':
           description: The subscription
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Subscription'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     delete:
       operationId: unsubscribe
       tags: [Applications]
@@ -303,14 +339,14 @@ paths:
       responses:
         '200':
           description: The receipt, if one was requested
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'revocations.yaml#/components/schemas/Revocation'}
         '204':
           description: Deleted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+          headers: *request-id
+        <<: *create-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
 
 components:

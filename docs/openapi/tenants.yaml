@@ -1,4 +1,49 @@
 # Tenants, their settings and their admin tokens.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *location
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  create-problems: &create-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  delete-problems: &delete-problems
+    <<: *action-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
 paths:
   /admin/v1/traffic:
     get:
@@ -14,11 +59,11 @@ paths:
       responses:
         '200':
           description: The counts
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'clients.yaml#/components/schemas/Traffic'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/admin-tokens:
     post:
       operationId: createOperatorToken
@@ -37,11 +82,11 @@ paths:
       responses:
         '201':
           description: Created. The token is shown only once
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenMade'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listOperatorTokens
       tags: [Tenants]
@@ -53,11 +98,11 @@ paths:
       responses:
         '200':
           description: The complete list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/admin-tokens/{token}:
     delete:
       operationId: deleteOperatorToken
@@ -71,7 +116,7 @@ paths:
         - {name: token, in: path, required: true, schema: {type: string, minLength: 1}, description: ID of the item to remove}
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /admin/v1/tenants:
     get:
       operationId: listTenants
@@ -88,11 +133,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: createTenant
       tags: [Tenants]
@@ -108,11 +153,11 @@ paths:
       responses:
         '201':
           description: Created. The tenant's signing key is ready
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /admin/v1/tenants/{id}:
     get:
       operationId: getTenant
@@ -129,11 +174,11 @@ paths:
       responses:
         '200':
           description: The tenant
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: putTenant
       tags: [Tenants]
@@ -156,11 +201,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchTenant
       tags: [Tenants]
@@ -188,11 +233,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteTenant
       tags: [Tenants]
@@ -216,20 +261,20 @@ paths:
       responses:
         '200':
           description: With `wait`, deletion has started, and the receipt says who may still accept the tenant's tokens
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'revocations.yaml#/components/schemas/Revocation'}
         '202':
           description: Deletion has started, and the tenant's tokens are revoked
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
         '204':
           description: The tenant was empty and is deleted
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+          headers: *no-store
+        <<: *delete-problems
   /admin/v1/tenants/{id}/suspend:
     post:
       operationId: suspendTenant
@@ -244,11 +289,11 @@ paths:
       responses:
         '200':
           description: The tenant
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/tenants/{id}/resume:
     post:
       operationId: resumeTenant
@@ -262,11 +307,11 @@ paths:
       responses:
         '200':
           description: The tenant
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/tenants/{id}/admin-tokens:
     post:
       operationId: createTenantToken
@@ -286,11 +331,11 @@ paths:
       responses:
         '201':
           description: Created. The token is shown only once
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenMade'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listTenantTokens
       tags: [Tenants]
@@ -303,11 +348,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/tenants/{id}/admin-tokens/{token}:
     delete:
       operationId: deleteTenantToken
@@ -320,7 +365,7 @@ paths:
         - {name: token, in: path, required: true, schema: {type: string, minLength: 1}, description: ID of the item to remove}
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
 components:
   parameters:
     ConfirmOperatorLockout: {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own rights to operate the cluster, schema: {type: boolean}}

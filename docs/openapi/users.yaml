@@ -1,4 +1,50 @@
 # Users, with their sessions, consents and credentials.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  etag: &etag
+    <<: *no-store
+    ETag: {$ref: 'common.yaml#/components/headers/ETag'}
+  etag-and-location: &etag-and-location
+    <<: *etag
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+  index: &index
+    <<: *no-store
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+  etag-and-index: &etag-and-index
+    <<: *etag
+    X-Keyraft-Applied-Index: {$ref: 'common.yaml#/components/headers/AppliedIndex'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  delete-problems: &delete-problems
+    <<: *action-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
 paths:
   /admin/v1/users:
     post:
@@ -20,11 +66,11 @@ paths:
       responses:
         '201':
           description: Created
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
     get:
       operationId: listUsers
       tags: [Users]
@@ -44,11 +90,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/users/{id}:
     get:
       operationId: getUser
@@ -62,11 +108,11 @@ paths:
       responses:
         '200':
           description: The user
-          headers: {$ref: 'common.yaml#/x-headers/etag-and-index'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: replaceUser
       tags: [Users]
@@ -89,11 +135,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     patch:
       operationId: patchUser
       tags: [Users]
@@ -117,11 +163,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: deleteUser
       tags: [Users]
@@ -136,7 +182,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/IdempotencyKey'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/delete-problems'
+        <<: *delete-problems
   /admin/v1/users/{id}/undelete:
     post:
       operationId: undeleteUser
@@ -153,11 +199,11 @@ paths:
       responses:
         '200':
           description: Undeleted
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /admin/v1/users/{id}/password:
     post:
       operationId: setUserPassword
@@ -184,11 +230,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/etag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
   /admin/v1/mail:
     get:
       operationId: getMailStatus
@@ -199,11 +245,11 @@ paths:
       responses:
         '200':
           description: The status
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/MailStatus'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/users/{id}/mail:
     post:
       operationId: sendUserMail
@@ -222,14 +268,14 @@ paths:
       responses:
         '200':
           description: The mail server accepted the mail
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SentMail'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
-        '429': {description: The address or the tenant has reached its limit of mails, headers: {$ref: 'common.yaml#/x-headers/request-id'}, content: {application/problem+json: {schema: {$ref: 'common.yaml#/components/schemas/Problem'}}}}
-        '502': {description: The mail server did not accept the mail, headers: {$ref: 'common.yaml#/x-headers/request-id'}, content: {application/problem+json: {schema: {$ref: 'common.yaml#/components/schemas/Problem'}}}}
+        '429': {description: The address or the tenant has reached its limit of mails, headers: *request-id, content: {application/problem+json: {schema: {$ref: 'common.yaml#/components/schemas/Problem'}}}}
+        '502': {description: The mail server did not accept the mail, headers: *request-id, content: {application/problem+json: {schema: {$ref: 'common.yaml#/components/schemas/Problem'}}}}
   /admin/v1/users/{id}/reset-link:
     post:
       operationId: createResetLink
@@ -245,7 +291,7 @@ paths:
       responses:
         '201':
           description: The link
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ResetLink'}
@@ -266,7 +312,7 @@ paths:
       responses:
         '204':
           description: The user no longer has a reset link
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
         '401': {$ref: 'common.yaml#/components/responses/P401'}
         '403': {$ref: 'common.yaml#/components/responses/P403'}
         '404': {$ref: 'common.yaml#/components/responses/P404'}
@@ -284,7 +330,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Id'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/users/{id}/lockout:
     delete:
@@ -297,7 +343,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Id'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/lockouts/{id}:
     delete:
@@ -313,7 +359,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Id'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/users/{id}/sessions:
     get:
@@ -330,11 +376,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SessionList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/users/{id}/sessions/{sid}:
     delete:
       operationId: endUserSession
@@ -347,7 +393,7 @@ paths:
         - {name: sid, in: path, required: true, schema: {type: string, minLength: 1}}
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/users/{id}/consents:
     get:
@@ -364,11 +410,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ConsentList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/users/{id}/consents/{client}:
     delete:
       operationId: forgetUserConsent
@@ -382,7 +428,7 @@ paths:
         - {name: client, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
   /admin/v1/users/{id}/credentials:
     get:
@@ -399,11 +445,11 @@ paths:
       responses:
         '200':
           description: The complete list
-          headers: {$ref: 'common.yaml#/x-headers/index'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CredentialList'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /admin/v1/users/{id}/credentials/{credential}:
     delete:
       operationId: deleteUserCredential
@@ -419,7 +465,7 @@ paths:
         - {name: credential, in: path, required: true, schema: {type: string, minLength: 1}}
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Done'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '409': {$ref: 'common.yaml#/components/responses/P409'}
 components:
   schemas:

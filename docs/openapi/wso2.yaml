@@ -1,4 +1,47 @@
 # The paths that WSO2's clients and gateways call.
+
+# Headers and errors for the operations below. OpenAPI has no $ref to a set of them, so each file has its own.
+x-headers:
+  request-id: &request-id
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+  no-store: &no-store
+    X-Request-Id: {$ref: 'common.yaml#/components/headers/RequestId'}
+    Cache-Control: {$ref: 'common.yaml#/components/headers/NoStore'}
+  location: &location
+    <<: *no-store
+    Location: {$ref: 'common.yaml#/components/headers/Location'}
+x-errors:
+  read-problems: &read-problems
+    '400': {$ref: 'common.yaml#/components/responses/P400'}
+    '401': {$ref: 'common.yaml#/components/responses/P401'}
+    '403': {$ref: 'common.yaml#/components/responses/P403'}
+    '404': {$ref: 'common.yaml#/components/responses/P404'}
+    '500': {$ref: 'common.yaml#/components/responses/P500'}
+    '503': {$ref: 'common.yaml#/components/responses/P503'}
+  body-problems: &body-problems
+    <<: *read-problems
+    '413': {$ref: 'common.yaml#/components/responses/P413'}
+    '415': {$ref: 'common.yaml#/components/responses/P415'}
+  create-problems: &create-problems
+    <<: *body-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  update-problems: &update-problems
+    <<: *create-problems
+    '412': {$ref: 'common.yaml#/components/responses/P412'}
+  action-problems: &action-problems
+    <<: *read-problems
+    '409': {$ref: 'common.yaml#/components/responses/P409'}
+    '422': {$ref: 'common.yaml#/components/responses/P422'}
+  oauth-errors: &oauth-errors
+    '400': {$ref: 'common.yaml#/components/responses/O400'}
+    '404': {$ref: 'common.yaml#/components/responses/O404'}
+    '500': {$ref: 'common.yaml#/components/responses/O500'}
+    '503': {$ref: 'common.yaml#/components/responses/O503'}
+  oauth-client-errors: &oauth-client-errors
+    <<: *oauth-errors
+    '401': {$ref: 'common.yaml#/components/responses/O401'}
+    '405': {$ref: 'common.yaml#/components/responses/O405'}
 paths:
   /api/identity/oauth2/dcr/v1.1/register:
     post:
@@ -18,11 +61,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'clients.yaml#/components/schemas/WSO2Client'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
         '413': {$ref: 'common.yaml#/components/responses/O413'}
         '429': {$ref: 'common.yaml#/components/responses/O429'}
   /api/identity/oauth2/dcr/v1.1/register/{client_id}:
@@ -37,11 +80,11 @@ paths:
       responses:
         '200':
           description: The registration
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'clients.yaml#/components/schemas/WSO2Client'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
     put:
       operationId: updateRegistrationDCR
       tags: [OAuth]
@@ -61,11 +104,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'clients.yaml#/components/schemas/WSO2Client'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
         '413': {$ref: 'common.yaml#/components/responses/O413'}
         '429': {$ref: 'common.yaml#/components/responses/O429'}
     delete:
@@ -78,7 +121,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/ClientId'
       responses:
         '204': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
   /client-registration/v0.17/register:
     post:
       operationId: registerClient017
@@ -99,11 +142,11 @@ paths:
       responses:
         '200':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Registered'}
-        $ref: 'common.yaml#/x-errors/oauth-client-errors'
+        <<: *oauth-client-errors
         '403': {$ref: 'common.yaml#/components/responses/O403'}
         '413': {$ref: 'common.yaml#/components/responses/O413'}
         '429': {$ref: 'common.yaml#/components/responses/O429'}
@@ -120,11 +163,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2KeyManagers'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /internal/data/v1/revokedjwt:
     get:
@@ -141,11 +184,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Revoked'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /internal/data/v1/apis:
     get:
@@ -160,11 +203,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2APIs'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /internal/data/v1/scopes:
     get:
@@ -179,11 +222,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scopes'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /internal/data/v1/notify:
     post:
@@ -206,11 +249,11 @@ paths:
       responses:
         '200':
           description: Keyraft has stored the revocation
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Noted'}
-        $ref: 'common.yaml#/x-errors/body-problems'
+        <<: *body-problems
         '429': {$ref: 'common.yaml#/components/responses/P429'}
   /api/am/devportal/v3/applications:
     get:
@@ -229,7 +272,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2ApplicationList'}
@@ -251,7 +294,7 @@ paths:
       responses:
         '201':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Application'}
@@ -268,7 +311,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Application'}
@@ -289,7 +332,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Application'}
@@ -305,7 +348,7 @@ paths:
       responses:
         '200':
           description: Deleted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
         default: {$ref: '#/components/responses/WSO2Refused'}
   /api/am/devportal/v3/apis:
     get:
@@ -321,7 +364,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {$ref: '#/components/schemas/WSO2API'}}}}
@@ -339,7 +382,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2API'}
@@ -358,7 +401,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {$ref: '#/components/schemas/WSO2API'}}}}
@@ -377,7 +420,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {$ref: '#/components/schemas/WSO2API'}}}}
@@ -394,7 +437,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2API'}
@@ -409,7 +452,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {$ref: '#/components/schemas/WSO2OfferedKeyManager'}}}}
@@ -427,7 +470,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {type: object, properties: {name: {type: string}, policyLevel: {type: string}}}}}}
@@ -449,7 +492,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [apikey, validityTime], properties: {apikey: {type: string, format: password}, validityTime: {type: integer, description: 'In seconds, or -1'}}}
@@ -472,7 +515,7 @@ paths:
       responses:
         '200':
           description: Revoked
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
         default: {$ref: '#/components/responses/WSO2Refused'}
   /services/Version:
     get:
@@ -485,10 +528,10 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
           content:
             application/xml: {}
-        $ref: 'common.yaml#/x-errors/oauth-errors'
+        <<: *oauth-errors
 
   /api/am/devportal/v3/subscriptions:
     get:
@@ -506,7 +549,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {$ref: '#/components/schemas/WSO2Subscription'}}}}
@@ -525,7 +568,7 @@ paths:
       responses:
         '201':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Subscription'}
@@ -543,7 +586,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Subscription'}
@@ -564,7 +607,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Subscription'}
@@ -582,7 +625,7 @@ paths:
       responses:
         '200':
           description: Deleted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
         default: {$ref: '#/components/responses/WSO2Refused'}
 
   /api/am/devportal/v3/applications/{id}/generate-keys:
@@ -602,13 +645,13 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -630,7 +673,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -647,7 +690,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2KeyList'}
@@ -666,7 +709,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -688,13 +731,13 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -711,10 +754,10 @@ paths:
       responses:
         '200':
           description: Deleted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'applications.yaml#/components/schemas/OwedDeletion'}
@@ -732,7 +775,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Regenerated'}
@@ -750,10 +793,10 @@ paths:
       responses:
         '200':
           description: Deleted
-          headers: {$ref: 'common.yaml#/x-headers/request-id'}
+          headers: *request-id
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: 'applications.yaml#/components/schemas/OwedDeletion'}
@@ -776,7 +819,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Token'}
@@ -794,7 +837,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2SecretList'}
@@ -817,7 +860,7 @@ paths:
       responses:
         '201':
           description: Success
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Secret'}
@@ -858,11 +901,11 @@ paths:
       responses:
         '201':
           description: Registered. Only this response contains the secret
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /keymanager-operations/dcr/register/{id}:
     get:
       operationId: wso2GetClient
@@ -878,11 +921,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
     put:
       operationId: wso2PutClient
       tags: [Clients]
@@ -899,11 +942,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: wso2DeleteClient
       tags: [Clients]
@@ -915,8 +958,8 @@ paths:
       responses:
         '204':
           description: Deleted. The client's tokens are rejected
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+          headers: *no-store
+        <<: *action-problems
   /keymanager-operations/dcr/register/{id}/regenerate-consumer-secret:
     post:
       operationId: wso2RotateSecret
@@ -929,11 +972,11 @@ paths:
       responses:
         '200':
           description: The client with its new secret
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /keymanager-operations/dcr/register/{id}/change-owner:
     post:
       operationId: wso2ChangeOwner
@@ -947,11 +990,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /keymanager-operations/user-info/claims:
     get:
       operationId: wso2Claims
@@ -966,11 +1009,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Claims'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
   /keymanager-operations/user-info/claims/generate:
     post:
       operationId: wso2GenerateClaims
@@ -986,11 +1029,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Claims'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /api/identity/oauth2/v1.0/scopes:
     get:
       operationId: wso2ListScopes
@@ -1004,11 +1047,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/WSO2Scope'}}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: wso2CreateScope
       tags: [Scopes]
@@ -1026,11 +1069,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scope'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /api/identity/oauth2/v1.0/scopes/name/{id}:
     get:
       operationId: wso2GetScope
@@ -1043,11 +1086,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scope'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: wso2PutScope
       tags: [Scopes]
@@ -1064,11 +1107,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scope'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: wso2DeleteScope
       tags: [Scopes]
@@ -1079,7 +1122,7 @@ paths:
         - $ref: 'common.yaml#/components/parameters/Id'
       responses:
         '200': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /api/am/admin/v4/key-managers:
     get:
       operationId: wso2ListKeyManagers
@@ -1090,11 +1133,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManagers'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     post:
       operationId: wso2CreateKeyManager
       tags: [Key managers]
@@ -1111,11 +1154,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManager'}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
   /api/am/admin/v4/key-managers/{id}:
     get:
       operationId: wso2GetKeyManager
@@ -1129,11 +1172,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManager'}
-        $ref: 'common.yaml#/x-errors/read-problems'
+        <<: *read-problems
     put:
       operationId: wso2PutKeyManager
       tags: [Key managers]
@@ -1153,11 +1196,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManager'}
-        $ref: 'common.yaml#/x-errors/update-problems'
+        <<: *update-problems
     delete:
       operationId: wso2DeleteKeyManager
       tags: [Key managers]
@@ -1171,7 +1214,7 @@ paths:
         - {name: force, in: query, schema: {type: boolean}, description: Delete the key manager even if other objects still use it}
       responses:
         '200': {$ref: 'common.yaml#/components/responses/Deleted'}
-        $ref: 'common.yaml#/x-errors/action-problems'
+        <<: *action-problems
   /api/am/admin/v4/key-managers/discover:
     post:
       operationId: wso2DiscoverKeyManager
@@ -1187,11 +1230,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers: {$ref: 'common.yaml#/x-headers/no-store'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [valid, value], properties: {valid: {type: boolean}, value: {$ref: '#/components/schemas/WSO2AdminKeyManager'}}}
-        $ref: 'common.yaml#/x-errors/create-problems'
+        <<: *create-problems
 components:
   parameters:
     WSO2Tenant: {name: xWSO2Tenant, in: header, description: 'A tenant ID, or ALL. An empty value or carbon.super selects the default tenant', schema: {type: string}}
