@@ -54,7 +54,7 @@ func TestImportKeycloak(t *testing.T) {
 		assert.EqualValues(t, 298, report.Count["client"][step[1]], "clients as %s", step[1])
 		assert.EqualValues(t, 1000, report.Count["user"][step[1]], "users as %s", step[1])
 	}
-	s.runCLI(0, "tenant", "set", "default", `grant_types=["password","client_credentials","refresh_token"]`)
+	s.runCLI(0, "tenant", "set", "default", `grant_types=["password","client_credentials","refresh_token"]`, "--yes")
 	for name, id := range ids {
 		token := s.awaitToken(url.Values{
 			"grant_type": {"password"}, "client_id": {"web"}, "client_secret": {web}, "username": {name},
