@@ -730,9 +730,9 @@ func TestReplayAfterAPowerLossGivesTheSameChain(t *testing.T) {
 func (d commandGen) binCommand(tenant, id string) command.Command {
 	kind := d.pick("kind", append(state.BinKinds(), "role")...)
 	if d.flag("purge") {
-		return &command.Purge{Tenant: tenant, RecordKind: kind, Id: id, Expect: d.smallNumber()}
+		return &command.Purge{Tenant: tenant, RecordKind: kind, Id: id, Expect: d.generation()}
 	}
-	return &command.Undelete{Tenant: tenant, RecordKind: kind, Id: id, Expect: d.smallNumber(), Limit: uint32(d.smallNumber() % 3)}
+	return &command.Undelete{Tenant: tenant, RecordKind: kind, Id: id, Expect: d.generation(), Limit: uint32(d.smallNumber() % 3)}
 }
 
 // plan draws a command for plans or counts.
