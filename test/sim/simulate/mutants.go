@@ -34,7 +34,7 @@ func listMutants() []mutant {
 		{"G11", "a client forgets that its tokens had a longer lifetime", edit{"fsm/client.go",
 			"next.UpdateLongestLifetime(tenant, old)", "if DEFECT { old = nil }; next.UpdateLongestLifetime(tenant, old)"}},
 		{"S11", "a restore keeps the old clients and revocations in memory", edit{"fsm/snapshot_install.go",
-			"f.replayed = 0", `if DEFECT && f.View().Index() > 0 { copyField(v, f.View(), "largeTables") }; f.replayed = 0`}},
+			"f.replayed = 0", `if DEFECT && f.View().Index() > 0 { copyUnexportedField(v, f.View(), "largeTables") }; f.replayed = 0`}},
 		{"lost-read", "a failed read counts as a missing row", edit{"storage/db.go",
 			"value, found, err := r.get(key)", "value, found, err := r.get(key); if DEFECT { err = nil }"}},
 		{"no-quorum", "the leader confirms a read without asking the voters", edit{"cluster/readindex.go",
@@ -114,7 +114,7 @@ func listMutantHelpers() []edit {
 		{file: "fsm/defect_helpers.go", new: `package fsm
 import ("reflect"; "time")
 func readWallClock() int64 { return time.Now().UnixMilli() }
-func copyField(to, from any, name string) {
+func copyUnexportedField(to, from any, name string) {
 	field := func(of any) reflect.Value {
 		f := reflect.ValueOf(of).Elem().FieldByName(name)
 		return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
