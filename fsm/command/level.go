@@ -8,7 +8,7 @@ import (
 
 // Level is the highest feature level that this binary supports. A level is a version of the commands and of the
 // rules that apply them. The leader raises the cluster to a level once all members support it (ADR 16).
-const Level = 1
+const Level = 2
 
 // levelStart holds the lowest numbers that a feature level gives to its commands, and to its new fields in any
 // message. A released level gets no further numbers.
@@ -20,7 +20,7 @@ type levelStart struct {
 // levelTable lists the levels from 1 on.
 type levelTable []levelStart
 
-var levels = [Level]levelStart{{kind: 1, field: 1}}
+var levels = [Level]levelStart{{kind: 1, field: 1}, {kind: 150, field: 200}}
 
 // The texts of these errors end a message.
 var (
