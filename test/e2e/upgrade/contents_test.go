@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,7 @@ type contents struct {
 	TenantToken    string            `json:"tenant_token"`
 	Gateway        string            `json:"gateway_credential"`
 	KeyIDs         []string          `json:"key_ids"`
+	Calls          []call            `json:"calls"`
 }
 
 // site sends requests to one node, by default with the admin token.
@@ -65,7 +67,7 @@ func newSite(t *testing.T, base, adminToken string, now func() time.Time) *site 
 	return &site{Client: apitest.NewClient(t, base, "Bearer "+adminToken), t: t, base: base, now: now}
 }
 
-func (s *site) create(path string, body object) apitest.Response {
+func (s *site) create(path string, body any) apitest.Response {
 	s.t.Helper()
 	return s.Await(201, "POST", path, body)
 }
@@ -111,9 +113,13 @@ func (s *site) newBrowser() *testbrowser.Browser {
 }
 
 func authorizePath(c proc.Client) string {
+	return authorizePathFor(c, "openid profile email offline_access")
+}
+
+func authorizePathFor(c proc.Client, scope string) string {
 	sum := sha256.Sum256([]byte(verifier))
 	return "/oauth2/authorize?" + url.Values{
-		"client_id": {c.ID}, "redirect_uri": {callback}, "response_type": {"code"}, "scope": {"openid profile email offline_access"},
+		"client_id": {c.ID}, "redirect_uri": {callback}, "response_type": {"code"}, "scope": {scope},
 		"code_challenge": {base64.RawURLEncoding.EncodeToString(sum[:])}, "code_challenge_method": {"S256"},
 	}.Encode()
 }
@@ -145,7 +151,7 @@ type filler struct {
 	contents
 }
 
-// fill stores records of many kinds, with names that end with name. It must work at the feature level of every
+// fill stores records of every kind, with names that end with name. It must work at the feature level of every
 // release, so store the records of a later feature only if readLevel has reached its level.
 func (s *site) fill(name string) contents {
 	s.t.Helper()
@@ -158,6 +164,13 @@ func (s *site) fill(name string) contents {
 	f.fillApplication()
 	f.fillTenant()
 	f.fillPartners()
+	f.fillAPIs()
+	f.fillTeam()
+	f.fillSCIM()
+	f.fillFederation()
+	f.fillRequests()
+	f.fillAdministration()
+
 	f.Gateway = f.create("/admin/v1/gateways", object{"name": "edge-" + name}).Field("credential")
 	var set struct{ Keys []struct{ Kid string } }
 	require.NoError(s.t, json.Unmarshal([]byte(f.Await(200, "GET", "/oauth2/jwks", nil).Body), &set))
@@ -180,6 +193,27 @@ func (f *filler) add(collection, id string, body object) apitest.Response {
 	maps.DeleteFunc(record, func(name string, _ any) bool { return body[name] == nil && name != id && name != "created_at" })
 	f.Records[path] = record
 	return creation
+}
+
+// named returns the name of a record of this filler.
+func (f *filler) named(name string) string { return name + "-" + f.Name }
+
+// keep notes that the record at path must keep these members as they are now, and returns them.
+func (f *filler) keep(path string, members ...string) object {
+	f.t.Helper()
+	record := f.Await(200, "GET", path, nil).JSON
+	maps.DeleteFunc(record, func(name string, _ any) bool { return !slices.Contains(members, name) })
+	f.Records[path] = record
+	return record
+}
+
+// remove deletes the record at path, and notes that it must stay deleted.
+func (f *filler) remove(path string) {
+	f.t.Helper()
+	r := apitest.RetryUnavailable(204, func() apitest.Response { return f.Send("DELETE", path, nil) })
+	require.Equal(f.t, 2, r.Status/100, "DELETE %s: %d %s", path, r.Status, r.Body)
+	delete(f.Records, path)
+	f.Deleted = append(f.Deleted, path)
 }
 
 func (f *filler) addClient(tenant, id string, more object) proc.Client {
@@ -290,10 +324,6 @@ func (f *filler) fillPartners() {
 		"name": "LDAP" + strings.ToUpper(f.Name), "type": "openldap", "enabled": false, "urls": []string{"ldaps://ldap.example"},
 		"user_base": "dc=example", "bind_dn": "cn=reader,dc=example", "bind_password": "a sealed secret",
 	})
-	f.add("/admin/v1/key-managers", "name", object{
-		"name": "partner-" + f.Name, "type": "oidc", "enabled": false, "issuer": at + "/partner",
-		"certificates": object{"kind": "jwks", "value": at + "/partner/jwks"},
-	})
 	f.add("/admin/v1/cross-app-rules", "name", object{
 		"name": "chat-" + f.Name, "client_id": f.Web.ID, "audience": at + "/chat", "resources": []string{at + "/chat/api"}, "all_users": true,
 	})
@@ -324,9 +354,7 @@ func (s *site) checkRecords(c *contents) {
 
 	for path, want := range c.Records {
 		got := s.Await(200, "GET", path, nil).JSON
-		for name, value := range want {
-			assert.Equal(s.t, value, got[name], "%s: %s", path, name)
-		}
+		assert.Empty(s.t, findLosses("", want, got, nil), path)
 	}
 	for _, path := range c.Deleted {
 		s.Await(404, "GET", path, nil)

@@ -1,9 +1,9 @@
-// Package upgrade tests that one release can take over from another (invariant I8, ADR 16).
+// Package upgrade tests that this build can take over from every earlier one (invariant I8, ADR 16).
 //
-// The folder testdata gets a data folder and a backup of each release, made by that release's own binary.
-// "make upgrade-data" records them, and "go test" opens them, together with a fresh recording of this build. Never
-// record a release again: a failure means that this build cannot read its data.
+// The folder testdata has a recording of each closed format: two data folders and a backup, made by the program of the
+// commit that closed it, with what that program showed and how its gateway answered. "make upgrade-data" makes one, and
+// "go test" opens them. Never record a format again: a failure means that this build cannot read its data.
 //
-// ".ci/run upgrade" upgrades running clusters: from the last release to this build, and from this build to one with
-// a made-up next feature level.
+// ".ci/run upgrade" upgrades running clusters: from the newest recorded commit to this build, and from this build to one
+// with a made-up next feature level.
 package upgrade

@@ -56,7 +56,7 @@ func readFormat(t *testing.T, b build, level uint64) format {
 		require.NoError(t, err)
 		f.Tables += numbers(fmt.Sprint(number, " "))
 	}
-	for _, m := range find("test/arch/testdata/schema_v1.txt", `(?m)^(keyraft\.(?:state|command)\.\S+)\.\w+ = (\d+) `) {
+	for _, m := range find(schemaFile, `(?m)^(keyraft\.(?:state|command)\.\S+)\.\w+ = (\d+) `) {
 		f.Fields[m[1]] += numbers(m[2] + " ")
 	}
 	return f
@@ -129,6 +129,13 @@ func eachRow(backup []byte, visit func(key, value []byte)) {
 	for key := next(); len(key) > 0; key = next() {
 		visit(key, next())
 	}
+}
+
+// countRows returns the number of rows in a backup, by the name of their table.
+func countRows(backup []byte) map[string]int {
+	counts := map[string]int{}
+	eachRow(backup, func(key, _ []byte) { counts[state.TableByNumber(key[0]).Name]++ })
+	return counts
 }
 
 // hashTables returns a hash of the rows of each table in a backup, by table number. The table 0x00 holds the

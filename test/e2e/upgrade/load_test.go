@@ -29,16 +29,16 @@ type load struct {
 	repeated    atomic.Int64 // writes that got a 503
 	stop        func()
 
-	paused  sync.RWMutex // each step holds the read lock
-	gateway proc.API     // changes only while the load is paused
+	paused   sync.RWMutex // each step holds the read lock
+	gateways []proc.API   // change only while the load is paused
 
 	// Each list has one writer, and is read after stop.
 	clients, active, revoked []string
 }
 
 // startLoad starts the workers. They end with l.stop or with the test.
-func startLoad(t *testing.T, nodes []*node, gateway proc.API, c contents) *load {
-	l := &load{t: t, nodes: nodes, gateway: gateway, jwt: c.Clients[""][0], opaque: c.Clients[""][1]}
+func startLoad(t *testing.T, nodes []*node, gateways []proc.API, c contents) *load {
+	l := &load{t: t, nodes: nodes, gateways: gateways, jwt: c.Clients[""][0], opaque: c.Clients[""][1]}
 	done := make(chan struct{})
 	var workers sync.WaitGroup
 
@@ -112,7 +112,7 @@ func (l *load) repeat(ctx context.Context, call func(proc.API) error) error {
 	}
 }
 
-// useJWT gets a JWT and shows it to the gateway. Neither request may ever fail.
+// useJWT gets a JWT and shows it to each gateway. No request may ever fail.
 func (l *load) useJWT(ctx context.Context) error {
 	var token string
 	err := l.balance(func(a proc.API) (err error) {
@@ -122,8 +122,10 @@ func (l *load) useJWT(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("a JWT request failed: %w", err)
 	}
-	if v, err := l.gateway.Validate(ctx, token); err != nil || v.Status != http.StatusNoContent {
-		return fmt.Errorf("the gateway refuses a new JWT: %d %q %v", v.Status, v.Reason, err)
+	for _, gateway := range l.gateways {
+		if v, err := gateway.Validate(ctx, token); err != nil || v.Status != http.StatusNoContent {
+			return fmt.Errorf("a gateway refuses a new JWT: %d %q %v", v.Status, v.Reason, err)
+		}
 	}
 	return nil
 }
@@ -199,7 +201,7 @@ func (l *load) checkNode(n *node) {
 	}
 }
 
-// checkGateway verifies that a gateway refuses every revoked token. Call it after stop.
+// checkGateway verifies that a gateway refuses every revoked token. Call it while the load is paused or stopped.
 func (l *load) checkGateway(gateway proc.API) {
 	l.t.Helper()
 	for i, token := range l.revoked {

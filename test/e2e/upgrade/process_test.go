@@ -178,3 +178,16 @@ func (n *node) startRefused(bin string) string {
 	require.Positive(n.m.t, code, "the exit code of %s", n.name)
 	return strings.TrimPrefix(n.process.ReadLog(), before)
 }
+
+// startGateway runs a gateway of the program bin, and waits until it is ready.
+func (m *machine) startGateway(name, bin, credential string, nodes ...*node) (proc.API, *proc.Process) {
+	var urls []string
+	for _, n := range nodes {
+		urls = append(urls, n.Base)
+	}
+	p := m.launch(name, bin, "gateway", "--name", name, "--nodes", strings.Join(urls, ","), "--listen", "127.0.0.1:0",
+		"--allow-unnamed-api", "--shutdown-delay", "0s", "--credential-file", writeSecret(m.t, credential))
+	api := proc.API{Base: "http://" + m.awaitReadyLine(name, p).Listen, HTTP: m.http}
+	await(m.t, name+" to be ready", func(ctx context.Context) error { return api.Call(ctx, "GET", "/readyz", nil, nil) })
+	return api, p
+}

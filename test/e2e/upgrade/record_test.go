@@ -9,116 +9,186 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// The files of one release in testdata, and the names in its archive.
+// The files of one recording in testdata, and the names in its archive.
 const (
-	manifestFile = "manifest.json"
-	archiveFile  = "data.zip"
-	dataFolder   = "n1"
-	backupFile   = "backup.snap"
+	manifestFile  = "manifest.json"
+	archiveFile   = "data.zip"
+	killedFolder  = "killed"
+	stoppedFolder = "stopped"
+	backupFile    = "backup.snap"
+	shownFile     = "shown.json"
 )
 
 // absentNode is a stopped non-voter of each recorded cluster. It holds the cluster at the release's feature
 // level, as the last node of a rolling upgrade does.
 const absentNode = "absent"
 
-// manifest describes the recorded data of one release.
+// manifest describes a recording.
 type manifest struct {
 	secrets
-	Release    string     `json:"release"`
-	RecordedAt time.Time  `json:"recorded_at"`
-	Contents   []contents `json:"contents"`
+	Commit     string    `json:"commit"` // whose program has made it
+	RecordedAt time.Time `json:"recorded_at"`
+	// Replayed holds the hashTables of the state that the release itself gets from each folder's log.
+	Replayed map[string]map[string]string `json:"replayed"`
+	Format   format                       `json:"format"`
+}
+
+// shown is what the recorded release has shown of its data, and what its sources have promised.
+type shown struct {
+	Contents []contents `json:"contents"`
+	Lists    lists      `json:"lists"`
 	// Authenticator is the TOTP secret of the user bob.
 	Authenticator string `json:"authenticator"`
-	// Replayed holds the hashTables of the state that the release itself gets from the folder's log.
-	Replayed map[string]string `json:"replayed"`
-	Format   format            `json:"format"`
+	// Federated is the refresh token of a user who has signed in at an OpenID provider.
+	Federated string `json:"federated"`
+	Frozen    frozen `json:"frozen"`
 }
 
-func readManifest(t *testing.T, folder string) (m manifest) {
+func readJSON[T any](t *testing.T, path string) (value T) {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(folder, manifestFile))
+	raw, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(raw, &m))
-	return m
+	require.NoError(t, json.Unmarshal(raw, &value))
+	return value
 }
 
-// TestRecordRelease records the test data of the release in KEYRAFT_RECORD, with that release's binary.
-func TestRecordRelease(t *testing.T) {
-	release := os.Getenv("KEYRAFT_RECORD")
-	if release == "" {
+func writeJSON(t *testing.T, path string, value any) {
+	t.Helper()
+	text, err := json.MarshalIndent(value, "", " ")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, append(text, '\n'), 0o644))
+}
+
+// TestRecordFormat records the next format with the program of the commit in KEYRAFT_RECORD.
+func TestRecordFormat(t *testing.T) {
+	name := os.Getenv("KEYRAFT_RECORD")
+	if name == "" {
 		t.Skip("run make upgrade-data")
 	}
-	target := filepath.Join("testdata", release)
-	_, err := os.Stat(target)
-	require.Error(t, err, "%s exists; the data of a release never changes", target)
-	record(t, build{name: release, bin: buildRelease(t, release)}, target)
+	commit, err := findCommit(name)
+	require.NoError(t, err)
+
+	made := t.TempDir()
+	record(t, build{name: commit, bin: buildCommit(t, commit)}, made)
+	require.False(t, t.Failed())
+
+	target := folderOfFormat(readJSON[manifest](t, filepath.Join(made, manifestFile)).Format.Level)
+	require.NoDirExists(t, target, "a recording never changes")
+	require.NoError(t, os.CopyFS(target, os.DirFS(made)))
 }
 
 // thisBuild is the name of the build that is being tested.
 const thisBuild = "this build"
 
-// build is the program of a release, or of thisBuild.
+// build is the program of a commit, or of thisBuild.
 type build struct{ name, bin string }
 
 func (b build) readSource(file string) (string, error) {
 	if b.name != thisBuild {
-		return runGit(repository, "show", b.name+":"+file)
+		return runGit("show", b.name+":"+file)
 	}
 	text, err := os.ReadFile(filepath.Join(repository, file))
 	return string(text), err
 }
 
-// record writes test data of b to the folder target. Its data folder is that of a killed node, with a Raft snapshot
-// and log entries after that snapshot.
+// record writes test data of b to the folder target: a backup, the data folder of a killed node, and that folder after
+// another start and an orderly stop. Both folders have a Raft snapshot, and log entries after it.
 func record(t *testing.T, b build, target string) {
-	bin := b.bin
 	m := newMachine(t)
-	n := m.bootstrap(dataFolder, bin, "--raft-snapshot-log", "1MiB")
+	n := m.bootstrap("n1", b.bin, "--raft-snapshot-log", "1MiB", "--outbound-allow", "127.0.0.1/32")
 	// Tests of later builds call this node's address. No other test listens on this host.
 	absent := n.invite(absentNode, "127.0.0.2", "nonvoter")
-	absent.start(bin)
+	absent.start(b.bin)
 	absent.stop()
 
 	s := n.site(t)
-	out := manifest{secrets: m.secrets, Release: b.name, Format: readFormat(t, b, s.readLevel())}
-	out.Contents = append(out.Contents, s.fill("early"))
-	out.Authenticator = s.enrollAuthenticator(out.Contents[0])
+	out := manifest{secrets: m.secrets, Commit: b.name, Format: readFormat(t, b, s.readLevel()), Replayed: map[string]map[string]string{}}
+	seen := s.fillForRecording(n, b.bin)
+	seen.Frozen = readFrozen(t, b)
+	files := t.TempDir()
+	backup := s.takeBackup()
+	checkEveryKindIsStored(t, backup)
+	require.NoError(t, os.WriteFile(filepath.Join(files, backupFile), backup, 0o600))
+	writeJSON(t, filepath.Join(files, shownFile), seen)
+
+	n.process.Kill()
+	out.Replayed[killedFolder] = n.copyFolder(b.bin, filepath.Join(files, killedFolder))
+	n.start(b.bin)
+	n.stop()
+	out.Replayed[stoppedFolder] = n.copyFolder(b.bin, filepath.Join(files, stoppedFolder))
+	out.RecordedAt = time.Now().UTC()
+
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	require.NoError(t, w.AddFS(os.DirFS(files)))
+	require.NoError(t, w.Close())
+	require.NoError(t, os.WriteFile(filepath.Join(target, archiveFile), archive.Bytes(), 0o644))
+	writeJSON(t, filepath.Join(target, manifestFile), out)
+}
+
+// fillForRecording fills the cluster of n before and after a Raft snapshot, and sends calls through a gateway of the program bin.
+func (s *site) fillForRecording(n *node, bin string) (seen shown) {
+	seen.Contents = append(seen.Contents, s.fill("early"))
+	seen.Authenticator = s.enrollAuthenticator(seen.Contents[0])
+	seen.Federated = s.signInAtOpenIDProvider(seen.Contents[0].Web)
 	s.Await(200, "POST", "/admin/v1/keys/rotate", object{})
 	s.causeSnapshot(n.dir)
-	out.Contents = append(out.Contents, s.fill("late"))
-	backup := s.takeBackup()
-	n.process.Kill()
-	out.RecordedAt = time.Now().UTC()
+	seen.Contents = append(seen.Contents, s.fill("late"))
+
+	edge, process := n.m.startGateway("gateway", bin, seen.Contents[0].Gateway, n)
+	var statements []string
+	for i := range seen.Contents {
+		s.checkCalls(edge.Base, &seen.Contents[i])
+		statements = append(statements, statementPath(seen.Contents[i], s.now()))
+	}
+	require.Zero(s.t, process.Terminate(patience), "the exit code of the gateway, which reports its last counts as it stops")
+
+	// A node logs the counts that it holds when it stops.
+	n.stop()
+	n.start(bin)
+	seen.Lists = s.readLists(statements...)
+	return seen
+}
+
+// copyFolder copies the data folder of a node that does not run. It returns the hashTables of the state that the program
+// bin gets from that folder.
+func (n *node) copyFolder(bin, target string) map[string]string {
+	t := n.m.t
+	require.NoError(t, os.CopyFS(target, os.DirFS(n.dir)))
 
 	rescued := filepath.Join(t.TempDir(), "rescued.snap")
 	text, err := exec.Command(bin, "operator", "snapshot", "rescue", n.dir, rescued).CombinedOutput()
 	require.NoError(t, err, "replay the log: %s", text)
 	replayed, err := os.ReadFile(rescued)
 	require.NoError(t, err)
-	out.Replayed = hashTables(replayed)
+	return hashTables(replayed)
+}
 
-	files := t.TempDir()
-	require.NoError(t, os.CopyFS(filepath.Join(files, dataFolder), os.DirFS(n.dir)))
-	require.NoError(t, os.WriteFile(filepath.Join(files, backupFile), backup, 0o600))
-	var archive bytes.Buffer
-	w := zip.NewWriter(&archive)
-	require.NoError(t, w.AddFS(os.DirFS(files)))
-	require.NoError(t, w.Close())
-	text, err = json.MarshalIndent(out, "", " ")
-	require.NoError(t, err)
-	require.NoError(t, os.MkdirAll(target, 0o755))
-	require.NoError(t, os.WriteFile(filepath.Join(target, archiveFile), archive.Bytes(), 0o644))
-	require.NoError(t, os.WriteFile(filepath.Join(target, manifestFile), append(text, '\n'), 0o644))
+// notFilled lists the tables of records that a recording leaves empty: work that is under way, and indexes that only a long
+// history or a global key manager fills.
+var notFilled = []string{"review of api keys", "change of api", "pending change", "audit index", "reach"}
+
+func checkEveryKindIsStored(t *testing.T, backup []byte) {
+	t.Helper()
+	counts := countRows(backup)
+	for _, table := range state.Tables() {
+		if table.Record != nil && !slices.Contains(notFilled, table.Name) {
+			assert.Positive(t, counts[table.Name], "fill stores nothing in the table %q", table.Name)
+		}
+	}
 }
 
 // enrollAuthenticator creates the user bob with a second factor, and returns its secret.

@@ -22,42 +22,59 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// recording is an unpacked copy of a release's test data.
+// recording is an unpacked copy of a format's test data.
 type recording struct {
 	manifest
+	shown
 	t   *testing.T
 	dir string
 }
 
-// TestDataOfEveryRelease opens the recorded data of each release. This build is recorded too, so that it is known
-// to be fit for a release.
-func TestDataOfEveryRelease(t *testing.T) {
+// TestEveryFormatOpens opens the recording of each format.
+func TestEveryFormatOpens(t *testing.T) {
 	t.Parallel()
-	folders := map[string]string{thisBuild: t.TempDir()}
-	record(t, build{name: thisBuild, bin: testsuite.Keyraft(t)}, folders[thisBuild])
-	for _, release := range listRecorded(t) {
-		folders[release] = filepath.Join("testdata", release)
+	for _, folder := range listRecordings(t) {
+		t.Run(filepath.Base(folder), func(t *testing.T) {
+			t.Parallel()
+			checkRecording(t, folder)
+		})
 	}
-	for release, folder := range folders {
-		for name, check := range map[string]func(*recording, *testing.T){
-			"data folder": (*recording).checkDataFolder, "backup": (*recording).checkBackup,
-			"log": (*recording).checkLog, "levels": (*recording).checkLevels,
-		} {
-			t.Run(release+"/"+name, func(t *testing.T) {
-				t.Parallel()
-				check(unpack(t, folder), t)
-			})
-		}
+}
+
+// TestThisBuildIsFitForARecording finds a record that fill lacks, before the format is closed.
+func TestThisBuildIsFitForARecording(t *testing.T) {
+	testsuite.Join(t, "upgrade")
+	folder := t.TempDir()
+	record(t, build{name: thisBuild, bin: testsuite.Keyraft(t)}, folder)
+	checkRecording(t, folder)
+}
+
+func checkRecording(t *testing.T, folder string) {
+	checks := map[string]func(*recording, *testing.T){
+		"backup": (*recording).checkBackup, "levels": (*recording).checkLevels, "frozen files": (*recording).checkFrozen,
+	}
+	for _, data := range []string{killedFolder, stoppedFolder} {
+		// One after the other, because two copies of a node that run at once find each other.
+		t.Run(data+" folder", func(t *testing.T) { unpack(t, folder).checkDataFolder(t, data) })
+		checks[data+" log"] = func(r *recording, t *testing.T) { r.checkLog(t, data) }
+	}
+
+	for name, check := range checks {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			check(unpack(t, folder), t)
+		})
 	}
 }
 
 func unpack(t *testing.T, folder string) *recording {
 	t.Helper()
-	r := &recording{manifest: readManifest(t, folder), t: t, dir: t.TempDir()}
+	r := &recording{manifest: readJSON[manifest](t, filepath.Join(folder, manifestFile)), t: t, dir: t.TempDir()}
 	archive, err := zip.OpenReader(filepath.Join(folder, archiveFile))
 	require.NoError(t, err)
 	defer archive.Close()
 	require.NoError(t, os.CopyFS(r.dir, archive))
+	r.shown = readJSON[shown](t, filepath.Join(r.dir, shownFile))
 	return r
 }
 
@@ -81,12 +98,23 @@ func (r *recording) checkAuthenticator(s *site) {
 	s.redeem(b, web, b.SubmitTo(r.t, s.signIn(b, web, "bob"), "/factor", "code", testfactor.CodeAt(r.t, r.Authenticator, s.now())))
 }
 
+var (
+	// changeWithUse names the members of lists that tell of a node's own work, and not of what somebody has stored.
+	changeWithUse = []string{"lag", "pending"} // of a webhook
+	// changeWithRestore names the lists that a restore into another cluster does not bring back.
+	changeWithRestore = []string{"/admin/v1/admin-tokens", "/admin/v1/initial-access-tokens"}
+)
+
 // checkDataFolder upgrades a recorded node. While an old member is left, this build must do all
 // that the release could do, and must store nothing that the release does not know.
-func (r *recording) checkDataFolder(t *testing.T) {
-	s := r.start(map[string]string{"data-dir": filepath.Join(r.dir, dataFolder)})
+func (r *recording) checkDataFolder(t *testing.T, folder string) {
+	s := r.start(map[string]string{"data-dir": filepath.Join(r.dir, folder)})
+	s.checkLists(r.Lists, changeWithUse...)
+	edge := s.startGatewayInProcess(r.Contents[0].Gateway)
+	s.checkCalls(edge, &r.Contents[0])
 	s.checkSameCluster(&r.Contents[0])
 	r.checkAuthenticator(s)
+	federated := s.refresh(200, r.Contents[0].Web, r.Federated).Field("refresh_token")
 	added := s.fill("mixed")
 	level := s.readLevel()
 	require.Equal(t, r.Format.Level, level, "the cluster went to feature level %d, although a member has level %d", level, r.Format.Level)
@@ -94,8 +122,11 @@ func (r *recording) checkDataFolder(t *testing.T) {
 
 	s.Await(204, "DELETE", "/admin/v1/cluster/members/"+absentNode, nil)
 	s.awaitLevel(command.Level)
-	s.checkSameCluster(&r.Contents[1])
-	s.checkSameCluster(&added)
+	s.refresh(200, r.Contents[0].Web, federated)
+	for _, c := range []*contents{&r.Contents[1], &added} {
+		s.checkCalls(edge, c)
+		s.checkSameCluster(c)
+	}
 }
 
 // checkBackup restores a recorded backup into a new cluster.
@@ -106,7 +137,10 @@ func (r *recording) checkBackup(t *testing.T) {
 	s.restore(200, backup)
 	level := s.readLevel()
 	assert.EqualValues(t, command.Level, level, "the restore has set the feature level to %d", level)
+	s.checkLists(r.Lists, slices.Concat(changeWithUse, changeWithRestore)...)
+	edge := s.startGatewayInProcess(r.Contents[0].Gateway)
 	for i := range r.Contents {
+		s.checkCalls(edge, &r.Contents[i])
 		s.checkRestored(&r.Contents[i])
 	}
 	r.checkAuthenticator(s)
@@ -114,8 +148,8 @@ func (r *recording) checkBackup(t *testing.T) {
 
 // checkLog replays a recorded log, from its snapshot and from its first entry. This build must
 // get the same bytes as the release. Otherwise old and new nodes would diverge during an upgrade (I4).
-func (r *recording) checkLog(t *testing.T) {
-	dir := filepath.Join(r.dir, dataFolder)
+func (r *recording) checkLog(t *testing.T, folder string) {
+	dir, want := filepath.Join(r.dir, folder), r.Replayed[folder]
 	for _, lost := range []string{"state", "snapshots"} {
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, lost)))
 		var replayed bytes.Buffer
@@ -124,11 +158,11 @@ func (r *recording) checkLog(t *testing.T) {
 		got := hashTables(replayed.Bytes())
 		var differing []string
 		for table := range got {
-			if got[table] != r.Replayed[table] {
+			if got[table] != want[table] {
 				differing = append(differing, table)
 			}
 		}
 		slices.Sort(differing)
-		assert.True(t, maps.Equal(got, r.Replayed), "without the folder %s, the replay differs from the release's in the tables %v; a new rule may apply only from level %d on", lost, differing, r.Format.Level+1)
+		assert.True(t, maps.Equal(got, want), "without the folder %s, the replay differs from the release's in the tables %v; a new rule may apply only from level %d on", lost, differing, r.Format.Level+1)
 	}
 }

@@ -29,18 +29,23 @@ type rollingUpgrade struct {
 	spare                  *node // a non-voter without load
 	load                   *load
 	contents               []contents
+	gateways               []edge
+}
+
+// edge is a running gateway.
+type edge struct {
+	name    string
+	api     proc.API
+	process *proc.Process
 }
 
 func TestUpgradeFromTheLastRelease(t *testing.T) {
 	testsuite.Join(t, "upgrade")
-	release, err := findLastRelease(repository, listRecorded(t))
-	require.NoError(t, err)
-	if release == "" {
-		t.Skip("nothing has been released")
-	}
+	recordings := listRecordings(t)
+	release := readJSON[manifest](t, filepath.Join(recordings[len(recordings)-1], manifestFile)).Commit
 	nothing := func(*site) {}
 	u := &rollingUpgrade{
-		machine: newMachine(t), oldBin: buildRelease(t, release), newBin: testsuite.Keyraft(t), newLevel: command.Level,
+		machine: newMachine(t), oldBin: buildCommit(t, release), newBin: testsuite.Keyraft(t), newLevel: command.Level,
 		whileMixed: nothing, afterwards: nothing,
 	}
 	u.run(t)
@@ -51,8 +56,12 @@ func (u *rollingUpgrade) run(t *testing.T) {
 	u.startOldCluster()
 	n1, n2, n3 := u.voters[0], u.voters[1], u.voters[2]
 	first := u.contents[0]
-	oldGateway, oldProcess := u.startGateway("old-gateway", u.oldBin)
-	u.load = startLoad(t, u.voters, oldGateway, first)
+	for _, name := range []string{"g1", "g2"} {
+		api, process := u.startGateway(name, u.oldBin, first.Gateway, u.voters...)
+		u.gateways = append(u.gateways, edge{name, api, process})
+	}
+	u.checkDecisions()
+	u.load = startLoad(t, u.voters, []proc.API{u.gateways[0].api, u.gateways[1].api}, first)
 	backup := n1.site(t).takeBackup()
 
 	t.Log("a follower is upgraded, rolled back and upgraded again")
@@ -81,14 +90,14 @@ func (u *rollingUpgrade) run(t *testing.T) {
 	u.awaitAnnouncement(u.spare)
 	u.spare.stop()
 
-	t.Log("the last node is upgraded, and then the gateway")
+	t.Log("one gateway is upgraded before the last node, and one after it")
+	u.upgradeGateway(0)
 	n3.restart(u.newBin)
 	n3.site(t).awaitLevel(u.newLevel)
 	u.afterwards(n3.site(t))
-	u.load.awaitProgress()
-	newGateway, _ := u.startGateway("new-gateway", u.newBin)
-	u.load.pause(func() { u.load.gateway = newGateway })
-	u.load.awaitProgress()
+	u.contents = append(u.contents, n3.site(t).fill("new"))
+	u.checkDecisions()
+	u.upgradeGateway(1)
 	u.load.stop()
 
 	t.Logf("%d JWTs, %d clients, %d opaque tokens, %d revocations; %d writes or reads were repeated after a 503",
@@ -97,10 +106,9 @@ func (u *rollingUpgrade) run(t *testing.T) {
 	for _, n := range u.voters {
 		u.load.checkNode(n)
 	}
-	u.load.checkGateway(oldGateway)
-	u.load.checkGateway(newGateway)
-	code := oldProcess.Terminate(patience)
-	assert.Zero(t, code, "the old gateway ended with exit code %d", code)
+	for _, g := range u.gateways {
+		u.load.checkGateway(g.api)
+	}
 	for i := range u.contents {
 		u.voters[i%len(u.voters)].site(t).checkSameCluster(&u.contents[i])
 	}
@@ -129,16 +137,28 @@ func (u *rollingUpgrade) startOldCluster() {
 	u.contents = []contents{n1.site(u.t).fill("old")}
 }
 
-func (u *rollingUpgrade) startGateway(name, bin string) (proc.API, *proc.Process) {
-	var urls []string
-	for _, n := range u.voters {
-		urls = append(urls, n.Base)
+// upgradeGateway replaces a gateway by one of the new program, as behind a load balancer.
+func (u *rollingUpgrade) upgradeGateway(i int) {
+	old := u.gateways[i]
+	api, process := u.startGateway(old.name+"-new", u.newBin, u.contents[0].Gateway, u.voters...)
+	u.gateways[i] = edge{old.name, api, process}
+	u.load.pause(func() {
+		u.load.gateways[i] = api
+		u.load.checkGateway(old.api)
+	})
+	assert.Zero(u.t, old.process.Terminate(patience), "the exit code of %s", old.name)
+
+	u.load.awaitProgress()
+	u.checkDecisions()
+}
+
+// checkDecisions requires that each gateway answers every noted call as the first one did.
+func (u *rollingUpgrade) checkDecisions() {
+	for _, g := range u.gateways {
+		for i := range u.contents {
+			u.voters[0].site(u.t).checkCalls(g.api.Base, &u.contents[i])
+		}
 	}
-	p := u.launch(name, bin, "gateway", "--name", name, "--nodes", strings.Join(urls, ","), "--listen", "127.0.0.1:0", "--audience", "*",
-		"--credential-file", writeSecret(u.t, u.contents[0].Gateway))
-	api := proc.API{Base: "http://" + u.awaitReadyLine(name, p).Listen, HTTP: u.http}
-	await(u.t, name+" to be ready", func(ctx context.Context) error { return api.Call(ctx, "GET", "/readyz", nil, nil) })
-	return api, p
 }
 
 func (u *rollingUpgrade) makeLeader(n *node) {
@@ -157,6 +177,7 @@ func (u *rollingUpgrade) work(name string, writer, reader *node) {
 	c := writer.site(u.t).fill(name)
 	reader.site(u.t).checkSameCluster(&c)
 	u.contents = append(u.contents, c)
+	u.checkDecisions()
 	level := writer.site(u.t).readLevel()
 	require.Equal(u.t, u.oldLevel, level, "the cluster went to feature level %d, although a node has level %d", level, u.oldLevel)
 	u.load.pause(u.compareData)
