@@ -46,16 +46,14 @@ soak: build ## keep a cluster busy for 90 minutes, check every answer, and plot 
 	$(GO) run ./test/soak -plot docs/internals/reliability/soak.svg $(SOAK)
 
 .PHONY: golden
-golden: ## record the golden files and the schema anew; only until the first tag
-	@test -z "$$(git tag --list 'v[0-9]*' --merged HEAD)" || { echo "there is a release, whose files must stay; see docs/internals/recipes.md"; exit 2; }
-	rm -rf fsm/testdata/*_v1.* fsm/testdata/v1 test/arch/testdata/schema_v1.txt
-	$(GO) test -vet=off -count=1 ./fsm -run '^(TestGolden|TestFirstVersionOpens)$$' -write-golden
+golden: ## add the golden files and the lines of the schema that are new; it changes none that exists
+	$(GO) test -vet=off -count=1 ./fsm -run '^TestGolden$$' -write-golden
 	$(GO) test -vet=off -count=1 ./test/arch -run '^TestProtobuf(Schema|Classes)$$' -update
 
 .PHONY: upgrade-data
-upgrade-data: ## record a data folder and a backup of the release TAG as test data (Linux)
-	@test -n "$(TAG)" || { echo "name the release, such as: make upgrade-data TAG=v1.0.0"; exit 2; }
-	KEYRAFT_RECORD=$(TAG) $(GO) test -count=1 -timeout 30m -run '^TestRecordRelease$$' ./test/e2e/upgrade
+upgrade-data: ## close a format: record its data as test data, with the program of COMMIT (Linux)
+	@test -n "$(COMMIT)" || { echo "name the commit, such as: make upgrade-data COMMIT=HEAD"; exit 2; }
+	KEYRAFT_RECORD=$(COMMIT) $(GO) test -count=1 -timeout 30m -run '^TestRecordFormat$$' ./test/e2e/upgrade
 
 # Extra flags for the benchmark suite, such as BENCH="-rounds 7 -for 5s" or BENCH="-only jwt".
 BENCH ?=

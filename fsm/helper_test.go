@@ -50,8 +50,6 @@ type testNode struct {
 	index uint64
 	now   int64 // the leader's clock
 
-	record func(entry []byte) // if set, called with each entry
-
 	mu    sync.Mutex
 	halts []error
 	seen  []*state.View // only the first ones, because each keeps its rows in memory
@@ -147,9 +145,6 @@ func (n *testNode) do(cmds ...command.Command) []command.Result {
 func (n *testNode) applyRaw(data []byte) []command.Result {
 	n.t.Helper()
 	n.index++
-	if n.record != nil {
-		n.record(data)
-	}
 	r := n.Apply(n.index, 1, data)
 	if err := n.haltedBy(); err != nil {
 		n.t.Fatalf("entry %d halted the node: %v", n.index, err)

@@ -442,9 +442,6 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 // and give the same state (I8).
 func TestFirstVersionOpens(t *testing.T) {
 	dir := filepath.Join("testdata", "v1")
-	if _, err := os.Stat(dir); os.IsNotExist(err) && *write {
-		writeFirstVersion(t, dir)
-	}
 	sum, err := os.ReadFile(filepath.Join(dir, "checksum"))
 	require.NoError(t, err)
 	dump, err := os.ReadFile(filepath.Join(dir, "dump"))
@@ -474,26 +471,4 @@ func TestFirstVersionOpens(t *testing.T) {
 	n = openNodeIn(t, folder, smallStoreOptions())
 	check("data folder", n)
 	n.must(consumeCode("goes on"))
-}
-
-// writeFirstVersion makes the files that TestFirstVersionOpens reads, once.
-func writeFirstVersion(t *testing.T, dir string) {
-	t.Helper()
-	n := newDiskNode(t)
-	var log []byte
-	n.record = func(data []byte) {
-		log = binary.BigEndian.AppendUint32(log, uint32(len(data)))
-		log = append(log, data...)
-	}
-	n.must(bootstrap())
-	n.must(&command.PutClient{Client: client("app")})
-	fillTables(n)
-	require.NoError(t, os.MkdirAll(dir, 0o755))
-	writeNew(t, filepath.Join(dir, "log"), hexLines(log))
-	writeNew(t, filepath.Join(dir, "snapshot"), hexLines(n.snapshot()))
-	writeNew(t, filepath.Join(dir, "checksum"), []byte(n.mustChecksum()+"\n"))
-	writeNew(t, filepath.Join(dir, "dump"), []byte(n.dump()))
-	require.NoError(t, n.Close())
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "folder"), os.DirFS(n.dir)))
-	require.NoError(t, n.open())
 }

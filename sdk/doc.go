@@ -9,7 +9,7 @@
 //
 // # Compatibility
 //
-// From version 1.0.0 on, a program that uses these packages keeps compiling within a major version. Structs may gain
+// A program that uses these packages keeps compiling, unless the changelog has an upgrade step for it. Structs may gain
 // fields, so name the fields in literals. New reasons may appear: treat one that you do not know as a
 // refusal. The wording of errors and logs may change, and a security fix may refuse input that was accepted before.
 package sdk
